@@ -25,9 +25,6 @@ import (
 const (
 	defaultTimeout = 30 * time.Second
 	defaultQueue   = 10 * time.Second
-	// lostMargin is how long after its timeouts a report may come before the
-	// outcome counts as unknown.
-	lostMargin = 5 * time.Second
 )
 
 // Action is a named function that nodes offer, and its inverse. The same value
@@ -210,7 +207,7 @@ func (a *Action[In, Out]) ask(ctx context.Context, n *Node, t *try, in In, attem
 	if t.at.Life == n.id {
 		s.c.Input = append([]byte(nil), s.buf...) // the command may outlive this call
 	}
-	lost := span.Sum(or(a.Queue, defaultQueue), or(a.Timeout, defaultTimeout), lostMargin)
+	lost := span.Sum(or(a.Queue, defaultQueue), or(a.Timeout, defaultTimeout), wire.LostMargin)
 	if err := n.ask(ctx, &t.at, s, lost, &t.r); err != nil {
 		return err
 	}

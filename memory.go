@@ -2,7 +2,6 @@ package distgear
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/distgear/distgear/internal/ledger"
 )
@@ -25,16 +24,9 @@ func (n *Node) warnInMemory() {
 func (l lastingLook) Run() {
 	ctx, cancel := context.WithTimeout(context.Background(), hubPatience)
 	defer cancel()
-	q, err := json.Marshal(ledger.Query{What: ledger.Status})
-	if err != nil {
-		return
-	}
-	answer, err := l.n.room.Ask(ctx, ledger.KindInspect, q)
-	if err != nil {
-		return // somebody else will be told, or nobody can be
-	}
-	var in ledger.Inspection
-	if json.Unmarshal(answer, &in) == nil && in.Hub != nil && in.Hub.Ledger.Tier == "memory" {
+
+	in, err := l.n.room.Inspect(ctx, ledger.Query{What: ledger.Status})
+	if err == nil && in.Hub != nil && in.Hub.Ledger.Tier == "memory" {
 		l.n.cfg.Logger.Warn("durable events are raised, and the hub keeps them in memory: they are lost when it ends; give it a directory (Config.Dir, distgear hub --dir)", "hub", in.Hub.Name)
 	}
 }

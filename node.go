@@ -540,3 +540,7 @@ func (n *Node) hubTime(now time.Time) time.Time {
 	}
 	return now
 }
+
+// MaxPayload is spelled out for readers of the documentation. This does not compile if it
+// differs from the limit that is enforced.
+var _ [0]struct{} = [MaxPayload - wire.MaxPayload]struct{}{}

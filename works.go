@@ -55,4 +55,4 @@ func (n *Node) serveTask(ctx context.Context, c *runner.Context, h any, w *wire.
 }
 
 // What is said of payloads elsewhere is of the same bound.
-var _ = [1]struct{}{}[MaxPayload-fault.Max]
+var _ = [1]struct{}{}[MaxPayload-wire.MaxPayload]

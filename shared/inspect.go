@@ -3,7 +3,6 @@ package shared
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -255,20 +254,7 @@ func inspect(ctx context.Context, n *distgear.Node, q proto.Query) (in ledger.In
 	if err := context.Cause(ctx); err != nil {
 		return in, err
 	}
-
-	r := n.Room()
-	if r.Ledger.Alone() {
-		if in, err = r.Ledger.Inspect(ctx, q); err != nil {
-			return in, distgear.ErrLeft
-		}
-	} else if err = objects.AskHub(ctx, r, ledger.KindInspect, q, &in); err != nil {
-		return in, err
-	}
-
-	if in.Error != "" {
-		return in, fmt.Errorf("%w: %s", distgear.ErrNoNode, in.Error)
-	}
-	return in, nil
+	return n.Room().Inspect(ctx, q)
 }
 
 func convert[A, B any](as []A, f func(*A) B) []B {

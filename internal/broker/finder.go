@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 const (
@@ -33,7 +35,7 @@ const (
 
 // leastPayload is how large a message a server must take at least, in bytes: an input
 // or a result of distgear.MaxPayload is in one, and so is a part of the ledger's snapshots.
-const leastPayload = 1_000_000
+const leastPayload = wire.MaxPayload
 
 var errSmall = errors.New("too little for DistGear: set max_payload in its configuration to 1MB, the default, or more")
 

@@ -43,9 +43,9 @@ var policy = []room{
 	{path: "internal/membership/members", pure: true},
 
 	// NATS, and commands between nodes over it.
-	{path: "internal/broker", may: "internal/address " + nats}, // the only one that knows NATS
-	{path: "internal/runner"},
 	{path: "internal/transport/wire", pure: true},
+	{path: "internal/broker", may: "internal/address internal/transport/wire " + nats}, // the only one that knows NATS
+	{path: "internal/runner"},
 	{path: "internal/transport", may: "internal/transport/wire internal/broker internal/runner internal/codec"},
 	{path: "internal/fault", may: "cluster internal/span internal/codec internal/transport/wire"},
 	{path: "internal/membership", may: "cluster internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
@@ -56,7 +56,7 @@ var policy = []room{
 	{path: "internal/ledger/replica", may: "internal/broker"},
 	{path: "internal/ledger", may: "internal/broker internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog"},
 	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
-	{path: "internal/nodeapi", may: "internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "internal/nodeapi", may: "internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
 	// Runs of events, and tasks of executors.
 	{path: "internal/runs/plan", pure: true},

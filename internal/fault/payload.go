@@ -20,10 +20,8 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
-
-// Max is the largest encoded input or result, in bytes.
-const Max = 1_000_000
 
 // maxQuoted is how many bytes of an input an error about it quotes.
 const maxQuoted = 100
@@ -42,7 +40,7 @@ func BadTypes(in, out error) error {
 
 // TooLarge is the error of an input of n bytes.
 func TooLarge(kind string, n int) error {
-	return fmt.Errorf("%w: input of %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, kind, n, Max)
+	return fmt.Errorf("%w: input of %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, kind, n, wire.MaxPayload)
 }
 
 // BadInput is the error of an input that cannot be encoded, or, without err, has

@@ -222,7 +222,7 @@ func (n *nestedWaits) report() {
 		r.Waits = append(r.Waits, w.LockWait)
 	}
 	var reply ledger.WaitsReply
-	err := AskHub(ctx, n.room, ledger.KindWaits, r, &reply)
+	err := n.room.AskHub(ctx, ledger.KindWaits, r, &reply)
 
 	n.mu.Lock()
 	defer n.mu.Unlock()

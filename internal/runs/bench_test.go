@@ -50,7 +50,7 @@ func fake(tb testing.TB, told func(wire.Command, transport.Receiver)) *Host {
 // keysOf are the keys of its steps.
 func keysOf(id record.RunID) (keys [6]string) {
 	for i := range keys {
-		keys[i] = string(id) + "/1/step-" + strconv.Itoa(i+1) + doSuffix
+		keys[i] = string(id) + "/1/step-" + strconv.Itoa(i+1) + wire.DoSuffix
 	}
 	return keys
 }

@@ -17,7 +17,6 @@ package runs
 
 import (
 	"bytes"
-	"strings"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -27,10 +26,6 @@ import (
 	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
-
-// lostMargin is how long after its timeouts a report may come before the
-// outcome counts as unknown.
-const lostMargin = 5 * time.Second
 
 // Plan is a graph of steps to drive.
 type Plan struct {
@@ -81,12 +76,6 @@ type InputComparer interface {
 	Same(a, b []byte) bool
 }
 
-// The ends of keys.
-const (
-	doSuffix   = "/do"
-	undoSuffix = "/undo"
-)
-
 // Size is about how many bytes it holds on to.
 func (p *Plan) Size() (n int) {
 	for _, s := range p.Steps {
@@ -116,7 +105,7 @@ func (s *Step) Command(c *wire.Command, attempt int) {
 func (s *Step) UndoInput(o wire.Outcome, node cluster.NodeName, out []byte, message string) wire.UndoInput {
 	u := wire.UndoInput{In: s.Input, Outcome: o, Node: string(node)}
 	if s.DoneUnder != "" {
-		u.Key = strings.TrimSuffix(s.DoneUnder, doSuffix) + undoSuffix
+		u.Key = wire.UndoKey(s.DoneUnder)
 	}
 	if o == wire.OK {
 		u.Out = out
@@ -129,7 +118,7 @@ func (s *Step) UndoInput(o wire.Outcome, node cluster.NodeName, out []byte, mess
 // UndoCommand makes what undoing a step sends.
 func (s *Step) UndoCommand(c *wire.Command, attempt int, u *wire.UndoInput) {
 	s.Command(c, attempt)
-	c.Key = strings.TrimSuffix(s.Key, doSuffix) + undoSuffix
+	c.Key = wire.UndoKey(s.Key)
 	c.Flags |= wire.Undo
 	c.Input = wire.AppendUndo(nil, u)
 }
@@ -139,7 +128,7 @@ func (s *Step) ReportTimeout() time.Duration {
 	if s.Timeout == 0 {
 		return 0
 	}
-	return span.Sum(s.Queue, s.Timeout, lostMargin)
+	return span.Sum(s.Queue, s.Timeout, wire.LostMargin)
 }
 
 // Failure says how a plan failed, or was cancelled.
@@ -209,7 +198,7 @@ func (p *Plan) Reorder(x *journal.Plan, of []int) {
 // Rekey gives the steps the keys that follow from their names and the plan's.
 func (p *Plan) SetKeys(run string) {
 	for _, s := range p.Steps {
-		s.Key = run + "/" + p.Name + "/" + s.Name + doSuffix
+		s.Key = run + "/" + p.Name + "/" + s.Name + wire.DoSuffix
 	}
 }
 

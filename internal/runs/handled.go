@@ -21,7 +21,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -198,7 +197,7 @@ func (g *Registry) keep(r *Run, size int) {
 // Unwind rolls a finished run back: its plans in reverse order (S16). key is
 // that of the undo.
 func (g *Registry) Unwind(ctx context.Context, key string) error {
-	key = strings.TrimSuffix(key, undoSuffix) + doSuffix
+	key = wire.DoKey(key)
 	g.mu.Lock()
 	r, gone := g.nested[key], g.forgot
 	g.mu.Unlock()

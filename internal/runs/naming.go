@@ -17,6 +17,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // fewSteps is up to how many steps a name is looked for without a map.
@@ -44,7 +46,7 @@ func NameSteps(run, of string, steps []*Step) (faults []error) {
 	var space [160]byte
 	size := 0
 	for i, s := range steps {
-		size += len(run) + len(of) + max(len(s.Name), len(s.Kind)+4) + 2 + len(doSuffix)
+		size += len(run) + len(of) + max(len(s.Name), len(s.Kind)+4) + 2 + len(wire.DoSuffix)
 		if s.Name == "" {
 			continue
 		}
@@ -78,7 +80,7 @@ func NameSteps(run, of string, steps []*Step) (faults []error) {
 		at := keys.Len()
 		keys.Write(name)
 		end := keys.Len()
-		keys.WriteString(doSuffix)
+		keys.WriteString(wire.DoSuffix)
 		s.Name, s.Key = keys.String()[at:end], keys.String()[begin:]
 		if numbers != nil {
 			numbers[s.Name] = max(1, numbers[s.Name])

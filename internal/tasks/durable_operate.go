@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -120,7 +119,7 @@ func (d *DurableQueue) unschedule(ctx context.Context, name string, how uint64) 
 
 // Stats implements Queue.
 func (d *DurableQueue) Stats(ctx context.Context) (s Stats, err error) {
-	in, err := d.q.inspect(ctx, ledger.Query{What: proto.QueryExecutors, Prefix: d.q.name, Limit: 1})
+	in, err := d.q.room.Inspect(ctx, ledger.Query{What: proto.QueryExecutors, Prefix: d.q.name, Limit: 1})
 	if err != nil || len(in.Page.Executors) == 0 || in.Page.Executors[0].Name != d.q.name {
 		return s, err
 	}
@@ -133,19 +132,4 @@ func (d *DurableQueue) Stats(ctx context.Context) (s Stats, err error) {
 		s.Oldest = time.Duration(max(in.Page.Now-x.Oldest, 0)) * time.Millisecond
 	}
 	return s, nil
-}
-
-// inspect asks the hub what it knows.
-func (q *queue) inspect(ctx context.Context, query ledger.Query) (in ledger.Inspection, err error) {
-	b, err := json.Marshal(query)
-	if err != nil {
-		return in, err
-	}
-	if b, err = q.room.Ask(ctx, ledger.KindInspect, b); err != nil {
-		return in, err
-	}
-	if err = json.Unmarshal(b, &in); err == nil && in.Error != "" {
-		err = fmt.Errorf("executor %q: %s", q.name, in.Error)
-	}
-	return in, err
 }

@@ -142,7 +142,7 @@ type lease struct {
 func (b *bench) send(j *Job, l taskqueue.Lease) {
 	f := b.f
 	x := &lease{b: b, j: j, lease: l}
-	if j.spec.Size > fault.Max { // not encoded here: others wait for the lock
+	if j.spec.Size > wire.MaxPayload { // not encoded here: others wait for the lock
 		x.store()
 		return
 	}
@@ -152,7 +152,7 @@ func (b *bench) send(j *Job, l taskqueue.Lease) {
 		x.fail(fmt.Errorf("%w: input of %s: %w", fault.ErrInvalid, j.spec.Kind, err))
 		return
 	}
-	if len(input)-begin > fault.Max {
+	if len(input)-begin > wire.MaxPayload {
 		x.store()
 		return
 	}

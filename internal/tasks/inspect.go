@@ -176,16 +176,7 @@ const (
 func InspectLedger(ctx context.Context, r *nodeapi.Room, q Query) iter.Seq2[Inspection, error] {
 	return func(yield func(Inspection, error) bool) {
 		for q := q; ; {
-			var in Inspection
-			b, err := json.Marshal(q)
-			if err == nil {
-				if b, err = r.Ask(ctx, ledger.KindInspect, b); err == nil {
-					err = json.Unmarshal(b, &in)
-				}
-			}
-			if err == nil && in.Error != "" {
-				err = fmt.Errorf("%w: %s", fault.ErrNoNode, in.Error)
-			}
+			in, err := r.Inspect(ctx, q)
 			if err != nil {
 				yield(in, err)
 				return

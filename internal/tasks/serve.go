@@ -139,7 +139,7 @@ type inbound struct {
 
 // Reported implements Reporter.
 func (x *inbound) HandleReport(_ *Attempt, rep *wire.Report) {
-	if rep.Outcome == wire.OK && len(rep.Payload) > fault.Max {
+	if rep.Outcome == wire.OK && len(rep.Payload) > wire.MaxPayload {
 		x.stand.room.Hold() // it cannot fail: what reports is held
 		x.stand.room.Pool.Go(&standStoring{x, rep.Payload})
 		return

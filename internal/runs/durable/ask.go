@@ -2,7 +2,6 @@ package durable
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -101,17 +100,8 @@ func (d *Client) page(ctx context.Context, q ledger.Query) (proto.Page, error) {
 	if d.h.Room.Ledger.Alone() {
 		return d.h.Room.Ledger.Page(q), nil
 	}
-	var in ledger.Inspection
-	b, err := json.Marshal(q)
-	if err == nil {
-		b, err = d.h.Room.Ask(ctx, ledger.KindInspect, b)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &in)
-	}
-	if err == nil && in.Error != "" {
-		err = fmt.Errorf("%w: the hub cannot tell: %s", fault.ErrNoNode, in.Error)
-	}
+
+	in, err := d.h.Room.Inspect(ctx, q)
 	for i := range in.Page.Tasks {
 		in.Page.Tasks[i].ShiftTimes(in.Zero)
 	}

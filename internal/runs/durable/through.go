@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -63,7 +62,7 @@ func (d *Client) UndoRun(ctx context.Context, kind, key string, input []byte) er
 	if err != nil {
 		return fmt.Errorf("%w: undo of %s: %w", fault.ErrInvalid, kind, err)
 	}
-	id, known := strings.TrimSuffix(key, "/undo")+"/do", u.Outcome == wire.OK // it is known to have begun
+	id, known := wire.DoKey(key), u.Outcome == wire.OK // it is known to have begun
 	for _, what := range []uint64{Cancel, Unwind} {
 		err := d.Operate(ctx, id, what, "")
 		switch {

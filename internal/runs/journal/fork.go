@@ -259,7 +259,7 @@ func (f *fork) key(plan, step int) string {
 	if k := p.done[step]; k != "" {
 		return k
 	}
-	return f.of + "/" + p.shape.Name + "/" + p.shape.Steps[step].Name + "/do"
+	return f.of + "/" + p.shape.Name + "/" + p.shape.Steps[step].Name + wire.DoSuffix
 }
 
 func (f *fork) emit(at int, r Record) { f.out = append(f.out, emitted{at, r}) }

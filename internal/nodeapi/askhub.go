@@ -1,0 +1,46 @@
+package nodeapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger"
+)
+
+// AskHub sends a question to the hub and waits for its answer. Both are JSON. kind is one of
+// the kinds of package ledger, such as ledger.KindWaits. The node must not be alone.
+func (r *Room) AskHub(ctx context.Context, kind string, question, answer any) error {
+	request, err := json.Marshal(question)
+	if err != nil {
+		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
+	}
+
+	reply, err := r.Ask(ctx, kind, request)
+	if err != nil {
+		return err
+	}
+
+	if err := json.Unmarshal(reply, answer); err != nil {
+		return fmt.Errorf("%w: the hub's answer: %w", fault.ErrNoNode, err)
+	}
+	return nil
+}
+
+// Inspect answers a query about the ledger. It asks the hub or, if the node is alone, the
+// ledger of this process.
+func (r *Room) Inspect(ctx context.Context, q ledger.Query) (in ledger.Inspection, err error) {
+	if r.Ledger.Alone() {
+		if in, err = r.Ledger.Inspect(ctx, q); err != nil {
+			return in, fault.ErrLeft
+		}
+	} else if err = r.AskHub(ctx, ledger.KindInspect, q, &in); err != nil {
+		return in, err
+	}
+
+	if in.Error != "" {
+		return in, fmt.Errorf("%w: the hub cannot answer: %s", fault.ErrNoNode, in.Error)
+	}
+	return in, nil
+}
