@@ -78,7 +78,7 @@ type Node struct {
 
 	pool    *runner.Pool
 	where   *membership.Map // where commands go
-	room    nodeapi.Room
+	room    nodeapi.Node
 	hub     *hub.Hub                           // nil unless this process hosts it
 	conn    *broker.Conn                       // nil when alone
 	end     *transport.Endpoint                // nil when alone
@@ -153,7 +153,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err := n.Handle(cfg.Handlers...); err != nil {
 		return nil, err
 	}
-	n.room.Node, n.room.Logger, n.room.Works = string(n.name), cfg.Logger, n.works()
+	n.room.Name, n.room.Logger, n.room.Execution = string(n.name), cfg.Logger, n.works()
 	if cfg.Serve == "" && cfg.Hub == "" {
 		n.room.Ledger = ledger.NewAlone()
 		n.desk()
@@ -233,7 +233,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 
 // Room is what the packages of this module that stand on a node need of it. It
 // is of no use to others.
-func (n *Node) Room() *nodeapi.Room { return &n.room }
+func (n *Node) Room() *nodeapi.Node { return &n.room }
 
 // Name is the node's name.
 func (n *Node) Name() cluster.NodeName { return n.name }
@@ -373,7 +373,7 @@ func (n *Node) kinds() []string {
 			ks = append(ks, lasts+k)
 		}
 	}
-	ks = append(ks, n.room.Kinds()...)
+	ks = append(ks, n.room.OfferedKinds()...)
 	slices.Sort(ks)
 	return ks
 }
@@ -394,7 +394,7 @@ func (n *Node) changed(m members.Member) {
 	}
 	n.watchers.Put(&m)
 	n.bye.Heard("")
-	n.room.Changed()
+	n.room.NotifyChanged()
 }
 
 // lapsed stops what this node does for others: the hub may count it as lost
@@ -404,7 +404,7 @@ func (n *Node) lapsed() {
 	offers := n.offers.Load().m
 	n.end.CancelRunning(func(in *transport.Inbound) bool {
 		o := offers[in.Kind]
-		return o != nil && !o.event || isBuiltin(in.Kind) && n.room.Raw(in.Kind) != nil
+		return o != nil && !o.event || isBuiltin(in.Kind) && n.room.RawHandler(in.Kind) != nil
 	})
 }
 
@@ -430,7 +430,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.leaving = true
 	n.mu.Unlock()
 	n.draining.Store(true)
-	n.room.Leaving()
+	n.room.NotifyLeaving()
 	s, patience := n.session.Load(), hubPatience
 	if s != nil {
 		if !n.conn.Up() {
@@ -454,7 +454,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		cancel()
 	}
 	n.runs.CancelAll()
-	n.room.Left()
+	n.room.NotifyLeft()
 	if n.end != nil {
 		n.end.CancelRunning(func(*transport.Inbound) bool { return true })
 	}

@@ -118,7 +118,7 @@ func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sending) {
 
 // serveOwn is serveLink for what nodes ask each other for.
 func (n *Node) serveOwn(in *transport.Inbound) {
-	if f := n.room.Raw(in.Kind); f != nil {
+	if f := n.room.RawHandler(in.Kind); f != nil {
 		f(in)
 	} else {
 		in.Reply(n.serveBuiltin(in.Context, &in.Command, cluster.NodeName(in.FromName())))

@@ -17,22 +17,22 @@ import (
 )
 
 // works is what package executor's rooms need of this node.
-func (n *Node) works() nodeapi.Works {
-	return nodeapi.Works{
-		Pool: n.pool, Wrapped: n.cfg.Wrap != nil, Encoded: n.cfg.EncodeAll, Labels: n.cfg.Labels, Hold: n.active.Hold, Free: n.active.Done, Told: n.tellKinds,
-		Check: checkAction, Serve: n.serveTask,
-		Failed: func(c *runner.Context, err error) wire.Report { return fault.Failed(c.Cancelled(), err) },
-		Error:  func(r wire.Report, node, kind string) error { return reportError(r, cluster.NodeName(node), kind) },
-		Handling: func(kind string) []*members.Member {
+func (n *Node) works() nodeapi.Execution {
+	return nodeapi.Execution{
+		Pool: n.pool, Wrapped: n.cfg.Wrap != nil, Encoded: n.cfg.EncodeAll, Labels: n.cfg.Labels, Hold: n.active.Hold, Release: n.active.Done, AnnounceKinds: n.tellKinds,
+		CheckHandler: checkAction, Serve: n.serveTask,
+		FailureReport: func(c *runner.Context, err error) wire.Report { return fault.Failed(c.Cancelled(), err) },
+		ReportError:   func(r wire.Report, node, kind string) error { return reportError(r, cluster.NodeName(node), kind) },
+		MembersHandling: func(kind string) []*members.Member {
 			if s := n.session.Load(); s != nil {
 				return s.View().Handling(kind)
 			}
 			return nil
 		},
-		Live: func() []*members.Member {
+		LiveMembers: func() []*members.Member {
 			return slices.DeleteFunc(n.where.Members(), func(m *members.Member) bool { return !m.State.Live() })
 		},
-		Valid: func() bool { s := n.session.Load(); return s == nil || s.Valid(time.Now()) },
+		LeaseValid: func() bool { s := n.session.Load(); return s == nil || s.Valid(time.Now()) },
 	}
 }
 

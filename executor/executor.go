@@ -107,7 +107,7 @@ type Executor struct{ *core }
 // core is what the Executors of one name have in common.
 type core struct {
 	n     *distgear.Node
-	room  *nodeapi.Room
+	room  *nodeapi.Node
 	name  string
 	cfg   Config
 	fault error // why it cannot be used
@@ -136,7 +136,7 @@ func (c Config) New(n *distgear.Node, name string) *Executor {
 	return &Executor{e}
 }
 
-func (c Config) open(n *distgear.Node, r *nodeapi.Room, name string) *core {
+func (c Config) open(n *distgear.Node, r *nodeapi.Node, name string) *core {
 	e := &core{n: n, room: r, name: name, cfg: c}
 	if err := c.check(name); err != nil {
 		e.fault = fmt.Errorf("%w: executor %q: %w", distgear.ErrInvalid, name, err)
@@ -206,7 +206,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 			faults = append(faults, fmt.Errorf("action %d is nil", i+1))
 			continue
 		}
-		if err := e.room.Check(a); err != nil {
+		if err := e.room.CheckHandler(a); err != nil {
 			faults = append(faults, err)
 			continue
 		}

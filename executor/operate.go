@@ -239,7 +239,7 @@ func (o Ops) open(ctx context.Context, executor string, durably bool) (*Executor
 	alone := r.Ledger.Alone()
 	if infos, err := o.named(ctx, executor); err == nil {
 		durably = durably || slices.ContainsFunc(infos, func(in Info) bool { return in.Class == Durable })
-	} else if works := !alone && len(r.Handling(tasks.MemberKind(executor))) > 0; !errors.Is(err, ErrNoExecutor) || !durably && !works && !alone {
+	} else if works := !alone && len(r.MembersHandling(tasks.MemberKind(executor))) > 0; !errors.Is(err, ErrNoExecutor) || !durably && !works && !alone {
 		return nil, err
 	}
 	if durably && !alone {

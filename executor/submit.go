@@ -61,7 +61,7 @@ func fresh[In, Out any](e *core, a *distgear.Action[In, Out]) *prepared[In, Out]
 		p.fault = fmt.Errorf("%w: task of executor %q: the action is nil", distgear.ErrInvalid, e.name)
 		return p
 	}
-	if err := e.room.Check(a); err != nil {
+	if err := e.room.CheckHandler(a); err != nil {
 		p.fault = fmt.Errorf("%w: task of executor %q: %w", distgear.ErrInvalid, e.name, err)
 		return p
 	}

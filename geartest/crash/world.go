@@ -368,7 +368,7 @@ func (w *world) stands() string {
 // err is why the run failed.
 func (w *world) err() error {
 	if r := w.gave.Report; r.Outcome != wire.OK {
-		return w.at.n.Room().Error(r, string(w.at.n.Name()), w.s.event.Kind())
+		return w.at.n.Room().ReportError(r, string(w.at.n.Name()), w.s.event.Kind())
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 // a function that takes more options at its end, a type that has become an alias of itself elsewhere, a name of an internal package. Each has its present
 // form.
 var widened = map[string]string{
-	"pkg distgear, func (n *Node) Room() *room.Room":                      "pkg distgear, func (n *Node) Room() *nodeapi.Room",
+	"pkg distgear, func (n *Node) Room() *room.Room":                      "pkg distgear, func (n *Node) Room() *nodeapi.Node",
 	"pkg hub, func (h *Hub) Server() *engine.Server":                      "pkg hub, func (h *Hub) Server() *broker.Server",
 	"pkg shared, const BrokenAbandoned BrokenReason = barriers.Abandoned": "pkg shared, const BrokenAbandoned BrokenReason = machine.Abandoned",
 	"pkg shared, const BrokenFailed BrokenReason = barriers.Failed":       "pkg shared, const BrokenFailed BrokenReason = machine.Failed",

@@ -11,13 +11,13 @@ import (
 
 // AskHub sends a question to the hub and waits for its answer. Both are JSON. kind is one of
 // the kinds of package ledger, such as ledger.KindWaits. The node must not be alone.
-func (r *Room) AskHub(ctx context.Context, kind string, question, answer any) error {
+func (n *Node) AskHub(ctx context.Context, kind string, question, answer any) error {
 	request, err := json.Marshal(question)
 	if err != nil {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 
-	reply, err := r.Ask(ctx, kind, request)
+	reply, err := n.Ask(ctx, kind, request)
 	if err != nil {
 		return err
 	}
@@ -30,12 +30,12 @@ func (r *Room) AskHub(ctx context.Context, kind string, question, answer any) er
 
 // Inspect answers a query about the ledger. It asks the hub or, if the node is alone, the
 // ledger of this process.
-func (r *Room) Inspect(ctx context.Context, q ledger.Query) (in ledger.Inspection, err error) {
-	if r.Ledger.Alone() {
-		if in, err = r.Ledger.Inspect(ctx, q); err != nil {
+func (n *Node) Inspect(ctx context.Context, q ledger.Query) (in ledger.Inspection, err error) {
+	if n.Ledger.Alone() {
+		if in, err = n.Ledger.Inspect(ctx, q); err != nil {
 			return in, fault.ErrLeft
 		}
-	} else if err = r.AskHub(ctx, ledger.KindInspect, q, &in); err != nil {
+	} else if err = n.AskHub(ctx, ledger.KindInspect, q, &in); err != nil {
 		return in, err
 	}
 

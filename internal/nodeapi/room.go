@@ -22,22 +22,22 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 )
 
-// Room is a node's. It is safe for concurrent use.
-type Room struct {
-	Node   string         // its name
+// Node is a node's. It is safe for concurrent use.
+type Node struct {
+	Name   string         // its name
 	Ledger *ledger.Client // opens its session when it is first used
 	Logger *slog.Logger
 	// Ask asks the hub and waits for its answer; kind is one of package client's.
 	// Nil: the node is alone.
 	Ask func(ctx context.Context, kind string, in []byte) ([]byte, error)
-	Works
+	Execution
 	// Waiters are those of locks, for use again. A node has its own: in a bubble of
 	// testing/synctest the channels of another are of no use.
 	Waiters sync.Pool
 
-	mu     sync.Mutex
-	values map[any]*value
-	guests guests
+	mu       sync.Mutex
+	values   map[any]*value
+	registry registry
 }
 
 type value struct {
@@ -49,17 +49,17 @@ type value struct {
 
 // Value is what is kept under a key; it is made, once, when there is nothing
 // yet. What makes it may ask for other keys.
-func (r *Room) Value(key any, fresh func() any) any {
-	r.mu.Lock()
-	v := r.values[key]
+func (n *Node) Value(key any, fresh func() any) any {
+	n.mu.Lock()
+	v := n.values[key]
 	if v == nil {
-		if r.values == nil {
-			r.values = map[any]*value{}
+		if n.values == nil {
+			n.values = map[any]*value{}
 		}
 		v = &value{}
-		r.values[key] = v
+		n.values[key] = v
 	}
-	r.mu.Unlock()
+	n.mu.Unlock()
 	v.once.Do(func() {
 		v.v = fresh()
 		v.made.Store(true)
@@ -70,7 +70,7 @@ func (r *Room) Value(key any, fresh func() any) any {
 // Shared is what those who hold it have in common under a key: when nobody holds
 // it any more it is forgotten, and made again for the next one. What makes it must not
 // ask for other keys; a key has one type, and is not one of Value's.
-func Shared[T any](r *Room, key any, fresh func() *T) *T {
+func Shared[T any](r *Node, key any, fresh func() *T) *T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if v := r.values[key]; v != nil {
@@ -94,20 +94,20 @@ func Shared[T any](r *Room, key any, fresh func() *T) *T {
 	return p
 }
 
-func (r *Room) forget(key any, v *value) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.values[key] == v { // otherwise: it was made again meanwhile
-		delete(r.values, key)
+func (n *Node) forget(key any, v *value) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.values[key] == v { // otherwise: it was made again meanwhile
+		delete(n.values, key)
 	}
 }
 
 // Values are all values that are kept.
-func (r *Room) Values() []any {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all := make([]any, 0, len(r.values))
-	for _, v := range r.values {
+func (n *Node) Values() []any {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	all := make([]any, 0, len(n.values))
+	for _, v := range n.values {
 		if v.live != nil {
 			if p := v.live(); p != nil {
 				all = append(all, p)

@@ -12,7 +12,7 @@ import (
 
 // TestRoom_Values: a value may be made of another, and what is listed is the values.
 func TestRoom_Values(t *testing.T) {
-	r := &nodeapi.Room{}
+	r := &nodeapi.Node{}
 	b := r.Value("b", func() any {
 		if all := r.Values(); len(all) > 0 {
 			t.Error("listed before it is made", all)
@@ -29,7 +29,7 @@ func TestRoom_Values(t *testing.T) {
 
 // TestShared: it is the same one while somebody holds it, and is forgotten then.
 func TestShared(t *testing.T) {
-	r := &nodeapi.Room{}
+	r := &nodeapi.Node{}
 	made := 0
 	get := func(key string) *[1 << 10]int {
 		return nodeapi.Shared(r, key, func() *[1 << 10]int { made++; return new([1 << 10]int) })

@@ -14,60 +14,60 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Works is what those who run tasks need of a node besides. A handler is a
+// Execution is what those who run tasks need of a node besides. A handler is a
 // distgear.Handler.
-type Works struct {
+type Execution struct {
 	Pool    *runner.Pool
 	Links   *transport.Endpoint // nil: the node is alone
 	Labels  map[string]string
 	Wrapped bool // handlers are wrapped: values must not pass by them
 	Encoded bool // values are encoded, and measured, also where they stay in this process
-	// Check finds what is wrong with a handler as an action.
-	Check func(h any) error
+	// CheckHandler finds what is wrong with a handler as an action.
+	CheckHandler func(h any) error
 	// Serve runs a command by a handler, wrapped as the node's are. ctx is what the
 	// handler gets, and c what is below it.
 	Serve func(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string) wire.Report
-	// Failed is the report of what ran under c and ended with err.
-	Failed func(c *runner.Context, err error) wire.Report
-	// Error is the error that a report stands for, at who asked.
-	Error func(r wire.Report, node, kind string) error
-	// Handling are the live members that offer a kind.
-	Handling func(kind string) []*members.Member
-	// Live are all live members, and this node.
-	Live func() []*members.Member
-	// Valid tells whether the node may run what is others' (S9).
-	Valid func() bool
+	// FailureReport is the report of what ran under c and ended with err.
+	FailureReport func(c *runner.Context, err error) wire.Report
+	// ReportError is the error that a report stands for, at who asked.
+	ReportError func(r wire.Report, node, kind string) error
+	// MembersHandling are the live members that offer a kind.
+	MembersHandling func(kind string) []*members.Member
+	// LiveMembers are all live members, and this node.
+	LiveMembers func() []*members.Member
+	// LeaseValid tells whether the node may run what is others' (S9).
+	LeaseValid func() bool
 	// Hold counts something that leaving waits for, until Free; false: the node has
 	// left.
-	Hold func() bool
-	Free func()
-	// Told tells the hub that Kinds has changed; it may take seconds.
-	Told func()
+	Hold    func() bool
+	Release func()
+	// AnnounceKinds tells the hub that Kinds has changed; it may take seconds.
+	AnnounceKinds func()
 }
 
-// Guest is told what happens to the node. Its methods must not block.
-type Guest interface {
+// Listener is told what happens to the node. Its methods must not block.
+type Listener interface {
 	Changed() // who is a member, or what a member offers
 	Leaving() // the node takes no new work from now on
 	Left()    // what is unfinished stays so
 }
 
-// guests are those who stand on a node. The zero value is none.
-type guests struct {
+// registry are those who stand on a node. The zero value is none.
+type registry struct {
 	raw  atomic.Pointer[map[string]func(*transport.Inbound)] // replaced as a whole, under mu
 	left atomic.Bool
 
 	mu    sync.Mutex
 	kinds map[string]int
-	all   []Guest
+	all   []Listener
 	state int // 1: leaving; 2: left
 }
 
-// Raw is what serves commands of a kind as they come, if there is such: it must
+// RawHandler is what serves commands of a kind as they come, if there is such: it must
 // reply to each, and not block. A kind that has none is served by what there is for
 // its beginning up to the first colon.
-func (r *Room) Raw(kind string) func(*transport.Inbound) {
-	m := r.guests.raw.Load()
+func (n *Node) RawHandler(kind string) func(*transport.Inbound) {
+	m := n.registry.raw.Load()
 	if m == nil {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (r *Room) Raw(kind string) func(*transport.Inbound) {
 	return f
 }
 
-// SetRaw says what Raw answers; f nil: nothing. A kind begins with _.
-func (r *Room) SetRaw(kind string, f func(*transport.Inbound)) {
-	g := &r.guests
+// SetRawHandler says what Raw answers; f nil: nothing. A kind begins with _.
+func (n *Node) SetRawHandler(kind string, f func(*transport.Inbound)) {
+	g := &n.registry
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := map[string]func(*transport.Inbound){}
@@ -96,9 +96,9 @@ func (r *Room) SetRaw(kind string, f func(*transport.Inbound)) {
 	g.raw.Store(&m)
 }
 
-// Kinds is what the node offers besides what it handles.
-func (r *Room) Kinds() []string {
-	g := &r.guests
+// OfferedKinds is what the node offers besides what it handles.
+func (n *Node) OfferedKinds() []string {
+	g := &n.registry
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Collect(maps.Keys(g.kinds))
@@ -106,8 +106,8 @@ func (r *Room) Kinds() []string {
 
 // Offer adds a kind that the node offers, or takes one such away. The caller calls
 // Told if it says so.
-func (r *Room) Offer(kind string, more bool) (changed bool) {
-	g := &r.guests
+func (n *Node) Offer(kind string, more bool) (changed bool) {
+	g := &n.registry
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.kinds == nil {
@@ -124,9 +124,9 @@ func (r *Room) Offer(kind string, more bool) (changed bool) {
 	return true
 }
 
-// Join adds a guest. One that comes late is told at once.
-func (r *Room) Join(x Guest) {
-	g := &r.guests
+// AddListener adds a guest. One that comes late is told at once.
+func (n *Node) AddListener(x Listener) {
+	g := &n.registry
 	g.mu.Lock()
 	g.all = append(g.all, x)
 	state := g.state
@@ -139,30 +139,30 @@ func (r *Room) Join(x Guest) {
 	}
 }
 
-// Quit removes a guest.
-func (r *Room) Quit(x Guest) {
-	g := &r.guests
+// RemoveListener removes a guest.
+func (n *Node) RemoveListener(x Listener) {
+	g := &n.registry
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.all = slices.DeleteFunc(slices.Clone(g.all), func(y Guest) bool { return y == x })
+	g.all = slices.DeleteFunc(slices.Clone(g.all), func(y Listener) bool { return y == x })
 }
 
-// Changed tells all guests so; the node calls it.
-func (r *Room) Changed() { r.guests.each(0, Guest.Changed) }
+// NotifyChanged tells all guests so; the node calls it.
+func (n *Node) NotifyChanged() { n.registry.each(0, Listener.Changed) }
 
-// Leaving tells all guests so; the node calls it.
-func (r *Room) Leaving() { r.guests.each(1, Guest.Leaving) }
+// NotifyLeaving tells all guests so; the node calls it.
+func (n *Node) NotifyLeaving() { n.registry.each(1, Listener.Leaving) }
 
-// Left tells all guests so; the node calls it.
-func (r *Room) Left() {
-	r.guests.left.Store(true)
-	r.guests.each(2, Guest.Left)
+// NotifyLeft tells all guests so; the node calls it.
+func (n *Node) NotifyLeft() {
+	n.registry.left.Store(true)
+	n.registry.each(2, Listener.Left)
 }
 
 // HasLeft reports whether the node has left.
-func (r *Room) HasLeft() bool { return r.guests.left.Load() }
+func (n *Node) HasLeft() bool { return n.registry.left.Load() }
 
-func (g *guests) each(state int, tell func(Guest)) {
+func (g *registry) each(state int, tell func(Listener)) {
 	g.mu.Lock()
 	g.state = max(g.state, state)
 	all := g.all

@@ -29,7 +29,7 @@ const (
 //
 // list locks the mutexes of locks, so it must not be called with mu held.
 type nestedWaits struct {
-	room *nodeapi.Room
+	room *nodeapi.Node
 
 	mu     sync.Mutex
 	waits  map[uint64]*nestedWait // by ID
@@ -50,14 +50,14 @@ type nestedWait struct {
 
 type nestedWaitsKey struct{}
 
-func nestedWaitsOf(r *nodeapi.Room) *nestedWaits {
+func nestedWaitsOf(r *nodeapi.Node) *nestedWaits {
 	return r.Value(nestedWaitsKey{}, func() any {
 		return &nestedWaits{room: r, waits: map[uint64]*nestedWait{}, warned: map[uint64]bool{}}
 	}).(*nestedWaits)
 }
 
 // Cycles returns the deadlocks among the goroutines of one node. In a process that is alone, these are all.
-func Cycles(r *nodeapi.Room) []ledger.Cycle { return nestedWaitsOf(r).cycles() }
+func Cycles(r *nodeapi.Node) []ledger.Cycle { return nestedWaitsOf(r).cycles() }
 
 // reportNestedWait reports the wait of w if its goroutine holds another lock. The caller calls end when the
 // wait is over, unless end is nil.
@@ -164,7 +164,7 @@ func (n *nestedWaits) list() []ledger.CycleWait {
 
 	all := make([]ledger.CycleWait, 0, len(waits))
 	for _, w := range waits {
-		wait := ledger.CycleWait{Node: n.room.Node, LockWait: w.LockWait}
+		wait := ledger.CycleWait{Node: n.room.Name, LockWait: w.LockWait}
 		for _, c := range w.holds {
 			if mode := c.lock.modeOf(c.token); mode != 0 {
 				wait.Holds = append(wait.Holds, ledger.HeldLock{Lock: c.lock.Name, Write: mode == lockcache.Write})

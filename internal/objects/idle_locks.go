@@ -24,7 +24,7 @@ const idleTime = time.Minute
 
 type openLocksKey struct{}
 
-func openLocksOf(r *nodeapi.Room) *openLocks {
+func openLocksOf(r *nodeapi.Node) *openLocks {
 	return r.Value(openLocksKey{}, func() any { return &openLocks{locks: map[*Lock]struct{}{}} }).(*openLocks)
 }
 
@@ -60,7 +60,7 @@ func (o *openLocks) list() []*Lock {
 }
 
 // CloseIdleLocks closes the locks of a node that were not used since the last call. A timer does the same.
-func CloseIdleLocks(r *nodeapi.Room) { openLocksOf(r).closeIdle() }
+func CloseIdleLocks(r *nodeapi.Node) { openLocksOf(r).closeIdle() }
 
 func (o *openLocks) closeIdle() {
 	for _, l := range o.list() {

@@ -58,7 +58,7 @@ const MaxName = 256
 
 // Host is what objects need of their node.
 type Host struct {
-	Room *nodeapi.Room
+	Room *nodeapi.Node
 
 	// LostError returns the error of an operation, on the object with the given name, that was
 	// in progress when the session was lost. It wraps ErrSessionLost.

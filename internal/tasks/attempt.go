@@ -116,7 +116,7 @@ func GivenBack(rep *wire.Report) bool {
 
 // run runs a at its worker.
 func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
-	if a.From != w.room.Node && !w.room.Valid() { // what waited was cancelled for that, too
+	if a.From != w.room.Name && !w.room.LeaseValid() { // what waited was cancelled for that, too
 		return fault.NeverRan(fmt.Errorf("%w: its session with the hub has lapsed", fault.ErrNoNode), fault.Refused)
 	}
 	if a.Cancelled() != nil {
@@ -138,7 +138,7 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 	if h == a.job.handler && !w.room.Wrapped {
 		a.values = true
 		if err := a.do(); err != nil {
-			return w.room.Failed(a.Context, err)
+			return w.room.FailureReport(a.Context, err)
 		}
 		return wire.Report{Outcome: wire.OK, Over: true}
 	}

@@ -84,7 +84,7 @@ func (f *FastQueue) submit(js ...*Job) bool {
 	w := f.self.here
 	for _, j := range js {
 		a := &j.first
-		a.Context, a.Kind, a.Number, a.Timeout, a.From = &j.ctx, j.spec.Kind, 1, j.spec.Timeout, f.room.Node
+		a.Context, a.Kind, a.Number, a.Timeout, a.From = &j.ctx, j.spec.Kind, 1, j.spec.Timeout, f.room.Name
 		a.To, a.job, a.worker = f.self, j, w
 		j.name.origin = f.origin
 	}

@@ -55,7 +55,7 @@ type DurableQueue struct {
 // New returns the queue of an executor in the ledger. Limits that are not
 // zero are told to the ledger: those that were told last are in force. It does no
 // I/O. The room's node must not be alone.
-func NewDurableQueue(r *nodeapi.Room, name string, l Limits, refuse bool) *DurableQueue {
+func NewDurableQueue(r *nodeapi.Node, name string, l Limits, refuse bool) *DurableQueue {
 	q := r.Value(queueKey{name}, func() any { return newQueue(r, name) }).(*queue) //nolint:forcetypeassert // nobody else has the key
 	if l != (Limits{}) {
 		q.mu.Lock()
@@ -71,7 +71,7 @@ type queueKey struct{ name string }
 // queue is the queue of an executor as one node knows it: its handle, what
 // this node submitted and watches, and what it was leased.
 type queue struct {
-	room   *nodeapi.Room
+	room   *nodeapi.Node
 	name   string
 	origin uint64 // of the IDs of tasks that have none
 	serial atomic.Uint64
@@ -117,14 +117,14 @@ type ending struct {
 	end func(j *Job)
 }
 
-func newQueue(r *nodeapi.Room, name string) *queue {
+func newQueue(r *nodeapi.Node, name string) *queue {
 	q := &queue{
 		room: r, name: name, origin: rand.Uint64(), configured: true, offered: true,
 		known: map[string]*durableEntry{}, batches: map[*batchWatch]struct{}{}, leases: map[uint64]*durableAttempt{}, advances: map[uint64]advance{},
 	}
 	q.ctx, q.cancel = context.WithCancelCause(context.Background())
 	q.obj = r.Ledger.Object(proto.KindExecutor, name, 0, q)
-	r.Join((*durableGuest)(q))
+	r.AddListener((*durableGuest)(q))
 	return q
 }
 

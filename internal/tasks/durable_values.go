@@ -15,7 +15,7 @@ const inline = 64 << 10
 
 // storeValue stores a value if it is large: then what it returns is a reference.
 // what tells a task's values apart.
-func storeValue(ctx context.Context, r *nodeapi.Room, executor, id, what string, val []byte) ([]byte, error) {
+func storeValue(ctx context.Context, r *nodeapi.Node, executor, id, what string, val []byte) ([]byte, error) {
 	if len(val) <= inline {
 		return val, nil
 	}

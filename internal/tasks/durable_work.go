@@ -184,7 +184,7 @@ func (q *queue) unwork() {
 	clear(q.leases)
 	clear(q.advances)
 	if q.telling+len(q.reports) > 0 {
-		q.room.Free()
+		q.room.Release()
 	}
 	q.reports, q.telling, q.back, q.offering, q.lingering = nil, 0, nil, false, false
 }
@@ -316,7 +316,7 @@ func (q *queue) report(l taskqueue.Lease, rep *wire.Report) taskqueue.Report[[]b
 	r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.Outcome(rep.Outcome), Val: rep.Payload}
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, RetryAfter(e), e.Message
-		r.Val = appendFailure(q.room.Node, e)
+		r.Val = appendFailure(q.room.Name, e)
 	}
 	return r
 }
@@ -417,7 +417,7 @@ func (a *reportAnswer) Output(*proto.Output) bool {
 	q.mu.Lock()
 	if a.of == q.session {
 		if q.telling--; q.telling+len(q.reports) == 0 {
-			q.room.Free()
+			q.room.Release()
 		}
 		q.pump()
 	}

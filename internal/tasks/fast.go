@@ -27,7 +27,7 @@ const me machine.Session = 1
 // A process that is alone runs the tasks itself, with as many slots as it has
 // processors, as long as nobody works for the executor here.
 type FastQueue struct {
-	room     *nodeapi.Room
+	room     *nodeapi.Node
 	name     string
 	refuse   bool
 	origin   uint64 // of the names of its tasks
@@ -78,7 +78,7 @@ type wait struct {
 
 // NewFastQueue returns an empty queue. refuse: it refuses tasks when it is full,
 // instead of letting submitters wait. It does no I/O.
-func NewFastQueue(r *nodeapi.Room, name string, l Limits, refuse bool) *FastQueue {
+func NewFastQueue(r *nodeapi.Node, name string, l Limits, refuse bool) *FastQueue {
 	f := &FastQueue{
 		room: r, name: name, refuse: refuse, limited: l.Rate > 0 || l.Running > 0, capacity: l.Capacity, start: time.Now(), m: taskqueue.New[*Job](l, 0), session: me,
 		benches: map[machine.Session]*bench{}, lives: map[transport.ID]*life{}, waits: map[uint64]*wait{}, batches: map[uint64]func(BatchEnd){}, expected: map[string]*expected{},
@@ -86,7 +86,7 @@ func NewFastQueue(r *nodeapi.Room, name string, l Limits, refuse bool) *FastQueu
 	f.ctx, f.quit = context.WithCancel(context.Background())
 	if r.Links != nil {
 		f.origin = uint64(r.Links.ID())
-		r.SetRaw(KindProgress+name, f.progress)
+		r.SetRawHandler(KindProgress+name, f.progress)
 	} else {
 		f.origin = rand.Uint64()
 		f.self = f.seatLocked(NewWorker(r, runtime.GOMAXPROCS(0), nil, true))
@@ -94,7 +94,7 @@ func NewFastQueue(r *nodeapi.Room, name string, l Limits, refuse bool) *FastQueu
 		f.self.here.OnOfferChange(func() { f.offered(f.self) })
 		f.open()
 	}
-	r.Join((*guest)(f))
+	r.AddListener((*guest)(f))
 	queuesOf(r).add(f)
 	f.look()
 	return f
@@ -267,7 +267,7 @@ func (f *FastQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 		_ = w.Await(ctx)
 		f.mu.Lock()
 		f.m.Advance(f.now())
-		f.m.RemoveWorker(&f.out, b.session, f.room.Node)
+		f.m.RemoveWorker(&f.out, b.session, f.room.Name)
 		delete(f.benches, b.session)
 		if f.working--; f.working == 0 && f.self != nil {
 			f.offeredLocked(f.self)
@@ -585,6 +585,6 @@ func (f *FastQueue) tick() {
 }
 
 var (
-	_ Queue         = (*FastQueue)(nil)
-	_ nodeapi.Guest = (*guest)(nil)
+	_ Queue            = (*FastQueue)(nil)
+	_ nodeapi.Listener = (*guest)(nil)
 )

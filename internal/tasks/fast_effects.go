@@ -86,7 +86,7 @@ func (f *FastQueue) lease(s machine.Session, j *Job, l taskqueue.Lease) {
 	} else {
 		a = &Attempt{Context: &runner.Context{}} // actions may have kept the one before
 	}
-	a.Kind, a.Number, a.Timeout, a.From = j.spec.Kind, uint32(j.task.Attempts)+1, j.spec.Timeout, f.room.Node
+	a.Kind, a.Number, a.Timeout, a.From = j.spec.Kind, uint32(j.task.Attempts)+1, j.spec.Timeout, f.room.Name
 	a.To, a.name, a.epoch, a.job = b, name{f.origin, l.Number}, l.Epoch, j
 	a.CommandKey = j.id
 	j.now = a
@@ -146,7 +146,7 @@ func (b *bench) HandleReport(a *Attempt, rep *wire.Report) {
 	if j.now == a {
 		j.now = nil
 	}
-	f.reported(b, j, taskqueue.Lease{Number: a.name.number, Epoch: a.epoch}, rep, f.room.Node, a.values)
+	f.reported(b, j, taskqueue.Lease{Number: a.name.number, Epoch: a.epoch}, rep, f.room.Name, a.values)
 	f.unlock()
 }
 

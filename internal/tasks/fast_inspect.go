@@ -23,7 +23,7 @@ type queues struct {
 
 type queuesKey struct{}
 
-func queuesOf(r *nodeapi.Room) *queues {
+func queuesOf(r *nodeapi.Node) *queues {
 	return r.Value(queuesKey{}, func() any {
 		q := &queues{all: map[string]*FastQueue{}}
 		Serve(r, q.carryOut)
@@ -177,5 +177,5 @@ func (f *FastQueue) nodeLocked(s machine.Session) string {
 	case b.life != nil:
 		return b.life.node
 	}
-	return f.room.Node
+	return f.room.Name
 }

@@ -36,7 +36,7 @@ func (f *FastQueue) look() {
 		return
 	}
 	f.mu.Lock()
-	for _, m := range f.room.Handling(MemberKind(f.name)) {
+	for _, m := range f.room.MembersHandling(MemberKind(f.name)) {
 		id := transport.ID(m.Life)
 		if id == f.room.Links.ID() {
 			continue
@@ -48,7 +48,7 @@ func (f *FastQueue) look() {
 		}
 		l.ask()
 	}
-	for _, m := range f.room.Live() {
+	for _, m := range f.room.LiveMembers() {
 		if l := f.lives[transport.ID(m.Life)]; l != nil && l.suspect != (m.State == members.Suspect) {
 			l.suspect = !l.suspect
 			f.m.Advance(f.now())
@@ -165,7 +165,7 @@ func (b *bench) send(j *Job, l taskqueue.Lease) {
 // fail reports that an attempt could not be sent.
 func (x *lease) fail(err error) {
 	rep := fault.NeverRan(fault.Useless(err), 0)
-	x.b.f.reported(x.b, x.j, x.lease, &rep, x.b.f.room.Node, false)
+	x.b.f.reported(x.b, x.j, x.lease, &rep, x.b.f.room.Name, false)
 }
 
 // start sends the lease; input begins with its name.
@@ -285,7 +285,7 @@ func (x *lease) cancel() {
 }
 
 // Send sends one way, or not at all.
-func Send(r *nodeapi.Room, to transport.ID, kind string, input []byte) {
+func Send(r *nodeapi.Node, to transport.ID, kind string, input []byte) {
 	now, cancel := context.WithCancel(context.Background())
 	cancel() // it must not wait for room
 	_ = r.Links.Send(now, to, &wire.Command{Kind: kind, Input: input})

@@ -43,7 +43,7 @@ func (s *storing) Run() {
 	if err != nil {
 		j.away = nil
 		rep := fault.NeverRan(fmt.Errorf("input of %s: %w", j.spec.Kind, err), 0)
-		f.reported(x.b, j, x.lease, &rep, f.room.Node, false)
+		f.reported(x.b, j, x.lease, &rep, f.room.Name, false)
 		return
 	}
 	x.start(append(AppendLease(nil, x.lease), ref...))

@@ -60,7 +60,7 @@ type carrier struct {
 
 type carrierKey struct{}
 
-func carrierOf(r *nodeapi.Room) *carrier {
+func carrierOf(r *nodeapi.Node) *carrier {
 	return r.Value(carrierKey{}, func() any {
 		c := &carrier{}
 		none := func(*NodeRequest) (in Inspection) { return in }
@@ -71,9 +71,9 @@ func carrierOf(r *nodeapi.Room) *carrier {
 
 // Serve has orders to this node carried out by f, which answers with times in ms
 // since 1970.
-func Serve(r *nodeapi.Room, f func(*NodeRequest) Inspection) {
+func Serve(r *nodeapi.Node, f func(*NodeRequest) Inspection) {
 	carrierOf(r).f.Store(&f)
-	r.SetRaw(kindLook, func(in *transport.Inbound) {
+	r.SetRawHandler(kindLook, func(in *transport.Inbound) {
 		var o NodeRequest
 		if err := json.Unmarshal(in.Input, &o); err != nil {
 			in.Reply(fault.NeverRan(fmt.Errorf("%w: %w", fault.ErrInvalid, err), 0))
@@ -100,13 +100,13 @@ const lookTime = 2 * time.Second
 // All carries an NodeRequest out in this process and in those of all live nodes,
 // or of the one named. Those that have no such queues, or do not answer, are left
 // out; silent names the latter. Answers are by node, this one first.
-func AskNodes(ctx context.Context, r *nodeapi.Room, node string, o *NodeRequest) (all []NodeAnswer, silent []string, err error) {
+func AskNodes(ctx context.Context, r *nodeapi.Node, node string, o *NodeRequest) (all []NodeAnswer, silent []string, err error) {
 	if r.HasLeft() {
 		return nil, nil, fault.ErrLeft
 	}
-	if carry := *carrierOf(r).f.Load(); node == "" || node == r.Node {
+	if carry := *carrierOf(r).f.Load(); node == "" || node == r.Name {
 		if in := carry(o); len(in.Page.Executors) > 0 || in.Error != "" {
-			all = append(all, NodeAnswer{r.Node, in})
+			all = append(all, NodeAnswer{r.Name, in})
 		}
 	}
 	if r.Links == nil {
@@ -121,7 +121,7 @@ func AskNodes(ctx context.Context, r *nodeapi.Room, node string, o *NodeRequest)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var others []NodeAnswer
-	for _, m := range r.Live() {
+	for _, m := range r.LiveMembers() {
 		if id := transport.ID(m.Life); id != r.Links.ID() && (node == "" || node == m.Name) {
 			wg.Go(func() {
 				in, ok := askOne(ctx, r, id, b)
@@ -141,7 +141,7 @@ func AskNodes(ctx context.Context, r *nodeapi.Room, node string, o *NodeRequest)
 	return append(all, others...), silent, nil
 }
 
-func askOne(ctx context.Context, r *nodeapi.Room, id transport.ID, b []byte) (in ledger.Inspection, ok bool) {
+func askOne(ctx context.Context, r *nodeapi.Node, id transport.ID, b []byte) (in ledger.Inspection, ok bool) {
 	rep, err := r.Links.Do(ctx, id, &wire.Command{Kind: kindLook, Input: b}, lookTime)
 	switch {
 	case err != nil || rep.Outcome == wire.Unknown:
@@ -173,7 +173,7 @@ const (
 )
 
 // InspectLedger asks the hub, page by page. The node must not be alone.
-func InspectLedger(ctx context.Context, r *nodeapi.Room, q Query) iter.Seq2[Inspection, error] {
+func InspectLedger(ctx context.Context, r *nodeapi.Node, q Query) iter.Seq2[Inspection, error] {
 	return func(yield func(Inspection, error) bool) {
 		for q := q; ; {
 			in, err := r.Inspect(ctx, q)
@@ -199,7 +199,7 @@ type ExecutorInfo struct {
 
 // ListExecutors are the executors whose names begin with prefix: those in the ledger
 // first, each by name.
-func ListExecutors(ctx context.Context, r *nodeapi.Room, prefix string) (all []ExecutorInfo, err error) {
+func ListExecutors(ctx context.Context, r *nodeapi.Node, prefix string) (all []ExecutorInfo, err error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}

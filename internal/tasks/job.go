@@ -137,9 +137,9 @@ func (j *Job) ID() string {
 func (j *Job) AppendInput(b []byte) ([]byte, error) { return j.body.AppendInput(b) }
 
 // Report ends j with what a node reported. The bytes of r are only lent.
-func (j *Job) Report(r *nodeapi.Room, rep *wire.Report, node string) {
+func (j *Job) Report(r *nodeapi.Node, rep *wire.Report, node string) {
 	if rep.Outcome != wire.OK {
-		j.End(r.Error(*rep, node, j.Label()))
+		j.End(r.ReportError(*rep, node, j.Label()))
 		return
 	}
 	j.End(j.body.SetResult(rep.Payload))
@@ -147,18 +147,18 @@ func (j *Job) Report(r *nodeapi.Room, rep *wire.Report, node string) {
 
 // CancelledError is the error of a task that was cancelled. rep is what its last attempt reported, which only counts if the
 // outcome says that it failed; nil: nothing. attempts is how many were reported.
-func (j *Job) CancelledError(r *nodeapi.Room, outcome taskqueue.Outcome, attempts int, rep *wire.Report, node string) error {
+func (j *Job) CancelledError(r *nodeapi.Node, outcome taskqueue.Outcome, attempts int, rep *wire.Report, node string) error {
 	stopped := rep != nil && rep.Error != nil && rep.Error.Flags&fault.Cancelled != 0
 	switch {
 	case rep != nil && (outcome == taskqueue.Clean || outcome == taskqueue.Dirty):
-		err := r.Error(*rep, node, j.Label())
+		err := r.ReportError(*rep, node, j.Label())
 		if errors.Is(err, fault.ErrCancelled) {
 			return err
 		}
 		return fmt.Errorf("%w: %s: %w", fault.ErrCancelled, j.Title(), err) // it had failed by itself
 
 	case outcome == taskqueue.NeverRan && (attempts == 0 || attempts == 1 && stopped):
-		return r.Error(fault.NeverRan(fmt.Errorf("%w: it had not started", fault.ErrCancelled), fault.Cancelled), "", j.Label())
+		return r.ReportError(fault.NeverRan(fmt.Errorf("%w: it had not started", fault.ErrCancelled), fault.Cancelled), "", j.Label())
 	}
 	return fmt.Errorf("%w: %s", fault.ErrCancelled, j.Title())
 }

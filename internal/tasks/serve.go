@@ -33,7 +33,7 @@ import (
 // stand is where the queues of other processes find the workers of one executor
 // at this node.
 type stand struct {
-	room *nodeapi.Room
+	room *nodeapi.Node
 	name string
 
 	mu      sync.Mutex
@@ -48,14 +48,14 @@ type stand struct {
 
 type standKey string
 
-func standOf(r *nodeapi.Room, name string) *stand {
+func standOf(r *nodeapi.Node, name string) *stand {
 	return r.Value(standKey(name), func() any {
 		s := &stand{room: r, name: name, workers: map[uint64]*Worker{}, version: 1, fetching: map[*inbound]bool{}}
 		s.live = s.lives()
-		r.SetRaw(KindOffer+name, s.poll)
-		r.SetRaw(KindRecall+name, s.recall)
-		r.SetRaw("_task", refuse) // of a worker that is gone
-		r.Join(s)
+		r.SetRawHandler(KindOffer+name, s.poll)
+		r.SetRawHandler(KindRecall+name, s.recall)
+		r.SetRawHandler("_task", refuse) // of a worker that is gone
+		r.AddListener(s)
 		return s
 	}).(*stand) //nolint:forcetypeassert // it is ours
 }
@@ -68,7 +68,7 @@ func refuse(in *transport.Inbound) {
 
 // Join offers a worker of an executor to the queues of other processes, until leave
 // is called. A node that is alone has no others.
-func OfferWorker(r *nodeapi.Room, executor string, w *Worker) (leave func()) {
+func OfferWorker(r *nodeapi.Node, executor string, w *Worker) (leave func()) {
 	if r.Links == nil {
 		return func() {}
 	}
@@ -83,12 +83,12 @@ func (s *stand) join(w *Worker) (leave func()) {
 	s.workers[number] = w
 	s.mu.Unlock()
 	for _, kind := range kinds {
-		s.room.SetRaw(TaskPrefix(s.name, number)+kind, s.serve(w, kind))
+		s.room.SetRawHandler(TaskPrefix(s.name, number)+kind, s.serve(w, kind))
 	}
 	stop := w.OnOfferChange(s.changed)
 	s.changed()
 	if s.room.Offer(MemberKind(s.name), true) {
-		s.room.Told()
+		s.room.AnnounceKinds()
 	}
 	return func() {
 		stop()
@@ -97,10 +97,10 @@ func (s *stand) join(w *Worker) (leave func()) {
 		s.mu.Unlock()
 		s.changed()
 		for _, kind := range kinds {
-			s.room.SetRaw(TaskPrefix(s.name, number)+kind, nil)
+			s.room.SetRawHandler(TaskPrefix(s.name, number)+kind, nil)
 		}
 		if s.room.Offer(MemberKind(s.name), false) {
-			s.room.Told()
+			s.room.AnnounceKinds()
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (s *stand) offersLocked() []byte {
 
 // lives are those of this node and the others.
 func (s *stand) lives() map[uint64]bool {
-	ms := s.room.Live()
+	ms := s.room.LiveMembers()
 	live := make(map[uint64]bool, len(ms))
 	for _, m := range ms {
 		live[m.Life] = true
@@ -266,4 +266,4 @@ func (s *stand) Left() {
 	}
 }
 
-var _ nodeapi.Guest = (*stand)(nil)
+var _ nodeapi.Listener = (*stand)(nil)

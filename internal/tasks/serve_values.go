@@ -56,7 +56,7 @@ type standStoring struct {
 // Run implements runner.Task.
 func (t *standStoring) Run() {
 	x := t.x
-	defer x.stand.room.Free()
+	defer x.stand.room.Release()
 	ref, err := Store(context.WithoutCancel(x), x.stand.room, ValuesFast(x.stand.name), x.Name(), "out", t.payload)
 	rep := wire.Report{Outcome: wire.OK, Over: true, Payload: ref}
 	if err != nil {

@@ -56,7 +56,7 @@ func TooLarge(what, kind string, n int) error {
 func ValuesFast(executor string) string { return "fast:" + executor }
 
 // Store stores a value, and returns a reference to it. what tells a task's values apart.
-func Store(ctx context.Context, r *nodeapi.Room, executor, task, what string, val []byte) ([]byte, error) {
+func Store(ctx context.Context, r *nodeapi.Node, executor, task, what string, val []byte) ([]byte, error) {
 	if err := TooLarge("a value", "task "+task, len(val)); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func Ref(payload []byte) (wire.Ref, bool) {
 }
 
 // Fetch is the value that a reference is for.
-func Fetch(ctx context.Context, r *nodeapi.Room, ref wire.Ref) ([]byte, error) {
+func Fetch(ctx context.Context, r *nodeapi.Node, ref wire.Ref) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
 	b, err := r.Ledger.ValueStore().Get(ctx, ref.Name)
@@ -90,11 +90,11 @@ func Fetch(ctx context.Context, r *nodeapi.Room, ref wire.Ref) ([]byte, error) {
 
 // Drop drops a value that nobody needs any more, soon, on a goroutine of the node.
 // If ctx ends, or the servers do not answer, it is left to the hub.
-func Drop(ctx context.Context, r *nodeapi.Room, ref wire.Ref) { r.Pool.Go(&drop{ctx, r, ref.Name}) }
+func Drop(ctx context.Context, r *nodeapi.Node, ref wire.Ref) { r.Pool.Go(&drop{ctx, r, ref.Name}) }
 
 type drop struct {
 	ctx  context.Context //nolint:containedctx // a call that is on its way to a goroutine
-	r    *nodeapi.Room
+	r    *nodeapi.Node
 	name string
 }
 

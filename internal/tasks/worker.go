@@ -27,7 +27,7 @@ const (
 // Worker is what one call of Work has: slots, and the actions that it offers.
 // Make it with NewWorker; it is safe for concurrent use.
 type Worker struct {
-	room    *nodeapi.Room
+	room    *nodeapi.Node
 	slots   int
 	actions map[string]any // distgear.Handler, by kind
 	any     bool           // tasks of this process are run whatever their action
@@ -66,7 +66,7 @@ func (s *slot) begin(w *Worker, a *Attempt) {
 
 // NewWorker returns a worker with so many slots. The actions are distgear.Handlers
 // by kind. With whatever, tasks of this process are run if nobody named their action.
-func NewWorker(r *nodeapi.Room, slots int, actions map[string]any, whatever bool) *Worker {
+func NewWorker(r *nodeapi.Node, slots int, actions map[string]any, whatever bool) *Worker {
 	return &Worker{room: r, slots: slots, actions: actions, any: whatever, watch: map[int]func(){}, over: make(chan struct{})}
 }
 
@@ -204,7 +204,7 @@ func (w *Worker) exited(s *slot, inside *bool) {
 	v := recover() //nolint:revive // exited is what is deferred; a panic of what is around the action: a middleware, the text of its error
 	a := s.a
 	a.values = false
-	s.rep = w.room.Failed(a.Context, fault.Recovered(v, debug.Stack()))
+	s.rep = w.room.FailureReport(a.Context, fault.Recovered(v, debug.Stack()))
 	w.overLocked(s, a) // it has failed: nobody is to be told later
 	w.exits = true
 	w.free = append(w.free, s)
@@ -239,7 +239,7 @@ func (w *Worker) overLocked(s *slot, a *Attempt) (ended *Job) {
 	a.To.HandleReport(a, &s.rep)
 	s.rep = wire.Report{}
 	if s.held {
-		w.room.Free()
+		w.room.Release()
 	}
 	w.mu.Lock()
 	w.doneLocked(s)
@@ -250,7 +250,7 @@ func (w *Worker) overLocked(s *slot, a *Attempt) (ended *Job) {
 func (w *Worker) end(j *Job) {
 	if j != nil {
 		j.End(nil)
-		w.room.Free()
+		w.room.Release()
 		j.first.To.(*bench).f.told(1) //nolint:forcetypeassert // see FastQueue.submit
 	}
 }

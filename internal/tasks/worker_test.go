@@ -18,10 +18,10 @@ import (
 var errEnough = errors.New("enough")
 
 // testRoom is a node without a network, whose handlers are functions.
-func testRoom(t testing.TB) *nodeapi.Room {
-	r := &nodeapi.Room{Node: "a"}
-	r.Works = nodeapi.Works{
-		Pool: runner.New(), Hold: func() bool { return true }, Free: func() {}, Valid: func() bool { return true },
+func testRoom(t testing.TB) *nodeapi.Node {
+	r := &nodeapi.Node{Name: "a"}
+	r.Execution = nodeapi.Execution{
+		Pool: runner.New(), Hold: func() bool { return true }, Release: func() {}, LeaseValid: func() bool { return true },
 		Serve: func(ctx context.Context, _ *runner.Context, h any, _ *wire.Command, _ string) wire.Report {
 			h.(func(context.Context))(ctx)
 			return wire.Report{Outcome: wire.OK, Over: true}

@@ -62,7 +62,7 @@ const (
 
 // Host is the node.
 type Config struct {
-	Room *nodeapi.Room
+	Room *nodeapi.Node
 	Runs Runs
 	// Serve calls the handler of a run's event, and returns when it has. An error
 	// says that the handler never came to the run: somebody before it refused.
@@ -121,7 +121,7 @@ func New(h Config) *Client {
 	d.ctx, d.cancel = context.WithCancelCause(context.Background())
 	d.acks.pool = h.Room.Pool
 	d.obj = h.Room.Ledger.Object(proto.KindExecutor, ExecutorName, 0, d)
-	h.Room.Join((*guest)(d))
+	h.Room.AddListener((*guest)(d))
 	h.Room.Value(deskKey{}, func() any { return d })
 	return d
 }
@@ -129,7 +129,7 @@ func New(h Config) *Client {
 type deskKey struct{}
 
 // Of is the desk of a node; nil: it has none.
-func ClientOf(r *nodeapi.Room) *Client {
+func ClientOf(r *nodeapi.Node) *Client {
 	d, _ := r.Value(deskKey{}, func() any { return (*Client)(nil) }).(*Client)
 	return d
 }

@@ -143,7 +143,7 @@ func (d *Client) lease(o *proto.Output) error {
 	if leaving || !held {
 		a.giveBack()
 		if held {
-			d.h.Room.Free()
+			d.h.Room.Release()
 		}
 		return nil
 	}
@@ -161,7 +161,7 @@ func (d *Client) here(at time.Time) time.Time {
 
 // Run implements runner.Task.
 func (a *owned) Run() {
-	defer a.d.h.Room.Free()
+	defer a.d.h.Room.Release()
 	a.CommandKey = a.given.ID
 	if err := a.given.fetch(a.d); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {
 		a.park(err.Error())
@@ -324,7 +324,7 @@ func (a *owned) give(x *runlog.Entry, g *journal.Release) {
 	switch g.Reason {
 	case journal.Finished:
 		x.Why, x.Outcome = runlog.Ended, taskqueue.Outcome(g.Report.Outcome)
-		x.Report = appendReport(nil, a.d.h.Room.Node, &g.Report)
+		x.Report = appendReport(nil, a.d.h.Room.Name, &g.Report)
 		x.Keep = nested(string(a.id))
 		if s := record.RunState(g.State); s == record.RolledBack || s == record.Cancelled { // else the outcome says all
 			x.State = g.State

@@ -142,7 +142,7 @@ func (d *Client) handled(kind string) bool {
 	d.mu.Lock()
 	here := slices.Contains(d.kinds, kind)
 	d.mu.Unlock()
-	return here || d.h.Room.Handling != nil && len(d.h.Room.Handling(KindPrefix+kind)) > 0
+	return here || d.h.Room.MembersHandling != nil && len(d.h.Room.MembersHandling(KindPrefix+kind)) > 0
 }
 
 // Reason is why a run is parked: the whole text, if its owner has said so.

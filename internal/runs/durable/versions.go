@@ -34,11 +34,11 @@ type passed struct {
 // passOn leaves a run to another node that handles its event and has not had it; false: there is
 // none.
 func (d *Client) passOn(a *owned) bool {
-	if d.h.Room.Ledger.Alone() || d.h.Room.Handling == nil {
+	if d.h.Room.Ledger.Alone() || d.h.Room.MembersHandling == nil {
 		return false
 	}
 	kind, id := a.given.Kind, a.given.ID
-	others := slices.DeleteFunc(slices.Clone(d.h.Room.Handling(KindPrefix+kind)), func(m *members.Member) bool { return m.Name == d.h.Room.Node })
+	others := slices.DeleteFunc(slices.Clone(d.h.Room.MembersHandling(KindPrefix+kind)), func(m *members.Member) bool { return m.Name == d.h.Room.Name })
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := &d.passed
