@@ -97,3 +97,7 @@ func (n *Node) mapped() *membership.Map {
 		Anyone: n.cfg.Serve == "" && n.cfg.Hub == "",
 	}
 }
+
+// NodeName is the name of a node, unique in its cluster. It is an alias, so that a program need not
+// import package cluster for it.
+type NodeName = cluster.NodeName

@@ -224,3 +224,6 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 func (n *Node) TerminateRun(ctx context.Context, id record.RunID, reason string) error {
 	return n.events.Terminate(ctx, string(id), reason)
 }
+
+// RunID identifies a run. It is an alias, so that a program need not import package record for it.
+type RunID = record.RunID

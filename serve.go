@@ -310,3 +310,17 @@ func (n *Node) request(ctx context.Context, at membership.Place, kind string, in
 	err = n.ask(ctx, &at, s, lost, &r)
 	return r, err
 }
+
+// StepKeyOf returns the idempotency key that the Do and the Undo of a step share, in all their
+// attempts. With it an Undo can name the request that Do made, even if Do's result never arrived:
+//
+//	Do: func(ctx context.Context, o Order) (Receipt, error) {
+//		return bank.Charge(ctx, distgear.StepKeyOf(ctx), o.Price)
+//	},
+//	Undo: func(ctx context.Context, _ distgear.Did[Order, Receipt]) error {
+//		return bank.Refund(ctx, distgear.StepKeyOf(ctx))
+//	},
+//
+// It is [KeyOf] without a final "/do" or "/undo". So it is empty for a plain [Action.Call] and
+// outside of handlers.
+func StepKeyOf(ctx context.Context) string { return wire.StepKey(KeyOf(ctx)) }
