@@ -14,10 +14,10 @@ import (
 	"github.com/distgear/distgear/internal/address"
 )
 
-// Until a server answers, the log says that it is tried: after this, then so often.
+// While no server answers, a warning is logged after firstWarnAfter, then every warnInterval.
 const (
-	waitingAfter = time.Second
-	waitingAgain = 10 * time.Second
+	firstWarnAfter = time.Second
+	warnInterval   = 10 * time.Second
 )
 
 // ConnConfig says where to connect.
@@ -25,7 +25,7 @@ type ConnConfig struct {
 	URLs        string       // comma separated nats:// addresses
 	Server      *Server      // connect inside the process instead; wins over URLs
 	Token       string       // ignored with Server
-	Credentials string       // files with what a NATS of others asks for, comma separated, as in hub.Config; ignored with Server
+	Credentials string       // comma separated files for an external NATS, as in hub.Config; ignored with Server
 	Name        string       // shown by NATS tools
 	OnUp        func()       // called after each reconnection; must not block
 	OnDown      func(error)  // called when the connection breaks; must not block
@@ -33,48 +33,50 @@ type ConnConfig struct {
 	Logger      *slog.Logger // nil means slog.Default()
 }
 
-// ErrDenied is of a subject that the server's permissions refuse to this user.
+// ErrDenied means that the server's permissions refuse a subject to this user.
 var ErrDenied = errors.New("the NATS server's permissions refuse")
 
-// Conn is a connection. It is safe for concurrent use.
+// Conn is a connection to a NATS server, which reconnects by itself. It is safe for concurrent use.
 type Conn struct {
 	nc     *nats.Conn
-	finder *finder // nil within the process
+	dialer *dialer // nil for a server in this process
 	log    *slog.Logger
-	closed chan struct{}
+	closed chan struct{} // closed when the NATS client has shut down
 }
 
-// Dial connects. It tries until ctx ends when nobody answers, and says in the log
-// that it does. It fails at once when the token or the credentials are refused, or an
-// address is none.
+// Dial connects to a server. While no server answers, it logs warnings and retries until ctx ends.
+// It fails at once if an address is invalid, or if the token or the credentials are refused.
 func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
+
 	c := &Conn{log: cfg.Logger, closed: make(chan struct{})}
 	opts := c.options(&cfg)
 	if cfg.Server != nil {
-		return c, c.within(ctx, cfg.Server, opts)
+		return c, c.connectInProcess(ctx, cfg.Server, opts)
 	}
 
 	servers, err := address.Servers(cfg.URLs)
 	if err != nil {
 		return nil, err
 	}
-	id, err := identify(&cfg)
+	id, err := loadIdentity(&cfg)
 	if err != nil {
 		return nil, err
 	}
-	c.finder = newFinder(servers, cfg.Logger)
+
+	c.dialer = newDialer(servers, cfg.Logger)
 	opts = append(opts, id.options...)
-	opts = append(opts, nats.PingInterval(pingEvery(len(servers))), nats.SetCustomDialer(c.finder), nats.SkipHostLookup(), nats.ReconnectToServer(c.finder.next))
+	opts = append(opts, nats.PingInterval(pingInterval(len(servers))), nats.SetCustomDialer(c.dialer), nats.SkipHostLookup(), nats.ReconnectToServer(c.dialer.nextServer))
 	if err := c.connect(ctx, address.Redact(cfg.URLs), id, opts); err != nil {
-		c.finder.close()
+		c.dialer.close()
 		return nil, err
 	}
 	return c, nil
 }
 
+// options returns the client options that in-process and network connections share.
 func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 	return []nats.Option{
 		nats.Name(cfg.Name),
@@ -84,7 +86,7 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 		nats.ReconnectBufSize(-1), // stale commands must not be sent later
 		nats.IgnoreAuthErrorAbort(),
 		nats.MaxPingsOutstanding(2),
-		nats.Timeout(dialPatience),
+		nats.Timeout(dialTimeout),
 		nats.SkipSubjectValidation(),
 		nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
@@ -103,7 +105,7 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 				subject = s.Subject
 			}
 			if errors.Is(err, nats.ErrPermissionViolation) {
-				err = denied(err)
+				err = deniedError(err)
 				if cfg.OnDenied != nil {
 					cfg.OnDenied(err)
 				}
@@ -113,19 +115,20 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 	}
 }
 
-// denied names what the server's permissions refuse: "Publish to" or "Subscription
-// to", and the subject.
-func denied(err error) error {
+// deniedError converts a permission violation into an ErrDenied that names the refused operation
+// ("Publish to" or "Subscription to") and the subject.
+func deniedError(err error) error {
 	_, what, _ := strings.Cut(err.Error(), "Permissions Violation for ")
 	return fmt.Errorf("%w %s: allow this user to publish to dg.>, $JS.API.>, $JS.ACK.>, $JS.FC.> and $O.>, and to subscribe to dg.> and _INBOX.>", ErrDenied, what)
 }
 
-// within connects to a server in this process.
-func (c *Conn) within(ctx context.Context, s *Server, opts []nats.Option) (err error) {
-	opts = append(opts, nats.PingInterval(pingEvery(1)), nats.InProcessServer(s.s))
+// connectInProcess connects to a server in this process.
+func (c *Conn) connectInProcess(ctx context.Context, s *Server, opts []nats.Option) (err error) {
+	opts = append(opts, nats.PingInterval(pingInterval(1)), nats.InProcessServer(s.nats))
 	if s.token != "" {
 		opts = append(opts, nats.Token(s.token))
 	}
+
 	for {
 		if c.nc, err = nats.Connect(nats.DefaultURL, opts...); err == nil { // the address is not dialled
 			return nil
@@ -138,37 +141,38 @@ func (c *Conn) within(ctx context.Context, s *Server, opts []nats.Option) (err e
 	}
 }
 
-// connect takes the first server that answers and admits this user.
+// connect connects to the first server that answers and admits this user.
 func (c *Conn) connect(ctx context.Context, urls string, id *identity, opts []nats.Option) error {
-	told := time.Now().Add(waitingAfter - waitingAgain)
-	open := c.finder.given // those that have not refused
+	lastWarning := time.Now().Add(firstWarnAfter - warnInterval)
+	candidates := c.dialer.configured // the servers that have not refused this user
 	var refused error
 	for {
-		look, cancel := context.WithTimeout(ctx, dialPatience)
-		s, err := c.finder.find(look, open, "")
+		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+		s, err := c.dialer.dialAny(dialCtx, candidates, "")
 		cancel()
 		if err == nil {
-			if c.nc, err = c.finder.hand(s, opts); err == nil {
-				if n := c.MaxPayload(); n < leastPayload { // a websocket tells only now
+			if c.nc, err = c.dialer.newClient(s, opts); err == nil {
+				if n := c.MaxPayload(); n < minServerPayload { // over a websocket the limit is known only now
 					c.nc.Close()
-					return tooSmall(s.url.Host, n)
+					return payloadLimitError(s.url.Host, n)
 				}
 				return nil
 			}
-			if !passes(err) {
-				refused = id.refused(urls, err)
-				open = without(open, s.url)
+			if !isTransient(err) {
+				refused = id.explainRefusal(urls, err)
+				candidates = without(candidates, s.url)
 			}
 		}
-		if errors.Is(err, errSmall) {
+
+		if errors.Is(err, errPayloadLimit) {
 			return err
 		}
-		if refused != nil && (err != nil && passes(err) || len(open) == 0) { // nobody else is there to ask
+		if refused != nil && (err != nil && isTransient(err) || len(candidates) == 0) { // no other server is reachable
 			return refused
 		}
 
-		if time.Since(told) >= waitingAgain {
-			told = time.Now()
+		if time.Since(lastWarning) >= warnInterval {
+			lastWarning = time.Now()
 			c.log.Warn("no NATS server answers: trying again until one does (is the hub running? start one with `distgear hub`)", "urls", urls, "err", err)
 		}
 		select {
@@ -179,10 +183,10 @@ func (c *Conn) connect(ctx context.Context, urls string, id *identity, opts []na
 	}
 }
 
-// pingEvery is how often a server is asked whether it is there; the third time
-// without an answer to the first another one is tried. Where there are others that is
-// worth more than patience with a slow road.
-func pingEvery(servers int) time.Duration {
+// pingInterval returns how often the client pings its server. When the third ping is due and the
+// first is still unanswered, the client reconnects. With several servers, a quick failover is
+// worth more than tolerance of a slow network.
+func pingInterval(servers int) time.Duration {
 	if servers > 1 {
 		return 500 * time.Millisecond
 	}
@@ -195,43 +199,46 @@ func (c *Conn) Publish(subject string, data []byte) error {
 	return c.nc.Publish(subject, data)
 }
 
-// Settle returns when what was published has been written to the socket, or
-// after a few turns of the scheduler. Whoever publishes in batches calls it
-// before making up the next one: what piles up meanwhile travels together.
+// Settle waits until published messages have been written to the socket, but at most for a few
+// turns of the scheduler. A publisher calls it before it builds the next batch, so that the data
+// that accumulates meanwhile travels in one message.
 func (c *Conn) Settle() {
 	for range maxTurns {
-		if n, err := c.nc.Buffered(); err != nil || n == 0 { // it waits for a write that is under way
+		if n, err := c.nc.Buffered(); err != nil || n == 0 { // Buffered waits for a write in progress
 			return
 		}
 		runtime.Gosched()
 	}
 }
 
-// Gather returns when no turn of the scheduler brings more of what size tells, or after a few: what is
-// ready to be sent joins what is published next.
+// Gather yields to the scheduler until size stops changing, at most maxTurns times. Goroutines
+// that are about to send can thus add their data to the next batch.
 func (c *Conn) Gather(size func() int) {
-	for turn, had := 0, -1; turn < maxTurns; turn++ {
+	for turn, previous := 0, -1; turn < maxTurns; turn++ {
 		n := size()
-		if n == had {
+		if n == previous {
 			return
 		}
-		had = n
+		previous = n
 		runtime.Gosched()
 	}
 }
 
-// maxTurns is how many turns of the scheduler who publishes waits for at most.
+// maxTurns is how often Settle and Gather yield to the scheduler at most.
 const maxTurns = 4
 
-// MaxPayload is the largest message the server takes, in bytes.
+// MaxPayload returns the size of the largest message that the server accepts, in bytes.
 func (c *Conn) MaxPayload() int { return int(c.nc.MaxPayload()) }
 
-// Up tells whether the connection stands now.
+// Up reports whether the connection is established.
 func (c *Conn) Up() bool { return c.nc.IsConnected() }
 
-// Subscribe calls f with each message, one after the other, from one goroutine
-// of the connection; f must not block. The data belongs to f. When it returns,
-// the server knows of the subscription. The answer ends it.
+// ServerVersion returns the version of the connected NATS server, or "" if there is none.
+func (c *Conn) ServerVersion() string { return c.nc.ConnectedServerVersion() }
+
+// Subscribe calls f with each message, in order, on one goroutine of the connection. f owns the
+// data and must not block. When Subscribe returns, the server knows of the subscription; stop ends
+// it.
 func (c *Conn) Subscribe(subject string, f func(data []byte)) (stop func(), err error) {
 	return c.subscribe(subject, func(m *nats.Msg) { f(m.Data) })
 }
@@ -241,27 +248,30 @@ func (c *Conn) subscribe(subject string, f nats.MsgHandler) (stop func(), err er
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
-	// Bounded by the credits of the links, not here: what NATS drops is lost.
+
+	// No limit here, because messages that NATS drops are lost. The transport's flow control bounds
+	// the queue.
 	if err := s.SetPendingLimits(-1, -1); err != nil {
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
+
 	if err := c.nc.FlushTimeout(5 * time.Second); err != nil {
 		_ = s.Unsubscribe() // fails only when the connection is closed
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
-	if err := c.refusal("Subscription", subject); err != nil {
+	if err := c.lastDenial("Subscription", subject); err != nil {
 		_ = s.Unsubscribe() // the server does not know of it
 		return nil, err
 	}
 	return func() { _ = s.Unsubscribe() }, nil // fails only when the connection is closed
 }
 
-// refusal returns an ErrDenied if the server's last word, before it answered a flush, was that it
-// refuses a subject.
-func (c *Conn) refusal(what, subject string) error {
+// lastDenial returns an ErrDenied if the server's last error refused this operation on the
+// subject. The caller flushes first, so that the error has arrived.
+func (c *Conn) lastDenial(op, subject string) error {
 	err := c.nc.LastError()
-	if errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), fmt.Sprintf("%s to %q", what, subject)) {
-		return denied(err)
+	if errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), fmt.Sprintf("%s to %q", op, subject)) {
+		return deniedError(err)
 	}
 	return nil
 }
@@ -275,19 +285,20 @@ func (c *Conn) MayPublish(ctx context.Context, subject string) error {
 	if err := c.Flush(ctx); err != nil {
 		return err
 	}
-	return c.refusal("Publish", subject)
+	return c.lastDenial("Publish", subject)
 }
 
-// Flush waits until the server has taken up what was published before.
+// Flush waits until the server has processed all messages published before.
 func (c *Conn) Flush(ctx context.Context) error {
-	if _, has := ctx.Deadline(); !has { // the client takes no other
+	if _, has := ctx.Deadline(); !has { // the NATS client requires a deadline
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Hour)
 		defer cancel()
 	}
+
 	err := c.nc.FlushWithContext(ctx)
 	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx) // the client tells only that somebody gave up
+		return context.Cause(ctx) // the NATS client reports only ctx.Err
 	}
 	return err
 }
@@ -296,7 +307,7 @@ func (c *Conn) Flush(ctx context.Context) error {
 func (c *Conn) Close() {
 	c.nc.Close()
 	<-c.closed
-	if c.finder != nil {
-		c.finder.close()
+	if c.dialer != nil {
+		c.dialer.close()
 	}
 }

@@ -97,7 +97,7 @@ func TestDial_DeadAddresses(t *testing.T) {
 		b.Close()
 	}
 	<-up
-	if second := time.Since(began); first > dialPatience || second > dialPatience {
+	if second := time.Since(began); first > dialTimeout || second > dialTimeout {
 		t.Errorf("connected after %v, and to another server after %v", first, second)
 	} else {
 		t.Logf("connected after %v, and to another server after %v", first, second)
@@ -114,7 +114,7 @@ func pair(t *testing.T, token string, tier Tier) []*Server {
 			Listen: "127.0.0.1:0", Token: token, Tier: tier, Cluster: &Cluster{Server: fmt.Sprint("s", i), Listen: route, Routes: routes},
 		}))
 	}
-	for all[0].s.NumRoutes() == 0 || all[1].s.NumRoutes() == 0 {
+	for all[0].nats.NumRoutes() == 0 || all[1].nats.NumRoutes() == 0 {
 		if t.Context().Err() != nil {
 			t.Fatal("the servers do not meet")
 		}

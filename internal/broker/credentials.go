@@ -16,19 +16,20 @@ import (
 
 // identity is what a client presents to a server.
 type identity struct {
-	options []nats.Option
-	what    string // in words; empty: nothing
+	options     []nats.Option
+	description string // for error messages; empty if there is no JWT, nkey or token
 }
 
-// identify reads the token and the files with credentials. A file tells by what is in
-// it what it is for, so that one setting is enough: a user's JWT with its seed (a creds file),
-// the seed of an nkey, a private key, the certificate that belongs to it, or
-// certificates of authorities that servers are trusted by.
-func identify(cfg *ConnConfig) (*identity, error) {
+// loadIdentity reads the token and the credential files. The kind of each file is detected from
+// its content, so that one setting is enough. A file holds a user's JWT with its seed (a creds
+// file), the seed of an nkey, a private key, that key's certificate, or the certificates of trusted
+// authorities.
+func loadIdentity(cfg *ConnConfig) (*identity, error) {
 	token, err := address.Token(cfg.Token)
 	if err != nil {
 		return nil, err
 	}
+
 	id := &identity{}
 	var keys, certificates []string
 	for name := range strings.SplitSeq(cfg.Credentials, ",") {
@@ -39,17 +40,19 @@ func identify(cfg *ConnConfig) (*identity, error) {
 		if err != nil {
 			return nil, fmt.Errorf("credentials: %w", err)
 		}
+
 		text, known := string(data), false
 		switch {
 		case strings.Contains(text, "BEGIN NATS USER JWT"):
-			id.options, id.what, known = append(id.options, nats.UserCredentials(name)), "the credentials in "+name, true
+			id.options, id.description, known = append(id.options, nats.UserCredentials(name)), "the credentials in "+name, true
 		case strings.Contains(text, "NKEY SEED") || strings.HasPrefix(strings.TrimSpace(text), "SU"):
 			o, err := nats.NkeyOptionFromSeed(name)
 			if err != nil {
 				return nil, fmt.Errorf("credentials: %s holds no seed of a user's nkey: %w", name, err)
 			}
-			id.options, id.what, known = append(id.options, o), "the nkey in "+name, true
+			id.options, id.description, known = append(id.options, o), "the nkey in "+name, true
 		}
+
 		for block, rest := pem.Decode(data); block != nil && !known; block, rest = pem.Decode(rest) {
 			if strings.HasSuffix(block.Type, "PRIVATE KEY") {
 				keys = append(keys, name)
@@ -62,33 +65,35 @@ func identify(cfg *ConnConfig) (*identity, error) {
 			return nil, fmt.Errorf("credentials: %s is none that is known: want a creds file, the seed of an nkey, or certificates and a private key as PEM", name)
 		}
 	}
-	if err := id.secure(keys, certificates); err != nil {
+
+	if err := id.addTLSOptions(keys, certificates); err != nil {
 		return nil, err
 	}
-	if token != "" && id.what == "" { // a JWT or an nkey is enough, and the token no business of that server
-		id.options, id.what = append(id.options, nats.Token(token)), "the token"
+	if token != "" && id.description == "" { // a server that gets a JWT or an nkey must not learn the token
+		id.options, id.description = append(id.options, nats.Token(token)), "the token"
 	}
 	return id, nil
 }
 
-// secure takes the certificate that belongs to the key as this client's, and trusts the
-// others.
-func (id *identity) secure(keys, certificates []string) error {
+// addTLSOptions uses the certificate that matches the key as the client certificate, and the other
+// certificates as trusted authorities.
+func (id *identity) addTLSOptions(keys, certificates []string) error {
 	var trusted []string
 	pairs := 0
 	for _, cert := range certificates {
-		mine := false
+		hasKey := false
 		for _, key := range keys {
 			if _, err := tls.LoadX509KeyPair(cert, key); err == nil {
 				id.options = append(id.options, nats.ClientCert(cert, key))
-				mine = true
+				hasKey = true
 				pairs++
 			}
 		}
-		if !mine {
+		if !hasKey {
 			trusted = append(trusted, cert)
 		}
 	}
+
 	if len(trusted) > 0 {
 		id.options = append(id.options, nats.RootCAs(trusted...))
 	}
@@ -99,8 +104,9 @@ func (id *identity) secure(keys, certificates []string) error {
 	return nil
 }
 
-// refused tells in the user's words why a server did not admit this client.
-func (id *identity) refused(urls string, err error) error {
+// explainRefusal returns an error that says why a server did not admit this client, and which
+// setting to change.
+func (id *identity) explainRefusal(urls string, err error) error {
 	user := strings.Contains(urls, "@")
 	switch {
 	case !errors.Is(err, nats.ErrAuthorization) && !errors.Is(err, nats.ErrAuthExpired) && !errors.Is(err, nats.ErrAuthRevoked) && !errors.Is(err, nats.ErrAccountAuthExpired):
@@ -110,18 +116,18 @@ func (id *identity) refused(urls string, err error) error {
 		return fmt.Errorf("connect to NATS at %s: %w", urls, err)
 	case user:
 		return fmt.Errorf("NATS at %s refused the user and password in the address: %w", urls, err)
-	case id.what == "the token":
+	case id.description == "the token":
 		return fmt.Errorf("NATS at %s refused the token: set Token (DISTGEAR_TOKEN) to the hub's", urls)
-	case id.what == "":
+	case id.description == "":
 		return fmt.Errorf("NATS at %s refused the token, since there is none: set Token (DISTGEAR_TOKEN) to the hub's; for a NATS of others Credentials (DISTGEAR_CREDENTIALS), or nats://user:password@host", urls)
 	}
-	return fmt.Errorf("NATS at %s refused %s: %w", urls, id.what, err)
+	return fmt.Errorf("NATS at %s refused %s: %w", urls, id.description, err)
 }
 
-// passes tells whether an error may be over when the server is asked again.
-func passes(err error) bool {
+// isTransient reports whether another attempt to connect may succeed after err.
+func isTransient(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return false // of TLS: no certificate, say
+		return false // a TLS alert, such as for a missing certificate
 	}
 	if errors.Is(err, nats.ErrNoServers) || errors.Is(err, nats.ErrTimeout) {
 		return true

@@ -2,5 +2,5 @@
 
 package broker
 
-// freeBytes does not know.
+// freeBytes returns false: the free space is unknown on this system.
 func freeBytes(string) (int64, bool) { return 0, false }

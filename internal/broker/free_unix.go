@@ -4,7 +4,7 @@ package broker
 
 import "syscall"
 
-// freeBytes is how much may be written to the disk of a directory; false: not known.
+// freeBytes returns the free space on the disk of a directory, and whether it is known.
 func freeBytes(dir string) (int64, bool) {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {

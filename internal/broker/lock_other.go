@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// flock refuses: a store that two servers may open loses what they acknowledge.
+// flock always fails on this system: a store that two servers can open loses acknowledged records.
 func flock(string) (*os.File, error) {
 	return nil, errors.New("this system has no lock on files that distgear knows")
 }

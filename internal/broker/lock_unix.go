@@ -8,17 +8,18 @@ import (
 	"syscall"
 )
 
-// flock takes the file for this process until the file is closed, or says
-// that another has it.
+// flock opens a file and locks it until it is closed. It returns errLocked if the file is locked
+// already.
 func flock(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close() // nothing was written
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, errTaken
+			return nil, errLocked
 		}
 		return nil, err
 	}

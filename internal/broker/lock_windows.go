@@ -6,18 +6,19 @@ import (
 	"syscall"
 )
 
-// flock takes the file for this process until the file is closed, or says
-// that another has it: nobody else can open it.
+// flock opens a file without sharing, which locks it until it is closed. It returns errLocked if
+// the file is open already.
 func flock(path string) (*os.File, error) {
 	name, err := syscall.UTF16PtrFromString(path)
 	if err != nil {
 		return nil, err
 	}
+
 	const sharingViolation = syscall.Errno(32)
 	h, err := syscall.CreateFile(name, syscall.GENERIC_READ|syscall.GENERIC_WRITE, 0, nil, syscall.OPEN_ALWAYS, syscall.FILE_ATTRIBUTE_NORMAL, 0)
 	switch {
 	case errors.Is(err, sharingViolation):
-		return nil, errTaken
+		return nil, errLocked
 	case err != nil:
 		return nil, err
 	}

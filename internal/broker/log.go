@@ -14,13 +14,13 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// The errors of a log. Of an append each of them means unknown: the record may
-// be in the log, or come into it later. Read before deciding.
+// The errors of a log. For an append, each means that the outcome is unknown: the record may be in
+// the log, or enter it later. Read the log before deciding.
 var (
-	ErrConflict    = errors.New("the log does not end where expected") // also told when it does: rejections are no information
+	ErrConflict    = errors.New("the log does not end where expected") // may be spurious: a rejection proves nothing
 	ErrUnavailable = errors.New("the log does not answer")             // no leader, no connection, no time left
 	ErrStorage     = errors.New("the log cannot store")                // disk full, limit reached, store broken
-	ErrTruncated   = errors.New("the log begins later than that")      // what was asked for was purged
+	ErrTruncated   = errors.New("the log begins later than that")      // the requested record was purged
 	ErrDamaged     = errors.New("records are missing in the log")      // deleted by hand, or a broken store
 	ErrGone        = errors.New("the log does not exist")              // deleted, or kept in the memory of a server that ended
 )
@@ -29,7 +29,7 @@ var (
 // findings on 2.12.1 and the fixes since.
 var minVersion = [3]int{2, 15, 2}
 
-// LogConfig says which log.
+// LogConfig describes a log.
 type LogConfig struct {
 	Name     string // letters, digits, '-' and '_'
 	Subject  string // nobody else publishes there
@@ -37,40 +37,41 @@ type LogConfig struct {
 	Memory   bool   // keep it in memory only
 	MaxBytes int64  // when it is full, appends fail with ErrStorage; zero: no limit but the server's
 
-	alone, mute time.Duration // instead of alonePatience and mutePatience, if they are not zero
+	fewPeersTimeout, noAnswerTimeout time.Duration // if not zero, they replace fewPeersTimeout and noAnswerTimeout
 }
 
 // Log is one replicated sequence of records, numbered from 1. It is safe for
 // concurrent use.
 type Log struct {
-	c   *Conn
-	cfg LogConfig
-	js  jetstream.JetStream
+	conn *Conn
+	cfg  LogConfig
+	js   jetstream.JetStream
 
-	ackHead []byte // how its acknowledgements begin
+	ackPrefix []byte // the first bytes of a successful acknowledgement
 }
 
-// Bounds tells what a log holds.
+// Bounds describes the records and the replicas of a log.
 type Bounds struct {
 	First, Last uint64 // sequence numbers; Last is First-1 when it holds nothing
 	Bytes       uint64
 	Replicas    int
 	Memory      bool
-	Behind      []string // servers that run and whose replica is not kept up
+	Behind      []string // running servers whose replica lags
 }
 
-// OpenLog opens a log and creates it when there is none. It tries until ctx
-// ends while the servers are not ready, and fails at once when the log there is
-// another than asked for, or the server is too old.
+// OpenLog opens a log, and creates it if it does not exist. While the servers are not ready, it
+// retries until ctx ends. It fails at once if the existing log does not match cfg, or if the server
+// is too old.
 func OpenLog(ctx context.Context, c *Conn, cfg LogConfig) (*Log, error) {
 	cfg.Replicas = cmp.Or(cfg.Replicas, 1)
 	js, err := jetstream.New(c.nc, jetstream.WithDefaultTimeout(2*time.Second))
 	if err != nil {
 		return nil, fmt.Errorf("log %s: %w", cfg.Name, err)
 	}
-	l := &Log{c: c, cfg: cfg, js: js, ackHead: fmt.Appendf(nil, `{"stream":"%s","seq":`, cfg.Name)}
-	err = l.until(ctx, func() (again bool, err error) {
-		if v := c.nc.ConnectedServerVersion(); v != "" && !recent(v) {
+
+	l := &Log{conn: c, cfg: cfg, js: js, ackPrefix: fmt.Appendf(nil, `{"stream":"%s","seq":`, cfg.Name)}
+	err = l.retry(ctx, func() (again bool, err error) {
+		if v := c.nc.ConnectedServerVersion(); v != "" && !versionSupported(v) {
 			return false, fmt.Errorf("nats-server %s loses what it acknowledged; run %d.%d.%d or newer", v, minVersion[0], minVersion[1], minVersion[2])
 		}
 		return l.open(ctx)
@@ -78,69 +79,71 @@ func OpenLog(ctx context.Context, c *Conn, cfg LogConfig) (*Log, error) {
 	switch {
 	case err == nil:
 		return l, nil
-	case full(err) && ctx.Err() == nil:
-		return nil, fmt.Errorf("log %s: %w: %w (%s)", cfg.Name, ErrStorage, err, advice(err))
+	case isStorageError(err) && ctx.Err() == nil:
+		return nil, fmt.Errorf("log %s: %w: %w (%s)", cfg.Name, ErrStorage, err, openAdvice(err))
 	}
 	return nil, fmt.Errorf("log %s: %w", cfg.Name, err)
 }
 
-// until calls try until it succeeds, until its error is one that stays, or until ctx ends. Servers that do not answer, or
-// not yet, are tried again; after a while the program's log says what is missing.
-func (l *Log) until(ctx context.Context, try func() (again bool, err error)) error {
-	said := time.Now().Add(openingAfter - waitingAgain)
+// retry calls try until it succeeds, it fails with again false, or ctx ends. After a while, retry
+// logs warnings that say what is missing.
+func (l *Log) retry(ctx context.Context, try func() (again bool, err error)) error {
+	lastWarning := time.Now().Add(openWarnAfter - warnInterval)
 	for {
 		again, err := try()
 		if err == nil || !again {
 			return err
 		}
-		if time.Since(said) >= waitingAgain {
-			said = time.Now()
-			l.c.log.Warn("the ledger's log cannot be opened yet: trying again until it can", "log", l.cfg.Name, "replicas", l.cfg.Replicas, "err", err, "do", advice(err))
+
+		if time.Since(lastWarning) >= warnInterval {
+			lastWarning = time.Now()
+			l.conn.log.Warn("the ledger's log cannot be opened yet: trying again until it can", "log", l.cfg.Name, "replicas", l.cfg.Replicas, "err", err, "do", openAdvice(err))
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w (%s)", errors.Join(context.Cause(ctx), err), advice(err))
+			return fmt.Errorf("%w (%s)", errors.Join(context.Cause(ctx), err), openAdvice(err))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
 
-// openingAfter is when the log says that a ledger is waited for: servers that start
-// together need a moment to elect a leader.
-const openingAfter = 3 * time.Second
+// openWarnAfter delays the first warning that a log cannot be opened: servers that start together
+// need a moment to elect a leader.
+const openWarnAfter = 3 * time.Second
 
-// advice tells what to do about a log that cannot be opened.
-func advice(err error) string {
+// openAdvice returns what the user can do about a log that cannot be opened.
+func openAdvice(err error) string {
 	if a, ok := errors.AsType[*jetstream.APIError](err); ok {
 		switch {
-		case full(err):
+		case isStorageError(err):
 			return "make room on the disk of the NATS server, or raise the limits of JetStream there: of the server, or of this user's account"
-		case a.ErrorCode == noPeers:
+		case a.ErrorCode == codeNoPeers:
 			return "start as many NATS servers with JetStream as the log has replicas"
 		}
 	}
 	return "start the other servers, if it is one of several: most of them must run, with JetStream"
 }
 
-// alonePatience is how long the servers of a cluster may say that they cannot keep three
-// replicas until the log is made with one.
-const alonePatience = 10 * time.Second
+// fewPeersTimeout is how long a cluster may answer that it cannot keep three replicas before
+// EnsureLog creates the log with one.
+const fewPeersTimeout = 10 * time.Second
 
-// mutePatience is how long Logs waits for servers that do not answer. Servers that have just started elect a leader first;
-// without a majority they never do, and OpenLog goes on waiting.
-const mutePatience = 5 * time.Second
+// noAnswerTimeout is how long EnsureLog waits for servers that do not answer. Servers that have
+// just started elect a leader first. Without a majority they never do, and OpenLog goes on waiting.
+const noAnswerTimeout = 5 * time.Second
 
-// Logs returns how many replicas the log has at these servers, and 0 where they keep
-// no logs. It makes a log that is not there: with three replicas where the servers are a
-// cluster that can keep them, and with one elsewhere. A server has the name of a
-// cluster also when it is alone, or a leaf node.
+// EnsureLog returns the number of replicas of the log, or 0 if the servers have no JetStream. It
+// creates a missing log: with three replicas if the servers are a cluster that can keep them, and
+// otherwise with one. It has to try, because a single server or a leaf node may have a cluster name
+// too.
 func (c *Conn) Logs(ctx context.Context, cfg LogConfig) (replicas int, err error) {
 	js, err := jetstream.New(c.nc, jetstream.WithDefaultTimeout(2*time.Second))
 	if err != nil {
 		return 0, err
 	}
-	ask, cancel := context.WithTimeout(ctx, time.Second)
-	_, err = js.AccountInfo(ask)
+
+	infoCtx, cancel := context.WithTimeout(ctx, time.Second)
+	_, err = js.AccountInfo(infoCtx)
 	cancel()
 	if errors.Is(err, jetstream.ErrJetStreamNotEnabled) || errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount) {
 		return 0, nil
@@ -150,35 +153,35 @@ func (c *Conn) Logs(ctx context.Context, cfg LogConfig) (replicas int, err error
 	if c.nc.ConnectedClusterName() == "" {
 		cfg.Replicas = 1
 	}
-	l := &Log{c: c, cfg: cfg, js: js}
+	l := &Log{conn: c, cfg: cfg, js: js}
 	began := time.Now()
-	err = l.until(ctx, func() (again bool, err error) {
-		s, again, err := l.stream(ctx)
+	err = l.retry(ctx, func() (again bool, err error) {
+		s, again, err := l.ensureStream(ctx)
 		if err == nil {
 			l.cfg.Replicas = s.CachedInfo().Config.Replicas
 			return false, nil
 		}
 
-		// Without a server that is only offline now, three replicas are worth waiting for.
+		// If a server is only offline for now, three replicas are worth waiting for.
 		a, _ := errors.AsType[*jetstream.APIError](err)
-		few := a != nil && a.ErrorCode == noPeers && !strings.Contains(a.Description, "offline")
-		if l.cfg.Replicas > 1 && a != nil && (a.ErrorCode == noCluster || few && time.Since(began) > cmp.Or(cfg.alone, alonePatience)) {
+		fewPeers := a != nil && a.ErrorCode == codeNoPeers && !strings.Contains(a.Description, "offline")
+		if l.cfg.Replicas > 1 && a != nil && (a.ErrorCode == codeNoCluster || fewPeers && time.Since(began) > cmp.Or(cfg.fewPeersTimeout, fewPeersTimeout)) {
 			c.log.Warn("the NATS servers keep one copy of the ledger only: what is shared is lost with that server's disk. Three servers with JetStream keep three: "+
 				"then give the stream three replicas (nats stream edit "+cfg.Name+" --replicas 3)", "log", cfg.Name, "err", err)
 			l.cfg.Replicas = 1
 			return true, err
 		}
-		return again && (few || time.Since(began) < cmp.Or(cfg.mute, mutePatience)), err
+		return again && (fewPeers || time.Since(began) < cmp.Or(cfg.noAnswerTimeout, noAnswerTimeout)), err
 	})
 	if err != nil && ctx.Err() != nil {
 		return 0, fmt.Errorf("log %s: %w", cfg.Name, err)
 	}
-	return l.cfg.Replicas, nil // OpenLog tells what is wrong, if something is
+	return l.cfg.Replicas, nil // OpenLog reports any remaining problem
 }
 
-// recent reports whether a version is the floor or above; one that cannot be
-// read is.
-func recent(version string) bool {
+// versionSupported reports whether a version is at least minVersion. A version that cannot be
+// parsed is accepted.
+func versionSupported(version string) bool {
 	version, _, _ = strings.Cut(version, "-")
 	for i, part := range strings.SplitN(version, ".", 3) {
 		n, err := strconv.Atoi(part)
@@ -192,33 +195,33 @@ func recent(version string) bool {
 	return true
 }
 
-// How long one attempt to open a log lasts.
+// Timeouts of one attempt to open a log.
 const (
-	lookPatience   = 300 * time.Millisecond
-	createPatience = 3 * time.Second
+	lookupTimeout = 300 * time.Millisecond
+	createTimeout = 3 * time.Second
 )
 
-// open finds or creates the stream, and checks it; again tells that it may work later.
+// open finds or creates the stream and checks it. again reports whether a retry may succeed.
 func (l *Log) open(ctx context.Context) (again bool, err error) {
-	s, again, err := l.stream(ctx)
+	s, again, err := l.ensureStream(ctx)
 	if err != nil {
 		return again, err
 	}
-	return false, l.check(s.CachedInfo())
+	return false, l.checkStream(s.CachedInfo())
 }
 
-// stream finds or creates the stream; again tells that it may work later.
-func (l *Log) stream(ctx context.Context) (s jetstream.Stream, again bool, err error) {
+// ensureStream finds or creates the stream. again reports whether a retry may succeed.
+func (l *Log) ensureStream(ctx context.Context) (s jetstream.Stream, again bool, err error) {
 	// Servers that are electing a leader do not answer at all.
-	look, cancel := context.WithTimeout(ctx, lookPatience)
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	s, err = l.js.Stream(look, l.cfg.Name)
+	s, err = l.js.Stream(lookupCtx, l.cfg.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		want := jetstream.StreamConfig{
 			Name: l.cfg.Name, Subjects: []string{l.cfg.Subject}, Replicas: l.cfg.Replicas,
 			MaxMsgs: -1, MaxBytes: -1, MaxConsumers: -1, MaxMsgSize: -1, MaxMsgsPerSubject: -1,
 			Discard: jetstream.DiscardNew, AllowDirect: true,
-			Duplicates: time.Second, // no record has an id; the least that is configured
+			Duplicates: time.Second, // no record has an ID, so the window is kept small
 		}
 		if l.cfg.MaxBytes > 0 {
 			want.MaxBytes = l.cfg.MaxBytes
@@ -226,62 +229,66 @@ func (l *Log) stream(ctx context.Context) (s jetstream.Stream, again bool, err e
 		if l.cfg.Memory {
 			want.Storage = jetstream.MemoryStorage
 		}
-		try, cancel := context.WithTimeout(ctx, createPatience)
+
+		createCtx, cancel := context.WithTimeout(ctx, createTimeout)
 		defer cancel()
-		s, err = l.js.CreateStream(try, want)
+		s, err = l.js.CreateStream(createCtx, want)
 	}
-	return s, err != nil && !refused(err), err
+	return s, err != nil && !isRefusal(err), err
 }
 
-// noPeers is what a leader answers that has just been elected and has not heard of
-// enough servers yet.
-const noPeers = 10005
+// codeNoPeers is the JetStream error for too few servers. A newly elected leader returns it until
+// it has heard from enough of them.
+const codeNoPeers = 10005
 
-// Answers that a server counts among its own faults, and gives for ever.
+// JetStream errors that are permanent although they have the status of a server error.
 const (
-	noCluster     = 10074 // more than one replica is asked of a server that is alone
-	invalidStream = 10052
+	codeNoCluster     = 10074 // a standalone server was asked for several replicas
+	codeInvalidStream = 10052
 )
 
-// refused tells whether a server has understood what it was asked for, and will never do it.
-func refused(err error) bool {
+// isRefusal reports whether the server understood a request and will never carry it out.
+func isRefusal(err error) bool {
 	a, ok := errors.AsType[*jetstream.APIError](err)
-	return ok && a.ErrorCode != noPeers && (a.Code < 500 || a.ErrorCode == noCluster || a.ErrorCode == invalidStream)
+	return ok && a.ErrorCode != codeNoPeers && (a.Code < 500 || a.ErrorCode == codeNoCluster || a.ErrorCode == codeInvalidStream)
 }
 
-// check refuses a stream that would not keep what it acknowledges.
-func (l *Log) check(i *jetstream.StreamInfo) error {
-	has := i.Config
+// checkStream returns an error if the stream does not match the log's configuration, or could lose
+// acknowledged records.
+func (l *Log) checkStream(i *jetstream.StreamInfo) error {
+	got := i.Config
 	var faults []error
 	fault := func(format string, v ...any) { faults = append(faults, fmt.Errorf(format, v...)) }
-	if len(has.Subjects) != 1 || has.Subjects[0] != l.cfg.Subject {
-		fault("holds the subjects %q, not %s", has.Subjects, l.cfg.Subject)
+
+	if len(got.Subjects) != 1 || got.Subjects[0] != l.cfg.Subject {
+		fault("holds the subjects %q, not %s", got.Subjects, l.cfg.Subject)
 	}
-	if memory := has.Storage == jetstream.MemoryStorage; memory != l.cfg.Memory {
-		fault("is kept in %v storage", has.Storage)
+	if memory := got.Storage == jetstream.MemoryStorage; memory != l.cfg.Memory {
+		fault("is kept in %v storage", got.Storage)
 	}
-	if has.Replicas < l.cfg.Replicas { // more may have been given to it since
-		fault("has %d replicas, not %d", has.Replicas, l.cfg.Replicas)
+	if got.Replicas < l.cfg.Replicas { // an operator may have added replicas
+		fault("has %d replicas, not %d", got.Replicas, l.cfg.Replicas)
 	}
-	if has.PersistMode != jetstream.DefaultPersistMode {
+	if got.PersistMode != jetstream.DefaultPersistMode {
 		fault("has an asynchronous persist mode: it would acknowledge what is not stored")
 	}
-	if has.Retention != jetstream.LimitsPolicy || has.MaxAge != 0 || has.MaxMsgs > 0 || has.MaxMsgsPerSubject > 0 || has.Discard != jetstream.DiscardNew || has.NoAck || has.AllowRollup {
+	if got.Retention != jetstream.LimitsPolicy || got.MaxAge != 0 || got.MaxMsgs > 0 || got.MaxMsgsPerSubject > 0 || got.Discard != jetstream.DiscardNew || got.NoAck || got.AllowRollup {
 		fault("would drop records by itself (retention, limits, discard or rollup)")
 	}
-	if !has.AllowDirect {
+	if !got.AllowDirect {
 		fault("has no direct get")
 	}
+
 	if len(faults) > 0 {
 		return fmt.Errorf("a stream of that name is there and %w: set it right, or remove it with what it holds", errors.Join(faults...))
 	}
 	return nil
 }
 
-// What is told of a replica: every one is some records behind while there is traffic.
+// Thresholds above which a replica counts as behind. Under traffic, every replica lags a little.
 const (
-	silentReplica = 3 * time.Second
-	farBehind     = 1000 // records
+	maxReplicaSilence = 3 * time.Second
+	maxReplicaLag     = 1000 // records
 )
 
 // Bounds asks the log's leader what it holds. The answer is not linearizable:
@@ -289,14 +296,15 @@ const (
 func (l *Log) Bounds(ctx context.Context) (Bounds, error) {
 	s, err := l.js.Stream(ctx, l.cfg.Name)
 	if err != nil {
-		return Bounds{}, l.fault(err)
+		return Bounds{}, l.wrapError(err)
 	}
+
 	i := s.CachedInfo()
 	b := Bounds{First: i.State.FirstSeq, Last: i.State.LastSeq, Bytes: i.State.Bytes,
 		Replicas: i.Config.Replicas, Memory: i.Config.Storage == jetstream.MemoryStorage}
 	if i.Cluster != nil {
 		for _, r := range i.Cluster.Replicas {
-			if !r.Current && !r.Offline && (r.Active > silentReplica || r.Lag > farBehind) {
+			if !r.Current && !r.Offline && (r.Active > maxReplicaSilence || r.Lag > maxReplicaLag) {
 				b.Behind = append(b.Behind, r.Name)
 			}
 		}
@@ -310,18 +318,17 @@ func (l *Log) Last(ctx context.Context) (uint64, error) {
 	return b.Last, err
 }
 
-// Purge removes the records before keep. An error means that they may be there
-// still; purging again does no harm.
+// Purge removes the records before keep. After an error they may still exist; Purge is idempotent.
 func (l *Log) Purge(ctx context.Context, keep uint64) error {
 	s, err := l.js.Stream(ctx, l.cfg.Name)
 	if err == nil {
 		err = s.Purge(ctx, jetstream.WithPurgeSequence(keep))
 	}
-	return l.fault(err)
+	return l.wrapError(err)
 }
 
-// fault gives an error of the library one of the log's identities.
-func (l *Log) fault(err error) error {
+// wrapError converts an error of the NATS client into ErrGone or ErrUnavailable.
+func (l *Log) wrapError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -338,93 +345,99 @@ const (
 )
 
 const (
-	// readPatience is how long a reader waits for the next record of a batch.
-	readPatience = 500 * time.Millisecond
-	// askPatience is how long it waits for the first one: then it asks again, and
-	// another replica answers. One that is stopped would hold it up.
-	askPatience = 100 * time.Millisecond
-	readTries   = 4
+	// nextRecordTimeout is how long a reader waits for the next record of a batch.
+	nextRecordTimeout = 500 * time.Millisecond
+
+	// firstRecordTimeout is how long a reader waits for the first record. It then asks again, so that
+	// another replica can answer in place of a stopped one.
+	firstRecordTimeout = 100 * time.Millisecond
+	readTries          = 4
 )
 
 var (
-	errSilent = errors.New("no replica answered in time")
-	errLost   = errors.New("records were lost on their way")
+	errNoAnswer      = errors.New("no replica answered in time")
+	errLostInTransit = errors.New("records were lost on their way")
 )
 
-// Read calls f with the records from a number on, up to the last one that the
-// replica which answers has, and returns the number after it. From 0 means
-// from the first there is. The data belongs to f; its error ends the reading.
+// Read calls f with each record, starting at from (0: the oldest), up to the last record of the
+// replica that answers. It returns the number of the next record. f owns the data; an error of f
+// ends the reading.
 //
-// Any replica answers, so what it reads is a prefix of the log and all of it is
-// committed, but it need not be the end: whoever must know appends.
-// ErrTruncated: from was purged. ErrDamaged: a record is missing.
+// Any replica may answer. The records are therefore committed and in order, but the log may have
+// more: only a successful append proves where it ends. Read returns ErrTruncated if from was purged,
+// and ErrDamaged if a record is missing.
 func (l *Log) Read(ctx context.Context, from uint64, f func(seq uint64, data []byte) error) (next uint64, err error) {
 	next = from
 	for range readTries {
-		if next, err = l.read(ctx, next, f); !errors.Is(err, errSilent) && !errors.Is(err, errLost) {
+		if next, err = l.readOnce(ctx, next, f); !errors.Is(err, errNoAnswer) && !errors.Is(err, errLostInTransit) {
 			break
 		}
 	}
 	return next, err
 }
 
-// read is Read until a replica is silent.
-func (l *Log) read(ctx context.Context, next uint64, f func(seq uint64, data []byte) error) (uint64, error) {
-	inbox := l.c.nc.NewInbox()
-	sub, err := l.c.nc.SubscribeSync(inbox)
+// readOnce is one attempt of Read. It requests batches up to the end of the log or the first error.
+func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, data []byte) error) (uint64, error) {
+	inbox := l.conn.nc.NewInbox()
+	sub, err := l.conn.nc.SubscribeSync(inbox)
 	if err != nil {
-		return next, l.fault(err)
+		return next, l.wrapError(err)
 	}
 	defer func() { _ = sub.Unsubscribe() }() // fails only when the connection is closed
 	if err := sub.SetPendingLimits(-1, -1); err != nil {
-		return next, l.fault(err)
+		return next, l.wrapError(err)
 	}
+
 	for {
 		at := max(next, 1)
 		req := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, at, readBatch, readBytes)
-		if err := l.c.nc.PublishRequest("$JS.API.DIRECT.GET."+l.cfg.Name, inbox, req); err != nil {
-			return next, l.fault(err)
+		if err := l.conn.nc.PublishRequest("$JS.API.DIRECT.GET."+l.cfg.Name, inbox, req); err != nil {
+			return next, l.wrapError(err)
 		}
-		more, err := l.batch(ctx, sub, &next, f)
+		more, err := l.receiveBatch(ctx, sub, &next, f)
 		if err != nil || !more {
 			return next, err
 		}
 	}
 }
 
-// batch takes the answer to one request; more tells that the log goes on.
-func (l *Log) batch(ctx context.Context, sub *nats.Subscription, next *uint64, f func(uint64, []byte) error) (more bool, err error) {
-	for patience := askPatience; ; patience = readPatience {
-		wait, cancel := context.WithTimeout(ctx, patience)
+// receiveBatch passes the records of one answer to f, and advances next. more reports whether the
+// replica has further records.
+func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *uint64, f func(uint64, []byte) error) (more bool, err error) {
+	for timeout := firstRecordTimeout; ; timeout = nextRecordTimeout {
+		wait, cancel := context.WithTimeout(ctx, timeout)
 		m, err := sub.NextMsgWithContext(wait)
 		cancel()
 		if err != nil {
 			if cause := context.Cause(ctx); cause != nil {
 				return false, cause
 			}
-			if patience == askPatience && errors.Is(err, context.DeadlineExceeded) {
-				err = errors.Join(errSilent, err)
+			if timeout == firstRecordTimeout && errors.Is(err, context.DeadlineExceeded) {
+				err = errors.Join(errNoAnswer, err)
 			}
-			return false, l.fault(err)
+			return false, l.wrapError(err)
 		}
+
 		if len(m.Data) == 0 {
 			switch status := m.Header.Get("Status"); status {
-			case "204":
+			case "204": // the end of the batch
 				return m.Header.Get("Nats-Num-Pending") != "0", nil
-			case "404":
+			case "404": // no such record
 				return false, nil
-			case "":
+			case "": // an empty record
 			default:
 				return false, fmt.Errorf("log %s: %w: status %s %s", l.cfg.Name, ErrUnavailable, status, m.Header.Get("Description"))
 			}
 		}
+
 		seq, err := strconv.ParseUint(m.Header.Get("Nats-Sequence"), 10, 64)
 		if err != nil {
 			return false, fmt.Errorf("log %s: an answer without a sequence number: %w", l.cfg.Name, err)
 		}
 		if *next != 0 && seq != *next {
-			return false, l.gap(ctx, *next, seq)
+			return false, l.gapError(ctx, *next, seq)
 		}
+
 		if err := f(seq, m.Data); err != nil {
 			return false, err
 		}
@@ -432,9 +445,10 @@ func (l *Log) batch(ctx context.Context, sub *nats.Subscription, next *uint64, f
 	}
 }
 
-// gap returns the error for a record that did not come. If the connection breaks in the middle of an answer, the rest of the answer
-// arrives over the next connection, without the records that were on their way: then the record is in the log, and gap returns errLost.
-func (l *Log) gap(ctx context.Context, want, got uint64) error {
+// gapError finds out why record got arrived instead of want. If the connection breaks in the middle
+// of an answer, the rest arrives over the next connection, without the records that were in flight.
+// The record is then still in the log, and gapError returns errLostInTransit.
+func (l *Log) gapError(ctx context.Context, want, got uint64) error {
 	b, err := l.Bounds(ctx)
 	switch {
 	case err != nil:
@@ -443,24 +457,26 @@ func (l *Log) gap(ctx context.Context, want, got uint64) error {
 		return fmt.Errorf("log %s: %w: record %d was asked for, the first is %d", l.cfg.Name, ErrTruncated, want, b.First)
 	}
 
-	there, err := l.has(ctx, want)
+	exists, err := l.hasRecord(ctx, want)
 	switch {
 	case err != nil:
-		return l.fault(err)
-	case there:
-		return l.fault(errLost)
+		return l.wrapError(err)
+	case exists:
+		return l.wrapError(errLostInTransit)
 	}
 	return fmt.Errorf("log %s: %w: %d to %d", l.cfg.Name, ErrDamaged, want, got-1)
 }
 
-// has asks the log's leader whether a record is there. jetstream's GetMsg asks any replica of such a stream, which may be behind.
-func (l *Log) has(ctx context.Context, seq uint64) (bool, error) {
-	wait, cancel := context.WithTimeout(ctx, readPatience*readTries)
+// hasRecord asks the log's leader whether a record exists. jetstream's GetMsg would ask any replica
+// of this stream, which may be behind.
+func (l *Log) hasRecord(ctx context.Context, seq uint64) (bool, error) {
+	wait, cancel := context.WithTimeout(ctx, nextRecordTimeout*readTries)
 	defer cancel()
-	m, err := l.c.nc.RequestWithContext(wait, "$JS.API.STREAM.MSG.GET."+l.cfg.Name, fmt.Appendf(nil, `{"seq":%d}`, seq))
+	m, err := l.conn.nc.RequestWithContext(wait, "$JS.API.STREAM.MSG.GET."+l.cfg.Name, fmt.Appendf(nil, `{"seq":%d}`, seq))
 	if err != nil {
 		return false, err
 	}
+
 	var answer struct {
 		Error *jetstream.APIError `json:"error"`
 	}

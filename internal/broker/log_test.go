@@ -125,7 +125,7 @@ func TestLog_RecordMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := l.gap(t.Context(), 2, 3); !errors.Is(err, errLost) || errors.Is(err, ErrDamaged) {
+	if err := l.gapError(t.Context(), 2, 3); !errors.Is(err, errLostInTransit) || errors.Is(err, ErrDamaged) {
 		t.Errorf("the log has record 2: %v", err)
 	}
 
@@ -272,7 +272,7 @@ func TestElectionTimers(t *testing.T) {
 
 func TestVersionFloor(t *testing.T) {
 	for v, want := range map[string]bool{"2.15.2": true, "2.15.1": false, "2.16.0-RC.1": true, "3.0.0": true, "2.9.25": false, "dev": true} {
-		if recent(v) != want {
+		if versionSupported(v) != want {
 			t.Errorf("%s: %v", v, !want)
 		}
 	}
@@ -292,7 +292,7 @@ func TestLogs_WithoutALeader(t *testing.T) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if n, err := c.Logs(ctx, LogConfig{Name: "l", Subject: "l", mute: time.Millisecond}); n != 3 || err != nil || ctx.Err() != nil {
+	if n, err := c.Logs(ctx, LogConfig{Name: "l", Subject: "l", noAnswerTimeout: time.Millisecond}); n != 3 || err != nil || ctx.Err() != nil {
 		t.Fatalf("%d replicas, %v", n, err)
 	}
 	if left, _ := ctx.Deadline(); time.Until(left) < 40*time.Second {
@@ -314,13 +314,13 @@ func TestRefused(t *testing.T) {
 		err  error
 		want bool
 	}{
-		{&jetstream.APIError{Code: 400, ErrorCode: noPeers, Description: "no suitable peers for placement"}, false},
+		{&jetstream.APIError{Code: 400, ErrorCode: codeNoPeers, Description: "no suitable peers for placement"}, false},
 		{&jetstream.APIError{Code: 400, ErrorCode: jetstream.JSErrCodeStreamNameInUse}, true},
 		{&jetstream.APIError{Code: 503, ErrorCode: 10008}, false},
-		{&jetstream.APIError{Code: 500, ErrorCode: noCluster}, true},
+		{&jetstream.APIError{Code: 500, ErrorCode: codeNoCluster}, true},
 		{context.DeadlineExceeded, false},
 	} {
-		if got := refused(c.err); got != c.want {
+		if got := isRefusal(c.err); got != c.want {
 			t.Errorf("%v: refused %v", c.err, got)
 		}
 	}
@@ -358,7 +358,7 @@ func TestLogs_TwoServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	cfg := LogConfig{Name: "l", Subject: "l", Memory: true, alone: time.Millisecond, mute: time.Minute}
+	cfg := LogConfig{Name: "l", Subject: "l", Memory: true, fewPeersTimeout: time.Millisecond, noAnswerTimeout: time.Minute}
 	if n, err := c.Logs(t.Context(), cfg); err != nil || n != 1 {
 		t.Errorf("%d replicas, %v", n, err)
 	}

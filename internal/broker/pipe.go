@@ -16,69 +16,71 @@ import (
 // pipeSlots is how many appends a pipe may have in flight.
 const pipeSlots = 64
 
-// Pipe appends to a log, with many appends under way at a time. Its callbacks
-// cost no goroutine each: all come from one, which belongs to the connection.
+// Pipe appends to a log with many appends in flight. All callbacks run on one goroutine, which
+// belongs to the connection.
 //
-// An append whose callback does not come is unknown, as is one that failed.
-// Then the pipe is closed, the log read, and another pipe opened: answers to
-// the first cannot be taken for those of the second.
+// The outcome of an append is unknown if it fails or if its callback never runs. The caller then
+// closes the pipe, reads the log and opens a new pipe. Each pipe has its own reply subjects, so a
+// late answer to the old pipe cannot be mistaken for an answer to the new one.
 type Pipe struct {
-	l      *Log
-	prefix string // of the subjects of answers, with the final dot
+	log    *Log
+	prefix string // of the reply subjects, with the final dot; the slot number follows
 	sub    *nats.Subscription
 
 	mu     sync.Mutex
-	done   [pipeSlots]func(seq uint64, err error)
-	free   []int
+	done   [pipeSlots]func(seq uint64, err error) // the callbacks of appends in flight, by slot
+	free   []int                                  // unused slots
 	closed bool
 }
 
 // Pipe opens a pipe.
 func (l *Log) Pipe() (*Pipe, error) {
-	p := &Pipe{l: l, prefix: l.c.nc.NewInbox() + "."}
+	p := &Pipe{log: l, prefix: l.conn.nc.NewInbox() + "."}
 	for i := range p.done {
 		p.free = append(p.free, i)
 	}
+
 	var err error
-	if p.sub, err = l.c.nc.Subscribe(p.prefix+"*", p.answer); err != nil {
-		return nil, l.fault(err)
+	if p.sub, err = l.conn.nc.Subscribe(p.prefix+"*", p.handleAck); err != nil {
+		return nil, l.wrapError(err)
 	}
 	if err := p.sub.SetPendingLimits(-1, -1); err != nil {
-		return nil, l.fault(err)
+		return nil, l.wrapError(err)
 	}
 	return p, nil
 }
 
-// Append sends a record that shall follow the record last, and returns. The
-// data may be used again when it has returned. Then done is called at most once,
-// from one goroutine: with the record's number, or an error. It must not block
-// or call the pipe. Append itself fails, and then done is not called, when the
-// connection is down or 64 appends wait for an answer.
+// Append sends a record that must directly follow the record last, without waiting for the answer.
+// The caller may reuse data when Append has returned. done is called at most once, with the
+// record's number or an error; it must not block or call the pipe. If the connection is down, the
+// pipe is closed or 64 appends are in flight, Append fails and done is not called.
 func (p *Pipe) Append(last uint64, data []byte, done func(seq uint64, err error)) error {
 	p.mu.Lock()
 	if p.closed || len(p.free) == 0 {
 		p.mu.Unlock()
-		return fmt.Errorf("log %s: %w: the pipe is closed or full", p.l.cfg.Name, ErrUnavailable)
+		return fmt.Errorf("log %s: %w: the pipe is closed or full", p.log.cfg.Name, ErrUnavailable)
 	}
 	slot := p.free[len(p.free)-1]
 	p.free = p.free[:len(p.free)-1]
 	p.done[slot] = done
 	p.mu.Unlock()
-	err := p.l.c.nc.PublishMsg(&nats.Msg{
-		Subject: p.l.cfg.Subject,
+
+	err := p.log.conn.nc.PublishMsg(&nats.Msg{
+		Subject: p.log.cfg.Subject,
 		Reply:   p.prefix + strconv.Itoa(slot),
 		Header:  nats.Header{"Nats-Expected-Last-Sequence": []string{strconv.FormatUint(last, 10)}},
 		Data:    data,
 	})
 	if err != nil {
-		p.take(slot)
-		return p.l.fault(err)
+		p.releaseSlot(slot)
+		return p.log.wrapError(err)
 	}
 	return nil
 }
 
-// take ends the wait of a slot.
-func (p *Pipe) take(slot int) func(uint64, error) {
+// releaseSlot frees a slot and returns its callback. It returns nil if the slot was free or the pipe
+// is closed.
+func (p *Pipe) releaseSlot(slot int) func(uint64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	done := p.done[slot]
@@ -92,18 +94,19 @@ func (p *Pipe) take(slot int) func(uint64, error) {
 	return done
 }
 
-func (p *Pipe) answer(m *nats.Msg) {
+// handleAck passes the server's answer to the callback of the append.
+func (p *Pipe) handleAck(m *nats.Msg) {
 	slot, err := strconv.Atoi(m.Subject[len(p.prefix):])
 	if err != nil || slot < 0 || slot >= pipeSlots {
-		return // nobody of ours wrote that
+		return // not an answer to this pipe
 	}
-	if done := p.take(slot); done != nil {
-		done(p.l.parseAck(m))
+	if done := p.releaseSlot(slot); done != nil {
+		done(p.log.parseAck(m))
 	}
 }
 
-// storageCodes are the answers of a server that cannot store, by its errors.json: when
-// there is room, or a limit is raised, it can.
+// storageCodes are the JetStream errors (see nats-server's errors.json) that last until space is
+// freed or a limit is raised.
 var storageCodes = []int{
 	10002, // resource limits exceeded for account
 	10023, // insufficient resources: of the server
@@ -116,19 +119,21 @@ var storageCodes = []int{
 	10122, // a stream of the account may not have so many bytes
 }
 
-// full tells whether an error is one of storageCodes.
-func full(err error) bool {
+// isStorageError reports whether err has one of storageCodes.
+func isStorageError(err error) bool {
 	a, ok := errors.AsType[*jetstream.APIError](err)
 	return ok && slices.Contains(storageCodes, int(a.ErrorCode))
 }
 
+// parseAck returns the record's number from the answer to an append, or one of the log's errors.
 func (l *Log) parseAck(m *nats.Msg) (uint64, error) {
 	if len(m.Data) == 0 {
 		return 0, fmt.Errorf("log %s: %w: status %s", l.cfg.Name, ErrUnavailable, m.Header.Get("Status"))
 	}
-	if seq, ok := l.plainAck(m.Data); ok {
+	if seq, ok := l.parsePlainAck(m.Data); ok {
 		return seq, nil
 	}
+
 	var ack struct {
 		Stream string `json:"stream"`
 		Seq    uint64 `json:"seq"`
@@ -141,10 +146,11 @@ func (l *Log) parseAck(m *nats.Msg) (uint64, error) {
 	if err := json.Unmarshal(m.Data, &ack); err != nil {
 		return 0, fmt.Errorf("log %s: acknowledgement: %w", l.cfg.Name, errors.Join(ErrUnavailable, err))
 	}
+
 	if ack.Error != nil {
 		id := ErrUnavailable
 		switch {
-		case ack.Error.ErrCode == 10071 || ack.Error.ErrCode == 10164:
+		case ack.Error.ErrCode == 10071 || ack.Error.ErrCode == 10164: // wrong last sequence
 			id = ErrConflict
 		case slices.Contains(storageCodes, ack.Error.ErrCode):
 			id = ErrStorage
@@ -157,13 +163,14 @@ func (l *Log) parseAck(m *nats.Msg) (uint64, error) {
 	return ack.Seq, nil
 }
 
-// plainAck reads the acknowledgement as servers write it when all is well:
-// {"stream":NAME,"seq":NUMBER} and maybe more behind a comma.
-func (l *Log) plainAck(data []byte) (seq uint64, ok bool) {
-	rest, ok := bytes.CutPrefix(data, l.ackHead)
+// parsePlainAck is the fast path of parseAck for the usual form of a success:
+// {"stream":NAME,"seq":NUMBER}, possibly with more fields behind a comma.
+func (l *Log) parsePlainAck(data []byte) (seq uint64, ok bool) {
+	rest, ok := bytes.CutPrefix(data, l.ackPrefix)
 	if !ok {
 		return 0, false
 	}
+
 	i := 0
 	for ; i < len(rest) && i < 19 && '0' <= rest[i] && rest[i] <= '9'; i++ {
 		seq = seq*10 + uint64(rest[i]-'0')

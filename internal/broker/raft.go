@@ -6,12 +6,11 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// The election timers of nats-server are package variables without an option,
-// 4 to 9 s. Hubs whose servers are embedded in our own processes can do better;
-// a NATS of others keeps its own. Raft is safe with any timers: too short ones
-// cost elections that were not needed, when a disk or a process stalls. A hub
-// killed with the leader of its log: silent for 1.0 to 1.9 s, with the stock
-// timers 5.6 s (TestProcess_Hub of internal/ledger/replica, three servers on two cores).
+// The election timers of nats-server (4 to 9 s) are package variables without an option. Embedded
+// servers use shorter ones; an external NATS keeps its own. Raft is safe with any timers: short ones
+// only cause needless elections when a disk or a process stalls. When a hub is killed together with
+// the leader of its log, the ledger is silent for 1.0 to 1.9 s, against 5.6 s with the stock timers
+// (TestProcess_Hub of internal/ledger/replica, three servers on two cores).
 //
 //go:linkname minElectionTimeout github.com/nats-io/nats-server/v2/server.minElectionTimeout
 var minElectionTimeout time.Duration
@@ -22,16 +21,15 @@ var maxElectionTimeout time.Duration
 //go:linkname hbInterval github.com/nats-io/nats-server/v2/server.hbInterval
 var hbInterval time.Duration
 
-// What a follower waits for a heartbeat before it campaigns, and how often the
-// leader of a group sends one.
+// How long a follower waits for a heartbeat before it campaigns, and how often a leader sends one.
 const (
 	quickElectionMin = 900 * time.Millisecond
 	quickElectionMax = 1800 * time.Millisecond
 	quickHeartbeat   = 200 * time.Millisecond
 )
 
-// quickElections is called before the first clustered server of the process
-// starts: nothing reads the timers yet.
-var quickElections = sync.OnceFunc(func() {
+// shortenElectionTimers sets the timers. It is called before the first clustered server of the
+// process starts, when nothing reads them yet.
+var shortenElectionTimers = sync.OnceFunc(func() {
 	minElectionTimeout, maxElectionTimeout, hbInterval = quickElectionMin, quickElectionMax, quickHeartbeat
 })

@@ -23,12 +23,12 @@ type Tier int
 // The tiers, from the cheapest to the safest.
 const (
 	None   Tier = iota // no logs: the server only passes messages on
-	Memory             // logs end with the server, unless it is one of a cluster of which most go on
-	File               // survives the end of the process; the system writes within 100 ms what survives a power loss
+	Memory             // logs end with the server, unless a majority of its cluster survives
+	File               // survives the end of the process, and after 100 ms also a power loss
 	Sync               // on disk before the acknowledgement
 )
 
-// String is the tier as it is told at start.
+// String describes the tier for the message at start.
 func (t Tier) String() string {
 	switch t {
 	case None:
@@ -43,36 +43,36 @@ func (t Tier) String() string {
 	return fmt.Sprintf("Tier(%d)", int(t))
 }
 
-// Cluster says how the embedded servers of several hubs are one: each names
-// itself, listens, and knows where the others do.
+// Cluster configures the embedded servers of several hubs as one NATS cluster.
 type Cluster struct {
 	Name   string   // the same for all; empty means "distgear"
-	Server string   // this one's, different for each, the same after a restart; letters, digits, '-' and '_'
+	Server string   // this server's name, unique and stable across restarts; letters, digits, '-' and '_'
 	Listen string   // host:port where the other servers connect
-	Routes []string // host:port of all of them, itself too or not; three in all for R3
+	Routes []string // host:port of the servers, with or without this one; three replicas need three
 }
 
-// routeReports is how many attempts to reach another server of the cluster, one
-// each second, are one line in the log.
+// routeReports is the number of failed attempts to reach another server of the cluster per line in
+// the log. The server makes one attempt a second.
 const routeReports = 60
 
-// syncInterval is of Tier File; it costs nothing that can be measured.
+// syncInterval is how often the tier File syncs. It has no measurable cost.
 const syncInterval = 100 * time.Millisecond
 
-// errTaken is told by flock.
-var errTaken = errors.New("taken")
+// errLocked is returned by flock for a file that is locked already.
+var errLocked = errors.New("taken")
 
 const lockName = "distgear.lock"
 
-// lockDir makes a store directory this process's alone: nothing in NATS keeps
-// two servers out of one directory, and both acknowledge.
+// lockDir creates a store directory and locks it. NATS itself lets two servers open one directory,
+// and both would acknowledge writes.
 func lockDir(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store directory: %w", err)
 	}
+
 	f, err := flock(filepath.Join(dir, lockName))
 	switch {
-	case errors.Is(err, errTaken):
+	case errors.Is(err, errLocked):
 		return nil, fmt.Errorf("store directory %s is used by another process: a hub runs on it already; stop that one or give this one a directory of its own", dir)
 	case err != nil:
 		return nil, fmt.Errorf("store directory %s: %w", dir, err)
@@ -83,14 +83,15 @@ func lockDir(dir string) (*os.File, error) {
 // maxHolder is how much of a lock file is read, in bytes.
 const maxHolder = 256
 
-// sign writes the holder into the file that locks the store directory, and returns the
-// holder before: it has ended, or the file would be locked still.
-func (s *Server) sign(holder string) (former string, err error) {
+// recordHolder writes the holder into the lock file and returns the previous holder. That one has
+// ended, or the file would still be locked.
+func (s *Server) recordHolder(holder string) (former string, err error) {
 	b := make([]byte, maxHolder)
 	n, err := s.lock.ReadAt(b, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
+
 	if err := s.lock.Truncate(0); err != nil {
 		return "", err
 	}
@@ -98,72 +99,76 @@ func (s *Server) sign(holder string) (former string, err error) {
 	return string(b[:n]), err
 }
 
-// Former returns the Holder of the store directory before this server; empty: nobody had it, or did not say.
+// Former returns the ServerConfig.Holder of the previous server on the store directory. It is empty
+// if there was no such server, or if that server had no Holder.
 func (s *Server) Former() string { return s.former }
 
-// tempName begins the names of directories in the system's folder for what is temporary.
-const tempName = "distgear-memory-"
+// tempDirPrefix begins the names of temporary store directories.
+const tempDirPrefix = "distgear-memory-"
 
-// leftFor is how old what a process has left is before another drops it: it may not have
-// locked it yet.
-const leftFor = time.Minute
+// abandonedAfter is the age at which an unlocked temporary directory counts as abandoned. The
+// creator of a younger one may be about to lock it.
+const abandonedAfter = time.Minute
 
-// dropLeft removes the directories like dir that processes have left which were killed:
-// those that nobody has locked.
-func dropLeft(dir string) {
-	all, _ := filepath.Glob(filepath.Join(filepath.Dir(dir), tempName+"*")) // the pattern is ours
-	for _, left := range all {
-		if i, err := os.Stat(left); err != nil || left == dir || time.Since(i.ModTime()) < leftFor {
+// removeAbandonedDirs removes the temporary directories beside dir that killed processes have left.
+func removeAbandonedDirs(dir string) {
+	all, _ := filepath.Glob(filepath.Join(filepath.Dir(dir), tempDirPrefix+"*")) // the pattern is valid
+	for _, other := range all {
+		if i, err := os.Stat(other); err != nil || other == dir || time.Since(i.ModTime()) < abandonedAfter {
 			continue
 		}
-		if f, err := flock(filepath.Join(left, lockName)); err == nil {
+		if f, err := flock(filepath.Join(other, lockName)); err == nil {
 			_ = f.Close()
-			_ = os.RemoveAll(left) // another may have done it
+			_ = os.RemoveAll(other) // another process may have removed it
 		}
 	}
 }
 
-// withStore adds to the options what the tier and the cluster ask for. What it
-// took is in s, for release.
-func (s *Server) withStore(opts *server.Options, cfg *ServerConfig) (err error) {
+// configureStore sets the options for the tier and the cluster, and locks the store directory. The
+// caller must call releaseStore in the end, also after an error.
+func (s *Server) configureStore(opts *server.Options, cfg *ServerConfig) (err error) {
 	s.tier = cfg.Tier
 	if cfg.Cluster != nil {
-		if err := withCluster(opts, cfg); err != nil {
+		if err := configureCluster(opts, cfg); err != nil {
 			return err
 		}
 	}
 	if cfg.Tier == None {
 		return nil
 	}
+
 	dir := cfg.Dir
 	switch {
 	case dir == "" && cfg.Tier != Memory:
 		return fmt.Errorf("tier %q needs a directory", cfg.Tier)
-	case dir == "": // of servers in a cluster that keep what they agreed on, not the logs
-		if dir, err = os.MkdirTemp("", tempName+"*"); err != nil {
+	case dir == "": // clustered servers keep their metadata on disk even if logs are in memory
+		if dir, err = os.MkdirTemp("", tempDirPrefix+"*"); err != nil {
 			return fmt.Errorf("store directory: %w", err)
 		}
-		s.temp = dir
-		dropLeft(dir)
+		s.tempDir = dir
+		removeAbandonedDirs(dir)
 	}
+
 	if s.lock, err = lockDir(dir); err != nil {
 		return err
 	}
-	if s.former, err = s.sign(cfg.Holder); err != nil {
+	if s.former, err = s.recordHolder(cfg.Holder); err != nil {
 		return fmt.Errorf("store directory %s: %w", dir, err)
 	}
+
 	opts.JetStream = true
 	opts.StoreDir = dir
 	opts.DisableJetStreamBanner = true
 	opts.SyncInterval = syncInterval
 	opts.SyncAlways = cfg.Tier == Sync
 	opts.JetStreamMaxStore = cmp.Or(cfg.MaxStore, cfg.nearlyFull)
-	s.fixed = cfg.MaxStore > 0
+	s.fixedLimit = cfg.MaxStore > 0
 	opts.NoSystemAccount = cfg.Cluster == nil
 	return nil
 }
 
-func withCluster(opts *server.Options, cfg *ServerConfig) error {
+// configureCluster checks cfg.Cluster and sets the options for it.
+func configureCluster(opts *server.Options, cfg *ServerConfig) error {
 	c := cfg.Cluster
 	host, port, err := splitAddr(c.Listen)
 	if err != nil {
@@ -178,6 +183,7 @@ func withCluster(opts *server.Options, cfg *ServerConfig) error {
 	if c.Server == "" {
 		return errors.New("cluster: a server without a name of its own")
 	}
+
 	opts.ServerName = c.Server
 	opts.NoSystemAccount = false
 	opts.ConnectErrorReports, opts.ReconnectErrorReports = routeReports, routeReports
@@ -185,51 +191,54 @@ func withCluster(opts *server.Options, cfg *ServerConfig) error {
 	if port == 0 {
 		opts.Cluster.Port = server.RANDOM_PORT
 	}
+
 	var user *url.Userinfo
 	if cfg.Token != "" {
 		opts.Cluster.Username, opts.Cluster.Password = "distgear", cfg.Token
 		user = url.UserPassword("distgear", cfg.Token)
 	}
-	if opts.ClientAdvertise = advertised(cfg); opts.ClientAdvertise == "" {
-		opts.Cluster.NoAdvertise = opts.Host == "0.0.0.0" || opts.Host == "::" // what the server would find may lead nowhere
+
+	if opts.ClientAdvertise = advertisedHost(cfg); opts.ClientAdvertise == "" {
+		opts.Cluster.NoAdvertise = opts.Host == "0.0.0.0" || opts.Host == "::" // the addresses that the server would detect may be unreachable
 	}
 	for _, r := range c.Routes {
 		opts.Routes = append(opts.Routes, &url.URL{Scheme: "nats-route", Host: r, User: user})
 	}
-	quickElections()
+
+	shortenElectionTimers()
 	return nil
 }
 
-// advertised is the host at which clients reach this server, as its user wrote it: that
-// of Listen, else that of the Route by which the other servers reach it. Clients of
-// the others are told of it. Empty: a host is in neither, or the server tells by itself.
-func advertised(cfg *ServerConfig) string {
-	if host, _, err := splitAddr(cfg.Listen); err != nil || !unspecified(host) {
+// advertisedHost returns the host under which this server is advertised to the cluster's clients, as
+// the user wrote it: the host of Cluster.Listen, or else that of the route to this server. It
+// returns "" if neither has one, or if Listen names a host, which the server advertises by itself.
+func advertisedHost(cfg *ServerConfig) string {
+	if host, _, err := splitAddr(cfg.Listen); err != nil || !isUnspecified(host) {
 		return ""
 	}
 	own, port, err := splitAddr(cfg.Cluster.Listen)
-	if err != nil || !unspecified(own) {
+	if err != nil || !isUnspecified(own) {
 		return own
 	}
 
-	// The others know it by one of the routes: by that which leads to this machine.
-	here, err := net.InterfaceAddrs()
+	// Find the route that leads to this machine: the other servers know this one by its host.
+	localAddrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lookPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	for _, r := range cfg.Cluster.Routes {
 		host, p, err := splitAddr(r)
-		if err != nil || p != port || unspecified(host) {
+		if err != nil || p != port || isUnspecified(host) {
 			continue
 		}
 		if host == cfg.Cluster.Server {
 			return host
 		}
-		ips, _ := net.DefaultResolver.LookupIPAddr(ctx, host) // of one that is not up yet there may be none
+		ips, _ := net.DefaultResolver.LookupIPAddr(ctx, host) // a host that is not up yet may not resolve
 		for _, ip := range ips {
-			if slices.ContainsFunc(here, func(a net.Addr) bool { n, ok := a.(*net.IPNet); return ok && n.IP.Equal(ip.IP) }) {
+			if slices.ContainsFunc(localAddrs, func(a net.Addr) bool { n, ok := a.(*net.IPNet); return ok && n.IP.Equal(ip.IP) }) {
 				return host
 			}
 		}
@@ -237,81 +246,83 @@ func advertised(cfg *ServerConfig) string {
 	return ""
 }
 
-func unspecified(host string) bool {
+func isUnspecified(host string) bool {
 	ip := net.ParseIP(host)
 	return ip != nil && ip.IsUnspecified()
 }
 
-// release gives back what withStore took, after the server has stopped.
-func (s *Server) release() {
+// releaseStore unlocks the store directory and removes a temporary one. The server must not be running.
+func (s *Server) releaseStore() {
 	if s.lock != nil {
-		_ = s.lock.Close() // the lock goes with it; nothing was written
+		_ = s.lock.Close() // closing releases the lock
 	}
-	if s.temp != "" {
-		_ = os.RemoveAll(s.temp) // in the system's own folder for such things
+	if s.tempDir != "" {
+		_ = os.RemoveAll(s.tempDir) // at worst it stays in the system's temporary folder
 	}
 }
 
-// StoreFailed tells whether the store could not be written, of a disk that is
-// full, say. NATS does not try again, also when there is room: see Revive.
-func (s *Server) StoreFailed() bool { return s.said.store.Load() }
+// StoreFailed reports whether a write to the store has failed, for example on a full disk. NATS does
+// not try again even when space is freed: see Revive.
+func (s *Server) StoreFailed() bool { return s.logger.storeFailed.Load() }
 
-// little is what a disk has room for at least that is not nearly full, in bytes.
-const little = 1 << 30
+// smallStoreLimit is the store limit, in bytes, up to which the disk counts as nearly full.
+const smallStoreLimit = 1 << 30
 
-// StoreOutgrown tells whether the disk has room that the store does not use: NATS
-// computes its limit of what is free when it opens the store. See Revive.
+// StoreOutgrown reports whether the disk has much more space than the store's limit allows it to use.
+// NATS computes that limit from the free space only when it opens the store: see Revive.
 func (s *Server) StoreOutgrown() bool {
-	if s.again == nil || s.fixed || s.tier < File {
+	if s.storeConfig == nil || s.fixedLimit || s.tier < File {
 		return false
 	}
-	now := s.s.JetStreamConfig()
-	if now == nil || !s.said.limit.Load() && now.MaxStore > little {
+	current := s.nats.JetStreamConfig()
+	if current == nil || !s.logger.limitReached.Load() && current.MaxStore > smallStoreLimit {
 		return false
 	}
-	free, ok := freeBytes(s.again.StoreDir)
+
+	free, ok := freeBytes(s.storeConfig.StoreDir)
 	if !ok {
-		return s.said.limit.Load()
+		return s.logger.limitReached.Load()
 	}
-	stats, err := s.s.Jsz(nil)
+	stats, err := s.nats.Jsz(nil)
 	if err != nil {
-		return false // it is not open
+		return false // the store is not open
 	}
-	left := max(now.MaxStore-int64(stats.Store), 0)
-	return free/4*3 > 2*left+little/1024
+	left := max(current.MaxStore-int64(stats.Store), 0)
+	return free/4*3 > 2*left+smallStoreLimit/1024
 }
 
-// Revive opens the store again, as a restart would, also where NATS has closed
-// it by itself. Connections stay; what is asked of logs meanwhile fails with
-// ErrUnavailable, or goes on at the other servers of the cluster.
+// Revive reopens the store as a restart would, even if NATS has closed it by itself. Connections
+// stay open. Meanwhile, operations on logs fail with ErrUnavailable, or the other servers of the
+// cluster serve them.
 func (s *Server) Revive() error {
-	if s.again == nil {
+	if s.storeConfig == nil {
 		return errors.New("embedded NATS server: it keeps no logs")
 	}
-	if err := s.s.ShutdownJetStream(); err != nil {
+	if err := s.nats.ShutdownJetStream(); err != nil {
 		return fmt.Errorf("embedded NATS server: closing the store: %w", err)
 	}
-	s.said.store.Store(false)
-	s.said.limit.Store(false)
-	again := *s.again                             // it is changed
-	again.StoreDir = filepath.Dir(again.StoreDir) // to which it adds a folder
-	if !s.fixed {
-		again.MaxStore = 0 // of what is free now
+
+	s.logger.storeFailed.Store(false)
+	s.logger.limitReached.Store(false)
+
+	cfg := *s.storeConfig                     // a copy, because it is modified
+	cfg.StoreDir = filepath.Dir(cfg.StoreDir) // the server appends its subfolder again
+	if !s.fixedLimit {
+		cfg.MaxStore = 0 // computed from the space that is free now
 	}
-	if err := s.s.EnableJetStream(&again); err != nil {
-		s.said.store.Store(true)
+	if err := s.nats.EnableJetStream(&cfg); err != nil {
+		s.logger.storeFailed.Store(true)
 		return fmt.Errorf("embedded NATS server: opening the store again: %w", err)
 	}
 	return nil
 }
 
-// Tier is where the server keeps its logs.
+// Tier returns where the server keeps its logs.
 func (s *Server) Tier() Tier { return s.tier }
 
-// Full tells whether this server's own copy of a log, and of the list of logs, has all
-// that was acknowledged when a leader was last heard. Until then its voice counts
-// little: one that came back empty cannot help to elect a leader. Without a cluster
-// it is true.
+// Full reports whether this server's copies of a log and of the list of logs hold everything that
+// was acknowledged when it last heard from a leader. A server that restarted empty cannot help to
+// elect a leader until then. Without a cluster, Full is true.
 func (s *Server) Full(log string) bool {
-	return s.s.JetStreamIsCurrent() && s.s.JetStreamIsStreamCurrent(server.DEFAULT_GLOBAL_ACCOUNT, log)
+	return s.nats.JetStreamIsCurrent() && s.nats.JetStreamIsStreamCurrent(server.DEFAULT_GLOBAL_ACCOUNT, log)
 }

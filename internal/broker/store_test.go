@@ -12,7 +12,7 @@ import (
 // about to have.
 func TestDropLeft(t *testing.T) {
 	in := t.TempDir()
-	old := time.Now().Add(-2 * leftFor)
+	old := time.Now().Add(-2 * abandonedAfter)
 	dir := func(name string, locked bool, since time.Time) string {
 		d := filepath.Join(in, name)
 		if err := os.Mkdir(d, 0o700); err != nil {
@@ -30,10 +30,10 @@ func TestDropLeft(t *testing.T) {
 		}
 		return d
 	}
-	left := dir(tempName+"1", false, old)
-	kept := []string{dir(tempName+"2", true, old), dir(tempName+"3", false, time.Now()), dir("another", false, old)}
-	mine := dir(tempName+"4", false, old)
-	dropLeft(mine)
+	left := dir(tempDirPrefix+"1", false, old)
+	kept := []string{dir(tempDirPrefix+"2", true, old), dir(tempDirPrefix+"3", false, time.Now()), dir("another", false, old)}
+	mine := dir(tempDirPrefix+"4", false, old)
+	removeAbandonedDirs(mine)
 	if _, err := os.Stat(left); !os.IsNotExist(err) {
 		t.Errorf("what was left is there: %v", err)
 	}
@@ -107,7 +107,7 @@ func TestAdvertised(t *testing.T) {
 		{listen: "[::]:4222", route: "0.0.0.0:6222", routes: []string{"h2:6222", "s1:6222"}, want: "s1"},
 		{listen: ":4222", route: ":6222", routes: []string{"192.0.2.1:6222"}},
 	} {
-		if got := advertised(&ServerConfig{Listen: c.listen, Cluster: &Cluster{Server: "s1", Listen: c.route, Routes: c.routes}}); got != c.want {
+		if got := advertisedHost(&ServerConfig{Listen: c.listen, Cluster: &Cluster{Server: "s1", Listen: c.route, Routes: c.routes}}); got != c.want {
 			t.Errorf("%s, %s, %v: %q, want %q", c.listen, c.route, c.routes, got, c.want)
 		}
 	}

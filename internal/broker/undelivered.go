@@ -6,7 +6,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// noResponders is the status with which a server answers a message that it could hand to nobody.
+// noResponders is the status with which a server answers a message that has no subscriber.
 const noResponders = "503"
 
 // PublishTracked publishes a message, and has the function given to Undelivered called if no node
@@ -18,8 +18,8 @@ func (c *Conn) PublishTracked(subject, reply string, data []byte) error {
 	return c.nc.PublishRequest(subject, reply, data)
 }
 
-// Undelivered calls f for each message published with PublishTracked that reached nobody, with what
-// follows the prefix, which ends with a dot, in its reply subject. See Subscribe.
+// Undelivered calls f for each message of PublishTracked that had no subscriber. f gets the rest of
+// the reply subject after prefix, which must end with a dot. The rules of Subscribe apply.
 func (c *Conn) Undelivered(prefix string, f func(message string)) (stop func(), err error) {
 	return c.subscribe(prefix+">", func(m *nats.Msg) {
 		if len(m.Data) == 0 && m.Header.Get("Status") == noResponders {

@@ -15,7 +15,7 @@ func TestLogger_SaysTheSameOnceInAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		twins := 0
-		l := newLogger(slog.New(slog.NewTextHandler(&out, nil)), func() { twins++ })
+		l := newServerLogger(slog.New(slog.NewTextHandler(&out, nil)), func() { twins++ })
 		for i := range 50 {
 			l.Errorf("127.0.0.1:%d - rid:%d - authentication error - User %q", 4000+i, i, "distgear")
 			l.Errorf("Error trying to connect to route (attempt %d): dial tcp 127.0.0.1:6122: connect: connection refused", i)
@@ -29,22 +29,22 @@ func TestLogger_SaysTheSameOnceInAWhile(t *testing.T) {
 			t.Errorf("twins: %d\n%s", twins, out.String())
 		}
 		out.Reset()
-		time.Sleep(sayEvery)
+		time.Sleep(repeatInterval)
 		l.Errorf("127.0.0.1:9 - rid:9 - authentication error - User %q", "distgear")
 		if !strings.Contains(out.String(), "again=49") {
 			t.Error(out.String())
 		}
-		for i := range 10 * maxSaid {
+		for i := range 10 * maxRemembered {
 			l.Warnf("%s", fmt.Sprint("another text ", i))
 		}
-		if len(l.said) > maxSaid {
-			t.Errorf("%d texts are remembered", len(l.said))
+		if len(l.recent) > maxRemembered {
+			t.Errorf("%d texts are remembered", len(l.recent))
 		}
-		if l.store.Load() {
+		if l.storeFailed.Load() {
 			t.Error("no store failed")
 		}
 		l.Errorf("JetStream out of resources, will be DISABLED")
-		if !l.store.Load() {
+		if !l.storeFailed.Load() {
 			t.Error("a store failed")
 		}
 	})

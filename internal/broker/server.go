@@ -1,21 +1,3 @@
-// Package broker is everything that is NATS: a server inside the process, and
-// a connection to one. Nothing else imports NATS.
-//
-//	s, err := engine.StartServer(engine.ServerConfig{Listen: "127.0.0.1:4222"})
-//	c, err := engine.Dial(ctx, engine.ConnConfig{URLs: s.URL()})
-//	stop, err := c.Subscribe("a.b", func(data []byte) { … })
-//	err = c.Publish("a.b", data)
-//
-// # Guarantees
-//
-// Messages of one Conn on one subject arrive in order or not at all. A Conn
-// reconnects for ever by itself.
-//
-// # Failures
-//
-// A publish is at most once: while the connection is down it fails, and what
-// was written just before it broke may be lost without an error. Whoever
-// needs more asks (package link).
 package broker
 
 import (
@@ -39,16 +21,16 @@ import (
 // undo carries an input and a result.
 const maxServerPayload = 4 << 20
 
-// maxControlLine is the longest line of the protocol that an embedded server
-// takes, in bytes: the longest token, of characters that JSON escapes, is in one.
+// maxControlLine is the longest protocol line that an embedded server accepts, in bytes. The
+// longest token must fit in one line even if JSON escapes all its characters.
 const maxControlLine = 32 << 10
 
-// secret admits who presents a token. The server would take one that looks like a
-// bcrypt hash for the hash of another.
-type secret struct{ token string }
+// tokenAuth admits clients that present the token. The server's own check is not used, because it
+// would treat a token that looks like a bcrypt hash as the hash of another token.
+type tokenAuth struct{ token string }
 
 // Check implements server.Authentication. Other hubs present the token as a password.
-func (s secret) Check(c server.ClientAuthentication) bool {
+func (s tokenAuth) Check(c server.ClientAuthentication) bool {
 	given := c.GetOpts().Token
 	if c.Kind() == server.ROUTER {
 		given = c.GetOpts().Password
@@ -63,26 +45,26 @@ type ServerConfig struct {
 	Logger *slog.Logger // nil means slog.Default()
 
 	Tier     Tier     // where logs are kept; zero keeps none, and costs nothing
-	Dir      string   // of the logs, this server's alone; needed by File and Sync
-	Holder   string   // who has the directory, for the server after this one: see Former; at most 256 bytes
+	Dir      string   // the store directory, exclusive to this server; needed by File and Sync
+	Holder   string   // recorded in Dir for the next server, see Former; at most 256 bytes
 	MaxStore int64    // bytes of all logs on disk; zero: three quarters of what is free
-	Cluster  *Cluster // nil: a server of its own
+	Cluster  *Cluster // nil: a standalone server
 	OnTwin   func()   // called when another server of the cluster has this one's name, maybe often; must not block
 
-	nearlyFull int64 // for tests: the limit of the store, as if the disk had no more room when it was opened
+	nearlyFull int64 // for tests: the store's limit, as if the disk had been nearly full at the start
 }
 
 // Server is a NATS server in this process.
 type Server struct {
-	s      *server.Server
-	token  string
-	tier   Tier
-	lock   *os.File // of the store directory; nil without
-	former string   // see Former
-	temp   string   // directory to remove; empty: none
-	said   *logger
-	again  *server.JetStreamConfig // see Revive
-	fixed  bool                    // the user said how much may be stored
+	nats        *server.Server
+	token       string
+	tier        Tier
+	lock        *os.File // of the store directory; nil without
+	former      string   // see Former
+	tempDir     string   // directory to remove; empty: none
+	logger      *serverLogger
+	storeConfig *server.JetStreamConfig // as at the start, for Revive; nil without a store
+	fixedLimit  bool                    // the user has set MaxStore
 }
 
 // StartServer starts a server and waits until it accepts connections.
@@ -96,19 +78,21 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		NoSystemAccount:       true,
 		DisableShortFirstPing: true,
 		MaxPayload:            maxServerPayload,
-		MaxPending:            256 << 20, // bytes queued for one connection; the links' credits keep it far below
+		MaxPending:            256 << 20, // bytes queued for one connection; the transport's flow control stays far below
 		WriteDeadline:         10 * time.Second,
 		PingInterval:          5 * time.Second,
 		MaxPingsOut:           2,
 		MaxControlLine:        maxControlLine,
 	}
+
 	token, err := address.Token(cfg.Token)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Token = token; token != "" {
-		opts.CustomClientAuthentication, opts.CustomRouterAuthentication = secret{token}, secret{token}
+		opts.CustomClientAuthentication, opts.CustomRouterAuthentication = tokenAuth{token}, tokenAuth{token}
 	}
+
 	if cfg.Listen != "" {
 		host, port, err := splitAddr(cfg.Listen)
 		if err != nil {
@@ -122,28 +106,31 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 			opts.Port = server.RANDOM_PORT
 		}
 	}
-	self := &Server{token: cfg.Token}
-	if err := self.withStore(opts, &cfg); err != nil {
-		self.release()
+
+	srv := &Server{token: cfg.Token}
+	if err := srv.configureStore(opts, &cfg); err != nil {
+		srv.releaseStore()
 		return nil, err
 	}
-	s, err := server.NewServer(opts)
+	ns, err := server.NewServer(opts)
 	if err != nil {
-		self.release()
+		srv.releaseStore()
 		return nil, fmt.Errorf("embedded NATS server: %w", err)
 	}
-	self.s = s
+	srv.nats = ns
+
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	l := newLogger(cfg.Logger.With("room", "nats"), cfg.OnTwin)
-	self.said = l
-	s.SetLoggerV2(l, false, false, false)
-	s.Start()
+	l := newServerLogger(cfg.Logger.With("room", "nats"), cfg.OnTwin)
+	srv.logger = l
+	ns.SetLoggerV2(l, false, false, false)
+
+	ns.Start()
 	for deadline := time.Now().Add(10 * time.Second); ; {
-		if s.ReadyForConnections(time.Millisecond) {
-			self.again = s.JetStreamConfig()
-			return self, nil
+		if ns.ReadyForConnections(time.Millisecond) {
+			srv.storeConfig = ns.JetStreamConfig()
+			return srv, nil
 		}
 		select {
 		case err = <-l.fatal:
@@ -155,13 +142,13 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		}
 		break
 	}
-	self.Close()
+	srv.Close()
 	return nil, fmt.Errorf("NATS server on %q: %w", cfg.Listen, err)
 }
 
-// URL is where other processes connect; empty when the server listens nowhere.
+// URL returns the address for other processes, or "" if the server does not listen.
 func (s *Server) URL() string {
-	if a, ok := s.s.Addr().(*net.TCPAddr); ok {
+	if a, ok := s.nats.Addr().(*net.TCPAddr); ok {
 		host := a.IP.String()
 		if a.IP.IsUnspecified() {
 			host = "127.0.0.1"
@@ -173,12 +160,12 @@ func (s *Server) URL() string {
 
 // Close stops the server and waits until it has stopped.
 func (s *Server) Close() {
-	s.s.Shutdown()
-	s.s.WaitForShutdown()
-	s.release()
+	s.nats.Shutdown()
+	s.nats.WaitForShutdown()
+	s.releaseStore()
 }
 
-// Loopback tells whether a host name or address stays on this machine.
+// Loopback reports whether host is "localhost" or a loopback address.
 func Loopback(host string) bool {
 	if host == "localhost" {
 		return true
@@ -187,6 +174,7 @@ func Loopback(host string) bool {
 	return ip != nil && ip.IsLoopback()
 }
 
+// splitAddr splits a listen address. An empty host becomes 0.0.0.0.
 func splitAddr(addr string) (host string, port int, err error) {
 	host, port, err = address.Listen(addr)
 	return cmp.Or(host, "0.0.0.0"), port, err

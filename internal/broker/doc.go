@@ -1,0 +1,33 @@
+// Package broker wraps NATS: an embedded server, connections, replicated logs and an object store.
+// No other package imports NATS.
+//
+//	s, err := broker.StartServer(broker.ServerConfig{Listen: "127.0.0.1:4222"})
+//	c, err := broker.Dial(ctx, broker.ConnConfig{URLs: s.URL()})
+//	stop, err := c.Subscribe("a.b", func(data []byte) { … })
+//	err = c.Publish("a.b", data)
+//
+// # Guarantees
+//
+// Messages of one Conn on one subject arrive in order or not at all. A Conn reconnects by itself,
+// for ever.
+//
+// # Failures
+//
+// A message is delivered at most once. Publish fails while the connection is down, and messages
+// written just before it broke may be lost without an error. Package transport recovers from such
+// losses.
+//
+// # Files
+//
+//	server.go       the embedded server
+//	store.go        its storage and cluster; lock_*.go and free_*.go have the system calls
+//	serverlog.go    its messages, passed to slog
+//	raft.go         its election timers
+//	conn.go         connections: publish and subscribe
+//	dialer.go       parallel dialing and reconnection
+//	credentials.go  tokens, JWTs, nkeys and certificates
+//	undelivered.go  notices of messages that had no subscriber
+//	log.go          a log on a JetStream stream: open, read, purge
+//	pipe.go         pipelined appends to a log
+//	objects.go      the store for data that is too large for messages
+package broker
