@@ -12,9 +12,8 @@
 //	approval -list                       shows what waits, from a second after it was raised
 //	approval -decide                     reads decisions, as above
 //
-// A deadline is a decision, too: another event, which is raised for later, refuses. The
-// first decision that the ledger has is the one that is taken, by whoever goes on with the purchase; comparing clocks, two
-// owners of one run could differ.
+// The deadline is a decision, too: a delayed event refuses the purchase. The first decision
+// that reaches the ledger counts.
 package main
 
 import (
@@ -54,6 +53,7 @@ func main() {
 	flag.DurationVar(&o.within, "within", 24*time.Hour, "how long a purchase waits")
 	flag.Parse()
 	o.purchases = flag.Args()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, &o, os.Stdin)
 	stop()
@@ -68,12 +68,14 @@ func run(ctx context.Context, o *options, decisions io.Reader) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	alone := n.HubURL() == ""
 	if o.serve || alone {
 		if err := n.Handle(newBuyer(n, o.dir).handlers()...); err != nil {
 			return err
 		}
 	}
+
 	switch {
 	case o.serve:
 		fmt.Println("serves as", n.Name(), "until it is interrupted")
@@ -84,17 +86,20 @@ func run(ctx context.Context, o *options, decisions io.Reader) (err error) {
 	case o.decide:
 		return decide(ctx, n, decisions)
 	}
+
 	futures := make([]*distgear.Future[string], len(o.purchases))
 	for i, id := range o.purchases {
 		if futures[i], err = raised.Raise(ctx, n, purchase{id, o.within}, distgear.ID(id)); err != nil {
 			return fmt.Errorf("purchase %s: %w", id, err)
 		}
 	}
+
 	if alone {
 		if err := decide(ctx, n, decisions); err != nil {
 			return err
 		}
 	}
+
 	for i, f := range futures {
 		out, err := f.Wait(ctx)
 		if err != nil {
@@ -105,12 +110,13 @@ func run(ctx context.Context, o *options, decisions io.Reader) (err error) {
 	return nil
 }
 
-// decide tells each decision to the run that it is about.
+// decide reads decisions and sends each to its run.
 func decide(ctx context.Context, n *distgear.Node, from io.Reader) error {
 	const form = "ID yes|no WHO [WHY]"
 	fmt.Println("decide:", form)
+
 	lines := make(chan string) // closed at the end
-	go func() {                // until the end, or the process's: reading cannot be interrupted
+	go func() {                // a read cannot be interrupted, so this goroutine may last until the process exits
 		defer close(lines)
 		for in := bufio.NewScanner(from); in.Scan(); {
 			select {
@@ -120,6 +126,7 @@ func decide(ctx context.Context, n *distgear.Node, from io.Reader) error {
 			}
 		}
 	}()
+
 	for {
 		var words []string
 		select {
@@ -131,10 +138,12 @@ func decide(ctx context.Context, n *distgear.Node, from io.Reader) error {
 		case <-ctx.Done():
 			return nil
 		}
+
 		if len(words) < 3 || words[1] != "yes" && words[1] != "no" {
 			fmt.Println("want", form)
 			continue
 		}
+
 		a := record.Approval{Approved: words[1] == "yes", By: words[2], Reason: strings.Join(words[3:], " ")}
 		switch err := n.ApproveRun(ctx, record.RunID(words[0]), decision, a); {
 		case errors.Is(err, distgear.ErrNoRun), errors.Is(err, distgear.ErrInvalid): // it has ended
@@ -147,7 +156,7 @@ func decide(ctx context.Context, n *distgear.Node, from io.Reader) error {
 	}
 }
 
-// list shows what waits, the latest first.
+// list prints the purchases that wait for a decision, the latest first.
 func list(ctx context.Context, n *distgear.Node) error {
 	for r, err := range n.Runs(ctx) {
 		if err != nil {
@@ -173,13 +182,13 @@ type purchase struct {
 	Within time.Duration
 }
 
-// raised is the event as those see it who raise it; who handles it says that it is durable.
+// raised is the event as its callers see it. Only the handler declares it durable.
 var raised = &distgear.Event[purchase, string]{Name: "purchase"}
 
 // decision is the name of what a purchase waits for.
 const decision = "purchase"
 
-// buyer is what handles purchases.
+// buyer handles purchases.
 type buyer struct {
 	n     *distgear.Node
 	dir   string
@@ -208,6 +217,7 @@ func (b *buyer) purchase(ctx context.Context, r *distgear.Run, in purchase) (str
 	if err := r.Do(ctx, &ask); err != nil {
 		return "", err
 	}
+
 	a, err := r.Approve(ctx, decision)
 	switch {
 	case err != nil:
@@ -215,11 +225,13 @@ func (b *buyer) purchase(ctx context.Context, r *distgear.Run, in purchase) (str
 	case !a.Approved:
 		return strings.TrimSpace(fmt.Sprintf("refused by %s %s", a.By, a.Reason)), nil
 	}
+
 	buy := distgear.Plan{Name: "buy"}
 	bought := b.buy.Step(&buy, distgear.Any(), in.ID)
 	if err := r.Do(ctx, &buy); err != nil {
 		return "", err
 	}
+
 	at, err := bought.Result()
 	return fmt.Sprintf("%s, approved by %s", at, a.By), err
 }
@@ -243,11 +255,12 @@ func (b *buyer) refuse(ctx context.Context, r *distgear.Run, id string) (bool, e
 	return err == nil, err
 }
 
-// write writes down that something was bought; once, whoever is asked again.
+// write records a purchase. Calling it again changes nothing.
 func (b *buyer) write(_ context.Context, id string) (string, error) {
 	if err := os.MkdirAll(b.dir, 0o700); err != nil {
 		return "", err
 	}
+
 	f, err := os.OpenFile(filepath.Join(b.dir, id), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return "bought", nil

@@ -36,23 +36,25 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	room := shared.NewTopic[line](n, "room")
-	heard, err := room.Subscribe(ctx, 0)
+	messages, err := room.Subscribe(ctx, 0)
 	if err != nil {
 		return err
 	}
-	defer heard.Close()
+	defer messages.Close()
 	fmt.Println("joined as", n.Name())
 
-	said := make(chan error, 1) // one answer
-	go func() { said <- say(ctx, room, string(n.Name())) }()
+	published := make(chan error, 1) // one answer
+	go func() { published <- publishInput(ctx, room, string(n.Name())) }()
 	reading, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func() { cancel(<-said) }()
-	for m, err := range heard.All(reading) {
+	go func() { cancel(<-published) }()
+
+	for m, err := range messages.All(reading) {
 		switch {
 		case ctx.Err() != nil || errors.Is(context.Cause(reading), errBye):
-			return nil // interrupted, or the end of what there was to say
+			return nil // interrupted, or standard input has ended
 		case err != nil:
 			return err
 		}
@@ -63,8 +65,8 @@ func run(ctx context.Context) (err error) {
 
 var errBye = errors.New("bye")
 
-// say publishes standard input, until its end.
-func say(ctx context.Context, room *shared.Topic[line], me string) error {
+// publishInput publishes the lines of standard input until it ends.
+func publishInput(ctx context.Context, room *shared.Topic[line], me string) error {
 	in := bufio.NewScanner(os.Stdin)
 	for in.Scan() {
 		if _, err := room.Publish(ctx, line{From: me, Text: in.Text()}); err != nil {

@@ -24,13 +24,14 @@ import (
 
 const (
 	phases = 5
-	step   = 20_000 // numbers looked at in each
+	step   = 20_000 // numbers to test in each phase
 )
 
 func main() {
 	here := flag.Int("here", 4, "workers in this process")
 	all := flag.Int("all", 4, "workers in all processes")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *here, *all)
 	stop()
@@ -45,12 +46,14 @@ func run(ctx context.Context, here, all int) (err error) {
 		return err
 	}
 	fmt.Println("joined as", n.Name())
+
 	errs := make([]error, here)
 	var workers sync.WaitGroup
 	for i := range here {
 		workers.Go(func() { errs[i] = work(ctx, n, all) })
 	}
 	workers.Wait()
+
 	return errors.Join(errors.Join(errs...), n.Leave(context.WithoutCancel(ctx)))
 }
 
@@ -61,6 +64,7 @@ func work(ctx context.Context, n *distgear.Node, all int) error {
 	if err != nil {
 		return err
 	}
+
 	for phase := range phases {
 		count := int64(0)
 		for i := phase*step + int(me); i <= (phase+1)*step; i += all {
@@ -71,7 +75,8 @@ func work(ctx context.Context, n *distgear.Node, all int) error {
 		if _, err := found.Add(ctx, count); err != nil {
 			return err
 		}
-		// The last to arrive says how far all are, before any goes on.
+
+		// The last worker to arrive prints the total, before any worker goes on.
 		_, _, err := together.AwaitDo(ctx, func(ctx context.Context) error {
 			total, err := found.Load(ctx)
 			fmt.Printf("phase %d: %d primes up to %d\n", phase+1, total, (phase+1)*step)

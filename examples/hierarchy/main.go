@@ -58,11 +58,13 @@ func demo(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	h := newHierarchy(dir, out)
 	defer func() { err = errors.Join(err, h.leave()) }()
 	if err := h.join(ctx); err != nil {
 		return err
 	}
+
 	for _, version := range []string{"v1", "v2-rc"} {
 		f, err := h.rollout.Raise(ctx, h.main, version)
 		if err != nil {
@@ -72,12 +74,14 @@ func demo(ctx context.Context, out io.Writer) (err error) {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		_, _ = fmt.Fprintf(out, "rollout of %s: %q, failure: %v\n", version, news, failure)
 		if good := version == "v1"; good != (failure == nil) {
 			return fmt.Errorf("rollout of %s ended unexpectedly: %w", version, failure)
 		}
 	}
-	if err := errors.Join(h.check("v1", true), h.check("v2-rc", false), h.ordered("v2-rc")); err != nil {
+
+	if err := errors.Join(h.checkFiles("v1", true), h.checkFiles("v2-rc", false), h.checkOrder("v2-rc")); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprintln(out, "v1 is everywhere, nothing is left of v2-rc, and it went in reverse order")
@@ -92,7 +96,7 @@ type file struct {
 
 func (f file) String() string { return fmt.Sprintf("%s/%s/%s/%s", f.Site, f.Worker, f.Version, f.Name) }
 
-// files are a site's files of a release: the app at each worker, then at the first that it is active.
+// files returns a site's files of a release: the app at each worker, and a marker at the first.
 func files(site cluster.NodeName, version string) (apps []file, active file) {
 	for _, w := range workers {
 		apps = append(apps, file{site, w, version, "app"})
@@ -113,7 +117,7 @@ type hierarchy struct {
 	siteDeploy *distgear.Event[string, int]      // at the sites
 	announce   *distgear.Action[string, string]  // at main
 	rollout    *distgear.Event[string, string]   // at main
-	hold       func(context.Context, file) error // a test's: called when put has written; nil means nothing
+	hold       func(context.Context, file) error // for tests: called after put has written; may be nil
 
 	mu  sync.Mutex
 	log []string // guarded by mu
@@ -122,7 +126,7 @@ type hierarchy struct {
 func newHierarchy(dir string, out io.Writer) *hierarchy {
 	h := &hierarchy{dir: dir, out: out, sites: map[cluster.NodeName]*distgear.Node{}}
 	h.put = &distgear.Action[file, string]{Name: "put", Do: h.doPut, Undo: func(_ context.Context, d distgear.Did[file, string]) error {
-		h.say("undo %s", d.In)
+		h.logf("undo %s", d.In)
 		if err := os.Remove(h.path(d.In)); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -147,15 +151,17 @@ func (h *hierarchy) onRollout(ctx context.Context, r *distgear.Run, version stri
 		deployed = append(deployed, h.siteDeploy.Step(&p, distgear.On(site), version).Named(string(site)))
 	}
 	news := h.announce.Step(&p, distgear.On(r.Node().Name()), version, deployed...)
+
 	err := r.Do(ctx, &p)
-	h.say("end rollout %s", version)
+	h.logf("end rollout %s", version)
 	if err != nil {
 		return "", err // by now the sites are as they were
 	}
 	return news.Result()
 }
 
-// onSiteDeploy runs at a site. The run is of the cluster main, its plan of the site's own: Via.
+// onSiteDeploy runs at a site. The run belongs to the cluster main; Via sends its plan to the
+// site's own cluster.
 func (h *hierarchy) onSiteDeploy(ctx context.Context, r *distgear.Run, version string) (int, error) {
 	site := r.Node().Name()
 	p := distgear.Plan{Name: "deploy", Rollback: true, Via: h.sites[site]}
@@ -165,8 +171,9 @@ func (h *hierarchy) onSiteDeploy(ctx context.Context, r *distgear.Run, version s
 		put = append(put, h.put.Step(&p, distgear.On(f.Worker), f).Named(string(f.Worker)))
 	}
 	h.put.Step(&p, distgear.On(active.Worker), active, put...).Named("active")
+
 	err := r.Do(ctx, &p)
-	h.say("end %s %s", site, version)
+	h.logf("end %s %s", site, version)
 	return len(apps) + 1, err
 }
 
@@ -175,6 +182,7 @@ func (h *hierarchy) doPut(ctx context.Context, f file) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", distgear.Clean(err)
 	}
+
 	w, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", distgear.Clean(err) // it belongs to another rollout: not ours to undo
@@ -183,7 +191,8 @@ func (h *hierarchy) doPut(ctx context.Context, f file) (string, error) {
 	if err = errors.Join(err, w.Close()); err != nil {
 		return "", err
 	}
-	h.say("do %s", f)
+
+	h.logf("do %s", f)
 	if h.hold != nil {
 		err = h.hold(ctx, f)
 	}
@@ -192,8 +201,8 @@ func (h *hierarchy) doPut(ctx context.Context, f file) (string, error) {
 
 func (h *hierarchy) path(f file) string { return filepath.Join(h.dir, f.String()) }
 
-// say tells what happens, and keeps it for the check of the order.
-func (h *hierarchy) say(format string, args ...any) {
+// logf prints a line and keeps it for checkOrder.
+func (h *hierarchy) logf(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.log = append(h.log, fmt.Sprintf(format, args...))
@@ -202,30 +211,32 @@ func (h *hierarchy) say(format string, args ...any) {
 
 // join makes the three clusters.
 func (h *hierarchy) join(ctx context.Context) (err error) {
-	if h.main, err = h.node(ctx, distgear.Config{Cluster: "main", Name: "main", Serve: "127.0.0.1:0"}, h.announce, h.rollout); err != nil {
+	if h.main, err = h.joinNode(ctx, distgear.Config{Cluster: "main", Name: "main", Serve: "127.0.0.1:0"}, h.announce, h.rollout); err != nil {
 		return err
 	}
+
 	for _, site := range sites {
 		name := string(site)
-		own, err := h.node(ctx, distgear.Config{Cluster: name, Name: site, Serve: "127.0.0.1:0"})
+		own, err := h.joinNode(ctx, distgear.Config{Cluster: name, Name: site, Serve: "127.0.0.1:0"})
 		if err != nil {
 			return err
 		}
 		h.sites[site] = own
 		for _, w := range workers {
-			if _, err := h.node(ctx, distgear.Config{Cluster: name, Name: w, Hub: own.HubURL()}, h.put); err != nil {
+			if _, err := h.joinNode(ctx, distgear.Config{Cluster: name, Name: w, Hub: own.HubURL()}, h.put); err != nil {
 				return err
 			}
 		}
-		// The same process, a second time, as one of main's: only what it handles there is seen there.
-		if _, err := h.node(ctx, distgear.Config{Cluster: "main", Name: site, Hub: h.main.HubURL()}, h.siteDeploy); err != nil {
+
+		// The site also joins the cluster main, where it offers only site.deploy.
+		if _, err := h.joinNode(ctx, distgear.Config{Cluster: "main", Name: site, Hub: h.main.HubURL()}, h.siteDeploy); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (h *hierarchy) node(ctx context.Context, cfg distgear.Config, hs ...distgear.Handler) (*distgear.Node, error) {
+func (h *hierarchy) joinNode(ctx context.Context, cfg distgear.Config, hs ...distgear.Handler) (*distgear.Node, error) {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	n, err := distgear.Join(ctx, cfg)
 	if err != nil {
@@ -239,6 +250,7 @@ func (h *hierarchy) node(ctx context.Context, cfg distgear.Config, hs ...distgea
 func (h *hierarchy) leave() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
+
 	var errs []error
 	for _, n := range slices.Backward(h.nodes) {
 		errs = append(errs, n.Leave(ctx))
@@ -246,8 +258,8 @@ func (h *hierarchy) leave() error {
 	return errors.Join(errs...)
 }
 
-// check tells whether a release's files are all there, or all gone.
-func (h *hierarchy) check(version string, want bool) error {
+// checkFiles checks that the files of a release are all there, or all gone.
+func (h *hierarchy) checkFiles(version string, want bool) error {
 	var errs []error
 	for _, site := range sites {
 		apps, active := files(site, version)
@@ -260,22 +272,23 @@ func (h *hierarchy) check(version string, want bool) error {
 	return errors.Join(errs...)
 }
 
-// ordered checks that each site put and undid a release in the order of its plan and the reverse.
-func (h *hierarchy) ordered(version string) error {
+// checkOrder checks that each site put and undid a release in the order of its plan and the reverse.
+func (h *hierarchy) checkOrder(version string) error {
 	var errs []error
 	for _, site := range sites {
 		apps, active := files(site, version)
 		for _, f := range apps {
-			errs = append(errs, h.sequence("do "+f.String(), "do "+active.String(), "undo "+active.String(), "undo "+f.String()))
+			errs = append(errs, h.checkSequence("do "+f.String(), "do "+active.String(), "undo "+active.String(), "undo "+f.String()))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// sequence checks that lines are in the log, each once, in this order.
-func (h *hierarchy) sequence(lines ...string) error {
+// checkSequence checks that lines are in the log, each once, in this order.
+func (h *hierarchy) checkSequence(lines ...string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	last := -1
 	for _, l := range lines {
 		i := slices.Index(h.log, l)

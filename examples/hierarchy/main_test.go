@@ -97,15 +97,15 @@ func TestRollback(t *testing.T) {
 	if got, want := states(rec), "site-a undone, site-b undone, announce failed"; rec.State != record.RolledBack || got != want {
 		t.Errorf("%s: %s, want %s", rec.State, got, want)
 	}
-	verify(t, h.check("v1", true), h.check("v2-rc", false), h.ordered("v2-rc"))
+	verify(t, h.checkFiles("v1", true), h.checkFiles("v2-rc", false), h.checkOrder("v2-rc"))
 	for _, site := range sites { // the nested run had ended before its undo began
 		apps, active := files(site, "v2-rc")
-		verify(t, h.sequence("do "+active.String(), "end "+string(site)+" v2-rc", "undo "+active.String(), "undo "+apps[0].String(), "end rollout v2-rc"))
+		verify(t, h.checkSequence("do "+active.String(), "end "+string(site)+" v2-rc", "undo "+active.String(), "undo "+apps[0].String(), "end rollout v2-rc"))
 	}
 	if rec, err := h.wait(t, h.raise(t, "v3")); err != nil || rec.State != record.OK { // and the sites go on
 		t.Fatalf("v3: %s %v", rec.State, err)
 	}
-	verify(t, h.check("v3", true))
+	verify(t, h.checkFiles("v3", true))
 }
 
 // TestInnerFailure: a step at a worker fails; its site rolls back by itself, and the site that has finished is rolled back by the rollout.
@@ -132,7 +132,7 @@ func TestInnerFailure(t *testing.T) {
 	if got, want := states(rec), "site-a failed, site-b undone, announce skipped"; rec.State != record.RolledBack || got != want {
 		t.Errorf("%s: %s, want %s", rec.State, got, want)
 	}
-	verify(t, h.check("v1", false), h.ordered("v1"), h.reverse("v1"))
+	verify(t, h.checkFiles("v1", false), h.checkOrder("v1"), h.reverse("v1"))
 }
 
 // siteOK waits until main knows that a site's part of the rollout is done.
@@ -155,7 +155,7 @@ func (h *hierarchy) reverse(version string) error {
 	b, activeB := files("site-b", version)
 	var errs []error
 	for _, f := range a {
-		errs = append(errs, h.sequence("do "+activeA.String(), "undo "+activeA.String(), "undo "+f.String(), "end site-a "+version,
+		errs = append(errs, h.checkSequence("do "+activeA.String(), "undo "+activeA.String(), "undo "+f.String(), "end site-a "+version,
 			"undo "+activeB.String(), "undo "+b[0].String(), "end rollout "+version))
 	}
 	return errors.Join(errs...)
@@ -171,9 +171,9 @@ func TestCancel(t *testing.T) {
 		}
 		close(holding)
 		<-ctx.Done()
-		h.say("cancelled %s", f)
+		h.logf("cancelled %s", f)
 		<-goOn // it is slow to stop: nothing may be undone before it has
-		h.say("stopped %s", f)
+		h.logf("stopped %s", f)
 		return context.Cause(ctx)
 	})
 	f := h.raise(t, "v1")
@@ -192,10 +192,10 @@ func TestCancel(t *testing.T) {
 		t.Errorf("%s: %s", rec.State, states(rec))
 	}
 	_, active := files("site-a", "v1")
-	verify(t, h.check("v1", false), h.ordered("v1"), h.reverse("v1"),
-		h.sequence("cancelled "+active.String(), "stopped "+active.String(), "undo "+active.String(), "end site-a v1"))
+	verify(t, h.checkFiles("v1", false), h.checkOrder("v1"), h.reverse("v1"),
+		h.checkSequence("cancelled "+active.String(), "stopped "+active.String(), "undo "+active.String(), "end site-a v1"))
 }
 
 func (h *hierarchy) said(line string) bool {
-	return h.sequence(line) == nil
+	return h.checkSequence(line) == nil
 }

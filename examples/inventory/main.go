@@ -31,6 +31,7 @@ const (
 func main() {
 	processes := flag.Int("processes", 1, "processes in all")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *processes)
 	stop()
@@ -45,19 +46,22 @@ func run(ctx context.Context, processes int) error {
 		return err
 	}
 	fmt.Println("joined as", n.Name())
+
 	stock := shared.NewMap[string, int](n, "stock")
-	for i := range articles { // whoever is first
+	for i := range articles { // the first process fills the stock
 		if _, _, err := stock.LoadOrStore(ctx, article(i), stocked); err != nil {
 			return err
 		}
 	}
+
 	errs := make([]error, sellers)
 	var all sync.WaitGroup
 	for i := range sellers {
 		all.Go(func() { errs[i] = sell(ctx, n, stock, i) })
 	}
 	all.Wait()
-	// When all have sold what they could, the books are closed, by one of them.
+
+	// When all processes have sold what they could, one of them prints the report.
 	closing := shared.NewBarrier(n, "closing", processes)
 	_, _, err = closing.AwaitDo(ctx, func(ctx context.Context) error { return report(ctx, n, stock) })
 	return errors.Join(errors.Join(errs...), err, n.Leave(context.WithoutCancel(ctx)))
@@ -88,7 +92,8 @@ func sell(ctx context.Context, n *distgear.Node, stock *shared.Map[string, int],
 	return nil
 }
 
-// sellPair takes one of each, or nothing. All lock in the order of the names.
+// sellPair sells one of each article, or nothing. All sellers lock in the order of the
+// names, so they cannot deadlock.
 func sellPair(ctx context.Context, stock *shared.Map[string, int], a, b string) (ok bool, err error) {
 	err = stock.Key(a).Do(ctx, func(ctx context.Context, _ shared.Token) error {
 		return stock.Key(b).Do(ctx, func(ctx context.Context, _ shared.Token) error {
@@ -100,6 +105,7 @@ func sellPair(ctx context.Context, stock *shared.Map[string, int], a, b string) 
 				}
 				left[k] = v
 			}
+
 			if ok = left[a] > 0 && left[b] > 0; !ok {
 				return nil
 			}
@@ -117,6 +123,7 @@ func report(ctx context.Context, n *distgear.Node, stock *shared.Map[string, int
 		}
 		left += e.Value
 	}
+
 	sold, err := shared.NewCounter(n, "sold").Load(ctx)
 	fmt.Printf("sold %d of %d, %d left\n", sold, articles*stocked, left)
 	return err

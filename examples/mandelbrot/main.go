@@ -71,6 +71,7 @@ func main() {
 	if *side < 1 || *side > 500 || *width < 3 || *width > 50_000 {
 		log.Fatal("want a -tile of 1 to 500 and a -width of 3 to 50000")
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *work, *file, *width, *side)
 	stop()
@@ -85,6 +86,7 @@ func run(ctx context.Context, work bool, file string, width, side int) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	ex := executor.New(n, "mandelbrot")
 	if work {
 		fmt.Println("works as", n.Name(), "until it is interrupted")
@@ -99,6 +101,7 @@ func run(ctx context.Context, work bool, file string, width, side int) (err erro
 	if err = errors.Join(err, <-worked); err != nil {
 		return err
 	}
+
 	fmt.Printf("%d x %d points, %d of them in the set\n", width, width*2/3, inSet(picture))
 	return write(file, picture)
 }
@@ -127,8 +130,8 @@ func tiles(width, height, side int) (all []task) {
 	return all
 }
 
-// point is the colour of a point: 0 if it is in the set, else by how fast it goes away. The conversions
-// keep processors that can multiply and add in one step from doing so: all must get the same.
+// point returns the colour of a point: 0 if it is in the set, otherwise by how fast it escapes.
+// The conversions prevent fused multiply-add, so that all processors compute the same picture.
 func point(a, b float64) uint8 {
 	x, y := 0.0, 0.0
 	for i := range limit {

@@ -36,7 +36,7 @@ import (
 
 // job is to find the number from From to To whose Collatz sequence is the longest.
 type job struct {
-	Master   uint64 // who wants to know; results for a master that was killed may still be there
+	Master   uint64 // identifies the master: the queue may still hold results for one that was killed
 	From, To int
 }
 
@@ -57,6 +57,7 @@ func main() {
 	work := flag.Bool("work", false, "only work for a master, until interrupted")
 	upTo := flag.Int("n", 3_000_000, "look at the numbers up to this one")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *work, *upTo)
 	stop()
@@ -71,11 +72,13 @@ func run(ctx context.Context, work bool, upTo int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	c := &cluster{shared.NewQueue[job](n, "work", 20), shared.NewQueue[result](n, "results", 20)}
 	if work {
 		fmt.Println("works as", n.Name(), "until it is interrupted")
 		return c.worker(ctx, n)
 	}
+
 	working, stop := context.WithCancel(ctx)
 	worked := make(chan error, 1) // one answer
 	go func() { worked <- c.worker(working, n) }()
@@ -88,6 +91,7 @@ func run(ctx context.Context, work bool, upTo int) (err error) {
 func (c *cluster) master(ctx context.Context, upTo int) error {
 	const size = 10_000 // numbers in a job
 	me := rand.Uint64()
+
 	putting, stop := context.WithCancelCause(ctx)
 	all := make(chan error, 1) // one answer
 	go func() {
@@ -97,6 +101,7 @@ func (c *cluster) master(ctx context.Context, upTo int) error {
 		}
 		all <- err
 	}()
+
 	var best result
 	var err error
 	for missing := (upTo + size - 1) / size; missing > 0 && err == nil; {
@@ -109,6 +114,7 @@ func (c *cluster) master(ctx context.Context, upTo int) error {
 			best = r
 		}
 	}
+
 	stop(err)
 	if err = errors.Join(err, <-all); err == nil {
 		fmt.Printf("up to %d: the longest sequence begins with %d and has %d numbers\n", upTo, best.Number, best.Length)
@@ -121,11 +127,13 @@ func (c *cluster) worker(ctx context.Context, n *distgear.Node) error {
 	search := &distgear.Action[job, bool]{Name: "search", Do: func(ctx context.Context, j job) (bool, error) {
 		return true, c.results.Put(ctx, collatz(j))
 	}}
+
 	slots := runtime.GOMAXPROCS(0)
-	pool := executor.Config{Capacity: 2 * slots}.New(n, "pool-of-"+string(n.Name())) // of its own: nobody else knows its name
+	pool := executor.Config{Capacity: 2 * slots}.New(n, "pool-of-"+string(n.Name())) // private: no other node uses this name
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	ran := make(chan error, 1) // one answer
 	go func() { ran <- pool.Work(running, slots, search) }()
+
 	var err error
 	for err == nil {
 		var j job
@@ -134,14 +142,15 @@ func (c *cluster) worker(ctx context.Context, n *distgear.Node) error {
 		}
 	}
 	if ctx.Err() != nil {
-		err = nil // it is asked to end
+		err = nil // the worker was asked to stop
 	}
+
 	err = errors.Join(err, pool.Shutdown(running))
 	stop()
 	return errors.Join(err, <-ran)
 }
 
-// collatz looks at each number of a job.
+// collatz finds the number of a job with the longest sequence.
 func collatz(j job) result {
 	r := result{job: j}
 	for k := j.From; k <= j.To; k++ {

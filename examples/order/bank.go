@@ -14,7 +14,7 @@ import (
 // limit is the most that the bank charges at once, in cents.
 const limit = 100_000
 
-// booking is a line of the bank's book: a charge of a key, or what ended it.
+// booking is a line of the bank's book: a charge, or its refund.
 type booking struct {
 	Key    string `json:"key"`
 	Amount int    `json:"amount"` // in cents; negative: paid back; zero: refused for ever
@@ -31,7 +31,7 @@ type bank struct {
 	keys map[string]account
 }
 
-// account is what the book says of a key.
+// account is the sum of the bookings of one key.
 type account struct {
 	amount int
 	closed bool
@@ -45,6 +45,7 @@ func openBank(dir string) (*bank, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := &bank{f: f, keys: map[string]account{}}
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
@@ -52,7 +53,7 @@ func openBank(dir string) (*bank, error) {
 		if err := json.Unmarshal(lines.Bytes(), &x); err != nil {
 			return nil, errors.Join(fmt.Errorf("the bank's book in %s: %w", dir, err), f.Close())
 		}
-		b.take(x)
+		b.apply(x)
 	}
 	if err := lines.Err(); err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -62,14 +63,14 @@ func openBank(dir string) (*bank, error) {
 
 func (b *bank) close() error { return b.f.Close() }
 
-func (b *bank) take(x booking) {
+func (b *bank) apply(x booking) {
 	a := b.keys[x.Key]
 	a.amount += x.Amount
 	a.closed = a.closed || x.Amount <= 0
 	b.keys[x.Key] = a
 }
 
-// write books, on disk before it counts.
+// write appends a booking to the book, and applies it once it is on disk.
 func (b *bank) write(x booking) error {
 	line, err := json.Marshal(x)
 	if err == nil {
@@ -79,7 +80,7 @@ func (b *bank) write(x booking) error {
 		err = b.f.Sync()
 	}
 	if err == nil {
-		b.take(x)
+		b.apply(x)
 	}
 	return err
 }
@@ -101,6 +102,7 @@ func (b *bank) charge(w http.ResponseWriter, q *http.Request) {
 		http.Error(w, `want an Idempotency-Key and {"amount": cents}`, http.StatusBadRequest)
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a, known := b.keys[key]
@@ -124,6 +126,7 @@ func (b *bank) refund(w http.ResponseWriter, q *http.Request) {
 		http.Error(w, "want the Idempotency-Key of the charge", http.StatusBadRequest)
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a := b.keys[key]

@@ -14,14 +14,13 @@
 // An order is a thing of the stock, a dash, a number, and @ with a place unless that is
 // here. Its ID is the run's: the same order again is the same run.
 //
-// # What it takes
+// # Why a crash does no harm
 //
-// Each step is found done, or not done, by a name that a second attempt has too:
-// the bank is told the step's key (distgear.KeyOf) as Idempotency-Key, and files have the
-// order's. Undoing leaves a mark where what comes late finds it: a charge that was on
-// its way when its worker was given up is refused by the refund before it. So what a
-// killed process did, or was about to do, may be asked for again (Idempotent), or undone.
-// A master keeps nothing.
+// Every attempt of a step uses the same name for its effect: the bank gets the step's key
+// (distgear.StepKeyOf) as Idempotency-Key, and files are named after the order. An undo
+// leaves a mark that stops a late attempt: the bank refuses a charge that arrives after its
+// refund. So the work of a killed process can be repeated (Idempotent) or undone. A master
+// keeps no state.
 package main
 
 import (
@@ -56,6 +55,7 @@ func main() {
 	flag.BoolVar(&o.work, "work", false, "only do steps, until interrupted")
 	flag.Parse()
 	o.orders = flag.Args()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, &o)
 	stop()
@@ -74,20 +74,23 @@ func run(ctx context.Context, o *options) (err error) {
 		<-ctx.Done()
 		return closeBank()
 	}
+
 	n, err := distgear.Join(ctx, distgear.Config{})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	s := &shop{dir: o.dir, bank: o.at}
-	if n.HubURL() == "" { // alone: it is all of them
-		url, closeBank, err := serveBank(ctx, "127.0.0.1:0", filepath.Join(o.dir, "bank"))
-		if err != nil {
-			return err
+	if n.HubURL() == "" { // alone: this process is also the bank
+		url, closeBank, serveErr := serveBank(ctx, "127.0.0.1:0", filepath.Join(o.dir, "bank"))
+		if serveErr != nil {
+			return serveErr
 		}
 		defer func() { err = errors.Join(err, closeBank()) }()
 		s.bank = url
 	}
+
 	var offers []distgear.Handler
 	if o.master || n.HubURL() == "" {
 		offers = append(offers, s.ordered())
@@ -101,6 +104,7 @@ func run(ctx context.Context, o *options) (err error) {
 	if err := n.Handle(offers...); err != nil {
 		return err
 	}
+
 	if o.master || o.work {
 		fmt.Println("serves as", n.Name(), "until it is interrupted")
 		<-ctx.Done()
@@ -109,7 +113,7 @@ func run(ctx context.Context, o *options) (err error) {
 	return s.raise(ctx, n, o.orders)
 }
 
-// raise raises orders, all at once, and prints what becomes of each, in their order.
+// raise raises all orders at once, and prints their results in order.
 func (s *shop) raise(ctx context.Context, n *distgear.Node, texts []string) error {
 	futures := make([]*distgear.Future[string], len(texts))
 	for i, text := range texts {
@@ -121,6 +125,7 @@ func (s *shop) raise(ctx context.Context, n *distgear.Node, texts []string) erro
 			return fmt.Errorf("order %s: %w", text, err)
 		}
 	}
+
 	for i, f := range futures {
 		if label, err := f.Wait(ctx); err == nil {
 			fmt.Printf("%s: %s\n", texts[i], label)
@@ -143,9 +148,11 @@ func serveBank(ctx context.Context, addr, dir string) (url string, closeBank fun
 	if err != nil {
 		return "", nil, errors.Join(err, b.close())
 	}
+
 	srv := &http.Server{Handler: b.handler(), ReadHeaderTimeout: 10 * time.Second}
 	served := make(chan error, 1) // one answer
 	go func() { served <- srv.Serve(l) }()
+
 	return "http://" + l.Addr().String(), func() error {
 		err := srv.Close()
 		if e := <-served; !errors.Is(e, http.ErrServerClosed) {

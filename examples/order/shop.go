@@ -57,9 +57,11 @@ func (s *shop) stockUp() error {
 			return err
 		}
 	}
+
 	if _, err := os.Stat(s.path("stock")); err == nil {
 		return nil
 	}
+
 	made, err := os.MkdirTemp(s.dir, "stock-") // whole or not at all: workers start at the same time
 	if err != nil {
 		return err
@@ -73,6 +75,7 @@ func (s *shop) stockUp() error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.Rename(made, s.path("stock")); err != nil {
 		if _, there := os.Stat(s.path("stock")); there == nil {
 			return os.RemoveAll(made) // another was faster
@@ -102,16 +105,16 @@ func (s *shop) pay() *distgear.Action[order, int] {
 	return &distgear.Action[order, int]{Name: "pay", Idempotent: true, Retries: 3,
 		Do: func(ctx context.Context, o order) (int, error) {
 			price := prices[o.Item]
-			return price, s.ask(ctx, "/charges", strings.TrimSuffix(distgear.KeyOf(ctx), "/do"), map[string]int{"amount": price})
+			return price, s.callBank(ctx, "/charges", distgear.StepKeyOf(ctx), map[string]int{"amount": price})
 		},
-		Undo: func(ctx context.Context, d distgear.Did[order, int]) error {
-			return s.ask(ctx, "/refunds", strings.TrimSuffix(d.Key, "/undo"), nil)
+		Undo: func(ctx context.Context, _ distgear.Did[order, int]) error {
+			return s.callBank(ctx, "/refunds", distgear.StepKeyOf(ctx), nil)
 		}}
 }
 
-// ask sends a request to the bank. What it refuses was not done: clean, and no reason
-// to try again. Of what it did not answer nobody knows.
-func (s *shop) ask(ctx context.Context, path, key string, in any) error {
+// callBank sends a request to the bank. A refusal is a clean and permanent failure. Without
+// an answer the bank may have acted, so that failure is dirty.
+func (s *shop) callBank(ctx context.Context, path, key string, in any) error {
 	b, err := json.Marshal(in)
 	if err != nil {
 		return err
@@ -121,11 +124,13 @@ func (s *shop) ask(ctx context.Context, path, key string, in any) error {
 		return err
 	}
 	q.Header.Set("Idempotency-Key", key)
+
 	a, err := http.DefaultClient.Do(q)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = a.Body.Close() }() // it is read
+
 	why, err := io.ReadAll(io.LimitReader(a.Body, 1<<10))
 	switch {
 	case a.StatusCode < 300:
@@ -144,6 +149,7 @@ func (s *shop) reserve() *distgear.Action[order, string] {
 			if err := os.Mkdir(s.path("reserved", o.ID), 0o700); err != nil {
 				return "", err
 			}
+
 			things, err := os.ReadDir(s.path("stock", o.Item))
 			if err != nil {
 				return "", err
@@ -154,15 +160,16 @@ func (s *shop) reserve() *distgear.Action[order, string] {
 					return thing.Name(), err
 				}
 			}
-			return "", distgear.Permanent(fmt.Errorf("%w: %s", errStock, o.Item)) // dirty: the directory is to go
+			return "", distgear.Permanent(fmt.Errorf("%w: %s", errStock, o.Item)) // dirty: Undo must remove the directory
 		},
-		// Undo moves it back, and leaves a file where the directory was, or would be:
-		// what comes late cannot be made there.
+		// Undo returns the item and leaves a file in place of the directory, so that a late
+		// attempt cannot create it.
 		Undo: func(_ context.Context, d distgear.Did[order, string]) error {
 			at := s.path("reserved", d.In.ID)
 			if st, err := os.Stat(at); err == nil && !st.IsDir() {
 				return nil // it was undone
 			}
+
 			things, err := os.ReadDir(at)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
@@ -172,6 +179,7 @@ func (s *shop) reserve() *distgear.Action[order, string] {
 					return err
 				}
 			}
+
 			if err := os.Remove(at); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
@@ -179,14 +187,15 @@ func (s *shop) reserve() *distgear.Action[order, string] {
 		}}
 }
 
-// ship writes the label that tells the carrier to come. It is made whole under another
-// name, and gets its own only if there is none.
+// ship writes the label for the carrier. It writes a temporary file and links it to its
+// final name, so that a label is complete and is written once.
 func (s *shop) ship() *distgear.Action[order, string] {
 	return &distgear.Action[order, string]{Name: "ship", Idempotent: true, Retries: 3,
 		Do: func(_ context.Context, o order) (string, error) {
 			if o.To == "Atlantis" {
 				return "", distgear.Permanent(distgear.Clean(fmt.Errorf("%w: %s", errAddress, o.To)))
 			}
+
 			at := s.path("labels", o.ID)
 			made, err := os.CreateTemp(s.path("labels"), "."+o.ID+"-")
 			if err != nil {
@@ -200,7 +209,7 @@ func (s *shop) ship() *distgear.Action[order, string] {
 			}
 			return o.ID + " is on its way", errors.Join(err, os.Remove(made.Name()))
 		},
-		// Undo strikes the label out: one that comes late finds its name taken.
+		// Undo voids the label. A late attempt finds the name taken.
 		Undo: func(_ context.Context, d distgear.Did[order, string]) error {
 			return os.WriteFile(s.path("labels", d.In.ID), []byte("void\n"), 0o600)
 		}}

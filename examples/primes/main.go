@@ -31,7 +31,7 @@ import (
 // chunk is the numbers from From to To, both included.
 type chunk struct{ From, To int }
 
-// found is what is in a chunk.
+// found is the result for a chunk.
 type found struct {
 	chunk
 
@@ -50,6 +50,7 @@ func main() {
 	if *size < 1 {
 		log.Fatal("-chunk: want 1 or more")
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *work, *upTo, *size)
 	stop()
@@ -64,6 +65,7 @@ func run(ctx context.Context, work bool, upTo, size int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	ex := executor.New(n, "primes")
 	if work {
 		fmt.Println("works as", n.Name(), "until it is interrupted")
@@ -78,7 +80,7 @@ func run(ctx context.Context, work bool, upTo, size int) (err error) {
 	return errors.Join(err, <-worked)
 }
 
-// report prints what is in each chunk, in their order, as soon as it is known.
+// report prints the result of each chunk, in order, as soon as it is known.
 func report(ctx context.Context, ex *executor.Executor, upTo, size int) error {
 	all := 0
 	for f, err := range executor.Map(ctx, ex, count, chunks(upTo, size), executor.Ordered(true)) {
@@ -88,6 +90,7 @@ func report(ctx context.Context, ex *executor.Executor, upTo, size int) error {
 		all += f.Primes
 		fmt.Printf("%d to %d: %d primes, the last is %d\n", f.From, f.To, f.Primes, f.Last)
 	}
+
 	fmt.Printf("%d primes in all\n", all)
 	return nil
 }
@@ -111,6 +114,7 @@ func sieve(c chunk) found {
 			crossed[m-c.From] = true
 		}
 	}
+
 	f := found{chunk: c}
 	for i, not := range crossed {
 		if k := c.From + i; !not && k > 1 {

@@ -1,6 +1,6 @@
-// Rollout replaces the program that handles orders while orders are under way. At first it reserved
-// what was ordered, waited until that was paid, and shipped it. Then whoever orders was to be checked
-// before. An order that began without that check goes on without it; those that begin now have it.
+// Rollout replaces the program that handles orders while orders are under way. The first version
+// reserves an item, waits for the payment and ships. The second version checks the customer first.
+// Orders that began under the first version continue without that check.
 //
 //	distgear hub --dir ledger &
 //	export DISTGEAR_HUB=nats://127.0.0.1:4222
@@ -26,6 +26,7 @@ import (
 func main() {
 	old := flag.Bool("old", false, "handle orders as the first version did")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := serve(ctx, *old)
 	stop()
@@ -39,10 +40,12 @@ func serve(ctx context.Context, old bool) error {
 	if old {
 		hs = handlersBefore()
 	}
+
 	n, err := distgear.Join(ctx, distgear.Config{Handlers: hs})
 	if err != nil {
 		return err
 	}
+
 	fmt.Println("handles orders as", n.Name(), "until it is interrupted")
 	<-ctx.Done()
 	return n.Leave(context.WithoutCancel(ctx))
@@ -50,7 +53,7 @@ func serve(ctx context.Context, old bool) error {
 
 type action = distgear.Action[string, string]
 
-func does(name string) *action {
+func newAction(name string) *action {
 	return &action{
 		Name: name, Idempotent: true,
 		Do:   func(_ context.Context, what string) (string, error) { return name + " " + what, nil },
@@ -58,9 +61,9 @@ func does(name string) *action {
 	}
 }
 
-var check, reserve, ship = does("check"), does("reserve"), does("ship")
+var check, reserve, ship = newAction("check"), newAction("reserve"), newAction("ship")
 
-// handlers are those of the program now.
+// handlers returns the handlers of the current version.
 func handlers() []distgear.Handler {
 	order := &distgear.Event[string, string]{Name: "order", Durable: true, Version: 1, On: func(ctx context.Context, r *distgear.Run, what string) (string, error) {
 		p := distgear.Plan{Name: "accept", Rollback: true}
@@ -77,8 +80,7 @@ func handlers() []distgear.Handler {
 	return []distgear.Handler{check, reserve, ship, order}
 }
 
-// handlersBefore are those of the first version. A program would not keep them: they are here for
-// the test, and for who tries it.
+// handlersBefore returns the handlers of the first version. A real program would not keep them.
 func handlersBefore() []distgear.Handler {
 	order := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, what string) (string, error) {
 		p := distgear.Plan{Name: "accept", Rollback: true}
@@ -91,16 +93,18 @@ func handlersBefore() []distgear.Handler {
 	return []distgear.Handler{reserve, ship, order}
 }
 
-// deliver is the same in both.
+// deliver is the part that both versions share.
 func deliver(ctx context.Context, r *distgear.Run, what string, checked bool) (string, error) {
 	if err := r.Signal(ctx, "paid", nil); err != nil {
 		return "", err
 	}
+
 	p := distgear.Plan{Name: "deliver"}
 	shipped := ship.Step(&p, distgear.Any(), what)
 	if err := r.Do(ctx, &p); err != nil {
 		return "", err
 	}
+
 	out, err := shipped.Result()
 	if checked {
 		out += ", checked"

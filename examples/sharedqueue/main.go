@@ -33,6 +33,7 @@ const (
 func main() {
 	processes := flag.Int("processes", 1, "processes in all")
 	flag.Parse()
+
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *processes)
 	cancel()
@@ -47,7 +48,8 @@ func run(ctx context.Context, processes int) error {
 		return err
 	}
 	fmt.Println("joined as", n.Name())
-	queue := shared.NewQueue[int](n, "jobs", 20) // small: who puts waits for who takes
+
+	queue := shared.NewQueue[int](n, "jobs", 20) // Put waits while the queue is full
 	sum := shared.NewCounter(n, "sum of the squares")
 
 	errs := make([]error, workers)
@@ -55,6 +57,7 @@ func run(ctx context.Context, processes int) error {
 	for i := range workers {
 		all.Go(func() { errs[i] = work(ctx, queue, sum) })
 	}
+
 	// Numbers are given out by a counter, so each is put once, by whichever process.
 	next := shared.NewCounter(n, "next job")
 	for {
@@ -69,16 +72,18 @@ func run(ctx context.Context, processes int) error {
 			return err
 		}
 	}
+
 	put := shared.NewBarrier(n, "all is put", processes)
 	if _, _, err := put.Await(ctx); err != nil {
 		return err
 	}
-	for range workers { // as many as there are here; it does not matter who takes which
+	for range workers { // one for each worker of this process; any worker may take it
 		if err := queue.Put(ctx, stop); err != nil {
 			return err
 		}
 	}
 	all.Wait()
+
 	_, _, err = shared.NewBarrier(n, "all is done", processes).AwaitDo(ctx, func(ctx context.Context) error {
 		total, err := sum.Load(ctx)
 		fmt.Printf("the squares of 1 to %d are %d in all\n", jobs, total)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	patience  = 10 * time.Minute // for a piece: who counts waits for who adds up
-	batchSize = 2000             // words in a batch
+	countTimeout = 10 * time.Minute // for a piece, including the wait for its reducers
+	batchSize    = 2000             // words in a batch
 )
 
 // piece is a part of a file: the fields (what is between blanks) that begin from From on, and before To.
@@ -28,7 +28,7 @@ type piece struct {
 	From, To int64
 }
 
-// counted is how often a word is there.
+// counted is a word and how often it occurs.
 type counted struct {
 	Word  string
 	Count int
@@ -38,7 +38,7 @@ type counted struct {
 type batch struct {
 	Piece, Number int
 	Counts        []counted
-	End           bool // nothing comes any more
+	End           bool // marks the end of the queue
 }
 
 // doCount counts the words of a piece, and sends each to its reducer.
@@ -52,6 +52,7 @@ func (p *program) doCount(ctx context.Context, in piece) (words int, err error) 
 	}); err != nil {
 		return 0, fmt.Errorf("%s: %w", in.File, err)
 	}
+
 	var parts [reducers][]counted
 	for word, n := range counts {
 		h := fnv.New32a()
@@ -59,6 +60,7 @@ func (p *program) doCount(ctx context.Context, in piece) (words int, err error) 
 		r := h.Sum32() % reducers
 		parts[r] = append(parts[r], counted{word, n})
 	}
+
 	for r, part := range parts {
 		slices.SortFunc(part, byWord) // so that batches are the same each time
 		number := 0
@@ -74,8 +76,8 @@ func (p *program) doCount(ctx context.Context, in piece) (words int, err error) 
 
 func byWord(a, b counted) int { return strings.Compare(a.Word, b.Word) }
 
-// most are the most frequent words.
-func most(all []counted, n int) []counted {
+// mostFrequent returns the n most frequent words.
+func mostFrequent(all []counted, n int) []counted {
 	slices.SortFunc(all, func(a, b counted) int { return cmp.Or(b.Count-a.Count, byWord(a, b)) })
 	return all[:min(n, len(all))]
 }
@@ -87,10 +89,12 @@ func fields(in piece, f func(string)) error {
 		return err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	at := max(in.From-1, 0)             // one byte before: is it a blank, or the piece before has the first field
+
+	at := max(in.From-1, 0) // the byte before shows whether the first field began in the previous piece
 	if _, err := file.Seek(at, io.SeekStart); err != nil {
 		return err
 	}
+
 	var begin int64 // of the field in the file
 	s := bufio.NewScanner(file)
 	s.Buffer(make([]byte, 0, 1<<16), 1<<20) // a field has at most 1 MiB
@@ -102,6 +106,7 @@ func fields(in piece, f func(string)) error {
 		at += int64(advance)
 		return advance, field, nil
 	})
+
 	for s.Scan() && begin < in.To {
 		if begin >= in.From {
 			f(s.Text())

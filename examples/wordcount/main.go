@@ -49,6 +49,7 @@ func main() {
 	if !*work && flag.NArg() != 1 {
 		log.Fatal("name one directory")
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *work, flag.Arg(0), *top)
 	stop()
@@ -57,7 +58,7 @@ func main() {
 	}
 }
 
-// program is what all processes have.
+// program is the state of one process, master or worker.
 type program struct {
 	n      *distgear.Node
 	ex     *executor.Executor
@@ -71,13 +72,16 @@ func run(ctx context.Context, work bool, dir string, top int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Leave(context.WithoutCancel(ctx))) }()
+
 	p := &program{n: n, ex: executor.New(n, "wordcount")}
-	p.count = &distgear.Action[piece, int]{Name: "count", Idempotent: true, Timeout: patience, Do: p.doCount}
+	p.count = &distgear.Action[piece, int]{Name: "count", Idempotent: true, Timeout: countTimeout, Do: p.doCount}
 	p.reduce = &distgear.Action[share, sums]{Name: "reduce", Timeout: 24 * time.Hour, Do: p.doReduce}
+
 	if work {
 		fmt.Println("works as", n.Name(), "until it is interrupted")
 		return p.work(ctx)
 	}
+
 	working, stop := context.WithCancel(ctx)
 	worked := make(chan error, 1) // one answer
 	go func() { worked <- p.work(working) }()
@@ -86,7 +90,8 @@ func run(ctx context.Context, work bool, dir string, top int) (err error) {
 	return errors.Join(err, <-worked)
 }
 
-// work has slots of their own for reducers, which last as long as the program: all of them may be here, and pieces are counted all the same.
+// work runs tasks. Reducers get slots of their own: they run until the end, and would
+// otherwise leave no slot for counting.
 func (p *program) work(ctx context.Context) error {
 	reduced := make(chan error, 1) // one answer
 	go func() { reduced <- p.ex.Work(ctx, reducers, p.reduce) }()
@@ -98,8 +103,10 @@ func (p *program) master(ctx context.Context, dir string, top int) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	run := fmt.Sprintf("%x", rand.Uint64()) // in the names of its queues: nobody else uses them
 	var queues []*shared.Queue[batch]
 	var shares []share
@@ -108,19 +115,21 @@ func (p *program) master(ctx context.Context, dir string, top int) error {
 		queues = append(queues, p.queue(run, r))
 	}
 	futures, err := executor.InvokeAll(ctx, p.ex, p.reduce, shares...)
+
 	reduced := make(chan sums, 1) // one answer
 	go func() {
 		var all sums
 		for f := range executor.AsCompleted(ctx, futures...) {
 			s, err := f.Wait(ctx)
 			if err != nil {
-				cancel(err) // or the others would wait until the queue is emptied
+				cancel(err) // otherwise counting tasks would wait for ever on this reducer's queue
 			}
 			all.Different += s.Different
 			all.Top = append(all.Top, s.Top...)
 		}
 		reduced <- all
 	}()
+
 	words := 0
 	if err == nil {
 		for i := range pieces {
@@ -136,38 +145,42 @@ func (p *program) master(ctx context.Context, dir string, top int) error {
 	if err != nil {
 		cancel(err)
 	}
+
 	for _, q := range queues {
 		if err == nil {
 			err = q.Put(ctx, batch{End: true}) // behind all counts
 		}
 	}
 	all := <-reduced
+
 	if err = errors.Join(err, context.Cause(ctx)); err != nil {
 		for _, f := range futures {
 			f.Cancel()
 		}
 	} else {
 		fmt.Printf("%d words, %d different ones, in %d files\n", words, all.Different, files)
-		for _, e := range most(all.Top, top) {
+		for _, e := range mostFrequent(all.Top, top) {
 			fmt.Printf("%7d %s\n", e.Count, e.Word)
 		}
 	}
+
 	for _, q := range queues {
 		err = errors.Join(err, q.Destroy(context.WithoutCancel(ctx)))
 	}
 	return err
 }
 
-// queue is where a reducer takes counts from. It is bounded: who counts waits for who adds up.
+// queue returns the input queue of a reducer. It is bounded, so counting waits for reducing.
 func (p *program) queue(run string, reducer int) *shared.Queue[batch] {
 	return shared.NewQueue[batch](p.n, fmt.Sprint("wordcount-", run, "-", reducer), 16)
 }
 
-// split cuts the files of a directory into pieces. What begins with a dot is passed over.
+// split cuts the files of a directory into pieces. It skips names that begin with a dot.
 func split(dir string) (pieces []piece, files int, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, 0, err
 	}
+
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -177,6 +190,7 @@ func split(dir string) (pieces []piece, files int, err error) {
 		case !d.Type().IsRegular() || strings.HasPrefix(d.Name(), "."):
 			return nil
 		}
+
 		info, err := d.Info()
 		if err != nil {
 			return err

@@ -56,7 +56,7 @@ func expected(t *testing.T, dir string, top int) string {
 		all = append(all, counted{w, n})
 	}
 	s := fmt.Sprintf("%d words, %d different ones, in %d files\n", words, len(all), files)
-	for _, c := range most(all, top) {
+	for _, c := range mostFrequent(all, top) {
 		s += fmt.Sprintf("%7d %s\n", c.Count, c.Word)
 	}
 	return s

@@ -15,10 +15,10 @@ import (
 
 const (
 	spillSize = 20_000 // different words that a reducer has in memory
-	maxFiles  = 20     // that a reducer has
+	maxFiles  = 20     // temporary files of a reducer, before it merges them
 )
 
-// share is a reducer's: the words whose hash is its number.
+// share is the input of a reducer, which gets the words that hash to its number.
 type share struct {
 	Run     string
 	Reducer int
@@ -31,10 +31,11 @@ type sums struct {
 	Top       []counted
 }
 
-// doReduce adds up what comes in, until the end.
+// doReduce adds up the batches in its queue, until the one that marks the end.
 func (p *program) doReduce(ctx context.Context, in share) (out sums, err error) {
 	r := &reducer{counts: map[string]int{}}
 	defer func() { err = errors.Join(err, r.close()) }()
+
 	queue, seen := p.queue(in.Run, in.Reducer), map[[2]int]bool{}
 	for {
 		b, err := queue.Take(ctx)
@@ -44,6 +45,7 @@ func (p *program) doReduce(ctx context.Context, in share) (out sums, err error) 
 		if b.End {
 			break
 		}
+
 		id := [2]int{b.Piece, b.Number}
 		if !seen[id] { // or its piece was counted twice
 			err = r.add(b.Counts)
@@ -52,26 +54,27 @@ func (p *program) doReduce(ctx context.Context, in share) (out sums, err error) 
 			return sums{}, err
 		}
 	}
+
 	if err := r.spill(); err != nil {
 		return sums{}, err
 	}
 	err = r.merge(func(c counted) {
 		out.Different++
 		if out.Top = append(out.Top, c); len(out.Top) > 1000+in.Top {
-			out.Top = most(out.Top, in.Top)
+			out.Top = mostFrequent(out.Top, in.Top)
 		}
 	})
-	out.Top = most(out.Top, in.Top)
+	out.Top = mostFrequent(out.Top, in.Top)
 	return out, err
 }
 
-// reducer is counts in memory, and in files, each sorted by word.
+// reducer holds counts in memory, and in files that are sorted by word.
 type reducer struct {
 	counts map[string]int
 	files  []*os.File
 }
 
-// add takes counts up, and writes them to a file when they are many.
+// add adds counts, and spills them to a file when there are too many.
 func (r *reducer) add(some []counted) error {
 	for _, c := range some {
 		r.counts[c.Word] += c.Count
@@ -93,11 +96,13 @@ func (r *reducer) spill() error {
 	if err != nil {
 		return err
 	}
+
 	r.counts = map[string]int{} // a cleared one would stay as large
 	r.files = append(r.files, file)
 	if len(r.files) < maxFiles {
 		return nil
 	}
+
 	old := &reducer{files: r.files}
 	r.files = nil
 	if file, err = write(old.merge); err == nil {
@@ -112,6 +117,7 @@ func write(words func(func(counted)) error) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	w := bufio.NewWriter(f)
 	err = words(func(c counted) { _, _ = fmt.Fprintln(w, c.Word, c.Count) }) // Flush has the error
 	err = errors.Join(err, w.Flush())
@@ -127,6 +133,7 @@ func (r *reducer) merge(f func(counted)) error {
 	for i, file := range r.files {
 		heads[i] = &head{file: bufio.NewReader(file)}
 	}
+
 	var fault error
 	ended := func(h *head) bool {
 		err := h.next()
@@ -135,6 +142,7 @@ func (r *reducer) merge(f func(counted)) error {
 		}
 		return err != nil
 	}
+
 	for heads = slices.DeleteFunc(heads, ended); len(heads) > 0; {
 		sum := counted{Word: slices.MinFunc(heads, func(a, b *head) int { return byWord(a.counted, b.counted) }).Word}
 		heads = slices.DeleteFunc(heads, func(h *head) bool {

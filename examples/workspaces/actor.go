@@ -66,15 +66,16 @@ type (
 	recordIn struct{ Now, Before Workspace }
 )
 
-// actor is what a node holds: the storage node files, the others processes and listeners.
+// actor holds the resources of a node: files on the storage node, processes and listeners on
+// the others.
 type actor struct {
-	n      *distgear.Node
-	dir    string
-	faults *Faults
-	guard  context.CancelFunc
-	gone   chan struct{}
+	n            *distgear.Node
+	dir          string
+	faults       *Faults
+	stopWatching context.CancelFunc
+	watchEnded   chan struct{}
 
-	// The actions; each is handled where the labels say, and a handle everywhere.
+	// The actions. Every node can call them; a node's labels decide which it handles.
 	makedirs *distgear.Action[string, string]
 	secret   *distgear.Action[string, string]
 	start    *distgear.Action[startIn, Worker]
@@ -88,34 +89,37 @@ type actor struct {
 	mu       sync.Mutex
 	children map[string]*child
 	proxies  map[string]*proxy
-	owner    cluster.NodeName // for whom it holds them
+	owner    cluster.NodeName // the storage node that the children and proxies belong to
 	busy     map[string]chan struct{}
 }
 
 func newActor(n *distgear.Node, l labels, dir string, f *Faults) (*actor, error) {
-	a := &actor{n: n, dir: dir, faults: f, gone: make(chan struct{}), children: map[string]*child{}, proxies: map[string]*proxy{}, busy: map[string]chan struct{}{}}
+	a := &actor{n: n, dir: dir, faults: f, watchEnded: make(chan struct{}), children: map[string]*child{}, proxies: map[string]*proxy{}, busy: map[string]chan struct{}{}}
+
 	a.makedirs = &distgear.Action[string, string]{Name: "makedirs", Do: a.doMakedirs, Undo: func(_ context.Context, d distgear.Did[string, string]) error {
 		return errors.Join(a.faults.hit("makedirs:undo"), os.RemoveAll(a.path(d.In)))
 	}}
 	a.secret = &distgear.Action[string, string]{Name: "secret", Do: a.doSecret, Undo: func(_ context.Context, d distgear.Did[string, string]) error {
 		return errors.Join(a.faults.hit("secret:undo"), remove(filepath.Join(a.path(d.In), "secret")))
 	}}
+
 	a.start = &distgear.Action[startIn, Worker]{Name: "worker", Do: a.doStart, Undo: func(_ context.Context, d distgear.Did[startIn, Worker]) error {
 		a.stopChild(key(d.In.Name, d.In.Index))
 		return a.faults.hit("worker-" + strconv.Itoa(d.In.Index) + ":undo")
 	}}
 	a.halt = &distgear.Action[stopIn, bool]{Name: "worker.stop", Idempotent: true, Retries: 3, Do: func(_ context.Context, in stopIn) (bool, error) {
-		return do(a, "worker.stop-"+strconv.Itoa(in.Index), func() (bool, error) {
+		return withFaults(a, "worker.stop-"+strconv.Itoa(in.Index), func() (bool, error) {
 			a.stopChild(key(in.Name, in.Index))
 			return true, nil
 		})
 	}}
+
 	a.route = &distgear.Action[routeIn, string]{Name: "route", Do: a.doRoute, Undo: func(_ context.Context, d distgear.Did[routeIn, string]) error {
 		a.stopProxy(d.In.Name)
 		return a.faults.hit("route:undo")
 	}}
 	a.unroute = &distgear.Action[string, bool]{Name: "route.stop", Idempotent: true, Retries: 3, Do: func(_ context.Context, name string) (bool, error) {
-		return do(a, "route.stop", func() (bool, error) {
+		return withFaults(a, "route.stop", func() (bool, error) {
 			a.stopProxy(name)
 			return true, nil
 		})
@@ -124,6 +128,7 @@ func newActor(n *distgear.Node, l labels, dir string, f *Faults) (*actor, error)
 		a.setRoutes(d.In.Name, d.In.From)
 		return a.faults.hit("reroute:undo")
 	}}
+
 	a.record = &distgear.Action[recordIn, bool]{Name: "record", Do: a.doRecord, Undo: func(_ context.Context, d distgear.Did[recordIn, bool]) error {
 		if d.In.Before.Name == "" {
 			return errors.Join(a.faults.hit("record:undo"), remove(a.state(d.In.Now.Name)))
@@ -131,8 +136,9 @@ func newActor(n *distgear.Node, l labels, dir string, f *Faults) (*actor, error)
 		return errors.Join(a.faults.hit("record:undo"), a.write(d.In.Before))
 	}}
 	a.remove = &distgear.Action[string, bool]{Name: "remove", Idempotent: true, Retries: 3, Do: func(_ context.Context, name string) (bool, error) {
-		return do(a, "remove", func() (bool, error) { return true, os.RemoveAll(a.path(name)) })
+		return withFaults(a, "remove", func() (bool, error) { return true, os.RemoveAll(a.path(name)) })
 	}}
+
 	var hs []distgear.Handler
 	if l["worker"] != "" {
 		hs = append(hs, a.start, a.halt)
@@ -150,8 +156,9 @@ func newActor(n *distgear.Node, l labels, dir string, f *Faults) (*actor, error)
 	if err := n.Handle(hs...); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
-	a.guard = cancel
+	a.stopWatching = cancel
 	go a.watch(ctx)
 	return a, nil
 }
@@ -159,14 +166,16 @@ func newActor(n *distgear.Node, l labels, dir string, f *Faults) (*actor, error)
 // watch stops what the node holds for an owner that is gone, or when the
 // cluster has given this node up: what it held is being undone elsewhere.
 func (a *actor) watch(ctx context.Context) {
-	defer close(a.gone)
+	defer close(a.watchEnded)
 	if a.n.HubURL() == "" {
 		return // alone: nobody to watch
 	}
+
 	for m, err := range a.n.Watch(ctx) {
 		if err != nil {
 			return // the node has left: close follows
 		}
+
 		a.mu.Lock()
 		mine := m.Name == a.owner || m.Name == a.n.Name()
 		a.mu.Unlock()
@@ -177,8 +186,8 @@ func (a *actor) watch(ctx context.Context) {
 }
 
 func (a *actor) close() {
-	a.guard()
-	<-a.gone
+	a.stopWatching()
+	<-a.watchEnded
 	a.stopAll()
 }
 
@@ -187,6 +196,7 @@ func (a *actor) stopAll() {
 	cs, ps := a.children, a.proxies
 	a.children, a.proxies = map[string]*child{}, map[string]*proxy{}
 	a.mu.Unlock()
+
 	for _, c := range cs {
 		c.stop()
 	}
@@ -200,8 +210,8 @@ func key(name string, index int) string { return name + "/" + strconv.Itoa(index
 func (a *actor) path(name string) string  { return filepath.Join(a.dir, name) }
 func (a *actor) state(name string) string { return filepath.Join(a.dir, name, "workspace.json") }
 
-// sweep removes the directories that have no record: their making was cut off.
-// What a record says to run is gone with the processes; start starts it again.
+// sweep removes directories without a record, whose creation was interrupted. It marks the
+// other workspaces as stopped, since their processes ended when this node did.
 func (a *actor) sweep() error {
 	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return err
@@ -210,6 +220,7 @@ func (a *actor) sweep() error {
 	if err != nil {
 		return err
 	}
+
 	for _, d := range ds {
 		w, err := a.read(d.Name())
 		if errors.Is(err, os.ErrNotExist) {
@@ -239,6 +250,7 @@ func (a *actor) write(w Workspace) error {
 	if err != nil {
 		return err
 	}
+
 	next := a.state(w.Name) + ".next"
 	if err := os.WriteFile(next, b, 0o600); err != nil {
 		return err
@@ -246,7 +258,7 @@ func (a *actor) write(w Workspace) error {
 	return os.Rename(next, a.state(w.Name))
 }
 
-// remove is os.Remove of what may not be there.
+// remove removes a file if it exists.
 func remove(path string) error {
 	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -254,8 +266,8 @@ func remove(path string) error {
 	return nil
 }
 
-// do runs an effect between its two faults.
-func do[T any](a *actor, op string, f func() (T, error)) (out T, err error) {
+// withFaults calls f between the two points at which a test can inject a fault.
+func withFaults[T any](a *actor, op string, f func() (T, error)) (out T, err error) {
 	if err := a.faults.hit(op + ":before"); err != nil {
 		return out, distgear.Clean(err)
 	}
@@ -266,7 +278,7 @@ func do[T any](a *actor, op string, f func() (T, error)) (out T, err error) {
 }
 
 func (a *actor) doMakedirs(_ context.Context, name string) (string, error) {
-	return do(a, "makedirs", func() (string, error) {
+	return withFaults(a, "makedirs", func() (string, error) {
 		if err := os.Mkdir(a.path(name), 0o700); err != nil {
 			return "", distgear.Clean(err)
 		}
@@ -280,19 +292,20 @@ func (a *actor) doMakedirs(_ context.Context, name string) (string, error) {
 }
 
 func (a *actor) doSecret(_ context.Context, name string) (string, error) {
-	return do(a, "secret", func() (string, error) {
+	return withFaults(a, "secret", func() (string, error) {
 		s := rand.Text()
 		return s, os.WriteFile(filepath.Join(a.path(name), "secret"), []byte(s), 0o600)
 	})
 }
 
 func (a *actor) doStart(ctx context.Context, in startIn) (Worker, error) {
-	return do(a, "worker-"+strconv.Itoa(in.Index), func() (Worker, error) {
+	return withFaults(a, "worker-"+strconv.Itoa(in.Index), func() (Worker, error) {
 		whose := key(in.Name, in.Index)
 		c, err := startChild(ctx, whose, in.Secret)
 		if err != nil {
 			return Worker{}, distgear.Clean(fmt.Errorf("worker %s: %w", whose, err))
 		}
+
 		a.mu.Lock()
 		a.children[whose], a.owner = c, in.Owner
 		a.mu.Unlock()
@@ -311,11 +324,12 @@ func (a *actor) stopChild(whose string) {
 }
 
 func (a *actor) doRoute(ctx context.Context, in routeIn) (string, error) {
-	return do(a, "route", func() (string, error) {
+	return withFaults(a, "route", func() (string, error) {
 		p, err := startProxy(ctx, in.Secret, in.To)
 		if err != nil {
 			return "", distgear.Clean(err)
 		}
+
 		a.mu.Lock()
 		a.proxies[in.Name], a.owner = p, in.Owner
 		a.mu.Unlock()
@@ -334,7 +348,7 @@ func (a *actor) stopProxy(name string) {
 }
 
 func (a *actor) doReroute(_ context.Context, in rerouteIn) (bool, error) {
-	return do(a, "reroute", func() (bool, error) { return a.setRoutes(in.Name, in.To), nil })
+	return withFaults(a, "reroute", func() (bool, error) { return a.setRoutes(in.Name, in.To), nil })
 }
 
 func (a *actor) setRoutes(name string, to []string) bool {
@@ -348,5 +362,5 @@ func (a *actor) setRoutes(name string, to []string) bool {
 }
 
 func (a *actor) doRecord(_ context.Context, in recordIn) (bool, error) {
-	return do(a, "record", func() (bool, error) { return true, a.write(in.Now) })
+	return withFaults(a, "record", func() (bool, error) { return true, a.write(in.Now) })
 }

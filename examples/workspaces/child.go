@@ -16,22 +16,23 @@ import (
 	"time"
 )
 
-// workerRole is the first argument of a worker process; its second says whose.
+// workerRole is the first argument of a worker process. The second names its workspace.
 const workerRole = "workspace-worker"
 
-// runWorker is a worker process: it reads the secret from in, tells its address
-// on out, and answers who has the secret until in ends, which it does at the
-// latest when the node dies.
+// runWorker is the main function of a worker process. It reads the secret from in, prints its
+// address to out, and serves requests until in ends, at the latest when the node dies.
 func runWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 	r := bufio.NewReader(in)
 	secret, err := r.ReadString('\n')
 	if err != nil {
 		return fmt.Errorf("no secret: %w", err)
 	}
+
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
+
 	whose := strings.Join(os.Args[2:], " ")
 	srv := &http.Server{ReadHeaderTimeout: 5 * time.Second, Handler: guarded(strings.TrimSpace(secret), http.HandlerFunc(
 		func(w http.ResponseWriter, q *http.Request) {
@@ -41,6 +42,7 @@ func runWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 		_, _ = io.Copy(io.Discard, r) // until it ends, however
 		_ = srv.Close()
 	}()
+
 	if _, err := fmt.Fprintln(out, ln.Addr()); err != nil {
 		return err
 	}
@@ -50,7 +52,7 @@ func runWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// guarded lets through who has the secret.
+// guarded refuses requests that lack the secret.
 func guarded(secret string, h http.Handler) http.Handler {
 	want := []byte("Bearer " + secret)
 	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -76,6 +78,7 @@ func startChild(ctx context.Context, whose, secret string) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &child{done: make(chan struct{})}
 	c.cmd = exec.Command(self, workerRole, whose) //nolint:noctx // it outlives the command that starts it
 	c.cmd.Stderr = os.Stderr
@@ -89,6 +92,7 @@ func startChild(ctx context.Context, whose, secret string) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	started := make(chan error, 1) // the starter does not wait for us
 	read := make(chan struct{})
 	go func() { // one OS thread starts it and waits: the kernel ties "die with the parent" to the thread
@@ -105,6 +109,7 @@ func startChild(ctx context.Context, whose, secret string) (*child, error) {
 	if err := <-started; err != nil {
 		return nil, err
 	}
+
 	stop := context.AfterFunc(ctx, func() { _ = c.cmd.Process.Kill() })
 	defer stop()
 	_, err = fmt.Fprintln(in, secret)
@@ -117,6 +122,7 @@ func startChild(ctx context.Context, whose, secret string) (*child, error) {
 		c.stop()
 		return nil, errors.Join(err, context.Cause(ctx))
 	}
+
 	c.addr = strings.TrimSpace(line)
 	return c, nil
 }

@@ -31,26 +31,26 @@ const maxWorkers = 64
 
 var validName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,39}$`)
 
-// events are the storage node's.
+// events returns the events that the storage node handles.
 func (a *actor) events() []distgear.Handler {
 	return []distgear.Handler{
 		event("workspace.create", func(ctx context.Context, r *distgear.Run, in CreateIn) (Workspace, error) {
-			return a.alone(ctx, in.Name, in.Workers, func() (Workspace, error) { return a.create(ctx, r, in) })
+			return a.exclusively(ctx, in.Name, in.Workers, func() (Workspace, error) { return a.create(ctx, r, in) })
 		}),
 		event("workspace.scale", func(ctx context.Context, r *distgear.Run, in CreateIn) (Workspace, error) {
-			return a.known(ctx, in.Name, in.Workers, func(w Workspace) (Workspace, error) { return a.scale(ctx, r, w, in.Workers) })
+			return a.withWorkspace(ctx, in.Name, in.Workers, func(w Workspace) (Workspace, error) { return a.scale(ctx, r, w, in.Workers) })
 		}),
 		event("workspace.stop", func(ctx context.Context, r *distgear.Run, in NameIn) (Workspace, error) {
-			return a.known(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return a.stop(ctx, r, w) })
+			return a.withWorkspace(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return a.stop(ctx, r, w) })
 		}),
 		event("workspace.start", func(ctx context.Context, r *distgear.Run, in NameIn) (Workspace, error) {
-			return a.known(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return a.restart(ctx, r, w) })
+			return a.withWorkspace(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return a.restart(ctx, r, w) })
 		}),
 		event("workspace.destroy", func(ctx context.Context, r *distgear.Run, in NameIn) (Workspace, error) {
-			return a.known(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return a.destroy(ctx, r, w) })
+			return a.withWorkspace(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return a.destroy(ctx, r, w) })
 		}),
 		event("workspace.status", func(ctx context.Context, _ *distgear.Run, in NameIn) (Workspace, error) {
-			return a.known(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return w, nil })
+			return a.withWorkspace(ctx, in.Name, 1, func(w Workspace) (Workspace, error) { return w, nil })
 		}),
 		event("workspace.list", func(context.Context, *distgear.Run, struct{}) ([]string, error) { return a.list() }),
 	}
@@ -60,18 +60,20 @@ func event[In, Out any](name string, on func(context.Context, *distgear.Run, In)
 	return &distgear.Event[In, Out]{Name: name, On: on}
 }
 
-// alone checks the input and runs f when no other event of the workspace runs.
-func (a *actor) alone(ctx context.Context, name string, workers int, f func() (Workspace, error)) (Workspace, error) {
+// exclusively checks the input and runs f when no other event of the workspace runs.
+func (a *actor) exclusively(ctx context.Context, name string, workers int, f func() (Workspace, error)) (Workspace, error) {
 	if !validName.MatchString(name) || workers < 1 || workers > maxWorkers {
 		return Workspace{}, distgear.Clean(fmt.Errorf("want a name of a-z, 0-9 and -, and 1 to %d workers; got %q, %d", maxWorkers, name, workers))
 	}
+
 	a.mu.Lock()
 	turn := a.busy[name]
 	if turn == nil {
-		turn = make(chan struct{}, 1) // 1: whose turn it is
+		turn = make(chan struct{}, 1) // a semaphore with one permit
 		a.busy[name] = turn
 	}
 	a.mu.Unlock()
+
 	select {
 	case turn <- struct{}{}:
 	case <-ctx.Done():
@@ -81,9 +83,9 @@ func (a *actor) alone(ctx context.Context, name string, workers int, f func() (W
 	return f()
 }
 
-// known is alone, for a workspace that must exist.
-func (a *actor) known(ctx context.Context, name string, workers int, f func(Workspace) (Workspace, error)) (Workspace, error) {
-	return a.alone(ctx, name, workers, func() (Workspace, error) {
+// withWorkspace is like exclusively, for a workspace that must exist.
+func (a *actor) withWorkspace(ctx context.Context, name string, workers int, f func(Workspace) (Workspace, error)) (Workspace, error) {
+	return a.exclusively(ctx, name, workers, func() (Workspace, error) {
 		w, err := a.read(name)
 		if errors.Is(err, os.ErrNotExist) {
 			return w, distgear.Clean(fmt.Errorf("no workspace %q", name))
@@ -102,7 +104,7 @@ func (a *actor) create(ctx context.Context, r *distgear.Run, in CreateIn) (Works
 	p := distgear.Plan{Name: "create", Rollback: true}
 	dirs := a.makedirs.Step(&p, a.here(), in.Name)
 	secret := a.secret.Step(&p, a.here(), in.Name, dirs)
-	return a.up(ctx, r, &p, Workspace{Name: in.Name, Want: in.Workers}, Workspace{}, secret.Result, dirs.Result, secret)
+	return a.bringUp(ctx, r, &p, Workspace{Name: in.Name, Want: in.Workers}, Workspace{}, secret.Result, dirs.Result, secret)
 }
 
 func (a *actor) restart(ctx context.Context, r *distgear.Run, w Workspace) (Workspace, error) {
@@ -110,7 +112,7 @@ func (a *actor) restart(ctx context.Context, r *distgear.Run, w Workspace) (Work
 		return w, nil
 	}
 	p := distgear.Plan{Name: "start", Rollback: true}
-	return a.up(ctx, r, &p, w, w, func() (string, error) { return a.readSecret(w.Name) }, func() (string, error) { return w.Dir, nil })
+	return a.bringUp(ctx, r, &p, w, w, func() (string, error) { return a.readSecret(w.Name) }, func() (string, error) { return w.Dir, nil })
 }
 
 func (a *actor) readSecret(name string) (string, error) {
@@ -118,9 +120,9 @@ func (a *actor) readSecret(name string) (string, error) {
 	return string(b), err
 }
 
-// up adds to a plan the workers, the proxy before them and the record, and runs it.
-func (a *actor) up(ctx context.Context, r *distgear.Run, p *distgear.Plan, w, before Workspace, secret, dir func() (string, error), after ...distgear.Dep) (Workspace, error) {
-	workers := a.workers(p, w.Name, 0, w.Want, secret, after...)
+// bringUp adds to a plan the workers, the proxy before them and the record, and runs it.
+func (a *actor) bringUp(ctx context.Context, r *distgear.Run, p *distgear.Plan, w, before Workspace, secret, dir func() (string, error), after ...distgear.Dep) (Workspace, error) {
+	workers := a.addWorkers(p, w.Name, 0, w.Want, secret, after...)
 	route := a.route.StepFunc(p, distgear.Any("proxy=yes"), func() (routeIn, error) {
 		s, err := secret()
 		w.Workers = results(workers)
@@ -134,13 +136,14 @@ func (a *actor) up(ctx context.Context, r *distgear.Run, p *distgear.Plan, w, be
 		}
 		return recordIn{w, before}, err
 	}, route)
+
 	if err := r.Do(ctx, p); err != nil {
 		return Workspace{}, err
 	}
 	return w, nil
 }
 
-func (a *actor) workers(p *distgear.Plan, name string, from, to int, secret func() (string, error), after ...distgear.Dep) []*distgear.Step[Worker] {
+func (a *actor) addWorkers(p *distgear.Plan, name string, from, to int, secret func() (string, error), after ...distgear.Dep) []*distgear.Step[Worker] {
 	var steps []*distgear.Step[Worker]
 	for i := from; i < to; i++ {
 		steps = append(steps, a.start.StepFunc(p, distgear.Any("worker=yes"), func() (startIn, error) {
@@ -169,8 +172,8 @@ func deps(steps []*distgear.Step[Worker]) []distgear.Dep {
 	return ds
 }
 
-// live tells which nodes can be asked to stop something: the processes of all others are gone with them.
-func (a *actor) live(ctx context.Context) (map[cluster.NodeName]bool, error) {
+// liveNodes returns the nodes that are alive. The processes of other nodes ended with them.
+func (a *actor) liveNodes(ctx context.Context) (map[cluster.NodeName]bool, error) {
 	live := map[cluster.NodeName]bool{}
 	for m, err := range a.n.Members(ctx) {
 		if err != nil {
@@ -182,19 +185,21 @@ func (a *actor) live(ctx context.Context) (map[cluster.NodeName]bool, error) {
 }
 
 func (a *actor) scale(ctx context.Context, r *distgear.Run, w Workspace, want int) (Workspace, error) {
-	live, err := a.live(ctx)
+	live, err := a.liveNodes(ctx)
 	if err != nil {
 		return w, err
 	}
 	if w.Running && !live[w.ProxyOn] { // nothing routes to it any more: stop first, then start
 		return w, distgear.Clean(fmt.Errorf("the proxy's node %s is gone: stop and start %s", w.ProxyOn, w.Name))
 	}
+
 	next, p := w, distgear.Plan{Name: "scale", Rollback: true}
 	next.Want = want
 	if !w.Running {
 		a.record.Step(&p, a.here(), recordIn{next, w})
 		return next, r.Do(ctx, &p)
 	}
+
 	next.Workers = nil
 	var drop []Worker
 	top := 0
@@ -208,21 +213,23 @@ func (a *actor) scale(ctx context.Context, r *distgear.Run, w Workspace, want in
 		}
 		top = max(top, x.Index+1)
 	}
+
 	kept := slices.Clip(next.Workers)
-	more := a.workers(&p, w.Name, top, top+want-len(kept), func() (string, error) { return a.readSecret(w.Name) })
+	more := a.addWorkers(&p, w.Name, top, top+want-len(kept), func() (string, error) { return a.readSecret(w.Name) })
 	route := a.reroute.StepFunc(&p, distgear.On(w.ProxyOn), func() (rerouteIn, error) {
 		next.Workers = append(kept, results(more)...)
 		return rerouteIn{w.Name, next.addrs(), w.addrs()}, nil
 	}, deps(more)...)
 	record := a.record.StepFunc(&p, a.here(), func() (recordIn, error) { return recordIn{next, w}, nil }, route).Pivot()
-	a.halts(&p, w.Name, drop, record) // only forward from here: a process that was stopped does not come back
+	a.addHalts(&p, w.Name, drop, record) // only forward from here: a process that was stopped does not come back
+
 	if err := r.Do(ctx, &p); err != nil {
 		return w, err
 	}
 	return next, nil
 }
 
-func (a *actor) halts(p *distgear.Plan, name string, ws []Worker, after ...distgear.Dep) []distgear.Dep {
+func (a *actor) addHalts(p *distgear.Plan, name string, ws []Worker, after ...distgear.Dep) []distgear.Dep {
 	var ds []distgear.Dep
 	for _, x := range ws {
 		s := a.halt.Step(p, distgear.On(x.Node), stopIn{name, x.Index}, after...).Named(fmt.Sprintf("stop-%d", x.Index))
@@ -231,31 +238,34 @@ func (a *actor) halts(p *distgear.Plan, name string, ws []Worker, after ...distg
 	return ds
 }
 
-// down adds to a plan that all processes of a workspace end. Each of its steps may be done again.
-func (a *actor) down(ctx context.Context, p *distgear.Plan, w Workspace) ([]distgear.Dep, error) {
-	live, err := a.live(ctx)
+// addShutdown adds idempotent steps that stop all processes of a workspace.
+func (a *actor) addShutdown(ctx context.Context, p *distgear.Plan, w Workspace) ([]distgear.Dep, error) {
+	live, err := a.liveNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var after []distgear.Dep
 	if w.Running && live[w.ProxyOn] {
 		after = append(after, a.unroute.Step(p, distgear.On(w.ProxyOn), w.Name))
 	}
+
 	var ws []Worker
 	for _, x := range w.Workers {
 		if live[x.Node] {
 			ws = append(ws, x)
 		}
 	}
-	return append(a.halts(p, w.Name, ws, after...), after...), nil
+	return append(a.addHalts(p, w.Name, ws, after...), after...), nil
 }
 
 func (a *actor) stop(ctx context.Context, r *distgear.Run, w Workspace) (Workspace, error) {
 	p := distgear.Plan{Name: "stop"} // no rollback: what failed is repeated by another stop
-	after, err := a.down(ctx, &p, w)
+	after, err := a.addShutdown(ctx, &p, w)
 	if err != nil {
 		return w, err
 	}
+
 	next := w
 	next.Running, next.Workers, next.Proxy, next.ProxyOn = false, nil, "", ""
 	a.record.Step(&p, a.here(), recordIn{next, w}, after...)
@@ -264,7 +274,7 @@ func (a *actor) stop(ctx context.Context, r *distgear.Run, w Workspace) (Workspa
 
 func (a *actor) destroy(ctx context.Context, r *distgear.Run, w Workspace) (Workspace, error) {
 	p := distgear.Plan{Name: "destroy"}
-	after, err := a.down(ctx, &p, w)
+	after, err := a.addShutdown(ctx, &p, w)
 	if err != nil {
 		return w, err
 	}

@@ -24,10 +24,12 @@ func (f *Faults) hit(point string) error {
 	if f == nil {
 		return nil
 	}
+
 	f.mu.Lock()
 	fault := f.at[point]
 	delete(f.at, point)
 	f.mu.Unlock()
+
 	if fault == nil {
 		return nil
 	}

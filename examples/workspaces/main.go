@@ -35,6 +35,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	var err error
 	switch {
 	case len(os.Args) > 1 && os.Args[1] == workerRole:
@@ -79,17 +80,20 @@ func runNode(ctx context.Context, args []string) error {
 	if len(l) == 0 {
 		l = labels{"storage": "yes", "worker": "yes", "proxy": "yes"}
 	}
+
 	n, err := distgear.Join(ctx, distgear.Config{Hub: *hub, Serve: *serve, Name: cluster.NodeName(*name), Labels: l})
 	if err != nil {
 		return err
 	}
 	a, err := newActor(n, l, *dir, nil)
 	if err != nil {
-		_ = n.Leave(ctx) // the error that counts is why it has nothing to do
+		_ = n.Leave(ctx) // the first error is the one to report
 		return err
 	}
+
 	fmt.Println("ready", n.Name()) // HubURL may hold a password
 	<-ctx.Done()
+
 	lctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	err = n.Leave(lctx)

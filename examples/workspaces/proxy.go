@@ -25,6 +25,7 @@ func startProxy(ctx context.Context, secret string, backends []string) (*proxy, 
 	if err != nil {
 		return nil, err
 	}
+
 	p := &proxy{addr: ln.Addr().String(), done: make(chan struct{}), out: &http.Transport{IdleConnTimeout: time.Minute}}
 	p.backends.Store(&backends)
 	rp := &httputil.ReverseProxy{Transport: p.out, Rewrite: func(r *httputil.ProxyRequest) {
@@ -34,6 +35,7 @@ func startProxy(ctx context.Context, secret string, backends []string) (*proxy, 
 		}
 		r.SetURL(&url.URL{Scheme: "http", Host: host})
 	}}
+
 	p.srv = &http.Server{Handler: guarded(secret, rp), ReadHeaderTimeout: 5 * time.Second}
 	go func() {
 		defer close(p.done)
