@@ -14,74 +14,73 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Attempt is one run of a task at a Worker, and the context that its action
-// gets: actions may keep it, so it is never used again. Who makes it fills in the
-// upper fields, and does not change them after Put.
+// Attempt is one run of a task at a Worker, and the context that its action gets. Actions may keep
+// their context, so an Attempt is never reused. The queue sets the exported fields before
+// Worker.Enqueue and does not change them afterwards.
 type Attempt struct {
 	*runner.Context        // cancelled when the attempt shall stop; its CommandKey is the task's ID
 	Kind            string // the action
 	Number          uint32 // of the attempt, from 1
 	Timeout         uint32 // ms it may run; 0: no bound
-	From            string // the node whose task it is
+	From            string // the node that queued the task
 	Input           []byte // encoded
-	To              Reporter
+	Reporter        Reporter
 
-	name     name   // of the task
-	epoch    uint32 // of the lease
-	job      *Job   // instead of Input: a task of this process
-	worker   *Worker
-	state    uint8 // under Worker.mu
-	straight bool  // under Worker.mu: no machine knows of it
-	values   bool  // the result is in job: it was not encoded
+	name        taskName // of the task
+	epoch       uint32   // of the lease
+	job         *Job     // instead of Input: a task of this process
+	worker      *Worker
+	state       uint8 // under Worker.mu
+	bypassed    bool  // under Worker.mu: the queue's machine does not know the task
+	resultInJob bool  // the result is in job, not encoded in the report
 }
 
-// Reporter is told what became of an Attempt. Its methods must not block.
+// Reporter receives the progress and the outcome of an Attempt. Its methods must not block.
 type Reporter interface {
-	// Reported is called once, with a report that is only lent, unless the attempt was taken back: it has ended,
-	// or was given back (see GivenBack).
+	// HandleReport is called once when the attempt has ended or was given back (see isGivenBack),
+	// but not if it was withdrawn. rep is valid only during the call.
 	HandleReport(a *Attempt, rep *wire.Report)
-	// Advanced is called with what the action said of its progress.
+	// HandleProgress is called when the action reports its progress.
 	HandleProgress(a *Attempt, done, total int64)
 }
 
 // The states of an Attempt.
 const (
-	queued uint8 = 1 + iota
-	started
-	takenBack
+	attemptQueued uint8 = 1 + iota
+	attemptStarted
+	attemptWithdrawn
 )
 
-// name is what a task without an ID is called by: the process that queued it, and
-// its number there.
-type name struct{ origin, number uint64 }
+// taskName identifies a task that has no ID, by the process that queued it and its number there.
+type taskName struct{ origin, number uint64 }
 
-// String is the name as users see it.
-func (n name) String() string {
+// String returns the name as users see it.
+func (n taskName) String() string {
 	if n.number == 0 {
 		return ""
 	}
 	return strconv.FormatUint(n.origin, 36) + "." + strconv.FormatUint(n.number, 36)
 }
 
-// Lease says which task of which process a is of; before Put.
+// SetLease sets the lease and the process that has granted it. It comes before Worker.Enqueue.
 func (a *Attempt) SetLease(origin uint64, l taskqueue.Lease) {
-	a.name, a.epoch = name{origin, l.Number}, l.Epoch
+	a.name, a.epoch = taskName{origin, l.Number}, l.Epoch
 }
 
-// Leased is what Lease said of the task.
+// Lease returns the lease that SetLease has set.
 func (a *Attempt) Lease() taskqueue.Lease {
 	return taskqueue.Lease{Number: a.name.number, Epoch: a.epoch}
 }
 
-// Name is what the task is called by that Lease spoke of.
+// Name returns the generated name of the task.
 func (a *Attempt) Name() string { return a.name.String() }
 
-// Origin is the process whose task it is: a node's life; 0: not a fast one.
+// Origin returns the life of the node whose FastQueue has the task, or 0 for a durable task.
 func (a *Attempt) Origin() uint64 { return a.name.origin }
 
 type attemptKey struct{}
 
-// AttemptOf is the attempt that ctx belongs to, or nil.
+// AttemptOf returns the attempt that ctx belongs to, or nil.
 func AttemptOf(ctx context.Context) *Attempt {
 	a, _ := ctx.Value(attemptKey{}).(*Attempt)
 	return a
@@ -100,63 +99,68 @@ func (a *Attempt) Value(key any) any {
 	return a.Context.Value(key)
 }
 
-// Advance tells the submitter how far the action is.
-func (a *Attempt) ReportProgress(done, total int64) { a.To.HandleProgress(a, done, total) }
+// ReportProgress sends the action's progress to the submitter.
+func (a *Attempt) ReportProgress(done, total int64) { a.Reporter.HandleProgress(a, done, total) }
 
 var errGivenBack = fmt.Errorf("%w: the worker gave the task back", fault.ErrLeft)
 
-// GiveBack is the report of what did not start and is not to blame.
-func GiveBack() wire.Report { return fault.NeverRan(errGivenBack, fault.Refused) }
+// givenBackReport returns the report of an attempt that did not start, through no fault of its task.
+func givenBackReport() wire.Report { return fault.NeverRan(errGivenBack, fault.Refused) }
 
-// GivenBack tells whether a report says that the attempt did not start and that
-// another one may, at once: nothing was wrong with the task.
-func GivenBack(rep *wire.Report) bool {
+// isGivenBack reports whether the attempt did not start and the task may be leased again at once.
+func isGivenBack(rep *wire.Report) bool {
 	return rep.Outcome == wire.NeverRan && rep.Error != nil && rep.Error.Flags&fault.Refused != 0
 }
 
-// run runs a at its worker.
+// run runs the attempt's action on the calling goroutine, and returns its report.
 func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
-	if a.From != w.room.Name && !w.room.LeaseValid() { // what waited was cancelled for that, too
+	if a.From != w.node.Name && !w.node.LeaseValid() { // checked first: the lapse also cancels waiting attempts
 		return fault.NeverRan(fmt.Errorf("%w: its session with the hub has lapsed", fault.ErrNoNode), fault.Refused)
 	}
 	if a.Cancelled() != nil {
 		return fault.NeverRan(fault.ErrCancelled, fault.Cancelled)
 	}
+
 	h := w.actions[a.Kind]
-	if h == nil && w.any && a.job != nil {
+	if h == nil && w.anyAction && a.job != nil {
 		h = a.job.handler
 	}
 	if h == nil {
 		return fault.NeverRan(fault.Useless(fmt.Errorf("%w: it does not work on %q: name the action in its Work", fault.ErrNoNode, a.Kind)), 0)
 	}
+
 	if a.Timeout > 0 {
 		a.SetDeadline(now.Add(span.Of(int64(a.Timeout))))
 	}
 	if a.job == nil {
-		return a.serve(w, h, a.Input)
+		return a.serveEncoded(w, h, a.Input)
 	}
-	if h == a.job.handler && !w.room.Wrapped {
-		a.values = true
-		if err := a.do(); err != nil {
-			return w.room.FailureReport(a.Context, err)
+
+	// A task of this process needs no encoding, unless a middleware or another handler takes it.
+	if h == a.job.handler && !w.node.Wrapped {
+		a.resultInJob = true
+		if err := a.callDirectly(); err != nil {
+			return w.node.FailureReport(a.Context, err)
 		}
 		return wire.Report{Outcome: wire.OK, Over: true}
 	}
+
 	in, err := a.job.AppendInput(nil)
 	if err != nil {
 		return fault.NeverRan(fault.Useless(err), 0)
 	}
-	return a.serve(w, h, in)
+	return a.serveEncoded(w, h, in)
 }
 
-func (a *Attempt) serve(w *Worker, h any, in []byte) wire.Report {
+// serveEncoded runs the action on an encoded input, through the node's middleware.
+func (a *Attempt) serveEncoded(w *Worker, h any, in []byte) wire.Report {
 	key, _ := a.Value(runner.Key{}).(string)
-	return w.room.Serve(a, a.Context, h, &wire.Command{Kind: a.Kind, Key: key, Attempt: a.Number, Input: in}, a.From)
+	return w.node.Serve(a, a.Context, h, &wire.Command{Kind: a.Kind, Key: key, Attempt: a.Number, Input: in}, a.From)
 }
 
-// do runs the action with values as they are. It does not return when the action ends
-// the goroutine.
-func (a *Attempt) do() (err error) {
+// callDirectly runs the action on the job's own values. It does not return if the action ends the
+// goroutine.
+func (a *Attempt) callDirectly() (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = fault.Recovered(v, debug.Stack())

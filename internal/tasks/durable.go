@@ -1,26 +1,3 @@
-// This file has the queue of an executor in the ledger, as a node knows it: it
-// submits tasks there and hears of their ends, and it runs what its workers are
-// leased.
-//
-//	q := durable.New(r, "render", limits, false) // a work.Queue
-//	err := q.Submit(ctx, job)                    // nil: the ledger has written it down
-//	leave := q.Join(w)                           // w's slots run what the ledger leases to this node
-//
-// Large inputs and results are in the engine's object store, and tasks refer to
-// them. Cron texts of schedules are read here: the ledger knows only times.
-//
-// # Guarantees
-//
-// A task is in the ledger at most once for its ID, however often it was sent: over
-// the loss of the session with the hub, too. A job ends as its task did, by
-// whichever node that was found. What runs is cancelled, and what has not started dropped,
-// when the session is lost: the ledger leases it to others.
-//
-// # Failures
-//
-// A submission whose context ended while the session was lost is unknown: fault.ErrUnknown.
-// So is what a job waits for when its node leaves, or the executor is destroyed.
-
 package tasks
 
 import (
@@ -33,47 +10,65 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/cron"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/cron"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/nodeapi"
 )
 
-// DurableQueue is the Queue whose queue is in the ledger: what it accepted is there
-// when this process is not any more, and can be found by its ID from any.
+// DurableQueue is the Queue whose tasks are in the ledger. They outlive this process, and any node
+// can find them by their IDs. Large inputs and results are in the broker's object store.
+//
+// A task is in the ledger at most once for its ID, however often it is sent, also across sessions.
+// A job ends with its task's outcome, on whichever node it was submitted or found. When the
+// session is lost, running attempts are cancelled and waiting ones dropped: the ledger leases
+// their tasks to other nodes.
+//
+// A submission whose context ends while the session is lost fails with fault.ErrUnknown. A job
+// also ends without its task's outcome when the node leaves or the executor is destroyed.
 type DurableQueue struct {
-	q      *queue
-	refuse bool
+	q              *ledgerQueue
+	refuseWhenFull bool
 
 	closed atomic.Bool
 }
 
-// New returns the queue of an executor in the ledger. Limits that are not
-// zero are told to the ledger: those that were told last are in force. It does no
-// I/O. The room's node must not be alone.
-func NewDurableQueue(r *nodeapi.Node, name string, l Limits, refuse bool) *DurableQueue {
-	q := r.Value(queueKey{name}, func() any { return newQueue(r, name) }).(*queue) //nolint:forcetypeassert // nobody else has the key
+// NewDurableQueue returns a handle of an executor's queue in the ledger. Limits other than the zero
+// value are sent to the ledger, where the latest ones apply. With refuse, submitting to a full
+// queue fails instead of waiting. NewDurableQueue does no I/O. The node must not be alone.
+func NewDurableQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *DurableQueue {
+	q := node.Value(ledgerQueueKey{name}, func() any { return newLedgerQueue(node, name) }).(*ledgerQueue) //nolint:forcetypeassert // nobody else has the key
 	if l != (Limits{}) {
 		q.mu.Lock()
-		q.limits, q.configured = l, false
-		q.pump()
+		q.limits, q.limitsSent = l, false
+		q.flush()
 		q.unlock()
 	}
-	return &DurableQueue{q: q, refuse: refuse}
+	return &DurableQueue{q: q, refuseWhenFull: refuse}
 }
 
-type queueKey struct{ name string }
+type ledgerQueueKey struct{ name string }
 
-// queue is the queue of an executor as one node knows it: its handle, what
-// this node submitted and watches, and what it was leased.
-type queue struct {
-	room   *nodeapi.Node
+// ledgerQueue is what all DurableQueues of one executor at one node share: the tasks that the node
+// submits and watches, and the attempts that are leased to it.
+//
+// Submitters, workers, timers and the goroutine that delivers the ledger's outputs all take the
+// same steps: lock mu, record what is to be sent, call flush, call unlock. Only a few operations
+// of each sort are unanswered at a time, so whatever comes meanwhile travels together.
+//
+// Entries and batch watches outlive a session and are sent again in the next one. Leases, reports
+// and progress end with their session. While reports are unsent or unanswered, the queue holds the
+// node once (nodeapi.Execution.Hold).
+//
+// Methods that do not lock mu themselves need it held. mu comes before Worker.mu. Jobs end only
+// after mu is released (afterUnlock), because their listeners may call the queue.
+type ledgerQueue struct {
+	node   *nodeapi.Node
 	name   string
-	origin uint64 // of the IDs of tasks that have none
+	origin uint64 // random prefix of generated task IDs
 	serial atomic.Uint64
 	obj    *ledger.Object
 	ctx    context.Context // until the node has left
@@ -83,209 +78,234 @@ type queue struct {
 	session    machine.Session // in which it is open, and which all below that was sent means; 0: none
 	opening    bool            // somebody opens it
 	limits     Limits
-	configured bool // the limits were told in this session
-	left       error
+	limitsSent bool  // in this session
+	leftErr    error // set when the node begins to leave
 
-	line    line                     // tasks to be submitted
-	flying  []*batch                 // submissions that are not answered, in their order
-	known   map[string]*durableEntry // by ID: what this node submits and watches
-	pending int                      // entries of tasks that this node submitted
-	idle    chan struct{}            // closed when pending is 0; nil: nobody waits
-	batches map[*batchWatch]struct{}
+	unsent   entryQueue               // tasks to be submitted
+	inFlight []*submitOp              // unanswered submissions, oldest first
+	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
+	pending  int                      // entries of tasks that this node submitted
+	idle     chan struct{}            // closed when pending is 0; nil: nobody waits
+	batches  map[*batchWatch]struct{}
 
-	seats     []*seat
-	leases    map[uint64]*durableAttempt // by the task's number: those of this session that count
-	offered   bool                       // the offer was told, or there is nothing to tell
-	offering  bool                       // it is not answered yet
-	reports   []reportList               // to be sent; the last may be open to more
-	lingering bool                       // reports wait for others
-	lingers   *time.Timer                // ends that; nil before the first
-	telling   int                        // lists of reports that are not answered
-	settled   chan struct{}              // closed when there is nothing of either; nil: nobody waits
-	back      []byte                     // leases to be given back
-	advances  map[uint64]advance         // progress to be told, by number
-	pacer     *time.Timer                // tells it; nil before the first
-	pacing    bool
+	workers       []*durableWorker
+	leases        map[uint64]*durableAttempt // the valid leases, by task number
+	offerSent     bool                       // the current offer was sent, or there is none
+	offerInFlight bool                       // an offer is unanswered
 
-	buf   []byte   // scratch
-	ended []ending // to be told once mu is free
+	reports         []reportList  // unsent; the last list may still grow
+	lingering       bool          // reports are held back: see reportLinger
+	lingerTimer     *time.Timer   // calls endLinger; nil before the first use
+	reportsInFlight int           // unanswered lists of reports
+	reportsDone     chan struct{} // closed when all reports are answered; nil: nobody waits
+
+	returned      []byte                   // encoded leases to be given back
+	progress      map[uint64]leaseProgress // unsent, by task number
+	progressTimer *time.Timer              // calls sendProgress; nil before the first use
+	progressArmed bool
+
+	buf      []byte         // scratch
+	deferred []deferredCall // to be called by unlock
 }
 
-// ending is a job that has ended.
-type ending struct {
-	j   *Job
-	end func(j *Job)
+// deferredCall is a call that waits until mu is released. Most end a job; for the others j is nil.
+type deferredCall struct {
+	j    *Job
+	call func(j *Job)
 }
 
-func newQueue(r *nodeapi.Node, name string) *queue {
-	q := &queue{
-		room: r, name: name, origin: rand.Uint64(), configured: true, offered: true,
-		known: map[string]*durableEntry{}, batches: map[*batchWatch]struct{}{}, leases: map[uint64]*durableAttempt{}, advances: map[uint64]advance{},
+func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
+	q := &ledgerQueue{
+		node:       node,
+		name:       name,
+		origin:     rand.Uint64(),
+		limitsSent: true,
+		offerSent:  true,
+		entries:    map[string]*durableEntry{},
+		batches:    map[*batchWatch]struct{}{},
+		leases:     map[uint64]*durableAttempt{},
+		progress:   map[uint64]leaseProgress{},
 	}
 	q.ctx, q.cancel = context.WithCancelCause(context.Background())
-	q.obj = r.Ledger.Object(proto.KindExecutor, name, 0, q)
-	r.AddListener((*durableGuest)(q))
+	q.obj = node.Ledger.Object(proto.KindExecutor, name, 0, q)
+	node.AddListener((*durableListener)(q))
 	return q
 }
 
-// fresh is an ID for a task that has none.
-func (q *queue) fresh() string {
+// newTaskID returns an ID for a task that has none.
+func (q *ledgerQueue) newTaskID() string {
 	return strconv.FormatUint(q.origin, 36) + "." + strconv.FormatUint(q.serial.Add(1), 36)
 }
 
-// unlock unlocks mu, and tells what ended.
-func (q *queue) unlock() {
+// unlock wakes the goroutines whose wait is over, unlocks mu, and makes the deferred calls.
+func (q *ledgerQueue) unlock() {
 	if q.pending == 0 && q.idle != nil {
 		close(q.idle)
 		q.idle = nil
 	}
-	if q.telling == 0 && len(q.reports) == 0 && q.settled != nil {
-		close(q.settled)
-		q.settled = nil
+	if q.reportsInFlight == 0 && len(q.reports) == 0 && q.reportsDone != nil {
+		close(q.reportsDone)
+		q.reportsDone = nil
 	}
-	ended := q.ended
-	q.ended = nil
+
+	ended := q.deferred
+	q.deferred = nil
 	q.mu.Unlock()
+
 	for _, x := range ended {
-		x.end(x.j)
+		x.call(x.j)
 	}
 }
 
-// end has a job end once mu is free.
-func (q *queue) end(j *Job, end func(*Job)) { q.ended = append(q.ended, ending{j, end}) }
-
-func (q *queue) fail(j *Job, err error) { q.end(j, func(j *Job) { j.End(err) }) }
-
-// wanted tells whether a session is needed.
-func (q *queue) wanted() bool {
-	return q.left == nil && (len(q.known)+len(q.batches)+len(q.seats) > 0 || q.line.len() > 0 || !q.configured || len(q.back) > 0)
+// afterUnlock defers call(j) until mu is released.
+func (q *ledgerQueue) afterUnlock(j *Job, call func(*Job)) {
+	q.deferred = append(q.deferred, deferredCall{j, call})
+	// failJob ends a job with an error after mu is released.
 }
 
-// pump sends what can be sent. It is called with mu held.
-func (q *queue) pump() {
+// needsSession reports whether the queue has anything to send or to wait for.
+func (q *ledgerQueue) failJob(j *Job, err error) { q.afterUnlock(j, func(j *Job) { j.End(err) }) }
+
+// needsSession tells whether a session is needed.
+func (q *ledgerQueue) needsSession() bool {
+	return q.leftErr == nil && (len(q.entries)+len(q.batches)+len(q.workers) > 0 || q.unsent.len() > 0 || !q.limitsSent || len(q.returned) > 0)
+	// flush sends all that can be sent now, or opens the executor if that must come first.
+}
+
+// flush sends what can be sent. It is called with mu held.
+func (q *ledgerQueue) flush() {
 	if q.session == 0 {
-		if q.wanted() && !q.opening {
+		if q.needsSession() && !q.opening {
 			q.opening = true
-			q.room.Pool.Go((*opener)(q))
+			q.node.Pool.Go((*opener)(q))
 		}
+
 		return
 	}
-	if !q.configured {
-		q.configured = true
-		q.say(nil, configure(q.limits))
+	if !q.limitsSent {
+		q.limitsSent = true
+		q.send(nil, configureOp(q.limits))
 	}
-	q.pumpReports()
-	q.pumpOffer()
-	q.pumpLine()
+	q.flushReports()
+	q.flushOffer()
+	q.flushSubmissions()
+	// send sends an operation in the current session. If that fails, the operation is dropped.
 }
 
-// say sends an operation. What is not sent now is not sent in this session.
-func (q *queue) say(r ledger.Receiver, op proto.Op) {
+// send sends an operation. What is not sent now is not sent in this session.
+func (q *ledgerQueue) send(r ledger.Receiver, op proto.Op) {
 	_, err := q.obj.Start(q.session, r, op)
-	q.retry(err)
+	q.retryIfOverloaded(err)
+	// retryIfOverloaded schedules another flush after ledger.ErrOverloaded. Other errors mean that the
+	// session is over, which handleLost deals with.
 }
 
-// retry has what could not be sent sent later, if it can. With all other errors
+// retryIfOverloaded has what could not be sent sent later, if it can. With all other errors
 // the session is over: Lost will come, or has.
-func (q *queue) retry(err error) {
+func (q *ledgerQueue) retryIfOverloaded(err error) {
 	if errors.Is(err, ledger.ErrOverloaded) {
-		time.AfterFunc(50*time.Millisecond, q.kick)
+		time.AfterFunc(50*time.Millisecond, q.lockAndFlush)
 	}
 }
 
-func (q *queue) kick() {
+func (q *ledgerQueue) lockAndFlush() {
 	q.mu.Lock()
-	q.pump()
+	q.flush()
 	q.unlock()
 }
 
 // opener opens the queue in the session there is.
-type opener queue
+type opener ledgerQueue
 
 // Run implements runner.Task.
 func (o *opener) Run() {
-	q := (*queue)(o)
+	q := (*ledgerQueue)(o)
 	of, err := q.obj.Open(q.ctx)
 	q.mu.Lock()
 	q.opening = false
-	if now, ok := q.room.Ledger.Session(); err == nil && (!ok || now != of) { // lost, and Lost may have been told before
-		q.pump()
+	if now, ok := q.node.Ledger.Session(); err == nil && (!ok || now != of) { // lost, and Lost may have been told before
+		q.flush()
 		q.unlock()
 		return
 	}
 	if err != nil {
-		q.refused(err)
+		q.handleOpenError(err)
 		q.unlock()
 		return
 	}
 	q.session = of
-	q.configured = q.limits == Limits{}
-	q.offered = len(q.seats) == 0
-	for _, e := range q.known {
+	q.limitsSent = q.limits == Limits{}
+	q.offerSent = len(q.workers) == 0
+	for _, e := range q.entries {
 		if e.state == entryAccepted {
-			q.watch(e)
+			q.sendWatch(e)
 		}
 	}
 	for b := range q.batches {
-		b.ask()
+		b.send()
 	}
-	q.pump()
+	q.flush()
 	q.unlock()
+	// handleOpenError fails all submissions and watches because the executor cannot be opened. If
+	// there are workers, it tries again in a second.
 }
 
-// refused is what becomes of who waits when the queue cannot be opened.
-func (q *queue) refused(err error) {
-	err = q.fault("open", err)
-	if q.left != nil || errors.Is(err, fault.ErrLeft) {
+// handleOpenError is what becomes of who waits when the queue cannot be opened.
+func (q *ledgerQueue) handleOpenError(err error) {
+	err = q.userError("open", err) // durableListener.Left ends them
+	if q.leftErr != nil || errors.Is(err, fault.ErrLeft) {
+
 		return // Left tells them
 	}
-	for e := q.line.pop(); e != nil; e = q.line.pop() {
+	for e := q.unsent.pop(); e != nil; e = q.unsent.pop() {
 		q.drop(e, err)
 	}
-	for _, e := range q.known {
+	for _, e := range q.entries {
 		q.forget(e)
-		e.each(func(j *Job) { q.fail(j, err) })
+		e.eachJob(func(j *Job) { q.failJob(j, err) })
 	}
 	for b := range q.batches {
 		delete(q.batches, b)
-		q.end(nil, func(*Job) { b.done(BatchEnd{Err: err}) })
+
+		q.afterUnlock(nil, func(*Job) { b.done(BatchEnd{Err: err}) })
 	}
-	if len(q.seats) > 0 {
-		q.room.Logger.Error("an executor cannot be worked for; it is tried again", "executor", q.name, "err", err)
-		time.AfterFunc(time.Second, q.kick)
+	if len(q.workers) > 0 {
+		q.node.Logger.Error("an executor cannot be worked for; it is tried again", "executor", q.name, "err", err)
+		time.AfterFunc(time.Second, q.lockAndFlush)
 	}
 }
 
-// Lost implements client.Sink.
-func (q *queue) Lost() {
+// Lost implements ledger.Sink.
+func (q *ledgerQueue) Lost() {
 	q.mu.Lock()
 	q.session = 0
 	var again []*durableEntry
-	for _, b := range q.flying {
+	for _, b := range q.inFlight {
 		for _, e := range b.entries {
 			switch {
 			case e.state != entrySent:
 			case e.abandoned != nil:
 				q.drop(e, fmt.Errorf("%w: submitting task %s: the session with the hub was lost", fault.ErrUnknown, e.id))
 			default:
-				e.state = entryWaits
+				e.state = entryUnsent
 				again = append(again, e)
 			}
+
 		}
 	}
-	q.line.unpop(again...)
-	q.flying = nil
-	q.unwork()
-	q.pump()
+	q.unsent.pushFront(again...)
+	q.inFlight = nil
+	q.dropLeases()
+	q.flush()
 	q.unlock()
 }
 
-// Event implements client.Sink.
-func (q *queue) Event(o *proto.Output) {
+// Event implements ledger.Sink.
+func (q *ledgerQueue) Event(o *proto.Output) {
 	q.mu.Lock()
 	defer q.unlock()
 	if o.Code == machine.Gone {
-		q.gone()
+		q.handleDestroyed()
 		return
 	}
 	if o.Code != machine.Message {
@@ -294,66 +314,67 @@ func (q *queue) Event(o *proto.Output) {
 	var err error
 	switch taskqueue.Code(o.Aux) {
 	case taskqueue.StartTask:
-		err = q.lease(o.Num, o.Val)
+		err = q.handleLease(o.Num, o.Val)
 	case taskqueue.RecallLease, taskqueue.StopTask:
-		err = q.recall(taskqueue.Code(o.Aux), o.Val)
+		err = q.handleRecall(taskqueue.Code(o.Aux), o.Val)
 	case taskqueue.TaskFinished:
-		err = q.finished(o.Val)
+		err = q.handleFinished(o.Val)
 	case taskqueue.TaskProgressed:
 		var a taskqueue.ProgressNotice
 		if a, err = taskqueue.ParseProgressNotice(o.Val); err == nil {
-			if e := q.known[a.ID]; e != nil {
-				e.each(func(j *Job) { j.SetProgress(a.Done, a.Total) })
+			if e := q.entries[a.ID]; e != nil {
+				e.eachJob(func(j *Job) { j.SetProgress(a.Done, a.Total) })
 			}
 		}
 	case taskqueue.TaskRefused:
-		err = q.refusal(o.Val)
+		err = q.handleRefusal(o.Val)
 	case taskqueue.AskNextTime:
 		err = q.next(o.Val)
 	}
 	if err != nil {
-		q.room.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", q.name, "err", err)
+		q.node.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", q.name, "err", err)
 	}
+	// handleDestroyed fails the tasks that were lost with a destroyed executor.
 }
 
-// gone takes up that the queue was destroyed for everybody: what it held is lost.
-func (q *queue) gone() {
+// handleDestroyed takes up that the queue was destroyed for everybody: what it held is lost.
+func (q *ledgerQueue) handleDestroyed() {
 	err := fmt.Errorf("%w: executor %q was destroyed, and its tasks with it", fault.ErrUnknown, q.name)
-	q.session, q.flying = 0, nil
-	q.unwork()
-	for _, e := range q.known {
+	q.session, q.inFlight = 0, nil
+	q.dropLeases()
+	for _, e := range q.entries {
 		if e.state == entrySent {
 			q.drop(e, err)
 			continue
 		}
 		if e.state == entryAccepted {
 			q.forget(e)
-			e.each(func(j *Job) { q.fail(j, err) })
+			e.eachJob(func(j *Job) { q.failJob(j, err) })
 		}
 	}
 	old := q.obj
-	q.obj = q.room.Ledger.Object(proto.KindExecutor, q.name, 0, q)
+	q.obj = q.node.Ledger.Object(proto.KindExecutor, q.name, 0, q)
 	old.Close()
-	q.pump()
+	q.flush()
 }
 
 // next answers when a schedule is due after a time.
-func (q *queue) next(b []byte) error {
+func (q *ledgerQueue) next(b []byte) error {
 	a, err := taskqueue.ParseNextTimeQuery(b)
 	if err != nil {
 		return err
 	}
 	next, bad := cron.After(a.Timetable, a.Last, a.After)
 	if bad != nil { // next is tasks.CannotTell
-		q.room.Logger.Error("a schedule cannot be read here; another node is asked", "executor", q.name, "schedule", a.Name, "err", bad)
+		q.node.Logger.Error("a schedule cannot be read here; another node is asked", "executor", q.name, "schedule", a.Name, "err", bad)
 	}
 	op := proto.Op{Verb: proto.VerbScheduleNext, Key: []byte(a.Name), A: uint64(a.Last), B: uint64(next)}
 	_, _ = q.obj.Start(0, nil, op) // in the session that was asked, or another is
 	return nil
 }
 
-// fault says an error of the client in the words of users.
-func (q *queue) fault(what string, err error) error {
+// userError says an error of the client in the words of users.
+func (q *ledgerQueue) userError(what string, err error) error {
 	kind, mismatch := errors.AsType[*ledger.KindError](err)
 	switch {
 	case mismatch:
@@ -370,21 +391,23 @@ func (q *queue) fault(what string, err error) error {
 		return fmt.Errorf("%w: %s of executor %q: it was destroyed", fault.ErrUnknown, what, q.name)
 	}
 	return err
+	// do sends an idempotent operation and waits for its answer. what names the operation in errors.
 }
 
 // do sends one operation, which may be done twice, and waits for its answer.
 // Refused is the error that it says.
-func (q *queue) do(ctx context.Context, what string, op proto.Op) error {
+func (q *ledgerQueue) do(ctx context.Context, what string, op proto.Op) error {
 	q.mu.Lock()
-	obj, left := q.obj, q.left
+	obj, left := q.obj, q.leftErr
 	q.mu.Unlock()
 	if left != nil {
+
 		return left
 	}
 	a, err := obj.Do(ctx, op, true)
 	switch {
 	case err != nil:
-		return q.fault(what, err)
+		return q.userError(what, err)
 	case a.Code == machine.Refused:
 		if err = taskError(taskqueue.ErrorFromNumber(a.Aux)); err == nil {
 			err = fault.ErrInvalid
@@ -394,6 +417,7 @@ func (q *queue) do(ctx context.Context, what string, op proto.Op) error {
 		return fmt.Errorf("%w: %s of executor %q", fault.ErrInvalid, what, q.name)
 	}
 	return nil
+	// taskError converts an error of package taskqueue into the one that users see.
 }
 
 // taskError is an error of the machine in the words of users.
@@ -409,48 +433,54 @@ func taskError(err error) error {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 	return err
+	// durableListener is the ledgerQueue as a nodeapi.Listener.
 }
 
 // guest is the queue as its node sees it.
-type durableGuest queue
+type durableListener ledgerQueue
 
-// Changed implements room.Guest.
-func (g *durableGuest) Changed() {}
+// Leaving implements nodeapi.Listener. It fails unsent submissions and closes the workers.
+func (l *durableListener) Changed() {}
 
-// Leaving implements room.Guest.
-func (g *durableGuest) Leaving() {
-	q := (*queue)(g)
+// Leaving implements nodeapi.Listener.
+func (l *durableListener) Leaving() {
+	q := (*ledgerQueue)(l)
 	q.mu.Lock()
-	q.left = fault.ErrLeft
-	for e := q.line.pop(); e != nil; e = q.line.pop() {
-		q.drop(e, q.left)
+	q.leftErr = fault.ErrLeft
+	for e := q.unsent.pop(); e != nil; e = q.unsent.pop() {
+		q.drop(e, q.leftErr)
 	}
-	seats := q.seats
+
+	workers := q.workers
 	q.unlock()
-	for _, s := range seats {
-		s.w.Close()
+	for _, dw := range workers {
+		dw.w.Close()
 	}
+	// Left implements nodeapi.Listener. It ends all jobs and batch watches.
 }
 
-// Left implements room.Guest.
-func (g *durableGuest) Left() {
-	q := (*queue)(g)
+// Left implements nodeapi.Listener.
+func (l *durableListener) Left() {
+
+	q := (*ledgerQueue)(l)
 	q.cancel(fault.ErrLeft)
 	q.mu.Lock()
-	for _, t := range []*time.Timer{q.pacer, q.lingers} {
+	for _, t := range []*time.Timer{q.progressTimer, q.lingerTimer} {
 		if t != nil {
 			t.Stop()
+
 		}
 	}
-	for _, e := range q.known {
+	for _, e := range q.entries {
 		err := fmt.Errorf("%w: task %s goes on without this node: find it by its ID from another", fault.ErrLeft, e.id)
 		if e.state != entryAccepted {
 			err = fmt.Errorf("%w: submitting task %s: %w", fault.ErrUnknown, e.id, fault.ErrLeft)
 		}
+
 		q.drop(e, err)
 	}
 	for b := range q.batches {
-		q.end(nil, func(*Job) { b.done(BatchEnd{Err: fault.ErrLeft}) })
+		q.afterUnlock(nil, func(*Job) { b.done(BatchEnd{Err: fault.ErrLeft}) })
 	}
 	clear(q.batches)
 	q.unlock()

@@ -11,131 +11,131 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// What travels as one operation at most, but for a task that is larger by
-// itself.
+// An operation takes no further tasks or reports once it has reached one of these limits.
 const (
-	maxTasks = 512
-	maxBytes = 256 << 10
+	maxOpTasks = 512
+	maxOpBytes = 256 << 10
 )
 
 const (
-	// submitting is how many operations with tasks may be unanswered: while one is
-	// written to disk the next is on its way. More would make each smaller.
-	submitting = 4
-	// chunk is how many tasks of a submission are encoded before the ones before
-	// them are in.
-	chunk = 4096
+	// maxSubmitsInFlight is how many operations with tasks may be unanswered: while one is written
+	// to disk the next is on its way. More would make each smaller.
+	maxSubmitsInFlight = 4
+	// submitChunk is how many tasks of a call are encoded while earlier ones await acceptance.
+	submitChunk = 4096
 )
 
-// The states of an entry.
+// The states of a durableEntry.
 const (
-	entryWaits    uint8 = iota // in line
-	entrySent                  // not answered yet
-	entryAccepted              // the end of the task will be told
-	entryOver                  // nobody waits for it any more
+	entryUnsent    uint8 = iota // in ledgerQueue.unsent
+	entrySent                   // not answered yet
+	entryAccepted               // the ledger will report the task's end
+	entryForgotten              // nobody waits for it any more
 )
 
-// entry is a task that this node submits or watches.
+// durableEntry is a task that this node submits or watches. ledgerQueue.mu guards it.
 type durableEntry struct {
 	id        string
 	job       *Job
-	more      []*Job // other handles of the same task
-	val       []byte // the input; nil once it is accepted
+	otherJobs []*Job // other handles of the same task
+	input     []byte // nil once the task is accepted
 	state     uint8
 	submitted bool          // by this node
 	refuse    bool          // instead of waiting while the executor is full
-	cancelled bool          // somebody wants that
-	abandoned error         // why nobody wants it submitted any more
-	sub       *submission   // whose part it is; nil: it was told
-	also      []*submission // of more
+	cancelled bool          // Cancel was called
+	abandoned error         // why the submitter has given up
+	sub       *submission   // that waits for job to be accepted; nil once answered
+	otherSubs []*submission // the same for otherJobs
 }
 
-func (e *durableEntry) each(f func(*Job)) {
+func (e *durableEntry) eachJob(f func(*Job)) {
 	f(e.job)
-	for _, j := range e.more {
+	for _, j := range e.otherJobs {
 		f(j)
 	}
 }
 
-// submission is one who waits for tasks to be accepted, or to be found.
+// submission is a caller's wait for tasks to be accepted or found.
 type submission struct {
-	finds  *durableEntry // what it looks for
-	single bool          // its only task's refusal is its error
-	left   int           // tasks that are not answered
-	in     int           // tasks that are accepted: the first
-	err    error         // why the others are not
-	done   chan struct{} // closed when left is 0
-	stream *queue        // of a Stream, whose tasks end with a *work.NotTaken if the ledger refuses them; nil: the submitter waits
+	finds      *durableEntry // the entry that Find has made
+	single     bool          // the refusal of its only task is its error
+	unanswered int           // tasks without an answer
+	accepted   int           // so many of the first tasks are accepted
+	err        error         // why the others are not
+	done       chan struct{} // closed when unanswered is 0
+	stream     *ledgerQueue  // set for a Stream: nobody waits, and refused tasks end with a *NotTaken
 }
 
-// told counts a task of who waits for it.
-func (s *submission) told(err error) {
+// recordAnswer counts one task as accepted, or as refused with err.
+func (s *submission) recordAnswer(err error) {
 	if err == nil {
-		s.in++
+		s.accepted++
 	} else if s.err == nil || errors.Is(err, fault.ErrUnknown) {
 		s.err = errors.Join(s.err, err)
 	}
+
 	if s.stream != nil {
 		return
 	}
-	if s.left--; s.left == 0 {
+	if s.unanswered--; s.unanswered == 0 {
 		close(s.done)
 	}
 }
 
-// told tells who waits for an entry.
-func (e *durableEntry) told(err error) {
+// answer notifies the entry's submissions that the task was accepted, or refused with err.
+func (e *durableEntry) answer(err error) {
 	if s := e.sub; s != nil {
 		if s.stream != nil && err != nil {
-			s.stream.fail(e.job, &NotTaken{Err: err})
+			s.stream.failJob(e.job, &NotTaken{Err: err})
 		}
-		s.told(err)
+		s.recordAnswer(err)
 	}
-	for _, s := range e.also {
-		s.told(err)
+	for _, s := range e.otherSubs {
+		s.recordAnswer(err)
 	}
-	e.sub, e.also = nil, nil
+	e.sub, e.otherSubs = nil, nil
 }
 
-// line is a queue of entries.
-type line struct {
-	es   []*durableEntry
-	head int
+// entryQueue is a FIFO queue of entries.
+type entryQueue struct {
+	entries []*durableEntry
+	head    int
 }
 
-func (l *line) len() int             { return len(l.es) - l.head }
-func (l *line) push(e *durableEntry) { l.es = append(l.es, e) }
+func (l *entryQueue) len() int             { return len(l.entries) - l.head }
+func (l *entryQueue) push(e *durableEntry) { l.entries = append(l.entries, e) }
 
-// pop is the first entry that still waits, or nil.
-func (l *line) pop() *durableEntry {
-	for l.head < len(l.es) {
-		e := l.es[l.head]
-		l.es[l.head] = nil
+// pop removes and returns the first entry that is still unsent, or nil.
+func (l *entryQueue) pop() *durableEntry {
+	for l.head < len(l.entries) {
+		e := l.entries[l.head]
+		l.entries[l.head] = nil
 		l.head++
-		if e.state == entryWaits {
+		if e.state == entryUnsent {
 			return e
 		}
 	}
-	l.es, l.head = l.es[:0], 0
-	if cap(l.es) > chunk {
-		l.es = nil // a burst's memory is not kept
+
+	l.entries, l.head = l.entries[:0], 0
+	if cap(l.entries) > submitChunk {
+		l.entries = nil // a burst's memory is not kept
 	}
 	return nil
 }
 
-// unpop puts entries back in front.
-func (l *line) unpop(es ...*durableEntry) {
+// pushFront puts entries back in front.
+func (l *entryQueue) pushFront(es ...*durableEntry) {
 	if n := len(es); n <= l.head {
 		l.head -= n
-		copy(l.es[l.head:], es)
+		copy(l.entries[l.head:], es)
 		return
 	}
-	l.es, l.head = append(append([]*durableEntry(nil), es...), l.es[l.head:]...), 0
+	l.entries, l.head = append(append([]*durableEntry(nil), es...), l.entries[l.head:]...), 0
 }
 
-// batch is a submission of tasks that is not answered yet.
-type batch struct {
-	q         *queue
+// submitOp is an unanswered operation that submits tasks.
+type submitOp struct {
+	q         *ledgerQueue
 	req       uint64
 	abandoned bool
 	entries   []*durableEntry
@@ -152,59 +152,65 @@ func (d *DurableQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
 	return d.submit(ctx, js, false)
 }
 
-func (d *DurableQueue) submit(ctx context.Context, js []*Job, single bool) (in int, err error) {
+// submit submits jobs in chunks, and returns how many were accepted. It encodes each chunk while
+// the previous one is on its way. For single see submission.
+func (d *DurableQueue) submit(ctx context.Context, js []*Job, single bool) (accepted int, err error) {
 	q := d.q
 	q.mu.Lock()
 	obj := q.obj
 	q.mu.Unlock()
 	if err := obj.CheckWritable(ctx); err != nil {
-		return 0, q.fault("submit", err)
+		return 0, q.userError("submit", err)
 	}
-	var before *submission
+
+	var previous *submission
 	for len(js) > 0 && err == nil {
-		n := min(len(js), chunk)
-		es := make([]*durableEntry, 0, n)
+		n := min(len(js), submitChunk)
+		entries := make([]*durableEntry, 0, n)
 		for _, j := range js[:n] {
 			var e *durableEntry
-			if e, err = d.prepare(ctx, j); err != nil {
+			if e, err = d.newEntry(ctx, j); err != nil {
 				break
 			}
-			es = append(es, e)
+			entries = append(entries, e)
 		}
-		s := &submission{single: single, left: len(es), done: make(chan struct{})}
-		if len(es) > 0 {
-			if left := d.enter(s, es); left != nil {
-				err = left
+
+		s := &submission{single: single, unanswered: len(entries), done: make(chan struct{})}
+		if len(entries) > 0 {
+			if closedErr := d.enqueue(s, entries); closedErr != nil {
+				err = closedErr
 				break
 			}
 		}
 		js = js[n:]
-		if before != nil {
-			more, not := q.accepted(ctx, before)
-			in += more
-			if not != nil && err == nil {
-				err = not
+
+		if previous != nil {
+			more, refusal := q.awaitSubmission(ctx, previous)
+			accepted += more
+			if refusal != nil && err == nil {
+				err = refusal
 			}
 		}
-		before = nil
+
+		previous = nil
 		switch {
-		case len(es) == 0:
+		case len(entries) == 0:
 		case err != nil:
 			q.abandon(s, err)
 			<-s.done
-			in += s.in
-		case d.refuse || len(js) == 0:
-			more, not := q.accepted(ctx, s)
-			in, err = in+more, not
+			accepted += s.accepted
+		case d.refuseWhenFull || len(js) == 0:
+			more, refusal := q.awaitSubmission(ctx, s)
+			accepted, err = accepted+more, refusal
 		default:
-			before = s
+			previous = s
 		}
 	}
-	return in, err
+	return accepted, err
 }
 
-// Stream submits tasks one by one without waiting until the ledger has written each down:
-// what comes while operations are on their way travels together in the next one.
+// Stream submits tasks one by one without waiting for the ledger to record each. Tasks that come
+// while operations are in flight travel together in the next one.
 type Stream struct {
 	d   *DurableQueue
 	sub submission
@@ -213,108 +219,115 @@ type Stream struct {
 // Stream returns a new Stream. Its user calls Stop at the end.
 func (d *DurableQueue) Stream() *Stream { return &Stream{d: d, sub: submission{stream: d.q}} }
 
-// Submit puts j in line. The error says why that is not possible; a task that the ledger refuses
-// later ends with a *work.NotTaken, and so do those behind it.
+// Submit queues j to be sent. If the ledger refuses it later, j and the tasks behind it end with a
+// *NotTaken.
 func (s *Stream) Submit(ctx context.Context, j *Job) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	e, err := s.d.prepare(ctx, j)
+
+	e, err := s.d.newEntry(ctx, j)
 	if err != nil {
 		return err
 	}
-	return s.d.enter(&s.sub, []*durableEntry{e})
+	return s.d.enqueue(&s.sub, []*durableEntry{e})
 }
 
 // Stop takes back the tasks that the ledger has not accepted yet. It does not wait.
 func (s *Stream) Stop() { s.d.q.abandon(&s.sub, context.Canceled) }
 
-// prepare makes a job's entry. A large input is stored.
-func (d *DurableQueue) prepare(ctx context.Context, j *Job) (*durableEntry, error) {
+// newEntry encodes a job's input, stores it if it is large, and returns the job's entry.
+func (d *DurableQueue) newEntry(ctx context.Context, j *Job) (*durableEntry, error) {
 	if j.ID() == "" {
-		j.SetID(d.q.fresh())
+		j.SetID(d.q.newTaskID())
 	}
+
 	in, err := j.AppendInput(nil)
 	if err != nil {
 		return nil, err
 	}
-	if in, err = storeValue(ctx, d.q.room, d.q.name, j.ID(), "in", in); err != nil {
+	if in, err = storeIfLarge(ctx, d.q.node, d.q.name, j.ID(), "in", in); err != nil {
 		return nil, err
 	}
-	return &durableEntry{id: j.ID(), job: j, val: in, submitted: true, refuse: d.refuse}, nil
+	return &durableEntry{id: j.ID(), job: j, input: in, submitted: true, refuse: d.refuseWhenFull}, nil
 }
 
-// enter puts entries in line.
-func (d *DurableQueue) enter(s *submission, es []*durableEntry) error {
+// enqueue queues entries to be sent. A job whose ID has an entry already joins that entry.
+func (d *DurableQueue) enqueue(s *submission, es []*durableEntry) error {
 	q := d.q
 	q.mu.Lock()
 	defer q.unlock()
-	if err := q.left; err != nil {
+	if err := q.leftErr; err != nil {
 		return err
 	}
 	if d.closed.Load() {
 		return ErrShutdown
 	}
+
 	for _, e := range es {
-		switch has := q.known[e.id]; {
-		case has == nil:
+		switch existing := q.entries[e.id]; {
+		case existing == nil:
 			e.sub = s
-			q.known[e.id] = e
+			q.entries[e.id] = e
 			q.pending++
-			q.line.push(e)
-		case has.job.Kind() != "" && has.job.Kind() != e.job.Kind(): // one that was found has none
-			q.conflict(s, e.job, fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, e.id))
+			q.unsent.push(e)
+		case existing.job.Kind() != "" && existing.job.Kind() != e.job.Kind(): // a job of Find has no kind
+			q.rejectJob(s, e.job, fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, e.id))
 		default:
-			e.job.SetProgress(has.job.Progress())
-			has.more = append(has.more, e.job)
-			if has.state == entryAccepted && has.sub == nil {
-				s.told(nil)
+			e.job.SetProgress(existing.job.Progress())
+			existing.otherJobs = append(existing.otherJobs, e.job)
+			if existing.state == entryAccepted && existing.sub == nil {
+				s.recordAnswer(nil)
 			} else {
-				has.also = append(has.also, s)
+				existing.otherSubs = append(existing.otherSubs, s)
 			}
 		}
 	}
-	q.pump()
+
+	q.flush()
 	return nil
 }
 
-// conflict refuses one task of a submission for its own reasons: it counts as
-// taken up, and has ended.
-func (q *queue) conflict(s *submission, j *Job, err error) {
+// rejectJob refuses one task without affecting the rest of its submission: the task counts as
+// accepted, and its job fails. A single submission fails itself.
+func (q *ledgerQueue) rejectJob(s *submission, j *Job, err error) {
 	if s.stream != nil {
 		err = &NotTaken{Err: err}
 	}
 	if s.single {
-		s.told(err)
+		s.recordAnswer(err)
 		return
 	}
-	q.fail(j, err)
-	s.told(nil)
+	q.failJob(j, err)
+	s.recordAnswer(nil)
 }
 
-// accepted waits until a submission is answered, or takes it back when ctx ends.
-func (q *queue) accepted(ctx context.Context, s *submission) (in int, err error) {
+// awaitSubmission waits until a submission is answered, and returns how many tasks were accepted.
+// It abandons the submission when ctx ends. It is called without mu.
+func (q *ledgerQueue) awaitSubmission(ctx context.Context, s *submission) (in int, err error) {
 	if cause := Await(ctx, s.done); cause != nil {
 		q.abandon(s, cause)
 		<-s.done
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return s.in, s.err
+	return s.accepted, s.err
 }
 
-// abandon takes back what is not accepted yet of a submission.
-func (q *queue) abandon(s *submission, why error) {
+// abandon takes back the tasks of a submission that are not accepted yet.
+func (q *ledgerQueue) abandon(s *submission, why error) {
 	q.mu.Lock()
 	defer q.unlock()
-	own := func(e *durableEntry) bool { return e.sub == s && len(e.also) == 0 }
-	for i := q.line.head; i < len(q.line.es); i++ {
-		if e := q.line.es[i]; e.state == entryWaits && own(e) {
+
+	own := func(e *durableEntry) bool { return e.sub == s && len(e.otherSubs) == 0 }
+	for i := q.unsent.head; i < len(q.unsent.entries); i++ {
+		if e := q.unsent.entries[i]; e.state == entryUnsent && own(e) {
 			q.drop(e, fmt.Errorf("task %s was not submitted: %w", e.id, why))
 		}
 	}
-	for i := len(q.flying) - 1; i >= 0; i-- { // from behind: what gets in meanwhile are the first
-		b, mine := q.flying[i], false
+
+	for i := len(q.inFlight) - 1; i >= 0; i-- { // newest first, so that the accepted tasks stay a prefix
+		b, mine := q.inFlight[i], false
 		for _, e := range b.entries {
 			if e.state == entrySent && own(e) {
 				e.abandoned, mine = fmt.Errorf("task %s was not submitted: gave up waiting for room: %w", e.id, why), true
@@ -322,70 +335,74 @@ func (q *queue) abandon(s *submission, why error) {
 		}
 		if mine && !b.abandoned {
 			b.abandoned = true
-			q.say(nil, proto.Op{Verb: proto.VerbAbandon, A: b.req})
+			q.send(nil, proto.Op{Verb: proto.VerbAbandon, A: b.req})
 		}
 	}
+
 	if e := s.finds; e != nil && e.state == entryAccepted && own(e) {
 		q.drop(e, why)
 	}
 }
 
-// forget drops an entry.
-func (q *queue) forget(e *durableEntry) {
-	if e.state == entryOver {
+// forget removes an entry without notifying anybody.
+func (q *ledgerQueue) forget(e *durableEntry) {
+	if e.state == entryForgotten {
 		return
 	}
-	e.state, e.val = entryOver, nil
-	if q.known[e.id] == e {
-		delete(q.known, e.id)
+
+	e.state, e.input = entryForgotten, nil
+	if q.entries[e.id] == e {
+		delete(q.entries, e.id)
 	}
 	if e.submitted {
 		q.pending--
 	}
 }
 
-// drop tells that a task will not be heard of any more. If it was not accepted
-// yet, its jobs have not ended.
-func (q *queue) drop(e *durableEntry, err error) {
-	over := e.state == entryAccepted && e.sub == nil
+// drop forgets an entry with an error. If the task was accepted its jobs fail; otherwise its
+// submissions fail, and the jobs do not end.
+func (q *ledgerQueue) drop(e *durableEntry, err error) {
+	accepted := e.state == entryAccepted && e.sub == nil
 	q.forget(e)
-	if over {
-		e.each(func(j *Job) { q.fail(j, err) })
+	if accepted {
+		e.eachJob(func(j *Job) { q.failJob(j, err) })
 	}
-	e.told(err)
+	e.answer(err)
 }
 
-// accept takes up that a task is in the ledger.
-func (q *queue) accept(e *durableEntry) {
-	e.state, e.val = entryAccepted, nil
-	e.told(nil)
+// accept records that a task is in the ledger.
+func (q *ledgerQueue) accept(e *durableEntry) {
+	e.state, e.input = entryAccepted, nil
+	e.answer(nil)
 	if e.cancelled {
-		q.sayCancel(e)
+		q.sendCancel(e)
 	}
 }
 
-// pumpLine submits what waits in line.
-func (q *queue) pumpLine() {
-	for len(q.flying) < submitting {
-		b := &batch{q: q}
-		var specs [2]Spec // the last one and the one before it
+// flushSubmissions sends unsent tasks, many in each operation.
+func (q *ledgerQueue) flushSubmissions() {
+	for len(q.inFlight) < maxSubmitsInFlight {
+		b := &submitOp{q: q}
+		var specs [2]Spec // the current and the previous one: a spec is encoded as their difference
 		buf, refuse := q.buf[:0], false
-		for len(b.entries) < maxTasks && len(buf) < maxBytes {
-			e := q.line.pop()
+		for len(b.entries) < maxOpTasks && len(buf) < maxOpBytes {
+			e := q.unsent.pop()
 			if e == nil {
 				break
 			}
-			if e.sub != nil && e.sub.err != nil { // one before it was refused
+			if e.sub != nil && e.sub.err != nil { // an earlier task of its submission was refused
 				q.drop(e, e.sub.err)
 				continue
 			}
+
 			n := len(b.entries)
-			alone := e.refuse && (e.sub == nil || e.sub.stream == nil) // of a submission that may be refused the first are in
-			if n > 0 && e.refuse != refuse || alone && len(q.flying) > 0 {
-				q.line.unpop(e)
+			alone := e.refuse && (e.sub == nil || e.sub.stream == nil) // keeps the accepted tasks a prefix
+			if n > 0 && e.refuse != refuse || alone && len(q.inFlight) > 0 {
+				q.unsent.pushFront(e)
 				break
 			}
 			refuse = e.refuse
+
 			s := &specs[n%2]
 			*s = e.job.Spec()
 			s.ID = e.id
@@ -396,41 +413,45 @@ func (q *queue) pumpLine() {
 			if n == 0 {
 				before = nil
 			}
-			buf = taskqueue.AppendSpec(buf, s, before, e.val)
+			buf = taskqueue.AppendSpec(buf, s, before, e.input)
 			b.entries = append(b.entries, e)
 		}
+
 		q.buf = buf[:0]
-		if cap(buf) > 2*maxBytes {
+		if cap(buf) > 2*maxOpBytes {
 			q.buf = nil
 		}
 		if len(b.entries) == 0 {
 			return
 		}
+
 		op := proto.Op{Verb: proto.VerbTaskSubmit, Val: buf, A: proto.SubmitWatches}
 		if !refuse {
 			op.A |= proto.SubmitWaits
 		}
 		req, err := q.obj.Start(q.session, b, op)
 		if err != nil {
-			q.line.unpop(b.entries...)
-			q.retry(err)
+			q.unsent.pushFront(b.entries...)
+			q.retryIfOverloaded(err)
 			return
 		}
+
 		b.req = req
 		for _, e := range b.entries {
 			e.state = entrySent
 		}
-		q.flying = append(q.flying, b)
+		q.inFlight = append(q.inFlight, b)
 	}
 }
 
-// Output implements client.Receiver.
-func (b *batch) Output(o *proto.Output) bool {
+// Output implements ledger.Receiver.
+func (b *submitOp) Output(o *proto.Output) bool {
 	q := b.q
 	q.mu.Lock()
 	defer q.unlock()
+
 	at := -1
-	for i, x := range q.flying {
+	for i, x := range q.inFlight {
 		if x == b {
 			at = i
 		}
@@ -438,61 +459,66 @@ func (b *batch) Output(o *proto.Output) bool {
 	if at < 0 {
 		return true
 	}
-	q.flying = append(q.flying[:at], q.flying[at+1:]...)
-	in := 0
+	q.inFlight = append(q.inFlight[:at], q.inFlight[at+1:]...)
+
+	accepted := 0
 	var why error
 	switch o.Code {
 	case machine.OK:
-		in = len(b.entries)
+		accepted = len(b.entries)
 	case machine.Refused:
-		in, why = int(min(o.Num, uint64(len(b.entries)))), fmt.Errorf("%w: executor %q", ErrFull, q.name)
+		accepted, why = int(min(o.Num, uint64(len(b.entries)))), fmt.Errorf("%w: executor %q", ErrFull, q.name)
 	default:
 		why = fmt.Errorf("%w: submitting to executor %q: the hub does not understand it; has it another version?", fault.ErrInvalid, q.name)
 	}
+
 	var again []*durableEntry
 	for i, e := range b.entries {
 		switch {
 		case e.state != entrySent: // it has ended, or was refused by itself
-		case i < in:
+		case i < accepted:
 			q.accept(e)
 		case o.Code == machine.Refused && e.abandoned != nil:
 			q.drop(e, e.abandoned)
 		case o.Code == machine.Refused && b.abandoned:
-			e.state = entryWaits
+			e.state = entryUnsent
 			again = append(again, e)
 		default:
 			q.drop(e, why)
 		}
 	}
-	q.line.unpop(again...)
-	q.pump()
+
+	q.unsent.pushFront(again...)
+	q.flush()
 	return true
 }
 
-// Lost implements client.Receiver: the queue's own Lost looks after it.
-func (b *batch) Lost() {}
+// Lost implements ledger.Receiver. ledgerQueue.handleLost queues the tasks again.
+func (b *submitOp) Lost() {}
 
-// refusal takes up that a task was refused for its own reasons.
-func (q *queue) refusal(b []byte) error {
+// handleRefusal fails a single task that the ledger has refused, for example for its ID.
+func (q *ledgerQueue) handleRefusal(b []byte) error {
 	id, why, err := taskqueue.ParseRefusal(b)
-	e := q.known[id]
-	if err != nil || e == nil || e.state == entryOver {
+	e := q.entries[id]
+	if err != nil || e == nil || e.state == entryForgotten {
 		return err
 	}
+
 	why = fmt.Errorf("%w: task %q of executor %q", taskError(why), id, q.name)
 	accepted := e.state == entryAccepted
-	subs, jobs := append([]*submission{e.sub}, e.also...), append([]*Job{e.job}, e.more...)
-	e.sub, e.also = nil, nil
+	subs, jobs := append([]*submission{e.sub}, e.otherSubs...), append([]*Job{e.job}, e.otherJobs...)
+	e.sub, e.otherSubs = nil, nil
 	q.forget(e)
+
 	if accepted {
 		for _, j := range jobs {
-			q.fail(j, why)
+			q.failJob(j, why)
 		}
 		return nil
 	}
 	for i, s := range subs {
 		if s != nil {
-			q.conflict(s, jobs[i], why)
+			q.rejectJob(s, jobs[i], why)
 		}
 	}
 	return nil

@@ -8,44 +8,43 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// inline is how large an encoded input or result may be that is kept with its
-// task, in bytes. What is larger goes to the engine's object store, and the task has a
-// reference to it; the hub deletes what no task refers to.
-const inline = 64 << 10
+// maxInline is the size in bytes of the largest encoded input or result that the ledger keeps with
+// its task. Larger values go to the broker's object store, and the task has a reference; the hub
+// deletes values that no task refers to.
+const maxInline = 64 << 10
 
-// storeValue stores a value if it is large: then what it returns is a reference.
-// what tells a task's values apart.
-func storeValue(ctx context.Context, r *nodeapi.Node, executor, id, what string, val []byte) ([]byte, error) {
-	if len(val) <= inline {
+// storeIfLarge is storeValue for a large value. It returns a small value as it is.
+func storeIfLarge(ctx context.Context, node *nodeapi.Node, executor, id, what string, val []byte) ([]byte, error) {
+	if len(val) <= maxInline {
 		return val, nil
 	}
-	return Store(ctx, r, executor, id, what, val)
+	return storeValue(ctx, node, executor, id, what, val)
 }
 
-// fetch gets a large value, on a goroutine of the node.
-type fetch struct {
-	q   *queue
-	ref wire.Ref
-	got func(payload []byte, err error)
+// durableFetch fetches a large value on a goroutine of the node.
+type durableFetch struct {
+	q    *ledgerQueue
+	ref  wire.Ref
+	done func(payload []byte, err error)
 }
 
 // Run implements runner.Task.
-func (f *fetch) Run() {
-	payload, err := Fetch(f.q.ctx, f.q.room, f.ref)
-	f.got(payload, err)
+func (f *durableFetch) Run() {
+	payload, err := fetchValue(f.q.ctx, f.q.node, f.ref)
+	f.done(payload, err)
 }
 
-// store keeps a large result, on a goroutine of the node.
-type store struct {
-	q       *queue
+// durableStore stores a large result on a goroutine of the node.
+type durableStore struct {
+	q       *ledgerQueue
 	id      string
 	epoch   uint32
 	payload []byte
-	put     func(val []byte, err error)
+	done    func(val []byte, err error)
 }
 
 // Run implements runner.Task.
-func (s *store) Run() {
-	val, err := storeValue(s.q.ctx, s.q.room, s.q.name, s.id, "out-"+strconv.FormatUint(uint64(s.epoch), 10), s.payload)
-	s.put(val, err)
+func (s *durableStore) Run() {
+	val, err := storeIfLarge(s.q.ctx, s.q.node, s.q.name, s.id, "out-"+strconv.FormatUint(uint64(s.epoch), 10), s.payload)
+	s.done(val, err)
 }

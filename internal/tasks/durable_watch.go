@@ -5,48 +5,52 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// finished takes up that a task has ended, or was parked: its jobs end.
-func (q *queue) finished(b []byte) error {
+// handleFinished ends the jobs of a task that has ended or was parked.
+func (q *ledgerQueue) handleFinished(b []byte) error {
 	end, err := taskqueue.ParseEndNotice(b)
-	e := q.known[end.ID]
+	e := q.entries[end.ID]
 	if err != nil || e == nil {
 		return err
 	}
+
 	e.cancelled = false
-	q.accept(e) // the answer may come later
+	q.accept(e) // the answer to its submission may come later
 	q.forget(e)
-	e.each(func(j *Job) {
-		q.end(j, func(j *Job) { q.tell(j, end) })
+	e.eachJob(func(j *Job) {
+		q.afterUnlock(j, func(j *Job) { q.endJob(j, end) })
 	})
 	return nil
 }
 
-// tell ends a job as its task did. Its bytes are only lent.
-func (q *queue) tell(j *Job, e taskqueue.EndNotice) {
+// endJob ends a job with its task's outcome. It is called without mu. The bytes of e are valid only
+// during the call.
+func (q *ledgerQueue) endJob(j *Job, e taskqueue.EndNotice) {
 	switch {
 	case e.State == taskqueue.Parked:
 		j.End(parkedError(j, e.Cause, e.Reason))
+
 	case e.Cause == taskqueue.CauseDeadline:
 		j.End(fault.Marked(fmt.Errorf("%w: %s: no worker was free before its deadline", fault.ErrQueueTimeout, j.Title()), fault.Mark{NeverRan: true}))
+
 	case e.Outcome == taskqueue.OK:
 		if ref, ok := wire.ParseRef(string(e.Val)); ok {
-			q.room.Pool.Go(&fetch{q: q, ref: ref, got: func(payload []byte, err error) {
+			q.node.Pool.Go(&durableFetch{q: q, ref: ref, done: func(payload []byte, err error) {
 				if err != nil {
 					j.End(fmt.Errorf("%w: the result of task %s: %w", ErrNoTask, e.ID, err))
 					return
 				}
-				j.Report(q.room, &wire.Report{Outcome: wire.OK, Over: true, Payload: payload}, "")
+				j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: payload}, "")
 			}})
 			return
 		}
-		j.Report(q.room, &wire.Report{Outcome: wire.OK, Over: true, Payload: e.Val}, "")
+		j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: e.Val}, "")
+
 	case e.Cause == taskqueue.CauseCancelled:
 		var rep *wire.Report
 		node := ""
@@ -54,14 +58,15 @@ func (q *queue) tell(j *Job, e taskqueue.EndNotice) {
 			rep = &wire.Report{Outcome: wire.Outcome(e.Outcome), Over: true}
 			node, rep.Error = parseFailure(e.Val)
 		}
-		j.End(j.CancelledError(q.room, e.Outcome, int(e.Attempts), rep, node))
+		j.End(j.CancelledError(q.node, e.Outcome, int(e.Attempts), rep, node))
+
 	default:
 		node, w := parseFailure(e.Val)
-		j.Report(q.room, &wire.Report{Outcome: wire.Outcome(e.Outcome), Over: true, Error: w}, node)
+		j.Report(q.node, &wire.Report{Outcome: wire.Outcome(e.Outcome), Over: true, Error: w}, node)
 	}
 }
 
-// parkedError is why a task failed that waits for a person.
+// parkedError returns the error of a job whose task is parked.
 func parkedError(j *Job, cause taskqueue.Cause, reason string) error {
 	switch cause {
 	case taskqueue.CauseTooManyLosses:
@@ -79,94 +84,99 @@ func (d *DurableQueue) Cancel(j *Job) {
 	q := d.q
 	q.mu.Lock()
 	defer q.unlock()
-	e := q.known[j.ID()]
+	e := q.entries[j.ID()]
 	if e == nil {
 		return
 	}
-	if e.state == entryWaits {
-		e.told(nil)
+
+	if e.state == entryUnsent {
+		e.answer(nil)
 		q.forget(e)
-		e.each(func(j *Job) { q.fail(j, j.CancelledError(q.room, taskqueue.NeverRan, 0, nil, "")) })
+		e.eachJob(func(j *Job) { q.failJob(j, j.CancelledError(q.node, taskqueue.NeverRan, 0, nil, "")) })
 		return
 	}
+
 	e.cancelled = true
-	q.sayCancel(e)
+	q.sendCancel(e)
 }
 
-// sayCancel cancels a task. One that waits in the ledger for room is not known
-// there yet: it is cancelled again once it was accepted.
-func (q *queue) sayCancel(e *durableEntry) {
+// sendCancel cancels a task. The ledger cannot find a task that still waits for capacity, so accept
+// cancels it again.
+func (q *ledgerQueue) sendCancel(e *durableEntry) {
 	if q.session != 0 {
-		q.say(nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskCancel, Key: []byte(e.id)})
+		q.send(nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskCancel, Key: []byte(e.id)})
 	}
 }
 
 // Find implements Queue.
 func (d *DurableQueue) Find(ctx context.Context, j *Job) error {
 	q := d.q
-	s := &submission{single: true, left: 1, done: make(chan struct{})}
+	s := &submission{single: true, unanswered: 1, done: make(chan struct{})}
 	q.mu.Lock()
-	if err := q.left; err != nil {
+	if err := q.leftErr; err != nil {
 		q.mu.Unlock()
 		return err
 	}
-	if e := q.known[j.ID()]; e == nil {
+
+	if e := q.entries[j.ID()]; e == nil {
 		e = &durableEntry{id: j.ID(), job: j, state: entryAccepted, sub: s}
 		s.finds = e
-		q.known[j.ID()] = e
+		q.entries[j.ID()] = e
 		if q.session != 0 {
-			q.watch(e)
+			q.sendWatch(e)
 		}
 	} else {
 		j.SetProgress(e.job.Progress())
-		e.more = append(e.more, j)
+		e.otherJobs = append(e.otherJobs, j)
 		if e.state == entryAccepted && e.sub == nil {
-			s.told(nil)
+			s.recordAnswer(nil)
 		} else {
-			e.also = append(e.also, s)
+			e.otherSubs = append(e.otherSubs, s)
 		}
 	}
-	q.pump()
+	q.flush()
 	q.unlock()
-	_, err := q.accepted(ctx, s)
+
+	_, err := q.awaitSubmission(ctx, s)
 	return err
 }
 
-// watch asks to be told of the end of a task.
-func (q *queue) watch(e *durableEntry) {
-	q.say(&watchAnswer{q, e, q.session}, proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(e.id)})
+// sendWatch asks the ledger to report the end of a task.
+func (q *ledgerQueue) sendWatch(e *durableEntry) {
+	q.send(&watchAnswer{q, e, q.session}, proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(e.id)})
 	if e.cancelled {
-		q.sayCancel(e)
+		q.sendCancel(e)
 	}
 }
 
-// watchAnswer takes up whether there is such a task.
+// watchAnswer receives the answer to sendWatch, which says whether the task exists.
 type watchAnswer struct {
-	q  *queue
-	e  *durableEntry
-	of machine.Session
+	q       *ledgerQueue
+	e       *durableEntry
+	session machine.Session
 }
 
-// Output implements client.Receiver.
+// Output implements ledger.Receiver.
 func (w *watchAnswer) Output(o *proto.Output) bool {
 	q, e := w.q, w.e
 	q.mu.Lock()
 	defer q.unlock()
+
 	switch {
-	case w.of != q.session || e.state != entryAccepted:
+	case w.session != q.session || e.state != entryAccepted:
 	case o.Code == machine.OK:
-		// Without a value there was no progress yet, or the hub is of a version that does not send it here.
+		// The value is empty if there was no progress yet, or if an older hub does not send it.
 		if a, err := taskqueue.ParseProgressNotice(o.Val); err == nil && len(o.Val) > 0 {
-			e.each(func(j *Job) { j.SetProgress(a.Done, a.Total) })
+			e.eachJob(func(j *Job) { j.SetProgress(a.Done, a.Total) })
 		}
-		e.told(nil)
+		e.answer(nil)
 	default:
 		q.drop(e, fmt.Errorf("%w: %q of executor %q", ErrNoTask, e.id, q.name))
 	}
 	return true
 }
 
-// Lost implements client.Receiver: it is asked again in the next session.
+// Lost implements ledger.Receiver. The next session sends the watch again.
 func (w *watchAnswer) Lost() {}
 
 // Await implements Queue.
@@ -177,6 +187,7 @@ func (d *DurableQueue) Await(ctx context.Context) error {
 		q.mu.Unlock()
 		return nil
 	}
+
 	if q.idle == nil {
 		q.idle = make(chan struct{})
 	}
@@ -185,8 +196,7 @@ func (d *DurableQueue) Await(ctx context.Context) error {
 	return Await(ctx, idle)
 }
 
-// Close implements Queue. What is not accepted yet still may be: whoever submits
-// it waits for that.
+// Close implements Queue. Submissions in progress go on, and may still be accepted.
 func (d *DurableQueue) Close(bool) int {
 	d.closed.Store(true)
 	return 0
@@ -194,64 +204,67 @@ func (d *DurableQueue) Close(bool) int {
 
 // batchWatch waits for the end of a batch.
 type batchWatch struct {
-	q    *queue
-	name string
-	done func(BatchEnd)
-	of   machine.Session
-	req  uint64
+	q       *ledgerQueue
+	name    string
+	done    func(BatchEnd)
+	session machine.Session
+	req     uint64
 }
 
-// Batch implements Queue.
+// WatchBatch implements Queue.
 func (d *DurableQueue) WatchBatch(_ context.Context, name string, done func(BatchEnd)) (stop func(), err error) {
 	q := d.q
 	b := &batchWatch{q: q, name: name, done: done}
 	q.mu.Lock()
 	defer q.unlock()
-	if q.left != nil {
-		return nil, q.left
+	if q.leftErr != nil {
+		return nil, q.leftErr
 	}
+
 	q.batches[b] = struct{}{}
 	if q.session != 0 {
-		b.ask()
+		b.send()
 	}
-	q.pump()
+	q.flush()
+
 	return func() {
 		q.mu.Lock()
 		defer q.unlock()
 		if _, ok := q.batches[b]; ok {
 			delete(q.batches, b)
-			if b.of == q.session && b.of != 0 {
-				q.say(nil, proto.Op{Verb: proto.VerbAbandon, A: b.req})
+			if b.session == q.session && b.session != 0 {
+				q.send(nil, proto.Op{Verb: proto.VerbAbandon, A: b.req})
 			}
 		}
 	}, nil
 }
 
-// ask asks in the session of now.
-func (b *batchWatch) ask() {
-	b.of = b.q.session
+// send sends the watch in the current session.
+func (b *batchWatch) send() {
+	b.session = b.q.session
 	var err error
-	if b.req, err = b.q.obj.Start(b.of, b, proto.Op{Verb: proto.VerbBatchWait, Key: []byte(b.name)}); err != nil {
-		b.q.retry(err)
-		b.of = 0
+	if b.req, err = b.q.obj.Start(b.session, b, proto.Op{Verb: proto.VerbBatchWait, Key: []byte(b.name)}); err != nil {
+		b.q.retryIfOverloaded(err)
+		b.session = 0
 	}
 }
 
-// Output implements client.Receiver.
+// Output implements ledger.Receiver.
 func (b *batchWatch) Output(o *proto.Output) bool {
 	q := b.q
 	q.mu.Lock()
 	defer q.unlock()
+
 	if _, ok := q.batches[b]; ok && o.Code != machine.Gone {
 		delete(q.batches, b)
 		end := BatchEnd{OK: int(o.Num), Failed: int(o.Aux)}
 		if o.Code != machine.OK {
 			end = BatchEnd{Err: fmt.Errorf("%w: batch %q of executor %q", fault.ErrInvalid, b.name, q.name)}
 		}
-		q.end(nil, func(*Job) { b.done(end) })
+		q.afterUnlock(nil, func(*Job) { b.done(end) })
 	}
 	return true
 }
 
-// Lost implements client.Receiver: it is asked again in the next session.
+// Lost implements ledger.Receiver. The next session sends the watch again.
 func (b *batchWatch) Lost() {}

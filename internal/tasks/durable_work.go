@@ -8,95 +8,99 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 const (
-	// reporting is how many operations with reports may be unanswered.
-	reporting = 2
-	// linger is how long a report waits for others while there is more to do here: a
-	// round of the ledger for each would take the time of what it is about. It is well
-	// below what a worker has waiting (about 60 ms of work).
-	linger = 20 * time.Millisecond
-	// pace is how often the ledger is told of progress, at most.
-	pace = 200 * time.Millisecond
+	// maxReportsInFlight is how many operations with reports may be unanswered.
+	maxReportsInFlight = 2
+	// reportLinger is how long a report waits for others while the workers have more to do. A round
+	// trip to the ledger for each report would cost as much as a short task. It is well below
+	// prefetchTime.
+	reportLinger = 20 * time.Millisecond
+	// ledgerProgressInterval is the least time between two operations with progress.
+	ledgerProgressInterval = 200 * time.Millisecond
 )
 
-// seat is a worker as the queue knows it.
-type seat struct {
-	q      *queue
+// durableWorker is a worker of this node as a ledgerQueue sees it.
+type durableWorker struct {
+	q      *ledgerQueue
 	w      *Worker
 	kinds  []string // that it offers
 	slots  int
 	leased int
 }
 
-// attempt is an attempt that was leased to this node.
+// durableAttempt is an attempt that the ledger has leased to this node.
 type durableAttempt struct {
 	Attempt
 
-	seat  *seat
-	lease taskqueue.Lease
+	holder *durableWorker
+	lease  taskqueue.Lease
 }
 
-// reportList is reports that travel together.
+// reportList holds encoded reports that travel as one operation.
 type reportList struct {
 	n        int
 	val      []byte
-	progress []byte // that was not sent of these attempts; it goes before val: the ledger takes none of what has ended
+	progress []byte // unsent progress of these attempts; sent first, since ended tasks take none
 }
 
-// advance is progress of an attempt.
-type advance struct {
+// leaseProgress is the progress of an attempt.
+type leaseProgress struct {
 	lease       taskqueue.Lease
 	done, total int64
 }
 
-// Join implements Queue.
+// AddWorker implements Queue.
 func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 	q := d.q
 	o := w.Offer()
-	s := &seat{q: q, w: w, kinds: o.Kinds, slots: max(o.Slots, 1)}
-	stop := w.OnOfferChange(q.reoffer)
+	dw := &durableWorker{q: q, w: w, kinds: o.Kinds, slots: max(o.Slots, 1)}
+	stop := w.OnOfferChange(q.offerChanged)
+
 	q.mu.Lock()
-	q.seats = append(q.seats, s)
-	if len(q.seats) == 1 {
-		q.room.Ledger.AddWorkers(+1)
+	q.workers = append(q.workers, dw)
+	if len(q.workers) == 1 {
+		q.node.Ledger.AddWorkers(+1)
 	}
-	q.offered = false
-	q.pump()
+	q.offerSent = false
+	q.flush()
 	q.unlock()
+
 	return func(ctx context.Context) {
 		stop()
-		q.leave(ctx, s)
+		q.removeWorker(ctx, dw)
 	}
 }
 
-// leave takes a seat away.
-func (q *queue) leave(ctx context.Context, s *seat) {
+// removeWorker gives back a worker's waiting attempts. Then it waits, until ctx ends, for the
+// running ones and for the ledger to confirm all reports.
+func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 	q.mu.Lock()
-	q.seats = slices.DeleteFunc(slices.Clone(q.seats), func(x *seat) bool { return x == s })
+	q.workers = slices.DeleteFunc(slices.Clone(q.workers), func(x *durableWorker) bool { return x == dw })
 	for number, a := range q.leases {
-		if a.seat == s && s.w.Withdraw(&a.Attempt) {
+		if a.holder == dw && dw.w.Withdraw(&a.Attempt) {
 			delete(q.leases, number)
-			s.leased--
-			q.giveBack(a.lease)
+			dw.leased--
+			q.returnLease(a.lease)
 		}
 	}
-	q.offered = false
-	q.pump()
+	q.offerSent = false
+	q.flush()
 	q.unlock()
-	_ = s.w.Await(ctx)
+
+	_ = dw.w.Await(ctx)
+
 	q.mu.Lock()
-	settled := q.settled
-	if settled == nil && q.telling+len(q.reports) > 0 {
+	settled := q.reportsDone
+	if settled == nil && q.reportsInFlight+len(q.reports) > 0 {
 		settled = make(chan struct{})
-		q.settled = settled
+		q.reportsDone = settled
 	}
 	q.unlock()
 	if settled != nil {
@@ -105,244 +109,268 @@ func (q *queue) leave(ctx context.Context, s *seat) {
 		case <-ctx.Done():
 		}
 	}
+
 	q.mu.Lock()
-	if len(q.seats) == 0 {
+	if len(q.workers) == 0 {
 		if q.session != 0 {
-			q.say(nil, proto.Op{Verb: proto.VerbWorkerWithdraw})
+			q.send(nil, proto.Op{Verb: proto.VerbWorkerWithdraw})
 		}
-		q.room.Ledger.AddWorkers(-1)
+		q.node.Ledger.AddWorkers(-1)
 	}
 	q.unlock()
 }
 
-// reoffer tells the ledger what the workers here offer now.
-func (q *queue) reoffer() {
+// offerChanged sends the workers' new offer to the ledger.
+func (q *ledgerQueue) offerChanged() {
 	q.mu.Lock()
-	q.offered = false
-	q.pump()
+	q.offerSent = false
+	q.flush()
 	q.unlock()
 }
 
-// pumpOffer tells it unless the one before is on its way.
-func (q *queue) pumpOffer() {
-	if q.offered || q.offering {
+// flushOffer sends a changed offer, unless the previous one is unanswered.
+func (q *ledgerQueue) flushOffer() {
+	if q.offerSent || q.offerInFlight {
 		return
 	}
-	q.offered, q.offering = true, true
-	o := q.offer()
+
+	q.offerSent, q.offerInFlight = true, true
+	o := q.combinedOffer()
 	op := proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)}
 	if _, err := q.obj.Start(q.session, &offerAnswer{q, q.session}, op); err != nil {
-		q.offered, q.offering = false, false
-		q.retry(err)
+		q.offerSent, q.offerInFlight = false, false
+		q.retryIfOverloaded(err)
 	}
 }
 
-// offer is what all workers here can do.
-func (q *queue) offer() (o taskqueue.Offer) {
-	for _, s := range q.seats {
-		x := s.w.Offer()
+// combinedOffer returns the sum of the workers' offers. To the ledger the node is one worker.
+func (q *ledgerQueue) combinedOffer() (o taskqueue.Offer) {
+	for _, dw := range q.workers {
+		x := dw.w.Offer()
 		o.Slots, o.Prefetch, o.Bytes, o.Labels = o.Slots+x.Slots, o.Prefetch+x.Prefetch, max(o.Bytes, x.Bytes), x.Labels
 		o.Kinds = append(o.Kinds, x.Kinds...)
 	}
+
 	slices.Sort(o.Kinds)
 	o.Kinds = slices.Compact(o.Kinds)
-	if len(o.Kinds) == 0 { // none would be any
+	if len(o.Kinds) == 0 { // no kinds would mean any kind
 		o.Slots, o.Prefetch = 0, 0
 	}
 	return o
 }
 
+// offerAnswer receives the answer to an offer.
 type offerAnswer struct {
-	q  *queue
-	of machine.Session
+	q       *ledgerQueue
+	session machine.Session
 }
 
-// Output implements client.Receiver.
+// Output implements ledger.Receiver.
 func (a *offerAnswer) Output(*proto.Output) bool {
 	q := a.q
 	q.mu.Lock()
-	if a.of == q.session {
-		q.offering = false
-		q.pump()
+	if a.session == q.session {
+		q.offerInFlight = false
+		q.flush()
 	}
 	q.unlock()
 	return true
 }
 
-// Lost implements client.Receiver: it is told in the next session.
+// Lost implements ledger.Receiver. The next session sends the offer again.
 func (a *offerAnswer) Lost() {}
 
-// unwork takes up that the leases of this node are over: what runs is cancelled,
-// since another may do it; what has not started is dropped.
-func (q *queue) unwork() {
+// dropLeases ends all leases of this node. It drops waiting attempts and cancels running ones,
+// since other nodes may get their tasks.
+func (q *ledgerQueue) dropLeases() {
 	for _, a := range q.leases {
-		if !a.seat.w.Withdraw(&a.Attempt) {
+		if !a.holder.w.Withdraw(&a.Attempt) {
 			a.Cancel(context.Canceled)
 		}
-		a.seat.leased = 0
+		a.holder.leased = 0
 	}
+
 	clear(q.leases)
-	clear(q.advances)
-	if q.telling+len(q.reports) > 0 {
-		q.room.Release()
+	clear(q.progress)
+	if q.reportsInFlight+len(q.reports) > 0 {
+		q.node.Release()
 	}
-	q.reports, q.telling, q.back, q.offering, q.lingering = nil, 0, nil, false, false
+	q.reports, q.reportsInFlight, q.returned, q.offerInFlight, q.lingering = nil, 0, nil, false, false
 }
 
-// lease takes a lease up.
-func (q *queue) lease(number uint64, b []byte) error {
+// handleLease passes a task that the ledger has leased to this node to a worker.
+func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 	g, err := taskqueue.ParseGrant(number, b)
 	if err != nil {
 		return err
 	}
-	if old := q.leases[number]; old != nil { // the ledger took it back, and here it is again
-		q.end(nil, func(*Job) { old.Cancel(context.Canceled) })
-		old.seat.leased--
+
+	if old := q.leases[number]; old != nil { // the ledger has revoked the earlier lease
+		q.afterUnlock(nil, func(*Job) { old.Cancel(context.Canceled) })
+		old.holder.leased--
 		delete(q.leases, number)
 	}
-	s := q.seat(g.Kind)
-	if s == nil {
-		q.giveBack(g.Lease)
-		q.pump()
+
+	dw := q.pickWorker(g.Kind)
+	if dw == nil {
+		q.returnLease(g.Lease)
+		q.flush()
 		return nil
 	}
-	a := &durableAttempt{seat: s, lease: g.Lease}
-	a.Context, a.Kind, a.Number, a.Timeout, a.To = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
+
+	a := &durableAttempt{holder: dw, lease: g.Lease}
+	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
 	q.leases[number] = a
-	s.leased++
+	dw.leased++
+
 	if ref, ok := wire.ParseRef(string(g.Input)); ok {
-		q.room.Pool.Go(&fetch{q: q, ref: ref, got: func(in []byte, err error) { a.fetched(in, err) }})
+		q.node.Pool.Go(&durableFetch{q: q, ref: ref, done: func(in []byte, err error) { a.inputFetched(in, err) }})
 		return nil
 	}
 	a.Input = append([]byte(nil), g.Input...)
-	q.put(a)
+	q.enqueueAttempt(a)
 	return nil
 }
 
-// seat is who takes a task of a kind: who has the least.
-func (q *queue) seat(kind string) (best *seat) {
-	for _, s := range q.seats {
-		if slices.Contains(s.kinds, kind) && (best == nil || s.leased*best.slots < best.leased*s.slots) {
-			best = s
+// pickWorker returns the least loaded worker that offers a kind, or nil.
+func (q *ledgerQueue) pickWorker(kind string) (best *durableWorker) {
+	for _, dw := range q.workers {
+		if slices.Contains(dw.kinds, kind) && (best == nil || dw.leased*best.slots < best.leased*dw.slots) {
+			best = dw
 		}
 	}
 	return best
 }
 
-// put hands an attempt to its worker, or gives it back.
-func (q *queue) put(a *durableAttempt) {
-	if !a.seat.w.Enqueue(&a.Attempt) {
+// enqueueAttempt hands an attempt to its worker, or gives it back if the worker is closed.
+func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
+	if !a.holder.w.Enqueue(&a.Attempt) {
 		delete(q.leases, a.lease.Number)
-		a.seat.leased--
-		q.giveBack(a.lease)
-		q.pump()
+		a.holder.leased--
+		q.returnLease(a.lease)
+		q.flush()
 	}
 }
 
-// fetched goes on with an attempt whose input was large.
-func (a *durableAttempt) fetched(in []byte, err error) {
+// inputFetched enqueues an attempt whose large input has arrived, or fails it.
+func (a *durableAttempt) inputFetched(in []byte, err error) {
 	if err != nil {
 		rep := fault.NeverRan(err, 0)
 		a.HandleReport(nil, &rep)
 		return
 	}
-	q := a.seat.q
+
+	q := a.holder.q
 	q.mu.Lock()
 	if q.leases[a.lease.Number] == a {
 		a.Input = in
-		q.put(a)
+		q.enqueueAttempt(a)
 	}
 	q.unlock()
 }
 
-// recall takes up Recall and Stop.
-func (q *queue) recall(code taskqueue.Code, b []byte) error {
+// handleRecall handles RecallLease, which asks for attempts back that have not started, and
+// StopTask, which also cancels running ones.
+func (q *ledgerQueue) handleRecall(code taskqueue.Code, b []byte) error {
 	ls, err := taskqueue.ParseLeases(b)
 	var kept []byte
 	for _, l := range ls {
 		a := q.leases[l.Number]
 		switch {
 		case a == nil || a.lease != l: // its report is on its way
-		case code == taskqueue.StopTask && a.seat.w.Withdraw(&a.Attempt): // it did not start
-			q.end(nil, func(*Job) {
+		case code == taskqueue.StopTask && a.holder.w.Withdraw(&a.Attempt): // it did not start
+			q.afterUnlock(nil, func(*Job) {
 				rep := fault.NeverRan(fault.ErrCancelled, fault.Cancelled)
 				a.HandleReport(nil, &rep)
 			})
 		case code == taskqueue.StopTask:
 			a.Cancel(context.Canceled)
-		case a.seat.w.Withdraw(&a.Attempt):
+		case a.holder.w.Withdraw(&a.Attempt):
 			delete(q.leases, l.Number)
-			a.seat.leased--
-			q.giveBack(l)
+			a.holder.leased--
+			q.returnLease(l)
 		default:
 			kept = taskqueue.AppendLease(kept, l)
 		}
 	}
+
 	if len(kept) > 0 {
-		q.say(nil, proto.Op{Verb: proto.VerbLeaseReturn, A: 1, Val: kept})
+		q.send(nil, proto.Op{Verb: proto.VerbLeaseReturn, A: 1, Val: kept})
 	}
-	q.pump()
+	q.flush()
 	return err
 }
 
-// giveBack notes a lease that did not start.
-func (q *queue) giveBack(l taskqueue.Lease) { q.back = taskqueue.AppendLease(q.back, l) }
+// returnLease queues a lease whose attempt did not start, for flush to give back.
+func (q *ledgerQueue) returnLease(l taskqueue.Lease) {
+	q.returned = taskqueue.AppendLease(q.returned, l)
+	// HandleReport implements Reporter.
+}
 
 // Reported implements work.Reporter.
 func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
-	q, l := a.seat.q, a.lease
-	if rep.Outcome == wire.OK && len(rep.Payload) > inline {
+	q, l := a.holder.q, a.lease
+	if rep.Outcome == wire.OK && len(rep.Payload) > maxInline {
 		payload := append([]byte(nil), rep.Payload...)
-		q.room.Pool.Go(&store{q: q, id: a.CommandKey, epoch: l.Epoch, payload: payload, put: func(val []byte, err error) {
-			r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val}
+		q.node.Pool.Go(&durableStore{q: q, id: a.CommandKey, epoch: l.Epoch, payload: payload, done: func(val []byte, err error) {
+			r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val} // the action has run, but its result is lost
 			if err != nil {
 				failed := fault.Report(err) // what was done is known no more
-				r = q.report(l, &failed)
+				r = q.ledgerReport(l, &failed)
 			}
-			a.report(&r)
+			a.queueReport(&r)
 		}})
+
 		return
 	}
-	r := q.report(l, rep)
-	if GivenBack(rep) {
-		a.report(nil)
+	r := q.ledgerReport(l, rep)
+	if isGivenBack(rep) {
+		a.queueReport(nil)
 		return
 	}
-	a.report(&r)
+	a.queueReport(&r)
+	// ledgerReport converts a report to the ledger's form. It does not need mu.
 }
 
-// report is a report as the ledger has it.
-func (q *queue) report(l taskqueue.Lease, rep *wire.Report) taskqueue.Report[[]byte] {
+// ledgerReport is a report as the ledger has it.
+func (q *ledgerQueue) ledgerReport(l taskqueue.Lease, rep *wire.Report) taskqueue.Report[[]byte] {
 	r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.Outcome(rep.Outcome), Val: rep.Payload}
 	if e := rep.Error; e != nil {
-		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, RetryAfter(e), e.Message
-		r.Val = appendFailure(q.room.Name, e)
+		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), e.Message
+		r.Val = appendFailure(q.node.Name, e)
 	}
 	return r
+	// queueReport ends the lease and queues its report to be sent. A nil r gives the lease back.
 }
 
-// report tells the ledger; nil gives the lease back.
-func (a *durableAttempt) report(r *taskqueue.Report[[]byte]) {
-	q := a.seat.q
+// queueReport tells the ledger; nil gives the lease back.
+func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
+	q := a.holder.q
 	q.mu.Lock()
 	defer q.unlock()
 	if q.leases[a.lease.Number] != a {
+
 		return // its session is over, or it was leased again
 	}
 	delete(q.leases, a.lease.Number)
-	unsent, advanced := q.advances[a.lease.Number]
-	delete(q.advances, a.lease.Number)
-	a.seat.leased--
+	unsent, advanced := q.progress[a.lease.Number]
+
+	delete(q.progress, a.lease.Number)
+	a.holder.leased--
 	if r == nil {
-		q.giveBack(a.lease)
-		q.pump()
+		q.returnLease(a.lease)
+		q.flush()
+
 		return
+		// Leaving waits for the reports. Hold cannot fail while an attempt runs, and once the node
+		// has left it does not matter.
 	}
-	if q.telling+len(q.reports) == 0 {
-		q.room.Hold() // whoever leaves waits for it; it cannot fail while an attempt runs, and matters no more when it does
+	if q.reportsInFlight+len(q.reports) == 0 {
+
+		q.node.Hold() // whoever leaves waits for it; it cannot fail while an attempt runs, and matters no more when it does
 	}
 	n := len(q.reports)
-	if n == 0 || q.reports[n-1].n == maxTasks || len(q.reports[n-1].val) >= maxBytes {
+	if n == 0 || q.reports[n-1].n == maxOpTasks || len(q.reports[n-1].val) >= maxOpBytes {
 		q.reports = append(q.reports, reportList{})
 		n++
 	}
@@ -350,124 +378,136 @@ func (a *durableAttempt) report(r *taskqueue.Report[[]byte]) {
 	last.val = taskqueue.AppendReport(last.val, r)
 	last.n++
 	if advanced {
+
+		// While attempts wait for a slot, more reports will follow soon.
 		last.progress = taskqueue.AppendProgress(last.progress, unsent.lease, unsent.done, unsent.total)
 	}
-	if len(q.leases) > q.slots() && last.n < maxTasks && len(q.reports) == 1 {
+	if len(q.leases) > q.totalSlots() && last.n < maxOpTasks && len(q.reports) == 1 {
 		if !q.lingering {
 			q.lingering = true
-			if q.lingers == nil {
-				q.lingers = time.AfterFunc(linger, q.lingered)
+			if q.lingerTimer == nil {
+				q.lingerTimer = time.AfterFunc(reportLinger, q.endLinger)
 			} else {
-				q.lingers.Reset(linger)
+				q.lingerTimer.Reset(reportLinger)
 			}
 		}
 		return
 	}
 	q.lingering = false
-	q.pump()
+	q.flush()
+	// totalSlots returns how many attempts the workers can run at once.
 }
 
-// slots is how many tasks run here at once.
-func (q *queue) slots() (n int) {
-	for _, s := range q.seats {
-		n += s.slots
+// totalSlots is how many tasks run here at once.
+func (q *ledgerQueue) totalSlots() (n int) {
+	for _, dw := range q.workers {
+		n += dw.slots
 	}
 	return n
+	// endLinger sends the reports that were held back.
 }
 
-// lingered sends the reports that have waited.
-func (q *queue) lingered() {
+// endLinger sends the reports that have waited.
+func (q *ledgerQueue) endLinger() {
 	q.mu.Lock()
 	q.lingering = false
-	q.pump()
+	q.flush()
 	q.unlock()
+	// flushReports sends returned leases and reports.
 }
 
-// pumpReports sends reports and what is given back.
-func (q *queue) pumpReports() {
-	if len(q.back) > 0 {
-		q.say(nil, proto.Op{Verb: proto.VerbLeaseReturn, Val: q.back})
-		q.back = nil
+// flushReports sends reports and what is given back.
+func (q *ledgerQueue) flushReports() {
+	if len(q.returned) > 0 {
+		q.send(nil, proto.Op{Verb: proto.VerbLeaseReturn, Val: q.returned})
+
+		q.returned = nil
 	}
-	for q.telling < reporting && len(q.reports) > 0 && !q.lingering {
+	for q.reportsInFlight < maxReportsInFlight && len(q.reports) > 0 && !q.lingering {
 		if next := &q.reports[0]; len(next.progress) > 0 {
 			if _, err := q.obj.Start(q.session, nil, proto.Op{Verb: proto.VerbTaskProgress, Val: next.progress}); err != nil {
-				q.retry(err)
+				q.retryIfOverloaded(err)
 				return
 			}
+
 			next.progress = nil
 		}
 		if _, err := q.obj.Start(q.session, &reportAnswer{q, q.session}, proto.Op{Verb: proto.VerbTaskReport, Val: q.reports[0].val}); err != nil {
-			q.retry(err)
+			q.retryIfOverloaded(err)
 			return
 		}
-		q.telling++
+		q.reportsInFlight++
 		q.reports = slices.Delete(q.reports, 0, 1)
 	}
+	// reportAnswer receives the answer to a list of reports.
 }
 
 type reportAnswer struct {
-	q  *queue
-	of machine.Session
+	q       *ledgerQueue
+	session machine.Session
 }
 
-// Output implements client.Receiver.
+// Output implements ledger.Receiver.
 func (a *reportAnswer) Output(*proto.Output) bool {
 	q := a.q
 	q.mu.Lock()
-	if a.of == q.session {
-		if q.telling--; q.telling+len(q.reports) == 0 {
-			q.room.Release()
+	if a.session == q.session {
+		if q.reportsInFlight--; q.reportsInFlight+len(q.reports) == 0 {
+			q.node.Release()
 		}
-		q.pump()
+		q.flush()
 	}
 	q.unlock()
 	return true
+	// Lost implements ledger.Receiver. Either the reports are in the ledger, or it treats their
+	// attempts as lost.
 }
 
-// Lost implements client.Receiver: what was reported may be in the ledger, or
-// another does the task again.
+// HandleProgress implements Reporter.
 func (a *reportAnswer) Lost() {}
 
 // Advanced implements work.Reporter.
 func (a *durableAttempt) HandleProgress(_ *Attempt, done, total int64) {
-	q := a.seat.q
+	q := a.holder.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.leases[a.lease.Number] != a {
+
 		return
 	}
-	q.advances[a.lease.Number] = advance{a.lease, done, total}
-	if q.pacing {
+	q.progress[a.lease.Number] = leaseProgress{a.lease, done, total}
+	if q.progressArmed {
 		return
 	}
-	q.pacing = true
-	if q.pacer == nil {
-		q.pacer = time.AfterFunc(0, q.advance)
+	q.progressArmed = true
+	if q.progressTimer == nil {
+		q.progressTimer = time.AfterFunc(0, q.sendProgress)
 	} else {
-		q.pacer.Reset(0)
+		q.progressTimer.Reset(0)
 	}
+	// sendProgress sends the unsent progress, if there is any, and then sets its timer again.
 }
 
-// advance tells of progress, and again after a while if there is more.
-func (q *queue) advance() {
+// sendProgress tells of progress, and again after a while if there is more.
+func (q *ledgerQueue) sendProgress() {
 	q.mu.Lock()
 	defer q.unlock()
-	if len(q.advances) == 0 || q.session == 0 || q.ctx.Err() != nil {
-		q.pacing = false
+	if len(q.progress) == 0 || q.session == 0 || q.ctx.Err() != nil {
+		q.progressArmed = false
+
 		return
 	}
 	var b []byte
-	for _, n := range slices.Sorted(maps.Keys(q.advances)) {
-		x := q.advances[n]
+	for _, n := range slices.Sorted(maps.Keys(q.progress)) {
+		x := q.progress[n]
 		b = taskqueue.AppendProgress(b, x.lease, x.done, x.total)
 	}
-	clear(q.advances)
-	q.say(nil, proto.Op{Verb: proto.VerbTaskProgress, Val: b})
-	q.pacer.Reset(pace)
+	clear(q.progress)
+	q.send(nil, proto.Op{Verb: proto.VerbTaskProgress, Val: b})
+	q.progressTimer.Reset(ledgerProgressInterval)
 }
 
-// maxFailure is how many bytes of a failure are kept in the ledger.
+// appendFailure encodes a failure as a task's value: the node's name, then the error.
 const maxFailure = 64 << 10
 
 // appendFailure is a failure as a task's value: where it was, and the error.
@@ -475,10 +515,12 @@ func appendFailure(node string, e *wire.Error) []byte {
 	if len(e.Stack) > maxFailure {
 		x := *e
 		x.Stack = fault.Clip(e.Stack)
+
 		e = &x
 	}
 	b := binary.AppendUvarint(nil, uint64(len(node)))
 	return wire.AppendError(append(b, node...), e)
+	// parseFailure parses what appendFailure wrote.
 }
 
 // parseFailure reads it.

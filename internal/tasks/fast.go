@@ -18,96 +18,123 @@ import (
 	"github.com/distgear/distgear/internal/transport"
 )
 
-// me is the session of this process with its own machine: it submits and watches.
-const me machine.Session = 1
+// submitterSession is the session in which this process submits to its own machine and watches.
+const submitterSession machine.Session = 1
 
-// FastQueue is the Queue whose queue is in this process. Workers are in this process,
-// or elsewhere, by links. What is queued is lost with this process.
+// FastQueue is the Queue whose tasks are in this process, and are lost with it. Its workers are in
+// this process or on other nodes. A process that is alone runs the tasks on a built-in worker,
+// with a slot for each processor, as long as no other worker is added.
 //
-// A process that is alone runs the tasks itself, with as many slots as it has
-// processors, as long as nobody works for the executor here.
+// A taskqueue.Machine makes all decisions; each worker is one of its sessions. The queue has no
+// goroutine. Submitters, workers, the transport and the timer all take the same steps:
+//
+//  1. Lock mu, and close the bypass if the machine must know all tasks (see fast_bypass.go).
+//  2. Advance the machine's time and call it. It appends effects to out.
+//  3. Call unlock, which applies the effects, releases mu, and then ends jobs and batches.
+//
+// A batch's watchers are notified after its jobs. Await returns when pending and ending are both 0.
+//
+// Methods that do not lock mu themselves need it held, unless they say otherwise. mu comes before
+// Worker.mu and Job.mu.
 type FastQueue struct {
-	room     *nodeapi.Node
-	name     string
-	refuse   bool
-	origin   uint64 // of the names of its tasks
-	limited  bool   // tasks do not start as soon as a slot is free
-	capacity int
-	start    time.Time
-	telling  atomic.Int64 // jobs that have ended, and were not told so yet
-	asked    atomic.Bool  // there is idle
+	node           *nodeapi.Node
+	name           string
+	refuseWhenFull bool
+	origin         uint64 // of the names of its tasks
+	limited        bool   // limits may hold a task back although a slot is free
+	capacity       int
+	start          time.Time
+	ending         atomic.Int64 // jobs whose tasks have ended, but whose End has not returned
+	awaited        atomic.Bool  // idle is not nil
 
-	mu       sync.Mutex
-	m        *taskqueue.Machine[*Job]
-	out      taskqueue.Out[*Job]
-	one      [1]taskqueue.Item[*Job]
-	reports  [1]taskqueue.Report[*Job]
-	scratch  []byte // of inputs on their way
-	benches  map[machine.Session]*bench
-	session  machine.Session // the last one that was given
-	self     *bench          // that runs tasks as long as nobody works here; nil: not alone
-	working  int             // benches of this process but self
-	straight bool            // see straight.go
-	adopt    bool            // what the machine leases runs already
-	paused   bool
-	lives    map[transport.ID]*life
-	pending  int           // tasks that were accepted and have not ended
-	idle     chan struct{} // closed when pending is 0; nil: nobody waits
-	req      uint64
-	waits    map[uint64]*wait
-	batches  map[uint64]func(BatchEnd)
-	ended    []*Job   // to be told once mu is free
-	over     []func() // batches, told after those
-	closed   error    // why it takes no more tasks
-	left     bool     // the node leaves, or has left
-	dropped  bool     // what has not started is ended by closed
-	due      int64    // when the timer fires; 0: it does not
-	timer    *time.Timer
-	looked   lookedAt
-	ctx      context.Context // until the node has left
-	quit     context.CancelFunc
-	expected map[string]*expected // by batch
+	mu        sync.Mutex
+	state     *taskqueue.Machine[*Job]
+	out       taskqueue.Out[*Job]
+	oneItem   [1]taskqueue.Item[*Job] // saves an allocation, as does oneReport
+	oneReport [1]taskqueue.Report[*Job]
+	scratch   []byte // for encoding inputs
+
+	workers      map[machine.Session]*fastWorker
+	lastSession  machine.Session
+	builtin      *fastWorker // runs tasks while localWorkers is 0; nil unless alone
+	localWorkers int         // workers of this process, without builtin
+	bypassOpen   bool        // see fast_bypass.go
+	adopting     bool        // the tasks that the machine leases are running already
+	paused       bool
+	remotes      map[transport.ID]*remoteNode
+
+	pending      int           // tasks that were accepted and have not ended
+	idle         chan struct{} // closed when pending is 0; nil: nobody waits
+	lastReq      uint64
+	blocked      map[uint64]*blockedSubmission // by request
+	batches      map[uint64]func(BatchEnd)     // by request; nil when the node has left
+	ended        []*Job                        // for unlock to end
+	endedBatches []func()                      // for unlock to call after that
+
+	closedErr  error // why the queue takes no more tasks
+	leaving    bool  // the node leaves, or has left
+	dropped    bool  // tasks that have not started end with closedErr
+	due        int64 // when the timer fires; 0: it does not
+	timer      *time.Timer
+	lastSample rateSample
+	ctx        context.Context // until the node has left
+	cancel     context.CancelFunc
+	fetches    map[string]*batchFetches // by batch
 }
 
-// wait is a submission in line.
-type wait struct {
-	done chan struct{} // closed when all is in, or the line was dropped
-	jobs []*Job
-	in   int // of jobs: so many were taken up, and looked at
+// blockedSubmission is a submission that waits for capacity.
+type blockedSubmission struct {
+	done     chan struct{} // closed when all jobs are accepted, or by dropUnstarted
+	jobs     []*Job
+	accepted int // so many of the first jobs are accepted and registered
 }
 
-// NewFastQueue returns an empty queue. refuse: it refuses tasks when it is full,
-// instead of letting submitters wait. It does no I/O.
-func NewFastQueue(r *nodeapi.Node, name string, l Limits, refuse bool) *FastQueue {
+// NewFastQueue returns an empty queue. With refuse, submitting to a full queue fails instead of
+// waiting. NewFastQueue does no I/O.
+func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *FastQueue {
 	f := &FastQueue{
-		room: r, name: name, refuse: refuse, limited: l.Rate > 0 || l.Running > 0, capacity: l.Capacity, start: time.Now(), m: taskqueue.New[*Job](l, 0), session: me,
-		benches: map[machine.Session]*bench{}, lives: map[transport.ID]*life{}, waits: map[uint64]*wait{}, batches: map[uint64]func(BatchEnd){}, expected: map[string]*expected{},
+		node:           node,
+		name:           name,
+		refuseWhenFull: refuse,
+		limited:        l.Rate > 0 || l.Running > 0,
+		capacity:       l.Capacity,
+		start:          time.Now(),
+		state:          taskqueue.New[*Job](l, 0),
+		lastSession:    submitterSession,
+		workers:        map[machine.Session]*fastWorker{},
+		remotes:        map[transport.ID]*remoteNode{},
+		blocked:        map[uint64]*blockedSubmission{},
+		batches:        map[uint64]func(BatchEnd){},
+		fetches:        map[string]*batchFetches{},
 	}
-	f.ctx, f.quit = context.WithCancel(context.Background())
-	if r.Links != nil {
-		f.origin = uint64(r.Links.ID())
-		r.SetRawHandler(KindProgress+name, f.progress)
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+
+	if node.Links != nil {
+		f.origin = uint64(node.Links.ID())
+		node.SetRawHandler(KindProgress+name, f.handleProgress)
 	} else {
 		f.origin = rand.Uint64()
-		f.self = f.seatLocked(NewWorker(r, runtime.GOMAXPROCS(0), nil, true))
-		f.offeredLocked(f.self)
-		f.self.here.OnOfferChange(func() { f.offered(f.self) })
-		f.open()
+		f.builtin = f.addLocalWorker(NewWorker(node, runtime.GOMAXPROCS(0), nil, true))
+		f.updateOfferLocked(f.builtin)
+		f.builtin.local.OnOfferChange(func() { f.updateOffer(f.builtin) })
+		f.tryOpenBypass()
 	}
-	r.AddListener((*guest)(f))
-	queuesOf(r).add(f)
-	f.look()
+
+	node.AddListener((*fastListener)(f))
+	fastQueuesOf(node).add(f)
+	f.discoverRemotes()
 	return f
 }
 
-// now is the time of the machine: ms, from 1.
+// now returns the machine's time in ms, counted from 1. It does not need mu.
 func (f *FastQueue) now() int64 { return time.Since(f.start).Milliseconds() + 1 }
 
-// spec is what the machine is told of a job.
-func (f *FastQueue) item(j *Job, now int64) taskqueue.Item[*Job] {
+// newItem returns a job as the machine takes it, with absolute times.
+func (f *FastQueue) newItem(j *Job, now int64) taskqueue.Item[*Job] {
 	if j.entry == nil {
 		j.entry = &entry{}
 	}
+
 	s := j.Spec()
 	if s.NotBefore != 0 {
 		s.NotBefore += now + 1 // now is rounded down
@@ -120,24 +147,27 @@ func (f *FastQueue) item(j *Job, now int64) taskqueue.Item[*Job] {
 
 // Submit implements Queue.
 func (f *FastQueue) Submit(ctx context.Context, j *Job) error {
-	if f.submit(j) {
+	if f.tryBypass(j) {
 		return nil
 	}
+
 	f.mu.Lock()
-	f.gather()
-	if f.closed != nil {
+	f.closeBypass()
+	if f.closedErr != nil {
 		f.mu.Unlock()
-		return f.closed
+		return f.closedErr
 	}
+
 	now := f.now()
-	f.m.Advance(now)
-	f.one[0] = f.item(j, now)
-	f.req++
-	who := machine.Who{Session: me, Req: f.req}
-	n, waits := f.m.Submit(&f.out, who, taskqueue.SubmitOptions{Wait: !f.refuse, Watch: true}, f.one[:])
-	f.one[0] = taskqueue.Item[*Job]{}
+	f.state.Advance(now)
+	f.oneItem[0] = f.newItem(j, now)
+	f.lastReq++
+	who := machine.Who{Session: submitterSession, Req: f.lastReq}
+	n, waits := f.state.Submit(&f.out, who, taskqueue.SubmitOptions{Wait: !f.refuseWhenFull, Watch: true}, f.oneItem[:])
+	f.oneItem[0] = taskqueue.Item[*Job]{}
+
 	if waits {
-		_, err := f.inLine(ctx, who, []*Job{j}, 0)
+		_, err := f.awaitCapacity(ctx, who, []*Job{j}, 0)
 		return err
 	}
 	if n == 0 {
@@ -145,32 +175,35 @@ func (f *FastQueue) Submit(ctx context.Context, j *Job) error {
 		return ErrFull
 	}
 	if j.task.Number != 0 {
-		f.accepted(j)
+		f.markAccepted(j)
 		f.unlock()
 		return nil
 	}
-	err := f.known(j)
+
+	err := f.attachToExisting(j)
 	f.unlock()
 	return err
 }
 
-// accepted counts a job that was taken up.
-func (f *FastQueue) accepted(j *Job) {
-	j.name = name{f.origin, j.task.Number}
-	if !j.counted && !j.gone {
+// markAccepted names an accepted job and counts it as pending.
+func (f *FastQueue) markAccepted(j *Job) {
+	j.name = taskName{f.origin, j.task.Number}
+	if !j.counted && !j.finished {
 		j.counted = true
 		f.pending++
 	}
 }
 
-// known makes j a second handle of the task with its ID; an error: it was refused.
-func (f *FastQueue) known(j *Job) error {
-	t := f.m.Find(j.id)
+// attachToExisting makes j a second handle of the task that has its ID. It returns an error if
+// that task is of another action.
+func (f *FastQueue) attachToExisting(j *Job) error {
+	t := f.state.Find(j.id)
 	if t == nil || t.Kind() != j.spec.Kind {
 		return fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, j.id)
 	}
+
 	if t.Val != j {
-		j.leader, j.same = t.Val, t.Val
+		j.leader, j.progressFrom = t.Val, t.Val
 		t.Val.Notify(j)
 	}
 	return nil
@@ -178,27 +211,31 @@ func (f *FastQueue) known(j *Job) error {
 
 // SubmitAll implements Queue.
 func (f *FastQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
-	if f.submit(js...) {
+	if f.tryBypass(js...) {
 		return len(js), nil
 	}
+
 	f.mu.Lock()
-	f.gather()
-	if f.closed != nil {
+	f.closeBypass()
+	if f.closedErr != nil {
 		f.mu.Unlock()
-		return 0, f.closed
+		return 0, f.closedErr
 	}
+
 	now := f.now()
-	f.m.Advance(now)
+	f.state.Advance(now)
 	items := make([]taskqueue.Item[*Job], len(js))
 	for i, j := range js {
-		items[i] = f.item(j, now)
+		items[i] = f.newItem(j, now)
 	}
-	f.req++
-	who := machine.Who{Session: me, Req: f.req}
-	n, waits := f.m.Submit(&f.out, who, taskqueue.SubmitOptions{Wait: !f.refuse, Watch: true}, items)
-	f.taken(js[:n])
+
+	f.lastReq++
+	who := machine.Who{Session: submitterSession, Req: f.lastReq}
+	n, waits := f.state.Submit(&f.out, who, taskqueue.SubmitOptions{Wait: !f.refuseWhenFull, Watch: true}, items)
+	f.registerJobs(js[:n])
+
 	if waits {
-		return f.inLine(ctx, who, js, n)
+		return f.awaitCapacity(ctx, who, js, n)
 	}
 	f.unlock()
 	if n < len(js) {
@@ -207,105 +244,111 @@ func (f *FastQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
 	return n, nil
 }
 
-// taken looks at what the machine did with jobs that it took.
-func (f *FastQueue) taken(js []*Job) {
+// registerJobs records jobs that the machine has taken: as new tasks, or as handles of existing ones.
+func (f *FastQueue) registerJobs(js []*Job) {
 	for _, j := range js {
 		if j.task.Number != 0 {
-			f.accepted(j)
-		} else if err := f.known(j); err != nil {
+			f.markAccepted(j)
+		} else if err := f.attachToExisting(j); err != nil {
 			j.End(err)
 		}
 	}
 }
 
-// inLine waits until there is room for what is behind the first in of js. It is
-// called with mu held, and unlocks it. It tells how many were taken up.
-func (f *FastQueue) inLine(ctx context.Context, who machine.Who, js []*Job, in int) (int, error) {
-	w := &wait{done: make(chan struct{}), jobs: js, in: in}
-	f.waits[who.Req] = w
+// awaitCapacity waits until the machine takes js[accepted:], and returns how many of js it has
+// taken in all. It is called with mu held, and unlocks it.
+func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, js []*Job, accepted int) (int, error) {
+	w := &blockedSubmission{done: make(chan struct{}), jobs: js, accepted: accepted}
+	f.blocked[who.Req] = w
 	f.unlock()
+
 	err := Await(ctx, w.done)
+
 	f.mu.Lock()
 	defer f.unlock()
-	if f.waits[who.Req] == w {
-		f.m.Advance(f.now())
+	if f.blocked[who.Req] == w {
+		f.state.Advance(f.now())
 		f.abandon(who, w)
 	}
-	if w.in == len(js) {
-		return w.in, nil
+
+	if w.accepted == len(js) {
+		return w.accepted, nil
 	}
-	if f.closed != nil && err == nil {
-		return w.in, f.closed
+	if f.closedErr != nil && err == nil {
+		return w.accepted, f.closedErr
 	}
-	return w.in, fmt.Errorf("%w: gave up waiting for room: %w", ErrFull, err)
+	return w.accepted, fmt.Errorf("%w: gave up waiting for room: %w", ErrFull, err)
 }
 
-// abandon takes a submission out of the line.
-func (f *FastQueue) abandon(who machine.Who, w *wait) {
-	delete(f.waits, who.Req)
-	in, _ := f.m.AbandonSubmission(&f.out, who)
-	f.taken(w.jobs[w.in:in])
-	w.in = in
+// abandon takes back the jobs of a blocked submission that are not accepted yet.
+func (f *FastQueue) abandon(who machine.Who, w *blockedSubmission) {
+	delete(f.blocked, who.Req)
+	accepted, _ := f.state.AbandonSubmission(&f.out, who)
+	f.registerJobs(w.jobs[w.accepted:accepted])
+	w.accepted = accepted
 }
 
-// Join implements Queue.
+// AddWorker implements Queue.
 func (f *FastQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 	f.mu.Lock()
-	f.gather()
-	b := f.seatLocked(w)
-	if f.left {
+	f.closeBypass()
+	fw := f.addLocalWorker(w)
+	if f.leaving {
 		defer w.Close()
 	}
-	if f.working++; f.working == 1 && f.self != nil {
-		f.offeredLocked(f.self)
+	if f.localWorkers++; f.localWorkers == 1 && f.builtin != nil {
+		f.updateOfferLocked(f.builtin)
 	}
 	f.unlock()
-	b.stop = w.OnOfferChange(func() { f.offered(b) })
-	f.offered(b)
+
+	fw.unsubscribe = w.OnOfferChange(func() { f.updateOffer(fw) })
+	f.updateOffer(fw)
+
 	return func(ctx context.Context) {
-		b.stop()
+		fw.unsubscribe()
 		_ = w.Await(ctx)
+
 		f.mu.Lock()
-		f.m.Advance(f.now())
-		f.m.RemoveWorker(&f.out, b.session, f.room.Name)
-		delete(f.benches, b.session)
-		if f.working--; f.working == 0 && f.self != nil {
-			f.offeredLocked(f.self)
+		f.state.Advance(f.now())
+		f.state.RemoveWorker(&f.out, fw.session, f.node.Name)
+		delete(f.workers, fw.session)
+		if f.localWorkers--; f.localWorkers == 0 && f.builtin != nil {
+			f.updateOfferLocked(f.builtin)
 		}
 		f.unlock()
 	}
 }
 
-// seatLocked gives a worker here a session.
-func (f *FastQueue) seatLocked(w *Worker) *bench {
-	f.session++
-	b := &bench{f: f, session: f.session, here: w}
-	f.benches[b.session] = b
-	return b
+// addLocalWorker gives a worker of this process a session.
+func (f *FastQueue) addLocalWorker(w *Worker) *fastWorker {
+	f.lastSession++
+	fw := &fastWorker{f: f, session: f.lastSession, local: w}
+	f.workers[fw.session] = fw
+	return fw
 }
 
-// offered tells the machine what a worker here offers now.
-func (f *FastQueue) offered(b *bench) {
+// updateOffer passes the current offer of a local worker to the machine.
+func (f *FastQueue) updateOffer(w *fastWorker) {
 	f.mu.Lock()
-	f.offeredLocked(b)
+	f.updateOfferLocked(w)
 	f.unlock()
 }
 
-func (f *FastQueue) offeredLocked(b *bench) {
-	if f.benches[b.session] != b {
+func (f *FastQueue) updateOfferLocked(w *fastWorker) {
+	if f.workers[w.session] != w {
 		return
 	}
-	f.m.Advance(f.now())
-	f.m.SetOffer(&f.out, b.session, f.offerOf(b))
+	f.state.Advance(f.now())
+	f.state.SetOffer(&f.out, w.session, f.offerOf(w))
 }
 
-// offerOf is what a worker here offers now.
-func (f *FastQueue) offerOf(b *bench) taskqueue.Offer {
-	if b == f.self && f.working > 0 {
-		return nothing()
+// offerOf returns the current offer of a local worker.
+func (f *FastQueue) offerOf(w *fastWorker) taskqueue.Offer {
+	if w == f.builtin && f.localWorkers > 0 {
+		return emptyOffer()
 	}
-	o := b.here.Offer()
-	o.Prefetch, o.Bytes = 0, math.MaxInt // what waits does so in the queue: it is as near
+	o := w.local.Offer()
+	o.Prefetch, o.Bytes = 0, math.MaxInt // prefetching gains nothing within a process
 	return o
 }
 
@@ -314,27 +357,29 @@ func (f *FastQueue) Cancel(j *Job) {
 	if j.HasEnded() {
 		return
 	}
+
 	f.mu.Lock()
-	f.gather()
+	f.closeBypass()
 	if j.entry != nil && j.leader != nil {
 		j = j.leader
 	}
-	if j.entry == nil || j.gone { // it has ended, or will in this very moment
+	if j.entry == nil || j.finished { // it has ended, or will in this very moment
 		f.unlock()
 		return
 	}
-	f.m.Advance(f.now())
-	if j.why == nil {
-		j.why = fmt.Errorf("%w: task %s of %s", fault.ErrCancelled, j.ID(), j.spec.Kind)
+
+	f.state.Advance(f.now())
+	if j.cause == nil {
+		j.cause = fmt.Errorf("%w: task %s of %s", fault.ErrCancelled, j.ID(), j.spec.Kind)
 	}
-	_ = f.m.Cancel(&f.out, &j.task) // it has ended then
+	_ = f.state.Cancel(&f.out, &j.task) // an error means that the task has ended
 	f.unlock()
 }
 
 // Find implements Queue.
 func (f *FastQueue) Find(_ context.Context, j *Job) error {
 	f.mu.Lock()
-	t := f.m.Find(j.id)
+	t := f.state.Find(j.id)
 	if t == nil {
 		left := f.batches == nil
 		f.mu.Unlock()
@@ -343,28 +388,31 @@ func (f *FastQueue) Find(_ context.Context, j *Job) error {
 		}
 		return fmt.Errorf("%w: %q", ErrNoTask, j.id)
 	}
-	j.entry, j.same = &entry{leader: t.Val}, t.Val
+
+	j.entry, j.progressFrom = &entry{leader: t.Val}, t.Val
 	f.mu.Unlock()
 	t.Val.Notify(j)
 	return nil
 }
 
-// Batch implements Queue.
+// WatchBatch implements Queue.
 func (f *FastQueue) WatchBatch(_ context.Context, name string, done func(BatchEnd)) (stop func(), err error) {
 	f.mu.Lock()
 	if f.batches == nil {
 		f.mu.Unlock()
 		return nil, fault.ErrLeft
 	}
-	f.req++
-	who := machine.Who{Session: me, Req: f.req}
+
+	f.lastReq++
+	who := machine.Who{Session: submitterSession, Req: f.lastReq}
 	f.batches[who.Req] = done
-	f.m.WatchBatch(&f.out, who, name)
+	f.state.WatchBatch(&f.out, who, name)
 	f.unlock()
+
 	return func() {
 		f.mu.Lock()
 		delete(f.batches, who.Req)
-		f.m.UnwatchBatch(who)
+		f.state.UnwatchBatch(who)
 		f.mu.Unlock()
 	}, nil
 }
@@ -376,13 +424,14 @@ func (f *FastQueue) Pause(_ context.Context, reason string) error {
 		f.mu.Unlock()
 		return fault.ErrLeft
 	}
-	f.gather()
+
+	f.closeBypass()
 	f.paused = reason != ""
-	f.m.Advance(f.now())
+	f.state.Advance(f.now())
 	if reason == "" {
-		f.m.Resume(&f.out)
+		f.state.Resume(&f.out)
 	} else {
-		f.m.Pause(reason)
+		f.state.Pause(reason)
 	}
 	f.unlock()
 	return nil
@@ -392,8 +441,9 @@ func (f *FastQueue) Pause(_ context.Context, reason string) error {
 func (f *FastQueue) Stats(context.Context) (Stats, error) {
 	f.mu.Lock()
 	defer f.unlock()
-	f.gather()
-	s := f.m.Stats()
+	f.closeBypass()
+
+	s := f.state.Stats()
 	r := Stats{
 		Waiting: s.Delayed + s.Ready + s.Line, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended,
 		Workers: s.Workers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved,
@@ -407,8 +457,9 @@ func (f *FastQueue) Stats(context.Context) (Stats, error) {
 // Await implements Queue.
 func (f *FastQueue) Await(ctx context.Context) error {
 	f.mu.Lock()
-	f.gather()
-	f.asked.Store(true)
+	f.closeBypass()
+
+	f.awaited.Store(true)
 	if f.idle == nil {
 		f.idle = make(chan struct{})
 	}
@@ -421,34 +472,37 @@ func (f *FastQueue) Await(ctx context.Context) error {
 func (f *FastQueue) Close(now bool) int {
 	f.mu.Lock()
 	defer f.unlock()
-	f.gather()
-	if f.closed == nil {
-		f.closed = ErrShutdown
+	f.closeBypass()
+	if f.closedErr == nil {
+		f.closedErr = ErrShutdown
 	}
+
 	if !now {
 		return 0
 	}
-	return f.drop(f.closed)
+	return f.dropUnstarted(f.closedErr)
 }
 
-// drop ends what has not started, for a reason.
-func (f *FastQueue) drop(why error) (n int) {
-	f.m.Advance(f.now())
+// dropUnstarted ends the tasks that have not started with an error, and returns their number.
+func (f *FastQueue) dropUnstarted(why error) (n int) {
+	f.state.Advance(f.now())
 	f.dropped = true
-	for req, w := range f.waits {
-		who := machine.Who{Session: me, Req: req}
+
+	for req, w := range f.blocked {
+		who := machine.Who{Session: submitterSession, Req: req}
 		f.abandon(who, w)
-		n += len(w.jobs) - w.in
+		n += len(w.jobs) - w.accepted
 		close(w.done)
 	}
+
 	var cursor uint64
 	for {
-		page, next := f.m.Page(taskqueue.Filter{}, cursor, 1000)
+		page, next := f.state.Page(taskqueue.Filter{}, cursor, 1000)
 		for _, t := range page {
 			switch t.State {
 			case taskqueue.Delayed, taskqueue.Ready, taskqueue.Parked:
-				t.Val.why = why
-				_ = f.m.Cancel(&f.out, t)
+				t.Val.cause = why
+				_ = f.state.Cancel(&f.out, t)
 				n++
 			case taskqueue.Leased:
 				n += f.recall(t.Val)
@@ -461,109 +515,119 @@ func (f *FastQueue) drop(why error) (n int) {
 	}
 }
 
-// guest is FastQueue as its node sees it.
-type guest FastQueue
+// fastListener is the FastQueue as a nodeapi.Listener.
+type fastListener FastQueue
 
-// Changed implements room.Guest.
-func (g *guest) Changed() { (*FastQueue)(g).look() }
+// Changed implements nodeapi.Listener.
+func (l *fastListener) Changed() { (*FastQueue)(l).discoverRemotes() }
 
-// Leaving implements room.Guest.
-func (g *guest) Leaving() {
-	f := (*FastQueue)(g)
+// Leaving implements nodeapi.Listener. It drops unstarted tasks and closes the local workers.
+func (l *fastListener) Leaving() {
+	f := (*FastQueue)(l)
 	f.mu.Lock()
-	f.gather()
-	f.left = true
-	f.closed = fault.ErrLeft
-	f.drop(fault.ErrLeft)
-	var here []*Worker
-	for _, b := range f.benches {
-		if b.here != nil {
-			here = append(here, b.here)
+	f.closeBypass()
+	f.leaving = true
+	f.closedErr = fault.ErrLeft
+	f.dropUnstarted(fault.ErrLeft)
+
+	var local []*Worker
+	for _, fw := range f.workers {
+		if fw.local != nil {
+			local = append(local, fw.local)
 		}
 	}
 	f.unlock()
-	for _, w := range here {
+
+	for _, w := range local {
 		w.Close()
 	}
 }
 
-// Left implements room.Guest.
-func (g *guest) Left() {
-	f := (*FastQueue)(g)
+// Left implements nodeapi.Listener. It ends the batch watches.
+func (l *fastListener) Left() {
+	f := (*FastQueue)(l)
 	f.mu.Lock()
 	if f.timer != nil {
 		f.timer.Stop()
 	}
 	batches := f.batches
 	f.batches = nil
-	f.quit()
+	f.cancel()
 	f.unlock()
+
 	for _, done := range batches {
 		done(BatchEnd{Err: fault.ErrLeft})
 	}
 }
 
-// unlock carries out what the machine wants told, and unlocks mu.
+// unlock applies the machine's effects and unlocks mu. Then it ends the jobs and batches that have
+// finished.
 func (f *FastQueue) unlock() {
-	f.carryOut()
-	if d := f.m.Due(); d != f.due && d != 0 {
-		f.arm(d)
+	f.applyEffects()
+	if d := f.state.Due(); d != f.due && d != 0 {
+		f.setTimer(d)
 	}
+
 	n := int64(len(f.ended))
-	if f.telling.Add(n) == 0 && f.pending == 0 && f.idle != nil {
+	if f.ending.Add(n) == 0 && f.pending == 0 && f.idle != nil {
 		close(f.idle)
 		f.idle = nil
-		f.asked.Store(false)
+		f.awaited.Store(false)
 	}
-	f.open()
-	if len(f.ended)+len(f.over) == 0 {
+
+	f.tryOpenBypass()
+	if len(f.ended)+len(f.endedBatches) == 0 {
 		f.mu.Unlock()
 		return
 	}
-	over := f.over
-	f.over = nil
-	var space [8]*Job // mostly it is one
+
+	batches := f.endedBatches
+	f.endedBatches = nil
+	var space [8]*Job // usually there is one job
 	ended := append(space[:0], f.ended...)
 	clear(f.ended)
 	f.ended = f.ended[:0]
 	f.mu.Unlock()
+
 	for _, j := range ended {
-		if !f.tell(j) {
+		if !f.endJob(j) {
 			n--
 		}
 	}
-	f.told(n)
-	for _, done := range over {
+	f.jobsEnded(n)
+	for _, done := range batches {
 		done()
 	}
 }
 
-// told notes that jobs were told that they have ended.
-func (f *FastQueue) told(n int64) {
-	if f.telling.Add(-n) == 0 && f.asked.Load() {
+// jobsEnded subtracts n from ending, and wakes Await after the last job. It is called without mu.
+func (f *FastQueue) jobsEnded(n int64) {
+	if f.ending.Add(-n) == 0 && f.awaited.Load() {
 		f.mu.Lock()
 		f.unlock()
 	}
 }
 
-// tell ends a job as its task has ended; false: it will, when its result is here.
-func (f *FastQueue) tell(j *Job) bool {
-	r := j.last
+// endJob ends a job with its task's outcome. It reports false if the result must be fetched first:
+// the job ends later then. It is called without mu.
+func (f *FastQueue) endJob(j *Job) bool {
+	r := j.lastReport
 	if r == nil {
-		j.End(j.why)
+		j.End(j.cause)
 		return true
 	}
-	j.last = nil // it may hold much more than what is of j
-	if ref, ok := r.result(); ok {
-		f.room.Pool.Go(&fetching{f, j, ref, r.node})
+
+	j.lastReport = nil // its payload may keep a much larger buffer alive
+	if ref, ok := r.resultRef(); ok {
+		f.node.Pool.Go(&fastResultFetch{f, j, ref, r.node})
 		return false
 	}
-	j.Report(f.room, &r.Report, r.node)
+	j.Report(f.node, &r.Report, r.node)
 	return true
 }
 
-// arm sets the timer.
-func (f *FastQueue) arm(due int64) {
+// setTimer schedules tick for a time of the machine.
+func (f *FastQueue) setTimer(due int64) {
 	f.due = due
 	d := time.Until(f.start.Add(span.Of(due - 1)))
 	if f.timer == nil {
@@ -573,18 +637,19 @@ func (f *FastQueue) arm(due int64) {
 	f.timer.Reset(d)
 }
 
+// tick lets the machine do all that is due.
 func (f *FastQueue) tick() {
 	f.mu.Lock()
 	now := f.now()
 	f.due = 0
-	for d := f.m.Due(); d != 0 && d <= now; d = f.m.Due() {
-		f.m.Tick(&f.out, now)
-		f.carryOut()
+	for d := f.state.Due(); d != 0 && d <= now; d = f.state.Due() {
+		f.state.Tick(&f.out, now)
+		f.applyEffects()
 	}
 	f.unlock()
 }
 
 var (
 	_ Queue            = (*FastQueue)(nil)
-	_ nodeapi.Listener = (*guest)(nil)
+	_ nodeapi.Listener = (*fastListener)(nil)
 )

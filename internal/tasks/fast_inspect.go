@@ -11,36 +11,36 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-
 	"github.com/distgear/distgear/internal/nodeapi"
 )
 
-// queues are those of a process, by name.
-type queues struct {
+// fastQueues holds the FastQueues of a node, by name.
+type fastQueues struct {
 	mu  sync.Mutex
 	all map[string]*FastQueue
 }
 
-type queuesKey struct{}
+type fastQueuesKey struct{}
 
-func queuesOf(r *nodeapi.Node) *queues {
-	return r.Value(queuesKey{}, func() any {
-		q := &queues{all: map[string]*FastQueue{}}
-		Serve(r, q.carryOut)
+func fastQueuesOf(node *nodeapi.Node) *fastQueues {
+	return node.Value(fastQueuesKey{}, func() any {
+		q := &fastQueues{all: map[string]*FastQueue{}}
+		serveRequests(node, q.handleRequest)
 		return q
-	}).(*queues) //nolint:forcetypeassert // it is ours
+	}).(*fastQueues) //nolint:forcetypeassert // it is ours
 }
 
-func (q *queues) add(f *FastQueue) {
+func (q *fastQueues) add(f *FastQueue) {
 	q.mu.Lock()
 	q.all[f.name] = f
 	q.mu.Unlock()
 }
 
-// sorted are those that somebody has used, by name.
-func (q *queues) sorted() []*FastQueue {
+// sorted returns the queues that were used, sorted by name.
+func (q *fastQueues) sorted() []*FastQueue {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	fs := make([]*FastQueue, 0, len(q.all))
 	for _, f := range q.all {
 		if f.used() {
@@ -51,115 +51,125 @@ func (q *queues) sorted() []*FastQueue {
 	return fs
 }
 
-// carryOut answers with times in ms since 1970.
-func (q *queues) carryOut(o *NodeRequest) (in ledger.Inspection) {
-	if o.What == proto.QueryExecutors {
+// handleRequest answers a NodeRequest. Times in the answer are ms since 1970.
+func (q *fastQueues) handleRequest(req *NodeRequest) (in ledger.Inspection) {
+	if req.What == proto.QueryExecutors {
 		for _, f := range q.sorted() {
-			if strings.HasPrefix(f.name, o.Prefix) {
-				in.Page.Executors = append(in.Page.Executors, f.standing())
+			if strings.HasPrefix(f.name, req.Prefix) {
+				in.Page.Executors = append(in.Page.Executors, f.executorState())
 			}
 		}
 		return in
 	}
+
 	q.mu.Lock()
-	f := q.all[o.Executor]
+	f := q.all[req.Executor]
 	q.mu.Unlock()
 	if f == nil || !f.used() {
 		return in
 	}
-	in.Page.Executors = []proto.ExecutorState{f.standing()}
-	switch o.Do {
+
+	in.Page.Executors = []proto.ExecutorState{f.executorState()}
+	switch req.Do {
 	case DoPause, DoResume:
-		_ = f.Pause(context.Background(), o.Reason)
-		in.Page.Executors[0] = f.standing()
+		_ = f.Pause(context.Background(), req.Reason)
+		in.Page.Executors[0] = f.executorState()
 	case "", DoCancel:
-		if o.ID == "" {
-			in.Page.Tasks, in.Page.Next = f.latest(o.Query)
-		} else if st, ok := f.byID(o.ID, o.Do == DoCancel); ok {
+		if req.ID == "" {
+			in.Page.Tasks, in.Page.Next = f.latestTasks(req.Query)
+		} else if st, ok := f.inspectTask(req.ID, req.Do == DoCancel); ok {
 			in.Page.Tasks = []proto.TaskState{st}
 		}
 	default:
-		in.Error = "this node does not know " + o.Do
+		in.Error = "this node does not know " + req.Do
 	}
 	return in
 }
 
-// used tells whether there is something to tell: many queues are there only in case.
+// used reports whether the queue ever had a task, or is paused. Many queues are never used.
 func (f *FastQueue) used() bool {
 	f.mu.Lock()
 	defer f.unlock()
-	f.gather()
-	s := f.m.Stats()
-	return f.m.LastNumber() > 0 || s.Line > 0 || s.Paused != ""
+	f.closeBypass()
+	s := f.state.Stats()
+	return f.state.LastNumber() > 0 || s.Line > 0 || s.Paused != ""
 }
 
-func (f *FastQueue) zero() int64 { return f.start.UnixMilli() - 1 }
+// timeZero returns the machine's time 0 in ms since 1970.
+func (f *FastQueue) timeZero() int64 { return f.start.UnixMilli() - 1 }
 
-// standing tells how the queue stands. Its rate is that since somebody looked before.
-func (f *FastQueue) standing() proto.ExecutorState {
+// executorState returns the state of the queue. Its rate is measured since the previous sample.
+func (f *FastQueue) executorState() proto.ExecutorState {
 	f.mu.Lock()
 	defer f.unlock()
-	f.gather()
-	st := proto.NewExecutorState(f.name, f.m)
+	f.closeBypass()
+	st := proto.NewExecutorState(f.name, f.state)
+
 	now := f.now()
-	if f.looked.at == 0 || now-f.looked.at >= 500 {
-		f.looked.rate = 0
-		if took := now - f.looked.at; f.looked.at != 0 && took < 15_000 {
-			f.looked.rate = float64(st.Total-f.looked.total) / float64(took) * 1000
+	if f.lastSample.at == 0 || now-f.lastSample.at >= 500 {
+		f.lastSample.rate = 0
+		if took := now - f.lastSample.at; f.lastSample.at != 0 && took < 15_000 {
+			f.lastSample.rate = float64(st.Total-f.lastSample.total) / float64(took) * 1000
 		}
-		f.looked.at, f.looked.total = now, st.Total
+		f.lastSample.at, f.lastSample.total = now, st.Total
 	}
-	st.Rate = f.looked.rate
-	st.ShiftTimes(f.zero())
+
+	st.Rate = f.lastSample.rate
+	st.ShiftTimes(f.timeZero())
 	return st
 }
 
-// lookedAt is what was seen when somebody looked last.
-type lookedAt struct {
-	at    int64 // ms of the machine; 0: nobody looked
+// rateSample is the latest measurement of a queue's rate.
+type rateSample struct {
+	at    int64 // in the machine's time; 0: none yet
 	total uint64
 	rate  float64
 }
 
-func (f *FastQueue) latest(q proto.Query) (sts []proto.TaskState, next string) {
+// latestTasks returns a page of tasks, newest first.
+func (f *FastQueue) latestTasks(q proto.Query) (sts []proto.TaskState, next string) {
 	f.mu.Lock()
 	defer f.unlock()
-	f.gather()
+	f.closeBypass()
+
 	q.Limit = min(max(q.Limit, 1), 1000)
-	sts, next = proto.LatestTasks(f.m, q, f.nodeLocked)
+	sts, next = proto.LatestTasks(f.state, q, f.nodeNameLocked)
 	for i := range sts {
 		f.completeLocked(&sts[i])
 	}
 	return sts, next
 }
 
-// completeLocked adds what the machine does not know.
+// completeLocked adds the ID and the progress, which only the job knows, and converts the times.
 func (f *FastQueue) completeLocked(st *proto.TaskState) {
-	if t := f.m.FindNumber(st.Number); t != nil {
+	if t := f.state.FindNumber(st.Number); t != nil {
 		st.ID = t.Val.ID()
 		st.Done, st.Goal = t.Val.Progress()
 	}
-	st.ShiftTimes(f.zero())
+	st.ShiftTimes(f.timeZero())
 }
 
-// byID is a task by its ID, or by its name; with cancel it is cancelled.
-func (f *FastQueue) byID(id string, cancel bool) (st proto.TaskState, ok bool) {
+// inspectTask returns the state of the task with an ID or generated name. With cancel, it then
+// cancels the task.
+func (f *FastQueue) inspectTask(id string, cancel bool) (st proto.TaskState, ok bool) {
 	f.mu.Lock()
-	f.gather()
-	t := f.m.Find(id)
+	f.closeBypass()
+	t := f.state.Find(id)
 	if origin, number, named := strings.Cut(id, "."); t == nil && named && origin == strconv.FormatUint(f.origin, 36) {
 		if n, err := strconv.ParseUint(number, 36, 64); err == nil {
-			t = f.m.FindNumber(n)
+			t = f.state.FindNumber(n)
 		}
 	}
 	if t == nil {
 		f.unlock()
 		return st, false
 	}
-	st = proto.NewTaskState(t, f.nodeLocked)
+
+	st = proto.NewTaskState(t, f.nodeNameLocked)
 	f.completeLocked(&st)
 	j := t.Val
 	f.unlock()
+
 	if cancel && st.State != "ok" {
 		f.Cancel(j)
 	}
@@ -169,13 +179,13 @@ func (f *FastQueue) byID(id string, cancel bool) (st proto.TaskState, ok bool) {
 	return st, true
 }
 
-// nodeLocked is where a worker is; empty: it is gone.
-func (f *FastQueue) nodeLocked(s machine.Session) string {
-	switch b := f.benches[s]; {
-	case b == nil:
+// nodeNameLocked returns the name of a worker's node, or "" if the worker is gone.
+func (f *FastQueue) nodeNameLocked(s machine.Session) string {
+	switch w := f.workers[s]; {
+	case w == nil:
 		return ""
-	case b.life != nil:
-		return b.life.node
+	case w.remote != nil:
+		return w.remote.name
 	}
-	return f.room.Name
+	return f.node.Name
 }

@@ -10,303 +10,326 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/transport"
-
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// MemberKind is what a node offers that works for an executor.
+// MemberKind returns the kind by which a node announces that it works for an executor.
 func MemberKind(name string) string { return "executor:" + name }
 
-// life is a node elsewhere that works for the executor, or did; under FastQueue.mu.
-type life struct {
+// remoteNode is one life of another node that works or has worked for the executor. FastQueue.mu
+// guards it.
+type remoteNode struct {
 	f       *FastQueue
 	id      transport.ID
-	node    string
-	version uint64            // of its offers
-	benches map[uint64]*bench // by the number that they have there
-	asked   bool              // for its offers; the answer comes when they have changed
-	suspect bool              // nothing was heard of it for a while: others get what is new
+	name    string
+	version uint64                 // of its offers
+	workers map[uint64]*fastWorker // by their number at that node
+	polling bool                   // a poll is unanswered; the node answers when its offers change
+	suspect bool                   // the node has been silent for a while, and gets no new tasks
 }
 
-// look finds who has come to work elsewhere.
-func (f *FastQueue) look() {
-	if f.room.Links == nil {
+// discoverRemotes polls the members that work for the executor, and notes which are suspect.
+func (f *FastQueue) discoverRemotes() {
+	if f.node.Links == nil {
 		return
 	}
+
 	f.mu.Lock()
-	for _, m := range f.room.MembersHandling(MemberKind(f.name)) {
+	for _, m := range f.node.MembersHandling(MemberKind(f.name)) {
 		id := transport.ID(m.Life)
-		if id == f.room.Links.ID() {
+		if id == f.node.Links.ID() {
 			continue
 		}
-		l := f.lives[id]
-		if l == nil {
-			l = &life{f: f, id: id, node: m.Name, benches: map[uint64]*bench{}}
-			f.lives[id] = l
+		n := f.remotes[id]
+		if n == nil {
+			n = &remoteNode{f: f, id: id, name: m.Name, workers: map[uint64]*fastWorker{}}
+			f.remotes[id] = n
 		}
-		l.ask()
+		n.pollOffers()
 	}
-	for _, m := range f.room.LiveMembers() {
-		if l := f.lives[transport.ID(m.Life)]; l != nil && l.suspect != (m.State == members.Suspect) {
-			l.suspect = !l.suspect
-			f.m.Advance(f.now())
-			for _, b := range l.benches {
-				b.work()
+
+	for _, m := range f.node.LiveMembers() {
+		if n := f.remotes[transport.ID(m.Life)]; n != nil && n.suspect != (m.State == members.Suspect) {
+			n.suspect = !n.suspect
+			f.state.Advance(f.now())
+			for _, w := range n.workers {
+				w.updateOffer()
 			}
 		}
 	}
 	f.unlock()
 }
 
-// ask asks for the offers that come after those that are known.
-func (l *life) ask() {
-	if l.asked {
+// pollOffers asks the node for offers that are newer than the known version.
+func (n *remoteNode) pollOffers() {
+	if n.polling {
 		return
 	}
-	c := wire.Command{Kind: KindOffer + l.f.name, Input: binary.AppendUvarint(nil, l.version)}
-	_, err := l.f.room.Links.Start(l.id, &c, 0, l)
-	l.asked = err == nil // else it is asked at the next change of who is a member
+
+	c := wire.Command{Kind: KindOffer + n.f.name, Input: binary.AppendUvarint(nil, n.version)}
+	_, err := n.f.node.Links.Start(n.id, &c, 0, n)
+	n.polling = err == nil // after an error, the next change of membership polls again
 }
 
-// Report implements link.Receiver, for offers.
-func (l *life) Report(rep wire.Report) {
-	f := l.f
+// Report implements transport.Receiver. It handles the answer to pollOffers.
+func (n *remoteNode) Report(rep wire.Report) {
+	f := n.f
 	f.mu.Lock()
 	defer f.unlock()
-	if rep.Late || f.lives[l.id] != l {
-		return // it was lost, and is another life for us since
+	if rep.Late || f.remotes[n.id] != n {
+		return // the node was considered lost meanwhile
 	}
-	l.asked = false
+
+	n.polling = false
 	if rep.Outcome == wire.Unknown {
-		f.lose(l)
+		f.loseRemote(n)
 		return
 	}
+
 	version, offers, err := ParseOffers(rep.Payload)
 	if rep.Outcome != wire.OK || err != nil {
-		offers = nil // it leaves: nobody works there now
+		offers = nil // the node leaves and has no workers
 	}
-	f.m.Advance(f.now())
-	for number, b := range l.benches {
+
+	f.state.Advance(f.now())
+	for number, w := range n.workers {
 		if _, ok := offers[number]; !ok {
-			// What has not started was given back, and what runs is reported.
-			b.offer = nothing()
-			f.m.SetOffer(&f.out, b.session, nothing())
+			// The worker gives back its waiting attempts and reports the running ones by itself.
+			w.offer = emptyOffer()
+			f.state.SetOffer(&f.out, w.session, emptyOffer())
 		}
 	}
+
 	for number, o := range offers {
-		b := l.benches[number]
-		if b == nil {
-			f.session++
-			b = &bench{f: f, session: f.session, life: l, prefix: TaskPrefix(f.name, number), kinds: map[string]string{}}
-			l.benches[number], f.benches[b.session] = b, b
+		w := n.workers[number]
+		if w == nil {
+			f.lastSession++
+			w = &fastWorker{f: f, session: f.lastSession, remote: n, prefix: TaskPrefix(f.name, number), kinds: map[string]string{}}
+			n.workers[number], f.workers[w.session] = w, w
 		}
-		b.offer = o
-		b.work()
+		w.offer = o
+		w.updateOffer()
 	}
+
 	if rep.Outcome == wire.OK && err == nil {
-		l.version = version
-		l.ask()
+		n.version = version
+		n.pollOffers()
 	}
 }
 
-// lose takes a life for lost: what it was leased is lost with it.
-func (f *FastQueue) lose(l *life) {
-	if f.lives[l.id] != l {
+// loseRemote removes a lost node. Its leases are lost with it.
+func (f *FastQueue) loseRemote(n *remoteNode) {
+	if f.remotes[n.id] != n {
 		return
 	}
-	delete(f.lives, l.id)
-	f.m.Advance(f.now())
-	for _, b := range l.benches {
-		delete(f.benches, b.session)
-		f.m.ExpireSession(&f.out, b.session, l.node)
+
+	delete(f.remotes, n.id)
+	f.state.Advance(f.now())
+	for _, w := range n.workers {
+		delete(f.workers, w.session)
+		f.state.ExpireSession(&f.out, w.session, n.name)
 	}
-	if f.dropped { // nobody will run it again
-		f.drop(fmt.Errorf("%w: a worker was lost while this node ended: %w", fault.ErrUnknown, f.closed))
+
+	if f.dropped { // its tasks will not be run again
+		f.dropUnstarted(fmt.Errorf("%w: a worker was lost while this node ended: %w", fault.ErrUnknown, f.closedErr))
 	}
 }
 
-// lease is an attempt at a worker elsewhere.
-type lease struct {
-	b     *bench
-	j     *Job
-	lease taskqueue.Lease
-	ref   transport.Ref
-	sent  bool
-	asked bool     // it was recalled
-	input wire.Ref // stored for it; the zero Ref: none
+// remoteAttempt is an attempt at a worker of another node. FastQueue.mu guards it.
+type remoteAttempt struct {
+	worker   *fastWorker
+	job      *Job
+	lease    taskqueue.Lease
+	ref      transport.Ref
+	sent     bool
+	recalled bool
+	input    wire.Ref // its input in the object store; zero: none
 }
 
-// send leases a task to a worker elsewhere.
-func (b *bench) send(j *Job, l taskqueue.Lease) {
-	f := b.f
-	x := &lease{b: b, j: j, lease: l}
-	if j.spec.Size > wire.MaxPayload { // not encoded here: others wait for the lock
-		x.store()
+// sendAttempt sends a leased task to a remote worker.
+func (w *fastWorker) sendAttempt(j *Job, l taskqueue.Lease) {
+	f := w.f
+	a := &remoteAttempt{worker: w, job: j, lease: l}
+	if j.spec.Size > wire.MaxPayload { // too large to encode with mu held
+		a.storeInput()
 		return
 	}
+
 	begin := len(AppendLease(f.scratch[:0], l))
 	input, err := j.body.AppendInput(AppendLease(f.scratch[:0], l))
 	if err != nil {
-		x.fail(fmt.Errorf("%w: input of %s: %w", fault.ErrInvalid, j.spec.Kind, err))
+		a.fail(fmt.Errorf("%w: input of %s: %w", fault.ErrInvalid, j.spec.Kind, err))
 		return
 	}
 	if len(input)-begin > wire.MaxPayload {
-		x.store()
+		a.storeInput()
 		return
 	}
+
 	if cap(input) <= 64<<10 {
 		f.scratch = input[:0]
 	}
-	x.start(input)
+	a.start(input)
 }
 
 // fail reports that an attempt could not be sent.
-func (x *lease) fail(err error) {
+func (a *remoteAttempt) fail(err error) {
 	rep := fault.NeverRan(fault.Useless(err), 0)
-	x.b.f.reported(x.b, x.j, x.lease, &rep, x.b.f.room.Name, false)
+	a.worker.f.applyReport(a.worker, a.job, a.lease, &rep, a.worker.f.node.Name, false)
 }
 
-// start sends the lease; input begins with its name.
-func (x *lease) start(input []byte) {
-	b, j, l := x.b, x.j, x.lease
-	f := b.f
-	kind := b.kinds[j.spec.Kind]
+// start sends the attempt as a command. input begins with the encoded lease.
+func (a *remoteAttempt) start(input []byte) {
+	w, j, l := a.worker, a.job, a.lease
+	f := w.f
+	kind := w.kinds[j.spec.Kind]
 	if kind == "" {
-		kind = b.prefix + j.spec.Kind
-		b.kinds[j.spec.Kind] = kind
+		kind = w.prefix + j.spec.Kind
+		w.kinds[j.spec.Kind] = kind
 	}
+
 	c := wire.Command{Kind: kind, Key: j.id, Attempt: uint32(j.task.Attempts) + 1, Run: j.spec.Timeout, Input: input}
 	var err error
-	if x.ref, err = f.room.Links.Start(b.life.id, &c, 0, x); err == nil {
-		x.sent, j.away = true, x
+	if a.ref, err = f.node.Links.Start(w.remote.id, &c, 0, a); err == nil {
+		a.sent, j.remote = true, a
 		return
 	}
-	j.away = nil
-	x.drop()
+
+	j.remote = nil
+	a.deleteInput()
 	switch {
 	case errors.Is(err, transport.ErrOverloaded):
-		b.stall()
-		f.m.ReturnLeases(&f.out, b.session, []taskqueue.Lease{l})
-	case errors.Is(err, transport.ErrOver), errors.Is(err, transport.ErrClosed): // its loss is told by itself
-		f.m.SetOffer(&f.out, b.session, nothing())
-		f.m.ReturnLeases(&f.out, b.session, []taskqueue.Lease{l})
+		w.stall()
+		f.state.ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
+	case errors.Is(err, transport.ErrOver), errors.Is(err, transport.ErrClosed): // the poll reports the loss
+		f.state.SetOffer(&f.out, w.session, emptyOffer())
+		f.state.ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
 	default:
-		x.fail(err)
+		a.fail(err)
 	}
 }
 
-// Report implements link.Receiver, for attempts.
-func (x *lease) Report(rep wire.Report) {
-	f, j := x.b.f, x.j
+// Report implements transport.Receiver. It handles the outcome of the attempt.
+func (a *remoteAttempt) Report(rep wire.Report) {
+	f, j := a.worker.f, a.job
 	f.mu.Lock()
 	defer f.unlock()
-	x.drop()
-	if j.away == x {
-		j.away = nil
+
+	a.deleteInput()
+	if j.remote == a {
+		j.remote = nil
 	}
+
 	switch {
 	case rep.Outcome == wire.Unknown:
-		f.lose(x.b.life)
+		f.loseRemote(a.worker.remote)
 		return
 	case rep.Late:
-		f.dropResult(&rep)
+		f.deleteResult(&rep)
 		return
 	}
-	if done, total, ok := takeProgress(&rep); ok && j.task.Epoch == x.lease.Epoch && j.task.State == taskqueue.Leased {
+
+	if done, total, ok := takeProgress(&rep); ok && j.task.Epoch == a.lease.Epoch && j.task.State == taskqueue.Leased {
 		j.SetProgress(done, total)
 	}
-	f.m.Advance(f.now())
-	if x.input.Name != "" && rep.Outcome == wire.NeverRan && fault.TraceOf(rep.Error).Is(ErrGone) {
-		rep = GiveBack() // a hub that keeps its data in memory was started again: it is stored once more
+
+	f.state.Advance(f.now())
+	if a.input.Name != "" && rep.Outcome == wire.NeverRan && fault.TraceOf(rep.Error).Is(errValueGone) {
+		rep = givenBackReport() // a hub that keeps its data in memory has restarted: store the input again
 	}
+
 	switch {
-	case GivenBack(&rep) && !x.asked: // it takes nothing now, and will say so, or its session has lapsed
-		x.b.stall()
-	case x.b.stalled:
-		x.b.resume()
+	case isGivenBack(&rep) && !a.recalled: // the worker is closing, or its session has lapsed
+		a.worker.stall()
+	case a.worker.stalled:
+		a.worker.resume()
 	}
-	if !f.reported(x.b, j, x.lease, &rep, x.b.life.node, false) {
-		f.dropResult(&rep)
+
+	if !f.applyReport(a.worker, j, a.lease, &rep, a.worker.remote.name, false) {
+		f.deleteResult(&rep)
 	}
 }
 
-// stallTime is how long a worker is left alone that refused what it was leased.
+// stallTime is how long a worker gets no tasks after it has refused one.
 const stallTime = 50 * time.Millisecond
 
 // stall leases nothing to a worker for a while.
-func (b *bench) stall() {
-	if b.stalled {
+func (w *fastWorker) stall() {
+	if w.stalled {
 		return
 	}
-	b.stalled = true
-	b.work()
+
+	w.stalled = true
+	w.updateOffer()
 	time.AfterFunc(stallTime, func() {
-		b.f.mu.Lock()
-		defer b.f.unlock()
-		if b.stalled && b.f.benches[b.session] == b {
-			b.f.m.Advance(b.f.now())
-			b.resume()
+		w.f.mu.Lock()
+		defer w.f.unlock()
+		if w.stalled && w.f.workers[w.session] == w {
+			w.f.state.Advance(w.f.now())
+			w.resume()
 		}
 	})
 }
 
-func (b *bench) resume() {
-	b.stalled = false
-	b.work()
+func (w *fastWorker) resume() {
+	w.stalled = false
+	w.updateOffer()
 }
 
-// work tells the machine what a worker elsewhere may be leased: nothing while it is
-// left alone, or its node is suspect.
-func (b *bench) work() {
-	o := b.offer
-	if b.stalled || b.life.suspect {
-		o = nothing()
+// updateOffer passes a remote worker's offer to the machine. The offer is empty while the worker is
+// stalled or its node is suspect.
+func (w *fastWorker) updateOffer() {
+	o := w.offer
+	if w.stalled || w.remote.suspect {
+		o = emptyOffer()
 	}
-	b.f.m.SetOffer(&b.f.out, b.session, o)
+	w.f.state.SetOffer(&w.f.out, w.session, o)
 }
 
-// recall asks for the attempt if it has not started, and tells how many tasks it ended.
-func (x *lease) recall() int {
-	x.asked = true
-	if !x.sent { // who stores its input sees that
-		x.j.away = nil
-		return x.b.f.givenBack(x.b, x.j, x.lease)
+// recall is FastQueue.recall for a remote attempt.
+func (a *remoteAttempt) recall() int {
+	a.recalled = true
+	if !a.sent { // fastInputStore will notice
+		a.job.remote = nil
+		return a.worker.f.returnLease(a.worker, a.job, a.lease)
 	}
-	Send(x.b.f.room, x.b.life.id, KindRecall+x.b.f.name, AppendLease(nil, x.lease))
+
+	sendOneWay(a.worker.f.node, a.worker.remote.id, KindRecall+a.worker.f.name, AppendLease(nil, a.lease))
 	return 0
 }
 
-func (x *lease) cancel() {
-	if x.sent {
-		x.b.f.room.Links.Cancel(x.b.life.id, x.ref)
+func (a *remoteAttempt) cancel() {
+	if a.sent {
+		a.worker.f.node.Links.Cancel(a.worker.remote.id, a.ref)
 	}
 }
 
-// Send sends one way, or not at all.
-func Send(r *nodeapi.Node, to transport.ID, kind string, input []byte) {
+// sendOneWay sends a command that has no answer. It drops the command if the link is full.
+func sendOneWay(node *nodeapi.Node, to transport.ID, kind string, input []byte) {
 	now, cancel := context.WithCancel(context.Background())
-	cancel() // it must not wait for room
-	_ = r.Links.Send(now, to, &wire.Command{Kind: kind, Input: input})
+	cancel() // so that Send does not wait
+	_ = node.Links.Send(now, to, &wire.Command{Kind: kind, Input: input})
 }
 
-// progress takes in how far an attempt elsewhere is.
-func (f *FastQueue) progress(in *transport.Inbound) {
+// handleProgress records the progress of a remote attempt.
+func (f *FastQueue) handleProgress(in *transport.Inbound) {
 	l, rest, err := ParseLease(in.Input)
-	done, total, err2 := ParseTwo(rest)
+	done, total, err2 := ParseProgress(rest)
 	if err != nil || err2 != nil {
 		return
 	}
+
 	f.mu.Lock()
-	t := f.m.FindNumber(l.Number)
-	if t != nil && t.Epoch == l.Epoch && t.State == taskqueue.Leased { // the report told more than what comes after it
+	t := f.state.FindNumber(l.Number)
+	if t != nil && t.Epoch == l.Epoch && t.State == taskqueue.Leased { // else the report had the final progress
 		t.Val.SetProgress(done, total)
 	}
 	f.mu.Unlock()
 }
 
 var (
-	_ transport.Receiver = (*life)(nil)
-	_ transport.Receiver = (*lease)(nil)
+	_ transport.Receiver = (*remoteNode)(nil)
+	_ transport.Receiver = (*remoteAttempt)(nil)
 )

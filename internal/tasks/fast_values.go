@@ -9,127 +9,132 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// What is too large for a command or a report is stored, and a reference travels:
-// an input for one lease, by the process that submitted the task; a result by the
-// worker. The process that submitted drops both: the input when the attempt is over, the
-// result when it has it. What is left when that process is killed the hub deletes a day later.
+// A value that is too large for a command or a report is stored, and a reference travels instead.
+// The submitter stores an input, once for each lease; the worker stores a result. The submitter
+// deletes both: the input when the attempt is over, the result when it has fetched it. If the
+// submitter is killed, the hub deletes them a day later.
 
-// store stores the input of an attempt first, and then sends the lease.
-func (x *lease) store() {
-	x.j.away = x
-	x.b.f.room.Pool.Go((*storing)(x))
+// storeInput stores the attempt's input in the background, and then sends the attempt.
+func (a *remoteAttempt) storeInput() {
+	a.job.remote = a
+	a.worker.f.node.Pool.Go((*fastInputStore)(a))
 }
 
-// storing is a lease whose input is being stored, on a goroutine of the node.
-type storing lease
+// fastInputStore is the part of storeInput that runs on a goroutine of the node.
+type fastInputStore remoteAttempt
 
 // Run implements runner.Task.
-func (s *storing) Run() {
-	x := (*lease)(s)
-	f, j := x.b.f, x.j
+func (s *fastInputStore) Run() {
+	a := (*remoteAttempt)(s)
+	f, j := a.worker.f, a.job
 	var ref []byte
 	val, err := j.body.AppendInput(nil)
 	if err == nil {
-		ref, err = Store(f.ctx, f.room, ValuesFast(f.name), name{f.origin, x.lease.Number}.String(), "in-"+strconv.FormatUint(uint64(x.lease.Epoch), 10), val)
+		ref, err = storeValue(f.ctx, f.node, fastNamespace(f.name), taskName{f.origin, a.lease.Number}.String(), "in-"+strconv.FormatUint(uint64(a.lease.Epoch), 10), val)
 	}
+
 	f.mu.Lock()
 	defer f.unlock()
-	x.input, _ = Ref(ref)
-	if j.away != x || j.task.Epoch != x.lease.Epoch || j.task.State != taskqueue.Leased { // it was given back, or the worker is lost
-		x.drop()
+	a.input, _ = parseRef(ref)
+	if j.remote != a || j.task.Epoch != a.lease.Epoch || j.task.State != taskqueue.Leased { // it was given back, or the worker is lost
+		a.deleteInput()
 		return
 	}
-	f.m.Advance(f.now())
+
+	f.state.Advance(f.now())
 	if err != nil {
-		j.away = nil
+		j.remote = nil
 		rep := fault.NeverRan(fmt.Errorf("input of %s: %w", j.spec.Kind, err), 0)
-		f.reported(x.b, j, x.lease, &rep, f.room.Name, false)
+		f.applyReport(a.worker, j, a.lease, &rep, f.node.Name, false)
 		return
 	}
-	x.start(append(AppendLease(nil, x.lease), ref...))
+	a.start(append(AppendLease(nil, a.lease), ref...))
 }
 
-// drop drops the input that was stored for an attempt that is over.
-func (x *lease) drop() {
-	if x.input.Name != "" {
-		Drop(x.b.f.ctx, x.b.f.room, x.input)
-		x.input = wire.Ref{}
+// deleteInput deletes the stored input, if any, of an attempt that is over.
+func (a *remoteAttempt) deleteInput() {
+	if a.input.Name != "" {
+		deleteValue(a.worker.f.ctx, a.worker.f.node, a.input)
+		a.input = wire.Ref{}
 	}
 }
 
-// result is where the result of an attempt is stored, if it is.
-func (r *report) result() (wire.Ref, bool) {
+// resultRef returns the reference to the attempt's result, if the result is stored. r may be nil.
+func (r *attemptReport) resultRef() (wire.Ref, bool) {
 	if r == nil || r.Outcome != wire.OK {
 		return wire.Ref{}, false
 	}
-	return Ref(r.Payload)
+	return parseRef(r.Payload)
 }
 
-// dropResult drops a result that nobody waits for.
-func (f *FastQueue) dropResult(rep *wire.Report) {
-	if ref, ok := (&report{Report: *rep}).result(); ok {
-		Drop(f.ctx, f.room, ref)
+// deleteResult deletes a stored result that nobody waits for.
+func (f *FastQueue) deleteResult(rep *wire.Report) {
+	if ref, ok := (&attemptReport{Report: *rep}).resultRef(); ok {
+		deleteValue(f.ctx, f.node, ref)
 	}
 }
 
-// expected is the jobs of a batch that have ended and whose results are on their
-// way: the end of the batch is told after theirs.
-type expected struct {
-	jobs int
-	over []func()
+// batchFetches counts the jobs of a batch whose results are being fetched. The batch's watchers are
+// notified after these jobs have ended.
+type batchFetches struct {
+	jobs      int
+	callbacks []func()
 }
 
-// expect notes that a job has ended whose result may have to be fetched, with mu held.
-func (f *FastQueue) expect(j *Job) {
-	if _, ok := j.last.result(); !ok || j.spec.Batch == "" {
+// countFetch counts a job of a batch in fetches if its result must be fetched.
+func (f *FastQueue) countFetch(j *Job) {
+	if _, ok := j.lastReport.resultRef(); !ok || j.spec.Batch == "" {
 		return
 	}
-	if f.expected[j.spec.Batch] == nil {
-		f.expected[j.spec.Batch] = &expected{}
+
+	if f.fetches[j.spec.Batch] == nil {
+		f.fetches[j.spec.Batch] = &batchFetches{}
 	}
-	f.expected[j.spec.Batch].jobs++
+	f.fetches[j.spec.Batch].jobs++
 }
 
-// batchOver has it told that a batch has ended, with mu held.
-func (f *FastQueue) batchOver(batch string, tell func()) {
-	if e := f.expected[batch]; e != nil {
-		e.over = append(e.over, tell)
+// endBatch queues the notification of a batch's watcher behind the ends of its jobs.
+func (f *FastQueue) endBatch(batch string, notify func()) {
+	if e := f.fetches[batch]; e != nil {
+		e.callbacks = append(e.callbacks, notify)
 		return
 	}
-	f.over = append(f.over, tell)
+	f.endedBatches = append(f.endedBatches, notify)
 }
 
-// fetching fetches the result of a job that has ended, on a goroutine of the node.
-type fetching struct {
+// fastResultFetch fetches a stored result and ends its job, on a goroutine of the node.
+type fastResultFetch struct {
 	f    *FastQueue
 	j    *Job
 	ref  wire.Ref
-	node string // where it was made
+	node string // that has stored the result
 }
 
 // Run implements runner.Task.
-func (x *fetching) Run() {
+func (x *fastResultFetch) Run() {
 	f, j := x.f, x.j
-	b, err := Fetch(f.ctx, f.room, x.ref)
-	Drop(f.ctx, f.room, x.ref)
+	b, err := fetchValue(f.ctx, f.node, x.ref)
+	deleteValue(f.ctx, f.node, x.ref)
+
 	if err != nil {
 		if f.ctx.Err() != nil {
 			err = fault.ErrLeft
 		}
 		j.End(fmt.Errorf("task %s of %s is OK, but its result of %d bytes, which %s stored, cannot be had: %w", j.ID(), j.spec.Kind, x.ref.Size, x.node, err))
 	} else {
-		j.Report(f.room, &wire.Report{Outcome: wire.OK, Over: true, Payload: b}, x.node)
+		j.Report(f.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: b}, x.node)
 	}
-	f.told(1)
+	f.jobsEnded(1)
+
 	if j.spec.Batch == "" {
 		return
 	}
 	f.mu.Lock()
 	defer f.unlock()
-	if e := f.expected[j.spec.Batch]; e != nil {
+	if e := f.fetches[j.spec.Batch]; e != nil {
 		if e.jobs--; e.jobs == 0 {
-			delete(f.expected, j.spec.Batch)
-			f.over = append(f.over, e.over...)
+			delete(f.fetches, j.spec.Batch)
+			f.endedBatches = append(f.endedBatches, e.callbacks...)
 		}
 	}
 }

@@ -1,14 +1,3 @@
-// This file has what nodes that submit fast tasks, and those that work, say to
-// each other besides commands, as bytes. It is pure.
-//
-// # Guarantees
-//
-// Any bytes may be parsed: nothing panics.
-//
-// # Failures
-//
-// pack.ErrMalformed.
-
 package tasks
 
 import (
@@ -22,33 +11,35 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// The kinds of command between a queue and workers elsewhere; the executor's name
-// follows.
+// This file has the messages between a FastQueue and the workers of other nodes. The parsers accept
+// any bytes without a panic; their error is machine.ErrMalformed.
+
+// The kinds of commands between a queue and remote workers. The executor's name follows.
 const (
-	KindOffer    = "_offer:"    // a worker's node says what it offers; answered when that is not what the input tells
+	KindOffer    = "_offer:"    // polls a node's offers; answered when their version differs from the input
 	KindTask     = "_task:"     // an attempt; the number of the worker and the action follow too
 	KindRecall   = "_recall:"   // one way: give an attempt back if it has not started
-	KindProgress = "_progress:" // one way, back: how far an attempt is
+	KindProgress = "_progress:" // one way, to the queue: the progress of an attempt
 )
 
-// TaskPrefix is the kind of commands to one worker of an executor, but for the action.
+// TaskPrefix returns the kind of commands to one worker of an executor, without the action.
 func TaskPrefix(executor string, worker uint64) string {
 	return KindTask + executor + ":" + strconv.FormatUint(worker, 10) + ":"
 }
 
-// What may be on the wire of one worker's offer.
+// The limits that ParseOffers enforces.
 const (
 	maxOffers = 1 << 10
 	maxKinds  = 1 << 12
 	maxSlots  = 1 << 20
 )
 
-// AppendLease appends the name of an attempt: number epoch.
+// AppendLease appends a lease: the task's number and the epoch.
 func AppendLease(b []byte, l taskqueue.Lease) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, l.Number), uint64(l.Epoch))
 }
 
-// ParseLease parses the name of an attempt, and tells what follows.
+// ParseLease parses what AppendLease wrote, and returns the bytes that follow.
 func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
 	r := machine.PackRead(b)
 	l.Number, l.Epoch = r.Uint(math.MaxUint64), uint32(r.Uint(math.MaxUint32))
@@ -58,17 +49,17 @@ func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
 	return l, r.Rest(), nil
 }
 
-// ParseTwo parses two numbers.
-func ParseTwo(b []byte) (one, two int64, err error) {
+// ParseProgress parses the two numbers that follow the lease in a KindProgress command.
+func ParseProgress(b []byte) (done, total int64, err error) {
 	r := machine.PackRead(b)
-	one, two = int64(r.Uint(math.MaxInt64)), int64(r.Uint(math.MaxInt64))
+	done, total = int64(r.Uint(math.MaxInt64)), int64(r.Uint(math.MaxInt64))
 	if !r.End() {
 		return 0, 0, machine.ErrMalformed
 	}
-	return one, two, nil
+	return done, total, nil
 }
 
-// AppendOffers tells what the workers of a node offer:
+// AppendOffers encodes the offers of a node's workers:
 //
 //	version count (number slots prefetch bytes count kind* count (label value)*)*
 func AppendOffers(version uint64, offers map[uint64]taskqueue.Offer) []byte {
@@ -82,6 +73,7 @@ func AppendOffers(version uint64, offers map[uint64]taskqueue.Offer) []byte {
 		for _, k := range o.Kinds {
 			b = machine.AppendBytes(b, k)
 		}
+
 		b = binary.AppendUvarint(b, uint64(len(o.Labels)))
 		for _, k := range slices.Sorted(maps.Keys(o.Labels)) {
 			b = machine.AppendBytes(machine.AppendBytes(b, k), o.Labels[k])
@@ -95,6 +87,7 @@ func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, e
 	r := machine.PackRead(b)
 	version = r.Uint(math.MaxUint64)
 	offers = map[uint64]taskqueue.Offer{}
+
 	for range r.Uint(maxOffers) {
 		number := r.Uint(math.MaxUint64)
 		o := taskqueue.Offer{Slots: int(r.Uint(maxSlots)), Prefetch: int(r.Uint(maxSlots)), Bytes: int(r.Uint(math.MaxInt32))}
@@ -103,6 +96,7 @@ func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, e
 				o.Kinds = append(o.Kinds, k)
 			}
 		}
+
 		for range r.Uint(maxKinds) {
 			k := string(r.Bytes())
 			if v := string(r.Bytes()); !r.Bad() {
@@ -112,11 +106,13 @@ func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, e
 				o.Labels[k] = v
 			}
 		}
-		if r.Bad() || len(o.Kinds) == 0 { // none would mean any
+
+		if r.Bad() || len(o.Kinds) == 0 { // no kinds would mean any kind
 			return 0, nil, machine.ErrMalformed
 		}
 		offers[number] = o
 	}
+
 	if !r.End() {
 		return 0, nil, machine.ErrMalformed
 	}

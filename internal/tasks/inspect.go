@@ -1,18 +1,3 @@
-// This file asks about executors wherever they are, in the ledger or in the
-// memory of nodes, and has something done with those at nodes.
-//
-//	all, err := orders.ListExecutors(ctx, room, "")
-//	at, silent, err := orders.All(ctx, room, "", &orders.NodeRequest{…, Do: orders.DoPause})
-//
-// # Guarantees
-//
-// What is told of the ledger is one look a page; nodes answer one by one.
-//
-// # Failures
-//
-// A node that does not answer within two seconds is named; a hub that does not is
-// an error.
-
 package tasks
 
 import (
@@ -34,51 +19,51 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// kindLook is by what nodes ask each other for the queues in their memory: JSON,
-// NodeRequest → client.Inspection.
-const kindLook = "_executors"
+// kindInspect is the kind of command by which nodes ask about each other's FastQueues. The input is
+// a NodeRequest and the result an Inspection, both as JSON.
+const kindInspect = "_executors"
 
-// NodeRequest is a question about the queues in a process, or something to be done with one.
+// NodeRequest is a query about the FastQueues of a node, or an operation on one.
 type NodeRequest struct {
-	ledger.Query // What: look.Executors or look.Tasks
+	ledger.Query // What is Executors or Tasks
 
-	Do     string `json:"do,omitempty"`     // a word below; empty: look only
-	Reason string `json:"reason,omitempty"` // of Pause
+	Do     string `json:"do,omitempty"`     // one of the constants below; empty: only a query
+	Reason string `json:"reason,omitempty"` // for DoPause
 }
 
-// What an NodeRequest may want done.
+// The operations of a NodeRequest.
 const (
-	DoCancel = "cancel" // the task ID of Executor
-	DoPause  = "pause"  // Executor
+	DoCancel = "cancel" // the task Query.ID of Query.Executor
+	DoPause  = "pause"  // Query.Executor
 	DoResume = "resume"
 )
 
-// carrier carries orders out at this node.
-type carrier struct {
+// requestHandler holds the function that answers NodeRequests at this node.
+type requestHandler struct {
 	f atomic.Pointer[func(*NodeRequest) Inspection]
 }
 
-type carrierKey struct{}
+type requestHandlerKey struct{}
 
-func carrierOf(r *nodeapi.Node) *carrier {
-	return r.Value(carrierKey{}, func() any {
-		c := &carrier{}
+func requestHandlerOf(node *nodeapi.Node) *requestHandler {
+	return node.Value(requestHandlerKey{}, func() any {
+		c := &requestHandler{}
 		none := func(*NodeRequest) (in Inspection) { return in }
 		c.f.Store(&none)
 		return c
-	}).(*carrier) //nolint:forcetypeassert // it is ours
+	}).(*requestHandler) //nolint:forcetypeassert // it is ours
 }
 
-// Serve has orders to this node carried out by f, which answers with times in ms
-// since 1970.
-func Serve(r *nodeapi.Node, f func(*NodeRequest) Inspection) {
-	carrierOf(r).f.Store(&f)
-	r.SetRawHandler(kindLook, func(in *transport.Inbound) {
+// serveRequests makes f answer the NodeRequests to this node. Its times are ms since 1970.
+func serveRequests(node *nodeapi.Node, f func(*NodeRequest) Inspection) {
+	requestHandlerOf(node).f.Store(&f)
+	node.SetRawHandler(kindInspect, func(in *transport.Inbound) {
 		var o NodeRequest
 		if err := json.Unmarshal(in.Input, &o); err != nil {
 			in.Reply(fault.NeverRan(fmt.Errorf("%w: %w", fault.ErrInvalid, err), 0))
 			return
 		}
+
 		b, err := json.Marshal(f(&o))
 		if err != nil {
 			in.Reply(fault.Report(err))
@@ -88,43 +73,46 @@ func Serve(r *nodeapi.Node, f func(*NodeRequest) Inspection) {
 	})
 }
 
-// At is what one process answered to an NodeRequest.
+// NodeAnswer is one node's answer to a NodeRequest.
 type NodeAnswer struct {
 	Node string
 	ledger.Inspection
 }
 
-// lookTime is how long nodes are waited for.
-const lookTime = 2 * time.Second
+// askTimeout is how long AskNodes waits for other nodes.
+const askTimeout = 2 * time.Second
 
-// All carries an NodeRequest out in this process and in those of all live nodes,
-// or of the one named. Those that have no such queues, or do not answer, are left
-// out; silent names the latter. Answers are by node, this one first.
-func AskNodes(ctx context.Context, r *nodeapi.Node, node string, o *NodeRequest) (all []NodeAnswer, silent []string, err error) {
-	if r.HasLeft() {
+// AskNodes sends a request to all live nodes, or to the one that only names. Each answers from its
+// own state. The answers are sorted by node, with this node first. Nodes without such queues are
+// left out, as are those that do not answer within askTimeout; silent names the latter.
+func AskNodes(ctx context.Context, node *nodeapi.Node, only string, req *NodeRequest) (all []NodeAnswer, silent []string, err error) {
+	if node.HasLeft() {
 		return nil, nil, fault.ErrLeft
 	}
-	if carry := *carrierOf(r).f.Load(); node == "" || node == r.Name {
-		if in := carry(o); len(in.Page.Executors) > 0 || in.Error != "" {
-			all = append(all, NodeAnswer{r.Name, in})
+
+	if handle := *requestHandlerOf(node).f.Load(); only == "" || only == node.Name {
+		if in := handle(req); len(in.Page.Executors) > 0 || in.Error != "" {
+			all = append(all, NodeAnswer{node.Name, in})
 		}
 	}
-	if r.Links == nil {
+	if node.Links == nil {
 		return all, nil, nil
 	}
-	b, err := json.Marshal(o)
+
+	b, err := json.Marshal(req)
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var others []NodeAnswer
-	for _, m := range r.LiveMembers() {
-		if id := transport.ID(m.Life); id != r.Links.ID() && (node == "" || node == m.Name) {
+	for _, m := range node.LiveMembers() {
+		if id := transport.ID(m.Life); id != node.Links.ID() && (only == "" || only == m.Name) {
 			wg.Go(func() {
-				in, ok := askOne(ctx, r, id, b)
+				in, ok := askNode(ctx, node, id, b)
 				mu.Lock()
 				defer mu.Unlock()
 				if !ok {
@@ -136,13 +124,15 @@ func AskNodes(ctx context.Context, r *nodeapi.Node, node string, o *NodeRequest)
 		}
 	}
 	wg.Wait()
+
 	slices.SortFunc(others, func(a, b NodeAnswer) int { return cmp.Compare(a.Node, b.Node) })
 	slices.Sort(silent)
 	return append(all, others...), silent, nil
 }
 
-func askOne(ctx context.Context, r *nodeapi.Node, id transport.ID, b []byte) (in ledger.Inspection, ok bool) {
-	rep, err := r.Links.Do(ctx, id, &wire.Command{Kind: kindLook, Input: b}, lookTime)
+// askNode sends an encoded request to one node, and reports whether it has answered.
+func askNode(ctx context.Context, node *nodeapi.Node, id transport.ID, b []byte) (in ledger.Inspection, ok bool) {
+	rep, err := node.Links.Do(ctx, id, &wire.Command{Kind: kindInspect, Input: b}, askTimeout)
 	switch {
 	case err != nil || rep.Outcome == wire.Unknown:
 		return in, false
@@ -157,11 +147,11 @@ type (
 	Query = ledger.Query
 	// Inspection is what they answer.
 	Inspection = ledger.Inspection
-	// ExecutorState is one executor in that.
+	// ExecutorState is one executor in an Inspection.
 	ExecutorState = proto.ExecutorState
-	// TaskState is one task in that.
+	// TaskState is one task in an Inspection.
 	TaskState = proto.TaskState
-	// ScheduleState is one schedule in that.
+	// ScheduleState is one schedule in an Inspection.
 	ScheduleState = proto.ScheduleState
 )
 
@@ -172,11 +162,12 @@ const (
 	Schedules = proto.QuerySchedules
 )
 
-// InspectLedger asks the hub, page by page. The node must not be alone.
-func InspectLedger(ctx context.Context, r *nodeapi.Node, q Query) iter.Seq2[Inspection, error] {
+// InspectLedger asks the hub page by page. Each page is consistent in itself. The node must not be
+// alone.
+func InspectLedger(ctx context.Context, node *nodeapi.Node, q Query) iter.Seq2[Inspection, error] {
 	return func(yield func(Inspection, error) bool) {
 		for q := q; ; {
-			in, err := r.Inspect(ctx, q)
+			in, err := node.Inspect(ctx, q)
 			if err != nil {
 				yield(in, err)
 				return
@@ -189,7 +180,7 @@ func InspectLedger(ctx context.Context, r *nodeapi.Node, q Query) iter.Seq2[Insp
 	}
 }
 
-// ExecutorInfo is how one executor stands, in the ledger or in the memory of a node.
+// ExecutorInfo is the state of one executor, in the ledger or in the memory of a node.
 type ExecutorInfo struct {
 	ExecutorState
 
@@ -197,15 +188,16 @@ type ExecutorInfo struct {
 	Zero int64  // ms since 1970 of its time 0
 }
 
-// ListExecutors are the executors whose names begin with prefix: those in the ledger
-// first, each by name.
-func ListExecutors(ctx context.Context, r *nodeapi.Node, prefix string) (all []ExecutorInfo, err error) {
+// ListExecutors returns the executors whose names begin with prefix: first those in the ledger, then
+// those of each node, sorted by name. It fails if the hub does not answer.
+func ListExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (all []ExecutorInfo, err error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
+
 	q := Query{What: Executors, Prefix: prefix}
-	if !r.Ledger.Alone() {
-		for p, err := range InspectLedger(ctx, r, q) {
+	if !node.Ledger.Alone() {
+		for p, err := range InspectLedger(ctx, node, q) {
 			if err != nil {
 				return nil, err
 			}
@@ -214,7 +206,8 @@ func ListExecutors(ctx context.Context, r *nodeapi.Node, prefix string) (all []E
 			}
 		}
 	}
-	nodes, _, err := AskNodes(ctx, r, "", &NodeRequest{Query: q})
+
+	nodes, _, err := AskNodes(ctx, node, "", &NodeRequest{Query: q})
 	for _, at := range nodes {
 		for _, e := range at.Page.Executors {
 			all = append(all, ExecutorInfo{e, at.Node, 0})

@@ -18,94 +18,97 @@ import (
 type Body interface {
 	// Do runs the action with the values it has, and keeps the result.
 	Do(ctx context.Context) error
-	// Input appends the encoded input.
+	// AppendInput appends the encoded input.
 	AppendInput(b []byte) ([]byte, error)
-	// Result takes an encoded result; it must not keep the bytes.
+	// SetResult decodes the result. It must not keep the bytes.
 	SetResult(payload []byte) error
-	// Copy takes the result of another task's body, which has ended OK.
+	// CopyResult copies the result from the body of a task that has ended OK.
 	CopyResult(from Body) error
-	// Returns tells whether the action has returned so often that a goroutine of the
-	// user may run it: an action may end its goroutine instead.
+	// ReturnsReliably reports whether the action has returned often enough to be run on a user's
+	// goroutine. An action may end its goroutine instead of returning.
 	ReturnsReliably() bool
 }
 
-// Spec is what a submitter says about a task, but for its ID. NotBefore and
-// Deadline are ms from when it is submitted; 0: none.
+// Spec holds the options of a task, except its ID. NotBefore and Deadline are ms after the
+// submission; 0 means none.
 type Spec = taskqueue.Spec
 
-// Job is a task as its submitter has it, and what its future waits for. Init
-// comes first. It is safe for concurrent use, and must not be copied.
+// Job is a task as its submitter sees it; the task's future waits for it. Call Init first. A Job is
+// safe for concurrent use, and must not be copied.
+//
+// A Job ends once, by End, on whichever goroutine learns the outcome. mu guards only the three
+// fields after it, and is not held while waiters and listeners are notified.
 type Job struct {
-	spec    *Spec // shared by many: only read
+	spec    *Spec // shared with other jobs; read-only
 	id      string
 	body    Body
 	handler any // distgear.Handler: the action
 	err     error
 
-	name        name         // when it has no ID
-	same        *Job         // what this is a second handle of, set before its user has it; nil: it is none, or the class tells it
-	done, total atomic.Int64 // progress
-	over        atomic.Bool  // it has ended; err and body's result do not change any more
+	name         taskName     // when it has no ID
+	progressFrom *Job         // for a second handle in a FastQueue: the first; set before the user has the job
+	done, total  atomic.Int64 // progress
+	hasEnded     atomic.Bool  // once set, err and the body's result do not change
 
-	mu     sync.Mutex
-	waiter *waiter       // the first who waits
-	ended  chan struct{} // for all others; made when asked for
-	told   []Listener
+	mu        sync.Mutex
+	waiter    *waiter       // the first goroutine in Wait
+	ended     chan struct{} // for all others; made by Done
+	listeners []Listener
 
-	// Of the class FastQueue.
-	first  Attempt // the first attempt here, and what is below it
-	ctx    runner.Context
-	at     int64   // ms of its class, when it came and had to wait; 0: not known
-	helper *Worker // runs it in the goroutine that waits, if it can; nil: no
-	*entry         // under FastQueue.mu; nil: the machine has not heard of it
+	// Used only by a FastQueue.
+	first        Attempt        // the first local attempt
+	ctx          runner.Context // of first
+	queuedAt     int64          // the queue's time when it began to wait in the bypass; 0: unknown
+	inlineWorker *Worker        // whose runInline Wait may try; nil: none
+	*entry                      // under FastQueue.mu; nil while the machine does not know the job
 }
 
-// entry is a Job as the machine knows it.
+// entry is the state of a Job that the machine of a FastQueue knows.
 type entry struct {
-	task    taskqueue.Task[*Job]
-	now     *Attempt // the attempt here that counts
-	away    *lease   // the attempt elsewhere that counts
-	last    *report  // of the last attempt; nil: none, or OK and the body has it
-	counted bool     // it is one of FastQueue.pending
-	gone    bool     // it has ended, and is told so soon
-	leader  *Job     // it was known already: another Job is the task
-	why     error    // it was cancelled for that
+	task       taskqueue.Task[*Job]
+	local      *Attempt       // the current attempt, if it is local
+	remote     *remoteAttempt // the current attempt, if it is remote
+	lastReport *attemptReport // nil: none, or it was OK and the body has the result
+	counted    bool           // in FastQueue.pending
+	finished   bool           // the task has ended; Job.End follows
+	leader     *Job           // for a second handle: the Job that is the task
+	cause      error          // the job's error if there is no lastReport, such as why it was cancelled
 }
 
-// report is what was reported of an attempt.
-type report struct {
+// attemptReport is the report of an attempt, with the node that ran it.
+type attemptReport struct {
 	wire.Report
 
 	node string
 }
 
-// Listener is told that a Job has ended. Ended must not block.
+// Listener is notified when a Job has ended. JobEnded must not block.
 type Listener interface{ JobEnded(j *Job) }
 
 // waiter is one goroutine that waits for a Job.
-type waiter struct{ c chan struct{} } // 1: it may be gone
+type waiter struct{ c chan struct{} } // 1: End never blocks
 
-// Init makes j a task: h is the action, a distgear.Handler. s belongs to j and
-// others: it does not change any more.
+// Init initializes j. h is the action, a distgear.Handler. s may be shared between jobs, and must
+// not change any more.
 func (j *Job) Init(s *Spec, id string, h any, b Body) {
 	j.spec, j.id, j.handler, j.body = s, id, h, b
 }
 
-// Spec is what the submitter says, with the ID.
+// Spec returns the task's options, with its ID.
 func (j *Job) Spec() Spec {
 	s := *j.spec
 	s.ID = j.id
 	return s
 }
 
-// Body is the part that knows its types.
+// Body returns the typed part of the task.
 func (j *Job) Body() Body { return j.body }
 
-// Kind is the action.
+// Kind returns the name of the action.
 func (j *Job) Kind() string { return j.spec.Kind }
 
-// Label names the work of the task in errors: by its action or, when that is not known since the task was found by its
-// ID, as the task.
+// Label names the task's action in errors. A job that was found by its ID does not know the action,
+// and names the task instead.
 func (j *Job) Label() string {
 	if j.spec.Kind == "" {
 		return "task " + j.ID()
@@ -121,11 +124,10 @@ func (j *Job) Title() string {
 	return "task " + j.ID() + " of " + j.spec.Kind
 }
 
-// SetID gives a task an ID that has none; its class may do so before anybody
-// else sees it.
+// SetID gives an ID to a task that has none. A queue may call it before the job is shared.
 func (j *Job) SetID(id string) { j.id = id }
 
-// ID is the task's ID, or the name that it was given when it was taken up.
+// ID returns the task's ID, or else the name that it got when it was accepted.
 func (j *Job) ID() string {
 	if j.id != "" {
 		return j.id
@@ -133,37 +135,37 @@ func (j *Job) ID() string {
 	return j.name.String()
 }
 
-// Input appends the encoded input.
+// AppendInput appends the encoded input.
 func (j *Job) AppendInput(b []byte) ([]byte, error) { return j.body.AppendInput(b) }
 
-// Report ends j with what a node reported. The bytes of r are only lent.
-func (j *Job) Report(r *nodeapi.Node, rep *wire.Report, node string) {
+// Report ends j with a node's report. It does not keep the bytes of rep.
+func (j *Job) Report(api *nodeapi.Node, rep *wire.Report, node string) {
 	if rep.Outcome != wire.OK {
-		j.End(r.ReportError(*rep, node, j.Label()))
+		j.End(api.ReportError(*rep, node, j.Label()))
 		return
 	}
 	j.End(j.body.SetResult(rep.Payload))
 }
 
-// CancelledError is the error of a task that was cancelled. rep is what its last attempt reported, which only counts if the
-// outcome says that it failed; nil: nothing. attempts is how many were reported.
-func (j *Job) CancelledError(r *nodeapi.Node, outcome taskqueue.Outcome, attempts int, rep *wire.Report, node string) error {
+// CancelledError returns the error of a cancelled task. rep is the report of its last attempt, or
+// nil; its error is included only if the outcome is a failure. attempts counts reported attempts.
+func (j *Job) CancelledError(api *nodeapi.Node, outcome taskqueue.Outcome, attempts int, rep *wire.Report, node string) error {
 	stopped := rep != nil && rep.Error != nil && rep.Error.Flags&fault.Cancelled != 0
 	switch {
 	case rep != nil && (outcome == taskqueue.Clean || outcome == taskqueue.Dirty):
-		err := r.ReportError(*rep, node, j.Label())
+		err := api.ReportError(*rep, node, j.Label())
 		if errors.Is(err, fault.ErrCancelled) {
 			return err
 		}
 		return fmt.Errorf("%w: %s: %w", fault.ErrCancelled, j.Title(), err) // it had failed by itself
 
 	case outcome == taskqueue.NeverRan && (attempts == 0 || attempts == 1 && stopped):
-		return r.ReportError(fault.NeverRan(fmt.Errorf("%w: it had not started", fault.ErrCancelled), fault.Cancelled), "", j.Label())
+		return api.ReportError(fault.NeverRan(fmt.Errorf("%w: it had not started", fault.ErrCancelled), fault.Cancelled), "", j.Label())
 	}
 	return fmt.Errorf("%w: %s", fault.ErrCancelled, j.Title())
 }
 
-// Ended makes j a Listener: it ends as the task that it is a second handle of.
+// JobEnded implements Listener. It ends a second handle with the outcome of the first.
 func (j *Job) JobEnded(leader *Job) {
 	if err := leader.Err(); err != nil {
 		j.End(err)
@@ -172,95 +174,106 @@ func (j *Job) JobEnded(leader *Job) {
 	j.End(j.body.CopyResult(leader.body))
 }
 
-// End ends j; only the first call counts. err nil: the body has the result.
+// End ends j; only the first call counts. With a nil err, the body must have the result.
 func (j *Job) End(err error) {
 	j.mu.Lock()
-	if j.over.Load() {
+	if j.hasEnded.Load() {
 		j.mu.Unlock()
 		return
 	}
+
 	j.err = err
-	j.over.Store(true)
-	w, ended, told := j.waiter, j.ended, j.told
-	j.waiter, j.told = nil, nil
+	j.hasEnded.Store(true)
+	w, ended, listeners := j.waiter, j.ended, j.listeners
+	j.waiter, j.listeners = nil, nil
 	j.mu.Unlock()
+
 	if w != nil {
 		w.c <- struct{}{}
 	}
 	if ended != nil {
 		close(ended)
 	}
-	for _, l := range told {
+	for _, l := range listeners {
 		l.JobEnded(j)
 	}
 }
 
-// Over tells whether j has ended; then Err is why it failed.
-func (j *Job) HasEnded() bool { return j.over.Load() }
+// HasEnded reports whether j has ended.
+func (j *Job) HasEnded() bool { return j.hasEnded.Load() }
 
-// Err is why j failed; nil before its end.
+// Err returns why j has failed. It returns nil before j has ended.
 func (j *Job) Err() error {
-	if !j.over.Load() {
+	if !j.hasEnded.Load() {
 		return nil
 	}
 	return j.err
 }
 
-// Wait waits until j has ended. An error is the cause of ctx, which ended first.
-// A task that waits for another lends its slot meanwhile. Of spaces are what Wait waits
-// with: an executor's own, since a bubble of testing/synctest can do nothing with the channels of another.
-func (j *Job) Wait(ctx context.Context, spaces *sync.Pool) error {
-	if j.over.Load() || j.helper != nil && ctx.Done() == nil && j.helper.help(&j.first) && j.over.Load() {
+// Wait waits until j has ended, or returns the cause of ctx if that ends first. A task that waits
+// for another lends its slot meanwhile.
+//
+// waiters is a pool of channels for Wait. Each executor has its own, because a bubble of
+// testing/synctest cannot use the channels of another.
+func (j *Job) Wait(ctx context.Context, waiters *sync.Pool) error {
+	if j.hasEnded.Load() || j.inlineWorker != nil && ctx.Done() == nil && j.inlineWorker.runInline(&j.first) && j.hasEnded.Load() {
 		return nil
 	}
+
 	j.mu.Lock()
-	if j.waiter != nil || j.over.Load() {
+	if j.waiter != nil || j.hasEnded.Load() {
 		j.mu.Unlock()
 		return Await(ctx, j.Done())
 	}
-	w, ok := spaces.Get().(*waiter)
+
+	w, ok := waiters.Get().(*waiter)
 	if !ok {
 		w = &waiter{make(chan struct{}, 1)}
 	}
 	j.waiter = w
 	j.mu.Unlock()
+
 	err := j.wait(ctx, w)
-	spaces.Put(w)
+	waiters.Put(w)
 	return err
 }
 
+// wait is Wait for the goroutine that has set j.waiter. It leaves w empty, for reuse.
 func (j *Job) wait(ctx context.Context, w *waiter) error {
 	end := ctx.Done()
 	if end == nil {
 		<-w.c
 		return nil
 	}
+
 	if a := AttemptOf(ctx); a != nil {
-		defer a.worker.lend()()
+		defer a.worker.lendSlot()()
 	}
 	select {
 	case <-w.c:
 		return nil
 	case <-end:
 	}
+
 	j.mu.Lock()
 	mine := j.waiter == w
 	if mine {
 		j.waiter = nil
 	}
 	j.mu.Unlock()
+
 	if mine {
 		return context.Cause(ctx)
 	}
-	<-w.c // it ends in this very moment
+	<-w.c // End has taken w and is about to send
 	return nil
 }
 
-// Await waits for a channel, or the end of ctx, whose cause is the error. A task
-// that waits lends its slot meanwhile.
+// Await waits for done, or returns the cause of ctx if that ends first. A task that waits lends its
+// slot meanwhile.
 func Await(ctx context.Context, done <-chan struct{}) error {
 	if a := AttemptOf(ctx); a != nil {
-		defer a.worker.lend()()
+		defer a.worker.lendSlot()()
 	}
 	select {
 	case <-done:
@@ -270,42 +283,43 @@ func Await(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// Done is closed when j has ended.
+// Done returns a channel that is closed when j has ended.
 func (j *Job) Done() <-chan struct{} {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.ended == nil {
 		j.ended = make(chan struct{})
-		if j.over.Load() {
+		if j.hasEnded.Load() {
 			close(j.ended)
 		}
 	}
 	return j.ended
 }
 
-// Tell tells l when j ends, at once if it has.
+// Notify notifies l when j ends, or at once if it has ended.
 func (j *Job) Notify(l Listener) {
 	j.mu.Lock()
-	over := j.over.Load()
+	over := j.hasEnded.Load()
 	if !over {
-		j.told = append(j.told, l)
+		j.listeners = append(j.listeners, l)
 	}
 	j.mu.Unlock()
+
 	if over {
 		l.JobEnded(j)
 	}
 }
 
-// Advance notes progress.
+// SetProgress records the task's progress.
 func (j *Job) SetProgress(done, total int64) {
 	j.total.Store(total)
 	j.done.Store(done)
 }
 
-// Progress is what was noted last.
+// Progress returns the latest recorded progress.
 func (j *Job) Progress() (done, total int64) {
-	if j.same != nil {
-		return j.same.Progress()
+	if j.progressFrom != nil {
+		return j.progressFrom.Progress()
 	}
 	return j.done.Load(), j.total.Load()
 }

@@ -8,31 +8,31 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// progressID begins the identity by which a report tells how far its attempt was. Older nodes take it for an
-// error that nobody asks for, and ignore it in a report that is OK.
-const progressID = "distgear progress:"
+// progressPrefix begins the element of a report's error chain that carries the attempt's progress.
+// Older nodes take it for an error that nothing matches, and ignore it in a report that is OK.
+const progressPrefix = "distgear progress:"
 
-// WithProgress returns a report that also tells the last progress of its attempt. A progress message of its own
-// could be lost, or be handled after the report.
-func WithProgress(rep wire.Report, done, total int64) wire.Report {
+// withProgress adds the final progress of an attempt to its report. A separate message could be
+// lost, or be handled after the report.
+func withProgress(rep wire.Report, done, total int64) wire.Report {
 	var e wire.Error
 	if rep.Error != nil {
 		e = *rep.Error
 	}
 
-	e.Chain = append(slices.Clip(e.Chain), fmt.Sprintf("%s%d/%d", progressID, done, total))
+	e.Chain = append(slices.Clip(e.Chain), fmt.Sprintf("%s%d/%d", progressPrefix, done, total))
 	rep.Error = &e
 	return rep
 }
 
-// takeProgress removes from a report what WithProgress added; false: it tells no progress.
+// takeProgress removes and returns what withProgress has added to a report, if anything.
 func takeProgress(rep *wire.Report) (done, total int64, ok bool) {
 	if rep.Error == nil || len(rep.Error.Chain) == 0 {
 		return 0, 0, false
 	}
 
 	last := len(rep.Error.Chain) - 1
-	text, ok := strings.CutPrefix(rep.Error.Chain[last], progressID)
+	text, ok := strings.CutPrefix(rep.Error.Chain[last], progressPrefix)
 	if !ok {
 		return 0, 0, false
 	}

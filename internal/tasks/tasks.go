@@ -1,23 +1,37 @@
-// Package tasks runs the tasks of executors: who works, what runs where, and what
-// became of it. The typed surface is package executor.
+// Package tasks is a node's side of executors: their queues, their workers, and the tasks that
+// travel between them. Package executor is the typed surface.
 //
-//	q := work.NewFastQueue(r, "render", limits) // a Queue: the queue is in this process
-//	err := q.Submit(ctx, job)              // job.End is called when the task has ended
-//	leave := q.Join(w)                     // w's slots run what q leases to it
+//	q := tasks.NewFastQueue(node, "render", limits, false)
+//	leave := q.AddWorker(w)   // w runs the tasks that q leases to it
+//	err := q.Submit(ctx, job) // job.End is called when the task has ended
 //
-// A Queue holds the queue of one executor: FastQueue has it in this process, Durable
-// in the ledger. A Worker has the slots of one call of Work; all classes of the
-// executor share them. What a Queue leases to a Worker is an Attempt.
+// A Job is a task as its submitter sees it. A Queue holds the tasks of one executor: a FastQueue
+// in this process, a DurableQueue in the ledger. A queue leases a task to a Worker as an Attempt.
+// A Worker has the slots of one call of Work; all queues of the executor share them.
 //
 // # Guarantees
 //
-// A Job ends once. A Worker runs at most as many attempts at once as it has slots,
-// first come first served, without a goroutine for each that waits. An attempt that
-// was given back, or taken back, did not start.
+// A Job ends once. A Worker runs at most as many attempts at once as it has slots, first come first
+// served; waiting attempts need no goroutine. An attempt that was given back or withdrawn did not
+// start.
 //
 // # Failures
 //
-// What runs is reported as every command is: OK, clean, dirty, never ran, unknown.
+// An attempt has the outcomes of any command: OK, failed clean, failed dirty, never ran, unknown.
+//
+// # Files
+//
+//   - job.go, attempt.go, worker.go: the types above
+//   - fast.go, fast_effects.go: FastQueue, and how it carries out its machine's decisions
+//   - fast_bypass.go: the short path for plain tasks of a process that is alone
+//   - fast_remote.go, server*.go: the queue's and the worker's side of leases between nodes
+//   - frames.go, progress.go: what these two sides send each other
+//   - durable.go: DurableQueue and its session with the ledger
+//   - durable_submit.go, durable_watch.go: submitting tasks and waiting for their ends
+//   - durable_work.go: leases, reports and progress of this node's workers
+//   - durable_operate.go: limits, schedules and operators' requests
+//   - values.go, *_values.go: inputs and results that are too large for a message
+//   - inspect.go, fast_inspect.go: queries about executors
 package tasks
 
 import (
@@ -36,69 +50,75 @@ var (
 	ErrParked   = errors.New("executor: the task is parked: it waits for a person, who may retry or cancel it")
 )
 
-// NotTaken is the error of a Job that was submitted without waiting, and was not taken up.
+// NotTaken is the error of a Job that was submitted through a Stream and was not accepted.
 type NotTaken struct{ Err error }
 
 // Error implements error.
 func (e *NotTaken) Error() string { return e.Err.Error() }
 
-// Unwrap returns why the Job was not taken up.
+// Unwrap returns why the Job was not accepted.
 func (e *NotTaken) Unwrap() error { return e.Err }
 
-// Queue is where the queue of an executor is. Its methods may be called by any
-// number of goroutines.
+// Queue is the queue of an executor. It is safe for concurrent use.
 type Queue interface {
-	// Submit takes one task up; nil: accepted. It waits while the executor is full,
-	// or answers ErrFull if it refuses then. ctx bounds the waiting only. After an error
-	// j has not been taken up, unless the error wraps fault.ErrUnknown.
+	// Submit returns nil when the queue has accepted the task. While the executor is full it
+	// waits, or returns ErrFull if the queue is set to refuse. ctx bounds only the wait. After an
+	// error j was not accepted, unless the error wraps fault.ErrUnknown.
 	Submit(ctx context.Context, j *Job) error
-	// SubmitAll takes tasks up in their order, and tells how many: the first so many.
+
+	// SubmitAll submits tasks in order and returns n: the first n were accepted.
 	SubmitAll(ctx context.Context, js []*Job) (int, error)
-	// Cancel asks that a task ends. It does so by j.End, as always: at once if it
-	// waits, when what runs has ended otherwise.
+
+	// Cancel asks for a task to end. j ends at once if the task waits, and otherwise when its
+	// running attempt has ended.
 	Cancel(j *Job)
-	// Find makes j a handle of the task with j.ID(), which somebody submitted:
-	// j ends as it does, or has. ErrNoTask: it is not known (any more).
+
+	// Find makes j a handle of the existing task with the ID j.ID(): j ends with that task's
+	// outcome. It returns ErrNoTask if the task is unknown or forgotten.
 	Find(ctx context.Context, j *Job) error
-	// Batch calls done, once, when all tasks of a batch have ended; also when that is
-	// so already. stop: nobody wants to know any more.
+
+	// WatchBatch calls done once when all tasks of a batch have ended, also if they have ended
+	// already. stop ends the watch.
 	WatchBatch(ctx context.Context, name string, done func(BatchEnd)) (stop func(), err error)
-	// Join offers the slots of a worker. leave takes them away: what has not started
-	// is given back, and it returns when nothing of this class runs there any more, or
-	// ctx ends.
+
+	// AddWorker offers the slots of a worker. leave removes the worker: attempts that have not
+	// started are given back, and leave returns when the running ones have ended or ctx ends.
 	AddWorker(w *Worker) (leave func(ctx context.Context))
-	// Pause keeps tasks from being leased; reason is for people. What runs goes on.
-	// An empty reason resumes.
+
+	// Pause stops leasing tasks; running attempts go on. reason is shown to operators. An empty
+	// reason resumes.
 	Pause(ctx context.Context, reason string) error
-	// Stats tells what waits and who works.
+
+	// Stats counts the tasks and workers.
 	Stats(ctx context.Context) (Stats, error)
+
 	// Await waits until all tasks that this process has submitted have ended.
 	Await(ctx context.Context) error
-	// Close refuses further tasks. With now, those of this process that have not
-	// started end with ErrShutdown, unless the class is durable: then they stay in the
-	// queue. It tells how many that were.
+
+	// Close refuses further tasks. With now, a FastQueue ends the tasks that have not started with
+	// ErrShutdown, and returns their number. Durable tasks stay in the queue.
 	Close(now bool) int
 }
 
-// BatchEnd is what became of the tasks of a batch.
+// BatchEnd sums up the outcomes of the tasks of a batch.
 type BatchEnd struct {
-	OK, Failed int   // Failed: all others, those that were cancelled too
+	OK, Failed int   // Failed includes cancelled tasks
 	Err        error // the batch is not watched any more: the node left, or the outcome is unknown
 }
 
-// Stats is how an executor stands.
+// Stats is the state of an executor in numbers.
 type Stats struct {
 	Waiting  int           // ready or delayed
-	Ready    int           // of those, what could be leased now
+	Ready    int           // waiting tasks that could be leased now
 	Leased   int           // with a worker: running, or about to
-	Parked   int           // waiting for a person
+	Parked   int           // waiting for an operator
 	Ended    int           // and still known
 	Oldest   time.Duration // age of the oldest ready task
 	Workers  int
 	Slots    int
-	Paused   string   // why; empty when it is not
+	Paused   string   // the reason; empty if not paused
 	Unserved []string // actions that wait and that no worker offers, at most 16
 }
 
-// Limits are those of an executor, in the machine's words.
+// Limits are the limits of an executor.
 type Limits = taskqueue.Limits

@@ -1,20 +1,3 @@
-// This file keeps encoded inputs and results of tasks that are too large for
-// messages in the engine's object store. What travels instead is a wire.Ref.
-//
-//	ref, err := values.Store(ctx, r, executor, task, "in", val)
-//	if ref, ok := values.Ref(payload); ok {
-//		payload, err = values.Fetch(ctx, r, ref)
-//	}
-//
-// # Guarantees
-//
-// A value that was stored is there until Drop; the hub drops those whose task the
-// ledger has not (any more): see hub's sweep.
-//
-// # Failures
-//
-// While the servers do not answer Store and Fetch try again, for two minutes at most.
-
 package tasks
 
 import (
@@ -30,77 +13,87 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Max is how large an encoded input or result may be, in bytes.
-const Max = broker.MaxObject
+// Encoded inputs and results that are too large for a message are kept in the broker's object
+// store, and a wire.Ref travels instead. A value stays until deleteValue, or until the hub sweeps
+// it because the ledger does not have its task. While the servers do not answer, storing and
+// fetching are retried for up to storeTimeout.
+
+// maxValueSize is how large an encoded input or result may be, in bytes.
+const maxValueSize = broker.MaxObject
 
 const (
-	// storeTime is how long it may take to store or to fetch a value.
-	storeTime = 2 * time.Minute
-	// dropTime is how long it may take to drop one.
-	dropTime = 30 * time.Second
+	// storeTimeout limits the time to store or fetch a value.
+	storeTimeout = 2 * time.Minute
+	// deleteTimeout limits the time to delete one.
+	deleteTimeout = 30 * time.Second
 )
 
-// ErrGone is the error of Fetch when nothing is stored there (any more).
-var ErrGone = broker.ErrNoObject
+// errValueGone is the error of fetchValue when the value is not in the store.
+var errValueGone = broker.ErrNoObject
 
-// TooLarge is the error of an input or result of a kind that has n bytes; nil if it may.
+// CheckValueSize returns an error if n bytes are too many for an input or result. what and kind
+// name the value and its action.
 func TooLarge(what, kind string, n int) error {
-	if n <= Max {
+	if n <= maxValueSize {
 		return nil
 	}
-	return fmt.Errorf("%w: %s of %s has %d bytes encoded, %d are allowed: keep large data elsewhere, and pass its name", fault.ErrInvalid, what, kind, n, Max)
+	return fmt.Errorf("%w: %s of %s has %d bytes encoded, %d are allowed: keep large data elsewhere, and pass its name", fault.ErrInvalid, what, kind, n, maxValueSize)
 }
 
-// FastQueue is what stands for an executor in the names of values of tasks that are not in
-// the ledger: no executor there has such a name.
-func ValuesFast(executor string) string { return "fast:" + executor }
+// fastNamespace returns what stands for the executor in the names of a FastQueue's values. No
+// executor in the ledger has such a name.
+func fastNamespace(executor string) string { return "fast:" + executor }
 
-// Store stores a value, and returns a reference to it. what tells a task's values apart.
-func Store(ctx context.Context, r *nodeapi.Node, executor, task, what string, val []byte) ([]byte, error) {
+// storeValue stores a value and returns an encoded reference. what distinguishes a task's values.
+func storeValue(ctx context.Context, node *nodeapi.Node, executor, task, what string, val []byte) ([]byte, error) {
 	if err := TooLarge("a value", "task "+task, len(val)); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTime)
+
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	ref := wire.Ref{Name: wire.TaskObject(executor, task, what+"-"+strconv.FormatUint(rand.Uint64(), 36)), Size: uint64(len(val))}
-	if err := r.Ledger.ValueStore().Put(ctx, ref.Name, val); err != nil {
+	if err := node.Ledger.ValueStore().Put(ctx, ref.Name, val); err != nil {
 		return nil, fmt.Errorf("storing %d bytes of task %s: %w", len(val), task, err)
 	}
 	return wire.AppendRef(nil, ref), nil
 }
 
-// Ref is what a payload refers to; false: it is a value itself.
-func Ref(payload []byte) (wire.Ref, bool) {
+// parseRef parses a payload that is a reference. It reports false for a plain value.
+func parseRef(payload []byte) (wire.Ref, bool) {
 	if !wire.IsRef(payload) {
 		return wire.Ref{}, false
 	}
 	return wire.ParseRef(string(payload))
 }
 
-// Fetch is the value that a reference is for.
-func Fetch(ctx context.Context, r *nodeapi.Node, ref wire.Ref) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTime)
+// fetchValue returns the value that ref refers to.
+func fetchValue(ctx context.Context, node *nodeapi.Node, ref wire.Ref) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	b, err := r.Ledger.ValueStore().Get(ctx, ref.Name)
+
+	b, err := node.Ledger.ValueStore().Get(ctx, ref.Name)
 	if err == nil && uint64(len(b)) != ref.Size {
 		err = fmt.Errorf("%w: %d bytes were stored, %d are there", fault.ErrInvalid, ref.Size, len(b))
 	}
 	return b, err
 }
 
-// Drop drops a value that nobody needs any more, soon, on a goroutine of the node.
-// If ctx ends, or the servers do not answer, it is left to the hub.
-func Drop(ctx context.Context, r *nodeapi.Node, ref wire.Ref) { r.Pool.Go(&drop{ctx, r, ref.Name}) }
+// deleteValue deletes a value in the background. If ctx ends or the servers do not answer, the
+// value is left to the hub's sweep.
+func deleteValue(ctx context.Context, node *nodeapi.Node, ref wire.Ref) {
+	node.Pool.Go(&valueDeletion{ctx, node, ref.Name})
+}
 
-type drop struct {
+type valueDeletion struct {
 	ctx  context.Context //nolint:containedctx // a call that is on its way to a goroutine
-	r    *nodeapi.Node
+	node *nodeapi.Node
 	name string
 }
 
 // Run implements runner.Task.
-func (d *drop) Run() {
-	ctx, cancel := context.WithTimeout(d.ctx, dropTime)
+func (d *valueDeletion) Run() {
+	ctx, cancel := context.WithTimeout(d.ctx, deleteTimeout) // after an error the hub sweeps it
 	defer cancel()
-	_ = d.r.Ledger.ValueStore().Delete(ctx, d.name) // else the hub does
+	_ = d.node.Ledger.ValueStore().Delete(ctx, d.name) // else the hub does
 }

@@ -16,65 +16,72 @@ import (
 )
 
 const (
-	// ahead is for how long the tasks last that may wait at a worker.
-	ahead = 60 * time.Millisecond
+	// prefetchTime is how much work may wait at a worker, measured by the time to run it.
+	prefetchTime = 60 * time.Millisecond
 	// maxPrefetch is how many tasks may wait at a worker, however short they are.
 	maxPrefetch = 4096
-	// maxAhead is how many bytes of inputs may wait at a worker.
-	maxAhead = 4 << 20
+	// maxPrefetchBytes is how many bytes of inputs may wait at a worker.
+	maxPrefetchBytes = 4 << 20
 )
 
-// Worker is what one call of Work has: slots, and the actions that it offers.
-// Make it with NewWorker; it is safe for concurrent use.
+// Worker has the slots and the actions of one call of Work. It is safe for concurrent use.
+//
+// Attempts wait in a FIFO queue and start while running < slots+lent. Goroutines of the node's pool
+// run them (see Run): each takes a slot, runs attempts until none may start, and frees the slot.
+// An idle worker has no goroutine. Every enqueued attempt is either withdrawn or reported once;
+// only a bypassed attempt that succeeds ends its job without a report.
+//
+// Queues call the worker with their own mutex held. So mu is never held during calls of actions,
+// Reporters or watchers.
 type Worker struct {
-	room    *nodeapi.Node
-	slots   int
-	actions map[string]any // distgear.Handler, by kind
-	any     bool           // tasks of this process are run whatever their action
+	node      *nodeapi.Node
+	slots     int
+	actions   map[string]any // distgear.Handler, by kind
+	anyAction bool           // it runs any task of this process, also of actions that it does not offer
 
-	mu       sync.Mutex
-	queue    machine.Ring[*Attempt]
-	running  int
-	coming   bool    // a goroutine is on its way to a slot
-	lent     int     // slots of attempts that wait for other tasks
-	current  []*slot // all that were ever used
-	free     []*slot // those that do not run
-	closed   bool
-	over     chan struct{} // closed with closed
-	idle     chan struct{} // made by Drain; closed when nothing runs
-	watch    map[int]func()
-	next     int
-	cost     time.Duration // of a task, on average; 0: not known
-	prefetch int           // as offered
-	exits    bool          // an attempt has ended its goroutine
-	way      way
+	mu          sync.Mutex
+	queue       machine.Ring[*Attempt]
+	running     int
+	starting    bool    // a goroutine is on its way to a slot
+	lent        int     // slots of attempts that wait for other tasks
+	allSlots    []*slot // all that were ever used
+	freeSlots   []*slot
+	closed      bool
+	closedCh    chan struct{}  // closed by Close
+	idle        chan struct{}  // made by Await; closed when nothing runs
+	watchers    map[int]func() // see OnOfferChange
+	lastWatcher int
+	avgDuration time.Duration // moving average over attempts; 0: unknown
+	prefetch    int           // as offered
+	sawGoexit   bool          // an attempt has ended its goroutine
+	bypass      bypassState
 }
 
-// slot is what one goroutine needs that runs attempts.
+// slot is the state of one goroutine that runs attempts.
 type slot struct {
-	a    *Attempt // what runs
-	rep  wire.Report
-	held bool // the node waits for it
+	attempt *Attempt // the running attempt, or nil
+	rep     wire.Report
+	held    bool // the attempt holds the node: leaving waits for it
 }
 
-// begin notes what runs, with mu held.
+// begin records that an attempt runs in the slot. It is called with w.mu held.
 func (s *slot) begin(w *Worker, a *Attempt) {
-	a.state = started
-	s.a = a
+	a.state = attemptStarted
+	s.attempt = a
 	w.running++
 }
 
-// NewWorker returns a worker with so many slots. The actions are distgear.Handlers
-// by kind. With whatever, tasks of this process are run if nobody named their action.
-func NewWorker(r *nodeapi.Node, slots int, actions map[string]any, whatever bool) *Worker {
-	return &Worker{room: r, slots: slots, actions: actions, any: whatever, watch: map[int]func(){}, over: make(chan struct{})}
+// NewWorker returns a worker with a number of slots. actions maps kinds to distgear.Handlers. With
+// anyAction, the worker also runs tasks of this process whose action is not among them.
+func NewWorker(node *nodeapi.Node, slots int, actions map[string]any, anyAction bool) *Worker {
+	return &Worker{node: node, slots: slots, actions: actions, anyAction: anyAction, watchers: map[int]func(){}, closedCh: make(chan struct{})}
 }
 
-// Offer is what the worker can do now, for the machine.
+// Offer returns what the worker can take now.
 func (w *Worker) Offer() taskqueue.Offer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	o := taskqueue.Offer{Kinds: slices.Sorted(maps.Keys(w.actions)), Labels: w.room.Labels, Bytes: maxAhead}
+	o := taskqueue.Offer{Kinds: slices.Sorted(maps.Keys(w.actions)), Labels: w.node.Labels, Bytes: maxPrefetchBytes}
 	if !w.closed {
 		o.Slots, o.Prefetch = w.slots+w.lent, w.prefetch
 	}
@@ -86,28 +93,30 @@ func (w *Worker) Offer() taskqueue.Offer {
 func (w *Worker) OnOfferChange(f func()) (stop func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.next++
-	id := w.next
-	w.watch[id] = f
+	w.lastWatcher++
+	id := w.lastWatcher
+	w.watchers[id] = f
+
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		delete(w.watch, id)
+		delete(w.watchers, id)
 	}
 }
 
-// tell tells that Offer has changed.
-func (w *Worker) tell() {
+// notifyWatchers calls the functions of OnOfferChange.
+func (w *Worker) notifyWatchers() {
 	w.mu.Lock()
-	fs := slices.Collect(maps.Values(w.watch))
+	fs := slices.Collect(maps.Values(w.watchers))
 	w.mu.Unlock()
+
 	for _, f := range fs {
 		f()
 	}
 }
 
-// Put runs a soon: when a slot is free, in the order of the calls. False: the
-// worker is closed; nobody will be told of a.
+// Enqueue queues an attempt, which runs when its turn comes and a slot is free. It reports false if
+// the worker is closed: the attempt is not reported then.
 func (w *Worker) Enqueue(a *Attempt) bool {
 	a.worker = w
 	w.mu.Lock()
@@ -115,157 +124,173 @@ func (w *Worker) Enqueue(a *Attempt) bool {
 		w.mu.Unlock()
 		return false
 	}
-	a.state = queued
+
+	a.state = attemptQueued
 	w.queue.Push(a)
-	start := w.startLocked()
+	start := w.claimStartLocked()
 	w.mu.Unlock()
+
 	if start {
-		w.room.Pool.Go(w)
+		w.node.Pool.Go(w)
 	}
 	return true
 }
 
-// startLocked tells whether one more goroutine shall come to a slot. One at a time
-// does, and sends the next: so tasks that are short cost few wake-ups.
-func (w *Worker) startLocked() bool {
-	if w.coming || w.queue.Len() == 0 || w.running >= w.slots+w.lent {
+// claimStartLocked reports whether the caller must start another goroutine. Only one is starting at
+// a time, and it starts the next, so short tasks cost few wake-ups.
+func (w *Worker) claimStartLocked() bool {
+	if w.starting || w.queue.Len() == 0 || w.running >= w.slots+w.lent {
 		return false
 	}
-	w.coming = true
+	w.starting = true
 	return true
 }
 
-// slotLocked is a slot that is free, or a new one.
-func (w *Worker) slotLocked() *slot {
-	if len(w.free) == 0 {
+// takeSlotLocked returns a free slot, or a new one.
+func (w *Worker) takeSlotLocked() *slot {
+	if len(w.freeSlots) == 0 {
 		s := &slot{}
-		w.current = append(w.current, s)
+		w.allSlots = append(w.allSlots, s)
 		return s
 	}
-	s := w.free[len(w.free)-1]
-	w.free = w.free[:len(w.free)-1]
+	s := w.freeSlots[len(w.freeSlots)-1]
+	w.freeSlots = w.freeSlots[:len(w.freeSlots)-1]
 	return s
 }
 
-// doneLocked notes that what ran has ended.
-func (w *Worker) doneLocked(s *slot) {
-	s.a = nil
+// clearSlotLocked records that the attempt in a slot has ended.
+func (w *Worker) clearSlotLocked(s *slot) {
+	s.attempt = nil
 	if w.running--; w.running == 0 && w.idle != nil {
 		close(w.idle)
 		w.idle = nil
 	}
 }
 
-// Run is a slot at work: it implements runner.Task.
+// Run implements runner.Task. It runs attempts in one slot until none may start.
 func (w *Worker) Run() {
 	now := time.Now()
 	var ended *Job
 	w.mu.Lock()
-	w.coming = false
-	s := w.slotLocked()
-	inside := false // an attempt, which may end this goroutine
-	defer w.exited(s, &inside)
+	w.starting = false
+	s := w.takeSlotLocked()
+	inside := false // see recoverSlot
+	defer w.recoverSlot(s, &inside)
+
 	for w.running < w.slots+w.lent {
 		a := w.pop()
 		if a == nil {
 			break
 		}
+
 		s.begin(w, a)
-		start := w.startLocked()
+		start := w.claimStartLocked()
 		w.mu.Unlock()
 		if start {
-			w.room.Pool.Go(w)
+			w.node.Pool.Go(w)
 		}
-		w.end(ended)
+		w.endBypassed(ended)
+
 		inside = true
 		w.runOne(s, a, now)
 		inside = false
+
 		began := now
 		now = time.Now()
-		ended = w.overLocked(s, a)
-		if w.measureLocked(now.Sub(began)) {
+		ended = w.finishAndLock(s, a)
+		if w.recordDurationLocked(now.Sub(began)) {
 			w.mu.Unlock()
-			w.tell()
+			w.notifyWatchers()
 			w.mu.Lock()
 		}
 	}
-	w.free = append(w.free, s)
+
+	w.freeSlots = append(w.freeSlots, s)
 	w.mu.Unlock()
-	w.end(ended)
+	w.endBypassed(ended)
 }
 
-// exited is deferred by a goroutine that runs attempts in a slot. If the goroutine ends inside of one, exited reports that the
-// attempt has failed, and starts another goroutine for the slot. inside belongs to the goroutine: when it is false, the slot may
-// be another's already.
-func (w *Worker) exited(s *slot, inside *bool) {
+// recoverSlot is deferred by a goroutine that runs attempts. If the goroutine panics or ends inside
+// an attempt, recoverSlot reports the attempt as failed and starts another goroutine. inside is not
+// a field of the slot: when it is false, another goroutine may have the slot already.
+func (w *Worker) recoverSlot(s *slot, inside *bool) {
 	if !*inside {
 		return
 	}
-	v := recover() //nolint:revive // exited is what is deferred; a panic of what is around the action: a middleware, the text of its error
-	a := s.a
-	a.values = false
-	s.rep = w.room.FailureReport(a.Context, fault.Recovered(v, debug.Stack()))
-	w.overLocked(s, a) // it has failed: nobody is to be told later
-	w.exits = true
-	w.free = append(w.free, s)
-	start := w.startLocked()
+
+	// A panic here comes from around the action: a middleware, or the Error method of its error.
+	v := recover() //nolint:revive // recoverSlot is the deferred function
+	a := s.attempt
+	a.resultInJob = false
+	s.rep = w.node.FailureReport(a.Context, fault.Recovered(v, debug.Stack()))
+	w.finishAndLock(s, a) // returns no job for a failed attempt
+
+	w.sawGoexit = true
+	w.freeSlots = append(w.freeSlots, s)
+	start := w.claimStartLocked()
 	w.mu.Unlock()
 	if start {
-		w.room.Pool.Go(w)
+		w.node.Pool.Go(w)
 	}
 }
 
 // runOne runs one attempt in a slot.
 func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
-	if s.held = w.room.Hold(); !s.held {
-		s.rep = GiveBack()
+	if s.held = w.node.Hold(); !s.held {
+		s.rep = givenBackReport()
 		return
 	}
 	s.rep = a.run(w, began)
 }
 
-// overLocked frees a slot for what comes next, and locks mu. What it returns must be told of its
-// end once mu is free, by end; all else is reported.
-func (w *Worker) overLocked(s *slot, a *Attempt) (ended *Job) {
+// finishAndLock reports an attempt, clears its slot, and returns with mu held. For a bypassed
+// attempt that has succeeded it returns the job instead of reporting; the caller passes the job to
+// endBypassed after it has released mu.
+func (w *Worker) finishAndLock(s *slot, a *Attempt) (ended *Job) {
 	w.mu.Lock()
-	if a.straight && a.values && s.rep.Outcome == wire.OK {
-		a.straight = false
-		w.way.ended++
-		a.To.(*bench).f.telling.Add(1) //nolint:forcetypeassert // see FastQueue.submit
-		w.doneLocked(s)
+	if a.bypassed && a.resultInJob && s.rep.Outcome == wire.OK {
+		a.bypassed = false
+		w.bypass.ended++
+		a.Reporter.(*fastWorker).f.ending.Add(1) //nolint:forcetypeassert // see FastQueue.tryBypass
+		w.clearSlotLocked(s)
 		return a.job
 	}
 	w.mu.Unlock()
-	a.To.HandleReport(a, &s.rep)
+
+	a.Reporter.HandleReport(a, &s.rep)
 	s.rep = wire.Report{}
 	if s.held {
-		w.room.Release()
+		w.node.Release()
 	}
+
 	w.mu.Lock()
-	w.doneLocked(s)
+	w.clearSlotLocked(s)
 	return nil
 }
 
-// end ends a job whose attempt was OK; nil: there is none.
-func (w *Worker) end(j *Job) {
+// endBypassed ends the job that finishAndLock has returned, if any.
+func (w *Worker) endBypassed(j *Job) {
 	if j != nil {
 		j.End(nil)
-		w.room.Release()
-		j.first.To.(*bench).f.told(1) //nolint:forcetypeassert // see FastQueue.submit
+		w.node.Release()
+		j.first.Reporter.(*fastWorker).f.jobsEnded(1) //nolint:forcetypeassert // see FastQueue.tryBypass
 	}
 }
 
-// measureLocked takes up how long a task lasted, and tells whether Offer has changed.
-func (w *Worker) measureLocked(d time.Duration) (changed bool) {
-	if w.cost == 0 {
-		w.cost = d
+// recordDurationLocked adapts the prefetch to an attempt's duration, and reports whether the offer
+// has changed.
+func (w *Worker) recordDurationLocked(d time.Duration) (changed bool) {
+	if w.avgDuration == 0 {
+		w.avgDuration = d
 	} else {
-		w.cost += (d - w.cost) / 8
+		w.avgDuration += (d - w.avgDuration) / 8
 	}
-	n := min(int(ahead*time.Duration(w.slots)/max(w.cost, 1)), maxPrefetch)
+
+	n := min(int(prefetchTime*time.Duration(w.slots)/max(w.avgDuration, 1)), maxPrefetch)
 	if n < w.slots {
-		n = 0 // less than one for each: it would wait behind a long one
+		n = 0 // less than one for each slot: a task would wait behind a long one
 	}
+
 	changed = n > 2*w.prefetch || 2*n < w.prefetch
 	if changed {
 		w.prefetch = n
@@ -273,97 +298,99 @@ func (w *Worker) measureLocked(d time.Duration) (changed bool) {
 	return changed
 }
 
-// Withdraw takes an attempt back that has not started; false: it has, or was
-// reported.
+// Withdraw takes back a waiting attempt. It reports false if the attempt has started or was reported.
 func (w *Worker) Withdraw(a *Attempt) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if a.state != queued {
+	if a.state != attemptQueued {
 		return false
 	}
-	a.state = takenBack // and passed over when its turn comes
+	a.state = attemptWithdrawn // pop skips it
 	return true
 }
 
-// WithdrawLease is Withdraw for who knows the task by its name only.
+// WithdrawLease withdraws and returns the waiting attempt that has a lease, or returns nil.
 func (w *Worker) WithdrawLease(origin uint64, l taskqueue.Lease) *Attempt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := range w.queue.Len() {
 		a := *w.queue.At(i)
-		if a.state == queued && a.name == (name{origin, l.Number}) && a.epoch == l.Epoch {
-			a.state = takenBack
+		if a.state == attemptQueued && a.name == (taskName{origin, l.Number}) && a.epoch == l.Epoch {
+			a.state = attemptWithdrawn
 			return a
 		}
 	}
 	return nil
 }
 
-// Drop gives back what waits, and cancels what runs, of those that pick reports.
+// Drop gives back the waiting attempts, and cancels the running ones, for which pick reports true.
 func (w *Worker) Drop(pick func(*Attempt) bool) {
 	var back []*Attempt
 	w.mu.Lock()
 	for i := range w.queue.Len() {
-		if a := *w.queue.At(i); a.state == queued && pick(a) {
-			a.state = takenBack
+		if a := *w.queue.At(i); a.state == attemptQueued && pick(a) {
+			a.state = attemptWithdrawn
 			back = append(back, a)
 		}
 	}
 	w.mu.Unlock()
-	rep := GiveBack()
+
+	rep := givenBackReport()
 	for _, a := range back {
-		a.To.HandleReport(a, &rep)
+		a.Reporter.HandleReport(a, &rep)
 	}
-	w.cancel(pick)
+	w.cancelRunning(pick)
 }
 
-// lend gives the slot of an attempt that waits for other tasks to others: it may
-// be these that it waits for. done takes it back: for a moment more may run
-// than there are slots.
-func (w *Worker) lend() (done func()) {
-	w.lends(+1)
-	return func() { w.lends(-1) }
+// lendSlot frees the slot of an attempt that waits for other tasks, since these may need the slot.
+// done takes it back at once, so for a while more attempts may run than there are slots.
+func (w *Worker) lendSlot() (done func()) {
+	w.addLent(+1)
+	return func() { w.addLent(-1) }
 }
 
-func (w *Worker) lends(n int) {
+func (w *Worker) addLent(n int) {
 	w.mu.Lock()
 	w.lent += n
-	start := w.startLocked()
+	start := w.claimStartLocked()
 	w.mu.Unlock()
+
 	if start {
-		w.room.Pool.Go(w)
+		w.node.Pool.Go(w)
 	}
-	w.tell()
+	w.notifyWatchers()
 }
 
-// Closed is closed by Close.
-func (w *Worker) Closed() <-chan struct{} { return w.over }
+// Closed returns a channel that Close closes.
+func (w *Worker) Closed() <-chan struct{} { return w.closedCh }
 
-// Running is how many attempts run now.
+// Running returns how many attempts run now.
 func (w *Worker) Running() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.running
 }
 
-// Close gives back what waits, and refuses what is put from now on.
+// Close gives back the waiting attempts and refuses further ones.
 func (w *Worker) Close() {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
 		return
 	}
+
 	w.closed = true
-	close(w.over)
+	close(w.closedCh)
 	var back []*Attempt
 	for a := w.pop(); a != nil; a = w.pop() {
 		back = append(back, a)
 	}
 	w.mu.Unlock()
-	w.tell()
-	rep := GiveBack()
+
+	w.notifyWatchers()
+	rep := givenBackReport()
 	for _, a := range back {
-		a.To.HandleReport(a, &rep)
+		a.Reporter.HandleReport(a, &rep)
 	}
 }
 
@@ -379,6 +406,7 @@ func (w *Worker) Await(ctx context.Context) error {
 	}
 	idle := w.idle
 	w.mu.Unlock()
+
 	select {
 	case <-idle:
 		return nil
@@ -387,28 +415,29 @@ func (w *Worker) Await(ctx context.Context) error {
 	}
 }
 
-// Cancel cancels what runs.
-func (w *Worker) Cancel() { w.cancel(func(*Attempt) bool { return true }) }
+// Cancel cancels the running attempts.
+func (w *Worker) Cancel() { w.cancelRunning(func(*Attempt) bool { return true }) }
 
-func (w *Worker) cancel(pick func(*Attempt) bool) {
+func (w *Worker) cancelRunning(pick func(*Attempt) bool) {
 	w.mu.Lock()
 	var current []*Attempt
-	for _, s := range w.current {
-		if s.a != nil && pick(s.a) {
-			current = append(current, s.a)
+	for _, s := range w.allSlots {
+		if s.attempt != nil && pick(s.attempt) {
+			current = append(current, s.attempt)
 		}
 	}
 	w.mu.Unlock()
+
 	for _, a := range current {
 		a.Cancel(context.Canceled)
 	}
 }
 
-// pop is the next attempt to start, or nil.
+// pop removes and returns the next attempt to start, or nil. It is called with mu held.
 func (w *Worker) pop() *Attempt {
 	for w.queue.Len() > 0 {
-		if a := w.queue.Pop(); a.state == queued {
-			a.state = started
+		if a := w.queue.Pop(); a.state == attemptQueued {
+			a.state = attemptStarted
 			return a
 		}
 	}

@@ -17,8 +17,8 @@ import (
 
 var errEnough = errors.New("enough")
 
-// testRoom is a node without a network, whose handlers are functions.
-func testRoom(t testing.TB) *nodeapi.Node {
+// testNode is a node without a network, whose handlers are functions.
+func testNode(t testing.TB) *nodeapi.Node {
 	r := &nodeapi.Node{Name: "a"}
 	r.Execution = nodeapi.Execution{
 		Pool: runner.New(), Hold: func() bool { return true }, Release: func() {}, LeaseValid: func() bool { return true },
@@ -48,14 +48,14 @@ func (r *reports) HandleReport(_ *Attempt, rep *wire.Report) {
 func (r *reports) HandleProgress(*Attempt, int64, int64) {}
 
 func attempt(to Reporter) *Attempt {
-	return &Attempt{Context: &runner.Context{}, Kind: "x", From: "b", To: to}
+	return &Attempt{Context: &runner.Context{}, Kind: "x", From: "b", Reporter: to}
 }
 
 // An attempt of an action that the worker does not have never ran, and the report
 // says what to do.
 func TestWorkerWithoutTheAction(t *testing.T) {
 	to := &reports{told: make(chan struct{}, 1)}
-	w := NewWorker(testRoom(t), 1, map[string]any{"x": func(context.Context) {}}, false)
+	w := NewWorker(testNode(t), 1, map[string]any{"x": func(context.Context) {}}, false)
 	a := attempt(to)
 	a.Kind = "y"
 	if !w.Enqueue(a) {
@@ -72,7 +72,7 @@ func TestWorkerWithoutTheAction(t *testing.T) {
 func TestWorkerSlots(t *testing.T) {
 	open, began := make(chan struct{}), make(chan struct{}, 100)
 	var now, most atomic.Int64
-	w := NewWorker(testRoom(t), 3, map[string]any{"x": func(context.Context) {
+	w := NewWorker(testNode(t), 3, map[string]any{"x": func(context.Context) {
 		if n := now.Add(1); n > most.Load() {
 			most.Store(n)
 		}
@@ -117,7 +117,7 @@ func TestWorkerSlots(t *testing.T) {
 		switch {
 		case to.all[i].Outcome == wire.OK:
 			ok++
-		case GivenBack(&to.all[i]):
+		case isGivenBack(&to.all[i]):
 			back++
 		}
 	}
@@ -128,14 +128,14 @@ func TestWorkerSlots(t *testing.T) {
 
 // The prefetch is what lasts about 60 ms; tasks of seconds are not fetched ahead.
 func TestWorkerPrefetch(t *testing.T) {
-	w := NewWorker(testRoom(t), 4, nil, false)
+	w := NewWorker(testNode(t), 4, nil, false)
 	changes := 0
 	for _, c := range []struct {
 		cost time.Duration
 		want int
 	}{{time.Millisecond, 240}, {time.Microsecond, 4096}, {2 * time.Second, 0}, {15 * time.Millisecond, 16}} {
 		for range 200 {
-			if w.measureLocked(c.cost) {
+			if w.recordDurationLocked(c.cost) {
 				changes++
 			}
 		}

@@ -6,34 +6,33 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/journal"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/span"
 )
 
-// Fork is a run to be raised that goes on from another.
+// ForkSpec describes a run that continues from a part of another run.
 type ForkSpec struct {
-	ID    string // of the new one
-	Of    string
-	From  string // the step, or PLAN/STEP, from which on it runs anew
-	Input []byte // nil: that of the other
+	ID    string // of the new run
+	Of    string // the ID of the original run
+	From  string // the first step that runs anew, as STEP or PLAN/STEP
+	Input []byte // nil: the input of the original run
 	Delay time.Duration
 }
 
-// maxFork is how large the journal may be that a fork begins with, and its input, in
-// bytes, without what is kept elsewhere: they are one operation.
-const maxFork = 640 << 10
+// maxForkBytes limits the initial journal and the input of a fork, which travel as one operation.
+// Values in the object store do not count.
+const maxForkBytes = 640 << 10
 
-// Fork raises a run that begins with part of the journal of another, which has ended or
-// is parked, and returns once it is in the ledger. What is kept is journal.Fork's to say.
-func (d *Client) Fork(ctx context.Context, f *ForkSpec) error {
-	v, err := d.Inspect(ctx, f.Of)
+// Fork raises a run that begins with a part of the journal of an ended or parked run, and returns
+// once the new run is in the ledger. journal.Fork selects the part.
+func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
+	v, err := c.Inspect(ctx, f.Of)
 	if err == nil {
-		v, err = d.atRest(ctx, f.Of, v)
+		v, err = c.awaitRetry(ctx, f.Of, v)
 	}
 	if err != nil {
 		return err
@@ -44,6 +43,7 @@ func (d *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	case len(v.Journal) == 0:
 		return fmt.Errorf("%w: the journal of run %s is not kept: it never began, or has ended and was large", fault.ErrInvalid, f.Of)
 	}
+
 	units, err := runlog.Units(v.Journal)
 	if err == nil {
 		units, err = journal.Fork(units, f.Of, f.From)
@@ -51,19 +51,21 @@ func (d *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
-	if err := d.CheckWritable(ctx, f.Of); err != nil { // what is kept beside the ledger would wait
+
+	if err := c.CheckWritable(ctx, f.Of); err != nil { // the object store would block on a full disk
 		return err
 	}
 	in := f.Input
 	if in == nil {
 		in = v.Input
 	}
-	if in, err = d.keep(ctx, f.ID, in); err != nil {
+	if in, err = c.storeIfLarge(ctx, f.ID, in); err != nil {
 		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 	}
+
 	var b []byte
 	for _, u := range units {
-		kept, err := d.keep(ctx, f.ID, u)
+		kept, err := c.storeIfLarge(ctx, f.ID, u)
 		if err != nil {
 			return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 		}
@@ -72,14 +74,15 @@ func (d *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		}
 		b = machine.AppendBytes(b, kept)
 	}
-	if len(b)+len(in) > maxFork && !d.h.Room.Ledger.Alone() {
-		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxFork)
+	if len(b)+len(in) > maxForkBytes && !c.node.Ledger.Alone() {
+		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxForkBytes)
 	}
+
 	s := taskqueue.Spec{ID: f.ID, Kind: v.Kind, Idempotent: true, NotBefore: span.Millis(f.Delay)}
-	_, err = d.ask(ctx, f.ID, proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitForks, Key: b, Val: taskqueue.AppendSpec(nil, &s, nil, in)}, false)
-	if err == nil { // the fork is what counts: it is there
-		_ = d.AddNote(ctx, f.ID, "fork", fmt.Sprintf("of %s, from %s", f.Of, f.From))
-		_ = d.AddNote(ctx, f.Of, "fork", fmt.Sprintf("as %s, from %s", f.ID, f.From))
+	_, err = c.do(ctx, f.ID, proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitForks, Key: b, Val: taskqueue.AppendSpec(nil, &s, nil, in)}, false)
+	if err == nil { // the fork exists even if the notes fail
+		_ = c.AddNote(ctx, f.ID, "fork", fmt.Sprintf("of %s, from %s", f.Of, f.From))
+		_ = c.AddNote(ctx, f.Of, "fork", fmt.Sprintf("as %s, from %s", f.ID, f.From))
 	}
 	return err
 }

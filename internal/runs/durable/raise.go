@@ -12,25 +12,24 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ids"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Raise is a run to be raised.
+// RunSpec describes a run to be raised.
 type RunSpec struct {
 	ID    string
 	Kind  string
-	Input []byte // the desk's from then on
+	Input []byte // Raise takes ownership of it
 	Delay time.Duration
 }
 
-// Check finds what is wrong with the ID or the delay that a user gives a run.
+// ValidateOptions checks the ID and the delay that a user gives a run.
 func ValidateOptions(id string, delay time.Duration) error {
-	const longestDelay = 100 * 366 * 24 * time.Hour // the ledger keeps no more
+	const longestDelay = 100 * 366 * 24 * time.Hour // the ledger's limit
 	if err := span.Fault("Delay", delay, longestDelay); err != nil {
 		return err
 	}
@@ -40,221 +39,237 @@ func ValidateOptions(id string, delay time.Duration) error {
 	return ids.Fault("ID", id, 200, "/")
 }
 
-// Ender is told how a run ended, or that this is unknown. It must not block.
+// OutcomeReceiver receives the outcome of a run, which may be unknown. It must not block.
 type OutcomeReceiver interface {
 	RunEnded(node string, r wire.Report)
 }
 
-// raising is a run that this node has raised, or looks for, and whose end is to be
-// told. Its fields are under the desk's mutex.
-type raising struct {
-	d     *Client
-	r     *RunSpec // nil: the run is known, or looked for
-	id    string
-	state uint8
-	sent  bool
-	err   error
-	done  chan struct{} // closed when it is accepted, or err tells why not
-	to    OutcomeReceiver
+// runWatch waits for the outcome of a run that this node raises or looks up. Client.mu guards its
+// fields, and is held when its methods other than resend are called.
+type runWatch struct {
+	client   *Client
+	spec     *RunSpec // the run to raise; nil once it is accepted, and for a lookup
+	id       string
+	state    uint8
+	sent     bool // in the current session
+	err      error
+	answered chan struct{} // closed when the ledger has accepted the watch, or err is set
+	receiver OutcomeReceiver
 }
 
-// The states of a raising.
+// The states of a runWatch.
 const (
-	asked    uint8 = iota
-	accepted       // the end will be told
-	ended          // nobody waits for it any more
+	watchPending  uint8 = iota // the ledger has not answered
+	watchAccepted              // the ledger will report the run's end
+	watchEnded                 // nobody waits for it any more
 )
 
-// Raise raises a run, and returns once it is in the ledger. fault.ErrConflict: a run
-// with its ID has another input or event. After nil, Raise calls to when the run has ended. While the hub's disk is full,
-// new runs are refused with fault.ErrOverloaded; the step of a plan waits for room.
-func (d *Client) Raise(ctx context.Context, r *RunSpec, to OutcomeReceiver) error {
-	if !nested(r.ID) {
-		if err := d.obj.CheckWritable(ctx); err != nil {
+// Raise raises a run and returns once it is in the ledger. After nil, to receives the outcome.
+// Raise returns fault.ErrConflict if a run with the same ID has another input or event.
+//
+// While the hub's disk is full, Raise returns fault.ErrOverloaded, unless the run is a step of a
+// plan: then it waits.
+func (c *Client) Raise(ctx context.Context, r *RunSpec, to OutcomeReceiver) error {
+	if !isNested(r.ID) {
+		if err := c.obj.CheckWritable(ctx); err != nil {
 			return fmt.Errorf("run %s was not raised: %w", r.ID, ledger.WrapOverloaded(fault.ErrOverloaded, err))
 		}
 	}
+
 	var err error
-	if r.Input, err = d.keep(ctx, r.ID, r.Input); err != nil {
+	if r.Input, err = c.storeIfLarge(ctx, r.ID, r.Input); err != nil {
 		return fmt.Errorf("%w: run %s was not raised: %w", fault.ErrNoNode, r.ID, err)
 	}
-	return d.await(ctx, &raising{d: d, r: r, id: r.ID, to: to, done: make(chan struct{})})
+	return c.startWatch(ctx, &runWatch{client: c, spec: r, id: r.ID, receiver: to, answered: make(chan struct{})})
 }
 
-// Find has to told how the run with an ID ends, or ended: a day ago at most.
-func (d *Client) WatchOutcome(ctx context.Context, id string, to OutcomeReceiver) error {
-	return d.await(ctx, &raising{d: d, id: id, to: to, done: make(chan struct{})})
+// WatchOutcome passes the outcome of an existing run to a receiver. The run may have ended up to a
+// day ago.
+func (c *Client) WatchOutcome(ctx context.Context, id string, to OutcomeReceiver) error {
+	return c.startWatch(ctx, &runWatch{client: c, id: id, receiver: to, answered: make(chan struct{})})
 }
 
-func (d *Client) await(ctx context.Context, r *raising) error {
-	d.mu.Lock()
-	if d.left != nil {
-		d.mu.Unlock()
-		return d.left
+// startWatch registers and sends a watch, and waits until the ledger has answered.
+func (c *Client) startWatch(ctx context.Context, w *runWatch) error {
+	c.mu.Lock()
+	if c.leftErr != nil {
+		c.mu.Unlock()
+		return c.leftErr
 	}
-	d.raised[r.id] = append(d.raised[r.id], r)
-	if d.pump() {
-		r.send()
+	c.watches[w.id] = append(c.watches[w.id], w)
+	if c.pump() {
+		w.send()
 	}
-	d.mu.Unlock()
+	c.mu.Unlock()
+
 	select {
-	case <-r.done:
-		return r.err
+	case <-w.answered:
+		return w.err
 	case <-ctx.Done():
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if r.state != asked {
-		return r.err
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if w.state != watchPending {
+		return w.err
 	}
-	sent := r.sent
-	r.drop()
+
+	sent := w.sent
+	w.remove()
 	if !sent {
-		return fmt.Errorf("%w: no session with the hub's ledger yet: run %s was not raised: %w", fault.ErrNoNode, r.id, context.Cause(ctx))
+		return fmt.Errorf("%w: no session with the hub's ledger yet: run %s was not raised: %w", fault.ErrNoNode, w.id, context.Cause(ctx))
 	}
-	return fmt.Errorf("%w: the ledger has not answered whether it has run %s (doctor tells why): %w", fault.ErrUnknown, r.id, context.Cause(ctx))
+	return fmt.Errorf("%w: the ledger has not answered whether it has run %s (doctor tells why): %w", fault.ErrUnknown, w.id, context.Cause(ctx))
 }
 
-// send asks the ledger, in the session of now.
-func (r *raising) send() {
-	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(r.id)}
-	if r.r != nil {
-		s := taskqueue.Spec{ID: r.id, Kind: r.r.Kind, Idempotent: true, NotBefore: span.Millis(r.r.Delay)}
-		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, Val: taskqueue.AppendSpec(nil, &s, nil, r.r.Input)}
+// send submits or watches the run in the current session.
+func (w *runWatch) send() {
+	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(w.id)}
+	if w.spec != nil {
+		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: span.Millis(w.spec.Delay)}
+		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
 	}
-	switch err := r.d.say(&raiseAnswer{r, r.d.session}, &op); {
+
+	switch err := w.client.say(&watchAnswer{w, w.client.session}, &op); {
 	case err == nil:
-		r.sent = true
-	case errors.Is(err, ledger.ErrOverloaded) && r.state == asked:
-		r.refuse(fmt.Errorf("%w: to the hub", fault.ErrOverloaded))
+		w.sent = true
+	case errors.Is(err, ledger.ErrOverloaded) && w.state == watchPending:
+		w.fail(fmt.Errorf("%w: to the hub", fault.ErrOverloaded))
 	case errors.Is(err, ledger.ErrOverloaded):
-		time.AfterFunc(50*time.Millisecond, r.again)
+		time.AfterFunc(50*time.Millisecond, w.resend)
 	case errors.Is(err, ledger.ErrTooLarge):
-		r.refuse(fmt.Errorf("%w: input of run %s: %w", fault.ErrInvalid, r.id, err))
+		w.fail(fmt.Errorf("%w: input of run %s: %w", fault.ErrInvalid, w.id, err))
 	}
 }
 
-func (r *raising) again() {
-	r.d.mu.Lock()
-	defer r.d.mu.Unlock()
-	if r.state != ended && !r.sent && r.d.session != 0 {
-		r.send()
+// resend sends a watch that an overloaded session did not take.
+func (w *runWatch) resend() {
+	w.client.mu.Lock()
+	defer w.client.mu.Unlock()
+	if w.state != watchEnded && !w.sent && w.client.session != 0 {
+		w.send()
 	}
 }
 
-// raiseAnswer takes up whether the ledger has a run.
-type raiseAnswer struct {
-	r  *raising
-	of machine.Session
+// watchAnswer receives the ledger's answer to runWatch.send.
+type watchAnswer struct {
+	watch   *runWatch
+	session machine.Session
 }
 
-// Output implements client.Receiver.
-func (a *raiseAnswer) Output(o *proto.Output) bool {
-	a.r.d.later(o, a.take)
+// Output implements ledger.Receiver.
+func (a *watchAnswer) Output(o *proto.Output) bool {
+	a.watch.client.dispatch(o, a.handle)
 	return true
 }
 
-func (a *raiseAnswer) take(o *proto.Output) {
-	r := a.r
-	d := r.d
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if a.of != d.session || r.state == ended {
+func (a *watchAnswer) handle(o *proto.Output) {
+	w := a.watch
+	c := w.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.session != c.session || w.state == watchEnded {
 		return
 	}
+
 	if o.Code == machine.OK {
-		if r.state == asked {
-			r.state = accepted
-			close(r.done)
+		if w.state == watchPending {
+			w.state = watchAccepted
+			close(w.answered)
 		}
-		r.r = nil // from now on it is looked for
+		w.spec = nil // later sessions only watch the run
 		return
 	}
+
 	why := taskqueue.ErrorFromNumber(o.Aux)
 	switch {
 	case errors.Is(why, taskqueue.ErrConflict):
-		r.refuse(fault.Conflict(r.id))
-	case errors.Is(why, taskqueue.ErrNoTask) && r.state == accepted:
-		r.told(wire.Report{})
-		r.drop()
+		w.fail(fault.Conflict(w.id))
+	case errors.Is(why, taskqueue.ErrNoTask) && w.state == watchAccepted:
+		w.endLocally(wire.Report{})
+		w.remove()
 	case errors.Is(why, taskqueue.ErrNoTask):
-		r.refuse(fmt.Errorf("%w: %s", fault.ErrNoRun, r.id))
+		w.fail(fmt.Errorf("%w: %s", fault.ErrNoRun, w.id))
 	default:
-		r.refuse(fmt.Errorf("%w: the ledger refuses run %s: %w", fault.ErrInvalid, r.id, why))
+		w.fail(fmt.Errorf("%w: the ledger refuses run %s: %w", fault.ErrInvalid, w.id, why))
 	}
 }
 
-// Lost implements client.Receiver: it is sent again in the next session.
-func (a *raiseAnswer) Lost() {}
+// Lost implements ledger.Receiver. The next session sends the watch again.
+func (a *watchAnswer) Lost() {}
 
-// refuse tells who raises a run why that cannot be.
-func (r *raising) refuse(err error) {
-	switch r.state {
-	case accepted:
-		r.told(fault.NeverRan(err, 0))
-	case asked:
-		r.err = err
-		close(r.done)
+// fail ends the watch with an error and removes it.
+func (w *runWatch) fail(err error) {
+	switch w.state {
+	case watchAccepted:
+		w.endLocally(fault.NeverRan(err, 0))
+	case watchPending:
+		w.err = err
+		close(w.answered)
 	}
-	r.drop()
+	w.remove()
 }
 
-// drop forgets it.
-func (r *raising) drop() {
-	d := r.d
-	r.state = ended
-	if rs := slices.DeleteFunc(d.raised[r.id], func(x *raising) bool { return x == r }); len(rs) > 0 {
-		d.raised[r.id] = rs
+// remove removes the watch from its client.
+func (w *runWatch) remove() {
+	c := w.client
+	w.state = watchEnded
+	if rs := slices.DeleteFunc(c.watches[w.id], func(x *runWatch) bool { return x == w }); len(rs) > 0 {
+		c.watches[w.id] = rs
 	} else {
-		delete(d.raised, r.id)
+		delete(c.watches, w.id)
 	}
 }
 
-// told tells how the run ended, here.
-func (r *raising) told(rep wire.Report) { r.tell("", rep) }
+// endLocally is end for a report that this node has made itself.
+func (w *runWatch) endLocally(rep wire.Report) { w.end("", rep) }
 
-func (r *raising) tell(node string, rep wire.Report) {
-	switch r.state {
-	case asked:
-		r.err = errors.Join(fault.ErrUnknown, fault.ErrLeft)
-		if !r.sent {
-			r.err = fault.ErrLeft
+// end passes a node's report to the receiver. A watch that is still pending fails with
+// fault.ErrLeft instead.
+func (w *runWatch) end(node string, rep wire.Report) {
+	switch w.state {
+	case watchPending:
+		w.err = errors.Join(fault.ErrUnknown, fault.ErrLeft)
+		if !w.sent {
+			w.err = fault.ErrLeft
 		}
-		close(r.done)
-	case accepted:
+		close(w.answered)
+	case watchAccepted:
 		if _, ok := wire.ParseRef(string(rep.Payload)); ok {
-			r.d.h.Room.Pool.Go(&telling{r.d, r.id, r.to, node, rep})
+			w.client.node.Pool.Go(&fetchResultTask{w.client, w.id, w.receiver, node, rep})
 			break
 		}
-		r.d.acks.put(func() { r.to.RunEnded(node, rep) })
+		w.client.callbacks.push(func() { w.receiver.RunEnded(node, rep) })
 	}
-	r.state = ended
+	w.state = watchEnded
 }
 
-// finished takes up that a run has ended.
-func (d *Client) finished(o *proto.Output) error {
+// handleFinished ends the watches of a run that has ended.
+func (c *Client) handleFinished(o *proto.Output) error {
 	e, err := taskqueue.ParseEndNotice(o.Val)
-	if err != nil || e.State == taskqueue.Parked { // a person decides how it goes on
+	if err != nil || e.State == taskqueue.Parked { // a parked run may still go on
 		return err
 	}
-	node, rep := report(&e)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, r := range slices.Clone(d.raised[e.ID]) {
-		if r.state == accepted {
-			r.tell(node, rep)
-			r.drop()
+	node, rep := reportOf(&e)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range slices.Clone(c.watches[e.ID]) {
+		if w.state == watchAccepted {
+			w.end(node, rep)
+			w.remove()
 		}
 	}
 	return nil
 }
 
-// report is what became of a run.
-func report(e *taskqueue.EndNotice) (node string, rep wire.Report) {
+// reportOf returns the report of an ended run, and the node that made it, if any.
+func reportOf(e *taskqueue.EndNotice) (node string, rep wire.Report) {
 	if node, rep, ok := parseReport(e.Val); ok && e.Cause == taskqueue.CauseReported {
 		rep.Outcome = wire.Outcome(e.Outcome)
 		return node, rep
 	}
+
 	err := fmt.Errorf("run %s has ended without its handler", e.ID)
 	switch e.Cause {
 	case taskqueue.CauseCancelled:
@@ -266,8 +281,8 @@ func report(e *taskqueue.EndNotice) (node string, rep wire.Report) {
 	return "", fault.Report(err)
 }
 
-// appendReport is a report as the ledger keeps it: where it comes from, the
-// payload, and the error if there is one.
+// appendReport appends a report as the ledger stores it: the node's name, the payload, and the
+// error if there is one.
 func appendReport(b []byte, node string, r *wire.Report) []byte {
 	b = slices.Grow(b, len(node)+len(r.Payload)+20)
 	b = append(binary.AppendUvarint(b, uint64(len(node))), node...)
@@ -278,19 +293,22 @@ func appendReport(b []byte, node string, r *wire.Report) []byte {
 	return b
 }
 
+// parseReport parses what appendReport wrote.
 func parseReport(b []byte) (node string, r wire.Report, ok bool) {
-	text := func() (v []byte) {
+	readField := func() (v []byte) {
 		n, k := binary.Uvarint(b)
 		if ok = k > 0 && n <= uint64(len(b)-k); ok {
 			v, b = b[k:k+int(n)], b[k+int(n):]
 		}
 		return v
 	}
-	name := text()
+
+	name := readField()
 	if !ok {
 		return "", r, false
 	}
-	r = wire.Report{Over: true, Payload: bytes.Clone(text())}
+
+	r = wire.Report{Over: true, Payload: bytes.Clone(readField())}
 	if ok && len(b) > 0 {
 		var err error
 		r.Error, err = wire.ParseError(b)

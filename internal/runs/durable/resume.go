@@ -16,96 +16,106 @@ import (
 )
 
 const (
-	// resumeTime is how long it is waited for that a parked run gets on, or is parked again.
-	resumeTime = 3 * time.Second
-	// joinTime is how long a node that handles the event is waited for.
-	joinTime = 300 * time.Millisecond
-	// resumeLook is how often that is looked at.
-	resumeLook = 20 * time.Millisecond
-	// cancelTime is how long a cancelled run stays parked before nobody is expected to try it again: its owner may have parked
-	// it before it heard of the cancellation.
-	cancelTime = 10 * resumeLook
+	// resumeTimeout is how long to wait for a parked run to make progress or be parked again.
+	resumeTimeout = 3 * time.Second
+	// joinTimeout is how long to wait for a node that handles the event.
+	joinTimeout = 300 * time.Millisecond
+	// pollInterval is the time between two checks during these waits.
+	pollInterval = 20 * time.Millisecond
+	// cancelGrace is how long a cancelled run may be parked and still be retried: its owner may
+	// have parked it before it learned of the cancellation.
+	cancelGrace = 10 * pollInterval
 )
 
-// ErrParked is that of a parked run which does not get on; ErrEnded is that of one which has ended.
+// The errors of OperateAndWait: the run stays parked, or has ended before.
 var (
 	ErrParked = fmt.Errorf("%w: parked", fault.ErrInvalid)
 	ErrEnded  = fmt.Errorf("%w: the run has ended", fault.ErrInvalid)
 )
 
-// Refusal returns fault.ErrOverloaded while the hub's disk is full: what a person does with a run is refused then. What
-// follows from a plan waits until there is room.
-func (d *Client) CheckWritable(ctx context.Context, id string) error {
-	if err := d.obj.CheckWritable(ctx); err != nil {
+// CheckWritable returns fault.ErrOverloaded while the hub's disk is full. Operators' requests are
+// refused then, whereas operations that follow from a plan wait for space.
+func (c *Client) CheckWritable(ctx context.Context, id string) error {
+	if err := c.obj.CheckWritable(ctx); err != nil {
 		return fmt.Errorf("run %s: %w", id, ledger.WrapOverloaded(fault.ErrOverloaded, err))
 	}
 	return nil
 }
 
-// Refused reports whether err is that of Refusal.
+// IsDiskFull reports whether err means that the hub's disk is full.
 func IsDiskFull(err error) bool {
 	_, full := errors.AsType[*ledger.DiskFullError](err)
 	return full
 }
 
-// Resume does what Do does, Cancel or Adopt, once the ledger has answered within bounded. Of a
-// parked run it also tells whether that is of use: ErrParked says why not. If no node handles the
-// event, nothing was done.
-func (d *Client) OperateAndWait(bounded, ctx context.Context, id string, what uint64) error {
-	v, err := d.Inspect(bounded, id)
+// OperateAndWait is Operate for Cancel or Adopt; bounded limits the wait for the ledger. If the
+// run is parked, OperateAndWait then waits under ctx for the effect, and returns ErrParked with the
+// reason if the run does not go on. If no node handles the event, nothing was done.
+func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what uint64) error {
+	before, err := c.Inspect(bounded, id)
 	if err == nil && what == Adopt {
-		v, err = d.atRest(bounded, id, v)
+		before, err = c.awaitRetry(bounded, id, before)
 	}
 	switch {
 	case err != nil:
 		return err
-	case v.State == taskqueue.Ended && what == Cancel:
+	case before.State == taskqueue.Ended && what == Cancel:
 		return ErrEnded
 	}
-	parked := v.State == taskqueue.Parked
-	needed := parked && (what != Cancel || len(v.Journal) > 0) // one that never began needs nobody
-	if needed && !d.handledSoon(ctx, v.Kind) {
-		return fault.Useless(fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, v.Kind, id))
+
+	parked := before.State == taskqueue.Parked
+	needed := parked && (what != Cancel || len(before.Journal) > 0) // cancelling a run that never began needs no handler
+	if needed && !c.awaitHandler(ctx, before.Kind) {
+		return fault.Useless(fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, before.Kind, id))
 	}
-	if err := d.CheckWritable(bounded, id); err != nil {
+
+	if err := c.CheckWritable(bounded, id); err != nil {
 		return err
 	}
-	if err = d.Operate(bounded, id, what, ""); err != nil && what == Adopt && parked {
-		if is, lookErr := d.Inspect(bounded, id); lookErr == nil && triedAgain(&is) {
-			return d.OperateAndWait(bounded, ctx, id, what) // a node has joined and tries it again
+	if err = c.Operate(bounded, id, what, ""); err != nil && what == Adopt && parked {
+		if current, inspectErr := c.Inspect(bounded, id); inspectErr == nil && isBeingRetried(&current) {
+			return c.OperateAndWait(bounded, ctx, id, what) // a node has joined and tries it again
 		}
 	}
 	if err != nil || !parked {
 		return err
 	}
+	return c.awaitResumed(ctx, id, what, &before)
+}
+
+// awaitResumed waits up to resumeTimeout for the effect of an operation on a parked run. It returns
+// ErrParked if a new owner parks the run again.
+func (c *Client) awaitResumed(ctx context.Context, id string, what uint64, before *runlog.View) error {
 	var parkedAt time.Time // when it was first seen parked again
-	epoch := v.Epoch       // by which owner
-	for end := time.Now().Add(resumeTime); time.Now().Before(end); {
-		t := time.NewTimer(resumeLook)
+	epoch := before.Epoch  // by which owner
+	for end := time.Now().Add(resumeTimeout); time.Now().Before(end); {
+		t := time.NewTimer(pollInterval)
 		select {
 		case <-t.C:
 		case <-ctx.Done():
 			t.Stop()
-			return nil // the ledger has it
+			return nil // the ledger has recorded the operation
 		}
-		is, err := d.Inspect(ctx, id)
-		if err == nil && is.Epoch != epoch {
-			epoch, parkedAt = is.Epoch, time.Now()
+
+		current, err := c.Inspect(ctx, id)
+		if err == nil && current.Epoch != epoch {
+			epoch, parkedAt = current.Epoch, time.Now()
 		}
 		switch {
 		case err != nil:
-			return nil //nolint:nilerr // the ledger has it
-		case is.State == taskqueue.Parked && is.Epoch != v.Epoch && (what != Cancel || time.Since(parkedAt) > cancelTime):
-			return fault.Useless(fmt.Errorf("%w again: run %s: %s", ErrParked, id, ParkedReason(&is)))
-		case is.State == taskqueue.Ended, is.State == taskqueue.Delayed, is.State == taskqueue.Leased && len(is.Journal) > len(v.Journal):
+			return nil //nolint:nilerr // the ledger has recorded the operation
+		case current.State == taskqueue.Parked && current.Epoch != before.Epoch && (what != Cancel || time.Since(parkedAt) > cancelGrace):
+			return fault.Useless(fmt.Errorf("%w again: run %s: %s", ErrParked, id, ParkedReason(&current)))
+		case current.State == taskqueue.Ended, current.State == taskqueue.Delayed, current.State == taskqueue.Leased && len(current.Journal) > len(before.Journal):
 			return nil
 		}
 	}
 	return nil
 }
 
-// triedAgain reports whether a run was parked and may be so again in a moment. A node that joins has parked runs tried again.
-func triedAgain(v *runlog.View) bool {
+// isBeingRetried reports whether a run was parked and may be parked again in a moment. A node that
+// joins retries parked runs.
+func isBeingRetried(v *runlog.View) bool {
 	if v.State != taskqueue.Leased && v.State != taskqueue.Ready || len(v.Owners) == 0 {
 		return false
 	}
@@ -113,39 +123,39 @@ func triedAgain(v *runlog.View) bool {
 	return !last.Lost && last.Text != ""
 }
 
-// atRest returns the state of a run that was parked once it is parked again or goes on, or after resumeTime.
-func (d *Client) atRest(ctx context.Context, id string, v runlog.View) (runlog.View, error) {
-	for end := time.Now().Add(resumeTime); triedAgain(&v) && time.Now().Before(end) && ctx.Err() == nil; {
-		time.Sleep(resumeLook)
+// awaitRetry waits up to resumeTimeout while a run is being retried, and returns its latest state.
+func (c *Client) awaitRetry(ctx context.Context, id string, v runlog.View) (runlog.View, error) {
+	for end := time.Now().Add(resumeTimeout); isBeingRetried(&v) && time.Now().Before(end) && ctx.Err() == nil; {
+		time.Sleep(pollInterval)
 		var err error
-		if v, err = d.Inspect(ctx, id); err != nil {
+		if v, err = c.Inspect(ctx, id); err != nil {
 			return v, err
 		}
 	}
 	return v, nil
 }
 
-// handledSoon reports whether a live node handles a durable event. One that has just joined may not
-// be known here yet.
-func (d *Client) handledSoon(ctx context.Context, kind string) bool {
-	for end := time.Now().Add(joinTime); !d.handled(kind); {
+// awaitHandler is hasHandler, but waits up to joinTimeout: a node that has just joined may not be
+// known here yet.
+func (c *Client) awaitHandler(ctx context.Context, kind string) bool {
+	for end := time.Now().Add(joinTimeout); !c.hasHandler(kind); {
 		if time.Now().After(end) || ctx.Err() != nil {
 			return false
 		}
-		time.Sleep(resumeLook)
+		time.Sleep(pollInterval)
 	}
 	return true
 }
 
-// handled reports whether a live node handles a durable event.
-func (d *Client) handled(kind string) bool {
-	d.mu.Lock()
-	here := slices.Contains(d.kinds, kind)
-	d.mu.Unlock()
-	return here || d.h.Room.MembersHandling != nil && len(d.h.Room.MembersHandling(KindPrefix+kind)) > 0
+// hasHandler reports whether a live node handles a durable event.
+func (c *Client) hasHandler(kind string) bool {
+	c.mu.Lock()
+	here := slices.Contains(c.kinds, kind)
+	c.mu.Unlock()
+	return here || c.node.MembersHandling != nil && len(c.node.MembersHandling(KindPrefix+kind)) > 0
 }
 
-// Reason is why a run is parked: the whole text, if its owner has said so.
+// ParkedReason returns why a run is parked: the full text, if its owner has journaled one.
 func ParkedReason(v *runlog.View) string {
 	units, err := runlog.Units(v.Journal)
 	if err != nil {

@@ -6,92 +6,99 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/distgear/distgear/internal/cron"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/cron"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// ErrNoSchedule is that of package schedule.
+// ErrNoSchedule is exported and documented by package schedule.
 var ErrNoSchedule = errors.New("schedule: there is no schedule of events of this name")
 
-// Schedule has runs raised again and again: it is the executor's, whose tasks are
-// runs.
+// Schedule raises runs by the clock. It is a schedule of the executor ExecutorName.
 type Schedule struct {
 	Name  string
-	Text  string // see timetable.Parse
+	Text  string // see cron.Parse
 	Kind  string // of the event
 	Input []byte
-	Skip  bool // what becomes of missed times is words.Schedule's to say
-	All   bool
+	Skip  bool // see taskqueue.Schedule.SkipMissed
+	All   bool // see taskqueue.Schedule.CatchUpAll
 }
 
-// Schedule keeps a schedule, instead of one of the same name. Its runs have the IDs
-// Name@ and the time in ms since 1970.
-func (d *Client) SetSchedule(ctx context.Context, s *Schedule) error {
+// SetSchedule stores a schedule, replacing one of the same name. Its runs have the IDs NAME@TIME,
+// with the time in ms since 1970.
+func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 	t, err := cron.Parse(s.Text)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: schedule %q: %w", fault.ErrInvalid, s.Name, err)
-	case len(s.Input) > inline:
-		return fmt.Errorf("%w: the input of schedule %q has %d bytes encoded, %d are allowed", fault.ErrInvalid, s.Name, len(s.Input), inline)
+	case len(s.Input) > maxInline:
+		return fmt.Errorf("%w: the input of schedule %q has %d bytes encoded, %d are allowed", fault.ErrInvalid, s.Name, len(s.Input), maxInline)
 	}
-	if err := ValidateOptions(s.Name, 0); err != nil || s.Name == "" || len(s.Name) > maxSchedule {
-		return fmt.Errorf("%w: schedule %q: its name has 1 to %d bytes, without / and blanks", fault.ErrInvalid, s.Name, maxSchedule)
+	if err := ValidateOptions(s.Name, 0); err != nil || s.Name == "" || len(s.Name) > maxScheduleName {
+		return fmt.Errorf("%w: schedule %q: its name has 1 to %d bytes, without / and blanks", fault.ErrInvalid, s.Name, maxScheduleName)
 	}
+
 	x := taskqueue.Schedule[[]byte]{
-		Timetable: s.Text, Spec: taskqueue.Spec{Kind: s.Kind, Idempotent: true}, Val: s.Input, Next: t.Next(d.h.Now()).UnixMilli(), SkipMissed: s.Skip, CatchUpAll: s.All,
+		Timetable:  s.Text,
+		Spec:       taskqueue.Spec{Kind: s.Kind, Idempotent: true},
+		Val:        s.Input,
+		Next:       t.Next(c.cfg.Now()).UnixMilli(),
+		SkipMissed: s.Skip,
+		CatchUpAll: s.All,
 	}
-	return d.schedule(ctx, s.Name, proto.Op{Verb: proto.VerbScheduleSet, Val: taskqueue.AppendSchedule(nil, &x)})
+	return c.changeSchedule(ctx, s.Name, proto.Op{Verb: proto.VerbScheduleSet, Val: taskqueue.AppendSchedule(nil, &x)})
 }
 
-// maxSchedule is how long the name of a schedule may be, in bytes.
-const maxSchedule = 100
+// maxScheduleName is how long the name of a schedule may be, in bytes.
+const maxScheduleName = 100
 
-// Unschedule ends a schedule; its runs go on.
-func (d *Client) DeleteSchedule(ctx context.Context, name string) error {
-	return d.schedule(ctx, name, proto.Op{Verb: proto.VerbScheduleRemove})
+// DeleteSchedule removes a schedule. The runs that it has raised go on.
+func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
+	return c.changeSchedule(ctx, name, proto.Op{Verb: proto.VerbScheduleRemove})
 }
 
-// PauseSchedule has what comes due of a schedule left out until it is resumed.
-func (d *Client) PauseSchedule(ctx context.Context, name string, on bool) error {
+// PauseSchedule pauses or resumes a schedule. Times that come due during the pause are skipped.
+func (c *Client) PauseSchedule(ctx context.Context, name string, on bool) error {
 	op := proto.Op{Verb: proto.VerbScheduleRemove, A: proto.ScheduleResume}
 	if on {
 		op.A = proto.SchedulePause
 	}
-	return d.schedule(ctx, name, op)
+	return c.changeSchedule(ctx, name, op)
 }
 
-// endSchedules ends all schedules of a process that is alone, because it leaves: their new runs would keep it from ever
-// finishing what is in flight.
-func (d *Client) endSchedules() {
-	d.unscheduled.Store(true)
-	all, _ := d.Schedules(context.Background(), "") // this process's own ledger always answers
+// endSchedules removes all schedules when a process that is alone leaves. Their new runs would
+// keep Drain from ever returning.
+func (c *Client) endSchedules() {
+	c.schedulesEnded.Store(true)
+	all, _ := c.Schedules(context.Background(), "") // this process's own ledger always answers
 	for i := range all {
-		_, _ = d.obj.Start(0, nil, proto.Op{Verb: proto.VerbScheduleRemove, Key: []byte(all[i].Name)})
+		_, _ = c.obj.Start(0, nil, proto.Op{Verb: proto.VerbScheduleRemove, Key: []byte(all[i].Name)})
 	}
 }
 
-func (d *Client) schedule(ctx context.Context, name string, op proto.Op) error {
-	if d.unscheduled.Load() {
+// changeSchedule sends an operation on a schedule and waits for its answer.
+func (c *Client) changeSchedule(ctx context.Context, name string, op proto.Op) error {
+	if c.schedulesEnded.Load() {
 		return fault.ErrLeft
 	}
+
 	op.Key = []byte(name)
-	_, err := d.ask(ctx, name, op, false)
+	_, err := c.do(ctx, name, op, false)
 	if errors.Is(err, taskqueue.ErrNoSchedule) {
 		return fmt.Errorf("%w: %w: %q", fault.ErrInvalid, ErrNoSchedule, name)
 	}
 	return err
 }
 
-// Schedules are the schedules, by name; or the one of a name, whole. Times are the hub's.
-func (d *Client) Schedules(ctx context.Context, name string) (all []proto.ScheduleState, err error) {
-	q := ledger.Query{What: proto.QuerySchedules, Executor: ExecutorName, ID: name, Limit: listed}
+// Schedules returns all schedules, sorted by name. With a name it returns only that schedule, with
+// its definition. Times are the hub's.
+func (c *Client) Schedules(ctx context.Context, name string) (all []proto.ScheduleState, err error) {
+	q := ledger.Query{What: proto.QuerySchedules, Executor: ExecutorName, ID: name, Limit: pageSize}
 	for {
-		p, err := d.page(ctx, q)
+		p, err := c.queryPage(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -102,41 +109,44 @@ func (d *Client) Schedules(ctx context.Context, name string) (all []proto.Schedu
 	}
 }
 
-// FindSchedule is a schedule as it stands, and as it was kept. ErrNoSchedule.
-func (d *Client) FindSchedule(ctx context.Context, name string) (st proto.ScheduleState, s taskqueue.Schedule[[]byte], err error) {
-	all, err := d.Schedules(ctx, name)
+// FindSchedule returns the state and the definition of a schedule, or ErrNoSchedule.
+func (c *Client) FindSchedule(ctx context.Context, name string) (st proto.ScheduleState, s taskqueue.Schedule[[]byte], err error) {
+	all, err := c.Schedules(ctx, name)
 	if err != nil {
 		return st, s, err
 	}
-	i := slices.IndexFunc(all, func(s proto.ScheduleState) bool { return s.Name == name }) // an older hub tells all
+
+	i := slices.IndexFunc(all, func(s proto.ScheduleState) bool { return s.Name == name }) // an older hub returns all schedules
 	switch {
 	case i < 0:
 		return st, s, fmt.Errorf("%w: %w: %q", fault.ErrInvalid, ErrNoSchedule, name)
 	case len(all[i].Whole) == 0:
 		return st, s, fmt.Errorf("%w: the hub is of a version that does not tell what schedule %q raises", fault.ErrRefused, name)
 	}
+
 	s, err = taskqueue.ParseSchedule(name, all[i].Whole)
 	return all[i], s, err
 }
 
-// RunSchedule raises a run of a schedule now, besides its times, and tells its ID.
-func (d *Client) RunSchedule(ctx context.Context, name string) (id string, err error) {
-	_, s, err := d.FindSchedule(ctx, name)
+// RunSchedule raises an extra run of a schedule now, and returns its ID.
+func (c *Client) RunSchedule(ctx context.Context, name string) (id string, err error) {
+	_, s, err := c.FindSchedule(ctx, name)
 	if err != nil {
 		return "", err
 	}
-	id = taskqueue.RunNowID(name, d.h.Now().UnixMilli())
-	return id, d.Raise(ctx, &RunSpec{ID: id, Kind: s.Spec.Kind, Input: s.Val}, nobody{})
+
+	id = taskqueue.RunNowID(name, c.cfg.Now().UnixMilli())
+	return id, c.Raise(ctx, &RunSpec{ID: id, Kind: s.Spec.Kind, Input: s.Val}, discardOutcome{})
 }
 
-// nobody is told of ends.
-type nobody struct{}
+// discardOutcome is an OutcomeReceiver that does nothing.
+type discardOutcome struct{}
 
-func (nobody) RunEnded(string, wire.Report) {}
+func (discardOutcome) RunEnded(string, wire.Report) {}
 
 // next answers when a schedule is due after a time.
-func (d *Client) next(b []byte) error {
-	if d.unscheduled.Load() { // a schedule that was kept at that moment has no further times
+func (c *Client) next(b []byte) error {
+	if c.schedulesEnded.Load() { // a schedule that was kept at that moment has no further times
 		return nil
 	}
 	a, err := taskqueue.ParseNextTimeQuery(b)
@@ -145,9 +155,9 @@ func (d *Client) next(b []byte) error {
 	}
 	next, bad := cron.After(a.Timetable, a.Last, a.After)
 	if bad != nil { // next is tasks.CannotTell
-		d.h.Room.Logger.Error("a schedule cannot be read here; another node is asked", "executor", ExecutorName, "schedule", a.Name, "err", bad)
+		c.node.Logger.Error("a schedule cannot be read here; another node is asked", "executor", ExecutorName, "schedule", a.Name, "err", bad)
 	}
 	op := proto.Op{Verb: proto.VerbScheduleNext, Key: []byte(a.Name), A: uint64(a.Last), B: uint64(next)}
-	d.acks.put(func() { _, _ = d.obj.Start(0, nil, op) }) // in the session that was asked, or another is
+	c.callbacks.push(func() { _, _ = c.obj.Start(0, nil, op) }) // in the session that was asked, or another is
 	return nil
 }

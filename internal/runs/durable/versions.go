@@ -10,46 +10,49 @@ import (
 	"github.com/distgear/distgear/internal/runs/journal"
 )
 
-// Durable begins the kind by which nodes say that an event they handle is durable.
+// KindPrefix, followed by an event's name, is the kind by which a node announces that it handles
+// the event as a durable one.
 const KindPrefix = "_durable:"
 
-// While a program is replaced, nodes with several versions of a handler own runs. One that cannot
-// go on with a run, since its handler makes another plan, leaves it to the others: it offers the
-// event to the ledger again only after passTime. When all have had it the run is parked. A node
-// that joins has the parked ones tried again: it may be of the version that made them.
+// During a rollout, nodes with different versions of a handler own runs. A node whose handler makes
+// another plan than the journal has cannot continue the run. It passes the run on: it releases it
+// and stops offering the event for offerPause. When all nodes have had the run, it is parked. A
+// node that joins retries such parked runs, since it may have the version that began them.
 
 const (
-	// passTime is how long others are leased the runs of an event.
-	passTime = time.Second
-	// maxPassed is of how many runs a node remembers to whom it left them.
+	// offerPause is how long a node leaves the runs of an event to other nodes.
+	offerPause = time.Second
+	// maxPassed is how many passed runs a node remembers.
 	maxPassed = 10_000
 )
 
-// passed are the runs that this node has left to others. The desk's mutex guards it.
-type passed struct {
-	to   map[string]map[uint64]bool // the nodes that handled the event then, by run
-	rest map[string]int             // kinds that are not offered for a while
+// passedRuns records the runs that this node has passed on. Client.mu guards it.
+type passedRuns struct {
+	to          map[string]map[uint64]bool // by run ID: the lives of the nodes that could take it
+	pausedKinds map[string]int             // events that are not offered now, with their number of pauses
 }
 
-// passOn leaves a run to another node that handles its event and has not had it; false: there is
-// none.
-func (d *Client) passOn(a *owned) bool {
-	if d.h.Room.Ledger.Alone() || d.h.Room.MembersHandling == nil {
+// passOn pauses the offer of a run's event so that another node gets the run. It reports false if
+// all nodes that handle the event have had their turn.
+func (c *Client) passOn(r *ownedRun) bool {
+	if c.node.Ledger.Alone() || c.node.MembersHandling == nil {
 		return false
 	}
-	kind, id := a.given.Kind, a.given.ID
-	others := slices.DeleteFunc(slices.Clone(d.h.Room.MembersHandling(KindPrefix+kind)), func(m *members.Member) bool { return m.Name == d.h.Room.Name })
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p := &d.passed
+	kind, id := r.granted.Kind, r.granted.ID
+	others := slices.DeleteFunc(slices.Clone(c.node.MembersHandling(KindPrefix+kind)), func(m *members.Member) bool { return m.Name == c.node.Name })
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := &c.passed
 	had := p.to[id]
 	fresh := slices.ContainsFunc(others, func(m *members.Member) bool { return !had[m.Life] })
-	if !fresh || d.leaving || d.left != nil {
+	if !fresh || c.leaving || c.leftErr != nil {
 		return false
 	}
+
 	if had == nil {
 		if p.to == nil || len(p.to) >= maxPassed {
-			p.to, p.rest = map[string]map[uint64]bool{}, map[string]int{}
+			p.to, p.pausedKinds = map[string]map[uint64]bool{}, map[string]int{}
 		}
 		had = map[uint64]bool{}
 		p.to[id] = had
@@ -57,73 +60,79 @@ func (d *Client) passOn(a *owned) bool {
 	for _, m := range others {
 		had[m.Life] = true
 	}
-	p.rest[kind]++
-	d.tellOffer()
-	time.AfterFunc(passTime, func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if p.rest[kind]--; p.rest[kind] <= 0 {
-			delete(p.rest, kind)
-			if d.left == nil && !d.leaving && d.session != 0 {
-				d.tellOffer()
+
+	p.pausedKinds[kind]++
+	c.sendOffer()
+	time.AfterFunc(offerPause, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if p.pausedKinds[kind]--; p.pausedKinds[kind] <= 0 {
+			delete(p.pausedKinds, kind)
+			if c.leftErr == nil && !c.leaving && c.session != 0 {
+				c.sendOffer()
 			}
 		}
 	})
 	return true
 }
 
-// offered are the kinds that the ledger may lease runs of to this node now.
-func (d *Client) offered() []string {
-	if len(d.passed.rest) == 0 {
-		return d.kinds
+// offeredKinds returns the events that are offered and not paused. It is called with mu held.
+func (c *Client) offeredKinds() []string {
+	if len(c.passed.pausedKinds) == 0 {
+		return c.kinds
 	}
-	kinds := slices.DeleteFunc(slices.Clone(d.kinds), func(k string) bool { return d.passed.rest[k] > 0 })
-	if len(kinds) == 0 && len(d.kinds) > 0 {
-		return []string{ExecutorName} // it keeps what it has
+
+	kinds := slices.DeleteFunc(slices.Clone(c.kinds), func(k string) bool { return c.passed.pausedKinds[k] > 0 })
+	if len(kinds) == 0 && len(c.kinds) > 0 {
+		return []string{ExecutorName} // matches no event; the node keeps its leases
 	}
 	return kinds
 }
 
-// tryParked has parked runs tried again, once for the kinds that are offered now. It is called
-// with mu held.
-func (d *Client) tryParked() {
-	if len(d.kinds) > 0 && !slices.Equal(d.tried, d.kinds) && !d.h.Room.Ledger.Alone() {
-		d.tried = d.kinds
-		d.h.Room.Pool.Go((*retrier)(d))
-		time.AfterFunc(passTime, func() { // others may have parked more before they knew of this node
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			if d.left == nil && !d.leaving {
-				d.h.Room.Pool.Go((*retrier)(d))
+// retryParked retries parked runs, once for each set of offered events. It is called with mu held.
+func (c *Client) retryParked() {
+	if len(c.kinds) > 0 && !slices.Equal(c.retriedKinds, c.kinds) && !c.node.Ledger.Alone() {
+		c.retriedKinds = c.kinds
+		c.node.Pool.Go((*retryParkedTask)(c))
+
+		time.AfterFunc(offerPause, func() { // others may have parked more before they knew of this node
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if c.leftErr == nil && !c.leaving {
+				c.node.Pool.Go((*retryParkedTask)(c))
 			}
 		})
 	}
 }
 
-// retrier has the parked runs tried again that this node may be able to go on with.
-type retrier Client
+// retryParkedTask retries the runs of this node's events that were parked because they need
+// another version of their handler.
+type retryParkedTask Client
 
 // Run implements runner.Task.
-func (r *retrier) Run() {
-	d := (*Client)(r)
-	d.mu.Lock()
-	kinds := slices.Clone(d.kinds)
-	d.mu.Unlock()
-	q := ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, State: "parked", Limit: listed}
+func (r *retryParkedTask) Run() {
+	c := (*Client)(r)
+	c.mu.Lock()
+	kinds := slices.Clone(c.kinds)
+	c.mu.Unlock()
+
+	q := ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, State: "parked", Limit: pageSize}
 	for {
-		p, err := d.page(d.ctx, q)
+		p, err := c.queryPage(c.ctx, q)
 		if err != nil {
-			return // whoever joins next asks again
+			return // the next node that joins tries again
 		}
+
 		for i := range p.Tasks {
 			t := &p.Tasks[i]
 			if !slices.Contains(kinds, t.Kind) || !journal.NeedsOtherVersion(t.Reason) {
 				continue
 			}
-			if _, err := d.ask(d.ctx, t.ID, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(t.ID)}, false); err != nil && d.ctx.Err() != nil {
+			if _, err := c.do(c.ctx, t.ID, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(t.ID)}, false); err != nil && c.ctx.Err() != nil {
 				return
 			}
 		}
+
 		if q.After = p.Next; q.After == "" {
 			return
 		}

@@ -9,22 +9,22 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// progressEvery is how often an attempt's progress is sent at most.
-const progressEvery = 200 * time.Millisecond
+// progressInterval is the least time between two progress messages of an attempt.
+const progressInterval = 200 * time.Millisecond
 
-// progress is how far an attempt is. The first progress is sent at once, what follows within progressEvery when that time is
-// over, and the last one with the report too.
-type progress struct {
+// progressState throttles the progress of an attempt. The first progress is sent at once, later
+// progress when progressInterval has passed, and the final progress also with the report.
+type progressState struct {
 	mu          sync.Mutex
 	done, total int64
-	known       bool        // the action has said something
+	known       bool        // the action has reported progress
 	unsent      bool        // done and total were not sent
 	reported    bool        // the attempt is over
 	pause       *time.Timer // until it ends nothing is sent; nil: there is none
 }
 
-// Advanced implements Reporter.
-func (x *inbound) HandleProgress(_ *Attempt, done, total int64) {
+// HandleProgress implements Reporter.
+func (x *inboundAttempt) HandleProgress(_ *Attempt, done, total int64) {
 	p := &x.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,12 +35,12 @@ func (x *inbound) HandleProgress(_ *Attempt, done, total int64) {
 	p.done, p.total, p.known, p.unsent = max(done, 0), max(total, 0), true, true
 	if p.pause == nil {
 		x.sendProgressLocked()
-		p.pause = time.AfterFunc(progressEvery, x.pauseOver)
+		p.pause = time.AfterFunc(progressInterval, x.pauseOver)
 	}
 }
 
-// pauseOver sends the progress that was made during the pause, and begins another; without such progress there is none.
-func (x *inbound) pauseOver() {
+// pauseOver sends the progress that was made during the pause, if any, and then pauses again.
+func (x *inboundAttempt) pauseOver() {
 	p := &x.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,19 +50,19 @@ func (x *inbound) pauseOver() {
 	}
 
 	x.sendProgressLocked()
-	p.pause.Reset(progressEvery)
+	p.pause.Reset(progressInterval)
 }
 
-func (x *inbound) sendProgressLocked() {
+func (x *inboundAttempt) sendProgressLocked() {
 	p := &x.progress
 	p.unsent = false
 	b := AppendLease(nil, x.Lease())
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(p.done)), uint64(p.total))
-	Send(x.stand.room, transport.ID(x.Origin()), KindProgress+x.stand.name, b)
+	sendOneWay(x.server.node, transport.ID(x.Origin()), KindProgress+x.server.name, b)
 }
 
 // endProgress returns the report of the attempt with its last progress. Nothing is sent any more.
-func (x *inbound) endProgress(rep wire.Report) wire.Report {
+func (x *inboundAttempt) endProgress(rep wire.Report) wire.Report {
 	p := &x.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -73,5 +73,5 @@ func (x *inbound) endProgress(rep wire.Report) wire.Report {
 	if !p.known {
 		return rep
 	}
-	return WithProgress(rep, p.done, p.total)
+	return withProgress(rep, p.done, p.total)
 }

@@ -16,43 +16,45 @@ import (
 	"github.com/distgear/distgear/internal/runs/journal"
 )
 
-// What may be done with a run, wherever it is.
+// The operations of Operate.
 const (
 	Cancel = proto.RunCancel
 	Adopt  = proto.RunAdopt
 	Unwind = proto.RunUnwind
 )
 
-// Terminate ends a run at once, without undoing anything; why is for people.
-func (d *Client) Terminate(ctx context.Context, id, why string) error {
+// Terminate ends a run at once, without undoing anything. why is shown to operators.
+func (c *Client) Terminate(ctx context.Context, id, why string) error {
 	if why == "" {
 		return fmt.Errorf("%w: say why run %s is terminated", fault.ErrInvalid, id)
 	}
-	if err := d.CheckWritable(ctx, id); err != nil {
+	if err := c.CheckWritable(ctx, id); err != nil {
 		return err
 	}
-	return d.Operate(ctx, id, proto.RunTerminate, why)
+	return c.Operate(ctx, id, proto.RunTerminate, why)
 }
 
-// Do does one of the above with a run; why is for people. It returns when the
-// ledger has taken that down. fault.ErrNoRun: it does not know the run.
-func (d *Client) Operate(ctx context.Context, id string, what uint64, why string) error {
-	return d.order(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: what, Val: []byte(why)})
+// Operate applies Cancel, Adopt or Unwind to a run, whichever node owns it. why is shown to
+// operators. Operate returns when the ledger has recorded the operation, or fault.ErrNoRun if the
+// ledger does not know the run.
+func (c *Client) Operate(ctx context.Context, id string, what uint64, why string) error {
+	return c.doAudited(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: what, Val: []byte(why)})
 }
 
-// Note has the ledger note that somebody did something with a run, which its journal or
-// another run tells besides.
-func (d *Client) AddNote(ctx context.Context, id, verb, text string) error {
-	return d.order(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunNote, Val: []byte(verb + "\x00" + text)})
+// AddNote records in the ledger that an operator did something with a run. The effect itself is in
+// the run's journal or in another run.
+func (c *Client) AddNote(ctx context.Context, id, verb, text string) error {
+	return c.doAudited(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunNote, Val: []byte(verb + "\x00" + text)})
 }
 
-// order asks for something to be done with a run, and says who asks.
-func (d *Client) order(ctx context.Context, id string, op proto.Op) error {
+// doAudited sends an operation on a run together with the caller's identity, and wakes Drain.
+func (c *Client) doAudited(ctx context.Context, id string, op proto.Op) error {
 	who := audit.Who(ctx)
 	op.Key, op.B, op.Val = []byte(id), uint64(len(who)), append([]byte(who), op.Val...)
-	_, err := d.ask(ctx, id, op, false)
+	_, err := c.do(ctx, id, op, false)
+
 	select {
-	case d.ordered <- struct{}{}:
+	case c.operated <- struct{}{}:
 	default:
 	}
 	return err
@@ -62,57 +64,61 @@ func (d *Client) order(ctx context.Context, id string, op proto.Op) error {
 const MaxSignal = 256 << 10
 
 // Signal sends a signal to a run.
-func (d *Client) Signal(ctx context.Context, id string, s journal.Signal) error {
+func (c *Client) Signal(ctx context.Context, id string, s journal.Signal) error {
 	if len(s.Value) > MaxSignal {
 		return fmt.Errorf("%w: signal %s has %d bytes encoded, %d are allowed: pass large data by reference", fault.ErrInvalid, s.Name, len(s.Value), MaxSignal)
 	}
 	if _, ok := s.Decision(); !ok && strings.HasPrefix(s.Name, "\x00") {
 		return fmt.Errorf("%w: a signal is not named %q", fault.ErrInvalid, s.Name)
 	}
-	return d.order(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Val: runlog.AppendSignal(nil, &runlog.Signal{Name: s.Name, Value: s.Value})})
+
+	return c.doAudited(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Val: runlog.AppendSignal(nil, &runlog.Signal{Name: s.Name, Value: s.Value})})
 }
 
-// Look is what the ledger has of a run.
-func (d *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
-	b, err := d.ask(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id)}, true)
+// Inspect returns what the ledger has of a run, with large values fetched.
+func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
+	b, err := c.do(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id)}, true)
 	if err != nil {
 		return runlog.View{}, err
 	}
+
 	v, err := runlog.ParseView(b)
 	if err == nil {
-		err = d.fetchView(ctx, &v)
+		err = c.fetchView(ctx, &v)
 	}
 	if node, _, ok := parseReport(v.Report); ok {
-		v.Node = node // that ended it
+		v.Node = node // the node that ended the run
 	}
 	return v, err
 }
 
-// List is a page of what the ledger has of runs, newest first, and the after of the page
-// that follows; empty: there is none.
-func (d *Client) List(ctx context.Context, after string) (page []proto.TaskState, next string, err error) {
-	p, err := d.page(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, After: after, Limit: listed})
+// List returns a page of runs, newest first. next is the argument after for the following page, or
+// empty if there is none.
+func (c *Client) List(ctx context.Context, after string) (page []proto.TaskState, next string, err error) {
+	p, err := c.queryPage(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, After: after, Limit: pageSize})
 	return p.Tasks, p.Next, err
 }
 
-// page asks the hub what it knows.
-func (d *Client) page(ctx context.Context, q ledger.Query) (proto.Page, error) {
-	if d.h.Room.Ledger.Alone() {
-		return d.h.Room.Ledger.Page(q), nil
+// queryPage returns one page of the answer to a query about the ledger.
+func (c *Client) queryPage(ctx context.Context, q ledger.Query) (proto.Page, error) {
+	if c.node.Ledger.Alone() {
+		return c.node.Ledger.Page(q), nil
 	}
 
-	in, err := d.h.Room.Inspect(ctx, q)
+	in, err := c.node.Inspect(ctx, q)
 	for i := range in.Page.Tasks {
 		in.Page.Tasks[i].ShiftTimes(in.Zero)
 	}
 	return in.Page, err
 }
 
-// listed is how many runs or schedules a page has at most.
-const listed = 1000
+// pageSize is how many runs or schedules a page has at most.
+const pageSize = 1000
 
-func (d *Client) ask(ctx context.Context, id string, op proto.Op, retry bool) ([]byte, error) {
-	a, err := d.obj.Do(ctx, op, retry)
+// do sends an operation on a run and returns the value of its answer. Its errors are those that
+// users see. For retry see ledger.Object.Do.
+func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) ([]byte, error) {
+	a, err := c.obj.Do(ctx, op, retry)
 	switch {
 	case errors.Is(err, ledger.ErrClosed):
 		return nil, fault.ErrLeft
@@ -127,6 +133,7 @@ func (d *Client) ask(ctx context.Context, id string, op proto.Op, retry bool) ([
 	case a.Code == machine.OK:
 		return a.Val, nil
 	}
+
 	why := taskqueue.ErrorFromNumber(a.Aux)
 	switch {
 	case errors.Is(why, taskqueue.ErrNoTask):

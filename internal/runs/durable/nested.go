@@ -18,33 +18,35 @@ type Outcome struct {
 	done   chan struct{}
 }
 
-// Ended implements Ender.
+// RunEnded implements OutcomeReceiver.
 func (o *Outcome) RunEnded(node string, r wire.Report) {
 	o.Node, o.Report = node, r
 	close(o.done)
 }
 
-// Through raises a run and waits for its end. When ctx ends the run is cancelled, and
-// its end is waited for all the same: so it is with a step of a plan.
-func (d *Client) RaiseAndWait(ctx context.Context, r *RunSpec) (*Outcome, error) {
+// RaiseAndWait raises a run and waits for its outcome. When ctx ends, it cancels the run and goes
+// on waiting, as a step of a plan must.
+func (c *Client) RaiseAndWait(ctx context.Context, r *RunSpec) (*Outcome, error) {
 	o := &Outcome{done: make(chan struct{})}
 	id := r.ID
-	if err := d.Raise(ctx, r, o); err != nil {
+	if err := c.Raise(ctx, r, o); err != nil {
 		return nil, err
 	}
+
 	select {
 	case <-o.done:
 		return o, nil
 	case <-ctx.Done():
 	}
-	if err := d.Operate(d.ctx, id, Cancel, ""); err != nil && !errors.Is(err, fault.ErrInvalid) { // it may have ended
+
+	if err := c.Operate(c.ctx, id, Cancel, ""); err != nil && !errors.Is(err, fault.ErrInvalid) { // it may have ended
 		return nil, err
 	}
 	<-o.done
 	return o, nil
 }
 
-// Mark gives the error of the report what the report says of it besides.
+// MarkError marks err as clean, never ran or permanent, according to the report.
 func (o *Outcome) MarkError(err error) error {
 	f := o.Report.Error
 	if err == nil || f == nil {
@@ -55,16 +57,17 @@ func (o *Outcome) MarkError(err error) error {
 	})
 }
 
-// Undo undoes the run of a step whose undo has that key and input: it is cancelled
-// unless it has ended, and then unwound (S16).
-func (d *Client) UndoRun(ctx context.Context, kind, key string, input []byte) error {
+// UndoRun undoes a run that is a step of a plan; key and input are those of the step's undo
+// command. It cancels the run unless it has ended, and then unwinds it.
+func (c *Client) UndoRun(ctx context.Context, kind, key string, input []byte) error {
 	u, err := wire.ParseUndo(input)
 	if err != nil {
 		return fmt.Errorf("%w: undo of %s: %w", fault.ErrInvalid, kind, err)
 	}
-	id, known := wire.DoKey(key), u.Outcome == wire.OK // it is known to have begun
+
+	id, known := wire.DoKey(key), u.Outcome == wire.OK // known: the run has certainly begun
 	for _, what := range []uint64{Cancel, Unwind} {
-		err := d.Operate(ctx, id, what, "")
+		err := c.Operate(ctx, id, what, "")
 		switch {
 		case errors.Is(err, fault.ErrNoRun) && !known:
 			return nil
@@ -72,8 +75,9 @@ func (d *Client) UndoRun(ctx context.Context, kind, key string, input []byte) er
 		case err != nil:
 			return err
 		}
+
 		o := &Outcome{done: make(chan struct{})}
-		if err := d.WatchOutcome(ctx, id, o); err != nil {
+		if err := c.WatchOutcome(ctx, id, o); err != nil {
 			return err
 		}
 		select {
@@ -82,7 +86,8 @@ func (d *Client) UndoRun(ctx context.Context, kind, key string, input []byte) er
 			return context.Cause(ctx)
 		}
 	}
-	v, err := d.Inspect(ctx, id)
+
+	v, err := c.Inspect(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,379 @@
+// Package durable is a node's side of durable runs. It raises them in the ledger, waits for their
+// outcomes, and owns the runs that the ledger leases to this node. See docs/adr/0007.
+//
+//	c := durable.New(durable.Config{Node: node, Runs: registry, Serve: serve, Now: hubTime})
+//	err := c.Raise(ctx, &durable.RunSpec{ID: "deploy-7", Kind: "deploy", Input: in}, future)
+//	c.OfferEvents([]string{"deploy"}) // serve is called for each run that is leased here
+//	err = c.Signal(ctx, "deploy-7", journal.Signal{Name: "go", Value: value})
+//
+// A run is a task of the executor ExecutorName, which users cannot name. The ledger keeps the run's
+// journal beside the task. A process that is alone has the same ledger in its memory.
+//
+// # Guarantees
+//
+// When Raise has returned nil, the run is in the ledger, once for its ID, and it will end. The
+// caller receives the outcome even if sessions are lost meanwhile.
+//
+// A node appends to a journal under its lease. If the run has another owner by then, the ledger
+// refuses the entry and the node stops driving the run. The node also stops as soon as its session
+// with the ledger is lost.
+//
+// # Failures
+//
+// If the context ends or the node leaves before the ledger has answered, Raise returns
+// fault.ErrUnknown. Raise the run again under the same ID.
+//
+// # Files
+//
+//   - client.go: the Client, its session, and the ledger's messages
+//   - raise.go: raising runs and watching for their outcomes
+//   - ownership.go: leased runs, and appending to their journals
+//   - callbacks.go: the queue on which the ledger's answers are passed on
+//   - nested.go: runs that are steps of a plan
+//   - operate.go, resume.go, fork.go: what operators do with runs
+//   - schedules.go: runs that are raised by the clock
+//   - values.go: values that are too large for the ledger
+//   - versions.go: passing runs between versions of a handler
+//   - drain.go: waiting for runs when a process that is alone leaves
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/record"
+)
+
+// ExecutorName is the name of the executor whose tasks are the durable runs.
+const ExecutorName = "distgear:events"
+
+const (
+	// maxOwnedRuns is how many runs a node owns at once. Runs that sleep or wait for a signal have
+	// no owner.
+	maxOwnedRuns = 10_000
+	// maxOwnedBytes is the approximate limit for the total size of their inputs.
+	maxOwnedBytes = 256 << 20
+	// retainMillis is how long the ledger keeps a run that has ended.
+	retainMillis = 86_400_000
+	// maxRetained is how many ended runs the ledger keeps.
+	maxRetained = 10_000
+)
+
+// Config is what a Client needs of its node. All fields are required.
+type Config struct {
+	Room *nodeapi.Node
+	Runs Runs
+	// Serve calls the handler of a run's event and waits for it. An error means that the handler
+	// never got the run, for example because a middleware refused it.
+	Serve func(c *runner.Context, l *Lease) error
+	// Now returns the hub's time.
+	Now func() time.Time
+}
+
+// Runs is the registry of the runs that the node has begun.
+type Runs interface {
+	DeliverSignal(id record.RunID, s journal.Signal) // a signal has arrived for the run
+	CancelRun(id record.RunID)                       // the run is to be cancelled
+	Supersede(id record.RunID)                       // this node no longer owns the run
+	HandOver(id record.RunID)                        // the run is to be released for another node
+}
+
+// Lease is a run that this node owns.
+type Lease struct {
+	journal.Lease
+
+	ID, Kind string
+	Input    []byte
+}
+
+// Client raises, owns and operates the durable runs of one node. It is safe for concurrent use.
+//
+// Watches outlive the session with the ledger: each new session sends them again, with the limits
+// and the offer. Leases do not: when the session is lost, all owned runs are superseded.
+//
+// A hub's outputs arrive on the goroutine of the ledger's client, which must not block. So handlers
+// and transfers of large values run on the node's pool, and outcomes and the answers to appends go
+// through the callback queue. An in-process ledger delivers outputs on the goroutine that sends an
+// operation; see dispatch.
+//
+// mu and ownedRun.mu are never held together. Neither is held during calls of Config.Runs.
+type Client struct {
+	cfg    Config
+	node   *nodeapi.Node
+	obj    *ledger.Object
+	ctx    context.Context // until the node has left
+	cancel context.CancelCauseFunc
+
+	mu           sync.Mutex
+	session      machine.Session // in which it is open; 0: none
+	opening      bool
+	leftErr      error                  // set when the node has left
+	watches      map[string][]*runWatch // by run ID
+	kinds        []string               // the events that this node handles
+	isWorker     bool                   // counted by ledger.Client.AddWorkers
+	leaving      bool
+	leases       map[uint64]*ownedRun // by task number
+	passed       passedRuns
+	retriedKinds []string // kinds at the last retryParked
+
+	callbacks callbackQueue
+	cache     valueCache
+
+	schedulesEnded atomic.Bool   // see endSchedules
+	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits
+	leasesTaken    atomic.Uint64 // how many leases this node has received
+}
+
+// New returns the client of a node. It does no I/O.
+func New(cfg Config) *Client {
+	c := &Client{cfg: cfg, node: cfg.Room, watches: map[string][]*runWatch{}, leases: map[uint64]*ownedRun{}, operated: make(chan struct{}, 1)}
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c.callbacks.pool = c.node.Pool
+	c.obj = c.node.Ledger.Object(proto.KindExecutor, ExecutorName, 0, c)
+
+	c.node.AddListener((*nodeListener)(c))
+	c.node.Value(clientKey{}, func() any { return c })
+	return c
+}
+
+type clientKey struct{}
+
+// ClientOf returns the client that New made for a node, or nil.
+func ClientOf(node *nodeapi.Node) *Client {
+	c, _ := node.Value(clientKey{}, func() any { return (*Client)(nil) }).(*Client)
+	return c
+}
+
+// Serve calls the handler of a run under a lease that does not come from the ledger.
+func (c *Client) Serve(ctx *runner.Context, l *Lease) error { return c.cfg.Serve(ctx, l) }
+
+// pump sees to it that there is a session if one is needed. It is called with mu
+// held, and tells whether there is.
+func (c *Client) pump() bool {
+	if c.session == 0 && !c.opening && c.leftErr == nil && len(c.watches)+len(c.kinds) > 0 {
+		c.opening = true
+		c.node.Pool.Go((*opener)(c))
+	}
+	return c.session != 0
+}
+
+// opener opens the executor in the session there is, or waits for one.
+type opener Client
+
+// Run implements runner.Task.
+func (o *opener) Run() {
+	c := (*Client)(o)
+	of, err := c.obj.Open(c.ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.opening = false
+	if now, ok := c.node.Ledger.Session(); err == nil && (!ok || now != of) { // lost, and Lost may have been told before
+		c.pump()
+		return
+	}
+	if err != nil {
+		c.handleOpenError(err)
+		return
+	}
+	c.session = of
+	_ = c.say(nil, &proto.Op{Verb: proto.VerbExecutorConfigure, Val: taskqueue.AppendLimits(nil, &taskqueue.Limits{Retain: retainMillis, MaxRetained: maxRetained})}) // without the session it is told in the next
+	c.sendOffer()
+	c.retryParked()
+	for _, rs := range c.watches {
+		for _, r := range rs {
+			r.send()
+		}
+	}
+}
+
+// handleOpenError ends all watches because the executor cannot be opened, and tries again in a
+// second. It is called with mu held.
+func (c *Client) handleOpenError(err error) {
+	if c.leftErr != nil || errors.Is(err, ledger.ErrClosed) {
+		return // nodeListener.Left ends the watches
+	}
+
+	c.node.Logger.Error("durable events cannot be raised or handled; it is tried again", "err", err)
+	for _, watches := range c.watches {
+		for _, w := range watches {
+			if w.state != watchEnded {
+				w.endLocally(fault.NeverRan(fmt.Errorf("%w: the ledger does not take durable events: %w", fault.ErrInvalid, err), 0))
+			}
+		}
+	}
+	clear(c.watches)
+
+	time.AfterFunc(time.Second, func() {
+		c.mu.Lock()
+		c.pump()
+		c.mu.Unlock()
+	})
+}
+
+// say sends an operation in the session of now; the error is also that there is
+// none.
+func (c *Client) say(r ledger.Receiver, op *proto.Op) error {
+	if c.session == 0 {
+		return ledger.ErrLost
+	}
+	_, err := c.obj.Start(c.session, r, *op)
+	return err
+}
+
+// Lost implements ledger.Sink.
+func (c *Client) Lost() {
+	c.mu.Lock()
+	c.session = 0
+	for _, rs := range c.watches {
+		for _, r := range rs {
+			r.sent = false
+		}
+	}
+	lost := c.leases
+	c.leases = map[uint64]*ownedRun{}
+	c.pump()
+	c.mu.Unlock()
+	for _, a := range lost {
+		a.supersede()
+	}
+}
+
+// Event implements ledger.Sink.
+func (c *Client) Event(o *proto.Output) {
+	if o.Code == machine.Message {
+		c.dispatch(o, c.handleMessage)
+	}
+}
+
+// dispatch calls handle with an output of the ledger. An in-process ledger delivers outputs on the
+// sender's goroutine, which may hold mu; they are copied and handled on the callback queue.
+func (c *Client) dispatch(o *proto.Output, handle func(*proto.Output)) {
+	if !c.node.Ledger.Alone() {
+		handle(o)
+		return
+
+	}
+	copied := *o
+	c.callbacks.push(func() { handle(&copied) })
+}
+
+func (c *Client) handleMessage(o *proto.Output) {
+	var err error
+	switch taskqueue.Code(o.Aux) {
+	case taskqueue.StartTask:
+		err = c.handleLease(o)
+	case taskqueue.StopTask:
+		err = c.handleStop(o)
+	case taskqueue.TaskFinished:
+		err = c.handleFinished(o)
+	case taskqueue.AskNextTime:
+		err = c.next(o.Val)
+	case proto.AuxRunSignal:
+		err = c.handleSignal(o)
+	}
+	if err != nil {
+		c.node.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", ExecutorName, "err", err)
+	}
+}
+
+// handleSignal passes a signal to the owned run that it is for.
+func (c *Client) handleSignal(o *proto.Output) error {
+	s, err := runlog.ParseSignal(o.Val)
+	c.mu.Lock()
+	r := c.leases[o.Num]
+	c.mu.Unlock()
+
+	if err == nil && r != nil {
+		r.signal(journal.Signal{Number: s.Number, Name: s.Name, Value: append([]byte(nil), s.Value...)})
+	}
+	return err
+}
+
+// handleStop cancels the owned runs that the ledger names.
+func (c *Client) handleStop(o *proto.Output) error {
+	ls, err := taskqueue.ParseLeases(o.Val)
+	for _, l := range ls {
+		c.mu.Lock()
+		r := c.leases[l.Number]
+		c.mu.Unlock()
+		if r != nil && r.lease == l {
+			r.cancel()
+		}
+	}
+	return err
+}
+
+// nodeListener is the Client as a nodeapi.Listener.
+type nodeListener Client
+
+// Changed implements nodeapi.Listener.
+func (l *nodeListener) Changed() {}
+
+// Leaving implements nodeapi.Listener. It hands the owned runs over to other nodes. A node that is
+// alone finishes them instead: see Drain.
+func (l *nodeListener) Leaving() {
+	c := (*Client)(l)
+	if c.node.Ledger.Alone() {
+		c.endSchedules()
+		return
+	}
+
+	c.mu.Lock()
+	c.leaving = true
+	c.kinds = nil
+	c.sendOffer()
+	all := c.ownedRuns()
+	c.mu.Unlock()
+
+	for _, r := range all {
+		c.node.Pool.Go((*handOverTask)(r))
+	}
+}
+
+// Left implements nodeapi.Listener. It ends all watches and supersedes all owned runs.
+func (l *nodeListener) Left() {
+	c := (*Client)(l)
+	c.mu.Lock()
+	c.leftErr = fault.ErrLeft
+	for _, watches := range c.watches {
+		for _, w := range watches {
+			w.endLocally(fault.NeverRan(fault.ErrLeft, 0))
+		}
+	}
+	clear(c.watches)
+
+	all := c.ownedRuns()
+	clear(c.leases)
+	if c.isWorker {
+		c.isWorker = false
+		c.node.Ledger.AddWorkers(-1)
+	}
+	c.mu.Unlock()
+
+	c.cancel(fault.ErrLeft)
+	for _, r := range all {
+		r.supersede()
+	}
+}
+
+// ownedRuns returns the runs that this node owns. It is called with mu held.
+func (c *Client) ownedRuns() []*ownedRun {
+	all := make([]*ownedRun, 0, len(c.leases))
+	for _, r := range c.leases {
+		all = append(all, r)
+	}
+	return all
+}

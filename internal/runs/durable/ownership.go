@@ -1,0 +1,438 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/record"
+)
+
+// OfferEvents sets the events whose runs the ledger may lease to this node.
+func (c *Client) OfferEvents(kinds []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leaving || c.leftErr != nil || slices.Equal(kinds, c.kinds) {
+		return
+	}
+
+	c.kinds = slices.Clone(kinds)
+	if !c.isWorker && len(kinds) > 0 { // so that the hub notices a dead owner soon
+		c.isWorker = true
+		c.node.Ledger.AddWorkers(+1)
+	}
+
+	if c.pump() {
+		c.sendOffer()
+		c.retryParked()
+	}
+}
+
+// sendOffer sends the ledger the events that this node takes now. It is called with mu held.
+func (c *Client) sendOffer() {
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: maxOwnedRuns, Bytes: maxOwnedBytes}
+	if c.leaving { // matches no event; the node keeps its leases until it releases them
+		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
+	}
+	if len(o.Kinds) > 0 {
+		_ = c.say(nil, &proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)}) // the next session sends it again
+	}
+}
+
+// ownedRun is a run that is leased to this node. It is the journal.Journal of the run's handler.
+//
+//  1. handleLease makes it and starts Run on the node's pool.
+//  2. Run fetches large values and calls the handler.
+//  3. The handler appends entries. They reach the ledger in order: while a large one is being
+//     stored, later ones wait in unsent.
+//  4. An entry with a Release ends, suspends or parks the run. If the handler appends none, Run
+//     does. The client forgets the run when the ledger has confirmed that entry.
+//
+// At any step the run may be superseded, because the session is lost or the ledger has leased the
+// run again. No entry is sent after that.
+type ownedRun struct {
+	runner.Context
+
+	client  *Client
+	session machine.Session // in which the run was leased
+	lease   taskqueue.Lease
+	id      record.RunID
+	granted Lease // what the handler gets
+
+	mu          sync.Mutex
+	begun       bool // the handler has appended an entry
+	released    bool // the last entry was appended
+	superseded  bool // this node no longer owns the run
+	journalSize int  // at the hub, in bytes
+
+	// cancelled is set if the run was cancelled under this lease. The handler may release the run
+	// before it learns of that.
+	cancelled bool
+
+	storing bool            // a storeEntriesTask runs
+	unsent  []*pendingEntry // the entries that it has yet to send
+
+	inbox inbox
+}
+
+// inbox holds back the ledger's messages to a run until the run has begun and can be found by its
+// ID. Later messages are delivered at once, with mu held to keep their order.
+type inbox struct {
+	mu    sync.Mutex
+	begun bool
+	early []func()
+}
+
+func (b *inbox) deliver(message func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.begun {
+		message()
+	} else {
+		b.early = append(b.early, message)
+	}
+}
+
+// open delivers the messages that were held back.
+func (b *inbox) open() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.begun = true
+	for _, message := range b.early {
+		message()
+	}
+	b.early = nil
+}
+
+// handleLease starts a run that the ledger has leased to this node.
+func (c *Client) handleLease(o *proto.Output) error {
+	grant, err := taskqueue.ParseGrant(o.Num, append([]byte(nil), o.Val...))
+	if err != nil {
+		return err
+	}
+	var l runlog.Lease
+	if len(o.Key) > 0 { // else a schedule has raised it, and nobody has begun it
+		if l, err = runlog.ParseLease(append([]byte(nil), o.Key...)); err != nil {
+			return err
+		}
+	}
+
+	r := &ownedRun{client: c, lease: grant.Lease, id: record.RunID(grant.ID)}
+	for _, u := range l.Units {
+		r.journalSize += runlog.Recorded(len(u))
+	}
+	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Lease: journal.Lease{
+		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
+		OnBegun: r.inbox.open,
+	}}
+	for _, s := range l.Signals {
+		r.granted.Signals = append(r.granted.Signals, journal.Signal(s))
+	}
+
+	held := c.node.Hold() // before the run is in leases: Drain checks both
+	c.mu.Lock()
+	r.session = c.session
+	old := c.leases[grant.Number]
+	c.leases[grant.Number] = r
+	c.leasesTaken.Add(1)
+	leaving := c.leaving
+	c.mu.Unlock()
+
+	if old != nil { // the ledger has revoked the earlier lease
+		old.supersede()
+	}
+
+	if leaving || !held {
+		r.giveBack()
+		if held {
+			c.node.Release()
+		}
+		return nil
+	}
+	c.node.Pool.Go(r)
+	return nil
+}
+
+// localTime converts a time of the hub's clock to this node's. Zero stays zero.
+func (c *Client) localTime(at time.Time) time.Time {
+	if at.IsZero() {
+		return at
+	}
+	return time.Now().Add(at.Sub(c.cfg.Now()))
+}
+
+// Run implements runner.Task. It calls the handler, and releases the run if the handler does not.
+func (r *ownedRun) Run() {
+	defer r.client.node.Release()
+	r.CommandKey = r.granted.ID
+	if err := r.granted.fetchValues(r.client); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {
+		r.park(err.Error())
+		return
+	} else if err != nil {
+		r.giveBack()
+		return
+	}
+
+	returned := false
+	defer func() {
+		if open, _ := r.status(); !returned && open { // a middleware has panicked or ended this goroutine
+			r.append(journal.Entry{Release: &journal.Release{Reason: journal.Panicked, Text: fault.Recovered(recover(), debug.Stack()).Error()}}, func(error) {})
+		}
+	}()
+	err := r.client.cfg.Serve(&r.Context, &r.granted)
+	returned = true
+
+	switch open, begun := r.status(); {
+	case !open:
+	case errors.Is(err, fault.ErrSuspended), errors.Is(err, fault.ErrLeft), errors.Is(err, fault.ErrNoNode):
+		r.giveBack()
+	case err == nil:
+		r.park("its handler, or what is wrapped around it, returned without ending the run")
+	case begun || len(r.granted.Units) > 0:
+		r.park(fmt.Sprintf("its handler was refused: %v", err))
+	default:
+		rep := fault.Report(err)
+		r.append(journal.Entry{Release: &journal.Release{Reason: journal.Finished, State: string(record.Failed), Report: rep}}, func(error) {})
+	}
+}
+
+// status reports whether this node has yet to release the run, and whether the handler has begun.
+func (r *ownedRun) status() (open, begun bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.released && !r.superseded, r.begun
+}
+
+// giveBack releases the run so that any node, this one too, can continue it at once.
+func (r *ownedRun) giveBack() {
+	r.append(journal.Entry{Release: &journal.Release{Reason: journal.Suspended}}, func(error) {})
+}
+
+// park releases the run until an operator decides how it goes on.
+func (r *ownedRun) park(text string) {
+	r.append(journal.Entry{Release: &journal.Release{Reason: journal.Parked, Text: text}}, func(error) {})
+}
+
+// supersede stops the run here, because this node no longer owns it.
+func (r *ownedRun) supersede() {
+	r.mu.Lock()
+	already := r.superseded
+	r.superseded = true
+	r.mu.Unlock()
+
+	if !already {
+		r.client.cfg.Runs.Supersede(r.id)
+		r.Context.Cancel(context.Canceled)
+	}
+}
+
+// cancel passes the ledger's request to cancel the run to its handler.
+func (r *ownedRun) cancel() {
+	r.mu.Lock()
+	r.cancelled = true
+	r.mu.Unlock()
+	r.inbox.deliver(func() { r.client.cfg.Runs.CancelRun(r.id) })
+}
+
+func (r *ownedRun) signal(s journal.Signal) {
+	r.inbox.deliver(func() { r.client.cfg.Runs.DeliverSignal(r.id, s) })
+}
+
+// retryCancelled retries a run that was cancelled under this lease and parked all the same. The
+// next owner knows from the start that it must undo the run. The ledger reports the cancellation
+// before it confirms that the run is parked.
+func (r *ownedRun) retryCancelled() {
+	r.mu.Lock()
+	again := r.cancelled && !r.granted.Cancelled
+
+	r.mu.Unlock()
+	if again {
+		_, _ = r.client.obj.Start(r.session, nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(r.granted.ID)}) // refused if it is not parked
+	}
+}
+
+// handOverTask releases a run because its node leaves.
+type handOverTask ownedRun
+
+// Run implements runner.Task.
+func (r *handOverTask) Run() { r.client.cfg.Runs.HandOver(r.id) }
+
+// Append implements journal.Journal.
+func (r *ownedRun) Append(e journal.Entry, then func(error)) {
+	r.mu.Lock()
+	r.begun = true
+	r.mu.Unlock()
+	r.append(e, then)
+}
+
+// append sends an entry, or queues it if large values must be stored first. then is called with
+// the result, on the callback queue.
+func (r *ownedRun) append(e journal.Entry, then func(error)) {
+	if release := e.Release; release != nil && release.Reason == journal.Parked && release.OtherVersion && r.client.passOn(r) {
+		e.Release = &journal.Release{Reason: journal.Suspended}
+	}
+
+	x := pendingEntry{Entry: e, then: then}
+	r.mu.Lock()
+	r.journalSize += runlog.Recorded(len(e.Unit))
+	if release := e.Release; release != nil {
+		r.released = true
+		if release.Summary != nil && (isNested(string(r.id)) || !runlog.Keeps(r.journalSize+len(r.granted.Input))) {
+			x.summary = release.Summary()
+		}
+	}
+
+	if r.storing || x.isLarge() && r.client.node.Ledger.ValueStore() != nil {
+		queued := x // a copy, so that x stays on the stack in the common case
+		r.unsent = append(r.unsent, &queued)
+		start := !r.storing
+		r.storing = true
+		r.mu.Unlock()
+		if start {
+			r.client.node.Pool.Go((*storeEntriesTask)(r))
+		}
+		return
+	}
+	r.mu.Unlock()
+
+	r.send(&x)
+}
+
+// isNested reports whether a run is a step of a plan, which may be undone.
+func isNested(id string) bool { return strings.Contains(id, "/") }
+
+// send sends an entry whose large values are stored.
+func (r *ownedRun) send(e *pendingEntry) {
+	c, then := r.client, e.then
+	x := runlog.Entry{Lease: r.lease, Unit: e.Unit, Took: e.TakenSignals, Summary: e.summary, Stuck: e.StuckStep}
+	r.mu.Lock()
+	superseded := r.superseded
+	if e.Release != nil {
+		r.encodeRelease(&x, e.Release)
+	}
+	r.mu.Unlock()
+
+	err := ledger.ErrLost
+	if !superseded {
+		op := proto.Op{Verb: proto.VerbRunAppend, Val: runlog.AppendEntry(nil, &x)}
+		releases := e.Release != nil
+		parks := releases && (e.Release.Reason == journal.Parked || e.Release.Reason == journal.Panicked)
+		_, err = c.obj.Start(r.session, &appendAnswer{r, then, releases, parks}, op)
+	}
+	if err == nil {
+		return
+	}
+
+	c.callbacks.push(func() { then(err) })
+	switch {
+	case errors.Is(err, ledger.ErrTooLarge):
+		text := fmt.Sprintf("one entry of its journal is too large for the ledger: %d bytes, and an error of %d", len(x.Unit), len(x.Report))
+		c.node.Logger.Error("a durable run is parked", "run", r.id, "why", text)
+		c.callbacks.push(func() { r.park(text) })
+	case errors.Is(err, ledger.ErrOverloaded):
+		_, _ = c.obj.Start(r.session, nil, proto.Op{Verb: proto.VerbLeaseReturn, Val: taskqueue.AppendLease(nil, r.lease)})
+	}
+}
+
+// encodeRelease sets the fields of x that say how the run is released.
+func (r *ownedRun) encodeRelease(x *runlog.Entry, release *journal.Release) {
+	x.Text = release.Text
+	switch release.Reason {
+	case journal.Finished:
+		x.Why, x.Outcome = runlog.Ended, taskqueue.Outcome(release.Report.Outcome)
+		x.Report = appendReport(nil, r.client.node.Name, &release.Report)
+		x.Keep = isNested(string(r.id))
+		if s := record.RunState(release.State); s == record.RolledBack || s == record.Cancelled { // other states follow from the outcome
+			x.State = release.State
+		}
+
+	case journal.Suspended:
+		x.Why, x.Signals = runlog.Suspended, release.Signals
+		until := release.Until
+		if at, ok := r.Deadline(); ok && (!until.IsZero() || len(release.Signals) > 0) && (until.IsZero() || at.Before(until)) {
+			until = at
+		}
+		if !until.IsZero() {
+			x.In = max(span.Millis(until.Sub(r.client.cfg.Now())), 1)
+		}
+
+	case journal.Parked:
+		x.Why = runlog.Parked
+	case journal.Panicked:
+		x.Why = runlog.Panicked
+	}
+}
+
+// appendAnswer receives the ledger's answer to a journal entry.
+type appendAnswer struct {
+	run  *ownedRun
+	then func(error)
+
+	releases bool // the entry is the last one of the lease
+	parks    bool // it may park the run
+}
+
+var errStale = errors.New("the run has another owner")
+
+// Output implements ledger.Receiver.
+func (w *appendAnswer) Output(o *proto.Output) bool {
+	r, c := w.run, w.run.client
+	if o.Code == machine.OK && !w.releases {
+		c.callbacks.push(func() { w.then(nil) })
+		return true
+	}
+
+	var err error
+	switch o.Code {
+	case machine.OK:
+	case machine.Refused:
+		err = taskqueue.ErrorFromNumber(o.Aux)
+	default:
+		err = errStale
+	}
+	c.callbacks.push(func() { w.then(err) })
+
+	if why := err; o.Code == machine.Refused {
+		c.callbacks.push(func() { r.park(fmt.Sprintf("the ledger refused an entry of its journal: %v", why)) })
+		return true
+	}
+	if err == nil && w.parks {
+		c.callbacks.push(r.retryCancelled)
+	}
+
+	forget := func() {
+		c.mu.Lock()
+		if c.leases[r.lease.Number] == r {
+			delete(c.leases, r.lease.Number)
+		}
+		c.mu.Unlock()
+		if err != nil {
+			c.callbacks.push(r.supersede)
+		}
+	}
+	if c.node.Ledger.Alone() { // this goroutine may hold mu: see dispatch
+		c.callbacks.push(forget)
+	} else {
+		forget()
+	}
+	return true
+}
+
+// Lost implements ledger.Receiver.
+func (w *appendAnswer) Lost() { w.run.client.callbacks.push(func() { w.then(ledger.ErrLost) }) }

@@ -1,0 +1,245 @@
+package durable
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+const (
+	// maxInline is the size in bytes of the largest input, result or journal entry that the ledger
+	// keeps itself. Larger values go to the broker's object store, and the ledger keeps a
+	// reference; the hub deletes values that no run refers to. A process that is alone has no
+	// object store and needs none.
+	maxInline = 64 << 10
+	// storeTimeout limits the time to store or fetch a large value.
+	storeTimeout = 2 * time.Minute
+	// maxCachedBytes limits the size of the valueCache.
+	maxCachedBytes = 16 << 20
+)
+
+// MaxResult returns how large the result of a run may be, in bytes. In a process that is alone the
+// result must fit into the journal, with some bytes around it.
+func (c *Client) MaxResult() int {
+	if c.node.Ledger.ValueStore() == nil {
+		return runlog.MaxJournal - 1<<10
+	}
+	return broker.MaxObject
+}
+
+// storeIfLarge stores a large value of a run and returns a reference, which is the same for equal
+// values. It returns a small value as it is.
+func (c *Client) storeIfLarge(ctx context.Context, id string, val []byte) ([]byte, error) {
+	s := c.node.Ledger.ValueStore()
+	if len(val) <= maxInline || s == nil {
+		return val, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	sum := sha256.Sum256(val)
+	ref := wire.Ref{Name: wire.TaskObject(ExecutorName, id, hex.EncodeToString(sum[:16])), Size: uint64(len(val))}
+	if err := s.Put(ctx, ref.Name, val); err != nil {
+		return nil, fmt.Errorf("storing %d bytes of run %s: %w", len(val), id, err)
+	}
+	return wire.AppendRef(nil, ref), nil
+}
+
+// valueCache holds recently fetched values by name. It is emptied when it is full.
+type valueCache struct {
+	mu   sync.Mutex
+	vals map[string][]byte
+	size int
+}
+
+// fetchValue returns the value that val refers to, or val itself if it is no reference.
+func (c *Client) fetchValue(ctx context.Context, val []byte) ([]byte, error) {
+	s := c.node.Ledger.ValueStore()
+	if len(val) > maxInline || s == nil {
+		return val, nil
+	}
+	ref, ok := wire.ParseRef(string(val))
+	if !ok {
+		return val, nil
+	}
+
+	f := &c.cache
+	f.mu.Lock()
+	b := f.vals[ref.Name]
+	f.mu.Unlock()
+	if b != nil {
+		return b, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	b, err := s.Get(ctx, ref.Name)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("fetching %d bytes of a run: %w", ref.Size, err)
+	case uint64(len(b)) != ref.Size:
+		return nil, fmt.Errorf("%w: %d bytes of a run were stored, %d are there", fault.ErrInvalid, ref.Size, len(b))
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.size += len(b); f.size > maxCachedBytes || f.vals == nil {
+		f.vals, f.size = map[string][]byte{}, len(b)
+	}
+	f.vals[ref.Name] = b
+	return b, nil
+}
+
+// fetchUnits replaces references among a journal's units by their values.
+func (c *Client) fetchUnits(ctx context.Context, units [][]byte) error {
+	for i, u := range units {
+		ref := journal.ReferredTo(u)
+		if ref == nil {
+			continue
+		}
+		b, err := c.fetchValue(ctx, ref)
+		if err != nil {
+			return err
+		}
+		units[i] = b
+	}
+	return nil
+}
+
+// fetchView replaces the references in a view by their values.
+func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
+	if v.Input, err = c.fetchValue(ctx, v.Input); err != nil {
+		return err
+	}
+	if v.Summary, err = c.fetchValue(ctx, v.Summary); err != nil {
+		return err
+	}
+
+	units, bad := runlog.Units(v.Journal)
+	if bad != nil {
+		return nil //nolint:nilerr // the reader of the journal reports it
+	}
+	if err = c.fetchUnits(ctx, units); err != nil {
+		return err
+	}
+
+	v.Journal = nil
+	for _, u := range units {
+		v.Journal = machine.AppendBytes(v.Journal, u)
+	}
+	return nil
+}
+
+// fetchValues replaces the references in the lease by their values.
+func (l *Lease) fetchValues(c *Client) (err error) {
+	if l.Input, err = c.fetchValue(c.ctx, l.Input); err != nil {
+		return err
+	}
+	return c.fetchUnits(c.ctx, l.Units)
+}
+
+// fetchResultTask fetches the large result of a run and passes the outcome to its receiver.
+type fetchResultTask struct {
+	client   *Client
+	id       string
+	receiver OutcomeReceiver
+	node     string
+	rep      wire.Report
+}
+
+// Run implements runner.Task.
+func (t *fetchResultTask) Run() {
+	b, err := t.client.fetchValue(t.client.ctx, t.rep.Payload)
+	if t.rep.Payload = b; err != nil {
+		t.rep = fault.Report(fmt.Errorf("run %s is ok, but its result cannot be had: %w", t.id, err))
+	}
+	t.receiver.RunEnded(t.node, t.rep)
+}
+
+// pendingEntry is a journal entry that has not been sent yet.
+type pendingEntry struct {
+	journal.Entry
+	then    func(error)
+	summary []byte
+}
+
+func (e *pendingEntry) isLarge() bool {
+	g := e.Release
+	return len(e.Unit) > maxInline || g != nil && (len(g.Report.Payload) > maxInline || len(e.summary) > maxInline)
+}
+
+// storeLargeValues stores the large values of the entry and replaces them by references.
+func (e *pendingEntry) storeLargeValues(c *Client, id string) error {
+	if len(e.Unit) > maxInline {
+		ref, err := c.storeIfLarge(c.ctx, id, e.Unit)
+		if err != nil {
+			return err
+		}
+		e.Unit = journal.ReferTo(e.Unit, ref)
+	}
+	if e.Release == nil {
+		return nil
+	}
+
+	g := *e.Release
+	e.Release = &g
+	var err error
+	if g.Report.Payload, err = c.storeIfLarge(c.ctx, id, g.Report.Payload); err != nil {
+		return err
+	}
+	e.summary, err = c.storeIfLarge(c.ctx, id, e.summary)
+	return err
+}
+
+// storeEntriesTask stores and sends the entries of ownedRun.unsent, in order.
+type storeEntriesTask ownedRun
+
+// Run implements runner.Task.
+func (s *storeEntriesTask) Run() {
+	r := (*ownedRun)(s)
+	for {
+		r.mu.Lock()
+		if len(r.unsent) == 0 {
+			r.storing = false
+			r.mu.Unlock()
+			return
+		}
+		e := r.unsent[0]
+		r.unsent = r.unsent[1:]
+		superseded := r.superseded
+		r.mu.Unlock()
+
+		if e.isLarge() && !superseded {
+			if err := e.storeLargeValues(r.client, string(r.id)); err != nil {
+				s.fail(e, err)
+				continue
+			}
+		}
+		r.send(e)
+	}
+}
+
+// fail fails an entry and all that wait behind it, and parks the run.
+func (s *storeEntriesTask) fail(e *pendingEntry, err error) {
+	r := (*ownedRun)(s)
+	r.mu.Lock()
+	all := append([]*pendingEntry{e}, r.unsent...)
+	r.unsent = nil
+	r.mu.Unlock()
+
+	r.client.node.Logger.Error("a durable run is parked", "run", r.id, "why", err)
+	for _, e := range all {
+		r.client.callbacks.push(func() { e.then(err) })
+	}
+	r.client.callbacks.push(func() { r.park(err.Error() + ": adopt the run when the store can be reached") })
+}

@@ -1,0 +1,274 @@
+package tasks
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/transport"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// workerServer offers this node's workers of one executor to the FastQueues of other nodes.
+//
+// A queue polls for the offers and sends each attempt as a command, whose reply is the report. An
+// attempt that cannot be parsed is refused; one for a worker that is gone is given back. Attempts
+// end with the node that sent them: when its session is over, waiting ones are dropped and running
+// ones cancelled.
+//
+// The handlers run on the transport's goroutine and must not block. mu comes before Worker.mu.
+type workerServer struct {
+	node *nodeapi.Node
+	name string
+
+	mu         sync.Mutex
+	workers    map[uint64]*Worker   // by number
+	live       map[uint64]bool      // the lives of the members at the last change
+	lastNumber uint64               // of a worker
+	version    uint64               // of the offers
+	polls      []*transport.Inbound // to be answered when the offers change
+
+	fetching map[*inboundAttempt]bool // attempts whose inputs are being fetched
+}
+
+type workerServerKey string
+
+func workerServerOf(node *nodeapi.Node, name string) *workerServer {
+	return node.Value(workerServerKey(name), func() any {
+		s := &workerServer{node: node, name: name, workers: map[uint64]*Worker{}, version: 1, fetching: map[*inboundAttempt]bool{}}
+		s.live = s.liveNodes()
+		node.SetRawHandler(KindOffer+name, s.handlePoll)
+		node.SetRawHandler(KindRecall+name, s.handleRecall)
+		node.SetRawHandler("_task", refuseAttempt) // the fallback, for workers that are gone
+		node.AddListener(s)
+		return s
+	}).(*workerServer) //nolint:forcetypeassert // it is ours
+}
+
+// refuseAttempt gives an attempt back because its worker is gone.
+func refuseAttempt(in *transport.Inbound) {
+	in.Reply(givenBackReport())
+	in.Free()
+}
+
+// OfferWorker offers a worker of an executor to the queues of other nodes, until leave is called.
+// It does nothing on a node that is alone.
+func OfferWorker(node *nodeapi.Node, executor string, w *Worker) (leave func()) {
+	if node.Links == nil {
+		return func() {}
+	}
+	return workerServerOf(node, executor).addWorker(w)
+}
+
+func (s *workerServer) addWorker(w *Worker) (leave func()) {
+	kinds := w.Offer().Kinds
+	s.mu.Lock()
+	s.lastNumber++
+	number := s.lastNumber
+	s.workers[number] = w
+	s.mu.Unlock()
+
+	for _, kind := range kinds {
+		s.node.SetRawHandler(TaskPrefix(s.name, number)+kind, s.attemptHandler(w, kind))
+	}
+	stop := w.OnOfferChange(s.offersChanged)
+	s.offersChanged()
+	if s.node.Offer(MemberKind(s.name), true) {
+		s.node.AnnounceKinds()
+	}
+
+	return func() {
+		stop()
+		s.mu.Lock()
+		delete(s.workers, number)
+		s.mu.Unlock()
+		s.offersChanged()
+
+		for _, kind := range kinds {
+			s.node.SetRawHandler(TaskPrefix(s.name, number)+kind, nil)
+		}
+		if s.node.Offer(MemberKind(s.name), false) {
+			s.node.AnnounceKinds()
+		}
+	}
+}
+
+// attemptHandler returns the handler that enqueues the attempts of one action at a worker.
+func (s *workerServer) attemptHandler(w *Worker, kind string) func(*transport.Inbound) {
+	return func(in *transport.Inbound) {
+		l, input, err := ParseLease(in.Input)
+		if err != nil {
+			in.Reply(fault.NeverRan(fault.Useless(fmt.Errorf("%w: lease of a task: %w", fault.ErrInvalid, err)), 0))
+			in.Free()
+			return
+		}
+
+		x := &inboundAttempt{in: in, server: s}
+		x.Attempt = Attempt{
+			Context: in.Context, Kind: kind, Number: max(in.Attempt, 1), Timeout: in.Command.Run, From: in.FromName(), Input: input, Reporter: x,
+		}
+		x.SetLease(uint64(in.From()), l)
+		x.CommandKey = in.Key
+
+		if ref, ok := parseRef(input); ok {
+			s.fetchAndEnqueue(w, x, ref)
+		} else if !w.Enqueue(&x.Attempt) {
+			refuseAttempt(in)
+		}
+	}
+}
+
+// inboundAttempt is an attempt that the queue of another node has sent.
+type inboundAttempt struct {
+	Attempt
+
+	in       *transport.Inbound
+	server   *workerServer
+	progress progressState
+}
+
+// HandleReport implements Reporter.
+func (x *inboundAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
+	if rep.Outcome == wire.OK && len(rep.Payload) > wire.MaxPayload {
+		x.server.node.Hold() // cannot fail: the reporting slot holds the node
+		x.server.node.Pool.Go(&inboundStore{x, rep.Payload})
+		return
+	}
+
+	x.in.Reply(x.endProgress(*rep))
+	x.in.Free()
+}
+
+// handleRecall gives an attempt back unless it has started.
+func (s *workerServer) handleRecall(in *transport.Inbound) {
+	l, _, err := ParseLease(in.Input)
+	if err != nil {
+		return
+	}
+
+	s.mu.Lock()
+	var a *Attempt
+	for _, w := range s.workers {
+		if a = w.WithdrawLease(uint64(in.From()), l); a != nil {
+			break
+		}
+	}
+	s.mu.Unlock()
+
+	if a != nil {
+		rep := givenBackReport()
+		a.Reporter.HandleReport(a, &rep)
+	}
+}
+
+// handlePoll answers with the offers, or keeps the poll if its sender has their current version.
+func (s *workerServer) handlePoll(in *transport.Inbound) {
+	known, n := binary.Uvarint(in.Input)
+	s.mu.Lock()
+	if n > 0 && known == s.version {
+		s.polls = append(s.polls, in)
+		s.mu.Unlock()
+		return
+	}
+
+	b := s.offersLocked()
+	s.mu.Unlock()
+	in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: b})
+}
+
+// offersChanged begins a new version of the offers and answers the waiting polls.
+func (s *workerServer) offersChanged() {
+	s.mu.Lock()
+	s.version++
+	polls := s.polls
+	s.polls = nil
+	var bs [][]byte
+	for range polls { // each reply takes ownership of its payload
+		bs = append(bs, s.offersLocked())
+	}
+	s.mu.Unlock()
+
+	for i, in := range polls {
+		in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: bs[i]})
+	}
+}
+
+func (s *workerServer) offersLocked() []byte {
+	offers := make(map[uint64]taskqueue.Offer, len(s.workers))
+	for number, w := range s.workers {
+		offers[number] = w.Offer()
+	}
+	return AppendOffers(s.version, offers)
+}
+
+// liveNodes returns the lives of all live members, including this node.
+func (s *workerServer) liveNodes() map[uint64]bool {
+	ms := s.node.LiveMembers()
+	live := make(map[uint64]bool, len(ms))
+	for _, m := range ms {
+		live[m.Life] = true
+	}
+	return live
+}
+
+// Changed implements nodeapi.Listener. It drops the attempts of nodes that are gone.
+func (s *workerServer) Changed() {
+	s.mu.Lock()
+	was := s.live
+	s.live = s.liveNodes()
+	var ws []*Worker
+	for life := range was {
+		if !s.live[life] {
+			ws = slices.Collect(maps.Values(s.workers))
+			break
+		}
+	}
+
+	live := s.live
+	orphaned := func(a *Attempt) bool { return was[a.Origin()] && !live[a.Origin()] }
+	for x := range s.fetching {
+		if orphaned(&x.Attempt) {
+			x.Cancel(context.Canceled)
+		}
+	}
+	s.mu.Unlock()
+
+	for _, w := range ws {
+		w.Drop(orphaned)
+	}
+}
+
+// Leaving implements nodeapi.Listener. It closes the workers.
+func (s *workerServer) Leaving() {
+	s.mu.Lock()
+	ws := make([]*Worker, 0, len(s.workers))
+	for _, w := range s.workers {
+		ws = append(ws, w)
+	}
+	s.mu.Unlock()
+
+	for _, w := range ws {
+		w.Close()
+	}
+}
+
+// Left implements nodeapi.Listener. It refuses the waiting polls.
+func (s *workerServer) Left() {
+	s.mu.Lock()
+	polls := s.polls
+	s.polls = nil
+	s.mu.Unlock()
+
+	rep := givenBackReport()
+	for _, in := range polls {
+		in.Reply(rep)
+	}
+}
+
+var _ nodeapi.Listener = (*workerServer)(nil)
