@@ -1,34 +1,21 @@
-// This file has a queue without bound, in one slice.
-//
-//	var r ring.Ring[int]
-//	r.Push(1)
-//	first := r.Pop()
-//
-// # Guarantees
-//
-// Its room follows its length, up and down, so Push and Pop take constant time over
-// many, and an empty one keeps little. It is pure.
-//
-// # Failures
-//
-// At and Pop of what is not there panic.
-
 package machine
 
-// Ring is a queue. The zero value is empty; it is not safe for concurrent use.
+// Ring is an unbounded FIFO queue in one slice. The slice grows and shrinks with the length, so Push
+// and Pop take amortized constant time and an empty ring is small. The zero value is empty. A Ring
+// is not safe for concurrent use.
 type Ring[E any] struct {
 	buf  []E // its length is a power of two, or 0
 	head int
 	n    int
 }
 
-// keep is the room that an empty ring may keep.
-const keep = 8
+// minRingSize is the size below which a ring does not shrink.
+const minRingSize = 8
 
-// At is the element at i, from the oldest.
+// At returns the i-th oldest element, which must exist.
 func (r *Ring[E]) At(i int) *E { return &r.buf[(r.head+i)&(len(r.buf)-1)] }
 
-// Len is how many elements there are.
+// Len returns the number of elements.
 func (r *Ring[E]) Len() int { return r.n }
 
 // Push appends an element.
@@ -40,7 +27,7 @@ func (r *Ring[E]) Push(e E) {
 	*r.At(r.n - 1) = e
 }
 
-// Pop takes the oldest out.
+// Pop removes and returns the oldest element, which must exist.
 func (r *Ring[E]) Pop() E {
 	var none E
 	p := r.At(0)
@@ -48,30 +35,32 @@ func (r *Ring[E]) Pop() E {
 	*p = none
 	r.head = (r.head + 1) & (len(r.buf) - 1)
 	r.n--
-	if len(r.buf) > keep && r.n <= len(r.buf)/4 {
+
+	if len(r.buf) > minRingSize && r.n <= len(r.buf)/4 {
 		r.resize(len(r.buf) / 2)
 	}
 	return e
 }
 
-// Filter keeps the elements that stay reports, in order.
-func (r *Ring[E]) Filter(stay func(*E) bool) {
+// Filter removes the elements for which keep returns false, and preserves the order.
+func (r *Ring[E]) Filter(keep func(*E) bool) {
 	var none E
 	n := 0
 	for i := range r.n {
-		if e := r.At(i); stay(e) {
+		if e := r.At(i); keep(e) {
 			*r.At(n) = *e
 			n++
 		}
 	}
+
 	for i := n; i < r.n; i++ {
 		*r.At(i) = none
 	}
 	r.n = n
 }
 
-func (r *Ring[E]) resize(room int) {
-	buf := make([]E, room)
+func (r *Ring[E]) resize(size int) {
+	buf := make([]E, size)
 	for i := range r.n {
 		buf[i] = *r.At(i)
 	}

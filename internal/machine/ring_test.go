@@ -36,7 +36,7 @@ func TestRing(t *testing.T) {
 		if step%100 == 0 && !slices.Equal(ringAll(&r), want) {
 			t.Fatalf("step %d: %v, want %v", step, ringAll(&r), want)
 		}
-		if r.n == 0 && len(r.buf) > 4*keep {
+		if r.n == 0 && len(r.buf) > 4*minRingSize {
 			t.Fatalf("an empty ring keeps room for %d", len(r.buf))
 		}
 	}

@@ -1,74 +1,78 @@
 package machine
 
-// WaitGroup is the state of one wait group. The zero value is at zero.
+// WaitGroup holds back its waiters until a counter, which is never negative, is zero. The zero value
+// is at zero. Each Wait is answered exactly once with OK, Refused or Gone, unless its session ends.
+//
+// A session's additions remain when it ends, so the group waits forever for a node that died before
+// its Done. To avoid that, use a Latch, which another node can count down in its place, or a
+// Barrier, which breaks.
 type WaitGroup struct {
-	n    int64
-	wait []Who // empty while n is 0
+	n       int64
+	waiters []Who // empty while n is 0
 }
 
 // Add adds delta, which may be negative: Done is Add of -1.
 //
-//   - OK to who: Num is the counter. Then, if it is zero now, OK to each
-//     waiter in order, as Wait says.
-//   - Invalid to who: the counter would be negative, or over 63 bits. Num is the
+//   - OK: Num is the counter. Then, if it is zero now, OK to each
+//     waiter in order, as for Wait.
+//   - Invalid: the counter would be negative, or over 63 bits. Num is the
 //     counter; nothing is changed.
-func (x *WaitGroup) Add(out *Out[None], who Who, delta int64) {
-	n := x.n + delta // both are signed: a sum over 63 bits is negative too
+func (g *WaitGroup) Add(out *Out[None], who Who, delta int64) {
+	n := g.n + delta // both are signed: a sum over 63 bits is negative too
 	if n < 0 {
-		out.Tell(who, Invalid, uint64(x.n))
+		out.Tell(who, Invalid, uint64(g.n))
 		return
 	}
-	x.n = n
+
+	g.n = n
 	out.Tell(who, OK, uint64(n))
 	if n == 0 {
-		tellAll(out, x.wait, OK)
-		x.wait = nil
+		emitToAll(out, g.waiters, OK)
+		g.waiters = nil
 	}
 }
 
-// Wait waits until the counter is zero. OK to who, now or later: it was. Num
-// is 0. An Add after that does not take it back.
-func (x *WaitGroup) Wait(out *Out[None], who Who) {
-	if x.n == 0 {
+// Wait answers OK, now or later, when the counter is zero. A later Add does not revoke the answer.
+func (g *WaitGroup) Wait(out *Out[None], who Who) {
+	if g.n == 0 {
 		out.Tell(who, OK, 0)
 		return
 	}
-	x.wait = append(x.wait, who)
+	g.waiters = append(g.waiters, who)
 }
 
-// Load reads. OK to who: Num is the counter.
-func (x *WaitGroup) Load(out *Out[None], who Who) {
-	out.Tell(who, OK, uint64(x.n))
+// Load answers OK with the counter in Num.
+func (g *WaitGroup) Load(out *Out[None], who Who) {
+	out.Tell(who, OK, uint64(g.n))
 }
 
-// Abandon takes back the wait of who.
+// Abandon cancels the caller's wait.
 //
-//   - Refused to who: it waits no more. Num is the counter.
-//   - Nothing, when who does not wait: its OK is on its way.
-func (x *WaitGroup) Abandon(out *Out[None], who Who) {
-	var was bool
-	if x.wait, was = remove(x.wait, who); was {
-		out.Tell(who, Refused, uint64(x.n))
+//   - Refused: the wait is cancelled. Num is the counter.
+//   - Nothing if the caller is not waiting: its OK is in flight.
+func (g *WaitGroup) Abandon(out *Out[None], who Who) {
+	var found bool
+	if g.waiters, found = removeWaiter(g.waiters, who); found {
+		out.Tell(who, Refused, uint64(g.n))
 	}
 }
 
-// Expire ends a session: its waits are gone, what it added stays. Nobody is told.
-func (x *WaitGroup) Expire(_ *Out[None], s Session) {
-	x.wait = without(x.wait, s)
+// Expire removes the waiters of a session that has ended. It has no effects.
+func (g *WaitGroup) Expire(_ *Out[None], s Session) {
+	g.waiters = removeSession(g.waiters, s)
 }
 
-// Destroy ends the wait group: Gone to each waiter in order, Num 0. x is the
-// zero value afterwards.
-func (x *WaitGroup) Destroy(out *Out[None]) {
-	tellAll(out, x.wait, Gone)
-	*x = WaitGroup{}
+// Destroy sends Gone to each waiter, in order, and resets the group to the zero value.
+func (g *WaitGroup) Destroy(out *Out[None]) {
+	emitToAll(out, g.waiters, Gone)
+	*g = WaitGroup{}
 }
 
 // Idle reports whether the counter is zero; then nobody waits.
-func (x *WaitGroup) Idle() bool { return x.n == 0 }
+func (g *WaitGroup) Idle() bool { return g.n == 0 }
 
-// Count is the counter.
-func (x *WaitGroup) Count() int64 { return x.n }
+// Count returns the counter.
+func (g *WaitGroup) Count() int64 { return g.n }
 
-// Waiting is how many wait.
-func (x *WaitGroup) Waiting() int { return len(x.wait) }
+// Waiting returns the number of waiters.
+func (g *WaitGroup) Waiting() int { return len(g.waiters) }

@@ -1,0 +1,104 @@
+package machine
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+)
+
+const queueVersion = 1
+
+// AppendBinary appends the state to b. appendItem appends an item, and must
+// append equal bytes for equal items if equal states are to give equal bytes.
+func (q *Queue[T]) AppendBinary(b []byte, appendItem func([]byte, T) []byte) []byte {
+	var scratch []byte
+	item := func(b []byte, v T) []byte {
+		scratch = appendItem(scratch[:0], v)
+		return AppendBytes(b, scratch)
+	}
+
+	b = append(b, queueVersion)
+	b = binary.AppendUvarint(b, uint64(q.capacity))
+	b = binary.AppendUvarint(b, uint64(q.items.Len()))
+	for i := range q.items.Len() {
+		b = item(b, *q.items.At(i))
+	}
+	return q.appendWaiters(b, item)
+}
+
+// appendWaiters appends the waiting takers, putters and Transfers.
+func (q *Queue[T]) appendWaiters(b []byte, item func([]byte, T) []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(q.takers.Len()))
+	for i := range q.takers.Len() {
+		b = AppendWho(b, *q.takers.At(i))
+	}
+
+	b = binary.AppendUvarint(b, uint64(q.putters.Len()))
+	for i := range q.putters.Len() {
+		b = item(AppendWho(b, q.putters.At(i).who), q.putters.At(i).v)
+	}
+	return AppendWhos(AppendWhos(b, q.transfersOut), q.transfersIn)
+}
+
+// Restore replaces the state with one that AppendBinary encoded. parse decodes one item, and must
+// not retain its argument. If b is malformed or parse fails, the state is unchanged.
+func (q *Queue[T]) Restore(b []byte, parse func([]byte) (T, error)) error {
+	r := PackRead(b)
+	if r.Byte() != queueVersion {
+		return ErrMalformed
+	}
+
+	var n Queue[T]
+	n.capacity = int(r.Uint(math.MaxInt))
+	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
+		v, err := parse(r.Bytes())
+		if err != nil {
+			return fmt.Errorf("queues: item: %w", err)
+		}
+		n.items.Push(v)
+	}
+	if err := n.restoreWaiters(&r, parse); err != nil {
+		return err
+	}
+
+	if !n.valid() {
+		return ErrMalformed
+	}
+	n.capacitySet = n.items.Len() > 0
+	*q = n
+	return nil
+}
+
+// restoreWaiters decodes the output of appendWaiters, which must end the input.
+func (q *Queue[T]) restoreWaiters(r *Reader, parse func([]byte) (T, error)) error {
+	for _, w := range r.Whos() {
+		q.takers.Push(w)
+	}
+	for i := r.Count(3); i > 0 && !r.Bad(); i-- {
+		w := r.Who()
+		v, err := parse(r.Bytes())
+		if err != nil {
+			return fmt.Errorf("queues: item: %w", err)
+		}
+		q.putters.Push(putter[T]{w, v})
+	}
+
+	q.transfersOut, q.transfersIn = r.Whos(), r.Whos()
+	if !r.End() {
+		return ErrMalformed
+	}
+	return nil
+}
+
+// valid reports whether operations could have produced this state.
+func (q *Queue[T]) valid() bool {
+	full := q.capacity > 0 && q.items.Len() == q.capacity
+	switch {
+	case q.items.Len() == 0 && q.capacity != 0 || q.capacity > 0 && q.items.Len() > q.capacity:
+		return false
+	case q.items.Len() > 0 && q.takers.Len()+len(q.transfersOut) > 0:
+		return false
+	default:
+		return full || q.putters.Len()+len(q.transfersIn) == 0
+	}
+}
