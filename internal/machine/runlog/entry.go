@@ -8,34 +8,34 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// Why says why an owner gives a run back.
+// Reason is why an owner releases a run.
 type Why uint8
 
-// The reasons. The numbers are those of internal/runs, but for Kept.
+// The reasons. Except for Kept, the numbers are those of journal.Reason.
 const (
-	Kept      Why = iota // it is not given back
-	Ended                // Outcome and Report say how
-	Suspended            // until a time or a signal; without both: until somebody may take it
-	Parked               // a person has to decide: Text says about what
-	Panicked             // its handler did: Text says how
+	Kept      Why = iota // the owner keeps the run
+	Ended                // with Outcome and Report
+	Suspended            // until a time or a signal; with neither, until a node can take it
+	Parked               // an operator has to decide; Text has the question
+	Panicked             // the handler panicked with Text
 )
 
-// Entry is what the owner of a run appends at once.
+// Entry is one atomic append by the owner of a run.
 type Entry struct {
 	Lease taskqueue.Lease
 	Unit  []byte   // empty: nothing is recorded
-	Took  []uint64 // the signals that it takes
+	Took  []uint64 // numbers of the signals that the entry consumes
 
 	Why     Why
-	In      int64    // Suspended: ms until it goes on by itself; 0: never, or with Signals nil at once
+	In      int64    // Suspended: ms until the run wakes; 0: never, or at once if Signals is nil
 	Signals []string // Suspended
 	Text    string   // Parked, Panicked
 	Outcome taskqueue.Outcome
-	Report  []byte // Ended: what who raised it is told
-	Summary []byte // Ended: what people are shown
+	Report  []byte // Ended: the report for the caller that raised the run
+	Summary []byte // Ended: the record that operators see
 	Keep    bool   // Ended: keep the journal, the run may be undone
-	State   string // Ended: how, as its record says; empty: Outcome says all
-	Stuck   string // Kept: the step whose undo needs a person from now on
+	State   string // Ended: the state in the run's record; empty: it follows from Outcome
+	Stuck   string // Kept: the step whose undo needs an operator from now on
 }
 
 // AppendEntry appends an entry.
@@ -47,6 +47,7 @@ func AppendEntry(b []byte, e *Entry) []byte {
 	for _, n := range e.Took {
 		b = binary.AppendUvarint(b, n)
 	}
+
 	b = append(b, byte(e.Why))
 	switch e.Why {
 	case Suspended:
@@ -61,25 +62,26 @@ func AppendEntry(b []byte, e *Entry) []byte {
 		b = append(b, byte(e.Outcome))
 		b = machine.AppendBytes(b, e.Report)
 		b = machine.AppendBytes(b, e.Summary)
-		b = appendText(machine.AppendBool(b, e.Keep), e.State)
+		b = appendOptionalText(machine.AppendBool(b, e.Keep), e.State)
 	case Kept:
-		b = appendText(b, e.Stuck)
+		b = appendOptionalText(b, e.Stuck)
 	}
 	return b
 }
 
-// appendText appends a text that may be left out at the end of an entry.
-func appendText(b []byte, s string) []byte {
+// appendOptionalText appends the last field of an entry, which is omitted if empty.
+func appendOptionalText(b []byte, s string) []byte {
 	if s == "" {
 		return b
 	}
 	return machine.AppendBytes(b, s)
 }
 
-func readText(r *machine.Reader) string {
+func readOptionalText(r *machine.Reader) string {
 	if r.Bad() || len(r.Rest()) == 0 {
 		return ""
 	}
+
 	s := string(r.Bytes())
 	if s == "" { // it would have been left out
 		r.Fail()
@@ -87,7 +89,7 @@ func readText(r *machine.Reader) string {
 	return s
 }
 
-// ParseEntry parses an entry. What it returns points into b.
+// ParseEntry decodes an entry. Its byte slices point into b.
 func ParseEntry(b []byte) (e Entry, err error) {
 	r := machine.PackRead(b)
 	e.Lease = taskqueue.Lease{Number: r.Uvarint(), Epoch: uint32(r.Uint(1<<32 - 1))}
@@ -95,6 +97,7 @@ func ParseEntry(b []byte) (e Entry, err error) {
 	for n := r.Count(1); n > 0; n-- {
 		e.Took = append(e.Took, r.Uvarint())
 	}
+
 	switch e.Why = Why(r.Byte()); e.Why {
 	case Suspended:
 		e.In = r.Int()
@@ -105,15 +108,16 @@ func ParseEntry(b []byte) (e Entry, err error) {
 		e.Text = string(r.Bytes())
 	case Ended:
 		e.Outcome = taskqueue.Outcome(r.Byte())
-		e.Report, e.Summary, e.Keep, e.State = r.Bytes(), r.Bytes(), r.Bool(), readText(&r)
+		e.Report, e.Summary, e.Keep, e.State = r.Bytes(), r.Bytes(), r.Bool(), readOptionalText(&r)
 		if e.Outcome > taskqueue.NeverRan {
 			r.Fail()
 		}
 	case Kept:
-		e.Stuck = readText(&r)
+		e.Stuck = readOptionalText(&r)
 	default:
 		r.Fail()
 	}
+
 	if !r.End() {
 		return Entry{}, machine.ErrMalformed
 	}

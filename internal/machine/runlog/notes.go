@@ -9,48 +9,49 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// Note is what somebody has done with a run from outside, or its owner could not go on
-// without somebody: it is kept as long as the run is known.
+// Note records an intervention in a run, or that its owner needed one. It is kept as long as the run.
 type Note struct {
 	At   int64  // ledger time, ms
 	Verb string // such as "cancel"
-	Node string // through which it came
-	By   string // who, as that node was told; empty: nobody said
-	Text string // to what, or why
+	Node string // through which the request came
+	By   string // the operator, as given to that node; empty: unknown
+	Text string // the subject or the reason
 }
 
-// AdoptVerb is the Verb of the note that somebody has a parked run go on.
+// AdoptVerb is the Verb of the note that an operator has resumed a parked run.
 const AdoptVerb = "adopt"
 
-// maxNotes is how many notes of a run are kept: the latest.
+// maxNotes limits the notes of a run; the oldest are dropped.
 const maxNotes = 32
 
-// Note keeps a note.
+// Note adds a note, with its strings shortened and copied.
 func (r *Run) Note(n Note) {
 	for _, s := range []*string{&n.Verb, &n.Node, &n.By, &n.Text} {
 		*s = strings.Clone(taskqueue.ShortenMessage(*s))
 	}
-	m := r.rest()
+
+	m := r.ensureExtra()
 	if len(m.notes) == maxNotes {
 		m.notes = slices.Delete(m.notes, 0, 1)
 	}
 	m.notes = append(m.notes, n)
 }
 
-// Notes are the notes, in order.
+// Notes returns the notes, oldest first.
 func (r *Run) Notes() []Note {
-	if r.more == nil {
+	if r.extra == nil {
 		return nil
 	}
-	return r.more.notes
+	return r.extra.notes
 }
 
-// appendNotes appends notes, unless there are none: states and views without them are as
-// they were before there were any.
+// appendNotes appends the notes as an optional last field, so that states and views in the format
+// without notes remain valid.
 func appendNotes(b []byte, ns []Note) []byte {
 	if len(ns) == 0 {
 		return b
 	}
+
 	b = binary.AppendUvarint(b, uint64(len(ns)))
 	for i := range ns {
 		n := &ns[i]
@@ -62,11 +63,12 @@ func appendNotes(b []byte, ns []Note) []byte {
 	return b
 }
 
-// readNotes reads what appendNotes appended, up to the end.
+// readNotes decodes the output of appendNotes, which must end the input.
 func readNotes(r *machine.Reader) (ns []Note) {
 	if r.Bad() || len(r.Rest()) == 0 {
 		return nil
 	}
+
 	n := r.Count(5)
 	if n == 0 { // it would have been left out
 		r.Fail()

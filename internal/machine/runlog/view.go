@@ -7,33 +7,32 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// View is what the hub tells of a run to who looks at it. Times are the ledger's,
-// in ms.
+// View describes a run for inspection. Times are the ledger's, in ms.
 type View struct {
 	Kind    string // the event
 	State   taskqueue.State
-	Outcome taskqueue.Outcome // of one that has ended
+	Outcome taskqueue.Outcome // of an ended run
 	Now     int64
 	Started int64
-	Since   int64  // in its state; of a delayed one: until when
-	Node    string // that owns it; empty: nobody does
-	Reason  string // why it is parked, or was ended by a person
+	Since   int64  // when the run entered State; if delayed, when the delay ends
+	Node    string // the owner; empty: none
+	Reason  string // why the run is parked, or why an operator ended it
 	Waits   []string
 	Input   []byte  // if its journal is kept
-	Summary []byte  // of one that has ended
+	Summary []byte  // of an ended run
 	Journal []byte  // see Run.Units
 	Epoch   uint32  // of its last owner
-	Report  []byte  // of one that has ended, without a summary
-	Owners  []Owner // those before that were lost, or could not go on: the last of them
+	Report  []byte  // of an ended run without a summary
+	Owners  []Owner // the latest former owners that were lost or could not continue
 	Notes   []Note
 }
 
-// Owner is one that a run had.
+// Owner describes a former owner of a run.
 type Owner struct {
-	Node         string // empty: it is not known any more
+	Node         string // empty: no longer known
 	Began, Ended int64
 	Lost         bool   // its session was lost, or silent for too long
-	Text         string // else why it gave the run back
+	Text         string // unless Lost, why it released the run
 }
 
 // AppendView appends a view.
@@ -44,15 +43,18 @@ func AppendView(b []byte, v *View) []byte {
 	b = machine.AppendBytes(b, v.Kind)
 	b = machine.AppendBytes(b, v.Node)
 	b = machine.AppendBytes(b, v.Reason)
+
 	b = binary.AppendUvarint(b, uint64(len(v.Waits)))
 	for _, name := range v.Waits {
 		b = machine.AppendBytes(b, name)
 	}
+
 	b = machine.AppendBytes(b, v.Input)
 	b = machine.AppendBytes(b, v.Summary)
 	b = machine.AppendBytes(b, v.Journal)
 	b = binary.AppendUvarint(b, uint64(max(v.Now, 0)))
 	b = binary.AppendUvarint(b, uint64(v.Epoch))
+
 	b = binary.AppendUvarint(b, uint64(len(v.Owners)))
 	for i := range v.Owners {
 		o := &v.Owners[i]
@@ -62,11 +64,12 @@ func AppendView(b []byte, v *View) []byte {
 		b = machine.AppendBool(b, o.Lost)
 		b = machine.AppendBytes(b, o.Text)
 	}
+
 	b = machine.AppendBytes(b, v.Report)
 	return appendNotes(b, v.Notes)
 }
 
-// ParseView parses a view. What it returns points into b.
+// ParseView decodes a view. Its byte slices point into b.
 func ParseView(b []byte) (v View, err error) {
 	r := machine.PackRead(b)
 	v.State, v.Outcome = taskqueue.State(r.Byte()), taskqueue.Outcome(r.Byte())
@@ -75,6 +78,7 @@ func ParseView(b []byte) (v View, err error) {
 	for n := r.Count(1); n > 0; n-- {
 		v.Waits = append(v.Waits, string(r.Bytes()))
 	}
+
 	v.Input, v.Summary, v.Journal = r.Bytes(), r.Bytes(), r.Bytes()
 	v.Now, v.Epoch = r.Int(), uint32(r.Uint(1<<32-1))
 	for n := r.Count(5); n > 0; n-- {
@@ -82,6 +86,7 @@ func ParseView(b []byte) (v View, err error) {
 	}
 	v.Report = r.Bytes()
 	v.Notes = readNotes(&r)
+
 	if v.State < taskqueue.Delayed || v.State > taskqueue.Ended || v.Outcome > taskqueue.NeverRan {
 		r.Fail()
 	}
@@ -91,13 +96,13 @@ func ParseView(b []byte) (v View, err error) {
 	return v, nil
 }
 
-// Whole tells whether a journal can be taken apart.
+// ValidJournal reports whether Units can split b.
 func Whole(b []byte) bool {
 	_, err := Units(b)
 	return err == nil
 }
 
-// Units takes a journal apart.
+// Units splits a journal into its units.
 func Units(b []byte) (units [][]byte, err error) {
 	for r := machine.PackRead(b); len(r.Rest()) > 0; {
 		u := r.Bytes()
@@ -109,8 +114,7 @@ func Units(b []byte) (units [][]byte, err error) {
 	return units, nil
 }
 
-// Reporter is the node that a run's report comes from, which begins with its name; empty:
-// nobody reported.
+// Reporter returns the name of the node with which a run's report begins, or "" if there is none.
 func Reporter(report string) string {
 	n, k := binary.Uvarint([]byte(report[:min(len(report), binary.MaxVarintLen64)]))
 	if k <= 0 || n > uint64(len(report)-k) {

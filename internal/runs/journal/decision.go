@@ -2,25 +2,24 @@ package journal
 
 import "encoding/json"
 
-// Decision is what an operator says about a step that is stuck, or its undo, to a run
-// that nobody owns: it waits for an owner as a signal does.
+// Decision is an operator's resolution of a stuck step or undo, for a run that has no owner. It is
+// stored as a signal until an owner takes it.
 type Decision struct {
 	Step   string
 	How    uint8 // a plan.Resolution
 	Reason string
 }
 
-// decides is the name of the signals that bring decisions. Names of users do not begin
-// with a zero.
-const decides = "\x00decides"
+// decisionSignal is the name of signals that carry a Decision. Users' names never begin with NUL.
+const decisionSignal = "\x00decides"
 
-// Signal is the signal that brings the decision.
+// Signal encodes the decision as a signal.
 func (d Decision) Signal() Signal {
-	v, _ := json.Marshal(d) // two texts and a number
-	return Signal{Name: decides, Value: v}
+	v, _ := json.Marshal(d) // cannot fail for two strings and a number
+	return Signal{Name: decisionSignal, Value: v}
 }
 
-// Decision is what the signal brings; false: it is a user's.
+// Decision decodes the decision that s carries. ok is false for a user's signal.
 func (s *Signal) Decision() (d Decision, ok bool) {
-	return d, s.Name == decides && json.Unmarshal(s.Value, &d) == nil
+	return d, s.Name == decisionSignal && json.Unmarshal(s.Value, &d) == nil
 }

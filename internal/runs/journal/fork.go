@@ -9,92 +9,99 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Fork is the journal of a new run that goes on from another one, of which units are
-// the journal, before the step from: its name, or PLAN/STEP. What that step does not
-// come after is kept, as far as it is OK and not undone: it does not run again, and is
-// undone, if it must be, under the keys of the run that did it. The step, what comes after
-// it, what was not OK, and the plans that began later are as if they had never been.
-// So are values and signals that the handler took after the step was sent first.
+// Fork builds the journal of a new run that continues the run runID, whose journal is units, just
+// before the step from. from is the step's name or PLAN/STEP.
 //
-// It is an error when nothing, or more than one, has the name, and when a step before it is
-// not OK, or was undone: then nothing could be kept that the step needs.
-func Fork(units [][]byte, of, from string) ([][]byte, error) {
-	f := fork{of: of, cut: -1}
-	if err := f.read(units); err != nil {
+// Steps that do not depend on from are kept if they are OK and were not undone. They do not run
+// again; if they must be undone, the keys of the original run are used. Dropped are from itself, its
+// dependents, steps that were not OK, plans that began later, and the values and signals that the
+// handler took after from was first sent.
+//
+// Fork fails if from names no step or several, or if a step that it depends on is not OK or was
+// undone.
+func Fork(units [][]byte, runID, from string) ([][]byte, error) {
+	f := fork{runID: runID, cut: -1}
+	if err := f.readJournal(units); err != nil {
 		return nil, err
 	}
-	if err := f.find(from); err != nil {
+	if err := f.findStep(from); err != nil {
 		return nil, err
 	}
+
 	for number, p := range f.plans {
-		whole, target := f.settled(number), number == f.plan
+		settled, target := f.settled(number), number == f.fromPlan
 		switch {
 		case f.cut >= 0 && p.began > f.cut:
 			continue // it began later
 		case p.unwound:
-			return nil, fmt.Errorf("plan %s of run %s was undone when the run had ended: fork from its first step", p.shape.Name, of)
-		case !target && whole:
-			f.whole(number)
+			return nil, fmt.Errorf("plan %s of run %s was undone when the run had ended: fork from its first step", p.shape.Name, runID)
+		case !target && settled:
+			f.keepWholePlan(number)
 		default:
-			if err := f.part(number, target); err != nil {
+			if err := f.keepOKSteps(number, target); err != nil {
 				return nil, err
 			}
 		}
 	}
-	for i := range f.all {
-		if r := &f.all[i]; (r.Kind == Value || r.Kind == Slept) && (f.cut < 0 || i < f.cut) {
+
+	for i := range f.records {
+		if r := &f.records[i]; (r.Kind == Value || r.Kind == Slept) && (f.cut < 0 || i < f.cut) {
 			f.emit(i, r.Record)
 		}
 	}
-	slices.SortStableFunc(f.out, func(a, b emitted) int { return cmp.Compare(a.at, b.at) })
-	return f.units(), nil
+
+	slices.SortStableFunc(f.out, func(a, b emittedRecord) int { return cmp.Compare(a.source, b.source) })
+	return f.encodeUnits(), nil
 }
 
+// fork is the state of one call of Fork. Records are identified by their index in records.
 type fork struct {
-	of    string
-	all   []TimedRecord // the records of the journal
-	plans []*forked
-	plan  int // of the step from
-	step  int
-	cut   int // the record that sent it first; -1: it was never sent
-	kept  uint32
-	out   []emitted
+	runID     string
+	records   []TimedRecord // of the original journal
+	plans     []*sourcePlan
+	fromPlan  int // with fromStep, the step to fork from
+	fromStep  int
+	cut       int    // the record that first sent that step; -1: it was never sent
+	keptPlans uint32 // number of plans in the new journal
+	out       []emittedRecord
 }
 
-// emitted is a record of the new journal, and the number of the one of the old that
-// it is, or comes with.
-type emitted struct {
-	at int
+// emittedRecord is a record of the new journal. source is the original record that gives it its
+// position and time.
+type emittedRecord struct {
+	source int
 	Record
 }
 
-// forked is a plan of the journal that is forked.
-type forked struct {
-	shape   *Plan
-	began   int // the number of the record
-	first   int // of its records of the shape that it has now
-	done    map[int]string
-	unwound bool
+// sourcePlan is a plan of the original journal.
+type sourcePlan struct {
+	shape         *Plan
+	began         int            // its Planned record
+	shapeBegan    int            // the Planned or Adopted record of its current shape
+	inheritedKeys map[int]string // by step, for steps that an earlier fork kept
+	unwound       bool
 }
 
-func (f *fork) read(units [][]byte) error {
-	past, err := Read(units) // it is as it should be
+// readJournal fills in records and plans.
+func (f *fork) readJournal(units [][]byte) error {
+	history, err := Read(units) // validates the journal
 	if err != nil {
 		return err
 	}
+
 	for _, u := range units {
-		at, recs, _ := Parse(u) // it was read above
+		at, recs, _ := Parse(u) // Read has parsed it without error
 		for _, r := range recs {
-			n := len(f.all)
-			f.all = append(f.all, TimedRecord{at, r})
+			n := len(f.records)
+			f.records = append(f.records, TimedRecord{at, r})
 			switch r.Kind {
 			case Planned:
-				f.plans = append(f.plans, &forked{shape: past.Plans[len(f.plans)].Shape, began: n, first: n, done: map[int]string{}})
+				f.plans = append(f.plans, &sourcePlan{shape: history.Plans[len(f.plans)].Shape, began: n, shapeBegan: n, inheritedKeys: map[int]string{}})
 			case Adopted:
-				f.plans[r.Plan].first = n
-				f.plans[r.Plan].done = map[int]string{}
+				f.plans[r.Plan].shapeBegan = n
+				f.plans[r.Plan].inheritedKeys = map[int]string{}
 			case Forked:
-				f.plans[r.Plan].done[int(r.Step)] = r.Name
+				f.plans[r.Plan].inheritedKeys[int(r.Step)] = r.Name
 			case Unwound:
 				f.plans[r.Plan].unwound = true
 			}
@@ -103,8 +110,8 @@ func (f *fork) read(units [][]byte) error {
 	return nil
 }
 
-// find finds the step to fork from.
-func (f *fork) find(from string) error {
+// findStep locates the step to fork from, and the record that first sent it.
+func (f *fork) findStep(from string) error {
 	var found, have []string
 	for i, p := range f.plans {
 		for j := range p.shape.Steps {
@@ -112,20 +119,22 @@ func (f *fork) find(from string) error {
 			have = append(have, name)
 			if p.shape.Steps[j].Name == from || name == from {
 				found = append(found, name)
-				f.plan, f.step = i, j
+				f.fromPlan, f.fromStep = i, j
 			}
 		}
 	}
+
 	switch {
 	case len(have) == 0:
-		return fmt.Errorf("run %s has begun no plan: there is nothing to fork from", f.of)
+		return fmt.Errorf("run %s has begun no plan: there is nothing to fork from", f.runID)
 	case len(found) == 0:
-		return fmt.Errorf("run %s has no step %q: it has %s", f.of, from, strings.Join(have, ", "))
+		return fmt.Errorf("run %s has no step %q: it has %s", f.runID, from, strings.Join(have, ", "))
 	case len(found) > 1:
-		return fmt.Errorf("run %s has more than one step %q: say which of %s", f.of, from, strings.Join(found, ", "))
+		return fmt.Errorf("run %s has more than one step %q: say which of %s", f.runID, from, strings.Join(found, ", "))
 	}
-	for i := f.plans[f.plan].first; i < len(f.all); i++ {
-		if r := &f.all[i]; int(r.Plan) == f.plan && int(r.Step) == f.step && (r.Kind == Sent || r.Kind == Ended) && !r.Undo {
+
+	for i := f.plans[f.fromPlan].shapeBegan; i < len(f.records); i++ {
+		if r := &f.records[i]; int(r.Plan) == f.fromPlan && int(r.Step) == f.fromStep && (r.Kind == Sent || r.Kind == Ended) && !r.Undo {
 			f.cut = i
 			break
 		}
@@ -133,10 +142,10 @@ func (f *fork) find(from string) error {
 	return nil
 }
 
-// each calls do with the records of a plan that count, and their numbers.
-func (f *fork) each(number int, do func(at int, r *Record)) {
-	for i := f.plans[number].first; i < len(f.all); i++ {
-		switch r := &f.all[i].Record; r.Kind {
+// eachRecord calls do with each record of a plan's current shape, and its index.
+func (f *fork) eachRecord(number int, do func(at int, r *Record)) {
+	for i := f.plans[number].shapeBegan; i < len(f.records); i++ {
+		switch r := &f.records[i].Record; r.Kind {
 		case Sent, Reported, Ended, Decided, Cancelled, Unwound, Forked:
 			if int(r.Plan) == number {
 				do(i, r)
@@ -146,10 +155,10 @@ func (f *fork) each(number int, do func(at int, r *Record)) {
 	}
 }
 
-// settled tells whether nothing of a plan was on its way.
+// settled reports whether a plan has no attempt in flight.
 func (f *fork) settled(number int) bool {
 	open := map[uint32]bool{}
-	f.each(number, func(_ int, r *Record) {
+	f.eachRecord(number, func(_ int, r *Record) {
 		switch {
 		case r.Kind == Sent:
 			open[r.Number] = true
@@ -160,38 +169,43 @@ func (f *fork) settled(number int) bool {
 	return len(open) == 0
 }
 
-// whole keeps a plan as it is.
-func (f *fork) whole(number int) {
-	p, to := f.plans[number], f.kept
-	f.kept++
+// keepWholePlan copies a plan with all its records.
+func (f *fork) keepWholePlan(number int) {
+	p, to := f.plans[number], f.keptPlans
+	f.keptPlans++
 	f.emit(p.began, Record{Kind: Planned, Plan: to, Shape: p.shape})
-	if a := &f.all[p.first]; a.Kind == Adopted {
-		f.emit(p.first, Record{Kind: Adopted, Plan: to, Shape: p.shape, Number: a.Number})
+	if a := &f.records[p.shapeBegan]; a.Kind == Adopted {
+		f.emit(p.shapeBegan, Record{Kind: Adopted, Plan: to, Shape: p.shape, Number: a.Number})
 	}
-	told := map[uint32]bool{}
-	f.each(number, func(at int, r *Record) {
+
+	hasKey := map[uint32]bool{}
+	f.eachRecord(number, func(at int, r *Record) {
 		if r.Kind == Forked {
 			return
 		}
-		if r.Kind == Sent && !told[r.Step] {
-			told[r.Step] = true
-			f.emit(at, Record{Kind: Forked, Plan: to, Step: r.Step, Name: f.key(number, int(r.Step))})
+		if r.Kind == Sent && !hasKey[r.Step] {
+			hasKey[r.Step] = true
+			f.emit(at, Record{Kind: Forked, Plan: to, Step: r.Step, Name: f.commandKey(number, int(r.Step))})
 		}
+
 		x := *r
 		x.Plan = to
 		f.emit(at, x)
 	})
 }
 
-// part keeps of a plan what is OK, in a shape that has only that.
-func (f *fork) part(number int, target bool) error {
+// keepOKSteps copies a plan, reduced to the steps that can be kept. target is set for the plan that
+// has the step to fork from.
+func (f *fork) keepOKSteps(number int, target bool) error {
 	p := f.plans[number]
 	n := len(p.shape.Steps)
-	sent, ok := make([]int, n), make([]int, n) // the numbers of records; 0: there is none, it would be a plan's
+
+	// Find each step's successful attempt.
+	sent, ok := make([]int, n), make([]int, n) // indexes of records; 0: none (record 0 is never a step's)
 	undone := make([]bool, n)
 	tried := map[uint32]int{}
 	next := uint32(0)
-	f.each(number, func(at int, r *Record) {
+	f.eachRecord(number, func(at int, r *Record) {
 		switch i := r.Step; {
 		case r.Kind == Sent && r.Undo:
 			undone[i] = true
@@ -199,35 +213,39 @@ func (f *fork) part(number int, target bool) error {
 			tried[r.Number] = at
 			next = max(next, r.Number+1)
 		case r.Kind == Decided:
-			undone[i] = true // by hand, maybe
+			undone[i] = true // the operator may have undone it
 		case r.Kind == Reported && !r.Undo && r.Report.Outcome == wire.OK:
 			sent[i], ok[i] = tried[r.Number], at
 		}
 	})
-	kept := make([]int, n) // their numbers in the new shape; -1: not kept
+
+	// Keep the OK steps whose dependencies are all kept.
+	kept := make([]int, n) // index in the new shape; -1: not kept
 	shape := &Plan{Name: p.shape.Name, Rollback: p.shape.Rollback}
 	for i := range p.shape.Steps {
 		s := p.shape.Steps[i]
 		kept[i] = -1
-		lost := ""
+		missing := ""
 		after := make([]uint32, 0, len(s.After))
 		for _, a := range s.After {
-			if kept[a] < 0 && lost == "" {
-				lost = p.shape.Steps[a].Name
+			if kept[a] < 0 && missing == "" {
+				missing = p.shape.Steps[a].Name
 				if undone[a] {
-					lost += ", which was undone"
+					missing += ", which was undone"
 				} else if ok[a] == 0 {
-					lost += ", which is not ok"
+					missing += ", which is not ok"
 				}
 			}
 			after = append(after, uint32(max(kept[a], 0)))
 		}
+
 		switch {
-		case target && i == f.step && lost != "":
-			return fmt.Errorf("step %s of run %s comes after %s: fork from there", s.Name, f.of, lost)
-		case target && i == f.step, lost != "", ok[i] == 0, sent[i] == 0, undone[i]:
+		case target && i == f.fromStep && missing != "":
+			return fmt.Errorf("step %s of run %s comes after %s: fork from there", s.Name, f.runID, missing)
+		case target && i == f.fromStep, missing != "", ok[i] == 0, sent[i] == 0, undone[i]:
 			continue
 		}
+
 		kept[i] = len(shape.Steps)
 		s.After = after
 		shape.Steps = append(shape.Steps, s)
@@ -235,17 +253,18 @@ func (f *fork) part(number int, target bool) error {
 	if len(shape.Steps) == 0 {
 		return nil
 	}
-	to := f.kept
-	f.kept++
+
+	to := f.keptPlans
+	f.keptPlans++
 	f.emit(p.began, Record{Kind: Planned, Plan: to, Shape: shape})
 	f.emit(p.began, Record{Kind: Adopted, Plan: to, Shape: shape, Number: next})
 	for i, k := range kept {
 		if k < 0 {
 			continue
 		}
-		f.emit(sent[i], Record{Kind: Forked, Plan: to, Step: uint32(k), Name: f.key(number, i)})
+		f.emit(sent[i], Record{Kind: Forked, Plan: to, Step: uint32(k), Name: f.commandKey(number, i)})
 		for _, at := range []int{sent[i], ok[i]} {
-			x := f.all[at].Record
+			x := f.records[at].Record
 			x.Plan, x.Step = to, uint32(k)
 			f.emit(at, x)
 		}
@@ -253,24 +272,24 @@ func (f *fork) part(number int, target bool) error {
 	return nil
 }
 
-// key is that of the command that did a step.
-func (f *fork) key(plan, step int) string {
+// commandKey returns the key of the command that ran a step.
+func (f *fork) commandKey(plan, step int) string {
 	p := f.plans[plan]
-	if k := p.done[step]; k != "" {
+	if k := p.inheritedKeys[step]; k != "" {
 		return k
 	}
-	return f.of + "/" + p.shape.Name + "/" + p.shape.Steps[step].Name + wire.DoSuffix
+	return f.runID + "/" + p.shape.Name + "/" + p.shape.Steps[step].Name + wire.DoSuffix
 }
 
-func (f *fork) emit(at int, r Record) { f.out = append(f.out, emitted{at, r}) }
+func (f *fork) emit(at int, r Record) { f.out = append(f.out, emittedRecord{at, r}) }
 
-// units are the records that were emitted, those of one time together.
-func (f *fork) units() (all [][]byte) {
+// encodeUnits encodes the emitted records, with consecutive records of the same time in one unit.
+func (f *fork) encodeUnits() (all [][]byte) {
 	var u Unit
 	for i := range f.out {
 		u.Add(&f.out[i].Record)
-		at := f.all[f.out[i].at].At
-		if i+1 == len(f.out) || f.all[f.out[i+1].at].At != at {
+		at := f.records[f.out[i].source].At
+		if i+1 == len(f.out) || f.records[f.out[i+1].source].At != at {
 			all = append(all, u.Bytes(at))
 		}
 	}

@@ -84,7 +84,7 @@ func told(t *testing.T, units [][]byte) string {
 				for i := range r.Shape.Steps {
 					s := &r.Shape.Steps[i]
 					if w += " " + s.Name; len(s.After) > 0 {
-						w += "<" + strings.ReplaceAll(r.Shape.before(s), ", ", "")
+						w += "<" + strings.ReplaceAll(r.Shape.dependencyNames(s), ", ", "")
 					}
 				}
 				words = append(words, w)

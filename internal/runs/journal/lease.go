@@ -2,69 +2,71 @@ package journal
 
 import "time"
 
-// Journal takes what is recorded of one durable run, for the node that owns it.
-// Its other side is the hub, or a fake.
+// Journal stores the records of one durable run for the node that owns it. It is backed by the hub,
+// or by a fake.
 type Journal interface {
-	// Append appends e as a whole, after all that was appended before. then is
-	// called once, in the order of the calls and not from within Append: with nil
-	// when e is kept for good, else when it was refused; what follows is refused
-	// too. A journal whose node has died may never call it.
+	// Append appends e atomically, after all earlier entries. It calls then once, in the order of
+	// the appends and never from within Append: with nil when e is durable, or with an error if e
+	// was refused, as all later entries then are. If the node has died, then may never be called.
 	Append(e Entry, then func(err error))
 }
 
-// Entry is what is appended at once.
+// Entry is the content of one Append.
 type Entry struct {
-	Unit         []byte   // one input and what follows from it; empty: nothing is recorded
-	TakenSignals []uint64 // the numbers of the signals that it takes
-	Release      *Release // the run is given back; this is the last entry of its owner
-	StuckStep    string   // a step that needs a person from now on; empty: none
+	Unit         []byte   // one input and its consequences; empty: nothing is recorded
+	TakenSignals []uint64 // numbers of the signals that the entry consumes
+	Release      *Release // if set, this is the owner's last entry
+	StuckStep    string   // a step that needs an operator from now on; empty: none
 }
 
-// Why says why a run is given back.
+// Reason is why an owner releases a run.
 type Reason uint8
 
 // The reasons.
 const (
-	Finished  Reason = 1 + iota // Report says how
-	Suspended                   // it waits for Until or a signal; for neither: another node may go on at once
-	Parked                      // a person has to decide: Text says about what
-	Panicked                    // its handler did: Text
+	Finished  Reason = 1 + iota // the run has ended with Report
+	Suspended                   // until Until or one of Signals; with neither, another node may continue at once
+	Parked                      // an operator has to decide; Text has the question
+	Panicked                    // the handler panicked with Text
 )
 
-// Give is how a run is given back.
+// Release describes how an owner returns a run to the ledger.
 type Release struct {
 	Reason       Reason
-	Until        time.Time // zero: for no instant
+	Until        time.Time // zero: no wake-up time
 	Signals      []string
 	Text         string
-	OtherVersion bool   // of a run that is parked: another version of its handler could go on
+	OtherVersion bool   // Parked: another version of the handler could continue
 	State        string // a record.RunState
 	Report       Report
-	Summary      func() []byte // of a run that has ended: a record.Run in JSON, for when its journal is not kept; to be called within Append
+
+	// Summary returns a finished run as a record.Run in JSON, for use if the journal is not kept.
+	// It may be called only within Append.
+	Summary func() []byte
 }
 
-// Lease is what the owner of a durable run begins with.
+// Lease is the state with which an owner starts or continues a durable run.
 type Lease struct {
 	Journal   Journal
-	Epoch     uint64    // not zero; higher than that of all owners before
-	Units     [][]byte  // all that was appended, in order
+	Epoch     uint64    // never zero; higher than that of all earlier owners
+	Units     [][]byte  // the journal so far
 	Signals   []Signal  // not taken yet
-	Started   time.Time // when it was accepted; zero: now
+	Started   time.Time // when the run was accepted; zero: now
 	Cancelled bool
-	Adopt     bool // a person decided: plans of another shape go on in that
+	Adopt     bool // an operator allows changed plans to continue in their new shape
 	Unwind    bool // the run has ended and is to be undone: the handler is called for its plans
 
-	// Begun, unless it is nil, is called once the run can be cancelled and take signals.
+	// OnBegun, if not nil, is called once the run can be cancelled and can take signals.
 	OnBegun func()
 
-	// Past is what Units tell, once the run has begun: which plans its handler has
-	// come to may be read while Journal is called.
+	// History is the parsed form of Units, set once the run has begun. During its calls, Journal may
+	// read from it which plans the handler has reached.
 	History *History
 }
 
 // Signal is a signal to a run.
 type Signal struct {
-	Number uint64 // of the run's
+	Number uint64 // unique within the run
 	Name   string
 	Value  []byte
 }

@@ -12,60 +12,60 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Made is a plan as its handler makes it now, to be compared with one that the journal has.
+// CurrentPlan is a plan as the handler builds it now, for comparison with a recorded plan.
 type CurrentPlan struct {
 	Plan *Plan
 	Node string // the node that handles the run
 
 	// The functions may be nil.
 
-	// Same reports whether two inputs of a step, of different bytes, have the same value.
+	// Same reports whether two different encodings of a step's input have the same value.
 	Same func(step int, a, b []byte) bool
-	// Compute returns the input of a computed step. Bind was called for all the steps
-	// that it comes after.
+	// Compute returns the input of a computed step. Bind has been called for its dependencies.
 	Compute func(step int) ([]byte, error)
-	// Bind says what is recorded of the step that a step is taken for; nil: it is taken for none.
-	Bind func(step int, was *StepFacts)
+	// Bind passes the facts of the recorded step with which step is paired; nil undoes the pairing.
+	Bind func(step int, rec *StepFacts)
 }
 
-// Fit says which step of the journal each step of a plan is that is made now.
+// StepMatch pairs the steps of a current plan with the recorded steps.
 type StepMatch struct {
-	JournalStep   []int // by the number of the step now; -1: the journal has none
-	Complete      bool  // the plans are the same, but for the order of their steps and for Changed
-	SentChanged   []int // steps that were sent with another input than they have now
-	UnsentChanged bool  // so have steps that were not sent
-	ProvenInputs  int   // how many computed inputs were found again
+	JournalStep   []int // the recorded step for each current step; -1: none
+	Complete      bool  // the plans are equal, except for the order of steps and changed inputs
+	SentChanged   []int // steps whose input has changed since they were sent
+	UnsentChanged bool  // the input of an unsent step has changed
+	ProvenInputs  int   // number of computed inputs that equal the recorded ones
 }
 
-// Same reports whether the plan can go on where the journal ends.
+// Same reports whether the plan can continue where the journal ends.
 func (f *StepMatch) Same() bool { return f.Complete && len(f.SentChanged) == 0 }
 
-// maxTries bounds how often inputs are computed to find out which step is which.
+// maxTries limits the number of inputs that one Match computes or compares to identify steps.
 const maxTries = 1 << 17
 
-// maxTurns bounds how often a plan is searched again whose steps did not all find one: where large parts look alike, a step
-// that was found first may take the place of another.
-const maxTurns = 16
+// maxRestarts limits how often a search that left steps unpaired is repeated. Where large parts of a
+// plan look alike, an early pairing may take the place that another step needs.
+const maxRestarts = 16
 
-// Fact is what the journal tells of a step.
+// StepFacts summarizes the records of one step.
 type StepFacts struct {
 	Sent   bool
-	Known  bool   // Input is
-	Input  []byte // that it was sent with, or will be
+	Known  bool   // Input is known
+	Input  []byte // with which the step was or will be sent
 	OK     bool
 	Result []byte
 	Node   string
 }
 
-// Facts are what the journal tells of each step.
-func (x *PlanHistory) Facts() []StepFacts {
-	all := make([]StepFacts, len(x.Shape.Steps))
-	for i := range x.Shape.Steps {
-		s := &x.Shape.Steps[i]
+// Facts returns the summary of each step.
+func (p *PlanHistory) Facts() []StepFacts {
+	all := make([]StepFacts, len(p.Shape.Steps))
+	for i := range p.Shape.Steps {
+		s := &p.Shape.Steps[i]
 		all[i].Known, all[i].Input = !s.Computed, s.Input
 	}
-	for i := range x.Records {
-		r := &x.Records[i].Record
+
+	for i := range p.Records {
+		r := &p.Records[i].Record
 		switch {
 		case r.Undo:
 		case r.Kind == Sent:
@@ -77,198 +77,219 @@ func (x *PlanHistory) Facts() []StepFacts {
 		case r.Kind == Reported && r.Report.Outcome == wire.OK:
 			all[r.Step].OK, all[r.Step].Result = true, r.Report.Payload
 		case r.Kind == Ended, r.Kind == Decided:
-			all[r.Step].Sent = true // what became of it is known
+			all[r.Step].Sent = true // it has an outcome, so it counts as sent
 		}
 	}
 	return all
 }
 
-// Match finds out which step of the journal each step of the plan is. Steps are told apart by
-// their kinds, targets and names, as far as the handler names them, by what they come after and
-// what comes after them, and by their inputs; never by their order. Identical ones are
-// interchangeable. With part the journal may have only some of the steps, and the plan
-// may lack some of the journal's: those find each other that come after the same steps.
-func (x *PlanHistory) Match(has *CurrentPlan, part bool) StepMatch {
-	m := &matcher{past: x, facts: x.Facts(), made: has, part: part, tries: maxTries}
-	m.nodes = x.nodes(has)
-	if !part && m.inOrder() {
-		return m.fit()
+// Match pairs the steps of the current plan with the recorded steps. Steps are distinguished by
+// kind, target, explicit name, dependencies, dependents and input, never by their order. Identical
+// steps are interchangeable.
+//
+// With partial, either plan may lack steps of the other, and dependents are ignored.
+func (p *PlanHistory) Match(current *CurrentPlan, partial bool) StepMatch {
+	m := &matcher{history: p, facts: p.Facts(), current: current, partial: partial, triesLeft: maxTries}
+	m.targets = p.currentTargets(current)
+	if !partial && m.matchInOrder() {
+		return m.result()
 	}
-	m.begin()
-	m.label()
-	if !m.paint() && !part {
-		return m.fit()
+
+	m.reset()
+	m.assignColors()
+	if !m.refineColors() && !partial {
+		return m.result()
 	}
+
 	m.search()
-	for turn := uint64(1); turn <= maxTurns && !part && slices.Contains(m.of, -1) && m.tries > 0; turn++ {
+	for turn := uint64(1); turn <= maxRestarts && !partial && slices.Contains(m.recOf, -1) && m.triesLeft > 0; turn++ {
 		m.rng = rand.New(rand.NewPCG(0, turn)) // the same choices for the same journal
-		m.begin()
+		m.reset()
 		m.search()
 	}
-	if part {
-		m.rest()
+
+	if partial {
+		m.bindRemaining()
 	}
-	return m.fit()
+	return m.result()
 }
 
-// Retargeted reports whether the plan is the same but for the targets of steps that were not
-// sent: it can go on in its new shape without asking anybody (Adopt).
-func (x *PlanHistory) OnlyTargetsChanged(has *CurrentPlan) bool {
-	y := *x
-	y.Shape = &Plan{Name: x.Shape.Name, Rollback: x.Shape.Rollback, Steps: slices.Clone(x.Shape.Steps)}
+// OnlyTargetsChanged reports whether the plans differ only in the targets of unsent steps. The new
+// shape can then be adopted without an operator's decision.
+func (p *PlanHistory) OnlyTargetsChanged(current *CurrentPlan) bool {
+	retargeted := *p
+	retargeted.Shape = &Plan{Name: p.Shape.Name, Rollback: p.Shape.Rollback, Steps: slices.Clone(p.Shape.Steps)}
+
 	changed := false
-	for i, f := range x.Facts() {
-		s := &y.Shape.Steps[i]
-		k := slices.IndexFunc(has.Plan.Steps, func(now Step) bool { return now.Name == s.Name })
+	for i, f := range p.Facts() {
+		s := &retargeted.Shape.Steps[i]
+		k := slices.IndexFunc(current.Plan.Steps, func(cur Step) bool { return cur.Name == s.Name })
 		if f.Sent || k < 0 {
 			continue
 		}
-		now := &has.Plan.Steps[k]
-		changed = changed || s.Node != now.Node || !slices.Equal(s.Labels, now.Labels)
-		s.Node, s.Labels, s.Elsewhere = now.Node, now.Labels, now.Elsewhere
+		cur := &current.Plan.Steps[k]
+		changed = changed || s.Node != cur.Node || !slices.Equal(s.Labels, cur.Labels)
+		s.Node, s.Labels, s.Elsewhere = cur.Node, cur.Labels, cur.Elsewhere
 	}
 	if !changed {
 		return false
 	}
-	fit := y.Match(has, false)
-	return fit.Same()
+
+	match := retargeted.Match(current, false)
+	return match.Same()
 }
 
-// nodes are the targets of the journal's steps. A step that was to run at the node that handled
-// the run is to run at the one that does so now, unless the plan names the former still.
-func (x *PlanHistory) nodes(has *CurrentPlan) []string {
-	nodes := make([]string, len(x.Shape.Steps))
+// currentTargets returns the targets of the recorded steps. A step that targeted the run's former
+// owner now targets the current owner, unless the current plan still names the former one.
+func (p *PlanHistory) currentTargets(current *CurrentPlan) []string {
+	nodes := make([]string, len(p.Shape.Steps))
 	named := map[string]bool{}
-	for i := range has.Plan.Steps {
-		named[has.Plan.Steps[i].Node] = true
+	for i := range current.Plan.Steps {
+		named[current.Plan.Steps[i].Node] = true
 	}
+
 	for i := range nodes {
-		s := &x.Shape.Steps[i]
-		if nodes[i] = s.Node; s.Node != "" && !s.Elsewhere && !named[s.Node] && named[has.Node] {
-			nodes[i] = has.Node
+		s := &p.Shape.Steps[i]
+		if nodes[i] = s.Node; s.Node != "" && !s.Elsewhere && !named[s.Node] && named[current.Node] {
+			nodes[i] = current.Node
 		}
 	}
 	return nodes
 }
 
-// matcher finds out which step is which. Each step gets a color, the same in both plans if it
-// may be the same step; steps of one color are then tried, the last first: what a step comes
-// after follows from which step it is. The step of an equal number is tried first.
+// matcher is the state of one Match, a search for an isomorphism between two graphs of steps. In its
+// methods, cur is the index of a current step and rec that of a recorded step.
+//
+// Comparing by index is not enough, because a handler may add its steps in another order each time,
+// for example from a Go map. The phases are:
+//
+//  1. matchInOrder tries the common case, in which the order is the same.
+//  2. assignColors gives each step a color. Only steps of equal color can be paired.
+//  3. refineColors splits the colors by those of dependencies and dependents.
+//  4. search pairs steps of equal color. It goes from last to first, because pairing a step also
+//     pairs its dependencies, and it tries the same index first. If steps remain unpaired, it is
+//     repeated with pseudo-random choices.
+//  5. For a partial match, bindRemaining pairs steps whose dependencies have changed.
 type matcher struct {
-	past  *PlanHistory
-	facts []StepFacts
-	nodes []string // targets of the journal's steps, as they are called now
-	made  *CurrentPlan
-	part  bool
-	tries int
-	rng   *rand.Rand // chooses among steps of one color when the search begins anew; nil in the first search
+	history   *PlanHistory
+	facts     []StepFacts
+	targets   []string // of the recorded steps; see currentTargets
+	current   *CurrentPlan
+	partial   bool
+	triesLeft int
+	rng       *rand.Rand // chooses among steps of one color; nil in the first search
 
-	of, by []int // steps of now and of the journal; -1: not found
-	trail  []int // those of now that the present try has bound
-	proofs int
+	recOf, curOf []int // the pairing, by current and by recorded step; -1: unpaired
+	trail        []int // current steps that this tryBind has paired
+	provenInputs int
 
-	alone   []bool // of now: its name or kind says which it is, whatever its input
-	loose   bool
-	first   [2][]int // colors without the steps around, for part: of now, and of the journal
-	colors  map[string]int
-	now     []int // colors
-	was     []int
-	classes map[int][]int // steps of the journal by color
+	unique        []bool         // by current step: its name or kind identifies it, whatever its input
+	unsentChanged bool           // an unsent step was paired despite another input
+	initialColors [2][]int       // current and recorded colors before refinement; only if partial
+	colors        map[string]int // by signature
+	curColors     []int
+	recColors     []int
+	classes       map[int][]int // recorded steps by color
 }
 
-func (m *matcher) begin() {
-	for i := range m.of { // what inOrder has tried
-		if m.of[i] >= 0 {
-			m.told(i, -1)
+// reset undoes all pairings.
+func (m *matcher) reset() {
+	for i := range m.recOf {
+		if m.recOf[i] >= 0 {
+			m.notifyBind(i, -1)
 		}
 	}
+
 	m.trail = m.trail[:0]
-	m.of, m.by = make([]int, len(m.made.Plan.Steps)), make([]int, len(m.past.Shape.Steps))
-	for i := range m.of {
-		m.of[i] = -1
+	m.recOf, m.curOf = make([]int, len(m.current.Plan.Steps)), make([]int, len(m.history.Shape.Steps))
+	for i := range m.recOf {
+		m.recOf[i] = -1
 	}
-	for i := range m.by {
-		m.by[i] = -1
+	for i := range m.curOf {
+		m.curOf[i] = -1
 	}
-	m.proofs = 0
+	m.provenInputs = 0
 }
 
-// inOrder reports whether the plans are equal step by step, as they are unless the handler
-// makes them in another order, or was changed.
-func (m *matcher) inOrder() bool {
-	had, has := m.past.Shape, m.made.Plan
-	m.begin()
-	if had.Rollback != has.Rollback || len(had.Steps) != len(has.Steps) {
+// matchInOrder pairs the steps by index, and reports whether the plans are equal that way.
+func (m *matcher) matchInOrder() bool {
+	recPlan, curPlan := m.history.Shape, m.current.Plan
+	m.reset()
+	if recPlan.Rollback != curPlan.Rollback || len(recPlan.Steps) != len(curPlan.Steps) {
 		return false
 	}
-	for i := range had.Steps {
-		a, b, f := &had.Steps[i], &has.Steps[i], &m.facts[i]
-		if a.Name != b.Name || m.nodes[i] != b.Node || !a.alike(b) || a.Computed != b.Computed || !slices.Equal(a.After, b.After) ||
-			!b.Computed && !m.equal(i, b.Input, f.Input) {
+
+	for i := range recPlan.Steps {
+		a, b, f := &recPlan.Steps[i], &curPlan.Steps[i], &m.facts[i]
+		if a.Name != b.Name || m.targets[i] != b.Node || !a.sameWork(b) || a.Computed != b.Computed || !slices.Equal(a.After, b.After) ||
+			!b.Computed && !m.sameInput(i, b.Input, f.Input) {
 			return false
 		}
 	}
-	for i := range had.Steps {
+
+	for i := range recPlan.Steps {
 		m.bind(i, i)
-		if !m.proven(i) {
+		if !m.verifyInput(i) {
 			return false
 		}
 	}
 	return true
 }
 
-// alike reports whether two steps do the same, whatever their names, nodes and inputs.
-func (s *Step) alike(x *Step) bool {
+// sameWork reports whether two steps do the same, ignoring their names, nodes and inputs.
+func (s *Step) sameWork(x *Step) bool {
 	return s.Kind == x.Kind && s.Event == x.Event && s.Undo == x.Undo && s.Pivot == x.Pivot && slices.Equal(s.Labels, x.Labels)
 }
 
-// equal reports whether two inputs of a step are the same.
-func (m *matcher) equal(now int, a, b []byte) bool {
-	return bytes.Equal(a, b) || m.made.Same != nil && m.made.Same(now, a, b)
+// sameInput reports whether two inputs of a step have the same value.
+func (m *matcher) sameInput(cur int, a, b []byte) bool {
+	return bytes.Equal(a, b) || m.current.Same != nil && m.current.Same(cur, a, b)
 }
 
-// proven reports whether the input of a step that is bound is the recorded one, if it is
-// computed and was recorded.
-func (m *matcher) proven(now int) bool {
-	f := &m.facts[m.of[now]]
-	if !m.made.Plan.Steps[now].Computed || !f.Sent || !f.Known || m.made.Compute == nil {
+// verifyInput computes the input of a paired step, and reports whether it equals the recorded one.
+// It returns true if the input is not computed or was not recorded.
+func (m *matcher) verifyInput(cur int) bool {
+	f := &m.facts[m.recOf[cur]]
+	if !m.current.Plan.Steps[cur].Computed || !f.Sent || !f.Known || m.current.Compute == nil {
 		return true
 	}
-	m.tries--
-	in, err := m.made.Compute(now)
-	if err != nil || !m.equal(now, in, f.Input) {
+
+	m.triesLeft--
+	in, err := m.current.Compute(cur)
+	if err != nil || !m.sameInput(cur, in, f.Input) {
 		return false
 	}
-	m.proofs++
+	m.provenInputs++
 	return true
 }
 
-func (m *matcher) bind(now, was int) {
-	m.of[now], m.by[was] = was, now
-	m.trail = append(m.trail, now)
-	m.told(now, was)
+func (m *matcher) bind(cur, rec int) {
+	m.recOf[cur], m.curOf[rec] = rec, cur
+	m.trail = append(m.trail, cur)
+	m.notifyBind(cur, rec)
 }
 
-func (m *matcher) told(now, was int) {
+func (m *matcher) notifyBind(cur, rec int) {
 	switch {
-	case m.made.Bind == nil:
-	case was < 0:
-		m.made.Bind(now, nil)
+	case m.current.Bind == nil:
+	case rec < 0:
+		m.current.Bind(cur, nil)
 	default:
-		m.made.Bind(now, &m.facts[was])
+		m.current.Bind(cur, &m.facts[rec])
 	}
 }
 
-func (m *matcher) unbind() {
+// unbindTrail undoes the pairings of a failed tryBind.
+func (m *matcher) unbindTrail() {
 	for _, i := range m.trail {
-		m.by[m.of[i]], m.of[i] = -1, -1
-		m.told(i, -1)
+		m.curOf[m.recOf[i]], m.recOf[i] = -1, -1
+		m.notifyBind(i, -1)
 	}
 	m.trail = m.trail[:0]
 }
 
-// unnamed reports whether a name may be one that the step got after its kind.
-func unnamed(name, kind string) bool {
+// isDefaultName reports whether name could have been generated from kind: kind, kind-2, kind-3 …
+func isDefaultName(name, kind string) bool {
 	rest, ok := strings.CutPrefix(name, kind)
 	if !ok || rest == "" {
 		return ok
@@ -277,8 +298,8 @@ func unnamed(name, kind string) bool {
 	return rest[0] == '-' && err == nil && n > 1
 }
 
-// id is the number of a text, the same for the same.
-func (m *matcher) id(b []byte) int {
+// colorOf returns the color for a signature, allocating one if the signature is new.
+func (m *matcher) colorOf(b []byte) int {
 	n, ok := m.colors[string(b)]
 	if !ok {
 		n = len(m.colors)
@@ -287,17 +308,18 @@ func (m *matcher) id(b []byte) int {
 	return n
 }
 
-// label gives the steps their first colors: what they do, and with what input.
-func (m *matcher) label() {
-	had, has := m.past.Shape, m.made.Plan
-	m.colors = make(map[string]int, 2*len(had.Steps))
-	given := map[string]bool{}
-	for i := range has.Steps {
-		if s := &has.Steps[i]; !s.Unnamed {
-			given[s.Name] = true
+// assignColors gives the steps their initial colors, by their work and their inputs.
+func (m *matcher) assignColors() {
+	recPlan, curPlan := m.history.Shape, m.current.Plan
+	m.colors = make(map[string]int, 2*len(recPlan.Steps))
+	explicitNames := map[string]bool{}
+	for i := range curPlan.Steps {
+		if s := &curPlan.Steps[i]; !s.Unnamed {
+			explicitNames[s.Name] = true
 		}
 	}
-	does := func(s *Step, node string, named bool) int {
+
+	workColor := func(s *Step, node string, named bool) int {
 		b := append(append([]byte{0}, s.Kind...), 0)
 		b = append(append(b, node...), 0)
 		labels := slices.Clone(s.Labels)
@@ -311,117 +333,130 @@ func (m *matcher) label() {
 		if named {
 			b = append(b, s.Name...)
 		}
-		return m.id(b)
+		return m.colorOf(b)
 	}
-	m.now, m.was = make([]int, len(has.Steps)), make([]int, len(had.Steps))
-	groups := map[int]*group{}
-	in := func(does int) *group {
-		g := groups[does]
+
+	m.curColors, m.recColors = make([]int, len(curPlan.Steps)), make([]int, len(recPlan.Steps))
+	groups := map[int]*stepGroup{}
+	groupOf := func(workColor int) *stepGroup {
+		g := groups[workColor]
 		if g == nil {
-			g = &group{}
-			groups[does] = g
+			g = &stepGroup{}
+			groups[workColor] = g
 		}
 		return g
 	}
-	for i := range has.Steps {
-		s := &has.Steps[i]
-		m.now[i] = does(s, s.Node, !s.Unnamed)
-		g := in(m.now[i])
-		g.now = append(g.now, i)
+
+	for i := range curPlan.Steps {
+		s := &curPlan.Steps[i]
+		m.curColors[i] = workColor(s, s.Node, !s.Unnamed)
+		g := groupOf(m.curColors[i])
+		g.cur = append(g.cur, i)
 	}
-	for i := range had.Steps {
-		s := &had.Steps[i]
-		m.was[i] = does(s, m.nodes[i], given[s.Name] || !unnamed(s.Name, s.Kind))
-		g := in(m.was[i])
-		g.was = append(g.was, i)
+	for i := range recPlan.Steps {
+		s := &recPlan.Steps[i]
+		m.recColors[i] = workColor(s, m.targets[i], explicitNames[s.Name] || !isDefaultName(s.Name, s.Kind))
+		g := groupOf(m.recColors[i])
+		g.rec = append(g.rec, i)
 	}
-	m.alone = make([]bool, len(has.Steps))
+
+	// Inputs matter only where several steps do the same work.
+	m.unique = make([]bool, len(curPlan.Steps))
 	for _, g := range groups {
-		if len(g.now) == 1 && len(g.was) <= 1 {
-			m.alone[g.now[0]] = true
-		} else if len(g.now) > 0 && len(g.was) > 0 {
-			m.inputs(g)
+		if len(g.cur) == 1 && len(g.rec) <= 1 {
+			m.unique[g.cur[0]] = true
+		} else if len(g.cur) > 0 && len(g.rec) > 0 {
+			m.colorByInput(g)
 		}
 	}
 }
 
-// group is the steps that do the same.
-type group struct{ now, was []int }
+// stepGroup lists the current and the recorded steps that do the same work.
+type stepGroup struct{ cur, rec []int }
 
-// inputs adds their inputs to the colors of steps that do the same.
-func (m *matcher) inputs(g *group) {
+// colorByInput splits the color of a group by the inputs of its steps.
+func (m *matcher) colorByInput(g *stepGroup) {
 	const computed, other = "c", "o"
-	color := func(does int, what string, input []byte) int {
-		b := binary.AppendUvarint([]byte{1}, uint64(does))
-		return m.id(append(append(append(b, what...), 0), input...))
+	color := func(workColor int, what string, input []byte) int {
+		b := binary.AppendUvarint([]byte{1}, uint64(workColor))
+		return m.colorOf(append(append(append(b, what...), 0), input...))
 	}
-	free := map[string][]int{} // steps of the journal by their inputs
-	for _, i := range g.was {
+
+	free := map[string][]int{} // recorded steps by input
+	for _, i := range g.rec {
 		f := &m.facts[i]
-		if m.past.Shape.Steps[i].Computed {
-			m.was[i] = color(m.was[i], computed, nil)
+		if m.history.Shape.Steps[i].Computed {
+			m.recColors[i] = color(m.recColors[i], computed, nil)
 			continue
 		}
 		free[string(f.Input)] = append(free[string(f.Input)], i)
 	}
-	does := m.now[g.now[0]]
-	var left []int // steps of now whose inputs the journal does not have, byte by byte
-	for _, i := range g.now {
-		s := &m.made.Plan.Steps[i]
+
+	// Inputs with equal bytes get the same color.
+	workColor := m.curColors[g.cur[0]]
+	var curLeft []int // current steps without such a partner
+	for _, i := range g.cur {
+		s := &m.current.Plan.Steps[i]
 		if s.Computed {
-			m.now[i] = color(does, computed, nil)
+			m.curColors[i] = color(workColor, computed, nil)
 			continue
 		}
 		if is := free[string(s.Input)]; len(is) > 0 {
 			free[string(s.Input)] = is[1:]
-			m.now[i] = color(does, "", s.Input)
-			m.was[is[0]] = m.now[i]
+			m.curColors[i] = color(workColor, "", s.Input)
+			m.recColors[is[0]] = m.curColors[i]
 			continue
 		}
-		left = append(left, i)
+		curLeft = append(curLeft, i)
 	}
-	var rest []int
+
+	// For the others, look for an equal value, and then for any unsent step.
+	var recLeft []int
 	for _, is := range free {
-		rest = append(rest, is...)
+		recLeft = append(recLeft, is...)
 	}
-	slices.Sort(rest)
-	for _, i := range left {
-		m.now[i] = color(does, "", m.made.Plan.Steps[i].Input)
-		if at := slices.IndexFunc(rest, func(was int) bool { return m.spend() && m.equal(i, m.made.Plan.Steps[i].Input, m.facts[was].Input) }); at >= 0 {
-			m.was[rest[at]] = m.now[i]
-			rest = slices.Delete(rest, at, at+1)
+	slices.Sort(recLeft)
+	for _, i := range curLeft {
+		m.curColors[i] = color(workColor, "", m.current.Plan.Steps[i].Input)
+		if at := slices.IndexFunc(recLeft, func(rec int) bool {
+			return m.spendTry() && m.sameInput(i, m.current.Plan.Steps[i].Input, m.facts[rec].Input)
+		}); at >= 0 {
+			m.recColors[recLeft[at]] = m.curColors[i]
+			recLeft = slices.Delete(recLeft, at, at+1)
 			continue
 		}
-		if at := slices.IndexFunc(rest, func(was int) bool { return !m.facts[was].Sent }); at >= 0 { // nothing is recorded that belonged to another
-			m.loose = true
-			m.now[i] = color(does, other, nil)
-			m.was[rest[at]] = m.now[i]
-			rest = slices.Delete(rest, at, at+1)
+		if at := slices.IndexFunc(recLeft, func(rec int) bool { return !m.facts[rec].Sent }); at >= 0 { // an unsent step has no records to misattribute
+			m.unsentChanged = true
+			m.curColors[i] = color(workColor, other, nil)
+			m.recColors[recLeft[at]] = m.curColors[i]
+			recLeft = slices.Delete(recLeft, at, at+1)
 		}
 	}
-	for _, i := range rest {
-		m.was[i] = color(does, "gone", binary.AppendUvarint(nil, uint64(i)))
+
+	for _, i := range recLeft {
+		m.recColors[i] = color(workColor, "gone", binary.AppendUvarint(nil, uint64(i)))
 	}
 }
 
-// spend reports whether more may be tried.
-func (m *matcher) spend() bool {
-	m.tries--
-	return m.tries > 0
+// spendTry uses up one try, and reports whether any are left.
+func (m *matcher) spendTry() bool {
+	m.triesLeft--
+	return m.triesLeft > 0
 }
 
-// paint refines the colors by those of the steps around, until that tells no more steps apart. It
-// reports whether both plans have the same.
-func (m *matcher) paint() (same bool) {
-	had, has := m.past.Shape, m.made.Plan
-	before := func(p *Plan, i int) []uint32 { return p.Steps[i].After }
-	if m.part { // what comes after a step may not be there
-		m.first = [2][]int{slices.Clone(m.now), slices.Clone(m.was)}
-		m.refine(has, m.now, before, false)
-		m.refine(had, m.was, before, false)
+// refineColors refines the colors by those of neighboring steps, until that separates no more steps.
+// It reports whether both plans have the same colors.
+func (m *matcher) refineColors() (same bool) {
+	recPlan, curPlan := m.history.Shape, m.current.Plan
+	dependencies := func(p *Plan, i int) []uint32 { return p.Steps[i].After }
+	if m.partial { // dependents may be missing
+		m.initialColors = [2][]int{slices.Clone(m.curColors), slices.Clone(m.recColors)}
+		m.refineOnce(curPlan, m.curColors, dependencies, false)
+		m.refineOnce(recPlan, m.recColors, dependencies, false)
 		return true
 	}
-	follow := func(p *Plan) func(*Plan, int) []uint32 {
+
+	dependentsIn := func(p *Plan) func(*Plan, int) []uint32 {
 		next := make([][]uint32, len(p.Steps))
 		for i := range p.Steps {
 			for _, a := range p.Steps[i].After {
@@ -430,56 +465,62 @@ func (m *matcher) paint() (same bool) {
 		}
 		return func(_ *Plan, i int) []uint32 { return next[i] }
 	}
-	after, follows := follow(has), follow(had)
+	curDependents, recDependents := dependentsIn(curPlan), dependentsIn(recPlan)
+
 	for count := 0; ; {
-		a, b := slices.Clone(m.now), slices.Clone(m.was)
+		a, b := slices.Clone(m.curColors), slices.Clone(m.recColors)
 		slices.Sort(a)
 		slices.Sort(b)
 		if !slices.Equal(a, b) {
 			return false
 		}
+
 		n := len(slices.Compact(a))
 		if n == count || n == len(b) {
 			return true
 		}
 		count = n
-		m.refine(has, m.now, before, false)
-		m.refine(had, m.was, before, false)
-		m.refine(has, m.now, after, true)
-		m.refine(had, m.was, follows, true)
+
+		m.refineOnce(curPlan, m.curColors, dependencies, false)
+		m.refineOnce(recPlan, m.recColors, dependencies, false)
+		m.refineOnce(curPlan, m.curColors, curDependents, true)
+		m.refineOnce(recPlan, m.recColors, recDependents, true)
 	}
 }
 
-// refine gives each step a color of its own and those around it, which had theirs before.
-func (m *matcher) refine(p *Plan, colors []int, around func(*Plan, int) []uint32, back bool) {
+// refineOnce recolors each step by its own color and those of its neighbors. It visits the neighbors
+// first: backward is set if they are dependents.
+func (m *matcher) refineOnce(p *Plan, colors []int, neighbors func(*Plan, int) []uint32, backward bool) {
 	var steps []uint32
-	var near []int // colors of the steps around: as often as there are such steps
+	var near []int // colors of the neighbors, as a multiset
 	b := make([]byte, 0, 64)
 	for k := range colors {
 		i := k
-		if back {
+		if backward {
 			i = len(colors) - 1 - k
 		}
-		steps = append(steps[:0], around(p, i)...)
+
+		steps = append(steps[:0], neighbors(p, i)...)
 		slices.Sort(steps)
 		near = near[:0]
-		for _, a := range slices.Compact(steps) { // one may be named twice
+		for _, a := range slices.Compact(steps) { // a neighbor may be listed twice
 			near = append(near, colors[a])
 		}
 		slices.Sort(near)
+
 		b = append(b[:0], 2)
-		if back {
+		if backward {
 			b[0] = 3
 		}
 		b = binary.AppendUvarint(b, uint64(colors[i]))
 		for _, c := range near {
 			b = binary.AppendUvarint(b, uint64(c))
 		}
-		colors[i] = m.id(b)
+		colors[i] = m.colorOf(b)
 	}
 }
 
-// choose returns a number below n, which is above 0: always 0 in the first search, and any in later ones.
+// choose returns a number in [0, n): 0 in the first search, and a pseudo-random one in later ones.
 func (m *matcher) choose(n int) int {
 	if m.rng == nil {
 		return 0
@@ -487,11 +528,11 @@ func (m *matcher) choose(n int) int {
 	return m.rng.IntN(n)
 }
 
-// search finds a step of the journal for each of now: first for those whose computed inputs
-// prove which they are.
+// search pairs each current step with a recorded step, beginning with those that a computed input
+// identifies.
 func (m *matcher) search() {
 	m.classes = map[int][]int{}
-	for i, c := range m.was {
+	for i, c := range m.recColors {
 		m.classes[c] = append(m.classes[c], i)
 	}
 	for _, c := range slices.Sorted(maps.Keys(m.classes)) {
@@ -499,129 +540,147 @@ func (m *matcher) search() {
 		first := m.choose(len(class))
 		m.classes[c] = slices.Concat(class[first:], class[:first])
 	}
-	recorded := func(was int) bool {
-		f := &m.facts[was]
-		return m.past.Shape.Steps[was].Computed && f.Sent && f.Known
+
+	hasComputedInput := func(rec int) bool {
+		f := &m.facts[rec]
+		return m.history.Shape.Steps[rec].Computed && f.Sent && f.Known
 	}
-	last := len(m.now) - 1 - m.choose(len(m.now))
-	for k := range m.now {
-		i := (last - k + len(m.now)) % len(m.now)
-		if m.made.Plan.Steps[i].Computed && m.of[i] < 0 {
-			m.find(i, recorded)
+	last := len(m.curColors) - 1 - m.choose(len(m.curColors))
+	for k := range m.curColors {
+		i := (last - k + len(m.curColors)) % len(m.curColors)
+		if m.current.Plan.Steps[i].Computed && m.recOf[i] < 0 {
+			m.findPartner(i, hasComputedInput)
 		}
 	}
-	for i := len(m.now) - 1; i >= 0; i-- {
-		if m.of[i] < 0 {
-			m.find(i, func(was int) bool { return m.alone[i] || !m.made.Plan.Steps[i].Computed || !recorded(was) })
+
+	for i := len(m.curColors) - 1; i >= 0; i-- {
+		if m.recOf[i] < 0 {
+			m.findPartner(i, func(rec int) bool { return m.unique[i] || !m.current.Plan.Steps[i].Computed || !hasComputedInput(rec) })
 		}
 	}
 }
 
-// rest binds steps that come after others than they did, and are the same otherwise.
-func (m *matcher) rest() {
+// bindRemaining pairs steps that differ only in their dependencies.
+func (m *matcher) bindRemaining() {
 	free := map[int][]int{}
-	for i, c := range m.first[1] {
-		if m.by[i] < 0 {
+	for i, c := range m.initialColors[1] {
+		if m.curOf[i] < 0 {
 			free[c] = append(free[c], i)
 		}
 	}
-	for i, c := range m.first[0] {
-		if is := free[c]; m.of[i] < 0 && len(is) > 0 {
+
+	for i, c := range m.initialColors[0] {
+		if is := free[c]; m.recOf[i] < 0 && len(is) > 0 {
 			free[c] = is[1:]
 			m.bind(i, is[0])
 		}
 	}
 }
 
-// find binds a step to one of its color that may be it.
-func (m *matcher) find(now int, may func(was int) bool) {
-	c := m.now[now]
-	if m.rng == nil && now < len(m.was) && m.was[now] == c && m.by[now] < 0 && may(now) && m.try(now, now) {
+// findPartner pairs a current step with an eligible recorded step of its color, if one fits.
+func (m *matcher) findPartner(cur int, eligible func(rec int) bool) {
+	c := m.curColors[cur]
+	if m.rng == nil && cur < len(m.recColors) && m.recColors[cur] == c && m.curOf[cur] < 0 && eligible(cur) && m.tryBind(cur, cur) {
 		return
 	}
+
 	class := m.classes[c]
-	for len(class) > 0 && m.by[class[0]] >= 0 {
+	for len(class) > 0 && m.curOf[class[0]] >= 0 {
 		class = class[1:]
 	}
 	m.classes[c] = class
-	for _, was := range class {
-		if m.by[was] < 0 && may(was) && (m.try(now, was) || m.tries <= 0) {
+	for _, rec := range class {
+		if m.curOf[rec] < 0 && eligible(rec) && (m.tryBind(cur, rec) || m.triesLeft <= 0) {
 			return
 		}
 	}
 }
 
-// try binds a step, and what it comes after; false: they are not the same.
-func (m *matcher) try(now, was int) bool {
+// tryBind pairs two steps and their dependencies, and verifies their computed inputs. If they do not
+// fit, it undoes these pairings and returns false.
+func (m *matcher) tryBind(cur, rec int) bool {
 	m.trail = m.trail[:0]
-	ok := m.unify(now, was)
+	ok := m.unify(cur, rec)
 	if ok {
-		slices.Sort(m.trail) // inputs are computed from results of steps before
+		slices.Sort(m.trail) // inputs are computed from the results of earlier steps
 		for _, i := range m.trail {
-			if ok = m.alone[i] || m.proven(i); !ok {
+			if ok = m.unique[i] || m.verifyInput(i); !ok {
 				break
 			}
 		}
 	}
+
 	if !ok {
-		m.unbind()
+		m.unbindTrail()
 	}
 	return ok
 }
 
-func (m *matcher) unify(now, was int) bool {
-	if m.of[now] == was {
+// unify pairs two steps and, recursively, their dependencies. It reports whether that is consistent
+// with the colors and the existing pairings.
+func (m *matcher) unify(cur, rec int) bool {
+	if m.recOf[cur] == rec {
 		return true
 	}
-	if m.of[now] >= 0 || m.by[was] >= 0 || m.now[now] != m.was[was] {
+	if m.recOf[cur] >= 0 || m.curOf[rec] >= 0 || m.curColors[cur] != m.recColors[rec] {
 		return false
 	}
-	m.bind(now, was)
-	before, had := m.made.Plan.Steps[now].After, m.past.Shape.Steps[was].After
-	for k, a := range before {
-		to := m.of[a]
-		if to < 0 && m.rng == nil && k < len(had) && m.by[had[k]] < 0 && m.was[had[k]] == m.now[a] {
-			to = int(had[k])
+	m.bind(cur, rec)
+
+	curDeps, recDeps := m.current.Plan.Steps[cur].After, m.history.Shape.Steps[rec].After
+	for k, a := range curDeps {
+		to := m.recOf[a]
+		if to < 0 && m.rng == nil && k < len(recDeps) && m.curOf[recDeps[k]] < 0 && m.recColors[recDeps[k]] == m.curColors[a] {
+			to = int(recDeps[k])
 		}
-		if to < 0 && len(had) > 0 {
-			first := m.choose(len(had))
-			for at := range had {
-				if x := had[(first+at)%len(had)]; m.by[x] < 0 && m.was[x] == m.now[a] {
+		if to < 0 && len(recDeps) > 0 {
+			first := m.choose(len(recDeps))
+			for at := range recDeps {
+				if x := recDeps[(first+at)%len(recDeps)]; m.curOf[x] < 0 && m.recColors[x] == m.curColors[a] {
 					to = int(x)
 					break
 				}
 			}
 		}
-		if to < 0 || !slices.Contains(had, uint32(to)) || !m.unify(int(a), to) {
+		if to < 0 || !slices.Contains(recDeps, uint32(to)) || !m.unify(int(a), to) {
 			return false
 		}
 	}
-	for _, x := range had {
-		if m.by[x] < 0 || !slices.Contains(before, uint32(m.by[x])) {
+
+	// The recorded step must have no further dependencies.
+	for _, x := range recDeps {
+		if m.curOf[x] < 0 || !slices.Contains(curDeps, uint32(m.curOf[x])) {
 			return false
 		}
 	}
 	return true
 }
 
-// fit is what was found.
-func (m *matcher) fit() StepMatch {
-	had, has := m.past.Shape, m.made.Plan
-	f := StepMatch{JournalStep: m.of, ProvenInputs: m.proofs, UnsentChanged: m.loose, Complete: had.Rollback == has.Rollback && len(had.Steps) == len(has.Steps)}
-	for i, was := range m.of {
-		if was < 0 {
+// result returns the pairing, and checks the inputs of steps that were paired regardless of them.
+func (m *matcher) result() StepMatch {
+	recPlan, curPlan := m.history.Shape, m.current.Plan
+	f := StepMatch{
+		JournalStep:   m.recOf,
+		ProvenInputs:  m.provenInputs,
+		UnsentChanged: m.unsentChanged,
+		Complete:      recPlan.Rollback == curPlan.Rollback && len(recPlan.Steps) == len(curPlan.Steps),
+	}
+
+	for i, rec := range m.recOf {
+		if rec < 0 {
 			f.Complete = false
 			continue
 		}
-		fact := &m.facts[was]
-		if m.alone == nil || !m.alone[i] || !fact.Known {
-			continue // it was found by its input, or has none yet
+		fact := &m.facts[rec]
+		if m.unique == nil || !m.unique[i] || !fact.Known {
+			continue // it was paired by its input, or has none yet
 		}
+
 		var same bool
-		if s := &has.Steps[i]; s.Computed {
-			same = !fact.Sent || m.proven(i)
+		if s := &curPlan.Steps[i]; s.Computed {
+			same = !fact.Sent || m.verifyInput(i)
 		} else {
-			same = m.equal(i, s.Input, fact.Input)
+			same = m.sameInput(i, s.Input, fact.Input)
 		}
 		switch {
 		case same:

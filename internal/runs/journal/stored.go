@@ -2,8 +2,7 @@ package journal
 
 import "encoding/binary"
 
-// Stand is the unit that stands in the journal for one which is kept elsewhere,
-// because it is large; ref says where.
+// ReferTo returns a placeholder for a large unit that is stored elsewhere, under ref.
 func ReferTo(unit, ref []byte) []byte {
 	at, _ := binary.Varint(unit[1:])
 	var u Unit
@@ -11,8 +10,7 @@ func ReferTo(unit, ref []byte) []byte {
 	return u.Bytes(at)
 }
 
-// Elsewhere is where the unit is kept that this one stands for; nil: it stands for
-// none.
+// ReferredTo returns the reference in a placeholder that ReferTo made, or nil for any other unit.
 func ReferredTo(unit []byte) (ref []byte) {
 	if len(unit) == 0 || unit[0] != Version {
 		return nil
@@ -20,6 +18,7 @@ func ReferredTo(unit []byte) (ref []byte) {
 	if _, n := binary.Varint(unit[1:]); n <= 0 || 1+n >= len(unit) || Kind(unit[1+n]) != Stored {
 		return nil
 	}
+
 	if _, recs, err := Parse(unit); err == nil && len(recs) == 1 {
 		return recs[0].Input
 	}

@@ -7,26 +7,31 @@ import (
 	"time"
 )
 
-// The names of values that tell of waits.
+// Names of Value records, and their prefixes.
 const (
-	// SignalValue begins that of a signal that was taken.
+	// SignalValue is the prefix for a signal that was taken.
 	SignalValue = "signal "
-	// NoSignal begins that of the error with which a call ended that waited for a signal.
+	// NoSignal is the prefix for the error that ended a wait for a signal.
 	NoSignal = "gave up on signal "
-	// DeadlineValue begins that of the deadline of a call, in ns since 1970.
+	// DeadlineValue is the prefix for the deadline of a call, in ns since 1970.
 	DeadlineValue = "deadline of "
-	// ParkedValue is that of the text that says why the run was parked.
+	// ParkedValue names the full reason why the run was parked.
 	ParkedValue = "parked because"
-	// VersionValue is that of the version of the handler that began the run.
+	// VersionValue names the version of the handler that began the run.
 	VersionValue = "version"
 )
 
-const napBegins = "sleep "
+const sleepPrefix = "sleep "
 
-// OfAnotherVersion reports whether a run was parked, for this reason, because another version
-// of its handler made its journal. The reason may be cut off.
+// NeedsOtherVersion reports whether the reason why a run is parked, which may be truncated, is that
+// another version of the handler wrote its journal.
 func NeedsOtherVersion(reason string) bool {
-	for _, part := range []string{"has another shape than the journal", "cannot go on in another shape", "and this handler returned without coming to it", "was begun by version"} {
+	for _, part := range []string{
+		"has another shape than the journal",
+		"cannot go on in another shape",
+		"and this handler returned without coming to it",
+		"was begun by version",
+	} {
 		if strings.Contains(reason, part) {
 			return true
 		}
@@ -34,93 +39,96 @@ func NeedsOtherVersion(reason string) bool {
 	return false
 }
 
-// Nap is a call of Sleep.
+// SleepCall is a recorded call of Sleep.
 type SleepCall struct {
 	Until  int64  // ns since 1970
 	Began  int64  // likewise
-	Number int    // among all of the run, from 1
-	Err    []byte // the error with which it ended; nil: it did not, or not early
+	Number int    // within the run, from 1
+	Err    []byte // the error that ended the call early, if any
 	taken  bool
 }
 
-// Name is that of the value that tells with which error the call ended.
-func (n *SleepCall) ErrName() string { return napBegins + strconv.Itoa(n.Number) + " was broken off" }
+// ErrName returns the name of the Value record that holds Err.
+func (n *SleepCall) ErrName() string { return sleepPrefix + strconv.Itoa(n.Number) + " was broken off" }
 
-// Wait is a call that waited for a signal, and how it ended.
+// SignalWait is the recorded result of a wait for a signal.
 type SignalWait struct {
 	Value []byte
-	Err   []byte // the error with which it ended instead; nil: none
+	Err   []byte // the error that ended the wait without a signal, if any
 }
 
-func (p *History) value(name string, v []byte) {
+// addValue files a Value record under the signals, the sleeps or the plain values.
+func (h *History) addValue(name string, v []byte) {
 	if signal, ok := strings.CutPrefix(name, SignalValue); ok {
-		p.waited(signal, &SignalWait{Value: v})
+		h.addSignalWait(signal, &SignalWait{Value: v})
 		return
 	}
 	if signal, ok := strings.CutPrefix(name, NoSignal); ok {
-		p.waited(signal, &SignalWait{Err: v})
+		h.addSignalWait(signal, &SignalWait{Err: v})
 		return
 	}
-	if rest, ok := strings.CutPrefix(name, napBegins); ok {
+
+	if rest, ok := strings.CutPrefix(name, sleepPrefix); ok {
 		number, _, _ := strings.Cut(rest, " ")
-		if n, err := strconv.Atoi(number); err == nil && n > 0 && n <= len(p.naps) && p.naps[n-1].ErrName() == name {
-			p.naps[n-1].Err = v
+		if n, err := strconv.Atoi(number); err == nil && n > 0 && n <= len(h.sleeps) && h.sleeps[n-1].ErrName() == name {
+			h.sleeps[n-1].Err = v
 			return
 		}
 	}
-	if p.values == nil {
-		p.values = map[string][][]byte{}
+
+	if h.values == nil {
+		h.values = map[string][][]byte{}
 	}
-	p.values[name] = append(p.values[name], v)
+	h.values[name] = append(h.values[name], v)
 }
 
-func (p *History) waited(signal string, w *SignalWait) {
-	if p.signals == nil {
-		p.signals = map[string][]*SignalWait{}
+func (h *History) addSignalWait(signal string, w *SignalWait) {
+	if h.signals == nil {
+		h.signals = map[string][]*SignalWait{}
 	}
-	p.signals[signal] = append(p.signals[signal], w)
+	h.signals[signal] = append(h.signals[signal], w)
 }
 
-// Signal is how the next call ended that waited for a signal of that name, each once; nil: no
-// other did. may says which errors the call may end with.
-func (p *History) Signal(name string, may func(broke []byte) bool) *SignalWait {
-	ws := p.signals[name]
-	i := slices.IndexFunc(ws, func(w *SignalWait) bool { return w.Err == nil || may(w.Err) })
+// Signal consumes the next recorded wait for the named signal, or returns nil if none is left. It
+// skips failed waits whose error accept rejects.
+func (h *History) Signal(name string, accept func(err []byte) bool) *SignalWait {
+	ws := h.signals[name]
+	i := slices.IndexFunc(ws, func(w *SignalWait) bool { return w.Err == nil || accept(w.Err) })
 	if i < 0 {
 		return nil
 	}
-	p.signals[name] = slices.Concat(ws[:i], ws[i+1:])
+
+	h.signals[name] = slices.Concat(ws[:i], ws[i+1:])
 	return ws[i]
 }
 
-// Sleeps for times that differ by less are the same: what is recorded of one is when it ends, and
-// when that was written.
+// Sleeps are matched approximately, because the journal has only their end and the time of writing.
 const (
-	alike   = 50 * time.Millisecond
-	similar = time.Second
+	tightTolerance = 50 * time.Millisecond // the first sleep within this difference is taken
+	looseTolerance = time.Second           // otherwise the nearest one within this difference
 )
 
-// Nap finds the call of Sleep that lasts for d and was not found yet; nil: there is none.
-func (p *History) SleepFor(d time.Duration) *SleepCall {
-	return p.nearest(func(n *SleepCall) time.Duration {
-		if n.Until < n.Began { // of a replay: it was over
-			return similar - 1
+// SleepFor consumes the recorded sleep that lasts about d, or returns nil.
+func (h *History) SleepFor(d time.Duration) *SleepCall {
+	return h.takeNearestSleep(func(n *SleepCall) time.Duration {
+		if n.Until < n.Began { // recorded in a replay, when it was already over
+			return looseTolerance - 1
 		}
 		return time.Duration(n.Until-n.Began) - d
 	})
 }
 
-// NapUntil finds the call of Sleep that ends then and was not found yet; nil: there is none. Its
-// handler computes how long it sleeps from the time.
-func (p *History) SleepUntil(end time.Time) *SleepCall {
-	return p.nearest(func(n *SleepCall) time.Duration { return time.Duration(n.Until - end.UnixNano()) })
+// SleepUntil consumes the recorded sleep that ends at about end, or returns nil. It serves handlers
+// that compute the duration from the clock.
+func (h *History) SleepUntil(end time.Time) *SleepCall {
+	return h.takeNearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - end.UnixNano()) })
 }
 
-// nearest finds the call of Sleep that differs least from what is looked for.
-func (p *History) nearest(difference func(n *SleepCall) time.Duration) *SleepCall {
+// takeNearestSleep consumes the sleep with the smallest difference, within the tolerances.
+func (h *History) takeNearestSleep(difference func(n *SleepCall) time.Duration) *SleepCall {
 	var best *SleepCall
-	least := similar
-	for _, n := range p.naps {
+	least := looseTolerance
+	for _, n := range h.sleeps {
 		if n.taken {
 			continue
 		}
@@ -128,36 +136,36 @@ func (p *History) nearest(difference func(n *SleepCall) time.Duration) *SleepCal
 		if off < least {
 			best, least = n, off
 		}
-		if off < alike {
+		if off < tightTolerance {
 			break
 		}
 	}
+
 	if best != nil {
 		best.taken = true
 	}
 	return best
 }
 
-// AnyNap is the first call of Sleep that was not found yet; nil: there is none. With take it
-// is found then.
-func (p *History) NextSleep(take bool) *SleepCall {
-	i := slices.IndexFunc(p.naps, func(n *SleepCall) bool { return !n.taken })
+// NextSleep returns the first unconsumed sleep, or nil. With take, it consumes the sleep.
+func (h *History) NextSleep(take bool) *SleepCall {
+	i := slices.IndexFunc(h.sleeps, func(n *SleepCall) bool { return !n.taken })
 	if i < 0 {
 		return nil
 	}
-	p.naps[i].taken = take
-	return p.naps[i]
+	h.sleeps[i].taken = take
+	return h.sleeps[i]
 }
 
-// NewNap is a call of Sleep that is new.
-func (p *History) AddSleep(now, until time.Time) *SleepCall {
-	n := &SleepCall{Until: until.UnixNano(), Began: now.UnixNano(), Number: len(p.naps) + 1, taken: true}
-	p.naps = append(p.naps, n)
+// AddSleep adds a sleep that is not in the journal yet, as already consumed.
+func (h *History) AddSleep(now, until time.Time) *SleepCall {
+	n := &SleepCall{Until: until.UnixNano(), Began: now.UnixNano(), Number: len(h.sleeps) + 1, taken: true}
+	h.sleeps = append(h.sleeps, n)
 	return n
 }
 
-// WhyParked is the text of which the ledger has the beginning as the reason why a run is parked;
-// empty: the journal does not tell.
+// FullParkedReason returns the full text of the reason why a run is parked, given the truncated one
+// that the ledger keeps. It returns "" if the journal does not have it.
 func FullParkedReason(units [][]byte, reason string) string {
 	begins := strings.TrimSuffix(reason, "…")
 	for _, u := range slices.Backward(units) {

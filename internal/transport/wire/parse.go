@@ -2,13 +2,13 @@ package wire
 
 import "encoding/binary"
 
-// Reader walks the frames of one message.
+// Reader iterates over the frames of one message.
 //
 //	r, err := wire.Read(data)
 //	for r.Next(&f) { … }
 //	err = r.Err()
 //
-// The zero value is an empty message. It is not safe for concurrent use.
+// The zero value is an empty message. A Reader is not safe for concurrent use.
 type Reader struct {
 	Life uint64 // of the source
 	Name []byte // of the source
@@ -25,6 +25,7 @@ func Read(data []byte) (Reader, error) {
 	if len(data) < 10+n {
 		return Reader{}, ErrMalformed
 	}
+
 	return Reader{
 		Life: binary.LittleEndian.Uint64(data[1:]),
 		Name: data[10 : 10+n : 10+n],
@@ -32,29 +33,30 @@ func Read(data []byte) (Reader, error) {
 	}, nil
 }
 
-// Err tells why Next stopped: nil at the end of the message.
+// Err returns the error that stopped Next, or nil at the end of the message.
 func (r *Reader) Err() error { return r.err }
 
-// Next parses one frame into f, all of whose fields it sets. It answers false
-// at the end of the message or at a fault.
+// Next parses the next frame into f, overwriting all its fields. It returns false at the end of the
+// message or at a malformed frame.
 func (r *Reader) Next(f *Frame) bool {
 	if len(r.b) == 0 || r.err != nil {
 		return false
 	}
+
 	*f = Frame{Type: Type(r.b[0])}
 	r.b = r.b[1:]
 	switch f.Type {
 	case TCommand:
 		f.Slot = r.uint32()
 		f.Gen = r.uvarint()
-		r.body(f)
+		r.readBody(f)
 	case TSend:
 		f.Gen = r.uvarint()
-		r.body(f)
+		r.readBody(f)
 	case TReport:
 		f.Slot = r.uint32()
 		f.Gen = r.uvarint()
-		r.report(&f.Report)
+		r.readReport(&f.Report)
 	case TCancel, TAsk:
 		f.Slot = r.uint32()
 		f.Gen = r.uvarint()
@@ -67,9 +69,10 @@ func (r *Reader) Next(f *Frame) bool {
 	return r.err == nil
 }
 
-func (r *Reader) body(f *Frame) {
+func (r *Reader) readBody(f *Frame) {
 	f.Flags = Flags(r.byte())
 	f.Kind = r.bytes()
+
 	if f.Flags&hasKey != 0 {
 		f.Key = r.bytes()
 	}
@@ -89,14 +92,15 @@ func (r *Reader) body(f *Frame) {
 		f.Run = r.uint32()
 	}
 	if f.Flags&hasOwner != 0 {
-		r.owner(f)
+		r.readOwner(f)
 	}
+
 	f.Input = r.bytes()
 }
 
-// owner parses for whom a command is sent. An epoch of zero, and a run's id
-// longer than the key, are faults: nobody could tell what is meant.
-func (r *Reader) owner(f *Frame) {
+// readOwner decodes the Owner of a command. It rejects a zero epoch and a run ID that is longer than
+// the key, which have no meaning.
+func (r *Reader) readOwner(f *Frame) {
 	f.Owner.Epoch, f.Owner.Run = r.uvarint(), r.uint32()
 	n := r.uvarint()
 	if f.Owner.Epoch == 0 || uint64(f.Owner.Run) > uint64(len(f.Key)) || n>>1 > 1<<32-1 {
@@ -106,7 +110,7 @@ func (r *Reader) owner(f *Frame) {
 	f.Owner.Number, f.Owner.Attach = uint32(n>>1), n&1 != 0
 }
 
-func (r *Reader) report(p *Report) {
+func (r *Reader) readReport(p *Report) {
 	o := r.byte()
 	p.Outcome = Outcome(o & 0xf)
 	p.Over = true
@@ -114,24 +118,25 @@ func (r *Reader) report(p *Report) {
 		r.fail()
 		return
 	}
+
 	p.Payload = r.bytes()
 	if o>>4 == 0 {
 		return
 	}
-	p.Error = r.error()
+	p.Error = r.readError()
 }
 
-// ParseError reads what AppendError appended, and nothing else.
+// ParseError decodes the output of AppendError, which must be all of b.
 func ParseError(b []byte) (*Error, error) {
 	r := Reader{b: b}
-	e := r.error()
+	e := r.readError()
 	if len(r.b) > 0 {
 		r.fail()
 	}
 	return e, r.err
 }
 
-func (r *Reader) error() *Error {
+func (r *Reader) readError() *Error {
 	e := &Error{Message: string(r.bytes()), Stack: string(r.bytes()), Flags: r.byte(), AfterMS: r.uint32()}
 	n := r.uvarint()
 	if n > uint64(len(r.b)) { // each identity has at least its length byte

@@ -6,30 +6,30 @@ import (
 	"strings"
 )
 
-// tagRef is the first byte of a payload that is a Ref; package codec has others.
+// tagRef is the first byte of a payload that is a Ref. Package codec defines the other tags.
 const tagRef = 'R'
 
-// Ref stands for a payload that is kept in the engine's object store, because it
-// is too large for messages.
+// Ref refers to a payload that is in the broker's object store because it is too large for a message.
 type Ref struct {
 	Name string // in the store
-	Size uint64 // of the payload
+	Size uint64 // of the payload, in bytes
 }
 
-// AppendRef appends a payload that refers to another.
+// AppendRef appends r, encoded as a payload.
 func AppendRef(b []byte, r Ref) []byte {
 	b = binary.AppendUvarint(append(b, tagRef), r.Size)
 	return append(b, r.Name...)
 }
 
-// IsRef tells whether a payload refers to another, at its first byte.
+// IsRef reports whether a payload begins with the tag of a Ref.
 func IsRef(payload []byte) bool { return len(payload) > 0 && payload[0] == tagRef }
 
-// ParseRef reads a payload that refers to another; false: it is one itself.
+// ParseRef decodes a Ref. It returns false if the payload is not one.
 func ParseRef(payload string) (Ref, bool) {
 	if len(payload) == 0 || payload[0] != tagRef {
 		return Ref{}, false
 	}
+
 	size, n := binary.Uvarint([]byte(payload[1:min(len(payload), 1+binary.MaxVarintLen64)]))
 	if n <= 0 {
 		return Ref{}, false
@@ -37,28 +37,30 @@ func ParseRef(payload string) (Ref, bool) {
 	return Ref{payload[1+n:], size}, true
 }
 
-// TaskObject is the name in the object store of what belongs to a task of an
-// executor; what is unlike what the task has besides, and has no slash.
-func TaskObject(executor, id, what string) string {
-	return "task/" + strconv.QuoteToASCII(executor) + "/" + strconv.QuoteToASCII(id) + "/" + what
+// TaskObject returns the name in the object store for a payload of a task. part distinguishes the
+// payloads of one task, and must not contain a slash.
+func TaskObject(executor, id, part string) string {
+	return "task/" + strconv.QuoteToASCII(executor) + "/" + strconv.QuoteToASCII(id) + "/" + part
 }
 
-// ParseTaskObject reads what TaskObject made.
+// ParseTaskObject returns the executor and task ID in a name that TaskObject made.
 func ParseTaskObject(name string) (executor, id string, ok bool) {
 	rest, ok := strings.CutPrefix(name, "task/")
 	if !ok {
 		return "", "", false
 	}
-	if executor, rest, ok = quoted(rest); !ok {
+
+	if executor, rest, ok = cutQuoted(rest); !ok {
 		return "", "", false
 	}
-	if id, rest, ok = quoted(rest); !ok || strings.Contains(rest, "/") {
+	if id, rest, ok = cutQuoted(rest); !ok || strings.Contains(rest, "/") {
 		return "", "", false
 	}
 	return executor, id, true
 }
 
-func quoted(s string) (text, rest string, ok bool) {
+// cutQuoted cuts a quoted string and the slash after it from the front of s.
+func cutQuoted(s string) (text, rest string, ok bool) {
 	q, err := strconv.QuotedPrefix(s)
 	if err != nil {
 		return "", "", false
@@ -66,6 +68,7 @@ func quoted(s string) (text, rest string, ok bool) {
 	if text, err = strconv.Unquote(q); err != nil {
 		return "", "", false
 	}
+
 	rest, ok = strings.CutPrefix(s[len(q):], "/")
 	return text, rest, ok
 }

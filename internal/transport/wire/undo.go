@@ -1,13 +1,12 @@
 package wire
 
-// UndoInput is the input of a command with the flag Undo: what is known of the
-// attempt to be undone.
+// UndoInput is the input of a command with the flag Undo. It describes the attempt to be undone.
 type UndoInput struct {
 	In, Out []byte // payloads; Out is empty unless the outcome is OK
 	Outcome Outcome
 	Message string // of the error; empty when there was none
-	Node    string // where it was
-	Key     string // its own, if that is not the command's: another run did it
+	Node    string // where the attempt ran
+	Key     string // overrides the command's key if another run made the attempt
 }
 
 // AppendUndo appends u: in out outcome message node, and key if there is one.
@@ -22,8 +21,8 @@ func AppendUndo(b []byte, u *UndoInput) []byte {
 	return b
 }
 
-// KeyOf is the key that a command's handler is told: to undo what another run did, that
-// of its command.
+// KeyOf returns the key that a command's handler sees: UndoInput.Key if the command undoes an attempt
+// of another run, and otherwise c.Key.
 func KeyOf(c *Command) string {
 	if c.Flags&Undo != 0 {
 		if u, err := ParseUndo(c.Input); err == nil && u.Key != "" {
@@ -41,6 +40,7 @@ func ParseUndo(b []byte) (u UndoInput, err error) {
 	if r.err == nil && len(r.b) > 0 {
 		u.Key = string(r.bytes())
 	}
+
 	if r.err == nil && (len(r.b) > 0 || u.Outcome > NeverRan) {
 		r.err = ErrMalformed
 	}

@@ -1,21 +1,28 @@
-// Package wire is the format of what travels between endpoints: messages that
-// carry many frames, built by appending and parsed in place.
+// Package wire defines the format of messages between endpoints. Messages are built by appending and
+// parsed in place.
 //
-// A message is a header (version, life and name of its source) followed by
-// frames until its end:
+// A message is a header (the version, and the life and name of its source) followed by frames:
 //
-//	message = version(1 byte) life(8 bytes, little endian) name frame*
-//	frame   = type(1 byte) …            see the Append functions
-//	name, kind, key, input = uvarint length, bytes
+//	message = version(1 byte) life(8 bytes, little endian) length(1 byte) name frame*
+//	frame   = type(1 byte) …   see the Append functions
+//	kind, key, input = uvarint length, bytes
 //
-// Integers are unsigned LEB128 (encoding/binary's uvarint) unless said.
-// Other languages may speak it: nothing here depends on Go.
+// Integers are unsigned LEB128 (encoding/binary's uvarint) unless stated otherwise. Nothing in the
+// format depends on Go.
 //
 // # Guarantees
 //
-// Parsing allocates nothing and never panics: what it returns points into the
-// message. A message that does not parse yields ErrMalformed and the frames
-// before the fault.
+// Parsing never panics, and allocates only for the Error of a report: all byte slices point into the
+// message. A malformed message yields the frames before the fault, and then ErrMalformed.
+//
+// # Files
+//
+//	wire.go    frames and their encoding
+//	parse.go   decoding
+//	undo.go    the input of an undo command
+//	ref.go     references to large payloads
+//	keys.go    keys of a step's commands
+//	limits.go  limits that both sides share
 package wire
 
 import (
@@ -23,14 +30,14 @@ import (
 	"errors"
 )
 
-// Version is the first byte of every message. A receiver drops messages of
-// another version and says so once.
+// Version is the first byte of every message. A receiver drops messages of another version, and logs
+// that once.
 const Version = 1
 
-// ErrMalformed is what parsing answers to bytes that are no message.
+// ErrMalformed is returned for bytes that are not a valid message.
 var ErrMalformed = errors.New("wire: malformed message")
 
-// Outcome is what is known of a command. The zero value is unknown.
+// Outcome is how a command ended. The zero value is Unknown.
 type Outcome uint8
 
 // The outcomes; see docs/guarantees.md.
@@ -45,63 +52,63 @@ const (
 // Type is a frame's first byte.
 type Type uint8
 
-// The frames.
+// The frame types.
 const (
 	TCommand Type = 1 + iota // a command in a slot
 	TSend                    // a command that wants no report
 	TReport                  // the outcome of a command
 	TCancel                  // ask the command in a slot to stop
 	TAsk                     // ask for the outcome of a slot
-	TCredit                  // how many sends have been taken up so far
-	THello                   // the source was cut off: ask it for what is missing
+	TCredit                  // the number of sends accepted so far
+	THello                   // the source was cut off: ask it for missing reports
 )
 
-// Flags of a command.
+// Flags holds the flags of a command.
 type Flags uint8
 
-// The flags. The lower four, and the last, say which optional fields follow.
+// The flags. The unexported ones mark the optional fields that follow.
 const (
 	hasKey Flags = 1 << iota
 	hasAttempt
 	hasStart
 	hasRun
-	Undo   // the inverse of the kind is meant; Input is an undo payload
+	Undo   // run the kind's undo; Input is an UndoInput
 	Nested // the command is a step of a plan: its key names the parent
-	Event  // an event is meant: the command began, or shall begin, a run
+	Event  // the kind is an event: the command starts, or has started, a run
 	hasOwner
 )
 
-// Command is a kind of work addressed to an endpoint.
+// Command is a request for an endpoint to run a handler.
 type Command struct {
 	Kind    string
 	Key     string // idempotency key; empty for a plain call
 	Flags   Flags  // Undo, Nested, Event
 	Attempt uint32 // counted from 1; zero reads as 1
-	Start   int64  // hub time in ms since 1970 before which it must start; zero: no bound
-	Run     uint32 // ms it may run; zero: no bound
+	Start   int64  // deadline for starting, in hub time (ms since 1970); zero: none
+	Run     uint32 // time limit for running, in ms; zero: none
 	Input   []byte
 	Owner   Owner // of a step of a durable run
 }
 
-// Owner says for whom a command of a durable run is sent. The zero value says
-// that the run is not durable.
+// Owner identifies the owner of the durable run that sent a command. It is zero if the run is not
+// durable.
 type Owner struct {
-	Epoch  uint64 // of who owns the run; who serves refuses lower ones than it has seen
-	Run    uint32 // how many bytes of Key are the run's id
-	Number uint32 // of the attempt among all of its plan: a command sent again to be attached has the same
-	Attach bool   // nothing is run: the outcome of that attempt is asked for, and Start is when it was sent
+	Epoch  uint64 // of the run's owner; a destination refuses epochs below the highest it has seen
+	Run    uint32 // length of the run's ID, which is a prefix of Key
+	Number uint32 // of the attempt within its plan; repeated by a command that attaches
+	Attach bool   // run nothing, only report that attempt's outcome; Start is when it was sent
 }
 
 // Report is the outcome of a command.
 type Report struct {
 	Outcome Outcome
 	Over    bool   // no attempt of the command can be running any more
-	Late    bool   // set by the receiver: it follows an earlier unknown
+	Late    bool   // set by the receiver: the command was reported as Unknown before
 	Payload []byte // the result when OK
 	Error   *Error // what went wrong otherwise; nil when nothing is known
 }
 
-// Permanent is the flag of an Error that trying again is of no use.
+// Permanent marks an Error for which a retry is useless.
 const Permanent uint8 = 1
 
 // Error is an error that crosses the wire.
@@ -109,8 +116,8 @@ type Error struct {
 	Message string
 	Stack   string   // of a panic; empty otherwise
 	Chain   []string // identities of the errors it wraps, outermost first
-	Flags   uint8    // Permanent; the meaning of the others belongs to the root package
-	AfterMS uint32   // wish of the handler: retry no earlier than this
+	Flags   uint8    // Permanent, and others that this package does not interpret
+	AfterMS uint32   // the handler asks for no retry within this time
 }
 
 // Frame is one parsed frame. Its byte slices point into the message.
@@ -134,6 +141,7 @@ type Frame struct {
 func AppendHeader(b []byte, life uint64, name string) []byte {
 	b = append(b, Version)
 	b = binary.LittleEndian.AppendUint64(b, life)
+
 	if len(name) > 255 {
 		name = name[:255]
 	}
@@ -174,6 +182,7 @@ func appendBody(b []byte, c *Command) []byte {
 	if c.Owner.Epoch != 0 {
 		f |= hasOwner
 	}
+
 	b = append(b, byte(f))
 	b = appendString(b, c.Kind)
 	if f&hasKey != 0 {
@@ -191,6 +200,7 @@ func appendBody(b []byte, c *Command) []byte {
 	if f&hasOwner != 0 {
 		b = appendOwner(b, &c.Owner)
 	}
+
 	b = binary.AppendUvarint(b, uint64(len(c.Input)))
 	return append(b, c.Input...)
 }
@@ -213,6 +223,7 @@ func AppendReport(b []byte, slot uint32, gen uint64, r *Report) []byte {
 	b = append(b, byte(TReport))
 	b = binary.AppendUvarint(b, uint64(slot))
 	b = binary.AppendUvarint(b, gen)
+
 	o := byte(r.Outcome)
 	if r.Error != nil {
 		o |= 1 << 4
@@ -232,6 +243,7 @@ func AppendError(b []byte, e *Error) []byte {
 	b = appendString(b, e.Stack)
 	b = append(b, e.Flags)
 	b = binary.AppendUvarint(b, uint64(e.AfterMS))
+
 	b = binary.AppendUvarint(b, uint64(len(e.Chain)))
 	for _, s := range e.Chain {
 		b = appendString(b, s)
@@ -246,12 +258,12 @@ func AppendSlot(b []byte, t Type, slot uint32, gen uint64) []byte {
 	return binary.AppendUvarint(b, gen)
 }
 
-// AppendCredit appends the number of the last send that was taken up.
+// AppendCredit appends a TCredit frame with the number of the last accepted send.
 func AppendCredit(b []byte, count uint64) []byte {
 	return binary.AppendUvarint(append(b, byte(TCredit)), count)
 }
 
-// AppendHello appends a hello.
+// AppendHello appends a THello frame.
 func AppendHello(b []byte) []byte { return append(b, byte(THello)) }
 
 // CommandSize bounds the bytes that AppendCommand or AppendSend will add.

@@ -9,16 +9,17 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Unit collects the records of one input. The zero value is empty.
+// Unit collects records that are appended together: one input of a run and its consequences. The
+// zero value is empty.
 type Unit struct{ w writer }
 
-// UnitIn is an empty unit that collects in a space while that is enough.
-func NewUnit(space []byte) Unit { return Unit{writer{space[:0]}} }
+// NewUnit returns an empty unit that uses buf as its initial buffer.
+func NewUnit(buf []byte) Unit { return Unit{writer{buf[:0]}} }
 
-// Empty tells whether nothing was added.
+// Empty reports whether the unit has no records.
 func (u *Unit) Empty() bool { return len(u.w.b) == 0 }
 
-// Bytes is the unit as it is appended; the unit is empty then.
+// Bytes returns the encoded unit with the time at, in ns since 1970, and empties u.
 func (u *Unit) Bytes(at int64) []byte {
 	b := make([]byte, 0, 1+binary.MaxVarintLen64+len(u.w.b))
 	b = binary.AppendVarint(append(b, Version), at)
@@ -33,6 +34,8 @@ func (u *Unit) Add(r *Record) {
 	w.b = append(w.b, byte(r.Kind), 0)
 	at := len(w.b)
 	w.record(r)
+
+	// One byte was reserved for the length. A longer length moves the body.
 	size := uint64(len(w.b) - at)
 	if size < 1<<7 {
 		w.b[at-1] = byte(size)
@@ -44,7 +47,7 @@ func (u *Unit) Add(r *Record) {
 	copy(w.b[at-1:], space[:n])
 }
 
-// Parse is the inverse: the time of a unit, in ns since 1970, and its records.
+// Parse decodes a unit into its time, in ns since 1970, and its records.
 func Parse(unit []byte) (at int64, recs []Record, err error) {
 	if len(unit) == 0 {
 		return 0, nil, fmt.Errorf("%w: an empty unit", ErrMalformed)
@@ -56,6 +59,7 @@ func Parse(unit []byte) (at int64, recs []Record, err error) {
 	if unit[0] == 0 || n <= 0 {
 		return 0, nil, fmt.Errorf("%w: no header", ErrMalformed)
 	}
+
 	b := unit[1+n:]
 	for len(b) > 0 {
 		k := Kind(b[0])
@@ -63,9 +67,10 @@ func Parse(unit []byte) (at int64, recs []Record, err error) {
 		if n <= 0 || size > uint64(len(b)-1-n) {
 			return 0, nil, fmt.Errorf("%w: record %d is cut off", ErrMalformed, len(recs))
 		}
-		if k == 0 || k >= kinds {
+		if k == 0 || k >= numKinds {
 			return 0, nil, fmt.Errorf("%w: record %d is of the unknown kind %d", ErrMalformed, len(recs), k)
 		}
+
 		body := b[1+n : 1+n+int(size)]
 		b = b[1+n+int(size):]
 		r := reader{b: body}
@@ -78,7 +83,7 @@ func Parse(unit []byte) (at int64, recs []Record, err error) {
 	return at, recs, nil
 }
 
-// The flags of a record's bodies.
+// The flags of records.
 const (
 	isUndo uint8 = 1 << iota
 	hasInput
@@ -91,7 +96,7 @@ const (
 	hasError
 )
 
-// The flags of shapes.
+// The flags of a plan's steps.
 const (
 	isEvent uint8 = 1 << iota
 	canUndo
@@ -103,45 +108,47 @@ const (
 	isElsewhere
 )
 
+// writer encodes the bodies of records.
 type writer struct{ b []byte }
 
-func (w *writer) byte(c uint8)    { w.b = append(w.b, c) }
-func (w *writer) number(n uint64) { w.b = binary.AppendUvarint(w.b, n) }
-func (w *writer) text(s string)   { w.number(uint64(len(s))); w.b = append(w.b, s...) }
-func (w *writer) bytes(s []byte)  { w.number(uint64(len(s))); w.b = append(w.b, s...) }
+func (w *writer) byte(c uint8)     { w.b = append(w.b, c) }
+func (w *writer) uvarint(n uint64) { w.b = binary.AppendUvarint(w.b, n) }
+func (w *writer) text(s string)    { w.uvarint(uint64(len(s))); w.b = append(w.b, s...) }
+func (w *writer) bytes(s []byte)   { w.uvarint(uint64(len(s))); w.b = append(w.b, s...) }
 
-// set is f if on.
-func set(f uint8, on bool) uint8 {
+// flagIf returns f if on is true, and otherwise 0.
+func flagIf(f uint8, on bool) uint8 {
 	if on {
 		return f
 	}
 	return 0
 }
 
-// record writes: plan step flags …
+// record encodes a body: the plan's number, if the kind has one, and then the kind's fields.
 func (w *writer) record(r *Record) {
 	switch r.Kind {
 	case Value, Slept, Stopped, Closed, Stored:
 	default:
-		w.number(uint64(r.Plan))
+		w.uvarint(uint64(r.Plan))
 	}
+
 	switch r.Kind {
 	case Planned, Adopted:
 		if r.Kind == Adopted {
-			w.number(uint64(r.Number))
+			w.uvarint(uint64(r.Number))
 		}
 		w.plan(r.Shape)
 	case Sent:
 		w.step(r)
-		w.number(uint64(r.Number))
+		w.uvarint(uint64(r.Number))
 		w.text(r.Node)
-		w.number(r.Life)
+		w.uvarint(r.Life)
 		if r.HasInput {
 			w.bytes(r.Input)
 		}
 	case Reported:
 		w.step(r)
-		w.number(uint64(r.Number))
+		w.uvarint(uint64(r.Number))
 		w.report(&r.Report)
 	case Ended:
 		w.step(r)
@@ -151,7 +158,7 @@ func (w *writer) record(r *Record) {
 		w.byte(r.How)
 		w.text(r.Text)
 	case Cancelled:
-		w.byte(set(isTimeout, r.Timeout))
+		w.byte(flagIf(isTimeout, r.Timeout))
 	case Value:
 		w.text(r.Name)
 		w.bytes(r.Input)
@@ -162,56 +169,60 @@ func (w *writer) record(r *Record) {
 	case Stored:
 		w.bytes(r.Input)
 	case Forked:
-		w.number(uint64(r.Step))
+		w.uvarint(uint64(r.Step))
 		w.text(r.Name)
 	}
 }
 
 func (w *writer) step(r *Record) {
-	w.number(uint64(r.Step))
-	w.byte(set(isUndo, r.Undo) | set(hasInput, r.HasInput))
+	w.uvarint(uint64(r.Step))
+	w.byte(flagIf(isUndo, r.Undo) | flagIf(hasInput, r.HasInput))
 }
 
 func (w *writer) report(r *Report) {
 	e := r.Error
-	w.byte(uint8(r.Outcome)&0xf | set(isOver, r.Over) | set(hasError, e != nil))
+	w.byte(uint8(r.Outcome)&0xf | flagIf(isOver, r.Over) | flagIf(hasError, e != nil))
 	w.bytes(r.Payload)
 	if e == nil {
 		return
 	}
+
 	w.text(e.Message)
 	w.text(e.Stack)
-	w.number(uint64(len(e.Chain)))
+	w.uvarint(uint64(len(e.Chain)))
 	for _, s := range e.Chain {
 		w.text(s)
 	}
 	w.byte(e.Flags)
-	w.number(uint64(e.AfterMS))
+	w.uvarint(uint64(e.AfterMS))
 }
 
 func (w *writer) plan(p *Plan) {
 	w.text(p.Name)
 	w.b = binary.LittleEndian.AppendUint64(w.b, p.Hash())
-	w.byte(set(1, p.Rollback))
-	w.number(uint64(len(p.Steps)))
+	w.byte(flagIf(1, p.Rollback))
+
+	w.uvarint(uint64(len(p.Steps)))
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		w.text(s.Name)
 		w.text(s.Kind)
 		w.text(s.Node)
-		w.number(uint64(len(s.Labels)))
+		w.uvarint(uint64(len(s.Labels)))
 		for _, l := range s.Labels {
 			w.text(l)
 		}
-		w.number(uint64(len(s.After)))
+		w.uvarint(uint64(len(s.After)))
 		for _, a := range s.After {
-			w.number(uint64(a))
+			w.uvarint(uint64(a))
 		}
-		w.byte(set(isEvent, s.Event) | set(canUndo, s.Undo) | set(isPivot, s.Pivot) | set(isComputed, s.Computed) |
-			set(hasPolicy, s.Policy) | set(isIdempotent, s.Policy && s.Idempotent) | set(isDurable, s.Policy && s.Durable) | set(isElsewhere, s.Elsewhere))
+
+		w.byte(flagIf(isEvent, s.Event) | flagIf(canUndo, s.Undo) | flagIf(isPivot, s.Pivot) |
+			flagIf(isComputed, s.Computed) | flagIf(isElsewhere, s.Elsewhere) | flagIf(hasPolicy, s.Policy) |
+			flagIf(isIdempotent, s.Policy && s.Idempotent) | flagIf(isDurable, s.Policy && s.Durable))
 		w.bytes(s.Input)
 		if s.Policy {
-			w.number(uint64(s.Retries))
+			w.uvarint(uint64(s.Retries))
 		}
 	}
 }
@@ -282,6 +293,7 @@ func (r *reader) record(x *Record) {
 	default:
 		x.Plan = r.small()
 	}
+
 	switch x.Kind {
 	case Planned, Adopted:
 		if x.Kind == Adopted {
@@ -341,6 +353,7 @@ func (r *reader) report(p *Report) {
 	if f&hasError == 0 {
 		return
 	}
+
 	e := &Error{Message: r.text(), Stack: r.text()}
 	for range r.count() {
 		e.Chain = append(e.Chain, r.text())
@@ -358,6 +371,7 @@ func (r *reader) plan() *Plan {
 	hash := binary.LittleEndian.Uint64(r.b)
 	r.b = r.b[8:]
 	p.Rollback = r.byte() != 0
+
 	for i := range r.count() {
 		s := Step{Name: r.text(), Kind: r.text(), Node: r.text()}
 		for range r.count() {
@@ -365,11 +379,12 @@ func (r *reader) plan() *Plan {
 		}
 		for range r.count() {
 			a := r.small()
-			if int(a) >= i { // cycles cannot be written
+			if int(a) >= i { // a step depends only on earlier steps, which rules out cycles
 				r.fail()
 			}
 			s.After = append(s.After, a)
 		}
+
 		f := r.byte()
 		s.Event, s.Undo, s.Pivot, s.Computed = f&isEvent != 0, f&canUndo != 0, f&isPivot != 0, f&isComputed != 0
 		s.Policy, s.Idempotent, s.Durable = f&hasPolicy != 0, f&isIdempotent != 0, f&isDurable != 0
@@ -379,6 +394,7 @@ func (r *reader) plan() *Plan {
 		}
 		p.Steps = append(p.Steps, s)
 	}
+
 	if !r.bad && hash != p.Hash() {
 		r.fail()
 	}

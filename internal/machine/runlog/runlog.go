@@ -1,0 +1,428 @@
+// Package runlog holds the hub's state of one durable run, apart from its task: the journal, the
+// pending signals, and the signals that the run waits for. The journal is opaque to the hub; only
+// the run's owner parses it.
+//
+//	var r runlog.Run
+//	err := r.Append(unit, taken)      // an entry of the run's owner
+//	ready := r.Suspend(names)         // ready: one of the signals is pending
+//	s, wake, err := r.Signal(name, v) // wake: the run was waiting for it
+//
+// The lease of the run's task decides which node may append. See docs/adr/0007-durable-events.md.
+//
+// # Guarantees
+//
+// Units are kept in order. Signals are numbered from 1, and each is kept until it is taken, once. A
+// run that suspends for a pending signal is ready at once.
+//
+// # Failures
+//
+// Signal refuses more than MaxSignals pending signals; Append refuses a journal of more than
+// MaxJournal bytes.
+//
+// # Files
+//
+//	runlog.go  the state of a run, its lease and its snapshot
+//	entry.go   entries that an owner appends
+//	notes.go   notes of interventions
+//	view.go    the description of a run for inspection
+package runlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// The limits of one run.
+const (
+	MaxJournal = 3 << 20 // bytes: a lease must fit in one message; large values are stored elsewhere
+	MaxSignals = 10_000  // pending signals
+)
+
+// maxKept is the size, in bytes, up to which an ended run keeps its journal and input, so that it
+// can be forked.
+const maxKept = 32 << 10
+
+// RecordedSize returns an upper bound on the space that a unit of n bytes takes in a journal.
+func Recorded(n int) int { return n + binary.MaxVarintLen32 }
+
+// Keeps reports whether an ended run keeps a journal and input of n bytes together. If so, it needs
+// no summary.
+func Keeps(n int) bool { return n <= maxKept }
+
+// maxPanics is the number of consecutive panics, without a unit between them, that parks a run (D9).
+const maxPanics = 3
+
+// Run is the state of one durable run. The zero value is a run that has not begun. A Run is not safe
+// for concurrent use.
+type Run struct {
+	sum     uint64 // see Begin
+	journal []byte // length-prefixed units
+	panics  uint8  // in a row
+	flags   uint8
+	extra   *runExtra // nil for most runs
+}
+
+// The flags of a Run.
+const (
+	cancelled = 1 << iota
+	adopt
+	unwind
+	ended
+	adopting // like adopt, but only until the run is parked again or waits
+	allFlags = cancelled | adopt | unwind | ended | adopting
+)
+
+// runExtra holds the fields that most runs do not need.
+type runExtra struct {
+	signals    []Signal // pending, oldest first
+	lastSignal uint64   // number of the last signal
+	waits      []string // names of signals that a suspended run waits for
+	summary    []byte   // of a run that has ended
+	input      []byte   // of an ended run that keeps its journal; its task holds the result instead
+	notes      []Note
+}
+
+// Signal is a signal to a run.
+type Signal struct {
+	Number uint64
+	Name   string
+	Value  []byte
+}
+
+func (r *Run) ensureExtra() *runExtra {
+	if r.extra == nil {
+		r.extra = &runExtra{}
+	}
+	return r.extra
+}
+
+// Begin records the checksum of the request that raised the run, which distinguishes it from another
+// request with the same ID.
+func (r *Run) Begin(sum uint64) { r.sum = sum }
+
+// Fork makes the run continue from a journal, adopting the current shapes of its plans.
+func (r *Run) Fork(journal []byte) {
+	r.journal = journal
+	r.flags |= adopt
+}
+
+// Sum returns the checksum that Begin recorded.
+func (r *Run) Sum() uint64 { return r.sum }
+
+// Units returns the journal: each unit, prefixed with its length as a uvarint.
+func (r *Run) Units() []byte { return r.journal }
+
+// Append applies an entry of the owner: it appends unit, unless that is empty, and removes the
+// signals with the numbers in taken.
+func (r *Run) Append(unit []byte, taken []uint64) error {
+	if len(r.journal)+len(unit) > MaxJournal {
+		return taskqueue.ErrJournalFull
+	}
+
+	if len(unit) > 0 {
+		r.journal = machine.AppendBytes(r.journal, unit)
+		r.panics = 0
+	}
+	if r.extra != nil && len(taken) > 0 {
+		r.extra.signals = slices.DeleteFunc(r.extra.signals, func(s Signal) bool { return slices.Contains(taken, s.Number) })
+	}
+	return nil
+}
+
+// Signal stores a signal until it is taken. wake reports whether the suspended run was waiting for it.
+func (r *Run) Signal(name string, value []byte) (s Signal, wake bool, err error) {
+	m := r.ensureExtra()
+	if len(m.signals) >= MaxSignals {
+		return s, false, taskqueue.ErrTooManySignals
+	}
+
+	m.lastSignal++
+	s = Signal{Number: m.lastSignal, Name: name, Value: value}
+	m.signals = append(m.signals, s)
+
+	if wake = slices.Contains(m.waits, name); wake {
+		m.waits = nil
+	}
+	return s, wake, nil
+}
+
+// Suspend records the signals that the run waits for. It reports whether the run can continue at
+// once, because one of them is pending or the run was cancelled.
+func (r *Run) Suspend(names []string) (ready bool) {
+	r.Wake()
+	if r.flags&cancelled != 0 {
+		return true
+	}
+	if len(names) == 0 {
+		return false
+	}
+
+	m := r.ensureExtra()
+	for _, s := range m.signals {
+		if slices.Contains(names, s.Name) {
+			return true
+		}
+	}
+	m.waits = names
+	return false
+}
+
+// Wake records that the run no longer waits for signals.
+func (r *Run) Wake() {
+	if r.extra != nil {
+		r.extra.waits = nil
+	}
+}
+
+// Waits returns the names of the signals that the run waits for.
+func (r *Run) Waits() []string {
+	if r.extra == nil {
+		return nil
+	}
+	return r.extra.waits
+}
+
+// Signals returns the pending signals.
+func (r *Run) Signals() []Signal {
+	if r.extra == nil {
+		return nil
+	}
+	return r.extra.signals
+}
+
+// Cancel records that the run is to be cancelled.
+func (r *Run) Cancel() { r.flags |= cancelled }
+
+// Adopt records an operator's decision that changed plans continue in the shape that the current
+// handler gives them (D5).
+func (r *Run) Adopt() { r.flags |= adopting }
+
+// Adopted ends the effect of Adopt. It is called when the run waits: the new shapes are then in its
+// journal.
+func (r *Run) Adopted() { r.flags &^= adopting }
+
+// Park records that the run is parked. A pending Adopt becomes void and its note is marked as refused:
+// the decision must not apply to a later version of the handler.
+func (r *Run) Park() {
+	if r.flags&adopting == 0 {
+		return
+	}
+
+	r.flags &^= adopting
+	for i, n := range slices.Backward(r.Notes()) {
+		if n.Verb == AdoptVerb {
+			r.extra.notes[i].Text = "refused"
+			return
+		}
+	}
+}
+
+// Unwind records that an ended run is to be undone (S16).
+func (r *Run) Unwind() { r.flags |= unwind }
+
+// Panicked counts a panic of the handler, and reports whether the run must be parked.
+func (r *Run) Panicked() (park bool) {
+	r.panics++
+	return r.panics >= maxPanics
+}
+
+// Resume resets the count of panics.
+func (r *Run) Resume() { r.panics = 0 }
+
+// End marks the run as ended and stores its summary. The journal and input are kept if they are
+// small, or if keep is set because the run may still be undone.
+func (r *Run) End(summary, input []byte, keep bool) {
+	r.flags = r.flags&^(unwind|adopting) | ended
+
+	notes := r.Notes()
+	r.extra = nil
+	if len(notes) > 0 {
+		r.ensureExtra().notes = notes
+	}
+	if len(summary) > 0 {
+		r.ensureExtra().summary = summary
+	}
+
+	if keep = keep || len(r.journal) > 0 && Keeps(len(r.journal)+len(input)); !keep {
+		r.journal = nil
+	} else {
+		r.ensureExtra().input = input
+	}
+}
+
+// Ended reports whether End was called. The run's task then holds the report.
+func (r *Run) Ended() bool { return r.flags&ended != 0 }
+
+// Input returns the input that End kept, or nil. Until End, the run's task holds the input.
+func (r *Run) Input() []byte {
+	if r.extra == nil {
+		return nil
+	}
+	return r.extra.input
+}
+
+// Summary returns the summary that End stored.
+func (r *Run) Summary() []byte {
+	if r.extra == nil {
+		return nil
+	}
+	return r.extra.summary
+}
+
+// Refers reports whether the journal, summary or input contains ref, a reference to a stored payload.
+func (r *Run) Refers(ref []byte) bool {
+	if bytes.Contains(r.journal, ref) {
+		return true
+	}
+	return r.extra != nil && (bytes.Contains(r.extra.summary, ref) || bytes.Contains(r.extra.input, ref))
+}
+
+// Size returns the approximate number of bytes that the run retains.
+func (r *Run) Size() int {
+	n := len(r.journal)
+	if r.extra != nil {
+		n += len(r.extra.summary) + len(r.extra.input)
+		for _, s := range r.extra.signals {
+			n += len(s.Name) + len(s.Value)
+		}
+		for i := range r.extra.notes {
+			n += 100 + len(r.extra.notes[i].Text)
+		}
+	}
+	return n
+}
+
+// Lease is the state that a new owner of a run receives.
+type Lease struct {
+	Cancelled bool
+	Adopt     bool
+	Unwind    bool
+	Units     [][]byte
+	Signals   []Signal
+}
+
+// AppendLease appends the encoded Lease for a new owner.
+func (r *Run) AppendLease(b []byte) []byte {
+	f := r.flags & (cancelled | adopt | unwind)
+	if r.flags&adopting != 0 {
+		f |= adopt
+	}
+
+	b = append(b, f)
+	b = machine.AppendBytes(b, r.journal)
+	return appendSignals(b, r.Signals())
+}
+
+// ParseLease decodes the output of AppendLease. Its byte slices point into b.
+func ParseLease(b []byte) (l Lease, err error) {
+	r := machine.PackRead(b)
+	f := r.Flags(cancelled | adopt | unwind)
+	l.Cancelled, l.Adopt, l.Unwind = f&cancelled != 0, f&adopt != 0, f&unwind != 0
+
+	for u := machine.PackRead(r.Bytes()); len(u.Rest()) > 0 && !u.Bad(); {
+		if l.Units = append(l.Units, u.Bytes()); u.Bad() {
+			r.Fail()
+		}
+	}
+	l.Signals = readSignals(&r)
+
+	if !r.End() {
+		return Lease{}, machine.ErrMalformed
+	}
+	return l, nil
+}
+
+func appendSignals(b []byte, ss []Signal) []byte {
+	b = binary.AppendUvarint(b, uint64(len(ss)))
+	for i := range ss {
+		b = AppendSignal(b, &ss[i])
+	}
+	return b
+}
+
+func readSignals(r *machine.Reader) (ss []Signal) {
+	for n := r.Count(3); n > 0; n-- {
+		ss = append(ss, readSignal(r))
+	}
+	return ss
+}
+
+// AppendSignal appends one signal.
+func AppendSignal(b []byte, s *Signal) []byte {
+	b = binary.AppendUvarint(b, s.Number)
+	b = machine.AppendBytes(b, s.Name)
+	return machine.AppendBytes(b, s.Value)
+}
+
+// ParseSignal parses one signal. Its value points into b.
+func ParseSignal(b []byte) (Signal, error) {
+	r := machine.PackRead(b)
+	s := readSignal(&r)
+	if !r.End() {
+		return Signal{}, machine.ErrMalformed
+	}
+	return s, nil
+}
+
+func readSignal(r *machine.Reader) Signal {
+	return Signal{Number: r.Uvarint(), Name: string(r.Bytes()), Value: r.Bytes()}
+}
+
+// AppendBinary appends the state.
+func (r *Run) AppendBinary(b []byte) []byte {
+	b = append(b, r.flags, r.panics)
+	b = binary.LittleEndian.AppendUint64(b, r.sum)
+	b = machine.AppendBytes(b, r.journal)
+
+	b = machine.AppendBool(b, r.extra != nil)
+	if m := r.extra; m != nil {
+		b = binary.AppendUvarint(b, m.lastSignal)
+		b = appendSignals(b, m.signals)
+		b = binary.AppendUvarint(b, uint64(len(m.waits)))
+		for _, name := range m.waits {
+			b = machine.AppendBytes(b, name)
+		}
+		b = machine.AppendBytes(b, m.summary)
+		b = machine.AppendBytes(b, m.input)
+		b = appendNotes(b, m.notes)
+	}
+	return b
+}
+
+// Restore replaces the state with one that AppendBinary encoded. It does not retain b.
+func (r *Run) Restore(b []byte) error {
+	x := machine.PackRead(slices.Clone(b))
+	*r = Run{flags: x.Flags(allFlags), panics: x.Byte()}
+	for i := range 8 {
+		r.sum |= uint64(x.Byte()) << (8 * i)
+	}
+	r.journal = nilIfEmpty(x.Bytes())
+
+	if x.Bool() {
+		m := r.ensureExtra()
+		m.lastSignal = x.Uvarint()
+		m.signals = readSignals(&x)
+		for n := x.Count(1); n > 0; n-- {
+			m.waits = append(m.waits, string(x.Bytes()))
+		}
+		m.summary = nilIfEmpty(x.Bytes())
+		m.input = nilIfEmpty(x.Bytes())
+		m.notes = readNotes(&x)
+	}
+
+	if !x.End() {
+		return machine.ErrMalformed
+	}
+	return nil
+}
+
+func nilIfEmpty(b []byte) []byte {
+	if len(b) == 0 {
+		return nil
+	}
+	return b
+}
