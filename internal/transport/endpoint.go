@@ -1,33 +1,3 @@
-// Package transport carries commands and reports between endpoints, over one NATS
-// subject for each endpoint.
-//
-//	e, err := link.Open(link.Config{ID: link.NewID(now), Name: "a", Prefix: "dg.default", Conn: c, Runner: p, Serve: serve})
-//	rep, err := e.Do(ctx, to, wire.Command{Kind: "echo", Input: in})
-//
-// A command occupies a slot of the table that its source keeps for its
-// destination until its outcome is known there; the destination keeps the
-// latest generation of each slot with its outcome, so that a command asked for
-// again is answered and not run again. This is the slot table of NFSv4.1
-// sessions (RFC 5661, section 2.10.6); docs/architecture.md tells what it gives.
-//
-// Frames for one destination pile up in a buffer which the endpoint's flusher
-// publishes as one message. The flusher waits for no timer: it yields to the
-// scheduler once, so that whatever is ready to send has joined the buffer, and
-// takes up the next batch when the one before is on the wire.
-//
-// # Guarantees
-//
-// A command runs at most once. Its source learns its outcome, or that it is
-// unknown because nothing came in the time the caller gave or because the
-// destination's session is over; what comes later is told as Late. A command whose
-// message reached nobody, since the destination has no connection, never ran, and its source is told at once. A
-// destination that cannot be reached costs memory only up to the credits.
-//
-// # Failures
-//
-// Messages may be lost when a connection breaks. What is missing is asked for:
-// after 1 s, 3 s, 7 s …, after each reconnection and when the destination says
-// hello after one of its own. Sends (one way) that were lost stay lost.
 package transport
 
 import (
@@ -56,88 +26,103 @@ var (
 	ErrClosed     = errors.New("link: endpoint is closed")
 )
 
-// ID is the life of an endpoint: it is never used again. Hub means whoever is
-// the hub now.
+// ID identifies one life of an endpoint. Except for Hub, an ID is never used again.
 type ID uint64
 
-// Hub is where the hub listens whatever its life.
+// Hub addresses the hub that currently decides, whichever process that is.
 const Hub ID = 0
 
-// NewID makes a life of the time and 22 random bits.
+// NewID makes an ID from the time in ms and 22 random bits.
 func NewID(now time.Time) ID {
 	return ID(uint64(now.UnixMilli())<<22 | uint64(rand.Uint32()>>10))
 }
 
-// String is the form used in subjects.
+// String returns the form used in subjects.
 func (id ID) String() string { return strconv.FormatUint(uint64(id), 16) }
 
-// Config says what an endpoint is. Conn, Runner, Serve and ID are needed.
+// Config configures an endpoint. ID, Conn, Runner and Serve are required.
 type Config struct {
-	ID     ID             // Hub for the endpoint that answers as the hub, in whatever life
-	Name   string         // told to those it sends to; at most 255 bytes
+	ID     ID             // Hub for the endpoint that answers as the hub
+	Name   string         // sent with every message; at most 255 bytes
 	Prefix string         // of all subjects
 	Conn   *broker.Conn   // not closed by the endpoint
 	Runner *runner.Pool   // runs Serve
 	Serve  func(*Inbound) // runs a command and replies once
-	Gone   *wire.Error    // reported of a command that reached nobody; nil: a text without flags
+	Gone   *wire.Error    // the error of an undelivered command; nil: a text without flags
 	Logger *slog.Logger   // nil means slog.Default()
 }
 
-// Endpoint sends and receives. It is safe for concurrent use.
+// Endpoint sends commands to other endpoints and serves theirs. It is safe for concurrent use. It
+// has a link for each peer, and an inbox for each peer that has sent commands.
+//
+// Goroutines:
+//   - Callers of Start, Send and Inbound.Reply append frames to a link's buffer. They do no I/O.
+//   - flushLoop publishes the buffers.
+//   - The connection calls handleMessage, which delivers reports and passes commands to
+//     Config.Runner, and on another goroutine handleUndelivered.
+//   - sweepLoop advances the clock, asks for missing outcomes and reports timeouts.
+//
+// Close waits for flushLoop and sweepLoop.
+//
+// Locks: dirtyMu is taken before link.mu, and mu is never held together with either. Receivers and
+// Config.Serve are called without any of them.
 type Endpoint struct {
 	cfg    Config
-	header []byte   // of every message it sends
-	stops  []func() // of the subscriptions
+	header []byte   // begins every outgoing message
+	stops  []func() // end the subscriptions
 
-	outs  atomic.Pointer[map[ID]*out] // replaced as a whole, under mu
-	mu    sync.RWMutex
-	boxes map[ID]*inbox
+	links   atomic.Pointer[map[ID]*link] // copy on write, under mu
+	mu      sync.RWMutex
+	inboxes map[ID]*inbox
 
-	dmu   sync.Mutex
-	queue []*out        // those with something to send
-	kick  chan struct{} // 1: something was added to queue
+	dirtyMu   sync.Mutex
+	dirty     []*link       // links with frames to publish
+	wakeFlush chan struct{} // buffer of 1: one signal covers all of dirty
 
-	recv    receiver
-	waiters sync.Pool
-	quit    chan struct{}
-	wg      sync.WaitGroup
-	badOnce sync.Once
-	closed  atomic.Bool
-	coarse  atomic.Int64 // see now
+	recv          receiveState
+	waiters       sync.Pool
+	quit          chan struct{}
+	wg            sync.WaitGroup
+	malformedOnce sync.Once
+	closed        atomic.Bool
+	coarseNow     atomic.Int64 // see now
 }
 
-// Open starts an endpoint; it can be sent to when Open returns.
+// Open starts an endpoint. It receives messages from the moment Open returns.
 func Open(cfg Config) (*Endpoint, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
+
 	e := &Endpoint{
-		cfg:    cfg,
-		header: wire.AppendHeader(nil, uint64(cfg.ID), cfg.Name),
-		boxes:  map[ID]*inbox{},
-		kick:   make(chan struct{}, 1),
-		quit:   make(chan struct{}),
+		cfg:       cfg,
+		header:    wire.AppendHeader(nil, uint64(cfg.ID), cfg.Name),
+		inboxes:   map[ID]*inbox{},
+		wakeFlush: make(chan struct{}, 1),
+		quit:      make(chan struct{}),
 	}
-	e.outs.Store(&map[ID]*out{})
-	e.tick()
+	e.links.Store(&map[ID]*link{})
+	e.updateClock()
+
 	if err := e.subscribe(); err != nil {
 		return nil, err
 	}
-	e.wg.Go(e.flusher)
-	e.wg.Go(e.sweeper)
+	e.wg.Go(e.flushLoop)
+	e.wg.Go(e.sweepLoop)
 	return e, nil
 }
 
 func (e *Endpoint) subscribe() error {
-	stop, err := e.cfg.Conn.Subscribe(e.subject(e.cfg.ID), e.receive)
+	stop, err := e.cfg.Conn.Subscribe(e.subject(e.cfg.ID), e.handleMessage)
 	if err != nil {
 		return err
 	}
 	e.stops = append(e.stops, stop)
-	if e.cfg.ID == Hub { // it sends no commands
+
+	if e.cfg.ID == Hub { // the hub sends no commands
 		return nil
 	}
-	if stop, err = e.cfg.Conn.Undelivered(e.subject(e.cfg.ID)+".", e.undelivered); err != nil {
+	if stop, err = e.cfg.Conn.Undelivered(e.subject(e.cfg.ID)+".", e.handleUndelivered); err != nil {
 		e.unsubscribe()
 		return err
 	}
@@ -151,7 +136,7 @@ func (e *Endpoint) unsubscribe() {
 	}
 }
 
-// ID is the life of the endpoint.
+// ID returns the endpoint's ID.
 func (e *Endpoint) ID() ID { return e.cfg.ID }
 
 // Close stops the endpoint after a last flush. Commands in flight are reported
@@ -160,12 +145,14 @@ func (e *Endpoint) Close() {
 	if e.closed.Swap(true) {
 		return
 	}
+
 	e.unsubscribe()
 	close(e.quit)
 	e.wg.Wait()
-	for _, o := range e.allOuts() {
-		o.flush()
-		o.end(e.now())
+
+	for _, l := range e.allLinks() {
+		l.flush()
+		l.endSession(e.now())
 	}
 }
 
@@ -176,69 +163,71 @@ func (e *Endpoint) subject(id ID) string {
 	return e.cfg.Prefix + ".n." + id.String()
 }
 
-// now is ns since 1970, as of the last round of the sweeper: near enough for
-// what the links do with it, and free.
-func (e *Endpoint) now() int64 { return e.coarse.Load() }
+// now returns the time of sweepLoop's last round, in ns since 1970. That is precise enough for
+// timeouts, and saves reading the clock for each command.
+func (e *Endpoint) now() int64 { return e.coarseNow.Load() }
 
-func (e *Endpoint) tick() { e.coarse.Store(time.Now().UnixNano()) }
+func (e *Endpoint) updateClock() { e.coarseNow.Store(time.Now().UnixNano()) }
 
-// Start sends a command. Its outcome goes to r; with lost > 0, r is told
-// unknown when nothing was heard for that long. An error means that nothing
-// was sent and r is not called.
-func (e *Endpoint) Start(to ID, c *wire.Command, lost time.Duration, r Receiver) (Ref, error) {
+// Start sends a command, and reports its outcome to r. If timeout is positive and no report arrives
+// within it, r receives unknown. An error means that nothing was sent and r is not called.
+func (e *Endpoint) Start(to ID, c *wire.Command, timeout time.Duration, r Receiver) (Ref, error) {
 	if e.closed.Load() {
 		return Ref{}, ErrClosed
 	}
 	size := wire.CommandSize(c)
-	if size > maxBatch && size > e.cfg.Conn.MaxPayload()-512 { // the smaller ones save MaxPayload's lock
+	if size > maxBatch && size > e.cfg.Conn.MaxPayload()-512 { // small commands skip the lock in MaxPayload
 		return Ref{}, ErrTooLarge
 	}
-	o := e.out(to)
+
+	l := e.linkTo(to)
 	now, reserve := e.now(), Slots/64
-	until := int64(0)
-	if lost > 0 {
-		until = now + int64(lost)
+	deadline := int64(0)
+	if timeout > 0 {
+		deadline = now + int64(timeout)
 	}
 	if c.Flags&wire.Undo != 0 {
-		reserve = 0 // undoing has room that doing cannot take (S13)
+		reserve = 0 // undos may use the reserved slots, so that overload cannot block a rollback
 	}
-	o.mu.Lock()
-	ref, err := o.takeLocked(r, now, until, reserve, size)
+
+	l.mu.Lock()
+	ref, err := l.occupyLocked(r, now, deadline, reserve, size)
 	if err != nil {
-		o.mu.Unlock()
+		l.mu.Unlock()
 		return Ref{}, err
 	}
-	o.reserve(size)
-	if e.tracks(to, c) {
-		o.slots[ref.slot].message = o.track()
+
+	l.reserveLocked(size)
+	if e.tracksDelivery(to, c) {
+		l.slots[ref.slot].message = l.trackLocked()
 	}
-	n := len(o.buf)
-	o.buf = wire.AppendCommand(o.buf, ref.slot, ref.gen, c)
-	o.bytes += len(o.buf) - n
-	o.kickLocked()
+	n := len(l.buf)
+	l.buf = wire.AppendCommand(l.buf, ref.slot, ref.gen, c)
+	l.bytes += len(l.buf) - n
+	l.scheduleFlushAndUnlock()
 	return ref, nil
 }
 
-// Cancel asks the destination to stop a command. Its outcome still comes.
+// Cancel asks the destination to stop a command. Its outcome is still reported.
 func (e *Endpoint) Cancel(to ID, ref Ref) {
-	e.out(to).append(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, ref.slot, ref.gen) })
+	e.linkTo(to).sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, ref.slot, ref.gen) })
 }
 
-// Detach says that nobody waits for a command any more.
+// Detach drops the receiver of a command. The slot stays occupied until the outcome arrives.
 func (e *Endpoint) Detach(to ID, ref Ref) {
-	o := e.out(to)
-	o.mu.Lock()
-	if s := o.find(ref); s != nil {
-		s.to, s.lost = nil, 0
+	l := e.linkTo(to)
+	l.mu.Lock()
+	if s := l.findLocked(ref); s != nil {
+		s.receiver, s.deadline = nil, 0
 	}
-	o.mu.Unlock()
+	l.mu.Unlock()
 }
 
 // Do sends a command and waits for its outcome. When ctx ends first the
 // command is cancelled, and the error is the cause: its outcome is unknown.
 // Other errors mean that it was not sent.
-func (e *Endpoint) Do(ctx context.Context, to ID, c *wire.Command, lost time.Duration) (r wire.Report, err error) {
-	w, ref, err := e.Ask(to, c, lost)
+func (e *Endpoint) Do(ctx context.Context, to ID, c *wire.Command, timeout time.Duration) (r wire.Report, err error) {
+	w, ref, err := e.Ask(to, c, timeout)
 	if err != nil {
 		return r, err
 	}
@@ -249,63 +238,67 @@ func (e *Endpoint) Do(ctx context.Context, to ID, c *wire.Command, lost time.Dur
 }
 
 // Ask is the first half of Do: it sends. Await must follow.
-func (e *Endpoint) Ask(to ID, c *wire.Command, lost time.Duration) (*Waiter, Ref, error) {
+func (e *Endpoint) Ask(to ID, c *wire.Command, timeout time.Duration) (*Waiter, Ref, error) {
 	w, _ := e.waiters.Get().(*Waiter)
 	if w == nil {
 		w = NewWaiter()
 	}
-	ref, err := e.Start(to, c, lost, w)
+	ref, err := e.Start(to, c, timeout, w)
 	return w, ref, err
 }
 
-// Await is the second half of Do. False means that ctx ended first; then the
-// command is cancelled and its outcome unknown.
+// Await is the second half of Do: it stores the report in r. If ctx ends first, it cancels the
+// command and returns false; the outcome is then unknown.
 func (e *Endpoint) Await(ctx context.Context, to ID, w *Waiter, ref Ref, r *wire.Report) bool {
 	if !w.Wait(ctx, r) {
 		e.Cancel(to, ref)
 		e.Detach(to, ref)
 		return false
 	}
-	if r.Outcome != wire.Unknown && !w.hooked { // nothing comes after it
+
+	if r.Outcome != wire.Unknown && !w.hooked { // nothing can call w any more
 		w.reset()
 		e.waiters.Put(w)
 	}
 	return true
 }
 
-// Send sends a command that wants no report. It blocks while the destination
-// is too far behind. No error does not mean that it arrived.
+// Send sends a one-way command. It blocks while the destination is a full window behind. Nil does
+// not mean that the command arrived.
 func (e *Endpoint) Send(ctx context.Context, to ID, c *wire.Command) error {
 	size := wire.CommandSize(c)
 	if size > maxBatch && size > e.cfg.Conn.MaxPayload()-512 {
 		return ErrTooLarge
 	}
-	o := e.out(to)
+
+	l := e.linkTo(to)
 	for {
 		if e.closed.Load() {
 			return ErrClosed
 		}
-		o.mu.Lock()
-		if o.over != 0 {
-			o.mu.Unlock()
+
+		l.mu.Lock()
+		if l.endedAt != 0 {
+			l.mu.Unlock()
 			return ErrOver
 		}
-		if o.sent-o.taken < window {
-			o.sent++
-			more := o.sent-o.taken < window
-			o.reserve(size)
-			n := len(o.buf)
-			o.buf = wire.AppendSend(o.buf, o.sent, c)
-			o.bytes += len(o.buf) - n
-			o.kickLocked()
+		if l.sendsIssued-l.sendsCredited < sendWindow {
+			l.sendsIssued++
+			more := l.sendsIssued-l.sendsCredited < sendWindow
+			l.reserveLocked(size)
+			n := len(l.buf)
+			l.buf = wire.AppendSend(l.buf, l.sendsIssued, c)
+			l.bytes += len(l.buf) - n
+			l.scheduleFlushAndUnlock()
 			if more {
-				o.wakeSenders() // the next who waits
+				l.wakeSenders() // pass the signal on to the next blocked sender
 			}
 			return nil
 		}
-		o.mu.Unlock()
+		l.mu.Unlock()
+
 		select {
-		case <-o.credit:
+		case <-l.credit:
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", ErrOverloaded, context.Cause(ctx))
 		case <-e.quit:
@@ -314,148 +307,164 @@ func (e *Endpoint) Send(ctx context.Context, to ID, c *wire.Command) error {
 	}
 }
 
-// Load is how many commands are in flight to a destination, for who compares
-// destinations. One that has just refused a command, or from which a report did not come
-// in time, counts as fuller than all that have not.
+// Load returns the number of commands in flight to a destination, for load balancing. If the
+// destination has recently refused a command or missed a timeout, Load adds a penalty that ranks it
+// behind all others.
 func (e *Endpoint) Load(to ID) int {
-	o := (*e.outs.Load())[to]
-	if o == nil {
+	l := (*e.links.Load())[to]
+	if l == nil {
 		return 0
 	}
-	n := int(o.load.Load())
-	if at := o.doubt.Load(); at != 0 && e.now()-at < int64(doubted) {
-		n += inDoubt
+
+	n := int(l.load.Load())
+	if at := l.doubtedAt.Load(); at != 0 && e.now()-at < int64(doubtDuration) {
+		n += doubtPenalty
 	}
 	return n
 }
 
-// Over says that the session of an endpoint is over: commands in flight to it
-// are unknown, and new ones are refused.
-func (e *Endpoint) Over(id ID) { e.out(id).end(e.now()) }
+// PeerEnded records that a peer's session is over. Commands in flight to it are reported as unknown,
+// and new ones are refused.
+func (e *Endpoint) Over(id ID) { e.linkTo(id).endSession(e.now()) }
 
-// Leaving says that an endpoint's session was ended by itself, after it had
-// reported everything: new commands are refused at once, and those in flight
-// are unknown once the reports that are on their way have had time to come.
-func (e *Endpoint) Leaving(id ID) { e.out(id).refuse(e.now()) }
+// PeerLeft records that a peer has ended its own session after sending all its reports. New commands
+// are refused at once. Those in flight are reported as unknown only after a second, because their
+// reports may still be on the way.
+func (e *Endpoint) Leaving(id ID) { e.linkTo(id).refuseCommands(e.now()) }
 
-// Back says that an endpoint whose session was over has joined again in the
-// same life: it is asked for what is outstanding.
+// PeerRejoined records that a peer whose session was over has joined again with the same ID, and
+// asks it for all outstanding outcomes.
 func (e *Endpoint) Back(id ID) {
-	o := e.out(id)
-	o.mu.Lock()
-	o.over = 0
-	o.mu.Unlock()
-	o.doubt.Store(0)
-	o.sweep(e.now(), true)
+	l := e.linkTo(id)
+	l.mu.Lock()
+	l.endedAt = 0
+	l.mu.Unlock()
+	l.doubtedAt.Store(0)
+	l.sweep(e.now(), true)
 }
 
-// Reconnected asks for everything that is outstanding and invites the sources
-// to do so too.
+// Reconnected asks all peers for outstanding outcomes, and sends them a hello so that they do the
+// same. The owner of the connection calls it after each reconnection.
 func (e *Endpoint) Reconnected() {
-	for _, o := range e.allOuts() {
-		o.append(1, wire.AppendHello)
-		o.forgive()
-		o.sweep(e.now(), true)
+	for _, l := range e.allLinks() {
+		l.sendControl(1, wire.AppendHello)
+		l.resetCredit()
+		l.sweep(e.now(), true)
 	}
 }
 
-// CancelRunning cancels the context of every command that runs here and for
-// which pick says so; pick must not call the endpoint.
+// CancelRunning cancels the context of every running inbound command for which pick returns true.
+// pick must not call the endpoint.
 func (e *Endpoint) CancelRunning(pick func(*Inbound) bool) {
-	e.mu.RLock()
-	boxes := make([]*inbox, 0, len(e.boxes))
-	for _, b := range e.boxes {
-		boxes = append(boxes, b)
-	}
-	e.mu.RUnlock()
-	for _, b := range boxes {
+	for _, b := range e.allInboxes() {
 		b.cancelRunning(pick)
 	}
 }
 
-func (e *Endpoint) out(id ID) *out {
-	if o := (*e.outs.Load())[id]; o != nil {
-		return o
+// linkTo returns the link to a peer, and creates it at first use.
+func (e *Endpoint) linkTo(id ID) *link {
+	if l := (*e.links.Load())[id]; l != nil {
+		return l
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	outs := *e.outs.Load()
-	o := outs[id]
-	if o == nil {
-		o = &out{e: e, to: id, subject: e.subject(id), reply: e.subject(e.cfg.ID) + "." + id.String() + ".", credit: make(chan struct{}, 1)}
-		outs = maps.Clone(outs)
-		outs[id] = o
-		e.outs.Store(&outs)
+	links := *e.links.Load()
+	l := links[id]
+	if l == nil {
+		l = &link{
+			endpoint:    e,
+			to:          id,
+			subject:     e.subject(id),
+			replyPrefix: e.subject(e.cfg.ID) + "." + id.String() + ".",
+			credit:      make(chan struct{}, 1),
+		}
+		links = maps.Clone(links)
+		links[id] = l
+		e.links.Store(&links)
 	}
-	return o
+	return l
 }
 
-func (e *Endpoint) allOuts() []*out {
-	return slices.Collect(maps.Values(*e.outs.Load()))
+func (e *Endpoint) allLinks() []*link {
+	return slices.Collect(maps.Values(*e.links.Load()))
 }
 
-func (e *Endpoint) box(id ID, name []byte) *inbox {
+// inboxFor returns the inbox for a peer, and creates it at first use.
+func (e *Endpoint) inboxFor(id ID, name []byte) *inbox {
 	e.mu.RLock()
-	b := e.boxes[id]
+	b := e.inboxes[id]
 	e.mu.RUnlock()
 	if b != nil {
 		return b
 	}
-	back := e.out(id)
+
+	l := e.linkTo(id)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if b = e.boxes[id]; b == nil {
-		b = &inbox{e: e, id: id, name: string(name), back: back, mu: &back.mu}
-		e.boxes[id] = b
+	if b = e.inboxes[id]; b == nil {
+		b = &inbox{endpoint: e, id: id, name: string(name), link: l, mu: &l.mu}
+		e.inboxes[id] = b
 	}
 	return b
 }
 
-// dirty puts o on the flusher's list.
-func (e *Endpoint) dirty(o *out) {
-	e.dmu.Lock()
-	e.queue = append(e.queue, o)
-	e.dmu.Unlock()
+func (e *Endpoint) allInboxes() []*inbox {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	return slices.Collect(maps.Values(e.inboxes))
+}
+
+// markDirty queues a link for flushLoop and wakes it.
+func (e *Endpoint) markDirty(l *link) {
+	e.dirtyMu.Lock()
+	e.dirty = append(e.dirty, l)
+	e.dirtyMu.Unlock()
+
 	select {
-	case e.kick <- struct{}{}:
+	case e.wakeFlush <- struct{}{}:
 	default:
 	}
 }
 
-// buffered is how many bytes wait for those who have something to send.
-func (e *Endpoint) buffered() (n int) {
-	e.dmu.Lock()
-	defer e.dmu.Unlock()
-	for _, o := range e.queue {
-		o.mu.Lock()
-		n += o.bytes
-		o.mu.Unlock()
+// bufferedBytes returns how many bytes the dirty links have buffered.
+func (e *Endpoint) bufferedBytes() (n int) {
+	e.dirtyMu.Lock()
+	defer e.dirtyMu.Unlock()
+	for _, l := range e.dirty {
+		l.mu.Lock()
+		n += l.bytes
+		l.mu.Unlock()
 	}
 	return n
 }
 
-func (e *Endpoint) flusher() {
-	var batch []*out
-	buffered := e.buffered // bound once
+// flushLoop publishes the buffers of dirty links until the endpoint is closed.
+func (e *Endpoint) flushLoop() {
+	var batch []*link
+	buffered := e.bufferedBytes // bound once
 	for {
 		select {
-		case <-e.kick:
+		case <-e.wakeFlush:
 		case <-e.quit:
 			return
 		}
+
 		e.cfg.Conn.Gather(buffered)
-		e.dmu.Lock()
-		batch, e.queue = e.queue, batch[:0]
-		e.dmu.Unlock()
-		for i, o := range batch {
-			o.flush()
+		e.dirtyMu.Lock()
+		batch, e.dirty = e.dirty, batch[:0]
+		e.dirtyMu.Unlock()
+
+		for i, l := range batch {
+			l.flush()
 			batch[i] = nil
 		}
 		e.cfg.Conn.Settle()
 	}
 }
 
-func (e *Endpoint) sweeper() {
+// sweepLoop advances the clock and sweeps links and inboxes until the endpoint is closed.
+func (e *Endpoint) sweepLoop() {
 	t := time.NewTicker(250 * time.Millisecond)
 	defer t.Stop()
 	for n := 0; ; n++ {
@@ -464,34 +473,31 @@ func (e *Endpoint) sweeper() {
 		case <-e.quit:
 			return
 		}
-		e.tick()
+
+		e.updateClock()
 		now := e.now()
-		for _, o := range e.allOuts() {
-			o.sweep(now, false)
+		for _, l := range e.allLinks() {
+			l.sweep(now, false)
 		}
+
 		if n%40 == 0 { // every 10 s
-			e.mu.RLock()
-			boxes := make([]*inbox, 0, len(e.boxes))
-			for _, b := range e.boxes {
-				boxes = append(boxes, b)
-			}
-			e.mu.RUnlock()
-			for _, b := range boxes {
+			for _, b := range e.allInboxes() {
 				b.sweep(now)
 			}
 		}
 	}
 }
 
-// Forget drops what is kept for a life that is over for good. A life that may
-// come back must not be forgotten: its slots would start at generation 1 again
-// and be answered with old outcomes.
+// Forget drops all state of a peer that has ended for good. A peer that may rejoin must not be
+// forgotten: the slots would start at generation 1 again, and the peer would answer new commands
+// with old outcomes.
 func (e *Endpoint) Forget(id ID) {
 	e.Over(id)
+
 	e.mu.Lock()
-	outs := maps.Clone(*e.outs.Load())
-	delete(outs, id)
-	e.outs.Store(&outs)
-	delete(e.boxes, id)
+	links := maps.Clone(*e.links.Load())
+	delete(links, id)
+	e.links.Store(&links)
+	delete(e.inboxes, id)
 	e.mu.Unlock()
 }

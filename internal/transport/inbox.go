@@ -10,47 +10,51 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// state of an inbound slot.
-type state uint8
+// slotState is the state of an inbound slot.
+type slotState uint8
 
 const (
-	empty     state = iota
-	running         // the command was admitted and has no outcome yet
-	done            // rep holds the outcome
-	forgotten       // it had an outcome, too long ago
+	slotEmpty   slotState = iota
+	slotRunning           // the command was admitted and has no outcome yet
+	slotDone              // rep holds the outcome
+	slotExpired           // the outcome has expired
 )
 
-// Copied is the size up to which results are copied by Reply, into space that
-// the commands of a slot use one after the other.
+// MaxCopiedResult is the size in bytes up to which Reply copies a result into a buffer of the slot.
+// Later commands in the slot reuse that buffer.
 const Copied = 256
 
-// inSlot is the place of a command and its outcome. What rep points to changes
-// only after a command of a later generation was admitted, by receive, which is
-// who reads it too when it answers.
+// inSlot holds the latest command of a slot at the destination, and then its outcome.
+//
+// The bytes of rep.Payload change only after handleMessage has admitted a later generation. So
+// handleMessage may read them without the lock when it answers again.
 type inSlot struct {
-	gen   uint64
-	state state
-	at    int64 // ns since 1970 when it was done
-	in    *Inbound
-	spare *Inbound    // of the command before, to be used again once it is free
-	rep   wire.Report // while the command runs its payload is spare space
+	gen    uint64
+	state  slotState
+	doneAt int64       // ns since 1970 when it was done
+	in     *Inbound    // the running command
+	spare  *Inbound    // the previous command, for reuse once it is freed
+	rep    wire.Report // while the command runs, only an empty buffer in Payload
 }
 
-// inbox is what came from one source.
+// inbox is the receiving side for one peer: the slots of its commands, and the count of its sends.
+//
+// The generation of a slot never decreases, and only a command with a higher generation is run.
+// This is what makes commands run at most once.
 type inbox struct {
-	e    *Endpoint
-	id   ID
-	name string
-	back *out
+	endpoint *Endpoint
+	id       ID
+	name     string
+	link     *link // carries reports and credits back to the peer
 
-	mu    *sync.Mutex // that of back
-	slots []inSlot
-	sends uint64 // the last send taken up
-	told  uint64 // as last told to the source
+	mu            *sync.Mutex // link.mu, so that Reply stores and sends a report under one lock
+	slots         []inSlot
+	sendsStarted  uint64 // the highest number of a send that has started
+	sendsCredited uint64 // sendsStarted as last sent to the peer
 }
 
-// Inbound is a command that arrived. Its context is apart: a handler may have
-// given it to others, who keep it for longer than the command lasts.
+// Inbound is a command that has arrived. Its context is allocated separately and never reused: a
+// handler may pass it to code that outlives the command.
 type Inbound struct {
 	*runner.Context
 	wire.Command
@@ -61,70 +65,73 @@ type Inbound struct {
 	free atomic.Bool
 }
 
-// From is the endpoint that it came from.
+// From returns the ID of the endpoint that sent the command.
 func (in *Inbound) From() ID { return in.box.id }
 
-// FromName is the name of that endpoint.
+// FromName returns the name of the endpoint that sent the command.
 func (in *Inbound) FromName() string { return in.box.name }
 
 // Run implements runner.Task.
 func (in *Inbound) Run() {
 	if in.OneWay {
-		in.box.tookUp(in.ref.gen)
+		in.box.creditSend(in.ref.gen)
 	}
-	in.box.e.cfg.Serve(in)
+	in.box.endpoint.cfg.Serve(in)
 }
 
-// Reply reports the outcome; it must be called once. A payload of more than
-// Copied bytes belongs to the link from then on.
+// Reply reports the outcome; it must be called once. A payload of more than MaxCopiedResult bytes
+// belongs to the endpoint from then on.
 func (in *Inbound) Reply(r wire.Report) {
 	if in.OneWay {
 		return
 	}
+
 	b := in.box
-	if n := reportSize(&r); n > maxBatch { // the smaller ones save MaxPayload's lock
-		if n > b.e.cfg.Conn.MaxPayload()-512 {
+	if n := reportSize(&r); n > maxBatch { // small reports skip the lock in MaxPayload
+		if n > b.endpoint.cfg.Conn.MaxPayload()-512 {
 			r = wire.Report{Outcome: wire.Dirty, Error: &wire.Error{Message: "the result is larger than a message may be"}}
 		}
 	}
+
 	b.mu.Lock()
 	s := &b.slots[in.ref.slot]
-	if s.gen != in.ref.gen || s.state != running {
+	if s.gen != in.ref.gen || s.state != slotRunning {
 		b.mu.Unlock()
 		return // the source gave up waiting long ago and has used the slot again
 	}
-	own := s.rep.Payload
-	s.state, s.in, s.spare, s.rep, s.at = done, nil, in, r, b.e.now()
+
+	buf := s.rep.Payload
+	s.state, s.in, s.spare, s.rep, s.doneAt = slotDone, nil, in, r, b.endpoint.now()
 	if len(r.Payload) <= Copied {
-		s.rep.Payload = append(own[:0], r.Payload...)
+		s.rep.Payload = append(buf[:0], r.Payload...)
 	}
-	b.sendLocked(in.ref, &r)
+	b.sendReportAndUnlock(in.ref, &r)
 }
 
-// Free lets in be used for the next command of its slot: nothing of it may be
-// used any more but its context. Who does not call it leaves it to the garbage
-// collector.
+// Free allows the next command of the slot to reuse in. Afterwards the caller may keep using only
+// the context. Calling Free is optional.
 func (in *Inbound) Free() {
-	in.Context, in.Command, in.box = nil, wire.Command{}, nil // what it points to is not kept
+	in.Context, in.Command, in.box = nil, wire.Command{}, nil // for the garbage collector
 	in.free.Store(true)
 }
 
-func (b *inbox) send(ref Ref, r *wire.Report) {
+func (b *inbox) sendReport(ref Ref, r *wire.Report) {
 	b.mu.Lock()
-	b.sendLocked(ref, r)
+	b.sendReportAndUnlock(ref, r)
 }
 
-// sendLocked unlocks.
-func (b *inbox) sendLocked(ref Ref, r *wire.Report) {
-	o := b.back
+// sendReportAndUnlock buffers a report for the peer. It is called with mu held, and unlocks it.
+func (b *inbox) sendReportAndUnlock(ref Ref, r *wire.Report) {
+	l := b.link
 	size := reportSize(r)
-	o.reserve(size)
-	n := len(o.buf)
-	o.buf = wire.AppendReport(o.buf, ref.slot, ref.gen, r)
-	o.bytes += len(o.buf) - n // beyond the limit too: bounded by the source's slots
-	o.kickLocked()
+	l.reserveLocked(size)
+	n := len(l.buf)
+	l.buf = wire.AppendReport(l.buf, ref.slot, ref.gen, r)
+	l.bytes += len(l.buf) - n // may exceed maxBuffered: the source's slots bound the reports
+	l.scheduleFlushAndUnlock()
 }
 
+// reportSize estimates the encoded size of a report generously, in bytes.
 func reportSize(r *wire.Report) int {
 	n := 64 + len(r.Payload)
 	if r.Error != nil {
@@ -136,30 +143,32 @@ func reportSize(r *wire.Report) int {
 	return n
 }
 
-// admitLocked takes a command in. A resent one is to be answered if it has an
-// outcome.
-func (b *inbox) admitLocked(x *receiver, f *wire.Frame) (rep wire.Report, answer bool) {
+// admitLocked registers a new command in its slot and queues it to run. For a duplicate of a
+// finished command it returns the stored report and true. It ignores other duplicates.
+func (b *inbox) admitLocked(rs *receiveState, f *wire.Frame) (rep wire.Report, answer bool) {
 	s := b.slot(f.Slot)
 	if s == nil || f.Gen < s.gen {
 		return rep, false
 	}
 	if f.Gen == s.gen {
-		return s.rep, s.state == done
+		return s.rep, s.state == slotDone
 	}
+
 	in := s.spare
 	if in == nil || !in.free.Load() {
-		in = x.fresh()
+		in = rs.newInbound()
 	}
-	x.fill(in, b, f)
-	own := s.rep.Payload[:0]
-	if cap(own) > Copied {
-		own = nil
+	rs.queueCommand(in, b, f)
+
+	buf := s.rep.Payload[:0]
+	if cap(buf) > Copied {
+		buf = nil
 	}
-	*s = inSlot{gen: f.Gen, state: running, in: in, rep: wire.Report{Payload: own}}
+	*s = inSlot{gen: f.Gen, state: slotRunning, in: in, rep: wire.Report{Payload: buf}}
 	return rep, false
 }
 
-// slot grows the table up to what a source may use; nil beyond that.
+// slot returns slot i, growing the table as needed, or nil if i is not below Slots.
 func (b *inbox) slot(i uint32) *inSlot {
 	if i >= Slots {
 		return nil
@@ -170,46 +179,53 @@ func (b *inbox) slot(i uint32) *inSlot {
 	return &b.slots[i]
 }
 
-// ask answers for a slot: its outcome, nothing while it runs, and that it
-// never ran when it never arrived; from then on it is refused.
-func (b *inbox) ask(f *wire.Frame) {
+// handleAsk answers a request for a command's outcome. It sends nothing while the command runs, and
+// unknown if the outcome has expired. A command that has not arrived is reported as never ran, and
+// is refused from then on.
+func (b *inbox) handleAsk(f *wire.Frame) {
 	b.mu.Lock()
 	s := b.slot(f.Slot)
-	if s == nil || f.Gen < s.gen || f.Gen == s.gen && s.state == running {
+	if s == nil || f.Gen < s.gen || f.Gen == s.gen && s.state == slotRunning {
 		b.mu.Unlock()
 		return
 	}
+
 	if f.Gen > s.gen {
 		b.refuseLocked(s, f.Gen)
 	}
 	rep := s.rep
-	if s.state == forgotten {
+	if s.state == slotExpired {
 		rep = wire.Report{}
 	}
 	b.mu.Unlock()
-	b.send(Ref{f.Slot, f.Gen}, &rep)
+
+	b.sendReport(Ref{f.Slot, f.Gen}, &rep)
 }
 
+// refuseLocked records that a command never ran, so that it cannot run if it still arrives.
 func (b *inbox) refuseLocked(s *inSlot, gen uint64) {
-	*s = inSlot{gen: gen, state: done, at: b.e.now(), rep: wire.Report{
+	*s = inSlot{gen: gen, state: slotDone, doneAt: b.endpoint.now(), rep: wire.Report{
 		Outcome: wire.NeverRan, Error: &wire.Error{Message: "the command did not arrive"}}}
 }
 
-func (b *inbox) cancel(f *wire.Frame) {
+// handleCancel cancels the context of a running command, or refuses one that has not arrived.
+func (b *inbox) handleCancel(f *wire.Frame) {
 	b.mu.Lock()
 	s := b.slot(f.Slot)
 	if s == nil || f.Gen < s.gen {
 		b.mu.Unlock()
 		return
 	}
-	if f.Gen > s.gen { // it was lost on the way; and now it shall not come
+
+	if f.Gen > s.gen { // the command was lost on the way
 		b.refuseLocked(s, f.Gen)
 		rep := s.rep
 		b.mu.Unlock()
-		b.send(Ref{f.Slot, f.Gen}, &rep)
+		b.sendReport(Ref{f.Slot, f.Gen}, &rep)
 		return
 	}
-	var ctx *runner.Context // not s.in, which may be another command once it is unlocked
+
+	var ctx *runner.Context // not s.in, which may be reused once mu is unlocked
 	if s.in != nil {
 		ctx = s.in.Context
 	}
@@ -219,48 +235,50 @@ func (b *inbox) cancel(f *wire.Frame) {
 	}
 }
 
-// cancelRunning cancels the commands that run now and for which pick says so.
+// cancelRunning cancels the running commands for which pick returns true.
 func (b *inbox) cancelRunning(pick func(*Inbound) bool) {
 	b.mu.Lock()
 	var ctxs []*runner.Context
 	for i := range b.slots {
-		if s := &b.slots[i]; s.state == running && pick(s.in) {
+		if s := &b.slots[i]; s.state == slotRunning && pick(s.in) {
 			ctxs = append(ctxs, s.in.Context)
 		}
 	}
 	b.mu.Unlock()
+
 	for _, c := range ctxs {
 		c.Cancel(context.Canceled)
 	}
 }
 
-// sweep forgets results that were surely received, or that nobody asked for.
+// sweep drops expired outcomes. By then the source has received them or has stopped asking.
 func (b *inbox) sweep(now int64) {
 	b.mu.Lock()
 	for i := range b.slots {
 		s := &b.slots[i]
-		if s.state != done {
+		if s.state != slotDone {
 			continue
 		}
-		age := time.Duration(now - s.at)
-		if age > forget || age > forgetPayload && len(s.rep.Payload) > 0 {
-			s.state, s.spare, s.rep = forgotten, nil, wire.Report{}
+		age := time.Duration(now - s.doneAt)
+		if age > slotRetention || age > resultRetention && len(s.rep.Payload) > 0 {
+			s.state, s.spare, s.rep = slotExpired, nil, wire.Report{}
 		}
 	}
 	b.mu.Unlock()
 }
 
-// tookUp notes that a send starts, and tells the source in time.
-func (b *inbox) tookUp(number uint64) {
+// creditSend records that a send has started, and sends the source a credit every quarter window.
+func (b *inbox) creditSend(number uint64) {
 	b.mu.Lock()
-	b.sends = max(b.sends, number)
-	n := b.sends
-	tell := n-b.told >= window/4
-	if tell {
-		b.told = n
+	b.sendsStarted = max(b.sendsStarted, number)
+	n := b.sendsStarted
+	due := n-b.sendsCredited >= sendWindow/4
+	if due {
+		b.sendsCredited = n
 	}
 	b.mu.Unlock()
-	if tell {
-		b.back.append(16, func(p []byte) []byte { return wire.AppendCredit(p, n) })
+
+	if due {
+		b.link.sendControl(16, func(p []byte) []byte { return wire.AppendCredit(p, n) })
 	}
 }

@@ -9,27 +9,29 @@ import (
 )
 
 const (
-	// Slots is how many commands may be in flight from one endpoint to
-	// another.
+	// Slots is how many commands may be in flight from one endpoint to another.
 	Slots = 1 << 18
-	// window is how many sends may be on their way from one endpoint to
-	// another without having been taken up.
-	window = 1 << 14
+
+	// sendWindow is how many sends from one endpoint to another may be waiting to start.
+	sendWindow = 1 << 14
+
 	// maxBatch is the size of a message, in bytes, after which a new one begins.
 	maxBatch = 64 << 10
+
 	// maxBuffered is how many bytes may wait for one destination.
 	maxBuffered = 64 << 20
-	// forget is how long the source keeps a slot after the destination's
-	// session is over, and the destination an outcome that nobody asked for.
-	forget = 10 * time.Minute
-	// forgetPayload is how long the destination keeps a result.
-	forgetPayload = time.Minute
+
+	// slotRetention is how long the source keeps a slot after the destination's session is over, and
+	// how long the destination keeps an outcome without a result.
+	slotRetention = 10 * time.Minute
+
+	// resultRetention is how long the destination keeps an outcome with a result.
+	resultRetention = time.Minute
 )
 
-// Receiver is told what became of a command. Report may be called more than
-// once: first with unknown, and later with what came to be known (Late). It is
-// called from the connection's goroutine: it must not block, and the payload
-// is its to keep.
+// Receiver receives the outcome of a command. Report may be called more than once: first with
+// unknown, then with the actual outcome, marked Late. It usually runs on the connection's goroutine
+// and must not block. The receiver may keep the payload.
 type Receiver interface{ Report(r wire.Report) }
 
 // Ref names a command in flight.
@@ -38,218 +40,247 @@ type Ref struct {
 	gen  uint64
 }
 
-// slot is a place for one command at a time; see the package comment.
+// slot is the source's record of one command in flight; see the package comment.
 type slot struct {
-	gen     uint64
-	to      Receiver // nil: the caller has given up
-	sent    int64    // ns since the endpoint's start
-	lost    int64    // when to report unknown; 0: never, or done
-	message uint32   // the one it was sent in; 0: that is not tracked
-	asks    uint8    // how often it was asked for
-	taken   bool
-	told    bool // unknown was reported
-	over    bool // the end of the session was reported
+	gen             uint64
+	receiver        Receiver // nil: the caller has given up
+	sentAt          int64    // ns since 1970
+	deadline        int64    // when to report unknown; 0: never, or already reported
+	message         uint32   // number of the message that carried the command; 0: not tracked
+	asks            uint8    // how often the source has asked for the outcome
+	inUse           bool
+	reportedUnknown bool // a later outcome is Late
+	reportedOver    bool // the end of the session was reported
 }
 
-// out is the way to one destination.
-type out struct {
-	e       *Endpoint
-	to      ID
-	subject string
+// link is the sending side for one peer: buffered frames, the slots of commands in flight, and the
+// credit for sends.
+//
+// Invariants, under mu:
+//   - Each slot is either in use or listed in free, and used counts the former.
+//   - Each command gets a new generation of its slot, so a stale report matches no command.
+//   - A slot is freed when a report arrives, when its message was not delivered, or slotRetention
+//     after the peer's session ended. A timeout does not free it: the outcome may still arrive.
+//   - sendsCredited <= sendsIssued <= sendsCredited + sendWindow.
+//
+// Methods collect the receivers under mu and call them after unlocking, because a receiver may start
+// commands.
+type link struct {
+	endpoint *Endpoint
+	to       ID
+	subject  string
 
-	mu     sync.Mutex // also of the inbox that answers this way
-	buf    []byte     // the message being filled; empty means none
-	number uint32     // of that message; 0: it is not tracked
-	last   uint32     // number that a message has
-	reply  string     // prefix of the reply subjects on which the server reports an undelivered message
-	full   []message  // ready to go
-	spare  [][]byte   // empty buffers to use again
-	bytes  int        // buffered in all
-	queued bool       // on the endpoint's list of who has something to send
+	mu          sync.Mutex // also guards the peer's inbox
+	buf         []byte     // the message being filled; empty means none
+	number      uint32     // number of that message; 0: it is not tracked
+	lastNumber  uint32     // the last number given to a message
+	replyPrefix string     // prefix of the reply subjects on which the server reports an undelivered message
+	full        []message  // messages that wait only for the flush
+	spare       [][]byte   // empty buffers to use again
+	bytes       int        // of the frames in buf and full
+	queued      bool       // a flush is scheduled
 
-	slots []slot
-	free  []uint32 // last in, first out: few slots, used often
-	used  int
-	over  int64 // ns since start when its session was told to be over; 0: it is not
+	slots   []slot
+	free    []uint32 // last in, first out: few slots, used often
+	used    int
+	endedAt int64 // when the peer's session ended, in ns since 1970; 0: it has not
 
-	sent   uint64 // sends
-	taken  uint64 // sends taken up there
-	credit chan struct{}
+	sendsIssued   uint64
+	sendsCredited uint64        // sends that the peer has started
+	credit        chan struct{} // buffer of 1: wakes one blocked Send, which wakes the next
 
-	load  atomic.Int64 // used slots, for balancing
-	doubt atomic.Int64 // ns since 1970 when it last did not run a command, or did not report in time; 0: it has reported since
+	load atomic.Int64 // used slots, for balancing
+
+	// doubtedAt is when the peer last refused a command or missed a timeout, in ns since 1970. It is 0
+	// if the peer has reported another outcome since.
+	doubtedAt atomic.Int64
 }
 
 const (
-	// doubted is for how long a destination is in doubt that has not reported since.
-	doubted = 5 * time.Second
-	// inDoubt is what Load adds for it, more than any load.
-	inDoubt = 1 << 24
+	// doubtDuration is how long a peer stays in doubt if it sends no further report.
+	doubtDuration = 5 * time.Second
+
+	// doubtPenalty is what Load adds for a peer in doubt. It exceeds any real load.
+	doubtPenalty = 1 << 24
 )
 
-// judge notes what a report says of the destination itself: one that refuses commands
-// ends, or is overloaded, and others do better.
-func (o *out) judge(r wire.Outcome, now int64) {
+// updateDoubt puts the peer in doubt if it refused a command, and clears the doubt otherwise. A peer
+// that refuses commands is leaving or overloaded, so other peers are a better choice.
+func (l *link) updateDoubt(r wire.Outcome, now int64) {
 	if r == wire.NeverRan {
-		o.doubt.Store(now)
-	} else if o.doubt.Load() != 0 {
-		o.doubt.Store(0)
+		l.doubtedAt.Store(now)
+	} else if l.doubtedAt.Load() != 0 {
+		l.doubtedAt.Store(0)
 	}
 }
 
-// append adds a small frame to the message being filled, unless there is no
-// room: then whoever misses an answer asks again. f appends it.
-func (o *out) append(size int, f func(b []byte) []byte) {
-	o.mu.Lock()
-	if o.bytes+size > maxBuffered {
-		o.mu.Unlock()
+// sendControl buffers the small frame that f appends. It drops the frame if the buffer is full; a
+// source that misses an outcome asks again.
+func (l *link) sendControl(size int, f func(b []byte) []byte) {
+	l.mu.Lock()
+	if l.bytes+size > maxBuffered {
+		l.mu.Unlock()
 		return
 	}
-	o.reserve(size)
-	n := len(o.buf)
-	o.buf = f(o.buf)
-	o.bytes += len(o.buf) - n
-	o.kickLocked()
+
+	l.reserveLocked(size)
+	n := len(l.buf)
+	l.buf = f(l.buf)
+	l.bytes += len(l.buf) - n
+	l.scheduleFlushAndUnlock()
 }
 
-func (o *out) reserve(size int) {
-	if len(o.buf) > 0 && len(o.buf)+size > maxBatch {
-		o.full = append(o.full, message{o.buf, o.number})
-		o.buf, o.number = nil, 0
+// reserveLocked prepares buf for a frame of size bytes. It starts a new message if there is none, or
+// if the current one would exceed maxBatch.
+func (l *link) reserveLocked(size int) {
+	if len(l.buf) > 0 && len(l.buf)+size > maxBatch {
+		l.full = append(l.full, message{l.buf, l.number})
+		l.buf, l.number = nil, 0
 	}
-	if len(o.buf) == 0 {
-		if n := len(o.spare); n > 0 {
-			o.buf, o.spare = o.spare[n-1], o.spare[:n-1]
+
+	if len(l.buf) == 0 {
+		if n := len(l.spare); n > 0 {
+			l.buf, l.spare = l.spare[n-1], l.spare[:n-1]
 		} else {
-			o.buf = make([]byte, 0, 4096)
+			l.buf = make([]byte, 0, 4096)
 		}
-		o.buf = append(o.buf[:0], o.e.header...)
+		l.buf = append(l.buf[:0], l.endpoint.header...)
 	}
 }
 
-// kickLocked puts o on the flusher's list and unlocks.
-func (o *out) kickLocked() {
-	kick := !o.queued
-	o.queued = true
-	o.mu.Unlock()
-	if kick {
-		o.e.dirty(o)
+// scheduleFlushAndUnlock unlocks mu and queues the link for flushLoop, unless it is queued already.
+func (l *link) scheduleFlushAndUnlock() {
+	first := !l.queued
+	l.queued = true
+	l.mu.Unlock()
+	if first {
+		l.endpoint.markDirty(l)
 	}
 }
 
-// flush publishes what piled up. An error loses the frames: who misses an
-// answer asks for it.
-func (o *out) flush() {
-	o.mu.Lock()
-	full, last := o.full, message{o.buf, o.number}
-	o.full, o.buf, o.number, o.bytes, o.queued = nil, nil, 0, 0, false
-	o.mu.Unlock()
+// flush publishes all buffered messages.
+func (l *link) flush() {
+	l.mu.Lock()
+	full, last := l.full, message{l.buf, l.number}
+	l.full, l.buf, l.number, l.bytes, l.queued = nil, nil, 0, 0, false
+	l.mu.Unlock()
+
 	for _, m := range full {
-		o.publish(m)
+		l.publish(m)
 	}
 	if len(last.data) > 0 {
-		o.publish(last)
+		l.publish(last)
 	}
 }
 
 // maxSpare is how many empty buffers of at most twice maxBatch are kept.
 const maxSpare = 4
 
-func (o *out) keep(b []byte) {
+// recycleBuffer keeps the buffer of a published message for reuse.
+func (l *link) recycleBuffer(b []byte) {
 	if cap(b) > 2*maxBatch {
 		return
 	}
-	o.mu.Lock()
-	if o.over == 0 && len(o.spare) < maxSpare {
-		o.spare = append(o.spare, b[:0])
+
+	l.mu.Lock()
+	if l.endedAt == 0 && len(l.spare) < maxSpare {
+		l.spare = append(l.spare, b[:0])
 	}
-	o.mu.Unlock()
+	l.mu.Unlock()
 }
 
-// takeLocked occupies a slot for a command of that many bytes.
-func (o *out) takeLocked(r Receiver, now, lost int64, reserve, size int) (Ref, error) {
-	if o.over != 0 {
+// occupyLocked occupies a slot for a command of size bytes, and leaves at least reserve slots free.
+// With a reserve of 0, the command may also exceed maxBuffered.
+func (l *link) occupyLocked(r Receiver, now, deadline int64, reserve, size int) (Ref, error) {
+	if l.endedAt != 0 {
 		return Ref{}, ErrOver
 	}
-	if o.used >= Slots-reserve || o.bytes+size > maxBuffered && reserve > 0 {
+	if l.used >= Slots-reserve || l.bytes+size > maxBuffered && reserve > 0 {
 		return Ref{}, ErrOverloaded
 	}
+
 	var i uint32
-	if n := len(o.free); n > 0 {
-		i = o.free[n-1]
-		o.free = o.free[:n-1]
+	if n := len(l.free); n > 0 {
+		i = l.free[n-1]
+		l.free = l.free[:n-1]
 	} else {
-		i = uint32(len(o.slots))
-		o.slots = append(o.slots, slot{})
+		i = uint32(len(l.slots))
+		l.slots = append(l.slots, slot{})
 	}
-	s := &o.slots[i]
-	*s = slot{gen: s.gen + 1, to: r, sent: now, lost: lost, taken: true}
-	o.used++
-	o.load.Store(int64(o.used))
+
+	s := &l.slots[i]
+	*s = slot{gen: s.gen + 1, receiver: r, sentAt: now, deadline: deadline, inUse: true}
+	l.used++
+	l.load.Store(int64(l.used))
 	return Ref{i, s.gen}, nil
 }
 
-// releaseLocked frees a slot whose outcome is known and returns who waits for it.
-func (o *out) releaseLocked(ref Ref) (to Receiver, late bool) {
-	s := o.find(ref)
+// releaseLocked frees the slot of a command whose report has arrived. It returns the receiver, if
+// any, and whether unknown was reported before.
+func (l *link) releaseLocked(ref Ref) (to Receiver, late bool) {
+	s := l.findLocked(ref)
 	if s == nil {
 		return nil, false
 	}
-	to, late = s.to, s.told
-	o.freeLocked(ref.slot)
+	to, late = s.receiver, s.reportedUnknown
+	l.freeLocked(ref.slot)
 	return to, late
 }
 
-func (o *out) freeLocked(i uint32) {
-	s := &o.slots[i]
-	s.taken, s.to = false, nil
-	o.free = append(o.free, i)
-	o.used--
-	o.load.Store(int64(o.used))
+func (l *link) freeLocked(i uint32) {
+	s := &l.slots[i]
+	s.inUse, s.receiver = false, nil
+	l.free = append(l.free, i)
+	l.used--
+	l.load.Store(int64(l.used))
 }
 
-func (o *out) find(ref Ref) *slot {
-	if int(ref.slot) >= len(o.slots) {
+// findLocked returns the slot of a command, or nil if the command is no longer in flight.
+func (l *link) findLocked(ref Ref) *slot {
+	if int(ref.slot) >= len(l.slots) {
 		return nil
 	}
-	if s := &o.slots[ref.slot]; s.taken && s.gen == ref.gen {
+	if s := &l.slots[ref.slot]; s.inUse && s.gen == ref.gen {
 		return s
 	}
 	return nil
 }
 
-// sweep asks for what is outstanding, reports what is lost, and forgets what
-// is hopeless. With all it asks for everything at once.
-func (o *out) sweep(now int64, all bool) {
-	var lost, over []Receiver
+// sweep asks for overdue outcomes, reports timeouts, and frees the slots of a peer whose session
+// ended long ago. With askAll it asks for every outstanding outcome, overdue or not.
+func (l *link) sweep(now int64, askAll bool) {
+	var timedOut, over []Receiver
 	var asks []Ref
-	o.mu.Lock()
-	if o.used > 0 {
-		for i := range o.slots {
-			s := &o.slots[i]
-			if !s.taken {
+	l.mu.Lock()
+	if l.used > 0 {
+		for i := range l.slots {
+			s := &l.slots[i]
+			if !s.inUse {
 				continue
 			}
-			if o.over != 0 {
-				if !s.over && now-o.over >= int64(time.Second) { // see Leaving
-					s.lost, s.told, s.over = 0, true, true
-					if s.to != nil {
-						over = append(over, s.to)
+
+			if l.endedAt != 0 {
+				if !s.reportedOver && now-l.endedAt >= int64(time.Second) { // see PeerLeft
+					s.deadline, s.reportedUnknown, s.reportedOver = 0, true, true
+					if s.receiver != nil {
+						over = append(over, s.receiver)
 					}
 				}
-				if now-o.over > int64(forget) {
-					o.freeLocked(uint32(i))
+				if now-l.endedAt > int64(slotRetention) {
+					l.freeLocked(uint32(i))
 				}
 				continue
 			}
-			if s.lost != 0 && now >= s.lost {
-				s.lost, s.told = 0, true
-				o.doubt.Store(now)
-				if s.to != nil {
-					lost = append(lost, s.to)
+
+			if s.deadline != 0 && now >= s.deadline {
+				s.deadline, s.reportedUnknown = 0, true
+				l.doubtedAt.Store(now)
+				if s.receiver != nil {
+					timedOut = append(timedOut, s.receiver)
 				}
 			}
-			if all || now-s.sent > askAfter(s.asks) {
+
+			if askAll || now-s.sentAt > askAfter(s.asks) {
 				if s.asks < 200 {
 					s.asks++
 				}
@@ -257,11 +288,12 @@ func (o *out) sweep(now int64, all bool) {
 			}
 		}
 	}
-	o.mu.Unlock()
+	l.mu.Unlock()
+
 	for _, r := range asks {
-		o.append(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, r.slot, r.gen) })
+		l.sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, r.slot, r.gen) })
 	}
-	for _, r := range lost {
+	for _, r := range timedOut {
 		r.Report(wire.Report{})
 	}
 	for _, r := range over {
@@ -278,62 +310,64 @@ func askAfter(n uint8) int64 {
 	return int64(time.Second) * (31 + 30*(int64(n)-4))
 }
 
-// end reports every slot as unknown and over: the destination's session has
-// ended. The slots stay taken for a while: what comes late is still told.
-func (o *out) end(now int64) {
-	var to []Receiver
-	o.mu.Lock()
-	if o.over == 0 {
-		o.over = now
+// endSession refuses new commands, and reports those in flight as unknown and Over. Their slots stay
+// occupied for slotRetention, so that late outcomes are still delivered.
+func (l *link) endSession(now int64) {
+	var receivers []Receiver
+	l.mu.Lock()
+	if l.endedAt == 0 {
+		l.endedAt = now
 	}
-	o.doubt.Store(now) // for who still takes it for a member
-	o.spare = nil      // it may never come back
-	for i := range o.slots {
-		if s := &o.slots[i]; s.taken && !s.over {
-			s.lost, s.told, s.over = 0, true, true
-			if s.to != nil {
-				to = append(to, s.to)
+	l.doubtedAt.Store(now) // for callers whose view still lists the peer
+	l.spare = nil          // the peer may never come back
+
+	for i := range l.slots {
+		if s := &l.slots[i]; s.inUse && !s.reportedOver {
+			s.deadline, s.reportedUnknown, s.reportedOver = 0, true, true
+			if s.receiver != nil {
+				receivers = append(receivers, s.receiver)
 			}
 		}
 	}
-	o.mu.Unlock()
-	o.wakeSenders()
-	for _, r := range to {
+	l.mu.Unlock()
+
+	l.wakeSenders()
+	for _, r := range receivers {
 		r.Report(wire.Report{Over: true})
 	}
 }
 
-// refuse takes no new commands.
-func (o *out) refuse(now int64) {
-	o.mu.Lock()
-	if o.over == 0 {
-		o.over = now
+// refuseCommands refuses new commands, and leaves those in flight to sweep.
+func (l *link) refuseCommands(now int64) {
+	l.mu.Lock()
+	if l.endedAt == 0 {
+		l.endedAt = now
 	}
-	o.mu.Unlock()
-	o.wakeSenders()
+	l.mu.Unlock()
+	l.wakeSenders()
 }
 
-// credited notes how many sends have been taken up.
-func (o *out) credited(count uint64) {
-	o.mu.Lock()
-	if count > o.taken && count <= o.sent {
-		o.taken = count
+// handleCredit records how many sends the peer has started.
+func (l *link) handleCredit(count uint64) {
+	l.mu.Lock()
+	if count > l.sendsCredited && count <= l.sendsIssued {
+		l.sendsCredited = count
 	}
-	o.mu.Unlock()
-	o.wakeSenders()
+	l.mu.Unlock()
+	l.wakeSenders()
 }
 
-// forgive counts all sends as taken up: some may have been lost.
-func (o *out) forgive() {
-	o.mu.Lock()
-	o.taken = o.sent
-	o.mu.Unlock()
-	o.wakeSenders()
+// resetCredit reopens the whole window after a reconnection: lost sends would never be credited.
+func (l *link) resetCredit() {
+	l.mu.Lock()
+	l.sendsCredited = l.sendsIssued
+	l.mu.Unlock()
+	l.wakeSenders()
 }
 
-func (o *out) wakeSenders() {
+func (l *link) wakeSenders() {
 	select {
-	case o.credit <- struct{}{}:
+	case l.credit <- struct{}{}:
 	default:
 	}
 }

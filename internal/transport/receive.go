@@ -7,101 +7,106 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// receiver is what only receive uses, for one message after the other.
-type receiver struct {
-	kinds    map[string]string
-	kind     string           // the last that was interned
-	contexts []runner.Context // not used yet; so are the next
-	inbounds []Inbound
-	run      []runner.Task
-	told     []delivery
+// receiveState is the memory that handleMessage reuses between messages. Only the connection's
+// goroutine touches it.
+type receiveState struct {
+	kinds      map[string]string // interned kinds
+	lastKind   string            // the kind that was interned last
+	contexts   []runner.Context  // the unused rest of a slab
+	inbounds   []Inbound         // the unused rest of a slab
+	toRun      []runner.Task     // commands to start at the end of the message
+	deliveries []delivery        // reports to deliver once the lock is released
 }
 
-// delivery is a report on its way to who waits for it.
+// delivery is a report together with its receiver.
 type delivery struct {
 	to  Receiver
 	rep wire.Report
 }
 
 const (
-	// slabSize is how many inbound commands and contexts are allocated at once.
-	// Their memory is free when nobody has any of them.
+	// slabSize is how many inbound commands or contexts are allocated at once. A slab is collected when
+	// none of its elements is referenced.
 	slabSize = 16
-	// atOnce is how many frames are taken in under one lock. Who sends needs
-	// that lock too.
-	atOnce = 32
+
+	// framesPerLock is how many frames are handled before the link's lock is released for senders.
+	framesPerLock = 32
 )
 
 // intern turns the bytes of a kind into a string without allocating one for
 // each command.
-func (x *receiver) intern(kind []byte) string {
-	if x.kind == string(kind) {
-		return x.kind
+func (rs *receiveState) intern(kind []byte) string {
+	if rs.lastKind == string(kind) {
+		return rs.lastKind
 	}
-	s, ok := x.kinds[string(kind)]
+
+	s, ok := rs.kinds[string(kind)]
 	if !ok {
 		s = string(kind)
-		if len(x.kinds) < 1024 { // a source that makes kinds up gains nothing
-			if x.kinds == nil {
-				x.kinds = map[string]string{}
+		if len(rs.kinds) < 1024 { // bounded, in case a source invents kinds
+			if rs.kinds == nil {
+				rs.kinds = map[string]string{}
 			}
-			x.kinds[s] = s
+			rs.kinds[s] = s
 		}
 	}
-	x.kind = s
+	rs.lastKind = s
 	return s
 }
 
-// fresh returns a new inbound command.
-func (x *receiver) fresh() *Inbound {
-	if len(x.inbounds) == 0 {
-		x.inbounds = make([]Inbound, slabSize)
+// newInbound returns an unused Inbound from the slab.
+func (rs *receiveState) newInbound() *Inbound {
+	if len(rs.inbounds) == 0 {
+		rs.inbounds = make([]Inbound, slabSize)
 	}
-	in := &x.inbounds[0]
-	x.inbounds = x.inbounds[1:]
+	in := &rs.inbounds[0]
+	rs.inbounds = rs.inbounds[1:]
 	return in
 }
 
-// fill makes in the command of a frame, and one to run.
-func (x *receiver) fill(in *Inbound, b *inbox, f *wire.Frame) {
-	if len(x.contexts) == 0 {
-		x.contexts = make([]runner.Context, slabSize)
+// queueCommand fills in from a frame, gives it a new context, and queues it to run.
+func (rs *receiveState) queueCommand(in *Inbound, b *inbox, f *wire.Frame) {
+	if len(rs.contexts) == 0 {
+		rs.contexts = make([]runner.Context, slabSize)
 	}
-	in.Context, in.box, in.ref = &x.contexts[0], b, Ref{f.Slot, f.Gen}
-	x.contexts = x.contexts[1:]
+	in.Context, in.box, in.ref = &rs.contexts[0], b, Ref{f.Slot, f.Gen}
+	rs.contexts = rs.contexts[1:]
 	in.free.Store(false)
-	in.Kind, in.Flags, in.Attempt = x.intern(f.Kind), f.Flags, f.Attempt
+
+	in.Kind, in.Flags, in.Attempt = rs.intern(f.Kind), f.Flags, f.Attempt
 	in.Start, in.Command.Run, in.Input, in.Key = f.Start, f.Run, f.Input, ""
 	in.Owner = f.Owner
 	if len(f.Key) > 0 {
 		in.Key = string(f.Key)
 	}
-	x.run = append(x.run, in)
+	rs.toRun = append(rs.toRun, in)
 }
 
-// tell hands the reports on.
-func (x *receiver) tell() {
-	for i := range x.told {
-		d := &x.told[i]
+// deliverReports passes the collected reports to their receivers. No lock may be held.
+func (rs *receiveState) deliverReports() {
+	for i := range rs.deliveries {
+		d := &rs.deliveries[i]
 		d.to.Report(d.rep)
 	}
-	clear(x.told)
-	x.told = x.told[:0]
+	clear(rs.deliveries)
+	rs.deliveries = rs.deliveries[:0]
 }
 
-// receive takes one message apart. It runs on the connection's goroutine, one
-// message after the other.
-func (e *Endpoint) receive(data []byte) {
+// handleMessage handles the frames of one message, and then starts the commands among them. It runs
+// on the connection's goroutine, one message at a time.
+func (e *Endpoint) handleMessage(data []byte) {
 	r, err := wire.Read(data)
 	if err != nil {
-		e.malformed(data)
+		e.warnMalformed(data)
 		return
 	}
-	x := &e.recv
+
+	rs := &e.recv
 	src := ID(r.Life)
-	o := e.out(src)
+	l := e.linkTo(src)
 	var box *inbox
-	var held *sync.Mutex // over frames of one type
+
+	var held *sync.Mutex // kept across consecutive frames of one type
 	var frames int
 	var last wire.Type
 	release := func() {
@@ -109,36 +114,41 @@ func (e *Endpoint) receive(data []byte) {
 			held.Unlock()
 			held = nil
 		}
-		x.tell()
+		rs.deliverReports()
 	}
+
 	var f wire.Frame
 	for r.Next(&f) {
-		if frames++; f.Type != last || frames >= atOnce {
+		if frames++; f.Type != last || frames >= framesPerLock {
 			release()
 			frames, last = 0, f.Type
 		}
+
+		// Frames for the sending side.
 		switch f.Type {
 		case wire.TReport:
 			if held == nil {
-				held = &o.mu
+				held = &l.mu
 				held.Lock()
 			}
-			if to, late := o.releaseLocked(Ref{f.Slot, f.Gen}); to != nil {
+			if to, late := l.releaseLocked(Ref{f.Slot, f.Gen}); to != nil {
 				f.Report.Late = late
-				o.judge(f.Report.Outcome, e.now())
-				x.told = append(x.told, delivery{to, f.Report})
+				l.updateDoubt(f.Report.Outcome, e.now())
+				rs.deliveries = append(rs.deliveries, delivery{to, f.Report})
 			}
 			continue
 		case wire.TCredit:
-			o.credited(f.Gen)
+			l.handleCredit(f.Gen)
 			continue
 		case wire.THello:
-			o.forgive()
-			o.sweep(e.now(), true)
+			l.resetCredit()
+			l.sweep(e.now(), true)
 			continue
 		}
+
+		// Frames for the receiving side.
 		if box == nil {
-			box = e.box(src, r.Name)
+			box = e.inboxFor(src, r.Name)
 		}
 		switch f.Type {
 		case wire.TCommand:
@@ -146,32 +156,34 @@ func (e *Endpoint) receive(data []byte) {
 				held = box.mu
 				held.Lock()
 			}
-			if rep, answer := box.admitLocked(x, &f); answer {
+			if rep, answer := box.admitLocked(rs, &f); answer {
 				release()
-				box.send(Ref{f.Slot, f.Gen}, &rep)
+				box.sendReport(Ref{f.Slot, f.Gen}, &rep)
 			}
 		case wire.TSend:
-			in := x.fresh()
-			x.fill(in, box, &f)
+			in := rs.newInbound()
+			rs.queueCommand(in, box, &f)
 			in.OneWay = true
 		case wire.TCancel:
-			// A command of this very message must be running before it can stop.
-			box.cancel(&f)
+			// A command of this same message is in its slot already, and starts with a cancelled context.
+			box.handleCancel(&f)
 		case wire.TAsk:
-			box.ask(&f)
+			box.handleAsk(&f)
 		}
 	}
 	release()
-	e.cfg.Runner.GoAll(x.run)
-	clear(x.run)
-	x.run = x.run[:0]
+
+	e.cfg.Runner.GoAll(rs.toRun)
+	clear(rs.toRun)
+	rs.toRun = rs.toRun[:0]
+
 	if r.Err() != nil {
-		e.malformed(data)
+		e.warnMalformed(data)
 	}
 }
 
-func (e *Endpoint) malformed(data []byte) {
-	e.badOnce.Do(func() {
+func (e *Endpoint) warnMalformed(data []byte) {
+	e.malformedOnce.Do(func() {
 		e.cfg.Logger.Warn("dropped a malformed message; another version or another program writes to this subject (told once)",
 			"subject", e.subject(e.cfg.ID), "bytes", len(data))
 	})

@@ -7,13 +7,13 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// When a process dies its connection breaks at once, and the server has no subscriber to its subject
-// any more, long before its session is over. If a message to the process has a reply subject, the
-// server then answers there that it had no subscriber. The commands in that message never ran: the
-// endpoint reports them so, and their senders can choose another node.
+// When a process dies, its connection breaks and its subject loses its subscriber at once, long
+// before its session is over. If a message to that subject has a reply subject, the server answers
+// there that it found no subscriber. The commands in the message never ran. The endpoint reports
+// that, so their callers can choose another node.
 //
-// Commands are in one message each, since only questions about them are sent again. So messages are
-// numbered, and each slot has the number of its own.
+// Each command travels in exactly one message, because only requests for its outcome are repeated.
+// So messages are numbered, and each slot records the number of its message.
 
 // message is a message that is ready to be sent.
 type message struct {
@@ -21,65 +21,68 @@ type message struct {
 	number uint32 // 0: it is not tracked
 }
 
-// tracks reports whether a command that was not delivered is reported at once. Commands that only this
-// node can answer wait until its session is over, since the node may be back: undos, questions about the
-// outcome of an earlier attempt, and requests between nodes, whose kinds begin with "_". So do commands
-// to the hub.
-func (e *Endpoint) tracks(to ID, c *wire.Command) bool {
+// tracksDelivery reports whether the command fails at once if its message is not delivered. Commands
+// that no other node can serve wait for the end of the destination's session instead, because it may
+// reconnect. These are undos, requests for the outcome of an earlier attempt, internal requests
+// between nodes (kinds that begin with "_"), and commands to the hub.
+func (e *Endpoint) tracksDelivery(to ID, c *wire.Command) bool {
 	return to != Hub && e.cfg.ID != Hub && c.Flags&wire.Undo == 0 && !c.Owner.Attach && !strings.HasPrefix(c.Kind, "_")
 }
 
-// track returns the number of the message being filled, with mu held.
-func (o *out) track() uint32 {
-	if o.number == 0 {
-		o.last = max(o.last+1, 1) // it may wrap around
-		o.number = o.last
+// trackLocked returns the number of the message being filled, and assigns one if it has none.
+func (l *link) trackLocked() uint32 {
+	if l.number == 0 {
+		l.lastNumber = max(l.lastNumber+1, 1) // it may wrap around
+		l.number = l.lastNumber
 	}
-	return o.number
+	return l.number
 }
 
-// publish sends a message. An error loses the frames: who misses an answer asks for it.
-func (o *out) publish(m message) {
+// publish sends a message. An error loses its frames; a source that misses an outcome asks for it.
+func (l *link) publish(m message) {
 	if m.number == 0 {
-		_ = o.e.cfg.Conn.Publish(o.subject, m.data)
+		_ = l.endpoint.cfg.Conn.Publish(l.subject, m.data)
 	} else {
 		var space [96]byte
-		reply := strconv.AppendUint(append(space[:0], o.reply...), uint64(m.number), 16)
-		_ = o.e.cfg.Conn.PublishTracked(o.subject, string(reply), m.data)
+		reply := strconv.AppendUint(append(space[:0], l.replyPrefix...), uint64(m.number), 16)
+		_ = l.endpoint.cfg.Conn.PublishTracked(l.subject, string(reply), m.data)
 	}
-	o.keep(m.data)
+	l.recycleBuffer(m.data)
 }
 
-// undelivered takes in that a message reached nobody. which is its destination and its number.
-func (e *Endpoint) undelivered(which string) {
-	life, number, _ := strings.Cut(which, ".")
+// handleUndelivered handles the server's notice that a message had no subscriber. suffix is
+// "<destination>.<message number>", both in hexadecimal.
+func (e *Endpoint) handleUndelivered(suffix string) {
+	life, number, _ := strings.Cut(suffix, ".")
 	to, err := strconv.ParseUint(life, 16, 64)
 	n, err2 := strconv.ParseUint(number, 16, 32)
-	if o := (*e.outs.Load())[ID(to)]; o != nil && err == nil && err2 == nil && n != 0 {
-		o.undelivered(uint32(n), e.now())
+	if l := (*e.links.Load())[ID(to)]; l != nil && err == nil && err2 == nil && n != 0 {
+		l.reportUndelivered(uint32(n), e.now())
 	}
 }
 
-// undelivered reports the commands of a message that reached nobody.
-func (o *out) undelivered(number uint32, now int64) {
-	why := wire.Error{Message: "its node is gone"}
-	if o.e.cfg.Gone != nil {
-		why = *o.e.cfg.Gone
+// reportUndelivered reports the commands of a message as never ran, and frees their slots.
+func (l *link) reportUndelivered(number uint32, now int64) {
+	cause := wire.Error{Message: "its node is gone"}
+	if l.endpoint.cfg.Gone != nil {
+		cause = *l.endpoint.cfg.Gone
 	}
-	var told []delivery
-	o.mu.Lock()
-	for i := range o.slots {
-		if s := &o.slots[i]; s.taken && s.message == number {
-			if s.to != nil {
-				e := why // the receiver's to keep
-				told = append(told, delivery{s.to, wire.Report{Outcome: wire.NeverRan, Over: true, Late: s.told, Error: &e}})
+
+	var deliveries []delivery
+	l.mu.Lock()
+	for i := range l.slots {
+		if s := &l.slots[i]; s.inUse && s.message == number {
+			if s.receiver != nil {
+				e := cause // each receiver may keep its copy
+				deliveries = append(deliveries, delivery{s.receiver, wire.Report{Outcome: wire.NeverRan, Over: true, Late: s.reportedUnknown, Error: &e}})
 			}
-			o.freeLocked(uint32(i))
+			l.freeLocked(uint32(i))
 		}
 	}
-	o.mu.Unlock()
-	o.doubt.Store(now)
-	for _, d := range told {
+	l.mu.Unlock()
+
+	l.doubtedAt.Store(now)
+	for _, d := range deliveries {
 		d.to.Report(d.rep)
 	}
 }

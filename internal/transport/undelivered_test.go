@@ -31,7 +31,7 @@ func TestUndelivered(t *testing.T) {
 			t.Fatalf("to an endpoint that is gone: %+v, %v", r, err)
 		}
 	}
-	if n := a.Load(b.ID()); n != 1+inDoubt {
+	if n := a.Load(b.ID()); n != 1+doubtPenalty {
 		t.Errorf("its load is %d, want that of the undo and a doubt", n)
 	}
 

@@ -13,18 +13,18 @@ import (
 type Waiter struct {
 	state atomic.Uint32
 	rep   wire.Report
-	done  chan struct{} // 1: whoever waits may be gone
+	done  chan struct{} // buffer of 1: the waiting goroutine may be gone
 	hook  runner.Hook   // the waiter itself
 
-	hooked bool // a Cancel may still hold the hook: not to be used again
+	hooked bool // a Cancel may still hold the hook, so the waiter must not be reused
 }
 
 // The states of a Waiter.
 const (
-	open    uint32 = iota
-	claimed        // by a report that is being written
-	told
-	cancelled
+	waiterOpen    uint32 = iota
+	waiterClaimed        // by a report that is being written
+	waiterReported
+	waiterCancelled
 )
 
 // NewWaiter returns a Waiter.
@@ -36,45 +36,49 @@ func NewWaiter() *Waiter {
 
 // Report implements Receiver.
 func (w *Waiter) Report(r wire.Report) {
-	if w.state.CompareAndSwap(open, claimed) {
+	if w.state.CompareAndSwap(waiterOpen, waiterClaimed) {
 		w.rep = r
-		w.state.Store(told)
+		w.state.Store(waiterReported)
 		w.done <- struct{}{}
 	}
 }
 
+// cancelHook is a Waiter in its role as the hook of a runner.Context.
 type cancelHook Waiter
 
 // Cancelled implements runner.Hook.
 func (h *cancelHook) Cancelled() {
-	if h.state.CompareAndSwap(open, cancelled) {
+	if h.state.CompareAndSwap(waiterOpen, waiterCancelled) {
 		h.done <- struct{}{}
 	}
 }
 
-// Wait puts the report into r. False means that ctx ended first.
+// Wait waits for the report and stores it in r. It returns false if ctx ends first.
 func (w *Waiter) Wait(ctx context.Context, r *wire.Report) bool {
-	// The context of a command that waits for another is ours: it needs no
-	// channel, and waiting for one channel takes half the memory of two.
+	// A handler that waits for another command passes a runner.Context. A hook saves that context's Done
+	// channel, and waiting for one channel takes half the memory of waiting for two.
 	if c, ok := ctx.(*runner.Context); ok && c.SetHook(&w.hook) {
 		<-w.done
 		w.hooked = !c.ClearHook(&w.hook)
-		if w.state.Load() == cancelled {
+		if w.state.Load() == waiterCancelled {
 			return false
 		}
-	} else if !w.wait(ctx) {
+	} else if !w.waitOrDone(ctx) {
 		return false
 	}
+
 	*r = w.rep
 	return true
 }
 
-func (w *Waiter) wait(ctx context.Context) bool {
+// waitOrDone waits for the report, and returns false if ctx ends first.
+func (w *Waiter) waitOrDone(ctx context.Context) bool {
 	done := ctx.Done()
 	if done == nil {
 		<-w.done
 		return true
 	}
+
 	select {
 	case <-w.done:
 		return true
@@ -83,8 +87,8 @@ func (w *Waiter) wait(ctx context.Context) bool {
 	}
 }
 
-// reset makes w as new, once nobody else holds it.
+// reset prepares w for reuse. Nothing else may reference it.
 func (w *Waiter) reset() {
 	w.rep = wire.Report{}
-	w.state.Store(open)
+	w.state.Store(waiterOpen)
 }
