@@ -13,69 +13,73 @@ import (
 )
 
 const (
-	// hubAnswers is how long a hub that is asked has for its answer: one that took
-	// over from another is there by then.
-	hubAnswers = 5 * time.Second
-	// maxAsking is how many questions may have no answer. While no hub is there
-	// each keeps a slot of the link that the session needs too.
-	maxAsking = 16
+	// askTimeout is how long Ask waits for an answer. It allows for another hub to take over.
+	askTimeout = 5 * time.Second
+
+	// maxPendingAsks limits the unanswered requests. While no hub runs, each occupies a slot of the
+	// link that the session needs too.
+	maxPendingAsks = 16
 )
 
-// errNoHub is the answer of an Asker when no hub gives one.
+// errNoHub is Ask's error when no hub answers.
 var errNoHub = fmt.Errorf("%w: no hub answers (does one run? of three, do two?)", fault.ErrNoNode)
 
-// Asker asks the hub what changes nothing. It is safe for concurrent use.
+// Asker sends read-only requests to the hub. It is safe for concurrent use.
 type Asker struct {
 	Endpoint *transport.Endpoint
-	Done     <-chan struct{} // ends all asking
+	Done     <-chan struct{} // closing it ends all waits
 
-	asking atomic.Int64 // questions that have no answer
+	pending atomic.Int64 // requests without a final report
 }
 
-// question is one that was asked. It implements link.Receiver.
+// question is a request of an Asker in flight.
 type question struct {
-	answer chan wire.Report // 1: the first report; whoever asked may be gone
-	over   atomic.Bool
-	asking *atomic.Int64
+	answer   chan wire.Report // buffer of 1, for the first report: the caller may be gone
+	finished atomic.Bool      // pending has been decremented
+	pending  *atomic.Int64
 }
 
-// Report implements link.Receiver.
+// Report implements transport.Receiver.
 func (q *question) Report(r wire.Report) {
-	if (r.Outcome != wire.Unknown || r.Over) && !q.over.Swap(true) {
-		q.asking.Add(-1)
+	if (r.Outcome != wire.Unknown || r.Over) && !q.finished.Swap(true) {
+		q.pending.Add(-1)
 	}
+
 	select {
 	case q.answer <- r:
 	default:
 	}
 }
 
-// Ask sends a command and returns its result. fault.ErrNoNode: no hub answered in
-// time, or it refused; fault.ErrLeft: Done is closed.
+// Ask sends a command to the hub and returns its result. It returns fault.ErrNoNode if no hub
+// answers in time or the hub refuses, and fault.ErrLeft if Done is closed.
 func (a *Asker) Ask(ctx context.Context, kind string, in []byte) ([]byte, error) {
-	if a.asking.Add(1) > maxAsking {
-		a.asking.Add(-1)
+	if a.pending.Add(1) > maxPendingAsks {
+		a.pending.Add(-1)
 		return nil, errNoHub
 	}
-	q := &question{answer: make(chan wire.Report, 1), asking: &a.asking}
-	if _, err := a.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: in}, hubAnswers, q); err != nil {
-		a.asking.Add(-1)
+
+	q := &question{answer: make(chan wire.Report, 1), pending: &a.pending}
+	if _, err := a.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: in}, askTimeout, q); err != nil {
+		a.pending.Add(-1)
 		if errors.Is(err, transport.ErrClosed) {
 			err = fault.ErrLeft
 		}
 		return nil, err
 	}
-	late := time.NewTimer(hubAnswers)
-	defer late.Stop()
+
+	timeout := time.NewTimer(askTimeout)
+	defer timeout.Stop()
 	var rep wire.Report
 	select {
 	case rep = <-q.answer:
-	case <-late.C:
+	case <-timeout.C:
 	case <-a.Done:
 		return nil, fault.ErrLeft
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+
 	switch {
 	case rep.Outcome == wire.OK:
 		return rep.Payload, nil

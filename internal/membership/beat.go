@@ -12,100 +12,110 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// busy is how many requests may be unanswered before they become rare. Each
-// keeps a slot of the link until a hub is there and says that it never
-// arrived.
-const busy = 16
+// maxUnanswered is how many requests may be unanswered before the beater slows down. Each occupies
+// a slot of the link until a hub is back and reports that the request never arrived.
+const maxUnanswered = 16
 
-// answer is what became of a request of the beating goroutine.
+// answer is the report for a join or a beat.
 type answer struct {
-	q        *request
+	request  *request
 	report   wire.Report
 	received time.Time
 }
 
-// request is a join or a beat on its way. It implements link.Receiver.
+// request is a join or a beat in flight.
 type request struct {
-	s           *Session
+	session     *Session
 	sent        time.Time
 	join        bool
 	incarnation uint64 // that a beat renews
 	number      uint64 // of the join
-	rev         uint64
-	done        bool
+	rev         uint64 // of the kinds sent with a join
+	done        bool   // a final report has arrived
 }
 
-// Report is called from the connection's goroutine.
+// Report implements transport.Receiver. It passes the report to beatLoop without blocking.
 func (q *request) Report(r wire.Report) {
 	select {
-	case q.s.answers <- answer{q, r, time.Now()}:
+	case q.session.answers <- answer{q, r, time.Now()}:
 	default:
 	}
 }
 
-// beater is what the beating goroutine knows.
+// beater is the state of beatLoop, and belongs to that goroutine. It sends joins, with backoff,
+// until one is granted. It then sends five beats per time-to-live, and each confirmed beat renews
+// the lease. When the hub no longer has the session, the beater goes back to joining.
+//
+// It does not wait for an answer before it sends the next request, so answers may be stale. It
+// ignores those for an earlier incarnation and those of a deposed hub.
 type beater struct {
-	s       *Session
-	hub     uint64
-	term    uint64 // of the hub that answered last
-	inc     uint64
-	joined  bool // otherwise it asks to join
-	flying  int  // requests without a final answer
-	joins   uint64
-	backoff time.Duration // between joins
-	refused string        // why the last join was, if it was
-	state   members.State
+	session     *Session
+	hub         uint64 // Stamp.Hub of the granted join
+	term        uint64 // of the hub that answered last
+	incarnation uint64
+	joined      bool // otherwise it asks to join
+	unanswered  int  // requests without a final answer
+	joins       uint64
+	backoff     time.Duration // between joins
+	refused     string        // the reason for the last refusal; cleared on admission
+	state       members.State
 }
 
-func (s *Session) beats() {
-	b := &beater{s: s, backoff: 50 * time.Millisecond}
+// beatLoop sends joins and beats and handles their answers, until the session is closed.
+func (s *Session) beatLoop() {
+	b := &beater{session: s, backoff: 50 * time.Millisecond}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case a := <-s.answers:
-			if b.take(a) {
+			if b.handleAnswer(a) {
 				timer.Reset(0)
 			}
 			continue
-		case <-s.wake:
+		case <-s.beatNow:
 		case <-timer.C:
 		}
-		if s.session().left {
+
+		if s.currentStatus().left {
 			continue
 		}
-		timer.Reset(b.send())
+		timer.Reset(b.sendNext())
 	}
 }
 
-// send sends a beat or a request to join, and says when to send the next.
-func (b *beater) send() time.Duration {
-	s, ttl := b.s, b.s.TTL()
-	next := ttl/5 - time.Duration(rand.Int64N(int64(ttl/50)+1)) // not all nodes at once
+// sendNext sends a beat or a join, and returns the delay until the next one.
+func (b *beater) sendNext() time.Duration {
+	s, ttl := b.session, b.session.TTL()
+	next := ttl/5 - time.Duration(rand.Int64N(int64(ttl/50)+1)) // jitter, so that nodes do not beat in step
 	if !s.cfg.Conn.Up() {
 		return min(next, 50*time.Millisecond)
 	}
+
 	if b.joined {
 		now := time.Now()
 		skew := now.UnixNano() - s.HubTime(now).UnixNano()
-		b.start(KindBeat, BeatRequest{Life: s.life(), Incarnation: b.inc, Load: s.load(), Skew: skew}, &request{incarnation: b.inc})
-		if b.flying > busy {
+		b.sendRequest(KindBeat, BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew},
+			&request{incarnation: b.incarnation})
+		if b.unanswered > maxUnanswered {
 			next = 2 * ttl
 		}
 		return next
 	}
+
 	b.joins++
-	rev := s.rev.Load() // before Kinds: what it answers is at least as new
+	rev := s.kindsRev.Load() // read before Kinds, so that the kinds are at least as new as rev
 	q := JoinRequest{
 		Protocol: Protocol, Prefix: s.cfg.Prefix,
 		Request: members.Request{
 			Name: s.cfg.Name, Life: s.life(), Labels: s.cfg.Labels, Version: s.cfg.Version,
-			Rev: rev, Kinds: s.cfg.Kinds(), Load: s.load(),
+			Rev: rev, Kinds: s.cfg.Kinds(), Load: s.currentLoad(),
 		},
 	}
-	if s.session().admitted && s.Valid(time.Now()) {
+	if s.currentStatus().admitted && s.Valid(time.Now()) {
 		q.Resume = true
 		for _, m := range s.View().Members {
 			if m.Life != s.life() && (m.State == members.Alive || m.State == members.Suspect) {
@@ -113,20 +123,21 @@ func (b *beater) send() time.Duration {
 			}
 		}
 	}
-	b.start(KindJoin, q, &request{join: true, number: b.joins, rev: rev})
+	b.sendRequest(KindJoin, q, &request{join: true, number: b.joins, rev: rev})
+
 	b.backoff = min(2*b.backoff, time.Second)
 	switch {
 	case b.refused != "":
 		return max(ttl, b.backoff)
-	case b.flying > busy:
+	case b.unanswered > maxUnanswered:
 		return max(2*ttl, b.backoff)
 	}
 	return b.backoff
 }
 
-// load is Config.Load's answer, without what JSON cannot say: a beat must go
-// out.
-func (s *Session) load() members.Load {
+// currentLoad returns Config.Load's result without NaN or Inf. JSON cannot encode those, and the
+// beat must go out.
+func (s *Session) currentLoad() members.Load {
 	l := s.cfg.Load()
 	if math.IsNaN(l.CPU) || math.IsInf(l.CPU, 0) {
 		l.CPU = 0
@@ -134,127 +145,139 @@ func (s *Session) load() members.Load {
 	return l
 }
 
-func (b *beater) start(kind string, in any, q *request) {
+// sendRequest sends a request to the hub without waiting. The answer arrives on Session.answers.
+func (b *beater) sendRequest(kind string, in any, q *request) {
 	data, err := json.Marshal(in)
 	if err != nil {
-		b.s.complain("cannot encode a request to the hub", err)
+		b.session.warnOnce("cannot encode a request to the hub", err)
 		return
 	}
-	q.s, q.sent = b.s, time.Now()
-	_, err = b.s.cfg.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: data}, b.s.TTL(), q)
+
+	q.session, q.sent = b.session, time.Now()
+	_, err = b.session.cfg.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: data}, b.session.TTL(), q)
 	switch {
 	case err == nil:
-		b.flying++
+		b.unanswered++
 	case !errors.Is(err, transport.ErrClosed):
-		b.s.complain("cannot send to the hub", err)
+		b.session.warnOnce("cannot send to the hub", err)
 	}
 }
 
-// take takes up an answer, and says whether to send at once.
-func (b *beater) take(a answer) (again bool) {
-	if !a.q.done && (a.report.Outcome != wire.Unknown || a.report.Over) {
-		a.q.done = true
-		b.flying--
+// handleAnswer handles an answer, and reports whether to send the next request at once.
+func (b *beater) handleAnswer(a answer) (sendNow bool) {
+	if !a.request.done && (a.report.Outcome != wire.Unknown || a.report.Over) {
+		a.request.done = true
+		b.unanswered--
 	}
+
 	if a.report.Outcome != wire.OK {
-		return false // the next one is due soon
+		return false // the next request is due soon
 	}
-	if a.q.join {
-		return b.joinAnswered(a)
+	if a.request.join {
+		return b.handleJoinReply(a)
 	}
-	return b.beatAnswered(a)
+	return b.handleBeatReply(a)
 }
 
-func (b *beater) joinAnswered(a answer) bool {
+// handleJoinReply is handleAnswer for a join.
+func (b *beater) handleJoinReply(a answer) bool {
 	var r JoinReply
-	if err := read(&a.report, &r); err != nil {
-		b.s.complain("cannot read the hub's answer to a join", err)
+	if err := decodeReply(&a.report, &r); err != nil {
+		b.session.warnOnce("cannot read the hub's answer to a join", err)
 		return false
 	}
-	if b.joined || b.deposed(r.Stamp) {
-		return false // one that was sent before the one that was answered
+	if b.joined || b.fromDeposedHub(r.Stamp) {
+		return false // a stale answer
 	}
 	if r.Refused != "" {
-		b.refuse(r.Refused)
+		b.recordRefusal(r.Refused)
 		return false
 	}
-	s := b.s
-	s.clock.sample(r.Stamp, a.q.sent, a.received)
+
+	s := b.session
+	s.clock.addSample(r.Stamp, a.request.sent, a.received)
 	s.setTTL(max(r.TTL, time.Millisecond))
-	b.hub, b.term, b.inc, b.joined, b.state = r.Hub, r.Term, r.Member.Incarnation, true, r.Member.State
+	b.hub, b.term, b.incarnation, b.joined, b.state = r.Hub, r.Term, r.Member.Incarnation, true, r.Member.State
 	b.backoff = 50 * time.Millisecond
-	s.renew(a.q.sent)
-	s.update(func(n *standing) {
-		n.hub, n.incarnation, n.joined, n.rev = b.hub, b.inc, true, a.q.rev
-		n.admitted = n.admitted || b.state == members.Alive
-		n.refused = nil
+
+	s.renewLease(a.request.sent)
+	s.updateStatus(func(st *status) {
+		st.hub, st.incarnation, st.joined, st.kindsRev = b.hub, b.incarnation, true, a.request.rev
+		st.admitted = st.admitted || b.state == members.Alive
+		st.refused = nil
 	})
 	if b.state == members.Alive {
 		b.refused = ""
 	}
-	s.news.put(news{follow: true, hub: b.hub})
+
+	s.viewInputs.put(viewInput{follow: true, hub: b.hub})
 	return true
 }
 
-func (b *beater) beatAnswered(a answer) bool {
+// handleBeatReply is handleAnswer for a beat.
+func (b *beater) handleBeatReply(a answer) bool {
 	var r BeatReply
-	if err := read(&a.report, &r); err != nil {
-		b.s.complain("cannot read the hub's answer to a beat", err)
+	if err := decodeReply(&a.report, &r); err != nil {
+		b.session.warnOnce("cannot read the hub's answer to a beat", err)
 		return false
 	}
-	if !b.joined || a.q.incarnation != b.inc {
+
+	if !b.joined || a.request.incarnation != b.incarnation {
 		return false
 	}
-	s := b.s
-	if b.deposed(r.Stamp) || r.Hub < b.hub && s.Valid(time.Now()) {
+	s := b.session
+	if b.fromDeposedHub(r.Stamp) || r.Hub < b.hub && s.Valid(time.Now()) {
 		return false
 	}
-	s.clock.sample(r.Stamp, a.q.sent, a.received)
+
+	s.clock.addSample(r.Stamp, a.request.sent, a.received)
 	if !r.Again && r.Hub == b.hub {
 		if r.TTL > 0 {
 			s.setTTL(r.TTL)
 		}
 		b.term = r.Term
-		s.renew(a.q.sent)
+		s.renewLease(a.request.sent)
 		if b.state = r.State; b.state == members.Alive {
 			b.refused = ""
-			if !s.session().admitted {
-				s.update(func(n *standing) { n.admitted = true })
+			if !s.currentStatus().admitted {
+				s.updateStatus(func(st *status) { st.admitted = true })
 			}
 		}
-		s.news.put(news{hub: r.Hub, version: r.Version})
+		s.viewInputs.put(viewInput{hub: r.Hub, version: r.Version})
 		return false
 	}
-	// The session is over, or the ledger is another one: that never had it, or has one
-	// of the same number that was asked for when two hubs began at once.
+
+	// Either the session is over, or the answer is from another ledger. That ledger never had the
+	// session, or has one with the same number from a time when two hubs started at once.
 	b.joined = false
-	s.update(func(n *standing) { n.joined = false })
+	s.updateStatus(func(st *status) { st.joined = false })
 	if r.Hub == b.hub {
-		s.revoke()
+		s.revokeLease()
 	}
+
 	if r.State == members.Left && r.Reason != "" {
-		b.refuse(r.Reason)
+		b.recordRefusal(r.Reason)
 		return false
 	}
 	s.cfg.Logger.Info("joining the hub again", "node", s.cfg.Name, "reason", r.Reason, "newHub", r.Hub != b.hub)
 	return true
 }
 
-// deposed tells that an answer comes from a hub from which another has taken over:
-// one that was stopped, and does not know it yet.
-func (b *beater) deposed(st Stamp) bool { return st.Hub == b.hub && st.Term < b.term }
+// fromDeposedHub reports whether an answer comes from a hub that another has replaced. A hub that
+// was paused may not know that yet.
+func (b *beater) fromDeposedHub(st Stamp) bool { return st.Hub == b.hub && st.Term < b.term }
 
-// refuse notes that the hub does not want this node. A node that was admitted
-// once goes on asking.
-func (b *beater) refuse(reason string) {
-	if b.s.session().admitted && reason != b.refused {
-		b.s.cfg.Logger.Warn("the hub refused this node, which will ask again", "node", b.s.cfg.Name, "reason", reason)
+// recordRefusal records that the hub has refused this node. A node that was once admitted keeps
+// asking.
+func (b *beater) recordRefusal(reason string) {
+	if b.session.currentStatus().admitted && reason != b.refused {
+		b.session.cfg.Logger.Warn("the hub refused this node, which will ask again", "node", b.session.cfg.Name, "reason", reason)
 	}
 	b.refused = reason
-	b.s.update(func(n *standing) { n.refused = &RefusedError{Reason: reason} })
+	b.session.updateStatus(func(st *status) { st.refused = &RefusedError{Reason: reason} })
 }
 
-// setTTL takes up the time-to-live that the hub says.
+// setTTL records the hub's time-to-live, and calls OnTTL the first time and on each change.
 func (s *Session) setTTL(ttl time.Duration) {
 	if s.ttl.Swap(int64(ttl)) != int64(ttl) || !s.ttlKnown {
 		s.ttlKnown = true
@@ -262,33 +285,34 @@ func (s *Session) setTTL(ttl time.Duration) {
 	}
 }
 
-// renew extends the lease, counted from when the request was sent.
-func (s *Session) renew(sent time.Time) {
+// renewLease extends the lease to four fifths of the time-to-live after the request was sent.
+func (s *Session) renewLease(sent time.Time) {
 	ttl := s.TTL()
 	end := int64(sent.Sub(s.start) + ttl - ttl/5)
-	if end > s.lease.Load() && !s.session().left {
-		s.lease.Store(end)
-		signal(s.renewed)
+	if end > s.leaseEnd.Load() && !s.currentStatus().left {
+		s.leaseEnd.Store(end)
+		signal(s.leaseChanged)
 	}
 }
 
-// revoke ends the lease now.
-func (s *Session) revoke() {
-	s.lease.Store(0)
-	signal(s.renewed)
+// revokeLease ends the lease now.
+func (s *Session) revokeLease() {
+	s.leaseEnd.Store(0)
+	signal(s.leaseChanged)
 }
 
-// keep calls OnLapse and OnRenew.
-func (s *Session) keep() {
+// leaseLoop calls OnLapse when the lease lapses, and OnRenew when it is valid again.
+func (s *Session) leaseLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+
 	begun, lapsed := false, false
 	for {
-		left := time.Duration(s.lease.Load()) - time.Since(s.start)
+		remaining := time.Duration(s.leaseEnd.Load()) - time.Since(s.start)
 		switch {
-		case s.session().left:
-			left = time.Hour
-		case left > 0:
+		case s.currentStatus().left:
+			remaining = time.Hour
+		case remaining > 0:
 			begun = true
 			if lapsed {
 				lapsed = false
@@ -298,13 +322,14 @@ func (s *Session) keep() {
 			lapsed = true
 			s.cfg.OnLapse()
 		}
-		if left <= 0 {
-			left = time.Hour // until it is renewed
+
+		if remaining <= 0 {
+			remaining = time.Hour // until it is renewed
 		}
-		timer.Reset(left)
+		timer.Reset(remaining)
 		select {
 		case <-timer.C:
-		case <-s.renewed:
+		case <-s.leaseChanged:
 		case <-s.ctx.Done():
 			return
 		}

@@ -6,22 +6,24 @@ import (
 	"time"
 )
 
-// farewellTime is how long a node that has left goes on refusing what comes
-// from those that have not said that they heard of it.
-const farewellTime = 500 * time.Millisecond
+// farewellTimeout is how long a node that has left waits for the other nodes to acknowledge that.
+// Meanwhile it refuses the commands that they still send.
+const farewellTimeout = 500 * time.Millisecond
 
-// Farewell is who has heard that this node left: nothing more comes from them.
-// The zero value works.
+// Farewell tracks which nodes have acknowledged that this node left; they send it no more commands.
+// The zero value is ready to use.
 type Farewell struct {
 	mu    sync.Mutex
 	heard map[string]bool
 	wake  chan struct{} // closed at the next change; nil: nobody waits
 }
 
-// Heard takes up that a node has heard; empty: who is to hear may have changed.
+// Heard records the acknowledgement of a node. With an empty name it only makes Wait check again,
+// because the set of other nodes may have changed.
 func (f *Farewell) Heard(from string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if from != "" {
 		if f.heard == nil {
 			f.heard = map[string]bool{}
@@ -34,10 +36,11 @@ func (f *Farewell) Heard(from string) {
 	}
 }
 
-// unaware returns what is closed at the next change, or nil when all have heard.
-func (f *Farewell) unaware(others func() []string) chan struct{} {
+// nextChange returns a channel that the next Heard closes, or nil if all others have acknowledged.
+func (f *Farewell) nextChange(others func() []string) chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for _, name := range others() {
 		if !f.heard[name] {
 			if f.wake == nil {
@@ -49,12 +52,13 @@ func (f *Farewell) unaware(others func() []string) chan struct{} {
 	return nil
 }
 
-// Wait waits until all others have heard, for half a second at most.
+// Wait waits until all others have acknowledged, ctx ends, or farewellTimeout has passed.
 func (f *Farewell) Wait(ctx context.Context, others func() []string) {
-	t := time.NewTimer(farewellTime)
+	t := time.NewTimer(farewellTimeout)
 	defer t.Stop()
+
 	for {
-		c := f.unaware(others)
+		c := f.nextChange(others)
 		if c == nil {
 			return
 		}

@@ -1,17 +1,3 @@
-// This file measures the load of this process and its host.
-//
-//	var m meter.Meter
-//	l := m.Read()
-//
-// # Guarantees
-//
-// Reading is cheap: it measures at most once a second. Meters do not disturb each
-// other: a process may have several nodes, each with its own.
-//
-// # Failures
-//
-// What the system does not tell stays zero.
-
 package membership
 
 import (
@@ -25,24 +11,25 @@ import (
 	"github.com/shirou/gopsutil/v4/process"
 )
 
-// Meter measures the host and the process. Its zero value works; it is safe for
-// concurrent use.
+// Meter measures the load of the host and the process. Meters do not disturb each other, so each
+// node of a process may have its own. The zero value is ready to use; it is safe for concurrent use.
 type Meter struct {
 	times func(percpu bool) ([]cpu.TimesStat, error) // nil means cpu.Times
 
-	mu     sync.Mutex
-	due    time.Time        // when Read measures again
-	proc   *process.Process // nil until it was looked for, and where the system cannot tell
-	last   cluster.Load
-	before *cpu.TimesStat // when the processor was looked at last; nil: never
+	mu        sync.Mutex
+	due       time.Time        // when Read measures again
+	proc      *process.Process // nil before the first Read, and if the system does not support it
+	last      cluster.Load
+	lastTimes *cpu.TimesStat // at the previous measurement; nil before the first
 }
 
 const (
-	period = time.Second            // how old what Read tells may be
-	first  = 200 * time.Millisecond // the same after the first time: until there are two looks the processor's load is not known
+	meterInterval      = time.Second            // between measurements
+	firstMeterInterval = 200 * time.Millisecond // shorter, because the CPU load needs two measurements
 )
 
-// Read is the load now, without what is in flight.
+// Read returns the load, without the commands in flight. It is cheap, because it reuses a measurement
+// for up to a second. Values that the system does not provide stay zero.
 func (m *Meter) Read() cluster.Load {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,9 +40,9 @@ func (m *Meter) Read() cluster.Load {
 	}
 	if m.due.IsZero() {
 		m.proc, _ = process.NewProcess(int32(os.Getpid()))
-		m.due = now.Add(first)
+		m.due = now.Add(firstMeterInterval)
 	} else {
-		m.due = now.Add(period)
+		m.due = now.Add(meterInterval)
 	}
 
 	m.readCPU()
@@ -70,8 +57,8 @@ func (m *Meter) Read() cluster.Load {
 	return m.last
 }
 
-// readCPU measures the processor since the last look of this Meter. cpu.Percent
-// would measure since the last look of anybody in the process.
+// readCPU measures the CPU load since this Meter's previous measurement. cpu.Percent would measure
+// since its last call anywhere in the process.
 func (m *Meter) readCPU() {
 	times := m.times
 	if times == nil {
@@ -82,19 +69,19 @@ func (m *Meter) readCPU() {
 		return
 	}
 
-	if m.before != nil {
-		busy, total := spent(&all[0])
-		oldBusy, oldTotal := spent(m.before)
-		if total > oldTotal { // otherwise its clock has not moved
+	if m.lastTimes != nil {
+		busy, total := cpuSeconds(&all[0])
+		oldBusy, oldTotal := cpuSeconds(m.lastTimes)
+		if total > oldTotal { // otherwise the counters have not advanced
 			m.last.CPU = min(max((busy-oldBusy)/(total-oldTotal), 0), 1)
 		}
 	}
-	m.before = &all[0]
+	m.lastTimes = &all[0]
 }
 
-// spent returns the seconds in which the processors worked, and all seconds. What
-// guests used is in User and Nice already.
-func spent(t *cpu.TimesStat) (busy, total float64) {
+// cpuSeconds returns the busy and the total time of the processors. User and Nice already include
+// guest time.
+func cpuSeconds(t *cpu.TimesStat) (busy, total float64) {
 	busy = t.User + t.System + t.Nice + t.Irq + t.Softirq + t.Steal
 	return busy, busy + t.Idle + t.Iowait
 }

@@ -20,7 +20,7 @@ func TestMeter_SeveralInAProcess(t *testing.T) {
 		}
 
 		a, b := &Meter{times: times}, &Meter{times: times}
-		for _, wait := range []time.Duration{0, first, period, period} {
+		for _, wait := range []time.Duration{0, firstMeterInterval, meterInterval, meterInterval} {
 			time.Sleep(wait)
 			for name, m := range map[string]*Meter{"a": a, "b": b} {
 				want := 0.25

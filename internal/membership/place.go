@@ -1,17 +1,3 @@
-// This file chooses the node that a command goes to.
-//
-//	t := place.Target{Labels: []string{"zone=a"}}
-//	p := place.Least(t, candidates…)
-//
-// # Guarantees
-//
-// Only nodes that match the target are chosen; of those the least loaded, and
-// among equals this very node, else any.
-//
-// # Failures
-//
-// None: the zero Place says that there is none.
-
 package membership
 
 import (
@@ -28,16 +14,16 @@ import (
 	"github.com/distgear/distgear/internal/transport"
 )
 
-// Place is where a command goes: a life of a node.
+// Place is the destination of a command: one life of a node. The zero value means no node.
 type Place struct {
 	Node cluster.NodeName
 	Life transport.ID
 }
 
-// Of is the place of a member.
+// PlaceOf returns the place of a member.
 func Of(m *members.Member) Place { return Place{cluster.NodeName(m.Name), transport.ID(m.Life)} }
 
-// Error is what a link's refusal to send there means to who wanted to.
+// Error converts an error of the transport into the one that callers see.
 func (p *Place) Error(err error) error {
 	switch {
 	case errors.Is(err, transport.ErrOverloaded):
@@ -59,7 +45,7 @@ type Target struct {
 	Labels []string
 }
 
-// String is the target as records show it.
+// String returns the target as records show it.
 func (t Target) String() string {
 	if t.Name != "" {
 		return string(t.Name)
@@ -70,7 +56,7 @@ func (t Target) String() string {
 	return fmt.Sprintf("any%v", t.Labels)
 }
 
-// Check finds faults in the labels.
+// Check returns an error if a label is malformed.
 func (t Target) Check() error {
 	if len(t.Labels) == 0 {
 		return nil
@@ -79,7 +65,7 @@ func (t Target) Check() error {
 	return err
 }
 
-// Matches tells whether a node with these labels will do.
+// Matches reports whether labels include all of the target's labels.
 func (t Target) Matches(labels map[string]string) bool {
 	for _, l := range t.Labels {
 		k, want, _ := strings.Cut(l, "=")
@@ -103,16 +89,18 @@ func ParseLabels(pairs []string) (map[string]string, error) {
 	return m, nil
 }
 
-// Least chooses among the members that handle a kind, and this node if it is
-// not the zero Place. load is what this node knows to be in flight to a life;
-// avoid is one that is taken only if there is no other.
-func Least(t Target, here Place, hereLoad int, handling []*members.Member, load func(transport.ID) int, self, avoid transport.ID) Place {
+// LeastLoaded returns the least loaded of here and the members in handling that match t, or the zero
+// Place if there is none. here is this node, or zero if it is no candidate. This node wins a tie;
+// other ties are broken at random. load returns the commands in flight from this node to a life.
+// avoid is chosen only if there is no other candidate.
+func LeastLoaded(t Target, here Place, hereLoad int, handling []*members.Member, load func(transport.ID) int, self, avoid transport.ID) Place {
 	best, low, ties := here, hereLoad, 1
 	for _, m := range handling {
 		id := transport.ID(m.Life)
 		if id == self || !t.Matches(m.Labels) {
 			continue
 		}
+
 		n := m.Load.InFlight + load(id)
 		if id == avoid {
 			n += 1 << 30
@@ -129,8 +117,8 @@ func Least(t Target, here Place, hereLoad int, handling []*members.Member, load 
 	return best
 }
 
-// Rendezvous chooses for an ID: the same node as long as the same members
-// handle the kind (rendezvous hashing: Thaler and Ravishankar 1998).
+// Rendezvous maps an ID to a member, and to the same one as long as handling has the same members
+// (rendezvous hashing: Thaler and Ravishankar 1998).
 func Rendezvous(id string, handling []*members.Member) Place {
 	var best Place
 	var high uint64

@@ -21,10 +21,10 @@ const (
 	KindProbe = "hub.probe" // nothing → Stamp: which hub is there
 )
 
-// Stamp is in every answer of a hub: for what it speaks and what time it has.
+// Stamp is part of every answer of a hub. It identifies the ledger and carries the hub's time.
 type Stamp struct {
 	Hub  uint64 `json:"hub"`  // the ledger, whichever hub writes it; the hub itself where there is none
-	Term uint64 `json:"term"` // of the hub as the writer; above those before it
+	Term uint64 `json:"term"` // of the hub as the ledger's writer; grows with each takeover
 	Time int64  `json:"time"` // ns since 1970 when it answered
 	Held int64  `json:"held"` // ns from the arrival of the request until then
 }
@@ -41,7 +41,7 @@ type JoinRequest struct {
 	Prefix   string `json:"prefix"` // of the subjects; names the cluster
 }
 
-// JoinReply gives a session, or says why not.
+// JoinReply grants a session, or gives the reason for refusing it.
 type JoinReply struct {
 	Stamp
 	Refused string         `json:"refused,omitempty"`
@@ -54,7 +54,7 @@ type BeatRequest struct {
 	Life        uint64       `json:"life"`
 	Incarnation uint64       `json:"incarnation"`
 	Load        members.Load `json:"load"`
-	Skew        int64        `json:"skew"` // ns that the node's time of day is ahead of the hub's, as it thinks
+	Skew        int64        `json:"skew"` // the node's estimate of how far its clock is ahead of the hub's, in ns
 }
 
 // KindsRequest says which kinds of command the node handles from now on.
@@ -65,20 +65,20 @@ type KindsRequest struct {
 	Rev         uint64   `json:"rev"`
 }
 
-// BeatReply says where a session stands.
+// BeatReply reports the state of a session.
 type BeatReply struct {
 	Stamp
-	Version uint64        `json:"version"` // of the view
-	Again   bool          `json:"again,omitempty"`
+	Version uint64        `json:"version"`         // of the view
+	Again   bool          `json:"again,omitempty"` // the hub has no such live session: join again
 	State   members.State `json:"state"`
 	Reason  string        `json:"reason,omitempty"`
-	TTL     time.Duration `json:"ttl,omitempty"` // ns; a hub may go on with the ledger of one that had another. 0: the hub does not say
+	TTL     time.Duration `json:"ttl,omitempty"` // ns; may change when another hub takes over; 0: not given
 }
 
 // ViewRequest asks for the view, or what has changed since a version of it.
 type ViewRequest struct {
-	Hub   uint64 `json:"hub,omitempty"`   // whose view the version is of
-	Since uint64 `json:"since,omitempty"` // 0: there is none
+	Hub   uint64 `json:"hub,omitempty"`   // the ledger to which Since refers
+	Since uint64 `json:"since,omitempty"` // 0: the node has no view
 }
 
 // ViewReply is the whole view, or the changes since the version that was asked for.
@@ -86,12 +86,12 @@ type ViewReply struct {
 	Stamp
 	Version uint64            `json:"version"`
 	Members []members.Member  `json:"members,omitempty"`
-	Partial bool              `json:"partial,omitempty"` // Changes are meant
+	Partial bool              `json:"partial,omitempty"` // Changes is set instead of Members
 	Changes []members.Changed `json:"changes,omitempty"`
 }
 
-// Broadcast is what the hub publishes on the subject of ViewSubject. One that
-// carries nothing says that the hub is there.
+// Broadcast is the message that the hub publishes on ViewSubject. Without changes or loads it only
+// announces the hub.
 type Broadcast struct {
 	Hub     uint64                  `json:"hub"`
 	Term    uint64                  `json:"term"`
@@ -100,5 +100,5 @@ type Broadcast struct {
 	Loads   map[uint64]members.Load `json:"loads,omitempty"`
 }
 
-// ViewSubject is where the hub of a prefix broadcasts.
+// ViewSubject returns the subject on which a cluster's hub broadcasts.
 func ViewSubject(prefix string) string { return prefix + ".view" }

@@ -38,7 +38,7 @@ func TestClock(t *testing.T) {
 			arrived := sent.Add(there)
 			answered := arrived.Add(held)
 			now = answered.Add(back)
-			c.sample(StampAt(1, hub, arrived.Add(truth), answered.Add(truth)), sent, now)
+			c.addSample(StampAt(1, hub, arrived.Add(truth), answered.Add(truth)), sent, now)
 			trips = append(trips, there+back)
 			best := trips[len(trips)-1]
 			for _, d := range trips[max(0, len(trips)-8):] {
@@ -54,7 +54,7 @@ func TestClock(t *testing.T) {
 func TestClock_BeforeTheFirstSample(t *testing.T) {
 	now := time.Now()
 	c := newClock(now)
-	c.sample(Stamp{}, now, now) // of an answer that says nothing
+	c.addSample(Stamp{}, now, now) // of an answer that says nothing
 	if d := c.at(now).Sub(now).Abs(); d > time.Millisecond {
 		t.Errorf("off by %v", d)
 	}
@@ -72,7 +72,7 @@ func TestView(t *testing.T) {
 	} {
 		all[m.Life] = m
 	}
-	v := build(9, 7, all, map[uint64]bool{8: true})
+	v := newView(9, 7, all, map[uint64]bool{8: true})
 	if v.Version != 7 || v.Hub != 9 || len(v.Members) != 4 || v.Members["a"].Life != 2 {
 		t.Errorf("%+v", v)
 	}
@@ -84,7 +84,7 @@ func TestView(t *testing.T) {
 		t.Errorf("x is handled by %s", got)
 	}
 	for life, want := range map[uint64]Life{1: LifeOver, 2: LifeAlive, 3: LifeAlive, 4: LifeSuspect, 6: LifeOver, 8: LifeOver, 99: LifeUnknown} {
-		if s := v.state(life); s != want {
+		if s := v.lifeState(life); s != want {
 			t.Errorf("life %d is %v, not %v", life, s, want)
 		}
 	}
@@ -114,13 +114,13 @@ func TestProtocol_BigNumbers(t *testing.T) {
 func TestBeat_TheDeposedAreNotHeard(t *testing.T) {
 	s := newSession(Config{})
 	defer s.cancel()
-	b := &beater{s: s, hub: 7, term: 3, inc: 1, joined: true}
+	b := &beater{session: s, hub: 7, term: 3, incarnation: 1, joined: true}
 	reply := func(hub, term uint64, again bool) {
 		data, err := json.Marshal(BeatReply{Stamp: Stamp{Hub: hub, Term: term, Time: 1}, State: members.Alive, Again: again})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.beatAnswered(answer{q: &request{incarnation: 1, sent: time.Now()}, report: wire.Report{Outcome: wire.OK, Payload: data}, received: time.Now()})
+		b.handleBeatReply(answer{request: &request{incarnation: 1, sent: time.Now()}, report: wire.Report{Outcome: wire.OK, Payload: data}, received: time.Now()})
 	}
 	reply(7, 2, false)
 	if s.Valid(time.Now()) {
@@ -145,13 +145,13 @@ func TestBeat_TheHubSaysItsTTL(t *testing.T) {
 	var told []time.Duration
 	s := newSession(Config{OnTTL: func(ttl time.Duration) { told = append(told, ttl) }})
 	defer s.cancel()
-	b := &beater{s: s, hub: 7, term: 3, inc: 1, joined: true}
+	b := &beater{session: s, hub: 7, term: 3, incarnation: 1, joined: true}
 	for _, ttl := range []time.Duration{3 * time.Second, 3 * time.Second, 0, time.Second} { // 0: a hub that does not say it
 		data, err := json.Marshal(BeatReply{Stamp: Stamp{Hub: 7, Term: 3, Time: 1}, State: members.Alive, TTL: ttl})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.beatAnswered(answer{q: &request{incarnation: 1, sent: time.Now()}, report: wire.Report{Outcome: wire.OK, Payload: data}, received: time.Now()})
+		b.handleBeatReply(answer{request: &request{incarnation: 1, sent: time.Now()}, report: wire.Report{Outcome: wire.OK, Payload: data}, received: time.Now()})
 	}
 	if s.TTL() != time.Second || !slices.Equal(told, []time.Duration{3 * time.Second, time.Second}) {
 		t.Errorf("it is %v; told %v", s.TTL(), told)
@@ -166,14 +166,14 @@ func TestFollower_WhoLeftIsForgotten(t *testing.T) {
 	defer s.cancel()
 	refused := member("c", 3, members.Left)
 	refused.Reason = "the name belongs to another"
-	f := &follower{s: s, ghosts: map[uint64]time.Time{}, all: map[uint64]*members.Member{
+	f := &follower{session: s, orphans: map[uint64]time.Time{}, lives: map[uint64]*members.Member{
 		1: member("a", 1, members.Left), 2: member("b", 2, members.Lost), 3: refused,
 	}}
 	for life := range uint64(4) {
-		f.drop(life, life)
+		f.dropMember(life, life)
 	}
-	if len(f.all) != 0 || !slices.Equal(gone, []uint64{1}) {
-		t.Errorf("gone for good are %v, want 1; %d are remembered", gone, len(f.all))
+	if len(f.lives) != 0 || !slices.Equal(gone, []uint64{1}) {
+		t.Errorf("gone for good are %v, want 1; %d are remembered", gone, len(f.lives))
 	}
 }
 
@@ -188,7 +188,7 @@ func TestMailbox(t *testing.T) {
 	b.put(1)
 	b.put(2, 3)
 	<-b.ready
-	if got := fmt.Sprint(b.take(), b.take()); got != "[1 2 3] []" {
+	if got := fmt.Sprint(b.drain(), b.drain()); got != "[1 2 3] []" {
 		t.Error(got)
 	}
 }
@@ -196,7 +196,7 @@ func TestMailbox(t *testing.T) {
 func BenchmarkValid(b *testing.B) {
 	s := newSession(Config{})
 	defer s.cancel()
-	s.lease.Store(int64(time.Hour))
+	s.leaseEnd.Store(int64(time.Hour))
 	now := time.Now()
 	for b.Loop() {
 		if !s.Valid(now) {
@@ -226,7 +226,7 @@ func TestView_WhoseNameItIs(t *testing.T) {
 		for i, s := range c.states {
 			all[uint64(i+1)] = member("a", uint64(i+1), s)
 		}
-		if m := build(1, 1, all, nil).Named("a"); m.Life != c.want {
+		if m := newView(1, 1, all, nil).Named("a"); m.Life != c.want {
 			t.Errorf("of %v and one that was refused: life %d is %v, want %d", c.states, m.Life, m.State, c.want)
 		}
 	}
@@ -237,7 +237,7 @@ func BenchmarkHandling(b *testing.B) {
 	for i := range uint64(1000) {
 		all[i+1] = member(fmt.Sprint("n", i), i+1, members.Alive, "x", "y")
 	}
-	v := build(1, 1, all, nil)
+	v := newView(1, 1, all, nil)
 	for b.Loop() {
 		if len(v.Handling("x")) != 1000 {
 			b.Fatal("missing")

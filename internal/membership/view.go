@@ -11,8 +11,7 @@ import (
 // maxPast is how many ended lives are remembered after the hub forgot them.
 const maxPast = 4096
 
-// View is who is a member, as far as this node knows. It is never changed: a
-// change makes a new View.
+// View is an immutable snapshot of the members as this node knows them.
 type View struct {
 	Version  uint64                     // number of the last change; comparable between nodes under one Hub
 	Hub      uint64                     // the ledger that numbers it, or the hub where there is none; 0: none yet
@@ -22,32 +21,31 @@ type View struct {
 	past     map[uint64]bool
 }
 
-// Handling returns the alive members that handle a kind of command, by name.
-// The slice belongs to the View.
+// Handling returns the alive members that handle a kind of command, sorted by name. The caller must
+// not modify the slice.
 func (v *View) Handling(kind string) []*members.Member { return v.handling[kind] }
 
-// All are the sessions that have a name, one for each, in no order.
+// All returns one session for each name, in no order.
 func (v *View) All() []*members.Member { return slices.Collect(maps.Values(v.Members)) }
 
-// Named is the session that has a name, else the latest that had; nil: none.
+// Named returns the session that holds a name, or else the last one that held it, or nil.
 func (v *View) Named(name string) *members.Member { return v.Members[name] }
 
 // Life returns the latest session of a life, or nil.
 func (v *View) Life(life uint64) *members.Member { return v.lives[life] }
 
-// Life is what is known of a process that is or was a node.
+// Life is the state of a process that is or was a node.
 type Life uint8
 
-// The zero value says that the life is not known, or no longer.
+// The states of a life. LifeUnknown means that it was never known or has been forgotten.
 const (
 	LifeUnknown Life = iota
-	LifeAlive        // it has a session, if only as one who joins
+	LifeAlive        // its session is joining or alive
 	LifeSuspect
 	LifeOver // its session ended; the same life may join again
 )
 
-// state says where a life stands.
-func (v *View) state(life uint64) Life {
+func (v *View) lifeState(life uint64) Life {
 	m := v.lives[life]
 	switch {
 	case m == nil && v.past[life]:
@@ -62,8 +60,9 @@ func (v *View) state(life uint64) Life {
 	return LifeOver
 }
 
-// build makes a view of all sessions. It keeps all, past and what they hold.
-func build(hub, version uint64, all map[uint64]*members.Member, past map[uint64]bool) *View {
+// newView indexes the sessions in all. The view shares past and the members with the caller, which
+// must not modify them afterwards.
+func newView(hub, version uint64, all map[uint64]*members.Member, past map[uint64]bool) *View {
 	v := &View{
 		Version: version, Hub: hub,
 		Members:  make(map[string]*members.Member, len(all)),
@@ -71,11 +70,13 @@ func build(hub, version uint64, all map[uint64]*members.Member, past map[uint64]
 		handling: make(map[string][]*members.Member),
 		past:     past,
 	}
+
 	for _, m := range all {
-		if o := v.Members[m.Name]; o == nil || better(m, o) {
+		if o := v.Members[m.Name]; o == nil || outranks(m, o) {
 			v.Members[m.Name] = m
 		}
 	}
+
 	for _, m := range v.Members {
 		if m.State == members.Alive {
 			for _, k := range m.Kinds {
@@ -89,8 +90,8 @@ func build(hub, version uint64, all map[uint64]*members.Member, past map[uint64]
 	return v
 }
 
-// better says which of two sessions of one name a caller means.
-func better(a, b *members.Member) bool {
+// outranks reports whether session a rather than b represents their common name.
+func outranks(a, b *members.Member) bool {
 	rank := func(m *members.Member) int {
 		switch m.State {
 		case members.Alive, members.Suspect:
@@ -98,10 +99,11 @@ func better(a, b *members.Member) bool {
 		case members.Joining:
 			return 2
 		}
-		if m.Refused() { // never a member: it does not hide what became of one
+		if m.Refused() { // it never was a member, and must not hide one that was
 			return 0
 		}
 		return 1
 	}
+
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Incarnation, b.Incarnation)) > 0
 }

@@ -11,54 +11,55 @@ import (
 // states of a member give way to newer ones.
 const maxPending = 1024
 
-// Watchers are told of each change of the view, in order. The zero value has none;
-// it is safe for concurrent use.
+// Watchers passes each change of the view to a set of watchers, in order. The zero value is an empty
+// set; it is safe for concurrent use.
 type Watchers struct {
 	mu  sync.Mutex
 	all map[*Watcher]bool
 }
 
-// Watcher holds the changes that were not taken yet.
+// Watcher queues changes for one reader.
 type Watcher struct {
-	More chan struct{} // 1: there is something to take
+	More chan struct{} // signals that Take has changes; buffer of 1: signals coalesce
 
-	of      *Watchers
-	pending []*members.Member
+	set     *Watchers
+	pending []*members.Member // guarded by set.mu
 }
 
-// Add returns a watcher that begins with what now returns, and misses nothing
-// after that.
-func (x *Watchers) Add(now func() []*members.Member) *Watcher {
-	w := &Watcher{More: make(chan struct{}, 1), of: x}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.all == nil {
-		x.all = map[*Watcher]bool{}
+// Add returns a watcher that starts with the members that current returns, and misses no later change.
+func (ws *Watchers) Add(current func() []*members.Member) *Watcher {
+	w := &Watcher{More: make(chan struct{}, 1), set: ws}
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+
+	if ws.all == nil {
+		ws.all = map[*Watcher]bool{}
 	}
-	x.all[w] = true
-	for _, m := range now() {
-		w.put(m)
+	ws.all[w] = true
+
+	for _, m := range current() {
+		w.enqueueLocked(m)
 	}
 	return w
 }
 
 // Remove ends a watcher.
-func (x *Watchers) Remove(w *Watcher) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	delete(x.all, w)
+func (ws *Watchers) Remove(w *Watcher) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	delete(ws.all, w)
 }
 
-// Put tells all of a change.
-func (x *Watchers) Put(m *members.Member) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for w := range x.all {
-		w.put(m)
+// Notify queues a change for every watcher.
+func (ws *Watchers) Put(m *members.Member) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	for w := range ws.all {
+		w.enqueueLocked(m)
 	}
 }
 
-func (w *Watcher) put(m *members.Member) {
+func (w *Watcher) enqueueLocked(m *members.Member) {
 	if len(w.pending) >= maxPending {
 		w.pending = slices.DeleteFunc(w.pending, func(o *members.Member) bool { return o.Name == m.Name })
 	}
@@ -66,10 +67,10 @@ func (w *Watcher) put(m *members.Member) {
 	signal(w.More)
 }
 
-// Take takes what there is, the oldest first.
+// Take removes and returns the queued changes, oldest first.
 func (w *Watcher) Take() []*members.Member {
-	w.of.mu.Lock()
-	defer w.of.mu.Unlock()
+	w.set.mu.Lock()
+	defer w.set.mu.Unlock()
 	ms := w.pending
 	w.pending = nil
 	return ms

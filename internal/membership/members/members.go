@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// State is where a member's session with the hub stands. The zero value says
-// that nothing is known.
+// State is the state of a member's session with the hub. The zero value means unknown.
 type State uint8
 
 // The states. A session goes Joining → Alive ⇄ Suspect → Left or Lost, and
@@ -17,13 +16,13 @@ const (
 	Joining State = 1 + iota // asked to join; it may be given work by its init event only
 	Alive                    // admitted and heard from
 	Suspect                  // silent for half a time-to-live
-	Left                     // said that it goes, or was refused (then Reason says why)
+	Left                     // left by itself, or was refused (then Reason says why)
 	Lost                     // silent for a whole time-to-live
 )
 
 var stateNames = [...]string{"unknown", "joining", "alive", "suspect", "left", "lost"}
 
-// String is the state's name in lower case.
+// String returns the state's name in lower case.
 func (s State) String() string {
 	if int(s) < len(stateNames) {
 		return stateNames[s]
@@ -31,7 +30,7 @@ func (s State) String() string {
 	return fmt.Sprintf("state(%d)", uint8(s))
 }
 
-// MarshalText is String.
+// MarshalText encodes the state as its name.
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText reads what MarshalText wrote.
@@ -45,14 +44,13 @@ func (s *State) UnmarshalText(b []byte) error {
 	return fmt.Errorf("members: no state is called %q", b)
 }
 
-// Live says that the session has begun and has not ended: Joining, Alive or
-// Suspect.
+// Live reports whether the state is Joining, Alive or Suspect.
 func (s State) Live() bool { return s == Joining || s == Alive || s == Suspect }
 
-// Over says that the session has ended: Left or Lost.
+// Over reports whether the state is Left or Lost.
 func (s State) Over() bool { return s == Left || s == Lost }
 
-// Load is what a node carried when it was last heard.
+// Load is a node's load as of its last beat.
 type Load struct {
 	CPU         float64        `json:"cpu"`             // 0..1 of the host
 	Memory      uint64         `json:"memory"`          // bytes, resident set of the process
@@ -61,8 +59,7 @@ type Load struct {
 	Kinds       map[string]int `json:"kinds,omitempty"` // the same by kind
 }
 
-// Member is one session of one node. Its maps and slices are never changed
-// after they were handed over, by either side.
+// Member is one session of one node. Its maps and slices are shared, and must not be modified.
 type Member struct {
 	Name        string            `json:"name"`
 	Life        uint64            `json:"life"`        // of the node's endpoint; one process, one life
@@ -76,11 +73,10 @@ type Member struct {
 	Load        Load              `json:"load"`
 }
 
-// Refused says that the member was turned away instead of admitted; Reason
-// says why.
+// Refused reports whether the member was refused instead of admitted; Reason says why.
 func (m *Member) Refused() bool { return m.State == Left && m.Reason != "" }
 
-// Handles says whether the member handles a kind of command.
+// Handles reports whether the member handles a kind of command.
 func (m *Member) Handles(kind string) bool {
 	for _, k := range m.Kinds {
 		if k == kind {
@@ -100,56 +96,53 @@ type Request struct {
 	Version string            `json:"version,omitempty"`
 	Load    Load              `json:"load"`
 
-	// Resume says that this life was admitted before and that its lease has
-	// not lapsed since: the hub was restarted under it. It is admitted
-	// without an init event, unless the machine knows better.
+	// Resume means that this life was admitted before and its lease is still valid: the hub has
+	// restarted. The machine admits it without an init event, unless its own state rules that out.
 	Resume bool `json:"resume,omitempty"`
 
-	// Known is what a resuming node's view held. A machine that began less
-	// than a time-to-live ago takes up from it whom it does not know, as if
-	// heard just now, so that names stay taken and losses are noticed.
+	// Known is the view of a resuming node. A machine that is younger than a time-to-live adopts the
+	// members that it does not know, as if it had just heard them. So their names stay taken, and
+	// their loss is noticed.
 	Known []Member `json:"known,omitempty"`
 }
 
-// ErrJoinAgain is the answer to a node whose session the machine does not
-// have, or has seen end.
+// ErrJoinAgain means that the session is unknown or over.
 var ErrJoinAgain = errors.New("members: no such session, join again")
 
-// Refusal is why a request was turned away at once.
+// Refusal is the error for a request that is rejected at once.
 type Refusal struct{ Reason string }
 
-// Error is the reason.
+// Error returns the reason.
 func (r *Refusal) Error() string { return r.Reason }
 
-// Effect is something that an operation wants done: a Changed, a Told, a NeedInit
+// Effect is an action that the machine's caller must carry out: a Changed, a LossSettled, a NeedInit
 // or a RaiseLost.
 type Effect interface{ effect() }
 
-// Changed is one step of the view of all members. Versions are consecutive.
+// Changed is one change of the view. Versions are consecutive.
 type Changed struct {
 	Version uint64 `json:"version"`
 	Member  Member `json:"member"`
 	Dropped bool   `json:"dropped,omitempty"` // the member is forgotten: it was over for Config.Keep
 
-	// For a Roster; those who look on need not care.
+	// These fields are for the Roster; nodes ignore them.
 	Rev    uint64 `json:"rev,omitempty"`    // of the member's kinds
 	Asked  bool   `json:"asked,omitempty"`  // its init event was given to a handler
-	Untold bool   `json:"untold,omitempty"` // it was lost, and a handler is to be told
+	Untold bool   `json:"untold,omitempty"` // it was lost, and its loss event is pending
 }
 
-// Told says that the loss of a session need not be told any more. It is no step of
-// the view.
+// LossSettled means that a loss event was handled or has expired. It does not change the view.
 type Told struct {
 	Life        uint64 `json:"life"`
 	Incarnation uint64 `json:"incarnation"`
 }
 
-// NeedInit wants the init event of a joining member raised on a handler. The
-// outcome comes back by Admit, Refuse or InitFailed.
+// NeedInit asks the caller to raise a joining member's init event on a handler, and to report the
+// outcome with Admit, Refuse or InitFailed.
 type NeedInit struct{ Member, Handler Member }
 
-// RaiseLost wants the loss of a member told to a handler. The outcome comes
-// back by LossTold or LossFailed.
+// RaiseLost asks the caller to raise a member's loss event on a handler, and to report the outcome
+// with LossHandled or LossFailed.
 type RaiseLost struct{ Member, Handler Member }
 
 func (Changed) effect()   {}
@@ -157,9 +150,8 @@ func (Told) effect()      {}
 func (NeedInit) effect()  {}
 func (RaiseLost) effect() {}
 
-// The bounds of what a request may say. They keep a view of a thousand
-// members in a few megabytes, and one member in an entry of the ledger, also where
-// each byte takes six as JSON.
+// The limits of a request. They keep a view of a thousand members within a few megabytes, and one
+// member within an entry of the ledger, even if JSON escapes each byte as six.
 const (
 	maxName    = 128
 	maxVersion = 256
@@ -168,10 +160,10 @@ const (
 	maxKinds   = 4096
 	maxKind    = 255
 	maxBytes   = 64 << 10 // of all kinds
-	maxReason  = 4 << 10  // what is longer is cut
+	maxReason  = 4 << 10  // a longer reason is truncated
 )
 
-// CheckName says what is wrong with a node's name, or nil.
+// CheckName returns a *Refusal if name is not a valid name of a node.
 func CheckName(name string) error {
 	if s := nameFault(name); s != "" {
 		return &Refusal{Reason: s}
@@ -179,6 +171,7 @@ func CheckName(name string) error {
 	return nil
 }
 
+// nameFault describes what is wrong with a name, or returns "".
 func nameFault(name string) string {
 	switch {
 	case name == "":
@@ -186,6 +179,7 @@ func nameFault(name string) string {
 	case len(name) > maxName:
 		return fmt.Sprintf("the node's name has %d bytes, more than %d", len(name), maxName)
 	}
+
 	for i, c := range []byte(name) {
 		inner := i > 0 && i < len(name)-1
 		switch {
@@ -198,7 +192,7 @@ func nameFault(name string) string {
 	return ""
 }
 
-// check finds all faults of a request at once.
+// check returns a *Refusal that lists all faults of the request, or nil.
 func (q *Request) check() error {
 	var faults []string
 	if s := nameFault(q.Name); s != "" {
@@ -222,16 +216,19 @@ func (q *Request) check() error {
 	if s := kindsFault(q.Kinds); s != "" {
 		faults = append(faults, s)
 	}
+
 	if faults == nil {
 		return nil
 	}
 	return &Refusal{Reason: strings.Join(faults, "; ")}
 }
 
+// kindsFault describes which limit the kinds violate, or returns "".
 func kindsFault(kinds []string) string {
 	if len(kinds) > maxKinds {
 		return fmt.Sprintf("%d kinds of command are more than %d", len(kinds), maxKinds)
 	}
+
 	bytes := 0
 	for _, k := range kinds {
 		if k == "" || len(k) > maxKind {

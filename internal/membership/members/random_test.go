@@ -126,14 +126,14 @@ func (c *checker) takeOver() error {
 	}
 	told := make(map[uint64]bool) // of incarnations: the loss is to be told still
 	for _, l := range c.m.losses {
-		told[l.m.Incarnation] = true
+		told[l.member.Incarnation] = true
 	}
 	c.m = From(Config{TTL: ttl, Keep: 3 * ttl, Init: 4 * ttl}, c.now, &r)
 	for _, l := range c.m.losses {
-		if !told[l.m.Incarnation] {
-			return fmt.Errorf("%s would be told again", show(l.m))
+		if !told[l.member.Incarnation] {
+			return fmt.Errorf("%s would be told again", show(l.member))
 		}
-		delete(told, l.m.Incarnation)
+		delete(told, l.member.Incarnation)
 	}
 	if len(told) != 0 {
 		return fmt.Errorf("losses of %v are forgotten", told)

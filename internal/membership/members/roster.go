@@ -8,57 +8,60 @@ import (
 	"time"
 )
 
-// Decisions are what a Machine decided in one go: what a Roster takes up.
+// Decisions is a batch of a Machine's effects, as the ledger stores it and a Roster applies it.
 type Decisions struct {
 	Changes []Changed `json:"changes,omitempty"`
 	Told    []Told    `json:"told,omitempty"`
 }
 
-// Roster is the view of all members as its changes made it, and all that another
-// Machine needs to go on with it. The zero value is that of no members. It is not
-// safe for concurrent use.
+// Roster is the replicated part of membership: the view, built from its changes, and all else that
+// another Machine needs to take over. The zero value has no members. It is not safe for concurrent
+// use.
 type Roster struct {
 	version     uint64
-	incarnation uint64 // highest one seen
-	lives       map[uint64]Changed
-	losses      []Member // to be told
-	recent      []Changed
-	weight      int // of recent
+	incarnation uint64             // highest one seen
+	lives       map[uint64]Changed // the last change of each life
+	losses      []Member           // members whose loss event is pending
+	recent      []Changed          // the latest changes, for Since
+	weight      int                // of recent
 }
 
 const (
-	maxRecent       = 128 // changes that those who missed some are given
-	maxRecentWeight = 256 << 10
+	maxRecent       = 128       // changes kept for nodes that have missed some
+	maxRecentWeight = 256 << 10 // bytes, by Changed.Weight
 )
 
-var errRoster = errors.New("members: malformed roster")
+var errMalformedRoster = errors.New("members: malformed roster")
 
-// Version is the number of the last change; 0: there was none.
+// Version returns the number of the last change, or 0 if there was none.
 func (r *Roster) Version() uint64 { return r.version }
 
-// Apply takes up what was decided; a change that is not the next is none. Loads are
-// not kept.
+// Apply applies decisions. It skips changes that are malformed or out of sequence, and does not keep
+// loads.
 func (r *Roster) Apply(d *Decisions) {
 	for _, c := range d.Changes {
-		if r.version != 0 && c.Version != r.version+1 || c.Version == 0 || c.Member.Life == 0 || !c.Member.State.Live() && !c.Member.State.Over() {
+		if r.version != 0 && c.Version != r.version+1 || c.Version == 0 ||
+			c.Member.Life == 0 || !c.Member.State.Live() && !c.Member.State.Over() {
 			continue
 		}
 		c.Member.Load = Load{}
-		r.apply(&c)
-		r.remember(&c)
+		r.applyChange(&c)
+		r.appendRecent(&c)
 	}
+
 	for _, t := range d.Told {
 		r.losses = slices.DeleteFunc(r.losses, func(m Member) bool { return m.Life == t.Life && m.Incarnation == t.Incarnation })
 	}
 }
 
-func (r *Roster) apply(c *Changed) {
+func (r *Roster) applyChange(c *Changed) {
 	m := &c.Member
 	r.version, r.incarnation = c.Version, max(r.incarnation, m.Incarnation)
 	if c.Dropped {
 		delete(r.lives, m.Life)
 		return
 	}
+
 	if r.lives == nil {
 		r.lives = make(map[uint64]Changed)
 	}
@@ -68,10 +71,11 @@ func (r *Roster) apply(c *Changed) {
 	}
 }
 
-// remember keeps the last changes.
-func (r *Roster) remember(c *Changed) {
+// appendRecent adds a change to recent, and drops the oldest changes that exceed the limits.
+func (r *Roster) appendRecent(c *Changed) {
 	r.recent = append(r.recent, *c)
 	r.weight += c.Weight()
+
 	drop := 0
 	for ; len(r.recent)-drop > maxRecent || r.weight > maxRecentWeight && drop < len(r.recent); drop++ {
 		r.weight -= r.recent[drop].Weight()
@@ -96,6 +100,7 @@ func (r *Roster) Since(version uint64) ([]Changed, bool) {
 	if version == r.version {
 		return nil, true
 	}
+
 	i := slices.IndexFunc(r.recent, func(c Changed) bool { return c.Version == version+1 })
 	if i < 0 {
 		return nil, false
@@ -109,7 +114,7 @@ func (r *Roster) Member(life uint64) (Member, bool) {
 	return c.Member, ok
 }
 
-// Members are all sessions that are remembered, by incarnation.
+// Members returns all remembered sessions, sorted by incarnation.
 func (r *Roster) Members() []Member {
 	all := make([]Member, 0, len(r.lives))
 	for _, c := range r.sorted() {
@@ -129,7 +134,7 @@ func (r *Roster) sorted() []Changed {
 	return all
 }
 
-// Clone is a copy that changes by itself.
+// Clone returns an independent copy.
 func (r *Roster) Clone() *Roster {
 	c := *r
 	c.lives = make(map[uint64]Changed, len(r.lives))
@@ -140,8 +145,8 @@ func (r *Roster) Clone() *Roster {
 	return &c
 }
 
-// kept is a Roster as bytes: JSON, since members travel as such anyway.
-type kept struct {
+// rosterJSON is the stored form of a Roster. It is JSON because members are sent as JSON anyway.
+type rosterJSON struct {
 	Version     uint64    `json:"version"`
 	Incarnation uint64    `json:"incarnation"`
 	Lives       []Changed `json:"lives,omitempty"`
@@ -149,62 +154,80 @@ type kept struct {
 	Recent      []Changed `json:"recent,omitempty"`
 }
 
-// AppendBinary appends what Restore reads: nothing if there was no change. Equal
+// AppendBinary appends the encoding that Restore reads, which is empty before the first change. Equal
 // rosters give equal bytes.
 func (r *Roster) AppendBinary(b []byte) []byte {
 	if r.version == 0 {
 		return b
 	}
-	data, err := json.Marshal(kept{r.version, r.incarnation, r.sorted(), r.losses, r.recent})
+
+	data, err := json.Marshal(rosterJSON{r.version, r.incarnation, r.sorted(), r.losses, r.recent})
 	if err != nil {
 		panic("members: a roster of what was JSON is not JSON: " + err.Error())
 	}
 	return append(b, data...)
 }
 
-// Restore replaces the roster. With an error it is empty.
+// Restore replaces the roster with an encoded one. After an error the roster is empty.
 func (r *Roster) Restore(b []byte) error {
 	*r = Roster{}
 	if len(b) == 0 {
 		return nil
 	}
-	var k kept
-	if json.Unmarshal(b, &k) != nil || k.Version == 0 {
-		return errRoster
+
+	var stored rosterJSON
+	if json.Unmarshal(b, &stored) != nil || stored.Version == 0 {
+		return errMalformedRoster
 	}
-	n := Roster{version: k.Version, incarnation: k.Incarnation, losses: k.Losses, recent: k.Recent, lives: make(map[uint64]Changed, len(k.Lives))}
-	for _, c := range k.Lives {
-		if m := &c.Member; n.lives[m.Life].Version != 0 || c.Version == 0 || c.Version > k.Version || m.Life == 0 || !m.State.Live() && !m.State.Over() {
-			return errRoster
+
+	n := Roster{
+		version:     stored.Version,
+		incarnation: stored.Incarnation,
+		losses:      stored.Losses,
+		recent:      stored.Recent,
+		lives:       make(map[uint64]Changed, len(stored.Lives)),
+	}
+	for _, c := range stored.Lives {
+		if m := &c.Member; n.lives[m.Life].Version != 0 || c.Version == 0 || c.Version > stored.Version ||
+			m.Life == 0 || !m.State.Live() && !m.State.Over() {
+			return errMalformedRoster
 		}
 		n.lives[c.Member.Life] = c
 	}
 	for i := range n.recent {
 		n.weight += n.recent[i].Weight()
 	}
+
 	*r = n
 	return nil
 }
 
-// From returns a machine that goes on with a roster, in which all are as if heard
-// just now, and whatever was under way is begun again by the next Tick. Without a
-// change in it that is New's.
+// FromRoster returns a machine that continues from a roster. All members count as just heard, and the
+// next Tick raises the pending events again. With an empty roster, FromRoster is New.
 func From(cfg Config, now time.Time, r *Roster) *Machine {
 	m := New(cfg, now)
 	if r.version == 0 {
 		return m
 	}
+
 	m.restored, m.version, m.incarnation = true, r.version, r.incarnation
 	for _, c := range r.sorted() {
-		n := &record{m: c.Member, heard: m.cfg.Grace, rev: c.Rev, asked: c.Asked, admitted: c.Member.State == Alive || c.Member.State == Suspect}
-		m.order = append(m.order, n)
-		m.lives[c.Member.Life] = n
+		rec := &record{
+			member:     c.Member,
+			heardAt:    m.cfg.Grace,
+			rev:        c.Rev,
+			initRaised: c.Asked,
+			admitted:   c.Member.State == Alive || c.Member.State == Suspect,
+		}
+		m.records = append(m.records, rec)
+		m.lives[c.Member.Life] = rec
 	}
-	for _, n := range m.order {
-		n.job.open = n.m.State == Joining && !m.waits(n)
+
+	for _, rec := range m.records {
+		rec.initJob.open = rec.member.State == Joining && !m.waitsForName(rec)
 	}
 	for _, l := range r.losses {
-		m.losses = append(m.losses, &loss{m: l})
+		m.losses = append(m.losses, &loss{member: l})
 	}
 	return m
 }

@@ -31,8 +31,8 @@ func TestRoster_AnotherGoesOn(t *testing.T) {
 		taken(r, effects)
 	}
 	now = now.Add(200 * time.Millisecond)
-	taken(r, m.Leave(now, 3, m.lives[3].m.Incarnation))
-	version, incarnation := m.Version(), m.lives[2].m.Incarnation
+	taken(r, m.Leave(now, 3, m.lives[3].member.Incarnation))
+	version, incarnation := m.Version(), m.lives[2].member.Incarnation
 
 	now = now.Add(time.Hour) // nobody was the writer
 	m = From(cfg, now, r)
@@ -42,7 +42,7 @@ func TestRoster_AnotherGoesOn(t *testing.T) {
 	if _, effects, err := m.Beat(now, 2, incarnation, Load{}); err != nil || len(effects) != 0 {
 		t.Fatalf("a beat is answered %v, with %v", err, effects)
 	}
-	if _, _, err := m.Beat(now, 3, m.lives[3].m.Incarnation, Load{}); err == nil {
+	if _, _, err := m.Beat(now, 3, m.lives[3].member.Incarnation, Load{}); err == nil {
 		t.Error("who left beats")
 	}
 	if _, effects, _ := m.SetKinds(now, 2, incarnation, []string{"y"}, 3); len(effects) != 0 {
@@ -87,7 +87,7 @@ func TestRoster_Grace(t *testing.T) {
 		taken(r, effects)
 	}
 	m = From(Config{TTL: time.Second, Grace: 500 * time.Millisecond}, now, r)
-	if _, _, err := m.Beat(now, 1, m.lives[1].m.Incarnation, Load{}); err != nil {
+	if _, _, err := m.Beat(now, 1, m.lives[1].member.Incarnation, Load{}); err != nil {
 		t.Fatal(err)
 	}
 	at := map[uint64]time.Duration{}
@@ -114,13 +114,13 @@ func TestRoster_WhatWasRaisedIsRaisedAgain(t *testing.T) {
 	taken(r, effects)
 	_, effects, _ = m.Join(now, kinds(2))
 	taken(r, effects)
-	taken(r, m.Admit(now, 2, m.lives[2].m.Incarnation, 1))
+	taken(r, m.Admit(now, 2, m.lives[2].member.Incarnation, 1))
 	_, effects, _ = m.Join(now, kinds(3)) // its init event runs
 	taken(r, effects)
 	for range 10 {
 		now = now.Add(100 * time.Millisecond)
 		for _, life := range []uint64{1, 3} {
-			_, effects, _ = m.Beat(now, life, m.lives[life].m.Incarnation, Load{})
+			_, effects, _ = m.Beat(now, life, m.lives[life].member.Incarnation, Load{})
 			taken(r, effects)
 		}
 		taken(r, m.Tick(now)) // life 2 is lost, and that is told
@@ -138,14 +138,14 @@ func TestRoster_WhatWasRaisedIsRaisedAgain(t *testing.T) {
 	if raised != " init 3 on 1 loss 2 to 1" {
 		t.Errorf("raised again:%s", raised)
 	}
-	taken(r, m.LossTold(now, 2, m.lives[2].m.Incarnation))
-	taken(r, m.Leave(now, 1, m.lives[1].m.Incarnation))
+	taken(r, m.LossTold(now, 2, m.lives[2].member.Incarnation))
+	taken(r, m.Leave(now, 1, m.lives[1].member.Incarnation))
 	m = From(cfg, now, r)
 	if effects := m.Tick(now); len(effects) != 0 {
 		t.Errorf("nobody handles anything, and there is %v", effects)
 	}
-	if m.lives[3].m.State != Joining {
-		t.Errorf("it is %v without its init event", m.lives[3].m.State)
+	if m.lives[3].member.State != Joining {
+		t.Errorf("it is %v without its init event", m.lives[3].member.State)
 	}
 }
 
@@ -157,7 +157,7 @@ func TestRoster_Since(t *testing.T) {
 	}
 	_, effects, _ := m.Join(epoch, kinds(1))
 	taken(r, effects)
-	inc, first := m.lives[1].m.Incarnation, r.Version()
+	inc, first := m.lives[1].member.Incarnation, r.Version()
 	for rev := range uint64(maxRecent) {
 		_, effects, _ := m.SetKinds(epoch, 1, inc, []string{fmt.Sprint("k", rev)}, 4+rev)
 		taken(r, effects)

@@ -1,0 +1,152 @@
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/transport"
+)
+
+// PlaceView is the part of a View that a Placer needs.
+type PlaceView interface {
+	All() []*members.Member // one for each name, in no order
+	Named(name string) *members.Member
+	Handling(kind string) []*members.Member // alive members only
+}
+
+// Placer chooses nodes for commands and events, from this node's state and its view. Its fields do
+// not change; it is safe for concurrent use.
+type Map struct {
+	Here     Place
+	Labels   map[string]string      // this node's
+	Self     func() *members.Member // this node as a member
+	View     func() PlaceView       // returns nil while the node is alone or joining
+	Offers   func(kind string) bool // whether this node handles the kind
+	Draining func() bool            // whether this node refuses new work
+	Load     func() int             // commands that this node is serving
+	Sent     func(transport.ID) int // commands in flight from this node to another
+
+	// Anyone lets a node that is alone match every target, whatever its name and labels, so that a
+	// program written for a cluster runs in one process.
+	Anyone bool
+}
+
+// Members returns the known members, sorted by name.
+func (p *Map) Members() []*members.Member {
+	v := p.View()
+	if v == nil {
+		return []*members.Member{p.Self()}
+	}
+
+	ms := v.All()
+	slices.SortFunc(ms, func(a, b *members.Member) int { return cmp.Compare(a.Name, b.Name) })
+	return ms
+}
+
+// Places returns this node, followed by the others that are alive or suspect.
+func (p *Map) Places() []Place {
+	ps := []Place{p.Here}
+	for _, o := range p.Members() {
+		if o.Life != uint64(p.Here.Life) && (o.State == members.Alive || o.State == members.Suspect) {
+			ps = append(ps, Of(o))
+		}
+	}
+	return ps
+}
+
+// Find chooses the node for a command. joining names a node that may be addressed although it is
+// not admitted yet. avoid is the life that was just tried.
+func (p *Map) Find(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
+	v := p.View()
+	if p.Anyone && v == nil {
+		if t.Name != "" {
+			return p.Here, nil
+		}
+		t.Labels = nil
+	}
+	if t.Name != "" {
+		return p.findNamed(v, t.Name, kind, joining, avoid)
+	}
+
+	var best Place
+	if t.Matches(p.Labels) && !p.Draining() && p.Offers(kind) {
+		best = p.Here
+	}
+	if v != nil {
+		best = LeastLoaded(t, best, p.Load(), v.Handling(kind), p.Sent, p.Here.Life, avoid)
+	}
+
+	if best.Life == 0 {
+		with := ""
+		if len(t.Labels) > 0 {
+			with = fmt.Sprintf(" with labels %v", t.Labels)
+		}
+		return best, fmt.Errorf("%w: no live node handles %q%s", fault.ErrNoNode, kind, with)
+	}
+	return best, nil
+}
+
+// FindStep is Find for a step of a run that this node drives. A leaving node finishes its runs, so
+// it runs their steps itself if no other node can.
+func (p *Map) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
+	at, err := p.Find(t, kind, joining, avoid)
+	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.Anyone && p.View() == nil) {
+		return p.Here, nil
+	}
+	return at, err
+}
+
+// findNamed is Find for a target with a name. previous is the life that was tried before, or 0.
+func (p *Map) findNamed(v PlaceView, name cluster.NodeName, kind string, joining cluster.NodeName, previous transport.ID) (Place, error) {
+	if name == p.Here.Node {
+		return p.Here, nil
+	}
+
+	if v != nil {
+		o := v.Named(string(name))
+		if o != nil && (o.State == members.Alive || o.State == members.Suspect || o.State == members.Joining && name == joining) {
+			if previous != 0 && o.Life != uint64(previous) && !o.Handles(kind) { // restarted, and still adding its handlers
+				return Place{}, fmt.Errorf("%w: node %q was started again, and does not handle %q yet", fault.ErrNoNode, name, kind)
+			}
+			return Of(o), nil
+		}
+	}
+	return Place{}, fmt.Errorf("%w: node %q is not a live member", fault.ErrNoNode, name)
+}
+
+// FindEvent chooses the node for an event: this node, if it handles the kind. Otherwise, events with
+// the same ID go to the same node while the set of handlers is unchanged, so that this one
+// recognizes the ID.
+func (p *Map) FindEvent(kind, id string) (Place, error) {
+	if p.Offers(kind) {
+		if p.Draining() {
+			return Place{}, fault.ErrLeft
+		}
+		return p.Here, nil
+	}
+
+	v := p.View()
+	if id == "" || v == nil {
+		return p.Find(Target{}, kind, "", 0)
+	}
+
+	best := Rendezvous(id, v.Handling(kind))
+	if best.Life == 0 {
+		return best, fmt.Errorf("%w: no live node handles %q", fault.ErrNoNode, kind)
+	}
+	return best, nil
+}
+
+// Known reports whether any member, alive or not, handles the kind.
+func (p *Map) Known(kind string) bool {
+	if p.Offers(kind) {
+		return true
+	}
+	v := p.View()
+	return v != nil && (len(v.Handling(kind)) > 0 ||
+		slices.ContainsFunc(v.All(), func(o *members.Member) bool { return slices.Contains(o.Kinds, kind) }))
+}
