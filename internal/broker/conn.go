@@ -68,7 +68,12 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 
 	c.dialer = newDialer(servers, cfg.Logger)
 	opts = append(opts, id.options...)
-	opts = append(opts, nats.PingInterval(pingInterval(len(servers))), nats.SetCustomDialer(c.dialer), nats.SkipHostLookup(), nats.ReconnectToServer(c.dialer.nextServer))
+	opts = append(opts,
+		nats.PingInterval(pingInterval(len(servers))),
+		nats.SetCustomDialer(c.dialer),
+		nats.SkipHostLookup(),
+		nats.ReconnectToServer(c.dialer.nextServer),
+	)
 	if err := c.connect(ctx, address.Redact(cfg.URLs), id, opts); err != nil {
 		c.dialer.close()
 		return nil, err

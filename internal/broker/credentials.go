@@ -109,7 +109,8 @@ func (id *identity) addTLSOptions(keys, certificates []string) error {
 func (id *identity) explainRefusal(urls string, err error) error {
 	user := strings.Contains(urls, "@")
 	switch {
-	case !errors.Is(err, nats.ErrAuthorization) && !errors.Is(err, nats.ErrAuthExpired) && !errors.Is(err, nats.ErrAuthRevoked) && !errors.Is(err, nats.ErrAccountAuthExpired):
+	case !errors.Is(err, nats.ErrAuthorization) && !errors.Is(err, nats.ErrAuthExpired) &&
+		!errors.Is(err, nats.ErrAuthRevoked) && !errors.Is(err, nats.ErrAccountAuthExpired):
 		if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 			return fmt.Errorf("the certificate of NATS at %s is not trusted: add that of its authority to Credentials (DISTGEAR_CREDENTIALS): %w", urls, err)
 		}

@@ -165,7 +165,8 @@ func (c *Conn) Logs(ctx context.Context, cfg LogConfig) (replicas int, err error
 		// If a server is only offline for now, three replicas are worth waiting for.
 		a, _ := errors.AsType[*jetstream.APIError](err)
 		fewPeers := a != nil && a.ErrorCode == codeNoPeers && !strings.Contains(a.Description, "offline")
-		if l.cfg.Replicas > 1 && a != nil && (a.ErrorCode == codeNoCluster || fewPeers && time.Since(began) > cmp.Or(cfg.fewPeersTimeout, fewPeersTimeout)) {
+		if l.cfg.Replicas > 1 && a != nil &&
+			(a.ErrorCode == codeNoCluster || fewPeers && time.Since(began) > cmp.Or(cfg.fewPeersTimeout, fewPeersTimeout)) {
 			c.log.Warn("the NATS servers keep one copy of the ledger only: what is shared is lost with that server's disk. Three servers with JetStream keep three: "+
 				"then give the stream three replicas (nats stream edit "+cfg.Name+" --replicas 3)", "log", cfg.Name, "err", err)
 			l.cfg.Replicas = 1
@@ -272,7 +273,8 @@ func (l *Log) checkStream(i *jetstream.StreamInfo) error {
 	if got.PersistMode != jetstream.DefaultPersistMode {
 		fault("has an asynchronous persist mode: it would acknowledge what is not stored")
 	}
-	if got.Retention != jetstream.LimitsPolicy || got.MaxAge != 0 || got.MaxMsgs > 0 || got.MaxMsgsPerSubject > 0 || got.Discard != jetstream.DiscardNew || got.NoAck || got.AllowRollup {
+	if got.Retention != jetstream.LimitsPolicy || got.MaxAge != 0 || got.MaxMsgs > 0 || got.MaxMsgsPerSubject > 0 ||
+		got.Discard != jetstream.DiscardNew || got.NoAck || got.AllowRollup {
 		fault("would drop records by itself (retention, limits, discard or rollup)")
 	}
 	if !got.AllowDirect {

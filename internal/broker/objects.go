@@ -182,8 +182,12 @@ func (o *Objects) withRetry(ctx context.Context, op, name string, create bool, f
 
 // isPermanent reports whether a retry is useless after err.
 func isPermanent(err error) bool {
-	if errors.Is(err, jetstream.ErrObjectNotFound) || errors.Is(err, jetstream.ErrBucketNotFound) || errors.Is(err, nats.ErrConnectionClosed) ||
-		errors.Is(err, jetstream.ErrJetStreamNotEnabled) || errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount) || isStorageError(err) {
+	if errors.Is(err, jetstream.ErrObjectNotFound) ||
+		errors.Is(err, jetstream.ErrBucketNotFound) ||
+		errors.Is(err, nats.ErrConnectionClosed) ||
+		errors.Is(err, jetstream.ErrJetStreamNotEnabled) ||
+		errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount) ||
+		isStorageError(err) {
 		return true
 	}
 	return isRefusal(err) && !errors.Is(err, jetstream.ErrStreamNotFound)
