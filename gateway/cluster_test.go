@@ -37,7 +37,7 @@ func member(t *testing.T, cfg distgear.Config, hs ...distgear.Handler) (n *distg
 // TestCluster: a gateway at the hub's node serves events that another node handles.
 func TestCluster(t *testing.T) {
 	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	url, _ := running(t, node{hub}, Config{})
+	url, _ := running(t, nodeBackend{hub}, Config{})
 	resp := get(t, "GET", url+"/v1/members", "", "Accept: text/event-stream")
 	defer resp.Body.Close()
 	changes := bufio.NewScanner(resp.Body)

@@ -99,7 +99,7 @@ func TestDurableRaise(t *testing.T) {
 		return to, err
 	}}
 	n := joined(t, pack, order)
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	if a := ask(t, "POST", url+"/v1/events/order?id=o1&async", "7"); a.status != 202 || a.header.Get("Distgear-Run") != "o1" {
 		t.Fatal(a)
 	}
@@ -136,7 +136,7 @@ func TestDurableRaise(t *testing.T) {
 	ask(t, "POST", url+"/v1/runs/o1/signal", `{"name":"address"}`).problem(t, 409, "conflict", "never ran")
 	ask(t, "POST", url+"/v1/runs/o1/terminate", `{"reason":"late"}`).problem(t, 409, "conflict", "never ran")
 	a := ask(t, "GET", url+"/v1/runs/o1/journal", "")
-	var j journalOf
+	var j journalResponse
 	if err := json.Unmarshal([]byte(a.body), &j); err != nil || a.status != 200 || j.State != record.OK {
 		t.Fatalf("%v, %v", a, err)
 	}

@@ -36,7 +36,7 @@ func TestRaise(t *testing.T) {
 // TestGateway_S17: malformed input and unknown events are a clear error, and nothing is raised.
 func TestGateway_S17(t *testing.T) {
 	raised := 0
-	h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) {
+	h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 		raised++
 		return nil, distgear.ErrNoNode
 	}}, Config{MaxBody: 100})
@@ -56,7 +56,7 @@ func TestGateway_S17(t *testing.T) {
 // TestRaise_Seconds: a time without a unit is seconds, as in distgear.yaml.
 func TestRaise_Seconds(t *testing.T) {
 	var delay time.Duration
-	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pending, error) {
+	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 		delay = o.delay
 		return echo(e, in, o)
 	}}, Config{})
@@ -78,7 +78,7 @@ func TestMaxBody(t *testing.T) {
 
 func TestRaiseOptions(t *testing.T) {
 	var got raiseOptions
-	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pending, error) {
+	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 		got = o
 		return newFuture("run 1/2"), nil // never resolved
 	}}, Config{})
@@ -99,7 +99,7 @@ func TestRaiseOptions(t *testing.T) {
 // TestWait: the wait is as long as asked for, no longer than the event, and then the run is named.
 func TestWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) {
+		h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 			f := newFuture("run-1")
 			time.AfterFunc(10*time.Second, func() { f.resolve("7", nil) })
 			return f, nil
@@ -136,7 +136,7 @@ func TestGoneClient(t *testing.T) {
 	for _, target := range []string{"/v1/events/e", "/v1/events/e?wait=1h", "/"} {
 		ctx, leave := context.WithCancel(t.Context())
 		f := newFuture("run-1")
-		h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) {
+		h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 			leave()
 			return f, nil // fake.raise checks that leaving does not reach it
 		}}, Config{})
@@ -199,7 +199,7 @@ func TestErrors(t *testing.T) {
 		{met(distgear.FailedClean, distgear.ErrConflict), 422, "event-failed", "failed", "node-2", true},
 	} {
 		for _, late := range []bool{false, true} {
-			h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) {
+			h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 				if late {
 					return newFuture("run-1").resolve("", c.err), nil
 				}
@@ -222,7 +222,7 @@ func TestErrors(t *testing.T) {
 }
 
 func TestLegacy(t *testing.T) {
-	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pending, error) {
+	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 		if e == "nobody" {
 			return nil, distgear.ErrNoNode
 		}
@@ -259,7 +259,7 @@ func TestLegacy(t *testing.T) {
 // TestErrors_Invalid: what the raise itself found is the request's fault; what
 // comes after it was sent says nothing of whether it ran.
 func TestErrors_Invalid(t *testing.T) {
-	h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) {
+	h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 		return nil, distgear.ErrInvalid
 	}}, Config{})
 	do(t, h, "POST", "/v1/events/e", "{}").problem(t, 400, "bad-request", "never ran")

@@ -158,7 +158,7 @@ func TestTasks_Node(t *testing.T) {
 		ex := executor.Config{Durable: true}.New(n, "sums")
 		ended := make(chan error, 1)
 		go func() { ended <- ex.Work(ctx, 77, half) }()
-		h := newHandler(node{n}, Config{}, nil)
+		h := newHandler(nodeBackend{n}, Config{}, nil)
 		works := func() {
 			t.Helper()
 			geartest.Eventually(t, 10*time.Second, "somebody works", func() bool {

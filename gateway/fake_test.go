@@ -25,11 +25,11 @@ import (
 // fake is a backend of which a test says what it does. The zero value knows no
 // event, run or member.
 type fake struct {
-	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pending, error)
+	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
 	onWatch   func(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]
 	onMembers func(ctx context.Context) iter.Seq2[cluster.Member, error]
 	onRun     func(verb string, id record.RunID, args ...string) error // cancel and resolve
-	onLook    func(what string, q lookQuery) (any, error)
+	onLook    func(what string, q listQuery) (any, error)
 	onTasks   func(name string, f executor.TaskFilter) iter.Seq2[executor.TaskInfo, error]
 	onOperate func(verb, name string, id executor.TaskID, reason string) error // task too: verb ""
 	onSubmit  func(name string, t executor.Named, durably bool) (pendingTask, error)
@@ -40,7 +40,7 @@ type fake struct {
 	why       error
 }
 
-func (f *fake) raise(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (pending, error) {
+func (f *fake) raise(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 	if ctx.Done() != nil {
 		panic("a raise must not end with its request")
 	}
@@ -105,7 +105,7 @@ func (f *fake) resolve(_ context.Context, id record.RunID, step string, how reco
 	return f.onRun("undo", id, step, words[how], reason)
 }
 
-func (f *fake) signal(_ context.Context, id record.RunID, name string, value json.RawMessage, _ names) error {
+func (f *fake) signal(_ context.Context, id record.RunID, name string, value json.RawMessage, _ strictness) error {
 	if f.onRun == nil {
 		return distgear.ErrNoRun
 	}
@@ -151,7 +151,7 @@ func (f *fake) watchMembers(ctx context.Context) iter.Seq2[cluster.Member, error
 	return f.onMembers(ctx)
 }
 
-func (f *fake) look(_ context.Context, what string, q lookQuery) (any, error) {
+func (f *fake) inspect(_ context.Context, what string, q listQuery) (any, error) {
 	if f.onLook == nil {
 		return nil, distgear.ErrNoNode
 	}
@@ -198,7 +198,7 @@ func (f *fake) changeSchedule(_ context.Context, verb schedules.Verb, name sched
 	return "begun", f.onOperate(string(verb), "schedule "+name.String(), "", "")
 }
 
-func (f *fake) hear(context.Context) iter.Seq2[lifecycle.Event, error] {
+func (f *fake) watchLifecycle(context.Context) iter.Seq2[lifecycle.Event, error] {
 	return func(yield func(lifecycle.Event, error) bool) { yield(lifecycle.Event{}, distgear.ErrLeft) }
 }
 
@@ -238,13 +238,13 @@ func (f *future) Wait(ctx context.Context) (json.RawMessage, error) {
 }
 
 // echo answers every event with its input.
-func echo(event string, in json.RawMessage, _ raiseOptions) (pending, error) {
+func echo(event string, in json.RawMessage, _ raiseOptions) (pendingRun, error) {
 	return newFuture(record.RunID("run-"+event)).resolve(string(in), nil), nil
 }
 
 // failing answers every event with err.
-func failing(err error) func(string, json.RawMessage, raiseOptions) (pending, error) {
-	return func(string, json.RawMessage, raiseOptions) (pending, error) {
+func failing(err error) func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
+	return func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 		return newFuture("run-1").resolve("", err), nil
 	}
 }

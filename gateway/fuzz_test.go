@@ -45,8 +45,8 @@ func FuzzGateway(f *testing.F) {
 				yield(executor.TaskInfo{ID: "t", Class: executor.Fast, State: "ready"}, nil)
 			}
 		},
-		onLook: func(what string, _ lookQuery) (any, error) {
-			if what != lookExecutors {
+		onLook: func(what string, _ listQuery) (any, error) {
+			if what != inspectExecutors {
 				return nil, distgear.ErrConflict
 			}
 			return executorList{Executors: []executor.Info{{Class: executor.Fast}}}, nil
@@ -58,7 +58,7 @@ func FuzzGateway(f *testing.F) {
 			}
 			return taskFuture{newFuture("t").resolve("null", nil)}, nil
 		},
-		onRaise: func(e string, in json.RawMessage, o raiseOptions) (pending, error) {
+		onRaise: func(e string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 			if !json.Valid(in) {
 				panic("raised with what is no JSON")
 			}
@@ -70,7 +70,7 @@ func FuzzGateway(f *testing.F) {
 	}, Config{MaxBody: 1 << 10})
 	over := make(chan struct{})
 	close(over) // so that streams of the real node end
-	alone := newHandler(node{joined(f,
+	alone := newHandler(nodeBackend{joined(f,
 		event("e", func(_ context.Context, _ *distgear.Run, v any) (any, error) { return v, nil }),
 		event("fails", func(_ context.Context, _ *distgear.Run, v volume) (volume, error) { return v, errors.New("no room") }),
 	)}, Config{MaxBody: 1 << 10}, over)

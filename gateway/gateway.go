@@ -7,31 +7,56 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
+	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/schedules"
 )
 
-// DefaultAddr is where a gateway listens when it is not told.
+// DefaultAddr is the address on which a gateway listens by default.
 const DefaultAddr = "127.0.0.1:8422"
 
-// maxInput is how much JSON an input may be: its encoding has one byte more.
+// maxInput is the maximum size of an input's JSON, in bytes. Encoding adds one byte.
 const maxInput = distgear.MaxPayload - 1
 
-// Config of a gateway. The zero value is usable: no token, loopback only.
+// Config configures a gateway. The zero value is usable: no token, loopback only.
 type Config struct {
-	Token     string        // bearer token that every request must carry; empty means none, and then only programs of this machine are answered
-	Origins   []string      // web pages that may use the gateway, such as "https://ops.example"; "*" is any, with a Token only; none: those of the gateway's own origin
-	MaxBody   int64         // bytes of a request's body; zero, or more, means as many as an input may have (distgear.MaxPayload)
-	Read      time.Duration // to receive a request, header and body each; zero means 30 s
-	Write     time.Duration // to send an answer, or one event of a stream; zero means 30 s
-	Idle      time.Duration // that an unused connection is kept; zero means 2 min
-	Heartbeat time.Duration // between comment lines of a silent stream; zero means 15 s
-	Grace     time.Duration // that a stopping server waits for requests in flight; zero means 3 s, so that the node can leave within the 10 s that Docker gives a process
-	Logger    *slog.Logger  // nil means slog.Default()
+	// Token is the bearer token that every request must carry. If it is empty, no token is
+	// needed and only programs on this machine are served.
+	Token string
+
+	// Origins lists the origins of web pages that may use the gateway, such as
+	// "https://ops.example". "*" allows any origin, but only together with a Token. Empty means
+	// only the gateway's own origin.
+	Origins []string
+
+	// MaxBody limits the size of a request body, in bytes. Zero means the size limit of an
+	// input (see [distgear.MaxPayload]), which is also the maximum.
+	MaxBody int64
+
+	// Read limits the time to receive a request's header, and then its body. Zero means 30 s.
+	Read time.Duration
+
+	// Write limits the time to send a response, or one event of a stream. Zero means 30 s.
+	Write time.Duration
+
+	// Idle is how long an unused connection stays open. Zero means 2 min.
+	Idle time.Duration
+
+	// Heartbeat is the interval between the comment lines that keep a stream alive. Zero
+	// means 15 s.
+	Heartbeat time.Duration
+
+	// Grace is how long a stopping server waits for requests in flight. Zero means 3 s, so that
+	// the node can leave within the 10 s that Docker gives a process to stop.
+	Grace time.Duration
+
+	// Logger receives warnings and panics. Nil means [slog.Default].
+	Logger *slog.Logger
 }
 
 func (c Config) withDefaults() Config {
@@ -58,26 +83,37 @@ func (c Config) withDefaults() Config {
 //go:embed openapi.json
 var openAPI []byte
 
-// handler is the gateway: an http.Handler over a backend. Safe for concurrent use.
+// handler is the gateway: an http.Handler over a backend. It is safe for concurrent use: only
+// waitList, which has its own lock, changes after newHandler.
+//
+// A request is served on the goroutine of net/http, in these steps:
+//
+//  1. ServeHTTP sets the deadlines and answers a CORS preflight request.
+//  2. authorize checks the token or ticket or, without a token, that the client is local.
+//  3. The route's method parses the query and body (request.go) and calls the backend.
+//  4. The method writes JSON (response.go), a problem document (problem.go) or server-sent
+//     events (stream.go). Only streams start a goroutine; see pump.
 type handler struct {
-	b     backend
-	cfg   Config
-	token [sha256.Size]byte
-	mux   *http.ServeMux
-	csrf  *http.CrossOriginProtection
-	quit  <-chan struct{} // closed when streams are to end; nil: never
-	wait  waitList
+	backend   backend
+	cfg       Config
+	tokenHash [sha256.Size]byte
+	mux       *http.ServeMux
+	csrf      *http.CrossOriginProtection
+	quit      <-chan struct{} // closed to end all streams; may be nil
+	waitList  waitList
 }
 
 func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
-	h := &handler{b: b, cfg: cfg.withDefaults(), mux: http.NewServeMux(), csrf: http.NewCrossOriginProtection(), quit: quit}
-	h.cfg.Token = strings.TrimSpace(cfg.Token) // as clients send it: a header has no line end
-	h.token = sha256.Sum256([]byte(h.cfg.Token))
+	h := &handler{backend: b, cfg: cfg.withDefaults(), mux: http.NewServeMux(), csrf: http.NewCrossOriginProtection(), quit: quit}
+	h.cfg.Token = strings.TrimSpace(cfg.Token) // a header cannot carry a trailing newline
+	h.tokenHash = sha256.Sum256([]byte(h.cfg.Token))
+
 	for _, origin := range cfg.Origins {
 		if err := h.csrf.AddTrustedOrigin(origin); err != nil && origin != anyOrigin {
 			h.cfg.Logger.Warn("gateway: an origin is not allowed: it is none, such as https://ops.example", "origin", origin)
 		}
 	}
+
 	for _, r := range h.routes() {
 		h.mux.HandleFunc(r.method+" "+r.path, r.serve)
 	}
@@ -89,17 +125,17 @@ type route struct {
 	serve        http.HandlerFunc
 }
 
-// routes is what there is; openapi.json says the same, and a test compares.
+// routes lists all routes. A test compares the list with openapi.json.
 func (h *handler) routes() []route {
 	return []route{
-		{"POST", "/{$}", h.legacy},
-		{"POST", "/v1/events/{name}", h.raise},
+		{"POST", "/{$}", h.raiseLegacy},
+		{"POST", "/v1/events/{name}", h.raiseEvent},
 		{"GET", "/v1/runs", h.listRuns},
 		{"GET", "/v1/runs/{id}", h.findRun},
 		{"GET", "/v1/runs/{id}/events", h.watchRun},
 		{"POST", "/v1/runs/{id}/cancel", h.cancelRun},
 		{"POST", "/v1/runs/{id}/undo/{step}", h.resolveUndo},
-		{"GET", "/v1/runs/{id}/journal", h.journal},
+		{"GET", "/v1/runs/{id}/journal", h.getJournal},
 		{"POST", "/v1/runs/{id}/signal", h.signalRun},
 		{"POST", "/v1/runs/{id}/approve", h.approveRun},
 		{"POST", "/v1/runs/{id}/adopt", h.adoptRun},
@@ -107,12 +143,12 @@ func (h *handler) routes() []route {
 		{"POST", "/v1/runs/{id}/terminate", h.terminateRun},
 		{"GET", "/v1/lifecycle", h.watchLifecycle},
 		{"GET", "/v1/members", h.listMembers},
-		{"GET", "/v1/locks", h.lookAt(lookLocks)},
-		{"GET", "/v1/objects", h.lookAt(lookObjects)},
-		{"GET", "/v1/queues", h.lookAt(lookQueues)},
-		{"GET", "/v1/sessions", h.lookAt(lookSessions)},
-		{"GET", "/v1/doctor", h.lookAt(lookDoctor)},
-		{"GET", "/v1/executors", h.lookAt(lookExecutors)},
+		{"GET", "/v1/locks", h.inspect(inspectLocks)},
+		{"GET", "/v1/objects", h.inspect(inspectObjects)},
+		{"GET", "/v1/queues", h.inspect(inspectQueues)},
+		{"GET", "/v1/sessions", h.inspect(inspectSessions)},
+		{"GET", "/v1/doctor", h.inspect(inspectDoctor)},
+		{"GET", "/v1/executors", h.inspect(inspectExecutors)},
 		{"POST", "/v1/executors/{name}/pause", h.pauseExecutor},
 		{"POST", "/v1/executors/{name}/resume", h.resumeExecutor},
 		{"GET", "/v1/executors/{name}/tasks", h.listTasks},
@@ -121,7 +157,7 @@ func (h *handler) routes() []route {
 		{"POST", "/v1/executors/{name}/tasks/{id}/cancel", h.changeTask(verbCancel)},
 		{"POST", "/v1/executors/{name}/tasks/{id}/retry", h.changeTask(verbRetry)},
 		{"POST", "/v1/executors/{name}/tasks/{id}/park", h.changeTask(verbPark)},
-		{"GET", "/v1/schedules", h.lookAt(lookSchedules)},
+		{"GET", "/v1/schedules", h.inspect(inspectSchedules)},
 		{"GET", "/v1/schedules/{schedule}", h.findSchedule},
 		{"POST", "/v1/schedules/{schedule}/pause", h.changeSchedule(schedules.Pause)},
 		{"POST", "/v1/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume)},
@@ -132,7 +168,7 @@ func (h *handler) routes() []route {
 		{"POST", "/v1/executors/{name}/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume)},
 		{"POST", "/v1/executors/{name}/schedules/{schedule}/run", h.changeSchedule(schedules.Run)},
 		{"DELETE", "/v1/executors/{name}/schedules/{schedule}", h.changeSchedule(schedules.Remove)},
-		{"POST", "/v1/tickets", h.makeTicket},
+		{"POST", "/v1/tickets", h.createTicket},
 		{"GET", "/v1/openapi.json", h.openAPI},
 		{"GET", "/healthz", h.health},
 	}
@@ -141,73 +177,103 @@ func (h *handler) routes() []route {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if v := recover(); v != nil {
-			h.fault(w, r, v)
+			h.handlePanic(w, r, v)
 		}
 	}()
+
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
-	// Deadlines are set request by request and not by http.Server: its ReadTimeout
-	// would take a request that waits for its result for a lost client.
+
+	// Set deadlines per request. The ReadTimeout of http.Server would treat a request that waits
+	// for its result as a lost client.
 	rc := http.NewResponseController(w)
-	_ = rc.SetWriteDeadline(time.Time{}) // where deadlines are not supported the server in front has its own
+	_ = rc.SetWriteDeadline(time.Time{}) // if unsupported, the enclosing server has its own deadlines
 	if r.ContentLength != 0 {
 		_ = rc.SetReadDeadline(time.Now().Add(h.cfg.Read))
 	}
-	if h.crossOrigin(w, r) {
+
+	if h.handleCORS(w, r) {
 		return
 	}
-	r, ticket := takeTicket(r)
-	if p := h.guard(r, ticket); p != nil {
-		h.problem(w, r, p)
+	r, ticket := extractTicket(r)
+	if p := h.authorize(r, ticket); p != nil {
+		h.writeProblem(w, r, p)
 		return
 	}
+
 	if who := r.Header.Get("Distgear-By"); who != "" {
 		r = r.WithContext(audit.By(r.Context(), who))
 	}
 	if _, pattern := h.mux.Handler(r); pattern == "" {
-		h.noRoute(w, r)
+		h.writeNoRoute(w, r)
 		return
 	}
 	h.mux.ServeHTTP(w, r)
 }
 
-// noRoute answers what the mux has no handler for, in the words of the gateway.
-func (h *handler) noRoute(w http.ResponseWriter, r *http.Request) {
-	var rec statusOnly
+// writeNoRoute responds to a request that matches no route. It replaces the mux's plain-text
+// 404 or 405 with a problem document.
+func (h *handler) writeNoRoute(w http.ResponseWriter, r *http.Request) {
+	var rec statusRecorder
 	h.mux.ServeHTTP(&rec, r)
 	if allow := rec.Header().Get("Allow"); rec.status == http.StatusMethodNotAllowed && allow != "" {
 		w.Header().Set("Allow", allow)
-		h.problem(w, r, refusal(http.StatusMethodNotAllowed, "method-not-allowed", r.Method+" is not among "+allow))
+		h.writeProblem(w, r, refusal(http.StatusMethodNotAllowed, "method-not-allowed", r.Method+" is not among "+allow))
 		return
 	}
-	h.problem(w, r, refusal(http.StatusNotFound, "not-found", "no such path; GET /v1/openapi.json lists those there are"))
+	h.writeProblem(w, r, refusal(http.StatusNotFound, "not-found", "no such path; GET /v1/openapi.json lists those there are"))
 }
 
-// statusOnly is a ResponseWriter that keeps header and status.
-type statusOnly struct {
+// statusRecorder is a ResponseWriter that records the header and status, and discards the body.
+type statusRecorder struct {
 	header http.Header
 	status int
 }
 
-func (s *statusOnly) Header() http.Header {
+func (s *statusRecorder) Header() http.Header {
 	if s.header == nil {
 		s.header = http.Header{}
 	}
 	return s.header
 }
-func (s *statusOnly) WriteHeader(status int)      { s.status = status }
-func (s *statusOnly) Write(b []byte) (int, error) { return len(b), nil }
+func (s *statusRecorder) WriteHeader(status int)      { s.status = status }
+func (s *statusRecorder) Write(b []byte) (int, error) { return len(b), nil }
 
-// fault answers for a panic of ours, so that a client is not left to guess; it
-// is logged with its stack. What began to be answered stays torn.
-func (h *handler) fault(w http.ResponseWriter, r *http.Request, v any) {
+// handlePanic logs a panic with its stack and reports the failure to the client. A response
+// that has already begun stays broken.
+func (h *handler) handlePanic(w http.ResponseWriter, r *http.Request, v any) {
 	if err, ok := v.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 		panic(v)
 	}
+
 	h.cfg.Logger.ErrorContext(r.Context(), "gateway: panic", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
 	if r.Method == http.MethodPost && r.URL.Path == "/" {
-		h.legacyFail(w, r, "the gateway has a fault; its log says more")
+		h.writeLegacyFailure(w, r, "the gateway has a fault; its log says more")
 		return
 	}
-	h.problem(w, r, &problem{Status: http.StatusInternalServerError, slug: "fault", Detail: "the gateway has a fault; its log says more", Outcome: "unknown"})
+	h.writeProblem(w, r, &problem{Status: http.StatusInternalServerError, slug: "fault", Detail: "the gateway has a fault; its log says more", Outcome: "unknown"})
+}
+
+// openAPI serves GET /v1/openapi.json.
+func (h *handler) openAPI(w http.ResponseWriter, r *http.Request) {
+	h.writeBody(w, r, http.StatusOK, slices.Clone(openAPI))
+}
+
+// health serves GET /healthz.
+func (h *handler) health(w http.ResponseWriter, r *http.Request) {
+	select {
+	case <-h.backend.done():
+		detail := "the node is out of its cluster"
+		if err := h.backend.err(); err != nil {
+			detail += ": " + err.Error()
+		}
+		p := refusal(http.StatusServiceUnavailable, "unavailable", detail)
+		p.Node = h.backend.name()
+		h.writeProblem(w, r, p)
+	default:
+		h.writeJSON(w, r, http.StatusOK, struct {
+			Status string           `json:"status"`
+			Node   cluster.NodeName `json:"node"`
+		}{"ok", h.backend.name()})
+	}
 }

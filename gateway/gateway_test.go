@@ -42,7 +42,7 @@ func TestToken(t *testing.T) {
 // TestBrowser: pages of other sites reach nothing on a gateway without a token.
 func TestBrowser(t *testing.T) {
 	raised := 0
-	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pending, error) {
+	h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 		raised++
 		return echo(e, in, o)
 	}}, Config{})
@@ -154,7 +154,7 @@ func TestOpenAPIServed(t *testing.T) {
 // TestPanic: a fault of ours is answered and logged, not left to be guessed.
 func TestPanic(t *testing.T) {
 	var log strings.Builder
-	h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) { panic("boo") }},
+	h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) { panic("boo") }},
 		Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	do(t, h, "POST", "/v1/events/e", "").problem(t, 500, "fault", "unknown")
 	if m := do(t, h, "POST", "/", `{"event":"e"}`); m.status != 200 || m.json(t)["status"] != "fail" {
@@ -168,6 +168,6 @@ func TestPanic(t *testing.T) {
 			t.Errorf("recovered %v", err)
 		}
 	}()
-	h.b = &fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) { panic(http.ErrAbortHandler) }}
+	h.backend = &fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) { panic(http.ErrAbortHandler) }}
 	do(t, h, "POST", "/v1/events/e", "")
 }

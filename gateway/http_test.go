@@ -16,7 +16,7 @@ import (
 
 // TestHead: an answer to HEAD ends with its header, on every path, where GET would be a stream without end, too.
 func TestHead(t *testing.T) {
-	b := &fake{onMembers: members(node1), onLook: func(string, lookQuery) (any, error) { return struct{}{}, nil }, records: []record.Run{run1}}
+	b := &fake{onMembers: members(node1), onLook: func(string, listQuery) (any, error) { return struct{}{}, nil }, records: []record.Run{run1}}
 	b.onWatch = func(ctx context.Context, _ record.RunID) iter.Seq2[record.Run, error] {
 		return func(yield func(record.Run, error) bool) {
 			if yield(record.Run{ID: "run-1", State: record.Running, Durable: true}, nil) {
@@ -143,7 +143,7 @@ func TestTicket(t *testing.T) {
 	do(t, serve(&fake{}, Config{Token: "other"}), "GET", "/v1/members?"+opens, "").problem(t, 401, "unauthorized", "never ran")
 
 	now := time.Now()
-	if old := h.sign(now.Add(time.Second)); !h.valid(old, now) || h.valid(old, now.Add(2*time.Second)) {
+	if old := h.signTicket(now.Add(time.Second)); !h.validTicket(old, now) || h.validTicket(old, now.Add(2*time.Second)) {
 		t.Error("a ticket does not end")
 	}
 }
@@ -188,7 +188,7 @@ func TestPackedBody(t *testing.T) {
 // TestIDsInHeaders: an ID with anything in it does not break the answer.
 func TestIDsInHeaders(t *testing.T) {
 	for _, id := range []string{"a\nb", "a\x1b[31m", " a"} {
-		h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) {
+		h := serve(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) {
 			return newFuture(record.RunID(id)).resolve("7", nil), nil
 		}}, Config{})
 		if a := do(t, h, "POST", "/v1/events/e", "1"); a.status != 200 || strings.ContainsAny(a.header.Get("Distgear-Run"), "\n\x1b ") {
@@ -212,7 +212,7 @@ func TestRaise_MissingInput(t *testing.T) {
 		{"/v1/events/e?strict=false", "", "", false},
 	} {
 		var got raiseOptions
-		h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pending, error) {
+		h := serve(&fake{onRaise: func(e string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 			got = o
 			return echo(e, in, o)
 		}}, Config{})
@@ -220,7 +220,7 @@ func TestRaise_MissingInput(t *testing.T) {
 		if c.kind != "" {
 			head = append(head, "Content-Type: "+c.kind)
 		}
-		if a := do(t, h, "POST", c.path, c.body, head...); a.status != 200 || a.body != "null\n" || got.missing != c.missing {
+		if a := do(t, h, "POST", c.path, c.body, head...); a.status != 200 || a.body != "null\n" || got.inputMissing != c.missing {
 			t.Errorf("%+v: %v, %+v", c, a, got)
 		}
 	}

@@ -1,41 +1,33 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/schedules"
-	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
 
-// lookEvery is how often a stream of what the hub knows asks the hub.
-const lookEvery = time.Second
-
-// lookQuery says which names are listed.
-type lookQuery struct {
+// listQuery selects the items of a list.
+type listQuery struct {
 	prefix string
 	limit  int
 }
 
-// What a look may ask for: the last part of the path.
+// Subjects of backend.inspect. Each is the last element of a route's path.
 const (
-	lookLocks    = "locks"
-	lookObjects  = "objects"
-	lookQueues   = "queues"
-	lookSessions = "sessions"
-	lookDoctor   = "doctor"
+	inspectLocks    = "locks"
+	inspectObjects  = "objects"
+	inspectQueues   = "queues"
+	inspectSessions = "sessions"
+	inspectDoctor   = "doctor"
 
-	lookExecutors = "executors"
-	lookSchedules = "schedules"
+	inspectExecutors = "executors"
+	inspectSchedules = "schedules"
 )
 
 type lockList struct {
@@ -64,43 +56,43 @@ type sessionList struct {
 	More     bool                 `json:"more,omitempty"`
 }
 
-// look asks the hub of the node.
-func (b node) look(ctx context.Context, what string, q lookQuery) (v any, err error) {
+// inspect queries the node's hub and returns the response document.
+func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v any, err error) {
 	switch what {
-	case lookLocks:
+	case inspectLocks:
 		var l lockList
-		if l.Locks, l.More, err = first(shared.Locks(ctx, b.n, q.prefix), q.limit); err == nil {
-			l.Cycles, err = shared.Cycles(ctx, b.n)
+		if l.Locks, l.More, err = collectUpTo(shared.Locks(ctx, b.node, q.prefix), q.limit); err == nil {
+			l.Cycles, err = shared.Cycles(ctx, b.node)
 		}
 		return l, err
-	case lookObjects:
+	case inspectObjects:
 		var l objectList
-		l.Objects, l.More, err = first(shared.Objects(ctx, b.n, q.prefix), q.limit)
+		l.Objects, l.More, err = collectUpTo(shared.Objects(ctx, b.node, q.prefix), q.limit)
 		return l, err
-	case lookQueues:
+	case inspectQueues:
 		var l queueList
-		l.Queues, l.More, err = first(shared.Queues(ctx, b.n, q.prefix), q.limit)
+		l.Queues, l.More, err = collectUpTo(shared.Queues(ctx, b.node, q.prefix), q.limit)
 		return l, err
-	case lookSessions:
+	case inspectSessions:
 		var l sessionList
-		l.Sessions, l.More, err = first(shared.Sessions(ctx, b.n), q.limit)
+		l.Sessions, l.More, err = collectUpTo(shared.Sessions(ctx, b.node), q.limit)
 		return l, err
-	case lookDoctor:
-		return shared.Doctor(ctx, b.n)
-	case lookExecutors:
+	case inspectDoctor:
+		return shared.Doctor(ctx, b.node)
+	case inspectExecutors:
 		var l executorList
-		l.Executors, l.More, err = first(executor.Operate(b.n).List(ctx, q.prefix), q.limit)
+		l.Executors, l.More, err = collectUpTo(executor.Operate(b.node).List(ctx, q.prefix), q.limit)
 		return l, err
-	case lookSchedules:
+	case inspectSchedules:
 		var l scheduleList
-		l.Schedules, l.More, err = first(schedules.List(ctx, b.n, q.prefix), q.limit)
+		l.Schedules, l.More, err = collectUpTo(schedules.List(ctx, b.node, q.prefix), q.limit)
 		return l, err
 	}
 	return nil, fmt.Errorf("%w: no %s", distgear.ErrInvalid, what)
 }
 
-// first takes so many, and tells whether there are more.
-func first[T any](seq iter.Seq2[T, error], limit int) (all []T, more bool, err error) {
+// collectUpTo returns the first limit values of seq, and reports whether there are more.
+func collectUpTo[T any](seq iter.Seq2[T, error], limit int) (all []T, more bool, err error) {
 	all = []T{}
 	for v, err := range seq {
 		switch {
@@ -114,78 +106,40 @@ func first[T any](seq iter.Seq2[T, error], limit int) (all []T, more bool, err e
 	return all, false, nil
 }
 
-// lookAt serves GET /v1/ and what.
-func (h *handler) lookAt(what string) http.HandlerFunc {
+// inspect returns the handler of GET /v1/WHAT.
+func (h *handler) inspect(what string) http.HandlerFunc {
 	names := []string{"prefix", "limit"}
 	switch what {
-	case lookDoctor:
+	case inspectDoctor:
 		names = nil
-	case lookSessions:
+	case inspectSessions:
 		names = names[1:]
 	}
+
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Vary", "Accept")
-		q, p := query(r, names...)
+		q, p := parseQuery(r, names...)
 		if p != nil {
-			h.problem(w, r, p)
+			h.writeProblem(w, r, p)
 			return
 		}
-		limit, p := limitOf(q)
+		limit, p := limitParam(q)
 		if p != nil {
-			h.problem(w, r, p)
+			h.writeProblem(w, r, p)
 			return
 		}
-		look := lookQuery{prefix: q.Get("prefix"), limit: limit}
+
+		filter := listQuery{prefix: q.Get("prefix"), limit: limit}
 		if wantsStream(r) {
-			h.poll(w, r, what, problemOfLook, func(ctx context.Context) (any, error) { return h.b.look(ctx, what, look) })
+			h.poll(w, r, what, problemOfQuery, func(ctx context.Context) (any, error) { return h.backend.inspect(ctx, what, filter) })
 			return
 		}
-		v, err := h.b.look(r.Context(), what, look)
+
+		v, err := h.backend.inspect(r.Context(), what, filter)
 		if err != nil {
-			h.problem(w, r, problemOfLook(err))
+			h.writeProblem(w, r, problemOfQuery(err))
 			return
 		}
-		h.json(w, r, http.StatusOK, v)
+		h.writeJSON(w, r, http.StatusOK, v)
 	}
-}
-
-func problemOfLook(err error) *problem { return problemOfRun(err, "") }
-
-// poll tells what look finds now, and again whenever it differs from what it found before.
-func (h *handler) poll(w http.ResponseWriter, r *http.Request, name string, says func(error) *problem, look func(context.Context) (any, error)) {
-	s := stream{h: h, w: w, r: r, says: says}
-	watch := func(ctx context.Context, _ record.RunID) iter.Seq2[json.RawMessage, error] {
-		return func(yield func(json.RawMessage, error) bool) {
-			tick := time.NewTicker(lookEvery)
-			defer tick.Stop()
-			var last []byte
-			for {
-				v, err := look(ctx)
-				switch {
-				case err == nil:
-					now, err := json.Marshal(v)
-					if err != nil {
-						panic(fmt.Errorf("encode %T: %w", v, err))
-					}
-					if !bytes.Equal(now, last) && !yield(now, nil) {
-						return
-					}
-					last = now
-				case last != nil && errors.Is(err, distgear.ErrNoNode): // the hub is away: what was told is the latest
-				default:
-					yield(nil, err)
-					return
-				}
-				select {
-				case <-tick.C:
-				case <-ctx.Done():
-					return
-				case <-h.b.done():
-					yield(nil, distgear.ErrLeft)
-					return
-				}
-			}
-		}
-	}
-	pump(&s, watch, func(v json.RawMessage) { s.event(name, "", v) })
 }

@@ -26,7 +26,7 @@ func TestLook_Documents(t *testing.T) {
 		if err := shared.NewQueue[int](n, "a-queue", 5).Put(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
-		h := newHandler(node{n}, Config{}, nil)
+		h := newHandler(nodeBackend{n}, Config{}, nil)
 		for path, want := range map[string]string{
 			"/v1/locks":                  `{"locks":[{"name":"a-lock","kind":"mutex","holders":[{"node":"` + string(n.Name()) + `"`,
 			"/v1/locks?prefix=b":         `{"locks":[],"cycles":[]}`,
@@ -69,9 +69,9 @@ func TestLook_Failures(t *testing.T) {
 func TestLook_Stream(t *testing.T) {
 	t.Parallel()
 	var looks atomic.Int64
-	url, _ := running(t, &fake{gone: make(chan struct{}), onLook: func(what string, q lookQuery) (any, error) {
+	url, _ := running(t, &fake{gone: make(chan struct{}), onLook: func(what string, q listQuery) (any, error) {
 		switch n := looks.Add(1); {
-		case what != lookQueues || q.prefix != "a":
+		case what != inspectQueues || q.prefix != "a":
 			return nil, errors.New("another look")
 		case n == 2: // for a while
 			return nil, fmt.Errorf("%w: no hub answers", distgear.ErrNoNode)

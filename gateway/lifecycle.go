@@ -10,34 +10,39 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// watchLifecycle serves GET /v1/lifecycle: what becomes of durable runs from now on.
+// watchLifecycle serves GET /v1/lifecycle, which streams new lifecycle events of durable runs.
 func (h *handler) watchLifecycle(w http.ResponseWriter, r *http.Request) {
-	if h.streamOnly(w, r) {
+	if h.requireStream(w, r) {
 		return
 	}
-	q, p := query(r, "event")
+	q, p := parseQuery(r, "event")
 	if p != nil {
-		h.problem(w, r, p)
+		h.writeProblem(w, r, p)
 		return
 	}
-	s := stream{h: h, w: w, r: r, says: problemOfLook}
-	watch := func(ctx context.Context, _ record.RunID) iter.Seq2[lifecycle.Event, error] { return h.b.hear(ctx) }
+
+	s := stream{h: h, w: w, r: r, toProblem: problemOfQuery}
+	watch := func(ctx context.Context, _ record.RunID) iter.Seq2[lifecycle.Event, error] {
+		return h.backend.watchLifecycle(ctx)
+	} // the subscription is active
 	pump(&s, watch, func(e lifecycle.Event) {
 		if e.ID == "" { // it listens
 			s.open()
 		} else if !q.Has("event") || slices.Contains(q["event"], e.Event) {
-			s.event("lifecycle", "", e)
+			s.sendEvent("lifecycle", "", e)
 		}
 	})
+	// watchLifecycle yields an empty event once it has subscribed, and then the lifecycle events.
 }
 
-// hear yields first an empty event, when what follows is heard.
-func (b node) hear(ctx context.Context) iter.Seq2[lifecycle.Event, error] {
+// watchLifecycle yields first an empty event, when what follows is heard.
+func (b nodeBackend) watchLifecycle(ctx context.Context) iter.Seq2[lifecycle.Event, error] {
 	return func(yield func(lifecycle.Event, error) bool) {
-		sub, err := lifecycle.Subscribe(ctx, b.n, 0)
+		sub, err := lifecycle.Subscribe(ctx, b.node, 0)
 		if err != nil {
 			yield(lifecycle.Event{}, err)
 			return
+
 		}
 		defer sub.Close()
 		if yield(lifecycle.Event{}, nil) {

@@ -15,7 +15,7 @@ func TestLifecycleStream(t *testing.T) {
 	on := func(_ context.Context, _ *distgear.Run, in string) (string, error) { return in, nil }
 	order := &distgear.Event[string, string]{Name: "order", Durable: true, On: on}
 	other := &distgear.Event[string, string]{Name: "other", Durable: true, On: on}
-	url, _ := running(t, node{joined(t, order, other)}, Config{})
+	url, _ := running(t, nodeBackend{joined(t, order, other)}, Config{})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, "GET", url+"/v1/lifecycle?event=order", nil)

@@ -62,7 +62,7 @@ func TestNode_Values(t *testing.T) {
 		event("none", func(context.Context, *distgear.Run, struct{}) (struct{}, error) { return struct{}{}, nil }),
 		event("pointer", func(context.Context, *distgear.Run, *volume) (*volume, error) { return nil, nil }),
 	)
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	for _, c := range []struct{ event, in, out string }{
 		{"volume", `{"name":"data","size":3}`, `{"name":"data","size":3}`}, {"volume", "", `{"name":"","size":0}`}, {"volume", "null", `{"name":"","size":0}`},
 		{"string", `"a"`, `"a!"`}, {"string", "", `"!"`}, {"bytes", `"YQ=="`, `"Yf8="`}, {"int", "41", "42"}, {"int", "", "1"},
@@ -138,7 +138,7 @@ func TestNode_Failures(t *testing.T) {
 			return gone.Call(ctx, r.Node(), distgear.Any(), 1)
 		}),
 	)
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	for _, c := range []struct {
 		event, slug, detail string
 		clean               any
@@ -191,7 +191,7 @@ func (g *gate) event(name string) *distgear.Event[int, int] {
 func TestNode_Runs(t *testing.T) {
 	g := newGate()
 	n := joined(t, g.event("gate"))
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	accepted := ask(t, "POST", url+"/v1/events/gate?async&id=deploy-7", "7")
 	if accepted.status != 202 || accepted.json(t)["run"] != "deploy-7" {
 		t.Fatal(accepted)
@@ -253,7 +253,7 @@ func TestNode_Runs(t *testing.T) {
 func TestNode_Cancel(t *testing.T) {
 	g := newGate()
 	n := joined(t, g.event("gate"))
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	waiting := make(chan answer)
 	go func() { waiting <- ask(t, "POST", url+"/v1/events/gate", "1") }()
 	id := <-g.began
@@ -272,7 +272,7 @@ func TestNode_Cancel(t *testing.T) {
 func TestNode_GoneClient(t *testing.T) {
 	g := newGate()
 	n := joined(t, g.event("gate"))
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	ctx, leave := context.WithCancel(t.Context())
 	r, err := http.NewRequestWithContext(ctx, "POST", url+"/v1/events/gate", strings.NewReader("1"))
 	if err != nil {
@@ -303,7 +303,7 @@ func TestNode_GoneClient(t *testing.T) {
 // leaves before that says so.
 func TestNode_Delayed(t *testing.T) {
 	n := joined(t, event("e", func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }))
-	url, _ := running(t, node{n}, Config{})
+	url, _ := running(t, nodeBackend{n}, Config{})
 	if a := ask(t, "POST", url+"/v1/events/e?async&delay=1ms&id=soon", "7"); a.status != 202 {
 		t.Error(a)
 	}
@@ -331,7 +331,7 @@ func TestNode_Delayed(t *testing.T) {
 
 func TestNode_Members(t *testing.T) {
 	n := joined(t, event("e", func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }))
-	url, stop := running(t, node{n}, Config{})
+	url, stop := running(t, nodeBackend{n}, Config{})
 	list := ask(t, "GET", url+"/v1/members", "").json(t)["members"].([]any)
 	if len(list) != 1 || list[0].(object)["name"] != "node-1" || list[0].(object)["state"] != "alive" || fmt.Sprint(list[0].(object)["kinds"]) != "[e]" {
 		t.Error(list)
@@ -369,7 +369,7 @@ func TestNode_TenThousand(t *testing.T) {
 		return v, nil
 	}))
 	ids := make([]string, n)
-	thousands(t, node{b}, n, func(i int, a answer) error {
+	thousands(t, nodeBackend{b}, n, func(i int, a answer) error {
 		if ids[i] = a.header.Get("Distgear-Run"); a.status != 200 || a.body != fmt.Sprintln(i) {
 			return fmt.Errorf("event %d: %v", i, a)
 		}
@@ -399,7 +399,7 @@ func TestNode_Mixed(t *testing.T) {
 	}))
 	var mu sync.Mutex
 	got := map[string]int{}
-	thousands(t, node{b}, n, func(i int, a answer) error {
+	thousands(t, nodeBackend{b}, n, func(i int, a answer) error {
 		key := fmt.Sprint(i%4, " ", a.status)
 		if a.status != 200 {
 			var p problem

@@ -263,12 +263,12 @@ func TestOpenAPI_References(t *testing.T) {
 func TestOpenAPI_Fields(t *testing.T) {
 	for name, v := range map[string]any{
 		"RunRecord": record.Run{}, "PlanRecord": record.Plan{}, "StepRecord": record.Step{}, "StepAttempt": record.Attempt{},
-		"Member": cluster.Member{}, "Load": cluster.Load{}, "Problem": problem{}, "LegacyAnswer": legacyAnswer{},
+		"Member": cluster.Member{}, "Load": cluster.Load{}, "Problem": problem{}, "LegacyAnswer": legacyResponse{},
 		"Lock": shared.LockInfo{}, "LockParty": shared.LockParty{}, "LockWaiter": shared.LockWaiter{}, "Object": shared.ObjectInfo{}, "Queue": shared.QueueInfo{},
 		"Session": shared.SessionInfo{}, "Cycle": shared.Cycle{}, "CycleWait": shared.CycleWait{}, "Doctor": shared.Health{}, "Finding": shared.Finding{},
 		"Hub": shared.HubInfo{}, "Ledger": shared.LedgerInfo{}, "Node": shared.NodeInfo{},
 		"Executor": executor.Info{}, "Task": executor.TaskInfo{}, "Attempt": executor.AttemptInfo{}, "TaskList": taskList{}, "ExecutorList": executorList{},
-		"Journal": journalOf{}, "JournalEntry": record.Entry{}, "AcceptedTask": acceptedTask{}, "PausedExecutor": pausedExecutor{},
+		"Journal": journalResponse{}, "JournalEntry": record.Entry{}, "AcceptedTask": acceptedTask{}, "PausedExecutor": pausedExecutor{},
 		"LifecycleEvent": lifecycle.Event{}, "Schedule": schedules.Info{}, "ScheduleList": scheduleList{}, "ChangedSchedule": changedSchedule{},
 		"Ticket": ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
 	} {

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/schedule"
 )
 
 // problem is an RFC 9457 problem document.
@@ -32,7 +32,7 @@ type problem struct {
 
 const typeBase = "https://pkg.go.dev/github.com/distgear/distgear/gateway#"
 
-// titles of the problems by slug. The package comment's table lists them.
+// titles maps the slug of a problem to its title. docs/http.md lists the problems.
 var titles = map[string]string{
 	"bad-request":        "The request is malformed",
 	"wrong-input":        "The input is not what the event or action takes",
@@ -62,25 +62,26 @@ var titles = map[string]string{
 	"fault":              "The gateway has a fault",
 }
 
-// refusal is a problem of a request that had no effect.
+// refusal returns the problem for a request that had no effect.
 func refusal(status int, slug, detail string) *problem {
 	return &problem{Status: status, slug: slug, Detail: detail, Outcome: "never ran"}
 }
 
-// problem writes p. Nobody is left to be told when writing fails.
-func (h *handler) problem(w http.ResponseWriter, r *http.Request, p *problem) {
+// writeProblem responds with p and the headers that its status calls for.
+func (h *handler) writeProblem(w http.ResponseWriter, r *http.Request, p *problem) {
 	p.Type, p.Title = typeBase+p.slug, cmp.Or(p.Title, titles[p.slug])
 	body, err := json.Marshal(p)
 	if err != nil {
 		panic(err) // strings and numbers only
 	}
+
 	head := w.Header()
 	head.Set("Content-Type", "application/problem+json")
 	if p.Run != "" {
-		head.Set("Distgear-Run", headerText(string(p.Run)))
+		head.Set("Distgear-Run", headerValue(string(p.Run)))
 	}
 	if p.Task != "" {
-		head.Set("Distgear-Task", headerText(string(p.Task)))
+		head.Set("Distgear-Task", headerValue(string(p.Task)))
 	}
 	switch p.Status {
 	case http.StatusUnauthorized:
@@ -91,19 +92,11 @@ func (h *handler) problem(w http.ResponseWriter, r *http.Request, p *problem) {
 	case http.StatusServiceUnavailable:
 		head.Set("Retry-After", "1")
 	}
-	h.write(w, r, p.Status, body)
+
+	h.writeBody(w, r, p.Status, body)
 }
 
-// headerText returns an ID as the value of a header. What would not arrive as it is there, a control character, say, is
-// escaped as in a URL.
-func headerText(id string) string {
-	if strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r == 0x7f }) || strings.TrimSpace(id) != id {
-		return url.PathEscape(id)
-	}
-	return id
-}
-
-// outcomeText is the word of a problem for o.
+// outcomeText returns the value of problem.Outcome for o.
 func outcomeText(o distgear.Outcome) string {
 	switch o {
 	case distgear.NeverRan:
@@ -115,16 +108,16 @@ func outcomeText(o distgear.Outcome) string {
 	}
 }
 
-// wrongInput is the error of an input that was refused before anything was raised.
-type wrongInput struct {
+// inputError means that an input was refused before the event was raised or the signal sent.
+type inputError struct {
 	error
 
-	node cluster.NodeName // that was asked
+	node cluster.NodeName // the node that was asked to check the input
 }
 
-func (e *wrongInput) Unwrap() error { return e.error }
+func (e *inputError) Unwrap() error { return e.error }
 
-func (e *wrongInput) problem() *problem {
+func (e *inputError) problem() *problem {
 	p := refusal(http.StatusBadRequest, "wrong-input", e.Error())
 	p.Node = e.node
 	if remote, ok := errors.AsType[*distgear.RemoteError](e.error); ok {
@@ -133,57 +126,60 @@ func (e *wrongInput) problem() *problem {
 	return p
 }
 
-// problemOf says what err, of a raise or (with its run) of its future, is to a
-// client. What ran is told from what did not first: the handler of an event may
-// itself have met any of the sentinels.
-func problemOf(err error, run record.RunID) *problem {
-	if wrong, ok := errors.AsType[*wrongInput](err); ok {
+// problemOfRaise converts the error of raising an event or, if run is set, of the run's future.
+// It first determines whether the event ran, because the event's handler may itself have
+// returned any of the sentinel errors.
+func problemOfRaise(err error, run record.RunID) *problem {
+	if wrong, ok := errors.AsType[*inputError](err); ok {
 		return wrong.problem()
 	}
-	o := distgear.OutcomeOf(err)
+
+	outcome := distgear.OutcomeOf(err)
 	p := &problem{Detail: err.Error(), Run: run}
 	remote, reported := errors.AsType[*distgear.RemoteError](err)
 	if reported {
 		p.Node = remote.Node
 	} else if run != "" && errors.Is(err, distgear.ErrInvalid) {
-		o = distgear.Unknown // it was sent; what came back could not be read
+		outcome = distgear.Unknown // the event was sent, but the reply could not be decoded
 	}
-	p.Outcome, p.Clean = outcomeText(o), o == distgear.FailedClean
-	// says is true where target is what became of this event, and not only
-	// among what its handler met: the framework puts it in front.
-	says := func(target error) bool {
+	p.Outcome, p.Clean = outcomeText(outcome), outcome == distgear.FailedClean
+
+	// causedBy reports whether target is the failure of this event itself, rather than an error
+	// that its handler passed on. In the first case the message starts with target's text.
+	causedBy := func(target error) bool {
 		return errors.Is(err, target) && (!reported || strings.HasPrefix(remote.Message, target.Error()))
 	}
-	switch ran := o == distgear.FailedClean || o == distgear.FailedDirty; {
-	case o == distgear.Unknown:
+	switch ran := outcome == distgear.FailedClean || outcome == distgear.FailedDirty; {
+	case outcome == distgear.Unknown:
 		p.Status, p.slug = http.StatusGatewayTimeout, "outcome-unknown"
-	case says(distgear.ErrCancelled):
+	case causedBy(distgear.ErrCancelled):
 		p.Status, p.slug = http.StatusConflict, "cancelled"
-	case says(distgear.ErrConflict):
+	case causedBy(distgear.ErrConflict):
 		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The run with this ID has another input, or is of another event"
-	case says(distgear.ErrInvalid) && !reported:
+	case causedBy(distgear.ErrInvalid) && !reported:
 		p.Status, p.slug = http.StatusBadRequest, "bad-request"
-	case says(distgear.ErrInvalid) && o != distgear.FailedDirty:
+	case causedBy(distgear.ErrInvalid) && outcome != distgear.FailedDirty:
 		p.Status, p.slug = http.StatusBadRequest, "wrong-input"
-	case ran && says(distgear.ErrTimeout):
+	case ran && causedBy(distgear.ErrTimeout):
 		p.Status, p.slug = http.StatusUnprocessableEntity, "event-timed-out"
 	case ran:
 		p.Status, p.slug = http.StatusUnprocessableEntity, "event-failed"
-	case says(distgear.ErrNoNode):
+	case causedBy(distgear.ErrNoNode):
 		p.Status, p.slug = http.StatusNotFound, "unknown-event"
-	case says(distgear.ErrOverloaded), says(distgear.ErrQueueTimeout):
+	case causedBy(distgear.ErrOverloaded), causedBy(distgear.ErrQueueTimeout):
 		p.Status, p.slug = http.StatusServiceUnavailable, "overloaded"
-	default: // ErrLeft, ErrRefused, and what a node may refuse for besides
+	default: // ErrLeft, ErrRefused, and any other refusal by a node
 		p.Status, p.slug = http.StatusServiceUnavailable, "unavailable"
 	}
 	return p
 }
 
-// problemOfRun is problemOf for requests about a run rather than an event.
+// problemOfRun converts the error of a query or operation on a run.
 func problemOfRun(err error, run record.RunID) *problem {
-	if wrong, ok := errors.AsType[*wrongInput](err); ok {
+	if wrong, ok := errors.AsType[*inputError](err); ok {
 		return wrong.problem()
 	}
+
 	p := &problem{Detail: err.Error(), Run: run, Outcome: outcomeText(distgear.OutcomeOf(err))}
 	switch is := func(target error) bool { return errors.Is(err, target) }; {
 	case is(distgear.ErrNoRun):
@@ -194,15 +190,70 @@ func problemOfRun(err error, run record.RunID) *problem {
 		p.Status, p.slug = http.StatusGatewayTimeout, "outcome-unknown"
 	case is(distgear.ErrNoNode), is(distgear.ErrLeft), is(distgear.ErrRefused):
 		p.Status, p.slug = http.StatusServiceUnavailable, "unavailable"
-	case is(context.Canceled): // of the client nobody is left to read it
+	case is(context.Canceled): // if the client cancelled, it does not read the response
 		p.Status, p.slug = http.StatusServiceUnavailable, "stopping"
-	case is(distgear.ErrInvalid): // what a node, or the ledger, said about the run as it is
+	case is(distgear.ErrInvalid): // a node or the ledger refused because of the run's state
 		p.Status, p.slug, p.Outcome = http.StatusConflict, "conflict", "never ran"
 		if remote, ok := errors.AsType[*distgear.RemoteError](err); ok {
-			p.Detail, p.Node = remote.Message, remote.Node // its kind is of nobody's program
+			p.Detail, p.Node = remote.Message, remote.Node // omit the error's kind, which no user program defined
 		}
 	default:
 		p.Status, p.slug = http.StatusConflict, "conflict"
 	}
 	return p
+}
+
+// problemOfQuery converts the error of a query that concerns no particular run.
+func problemOfQuery(err error) *problem { return problemOfRun(err, "") }
+
+// problemOfTask converts the error of a query or operation on an executor, task or schedule.
+// A refused operation has had no effect.
+func problemOfTask(err error) *problem {
+	p := &problem{Detail: err.Error(), Outcome: "never ran"}
+	switch is := func(target error) bool { return errors.Is(err, target) }; {
+	case is(executor.ErrNoExecutor):
+		p.Status, p.slug = http.StatusNotFound, "unknown-executor"
+	case is(executor.ErrNoTask):
+		p.Status, p.slug = http.StatusNotFound, "unknown-task"
+	case is(schedule.ErrNoSchedule), is(executor.ErrNoSchedule):
+		p.Status, p.slug = http.StatusNotFound, "unknown-schedule"
+	case is(distgear.ErrUnknown), is(distgear.ErrTimeout), is(context.DeadlineExceeded):
+		p.Status, p.slug, p.Outcome = http.StatusGatewayTimeout, "outcome-unknown", "unknown"
+	case is(distgear.ErrConflict):
+		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The task with this ID is of another action"
+	case is(executor.ErrState):
+		p.Status, p.slug = http.StatusConflict, "conflict"
+	case is(distgear.ErrInvalid):
+		p.Status, p.slug = http.StatusBadRequest, "bad-request"
+	case is(executor.ErrFull), is(distgear.ErrOverloaded):
+		p.Status, p.slug = http.StatusServiceUnavailable, "overloaded"
+	case is(context.Canceled): // if the client cancelled, it does not read the response
+		p.Status, p.slug, p.Outcome = http.StatusServiceUnavailable, "stopping", "unknown"
+	default: // ErrNoNode, ErrLeft, ErrRefused, ErrShutdown
+		p.Status, p.slug = http.StatusServiceUnavailable, "unavailable"
+	}
+	return p
+}
+
+// problemOfTaskResult converts the error with which an accepted task ended.
+func problemOfTaskResult(err error, id executor.TaskID) *problem {
+	p := problemOfRaise(err, "")
+	p.Task = id
+	if _, ran := errors.AsType[*distgear.RemoteError](err); !ran && errors.Is(err, distgear.ErrCancelled) {
+		p.Status, p.slug, p.Outcome = http.StatusConflict, "cancelled", "never ran"
+	}
+
+	switch p.slug {
+	case "event-failed":
+		p.slug = "task-failed"
+	case "event-timed-out":
+		p.slug = "task-timed-out"
+	case "unknown-event": // the task never ran: the workers that could run it are gone
+		p.Status, p.slug = http.StatusServiceUnavailable, "unavailable"
+	}
+	return p
+}
+
+func badRequest(detail string) *problem {
+	return refusal(http.StatusBadRequest, "bad-request", detail)
 }

@@ -5,45 +5,44 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/record"
 )
 
 const (
-	listed    = 100   // runs in a list that does not say how many
-	maxListed = 10000 // runs in a list at most
+	defaultLimit = 100   // items in a list if the request sets no limit
+	maxLimit     = 10000 // the largest limit that a request may set
 )
 
 // listRuns serves GET /v1/runs.
 func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Vary", "Accept")
-	q, p := query(r, "event", "state", "limit")
+	q, p := parseQuery(r, "event", "state", "limit")
 	if p != nil {
-		h.problem(w, r, p)
+		h.writeProblem(w, r, p)
 		return
 	}
-	limit, p := limitOf(q)
+	limit, p := limitParam(q)
 	if p != nil {
-		h.problem(w, r, p)
+		h.writeProblem(w, r, p)
 		return
 	}
 	for _, s := range q["state"] {
 		if !slices.Contains(runStates(), record.RunState(s)) {
-			h.problem(w, r, badRequest(fmt.Sprintf("state=%s is not among %q", s, runStates())))
+			h.writeProblem(w, r, badRequest(fmt.Sprintf("state=%s is not among %q", s, runStates())))
 			return
 		}
 	}
-	look := func(ctx context.Context) (any, error) {
+
+	fetch := func(ctx context.Context) (any, error) {
 		list := struct {
 			Runs []record.Run `json:"runs"`
 			More bool         `json:"more,omitempty"`
 		}{Runs: []record.Run{}}
-		for rec, err := range h.b.runs(ctx) {
+		for rec, err := range h.backend.runs(ctx) {
 			if err != nil {
 				return nil, err
 			}
@@ -54,36 +53,26 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 			if list.More = len(list.Runs) == limit; list.More {
 				break
 			}
-			rec.Input, rec.Result, rec.Plans = nil, nil, nil // a list is for finding; 10 000 inputs are not
+			rec.Input, rec.Result, rec.Plans = nil, nil, nil // too large for a list of up to maxLimit runs
 			list.Runs = append(list.Runs, rec)
 		}
 		return list, nil
 	}
+
 	if wantsStream(r) {
-		h.poll(w, r, "runs", problemOfLook, look)
+		h.poll(w, r, "runs", problemOfQuery, fetch)
 		return
 	}
-	list, err := look(r.Context())
+
+	list, err := fetch(r.Context())
 	if err != nil {
-		h.problem(w, r, problemOfLook(err))
+		h.writeProblem(w, r, problemOfQuery(err))
 		return
 	}
-	h.json(w, r, http.StatusOK, list)
+	h.writeJSON(w, r, http.StatusOK, list)
 }
 
-// limitOf is how many things a list may have.
-func limitOf(q url.Values) (int, *problem) {
-	if !q.Has("limit") {
-		return listed, nil
-	}
-	limit, err := strconv.Atoi(q.Get("limit"))
-	if err != nil || limit < 1 || limit > maxListed {
-		return 0, badRequest(fmt.Sprintf("limit=%s is not from 1 to %d", q.Get("limit"), maxListed))
-	}
-	return limit, nil
-}
-
-// runStates lists the states in which a run may be asked for.
+// runStates returns the states by which runs can be filtered.
 func runStates() []record.RunState {
 	return []record.RunState{
 		record.Running, record.Cancelling, record.RollingBack, record.Stuck, record.Waiting, record.Parked,
@@ -98,73 +87,81 @@ func (h *handler) findRun(w http.ResponseWriter, r *http.Request) {
 		h.watchRun(w, r)
 		return
 	}
-	if _, p := query(r); p != nil {
-		h.problem(w, r, p)
+	if _, p := parseQuery(r); p != nil {
+		h.writeProblem(w, r, p)
 		return
 	}
+
 	id := record.RunID(r.PathValue("id"))
-	rec, err := h.find(r.Context(), id)
+	rec, err := h.lookupRun(r.Context(), id)
 	if err != nil {
-		h.problem(w, r, problemOfRun(err, id))
+		h.writeProblem(w, r, problemOfRun(err, id))
 		return
 	}
-	h.json(w, r, http.StatusOK, rec)
+	h.writeJSON(w, r, http.StatusOK, rec)
 }
 
 // cancelRun serves POST /v1/runs/{id}/cancel.
 func (h *handler) cancelRun(w http.ResponseWriter, r *http.Request) {
-	if _, p := query(r); p != nil {
-		h.problem(w, r, p)
+	if _, p := parseQuery(r); p != nil {
+		h.writeProblem(w, r, p)
 		return
 	}
-	if _, p := h.body(w, r); p != nil { // there is nothing to say, but some clients send {}
-		h.problem(w, r, p)
+	if _, p := h.readBody(w, r); p != nil { // the body is ignored, but some clients send {}
+		h.writeProblem(w, r, p)
 		return
 	}
+
 	id := record.RunID(r.PathValue("id"))
-	if rec, err := h.find(r.Context(), id); err == nil && rec.State.Final() {
+	if rec, err := h.lookupRun(r.Context(), id); err == nil && rec.State.Final() {
 		p := refusal(http.StatusConflict, "conflict", fmt.Sprintf("run %s has ended already: it is %s", id, rec.State))
 		p.Run = id
-		h.problem(w, r, p)
+		h.writeProblem(w, r, p)
 		return
 	}
-	h.told(w, r, id, h.b.cancel(r.Context(), id))
+
+	h.writeRunOpResult(w, r, id, h.backend.cancel(r.Context(), id))
 }
 
-// told answers that a run was told something, or why not.
-func (h *handler) told(w http.ResponseWriter, r *http.Request, id record.RunID, err error) {
+// writeRunOpResult responds to an operation on a run: with 202 if err is nil, and with a
+// problem otherwise.
+func (h *handler) writeRunOpResult(w http.ResponseWriter, r *http.Request, id record.RunID, err error) {
 	if err == nil {
-		h.accepted(w, r, id)
+		h.writeRunAccepted(w, r, id)
 		return
 	}
+
 	p := problemOfRun(err, id)
-	if errors.Is(err, distgear.ErrNoRun) && h.wait.Get(id) != nil {
+	if errors.Is(err, distgear.ErrNoRun) && h.waitList.get(id) != nil {
 		p = refusal(http.StatusConflict, "conflict", "the run has not begun, so nobody can be told")
 		p.Run = id
 	}
-	h.problem(w, r, p)
+	h.writeProblem(w, r, p)
 }
 
 // resolveUndo serves POST /v1/runs/{id}/undo/{step}.
 func (h *handler) resolveUndo(w http.ResponseWriter, r *http.Request) {
-	how, reason, p := h.undoDecision(w, r)
+	how, reason, p := h.readUndoDecision(w, r)
 	if p != nil {
-		h.problem(w, r, p)
+		h.writeProblem(w, r, p)
 		return
 	}
+
 	id := record.RunID(r.PathValue("id"))
-	if err := h.b.resolve(r.Context(), id, r.PathValue("step"), how, reason); err != nil {
-		h.problem(w, r, problemOfRun(err, id))
+	if err := h.backend.resolve(r.Context(), id, r.PathValue("step"), how, reason); err != nil {
+		h.writeProblem(w, r, problemOfRun(err, id))
 		return
 	}
-	h.accepted(w, r, id)
+	h.writeRunAccepted(w, r, id)
 }
 
-func (h *handler) undoDecision(w http.ResponseWriter, r *http.Request) (how record.Resolution, reason string, p *problem) {
+// readUndoDecision reads an operator's decision about a stuck undo from the request body.
+func (h *handler) readUndoDecision(w http.ResponseWriter, r *http.Request) (how record.Resolution, reason string, p *problem) {
 	var word string
-	if p := h.order(w, r, `{"how": …, "reason": …}`, map[string]any{"how": &word, "reason": &reason}); p != nil {
+	if p := h.readArguments(w, r, `{"how": …, "reason": …}`, map[string]any{"how": &word, "reason": &reason}); p != nil {
 		return how, "", p
 	}
+
 	switch word {
 	case "retry":
 		return record.Retry, reason, nil
@@ -175,56 +172,47 @@ func (h *handler) undoDecision(w http.ResponseWriter, r *http.Request) (how reco
 	default:
 		return how, "", badRequest(fmt.Sprintf(`how is %q, and not "retry", "skip" or "done"`, word))
 	}
+
 	if reason == "" {
 		return how, "", badRequest(word + " needs a reason, which the run's record keeps")
 	}
 	return how, reason, nil
 }
 
-// listMembers serves GET /v1/members.
-func (h *handler) listMembers(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
-	if _, p := query(r); p != nil {
-		h.problem(w, r, p)
+// watchRun serves GET /v1/runs/{id}/events.
+func (h *handler) watchRun(w http.ResponseWriter, r *http.Request) {
+	if h.requireStream(w, r) {
 		return
 	}
-	if wantsStream(r) {
-		h.watchMembers(w, r)
+	if _, p := parseQuery(r); p != nil {
+		h.writeProblem(w, r, p)
 		return
 	}
-	list := struct {
-		Members []cluster.Member `json:"members"`
-	}{[]cluster.Member{}}
-	for m, err := range h.b.members(r.Context()) {
-		if err != nil {
-			h.problem(w, r, problemOfRun(err, ""))
-			return
-		}
-		list.Members = append(list.Members, m)
+
+	id := record.RunID(r.PathValue("id"))
+	last := r.Header.Get("Last-Event-ID")
+	if last == endEventID {
+		w.WriteHeader(http.StatusNoContent)
+		return
 	}
-	h.json(w, r, http.StatusOK, list)
-}
+	seen, err := strconv.ParseUint(last, 10, 64)
+	resumed := err == nil
 
-// openAPI serves GET /v1/openapi.json.
-func (h *handler) openAPI(w http.ResponseWriter, r *http.Request) {
-	h.write(w, r, http.StatusOK, slices.Clone(openAPI))
-}
-
-// health serves GET /healthz.
-func (h *handler) health(w http.ResponseWriter, r *http.Request) {
-	select {
-	case <-h.b.done():
-		detail := "the node is out of its cluster"
-		if err := h.b.err(); err != nil {
-			detail += ": " + err.Error()
+	s := stream{h: h, w: w, r: r, run: id}
+	var state record.RunState
+	pump(&s, h.followRun, func(rec record.Run) {
+		state = rec.State
+		if !resumed || rec.Version > seen {
+			s.sendEvent("run", strconv.FormatUint(rec.Version, 10), rec)
+		} else {
+			s.open() // the client has seen this version: send only the header
 		}
-		p := refusal(http.StatusServiceUnavailable, "unavailable", detail)
-		p.Node = h.b.name()
-		h.problem(w, r, p)
-	default:
-		h.json(w, r, http.StatusOK, struct {
-			Status string           `json:"status"`
-			Node   cluster.NodeName `json:"node"`
-		}{"ok", h.b.name()})
+	})
+
+	if s.completed() {
+		s.sendEvent("end", endEventID, struct {
+			ID    record.RunID    `json:"id"`
+			State record.RunState `json:"state"`
+		}{id, state})
 	}
 }

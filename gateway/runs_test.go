@@ -22,12 +22,12 @@ func TestListRuns_Stream(t *testing.T) {
 		b := &fake{records: []record.Run{run1, run2}}
 		h := serve(b, Config{})
 		go func() {
-			time.Sleep(3 * lookEvery / 2)
+			time.Sleep(3 * pollInterval / 2)
 			b.mu.Lock()
 			b.records = []record.Run{run3, run2, run1}
 			b.mu.Unlock()
 		}()
-		ctx, cancel := context.WithTimeout(t.Context(), 5*lookEvery/2)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval/2)
 		defer cancel()
 		body := stream1(ctx, h, []string{"/v1/runs?event=deploy", "Accept: text/event-stream"})
 		if strings.Count(body, "event: runs\n") != 2 || strings.Index(body, "run-3") < strings.Index(body, "run-1") || strings.Contains(body, "run-2") {
@@ -313,7 +313,7 @@ func TestStream_SlowClient(t *testing.T) {
 }
 
 type brokenWriter struct {
-	statusOnly
+	statusRecorder
 	writes int
 }
 

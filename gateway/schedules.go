@@ -20,51 +20,55 @@ type changedSchedule struct {
 	State    string `json:"state"` // "paused", "on" or "removed"
 }
 
-func scheduleOf(r *http.Request) schedules.Name {
+func scheduleName(r *http.Request) schedules.Name {
 	return schedules.Name{Executor: r.PathValue("name"), Schedule: r.PathValue("schedule")}
 }
 
-// findSchedule serves GET /v1/schedules/{schedule}, and below /v1/executors/{name}.
+// findSchedule serves GET /v1/schedules/{schedule} and its counterpart under
+// /v1/executors/{name}.
 func (h *handler) findSchedule(w http.ResponseWriter, r *http.Request) {
-	if _, p := query(r); p != nil {
-		h.problem(w, r, p)
+	if _, p := parseQuery(r); p != nil {
+		h.writeProblem(w, r, p)
 		return
 	}
-	s, err := h.b.findSchedule(r.Context(), scheduleOf(r))
+
+	s, err := h.backend.findSchedule(r.Context(), scheduleName(r))
 	if err != nil {
-		h.problem(w, r, problemOfTask(err))
+		h.writeProblem(w, r, problemOfTask(err))
 		return
 	}
-	h.json(w, r, http.StatusOK, s)
+	h.writeJSON(w, r, http.StatusOK, s)
 }
 
-// changeSchedule serves POST to that and verb, and DELETE.
+// changeSchedule returns the handler that applies verb to a schedule: DELETE on the schedule's
+// path for Remove, and POST to PATH/VERB for the other verbs.
 func (h *handler) changeSchedule(verb schedules.Verb) http.HandlerFunc {
 	state := map[schedules.Verb]string{schedules.Pause: "paused", schedules.Resume: "on", schedules.Remove: "removed"}[verb]
 	return func(w http.ResponseWriter, r *http.Request) {
-		if _, p := h.reason(w, r, false); p != nil {
-			h.problem(w, r, p)
+		if _, p := h.readReason(w, r, false); p != nil {
+			h.writeProblem(w, r, p)
 			return
 		}
-		name := scheduleOf(r)
-		id, err := h.b.changeSchedule(r.Context(), verb, name)
+
+		name := scheduleName(r)
+		id, err := h.backend.changeSchedule(r.Context(), verb, name)
 		switch {
 		case err != nil:
-			h.problem(w, r, problemOfTask(err))
+			h.writeProblem(w, r, problemOfTask(err))
 		case verb != schedules.Run:
-			h.json(w, r, http.StatusOK, changedSchedule{name.Executor, name.Schedule, state})
+			h.writeJSON(w, r, http.StatusOK, changedSchedule{name.Executor, name.Schedule, state})
 		case name.Executor == "":
-			h.accepted(w, r, record.RunID(id))
+			h.writeRunAccepted(w, r, record.RunID(id))
 		default:
-			h.acceptedTask(w, r, name.Executor, executor.TaskID(id))
+			h.writeTaskAccepted(w, r, name.Executor, executor.TaskID(id))
 		}
 	}
 }
 
-func (b node) findSchedule(ctx context.Context, name schedules.Name) (schedules.Info, error) {
-	return schedules.Find(ctx, b.n, name)
+func (b nodeBackend) findSchedule(ctx context.Context, name schedules.Name) (schedules.Info, error) {
+	return schedules.Find(ctx, b.node, name)
 }
 
-func (b node) changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error) {
-	return schedules.Do(ctx, b.n, verb, name)
+func (b nodeBackend) changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error) {
+	return schedules.Do(ctx, b.node, verb, name)
 }

@@ -20,7 +20,7 @@ func TestSchedules(t *testing.T) {
 	event := &distgear.Event[string, string]{Name: "backup", Durable: true, On: func(_ context.Context, _ *distgear.Run, in string) (string, error) { return in, nil }}
 	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}
 	body := func(t *testing.T, n *distgear.Node) {
-		h := newHandler(node{n}, Config{}, nil)
+		h := newHandler(nodeBackend{n}, Config{}, nil)
 		if a := do(t, h, "GET", "/v1/schedules", ""); a.body != `{"schedules":[]}`+"\n" {
 			t.Error(a)
 		}
@@ -79,7 +79,7 @@ func TestSchedules(t *testing.T) {
 func TestSchedules_OfExecutors(t *testing.T) {
 	n := geartest.StartCluster(t, geartest.Nodes{}).Here()
 	ctx := t.Context()
-	h := newHandler(node{n}, Config{}, nil)
+	h := newHandler(nodeBackend{n}, Config{}, nil)
 	render := executor.Config{Durable: true, Retain: time.Minute}.New(n, "render")
 	flip := &distgear.Action[string, string]{Name: "flip", Do: func(_ context.Context, s string) (string, error) { return s + "!", nil }}
 	work, stop := context.WithCancel(ctx)

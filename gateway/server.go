@@ -15,23 +15,23 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// Server is a gateway that listens. Listen makes it; the zero value is not usable.
-// Its methods may be called from any goroutine.
+// A Server is a gateway with its own listener. Create one with [Listen]; the zero value is not
+// usable. Its methods are safe for concurrent use.
 type Server struct {
-	cfg  Config
-	ln   net.Listener
-	http http.Server
-	quit func()                  // first: streams end
-	hard context.CancelCauseFunc // then: waits for results end
+	cfg        Config
+	ln         net.Listener
+	http       http.Server
+	endStreams func()                  // first step of stopping
+	endWaits   context.CancelCauseFunc // second step: requests stop waiting for results
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	started bool
 	closed  bool
-	active  sync.WaitGroup // added to while not closed
+	active  sync.WaitGroup // requests being served; incremented only while !closed
 }
 
-// Serve listens on addr (empty means DefaultAddr) and serves n until ctx ends,
-// then stops gracefully and returns nil. Use Listen to learn the address.
+// Serve listens on addr (empty means [DefaultAddr]) and serves n until ctx ends. It then stops
+// gracefully and returns nil. To learn the bound address, use [Listen].
 func Serve(ctx context.Context, n *distgear.Node, addr string, cfg Config) error {
 	s, err := Listen(n, addr, cfg)
 	if err != nil {
@@ -40,11 +40,12 @@ func Serve(ctx context.Context, n *distgear.Node, addr string, cfg Config) error
 	return s.Serve(ctx)
 }
 
-// Listen binds addr, "host:port" (empty means DefaultAddr, port 0 means any).
-// An address that others than this machine can reach needs a token. Follow it
-// by Server.Serve, or Server.Close to give the address back.
+// Listen binds addr, which has the form "host:port". Empty means [DefaultAddr], and port 0 means
+// any free port. An address other than loopback requires a token.
+//
+// The caller must call [Server.Serve], or [Server.Close] to release the address.
 func Listen(n *distgear.Node, addr string, cfg Config) (*Server, error) {
-	return listen(node{n}, addr, cfg)
+	return listen(nodeBackend{n}, addr, cfg)
 }
 
 func listen(b backend, addr string, cfg Config) (*Server, error) {
@@ -53,10 +54,12 @@ func listen(b backend, addr string, cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
+
 	cfg.Token = strings.TrimSpace(cfg.Token)
 	if cfg.Token == "" && !a.IP.IsLoopback() { // a.IP is nil for all addresses
 		return nil, fmt.Errorf("gateway: refusing to listen on %s without a token: whoever reaches it could raise events; set Config.Token (DISTGEAR_TOKEN of distgear hub), or listen on loopback (%s)", addr, DefaultAddr)
 	}
+
 	ln, err := net.ListenTCP("tcp", a) // a, not addr: the name may resolve to something else by now
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
@@ -66,10 +69,10 @@ func listen(b backend, addr string, cfg Config) (*Server, error) {
 
 func newServer(b backend, ln net.Listener, cfg Config) *Server {
 	quit := make(chan struct{})
-	base, hard := context.WithCancelCause(context.Background())
-	s := &Server{cfg: cfg.withDefaults(), ln: ln, quit: sync.OnceFunc(func() { close(quit) }), hard: hard}
+	base, endWaits := context.WithCancelCause(context.Background())
+	s := &Server{cfg: cfg.withDefaults(), ln: ln, endStreams: sync.OnceFunc(func() { close(quit) }), endWaits: endWaits}
 	s.http = http.Server{
-		Handler:           s.counted(newHandler(b, s.cfg, quit)),
+		Handler:           s.trackRequests(newHandler(b, s.cfg, quit)),
 		ReadHeaderTimeout: s.cfg.Read,
 		IdleTimeout:       s.cfg.Idle,
 		MaxHeaderBytes:    64 << 10,
@@ -79,20 +82,19 @@ func newServer(b backend, ln net.Listener, cfg Config) *Server {
 	return s
 }
 
-// Addr is where the server listens.
+// Addr returns the address on which the server listens.
 func (s *Server) Addr() net.Addr { return s.ln.Addr() }
 
-// URL is where clients of this machine find the server; with an address for
-// all interfaces it names the unspecified one.
+// URL returns the server's base URL for clients on this machine. If the server listens on all
+// interfaces, the host is the unspecified address.
 func (s *Server) URL() string { return "http://" + s.ln.Addr().String() }
 
-// Serve answers requests until ctx ends or Close is called, and returns nil
-// then, or the reason why it could not go on. It may be called once.
+// Serve serves requests until ctx ends or [Server.Close] is called, and then returns nil. It
+// returns an error if the listener fails. Serve may be called only once.
 //
-// When ctx ends it takes no more connections, ends streams, and waits up to
-// Config.Grace for the requests in flight; an event still waited for then is
-// answered as accepted (202) and runs on. Nothing of the server is left when
-// Serve has returned.
+// When ctx ends, the server stops accepting connections, ends all streams, and waits up to
+// Config.Grace for requests in flight. A request that is then still waiting for a result gets
+// 202 Accepted, and its run continues. When Serve returns, the server has released everything.
 func (s *Server) Serve(ctx context.Context) error {
 	s.mu.Lock()
 	again, closed := s.started, s.closed
@@ -104,6 +106,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	if closed {
 		return nil
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- s.http.Serve(s.ln) }()
 	var err error
@@ -115,43 +118,47 @@ func (s *Server) Serve(ctx context.Context) error {
 		_ = s.Close()
 		err = <-served
 	}
+
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
 	return fmt.Errorf("gateway: %w", err)
 }
 
-// drain is the soft part of stopping.
+// drain stops the server gracefully, as described at Serve.
 func (s *Server) drain() {
-	s.quit()
-	soft, cancel := context.WithTimeout(context.Background(), s.cfg.Grace)
-	err := s.http.Shutdown(soft)
+	s.endStreams()
+	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.Grace)
+	err := s.http.Shutdown(ctx)
 	cancel()
 	if err == nil {
 		return
 	}
-	s.hard(errStopping) // who waits for a result is told where to find it
-	soft, cancel = context.WithTimeout(context.Background(), time.Second)
+
+	s.endWaits(errStopping) // waiting requests respond with 202 and a location
+	ctx, cancel = context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = s.http.Shutdown(soft) // what did not end is cut by Close
+	_ = s.http.Shutdown(ctx) // Close cuts the remaining connections
 }
 
-// Close stops at once: connections are cut, runs go on. It returns when no
-// request is served any more, and may be called at any time, also again.
+// Close stops the server immediately and closes its connections; runs continue. It returns when
+// all request handlers have returned. Close may be called at any time, and more than once.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.quit()
-	s.hard(errStopping)
+
+	s.endStreams()
+	s.endWaits(errStopping)
 	_ = s.http.Close()
-	_ = s.ln.Close() // of which http knows nothing before Serve
+	_ = s.ln.Close() // s.http does not know the listener before Serve
+
 	s.active.Wait()
 	return nil
 }
 
-// counted is next, and counts the requests it serves.
-func (s *Server) counted(next http.Handler) http.Handler {
+// trackRequests wraps next so that Close can wait for the requests being served.
+func (s *Server) trackRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		if s.closed {
@@ -160,6 +167,7 @@ func (s *Server) counted(next http.Handler) http.Handler {
 		}
 		s.active.Add(1)
 		s.mu.Unlock()
+
 		defer s.active.Done()
 		next.ServeHTTP(w, r)
 	})

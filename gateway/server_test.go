@@ -112,7 +112,7 @@ func TestServer_Stop(t *testing.T) {
 		f := newFuture("run-1")
 		raised := make(chan struct{}, 2) // one for each raise
 		b := &fake{
-			onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) { raised <- struct{}{}; return f, nil },
+			onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) { raised <- struct{}{}; return f, nil },
 			onWatch: func(ctx context.Context, _ record.RunID) iter.Seq2[record.Run, error] {
 				return func(yield func(record.Run, error) bool) {
 					if yield(run1, nil) {
@@ -171,7 +171,7 @@ func TestServer_Stop(t *testing.T) {
 // TestServer_CloseAnyTime: before Serve, during it, twice, at once.
 func TestServer_CloseAnyTime(t *testing.T) {
 	for _, started := range []bool{false, true} {
-		s, err := listen(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) { return newFuture("run-1"), nil }}, "127.0.0.1:0", Config{})
+		s, err := listen(&fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) { return newFuture("run-1"), nil }}, "127.0.0.1:0", Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -251,7 +251,7 @@ func TestServer_SlowClient(t *testing.T) {
 // TestServer_LongWait: a raise may take longer than any timeout of a connection,
 // and the connection is good for more afterwards.
 func TestServer_LongWait(t *testing.T) {
-	url, _ := running(t, &fake{onRaise: func(_ string, in json.RawMessage, _ raiseOptions) (pending, error) {
+	url, _ := running(t, &fake{onRaise: func(_ string, in json.RawMessage, _ raiseOptions) (pendingRun, error) {
 		f := newFuture("run-1")
 		time.AfterFunc(500*time.Millisecond, func() { f.resolve(string(in), nil) })
 		return f, nil
@@ -268,7 +268,7 @@ func TestServer_TenThousand(t *testing.T) {
 	n := testlength.Of(2_000, 10_000)
 	var in sync.WaitGroup // until all are in flight
 	in.Add(n)
-	b := &fake{onRaise: func(_ string, v json.RawMessage, _ raiseOptions) (pending, error) {
+	b := &fake{onRaise: func(_ string, v json.RawMessage, _ raiseOptions) (pendingRun, error) {
 		f := newFuture("run-" + record.RunID(v))
 		in.Done()
 		go func() {

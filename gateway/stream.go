@@ -1,15 +1,18 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"iter"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/record"
 )
 
@@ -18,28 +21,30 @@ const (
 	jsonType    = "application/json"
 )
 
-// wantsStream reports whether the client prefers server-sent events to a JSON document. It must name them: a stream has
-// no end, so it is not for who accepts anything. Of two that it likes equally it gets the stream, which it need not have named.
+// wantsStream reports whether the client prefers server-sent events to a JSON document. Accept
+// must name them explicitly: a client that accepts */* does not expect an endless response. If
+// both have the same quality the stream wins, since the client chose to name it.
 func wantsStream(r *http.Request) bool {
 	if r.Method != http.MethodGet { // HEAD asks about the document, which has a length
 		return false
 	}
-	stream, named := quality(r.Header, eventStream)
-	document, _ := quality(r.Header, jsonType)
+
+	stream, named := acceptQuality(r.Header, eventStream)
+	document, _ := acceptQuality(r.Header, jsonType)
 	return named && stream > 0 && stream >= document
 }
 
-// refusesStream reports whether the client says that it takes no server-sent events, on a path that has nothing else.
+// refusesStream reports whether Accept explicitly excludes server-sent events.
 func refusesStream(r *http.Request) bool {
-	q, named := quality(r.Header, eventStream)
+	q, named := acceptQuality(r.Header, eventStream)
 	return named && q == 0
 }
 
-// quality returns how much the client likes a media type (RFC 9110, 12.5.1), from 0 (not at all) to 1, and whether Accept
-// names the type itself rather than a range that it is in.
-func quality(head http.Header, kind string) (q float64, named bool) {
+// acceptQuality returns the quality that Accept gives to a media type (RFC 9110, 12.5.1), from
+// 0 (not acceptable) to 1, and reports whether Accept names the type itself rather than a range.
+func acceptQuality(head http.Header, kind string) (q float64, named bool) {
 	family, _, _ := strings.Cut(kind, "/")
-	best := 0 // how exactly the range that counts describes the type: the most exact one does
+	best := 0 // specificity of the best match so far; the most specific range wins
 	for _, accept := range head.Values("Accept") {
 		for element := range strings.SplitSeq(accept, ",") {
 			media, params, _ := strings.Cut(element, ";")
@@ -52,10 +57,11 @@ func quality(head http.Header, kind string) (q float64, named bool) {
 			case "*/*":
 				exact = 1
 			}
+
 			if exact == 0 || exact < best {
 				continue
 			}
-			if of := weight(params); exact > best || of > q {
+			if of := parseQValue(params); exact > best || of > q {
 				q = of
 			}
 			best = exact
@@ -64,8 +70,8 @@ func quality(head http.Header, kind string) (q float64, named bool) {
 	return q, best == 3
 }
 
-// weight returns the q among the parameters of a media range; 1 if there is none that can be read.
-func weight(params string) float64 {
+// parseQValue returns the q parameter of a media range, or 1 if it is missing or invalid.
+func parseQValue(params string) float64 {
 	for param := range strings.SplitSeq(params, ";") {
 		name, value, _ := strings.Cut(param, "=")
 		if strings.EqualFold(strings.TrimSpace(name), "q") {
@@ -77,89 +83,51 @@ func weight(params string) float64 {
 	return 1
 }
 
-// streamOnly refuses a request for a stream by a client that takes none.
-func (h *handler) streamOnly(w http.ResponseWriter, r *http.Request) (refused bool) {
+// requireStream guards a route that serves only a stream. If the client excludes streams, it
+// responds with 406 and returns true.
+func (h *handler) requireStream(w http.ResponseWriter, r *http.Request) (refused bool) {
 	if !refusesStream(r) {
 		return false
 	}
-	h.problem(w, r, refusal(http.StatusNotAcceptable, "not-acceptable", "there are only server-sent events here, and Accept refuses "+eventStream))
+	h.writeProblem(w, r, refusal(http.StatusNotAcceptable, "not-acceptable", "there are only server-sent events here, and Accept refuses "+eventStream))
 	return true
 }
 
-// ended is the id of a stream's last event: a client that saw it and comes back,
-// as browsers do, is told by 204 that there is no more.
-const ended = "end"
+// endEventID is the ID of a stream's last event. A client that reconnects with it, as browsers
+// do, gets 204 and stops reconnecting.
+const endEventID = "end"
 
-// watchRun serves GET /v1/runs/{id}/events.
-func (h *handler) watchRun(w http.ResponseWriter, r *http.Request) {
-	if h.streamOnly(w, r) {
-		return
-	}
-	if _, p := query(r); p != nil {
-		h.problem(w, r, p)
-		return
-	}
-	id := record.RunID(r.PathValue("id"))
-	last := r.Header.Get("Last-Event-ID")
-	if last == ended {
-		w.WriteHeader(http.StatusNoContent)
-		return
-	}
-	seen, err := strconv.ParseUint(last, 10, 64)
-	resumed := err == nil
-	s := stream{h: h, w: w, r: r, run: id}
-	var state record.RunState
-	pump(&s, h.watch, func(rec record.Run) {
-		state = rec.State
-		if !resumed || rec.Version > seen {
-			s.event("run", strconv.FormatUint(rec.Version, 10), rec)
-		} else {
-			s.open() // what there is was seen: nothing to say yet, but the stream stands
-		}
-	})
-	if s.whole() {
-		s.event("end", ended, struct {
-			ID    record.RunID    `json:"id"`
-			State record.RunState `json:"state"`
-		}{id, state})
-	}
-}
-
-// watchMembers is GET /v1/members as a stream.
-func (h *handler) watchMembers(w http.ResponseWriter, r *http.Request) {
-	s := stream{h: h, w: w, r: r}
-	watch := func(ctx context.Context, _ record.RunID) iter.Seq2[cluster.Member, error] {
-		return h.b.watchMembers(ctx)
-	}
-	pump(&s, watch, func(m cluster.Member) { s.event("member", "", m) })
-}
-
-// stream writes server-sent events. One goroutine uses it.
+// stream writes server-sent events. Only the request's goroutine uses it.
+//
+// The header is not written until the first event or heartbeat, so that an early error can
+// still be sent as a problem document with its own status.
 type stream struct {
-	h      *handler
-	w      http.ResponseWriter
-	r      *http.Request
-	run    record.RunID         // what is watched, if it is a run
-	says   func(error) *problem // nil: as of a run
-	opened bool                 // the status is written: problems become events
-	cut    bool                 // ended before what it tells of did
+	h         *handler
+	w         http.ResponseWriter
+	r         *http.Request
+	run       record.RunID         // the watched run, if any
+	toProblem func(error) *problem // nil means problemOfRun
+	opened    bool                 // the header is written: problems are now sent as events
+	aborted   bool                 // the stream ended before the watch did
 }
 
-// pump has each called with what watch yields, and keeps the stream alive
-// between. It returns when watch ended, failed, the client went away or the
-// gateway stops, and the goroutine it started is gone then.
+// pump calls each for every value that watch yields, and sends heartbeats in between. It returns
+// when the watch ends or fails, the client disconnects, or the gateway stops. The watch runs on
+// its own goroutine, which pump waits for.
 func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[T, error], each func(T)) {
 	type item struct {
 		v   T
 		err error
 	}
+
 	ctx, cancel := context.WithCancel(s.r.Context())
-	items := make(chan item) // unbuffered: a slow client slows the watch, which tells changes together
+	items := make(chan item) // unbuffered: a slow client slows the watch, which then merges changes
 	defer func() {
 		cancel()
-		for range items { // until the goroutine has closed it
+		for range items { // wait for the goroutine
 		}
 	}()
+
 	go func() {
 		defer close(items)
 		for v, err := range watch(ctx, s.run) {
@@ -173,13 +141,14 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 			}
 		}
 	}()
+
 	beat := time.NewTicker(s.h.cfg.Heartbeat)
 	defer beat.Stop()
 	for {
 		select {
 		case it, ok := <-items:
 			if !ok {
-				s.cut = s.cut || ctx.Err() != nil
+				s.aborted = s.aborted || ctx.Err() != nil
 				return
 			}
 			if it.err != nil {
@@ -193,47 +162,51 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 		case <-s.h.quit:
 			s.stop()
 		}
-		if s.cut {
+		if s.aborted {
 			return
 		}
 	}
 }
 
-// stop ends the stream since the gateway stops, and says so: in an event for programs, and in a comment for people.
+// stop ends the stream because the gateway is stopping. It announces that in an event for
+// programs and in a comment for people.
 func (s *stream) stop() {
-	s.event("stopping", "", struct {
+	s.sendEvent("stopping", "", struct {
 		Detail string `json:"detail"`
 	}{"the gateway is stopping; what was watched goes on"})
 	s.send(": the gateway is stopping\n\n")
-	s.cut = true
+	s.aborted = true
 }
 
-// whole says that what was watched ended by itself and the client was told all.
-func (s *stream) whole() bool { return !s.cut }
+// completed reports whether the watch ended by itself and all its values were sent.
+func (s *stream) completed() bool { return !s.aborted }
 
-// open writes status and header once. That is the whole answer to HEAD.
+// open writes the status and header, unless it has already. For HEAD, that ends the stream.
 func (s *stream) open() {
 	if s.opened {
 		return
 	}
 	s.opened = true
+
 	head := s.w.Header()
 	head.Set("Content-Type", eventStream)
 	head.Set("X-Accel-Buffering", "no") // nginx would keep events until its buffer is full
 	s.w.WriteHeader(http.StatusOK)
+
 	if s.r.Method == http.MethodHead {
-		s.cut = true
+		s.aborted = true
 		return
 	}
 	s.send("")
 }
 
-// event sends one event; an empty id leaves the client's as it is.
-func (s *stream) event(name, id string, v any) {
+// sendEvent sends one event. An empty id leaves the client's last event ID unchanged.
+func (s *stream) sendEvent(name, id string, v any) {
 	data, err := json.Marshal(v)
 	if err != nil {
 		panic(err)
 	}
+
 	var b strings.Builder
 	if id != "" {
 		b.WriteString("id: " + id + "\n")
@@ -241,42 +214,94 @@ func (s *stream) event(name, id string, v any) {
 	b.WriteString("event: " + name + "\ndata: ")
 	b.Write(data) // one line: JSON has its newlines escaped
 	b.WriteString("\n\n")
+
 	s.open()
 	s.send(b.String())
 }
 
+// send writes and flushes text within Config.Write. A failure aborts the stream.
 func (s *stream) send(text string) {
 	if s.r.Method == http.MethodHead {
 		return
 	}
+
 	rc := http.NewResponseController(s.w)
 	_ = rc.SetWriteDeadline(time.Now().Add(s.h.cfg.Write))
 	_, err := s.w.Write([]byte(text))
 	if err == nil {
 		err = rc.Flush()
 	}
-	if err != nil { // the client is gone, or too slow to be waited for
-		s.cut = true
+	if err != nil { // the client has disconnected or is too slow
+		s.aborted = true
 	}
 	_ = rc.SetWriteDeadline(time.Time{})
 }
 
-// fail ends the stream for err: a problem document, as long as there can be one.
+// fail reports err and ends the stream. It sends a problem document if the header is not yet
+// written, and an "error" event otherwise.
 func (s *stream) fail(err error) {
-	defer func() { s.cut = true }()
+	defer func() { s.aborted = true }()
 	if s.r.Context().Err() != nil {
 		return
 	}
+
 	var p *problem
-	if s.says != nil {
-		p = s.says(err)
+	if s.toProblem != nil {
+		p = s.toProblem(err)
 	} else {
 		p = problemOfRun(err, s.run)
 	}
+
 	if !s.opened {
-		s.h.problem(s.w, s.r, p)
+		s.h.writeProblem(s.w, s.r, p)
 		return
 	}
 	p.Type, p.Title = typeBase+p.slug, titles[p.slug]
-	s.event("error", "", p)
+	s.sendEvent("error", "", p)
+}
+
+// pollInterval is how often poll repeats its query.
+const pollInterval = time.Second
+
+// poll streams the result of fetch as events with the given name: once immediately, and again
+// whenever the result changes.
+func (h *handler) poll(w http.ResponseWriter, r *http.Request, name string, toProblem func(error) *problem, fetch func(context.Context) (any, error)) {
+	s := stream{h: h, w: w, r: r, toProblem: toProblem}
+	watch := func(ctx context.Context, _ record.RunID) iter.Seq2[json.RawMessage, error] {
+		return func(yield func(json.RawMessage, error) bool) {
+			tick := time.NewTicker(pollInterval)
+			defer tick.Stop()
+
+			var last []byte
+			for {
+				v, err := fetch(ctx)
+				switch {
+				case err == nil:
+					current, err := json.Marshal(v)
+					if err != nil {
+						panic(fmt.Errorf("encode %T: %w", v, err))
+					}
+					if !bytes.Equal(current, last) && !yield(current, nil) {
+						return
+					}
+					last = current
+				case last != nil && errors.Is(err, distgear.ErrNoNode): // the hub is unreachable: the last result stands
+				default:
+					yield(nil, err)
+					return
+				}
+
+				select {
+				case <-tick.C:
+				case <-ctx.Done():
+					return
+				case <-h.backend.done():
+					yield(nil, distgear.ErrLeft)
+					return
+				}
+			}
+		}
+	}
+
+	pump(&s, watch, func(v json.RawMessage) { s.sendEvent(name, "", v) })
 }

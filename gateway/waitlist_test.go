@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -13,7 +16,7 @@ import (
 
 // accepts is a backend that accepts every event for f.
 func accepts(f *future) *fake {
-	return &fake{onRaise: func(string, json.RawMessage, raiseOptions) (pending, error) { return f, nil }}
+	return &fake{onRaise: func(string, json.RawMessage, raiseOptions) (pendingRun, error) { return f, nil }}
 }
 
 // TestAccepted: a run that was answered with 202 can be asked for at once, also
@@ -34,7 +37,7 @@ func TestAccepted(t *testing.T) {
 		if m := do(t, h, "GET", "/v1/runs/run-1", "").json(t); m["state"] != "waiting" || m["event"] != "deploy" || m["version"] != 0.0 {
 			t.Error(m)
 		}
-		h.b.(*fake).onRun = func(string, record.RunID, ...string) error { return distgear.ErrNoRun }
+		h.backend.(*fake).onRun = func(string, record.RunID, ...string) error { return distgear.ErrNoRun }
 		do(t, h, "POST", "/v1/runs/run-1/cancel", "").problem(t, 409, "conflict", "never ran")
 		do(t, h, "POST", "/v1/runs/run-2/cancel", "").problem(t, 404, "unknown-run", "never ran")
 		f.resolve("7", c.err)
@@ -95,5 +98,54 @@ func TestAccepted_Stream(t *testing.T) {
 				t.Errorf("%s: %s, want %s", name, got, c.want)
 			}
 		})
+	}
+}
+
+// future is a Pending that a test resolves.
+type waitlistFuture struct {
+	id   record.RunID
+	over chan struct{}
+	out  json.RawMessage
+	err  error
+}
+
+func waitlistNewFuture(id record.RunID) *waitlistFuture {
+	return &waitlistFuture{id: id, over: make(chan struct{})}
+}
+
+func (f *waitlistFuture) resolve(out string, err error) *waitlistFuture {
+	f.out, f.err = json.RawMessage(out), err
+	close(f.over)
+	return f
+}
+
+func (f *waitlistFuture) ID() record.RunID                              { return f.id }
+func (f *waitlistFuture) Done() <-chan struct{}                         { return f.over }
+func (f *waitlistFuture) Wait(context.Context) (json.RawMessage, error) { return f.out, f.err }
+
+// TestList_Bounded: what is over is forgotten, but for the latest failures.
+func TestList_Bounded(t *testing.T) {
+	var l waitList
+	open := waitlistNewFuture("open")
+	l.add(open, "e")
+	l.add(waitlistNewFuture("open").resolve("", errors.New("raised again")), "e")
+	for i := range 10_000 {
+		l.add(waitlistNewFuture(record.RunID(fmt.Sprint("ok-", i))).resolve("1", nil), "e")
+	}
+	if len(l.byID) > 64 || len(l.order) != len(l.byID) {
+		t.Errorf("%d and %d entries", len(l.byID), len(l.order))
+	}
+	for i := range 10_000 {
+		l.add(waitlistNewFuture(record.RunID(fmt.Sprint("failed-", i))).resolve("", errors.New("no")), "e")
+	}
+	if len(l.byID) > 2*maxFailed+64 || len(l.order) != len(l.byID) {
+		t.Errorf("%d and %d entries", len(l.byID), len(l.order))
+	}
+	again := waitlistNewFuture("failed-9999")
+	if l.add(again, "e"); l.get("failed-9999").future != again {
+		t.Error("what is over hides what was raised again under its id")
+	}
+	if l.get("open") == nil || l.get("open").future != open || l.get("failed-9999") == nil || l.get("failed-9000") == nil || l.get("failed-0") != nil || l.get("ok-0") != nil {
+		t.Error("the wrong ones are kept")
 	}
 }

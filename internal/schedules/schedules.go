@@ -1,12 +1,12 @@
-// Package schedules is the schedules of durable events and of executors, as operators
-// see both: in one list, with the same verbs.
+// Package schedules gives operators one view of the schedules of durable events and those of
+// executors: one list, and the same operations.
 //
-//	for s, err := range scheduled.List(ctx, n, "render/") { … }
-//	_, err := scheduled.Do(ctx, n, scheduled.Pause, scheduled.Name{Executor: "render", Schedule: "nightly"})
+//	for s, err := range schedules.List(ctx, n, "render/") { … }
+//	_, err := schedules.Do(ctx, n, schedules.Pause, schedules.Name{Executor: "render", Schedule: "nightly"})
 //
 // # Failures
 //
-// They are those of packages schedule and executor.
+// The functions return the errors of packages schedule and executor.
 package schedules
 
 import (
@@ -22,9 +22,9 @@ import (
 	"github.com/distgear/distgear/schedule"
 )
 
-// Name names a schedule.
+// Name identifies a schedule.
 type Name struct {
-	Executor string // empty: it is one of events
+	Executor string // empty for a schedule of events
 	Schedule string
 }
 
@@ -36,33 +36,33 @@ func (n Name) String() string {
 	return n.Schedule
 }
 
-// Info is a schedule as it stands.
+// Info describes the current state of a schedule.
 type Info struct {
-	Executor string          `json:"executor,omitempty"` // whose; empty: of events
+	Executor string          `json:"executor,omitempty"` // empty for a schedule of events
 	Name     string          `json:"name"`
 	When     string          `json:"when"`
-	Event    string          `json:"event,omitempty"` // or an action
+	Event    string          `json:"event,omitempty"` // either Event or Action is set
 	Action   string          `json:"action,omitempty"`
 	Missed   schedule.Missed `json:"missed,omitempty"`
 	Paused   bool            `json:"paused,omitempty"`
 	Next     time.Time       `json:"next,omitzero"`
 	Last     time.Time       `json:"last,omitzero"`
-	Input    json.RawMessage `json:"input,omitempty"` // not in a list
+	Input    json.RawMessage `json:"input,omitempty"` // set by Find, not by List
 }
 
-// Full is the name of a schedule.
+// FullName returns the name of the schedule together with its executor.
 func (s *Info) FullName() Name { return Name{s.Executor, s.Name} }
 
-func ofEvents(s schedule.Info) Info {
+func eventScheduleInfo(s schedule.Info) Info {
 	return Info{"", s.Name, s.When, s.Event, "", s.Missed, s.Paused, s.Next, s.Last, s.Input}
 }
 
-func ofTasks(s executor.ScheduleInfo) Info {
+func taskScheduleInfo(s executor.ScheduleInfo) Info {
 	return Info{s.Executor, string(s.Name), s.When, "", s.Action, schedule.Missed(s.Missed), s.Paused, s.Next, s.Last, s.Input}
 }
 
-// List yields those of events, and then those of executors, whose names begin with
-// prefix, each by name.
+// List yields the schedules whose names begin with prefix: first those of events, then those of
+// executors, each group sorted by name.
 func List(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		all, err := schedule.List(ctx, n)
@@ -71,32 +71,34 @@ func List(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Info, 
 			return
 		}
 		for _, s := range all {
-			if strings.HasPrefix(s.Name, prefix) && !yield(ofEvents(s), nil) {
+			if strings.HasPrefix(s.Name, prefix) && !yield(eventScheduleInfo(s), nil) {
 				return
 			}
 		}
+
 		for s, err := range executor.Operate(n).Schedules(ctx, prefix) {
-			if !yield(ofTasks(s), err) {
+			if !yield(taskScheduleInfo(s), err) {
 				return
 			}
 		}
 	}
 }
 
-// Find tells of one schedule.
+// Find returns the schedule with the given name.
 func Find(ctx context.Context, n *distgear.Node, name Name) (Info, error) {
 	if name.Executor == "" {
 		s, err := schedule.Find(ctx, n, name.Schedule)
-		return ofEvents(s), err
+		return eventScheduleInfo(s), err
 	}
+
 	s, err := executor.Operate(n).Schedule(ctx, name.Executor, executor.ScheduleID(name.Schedule))
-	return ofTasks(s), err
+	return taskScheduleInfo(s), err
 }
 
-// Verb is what can be done with a schedule.
+// Verb is an operation on a schedule.
 type Verb string
 
-// The verbs.
+// The operations that Do accepts.
 const (
 	Pause  Verb = "pause"
 	Resume Verb = "resume"
@@ -104,11 +106,12 @@ const (
 	Remove Verb = "remove"
 )
 
-// Do does something with a schedule. id is the run or task that was begun, by Run.
+// Do applies verb to a schedule. For Run it returns the ID of the run or task that it started.
 func Do(ctx context.Context, n *distgear.Node, verb Verb, name Name) (id string, err error) {
 	if name.Executor != "" {
-		return doTasks(ctx, executor.Operate(n), verb, name.Executor, executor.ScheduleID(name.Schedule))
+		return doInExecutor(ctx, executor.Operate(n), verb, name.Executor, executor.ScheduleID(name.Schedule))
 	}
+
 	switch verb {
 	case Pause:
 		return "", schedule.Pause(ctx, n, name.Schedule)
@@ -120,24 +123,25 @@ func Do(ctx context.Context, n *distgear.Node, verb Verb, name Name) (id string,
 	case Remove:
 		return "", schedule.Remove(ctx, n, name.Schedule)
 	}
-	return "", unknown(verb)
+	return "", unknownVerbError(verb)
 }
 
-func doTasks(ctx context.Context, o executor.Ops, verb Verb, of string, name executor.ScheduleID) (id string, err error) {
+// doInExecutor is Do for a schedule of an executor.
+func doInExecutor(ctx context.Context, o executor.Ops, verb Verb, executorName string, name executor.ScheduleID) (id string, err error) {
 	switch verb {
 	case Pause:
-		return "", o.PauseSchedule(ctx, of, name)
+		return "", o.PauseSchedule(ctx, executorName, name)
 	case Resume:
-		return "", o.ResumeSchedule(ctx, of, name)
+		return "", o.ResumeSchedule(ctx, executorName, name)
 	case Run:
-		task, err := o.RunSchedule(ctx, of, name)
+		task, err := o.RunSchedule(ctx, executorName, name)
 		return string(task), err
 	case Remove:
-		return "", o.Unschedule(ctx, of, name)
+		return "", o.Unschedule(ctx, executorName, name)
 	}
-	return "", unknown(verb)
+	return "", unknownVerbError(verb)
 }
 
-func unknown(verb Verb) error {
+func unknownVerbError(verb Verb) error {
 	return fmt.Errorf("%w: nothing is done to schedules that is called %q", distgear.ErrInvalid, verb)
 }

@@ -22,7 +22,7 @@ func TestNews(t *testing.T) {
 		{[]record.Entry{{What: record.Accepted}, sent, ok, signal, signal, signal}, []record.Entry{signal}},
 		{[]record.Entry{{At: at(7), What: record.Accepted}, {At: at(9), What: record.Sent, Step: "a", Attempt: 1}, ok, {What: record.Finished}}, []record.Entry{{What: record.Finished}}},
 	} {
-		got, _ := json.Marshal(tail.News(c.es))
+		got, _ := json.Marshal(tail.newEntries(c.es))
 		if want, _ := json.Marshal(c.news); string(got) != string(want) {
 			t.Errorf("%d: %s, want %s", i, got, want)
 		}
