@@ -22,74 +22,95 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
+// The defaults of Action.Timeout and Action.Queue.
 const (
 	defaultTimeout = 30 * time.Second
 	defaultQueue   = 10 * time.Second
 )
 
-// Action is a named function that nodes offer, and its inverse. The same value
-// is the handler where it runs and the handle where it is called. Fields must
-// not change once it is in use; the value must not be copied then.
+// An Action is a named function that nodes offer, together with its inverse. The same value is the
+// handler on the nodes that run it and the typed handle on the nodes that call it.
+//
+// An Action must not be modified or copied after first use.
 type Action[In, Out any] struct {
-	Name string // its kind
-	// Do does it. Its context ends at Timeout, or when it is cancelled.
-	Do func(context.Context, In) (Out, error)
-	// Undo undoes what Do did, or may have done: it must accept that there is
-	// nothing to undo, and to be called again. Nil means nothing to compensate.
-	Undo func(context.Context, Did[In, Out]) error
-	// Idempotent: doing it twice is doing it once. What its node does not finish, because
-	// it restarts, dies or loses its session, is done again, there or on another node,
-	// without counting for Retries: an action that upgrades its own node and restarts it
-	// needs only this. It is so for calls, steps and tasks; with the third node that is lost
-	// the outcome is unknown, for the action may be what ends them. Without Idempotent an
-	// unknown outcome is never tried again, and a dirty failure neither.
-	Idempotent bool
-	Timeout    time.Duration // per attempt, once started, in ms (rounded up) on another node; zero means 30s, and 49 days are the most
-	Queue      time.Duration // an attempt that has not started by then never will; zero means 10s
-	Retries    int           // further attempts after a failure; zero means none
+	// Name is the kind by which commands address the action. See [Handler.Kind].
+	Name string
 
-	coding codec.Pair[In, Out]
+	// Do performs the action. Its context ends after Timeout, or when the command is cancelled.
+	Do func(context.Context, In) (Out, error)
+
+	// Undo reverses what Do did, or may have done. It must tolerate that there is nothing to undo,
+	// and that it is called more than once. Nil means that the action needs no compensation.
+	Undo func(context.Context, Did[In, Out]) error
+
+	// Idempotent declares that running Do twice has the same effect as running it once.
+	//
+	// If a node does not finish an idempotent call, step or task because it restarts, dies or loses
+	// its session, the action runs again, there or on another node. That does not count against
+	// Retries, so an action that upgrades and restarts its own node needs only this field. After
+	// the third lost node the outcome is [Unknown], since the action may be what kills them.
+	//
+	// An action that is not idempotent is never retried after [Unknown] or [FailedDirty].
+	Idempotent bool
+
+	// Timeout limits each attempt, from its start. On another node it is rounded up to whole
+	// milliseconds. Zero means 30s; the maximum is 49 days.
+	Timeout time.Duration
+
+	// Queue limits how long an attempt may wait to start; after that it never will. Zero means 10s.
+	Queue time.Duration
+
+	// Retries is the number of further attempts after a failure. Zero means none.
+	Retries int
+
+	codecs codec.Pair[In, Out]
 }
 
-// Did is what an Undo is told.
+// Did describes to [Action.Undo] the step that it is to reverse.
 type Did[In, Out any] struct {
-	In      In
-	Out     Out              // the zero value unless Outcome is OK
+	In      In               // the input of Do
+	Out     Out              // the result of Do; the zero value unless Outcome is OK
 	Outcome Outcome          // OK, FailedDirty or Unknown
-	Err     error            // what Do reported; nil when OK
-	Key     string           // of the step; the same that KeyOf told Do, but for its end
+	Err     error            // the error of Do; nil if Outcome is OK
+	Key     string           // KeyOf the Undo: Do's key with another suffix; see StepKeyOf
 	Node    cluster.NodeName // where Do ran
 }
 
-// Kind implements Handler.
+// Kind returns a.Name. It implements [Handler].
 func (a *Action[In, Out]) Kind() string { return a.Name }
 
-func (a *Action[In, Out]) valid() error {
+// validate checks the fields of an action that a node is to handle.
+func (a *Action[In, Out]) validate() error {
 	if a.Do == nil {
 		return errors.New("an action needs Do")
 	}
-	return a.limits()
+	return a.checkLimits()
 }
 
-// unfit returns why inputs or results cannot travel.
-func (a *Action[In, Out]) unfit() error {
-	k := a.coding.Get()
-	return fault.BadTypes(k.In.DecodeFault(), k.Out.EncodeFault())
+// checkTypes returns an error if inputs cannot be decoded or results cannot be encoded.
+func (a *Action[In, Out]) checkTypes() error {
+	codecs := a.codecs.Get()
+	return fault.BadTypes(codecs.In.DecodeFault(), codecs.Out.EncodeFault())
 }
 
-// limits finds what is wrong with the times and the number of attempts.
-func (a *Action[In, Out]) limits() error {
-	if uint64(a.Timeout) <= uint64(span.Most32) && a.Queue >= 0 && a.Retries >= 0 { // nearly always
+// checkLimits returns an error if Timeout, Queue or Retries is out of range.
+func (a *Action[In, Out]) checkLimits() error {
+	if uint64(a.Timeout) <= uint64(span.Most32) && a.Queue >= 0 && a.Retries >= 0 { // fast path
 		return nil
 	}
+
 	var retries error
 	if a.Retries < 0 {
 		retries = fmt.Errorf("its Retries %d are negative", a.Retries)
 	}
-	return errors.Join(span.Fault("its Timeout", a.Timeout, span.Most32), span.Fault("its Queue", a.Queue, math.MaxInt64), retries)
+	return errors.Join(
+		span.Fault("its Timeout", a.Timeout, span.Most32),
+		span.Fault("its Queue", a.Queue, math.MaxInt64),
+		retries,
+	)
 }
 
-// Serve implements Handler.
+// Serve decodes the input of c, calls Do or Undo, and encodes the result. It implements [Handler].
 func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) {
 	if c.raised {
 		err := fmt.Errorf("%w: %q is an action, not an event: call it, or make it a step of an event's plan", ErrNoNode, a.Name)
@@ -98,32 +119,38 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 	if c.Undo {
 		return nil, a.serveUndo(ctx, c)
 	}
-	k := a.coding.Get()
-	in, err := k.In.New(c.Input)
+
+	codecs := a.codecs.Get()
+	in, err := codecs.In.New(c.Input)
 	if err != nil {
 		return nil, fault.Unread[In]("action", a.Name, c.Input, err)
 	}
+
 	out, err := a.Do(ctx, in)
 	if err != nil {
 		return nil, err
 	}
+
 	if c.lender != Handler(a) {
-		b, err := k.Out.Append(nil, out)
+		b, err := codecs.Out.Append(nil, out)
 		return b, fault.BadOutput(a.Name, err)
 	}
-	c.lent = getSending()
-	c.lent.buf, err = k.Out.Append(c.lent.buf[:0], out)
+
+	// The node called Serve directly and releases the result after sending it: use a pooled buffer.
+	c.lent = getSendBuffer()
+	c.lent.buf, err = codecs.Out.Append(c.lent.buf[:0], out)
 	return c.lent.buf, fault.BadOutput(a.Name, err)
 }
 
-// usualPayload is the first space of a payload, in bytes: many need no more.
-const usualPayload = 32
+// initialPayloadCap is the initial capacity of a payload's buffer, in bytes. Many payloads fit.
+const initialPayloadCap = 32
 
 func encodeResult[Out any](kind string, out Out) ([]byte, error) {
-	b, err := codec.Append(make([]byte, 0, usualPayload), out)
+	b, err := codec.Append(make([]byte, 0, initialPayloadCap), out)
 	return b, fault.BadOutput(kind, err)
 }
 
+// serveUndo decodes an undo command into a Did and calls Undo.
 func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 	u, err := wire.ParseUndo(c.Input)
 	if err != nil {
@@ -132,6 +159,7 @@ func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 	if a.Undo == nil {
 		return fmt.Errorf("%w: %s has no undo on this node", ErrInvalid, a.Name)
 	}
+
 	d := Did[In, Out]{Outcome: Outcome(u.Outcome), Key: c.Key, Node: cluster.NodeName(u.Node)}
 	if err := codec.Decode(u.In, &d.In); err != nil {
 		return fmt.Errorf("%w: input of %s: %w", ErrInvalid, a.Name, err)
@@ -143,124 +171,137 @@ func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 	} else if u.Message != "" {
 		d.Err = errors.New(u.Message)
 	}
+
 	return a.Undo(ctx, d)
 }
 
-// Call runs the action at a target and waits. When ctx ends first the command
-// is cancelled and the error wraps ErrUnknown and the cause. Failures that a
-// node reported are a *RemoteError; OutcomeOf tells what is known. Attempts
-// after the first follow Retries and Idempotent. A member that is gone is
-// waited for as in a plan: 5 s, or until ctx ends; then the call never ran.
+// Call runs the action on the target and waits for its result.
 //
-// On the same node, values that nobody could change behind the other's back
-// are handed over as they are; all others, and with Config.EncodeAll these too,
-// are encoded and decoded as on the way to another node.
+// A failure that a node reported is a [*RemoteError]; [OutcomeOf] classifies any error. Failed
+// attempts are retried as Retries and Idempotent allow. If the target is a member that is gone,
+// Call waits for it as a plan does, for 5s or until ctx ends; after that the call never ran. If ctx
+// ends during an attempt, the command is cancelled and the error wraps [ErrUnknown] and the cause
+// of ctx.
+//
+// On the same node, values that share no mutable memory are passed as they are, unless
+// [Config.EncodeAll] is set. All other values are encoded and decoded as between nodes.
 func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (Out, error) {
 	if err := ctx.Err(); err != nil {
 		var none Out
 		return none, fmt.Errorf("%w: %w", ErrInvalid, context.Cause(ctx))
 	}
-	// Frames are small, and what they share is in t: a handler that waits keeps
-	// them.
-	t := try{on: on.to}
-	if err := t.place(n, a.Name); err != nil {
-		return a.again(ctx, n, &t, in, err)
+
+	// The functions below share their state through call. That keeps their stack frames small,
+	// which matters because a waiting handler retains them.
+	call := callState{target: on.to}
+	if err := call.chooseNode(n, a.Name); err != nil {
+		return a.retryCall(ctx, n, &call, in, err)
 	}
-	if t.at.Life == n.id && a.coding.Get().Copies && !n.cfg.EncodeAll {
-		if o := n.offers.Load().m[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() {
-			out, err := a.callHere(ctx, n, o, in)
+
+	// Fast path: this node handles this very Action, and its values need no encoding.
+	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll {
+		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() {
+			out, err := a.callDirect(ctx, n, o, in)
 			if err != nil && a.Retries > 0 {
-				t.r.Over = true
-				return a.again(ctx, n, &t, in, err)
+				call.report.Over = true
+				return a.retryCall(ctx, n, &call, in, err)
 			}
 			return out, err
 		}
 	}
-	if err := a.ask(ctx, n, &t, in, 1); err != nil {
-		return a.again(ctx, n, &t, in, err)
+
+	if err := a.attemptCall(ctx, n, &call, in, 1); err != nil {
+		return a.retryCall(ctx, n, &call, in, err)
 	}
-	return a.decode(t.r.Payload, t.at)
+	return a.decodeResult(call.report.Payload, call.at)
 }
 
-// try is a call that is being made.
-type try struct {
-	on membership.Target
-	at membership.Place // where the attempt is
-	r  wire.Report      // what came of it
+// callState is the state of one Call across its attempts.
+type callState struct {
+	target membership.Target
+	at     membership.Place // the node of the current attempt
+	report wire.Report      // the report of the current attempt
 }
 
-// place says where the next attempt goes.
-func (t *try) place(n *Node, kind string) (err error) {
+// chooseNode sets s.at to the node of the next attempt.
+func (s *callState) chooseNode(n *Node, kind string) (err error) {
 	if n.left.Load() {
 		return ErrLeft
 	}
-	t.at, err = n.where.Find(t.on, kind, "", t.at.Life)
+	s.at, err = n.placement.Find(s.target, kind, "", s.at.Life)
 	return err
 }
 
-// ask makes one attempt. Nil means that it was OK.
-func (a *Action[In, Out]) ask(ctx context.Context, n *Node, t *try, in In, attempt uint32) error {
-	s, err := a.command(n, in, attempt)
+// attemptCall makes one attempt and waits for its report. It returns nil if the outcome is OK.
+func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callState, in In, attempt uint32) error {
+	s, err := a.encodeCommand(n, in, attempt)
 	if err != nil {
 		return err
 	}
-	if t.at.Life == n.id {
-		s.c.Input = append([]byte(nil), s.buf...) // the command may outlive this call
+	if call.at.Life == n.id {
+		s.cmd.Input = append([]byte(nil), s.buf...) // the command may outlive this call
 	}
-	lost := span.Sum(or(a.Queue, defaultQueue), or(a.Timeout, defaultTimeout), wire.LostMargin)
-	if err := n.ask(ctx, &t.at, s, lost, &t.r); err != nil {
+
+	lostAfter := span.Sum(orDefault(a.Queue, defaultQueue), orDefault(a.Timeout, defaultTimeout), wire.LostMargin)
+	if err := n.roundTrip(ctx, &call.at, s, lostAfter, &call.report); err != nil {
 		return err
 	}
-	if t.r.Outcome != wire.OK {
-		return reportError(t.r, t.at.Node, a.Name)
+	if call.report.Outcome != wire.OK {
+		return reportError(call.report, call.at.Node, a.Name)
 	}
 	return nil
 }
 
-// command is the command of an attempt.
-func (a *Action[In, Out]) command(n *Node, in In, attempt uint32) (s *sending, err error) {
-	if err := a.limits(); err != nil {
+// encodeCommand builds the command of an attempt in a pooled buffer.
+func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *sendBuffer, err error) {
+	if err := a.checkLimits(); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
 	}
-	s = getSending()
-	if s.buf, err = a.coding.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
-		n := len(s.buf)
-		s.put()
-		return nil, fault.BadInput(a.Name, n, err)
+
+	s = getSendBuffer()
+	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
+		size := len(s.buf)
+		s.release()
+		return nil, fault.BadInput(a.Name, size, err)
 	}
-	s.c = wire.Command{
-		Kind: a.Name, Attempt: attempt, Run: span.Millis32(or(a.Timeout, defaultTimeout)), Input: s.buf,
-		Start: span.At(n.hubTime(time.Now()).Add(or(a.Queue, defaultQueue))),
+
+	s.cmd = wire.Command{
+		Kind:    a.Name,
+		Attempt: attempt,
+		Input:   s.buf,
+		Run:     span.Millis32(orDefault(a.Timeout, defaultTimeout)),
+		Start:   span.At(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
 	}
 	return s, nil
 }
 
-func (a *Action[In, Out]) decode(b []byte, at membership.Place) (Out, error) {
-	out, err := a.coding.Get().Out.New(b)
+func (a *Action[In, Out]) decodeResult(b []byte, at membership.Place) (Out, error) {
+	out, err := a.codecs.Get().Out.New(b)
 	if err != nil {
 		return out, fault.BadResult(a.Name, at.Node, err)
 	}
 	return out, nil
 }
 
-// again makes further attempts after one that failed with err, as far as the
-// policy goes.
-func (a *Action[In, Out]) again(ctx context.Context, n *Node, t *try, in In, err error) (out Out, _ error) {
+// retryCall makes further attempts after one that failed with err, as far as the retry policy
+// allows.
+func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callState, in In, err error) (out Out, _ error) {
 	policy := plan.Policy{Retries: a.Retries, Idempotent: a.Idempotent}
-	var until time.Time
-	lost := 0
+	var graceEnd time.Time
+	losses := 0
+
 	for attempt := 1; ; attempt++ {
-		if n.waitsFor(ctx, Target{t.on}, a.Name, err, &until) {
-			attempt-- // it never began
-		} else if ctx.Err() == nil && a.Idempotent && t.unfinished(err) && lost+1 < fault.MaxLosses {
-			lost++
-			attempt-- // its node did not finish it
-			until = time.Time{}
+		if n.waitForTarget(ctx, Target{call.target}, a.Name, err, &graceEnd) {
+			attempt-- // the attempt never started
+		} else if ctx.Err() == nil && a.Idempotent && call.interruptedByNode(err) && losses+1 < fault.MaxLosses {
+			losses++
+			attempt-- // a lost node does not count against Retries
+			graceEnd = time.Time{}
 		} else {
 			if ctx.Err() != nil || a.Retries == 0 || n.left.Load() {
 				return out, err
 			}
-			next, wait := policy.Next(t.last(err, attempt), rand.Float64())
+			next, wait := policy.Next(call.lastAttempt(err, attempt), rand.Float64())
 			if next != plan.Again {
 				return out, err
 			}
@@ -270,92 +311,102 @@ func (a *Action[In, Out]) again(ctx context.Context, n *Node, t *try, in In, err
 				return out, err
 			}
 		}
-		t.r = wire.Report{}
-		if err = t.place(n, a.Name); err != nil {
+
+		call.report = wire.Report{}
+		if err = call.chooseNode(n, a.Name); err != nil {
 			continue
 		}
-		if err = a.ask(ctx, n, t, in, uint32(attempt+lost+1)); err == nil {
-			return a.decode(t.r.Payload, t.at)
+		if err = a.attemptCall(ctx, n, call, in, uint32(attempt+losses+1)); err == nil {
+			return a.decodeResult(call.report.Payload, call.at)
 		}
 	}
 }
 
-// unfinished reports whether the attempt ended because its node did: that one died, or
-// stopped it because its session lapsed.
-func (t *try) unfinished(err error) bool {
+// interruptedByNode reports whether the attempt ended because its node died, or because the node
+// cancelled it when its session lapsed.
+func (s *callState) interruptedByNode(err error) bool {
 	if e, ok := errors.AsType[*RemoteError](err); ok {
 		return e.Outcome == FailedDirty && e.trace.Has(fault.Cancelled)
 	}
-	return t.r.Outcome == wire.Unknown && t.r.Over
+	return s.report.Outcome == wire.Unknown && s.report.Over
 }
 
-// last tells the policy about the attempt, which failed.
-func (t *try) last(err error, attempt int) plan.LastAttempt {
-	l := plan.LastAttempt{Outcome: plan.Outcome(OutcomeOf(err)), Movable: t.on.Name == "", Attempt: attempt}
+// lastAttempt describes the failed attempt for the retry policy.
+func (s *callState) lastAttempt(err error, attempt int) plan.LastAttempt {
+	l := plan.LastAttempt{Outcome: plan.Outcome(OutcomeOf(err)), Movable: s.target.Name == "", Attempt: attempt}
 	if e, ok := errors.AsType[*RemoteError](err); ok {
 		l.Permanent, l.After = e.trace.Has(fault.Permanent), e.trace.Wish()
 	} else {
-		l.Permanent = errors.Is(err, ErrInvalid) // found here: an input that cannot be sent stays so
+		l.Permanent = errors.Is(err, ErrInvalid) // a local error: the input can never be sent
 	}
-	l.SameNode = l.Outcome == plan.Unknown && !t.r.Over
+	l.SameNode = l.Outcome == plan.Unknown && !s.report.Over
 	return l
 }
 
-// Send hands a command over and does not ask what became of it: it runs at
-// most once. It blocks while the node is too far behind.
+// Send sends the action to the target and does not wait for an outcome. The action runs at most
+// once; a nil error does not mean that it ran. Send blocks while the target is too far behind.
 func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) error {
-	if err := a.limits(); err != nil {
+	if err := a.checkLimits(); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
 	}
-	t := try{on: on.to}
-	if err := t.place(n, a.Name); err != nil {
+
+	call := callState{target: on.to}
+	if err := call.chooseNode(n, a.Name); err != nil {
 		return err
 	}
-	at, s := t.at, getSending()
-	defer s.put()
+
+	at, s := call.at, getSendBuffer()
+	defer s.release()
 	var err error
-	if s.buf, err = a.coding.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
+	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
 		return fault.BadInput(a.Name, len(s.buf), err)
 	}
-	s.c = wire.Command{Kind: a.Name, Run: span.Millis32(or(a.Timeout, defaultTimeout)), Input: s.buf}
+	s.cmd = wire.Command{Kind: a.Name, Run: span.Millis32(orDefault(a.Timeout, defaultTimeout)), Input: s.buf}
+
 	if at.Life == n.id {
-		s.c.Input = append([]byte(nil), s.buf...)
-		_, err = n.start(at, &s.c, 0, nobody{})
+		s.cmd.Input = append([]byte(nil), s.buf...)
+		_, err = n.startCommand(at, &s.cmd, 0, discardReport{})
 		return err
 	}
-	if err := n.end.Send(ctx, at.Life, &s.c); err != nil {
+
+	if err := n.endpoint.Send(ctx, at.Life, &s.cmd); err != nil {
 		return at.Error(err)
 	}
 	return nil
 }
 
-type nobody struct{}
+// discardReport is a transport.Receiver that ignores the report.
+type discardReport struct{}
 
-// Report implements link.Receiver.
-func (nobody) Report(wire.Report) {}
+// Report implements transport.Receiver.
+func (discardReport) Report(wire.Report) {}
 
-// call is a call to this very node with values as they are.
-type call[In, Out any] struct {
+// directCall is a call to this node whose input and result are not encoded. It is also the context
+// of Do.
+type directCall[In, Out any] struct {
 	runner.Context
-	a    *Action[In, Out]
-	n    *Node
-	o    *offer
-	in   In
-	out  Out
-	rep  wire.Report
-	done chan struct{} // 1: the caller may be gone
+	action *Action[In, Out]
+	node   *Node
+	offer  *offer
+	in     In
+	out    Out
+	report wire.Report
+	done   chan struct{} // capacity 1: the caller may have stopped waiting
 }
 
-func (a *Action[In, Out]) callHere(ctx context.Context, n *Node, o *offer, in In) (Out, error) {
-	done, _ := n.replies.Get().(chan struct{})
+// callDirect runs Do on the node's pool and waits until it returns or ctx ends.
+func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, in In) (Out, error) {
+	done, _ := n.doneChans.Get().(chan struct{})
 	if done == nil {
 		done = make(chan struct{}, 1)
 	}
-	c := &call[In, Out]{a: a, n: n, o: o, in: in, done: done}
-	c.SetDeadline(time.Now().Add(or(a.Timeout, defaultTimeout)))
+
+	c := &directCall[In, Out]{action: a, node: n, offer: o, in: in, done: done}
+	c.SetDeadline(time.Now().Add(orDefault(a.Timeout, defaultTimeout)))
 	n.active.Begin()
 	o.inFlight.Add(1)
 	n.pool.Go(c)
+
 	if ctx.Done() == nil {
 		<-done
 	} else {
@@ -364,57 +415,62 @@ func (a *Action[In, Out]) callHere(ctx context.Context, n *Node, o *offer, in In
 		case <-ctx.Done():
 			c.Cancel(context.Canceled)
 			var none Out
-			return none, gaveUp(ctx, a.Name, n.name)
+			return none, stoppedWaitingError(ctx, a.Name, n.name)
 		}
 	}
-	n.replies.Put(done)
-	if c.rep.Outcome != wire.OK {
-		return c.out, reportError(c.rep, n.name, a.Name)
+
+	n.doneChans.Put(done)
+	if c.report.Outcome != wire.OK {
+		return c.out, reportError(c.report, n.name, a.Name)
 	}
 	return c.out, nil
 }
 
 // Run implements runner.Task.
-func (c *call[In, Out]) Run() {
-	defer c.end()
-	out, err := c.a.Do(c, c.in)
+func (c *directCall[In, Out]) Run() {
+	defer c.finish()
+
+	out, err := c.action.Do(c, c.in)
 	if err != nil {
-		c.rep = fault.Failed(c.Cancelled(), err)
+		c.report = fault.Failed(c.Cancelled(), err)
 		return
 	}
-	c.out, c.rep = out, wire.Report{Outcome: wire.OK, Over: true}
+	c.out, c.report = out, wire.Report{Outcome: wire.OK, Over: true}
 }
 
-// end wakes the caller. It is deferred: Do may have panicked, or ended its goroutine.
-func (c *call[In, Out]) end() {
-	if v := recover(); v != nil || !c.rep.Over { //nolint:revive // end is what is deferred
-		c.rep = fault.Failed(c.Cancelled(), fault.Recovered(v, debug.Stack()))
+// finish wakes the caller. Run defers it, because Do may panic or end its goroutine.
+func (c *directCall[In, Out]) finish() {
+	if v := recover(); v != nil || !c.report.Over { //nolint:revive // finish itself is deferred
+		c.report = fault.Failed(c.Cancelled(), fault.Recovered(v, debug.Stack()))
 	}
-	c.o.inFlight.Add(-1)
-	c.n.active.Done()
+
+	c.offer.inFlight.Add(-1)
+	c.node.active.Done()
 	c.done <- struct{}{}
 }
 
-// sending is a reusable space for a command on its way out.
-type sending struct {
-	c   wire.Command
+// sendBuffer is pooled memory for an outgoing command and its input, or for a result.
+type sendBuffer struct {
+	cmd wire.Command
 	buf []byte
 }
 
-var sendings = sync.Pool{New: func() any { return new(sending) }}
+var sendBufferPool = sync.Pool{New: func() any { return new(sendBuffer) }}
 
-func getSending() *sending { return sendings.Get().(*sending) }
+func getSendBuffer() *sendBuffer { return sendBufferPool.Get().(*sendBuffer) }
 
-func (s *sending) put() {
-	s.c = wire.Command{}
-	if cap(s.buf) <= 64<<10 { // a rare giant is not kept
-		sendings.Put(s)
+// release returns s to the pool.
+func (s *sendBuffer) release() {
+	s.cmd = wire.Command{}
+	if cap(s.buf) <= 64<<10 { // rare large buffers are left to the garbage collector
+		sendBufferPool.Put(s)
 	}
 }
 
-func or(d, zero time.Duration) time.Duration {
+// orDefault returns d, or fallback if d is zero.
+func orDefault(d, fallback time.Duration) time.Duration {
 	if d == 0 {
-		return zero
+		return fallback
 	}
 	return d
 }

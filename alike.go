@@ -19,17 +19,17 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// alike compares encoded inputs by the values that a handler of In would be given: the
-// order of members, blanks and the way in which a number is written make no difference.
-type alike[In any] struct{}
+// inputComparer compares encoded inputs by the values that a handler of In would receive. The order
+// of an object's members, white space and the notation of numbers make no difference.
+type inputComparer[In any] struct{}
 
 // Same reports whether two encoded inputs have the same value.
-func (alike[In]) Same(a, b []byte) bool {
+func (inputComparer[In]) Same(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}
 	switch reflect.TypeFor[In]() {
-	case reflect.TypeFor[json.RawMessage](), reflect.TypeFor[any](): // the type is the handler's to know
+	case reflect.TypeFor[json.RawMessage](), reflect.TypeFor[any](): // only the handler knows the type
 		return sameJSON(a, b)
 	}
 
@@ -41,10 +41,10 @@ func (alike[In]) Same(a, b []byte) bool {
 	return err == nil && reflect.DeepEqual(x, y)
 }
 
-// raisedAlike reports whether the ID of a durable event is that of a run which was
-// raised with the same value as in, written in another way. The hub compares bytes: it
-// does not know what an event makes of them.
-func raisedAlike[In any](ctx context.Context, n *Node, kind string, id record.RunID, in []byte) bool {
+// raisedWithSameInput reports whether the durable run id was raised with the same value as in,
+// though in a different encoding. The hub compares only bytes, since it does not know the event's
+// type.
+func raisedWithSameInput[In any](ctx context.Context, n *Node, kind string, id record.RunID, in []byte) bool {
 	rec, err := n.FindRun(ctx, id)
 	if err != nil || rec.Event != kind {
 		return false
@@ -53,20 +53,21 @@ func raisedAlike[In any](ctx context.Context, n *Node, kind string, id record.Ru
 	if err != nil {
 		return false
 	}
+
+	// Prefer the handler's type, here or on another node, to the raiser's.
 	if same, err := n.sameInput(kind, was, in); err == nil {
 		return same
 	}
 	if same, err := n.askSameInput(ctx, kind, was, in); err == nil {
 		return same
 	}
-	return alike[In]{}.Same(was, in)
+	return inputComparer[In]{}.Same(was, in)
 }
 
-// sameInput reports whether an event that this node handles would be given the same value for
-// two inputs. ErrNoNode: it does not handle the event, or the event cannot be seen for what is
-// around it.
+// sameInput reports whether this node's handler of an event would receive the same value for two
+// inputs. It returns ErrNoNode if the node does not handle the event, or a wrapper hides the Event.
 func (n *Node) sameInput(kind string, a, b []byte) (bool, error) {
-	if o := n.offers.Load().m[kind]; o != nil && o.plain != nil {
+	if o := n.offers.Load().byKind[kind]; o != nil && o.plain != nil {
 		if e, ok := o.plain.(interface{ sameInput(a, b []byte) bool }); ok {
 			return e.sameInput(a, b), nil
 		}
@@ -74,47 +75,52 @@ func (n *Node) sameInput(kind string, a, b []byte) (bool, error) {
 	return false, fmt.Errorf("%w: here nobody can compare inputs of %q", ErrNoNode, kind)
 }
 
-// kindAlike asks a node whether two inputs of an event are the same there. Nodes that do not know it
-// say that they do not handle it.
-const kindAlike = "_alike"
+// kindSameInput asks a node whether two inputs of an event have the same value. Nodes of earlier
+// versions reply that they do not handle the kind.
+const kindSameInput = "_alike"
 
-// inputs are what kindAlike asks about.
-type inputs struct {
+// sameInputRequest is the request of kindSameInput, sent as JSON.
+type sameInputRequest struct {
 	Event string
 	A, B  []byte
 }
 
-// askSameInput is sameInput at another node that handles the event: only that one knows its type.
+// askSameInput calls sameInput on a node that handles the event, and so knows its type.
 func (n *Node) askSameInput(ctx context.Context, kind string, a, b []byte) (same bool, _ error) {
-	at, err := n.where.Find(membership.Target{}, kind, "", 0)
+	at, err := n.placement.Find(membership.Target{}, kind, "", 0)
 	if err != nil {
 		return false, err
 	}
-	q, err := json.Marshal(inputs{kind, a, b})
+	q, err := json.Marshal(sameInputRequest{kind, a, b})
 	if err != nil || len(q) > MaxPayload {
 		return false, errors.Join(ErrInvalid, err)
 	}
-	r, err := n.request(ctx, at, kindAlike, q, hubPatience)
+
+	r, err := n.request(ctx, at, kindSameInput, q, hubTimeout)
 	if err == nil && r.Outcome != wire.OK {
 		err = reportError(r, at.Node, kind)
 	}
 	if err != nil {
 		return false, err
 	}
-	return same, json.Unmarshal(r.Payload, &same)
+
+	err = json.Unmarshal(r.Payload, &same)
+	return same, err
 }
 
-// serveAlike answers kindAlike. The user's type may panic when it is decoded.
-func (n *Node) serveAlike(_ context.Context, _ cluster.NodeName, w *wire.Command) (out []byte, err error) {
+// serveSameInput serves kindSameInput. It recovers because decoding the user's type may panic.
+func (n *Node) serveSameInput(_ context.Context, _ cluster.NodeName, w *wire.Command) (out []byte, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			out, err = nil, fault.Recovered(v, debug.Stack())
 		}
 	}()
-	var q inputs
+
+	var q sameInputRequest
 	if err := json.Unmarshal(w.Input, &q); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+
 	same, err := n.sameInput(q.Event, q.A, q.B)
 	if err != nil {
 		return nil, err
@@ -123,10 +129,10 @@ func (n *Node) serveAlike(_ context.Context, _ cluster.NodeName, w *wire.Command
 }
 
 // sameInput reports whether the event would be given the same value for two inputs.
-func (e *Event[In, Out]) sameInput(a, b []byte) bool { return alike[In]{}.Same(a, b) }
+func (e *Event[In, Out]) sameInput(a, b []byte) bool { return inputComparer[In]{}.Same(a, b) }
 
-// sameJSON compares the JSON values of payloads. Numbers are compared as they are written, not as what a
-// float64 keeps of them.
+// sameJSON reports whether two payloads have the same JSON value. Numbers are compared exactly,
+// without rounding to float64.
 func sameJSON(a, b []byte) bool {
 	x, err := readJSON(a)
 	if err != nil {
@@ -136,11 +142,13 @@ func sameJSON(a, b []byte) bool {
 	return err == nil && reflect.DeepEqual(x, y)
 }
 
+// readJSON decodes a payload into a generic JSON value with normalized numbers.
 func readJSON(payload []byte) (v any, err error) {
 	b, err := codec.ToJSON(payload)
 	if err != nil {
 		return nil, err
 	}
+
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()
 	if err := d.Decode(&v); err != nil {
@@ -149,29 +157,29 @@ func readJSON(payload []byte) (v any, err error) {
 	if d.More() {
 		return nil, errors.New("more than one value")
 	}
-	return plainNumbers(v), nil
+	return normalizeNumbers(v), nil
 }
 
-// plainNumbers writes all numbers in v in the one way of plainNumber.
-func plainNumbers(v any) any {
+// normalizeNumbers applies normalizeNumber to all numbers in v, in place.
+func normalizeNumbers(v any) any {
 	switch v := v.(type) {
 	case json.Number:
-		return plainNumber(string(v))
+		return normalizeNumber(string(v))
 	case []any:
 		for i := range v {
-			v[i] = plainNumbers(v[i])
+			v[i] = normalizeNumbers(v[i])
 		}
 	case map[string]any:
 		for k := range v {
-			v[k] = plainNumbers(v[k])
+			v[k] = normalizeNumbers(v[k])
 		}
 	}
 	return v
 }
 
-// plainNumber is a JSON number as its digits, without zeros around them, and an exponent:
-// 1, 1.0 and 10e-1 are the same.
-func plainNumber(s string) json.Number {
+// normalizeNumber rewrites a JSON number as its significant digits and an exponent, so that 1, 1.0
+// and 10e-1 become equal.
+func normalizeNumber(s string) json.Number {
 	digits, negative := strings.CutPrefix(s, "-")
 	exponent := 0
 	if i := strings.IndexAny(digits, "eE"); i >= 0 {
@@ -181,6 +189,7 @@ func plainNumber(s string) json.Number {
 		}
 		digits, exponent = digits[:i], e
 	}
+
 	whole, fraction, _ := strings.Cut(digits, ".")
 	exponent -= len(fraction)
 	digits = strings.TrimLeft(whole+fraction, "0")
@@ -188,6 +197,7 @@ func plainNumber(s string) json.Number {
 	if short == "" {
 		return "0"
 	}
+
 	exponent += len(digits) - len(short)
 	if negative {
 		short = "-" + short

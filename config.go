@@ -9,63 +9,110 @@ import (
 	"github.com/distgear/distgear/hub"
 )
 
-// Config says where a node stands. The zero value is a node alone: nothing
-// listens, nothing is written.
+// Config configures a node for [Join]. The zero value is a node that is alone: it listens on no
+// port and writes no file.
 //
-// Zero fields are filled from the environment (DISTGEAR_CLUSTER, DISTGEAR_NAME,
-// DISTGEAR_HUB, DISTGEAR_SERVE, DISTGEAR_ROUTE, DISTGEAR_PEERS, DISTGEAR_DIR,
-// DISTGEAR_TOKEN, DISTGEAR_CREDENTIALS, DISTGEAR_LABELS="zone=a,ssd=yes", DISTGEAR_TTL=3s), then from distgear.yaml in
-// the working directory, so that a compiled program moves between placements. So the
-// program wins over the environment, and that over the file; Hub and Serve are taken
-// together, from the first of them that names one. The log warns of what contradicts
-// itself or has no effect.
+// Zero fields are filled from the environment, and then from [ConfigFile] in the working directory,
+// so that one compiled program can run in any placement. The variables are:
+//
+//	DISTGEAR_CLUSTER  DISTGEAR_NAME   DISTGEAR_HUB  DISTGEAR_SERVE
+//	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
+//	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
+//
+// So the program takes precedence over the environment, and the environment over the file. Hub and
+// Serve are taken together, from the first of these sources that sets either. Join logs a warning
+// for settings that contradict each other or have no effect.
 type Config struct {
-	Cluster string            // letters, digits, - and _, at most 64; empty means "default"
-	Name    cluster.NodeName  // letters and digits with '.', '-' or '_' between them, at most 128; empty means the host's name and ten random letters
-	Hub     string            // NATS addresses, comma separated; empty means alone, or the hub that Serve starts
-	Serve   string            // host:port on which this process also hosts the hub, or the nats:// addresses of a NATS that runs already; empty means it hosts none
-	Route   string            // host:port on which a hosted hub meets the other two; needed with Peers
-	Peers   string            // the Routes of all three hubs of the cluster, comma separated; empty means this is the only hub
-	Dir     string            // where a hosted hub keeps the ledger of shared objects, on disk before it is acknowledged; empty means in memory
-	Token   string            // the cluster's shared secret; needed where the hub listens beyond loopback
-	Labels  map[string]string // nil means none
-	TTL     time.Duration     // silence after which the hosted hub counts a node as lost, told to all who join it; locks that a lost node held are free after three times that. Zero means 3s
-	Logger  *slog.Logger      // nil means slog.Default()
+	// Cluster is the name of the cluster: at most 64 letters, digits, '-' and '_'.
+	// Empty means "default".
+	Cluster string
 
-	// Credentials are files with what a NATS of others asks for, comma separated: a user's
-	// creds file or the seed of an nkey; certificates of the authorities that its servers
-	// are trusted by; this client's certificate and its private key, as PEM. A user and
-	// password stand in the address: nats://user:password@host. Empty means none.
+	// Name is the name of the node: letters and digits with '.', '-' or '_' between them, at most
+	// 128 in all. Empty means the host name followed by ten random characters.
+	Name cluster.NodeName
+
+	// Hub lists the NATS addresses of the hub to join, separated by commas. Empty means that the
+	// node is alone, or joins the hub that Serve starts.
+	Hub string
+
+	// Serve makes this process host the hub. It is the host:port to listen on, or the nats://
+	// addresses of an existing NATS cluster for the hub to use. Empty means that it hosts none.
+	Serve string
+
+	// Route is the host:port on which a hosted hub listens for the other two. Peers requires it.
+	Route string
+
+	// Peers lists the Routes of all three hubs of the cluster, separated by commas. Empty means
+	// that the hosted hub is the only one.
+	Peers string
+
+	// Dir is the directory in which a hosted hub keeps the ledger. A change is on disk before it is
+	// acknowledged. Empty means that the ledger is in memory.
+	Dir string
+
+	// Token is the cluster's shared secret. It is required if the hub listens beyond loopback.
+	Token string
+
+	// Labels describe the node, so that [Any] can select it. Nil means none.
+	Labels map[string]string
+
+	// TTL is how long a node may be silent before the hosted hub declares it lost. The hub passes
+	// it to all nodes that join. The locks of a lost node are released after three TTLs. Zero means
+	// 3s.
+	TTL time.Duration
+
+	// Logger receives the node's log. Nil means [slog.Default].
+	Logger *slog.Logger
+
+	// Credentials lists the files needed to connect to an external NATS cluster, separated by
+	// commas: a user's creds file or an nkey seed; the certificates of trusted authorities; this
+	// client's certificate and private key, in PEM. Empty means none. A user name and password go
+	// in the address instead: nats://user:password@host.
 	Credentials string
 
-	// Handlers are handled from the start, so that the plan of a NodeJoin handler
-	// can use them on this node while it joins; nil means none. Node.Handle adds
-	// more later.
+	// Handlers are offered from the start, so that the plan of a [NodeJoin] handler can use them on
+	// this node while it joins. Nil means none. [Node.Handle] adds more later.
 	Handlers []Handler
 
-	// EncodeAll encodes and decodes every value on its way, and measures it, also where it
-	// stays within this process, as all do between nodes. It is for tests: a program whose
-	// tests run in one process finds what a cluster would change (see geartest.Nodes.EncodeAll).
+	// EncodeAll makes values that stay in this process be encoded, checked for size and decoded,
+	// like values between nodes. It lets tests in one process see the values that a cluster would
+	// deliver. See also geartest.Nodes.EncodeAll.
 	EncodeAll bool
 
-	// Wrap wraps every handler: tracing, recovery, limits. Nil means none.
+	// Wrap is applied to every handler, to add tracing, recovery or limits. Nil means no wrapping.
 	Wrap func(Handler) Handler
 }
 
-// fill fills the zero fields and finds faults.
+// fill sets the zero fields from the environment, the file and the defaults, and validates c.
 func (c *Config) fill() error {
-	s := settings{Cluster: c.Cluster, Name: string(c.Name), Hub: c.Hub, Serve: c.Serve, Route: c.Route, Peers: c.Peers, Dir: c.Dir, Token: c.Token, Credentials: c.Credentials, Labels: c.Labels, TTL: c.TTL}
+	s := settings{
+		Cluster:     c.Cluster,
+		Name:        string(c.Name),
+		Hub:         c.Hub,
+		Serve:       c.Serve,
+		Route:       c.Route,
+		Peers:       c.Peers,
+		Dir:         c.Dir,
+		Token:       c.Token,
+		Credentials: c.Credentials,
+		Labels:      c.Labels,
+		TTL:         c.TTL,
+	}
 	if err := s.Fill(ConfigFile); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	c.Cluster, c.Name, c.Hub, c.Serve, c.Dir, c.Token, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Hub, s.Serve, s.Dir, s.Token, s.Labels, s.TTL
-	c.Route, c.Peers, c.Credentials = s.Route, s.Peers, s.Credentials
+
+	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
+	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
+	c.Token, c.Credentials = s.Token, s.Credentials
+
 	if c.Cluster == "" {
 		c.Cluster = "default"
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+
 	for _, w := range s.Warnings {
 		c.Logger.Warn(w)
 	}

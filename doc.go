@@ -1,37 +1,63 @@
-// Package distgear lets a program written for one process run on many: events
-// whose handlers run plans of commands on other nodes, with dependencies,
-// timeouts, retries and rollback.
+// Package distgear lets a program that is written for one process run on many. Handlers of events
+// run plans of commands on other nodes, with dependencies, timeouts, retries and rollback.
 //
-//	var Greet = &distgear.Action[string, string]{Name: "greet",
-//		Do: func(_ context.Context, name string) (string, error) { return "hello " + name, nil }}
+//	var Greet = &distgear.Action[string, string]{
+//		Name: "greet",
+//		Do: func(_ context.Context, name string) (string, error) {
+//			return "hello " + name, nil
+//		},
+//	}
 //
-//	n, err := distgear.Join(ctx, distgear.Config{}) // alone; DISTGEAR_HUB moves it into a cluster
+//	n, err := distgear.Join(ctx, distgear.Config{}) // alone, unless DISTGEAR_HUB names a hub
 //	err = n.Handle(Greet)
 //	s, err := Greet.Call(ctx, n, distgear.Any(), "world")
 //
+// # Overview
+//
+// [Join] makes the process a [Node]. Its [Config] decides whether the node is alone, hosts the hub
+// of a cluster, or connects to a hub. The rest of the program is the same in each case.
+//
+// An [Action] is a named function with an optional inverse. A node offers it with [Node.Handle],
+// and any node can call it on a [Target]. One request to run an action or event is a [Command].
+//
+// An [Event] is raised on any node and handled by one; [Event.Raise] returns a [Future] of the
+// result. Each execution of the handler is a [Run]. The handler builds a [Plan], a graph of steps,
+// and executes it with [Run.Do]. The run of a durable event is journaled at the hub, and continues
+// on another node if its own is lost.
+//
+// Other packages build on a Node: [github.com/distgear/distgear/shared] has locks, maps and queues,
+// [github.com/distgear/distgear/executor] runs tasks on workers, and
+// [github.com/distgear/distgear/geartest] starts clusters in tests.
+//
 // # Values
 //
-// Inputs, results, signals and what shared objects hold travel as JSON, and mean what
-// encoding/json makes of them; strings, []byte and types with a binary form of their own
-// travel as their bytes. So unexported fields and those tagged `json:"-"` stay behind: a
-// mutex or a cache beside exported fields does no harm. Refused by name, also where no
-// other node is near, are types of which nothing would arrive (all fields unexported, a
-// channel, a function), and structs with fields beside an embedded type that encodes
-// itself, such as time.Time, which is taken for the whole.
+// Inputs, results, signals and the contents of shared objects are encoded as JSON, by the rules of
+// [encoding/json]. Strings, []byte and types with a binary form of their own are sent as their
+// bytes. Unexported fields and fields tagged `json:"-"` are not sent, so a mutex or a cache beside
+// exported fields does no harm.
 //
-// Within a process some values are handed over as they are. Config.EncodeAll encodes these
-// too, so that tests of one process find what a cluster would change.
+// Two kinds of types are refused with an error that names them, even within one process:
+//
+//   - types of which nothing would arrive: channels, functions, structs with only unexported fields;
+//   - structs with fields beside an embedded type that encodes itself, such as [time.Time], because
+//     the encoding of the embedded type would replace that of the struct.
+//
+// Within a process some values are passed without being encoded. [Config.EncodeAll] encodes these
+// too, so that tests in one process see the values that a cluster would deliver.
 //
 // # Guarantees
 //
-// A command runs at most once per attempt, and a step never has two attempts
-// at once. A failed plan with Rollback is undone in reverse order of dependence:
-// what was done, and what may have been. docs/guarantees.md has the sentences,
-// each with its test.
+// A command runs at most once per attempt, and a step never has two attempts at once. When a plan
+// with [Plan.Rollback] fails, every step that was done, or may have been, is undone in reverse
+// order of dependence. docs/guarantees.md lists all guarantees with their tests; comments refer to
+// them by number, such as S9.
 //
 // # Failures
 //
-// Every command ends as one of four: OK; failed (*RemoteError: it ran);
-// never ran (ErrNoNode, ErrLeft, ErrOverloaded, ErrQueueTimeout, ErrInvalid);
-// or ErrUnknown: nobody confirmed anything. OutcomeOf tells them apart.
+// A command ends in one of four ways, which [OutcomeOf] distinguishes:
+//
+//   - It succeeded: the error is nil.
+//   - It ran and failed: the error is a [*RemoteError].
+//   - It never ran: [ErrNoNode], [ErrLeft], [ErrOverloaded], [ErrQueueTimeout] or [ErrInvalid].
+//   - No node confirmed an outcome, and it may have run: [ErrUnknown].
 package distgear

@@ -12,76 +12,83 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// lasts begins the kind by which nodes tell that an event they handle is durable.
-const lasts = "_durable:"
+// durableKindPrefix, followed by an event's name, is the kind by which a node announces that it
+// handles the event durably.
+const durableKindPrefix = "_durable:"
 
-// lasting tells whether an event is durable, as who handles it says.
-func (n *Node) lasting(kind string) bool {
-	if o := n.offers.Load().m[kind]; o != nil {
+// isDurable reports whether the nodes that handle an event declare it durable.
+func (n *Node) isDurable(kind string) bool {
+	if o := n.offers.Load().byKind[kind]; o != nil {
 		return o.durable
 	}
 	s := n.session.Load()
-	return s != nil && len(s.View().Handling(lasts+kind)) > 0
+	return s != nil && len(s.View().Handling(durableKindPrefix+kind)) > 0
 }
 
-// desk makes what this node has to do with durable events.
-func (n *Node) desk() {
-	n.events = durable.New(durable.Config{Room: &n.room, Runs: n.runs, Serve: n.serveRun, Now: n.host.Clock})
+// initDurableRuns creates the node's client for durable runs. n.api.Ledger must be set.
+func (n *Node) initDurableRuns() {
+	n.durableRuns = durable.New(durable.Config{Room: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock})
 }
 
-// offerRuns tells the ledger of which durable events this node owns runs.
-func (n *Node) offerRuns() {
+// offerDurableEvents notifies the ledger of the durable events whose runs this node can own.
+func (n *Node) offerDurableEvents() {
 	var kinds []string
-	for _, k := range n.kinds() {
-		if k, ok := strings.CutPrefix(k, lasts); ok {
+	for _, k := range n.offeredKinds() {
+		if k, ok := strings.CutPrefix(k, durableKindPrefix); ok {
 			kinds = append(kinds, k)
 		}
 	}
-	if n.events != nil && len(kinds) > 0 {
-		n.events.OfferEvents(kinds)
+
+	if n.durableRuns != nil && len(kinds) > 0 {
+		n.durableRuns.OfferEvents(kinds)
 	}
 }
 
-// serveRun calls the handler of a run that this node owns.
-func (n *Node) serveRun(ctx *runner.Context, l *durable.Lease) error {
-	o := n.offers.Load().m[l.Kind]
-	if o == nil || n.draining.Load() && n.end != nil {
+// serveDurableRun calls the handler of a run that the ledger has leased to this node.
+func (n *Node) serveDurableRun(ctx *runner.Context, l *durable.Lease) error {
+	o := n.offers.Load().byKind[l.Kind]
+	if o == nil || n.draining.Load() && n.endpoint != nil {
 		return fmt.Errorf("%w: %q", ErrNoNode, l.Kind)
 	}
+
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1)
+
 	w := wire.Command{Kind: l.Kind, Key: l.ID, Flags: wire.Event, Input: l.Input}
 	if strings.Contains(l.ID, "/") {
 		w.Flags |= wire.Nested
 	}
-	c := n.command(ctx, o, &w, n.name)
+	c := n.newCommand(ctx, o, &w, n.name)
 	c.lease = &l.Lease
-	_, _, err := protect(ctx, o.h, c)
+	_, _, err := serveRecovering(ctx, o.handler, c)
 	return err
 }
 
-// began is from when a command's timeout counts.
-func (c *Command) began() time.Time {
+// startTime returns the time from which the timeout of the command's run counts.
+func (c *Command) startTime() time.Time {
 	if c.lease != nil && !c.lease.Started.IsZero() {
 		return c.lease.Started
 	}
 	return time.Now()
 }
 
-// through has a durable event that came as a command raised in the ledger, and
-// waits for its end: it is a step of a plan, or who raised it did not know.
-func (n *Node) through(ctx context.Context, c *Command) ([]byte, error) {
+// forwardToLedger raises in the ledger a durable event that arrived as a plain command, and waits
+// for the run's end. Such a command is a step of a plan, or its raiser did not know that it is
+// durable.
+func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) {
 	kind, key, undo, input := c.Kind, c.Key, c.Undo, c.Input
 	if c.From != n.name {
-		input = append([]byte(nil), input...) // the message goes
+		input = append([]byte(nil), input...) // the message's buffer will be reused
 	}
 	if c.direct {
-		recycle(c)
+		recycleCommand(c)
 	}
+
 	if undo {
-		return nil, n.events.UndoRun(ctx, kind, key, input)
+		return nil, n.durableRuns.UndoRun(ctx, kind, key, input)
 	}
-	o, err := n.events.RaiseAndWait(ctx, &durable.RunSpec{ID: key, Kind: kind, Input: input})
+
+	o, err := n.durableRuns.RaiseAndWait(ctx, &durable.RunSpec{ID: key, Kind: kind, Input: input})
 	if err != nil {
 		return nil, err
 	}

@@ -11,47 +11,62 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// The sentinels. errors.Is finds them also in what came from another node.
+// Errors that the methods of this package wrap. Test for them with [errors.Is], which also finds
+// them in an error from another node.
 var (
-	// ErrNoNode: no live node matches the target and handles the kind. Never ran.
+	// ErrNoNode means that no live node matches the target and handles the kind. The command never
+	// ran.
 	ErrNoNode = fault.ErrNoNode
-	// ErrLeft: this node, or the one addressed, has left or is draining. Never ran.
+
+	// ErrLeft means that this node or the target has left, or is leaving. The command never ran.
 	ErrLeft = fault.ErrLeft
-	// ErrOverloaded: too much is in flight to that node, or the hub's disk is full; try later. Never ran.
+
+	// ErrOverloaded means that too many commands are in flight to the target, or that the hub's
+	// disk is full. The command never ran; try again later.
 	ErrOverloaded = fault.ErrOverloaded
-	// ErrInvalid: the plan, input or option cannot work. Never ran.
+
+	// ErrInvalid means that a plan, input or option is not valid. The command never ran.
 	ErrInvalid = fault.ErrInvalid
-	// ErrQueueTimeout: the command did not start in time. Never ran.
+
+	// ErrQueueTimeout means that the command did not start within [Action.Queue]. It never ran.
 	ErrQueueTimeout = fault.ErrQueueTimeout
-	// ErrUnknown: nobody confirmed anything. It may have run, or run still.
+
+	// ErrUnknown means that no outcome was confirmed. The command may have run, or may still be
+	// running.
 	ErrUnknown = fault.ErrUnknown
-	// ErrTimeout: it ran longer than it may and ended after it was told to stop.
+
+	// ErrTimeout means that the command exceeded its timeout, and failed after its context ended.
 	ErrTimeout = fault.ErrTimeout
-	// ErrCancelled: the run was cancelled.
+
+	// ErrCancelled means that the run or command was cancelled.
 	ErrCancelled = fault.ErrCancelled
-	// ErrConflict: the ID belongs to another run, with another input. Never ran.
+
+	// ErrConflict means that the [ID] belongs to a run with another input or event. The command
+	// never ran.
 	ErrConflict = fault.ErrConflict
-	// ErrNoRun: no node remembers a run with that ID.
+
+	// ErrNoRun means that no node remembers a run with the given ID.
 	ErrNoRun = fault.ErrNoRun
-	// ErrRefused: the hub, or a handler of NodeJoin, refused the node.
+
+	// ErrRefused means that the hub, or a handler of [NodeJoin], refused to let the node join.
 	ErrRefused = fault.ErrRefused
 )
 
-// Outcome is what is known of a command: the zero value is unknown.
+// An Outcome is what is known about how a command ended. The zero value is Unknown.
 type Outcome uint8
 
-// The outcomes.
+// The outcomes of a command.
 const (
-	Unknown     Outcome = iota // nobody confirmed anything
+	Unknown     Outcome = iota // no outcome was confirmed; it may have run
 	OK                         // it ran and returned a result
-	FailedClean                // it ran, failed, and says that nothing was changed
+	FailedClean                // it ran and failed without changing anything; see Clean
 	FailedDirty                // it ran, failed, and may have had effects
 	NeverRan                   // it did not start, and will not
 )
 
 var outcomeNames = [...]string{"unknown", "ok", "failed clean", "failed", "never ran"}
 
-// String is the outcome in words.
+// String returns the outcome in words, such as "never ran".
 func (o Outcome) String() string {
 	if int(o) < len(outcomeNames) {
 		return outcomeNames[o]
@@ -59,8 +74,8 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("outcome %d", uint8(o))
 }
 
-// OutcomeOf tells what err says about the command it came from: OK for nil,
-// and Unknown where it says nothing.
+// OutcomeOf returns the outcome of the command that returned err. It returns [OK] for nil, and
+// [Unknown] for an error that implies no outcome.
 func OutcomeOf(err error) Outcome {
 	if err == nil {
 		return OK
@@ -71,6 +86,7 @@ func OutcomeOf(err error) Outcome {
 	if fault.IsClean(err) {
 		return FailedClean
 	}
+
 	for _, e := range []error{ErrNoNode, ErrLeft, ErrOverloaded, ErrInvalid, ErrQueueTimeout, ErrRefused, ErrNoRun, ErrConflict} {
 		if errors.Is(err, e) {
 			return NeverRan
@@ -79,20 +95,23 @@ func OutcomeOf(err error) Outcome {
 	return Unknown
 }
 
-// RemoteError is the failure of a command that a node reported, be it another
-// one or the same. errors.Is finds the sentinels that the handler's error
-// wrapped: those without anything below them, told apart by their type and text.
+// A RemoteError is the failure of a command as a node reported it. That node may be the caller's
+// own.
+//
+// [errors.Is] finds the sentinels that the handler's error wrapped. A sentinel is any error that
+// wraps no other; it is matched by its type and text.
 type RemoteError struct {
-	Node    cluster.NodeName // where it happened
+	Node    cluster.NodeName // the node that reported the failure
 	Kind    string           // the action or event
 	Message string           // the text of the handler's error
 	Outcome Outcome          // FailedClean, FailedDirty or NeverRan
-	Stack   string           // of a panic, else empty
+	Stack   string           // the stack trace if the handler panicked; otherwise empty
 
 	trace *fault.Trace
 }
 
-// Error names kind, node and cause. What no node reported, such as the end of a durable run that nobody had begun, has no node.
+// Error returns the kind, the node and the message. The node is omitted if no node reported the
+// failure, as when a durable run ended before any node began it.
 func (e *RemoteError) Error() string {
 	if e.Node == "" {
 		return fmt.Sprintf("%s: %s", e.Kind, e.Message)
@@ -100,7 +119,7 @@ func (e *RemoteError) Error() string {
 	return fmt.Sprintf("%s on %s: %s", e.Kind, e.Node, e.Message)
 }
 
-// Unwrap is what the handler's error wrapped, for errors.Is.
+// Unwrap returns an error that stands for the sentinels of the handler's error, for [errors.Is].
 func (e *RemoteError) Unwrap() error {
 	if e.trace == nil {
 		return nil
@@ -108,16 +127,16 @@ func (e *RemoteError) Unwrap() error {
 	return e.trace
 }
 
-// PlanError is what Run.Do returns for a plan that failed or was cancelled.
+// A PlanError is returned by [Run.Do] for a plan that failed or was cancelled.
 type PlanError struct {
-	Plan       string
-	Step       string // the first that failed; empty when it was cancelled before
-	Err        error  // why
-	RolledBack bool   // all that had to be undone was undone
-	Rollback   bool   // the plan has Rollback
+	Plan       string // the name of the plan
+	Step       string // the first step that failed; empty if the plan was cancelled first
+	Err        error  // the cause
+	RolledBack bool   // every step that had to be undone was undone
+	Rollback   bool   // the plan has Rollback set
 }
 
-// Error tells the step, the cause, and what became of the rollback.
+// Error returns the plan, the step, the cause and the result of the rollback.
 func (e *PlanError) Error() string {
 	what := ""
 	switch {
@@ -126,17 +145,18 @@ func (e *PlanError) Error() string {
 	case e.Rollback:
 		what = " (not all of it was undone)"
 	}
+
 	if e.Step == "" {
 		return fmt.Sprintf("plan %s: %v%s", e.Plan, e.Err, what)
 	}
 	return fmt.Sprintf("plan %s: step %s: %v%s", e.Plan, e.Step, e.Err, what)
 }
 
-// Unwrap is the cause.
+// Unwrap returns e.Err.
 func (e *PlanError) Unwrap() error { return e.Err }
 
-// Clean says that a failed action changed nothing: it is retried freely, and
-// never undone. Clean(nil) is nil.
+// Clean marks err as a failure that changed nothing. The action may then be retried even if it is
+// not idempotent, and is never undone. Clean(nil) returns nil.
 func Clean(err error) error {
 	if err == nil {
 		return nil
@@ -144,7 +164,7 @@ func Clean(err error) error {
 	return fault.Clean(err)
 }
 
-// Permanent says that trying again is useless. Permanent(nil) is nil.
+// Permanent marks err as a failure that is not to be retried. Permanent(nil) returns nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -152,8 +172,8 @@ func Permanent(err error) error {
 	return fault.Marked(err, fault.Mark{Permanent: true})
 }
 
-// RetryAfter says that nothing was changed and that trying again makes sense,
-// but no earlier than after d. RetryAfter(nil, d) is nil.
+// RetryAfter marks err as [Clean] does, and asks that the next attempt start no earlier than after
+// d. RetryAfter(nil, d) returns nil.
 func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
@@ -161,11 +181,12 @@ func RetryAfter(err error, d time.Duration) error {
 	return fault.Marked(err, fault.Mark{Clean: true, After: d})
 }
 
-// reportError is the error that a report stands for, at the caller.
+// reportError converts a report into the error that the caller sees, or nil if the outcome is OK.
 func reportError(r wire.Report, node cluster.NodeName, kind string) error {
 	if r.Outcome == wire.OK {
 		return nil
 	}
+
 	if r.Outcome == wire.Unknown {
 		why := "no report came in time"
 		if r.Over {
@@ -176,6 +197,7 @@ func reportError(r wire.Report, node cluster.NodeName, kind string) error {
 		}
 		return fmt.Errorf("%w: %s: %s", ErrUnknown, kind, why)
 	}
+
 	e := &RemoteError{Node: node, Kind: kind, Outcome: Outcome(r.Outcome), trace: fault.TraceOf(r.Error)}
 	if r.Error != nil {
 		e.Message, e.Stack = r.Error.Message, r.Error.Stack
@@ -183,8 +205,8 @@ func reportError(r wire.Report, node cluster.NodeName, kind string) error {
 	return e
 }
 
-// gaveUp is the error of a caller whose context ended first.
-func gaveUp(ctx context.Context, kind string, node cluster.NodeName) error {
+// stoppedWaitingError returns the error for a caller whose context ended before the report arrived.
+func stoppedWaitingError(ctx context.Context, kind string, node cluster.NodeName) error {
 	if node != "" {
 		kind += " on " + string(node)
 	}

@@ -23,34 +23,45 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// Event is a named occurrence, raised once and handled by one node. The same
-// value is the handler there and the handle where it is raised. Fields must
-// not change once it is in use.
+// An Event is a named occurrence that is raised once and handled by one node. The same value is the
+// handler on that node and the typed handle on the node that raises it.
+//
+// An Event must not be modified after first use.
 type Event[In, Out any] struct {
-	Name string // its kind
-	// Durable: once raised a run ends, whoever dies. The nodes that handle the
-	// event say so; see Raise. Alone, nothing outlives the process.
+	// Name is the kind by which the event is raised. See [Handler.Kind].
+	Name string
+
+	// Durable makes runs survive the loss of nodes: once raised, a run is driven to its end. It is
+	// enough to set it on the nodes that handle the event; see [Event.Raise]. If the node is alone,
+	// no run outlives the process.
 	Durable bool
-	// On handles it: it makes plans and runs them with r.Do. ctx ends when the
-	// run is cancelled or Timeout is over; a rollback goes on all the same.
+
+	// On handles the event: it builds plans and executes them with [Run.Do]. ctx ends when the run
+	// is cancelled or Timeout has passed; a rollback continues regardless.
 	//
-	// On of a durable event is called again from the beginning when another node goes on with
-	// the run, or the run has waited. It must make the same plans then: times and random numbers
-	// come from Run.Now and Run.Rand, and all else that may differ from the results of steps.
-	On      func(ctx context.Context, r *Run, in In) (Out, error)
-	Timeout time.Duration // of a run, going forward; zero means none
-	// Version is that of On: raise it by one when On is to make other plans than before, and
-	// have it ask Run.Version what to do with runs that are under way.
+	// If the event is durable, On is called again from the beginning when another node takes the
+	// run over, and after the run was suspended. It must then build the same plans. Take times and
+	// random numbers from [Run.Now] and [Run.Rand], and all else that may vary from the results of
+	// steps.
+	On func(ctx context.Context, r *Run, in In) (Out, error)
+
+	// Timeout limits a run, not counting its rollback. Zero means no limit.
+	Timeout time.Duration
+
+	// Version is the version of On. Increase it by one when On is to build different plans, and use
+	// [Run.Version] in On to recognize the runs that an earlier version began.
 	Version int
 }
 
-// Kind implements Handler.
+// Kind returns e.Name. It implements [Handler].
 func (e *Event[In, Out]) Kind() string { return e.Name }
 
-// event tells an Event from what is built around one.
+// event returns e. The method is promoted to handlers that embed an Event, so comparing its result
+// with the handler distinguishes them from a bare Event.
 func (e *Event[In, Out]) event() Handler { return e }
 
-func (e *Event[In, Out]) valid() error {
+// validate checks the fields of an event that a node is to handle.
+func (e *Event[In, Out]) validate() error {
 	if e.On == nil {
 		return errors.New("an event needs On")
 	}
@@ -63,112 +74,137 @@ func (e *Event[In, Out]) valid() error {
 	return nil
 }
 
-// unfit returns why inputs or results cannot travel.
-func (e *Event[In, Out]) unfit() error {
+// checkTypes returns an error if inputs cannot be decoded or results cannot be encoded.
+func (e *Event[In, Out]) checkTypes() error {
 	return fault.BadTypes(codec.For[In]().DecodeFault(), codec.For[Out]().EncodeFault())
 }
 
 func (e *Event[In, Out]) durable() bool { return e.Durable }
 
-// Serve implements Handler.
+// Serve executes a run of the event or, if c.Undo is set, rolls one back. c must come from a node.
+// Serve implements [Handler].
 func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) {
 	n := c.node
 	if n == nil {
 		return nil, fmt.Errorf("%w: event %s was served outside of a node", ErrInvalid, e.Name)
 	}
 	if e.Durable && c.lease == nil {
-		return n.through(ctx, c)
+		return n.forwardToLedger(ctx, c)
 	}
+
 	key, undo, input := c.Key, c.Undo, c.Input
-	if _, limited := c.ctx.Deadline(); !limited && e.Timeout > 0 && !undo { // raised by who did not know
-		c.ctx.SetDeadline(c.began().Add(e.Timeout))
+	if _, limited := c.ctx.Deadline(); !limited && e.Timeout > 0 && !undo {
+		// The raiser did not know the event's timeout.
+		c.ctx.SetDeadline(c.startTime().Add(e.Timeout))
 	}
-	own := c.ctx
-	if c.lease == nil { // not of a durable run
-		own = nil
+	durableCtx := c.ctx
+	if c.lease == nil { // the run is not durable
+		durableCtx = nil
 	}
-	r, twin, err := c.begin(e.Name, e.Version, alike[In]{})
-	if c.direct { // else it belongs to what is around us, until that returns
-		recycle(c) // many may wait below for long
+
+	r, existing, err := c.beginRun(e.Name, e.Version, inputComparer[In]{})
+	if c.direct { // otherwise a wrapping handler owns c until it returns
+		recycleCommand(c) // early, since many runs may wait below for a long time
 	}
+
 	switch {
 	case undo:
 		return nil, n.runs.Unwind(ctx, key)
 	case err != nil:
 		return nil, err
-	case twin != nil: // raised again under the same ID
-		return twin.Wait(ctx)
+	case existing != nil: // raised again under the same ID
+		return existing.Wait(ctx)
 	}
-	return e.run(ctx, r, input, own)
+	return e.executeRun(ctx, r, input, durableCtx)
 }
 
-// begin begins the run of a command that is no undo, apart from Serve: that one's frame is kept for as long as the handler waits.
-func (c *Command) begin(event string, version int, like runs.InputComparer) (r *Run, twin *runs.Run, err error) {
+// beginRun registers the run of c, or returns the existing run with the same ID. For an undo it
+// does nothing. It is separate from Serve, whose stack frame is retained while the handler waits.
+func (c *Command) beginRun(event string, version int, compare runs.InputComparer) (r *Run, existing *runs.Run, err error) {
 	if c.Undo {
 		return nil, nil, nil
 	}
-	r = &Run{n: c.node}
-	twin, err = c.node.runs.Begin(&r.in, runs.Invocation{Event: event, Version: version, Key: c.Key, Attempt: c.Attempt, Nested: c.nested, Input: c.Input, Compare: like, Ctx: c.ctx, InputBorrowed: c.From != c.node.name, Lease: c.lease})
-	return r, twin, err
+
+	r = &Run{node: c.node}
+	existing, err = c.node.runs.Begin(&r.inner, runs.Invocation{
+		Event:         event,
+		Version:       version,
+		Key:           c.Key,
+		Attempt:       c.Attempt,
+		Nested:        c.nested,
+		Input:         c.Input,
+		Compare:       compare,
+		Ctx:           c.ctx,
+		InputBorrowed: c.From != c.node.name,
+		Lease:         c.lease,
+	})
+	return r, existing, err
 }
 
-// run is the run of a command that was not known before. own is the context of one
-// that is durable: what the handler returned goes into its journal.
-func (e *Event[In, Out]) run(ctx context.Context, r *Run, input []byte, own *runner.Context) (b []byte, err error) {
-	in, err := e.decode(r, input)
+// executeRun calls the handler of a new run and records the run's end. durableCtx is the context of
+// a durable run, whose journal stores the handler's result or error; for other runs it is nil.
+func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, durableCtx *runner.Context) (b []byte, err error) {
+	in, err := e.decodeInput(r, input)
 	if err != nil {
-		return r.n.runs.End(&r.in, nil, err)
+		return r.node.runs.End(&r.inner, nil, err)
 	}
-	out, err := e.handle(ctx, r, in)
+
+	out, err := e.callHandler(ctx, r, in)
 	if err == nil {
 		b, err = encodeResult(e.Name, out)
 	}
-	if own != nil && err == nil && len(b) > r.n.events.MaxResult() { // its journal could not keep that: the run would never end
-		b, err = nil, fault.ServedTooLarge(len(b), r.n.events.MaxResult())
+
+	if durableCtx != nil && err == nil && len(b) > r.node.durableRuns.MaxResult() {
+		// The journal could not store the result, so the run would never end.
+		b, err = nil, fault.ServedTooLarge(len(b), r.node.durableRuns.MaxResult())
 	}
-	if own != nil && err != nil {
-		_, err = fault.Stopped(own.Cancelled(), err)
+	if durableCtx != nil && err != nil {
+		_, err = fault.Stopped(durableCtx.Cancelled(), err)
 	}
-	return r.n.runs.End(&r.in, b, err)
+
+	return r.node.runs.End(&r.inner, b, err)
 }
 
-func (e *Event[In, Out]) decode(r *Run, input []byte) (In, error) {
+// decodeInput decodes the input of a run. For NodeJoin it also records in r which node is joining.
+func (e *Event[In, Out]) decodeInput(r *Run, input []byte) (In, error) {
 	in, err := codec.Of[In]{}.New(input)
 	if err != nil {
 		return in, fault.Unread[In]("event", e.Name, input, err)
 	}
+
 	if e.Name == NodeJoin {
 		if m, ok := any(in).(cluster.Member); ok {
-			r.in.JoiningNode = &m.Name
+			r.inner.JoiningNode = &m.Name
 		}
 	}
 	return in, nil
 }
 
-// handle calls On. A panic, and an end of the goroutine, ends the run before it goes on
-// to the node.
-func (e *Event[In, Out]) handle(ctx context.Context, r *Run, in In) (out Out, err error) {
+// callHandler calls On. If On panics or ends its goroutine, callHandler ends the run first, and
+// then lets the panic or exit continue up to the node.
+func (e *Event[In, Out]) callHandler(ctx context.Context, r *Run, in In) (out Out, err error) {
 	normal := false
 	defer func() {
 		if !normal {
 			v := recover()
-			if v == nil { // the goroutine ends
-				r.n.runs.HandlerPanicked(&r.in, fault.Recovered(nil, debug.Stack()).Error())
+			if v == nil { // runtime.Goexit
+				r.node.runs.HandlerPanicked(&r.inner, fault.Recovered(nil, debug.Stack()).Error())
 				return
 			}
-			r.n.runs.HandlerPanicked(&r.in, fmt.Sprint(v))
+			r.node.runs.HandlerPanicked(&r.inner, fmt.Sprint(v))
 			panic(v)
 		}
 	}()
+
 	out, err = e.On(ctx, r, in)
 	normal = true
 	return out, err
 }
 
-// RaiseOption is an option of Raise: Delay or ID.
-type RaiseOption interface{ raise(*raising) }
+// A RaiseOption is an option of [Event.Raise] and [Node.ForkRun]: [Delay] or [ID].
+type RaiseOption interface{ apply(*raiseOptions) }
 
-type raising struct {
+type raiseOptions struct {
 	delay time.Duration
 	id    string
 }
@@ -178,19 +214,21 @@ type (
 	idOption    string
 )
 
-func (d delayOption) raise(r *raising) { r.delay = time.Duration(d) }
-func (d idOption) raise(r *raising)    { r.id = string(d) }
+func (d delayOption) apply(r *raiseOptions) { r.delay = time.Duration(d) }
+func (d idOption) apply(r *raiseOptions)    { r.id = string(d) }
 
-// Delay raises the event after d. Until then it is held by the raising node,
-// and lost with it, unless it is durable: then it is held by the hub.
+// Delay postpones the event by d. Until then the hub holds a durable event. Any other event is held
+// by the raising node, and is lost with that node.
 func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 
-// ID names the run. Raising the event again under the same ID, with an input that
-// has the same value, answers with the same run while the node that handles it remembers, or
-// for a day if it is durable; another input is ErrConflict. At most 200 bytes, without / and blanks.
+// ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
+//
+// Raising the event again with the same ID and an input of equal value returns the same run. This
+// holds while the handling node remembers the run or, if it is durable, for a day. A different
+// input fails with [ErrConflict].
 func ID(id string) RaiseOption { return idOption(id) }
 
-// Future is a handle on the result of a run. It is safe for concurrent use.
+// A Future is a handle on the result of a run. It is safe for concurrent use.
 type Future[T any] struct {
 	id   record.RunID
 	done chan struct{}
@@ -199,20 +237,22 @@ type Future[T any] struct {
 	err  error
 }
 
-// ID is the id of the run.
+// ID returns the ID of the run.
 func (f *Future[T]) ID() record.RunID { return f.id }
 
-// Done is closed when the outcome is known, or known to be unknown.
+// Done returns a channel that is closed when the run has an outcome, which may be [Unknown].
 func (f *Future[T]) Done() <-chan struct{} { return f.done }
 
-// Wait waits for the result. When ctx ends first the run goes on, and the
-// error is ctx's cause.
+// Wait waits for the run's result. If ctx ends first, Wait returns the cause of ctx, and the run
+// continues.
 func (f *Future[T]) Wait(ctx context.Context) (T, error) {
+	// A result that is ready wins over a context that has ended.
 	select {
 	case <-f.done:
 		return f.out, f.err
 	default:
 	}
+
 	select {
 	case <-f.done:
 		return f.out, f.err
@@ -222,7 +262,7 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 	}
 }
 
-// resolve sets the outcome; only the first counts.
+// resolve sets the outcome. Only the first call has an effect.
 func (f *Future[T]) resolve(out T, err error) {
 	f.once.Do(func() {
 		f.out, f.err = out, err
@@ -230,32 +270,34 @@ func (f *Future[T]) resolve(out T, err error) {
 	})
 }
 
-// raised receives the outcome of a run.
-type raised[Out any] struct {
+// pendingRaise is the raiser's side of a run: it sends the command, receives the report and
+// resolves the future.
+type pendingRaise[Out any] struct {
 	Future[Out]
-	n    *Node
-	kind string
-	at   membership.Place
-	told atomic.Bool
+	node     *Node
+	kind     string
+	at       membership.Place // the node that handles the run
+	reported atomic.Bool      // the final report has arrived
 
-	sent  *wire.Command // nil: this node has it, or the ledger
-	named bool          // by its raiser: who handles it depends on its ID
-	until time.Time     // when it is not sent again any more; zero: nobody has refused it
+	sent     *wire.Command // kept for resending; nil if this node or the ledger has the run
+	named    bool          // the raiser chose the ID, which then determines the handling node
+	graceEnd time.Time     // when resending stops; zero until a node refuses the command
 }
 
 // RunEnded implements durable.OutcomeReceiver.
-func (r *raised[Out]) RunEnded(node string, rep wire.Report) {
+func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
 	r.at.Node = cluster.NodeName(node)
 	r.Report(rep)
 }
 
-// Report implements link.Receiver.
-func (r *raised[Out]) Report(rep wire.Report) {
+// Report implements transport.Receiver.
+func (r *pendingRaise[Out]) Report(rep wire.Report) {
 	err := reportError(rep, r.at.Node, r.kind)
-	if rep.Outcome == wire.NeverRan && !r.told.Load() && r.resends(err) || r.told.Swap(true) {
+	if rep.Outcome == wire.NeverRan && !r.reported.Load() && r.scheduleResend(err) || r.reported.Swap(true) {
 		return
 	}
-	r.sent = nil // its input is not kept for as long as the future is
+
+	r.sent = nil // the future must not keep the input alive
 	var out Out
 	if err == nil {
 		if out, err = (codec.Of[Out]{}).New(rep.Payload); err != nil {
@@ -265,40 +307,44 @@ func (r *raised[Out]) Report(rep wire.Report) {
 	r.resolve(out, err)
 }
 
-// Raise raises the event: at this node if it handles it, else at the least
-// loaded that does. It returns once the event was sent; an error means that it
-// was not. The future's error is a *RemoteError when the handler failed, and
-// wraps ErrUnknown when the node that handled it was lost.
+// Raise raises the event and returns a future of its result. The run is on n if n handles the
+// event, and otherwise on a node that does: the least loaded or, with an [ID], one determined by
+// the ID. Raise returns once the event is sent; an error means that it was not sent. The future's
+// error is a [*RemoteError] if the handler failed, and wraps [ErrUnknown] if the handling node was
+// lost.
 //
-// A durable event is raised in the ledger, and Raise returns once it is kept
-// there for good: it will be handled, by whoever does so first, and what it is is
-// known to who handles it, so that e need not say Durable itself. With
-// ErrUnknown the ledger has not answered: raise it again under the same ID.
+// A durable event is raised in the ledger, and Raise returns once it is stored there. The first
+// node that can handle it will. The handling nodes announce that an event is durable, so e itself
+// need not have Durable set. [ErrUnknown] means that the ledger has not answered: raise the event
+// again with the same [ID].
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
-	var o raising
+	var o raiseOptions
 	for _, opt := range opts {
-		opt.raise(&o)
+		opt.apply(&o)
 	}
 	if err := errors.Join(durable.ValidateOptions(o.id, o.delay), context.Cause(ctx)); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
 	}
-	b, err := codec.Append(make([]byte, 0, usualPayload), in)
+
+	b, err := codec.Append(make([]byte, 0, initialPayloadCap), in)
 	if err != nil {
 		return nil, fmt.Errorf("%w: input of %s: %w", ErrInvalid, e.Name, err)
 	}
 	if len(b) > MaxPayload {
 		return nil, fault.TooLarge(e.Name, len(b))
 	}
-	r := &raised[Out]{n: n, kind: e.Name}
+
+	r := &pendingRaise[Out]{node: n, kind: e.Name}
 	r.done = make(chan struct{})
 	r.id = record.RunID(o.id)
 	if o.id == "" {
 		r.id = n.runs.NewID()
 	}
-	if e.Durable || n.lasting(e.Name) {
-		n.warnInMemory()
-		err := n.events.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay}, r)
-		if errors.Is(err, ErrConflict) && raisedAlike[In](ctx, n, e.Name, r.id, b) {
+
+	if e.Durable || n.isDurable(e.Name) {
+		n.warnIfHubInMemory()
+		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay}, r)
+		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
 			return e.Find(ctx, n, r.id)
 		}
 		if err != nil {
@@ -306,9 +352,10 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		}
 		return &r.Future, nil
 	}
+
 	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.Run(e.Timeout)}
 	if o.delay > 0 {
-		return e.later(n, r, &c, o)
+		return e.raiseDelayed(n, r, &c, o)
 	}
 	if err := r.send(&c, o.id != ""); err != nil {
 		return nil, err
@@ -316,33 +363,36 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 	return &r.Future, nil
 }
 
-// Find is a handle on the result of a durable run that was raised anywhere, or
-// ErrNoRun; a run is known for a day after its end.
+// Find returns a future of the durable run with the given ID, whichever node raised it. It returns
+// [ErrNoRun] if there is no such run. A run is known for a day after its end.
 func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*Future[Out], error) {
-	r := &raised[Out]{n: n, kind: e.Name}
+	r := &pendingRaise[Out]{node: n, kind: e.Name}
 	r.done, r.id = make(chan struct{}), id
-	if err := n.events.WatchOutcome(ctx, string(id), r); err != nil {
+	if err := n.durableRuns.WatchOutcome(ctx, string(id), r); err != nil {
 		return nil, err
 	}
 	return &r.Future, nil
 }
 
-// later holds a raise back; leaving ends it.
-func (e *Event[In, Out]) later(n *Node, r *raised[Out], c *wire.Command, o raising) (*Future[Out], error) {
+// raiseDelayed sends c after o.delay. If the node leaves first, the future fails with ErrLeft.
+func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Command, o raiseOptions) (*Future[Out], error) {
 	if n.left.Load() {
 		return nil, ErrLeft
 	}
-	if !n.where.Known(e.Name) {
+	if !n.placement.Known(e.Name) {
 		return nil, fmt.Errorf("%w: nobody handles %q", ErrNoNode, e.Name)
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.leaving {
 		return nil, ErrLeft
 	}
-	n.wg.Go(func() {
+
+	n.delayedRaises.Go(func() {
 		t := time.NewTimer(o.delay)
 		defer t.Stop()
+
 		var none Out
 		select {
 		case <-t.C:
@@ -356,39 +406,44 @@ func (e *Event[In, Out]) later(n *Node, r *raised[Out], c *wire.Command, o raisi
 	return &r.Future, nil
 }
 
-func (r *raised[Out]) send(c *wire.Command, named bool) (err error) {
-	if r.n.left.Load() {
+// send chooses the handling node and sends c to it.
+func (r *pendingRaise[Out]) send(c *wire.Command, named bool) (err error) {
+	if r.node.left.Load() {
 		return ErrLeft
 	}
+
 	id := ""
 	if named {
 		id = c.Key
 	}
-	if r.at, err = r.n.where.FindEvent(c.Kind, id); err != nil {
+	if r.at, err = r.node.placement.FindEvent(c.Kind, id); err != nil {
 		return err
 	}
-	if r.at.Life != r.n.id {
+
+	if r.at.Life != r.node.id {
 		r.sent, r.named = c, named
 	}
-	_, err = r.n.start(r.at, c, 0, r)
+	_, err = r.node.startCommand(r.at, c, 0, r)
 	return err
 }
 
-// resends has the command sent again in a moment, for the grace, after one that never ran because its
-// node leaves or is gone (S14). False means that err is the answer.
-func (r *raised[Out]) resends(err error) bool {
-	if r.sent == nil || !r.n.mayReturn(Any(), r.kind, err) {
+// scheduleResend sends the command again shortly if it never ran because its node is leaving or
+// gone, and the grace period (S14) is not over. If it returns false, err is final.
+func (r *pendingRaise[Out]) scheduleResend(err error) bool {
+	if r.sent == nil || !r.node.targetMayReturn(Any(), r.kind, err) {
 		return false
 	}
+
 	now := time.Now()
-	if r.until.IsZero() {
-		r.until = now.Add(runs.PlacementGrace)
+	if r.graceEnd.IsZero() {
+		r.graceEnd = now.Add(runs.PlacementGrace)
 	}
-	if now.After(r.until) {
+	if now.After(r.graceEnd) {
 		return false
 	}
+
 	time.AfterFunc(runs.PlacementRetry, func() {
-		if err := r.send(r.sent, r.named); err != nil && !r.resends(err) {
+		if err := r.send(r.sent, r.named); err != nil && !r.scheduleResend(err) {
 			var none Out
 			r.resolve(none, err)
 		}

@@ -9,19 +9,19 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// kindHeard is what a node tells one that left, after all that it sent there.
-const kindHeard = "_heard"
+// kindLeaveAck is the last command that a member sends to a node that has left.
+const kindLeaveAck = "_heard"
 
-// heard takes up that a node has heard that this one left.
-func (n *Node) heard(_ context.Context, from cluster.NodeName, _ *wire.Command) ([]byte, error) {
-	n.bye.Heard(string(from))
+// serveLeaveAck records that the sender knows that this node has left.
+func (n *Node) serveLeaveAck(_ context.Context, from cluster.NodeName, _ *wire.Command) ([]byte, error) {
+	n.farewell.Heard(string(from))
 	return nil, nil
 }
 
-// others are the live members but this one: what they sent to a node that has
-// left never ran, and they are told so until they have heard of it.
-func (n *Node) others() (names []string) {
-	for _, m := range n.where.Members() {
+// otherAliveMembers returns the members whose acknowledgement Leave waits for. Until they know of
+// the leave they may send commands, and this node must report that those never ran.
+func (n *Node) otherAliveMembers() (names []string) {
+	for _, m := range n.placement.Members() {
 		if transport.ID(m.Life) != n.id && m.State == members.Alive {
 			names = append(names, m.Name)
 		}
@@ -29,10 +29,12 @@ func (n *Node) others() (names []string) {
 	return names
 }
 
-// saidGoodbye tells a node that left that it was heard, and sends nothing more.
-func (n *Node) saidGoodbye(id transport.ID) {
-	now, cancel := context.WithCancel(context.Background())
-	cancel() // if there is no room it will wait for us in vain
-	_ = n.end.Send(now, id, &wire.Command{Kind: kindHeard})
-	n.end.Leaving(id)
+// acknowledgeLeave sends kindLeaveAck to a node that has left, and stops sending to it.
+func (n *Node) acknowledgeLeave(id transport.ID) {
+	// Do not block. If the link is full, the leaving node waits until its timeout.
+	noWait, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = n.endpoint.Send(noWait, id, &wire.Command{Kind: kindLeaveAck})
+
+	n.endpoint.Leaving(id)
 }

@@ -15,28 +15,28 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// readFile reads the settings of a file. One that is not there, is empty or has nothing
-// but comments says nothing.
-func readFile(name string) (*said, error) {
+// readConfigFile reads the settings in a YAML file. A file that is missing, is empty or has only
+// comments sets nothing.
+func readConfigFile(name string) (*rawSettings, error) {
 	data, err := os.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
-		return &said{}, nil
+		return &rawSettings{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(text(data), "\r\n", "\n"), "\r", "\n"), "\n")
-	if err := tidy(lines); err != nil {
+	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(decodeText(data), "\r\n", "\n"), "\r", "\n"), "\n")
+	if err := normalizeLines(lines); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if !slices.ContainsFunc(lines, says) {
-		return &said{}, nil
+	if !slices.ContainsFunc(lines, hasContent) {
+		return &rawSettings{}, nil
 	}
 
 	var doc yaml.Node
 	if err := yaml.Load([]byte(strings.Join(lines, "\n")), &doc); err != nil {
-		if hint := unlike(lines); hint != nil {
+		if hint := findMalformedLine(lines); hint != nil {
 			return nil, fmt.Errorf("%s: %w", name, hint)
 		}
 		fault := strings.TrimPrefix(err.Error(), "yaml: ")
@@ -45,6 +45,7 @@ func readFile(name string) (*said, error) {
 		}
 		return nil, fmt.Errorf("%s: %s", name, fault)
 	}
+
 	f, faults := readSettings(&doc, lines)
 	for i, err := range faults {
 		faults[i] = fmt.Errorf("%s: %w", name, err)
@@ -52,9 +53,8 @@ func readFile(name string) (*said, error) {
 	return f, errors.Join(faults...)
 }
 
-// text returns the text of a file as editors save it: UTF-8 or UTF-16, with or without
-// a byte-order mark.
-func text(data []byte) string {
+// decodeText decodes a file as editors save it: UTF-8 or UTF-16, with or without a byte-order mark.
+func decodeText(data []byte) string {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(data, []byte{0xef, 0xbb, 0xbf}):
@@ -63,7 +63,7 @@ func text(data []byte) string {
 		order, data = binary.LittleEndian, data[2:]
 	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
 		order, data = binary.BigEndian, data[2:]
-	case len(data) > 1 && data[0] != 0 && data[1] == 0: // a key begins with a letter of ASCII
+	case len(data) > 1 && data[0] != 0 && data[1] == 0: // a key begins with an ASCII letter
 		order = binary.LittleEndian
 	case len(data) > 1 && data[0] == 0 && data[1] != 0:
 		order = binary.BigEndian
@@ -78,11 +78,13 @@ func text(data []byte) string {
 	return string(utf16.Decode(units))
 }
 
-// tabbed is a key with a tab behind its colon, which YAML does not take everywhere.
-var tabbed = regexp.MustCompile(`^( *[\pL\d_"'-]+ *:)\t\s*`)
+// tabAfterKey matches a key with a tab after its colon, which YAML does not accept everywhere.
+var tabAfterKey = regexp.MustCompile(`^( *[\pL\d_"'-]+ *:)\t\s*`)
 
-// tidy makes of lines what YAML reads, and says which one it could not.
-func tidy(lines []string) error {
+// normalizeLines prepares lines for the YAML parser, in place: it empties comment lines, and
+// removes trailing white space and tabs after keys. Its error names the first line that it cannot
+// repair.
+func normalizeLines(lines []string) error {
 	for i, line := range lines {
 		line = strings.TrimRight(line, " \t")
 		content := strings.TrimLeft(line, " \t")
@@ -101,36 +103,37 @@ func tidy(lines []string) error {
 		if strings.Contains(line[:len(line)-len(strings.TrimLeft(line, " \t"))], "\t") {
 			return fmt.Errorf("line %d: there is a tab before %q: replace it by spaces", i+1, strings.TrimSpace(line))
 		}
-		lines[i] = tabbed.ReplaceAllString(line, "$1 ")
+		lines[i] = tabAfterKey.ReplaceAllString(line, "$1 ")
 	}
 	return nil
 }
 
-// says reports whether a line has more than the marks of a document.
-func says(line string) bool { return line != "" && line != "---" && line != "..." }
+// hasContent reports whether a line is neither empty nor a document marker.
+func hasContent(line string) bool { return line != "" && line != "---" && line != "..." }
 
-// setting is a line that begins one.
-var setting = regexp.MustCompile(`^["']?[\pL\d_-]+["']?\s*:(\s|$)`)
+// settingStart matches a line that begins a setting.
+var settingStart = regexp.MustCompile(`^["']?[\pL\d_-]+["']?\s*:(\s|$)`)
 
-// unlike finds the first line that looks like a setting, and is none to YAML.
-func unlike(lines []string) error {
+// findMalformedLine returns an error for the first line that is placed like a setting but is not
+// one in YAML, or nil.
+func findMalformedLine(lines []string) error {
 	for i, line := range lines {
-		if says(line) && !strings.ContainsAny(line[:1], " {}[],-%") && !setting.MatchString(line) {
+		if hasContent(line) && !strings.ContainsAny(line[:1], " {}[],-%") && !settingStart.MatchString(line) {
 			return fmt.Errorf("line %d: %q: want a setting, a colon and a blank, such as `hub: nats://host:4222`", i+1, line)
 		}
 	}
 	return nil
 }
 
-// readSettings reads a document, and finds all of its faults.
-func readSettings(doc *yaml.Node, lines []string) (*said, []error) {
-	f := &said{}
+// readSettings extracts the settings from a YAML document, and returns all of its problems.
+func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
+	f := &rawSettings{}
 	root := doc
 	if doc.Kind == yaml.DocumentNode && len(doc.Content) > 0 {
 		root = doc.Content[0]
 	}
 	if root.Kind != yaml.MappingNode {
-		if hint := unlike(lines); hint != nil {
+		if hint := findMalformedLine(lines); hint != nil {
 			return f, []error{hint}
 		}
 		return f, []error{fmt.Errorf("line %d: want settings, such as `hub: nats://host:4222`", max(root.Line, 1))}
@@ -155,18 +158,18 @@ func readSettings(doc *yaml.Node, lines []string) (*said, []error) {
 			value = value.Alias
 		}
 		var err error
-		switch to := f.field(name); {
+		switch to := f.stringField(name); {
 		case name == "labels":
 			f.Labels, err = readLabels(value)
 		case to == nil:
-			hint := meant(name)
+			hint := suggestSetting(name)
 			if hint != "" {
 				hint = "; is " + hint + " meant?"
 			}
-			fault("field %s is none of %s%s", key.Value, strings.Join(fields, ", "), hint)
+			fault("field %s is none of %s%s", key.Value, strings.Join(settingNames, ", "), hint)
 			continue
 		default:
-			*to, err = readText(value, name == "hub" || name == "peers")
+			*to, err = readValue(value, name == "hub" || name == "peers")
 		}
 		if err != nil {
 			fault("%s: %w", name, err)
@@ -175,8 +178,9 @@ func readSettings(doc *yaml.Node, lines []string) (*said, []error) {
 	return f, faults
 }
 
-// readText reads a value as it is written; several, if there may be, as one list.
-func readText(n *yaml.Node, list bool) (string, error) {
+// readValue returns a scalar as it is written. If list is set, it also accepts a sequence of
+// scalars, and joins them with commas.
+func readValue(n *yaml.Node, list bool) (string, error) {
 	switch {
 	case n.Kind == yaml.ScalarNode && n.Tag == "!!null":
 		return "", nil
@@ -196,10 +200,11 @@ func readText(n *yaml.Node, list bool) (string, error) {
 	return strings.Join(all, ","), nil
 }
 
-// readLabels reads a map, or what DISTGEAR_LABELS has, or a list of that.
+// readLabels reads labels from a mapping, a string in the format of DISTGEAR_LABELS, or a list of
+// such strings.
 func readLabels(n *yaml.Node) (map[string]string, error) {
 	if n.Kind != yaml.MappingNode {
-		s, err := readText(n, true)
+		s, err := readValue(n, true)
 		if err != nil || s == "" {
 			return nil, err
 		}
@@ -212,7 +217,7 @@ func readLabels(n *yaml.Node) (map[string]string, error) {
 		if _, twice := labels[key]; twice {
 			return nil, fmt.Errorf("label %q is there twice", key)
 		}
-		v, err := readText(n.Content[i+1], false)
+		v, err := readValue(n.Content[i+1], false)
 		if err != nil {
 			return nil, fmt.Errorf("label %q: %w", key, err)
 		}

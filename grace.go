@@ -9,23 +9,24 @@ import (
 	"github.com/distgear/distgear/internal/runs"
 )
 
-// waitsFor waits a little before a call looks again for a node to run on (S14):
-// when its target is gone and was a member, or has just come back and refused
-// because its lease is not renewed yet. False means that waiting is over, or of
-// no use: then err is the answer. until is the end of the grace; it is set by
-// the first call.
-func (n *Node) waitsFor(ctx context.Context, on Target, kind string, err error, until *time.Time) bool {
-	if !n.mayReturn(on, kind, err) {
+// waitForTarget pauses before a call looks for a node again (S14). It does so if the target is a
+// member that is gone, or one that has just returned and refuses commands until its lease is
+// renewed. If it returns false, waiting is over or useless, and err is final. The first call sets
+// *graceEnd.
+func (n *Node) waitForTarget(ctx context.Context, on Target, kind string, err error, graceEnd *time.Time) bool {
+	if !n.targetMayReturn(on, kind, err) {
 		return false
 	}
+
 	now := time.Now()
-	if until.IsZero() {
-		*until = now.Add(runs.PlacementGrace)
+	if graceEnd.IsZero() {
+		*graceEnd = now.Add(runs.PlacementGrace)
 	}
-	if now.After(*until) {
+	if now.After(*graceEnd) {
 		return false
 	}
-	t := time.NewTimer(min(runs.PlacementRetry, until.Sub(now)+time.Millisecond))
+
+	t := time.NewTimer(min(runs.PlacementRetry, graceEnd.Sub(now)+time.Millisecond))
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -36,8 +37,8 @@ func (n *Node) waitsFor(ctx context.Context, on Target, kind string, err error, 
 	return false
 }
 
-// mayReturn tells whether a command that never ran because of err may run soon.
-func (n *Node) mayReturn(on Target, kind string, err error) bool {
+// targetMayReturn reports whether a command that never ran because of err may find a node soon.
+func (n *Node) targetMayReturn(on Target, kind string, err error) bool {
 	if n.draining.Load() {
 		return false
 	}
@@ -47,8 +48,9 @@ func (n *Node) mayReturn(on Target, kind string, err error) bool {
 	if !errors.Is(err, ErrNoNode) {
 		return false
 	}
+
 	if on.to.Name == "" {
-		return n.where.Known(kind)
+		return n.placement.Known(kind)
 	}
 	s := n.session.Load()
 	return s != nil && s.View().Members[string(on.to.Name)] != nil

@@ -16,21 +16,22 @@ import (
 	"github.com/distgear/distgear/internal/userjson"
 )
 
-// kindInput is by what a node asks another whether an event takes an input. The question is the event's name, a zero byte,
-// 's' if the check is strict and '-' if not, and the JSON.
-const kindInput = "_input"
+// kindCheckInput asks a node whether an event accepts an input. The request is the event's name, a
+// zero byte, 's' if the check is strict or '-' if not, and the JSON.
+const kindCheckInput = "_input"
 
-// inputTime is how long a node is waited for that is asked so.
-const inputTime = 2 * time.Second
+// checkTimeout limits how long CheckInput and CheckSignal wait for other nodes.
+const checkTimeout = 2 * time.Second
 
-// CheckInput returns ErrInvalid if an event cannot read in, a JSON value that a person or a foreign program wrote, or
-// would ignore a name in it that looks like a misspelt field; with strict, any name that it does not have. An in of no
-// bytes is no input at all, which only an event takes whose input can be nothing. Nothing is raised.
+// CheckInput checks in, JSON written by a person or another program, as the input of an event. It
+// does not raise the event. It returns [ErrInvalid] if the event cannot decode in, or would ignore
+// a name that looks like a misspelt field. If strict is set, any unknown name is an error. An empty
+// in means no input, which an event accepts only if its input type can do without a value.
 //
-// A node that handles the event tells. Nil is also returned if there is none, or none that can tell: raising the event
-// says more then.
+// A node that handles the event does the check. If no node can, CheckInput returns nil, and any
+// problem shows when the event is raised.
 func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage, strict bool) error {
-	at, err := n.where.FindEvent(event, "")
+	at, err := n.placement.FindEvent(event, "")
 	if err != nil {
 		return nil
 	}
@@ -46,20 +47,21 @@ func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage,
 	if len(question) > MaxPayload {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, inputTime)
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	rep, err := n.request(ctx, at, kindInput, question, inputTime)
+	rep, err := n.request(ctx, at, kindCheckInput, question, checkTimeout)
 	if err == nil {
 		err = reportError(rep, at.Node, event)
 	}
-	if !errors.Is(err, ErrInvalid) { // a node of an earlier version does not know the question
+	if !errors.Is(err, ErrInvalid) { // a node of an earlier version does not know the kind
 		return nil
 	}
 	return err
 }
 
-// answerInput answers kindInput.
-func (n *Node) answerInput(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+// serveCheckInput serves kindCheckInput.
+func (n *Node) serveCheckInput(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
 	event, in, ok := bytes.Cut(c.Input, []byte{0})
 	if !ok || len(in) == 0 {
 		return nil, fmt.Errorf("%w: a question about the input of no event", ErrNoNode)
@@ -67,14 +69,15 @@ func (n *Node) answerInput(_ context.Context, _ cluster.NodeName, c *wire.Comman
 	return nil, n.checkInput(string(event), in[1:], in[0] == 's')
 }
 
-// inputChecker is an Event, whatever its types.
+// inputChecker is implemented by every Event, whatever its type parameters.
 type inputChecker interface {
 	checkInput(in []byte, strict bool) error
 }
 
-// checkInput asks the handler at this node. What is around an event (Config.Wrap) may change its input, so it cannot be asked.
+// checkInput checks an input against this node's handler. It accepts anything for a wrapped
+// handler, because Config.Wrap may change the input.
 func (n *Node) checkInput(event string, in []byte, strict bool) error {
-	o := n.offers.Load().m[event]
+	o := n.offers.Load().byKind[event]
 	if o == nil || o.plain == nil {
 		return nil
 	}
@@ -89,22 +92,25 @@ func (e *Event[In, Out]) checkInput(in []byte, strict bool) error {
 	if err != nil {
 		return fmt.Errorf("%w: input of event %s: %w", ErrInvalid, e.Name, err)
 	}
+
 	encoded, err := codec.Append(nil, written)
 	if err == nil {
 		_, err = codec.Of[In]{}.New(encoded)
 	}
-	if err = tolerated(err, strict); err != nil {
+	if err = ignoreForeignFields(err, strict); err != nil {
 		return fault.Unread[In]("event", e.Name, encoded, err)
 	}
 	return nil
 }
 
-// tolerated returns what is left of an error unless the check is strict: names that are no misspelt ones may be there for others.
-func tolerated(err error, strict bool) error {
+// ignoreForeignFields removes from a decoding error the unknown names that are not misspellings,
+// unless strict is set: they may be meant for other readers. It returns nil if no problem remains.
+func ignoreForeignFields(err error, strict bool) error {
 	wrong, ok := errors.AsType[*userjson.Error](err)
 	if !ok || strict {
 		return err
 	}
+
 	faults := slices.DeleteFunc(slices.Clone(wrong.Faults), func(f userjson.Fault) bool { return f.Foreign })
 	if len(faults) == 0 {
 		return nil

@@ -10,43 +10,52 @@ import (
 	"github.com/distgear/distgear/internal/transport"
 )
 
-// member is a member as users see it; the states have the same numbers.
-func member(m *members.Member) cluster.Member {
+// publicMember converts a member to its public type. The states of both types have the same
+// numbers.
+func publicMember(m *members.Member) cluster.Member {
 	return cluster.Member{
-		Name: cluster.NodeName(m.Name), Incarnation: m.Incarnation, State: cluster.State(m.State), Since: m.Since,
-		Labels: m.Labels, Kinds: m.Kinds, Version: m.Version, Load: cluster.Load(m.Load),
+		Name:        cluster.NodeName(m.Name),
+		Incarnation: m.Incarnation,
+		State:       cluster.State(m.State),
+		Since:       m.Since,
+		Labels:      m.Labels,
+		Kinds:       m.Kinds,
+		Version:     m.Version,
+		Load:        cluster.Load(m.Load),
 	}
 }
 
-// Members yields the members that are known now: alive, suspect, and for a
-// while those that left or were lost.
+// Members returns an iterator over the members that the node knows now: those that are alive or
+// suspect and, for a while, those that have left or were lost.
 func (n *Node) Members(ctx context.Context) iter.Seq2[cluster.Member, error] {
 	return func(yield func(cluster.Member, error) bool) {
-		for _, m := range n.where.Members() {
+		for _, m := range n.placement.Members() {
 			if ctx.Err() != nil {
 				yield(cluster.Member{}, context.Cause(ctx))
 				return
 			}
-			if !yield(member(m), nil) {
+			if !yield(publicMember(m), nil) {
 				return
 			}
 		}
 	}
 }
 
-// Watch yields the members that are known now, then every change in the order
-// in which the hub made it, until ctx ends (no error) or the node has left
-// (ErrLeft). A watcher that is too slow misses states in between, never the last.
+// Watch returns an iterator that yields the members known now, and then every change in the order
+// in which the hub made it. It stops without an error when ctx ends, and with [ErrLeft] when the
+// node has left. A slow watcher may miss intermediate states of a member, but never the latest.
 func (n *Node) Watch(ctx context.Context) iter.Seq2[cluster.Member, error] {
 	return func(yield func(cluster.Member, error) bool) {
-		w := n.watchers.Add(n.where.Members)
+		w := n.watchers.Add(n.placement.Members)
 		defer n.watchers.Remove(w)
+
 		for {
 			for _, o := range w.Take() {
-				if !yield(member(o), nil) {
+				if !yield(publicMember(o), nil) {
 					return
 				}
 			}
+
 			select {
 			case <-w.More:
 			case <-ctx.Done():
@@ -59,41 +68,53 @@ func (n *Node) Watch(ctx context.Context) iter.Seq2[cluster.Member, error] {
 	}
 }
 
-// self is the view of a node alone.
-func (n *Node) self() *members.Member {
+// selfMember describes this node as a member. For a node that is alone it is the whole view.
+func (n *Node) selfMember() *members.Member {
 	return &members.Member{
-		Name: string(n.name), Life: uint64(n.id), Incarnation: uint64(n.id), State: members.Alive,
-		Since: n.since, Labels: n.cfg.Labels, Kinds: n.kinds(), Version: Version, Load: n.load(),
+		Name:        string(n.name),
+		Life:        uint64(n.id),
+		Incarnation: uint64(n.id),
+		State:       members.Alive,
+		Since:       n.since,
+		Labels:      n.cfg.Labels,
+		Kinds:       n.offeredKinds(),
+		Version:     Version,
+		Load:        n.currentLoad(),
 	}
 }
 
-// Target says where a command shall run. The zero value is Any().
+// A Target selects the node on which a command runs. The zero value is Any().
 type Target struct{ to membership.Target }
 
-// On is the node with that name. A node that is alone stands for every name and for all
-// labels: a program that was written for a cluster runs in one process.
+// On targets the node with the given name.
+//
+// A node that is alone matches every name and all labels, so that a program written for a cluster
+// also runs in one process.
 func On(name cluster.NodeName) Target { return Target{membership.Target{Name: name}} }
 
-// Any is the least loaded live node that handles the kind and has all the
-// labels, given as "key=value".
+// Any targets the least loaded live node that handles the command's kind and has all the labels,
+// each given as "key=value".
 func Any(labels ...string) Target { return Target{membership.Target{Labels: labels}} }
 
-// String is the target as records show it.
+// String returns the target as the records of runs show it.
 func (t Target) String() string { return t.to.String() }
 
-// mapped is the cluster as this node looks for places in it.
-func (n *Node) mapped() *membership.Map {
+// newPlacement returns the map by which this node chooses the nodes for its commands.
+func (n *Node) newPlacement() *membership.Map {
 	return &membership.Map{
-		Here: membership.Place{Node: n.name, Life: n.id}, Labels: n.cfg.Labels, Self: n.self, Draining: n.draining.Load,
+		Here:     membership.Place{Node: n.name, Life: n.id},
+		Labels:   n.cfg.Labels,
+		Self:     n.selfMember,
+		Draining: n.draining.Load,
 		View: func() membership.PlaceView {
 			if s := n.session.Load(); s != nil {
 				return s.View()
 			}
 			return nil
 		},
-		Offers: func(kind string) bool { return n.offers.Load().m[kind] != nil },
+		Offers: func(kind string) bool { return n.offers.Load().byKind[kind] != nil },
 		Load:   n.active.Count,
-		Sent:   func(id transport.ID) int { return n.end.Load(id) },
+		Sent:   func(id transport.ID) int { return n.endpoint.Load(id) },
 		Anyone: n.cfg.Serve == "" && n.cfg.Hub == "",
 	}
 }

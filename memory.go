@@ -6,27 +6,28 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 )
 
-// lastingLook is a task of the node: see warnInMemory.
-type lastingLook struct{ n *Node }
+// storageCheck is the background task of warnIfHubInMemory. Its zero value is the key under which
+// the node records that the check has been started.
+type storageCheck struct{ node *Node }
 
-// warnInMemory warns, once, if the hub keeps what this node raises durably in memory only.
-// It does not wait for the hub's answer.
-func (n *Node) warnInMemory() {
-	n.room.Value(lastingLook{}, func() any {
-		if !n.room.Ledger.Alone() {
-			n.pool.Go(lastingLook{n})
+// warnIfHubInMemory logs a warning, once per node, if the hub keeps durable runs only in memory. It
+// does not wait for the hub's answer.
+func (n *Node) warnIfHubInMemory() {
+	n.api.Value(storageCheck{}, func() any {
+		if !n.api.Ledger.Alone() {
+			n.pool.Go(storageCheck{n})
 		}
 		return true
 	})
 }
 
 // Run implements runner.Task.
-func (l lastingLook) Run() {
-	ctx, cancel := context.WithTimeout(context.Background(), hubPatience)
+func (c storageCheck) Run() {
+	ctx, cancel := context.WithTimeout(context.Background(), hubTimeout)
 	defer cancel()
 
-	in, err := l.n.room.Inspect(ctx, ledger.Query{What: ledger.Status})
+	in, err := c.node.api.Inspect(ctx, ledger.Query{What: ledger.Status})
 	if err == nil && in.Hub != nil && in.Hub.Ledger.Tier == "memory" {
-		l.n.cfg.Logger.Warn("durable events are raised, and the hub keeps them in memory: they are lost when it ends; give it a directory (Config.Dir, distgear hub --dir)", "hub", in.Hub.Name)
+		c.node.cfg.Logger.Warn("durable events are raised, and the hub keeps them in memory: they are lost when it ends; give it a directory (Config.Dir, distgear hub --dir)", "hub", in.Hub.Name)
 	}
 }

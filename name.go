@@ -6,26 +6,28 @@ import (
 )
 
 const (
-	maxHost   = 63                                 // bytes of the host's name in a node's
-	alphabet  = "0123456789abcdefghjkmnpqrstvwxyz" // of Crockford's base 32: none is taken for another
-	nameBits  = 50                                 // a million nodes of one host's name: one chance in two thousand that two are called the same
-	charBits  = 5
-	anonymous = "node"
+	maxHostBytes = 63                                 // of the host name within a node name
+	nameAlphabet = "0123456789abcdefghjkmnpqrstvwxyz" // Crockford's base 32: no look-alikes
+	fallbackHost = "node"                             // if nothing of the host name can be used
+
+	// With a million nodes of one host name, the chance of any collision is 1 in 2,000.
+	nameBits = 50
+	charBits = 5
 )
 
-// NodeName returns a name for a node that was not given one: the host's name, and
-// 50 random bits in ten letters, since a host may run several nodes and containers
-// may all be called the same.
+// defaultNodeName returns a name for a node that was not given one: the host name, and 50 random
+// bits as ten characters. The suffix is needed because a host may run several nodes, and containers
+// may all have the same host name.
 //
-// Letters, digits and what stands between them as '-', '_' or '.' are kept. The
-// domain is left out, and each run of other characters becomes one '-'.
+// Letters and digits are kept, and so are '-', '_' and '.' between them. The domain is dropped, and
+// each run of other characters becomes one '-'.
 func defaultNodeName(host string, random uint64) string {
-	if _, err := netip.ParseAddr(host); err != nil { // the first part of an address says nothing
+	if _, err := netip.ParseAddr(host); err != nil { // an IP address has no domain to drop
 		host, _, _ = strings.Cut(host, ".")
 	}
 
 	var name strings.Builder
-	for _, part := range strings.FieldsFunc(host, foreign) {
+	for _, part := range strings.FieldsFunc(host, forbiddenInName) {
 		if part = strings.Trim(part, "-_."); part == "" {
 			continue
 		}
@@ -36,23 +38,23 @@ func defaultNodeName(host string, random uint64) string {
 	}
 
 	host = name.String()
-	if len(host) > maxHost {
-		host = strings.TrimRight(host[:maxHost], "-_.")
+	if len(host) > maxHostBytes {
+		host = strings.TrimRight(host[:maxHostBytes], "-_.")
 	}
 	if host == "" {
-		host = anonymous
+		host = fallbackHost
 	}
 
 	suffix := make([]byte, 0, nameBits/charBits)
 	for range cap(suffix) {
-		suffix = append(suffix, alphabet[random%uint64(len(alphabet))])
+		suffix = append(suffix, nameAlphabet[random%uint64(len(nameAlphabet))])
 		random >>= charBits
 	}
 	return host + "-" + string(suffix)
 }
 
-// foreign reports whether a node's name must not contain a character.
-func foreign(c rune) bool {
+// forbiddenInName reports whether a node's name must not contain c.
+func forbiddenInName(c rune) bool {
 	switch {
 	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '-', c == '_', c == '.':
 		return false

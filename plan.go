@@ -14,39 +14,51 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// Plan is a graph of commands run as one by Run.Do. The zero value is an empty
-// plan; a plan is run once. It is not safe for concurrent use.
+// A Plan is a graph of steps that [Run.Do] executes as a unit. [Action.Step] and [Event.Step] add
+// steps:
+//
+//	p := distgear.Plan{Rollback: true}
+//	created := Create.Step(&p, distgear.On("store"), "data")
+//	Mount.Step(&p, distgear.Any(), "data", created)
+//	err := r.Do(ctx, &p)
+//
+// The zero value is an empty plan. A Plan can be executed only once, and is not safe for concurrent
+// use.
 type Plan struct {
-	Name string // shown in records and part of the steps' keys; empty means its number in the run
-	// Rollback: at the first failure no further step starts, what runs is
-	// awaited, and then what was done, or may have been, is undone: dependents
-	// first. Without it only what depends on a failed step is skipped.
+	// Name appears in records and in the keys of the steps. Empty means the plan's number in its
+	// run.
+	Name string
+
+	// Rollback makes the plan undo itself at the first failure: no further step starts, running
+	// steps are awaited, and then every step that was done, or may have been, is undone, dependents
+	// first. Without Rollback, a failure only skips the steps that depend on the failed one.
 	Rollback bool
-	// Via is another cluster's node of this process: the steps run in that
-	// cluster. Nil means the cluster of the run.
+
+	// Via is a node of this process that has joined another cluster, in which the steps then run.
+	// Nil means the cluster of the run.
 	Via *Node
 
-	in     runs.Plan
-	after  []int  // the edges, step by step
-	inputs []byte // those that share an allocation
-	faults []error
+	inner  runs.Plan
+	edges  []int   // backs the After slices of all steps
+	inputs []byte  // backs the encoded inputs of steps; see maxSharedInputs
+	faults []error // found while adding steps; returned by validate
 	ran    bool
 
-	// Where the slices begin: most plans need no other space.
-	space struct {
+	// inline is the initial storage of the slices. Most plans need no other allocation for them.
+	inline struct {
 		steps  [8]*runs.Step
-		after  [8]int
+		edges  [8]int
 		inputs [96]byte
 	}
 }
 
-// Dep is a step that another step comes after.
+// A Dep is a step that another step depends on. Every [*Step] is a Dep.
 type Dep interface{ dep() (*Plan, int) }
 
-// Step is a command's place in a plan. Its result can be read once Run.Do has
-// returned, and in the StepFunc of steps that come after it.
+// A Step is a command in a plan. Its result can be read after [Run.Do] has returned, and in the
+// input functions of steps that depend on it; see [Action.StepFunc].
 type Step[Out any] struct {
-	s     runs.Step
+	inner runs.Step
 	plan  *Plan
 	index int
 }
@@ -58,106 +70,115 @@ func (s *Step[Out]) dep() (*Plan, int) {
 	return s.plan, s.index
 }
 
-// Named names the step: names are unique in a plan. A step that is not named
-// is called after its kind.
+// Named sets the name of the step, which must be unique in its plan, and returns s. By default a
+// step is named after its kind.
 func (s *Step[Out]) Named(name string) *Step[Out] {
 	if name == "" {
-		s.plan.faults = append(s.plan.faults, fmt.Errorf("step %d (%s) has an empty name", s.index+1, s.s.Kind))
+		s.plan.faults = append(s.plan.faults, fmt.Errorf("step %d (%s) has an empty name", s.index+1, s.inner.Kind))
 	}
-	s.s.Name = name
+	s.inner.Name = name
 	return s
 }
 
-// Pivot marks the step after which the plan only goes forward: once it is OK,
-// later failures are retried and nothing is rolled back.
+// Pivot marks the step as the plan's point of no return, and returns s. Once this step is OK, later
+// failures are retried and nothing is rolled back.
 func (s *Step[Out]) Pivot() *Step[Out] {
-	s.s.Pivot = true
+	s.inner.Pivot = true
 	return s
 }
 
-// Node is where the step ran last; empty if it never did.
-func (s *Step[Out]) Node() cluster.NodeName { return s.s.Node }
+// Node returns the node on which the step last ran, or "" if it never ran.
+func (s *Step[Out]) Node() cluster.NodeName { return s.inner.Node }
 
-// Result is the step's result, or why there is none.
+// Result returns the step's result, or an error that says why there is none.
 func (s *Step[Out]) Result() (Out, error) {
 	var none Out
 	switch {
-	case !s.s.Ended:
-		return none, fmt.Errorf("%w: step %s has not run", ErrInvalid, s.s.Name)
-	case s.s.Err != nil:
-		return none, s.s.Err
+	case !s.inner.Ended:
+		return none, fmt.Errorf("%w: step %s has not run", ErrInvalid, s.inner.Name)
+	case s.inner.Err != nil:
+		return none, s.inner.Err
 	}
-	out, err := codec.Of[Out]{}.New(s.s.Result)
+
+	out, err := codec.Of[Out]{}.New(s.inner.Result)
 	if err != nil {
-		return none, fmt.Errorf("%w: result of step %s: %w", ErrInvalid, s.s.Name, err)
+		return none, fmt.Errorf("%w: result of step %s: %w", ErrInvalid, s.inner.Name, err)
 	}
 	return out, nil
 }
 
-// Step adds a command to a plan, to run once all steps in after are OK.
-// Faults (an input that cannot be encoded, a step of another plan) are told by
-// Run.Do, all at once.
+// Step adds the action to p as a step that runs once all steps in after are OK. Mistakes, such as
+// an input that cannot be encoded or a dependency in another plan, are reported together by
+// [Run.Do].
 func (a *Action[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out] {
-	s := a.add(p, on, after)
-	s.s.Compare = alike[In]{}
-	setInput(p, &s.s, in)
+	s := a.newStep(p, on, after)
+	s.inner.Compare = inputComparer[In]{}
+	setInput(p, &s.inner, in)
 	return s
 }
 
-// StepFunc is Step with an input that is computed when the steps before it
-// are OK. in is called while the handler is in Run.Do, one at a time; its error
-// fails the step, which then never ran. Of a durable event it should compute and
-// do nothing else: a result that it sees is in the journal only together with what it
-// returns, and if this node dies before that it is called again, elsewhere.
+// StepFunc is like [Action.Step], but calls in to compute the input once the steps in after are OK.
+// Input functions are called one at a time, while the handler is in [Run.Do]. If in returns an
+// error, the step fails and never ran.
+//
+// In a durable event, in should have no side effects. The results that it reads are journaled only
+// together with the input that it returns; if this node dies before that, another node calls in
+// again.
 func (a *Action[In, Out]) StepFunc(p *Plan, on Target, in func() (In, error), after ...Dep) *Step[Out] {
-	s := a.add(p, on, after)
-	s.s.Compare, s.s.AppendInput = alike[In]{}, encoder(a.Name, in)
+	s := a.newStep(p, on, after)
+	s.inner.Compare, s.inner.AppendInput = inputComparer[In]{}, inputEncoder(a.Name, in)
 	return s
 }
 
-func (a *Action[In, Out]) add(p *Plan, on Target, after []Dep) *Step[Out] {
-	s := &Step[Out]{plan: p, index: len(p.in.Steps)}
-	if err := a.limits(); err != nil {
+// newStep adds a step to p. The caller sets its input.
+func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
+	s := &Step[Out]{plan: p, index: len(p.inner.Steps)}
+	if err := a.checkLimits(); err != nil {
 		p.faults = append(p.faults, fmt.Errorf("step %d (%s): %w", s.index+1, a.Name, err))
 	}
-	s.s.Kind, s.s.Undo, s.s.Idempotent, s.s.Retries = a.Name, a.Undo != nil, a.Idempotent, int32(min(a.Retries, math.MaxInt32))
-	s.s.Timeout, s.s.Queue = or(a.Timeout, defaultTimeout), or(a.Queue, defaultQueue)
-	p.join(&s.s, on, after)
+
+	s.inner.Kind, s.inner.Undo = a.Name, a.Undo != nil
+	s.inner.Idempotent, s.inner.Retries = a.Idempotent, int32(min(a.Retries, math.MaxInt32))
+	s.inner.Timeout, s.inner.Queue = orDefault(a.Timeout, defaultTimeout), orDefault(a.Queue, defaultQueue)
+	p.addStep(&s.inner, on, after)
 	return s
 }
 
-// Step adds an event as a step: it is handled at the target, which may be the
-// master of a cluster of its own. Undoing the step rolls the event's run back,
-// also when it has finished.
+// Step adds the event to p as a step that runs once all steps in after are OK. The target handles
+// the event, and may in turn run plans in a cluster of its own; see [Plan.Via]. Undoing the step
+// rolls the event's run back, even if that run has finished.
 func (e *Event[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out] {
-	s := e.add(p, on, after)
-	s.s.Compare = alike[In]{}
-	setInput(p, &s.s, in)
+	s := e.newStep(p, on, after)
+	s.inner.Compare = inputComparer[In]{}
+	setInput(p, &s.inner, in)
 	return s
 }
 
-// StepFunc is Step with an input that is computed when the steps before it
-// are OK; see Action.StepFunc.
+// StepFunc is like [Event.Step], but calls in to compute the input; see [Action.StepFunc].
 func (e *Event[In, Out]) StepFunc(p *Plan, on Target, in func() (In, error), after ...Dep) *Step[Out] {
-	s := e.add(p, on, after)
-	s.s.Compare, s.s.AppendInput = alike[In]{}, encoder(e.Name, in)
+	s := e.newStep(p, on, after)
+	s.inner.Compare, s.inner.AppendInput = inputComparer[In]{}, inputEncoder(e.Name, in)
 	return s
 }
 
-func (e *Event[In, Out]) add(p *Plan, on Target, after []Dep) *Step[Out] {
-	s := &Step[Out]{plan: p, index: len(p.in.Steps)}
-	s.s.Kind, s.s.Event, s.s.Undo, s.s.Timeout, s.s.Queue = e.Name, true, true, e.Timeout, defaultQueue
-	s.s.Durable, s.s.Idempotent = e.Durable, e.Durable // it is the same run wherever it is asked for
-	p.join(&s.s, on, after)
+// newStep adds a step to p. The caller sets its input.
+func (e *Event[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
+	s := &Step[Out]{plan: p, index: len(p.inner.Steps)}
+	s.inner.Kind, s.inner.Event, s.inner.Undo = e.Name, true, true
+	s.inner.Timeout, s.inner.Queue = e.Timeout, defaultQueue
+	s.inner.Durable, s.inner.Idempotent = e.Durable, e.Durable // every attempt finds the same run
+	p.addStep(&s.inner, on, after)
 	return s
 }
 
-func (p *Plan) join(s *runs.Step, on Target, after []Dep) {
+// addStep appends s to the plan, with its target and its dependencies.
+func (p *Plan) addStep(s *runs.Step, on Target, after []Dep) {
 	s.Target = on.to
-	if p.in.Steps == nil {
-		p.in.Steps, p.after, p.inputs = p.space.steps[:0], p.space.after[:0], p.space.inputs[:0]
+	if p.inner.Steps == nil {
+		p.inner.Steps, p.edges, p.inputs = p.inline.steps[:0], p.inline.edges[:0], p.inline.inputs[:0]
 	}
-	begin := len(p.after)
+
+	begin := len(p.edges)
 	for _, d := range after {
 		var of *Plan
 		var i int
@@ -165,45 +186,50 @@ func (p *Plan) join(s *runs.Step, on Target, after []Dep) {
 			of, i = d.dep()
 		}
 		if of != p {
-			p.faults = append(p.faults, fmt.Errorf("step %d (%s) comes after a step of another plan, or nil", len(p.in.Steps)+1, s.Kind))
+			p.faults = append(p.faults, fmt.Errorf("step %d (%s) comes after a step of another plan, or nil", len(p.inner.Steps)+1, s.Kind))
 			continue
 		}
-		p.after = append(p.after, i)
+		p.edges = append(p.edges, i)
 	}
-	s.After = p.after[begin:len(p.after):len(p.after)]
-	p.in.Steps = append(p.in.Steps, s)
+
+	s.After = p.edges[begin:len(p.edges):len(p.edges)]
+	p.inner.Steps = append(p.inner.Steps, s)
 }
 
-// maxShared is how much of the inputs shares one allocation.
-const maxShared = 4 << 10
+// maxSharedInputs is the size, in bytes, beyond which a plan starts a new buffer for inputs.
+const maxSharedInputs = 4 << 10
 
+// setInput encodes in into the plan's buffer as the input of s.
 func setInput[In any](p *Plan, s *runs.Step, in In) {
-	if len(p.inputs) > maxShared {
+	if len(p.inputs) > maxSharedInputs {
 		p.inputs = nil
 	}
+
 	begin := len(p.inputs)
 	b, err := codec.Append(p.inputs, in)
 	if err != nil {
-		p.faults = append(p.faults, fmt.Errorf("input of step %d (%s): %w", len(p.in.Steps), s.Kind, err))
+		p.faults = append(p.faults, fmt.Errorf("input of step %d (%s): %w", len(p.inner.Steps), s.Kind, err))
 		return
 	}
 	p.inputs, s.Input = b, b[begin:len(b):len(b)]
 }
 
-// encoder appends what in returns. That runs on a goroutine of its own, while the
-// handler waits: in may end it.
-func encoder[In any](kind string, in func() (In, error)) func([]byte) ([]byte, error) {
+// inputEncoder returns a function that calls in and appends the encoded result to a buffer. Because
+// in may end its goroutine, it runs on a new one while the handler's goroutine waits.
+func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]byte, error) {
 	encode := func(b []byte) ([]byte, error) {
 		v, err := in()
 		if err != nil {
 			return nil, fmt.Errorf("its input: %w", err)
 		}
+
 		begin := len(b)
 		if b, err = codec.Append(b, v); err == nil && len(b)-begin > MaxPayload {
 			err = fault.TooLarge(kind, len(b)-begin)
 		}
 		return b, err
 	}
+
 	return func(b []byte) (out []byte, err error) {
 		done := make(chan struct{})
 		go func() {
@@ -222,14 +248,15 @@ func encoder[In any](kind string, in func() (In, error)) func([]byte) ([]byte, e
 	}
 }
 
-// validate names the steps and finds all faults (S1).
+// validate names the steps and returns all problems of the plan in one error (S1).
 func (p *Plan) validate(n *Node, run record.RunID) error {
 	if p.ran {
 		return fmt.Errorf("%w: plan %s has run already: make a new one", ErrInvalid, p.Name)
 	}
 	p.ran = true
-	faults := append(p.faults, runs.NameSteps(string(run), p.Name, p.in.Steps)...)
-	for _, s := range p.in.Steps {
+
+	faults := append(p.faults, runs.NameSteps(string(run), p.Name, p.inner.Steps)...)
+	for _, s := range p.inner.Steps {
 		if err := s.Target.Check(); err != nil {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, err))
 		}
@@ -237,11 +264,12 @@ func (p *Plan) validate(n *Node, run record.RunID) error {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.TooLarge(s.Kind, len(s.Input))))
 		}
 		if s.Target.Name == "" || s.Target.Name == n.name {
-			if !n.where.Known(s.Kind) {
+			if !n.placement.Known(s.Kind) {
 				faults = append(faults, fmt.Errorf("step %s: %w: nobody handles %q", s.Name, ErrNoNode, s.Kind))
 			}
 		}
 	}
+
 	if len(faults) > 0 {
 		return fmt.Errorf("%w: plan %s: %w", ErrInvalid, p.Name, errors.Join(faults...))
 	}

@@ -22,45 +22,45 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Command is an action or event addressed: what a Handler serves. It is the
-// handler's until Serve returns.
+// A Command is one request to run an action or event. It is passed to [Handler.Serve], and is valid
+// only until Serve returns.
 type Command struct {
-	Kind    string
-	Key     string // idempotency key, the same for all attempts; empty for a plain Call
-	Undo    bool   // the inverse is meant
-	Attempt int    // counted from 1
-	From    cluster.NodeName
-	Input   []byte // encoded; see Decode
+	Kind    string           // the name of the action or event
+	Key     string           // idempotency key, the same for all attempts; empty for a plain Call
+	Undo    bool             // the command asks for the inverse
+	Attempt int              // counted from 1
+	From    cluster.NodeName // the sender
+	Input   []byte           // encoded; see Decode
 
 	node   *Node
 	ctx    *runner.Context
-	nested bool
-	raised bool // as an event
-	direct bool // an Event takes it back itself
-	lease  *journal.Lease
+	nested bool           // the command is an event that is a step of another run
+	raised bool           // the command was sent as an event
+	direct bool           // the handler is a bare Event, which recycles the command itself
+	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
 
-	lender Handler  // who may lend its result: whoever called it copies that
-	lent   *sending // what it lent
+	lender Handler     // the handler that may return its result in a pooled buffer, if any
+	lent   *sendBuffer // that buffer; released once the report is sent
 }
 
-// Decode decodes the input of a command that is no undo.
+// Decode decodes the command's input into v. It is not for commands with Undo set.
 func (c *Command) Decode(v any) error { return codec.DecodeAny(c.Input, v) }
 
-// KeyOf is the idempotency key of the command that ctx belongs to: the same for
-// all attempts of a step, and unlike any other. It is empty for a plain Call
-// and outside of handlers.
+// KeyOf returns the idempotency key of the command that ctx belongs to. The key is unique to the
+// command, and the same in all its attempts. The Do and the Undo of a step have different keys; see
+// [StepKeyOf]. The key is empty for a plain [Action.Call] and outside of handlers.
 func KeyOf(ctx context.Context) string {
 	key, _ := ctx.Value(runner.Key{}).(string)
 	return key
 }
 
-var commands = sync.Pool{New: func() any { return new(Command) }}
+var commandPool = sync.Pool{New: func() any { return new(Command) }}
 
-// load is what the hub is told about this node.
-func (n *Node) load() members.Load {
+// currentLoad returns the load that this node reports to the hub.
+func (n *Node) currentLoad() members.Load {
 	l := n.meter.Read()
 	l.InFlight = n.active.Count()
-	for k, o := range n.offers.Load().m {
+	for k, o := range n.offers.Load().byKind {
 		if c := o.inFlight.Load(); c > 0 {
 			if l.Kinds == nil {
 				l.Kinds = map[string]int{}
@@ -71,90 +71,99 @@ func (n *Node) load() members.Load {
 	return members.Load(l)
 }
 
-// serveLink serves a command that came over a link.
-func (n *Node) serveLink(in *transport.Inbound) {
-	if isBuiltin(in.Kind) { // leaving does not wait for who watches
-		n.serveOwn(in)
+// serveInbound serves a command from another node and sends the report.
+func (n *Node) serveInbound(in *transport.Inbound) {
+	if isBuiltin(in.Kind) { // not counted in n.active: Leave does not wait for watchers
+		n.serveInboundBuiltin(in)
 		return
 	}
-	// What it did for others may be done elsewhere by now. A node that is still
-	// joining has no session, and serves the plan of its init event.
+
+	// If the session has lapsed, this node's work may have moved to other nodes. A node that is
+	// still joining has no session, and serves the plan of its NodeJoin event.
 	now := time.Now()
 	if s := n.session.Load(); s != nil && in.Flags&wire.Undo == 0 && !in.Owner.Attach && !s.Valid(now) {
 		in.Reply(fault.NeverRan(fmt.Errorf("%w: its session with the hub has lapsed", ErrNoNode), fault.Refused))
 		return
 	}
+
 	n.active.Begin()
 	returned := false
 	defer func() {
 		if !returned { // the handler ended this goroutine
-			n.reply(in, unreturned(in.Context, recover()), nil)
+			n.reply(in, unreturnedReport(in.Context, recover()), nil)
 		}
 	}()
+
 	rep, lent := n.serve(in.Context, &in.Command, cluster.NodeName(in.FromName()), now, true)
 	returned = true
 	n.reply(in, rep, lent)
 }
 
-// unreturned is the report of a handler that did not return, or whose error panics
-// when it is asked for its text. v is what recover returned; nil: the handler ended the
-// goroutine.
-func unreturned(ctx *runner.Context, v any) wire.Report {
+// unreturnedReport builds the report of a handler that did not return, or whose error panicked in
+// its Error method. v is the result of recover: nil if the handler ended the goroutine.
+func unreturnedReport(ctx *runner.Context, v any) wire.Report {
 	return fault.Failed(ctx.Cancelled(), fault.Recovered(v, debug.Stack()))
 }
 
-// reply is apart from serveLink, whose frame is kept.
-func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sending) {
+// reply sends the report and releases the command. It is separate from serveInbound, whose stack
+// frame is retained while the handler waits.
+func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sendBuffer) {
 	in.Reply(rep)
 	if lent != nil {
 		if len(rep.Payload) > transport.Copied {
-			lent.buf = nil // the link's now
+			lent.buf = nil // too large to be copied: the transport owns it now
 		}
-		lent.put()
+		lent.release()
 	}
+
 	in.Free()
-	n.active.Done() // not before the report is on its way: leaving waits for this
+	n.active.Done() // only after the report is sent: Leave waits for this
 }
 
-// serveOwn is serveLink for what nodes ask each other for.
-func (n *Node) serveOwn(in *transport.Inbound) {
-	if f := n.room.RawHandler(in.Kind); f != nil {
+// serveInboundBuiltin is serveInbound for built-in kinds.
+func (n *Node) serveInboundBuiltin(in *transport.Inbound) {
+	if f := n.api.RawHandler(in.Kind); f != nil {
 		f(in)
 	} else {
 		in.Reply(n.serveBuiltin(in.Context, &in.Command, cluster.NodeName(in.FromName())))
 	}
 }
 
-// serve runs one command on the calling goroutine. Its frame, and those below,
-// are small on purpose: a handler that waits keeps them. With lend the payload
-// of the report may be lent: whoever asked puts it back.
-func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time, lend bool) (wire.Report, *sending) {
-	if w.Owner.Epoch != 0 { // of a durable run: it may have been served, or be another's by now
+// serve runs one command on the calling goroutine. If lend is set, the report's payload may be in a
+// pooled buffer, which serve returns for the caller to release.
+//
+// The stack frames of serve and its callees are small on purpose: a waiting handler retains them.
+func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time, lend bool) (wire.Report, *sendBuffer) {
+	// A command of a durable run may have been served before, or come from a former owner.
+	if w.Owner.Epoch != 0 {
 		return n.runs.Outcomes.ServeOnce(ctx, w, n.hubTime(now), func() wire.Report {
 			rep, _ := n.serve(ctx, w, from, now, false)
 			return rep
 		}), nil
 	}
-	o := n.offers.Load().m[w.Kind]
-	if flags, err := n.refusal(ctx, o, w, from, now); err != nil {
+
+	o := n.offers.Load().byKind[w.Kind]
+	if flags, err := n.checkAdmission(ctx, o, w, from, now); err != nil {
 		return fault.NeverRan(err, flags), nil
 	}
+
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1) // the handler may end this goroutine
 	if w.Run > 0 {
 		ctx.SetDeadline(now.Add(span.Of(int64(w.Run))))
 	}
-	c := n.command(ctx, o, w, from)
+
+	c := n.newCommand(ctx, o, w, from)
 	ctx.CommandKey = c.Key
 	if lend {
 		c.lender = o.plain
 	}
-	out, lent, err := protect(ctx, o.h, c)
+	out, lent, err := serveRecovering(ctx, o.handler, c)
 	return fault.Ended(ctx.Cancelled(), out, err, MaxPayload), lent
 }
 
-// refusal is why a command is not started, if so.
-func (n *Node) refusal(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, now time.Time) (flags uint8, err error) {
+// checkAdmission returns an error, and the flags for its report, if a command must not start.
+func (n *Node) checkAdmission(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, now time.Time) (flags uint8, err error) {
 	switch {
 	case o == nil:
 		return 0, fmt.Errorf("%w: it does not handle %q", ErrNoNode, w.Kind)
@@ -168,146 +177,164 @@ func (n *Node) refusal(ctx *runner.Context, o *offer, w *wire.Command, from clus
 	return 0, nil
 }
 
-// isStep reports whether a command is a step of a plan: a node that leaves finishes the runs that it drives. Their keys are
-// paths, which the ID of a run that somebody raises cannot be.
+// isStep reports whether a command is a step of a plan. A leaving node admits its own steps, to
+// finish the runs that it drives. The keys of steps contain slashes, which the ID of a raised run
+// cannot.
 func isStep(w *wire.Command) bool { return strings.Contains(w.Key, "/") }
 
-func (n *Node) command(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName) *Command {
-	c := commands.Get().(*Command)
+// newCommand returns a pooled Command for w.
+func (n *Node) newCommand(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName) *Command {
+	c := commandPool.Get().(*Command)
 	*c = Command{
-		Kind: w.Kind, Key: wire.KeyOf(w), Undo: w.Flags&wire.Undo != 0, Attempt: int(max(w.Attempt, 1)), From: from, Input: w.Input,
-		node: n, ctx: ctx, nested: w.Flags&wire.Nested != 0, raised: w.Flags&wire.Event != 0, direct: o.direct,
+		Kind:    w.Kind,
+		Key:     wire.KeyOf(w),
+		Undo:    w.Flags&wire.Undo != 0,
+		Attempt: int(max(w.Attempt, 1)),
+		From:    from,
+		Input:   w.Input,
+		node:    n,
+		ctx:     ctx,
+		nested:  w.Flags&wire.Nested != 0,
+		raised:  w.Flags&wire.Event != 0,
+		direct:  o.direct,
 	}
 	return c
 }
 
-// protect turns a panic into an error (S18), and takes the command back. It does not
-// return when the handler ends the goroutine: its callers have to defer what must
-// follow.
-func protect(ctx context.Context, h Handler, c *Command) (out []byte, lent *sending, err error) {
+// serveRecovering calls h.Serve, turns a panic into an error (S18), and recycles c. It does not
+// return if the handler ends the goroutine, so callers must defer whatever has to follow.
+func serveRecovering(ctx context.Context, h Handler, c *Command) (out []byte, lent *sendBuffer, err error) {
 	direct := c.direct
 	defer func() {
 		if v := recover(); v != nil {
 			out, err = nil, fault.Recovered(v, debug.Stack())
 		}
-		if !direct { // an event has done so itself
+		if !direct { // otherwise the Event has recycled c
 			lent = c.lent
-			recycle(c)
+			recycleCommand(c)
 		}
 	}()
+
 	out, err = h.Serve(ctx, c)
 	return out, nil, err
 }
 
-// recycle takes a command back that nobody looks at any more.
-func recycle(c *Command) {
+// recycleCommand returns a command that is no longer referenced to the pool.
+func recycleCommand(c *Command) {
 	*c = Command{}
-	commands.Put(c)
+	commandPool.Put(c)
 }
 
+// isBuiltin reports whether kind is reserved for the library's own requests between nodes.
 func isBuiltin(kind string) bool { return kind == "" || kind[0] == '_' }
 
-// serveBuiltin serves what nodes ask each other for.
+// serveBuiltin runs the handler of a built-in kind.
 func (n *Node) serveBuiltin(ctx *runner.Context, w *wire.Command, from cluster.NodeName) wire.Report {
 	f := n.builtin[w.Kind]
 	if f == nil {
 		return fault.NeverRan(fmt.Errorf("%w: it does not handle %q", ErrNoNode, w.Kind), 0)
 	}
+
 	out, err := f(ctx, from, w)
 	return fault.Ended(ctx.Cancelled(), out, err, MaxPayload)
 }
 
-// localCommand is a command to this very node.
+// localCommand is a command from this node to itself.
 type localCommand struct {
 	runner.Context
 	wire.Command
-	n  *Node
-	to transport.Receiver
+	node     *Node
+	receiver transport.Receiver
 }
 
 // Run implements runner.Task.
 func (l *localCommand) Run() {
 	if isBuiltin(l.Kind) {
-		l.to.Report(l.n.serveBuiltin(&l.Context, &l.Command, l.n.name))
+		l.receiver.Report(l.node.serveBuiltin(&l.Context, &l.Command, l.node.name))
 		return
 	}
-	l.n.active.Begin()
-	defer l.n.active.Done()
+
+	l.node.active.Begin()
+	defer l.node.active.Done()
 	returned := false
 	defer func() {
 		if !returned { // the handler ended this goroutine
-			l.to.Report(unreturned(&l.Context, recover()))
+			l.receiver.Report(unreturnedReport(&l.Context, recover()))
 		}
 	}()
-	rep, _ := l.n.serve(&l.Context, &l.Command, l.n.name, time.Now(), false)
+
+	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), false)
 	returned = true
-	l.to.Report(rep)
+	l.receiver.Report(rep)
 }
 
-// start sends a command to a place; its outcome goes to r. An error means that
-// it was not sent. lost is the time after which r is told unknown if nothing
-// was heard; zero means never. Commands to this node are never lost.
-func (n *Node) start(at membership.Place, c *wire.Command, lost time.Duration, r transport.Receiver) (runs.SentCommand, error) {
+// startCommand sends a command to a node, and has its report delivered to r. An error means that it
+// was not sent. If no report arrives within lostAfter, r gets the outcome Unknown; zero means no
+// limit. Commands to this node are never lost.
+func (n *Node) startCommand(at membership.Place, c *wire.Command, lostAfter time.Duration, r transport.Receiver) (runs.SentCommand, error) {
 	if at.Life == n.id {
-		l := &localCommand{Command: *c, n: n, to: r}
+		l := &localCommand{Command: *c, node: n, receiver: r}
 		n.pool.Go(l)
 		return runs.SentCommand{Local: &l.Context}, nil
 	}
-	ref, err := n.end.Start(at.Life, c, lost, r)
+
+	ref, err := n.endpoint.Start(at.Life, c, lostAfter, r)
 	if err != nil {
 		return runs.SentCommand{}, at.Error(err)
 	}
 	return runs.SentCommand{Ref: ref}, nil
 }
 
-// cancel asks a command to stop; its outcome still comes.
-func (n *Node) cancel(at membership.Place, f runs.SentCommand) {
-	if f.Local != nil {
-		f.Local.Cancel(context.Canceled)
+// cancelCommand asks a command to stop. Its report is still delivered.
+func (n *Node) cancelCommand(at membership.Place, sent runs.SentCommand) {
+	if sent.Local != nil {
+		sent.Local.Cancel(context.Canceled)
 		return
 	}
-	n.end.Cancel(at.Life, f.Ref)
+	n.endpoint.Cancel(at.Life, sent.Ref)
 }
 
-// ask sends a command, and waits for its report or until ctx ends. It puts s
-// back once that was sent.
-func (n *Node) ask(ctx context.Context, at *membership.Place, s *sending, lost time.Duration, r *wire.Report) error {
+// roundTrip sends a command and waits until its report is in r or ctx ends. It releases s.
+func (n *Node) roundTrip(ctx context.Context, at *membership.Place, s *sendBuffer, lostAfter time.Duration, r *wire.Report) error {
 	if at.Life == n.id {
-		return n.askHere(ctx, *at, s, r)
+		return n.roundTripLocal(ctx, *at, s, r)
 	}
-	kind := s.c.Kind
-	w, ref, err := n.end.Ask(at.Life, &s.c, lost)
-	s.put()
+
+	kind := s.cmd.Kind
+	w, ref, err := n.endpoint.Ask(at.Life, &s.cmd, lostAfter)
+	s.release()
 	if err != nil {
 		return at.Error(err)
 	}
-	if !n.end.Await(ctx, at.Life, w, ref, r) {
-		return gaveUp(ctx, kind, at.Node)
+
+	if !n.endpoint.Await(ctx, at.Life, w, ref, r) {
+		return stoppedWaitingError(ctx, kind, at.Node)
 	}
 	return nil
 }
 
-// askHere is ask for this very node.
-func (n *Node) askHere(ctx context.Context, at membership.Place, s *sending, r *wire.Report) error {
-	kind := s.c.Kind
+// roundTripLocal is roundTrip for a command to this node.
+func (n *Node) roundTripLocal(ctx context.Context, at membership.Place, s *sendBuffer, r *wire.Report) error {
+	kind := s.cmd.Kind
 	w := transport.NewWaiter()
-	f, err := n.start(at, &s.c, 0, w)
-	s.put()
+	sent, err := n.startCommand(at, &s.cmd, 0, w)
+	s.release()
 	if err != nil {
 		return err
 	}
+
 	if !w.Wait(ctx, r) {
-		n.cancel(at, f)
-		return gaveUp(ctx, kind, at.Node)
+		n.cancelCommand(at, sent)
+		return stoppedWaitingError(ctx, kind, at.Node)
 	}
 	return nil
 }
 
-// request is ask for what nodes ask each other.
-func (n *Node) request(ctx context.Context, at membership.Place, kind string, in []byte, lost time.Duration) (r wire.Report, err error) {
-	s := getSending()
-	s.c = wire.Command{Kind: kind, Input: in}
-	err = n.ask(ctx, &at, s, lost, &r)
+// request sends a command of a built-in kind and waits for its report.
+func (n *Node) request(ctx context.Context, at membership.Place, kind string, in []byte, lostAfter time.Duration) (r wire.Report, err error) {
+	s := getSendBuffer()
+	s.cmd = wire.Command{Kind: kind, Input: in}
+	err = n.roundTrip(ctx, &at, s, lostAfter, &r)
 	return r, err
 }
 

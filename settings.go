@@ -1,19 +1,3 @@
-// Package settings reads where a node stands from the environment and from a
-// file, so that a compiled program moves between placements.
-//
-//	s := settings.Settings{Name: "a"} // what the program says counts first
-//	err := s.Fill("distgear.yaml")
-//
-// # Guarantees
-//
-// Only zero fields are filled: from the environment, then from the file. Hub
-// and Serve are filled together, from one place. What contradicts itself, or has no
-// effect, is in Warnings: programs that were written so run all the same.
-//
-// # Failures
-//
-// An error names the variable, or the file with its line, and says what to change; all
-// faults are told at once. A file that is not there, or says nothing, is none.
 package distgear
 
 import (
@@ -32,30 +16,31 @@ import (
 	"github.com/distgear/distgear/internal/span"
 )
 
-// Settings are the fields of distgear.Config that can be said outside of it.
+// settings holds the fields of Config that can also be set in the environment or in a file.
 type settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
 
-	Warnings []string // set by Fill: what is probably not meant
+	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
-// said is Settings as the environment and a file say them.
-type said struct {
+// rawSettings holds the settings of one source: the environment or a file.
+type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              string
 }
 
-// fields are what a file can say; in the environment they are in upper case, behind
-// prefix.
-var fields = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl"}
+// settingNames are the keys of the file. In the environment they are in upper case, after
+// envPrefix.
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl"}
 
-const prefix = "DISTGEAR_"
+const envPrefix = "DISTGEAR_"
 
-// field returns where a setting is that is a text; nil: it is none.
-func (f *said) field(name string) *string {
+// stringField returns the field of the named setting, or nil if there is none or it is not a
+// string.
+func (f *rawSettings) stringField(name string) *string {
 	switch name {
 	case "cluster":
 		return &f.Cluster
@@ -81,35 +66,40 @@ func (f *said) field(name string) *string {
 	return nil
 }
 
-// Fill fills the zero fields.
+// Fill sets the zero fields from the environment, and then from file, which need not exist. Hub and
+// Serve are set together, from one source. Settings that contradict each other or have no effect
+// only add to Warnings, so that programs that have them still run.
+//
+// The error lists all problems. Each names the variable, or the file and line, and says what to
+// change.
 func (s *settings) Fill(file string) error {
-	env, inEnv := environment()
-	f, inFile := readFile(file)
-	if err := errors.Join(inEnv, inFile); err != nil {
+	env, envErr := readEnvironment()
+	f, fileErr := readConfigFile(file)
+	if err := errors.Join(envErr, fileErr); err != nil {
 		return err
 	}
 
 	s.Warnings = nil
-	s.compare(env)
-	s.strangers(file)
+	s.warnIgnoredPlacement(env)
+	s.warnMisspelled(file)
 	if err := errors.Join(s.merge(env, "environment"), s.merge(f, file)); err != nil {
 		return err
 	}
-	s.contradictions()
+	s.warnContradictions()
 	return nil
 }
 
-// environment reads the variables.
-func environment() (*said, error) {
-	env := &said{}
-	for _, name := range fields {
-		v := os.Getenv(prefix + strings.ToUpper(name))
-		if to := env.field(name); to != nil {
+// readEnvironment reads the DISTGEAR_ variables.
+func readEnvironment() (*rawSettings, error) {
+	env := &rawSettings{}
+	for _, name := range settingNames {
+		v := os.Getenv(envPrefix + strings.ToUpper(name))
+		if to := env.stringField(name); to != nil {
 			*to = v
 		} else if v != "" {
 			labels, err := parseLabels(v)
 			if err != nil {
-				return nil, fmt.Errorf("%s%s: %w", prefix, strings.ToUpper(name), err)
+				return nil, fmt.Errorf("%s%s: %w", envPrefix, strings.ToUpper(name), err)
 			}
 			env.Labels = labels
 		}
@@ -117,7 +107,7 @@ func environment() (*said, error) {
 	return env, nil
 }
 
-// parseLabels reads "zone=a, ssd=yes".
+// parseLabels parses a list such as "zone=a, ssd=yes".
 func parseLabels(s string) (map[string]string, error) {
 	var pairs []string
 	for pair := range strings.SplitSeq(s, ",") {
@@ -125,6 +115,7 @@ func parseLabels(s string) (map[string]string, error) {
 			pairs = append(pairs, pair)
 		}
 	}
+
 	labels, err := membership.ParseLabels(pairs)
 	if err == nil && len(labels) < len(pairs) {
 		err = fmt.Errorf("a label is there twice in %q", s)
@@ -132,7 +123,8 @@ func parseLabels(s string) (map[string]string, error) {
 	return labels, err
 }
 
-func (s *settings) merge(f *said, from string) error {
+// merge sets the zero fields of s from f. from names the source in errors.
+func (s *settings) merge(f *rawSettings, from string) error {
 	for _, x := range []struct {
 		to *string
 		v  string
@@ -144,7 +136,8 @@ func (s *settings) merge(f *said, from string) error {
 			*x.to = x.v
 		}
 	}
-	if s.Hub == "" && s.Serve == "" { // one place decides where the node stands
+
+	if s.Hub == "" && s.Serve == "" { // one source decides the placement
 		s.Hub, s.Serve = strings.TrimSpace(f.Hub), strings.TrimSpace(f.Serve)
 	}
 	if s.Labels == nil {
@@ -164,27 +157,28 @@ func (s *settings) warn(format string, args ...any) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
 }
 
-// compare warns when the environment names another place than the program, which wins.
-func (s *settings) compare(env *said) {
+// warnIgnoredPlacement warns if the program overrides a different Hub or Serve in the environment.
+func (s *settings) warnIgnoredPlacement(env *rawSettings) {
 	if s.Hub == "" && s.Serve == "" || env.Hub == "" && env.Serve == "" {
 		return
 	}
-	if env.Hub == s.Hub && env.Serve == s.Serve || env.Serve == "" && beside(s.Serve, env.Hub) {
+	if env.Hub == s.Hub && env.Serve == s.Serve || env.Serve == "" && sharesPort(s.Serve, env.Hub) {
 		return
 	}
 	s.warn("DISTGEAR_HUB and DISTGEAR_SERVE are not used: the program itself says where its node stands (Hub %q, Serve %q)", address.Redact(s.Hub), address.Redact(s.Serve))
 }
 
-// strangers warns of what looks like a setting and is not read.
-func (s *settings) strangers(file string) {
+// warnMisspelled warns of variables and files that are not read because their names are slightly
+// wrong.
+func (s *settings) warnMisspelled(file string) {
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
-		short, ok := strings.CutPrefix(strings.ToUpper(name), prefix)
-		if !ok || slices.Contains(fields, strings.ToLower(short)) && name == strings.ToUpper(name) {
+		short, ok := strings.CutPrefix(strings.ToUpper(name), envPrefix)
+		if !ok || slices.Contains(settingNames, strings.ToLower(short)) && name == strings.ToUpper(name) {
 			continue
 		}
-		if f := meant(strings.ToLower(short)); f != "" {
-			s.warn("the variable %s is not read: is %s%s meant?", name, prefix, strings.ToUpper(f))
+		if f := suggestSetting(strings.ToLower(short)); f != "" {
+			s.warn("the variable %s is not read: is %s%s meant?", name, envPrefix, strings.ToUpper(f))
 		}
 	}
 
@@ -197,36 +191,37 @@ func (s *settings) strangers(file string) {
 	}
 }
 
-// contradictions warns of settings that exclude each other, or have no effect.
-func (s *settings) contradictions() {
-	if s.Serve != "" && s.Hub != "" && !beside(s.Serve, s.Hub) {
+// warnContradictions warns of settings that exclude each other or have no effect.
+func (s *settings) warnContradictions() {
+	if s.Serve != "" && s.Hub != "" && !sharesPort(s.Serve, s.Hub) {
 		s.warn("Serve and Hub are both set: this process hosts a hub of its own at %s and does not join the one at %s; remove one of the two", address.Redact(s.Serve), address.Redact(s.Hub))
 	}
 	if s.Route != "" && s.Peers == "" && s.Serve != "" {
 		s.warn("Route is set and Peers is not: this is the only hub of its cluster, and nothing outlives it in others; set Peers to the routes of all three")
 	}
 
-	outside := strings.Contains(s.Serve, "://")
-	if s.Serve != "" && !outside {
+	externalNATS := strings.Contains(s.Serve, "://")
+	if s.Serve != "" && !externalNATS {
 		if s.Credentials != "" {
 			s.warn("Credentials have no effect: they are for a NATS of others, and this process hosts a hub, which wants a Token")
 		}
 		return
 	}
+
 	why := "this process hosts no hub (Serve is not set)"
-	if outside {
+	if externalNATS {
 		why = "the ledger is kept by the NATS at " + address.Redact(s.Serve)
 	}
 	for _, x := range []struct{ name, v string }{{"Dir", s.Dir}, {"Route", s.Route}, {"Peers", s.Peers}} {
-		if x.v != "" && !(outside && x.name == "Peers") { // that is refused
+		if x.v != "" && !(externalNATS && x.name == "Peers") { // Peers with an external NATS is an error later
 			s.warn("%s has no effect: %s", x.name, why)
 		}
 	}
 }
 
-// beside reports whether a hub's address may be that on which this process serves: all
-// processes of a cluster can have the same settings.
-func beside(serve, hub string) bool {
+// sharesPort reports whether an address in hub has the port of serve, and so may be this process's
+// own. That is no contradiction: all processes of a cluster may have the same settings.
+func sharesPort(serve, hub string) bool {
 	_, port, err := net.SplitHostPort(serve)
 	return err == nil && slices.ContainsFunc(strings.Split(hub, ","), func(u string) bool {
 		u = strings.TrimSpace(u)
@@ -238,25 +233,27 @@ func beside(serve, hub string) bool {
 	})
 }
 
-// meant returns the setting that a name was probably meant to be, or nothing.
-func meant(name string) string {
-	i := slices.IndexFunc(fields, func(f string) bool { return near(name, f) })
+// suggestSetting returns the setting that name is probably a misspelling of, or "".
+func suggestSetting(name string) string {
+	i := slices.IndexFunc(settingNames, func(f string) bool { return withinOneEdit(name, f) })
 	if i < 0 {
 		return ""
 	}
-	return fields[i]
+	return settingNames[i]
 }
 
-// near reports whether two names differ by at most one letter, or two that changed
-// places.
-func near(a, b string) bool {
+// withinOneEdit reports whether two names differ by at most one letter, or by a swap of adjacent
+// letters.
+func withinOneEdit(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
+
 	i := 0
 	for i < len(a) && a[i] == b[i] {
 		i++
 	}
+
 	switch len(b) - len(a) {
 	case 0:
 		return i == len(a) || a[i+1:] == b[i+1:] ||

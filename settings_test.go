@@ -183,8 +183,8 @@ func TestPage(t *testing.T) {
 			t.Errorf("a row of several settings: %q", row[0])
 		}
 	}
-	if !slices.Equal(got, fields) {
-		t.Errorf("the page has rows for %v, and the settings are %v", got, fields)
+	if !slices.Equal(got, settingNames) {
+		t.Errorf("the page has rows for %v, and the settings are %v", got, settingNames)
 	}
 
 	_, example, _ := strings.Cut(page, "```yaml\n")

@@ -16,47 +16,54 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// kindSignal is by what a node asks another whether the handler of an event takes the value of a signal. The question is a signalValue in
-// JSON; the answer is empty if the handler has not asked for that signal there.
-const kindSignal = "_signal"
+// kindCheckSignal asks a node whether an event's handler accepts the value of a signal. The request
+// is a checkSignalRequest in JSON. The reply is empty if the handler has not waited for that signal
+// there.
+const kindCheckSignal = "_signal"
 
-// signalValue is a value that somebody is about to send.
-type signalValue struct {
+// checkSignalRequest describes a signal that is about to be sent.
+type checkSignalRequest struct {
 	Event  string
 	Signal string
 	Value  []byte
 	Strict bool
 }
 
-// CheckSignal returns ErrInvalid if the handler of a durable run cannot read v, a JSON value that a person or a foreign program
-// wrote, when it takes the signal of that name, or would ignore a name in it that looks like a misspelt field; with strict,
-// any name that it does not have. Nothing is sent.
+// CheckSignal checks v, JSON written by a person or another program, as the value of the named
+// signal to a durable run. It does not send the signal. It returns [ErrInvalid] if the handler
+// cannot decode v, or would ignore a name that looks like a misspelt field. If strict is set, any
+// unknown name is an error.
 //
-// Only the handler knows the type, by what it passes to Run.Signal: a node tells where a handler of the event has asked for that signal
-// since the node started. Nil is also returned if there is none: sending the signal says more then.
+// The type is known only from what the handler passes to [Run.Signal]. So the check needs a node on
+// which the event's handler has waited for this signal since the node started. If there is none,
+// CheckSignal returns nil, and any problem shows when the signal is sent.
 func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v json.RawMessage, strict bool) error {
 	rec, err := n.FindRun(ctx, id)
 	if err != nil {
-		return nil //nolint:nilerr // sending it says so
+		return nil //nolint:nilerr // SignalRun will report it
 	}
-	q := signalValue{Event: rec.Event, Signal: name, Value: v, Strict: strict}
+
+	q := checkSignalRequest{Event: rec.Event, Signal: name, Value: v, Strict: strict}
 	s := n.session.Load()
 	if known, err := n.signals.check(&q); known || s == nil {
 		return err
 	}
 
+	// Ask the other nodes that handle the event, until one knows the type.
 	question, err := json.Marshal(&q)
 	if err != nil || len(question) > MaxPayload {
 		return nil //nolint:nilerr // as CheckInput
 	}
-	ctx, cancel := context.WithTimeout(ctx, inputTime)
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	for _, m := range s.View().Handling(lasts + q.Event) {
+	for _, m := range s.View().Handling(durableKindPrefix + q.Event) {
 		at := membership.Of(m)
 		if at.Life == n.id {
 			continue
 		}
-		rep, err := n.request(ctx, at, kindSignal, question, inputTime)
+
+		rep, err := n.request(ctx, at, kindCheckSignal, question, checkTimeout)
 		if err == nil {
 			err = reportError(rep, at.Node, q.Event)
 		}
@@ -70,12 +77,13 @@ func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v 
 	return nil
 }
 
-// answerSignal answers kindSignal.
-func (n *Node) answerSignal(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	var q signalValue
+// serveCheckSignal serves kindCheckSignal.
+func (n *Node) serveCheckSignal(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+	var q checkSignalRequest
 	if err := json.Unmarshal(c.Input, &q); err != nil {
 		return nil, fmt.Errorf("%w: a question about no signal: %w", ErrNoNode, err)
 	}
+
 	known, err := n.signals.check(&q)
 	if !known {
 		return nil, nil
@@ -83,10 +91,12 @@ func (n *Node) answerSignal(_ context.Context, _ cluster.NodeName, c *wire.Comma
 	return []byte("known"), err
 }
 
-// maxSignalTypes bounds the types that a node remembers: a handler may give signals any number of names.
+// maxSignalTypes bounds the types that a node remembers: a handler may give signals any number of
+// names.
 const maxSignalTypes = 1000
 
-// signalTypes are the types into which the handlers at this node decode signals. The zero value is none.
+// signalTypes records the types into which this node's handlers decode signals. The zero value is
+// empty.
 type signalTypes struct {
 	mu    sync.RWMutex
 	types map[signalName]reflect.Type
@@ -94,12 +104,14 @@ type signalTypes struct {
 
 type signalName struct{ event, signal string }
 
-// remember notes that a handler decodes a signal into what v points to.
+// remember records that a handler decodes a signal into the type that v points to. If the table is
+// full, it evicts an arbitrary entry.
 func (s *signalTypes) remember(event, signal string, v any) {
 	t := reflect.TypeOf(v)
 	if t == nil || t.Kind() != reflect.Pointer {
 		return
 	}
+
 	name := signalName{event, signal}
 	s.mu.RLock()
 	known := s.types[name] == t.Elem()
@@ -122,19 +134,21 @@ func (s *signalTypes) remember(event, signal string, v any) {
 	s.types[name] = t.Elem()
 }
 
-// check compares a value with the type of its signal. known is false if no handler has asked for that signal here.
-func (s *signalTypes) check(q *signalValue) (known bool, err error) {
+// check checks a value against the type of its signal. known is false if no handler has waited for
+// that signal on this node.
+func (s *signalTypes) check(q *checkSignalRequest) (known bool, err error) {
 	s.mu.RLock()
 	t := s.types[signalName{q.Event, q.Signal}]
 	s.mu.RUnlock()
 	if t == nil {
 		return false, nil
 	}
+
 	written, err := userjson.Input(q.Value, false)
 	if err == nil {
 		var encoded []byte
 		if encoded, err = codec.Append(nil, written); err == nil {
-			err = tolerated(codec.DecodeAny(encoded, reflect.New(t).Interface()), q.Strict)
+			err = ignoreForeignFields(codec.DecodeAny(encoded, reflect.New(t).Interface()), q.Strict)
 		}
 	}
 	if err != nil {
