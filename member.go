@@ -10,6 +10,10 @@ import (
 	"github.com/distgear/distgear/internal/transport"
 )
 
+// NodeName is the name of a node, unique in its cluster. It is an alias, so that a program need not
+// import package cluster for it.
+type NodeName = cluster.NodeName
+
 // publicMember converts a member to its public type. The states of both types have the same
 // numbers.
 func publicMember(m *members.Member) cluster.Member {
@@ -83,6 +87,52 @@ func (n *Node) selfMember() *members.Member {
 	}
 }
 
+// currentLoad returns the load that this node reports to the hub.
+func (n *Node) currentLoad() members.Load {
+	l := n.meter.Read()
+	l.InFlight = n.active.Count()
+	for k, o := range n.offers.Load().byKind {
+		if c := o.inFlight.Load(); c > 0 {
+			if l.Kinds == nil {
+				l.Kinds = map[string]int{}
+			}
+			l.Kinds[k] = int(c)
+		}
+	}
+	return members.Load(l)
+}
+
+// handleMemberChange passes a change of membership to the transport, the watchers and the
+// listeners. The session calls it for each change, in order.
+func (n *Node) handleMemberChange(m members.Member) {
+	id := transport.ID(m.Life)
+	if id != n.id {
+		switch m.State {
+		case members.Left:
+			n.acknowledgeLeave(id)
+		case members.Lost:
+			n.endpoint.Over(id)
+		case members.Alive, members.Joining:
+			n.endpoint.Back(id)
+		}
+	}
+
+	n.watchers.Put(&m)
+	n.farewell.Heard("") // a Leave in progress may have one member less to wait for
+	n.api.NotifyChanged()
+}
+
+// handleSessionLapse cancels the commands that this node runs for others. From now on the hub may
+// declare the node lost, and its work may be repeated or undone elsewhere (S9). Runs continue,
+// since they belong to this node.
+func (n *Node) handleSessionLapse() {
+	offers := n.offers.Load().byKind
+	n.endpoint.CancelRunning(func(in *transport.Inbound) bool {
+		o := offers[in.Kind]
+		return o != nil && !o.event || isBuiltin(in.Kind) && n.api.RawHandler(in.Kind) != nil
+	})
+}
+
 // A Target selects the node on which a command runs. The zero value is Any().
 type Target struct{ to membership.Target }
 
@@ -118,7 +168,3 @@ func (n *Node) newPlacement() *membership.Map {
 		Anyone: n.cfg.Serve == "" && n.cfg.Hub == "",
 	}
 }
-
-// NodeName is the name of a node, unique in its cluster. It is an alias, so that a program need not
-// import package cluster for it.
-type NodeName = cluster.NodeName

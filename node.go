@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,14 +19,12 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/transport"
-
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/runner"
-
+	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -52,6 +49,10 @@ const (
 	NodeLost = "node.lost"
 )
 
+// MaxPayload is spelled out for readers of the documentation. This does not compile if it
+// differs from the limit that is enforced.
+var _ [0]struct{} = [MaxPayload - wire.MaxPayload]struct{}{}
+
 // ledgerTTLs is the time-to-live of a node's session with the ledger, in multiples of the hub's
 // TTL. It is long enough for the session's locks and leases to survive a failover between hubs.
 const ledgerTTLs = 3
@@ -64,17 +65,6 @@ const (
 	// failed to answer.
 	unreachableHubTimeout = 200 * time.Millisecond
 )
-
-// A Handler serves the commands of one kind. [*Action] and [*Event] are Handlers.
-type Handler interface {
-	// Kind returns the name by which commands address the handler. It has 1 to 128 bytes, contains
-	// no slash or white space, and does not start with an underscore.
-	Kind() string
-
-	// Serve runs one command and returns its encoded result. ctx ends when the command times out
-	// or is cancelled.
-	Serve(ctx context.Context, c *Command) ([]byte, error)
-}
 
 // A Node is a process's membership of a cluster, or a process that is alone. [Join] creates it and
 // [Node.Leave] ends it. It is safe for concurrent use.
@@ -125,19 +115,6 @@ type Node struct {
 	mu      sync.Mutex
 	leaving bool  // Leave was called
 	err     error // the result of Err
-}
-
-// offers is an immutable snapshot of the handlers of a node.
-type offers struct{ byKind map[string]*offer }
-
-// An offer is a handler that the node has registered.
-type offer struct {
-	handler  Handler      // wrapped by Config.Wrap
-	plain    Handler      // as the user gave it; nil with Config.Wrap, which must not be bypassed
-	event    bool         // the handler is an Event, or embeds one
-	durable  bool         // that Event is durable
-	direct   bool         // the handler is a bare Event: neither embedded nor wrapped
-	inFlight atomic.Int64 // commands being served
 }
 
 // Join makes this process a node. The node hosts a hub if cfg.Serve is set, joins the hub at
@@ -332,289 +309,6 @@ func (n *Node) Err() error {
 	return n.err
 }
 
-// Handle adds handlers to the node. When it returns, the hub knows of them; a hub that cannot be
-// reached is informed later.
-//
-// If any handler is invalid, none is added, and the error wraps [ErrInvalid] and lists all
-// problems. Handle panics if a handler is nil.
-func (n *Node) Handle(hs ...Handler) error {
-	if err := n.addOffers(hs); err != nil {
-		return err
-	}
-
-	n.announceKinds()
-
-	// Not while the node is joining: Join does this when it is ready.
-	if n.session.Load() != nil || n.api.Ledger != nil && n.endpoint == nil {
-		n.offerDurableEvents()
-	}
-	return nil
-}
-
-// addOffers registers all of hs, or none. It calls the user's Kind and Wrap with mu held; they may
-// panic or end the goroutine, so the unlock must be deferred.
-func (n *Node) addOffers(hs []Handler) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-
-	old := n.offers.Load().byKind
-	m := make(map[string]*offer, len(old)+len(hs))
-	for k, o := range old {
-		m[k] = o
-	}
-
-	var faults []error
-	for _, h := range hs {
-		k := h.Kind()
-		if err := errors.Join(checkHandler(h), n.checkHandlerTypes(h)); err != nil {
-			faults = append(faults, err)
-			continue
-		}
-		if m[k] != nil {
-			faults = append(faults, fmt.Errorf("kind %q is handled here already", k))
-			continue
-		}
-
-		o := &offer{handler: h, plain: h}
-		if e, ok := h.(interface{ event() Handler }); ok {
-			o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
-			if e, ok := e.event().(interface{ durable() bool }); ok {
-				o.durable = e.durable()
-			}
-		}
-		if n.cfg.Wrap != nil {
-			o.handler, o.plain = n.cfg.Wrap(h), nil
-		}
-		m[k] = o
-	}
-
-	if n.leaving {
-		faults = append(faults, ErrLeft)
-	}
-	if len(faults) > 0 {
-		return fmt.Errorf("%w: %w", ErrInvalid, errors.Join(faults...))
-	}
-	n.offers.Store(&offers{m})
-	return nil
-}
-
-// announceKinds sends the hub the kinds that this node offers now.
-func (n *Node) announceKinds() {
-	s := n.session.Load()
-	if s == nil {
-		return
-	}
-
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	if err := s.SetKinds(ctx); err != nil {
-		n.cfg.Logger.Warn("the hub does not know of new handlers yet", "err", err)
-	}
-}
-
-// checkHandler validates the kind of a handler, and the fields of an Action or Event.
-func checkHandler(h Handler) error {
-	k := h.Kind()
-	if k == "" || len(k) > 128 || strings.HasPrefix(k, "_") || strings.ContainsAny(k, "/ \t\r\n") {
-		return fmt.Errorf("kind %q: at most 128 bytes, without blanks or /, not starting with _", k)
-	}
-	if v, ok := h.(interface{ validate() error }); ok {
-		if err := v.validate(); err != nil {
-			return fmt.Errorf("%s: %w", k, err)
-		}
-	}
-	return nil
-}
-
-// checkHandlerTypes returns an error if the values of h cannot be sent between nodes. A node that
-// is alone may never encode them, so it only logs a warning.
-func (n *Node) checkHandlerTypes(h Handler) error {
-	v, ok := h.(interface{ checkTypes() error })
-	if !ok {
-		return nil
-	}
-
-	err := v.checkTypes()
-	if err != nil && n.cfg.Hub == "" && n.cfg.Serve == "" && !n.cfg.EncodeAll {
-		n.cfg.Logger.Warn("this works only while the process is alone, if at all", "handler", h.Kind(), "err", err)
-		return nil
-	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w", h.Kind(), err)
-	}
-	return err
-}
-
-// offeredKinds returns the sorted kinds to announce to the hub. A draining node offers none.
-func (n *Node) offeredKinds() []string {
-	if n.draining.Load() {
-		return nil
-	}
-
-	m := n.offers.Load().byKind
-	ks := make([]string, 0, len(m))
-	for k, o := range m {
-		ks = append(ks, k)
-		if o.durable {
-			ks = append(ks, durableKindPrefix+k)
-		}
-	}
-	ks = append(ks, n.api.OfferedKinds()...)
-	slices.Sort(ks)
-	return ks
-}
-
-// handleMemberChange passes a change of membership to the transport, the watchers and the
-// listeners. The session calls it for each change, in order.
-func (n *Node) handleMemberChange(m members.Member) {
-	id := transport.ID(m.Life)
-	if id != n.id {
-		switch m.State {
-		case members.Left:
-			n.acknowledgeLeave(id)
-		case members.Lost:
-			n.endpoint.Over(id)
-		case members.Alive, members.Joining:
-			n.endpoint.Back(id)
-		}
-	}
-
-	n.watchers.Put(&m)
-	n.farewell.Heard("") // a Leave in progress may have one member less to wait for
-	n.api.NotifyChanged()
-}
-
-// handleSessionLapse cancels the commands that this node runs for others. From now on the hub may
-// declare the node lost, and its work may be repeated or undone elsewhere (S9). Runs continue,
-// since they belong to this node.
-func (n *Node) handleSessionLapse() {
-	offers := n.offers.Load().byKind
-	n.endpoint.CancelRunning(func(in *transport.Inbound) bool {
-		o := offers[in.Kind]
-		return o != nil && !o.event || isBuiltin(in.Kind) && n.api.RawHandler(in.Kind) != nil
-	})
-}
-
-// Leave stops accepting new work, waits for the work in flight, and leaves the cluster. If ctx ends
-// first, the remaining work is cancelled and abandoned, and the error says how much there was.
-// Later calls wait for the first one and return nil, or the cause of their ctx if it ends first.
-//
-// In a cluster, other nodes take over this node's durable runs. A node that is alone keeps its
-// durable runs in memory, and they end with it. Leave then waits for those that have begun, even
-// through a [Run.Sleep] of any length, so pass a ctx with a deadline. It does not wait for delayed
-// raises or for runs that wait for a signal or an approval: these are lost.
-func (n *Node) Leave(ctx context.Context) error {
-	n.mu.Lock()
-	if n.leaving {
-		n.mu.Unlock()
-		select {
-		case <-n.done:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	n.leaving = true
-	n.mu.Unlock()
-
-	// Refuse new work, and withdraw this node's kinds so that others send none.
-	n.draining.Store(true)
-	n.api.NotifyLeaving()
-	s, timeout := n.session.Load(), hubTimeout
-	if s != nil {
-		if !n.conn.Up() {
-			timeout = unreachableHubTimeout
-		}
-		sctx, cancel := context.WithTimeout(ctx, timeout)
-		if s.SetKinds(sctx) != nil { // an unreachable hub will find out by itself
-			timeout = unreachableHubTimeout
-		}
-		cancel()
-	}
-
-	err := n.drain(ctx)
-	close(n.stop)
-	n.active.Close()
-
-	// End the session, and keep refusing commands until all members know of that.
-	if s != nil {
-		sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
-		if s.Leave(sctx) == nil { // otherwise the hub will declare the node lost
-			n.farewell.Wait(context.WithoutCancel(ctx), n.otherAliveMembers)
-			n.active.Drained(ctx) // an undo may have come meanwhile (S13)
-		}
-		cancel()
-	}
-
-	// Cancel whatever is still running.
-	n.runs.CancelAll()
-	n.api.NotifyLeft()
-	if n.endpoint != nil {
-		n.endpoint.CancelRunning(func(*transport.Inbound) bool { return true })
-	}
-	n.disconnect()
-
-	n.mu.Lock()
-	n.err = ErrLeft
-	n.mu.Unlock()
-	n.left.Store(true)
-	close(n.done)
-
-	if err != nil {
-		go n.stopGoroutines() // abandoned handlers may be slow to notice their cancellation
-		return err
-	}
-	n.stopGoroutines()
-	return nil
-}
-
-// drain waits until no work is in flight on this node. If ctx ends first, the error says how much
-// is.
-func (n *Node) drain(ctx context.Context) error {
-	switch asleep, ok := n.durableRuns.Drain(ctx, n.active.Drained); {
-	case ok:
-		return nil
-	case asleep == 0:
-		return fmt.Errorf("left with %d commands unfinished: %w", n.active.Count(), context.Cause(ctx))
-	default:
-		return fmt.Errorf("left with %d commands and %d sleeping durable runs unfinished: %w", n.active.Count(), asleep, context.Cause(ctx))
-	}
-}
-
-// notFoundOrLeft replaces ErrNoRun and ErrNoNode by ErrLeft if this node has left, since it no
-// longer sees the cluster.
-func (n *Node) notFoundOrLeft(err error) error {
-	if n.left.Load() && (errors.Is(err, ErrNoRun) || errors.Is(err, ErrNoNode)) {
-		return ErrLeft
-	}
-	return err
-}
-
-// stopGoroutines waits until the goroutines of commands and delayed raises have ended.
-func (n *Node) stopGoroutines() {
-	n.pool.Close()
-	n.delayedRaises.Wait()
-}
-
-// disconnect closes everything that connect opened.
-func (n *Node) disconnect() {
-	if s := n.session.Load(); s != nil {
-		s.Close()
-	}
-	if n.api.Ledger != nil {
-		n.api.Ledger.Close()
-	}
-	if n.endpoint != nil {
-		n.endpoint.Close()
-	}
-	if n.conn != nil {
-		n.conn.Close()
-	}
-	if n.hub != nil {
-		n.hub.Close()
-	}
-}
-
 // newRunHost returns this node's interface for package runs.
 func (n *Node) newRunHost() *runs.Host {
 	return &runs.Host{
@@ -645,7 +339,3 @@ func (n *Node) hubTime(now time.Time) time.Time {
 	}
 	return now
 }
-
-// MaxPayload is spelled out for readers of the documentation. This does not compile if it
-// differs from the limit that is enforced.
-var _ [0]struct{} = [MaxPayload - wire.MaxPayload]struct{}{}

@@ -10,7 +10,6 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs"
-
 	"github.com/distgear/distgear/record"
 )
 

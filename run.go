@@ -3,7 +3,6 @@ package distgear
 import (
 	"context"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -11,11 +10,11 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/runs/journal"
-
 	"github.com/distgear/distgear/record"
 )
+
+// RunID identifies a run. It is an alias, so that a program need not import package record for it.
+type RunID = record.RunID
 
 // A Run is one execution of an event, as its handler sees it. It is safe for concurrent use.
 type Run struct {
@@ -124,126 +123,3 @@ func (r *Run) Signal(ctx context.Context, name string, v any) error {
 func (r *Run) Approve(ctx context.Context, name string) (record.Approval, error) {
 	return r.inner.AwaitApproval(ctx, name)
 }
-
-// Runs returns an iterator over the runs that live nodes remember and the durable runs that the hub
-// knows, newest first and without their plans. A node that does not answer within 5s is skipped. If
-// n has left, the iterator yields the runs that n itself remembers, and then [ErrLeft].
-func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
-	return func(yield func(record.Run, error) bool) {
-		for rec, err := range n.finder().All(ctx) {
-			if !yield(rec, err) || err != nil {
-				return
-			}
-		}
-		if n.left.Load() {
-			yield(record.Run{}, ErrLeft)
-		}
-	}
-}
-
-// FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
-// remembers its last 1,000 runs, up to 32 MiB. The last 10,000 durable runs are kept for a day
-// after their end.
-func (n *Node) FindRun(ctx context.Context, id record.RunID) (record.Run, error) {
-	rec, err := n.finder().Find(ctx, id)
-	return rec, n.notFoundOrLeft(err)
-}
-
-// WatchRun returns an iterator that yields the record of a run now and after each change, until the
-// run has ended. Changes in quick succession are yielded as one.
-func (n *Node) WatchRun(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error] {
-	return func(yield func(record.Run, error) bool) {
-		for rec, err := range n.finder().Watch(ctx, id) {
-			if !yield(rec, n.notFoundOrLeft(err)) {
-				return
-			}
-		}
-	}
-}
-
-func (n *Node) finder() runs.Finder { return runs.Finder{Registry: n.runs, Durable: n.durableRuns} }
-
-// CancelRun cancels a run: no further step starts, running steps are cancelled, and plans with
-// Rollback are undone. It returns once the run is notified, and does not wait for its end.
-// Cancelling a run that has ended or is rolling back does nothing.
-func (n *Node) CancelRun(ctx context.Context, id record.RunID) error {
-	return n.notFoundOrLeft(n.finder().Cancel(ctx, id))
-}
-
-// ResolveUndo applies an operator's decision to the stuck undo of a step.
-//
-// [record.Skip] and [record.MarkDone] need a reason, which is logged on the run's node and written
-// to the journal of a durable run. If a durable run has no owner now, its next owner gets the
-// decision.
-func (n *Node) ResolveUndo(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) error {
-	return n.notFoundOrLeft(n.finder().Resolve(ctx, id, step, how, reason))
-}
-
-// SignalRun sends a signal with the value v, which may be nil, to a durable run. The run keeps the
-// signal until its handler receives it with [Run.Signal].
-//
-// A nil error means that the signal is stored, and [ErrUnknown] that it may be. If the run has
-// ended, the error is [ErrInvalid].
-func (n *Node) SignalRun(ctx context.Context, id record.RunID, name string, v any) error {
-	b, err := codec.AppendAny(nil, v)
-	if err != nil {
-		return fmt.Errorf("%w: signal %s: %w", ErrInvalid, name, err)
-	}
-	return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: name, Value: b})
-}
-
-// ApproveRun sends a decision to a durable run that waits for it in [Run.Approve], or will later.
-// Its errors are those of [Node.SignalRun].
-func (n *Node) ApproveRun(ctx context.Context, id record.RunID, name string, a record.Approval) error {
-	s, err := runs.ApprovalSignal(name, a)
-	if err != nil {
-		return err
-	}
-	return n.durableRuns.Signal(ctx, string(id), s)
-}
-
-// AdoptRun resumes a parked durable run. If the run was parked because its handler's plans differ
-// from those in its journal, it continues with the plans that the handler builds now.
-//
-// AdoptRun returns [ErrInvalid], with the reason, if the run is not parked or is parked again. The
-// request then leaves only an entry in the journal: it does not apply to later versions of the
-// handler.
-func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
-	return n.durableRuns.OperateAndWait(ctx, ctx, string(id), durable.Adopt)
-}
-
-// ForkRun raises a new run that continues a durable run from one of its steps, and returns the new
-// run's ID. The original must have ended or be parked. from is the name of the step, or
-// "plan/step". in is the new run's input; nil means the input of the original.
-//
-// That step, the steps after it and all steps that were not OK run again. The other steps keep
-// their recorded results; if the new run is rolled back, it undoes them too.
-//
-// ForkRun returns [ErrInvalid], with the reason, if the run cannot be forked. It needs the
-// original's journal, which is kept for a day after the run's end if it has at most 32 KiB.
-func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any, opts ...RaiseOption) (record.RunID, error) {
-	o := raiseOptions{id: string(n.runs.NewID())}
-	for _, opt := range opts {
-		opt.apply(&o)
-	}
-
-	err := durable.ValidateOptions(o.id, o.delay)
-	f := &durable.ForkSpec{ID: o.id, Of: string(id), From: from, Delay: o.delay}
-	if in != nil && err == nil {
-		f.Input, err = codec.AppendAny(nil, in)
-	}
-	if err != nil {
-		return "", fmt.Errorf("%w: fork of %s: %w", ErrInvalid, id, err)
-	}
-
-	return record.RunID(f.ID), n.durableRuns.Fork(ctx, f)
-}
-
-// TerminateRun ends a durable run at once and undoes nothing. The caller must give a reason, and is
-// responsible for whatever the run leaves behind.
-func (n *Node) TerminateRun(ctx context.Context, id record.RunID, reason string) error {
-	return n.durableRuns.Terminate(ctx, string(id), reason)
-}
-
-// RunID identifies a run. It is an alias, so that a program need not import package record for it.
-type RunID = record.RunID

@@ -9,67 +9,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/journal"
-	"github.com/distgear/distgear/internal/transport"
-
 	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
-
-// A Command is one request to run an action or event. It is passed to [Handler.Serve], and is valid
-// only until Serve returns.
-type Command struct {
-	Kind    string           // the name of the action or event
-	Key     string           // idempotency key, the same for all attempts; empty for a plain Call
-	Undo    bool             // the command asks for the inverse
-	Attempt int              // counted from 1
-	From    cluster.NodeName // the sender
-	Input   []byte           // encoded; see Decode
-
-	node   *Node
-	ctx    *runner.Context
-	nested bool           // the command is an event that is a step of another run
-	raised bool           // the command was sent as an event
-	direct bool           // the handler is a bare Event, which recycles the command itself
-	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
-
-	lender Handler     // the handler that may return its result in a pooled buffer, if any
-	lent   *sendBuffer // that buffer; released once the report is sent
-}
-
-// Decode decodes the command's input into v. It is not for commands with Undo set.
-func (c *Command) Decode(v any) error { return codec.DecodeAny(c.Input, v) }
-
-// KeyOf returns the idempotency key of the command that ctx belongs to. The key is unique to the
-// command, and the same in all its attempts. The Do and the Undo of a step have different keys; see
-// [StepKeyOf]. The key is empty for a plain [Action.Call] and outside of handlers.
-func KeyOf(ctx context.Context) string {
-	key, _ := ctx.Value(runner.Key{}).(string)
-	return key
-}
-
-var commandPool = sync.Pool{New: func() any { return new(Command) }}
-
-// currentLoad returns the load that this node reports to the hub.
-func (n *Node) currentLoad() members.Load {
-	l := n.meter.Read()
-	l.InFlight = n.active.Count()
-	for k, o := range n.offers.Load().byKind {
-		if c := o.inFlight.Load(); c > 0 {
-			if l.Kinds == nil {
-				l.Kinds = map[string]int{}
-			}
-			l.Kinds[k] = int(c)
-		}
-	}
-	return members.Load(l)
-}
 
 // serveInbound serves a command from another node and sends the report.
 func (n *Node) serveInbound(in *transport.Inbound) {
@@ -182,6 +127,8 @@ func (n *Node) checkAdmission(ctx *runner.Context, o *offer, w *wire.Command, fr
 // cannot.
 func isStep(w *wire.Command) bool { return strings.Contains(w.Key, "/") }
 
+var commandPool = sync.Pool{New: func() any { return new(Command) }}
+
 // newCommand returns a pooled Command for w.
 func (n *Node) newCommand(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName) *Command {
 	c := commandPool.Get().(*Command)
@@ -238,116 +185,3 @@ func (n *Node) serveBuiltin(ctx *runner.Context, w *wire.Command, from cluster.N
 	out, err := f(ctx, from, w)
 	return fault.Ended(ctx.Cancelled(), out, err, MaxPayload)
 }
-
-// localCommand is a command from this node to itself.
-type localCommand struct {
-	runner.Context
-	wire.Command
-	node     *Node
-	receiver transport.Receiver
-}
-
-// Run implements runner.Task.
-func (l *localCommand) Run() {
-	if isBuiltin(l.Kind) {
-		l.receiver.Report(l.node.serveBuiltin(&l.Context, &l.Command, l.node.name))
-		return
-	}
-
-	l.node.active.Begin()
-	defer l.node.active.Done()
-	returned := false
-	defer func() {
-		if !returned { // the handler ended this goroutine
-			l.receiver.Report(unreturnedReport(&l.Context, recover()))
-		}
-	}()
-
-	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), false)
-	returned = true
-	l.receiver.Report(rep)
-}
-
-// startCommand sends a command to a node, and has its report delivered to r. An error means that it
-// was not sent. If no report arrives within lostAfter, r gets the outcome Unknown; zero means no
-// limit. Commands to this node are never lost.
-func (n *Node) startCommand(at membership.Place, c *wire.Command, lostAfter time.Duration, r transport.Receiver) (runs.SentCommand, error) {
-	if at.Life == n.id {
-		l := &localCommand{Command: *c, node: n, receiver: r}
-		n.pool.Go(l)
-		return runs.SentCommand{Local: &l.Context}, nil
-	}
-
-	ref, err := n.endpoint.Start(at.Life, c, lostAfter, r)
-	if err != nil {
-		return runs.SentCommand{}, at.Error(err)
-	}
-	return runs.SentCommand{Ref: ref}, nil
-}
-
-// cancelCommand asks a command to stop. Its report is still delivered.
-func (n *Node) cancelCommand(at membership.Place, sent runs.SentCommand) {
-	if sent.Local != nil {
-		sent.Local.Cancel(context.Canceled)
-		return
-	}
-	n.endpoint.Cancel(at.Life, sent.Ref)
-}
-
-// roundTrip sends a command and waits until its report is in r or ctx ends. It releases s.
-func (n *Node) roundTrip(ctx context.Context, at *membership.Place, s *sendBuffer, lostAfter time.Duration, r *wire.Report) error {
-	if at.Life == n.id {
-		return n.roundTripLocal(ctx, *at, s, r)
-	}
-
-	kind := s.cmd.Kind
-	w, ref, err := n.endpoint.Ask(at.Life, &s.cmd, lostAfter)
-	s.release()
-	if err != nil {
-		return at.Error(err)
-	}
-
-	if !n.endpoint.Await(ctx, at.Life, w, ref, r) {
-		return stoppedWaitingError(ctx, kind, at.Node)
-	}
-	return nil
-}
-
-// roundTripLocal is roundTrip for a command to this node.
-func (n *Node) roundTripLocal(ctx context.Context, at membership.Place, s *sendBuffer, r *wire.Report) error {
-	kind := s.cmd.Kind
-	w := transport.NewWaiter()
-	sent, err := n.startCommand(at, &s.cmd, 0, w)
-	s.release()
-	if err != nil {
-		return err
-	}
-
-	if !w.Wait(ctx, r) {
-		n.cancelCommand(at, sent)
-		return stoppedWaitingError(ctx, kind, at.Node)
-	}
-	return nil
-}
-
-// request sends a command of a built-in kind and waits for its report.
-func (n *Node) request(ctx context.Context, at membership.Place, kind string, in []byte, lostAfter time.Duration) (r wire.Report, err error) {
-	s := getSendBuffer()
-	s.cmd = wire.Command{Kind: kind, Input: in}
-	err = n.roundTrip(ctx, &at, s, lostAfter, &r)
-	return r, err
-}
-
-// StepKeyOf returns the idempotency key that the Do and the Undo of a step share, in all their
-// attempts. With it an Undo can name the request that Do made, even if Do's result never arrived:
-//
-//	Do: func(ctx context.Context, o Order) (Receipt, error) {
-//		return bank.Charge(ctx, distgear.StepKeyOf(ctx), o.Price)
-//	},
-//	Undo: func(ctx context.Context, _ distgear.Did[Order, Receipt]) error {
-//		return bank.Refund(ctx, distgear.StepKeyOf(ctx))
-//	},
-//
-// It is [KeyOf] without a final "/do" or "/undo". So it is empty for a plain [Action.Call] and
-// outside of handlers.
-func StepKeyOf(ctx context.Context) string { return wire.StepKey(KeyOf(ctx)) }

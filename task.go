@@ -12,7 +12,6 @@ import (
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/runner"
-
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 

@@ -1,0 +1,339 @@
+package distgear
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"runtime/debug"
+	"time"
+
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/runs/plan"
+	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// Call runs the action on the target and waits for its result.
+//
+// A failure that a node reported is a [*RemoteError]; [OutcomeOf] classifies any error. Failed
+// attempts are retried as Retries and Idempotent allow. If the target is a member that is gone,
+// Call waits for it as a plan does, for 5s or until ctx ends; after that the call never ran. If ctx
+// ends during an attempt, the command is cancelled and the error wraps [ErrUnknown] and the cause
+// of ctx.
+//
+// On the same node, values that share no mutable memory are passed as they are, unless
+// [Config.EncodeAll] is set. All other values are encoded and decoded as between nodes.
+func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (Out, error) {
+	if err := ctx.Err(); err != nil {
+		var none Out
+		return none, fmt.Errorf("%w: %w", ErrInvalid, context.Cause(ctx))
+	}
+
+	// The functions below share their state through call. That keeps their stack frames small,
+	// which matters because a waiting handler retains them.
+	call := callState{target: on.to}
+	if err := call.chooseNode(n, a.Name); err != nil {
+		return a.retryCall(ctx, n, &call, in, err)
+	}
+
+	// Fast path: this node handles this very Action, and its values need no encoding.
+	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll {
+		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() {
+			out, err := a.callDirect(ctx, n, o, in)
+			if err != nil && a.Retries > 0 {
+				call.report.Over = true
+				return a.retryCall(ctx, n, &call, in, err)
+			}
+			return out, err
+		}
+	}
+
+	if err := a.attemptCall(ctx, n, &call, in, 1); err != nil {
+		return a.retryCall(ctx, n, &call, in, err)
+	}
+	return a.decodeResult(call.report.Payload, call.at)
+}
+
+// callState is the state of one Call across its attempts.
+type callState struct {
+	target membership.Target
+	at     membership.Place // the node of the current attempt
+	report wire.Report      // the report of the current attempt
+}
+
+// chooseNode sets s.at to the node of the next attempt.
+func (s *callState) chooseNode(n *Node, kind string) (err error) {
+	if n.left.Load() {
+		return ErrLeft
+	}
+	s.at, err = n.placement.Find(s.target, kind, "", s.at.Life)
+	return err
+}
+
+// attemptCall makes one attempt and waits for its report. It returns nil if the outcome is OK.
+func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callState, in In, attempt uint32) error {
+	s, err := a.encodeCommand(n, in, attempt)
+	if err != nil {
+		return err
+	}
+	if call.at.Life == n.id {
+		s.cmd.Input = append([]byte(nil), s.buf...) // the command may outlive this call
+	}
+
+	lostAfter := span.Sum(orDefault(a.Queue, defaultQueue), orDefault(a.Timeout, defaultTimeout), wire.LostMargin)
+	if err := n.roundTrip(ctx, &call.at, s, lostAfter, &call.report); err != nil {
+		return err
+	}
+	if call.report.Outcome != wire.OK {
+		return reportError(call.report, call.at.Node, a.Name)
+	}
+	return nil
+}
+
+// encodeCommand builds the command of an attempt in a pooled buffer.
+func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *sendBuffer, err error) {
+	if err := a.checkLimits(); err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
+	}
+
+	s = getSendBuffer()
+	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
+		size := len(s.buf)
+		s.release()
+		return nil, fault.BadInput(a.Name, size, err)
+	}
+
+	s.cmd = wire.Command{
+		Kind:    a.Name,
+		Attempt: attempt,
+		Input:   s.buf,
+		Run:     span.Millis32(orDefault(a.Timeout, defaultTimeout)),
+		Start:   span.At(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
+	}
+	return s, nil
+}
+
+func (a *Action[In, Out]) decodeResult(b []byte, at membership.Place) (Out, error) {
+	out, err := a.codecs.Get().Out.New(b)
+	if err != nil {
+		return out, fault.BadResult(a.Name, at.Node, err)
+	}
+	return out, nil
+}
+
+// retryCall makes further attempts after one that failed with err, as far as the retry policy
+// allows.
+func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callState, in In, err error) (out Out, _ error) {
+	policy := plan.Policy{Retries: a.Retries, Idempotent: a.Idempotent}
+	var graceEnd time.Time
+	losses := 0
+
+	for attempt := 1; ; attempt++ {
+		if n.waitForTarget(ctx, Target{call.target}, a.Name, err, &graceEnd) {
+			attempt-- // the attempt never started
+		} else if ctx.Err() == nil && a.Idempotent && call.interruptedByNode(err) && losses+1 < fault.MaxLosses {
+			losses++
+			attempt-- // a lost node does not count against Retries
+			graceEnd = time.Time{}
+		} else {
+			if ctx.Err() != nil || a.Retries == 0 || n.left.Load() {
+				return out, err
+			}
+			next, wait := policy.Next(call.lastAttempt(err, attempt), rand.Float64())
+			if next != plan.Again {
+				return out, err
+			}
+			select {
+			case <-time.After(wait):
+			case <-ctx.Done():
+				return out, err
+			}
+		}
+
+		call.report = wire.Report{}
+		if err = call.chooseNode(n, a.Name); err != nil {
+			continue
+		}
+		if err = a.attemptCall(ctx, n, call, in, uint32(attempt+losses+1)); err == nil {
+			return a.decodeResult(call.report.Payload, call.at)
+		}
+	}
+}
+
+// interruptedByNode reports whether the attempt ended because its node died, or because the node
+// cancelled it when its session lapsed.
+func (s *callState) interruptedByNode(err error) bool {
+	if e, ok := errors.AsType[*RemoteError](err); ok {
+		return e.Outcome == FailedDirty && e.trace.Has(fault.Cancelled)
+	}
+	return s.report.Outcome == wire.Unknown && s.report.Over
+}
+
+// lastAttempt describes the failed attempt for the retry policy.
+func (s *callState) lastAttempt(err error, attempt int) plan.LastAttempt {
+	l := plan.LastAttempt{Outcome: plan.Outcome(OutcomeOf(err)), Movable: s.target.Name == "", Attempt: attempt}
+	if e, ok := errors.AsType[*RemoteError](err); ok {
+		l.Permanent, l.After = e.trace.Has(fault.Permanent), e.trace.Wish()
+	} else {
+		l.Permanent = errors.Is(err, ErrInvalid) // a local error: the input can never be sent
+	}
+	l.SameNode = l.Outcome == plan.Unknown && !s.report.Over
+	return l
+}
+
+// waitForTarget pauses before a call looks for a node again (S14). It does so if the target is a
+// member that is gone, or one that has just returned and refuses commands until its lease is
+// renewed. If it returns false, waiting is over or useless, and err is final. The first call sets
+// *graceEnd.
+func (n *Node) waitForTarget(ctx context.Context, on Target, kind string, err error, graceEnd *time.Time) bool {
+	if !n.targetMayReturn(on, kind, err) {
+		return false
+	}
+
+	now := time.Now()
+	if graceEnd.IsZero() {
+		*graceEnd = now.Add(runs.PlacementGrace)
+	}
+	if now.After(*graceEnd) {
+		return false
+	}
+
+	t := time.NewTimer(min(runs.PlacementRetry, graceEnd.Sub(now)+time.Millisecond))
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+	case <-n.done:
+	}
+	return false
+}
+
+// targetMayReturn reports whether a command that never ran because of err may find a node soon.
+func (n *Node) targetMayReturn(on Target, kind string, err error) bool {
+	if n.draining.Load() {
+		return false
+	}
+	if e, ok := errors.AsType[*RemoteError](err); ok {
+		return e.trace.Has(fault.Refused)
+	}
+	if !errors.Is(err, ErrNoNode) {
+		return false
+	}
+
+	if on.to.Name == "" {
+		return n.placement.Known(kind)
+	}
+	s := n.session.Load()
+	return s != nil && s.View().Members[string(on.to.Name)] != nil
+}
+
+// Send sends the action to the target and does not wait for an outcome. The action runs at most
+// once; a nil error does not mean that it ran. Send blocks while the target is too far behind.
+func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) error {
+	if err := a.checkLimits(); err != nil {
+		return fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
+	}
+
+	call := callState{target: on.to}
+	if err := call.chooseNode(n, a.Name); err != nil {
+		return err
+	}
+
+	at, s := call.at, getSendBuffer()
+	defer s.release()
+	var err error
+	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
+		return fault.BadInput(a.Name, len(s.buf), err)
+	}
+	s.cmd = wire.Command{Kind: a.Name, Run: span.Millis32(orDefault(a.Timeout, defaultTimeout)), Input: s.buf}
+
+	if at.Life == n.id {
+		s.cmd.Input = append([]byte(nil), s.buf...)
+		_, err = n.startCommand(at, &s.cmd, 0, discardReport{})
+		return err
+	}
+
+	if err := n.endpoint.Send(ctx, at.Life, &s.cmd); err != nil {
+		return at.Error(err)
+	}
+	return nil
+}
+
+// discardReport is a transport.Receiver that ignores the report.
+type discardReport struct{}
+
+// Report implements transport.Receiver.
+func (discardReport) Report(wire.Report) {}
+
+// directCall is a call to this node whose input and result are not encoded. It is also the context
+// of Do.
+type directCall[In, Out any] struct {
+	runner.Context
+	action *Action[In, Out]
+	node   *Node
+	offer  *offer
+	in     In
+	out    Out
+	report wire.Report
+	done   chan struct{} // capacity 1: the caller may have stopped waiting
+}
+
+// callDirect runs Do on the node's pool and waits until it returns or ctx ends.
+func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, in In) (Out, error) {
+	done, _ := n.doneChans.Get().(chan struct{})
+	if done == nil {
+		done = make(chan struct{}, 1)
+	}
+
+	c := &directCall[In, Out]{action: a, node: n, offer: o, in: in, done: done}
+	c.SetDeadline(time.Now().Add(orDefault(a.Timeout, defaultTimeout)))
+	n.active.Begin()
+	o.inFlight.Add(1)
+	n.pool.Go(c)
+
+	if ctx.Done() == nil {
+		<-done
+	} else {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			c.Cancel(context.Canceled)
+			var none Out
+			return none, stoppedWaitingError(ctx, a.Name, n.name)
+		}
+	}
+
+	n.doneChans.Put(done)
+	if c.report.Outcome != wire.OK {
+		return c.out, reportError(c.report, n.name, a.Name)
+	}
+	return c.out, nil
+}
+
+// Run implements runner.Task.
+func (c *directCall[In, Out]) Run() {
+	defer c.finish()
+
+	out, err := c.action.Do(c, c.in)
+	if err != nil {
+		c.report = fault.Failed(c.Cancelled(), err)
+		return
+	}
+	c.out, c.report = out, wire.Report{Outcome: wire.OK, Over: true}
+}
+
+// finish wakes the caller. Run defers it, because Do may panic or end its goroutine.
+func (c *directCall[In, Out]) finish() {
+	if v := recover(); v != nil || !c.report.Over { //nolint:revive // finish itself is deferred
+		c.report = fault.Failed(c.Cancelled(), fault.Recovered(v, debug.Stack()))
+	}
+
+	c.offer.inFlight.Add(-1)
+	c.node.active.Done()
+	c.done <- struct{}{}
+}

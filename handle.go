@@ -1,0 +1,219 @@
+package distgear
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// A Handler serves the commands of one kind. [*Action] and [*Event] are Handlers.
+type Handler interface {
+	// Kind returns the name by which commands address the handler. It has 1 to 128 bytes, contains
+	// no slash or white space, and does not start with an underscore.
+	Kind() string
+
+	// Serve runs one command and returns its encoded result. ctx ends when the command times out
+	// or is cancelled.
+	Serve(ctx context.Context, c *Command) ([]byte, error)
+}
+
+// A Command is one request to run an action or event. It is passed to [Handler.Serve], and is valid
+// only until Serve returns.
+type Command struct {
+	Kind    string           // the name of the action or event
+	Key     string           // idempotency key, the same for all attempts; empty for a plain Call
+	Undo    bool             // the command asks for the inverse
+	Attempt int              // counted from 1
+	From    cluster.NodeName // the sender
+	Input   []byte           // encoded; see Decode
+
+	node   *Node
+	ctx    *runner.Context
+	nested bool           // the command is an event that is a step of another run
+	raised bool           // the command was sent as an event
+	direct bool           // the handler is a bare Event, which recycles the command itself
+	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
+
+	lender Handler     // the handler that may return its result in a pooled buffer, if any
+	lent   *sendBuffer // that buffer; released once the report is sent
+}
+
+// Decode decodes the command's input into v. It is not for commands with Undo set.
+func (c *Command) Decode(v any) error { return codec.DecodeAny(c.Input, v) }
+
+// KeyOf returns the idempotency key of the command that ctx belongs to. The key is unique to the
+// command, and the same in all its attempts. The Do and the Undo of a step have different keys; see
+// [StepKeyOf]. The key is empty for a plain [Action.Call] and outside of handlers.
+func KeyOf(ctx context.Context) string {
+	key, _ := ctx.Value(runner.Key{}).(string)
+	return key
+}
+
+// StepKeyOf returns the idempotency key that the Do and the Undo of a step share, in all their
+// attempts. With it an Undo can name the request that Do made, even if Do's result never arrived:
+//
+//	Do: func(ctx context.Context, o Order) (Receipt, error) {
+//		return bank.Charge(ctx, distgear.StepKeyOf(ctx), o.Price)
+//	},
+//	Undo: func(ctx context.Context, _ distgear.Did[Order, Receipt]) error {
+//		return bank.Refund(ctx, distgear.StepKeyOf(ctx))
+//	},
+//
+// It is [KeyOf] without a final "/do" or "/undo". So it is empty for a plain [Action.Call] and
+// outside of handlers.
+func StepKeyOf(ctx context.Context) string { return wire.StepKey(KeyOf(ctx)) }
+
+// offers is an immutable snapshot of the handlers of a node.
+type offers struct{ byKind map[string]*offer }
+
+// An offer is a handler that the node has registered.
+type offer struct {
+	handler  Handler      // wrapped by Config.Wrap
+	plain    Handler      // as the user gave it; nil with Config.Wrap, which must not be bypassed
+	event    bool         // the handler is an Event, or embeds one
+	durable  bool         // that Event is durable
+	direct   bool         // the handler is a bare Event: neither embedded nor wrapped
+	inFlight atomic.Int64 // commands being served
+}
+
+// Handle adds handlers to the node. When it returns, the hub knows of them; a hub that cannot be
+// reached is informed later.
+//
+// If any handler is invalid, none is added, and the error wraps [ErrInvalid] and lists all
+// problems. Handle panics if a handler is nil.
+func (n *Node) Handle(hs ...Handler) error {
+	if err := n.addOffers(hs); err != nil {
+		return err
+	}
+
+	n.announceKinds()
+
+	// Not while the node is joining: Join does this when it is ready.
+	if n.session.Load() != nil || n.api.Ledger != nil && n.endpoint == nil {
+		n.offerDurableEvents()
+	}
+	return nil
+}
+
+// addOffers registers all of hs, or none. It calls the user's Kind and Wrap with mu held; they may
+// panic or end the goroutine, so the unlock must be deferred.
+func (n *Node) addOffers(hs []Handler) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	old := n.offers.Load().byKind
+	m := make(map[string]*offer, len(old)+len(hs))
+	for k, o := range old {
+		m[k] = o
+	}
+
+	var faults []error
+	for _, h := range hs {
+		k := h.Kind()
+		if err := errors.Join(checkHandler(h), n.checkHandlerTypes(h)); err != nil {
+			faults = append(faults, err)
+			continue
+		}
+		if m[k] != nil {
+			faults = append(faults, fmt.Errorf("kind %q is handled here already", k))
+			continue
+		}
+
+		o := &offer{handler: h, plain: h}
+		if e, ok := h.(interface{ event() Handler }); ok {
+			o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
+			if e, ok := e.event().(interface{ durable() bool }); ok {
+				o.durable = e.durable()
+			}
+		}
+		if n.cfg.Wrap != nil {
+			o.handler, o.plain = n.cfg.Wrap(h), nil
+		}
+		m[k] = o
+	}
+
+	if n.leaving {
+		faults = append(faults, ErrLeft)
+	}
+	if len(faults) > 0 {
+		return fmt.Errorf("%w: %w", ErrInvalid, errors.Join(faults...))
+	}
+	n.offers.Store(&offers{m})
+	return nil
+}
+
+// announceKinds sends the hub the kinds that this node offers now.
+func (n *Node) announceKinds() {
+	s := n.session.Load()
+	if s == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if err := s.SetKinds(ctx); err != nil {
+		n.cfg.Logger.Warn("the hub does not know of new handlers yet", "err", err)
+	}
+}
+
+// checkHandler validates the kind of a handler, and the fields of an Action or Event.
+func checkHandler(h Handler) error {
+	k := h.Kind()
+	if k == "" || len(k) > 128 || strings.HasPrefix(k, "_") || strings.ContainsAny(k, "/ \t\r\n") {
+		return fmt.Errorf("kind %q: at most 128 bytes, without blanks or /, not starting with _", k)
+	}
+	if v, ok := h.(interface{ validate() error }); ok {
+		if err := v.validate(); err != nil {
+			return fmt.Errorf("%s: %w", k, err)
+		}
+	}
+	return nil
+}
+
+// checkHandlerTypes returns an error if the values of h cannot be sent between nodes. A node that
+// is alone may never encode them, so it only logs a warning.
+func (n *Node) checkHandlerTypes(h Handler) error {
+	v, ok := h.(interface{ checkTypes() error })
+	if !ok {
+		return nil
+	}
+
+	err := v.checkTypes()
+	if err != nil && n.cfg.Hub == "" && n.cfg.Serve == "" && !n.cfg.EncodeAll {
+		n.cfg.Logger.Warn("this works only while the process is alone, if at all", "handler", h.Kind(), "err", err)
+		return nil
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", h.Kind(), err)
+	}
+	return err
+}
+
+// offeredKinds returns the sorted kinds to announce to the hub. A draining node offers none.
+func (n *Node) offeredKinds() []string {
+	if n.draining.Load() {
+		return nil
+	}
+
+	m := n.offers.Load().byKind
+	ks := make([]string, 0, len(m))
+	for k, o := range m {
+		ks = append(ks, k)
+		if o.durable {
+			ks = append(ks, durableKindPrefix+k)
+		}
+	}
+	ks = append(ks, n.api.OfferedKinds()...)
+	slices.Sort(ks)
+	return ks
+}

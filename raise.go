@@ -1,0 +1,227 @@
+package distgear
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/record"
+)
+
+// A RaiseOption is an option of [Event.Raise] and [Node.ForkRun]: [Delay] or [ID].
+type RaiseOption interface{ apply(*raiseOptions) }
+
+type raiseOptions struct {
+	delay time.Duration
+	id    string
+}
+
+type (
+	delayOption time.Duration
+	idOption    string
+)
+
+func (d delayOption) apply(r *raiseOptions) { r.delay = time.Duration(d) }
+func (d idOption) apply(r *raiseOptions)    { r.id = string(d) }
+
+// Delay postpones the event by d. Until then the hub holds a durable event. Any other event is held
+// by the raising node, and is lost with that node.
+func Delay(d time.Duration) RaiseOption { return delayOption(d) }
+
+// ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
+//
+// Raising the event again with the same ID and an input of equal value returns the same run. This
+// holds while the handling node remembers the run or, if it is durable, for a day. A different
+// input fails with [ErrConflict].
+func ID(id string) RaiseOption { return idOption(id) }
+
+// Raise raises the event and returns a future of its result. The run is on n if n handles the
+// event, and otherwise on a node that does: the least loaded or, with an [ID], one determined by
+// the ID. Raise returns once the event is sent; an error means that it was not sent. The future's
+// error is a [*RemoteError] if the handler failed, and wraps [ErrUnknown] if the handling node was
+// lost.
+//
+// A durable event is raised in the ledger, and Raise returns once it is stored there. The first
+// node that can handle it will. The handling nodes announce that an event is durable, so e itself
+// need not have Durable set. [ErrUnknown] means that the ledger has not answered: raise the event
+// again with the same [ID].
+func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
+	var o raiseOptions
+	for _, opt := range opts {
+		opt.apply(&o)
+	}
+	if err := errors.Join(durable.ValidateOptions(o.id, o.delay), context.Cause(ctx)); err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
+	}
+
+	b, err := codec.Append(make([]byte, 0, initialPayloadCap), in)
+	if err != nil {
+		return nil, fmt.Errorf("%w: input of %s: %w", ErrInvalid, e.Name, err)
+	}
+	if len(b) > MaxPayload {
+		return nil, fault.TooLarge(e.Name, len(b))
+	}
+
+	r := &pendingRaise[Out]{node: n, kind: e.Name}
+	r.done = make(chan struct{})
+	r.id = record.RunID(o.id)
+	if o.id == "" {
+		r.id = n.runs.NewID()
+	}
+
+	if e.Durable || n.isDurable(e.Name) {
+		n.warnIfHubInMemory()
+		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay}, r)
+		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
+			return e.Find(ctx, n, r.id)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return &r.Future, nil
+	}
+
+	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.Run(e.Timeout)}
+	if o.delay > 0 {
+		return e.raiseDelayed(n, r, &c, o)
+	}
+	if err := r.send(&c, o.id != ""); err != nil {
+		return nil, err
+	}
+	return &r.Future, nil
+}
+
+// Find returns a future of the durable run with the given ID, whichever node raised it. It returns
+// [ErrNoRun] if there is no such run. A run is known for a day after its end.
+func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*Future[Out], error) {
+	r := &pendingRaise[Out]{node: n, kind: e.Name}
+	r.done, r.id = make(chan struct{}), id
+	if err := n.durableRuns.WatchOutcome(ctx, string(id), r); err != nil {
+		return nil, err
+	}
+	return &r.Future, nil
+}
+
+// raiseDelayed sends c after o.delay. If the node leaves first, the future fails with ErrLeft.
+func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Command, o raiseOptions) (*Future[Out], error) {
+	if n.left.Load() {
+		return nil, ErrLeft
+	}
+	if !n.placement.Known(e.Name) {
+		return nil, fmt.Errorf("%w: nobody handles %q", ErrNoNode, e.Name)
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.leaving {
+		return nil, ErrLeft
+	}
+
+	n.delayedRaises.Go(func() {
+		t := time.NewTimer(o.delay)
+		defer t.Stop()
+
+		var none Out
+		select {
+		case <-t.C:
+			if err := r.send(c, o.id != ""); err != nil {
+				r.resolve(none, err)
+			}
+		case <-n.stop:
+			r.resolve(none, ErrLeft)
+		}
+	})
+	return &r.Future, nil
+}
+
+// pendingRaise is the raiser's side of a run: it sends the command, receives the report and
+// resolves the future.
+type pendingRaise[Out any] struct {
+	Future[Out]
+	node     *Node
+	kind     string
+	at       membership.Place // the node that handles the run
+	reported atomic.Bool      // the final report has arrived
+
+	sent     *wire.Command // kept for resending; nil if this node or the ledger has the run
+	named    bool          // the raiser chose the ID, which then determines the handling node
+	graceEnd time.Time     // when resending stops; zero until a node refuses the command
+}
+
+// RunEnded implements durable.OutcomeReceiver.
+func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
+	r.at.Node = cluster.NodeName(node)
+	r.Report(rep)
+}
+
+// Report implements transport.Receiver.
+func (r *pendingRaise[Out]) Report(rep wire.Report) {
+	err := reportError(rep, r.at.Node, r.kind)
+	if rep.Outcome == wire.NeverRan && !r.reported.Load() && r.scheduleResend(err) || r.reported.Swap(true) {
+		return
+	}
+
+	r.sent = nil // the future must not keep the input alive
+	var out Out
+	if err == nil {
+		if out, err = (codec.Of[Out]{}).New(rep.Payload); err != nil {
+			err = fmt.Errorf("%w: result of %s from %s: %w", ErrInvalid, r.kind, r.at.Node, err)
+		}
+	}
+	r.resolve(out, err)
+}
+
+// send chooses the handling node and sends c to it.
+func (r *pendingRaise[Out]) send(c *wire.Command, named bool) (err error) {
+	if r.node.left.Load() {
+		return ErrLeft
+	}
+
+	id := ""
+	if named {
+		id = c.Key
+	}
+	if r.at, err = r.node.placement.FindEvent(c.Kind, id); err != nil {
+		return err
+	}
+
+	if r.at.Life != r.node.id {
+		r.sent, r.named = c, named
+	}
+	_, err = r.node.startCommand(r.at, c, 0, r)
+	return err
+}
+
+// scheduleResend sends the command again shortly if it never ran because its node is leaving or
+// gone, and the grace period (S14) is not over. If it returns false, err is final.
+func (r *pendingRaise[Out]) scheduleResend(err error) bool {
+	if r.sent == nil || !r.node.targetMayReturn(Any(), r.kind, err) {
+		return false
+	}
+
+	now := time.Now()
+	if r.graceEnd.IsZero() {
+		r.graceEnd = now.Add(runs.PlacementGrace)
+	}
+	if now.After(r.graceEnd) {
+		return false
+	}
+
+	time.AfterFunc(runs.PlacementRetry, func() {
+		if err := r.send(r.sent, r.named); err != nil && !r.scheduleResend(err) {
+			var none Out
+			r.resolve(none, err)
+		}
+	})
+	return true
+}
