@@ -78,7 +78,7 @@ type Node struct {
 	//	left      left is set and done is closed. Operations return ErrLeft.
 	//
 	// Handlers run on the goroutines of pool. Sending and serving commands does not take mu: it
-	// uses atomics, and fields that are constant after Join. mu is never held during I/O.
+	// uses atomics, and fields that are constant after Join. mu is never held during a request.
 	cfg   Config
 	name  cluster.NodeName
 	id    transport.ID // of this life of the node; new at each Join

@@ -1,19 +1,23 @@
-// Package audit says who operates durable runs, so that their journals tell.
+// Package audit names the operator who acts on a durable run, so that the run's journal shows the
+// name.
 //
 //	err := n.TerminateRun(audit.By(ctx, "anna"), "deploy-7", "the machine is gone")
 //
 // # Guarantees
 //
-// What is done to a durable run from outside is noted beside its journal, for as long as the run is
-// known, in the same entry of the ledger: when, from which node, what and why, and by whom if the
-// context says so. That is so for CancelRun, TerminateRun, AdoptRun, ForkRun and ResolveUndo of
-// distgear.Node, and for SignalRun and ApproveRun if the context says by whom: programs send many. The
-// latest 32 are kept. FindRun's Journal has them (record.Operated); `distgear runs show` draws them.
+// An operation on a durable run is recorded beside the run's journal, in the same ledger entry as
+// the operation itself. The record has the time, the node, the operation, the reason and, if the
+// context names one, the operator. The latest 32 records are kept for as long as the run is known.
+//
+// The methods CancelRun, TerminateRun, AdoptRun, ForkRun and ResolveUndo of distgear.Node are
+// always recorded. SignalRun and ApproveRun, which programs call often, are recorded only if the
+// context names an operator. The records are the entries of kind record.Operated in the Journal
+// that FindRun returns, and "distgear runs show" prints them.
 //
 // # Failures
 //
-// A name is what somebody says, and nobody's proof. What decides about an undo, or makes a fork, is
-// done also when it cannot be noted.
+// The name is the caller's claim, and is not authenticated. ResolveUndo and ForkRun take effect
+// even if they cannot be recorded.
 package audit
 
 import (
@@ -23,7 +27,7 @@ import (
 
 type byKey struct{}
 
-// By returns a context that says who acts, in at most 100 bytes: the first count.
+// By returns a copy of ctx that names who as the operator. The name is truncated to 100 bytes.
 func By(ctx context.Context, who string) context.Context {
 	if len(who) > maxWho {
 		who = who[:maxWho]
@@ -31,10 +35,10 @@ func By(ctx context.Context, who string) context.Context {
 	return context.WithValue(ctx, byKey{}, strings.ToValidUTF8(who, ""))
 }
 
-// maxWho is how long a name may be, in bytes.
+// maxWho is the maximum length of a name, in bytes.
 const maxWho = 100
 
-// Who is what By said; empty: nothing.
+// Who returns the operator that [By] has set in ctx, or "".
 func Who(ctx context.Context) string {
 	who, _ := ctx.Value(byKey{}).(string)
 	return who

@@ -1,5 +1,6 @@
-// Package cluster says who is in a cluster: the nodes that joined under one
-// name, as the others see them. distgear.Node's Members and Watch yield them.
+// Package cluster describes the members of a cluster: the nodes that have joined under one cluster
+// name. [github.com/distgear/distgear.Node.Members] and [github.com/distgear/distgear.Node.Watch]
+// yield them.
 //
 //	for m, err := range n.Watch(ctx) {
 //		if err == nil && m.State == cluster.Lost {
@@ -7,13 +8,7 @@
 //		}
 //	}
 //
-// # Guarantees
-//
-// Values only: nothing here changes by itself.
-//
-// # Failures
-//
-// Of UnmarshalText, at a word that is no state.
+// The types are plain data. A [Member] is a snapshot, and does not change when its node does.
 package cluster
 
 import (
@@ -22,45 +17,45 @@ import (
 	"time"
 )
 
-// NodeName is the name of a node: unique among the live members of a cluster.
+// NodeName is the name of a node. It is unique among the live members of a cluster.
 type NodeName string
 
-// Member is a node as the others see it.
+// A Member is a node as the other nodes see it.
 type Member struct {
 	Name        NodeName          `json:"name"`
-	Incarnation uint64            `json:"incarnation"` // grows with every join under that name
+	Incarnation uint64            `json:"incarnation"` // increases with each join under this name
 	State       State             `json:"state"`
-	Since       time.Time         `json:"since"` // when it came into that state
+	Since       time.Time         `json:"since"` // when it entered State
 	Labels      map[string]string `json:"labels,omitempty"`
-	Kinds       []string          `json:"kinds,omitempty"` // the actions and events it handles, sorted
-	Version     string            `json:"version,omitempty"`
+	Kinds       []string          `json:"kinds,omitempty"`   // the actions and events it handles, sorted
+	Version     string            `json:"version,omitempty"` // of the library that it runs
 	Load        Load              `json:"load"`
 }
 
-// Load is what a node last told about itself.
+// Load is the load that a node last reported.
 type Load struct {
-	CPU         float64        `json:"cpu"`          // share of the host's processors in use, 0 to 1
-	Memory      uint64         `json:"memory"`       // bytes resident
-	MemoryTotal uint64         `json:"memory_total"` // bytes of the host
-	InFlight    int            `json:"in_flight"`    // commands it has not finished
-	Kinds       map[string]int `json:"kinds,omitempty"`
+	CPU         float64        `json:"cpu"`             // share of the host's processors in use, 0 to 1
+	Memory      uint64         `json:"memory"`          // resident memory, in bytes
+	MemoryTotal uint64         `json:"memory_total"`    // the host's memory, in bytes
+	InFlight    int            `json:"in_flight"`       // commands that the node has not finished
+	Kinds       map[string]int `json:"kinds,omitempty"` // commands in flight, by kind
 }
 
-// State is what the hub holds of a node.
+// State is the state of a member, as the hub has determined it.
 type State uint8
 
-// The states. Only alive nodes are chosen by distgear.Any.
+// The states of a member. distgear.Any chooses only members that are alive.
 const (
-	Joining State = 1 + iota // being looked at by a handler of distgear.NodeJoin
-	Alive
-	Suspect // silent for half the TTL
-	Left    // on purpose
-	Lost    // silent for the TTL
+	Joining State = 1 + iota // a handler of distgear.NodeJoin is deciding on it
+	Alive                    // admitted, and in contact with the hub
+	Suspect                  // silent for half the TTL
+	Left                     // left on purpose
+	Lost                     // silent for the TTL
 )
 
 var stateNames = [...]string{"", "joining", "alive", "suspect", "left", "lost"}
 
-// String is the state in a word.
+// String returns the name of the state, such as "alive".
 func (s State) String() string {
 	if int(s) < len(stateNames) {
 		return stateNames[s]
@@ -68,10 +63,10 @@ func (s State) String() string {
 	return fmt.Sprintf("state %d", uint8(s))
 }
 
-// MarshalText writes the word.
+// MarshalText implements [encoding.TextMarshaler]. The text is that of [State.String].
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads the word.
+// UnmarshalText implements [encoding.TextUnmarshaler]. It returns an error if b names no state.
 func (s *State) UnmarshalText(b []byte) error {
 	i := slices.Index(stateNames[:], string(b))
 	if i <= 0 {

@@ -1,6 +1,5 @@
-// Package lifecycle tells what becomes of durable runs, as it happens: a program subscribes,
-// and hears of each run of the cluster when it is accepted, owned, suspended, parked, stuck, and
-// when it has ended.
+// Package lifecycle reports the progress of durable runs as it happens. A subscriber receives an
+// [Event] whenever a run of the cluster is accepted, owned, suspended, parked, stuck or finished.
 //
 //	s, err := lifecycle.Subscribe(ctx, n, 0)
 //	defer s.Close()
@@ -10,16 +9,18 @@
 //
 // # Guarantees
 //
-// From its Subscribe to its end a subscription hears of everything once, in the ledger's order,
-// whichever node and hub it happens at. It is for watching, not for acting: nothing is kept for who
-// does not listen, and what happened while nobody did is told by the runs themselves
-// (distgear.Node's Runs, FindRun). As long as nobody subscribes it costs the cluster nothing.
+// While a subscription lasts, it receives every event once and in the ledger's order, whichever
+// node and hub the event comes from. Without subscribers the events cost the cluster nothing.
+//
+// Use events to observe runs, not to trigger work: they are not kept for absent subscribers. To
+// learn what happened without a subscription, use [distgear.Node.Runs] and [distgear.Node.FindRun].
 //
 // # Failures
 //
-// Who reads too slowly is cut off, and holds up nobody else: shared.ErrSlow.
-// shared.ErrSessionLost: its node was cut off from the hub, and more may have happened. Subscribe
-// again, and look at the runs meanwhile. Node.Leave ends all.
+// A subscription that is read too slowly ends with [shared.ErrSlow], and delays no other. One whose
+// node was cut off from the hub ends with [shared.ErrSessionLost], and may have missed events:
+// subscribe again, and then look at the runs. [distgear.Node.Leave] ends all subscriptions of the
+// node.
 package lifecycle
 
 import (
@@ -39,23 +40,23 @@ import (
 	"github.com/distgear/distgear/shared"
 )
 
-// What may happen to a run. Programs should pass over what they do not know.
+// The values of [Event.What]. Programs should ignore values that they do not know.
 const (
-	Accepted  = record.Accepted               // it is in the ledger
-	Owned     = record.Owned                  // Node drives it from now on, under Epoch
-	Suspended = record.Happening("suspended") // it waits for a signal or an instant, on no node
-	OwnerGone = record.OwnerGone              // Node was lost: another one will own it
-	Parked    = record.SetAside               // a person has to decide: Text says about what
-	Stuck     = record.BeginStuck             // an undo of Step, or Step after the pivot, needs a person
-	Finished  = record.Finished               // Outcome says how: a record.RunState
+	Accepted  = record.Accepted               // the ledger stored the run
+	Owned     = record.Owned                  // Node drives the run from now on, under Epoch
+	Suspended = record.Happening("suspended") // the run waits for a signal or a time, on no node
+	OwnerGone = record.OwnerGone              // Node was lost; another node will own the run
+	Parked    = record.SetAside               // an operator must decide; Text says why
+	Stuck     = record.BeginStuck             // Step's undo, or Step after the pivot, needs an operator
+	Finished  = record.Finished               // the run ended; Outcome is its record.RunState
 )
 
-// Event is something that has happened to a run.
+// An Event is a change in the state of a durable run.
 type Event struct {
 	At      time.Time        `json:"at"` // by the clock of the hub
 	ID      record.RunID     `json:"id"`
-	Event   string           `json:"event"` // its kind
-	What    record.Happening `json:"what"`  // one of the above
+	Event   string           `json:"event"` // the name of the run's distgear.Event
+	What    record.Happening `json:"what"`  // one of this package's constants
 	Node    cluster.NodeName `json:"node,omitempty"`
 	Epoch   uint64           `json:"epoch,omitempty"`
 	Step    string           `json:"step,omitempty"`
@@ -63,54 +64,60 @@ type Event struct {
 	Text    string           `json:"text,omitempty"`
 }
 
-// Subscription hears of runs. Its methods are safe for concurrent use; each event is read
-// once.
+// A Subscription is a stream of events. It is safe for concurrent use; each event goes to one
+// reader.
 type Subscription struct {
-	s     *shared.Subscription[json.RawMessage]
-	alone cluster.NodeName // the only node; empty: there are others
+	topic *shared.Subscription[json.RawMessage]
+	alone cluster.NodeName // the node's name if it is alone; otherwise empty
 }
 
-// Subscribe begins to hear. At most buffer events wait to be read (0 means 1,024), and at most 16
-// MiB; with more it is cut off. ctx bounds the Subscribe only; what happens after it has returned is
-// heard. Close ends it.
+// Subscribe starts a subscription, which receives all events that happen after Subscribe has
+// returned. ctx limits only this call; end the subscription with [Subscription.Close].
+//
+// At most buffer events, and at most 16 MiB, wait to be read. Beyond that the subscription ends
+// with [shared.ErrSlow]. A buffer of 0 means 1,024.
 func Subscribe(ctx context.Context, n *distgear.Node, buffer int) (*Subscription, error) {
 	s, err := shared.NewTopic[json.RawMessage](n, durable.ExecutorName+proto.LifecycleSuffix).Subscribe(ctx, buffer)
 	if err != nil {
 		return nil, err
 	}
-	sub := &Subscription{s: s}
+
+	sub := &Subscription{topic: s}
 	if n.Room().Ledger.Alone() {
 		sub.alone = n.Name()
 	}
 	return sub, nil
 }
 
-// Next waits for the next event. When all that was heard is read, the error says how it ended,
-// and stays: shared.ErrSlow, shared.ErrSessionLost, shared.ErrClosed. The cause of ctx ends nothing.
+// Next waits for the next event. Once the subscription has ended and its events are read, every
+// call returns the reason: [shared.ErrSlow], [shared.ErrSessionLost] or [shared.ErrClosed]. If ctx
+// ends, Next returns its cause, and the subscription continues.
 func (s *Subscription) Next(ctx context.Context) (e Event, err error) {
-	m, err := s.s.Next(ctx)
+	m, err := s.topic.Next(ctx)
 	if err != nil {
 		return e, err
 	}
+
 	type bare Event
-	told := struct {
+	message := struct {
 		*bare
 
 		At int64 `json:"at"` // ms since 1970
 	}{bare: (*bare)(&e)}
-	if err := json.Unmarshal(m.Value, &told); err != nil {
+	if err := json.Unmarshal(m.Value, &message); err != nil {
 		return e, fmt.Errorf("%w: what the hub tells of runs: does it have another version? %w", shared.ErrMismatch, err)
 	}
-	e.At = time.UnixMilli(told.At)
-	switch e.What { //nolint:exhaustive // the others are of no node
+
+	e.At = time.UnixMilli(message.At)
+	switch e.What { //nolint:exhaustive // the other events have no node
 	case Owned, Suspended, OwnerGone, Stuck:
 		e.Node = cmp.Or(e.Node, s.alone)
 	}
 	return e, nil
 }
 
-// All are the events as they come. It ends after the first error of Next, which it yields, but
-// for shared.ErrClosed: after Close it just ends.
+// All returns an iterator over the events. It yields the first error of [Subscription.Next] and
+// stops. After Close it stops without yielding [shared.ErrClosed].
 func (s *Subscription) All(ctx context.Context) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for {
@@ -122,6 +129,6 @@ func (s *Subscription) All(ctx context.Context) iter.Seq2[Event, error] {
 	}
 }
 
-// Close ends the subscription; what was not read is dropped. It does not block, and may be called
-// more than once.
-func (s *Subscription) Close() { s.s.Close() }
+// Close ends the subscription and drops unread events. It does not block, and may be called
+// repeatedly.
+func (s *Subscription) Close() { s.topic.Close() }

@@ -1,6 +1,7 @@
-// Package record is what nodes remember of runs: which steps their plans had,
-// what became of each, and what an operator may decide. distgear.Node's Runs,
-// FindRun and WatchRun yield records; the gateway and the command line show them.
+// Package record describes runs of events: their plans, the outcome of each step, and the decisions
+// that an operator can make. The methods Runs, FindRun and WatchRun of
+// [github.com/distgear/distgear.Node] return records, and the gateway and the command line show
+// them.
 //
 //	r, err := n.FindRun(ctx, "deploy-7")
 //	for _, p := range r.Plans {
@@ -9,14 +10,8 @@
 //		}
 //	}
 //
-// # Guarantees
-//
-// A record is a copy: it does not change. Its JSON is what the HTTP interface
-// answers.
-//
-// # Failures
-//
-// None.
+// A record is a snapshot, and does not change when its run does. The HTTP interface returns its
+// JSON encoding.
 package record
 
 import (
@@ -26,83 +21,91 @@ import (
 	"github.com/distgear/distgear/cluster"
 )
 
-// RunID names a run, for ever: it is never used again.
+// A RunID identifies a run. A generated ID is never used again.
 type RunID string
 
-// Run is what the node that ran an event remembers of the run. Times are that
-// node's.
+// A Run is the record of one execution of an event. Its times are by the clock of the node that ran
+// it.
 type Run struct {
 	ID      RunID            `json:"id"`
 	Event   string           `json:"event"`
 	Node    cluster.NodeName `json:"node"`
 	State   RunState         `json:"state"`
-	Version uint64           `json:"version"` // grows with each change
+	Version uint64           `json:"version"` // of the record: increases with each change
 	Started time.Time        `json:"started"`
 	Ended   time.Time        `json:"ended,omitzero"`
 	Input   json.RawMessage  `json:"input,omitempty"`
 	Result  json.RawMessage  `json:"result,omitempty"`
 	Error   string           `json:"error,omitempty"`
 	Plans   []Plan           `json:"plans,omitempty"`
-	Durable bool             `json:"durable,omitempty"`
-	Waits   []string         `json:"waits,omitempty"` // durable: the signals that it waits for; "approve NAME" is a decision
-	Until   time.Time        `json:"until,omitzero"`  // durable: when it goes on by itself, if it waits for that
-	Journal []Entry          `json:"-"`               // durable: what happened, in order, as FindRun and WatchRun tell it
+
+	// Durable reports whether the run is durable. Only durable runs have the fields below.
+	Durable bool `json:"durable,omitempty"`
+
+	// Waits lists the signals that the run waits for. An approval appears as "approve NAME".
+	Waits []string `json:"waits,omitempty"`
+
+	// Until is when the run continues by itself, if it waits for a time.
+	Until time.Time `json:"until,omitzero"`
+
+	// Journal lists what has happened, in order. FindRun and WatchRun set it.
+	Journal []Entry `json:"-"`
 }
 
-// Entry is one thing that happened in a durable run. Of one that has ended, and whose
-// journal was large, only what its plans tell is kept.
+// An Entry is one item in the journal of a durable run. When a run with a large journal has ended,
+// only the entries that can be derived from its plans remain.
 type Entry struct {
 	At      time.Time        `json:"at"`
 	What    Happening        `json:"what"`
 	Plan    string           `json:"plan,omitempty"`
 	Step    string           `json:"step,omitempty"`
-	Undo    bool             `json:"undo,omitempty"`    // it is about undoing the step
-	Attempt int              `json:"attempt,omitempty"` // counted from 1, apart for the step and its undo
+	Undo    bool             `json:"undo,omitempty"`    // the entry concerns the step's undo
+	Attempt int              `json:"attempt,omitempty"` // from 1, separately for the step and its undo
 	Node    cluster.NodeName `json:"node,omitempty"`
 	Epoch   uint64           `json:"epoch,omitempty"`   // of the owner
 	Began   time.Time        `json:"began,omitzero"`    // when the attempt was sent, or the owner began
-	Outcome string           `json:"outcome,omitempty"` // as an Attempt's; how a run ended, as its State
-	Name    string           `json:"name,omitempty"`    // of a signal or value; what an operator did
+	Outcome string           `json:"outcome,omitempty"` // as in Attempt; at the run's end, its RunState
+	Name    string           `json:"name,omitempty"`    // of a signal, a value or an operator's action
 	How     Resolution       `json:"how,omitempty"`
 	Until   time.Time        `json:"until,omitzero"` // of a Sleep
 	Text    string           `json:"text,omitempty"` // an error, or a reason
-	By      string           `json:"by,omitempty"`   // who, if that was said: see package audit
+	By      string           `json:"by,omitempty"`   // the operator, if known; see package audit
 }
 
-// Happening says in a word what an Entry is about.
+// A Happening is the kind of an [Entry].
 type Happening string
 
-// What may happen in a durable run.
+// The kinds of entries. Node, Name and Text are fields of the [Entry].
 const (
-	Accepted   Happening = "accepted"
-	Owned      Happening = "owned"      // by Node from then on
-	OwnerGone  Happening = "owner gone" // Node was lost, or Text
-	Planned    Happening = "planned"    // a plan began
-	Sent       Happening = "sent"       // an attempt, to Node
-	Reported   Happening = "reported"   // what became of it
-	NotSent    Happening = "not sent"   // a step, or its undo, ended without another attempt
-	Resolved   Happening = "resolved"   // somebody decided about a stuck undo
-	PlanCancel Happening = "plan cancelled"
-	Unwound    Happening = "unwound"   // a plan that had ended is to be undone
-	Valued     Happening = "value"     // the handler took a value from its run
-	Signalled  Happening = "signal"    // the handler took a signal
-	Slept      Happening = "slept"     // the handler sleeps
-	RunCancel  Happening = "cancelled" // the run was
-	Adopted    Happening = "adopted"   // a plan goes on in another shape
-	Finished   Happening = "finished"
-	SetAside   Happening = "parked"
-	BeginStuck Happening = "stuck"    // an undo, or a step after the pivot, needs a person from now on
-	Operated   Happening = "operator" // somebody did Name ("cancel", "terminate", "signal" …), from Node
+	Accepted   Happening = "accepted"       // the ledger stored the run
+	Owned      Happening = "owned"          // Node became the run's owner
+	OwnerGone  Happening = "owner gone"     // Node was lost, or gave the run up as Text says
+	Planned    Happening = "planned"        // a plan began
+	Sent       Happening = "sent"           // an attempt was sent to Node
+	Reported   Happening = "reported"       // the outcome of an attempt arrived
+	NotSent    Happening = "not sent"       // a step, or its undo, ended without another attempt
+	Resolved   Happening = "resolved"       // an operator decided on a stuck undo
+	PlanCancel Happening = "plan cancelled" // a plan was cancelled
+	Unwound    Happening = "unwound"        // a plan that had ended is to be undone
+	Valued     Happening = "value"          // the handler obtained a value, such as Run.Now
+	Signalled  Happening = "signal"         // the handler received a signal
+	Slept      Happening = "slept"          // the handler began to sleep
+	RunCancel  Happening = "cancelled"      // the run was cancelled
+	Adopted    Happening = "adopted"        // a plan continues with changed steps
+	Finished   Happening = "finished"       // the run ended
+	SetAside   Happening = "parked"         // the run was parked
+	BeginStuck Happening = "stuck"          // an undo, or a step after the pivot, now needs an operator
+	Operated   Happening = "operator"       // an operator at Node did Name: "cancel", "signal", …
 )
 
-// Plan is one plan of a run.
+// A Plan is the record of one plan of a run.
 type Plan struct {
 	Name     string `json:"name"`
 	Rollback bool   `json:"rollback"`
 	Steps    []Step `json:"steps"`
 }
 
-// Step is one step of a plan.
+// A Step is the record of one step of a plan.
 type Step struct {
 	Name        string           `json:"name"`
 	Kind        string           `json:"kind"`
@@ -112,32 +115,33 @@ type Step struct {
 	Node        cluster.NodeName `json:"node,omitempty"`    // where it ran last
 	Attempt     int              `json:"attempt,omitempty"` // counted from 1
 	UndoAttempt int              `json:"undo_attempt,omitempty"`
-	Late        int              `json:"late,omitempty"` // results of given-up attempts that came later
+	Late        int              `json:"late,omitempty"` // results that arrived for abandoned attempts
 	Started     time.Time        `json:"started,omitzero"`
 	Ended       time.Time        `json:"ended,omitzero"`
 	Error       string           `json:"error,omitempty"`
-	Attempts    []Attempt        `json:"attempts,omitempty"` // of a durable run: all of them, in order
+	Attempts    []Attempt        `json:"attempts,omitempty"` // all attempts in order; durable runs only
 }
 
-// Attempt is one try of a step, or of its undo, in a durable run.
+// An Attempt is one try of a step, or of its undo, in a durable run. Its Outcome is "ok",
+// "failed, clean", "failed, dirty", "never ran" or "unknown".
 type Attempt struct {
-	Number  int              `json:"number"`         // counted from 1, apart for the step and its undo
-	Undo    bool             `json:"undo,omitempty"` // it was to undo the step
+	Number  int              `json:"number"`         // from 1, separately for the step and its undo
+	Undo    bool             `json:"undo,omitempty"` // an attempt of the step's undo
 	Node    cluster.NodeName `json:"node"`
 	Sent    time.Time        `json:"sent"`
-	Ended   time.Time        `json:"ended,omitzero"`    // when the journal learnt its outcome
-	Outcome string           `json:"outcome,omitempty"` // "ok", "failed, clean", "failed, dirty", "never ran" or "unknown"; empty while it is awaited
+	Ended   time.Time        `json:"ended,omitzero"`    // when its outcome was journaled
+	Outcome string           `json:"outcome,omitempty"` // empty until it is reported
 	Error   string           `json:"error,omitempty"`
 }
 
-// Approval is somebody's decision about what a durable run asked for.
+// An Approval is a decision that a durable run waits for in distgear.Run.Approve.
 type Approval struct {
 	Approved bool   `json:"approved"`
 	By       string `json:"by,omitempty"`
 	Reason   string `json:"reason,omitempty"`
 }
 
-// RunState is the state of a run in words.
+// RunState is the state of a run.
 type RunState string
 
 // The states of a run. The last four are final.
@@ -145,31 +149,32 @@ const (
 	Running     RunState = "running"
 	Cancelling  RunState = "cancelling"
 	RollingBack RunState = "rolling back"
-	Stuck       RunState = "stuck"   // an undo, or a step after the pivot, keeps failing and waits for distgear.Node's ResolveUndo
-	Waiting     RunState = "waiting" // durable: for an instant or a signal, or for a node
-	Parked      RunState = "parked"  // durable: a person has to decide how it goes on
+	Stuck       RunState = "stuck"   // an undo, or a step after the pivot, waits for ResolveUndo
+	Waiting     RunState = "waiting" // a durable run waits for a time, a signal or a node
+	Parked      RunState = "parked"  // an operator must decide how a durable run continues
 	OK          RunState = "ok"
 	Failed      RunState = "failed"
 	RolledBack  RunState = "rolled back" // failed, and all that had to be undone was undone
 	Cancelled   RunState = "cancelled"
 )
 
-// Final tells whether the run has ended.
+// Final reports whether a run in state s has ended.
 func (s RunState) Final() bool {
 	return s == OK || s == Failed || s == RolledBack || s == Cancelled
 }
 
-// StepState is the state of a step in words: "waiting", "running", "retrying",
-// "ok", "failed", "unknown", "never ran", "skipped", "undoing", "undone",
-// "stuck", "undo skipped" or "marked undone".
+// StepState is the state of a step: "waiting", "running", "retrying", "ok", "failed", "unknown",
+// "never ran", "skipped", "undoing", "undone", "stuck", "undo skipped" or "marked undone".
 type StepState string
 
-// Resolution is what an operator decides about a stuck undo.
+// A Resolution is an operator's decision on an undo that keeps failing. See
+// [github.com/distgear/distgear.Node.ResolveUndo].
 type Resolution string
 
-// The resolutions.
+// The resolutions. A run counts as [RolledBack] only if its own undos succeeded, so it does not
+// after Skip or MarkDone.
 const (
 	Retry    Resolution = "retry" // try the undo again
-	Skip     Resolution = "skip"  // leave the step as it is; the run is not rolled back then
-	MarkDone Resolution = "done"  // it was undone by hand; the run has failed then, since it is rolled back only by its own undos
+	Skip     Resolution = "skip"  // leave the step as it is
+	MarkDone Resolution = "done"  // the step was undone by hand; the run ends as Failed
 )

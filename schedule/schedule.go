@@ -1,5 +1,5 @@
-// Package schedule has durable events raised again and again, by the ledger: nobody
-// leads, and no node need stay.
+// Package schedule raises durable events periodically. The ledger raises them, so no node is a
+// leader, and the node that created a schedule need not stay.
 //
 //	err := schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", Backup, "all")
 //	err = schedule.Pause(ctx, n, "nightly") // until Resume
@@ -7,24 +7,31 @@
 //
 // # Guarantees
 //
-// Each time has one run, whose ID is name@time in ms since 1970, whichever node reads the
-// timetable. Schedules are in the ledger, and survive nodes and hubs as runs do; alone they end
-// with the process. A schedule goes on while some node is there that raises or handles durable
-// events: timetables are read by those, each with its own database of time zones, or the one that is in
-// every program. A node that cannot read a timetable, or does not answer, is no hindrance: another is asked.
+// Each due time has one run, whose ID is name@time, with the time in milliseconds since 1970.
+// Schedules are stored in the ledger, and survive the loss of nodes and hubs as runs do. If the
+// node is alone, they end with the process.
 //
-// # Where clocks change
+// A schedule advances while the cluster has a node that raises or handles durable events. Those
+// nodes compute the due times, each from its host's time zone database or the one embedded in the
+// program. If a node cannot compute a time or does not answer, another is asked.
 //
-// A schedule of certain hours has each of its times once. What is due at a time that the clock leaves out is
-// due at the first moment after the gap: 2:30, where the clock goes from 2:00 to 3:00, at 3:00, and midnight,
-// where it goes from 0:00 to 1:00, at 1:00; so is all of a day that a zone leaves out. Times that fall together by that have one run. What is due at a time
-// that comes twice is due when it comes first. A schedule of every hour (* as the hour) goes by the clock as it
-// stands, as in cron: it is due also in each of two equal hours, and not for an hour that does not exist.
+// # Clock changes
+//
+// A schedule that names certain hours is due once for each of its times:
+//
+//   - A time that the clock skips is due at the first moment after the gap. If the clock jumps from
+//     2:00 to 3:00, 2:30 is due at 3:00; if it jumps from 0:00 to 1:00, midnight is due at 1:00. The
+//     same holds for a whole day that a zone skips. Times that coincide in this way share one run.
+//   - A time that occurs twice is due at its first occurrence.
+//
+// A schedule with * as its hour follows the clock, as in cron: it is due in both occurrences of a
+// repeated hour, and not for a skipped one.
 //
 // # Failures
 //
-// A timetable that cannot be read is distgear.ErrInvalid; so is a name that no schedule has, which is ErrNoSchedule too.
-// distgear.ErrUnknown says that the ledger has not answered: ask again, it does no harm.
+// An invalid timetable fails with [distgear.ErrInvalid]. The error for an unknown name wraps both
+// that and [ErrNoSchedule]. [distgear.ErrUnknown] means that the ledger has not answered. The call
+// can then be repeated safely, except that a second [Run] may raise a second run.
 package schedule
 
 import (
@@ -40,30 +47,42 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// ErrNoSchedule says that there is no schedule of events of this name.
+// ErrNoSchedule means that no schedule of events has the given name.
 var ErrNoSchedule = durable.ErrNoSchedule
 
-// Missed says what becomes of times at which nobody could raise an event: no hub ran, or no
-// node that could read the timetable.
+// Missed is the policy for due times at which the event could not be raised, because no hub was
+// running or no node could compute the times.
 type Missed string
 
-// What becomes of missed times.
+// The policies for missed times. CatchUp is the default.
 const (
-	CatchUp    Missed = ""     // one run makes up for all of them
-	CatchUpAll Missed = "all"  // each of the last day is made up for, and those before by one run
-	LeaveOut   Missed = "none" // those that are more than a minute ago are left out
+	CatchUp    Missed = ""     // one run for all missed times
+	CatchUpAll Missed = "all"  // one run for each time in the last day, and one for all earlier times
+	LeaveOut   Missed = "none" // no run for times that are more than a minute ago
 )
 
-// Every has a durable event raised with in as often as when says. It returns when that was written
-// down. A schedule of the same name is replaced; one that is paused stays so, and with the same when
-// it makes up for what it has missed, so a program may call Every whenever it starts.
+// Every creates a schedule that raises the durable event e with the input in, and returns once the
+// schedule is stored. The name has at most 100 bytes, without slashes or spaces, and the encoded
+// input at most 64 KiB.
 //
-// when is a cron text of five fields ("30 9 * * mon-fri"), @hourly, @daily, @weekly, @monthly or
-// @yearly, or @every and a duration of at least a second, in whole milliseconds, with "TZ=Europe/Vienna " in front for a
-// time zone; otherwise it is UTC. If the day of the month and that of the week are both restricted one of them is
-// enough, as in cron, where a field with a * in it is not restricted: "0 0 13 * fri" is each 13th and each Friday,
-// "0 0 */2 * mon" the Mondays that are odd days. A text that is never due, such as the 31st of February, is refused.
-// The name has at most 100 bytes, without / and blanks, and the input 64 KiB, encoded.
+// Every replaces a schedule of the same name. A paused schedule stays paused, and one whose
+// timetable is unchanged still catches up on missed times, so a program may call Every each time it
+// starts.
+//
+// The timetable, when, is one of:
+//
+//   - a cron expression of five fields, such as "30 9 * * mon-fri";
+//   - @hourly, @daily, @weekly, @monthly or @yearly;
+//   - @every and a duration of at least a second, in whole milliseconds.
+//
+// Times are in UTC unless a prefix such as "TZ=Europe/Vienna " names a zone. A timetable that is
+// never due, such as the 31st of February, is refused.
+//
+// As in cron, if both the day of the month and the day of the week are restricted, a day need match
+// only one of them, and a field that contains a * counts as unrestricted:
+//
+//	0 0 13 * fri     every 13th, and every Friday
+//	0 0 */2 * mon    Mondays that are odd days of the month
 func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, missed ...Missed) error {
 	if !e.Durable {
 		return fmt.Errorf("%w: schedule %q: event %s is not durable", distgear.ErrInvalid, name, e.Name)
@@ -72,6 +91,7 @@ func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string
 	if err != nil {
 		return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, e.Name, err)
 	}
+
 	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: b}
 	for _, m := range missed {
 		if m != CatchUp && m != CatchUpAll && m != LeaveOut {
@@ -79,68 +99,74 @@ func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string
 		}
 		s.Skip, s.All = m == LeaveOut, m == CatchUpAll
 	}
+
 	return durable.ClientOf(n.Room()).SetSchedule(ctx, s)
 }
 
-// Remove ends a schedule. Its runs stay. ErrNoSchedule.
+// Remove deletes a schedule, but not its runs. It returns [ErrNoSchedule] if there is none of that
+// name.
 func Remove(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(n.Room()).DeleteSchedule(ctx, name)
 }
 
-// Pause has the times of a schedule left out until Resume. ErrNoSchedule.
+// Pause makes a schedule skip its due times until [Resume]. It returns [ErrNoSchedule] if there is
+// none of that name.
 func Pause(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(n.Room()).PauseSchedule(ctx, name, true)
 }
 
-// Resume ends a pause. What was due meanwhile stays left out. ErrNoSchedule.
+// Resume ends the pause of a schedule, without catching up on the skipped times. It returns
+// [ErrNoSchedule] if there is none of that name.
 func Resume(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(n.Room()).PauseSchedule(ctx, name, false)
 }
 
-// Run raises a run of a schedule now, paused or not, besides its times, and tells its ID: name@now
-// in ms since 1970, and -now. It returns when the ledger has it. ErrNoSchedule.
+// Run raises an extra run of a schedule now, even if the schedule is paused, and returns once the
+// ledger has stored it. The run's ID is name@time-now, with the time in milliseconds since 1970.
+// Run returns [ErrNoSchedule] if there is no schedule of that name.
 func Run(ctx context.Context, n *distgear.Node, name string) (record.RunID, error) {
 	id, err := durable.ClientOf(n.Room()).RunSchedule(ctx, name)
 	return record.RunID(id), err
 }
 
-// Info is a schedule as it stands.
+// Info describes the current state of a schedule.
 type Info struct {
 	Name   string          `json:"name"`
 	When   string          `json:"when"`
 	Event  string          `json:"event"`
 	Missed Missed          `json:"missed,omitempty"`
 	Paused bool            `json:"paused,omitempty"`
-	Next   time.Time       `json:"next,omitzero"`   // zero: some node is asked for it
-	Last   time.Time       `json:"last,omitzero"`   // zero: it was not due yet
-	Input  json.RawMessage `json:"input,omitempty"` // of its runs; List leaves it out
+	Next   time.Time       `json:"next,omitzero"`   // zero while a node is being asked to compute it
+	Last   time.Time       `json:"last,omitzero"`   // zero if the schedule has not been due yet
+	Input  json.RawMessage `json:"input,omitempty"` // of its runs; set by Find, not by List
 }
 
-// List tells of the schedules, by name. It asks the hub.
+// List asks the hub for all schedules, and returns them sorted by name.
 func List(ctx context.Context, n *distgear.Node) ([]Info, error) {
 	all, err := durable.ClientOf(n.Room()).Schedules(ctx, "")
 	infos := make([]Info, len(all))
 	for i := range all {
-		infos[i] = info(&all[i])
+		infos[i] = newInfo(&all[i])
 	}
 	return infos, err
 }
 
-// Find tells of one schedule. ErrNoSchedule.
+// Find returns the schedule with the given name, or [ErrNoSchedule].
 func Find(ctx context.Context, n *distgear.Node, name string) (Info, error) {
 	st, s, err := durable.ClientOf(n.Room()).FindSchedule(ctx, name)
 	if err != nil {
 		return Info{}, err
 	}
-	in := info(&st)
+
+	in := newInfo(&st)
 	in.Input = codec.Show(s.Val, maxInput)
 	return in, nil
 }
 
-// maxInput bounds an input of a schedule, in bytes.
+// maxInput is the maximum size of a schedule's input, in bytes.
 const maxInput = 64 << 10
 
-func info(s *proto.ScheduleState) Info {
+func newInfo(s *proto.ScheduleState) Info {
 	next, last := s.Times()
 	return Info{Name: s.Name, When: s.Text, Event: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last}
 }

@@ -1,4 +1,4 @@
-// Package address checks what users give to reach or to secure a hub: the
+// Package address parses and checks the settings by which users reach or secure a hub: the
 // addresses of NATS servers, the address to listen on, and the token.
 //
 //	servers, err := address.Servers("nats://h1:4222, nats://h2:4222")
@@ -6,11 +6,9 @@
 //	token, err := address.Token(os.Getenv("DISTGEAR_TOKEN"))
 //	log.Print(address.Redact(urls)) // without passwords
 //
-// # Guarantees
-//
-// What passes is understood by a server and by a client. Errors name what was
-// given, what is wrong with it, and what to write instead; they hold no
-// password and no token. Nothing is resolved and nothing is dialled.
+// Both the NATS server and its client understand every value that is accepted. An error quotes the
+// value, and says what is wrong and what to write instead; it never contains a password or a token.
+// The package resolves no names and opens no connections.
 package address
 
 import (
@@ -25,19 +23,19 @@ import (
 	"unicode/utf8"
 )
 
-// schemes are those of NATS, with the port that each has by default.
-var schemes = map[string]string{"nats": "4222", "tls": "4222", "ws": "80", "wss": "443"}
+// defaultPorts maps the URL schemes of NATS to their default ports.
+var defaultPorts = map[string]string{"nats": "4222", "tls": "4222", "ws": "80", "wss": "443"}
 
-// Servers reads the addresses of NATS servers. They are separated by commas,
-// blanks or both. Of each, "nats://" and the port may be missing.
+// Servers parses a list of addresses of NATS servers, separated by commas, white space or both. An
+// address may omit "nats://" and the port.
 func Servers(list string) ([]*url.URL, error) {
 	var all []*url.URL
 	var faults []error
 	for _, text := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
-		u, err := server(text)
+		u, err := parseServer(text)
 		if err != nil {
 			shown := Redact(text)
-			if shown == text && strings.Contains(list, "@") { // it may be a part of a password
+			if shown == text && strings.Contains(list, "@") { // text may be a part of a password
 				shown, err = Redact(list), errPassword
 			}
 			faults = append(faults, fmt.Errorf("NATS address %q: %w", shown, err))
@@ -45,32 +43,34 @@ func Servers(list string) ([]*url.URL, error) {
 		}
 		all = append(all, u)
 	}
+
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%q has no address of a NATS server: want nats://host:port, as the hub says when it starts", Redact(list))
 	}
-	if i := slices.IndexFunc(all, func(u *url.URL) bool { return web(u) != web(all[0]) }); i > 0 {
+	if i := slices.IndexFunc(all, func(u *url.URL) bool { return isWebSocket(u) != isWebSocket(all[0]) }); i > 0 {
 		return nil, fmt.Errorf("NATS addresses %s: some are websockets (ws, wss) and others are not: use one kind", Redact(list))
 	}
 	return all, nil
 }
 
-func web(u *url.URL) bool { return strings.HasPrefix(u.Scheme, "ws") }
+func isWebSocket(u *url.URL) bool { return strings.HasPrefix(u.Scheme, "ws") }
 
 var errPassword = errors.New("cannot be read: in a user's name or password write %2C for a comma, %20 for a blank, %40 for @, %3A for a colon and %2F for a slash")
 
-// server reads the address of one server.
-func server(text string) (*url.URL, error) {
+// parseServer parses the address of one server.
+func parseServer(text string) (*url.URL, error) {
 	scheme, rest, has := strings.Cut(text, "://")
 	if !has {
 		scheme, rest = "nats", text
 	}
 	scheme = strings.ToLower(scheme)
-	if schemes[scheme] == "" {
+	if defaultPorts[scheme] == "" {
 		return nil, errors.New("want nats://host:port, as the hub says when it starts")
 	}
+
 	rest, _, _ = strings.Cut(rest, "?")
 	user, host := "", rest
 	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
@@ -83,12 +83,13 @@ func server(text string) (*url.URL, error) {
 	if path != "" && path != "/" && !strings.HasPrefix(scheme, "ws") {
 		return nil, fmt.Errorf("it ends with %q: want nats://host:port", path)
 	}
-	host, err := withPort(host, schemes[scheme])
+
+	host, err := withPort(host, defaultPorts[scheme])
 	if err != nil {
 		return nil, err
 	}
 	u, err := url.Parse(scheme + "://" + user + strings.ReplaceAll(strings.ReplaceAll(host, "%25", "%"), "%", "%25") + path)
-	if err != nil { // its text may hold the password
+	if err != nil { // the text of err may contain the password
 		return nil, errPassword
 	}
 	return u, nil
@@ -125,6 +126,7 @@ func withPort(text, port string) (string, error) {
 			return "", fmt.Errorf("%q is no name of a host", host)
 		}
 	}
+
 	if host == "" {
 		return "", errors.New("the host is missing: want nats://host:port")
 	}
@@ -134,14 +136,15 @@ func withPort(text, port string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// Listen reads host:port. An empty host stands for all addresses of this
-// machine, port 0 for one that is free.
+// Listen parses host:port. An empty host means all addresses of this machine, and port 0 any free
+// port.
 func Listen(text string) (host string, port int, err error) {
 	shown := Redact(text) // it may be the address of a NATS server, with a password
 	host, p, err := net.SplitHostPort(strings.TrimSpace(text))
 	if err == nil {
 		port, err = strconv.Atoi(p)
 	}
+
 	switch {
 	case err != nil && strings.Count(text, ":") > 1 && !strings.HasPrefix(text, "["):
 		return "", 0, fmt.Errorf("address %q: an IPv6 address stands in brackets: want [::1]:4222", shown)
@@ -153,8 +156,8 @@ func Listen(text string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// Redact returns text with xxxxx in the place of what stands before each host of
-// its URLs: a user's name and password, or a token.
+// Redact replaces the user information of each URL in text, a name and password or a token, by
+// xxxxx.
 func Redact(text string) string {
 	parts := strings.Split(text, "://")
 	for i, part := range parts {
@@ -165,11 +168,11 @@ func Redact(text string) string {
 	return strings.Join(parts, "://")
 }
 
-// MaxToken is the length of the longest token, in bytes.
+// MaxToken is the maximum length of a token, in bytes.
 const MaxToken = 4096
 
-// Token returns a token without the blanks and line ends around it: secrets that were
-// written by echo end with one. The error says why a token cannot be used.
+// Token returns token without surrounding white space, since a secret written by echo ends with a
+// newline. It returns an error if the token cannot be used.
 func Token(token string) (string, error) {
 	token = strings.TrimSpace(token)
 	switch i := strings.IndexFunc(token, unicode.IsControl); {

@@ -1,17 +1,20 @@
-// Package fault is how errors travel: the sentinels, the marks that handlers
-// put on errors, and what of an error's tree crosses the wire.
+// Package fault carries errors between nodes without losing their identity.
 //
-//	r := fault.Report(err)        // where it happened: a report
-//	t := fault.TraceOf(r.Error)   // at the caller: errors.Is(t, fault.ErrNoNode)
+//	r := fault.Report(err)      // on the node where the error happened
+//	t := fault.TraceOf(r.Error) // at the caller: errors.Is(t, fault.ErrNoNode)
 //
-// # Guarantees
+// A report holds the error's text, its marks, and the identity of each leaf of its tree: the type
+// and text of an error that wraps no other. So errors.Is finds the leaves at the caller, across any
+// number of nodes.
 //
-// errors.Is finds at the caller each error that wrapped nothing at its origin,
-// told apart by type and text, over any number of nodes.
+// # Files
 //
-// # Failures
-//
-// None.
+//	fault.go       sentinels, marks, traces, and the report of an error
+//	result.go      the reports of handlers that have returned
+//	unreturned.go  panics and runtime.Goexit in user code
+//	reported.go    a reported error as a Go error
+//	retryafter.go  retry delays on the wire
+//	payload.go     errors about inputs and results
 package fault
 
 import (
@@ -23,7 +26,8 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// The sentinels; the root package says what they mean.
+// The sentinels. The root package exports and documents all but ErrSuspended, which makes the
+// handler of a durable run return so that the run can continue later or elsewhere.
 var (
 	ErrNoNode       = errors.New("distgear: no node for this target and kind")
 	ErrLeft         = errors.New("distgear: node has left")
@@ -39,56 +43,59 @@ var (
 	ErrSuspended    = errors.New("distgear: the run goes on later, or elsewhere")
 )
 
-// Conflict returns the ErrConflict of a raise under the ID of a run that has another input or event.
+// Conflict returns the ErrConflict for a raise with the ID of a run that has another input or
+// event.
 func Conflict(id string) error {
-	return Marked(fmt.Errorf("%w: run %s has another input, or is of another event: raise with another ID, or with the input that it has", ErrConflict, id), Mark{NeverRan: true, Permanent: true})
+	err := fmt.Errorf("%w: run %s has another input, or is of another event: raise with another ID, or with the input that it has", ErrConflict, id)
+	return Marked(err, Mark{NeverRan: true, Permanent: true})
 }
 
 // Flags of an error on the wire.
 const (
-	Permanent uint8 = wire.Permanent << iota // trying again is useless
-	Refused                                  // it never ran, and another try soon may do
-	Cancelled                                // it was told to stop
-	Moved                                    // set at who asked: its node did not finish it, and it is done again
+	Permanent uint8 = wire.Permanent << iota // retrying is useless
+	Refused                                  // the command never ran; a retry may succeed soon
+	Cancelled                                // the command was cancelled
+	Moved                                    // set by the sender: the node did not finish, so it runs again
 )
 
-// MaxLosses is how many nodes may be lost with an idempotent step or call before its
-// outcome counts as unknown: it may be what ends them. Tasks are parked after as many.
+// MaxLosses is the number of nodes that may be lost while running an idempotent step or call before
+// its outcome is unknown: the command may be what kills them. A task is parked after as many
+// losses.
 const MaxLosses = 3
 
-// Mark is an error with a mark for the framework.
+// A Mark wraps an error with the facts that decide on retry and undo.
 type Mark struct {
 	error
 
-	Clean     bool // it says that nothing was changed
-	NeverRan  bool // it did not even begin
-	Permanent bool
-	After     time.Duration // try again no earlier
+	Clean     bool          // the command changed nothing
+	NeverRan  bool          // the command did not start
+	Permanent bool          // retrying is useless
+	After     time.Duration // the minimum delay before a retry
 }
 
-// Marked puts a mark on an error, which must not be nil.
+// Marked returns err, which must not be nil, wrapped in m.
 func Marked(err error, m Mark) error {
 	m.error = err
 	return &m
 }
 
-// Clean says that nothing was changed.
+// Clean marks err as a failure that changed nothing.
 func Clean(err error) error { return Marked(err, Mark{Clean: true}) }
 
-// Useless says that nothing was changed, and that trying again is useless.
+// CleanPermanent marks err as a failure that changed nothing and is not to be retried.
 func Useless(err error) error { return Marked(err, Mark{Clean: true, Permanent: true}) }
 
-// Unwrap is what is marked.
+// Unwrap returns the marked error.
 func (m *Mark) Unwrap() error { return m.error }
 
-// Trace is what a report says about the tree of an error.
+// A Trace stands for the tree of a reported error at the caller.
 type Trace struct {
-	Chain []string // identities of the errors that wrapped nothing
+	Chain []string // the identities of the tree's leaves
 	Flags uint8
 	After time.Duration
 }
 
-// TraceOf is the trace in a report's error; nil is that of none.
+// TraceOf returns the trace of a reported error. If w is nil, the trace is empty.
 func TraceOf(w *wire.Error) *Trace {
 	if w == nil {
 		return &Trace{}
@@ -96,14 +103,15 @@ func TraceOf(w *wire.Error) *Trace {
 	return &Trace{w.Chain, w.Flags, After(w)}
 }
 
-// Error lists what the trace tells.
+// Error lists the identities of the leaves.
 func (t *Trace) Error() string { return strings.Join(t.Chain, "; ") }
 
-// Is tells whether the error wrapped target.
+// Is reports whether the original error wrapped target.
 func (t *Trace) Is(target error) bool {
 	if len(t.Chain) == 0 {
 		return false
 	}
+
 	id := identity(target)
 	for _, s := range t.Chain {
 		if s == id {
@@ -113,11 +121,11 @@ func (t *Trace) Is(target error) bool {
 	return false
 }
 
-// Has tells whether a flag is set; a nil trace has none.
+// Has reports whether a flag is set. A nil trace has no flags.
 func (t *Trace) Has(flag uint8) bool { return t != nil && t.Flags&flag != 0 }
 
-// Wish is how long the handler asked to wait before another try; a nil trace
-// has no wish.
+// RetryAfter returns the delay before the next attempt that the handler asked for; zero for a nil
+// trace.
 func (t *Trace) Wish() time.Duration {
 	if t == nil {
 		return 0
@@ -125,10 +133,10 @@ func (t *Trace) Wish() time.Duration {
 	return t.After
 }
 
-// maxText bounds, in bytes, each text of an error that travels.
+// maxText is the maximum length of each text in a reported error, in bytes.
 const maxText = 8 << 10
 
-// Clip shortens a text to what travels.
+// Clip truncates s to the length that a report may carry.
 func Clip(s string) string {
 	if len(s) > maxText {
 		return s[:maxText] + "…"
@@ -136,11 +144,13 @@ func Clip(s string) string {
 	return s
 }
 
-// Report is the report of a handler's error.
+// Report converts a handler's error into a report. The outcome is dirty unless a Mark says
+// otherwise.
 func Report(err error) wire.Report {
 	w := &wire.Error{Message: Clip(err.Error())}
 	r := wire.Report{Outcome: wire.Dirty, Over: true, Error: w}
-	left := 16 // of a tree that large nobody asks
+
+	leavesLeft := 16 // callers do not test for the leaves of a larger tree
 	walk(err, func(e error) bool {
 		switch e := e.(type) { //nolint:errorlint // walk takes the tree apart
 		case *Mark:
@@ -154,24 +164,24 @@ func Report(err error) wire.Report {
 				w.Flags |= Permanent
 			}
 			if e.After > 0 {
-				setAfter(w, e.After)
+				setRetryAfter(w, e.After)
 			}
 		case *Unreturned:
 			w.Stack = Clip(e.Stack)
-		case *Trace: // of a command that the handler had sent: its sentinels pass on
+		case *Trace: // of a command that the handler sent: pass its sentinels on
 			w.Chain = append(w.Chain, e.Chain...)
 			return false
 		}
 		return true
 	}, func(leaf error) {
-		if left--; left >= 0 {
+		if leavesLeft--; leavesLeft >= 0 {
 			w.Chain = append(w.Chain, Clip(identity(leaf)))
 		}
 	})
 	return r
 }
 
-// NeverRan is the report of a command that was not started.
+// NeverRan returns the report of a command that was not started.
 func NeverRan(err error, flags uint8) wire.Report {
 	r := Report(err)
 	r.Outcome = wire.NeverRan
@@ -179,14 +189,17 @@ func NeverRan(err error, flags uint8) wire.Report {
 	return r
 }
 
+// identity returns the string by which other nodes recognize a leaf. It includes the name of the
+// type, so renaming the type of a leaf changes the wire format.
 func identity(err error) string { return fmt.Sprintf("%T:%v", err, err) }
 
-// walk goes over the tree of err: visit sees every error and tells whether to
-// go on below it, leaf those that wrap nothing.
+// walk traverses the tree of err. It calls visit for each error, and descends if visit returns
+// true. It calls leaf for each error that wraps no other.
 func walk(err error, visit func(error) bool, leaf func(error)) {
 	if err == nil || !visit(err) {
 		return
 	}
+
 	switch x := err.(type) { //nolint:errorlint // it takes the tree apart
 	case interface{ Unwrap() error }:
 		walk(x.Unwrap(), visit, leaf)
@@ -199,7 +212,7 @@ func walk(err error, visit func(error) bool, leaf func(error)) {
 	}
 }
 
-// IsClean tells whether anything in the tree of err says that nothing was changed.
+// IsClean reports whether any error in the tree of err is marked as clean.
 func IsClean(err error) (clean bool) {
 	walk(err, func(e error) bool {
 		m, ok := e.(*Mark) //nolint:errorlint // walk takes the tree apart

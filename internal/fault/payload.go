@@ -1,16 +1,3 @@
-// This file says what is wrong with the encoded input or result of a
-// command.
-//
-//	return payload.BadInput("mount", len(b), err)
-//
-// # Guarantees
-//
-// Each error wraps fault.ErrInvalid, and says of which command and what to do.
-//
-// # Failures
-//
-// None.
-
 package fault
 
 import (
@@ -23,11 +10,11 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// maxQuoted is how many bytes of an input an error about it quotes.
+// maxQuoted is the size of the largest input that an error quotes, in bytes.
 const maxQuoted = 100
 
-// BadTypes is the error of a handler whose inputs or results cannot travel; nil
-// if both can.
+// BadTypes combines the errors about a handler's input and result types. It returns nil if both are
+// nil.
 func BadTypes(in, out error) error {
 	if in != nil {
 		in = fmt.Errorf("its input: %w", in)
@@ -38,13 +25,13 @@ func BadTypes(in, out error) error {
 	return errors.Join(in, out)
 }
 
-// TooLarge is the error of an input of n bytes.
+// InputTooLarge returns the ErrInvalid for an input of n bytes.
 func TooLarge(kind string, n int) error {
 	return fmt.Errorf("%w: input of %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, kind, n, wire.MaxPayload)
 }
 
-// BadInput is the error of an input that cannot be encoded, or, without err, has
-// too many bytes.
+// BadInput returns the ErrInvalid for an input that cannot be encoded or, if err is nil, is too
+// large.
 func BadInput(kind string, size int, err error) error {
 	if err != nil {
 		return fmt.Errorf("%w: input of %s: %w", ErrInvalid, kind, err)
@@ -52,7 +39,8 @@ func BadInput(kind string, size int, err error) error {
 	return TooLarge(kind, size)
 }
 
-// BadOutput is the error of a result that cannot be encoded; nil without err.
+// UnencodableResult returns the permanent ErrInvalid for a result that its handler cannot encode.
+// It returns nil if err is nil.
 func BadOutput(kind string, err error) error {
 	if err != nil {
 		return Marked(fmt.Errorf("%w: result of %s: %w", ErrInvalid, kind, err), Mark{Permanent: true})
@@ -60,18 +48,19 @@ func BadOutput(kind string, err error) error {
 	return nil
 }
 
-// BadResult is the error of a result that cannot be read.
+// UndecodableResult returns the ErrInvalid for a result that the caller cannot decode.
 func BadResult(kind string, from cluster.NodeName, err error) error {
 	return fmt.Errorf("%w: result of %s from %s: %w", ErrInvalid, kind, from, err)
 }
 
-// Unread is the error of a handler whose input cannot be read into its type: it
-// never ran, and trying again is of no use. what is "action" or "event".
+// UndecodableInput returns the ErrInvalid for an input that cannot be decoded into In. The handler
+// never ran, and retrying is useless. what is "action" or "event".
 func Unread[In any](what, kind string, input []byte, err error) error {
 	mark := Mark{NeverRan: true, Permanent: true}
 	if wrong, ok := errors.AsType[*codec.InputError](err); ok {
 		return Marked(fmt.Errorf("%w: input of %s %s: %w", ErrInvalid, what, kind, wrong), mark)
 	}
+
 	got := fmt.Sprintf("%d bytes", len(input))
 	if b, e := codec.ToJSON(input); e == nil && len(b) <= maxQuoted {
 		got = string(b)

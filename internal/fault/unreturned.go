@@ -2,21 +2,19 @@ package fault
 
 import "fmt"
 
-// Unreturned is the failure of a function of the user that did not return: it
-// panicked, or it ended its goroutine.
+// Unreturned is the failure of a user's function that panicked or ended its goroutine.
 type Unreturned struct {
-	Value any // of the panic; nil: it ended its goroutine
+	Value any // of the panic; nil after runtime.Goexit
 	Stack string
 }
 
-// Recovered makes the failure of a function of the user that did not return. It is
-// called on that goroutine, in a deferred call, with what recover and debug.Stack returned there.
+// Recovered returns the failure of a user's function that did not return. Call it in a deferred
+// function on the same goroutine, with the results of recover and debug.Stack.
 //
-// After runtime.Goexit deferred calls are all that still runs, so that the report of
-// such a failure, too, must be sent by one.
+// Only deferred calls run after runtime.Goexit, so the report must be sent by a deferred call too.
 func Recovered(v any, stack []byte) *Unreturned { return &Unreturned{v, string(stack)} }
 
-// Error says which of both it was.
+// Error describes the panic or the exit.
 func (u *Unreturned) Error() string {
 	if u.Value == nil {
 		return "it ended its goroutine instead of returning (runtime.Goexit, which FailNow, Fatal and Skip of a test call)"

@@ -9,42 +9,45 @@ import (
 	"time"
 )
 
-// Context is the context of one command: cancelled by Cancel or at its
-// deadline. It starts its timer and makes its channel only when somebody
-// looks, since most commands never do. Embed it in what lives as long as the
-// command. The zero value has no deadline, no value and is not cancelled.
+// Context is the context of one command. It ends by Cancel or at its deadline. Embed it in a struct
+// that lives as long as the command. The zero value has no deadline and no key, and is not
+// cancelled.
 //
-// It implements the AfterFunc method that package context looks for, so that
-// contexts derived from it need no goroutine.
+// Most commands never wait for their context, so the channel and the timer are created only by the
+// first call of Done or AfterFunc. Cancel sets err and then loads waiters; ensureWaiters sets
+// waiters and then loads err. So if they race, at least one of them wakes the waiters.
+//
+// Context has the AfterFunc method that package context looks for, so derived contexts need no
+// goroutine.
 type Context struct {
-	CommandKey string // the value of the key Key{}: the command's idempotency key
-	deadline   int64
-	looked     atomic.Pointer[looked]
+	CommandKey string // the command's idempotency key; see Key
+	deadline   int64  // in ns since 1970; zero means none
+	waiters    atomic.Pointer[waiters]
 	hook       atomic.Pointer[Hook]
 	err        atomic.Uint32 // index into errs
 }
 
-// looked is what is needed once somebody looked at Done.
-type looked struct {
-	mu    sync.Mutex
-	done  chan struct{}
-	timer *time.Timer
-	after map[int]func()
-	next  int
-	over  bool
+// waiters is the part of a Context that only Done and AfterFunc need.
+type waiters struct {
+	mu         sync.Mutex
+	done       chan struct{}
+	timer      *time.Timer
+	afterFuncs map[int]func()
+	nextID     int
+	closed     bool
 }
 
 var errs = [...]error{nil, context.Canceled, context.DeadlineExceeded}
 
-// Key is the key of the field CommandKey.
+// Key is the context key for which Value returns CommandKey.
 type Key struct{}
 
-// Hook is told that a context was cancelled. It must not block.
+// A Hook is notified when a context is cancelled. It must not block.
 type Hook interface{ Cancelled() }
 
-// SetHook registers the one hook of a context without a deadline, at less
-// than Done costs. False means that there is one, a deadline, or that the
-// context was cancelled already: then use Done. ClearHook must follow.
+// SetHook registers the context's only hook, which is cheaper than calling Done. If it returns
+// true, ClearHook must follow. It returns false if the context has a hook or a deadline, or is
+// already cancelled; the caller must then use Done.
 func (c *Context) SetHook(h *Hook) bool {
 	if c.deadline != 0 || !c.hook.CompareAndSwap(nil, h) {
 		return false
@@ -56,13 +59,12 @@ func (c *Context) SetHook(h *Hook) bool {
 	return true
 }
 
-// ClearHook undoes SetHook. False means that a Cancel has taken the hook up,
-// and tells it now, has told it, or will in a moment: it must not serve another
-// purpose then.
+// ClearHook removes the hook. It returns false if Cancel has already taken it. Cancel may then
+// still be about to call the hook, so the hook must not be reused.
 func (c *Context) ClearHook(h *Hook) bool { return c.hook.CompareAndSwap(h, nil) }
 
-// SetDeadline sets the deadline; call it before the context is shared. One after the year
-// 2262, which no clock here can count to, is none.
+// SetDeadline sets the deadline. Call it before the context is shared. A time after the year 2262,
+// which UnixNano cannot represent, means no deadline.
 func (c *Context) SetDeadline(t time.Time) {
 	if c.deadline = t.UnixNano(); t.Unix() >= math.MaxInt64/int64(time.Second) {
 		c.deadline = 0
@@ -85,31 +87,33 @@ func (c *Context) Value(key any) any {
 	return nil
 }
 
-// look makes what Done and AfterFunc need, and starts the timer.
-func (c *Context) look() *looked {
-	if l := c.looked.Load(); l != nil {
-		return l
+// ensureWaiters returns c.waiters. The first call creates it and starts the deadline's timer.
+func (c *Context) ensureWaiters() *waiters {
+	if w := c.waiters.Load(); w != nil {
+		return w
 	}
-	l := &looked{done: make(chan struct{})}
-	if !c.looked.CompareAndSwap(nil, l) {
-		return c.looked.Load()
+
+	w := &waiters{done: make(chan struct{})}
+	if !c.waiters.CompareAndSwap(nil, w) {
+		return c.waiters.Load()
 	}
+
 	if c.err.Load() != 0 {
-		c.end(l)
-		return l
+		c.wakeWaiters(w)
+		return w
 	}
 	if c.deadline != 0 {
-		l.mu.Lock()
-		if !l.over {
-			l.timer = time.AfterFunc(time.Until(time.Unix(0, c.deadline)), func() { c.Cancel(context.DeadlineExceeded) })
+		w.mu.Lock()
+		if !w.closed {
+			w.timer = time.AfterFunc(time.Until(time.Unix(0, c.deadline)), func() { c.Cancel(context.DeadlineExceeded) })
 		}
-		l.mu.Unlock()
+		w.mu.Unlock()
 	}
-	return l
+	return w
 }
 
 // Done implements context.Context.
-func (c *Context) Done() <-chan struct{} { return c.look().done }
+func (c *Context) Done() <-chan struct{} { return c.ensureWaiters().done }
 
 // Err implements context.Context.
 func (c *Context) Err() error {
@@ -119,33 +123,35 @@ func (c *Context) Err() error {
 	return c.Cancelled()
 }
 
-// AfterFunc runs f in its own goroutine once the context is done; stop keeps
-// it from running and tells whether it did.
+// AfterFunc runs f in its own goroutine once the context is done. stop prevents that, and reports
+// whether it was in time.
 func (c *Context) AfterFunc(f func()) (stop func() bool) {
-	l := c.look()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.over {
+	w := c.ensureWaiters()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
 		go f()
 		return func() bool { return false }
 	}
-	if l.after == nil {
-		l.after = map[int]func(){}
+
+	if w.afterFuncs == nil {
+		w.afterFuncs = map[int]func(){}
 	}
-	id := l.next
-	l.next++
-	l.after[id] = f
+	id := w.nextID
+	w.nextID++
+	w.afterFuncs[id] = f
+
 	return func() bool {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		_, ok := l.after[id]
-		delete(l.after, id)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		_, ok := w.afterFuncs[id]
+		delete(w.afterFuncs, id)
 		return ok
 	}
 }
 
-// Cancel ends the context with err: context.Canceled or
-// context.DeadlineExceeded. Only the first call counts.
+// Cancel ends the context with err, which is context.Canceled or context.DeadlineExceeded. Only the
+// first call has an effect.
 func (c *Context) Cancel(err error) {
 	i := uint32(1)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -154,34 +160,37 @@ func (c *Context) Cancel(err error) {
 	if !c.err.CompareAndSwap(0, i) {
 		return
 	}
+
 	if h := c.hook.Swap(nil); h != nil {
 		(*h).Cancelled()
 	}
-	if l := c.looked.Load(); l != nil {
-		c.end(l)
+	if w := c.waiters.Load(); w != nil {
+		c.wakeWaiters(w)
 	}
 }
 
-// end tells who looked. It may come twice: from Cancel and from a look.
-func (c *Context) end(l *looked) {
-	l.mu.Lock()
-	if l.over {
-		l.mu.Unlock()
+// wakeWaiters closes the channel and starts the AfterFuncs. Both Cancel and ensureWaiters may call
+// it; the second call does nothing.
+func (c *Context) wakeWaiters(w *waiters) {
+	w.mu.Lock()
+	if w.closed {
+		w.mu.Unlock()
 		return
 	}
-	l.over = true
-	close(l.done)
-	if l.timer != nil {
-		l.timer.Stop()
+
+	w.closed = true
+	close(w.done)
+	if w.timer != nil {
+		w.timer.Stop()
 	}
-	after := l.after
-	l.after = nil
-	l.mu.Unlock()
+	after := w.afterFuncs
+	w.afterFuncs = nil
+	w.mu.Unlock()
+
 	for _, f := range after {
 		go f()
 	}
 }
 
-// Cancelled tells the error the context was cancelled with so far, without
-// looking at the clock.
+// Cancelled is like Err, but does not read the clock to find that the deadline has passed.
 func (c *Context) Cancelled() error { return errs[c.err.Load()] }

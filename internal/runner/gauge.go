@@ -5,18 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// Gauge counts what is under way, and tells when that is nothing. The zero value
-// counts none; it is safe for concurrent use.
+// A Gauge counts work in flight, and lets one goroutine wait until there is none. The zero value is
+// ready to use. It is safe for concurrent use.
 type Gauge struct {
 	count  atomic.Int64
 	closed atomic.Bool
-	idle   atomic.Pointer[chan struct{}] // 1: count came to zero while somebody waits for that
+	idle   atomic.Pointer[chan struct{}] // wakes Drained; capacity 1, so no wake-up is lost
 }
 
-// Begin counts one more.
+// Begin increments the count.
 func (g *Gauge) Begin() { g.count.Add(1) }
 
-// Hold counts one more; false after Close: then it does not.
+// Hold increments the count unless the gauge is closed, and reports whether it did.
 func (g *Gauge) Hold() bool {
 	if g.closed.Load() {
 		return false
@@ -25,10 +25,10 @@ func (g *Gauge) Hold() bool {
 	return true
 }
 
-// Close ends Hold.
+// Close makes later calls of Hold fail.
 func (g *Gauge) Close() { g.closed.Store(true) }
 
-// Done counts one less.
+// Done decrements the count.
 func (g *Gauge) Done() {
 	if g.count.Add(-1) == 0 {
 		if idle := g.idle.Load(); idle != nil {
@@ -40,14 +40,15 @@ func (g *Gauge) Done() {
 	}
 }
 
-// Count is how many there are.
+// Count returns the count.
 func (g *Gauge) Count() int { return int(g.count.Load()) }
 
-// Drained waits until there are none; false when ctx ends first. One waits at a
-// time.
+// Drained waits until the count is zero. It returns false if ctx ends first. Only one goroutine may
+// wait at a time.
 func (g *Gauge) Drained(ctx context.Context) bool {
 	idle := make(chan struct{}, 1)
 	g.idle.Store(&idle)
+
 	for g.count.Load() > 0 {
 		select {
 		case <-idle:

@@ -1,21 +1,14 @@
-// Package runner runs commands on goroutines that are kept for reuse, and
-// gives them their context.
+// Package runner runs commands on reusable goroutines, and provides their contexts.
 //
 //	p := runner.New()
 //	p.Go(task) // task.Run() runs soon, on a goroutine of the pool
-//	p.Close()  // waits for all
+//	p.Close()  // waits for all tasks
 //
-// # Guarantees
+// # Files
 //
-// A task that blocks never holds up the tasks behind it: as long as tasks wait,
-// one goroutine is on its way to take the next. There is at most one such
-// goroutine at a time (as in the Go scheduler's own wake-up rule), so that a
-// stream of short tasks is run by as few goroutines as can keep up, and costs no
-// wake-up per task.
-//
-// # Failures
-//
-// A task must recover its own panics.
+//	runner.go   Pool, the goroutines and their queue
+//	context.go  Context, a context that allocates only when it is waited for
+//	gauge.go    Gauge, a count of work in flight
 package runner
 
 import "sync"
@@ -23,28 +16,35 @@ import "sync"
 // maxIdle is how many goroutines are kept waiting for the next burst.
 const maxIdle = 64
 
-// Task is something to run once.
+// A Task is work that a Pool runs once. It must recover its own panics.
 type Task interface{ Run() }
 
-// Pool runs tasks. Its zero value works; it is safe for concurrent use.
+// A Pool runs tasks on as many goroutines as they need. The zero value is ready to use. It is safe
+// for concurrent use.
+//
+// Invariant: while tasks are queued, one goroutine is waking to take the next. So a task that
+// blocks never delays those behind it. At most one goroutine is waking at a time, as in the Go
+// scheduler, so a stream of short tasks runs on as few goroutines as can keep up, without a wake-up
+// per task. Tasks run without mu.
 type Pool struct {
-	wg     sync.WaitGroup
+	wg sync.WaitGroup
+
 	mu     sync.Mutex
-	queue  []Task // a ring: head, count
+	queue  []Task // a ring buffer; its length is a power of two
 	head   int
 	count  int
 	idle   []*worker // last in, first out: warm stacks first
-	waking bool      // a goroutine is on its way
+	waking bool      // a goroutine was woken or started, and has not yet taken mu
 	closed bool
 }
 
-type worker struct{ wake chan struct{} } // 1: a wake-up never blocks
+// A worker is an idle goroutine. wake has capacity 1, so that waking it never blocks.
+type worker struct{ wake chan struct{} }
 
 // New returns an empty pool.
 func New() *Pool { return &Pool{} }
 
-// Go queues t. It never blocks. After Close it runs t all the same, on a
-// goroutine that Close may not have waited for.
+// Go queues t, and never blocks. After Close, t still runs, but Close may not wait for it.
 func (p *Pool) Go(t Task) {
 	p.mu.Lock()
 	p.push(t)
@@ -52,11 +52,12 @@ func (p *Pool) Go(t Task) {
 	p.mu.Unlock()
 }
 
-// GoAll queues all tasks at the price of one.
+// GoAll is Go for several tasks, with one lock and one wake-up.
 func (p *Pool) GoAll(ts []Task) {
 	if len(ts) == 0 {
 		return
 	}
+
 	p.mu.Lock()
 	for _, t := range ts {
 		p.push(t)
@@ -74,6 +75,7 @@ func (p *Pool) Close() {
 	}
 	p.idle = nil
 	p.mu.Unlock()
+
 	p.wg.Wait()
 }
 
@@ -85,6 +87,7 @@ func (p *Pool) push(t Task) {
 		}
 		p.queue, p.head = q, 0
 	}
+
 	p.queue[(p.head+p.count)&(len(p.queue)-1)] = t
 	p.count++
 }
@@ -94,48 +97,56 @@ func (p *Pool) pop() Task {
 	p.queue[p.head] = nil
 	p.head = (p.head + 1) & (len(p.queue) - 1)
 	p.count--
+
 	if p.count == 0 && len(p.queue) > 4096 {
-		p.queue = nil // a burst's memory is not kept
+		p.queue = nil // release the memory of a burst
 	}
 	return t
 }
 
-// wakeLocked sends one goroutine on its way unless one is. Close waits for an
-// owned one: it may be started while the pool is open, or by another owned one.
+// wakeLocked wakes or starts a goroutine, unless one is waking already. A new goroutine is owned if
+// Close waits for it. That is allowed only while the pool is open, or if the caller is itself
+// owned.
 func (p *Pool) wakeLocked(owned bool) {
 	if p.waking {
 		return
 	}
 	p.waking = true
+
 	if n := len(p.idle); n > 0 {
 		w := p.idle[n-1]
 		p.idle = p.idle[:n-1]
 		w.wake <- struct{}{}
 		return
 	}
+
 	if owned {
 		p.wg.Add(1)
-		go p.owned()
+		go p.workOwned()
 		return
 	}
 	go p.work(false)
 }
 
-func (p *Pool) owned() {
+func (p *Pool) workOwned() {
 	defer p.wg.Done()
 	p.work(true)
 }
 
+// work runs tasks, and sleeps while there are none. It returns when the queue is empty and the pool
+// is closed or has enough idle goroutines.
 func (p *Pool) work(owned bool) {
-	var w *worker // most that run a handler which blocks are never idle
+	var w *worker // allocated late: most goroutines whose handler blocks never become idle
 	p.mu.Lock()
-	p.waking = false // arrived
+	p.waking = false
+
 	for {
 		if p.count == 0 {
 			if p.closed || len(p.idle) >= maxIdle {
 				p.mu.Unlock()
 				return
 			}
+
 			if w == nil {
 				w = &worker{make(chan struct{}, 1)}
 			}
@@ -146,11 +157,13 @@ func (p *Pool) work(owned bool) {
 			p.waking = false
 			continue
 		}
+
 		t := p.pop()
 		if p.count > 0 {
 			p.wakeLocked(owned)
 		}
 		p.mu.Unlock()
+
 		t.Run()
 		p.mu.Lock()
 	}

@@ -1,0 +1,49 @@
+package nodeapi
+
+import (
+	"context"
+
+	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/transport"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// Execution is the part of a Node that is needed to run tasks. A parameter h is a distgear.Handler,
+// a type that this package cannot import.
+type Execution struct {
+	Pool    *runner.Pool
+	Links   *transport.Endpoint // nil if the node is alone
+	Labels  map[string]string
+	Wrapped bool // Config.Wrap is set: calls must not bypass the wrapper
+	Encoded bool // Config.EncodeAll is set: encode local values too, and check their size
+
+	// CheckHandler returns an error if h is not a valid action.
+	CheckHandler func(h any) error
+
+	// Serve runs a command with h, wrapped like the node's own handlers. The handler gets ctx,
+	// which is derived from c.
+	Serve func(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string) wire.Report
+
+	// FailureReport returns the report of a command that ran under c and failed with err.
+	FailureReport func(c *runner.Context, err error) wire.Report
+
+	// ReportError converts a report into the error that the caller sees.
+	ReportError func(r wire.Report, node, kind string) error
+
+	// MembersHandling returns the live members that offer a kind.
+	MembersHandling func(kind string) []*members.Member
+
+	// LiveMembers returns all live members, including this node.
+	LiveMembers func() []*members.Member
+
+	// LeaseValid reports whether the node may run work for other nodes (S9).
+	LeaseValid func() bool
+
+	// Hold makes Leave wait until Release is called. It returns false if the node has left.
+	Hold    func() bool
+	Release func()
+
+	// AnnounceKinds notifies the hub that OfferedKinds has changed. It may take seconds.
+	AnnounceKinds func()
+}

@@ -1,0 +1,137 @@
+// Package nodeapi is the interface of a node for the packages that build on it: objects, tasks and
+// durable runs. It gives them the node's session with the ledger, the means to run commands, and a
+// place for their per-node state.
+//
+//	api := n.Room()
+//	reg := api.Value(key{}, func() any { return newRegistry(api) }).(*registry)
+//
+// # Files
+//
+//	node.go       Node, and the values that packages keep in it
+//	execution.go  the functions by which tasks run on a node
+//	registry.go   raw handlers, extra kinds and listeners
+//	askhub.go     requests to the hub
+package nodeapi
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/distgear/distgear/internal/ledger"
+)
+
+// Node is the internal interface of one distgear.Node, and lives as long as that does. When the
+// node leaves, the ledger's session ends, but the stored values are not closed.
+//
+// A Node is safe for concurrent use. Join sets the exported fields, which are constant afterwards.
+// It has no goroutines, and calls listeners without holding a lock.
+type Node struct {
+	Name   string
+	Ledger *ledger.Client // opens its session when it is first used
+	Logger *slog.Logger
+
+	// Ask sends a request to the hub and waits for the answer. kind is one of the kinds of package
+	// ledger. Ask is nil if the node is alone.
+	Ask func(ctx context.Context, kind string, in []byte) ([]byte, error)
+
+	Execution
+
+	// Waiters pools the waiters of locks. Each node has its own pool, because channels cannot cross
+	// the bubbles of testing/synctest.
+	Waiters sync.Pool
+
+	mu     sync.Mutex
+	values map[any]*value
+
+	registry registry
+}
+
+// value is an entry of Node.values. Value uses the first three fields, and Shared the last.
+type value struct {
+	once     sync.Once
+	v        any
+	ready    atomic.Bool // v is set
+	loadWeak func() any  // returns nil once the value has been garbage collected
+}
+
+// Value returns the value stored under key. The first call for a key stores the result of create,
+// which may itself call Value with other keys.
+func (n *Node) Value(key any, create func() any) any {
+	n.mu.Lock()
+	v := n.values[key]
+	if v == nil {
+		if n.values == nil {
+			n.values = map[any]*value{}
+		}
+		v = &value{}
+		n.values[key] = v
+	}
+	n.mu.Unlock()
+
+	v.once.Do(func() {
+		v.v = create()
+		v.ready.Store(true)
+	})
+	return v.v
+}
+
+// Shared is like Node.Value, but holds the value weakly: once no caller references it, it is
+// dropped, and the next call creates a new one. create runs with n.mu held, and must not ask for
+// other keys. A key must always be used with the same T, and never with Value.
+func Shared[T any](n *Node, key any, create func() *T) *T {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	if v := n.values[key]; v != nil {
+		if p := v.loadWeak(); p != nil {
+			return p.(*T)
+		}
+	}
+
+	if n.values == nil {
+		n.values = map[any]*value{}
+	}
+	p := create()
+	w := weak.Make(p)
+	v := &value{loadWeak: func() any {
+		if p := w.Value(); p != nil {
+			return p
+		}
+		return nil
+	}}
+
+	n.values[key] = v
+	runtime.AddCleanup(p, func(v *value) { n.forget(key, v) }, v)
+	return p
+}
+
+// forget removes the entry of a value that was garbage collected.
+func (n *Node) forget(key any, v *value) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.values[key] == v { // otherwise a new value has replaced it
+		delete(n.values, key)
+	}
+}
+
+// Values returns all stored values.
+func (n *Node) Values() []any {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	all := make([]any, 0, len(n.values))
+	for _, v := range n.values {
+		if v.loadWeak != nil {
+			if p := v.loadWeak(); p != nil {
+				all = append(all, p)
+			}
+		} else if v.ready.Load() {
+			all = append(all, v.v)
+		}
+	}
+	return all
+}
