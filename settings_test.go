@@ -170,7 +170,7 @@ func write(t *testing.T, text string) string {
 
 // docs/configuration.md has a row for each setting, and its distgear.yaml is one.
 func TestPage(t *testing.T) {
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("docs/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
