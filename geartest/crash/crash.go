@@ -1,5 +1,6 @@
-// Package crash tells what becomes of a durable event when nodes die in the middle of it: it runs the event once to count the points of the run, and then once for
-// each, with a death there and somebody who goes on.
+// Package crash tests what happens to a durable event when nodes die in the middle of it. It runs
+// the event once to count the points at which a node can die, and then again for each point, with a
+// death there and a new owner that resumes the run.
 //
 //	func TestOrder(t *testing.T) {
 //		crash.Everywhere(t, func(t *testing.T) crash.Case[Order, Receipt] {
@@ -11,24 +12,36 @@
 //		})
 //	}
 //
-// A point is before and after each entry of the run's journal, and before and after each step and each undo. At each one dies, first, the owner only: the node that
-// drives the run, while its steps go on elsewhere. Then the whole process, with the steps that it does: what they have changed stays, their results are lost, and they
-// are unknown to who goes on. Everywhere tries each point, Pairwise each two.
+// There is a point before and after each entry of the run's journal, each step and each undo. Two
+// deaths are tried at each point:
+//
+//   - The owner dies, that is, the node that drives the run. Its steps continue elsewhere.
+//   - The whole process dies, with the steps that it is running. Their effects remain, but their
+//     results are lost, so the next owner finds their outcomes unknown.
+//
+// [Everywhere] tries every point, and [Pairwise] every pair of points.
 //
 // # Guarantees
 //
-// Handlers and steps are the real ones, on real nodes, and so is what drives them. The ledger is simulated: it keeps the journal by the same rules, and is never lost
-// itself. Each run is in a bubble of testing/synctest, where waiting costs no time: retries, Sleep and timeouts are waited for. In a sub-test's name is where who died:
-// `go test -run 'TestOrder/owner_at_7'` does it again.
+// The handlers, the steps, the nodes and the engine are the real ones. The ledger is simulated: it
+// keeps the journal by the same rules, and never fails. Each run is in a [testing/synctest] bubble,
+// so retries, Sleep and timeouts take no real time. The name of a subtest says who died at which
+// point, so one case can be repeated:
 //
-// A process cannot really be killed in a test. The context of a step that is being done when its process dies ends, and the step is waited for; what a handler does besides
-// its plans, it may do until it looks at its context. All steps are done at one node. Not covered: events as steps, owners that are frozen and thaw, the loss of hubs, and what
-// the node's own ledger is asked (FindRun, SignalRun): geartest.StartCluster has these, with processes to kill.
+//	go test -run 'TestOrder/owner_at_7'
+//
+// A test cannot really kill a process. Instead, the contexts of its running steps are cancelled and
+// the steps are waited for. A handler's code outside its plans keeps running until it checks its
+// context. All steps run on one node.
+//
+// The package does not cover events as steps, owners that freeze and thaw, the loss of hubs, or
+// calls that use the node's own ledger (FindRun, SignalRun). For these, use geartest.StartCluster,
+// which has processes to kill.
 //
 // # Failures
 //
-// A run that is parked, or stuck, or waits for what never comes fails the test, and so does what Check says; then the points are logged that the run passed. After three
-// failures no more points are tried.
+// The test fails if a run is parked, is stuck or waits forever, or if Check fails it. The points
+// that the run passed are then logged. After three failures no more points are tried.
 package crash
 
 import (
@@ -43,80 +56,88 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// Case is one run of an event, and the world that its steps change.
+// A Case describes one run of an event and how to check its effects.
 type Case[In, Out any] struct {
 	Event *distgear.Event[In, Out] // it must be Durable
 	Input In
 	Steps []distgear.Handler // the actions of its plans
-	// Signal is asked when the run waits for a signal of that name and does nothing else: what it is sent then, or false.
-	// The name of an approval is "approve NAME", and its value a record.Approval. Nil means that nobody sends signals.
+
+	// Signal is called when the run does nothing but wait for the named signal. It returns the
+	// value to send, or false to send none. An approval has the name "approve NAME" and a
+	// [record.Approval] as its value. If Signal is nil, no signals are sent.
 	Signal func(name string) (value any, ok bool)
-	// Check looks at how the run ended, and at the world. Nothing of the run goes on then.
+
+	// Check verifies how the run ended and what its steps changed. It is called after the handler
+	// and all steps have returned.
 	Check func(end End[Out])
 
 	Name   cluster.NodeName  // of the node; empty means node-1
 	Labels map[string]string // of the node
 }
 
-// End is how a run ended.
+// An End describes how a run ended.
 type End[Out any] struct {
 	Out  Out
-	Err  error      // nil: it is OK
-	Run  record.Run // as `distgear runs show` tells it
+	Err  error      // nil if the run is OK
+	Run  record.Run // the record that `distgear runs show` prints
 	Died []string   // who died, and where
 }
 
-// maxFailures is after how many failed runs no more are tried.
+// maxFailures is the number of failed runs after which no more are tried.
 const maxFailures = 3
 
-// Everywhere runs the event that setUp makes with one death, at each point. setUp is called for each run, and its t is that run's.
+// Everywhere runs the case that setUp returns with one death, at each point in turn. setUp is
+// called anew for each run, with that run's t.
 func Everywhere[In, Out any](t *testing.T, setUp func(t *testing.T) Case[In, Out]) {
 	t.Helper()
-	(&tour{run: once(setUp)}).from(t, nil, 1)
+	(&explorer{run: caseRunner(setUp)}).explore(t, nil, 1)
 }
 
-// Pairwise is Everywhere and then two deaths, at each two points: of n points about 2n² runs.
+// Pairwise is like [Everywhere], but also tries two deaths at every pair of points. For n points it
+// makes about 2n² runs.
 func Pairwise[In, Out any](t *testing.T, setUp func(t *testing.T) Case[In, Out]) {
 	t.Helper()
-	(&tour{run: once(setUp)}).from(t, nil, 2)
+	(&explorer{run: caseRunner(setUp)}).explore(t, nil, 2)
 }
 
-// who dies.
-type who string
+// victim is what dies: the run's owner or its whole process.
+type victim string
 
 const (
-	theOwner   who = "owner"
-	theProcess who = "process"
+	theOwner   victim = "owner"
+	theProcess victim = "process"
 )
 
-// death is who dies at which point, counted from 1.
+// death is a victim and the point at which it dies, counted from 1.
 type death struct {
-	who who
-	at  int
+	victim victim
+	at     int
 }
 
-func (d death) String() string { return fmt.Sprintf("%s at %d", d.who, d.at) }
+func (d death) String() string { return fmt.Sprintf("%s at %d", d.victim, d.at) }
 
-// tour is all runs of a test.
-type tour struct {
+// explorer makes all runs of a test.
+type explorer struct {
 	run    func(t *testing.T, deaths []death) (points int)
 	failed int
 }
 
-// from makes the run with these deaths, and those with some more after them.
-func (x *tour) from(t *testing.T, deaths []death, more int) {
+// explore makes the run with the given deaths, and then every run with up to more additional deaths
+// at later points.
+func (x *explorer) explore(t *testing.T, deaths []death, more int) {
 	points := x.run(t, deaths)
 	if t.Failed() || more == 0 {
 		return
 	}
+
 	first := 1
 	if n := len(deaths); n > 0 {
 		first = deaths[n-1].at + 1
 	}
 	for at := first; at <= points; at++ {
-		for _, who := range []who{theOwner, theProcess} {
+		for _, who := range []victim{theOwner, theProcess} {
 			d := death{who, at}
-			ok := t.Run(d.String(), func(t *testing.T) { x.from(t, append(slices.Clip(deaths), d), more-1) })
+			ok := t.Run(d.String(), func(t *testing.T) { x.explore(t, append(slices.Clip(deaths), d), more-1) })
 			if !ok {
 				x.failed++
 			}
@@ -127,8 +148,9 @@ func (x *tour) from(t *testing.T, deaths []death, more int) {
 	}
 }
 
-// once makes a run.
-func once[In, Out any](setUp func(t *testing.T) Case[In, Out]) func(t *testing.T, deaths []death) int {
+// caseRunner returns a function that runs a new case with the given deaths, checks it, and returns
+// the number of points that it passed.
+func caseRunner[In, Out any](setUp func(t *testing.T) Case[In, Out]) func(t *testing.T, deaths []death) int {
 	return func(t *testing.T, deaths []death) (points int) {
 		synctest.Test(t, func(t *testing.T) {
 			c := setUp(t)
@@ -139,16 +161,18 @@ func once[In, Out any](setUp func(t *testing.T) Case[In, Out]) func(t *testing.T
 			if err != nil {
 				t.Fatalf("crash: Input: %v", err)
 			}
-			w := newWorld(t, &scene{event: c.Event, input: in, steps: c.Steps, signal: c.Signal, name: c.Name, labels: c.Labels}, deaths)
-			defer w.told()
+
+			w := newWorld(t, &untypedCase{event: c.Event, input: in, steps: c.Steps, signal: c.Signal, name: c.Name, labels: c.Labels}, deaths)
+			defer w.logPointsIfFailed()
 			defer w.close()
-			if w.play(); t.Failed() {
+			if w.run(); t.Failed() {
 				return
 			}
-			end := End[Out]{Err: w.err(), Run: w.summary(), Died: w.died}
+
+			end := End[Out]{Err: w.runError(), Run: w.summary(), Died: w.died}
 			w.close()
 			if end.Err == nil {
-				if end.Out, err = (codec.Of[Out]{}).New(w.gave.Report.Payload); err != nil {
+				if end.Out, err = (codec.Of[Out]{}).New(w.lastRelease.Report.Payload); err != nil {
 					t.Fatalf("crash: the result of event %s: %v", c.Event.Name, err)
 				}
 			}

@@ -15,20 +15,20 @@ import (
 	"github.com/distgear/distgear/internal/runs/journal"
 )
 
-// owner is one that the run has. It implements journal.Journal.
+// owner is the holder of one lease of the run. It implements journal.Journal.
 type owner struct {
-	w       *world
-	p       *process
-	ctx     *runner.Context
-	over    chan struct{} // closed when the handler has returned
-	gave    bool          // the last entry was appended, with
-	summary []byte
-	dead    atomic.Bool
+	world    *world
+	process  *process
+	ctx      *runner.Context
+	returned chan struct{} // closed when the handler has returned
+	released bool          // the owner has appended its last entry
+	summary  []byte        // of that entry
+	dead     atomic.Bool
 }
 
 func (o *owner) isDead() bool { return o.dead.Load() }
 
-// die has nobody hear of the owner any more, and nothing told to it.
+// die cancels the owner's handler. From now on its entries are neither stored nor acknowledged.
 func (o *owner) die() {
 	o.dead.Store(true)
 	o.ctx.Cancel(context.Canceled)
@@ -40,16 +40,17 @@ func (o *owner) Append(e journal.Entry, then func(error)) {
 	if e.Release != nil && e.Release.Summary != nil {
 		summary = e.Release.Summary()
 	}
-	o.w.push("", func() {
-		o.gave, o.summary = o.gave || e.Release != nil, summary
-		o.w.appended(o, e, then)
+
+	o.world.enqueue("", func() {
+		o.released, o.summary = o.released || e.Release != nil, summary
+		o.world.handleAppend(o, e, then)
 	})
 }
 
-// process is one that a node is in, with the steps that it does.
+// process is a simulated process: a node and the steps that it runs.
 type process struct {
-	w      *world
-	n      *distgear.Node
+	world  *world
+	node   *distgear.Node
 	ctx    context.Context // of the steps
 	cancel context.CancelFunc
 	gone   chan struct{} // closed when it has died
@@ -59,26 +60,27 @@ type process struct {
 	dead bool
 }
 
-// start starts a process.
-func (w *world) start() *process {
-	p := &process{w: w, gone: make(chan struct{})}
+// startProcess starts a process with a new node.
+func (w *world) startProcess() *process {
+	p := &process{world: w, gone: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(w.t.Context()))
 	n, err := distgear.Join(p.ctx, distgear.Config{
-		Name: cmp.Or(w.s.name, "node-1"), Labels: w.s.labels, Logger: slog.New(slog.NewTextHandler(w.t.Output(), nil)), Wrap: p.wrap,
-		Handlers: append([]distgear.Handler{w.s.event}, w.s.steps...),
+		Name: cmp.Or(w.spec.name, "node-1"), Labels: w.spec.labels, Logger: slog.New(slog.NewTextHandler(w.t.Output(), nil)), Wrap: p.wrap,
+		Handlers: append([]distgear.Handler{w.spec.event}, w.spec.steps...),
 	})
 	if err != nil {
 		w.t.Fatalf("crash: %v", err)
 	}
+
 	if n.HubURL() != "" {
 		_ = n.Leave(p.ctx)
 		w.t.Fatal("crash: the node must be alone: unset DISTGEAR_HUB and DISTGEAR_SERVE")
 	}
-	p.n = n
+	p.node = n
 	return p
 }
 
-// die ends a process: nothing begins in it any more. world.bury does the rest.
+// die marks the process as dead, so that no step begins in it. world.reap does the rest.
 func (p *process) die() {
 	p.mu.Lock()
 	p.dead = true
@@ -91,8 +93,8 @@ func (p *process) isDead() bool {
 	return p.dead
 }
 
-// enter counts a step, unless the process has died.
-func (p *process) enter() bool {
+// beginStep counts a step as running. It returns false if the process has died.
+func (p *process) beginStep() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.dead {
@@ -101,56 +103,62 @@ func (p *process) enter() bool {
 	return !p.dead
 }
 
-// wrap makes points of where steps begin and end.
+// wrap wraps every handler but the event's in a stepHandler.
 func (p *process) wrap(h distgear.Handler) distgear.Handler {
-	if h == p.w.s.event {
+	if h == p.world.spec.event {
 		return h
 	}
-	return &step{h, p}
+	return &stepHandler{h, p}
 }
 
-type step struct {
+// stepHandler passes a point before and after each attempt of a step or undo.
+type stepHandler struct {
 	distgear.Handler
 
-	p *process
+	process *process
 }
 
 var errDead = errors.New("crash: the process has died")
 
 // Serve implements distgear.Handler.
-func (s *step) Serve(ctx context.Context, c *distgear.Command) ([]byte, error) {
-	p := s.p
-	if !p.enter() {
+func (s *stepHandler) Serve(ctx context.Context, c *distgear.Command) ([]byte, error) {
+	p := s.process
+	if !p.beginStep() {
 		return nil, errDead
 	}
 	defer p.busy.Done()
+
 	what := fmt.Sprintf("%s, attempt %d", strings.TrimPrefix(c.Key, runID+"/"), c.Attempt)
-	if !p.turn("before " + what) {
+	if !p.awaitPoint("before " + what) {
 		return nil, errDead
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
 	out, err := s.Handler.Serve(ctx, c)
-	if !p.turn("after " + what) {
+
+	if !p.awaitPoint("after " + what) {
 		return nil, errDead
 	}
 	return out, err
 }
 
-// turn waits for a point; false: the process died there, or before.
-func (p *process) turn(name string) bool {
-	on := make(chan struct{})
-	p.w.push(name, func() {
+// awaitPoint waits until the world has passed the named point. It returns false if the process died
+// there or earlier.
+func (p *process) awaitPoint(name string) bool {
+	passed := make(chan struct{})
+	p.world.enqueue(name, func() {
 		if p.isDead() {
 			return
 		}
-		if p.w.pass(name); !p.isDead() {
-			close(on)
+		if p.world.passPoint(name); !p.isDead() {
+			close(passed)
 		}
 	})
+
 	select {
-	case <-on:
+	case <-passed:
 		return true
 	case <-p.gone:
 		return false

@@ -24,18 +24,18 @@ import (
 )
 
 const (
-	// runID is the run's.
+	// runID is the ID of the run under test.
 	runID = "run-1"
-	// takeOver is how long it takes until another goes on with the run of who died.
-	takeOver = 2 * time.Second
-	// patience is how long nothing may happen to a run that does not sleep, in the time of the bubble.
-	patience = 24 * time.Hour
-	// leaveTime is how long a node may take to leave, likewise.
-	leaveTime = time.Hour
+	// takeoverDelay is the time between an owner's death and the next lease.
+	takeoverDelay = 2 * time.Second
+	// idleTimeout is how long a run that does not sleep may make no progress, in the bubble's time.
+	idleTimeout = 24 * time.Hour
+	// leaveTimeout is how long a node may take to leave, in the bubble's time.
+	leaveTimeout = time.Hour
 )
 
-// scene is a Case without its types.
-type scene struct {
+// untypedCase is a Case without its type parameters.
+type untypedCase struct {
 	event  distgear.Handler
 	input  []byte
 	steps  []distgear.Handler
@@ -44,12 +44,15 @@ type scene struct {
 	labels map[string]string
 }
 
-// world is everything around one run: the ledger that keeps its journal, its owners one after the other, and the processes that they and the steps
-// are in. Whatever happens waits for its turn, and that is the next when all goroutines wait: so the points come in one order. Its methods are
-// called on the test's goroutine, but for push.
+// world simulates everything around one run: the ledger that keeps its journal, its successive
+// owners, and the processes that the owners and the steps run in.
+//
+// Other goroutines only call enqueue. The test's goroutine calls all other methods, and takes the
+// next turn from the queue only when every other goroutine is blocked. So the points are passed in
+// the same order each time.
 type world struct {
 	t      *testing.T
-	s      *scene
+	spec   *untypedCase
 	deaths []death
 	died   []string
 
@@ -58,205 +61,220 @@ type world struct {
 	ended  bool
 
 	// The ledger.
-	hub    runlog.Run
-	epoch  uint64
-	teller journal.Describer
-	gave   *journal.Release // the last
-	said   []byte           // what the run's summary is
-	owner  *owner           // nil: nobody
-	until  time.Time        // the run sleeps
+	hub         runlog.Run
+	epoch       uint64
+	describer   journal.Describer
+	lastRelease *journal.Release
+	summaryJSON []byte // the record of the ended run
+	owner       *owner // nil while the run has none
+	sleepsUntil time.Time
 
-	owners []*owner
-	at     *process
+	owners  []*owner
+	process *process // the current one
 
-	mu    sync.Mutex
-	queue []turn
-	more  chan struct{} // 1: something was queued
+	mu     sync.Mutex
+	queue  []turn
+	queued chan struct{} // size 1: wakes run
 }
 
-// turn is something that happens.
+// turn is a queued action of the world.
 type turn struct {
 	rank string // the lowest is first
-	take func()
+	run  func()
 }
 
-func newWorld(t *testing.T, s *scene, deaths []death) *world {
-	return &world{t: t, s: s, deaths: deaths, more: make(chan struct{}, 1)}
+func newWorld(t *testing.T, s *untypedCase, deaths []death) *world {
+	return &world{t: t, spec: s, deaths: deaths, queued: make(chan struct{}, 1)}
 }
 
-func (w *world) push(rank string, take func()) {
+// enqueue adds a turn. It may be called on any goroutine.
+func (w *world) enqueue(rank string, run func()) {
 	w.mu.Lock()
-	w.queue = append(w.queue, turn{rank, take})
+	w.queue = append(w.queue, turn{rank, run})
 	w.mu.Unlock()
+
 	select {
-	case w.more <- struct{}{}:
+	case w.queued <- struct{}{}:
 	default:
 	}
 }
 
-func (w *world) next() func() {
+// dequeue removes and returns the oldest turn of the lowest rank, or nil if there is none.
+func (w *world) dequeue() func() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.queue) == 0 {
 		return nil
 	}
+
 	at := 0
 	for i := range w.queue {
 		if w.queue[i].rank < w.queue[at].rank {
 			at = i
 		}
 	}
-	f := w.queue[at].take
+	f := w.queue[at].run
 	w.queue = slices.Delete(w.queue, at, at+1)
 	return f
 }
 
-// play makes the run, until it has ended or something is wrong.
-func (w *world) play() {
-	w.at = w.start()
-	w.lease()
-	idle := time.NewTimer(patience)
+// run takes turns until the run has ended or the test has failed.
+func (w *world) run() {
+	w.process = w.startProcess()
+	w.grantLease()
+
+	idle := time.NewTimer(idleTimeout)
 	defer idle.Stop()
 	for !w.ended && !w.t.Failed() {
 		synctest.Wait()
-		if f := w.next(); f != nil {
+		if f := w.dequeue(); f != nil {
 			f()
-			idle.Reset(patience)
+			idle.Reset(idleTimeout)
 			continue
 		}
+
 		select {
-		case <-w.more:
+		case <-w.queued:
 		case <-idle.C:
-			if d := time.Until(w.until); d > 0 {
-				idle.Reset(d + patience)
+			if d := time.Until(w.sleepsUntil); d > 0 {
+				idle.Reset(d + idleTimeout)
 				continue
 			}
-			w.wrong("the run does not end: %s", w.stands())
+			w.errorf("the run does not end: %s", w.describeStall())
 		}
 	}
 }
 
-func (w *world) wrong(format string, args ...any) { w.t.Errorf("crash: "+format, args...) }
+func (w *world) errorf(format string, args ...any) { w.t.Errorf("crash: "+format, args...) }
 
-// told tells of a run that failed which points it passed.
-func (w *world) told() {
+// logPointsIfFailed logs the points that the run passed, if the test has failed.
+func (w *world) logPointsIfFailed() {
 	if w.t.Failed() {
 		w.t.Logf("crash: the points of this run:\n%s", strings.Join(w.passed, "\n"))
 	}
 }
 
-// pass passes a point, where somebody may die.
-func (w *world) pass(name string) {
+// passPoint counts a point and carries out any death that is scheduled for it.
+func (w *world) passPoint(name string) {
 	w.points++
 	line := fmt.Sprintf("%4d %s", w.points, name)
 	for _, d := range w.deaths {
 		if d.at == w.points {
-			line += ": the " + string(d.who) + " dies"
-			w.died = append(w.died, fmt.Sprintf("the %s, %s", d.who, name))
-			w.die(d.who == theProcess)
+			line += ": the " + string(d.victim) + " dies"
+			w.died = append(w.died, fmt.Sprintf("the %s, %s", d.victim, name))
+			w.kill(d.victim == theProcess)
 		}
 	}
 	w.passed = append(w.passed, line)
 }
 
-// die ends the owner, and its process.
-func (w *world) die(process bool) {
+// kill kills the owner and, if process is set, the current process. It schedules their replacements.
+func (w *world) kill(process bool) {
 	if o := w.owner; o != nil {
 		w.owner = nil
 		o.die()
-		time.AfterFunc(takeOver, func() { w.push("", w.lease) })
+		time.AfterFunc(takeoverDelay, func() { w.enqueue("", w.grantLease) })
 	}
+
 	if process {
-		p := w.at
+		p := w.process
 		p.die()
-		w.push("", func() {
-			w.bury(p)
-			w.at = w.start()
+		w.enqueue("", func() {
+			w.reap(p)
+			w.process = w.startProcess()
 		})
 	}
 }
 
-// lease has the run go on.
-func (w *world) lease() {
+// grantLease starts a new owner, unless the run has one or has ended.
+func (w *world) grantLease() {
 	if w.ended || w.owner != nil {
 		return
 	}
-	if w.at.isDead() { // another is started next
-		w.push("", w.lease)
+	if w.process.isDead() { // its replacement is queued
+		w.enqueue("", w.grantLease)
 		return
 	}
+
 	l, err := runlog.ParseLease(w.hub.AppendLease(nil))
 	if err != nil {
-		w.wrong("the journal: %v", err)
+		w.errorf("the journal: %v", err)
 		return
 	}
+
 	w.epoch++
-	o := &owner{w: w, p: w.at, ctx: &runner.Context{CommandKey: runID}, over: make(chan struct{})}
-	lease := &durable.Lease{ID: runID, Kind: w.s.event.Kind(), Input: w.s.input, Lease: journal.Lease{
+	o := &owner{world: w, process: w.process, ctx: &runner.Context{CommandKey: runID}, returned: make(chan struct{})}
+	lease := &durable.Lease{ID: runID, Kind: w.spec.event.Kind(), Input: w.spec.input, Lease: journal.Lease{
 		Journal: o, Epoch: w.epoch, Units: l.Units, Started: journal.StartTime(l.Units),
 	}}
 	for _, s := range l.Signals {
 		lease.Signals = append(lease.Signals, journal.Signal(s))
 	}
+
 	w.owner = o
 	w.owners = append(w.owners, o)
 	go func() {
-		defer close(o.over)
-		err := durable.ClientOf(o.p.n.Room()).Serve(o.ctx, lease)
-		w.push("", func() { w.returned(o, err) })
+		defer close(o.returned)
+		err := durable.ClientOf(o.process.node.Room()).Serve(o.ctx, lease)
+		w.enqueue("", func() { w.handleReturn(o, err) })
 	}()
 }
 
-// returned takes up that a handler has, or never came to the run.
-func (w *world) returned(o *owner, err error) {
-	if w.owner == o && !o.gave {
-		w.wrong("the handler of event %s returned, and has not ended the run: %v", w.s.event.Kind(), err)
+// handleReturn fails the test if the current owner's handler has returned, or never started,
+// without releasing the lease.
+func (w *world) handleReturn(o *owner, err error) {
+	if w.owner == o && !o.released {
+		w.errorf("the handler of event %s returned, and has not ended the run: %v", w.spec.event.Kind(), err)
 	}
 }
 
-// appended takes an entry of the owner up.
-func (w *world) appended(o *owner, e journal.Entry, then func(error)) {
+// handleAppend stores and acknowledges an owner's entry, with a point before and after storing it.
+func (w *world) handleAppend(o *owner, e journal.Entry, then func(error)) {
 	if o.isDead() {
 		return
 	}
-	t := w.teller // what is lost was not told
-	what := w.tell(&t, &e)
-	w.pass("before the ledger has: " + what)
+
+	describer := w.describer // a copy, because the entry may be lost
+	what := w.describeEntry(&describer, &e)
+	w.passPoint("before the ledger has: " + what)
 	if o.isDead() {
 		return
 	}
-	w.teller = t
+
+	w.describer = describer
 	if err := w.hub.Append(e.Unit, e.TakenSignals); err != nil {
-		w.wrong("the ledger refuses an entry: %v", err)
+		w.errorf("the ledger refuses an entry: %v", err)
 		return
 	}
 	if e.Release != nil {
-		w.given(o, e.Release)
+		w.handleRelease(o, e.Release)
 	}
-	w.pass("before the owner knows that the ledger has: " + what)
+
+	w.passPoint("before the owner knows that the ledger has: " + what)
 	if !o.isDead() {
 		then(nil)
 	}
 }
 
-// tell puts an entry into words.
-func (w *world) tell(t *journal.Describer, e *journal.Entry) string {
+// describeEntry returns an entry as text, for the name of a point.
+func (w *world) describeEntry(t *journal.Describer, e *journal.Entry) string {
 	var lines []string
 	if len(e.Unit) > 0 {
 		var err error
 		if _, lines, err = t.Describe(e.Unit); err != nil {
-			w.wrong("the journal: %v", err)
+			w.errorf("the journal: %v", err)
 		}
-		w.covers(e.Unit)
+		w.rejectNestedEvents(e.Unit)
 	}
+
 	if g := e.Release; g != nil {
 		lines = append(lines, [...]string{"", "the run ends", "the run waits", "the run is parked", "the handler panicked"}[g.Reason])
 	}
 	return strings.Join(lines, ", ")
 }
 
-// covers refuses plans that cannot be tried here.
-func (w *world) covers(unit []byte) {
+// rejectNestedEvents fails the test if a unit has a plan with an event as a step.
+func (w *world) rejectNestedEvents(unit []byte) {
 	_, recs, _ := journal.Parse(unit)
 	for i := range recs {
 		if recs[i].Kind != journal.Planned {
@@ -264,74 +282,77 @@ func (w *world) covers(unit []byte) {
 		}
 		for _, s := range recs[i].Shape.Steps {
 			if s.Event {
-				w.wrong("step %s of plan %s is an event: events as steps are not covered here; try each event by itself", s.Name, recs[i].Shape.Name)
+				w.errorf("step %s of plan %s is an event: events as steps are not covered here; try each event by itself", s.Name, recs[i].Shape.Name)
 			}
 		}
 	}
 }
 
-// given takes up that the owner gives the run back.
-func (w *world) given(o *owner, g *journal.Release) {
-	w.owner, w.gave = nil, g
-	switch g.Reason {
+// handleRelease handles an owner's release of its lease.
+func (w *world) handleRelease(o *owner, release *journal.Release) {
+	w.owner, w.lastRelease = nil, release
+	switch release.Reason {
 	case journal.Finished:
-		w.ended, w.said = true, o.summary
+		w.ended, w.summaryJSON = true, o.summary
 	case journal.Suspended:
-		w.suspended(o, g)
+		w.handleSuspend(o, release)
 	case journal.Panicked:
 		if w.hub.Panicked() {
-			w.wrong("the run is parked: its handler panics again and again: %s", g.Text)
+			w.errorf("the run is parked: its handler panics again and again: %s", release.Text)
 		}
-		w.push("", w.lease)
+		w.enqueue("", w.grantLease)
 	case journal.Parked:
-		w.wrong("the run is parked: %s", g.Text)
+		w.errorf("the run is parked: %s", release.Text)
 	}
 }
 
-// suspended has the run go on when what it waits for is there.
-func (w *world) suspended(o *owner, g *journal.Release) {
-	if w.hub.Suspend(g.Signals) || g.Until.IsZero() && len(g.Signals) == 0 {
-		w.push("", w.lease)
+// handleSuspend arranges a new lease for when the run's wait ends.
+func (w *world) handleSuspend(o *owner, release *journal.Release) {
+	if w.hub.Suspend(release.Signals) || release.Until.IsZero() && len(release.Signals) == 0 {
+		w.enqueue("", w.grantLease)
 		return
 	}
-	until := g.Until
+
+	until := release.Until
 	if at, ok := o.ctx.Deadline(); ok && (until.IsZero() || at.Before(until)) {
 		until = at
 	}
 	if !until.IsZero() {
-		of := w.epoch
-		w.until = until
+		epoch := w.epoch
+		w.sleepsUntil = until
 		time.AfterFunc(time.Until(until), func() {
-			w.push("", func() {
-				if w.epoch == of {
+			w.enqueue("", func() {
+				if w.epoch == epoch {
 					w.hub.Wake()
-					w.lease()
+					w.grantLease()
 				}
 			})
 		})
 	}
-	w.push("", func() { w.signal(g.Signals) })
+
+	w.enqueue("", func() { w.sendSignal(release.Signals) })
 }
 
-// signal sends the run one of these signals.
-func (w *world) signal(names []string) {
+// sendSignal sends the first of the named signals for which the case has a value.
+func (w *world) sendSignal(names []string) {
 	for _, name := range names {
-		if w.s.signal == nil {
+		if w.spec.signal == nil {
 			break
 		}
-		v, ok := w.s.signal(name)
+		v, ok := w.spec.signal(name)
 		if !ok {
 			continue
 		}
+
 		s, err := signalOf(name, v)
 		if err != nil {
-			w.wrong("signal %s: %v", name, err)
+			w.errorf("signal %s: %v", name, err)
 			return
 		}
 		if _, wake, err := w.hub.Signal(name, s.Value); err != nil {
-			w.wrong("signal %s: %v", name, err)
+			w.errorf("signal %s: %v", name, err)
 		} else if wake {
-			w.lease()
+			w.grantLease()
 		}
 		return
 	}
@@ -345,12 +366,13 @@ func signalOf(name string, v any) (journal.Signal, error) {
 	return journal.Signal{Name: name, Value: b}, err
 }
 
-// stands tells how a run stands that does not end.
-func (w *world) stands() string {
-	if w.owner == nil && w.gave != nil && len(w.gave.Signals) > 0 {
-		return "it waits for a signal that nobody sends (Case.Signal): " + strings.Join(w.gave.Signals, ", ")
+// describeStall describes the state of a run that does not end.
+func (w *world) describeStall() string {
+	if w.owner == nil && w.lastRelease != nil && len(w.lastRelease.Signals) > 0 {
+		return "it waits for a signal that nobody sends (Case.Signal): " + strings.Join(w.lastRelease.Signals, ", ")
 	}
-	rec, err := w.at.n.FindRun(w.t.Context(), runID)
+
+	rec, err := w.process.node.FindRun(w.t.Context(), runID)
 	if err != nil {
 		return err.Error()
 	}
@@ -365,44 +387,46 @@ func (w *world) stands() string {
 	return text
 }
 
-// err is why the run failed.
-func (w *world) err() error {
-	if r := w.gave.Report; r.Outcome != wire.OK {
-		return w.at.n.Room().ReportError(r, string(w.at.n.Name()), w.s.event.Kind())
+// runError returns the error of the ended run, or nil if it is OK.
+func (w *world) runError() error {
+	if r := w.lastRelease.Report; r.Outcome != wire.OK {
+		return w.process.node.Room().ReportError(r, string(w.process.node.Name()), w.spec.event.Kind())
 	}
 	return nil
 }
 
 func (w *world) summary() (rec record.Run) {
-	if err := json.Unmarshal(w.said, &rec); err != nil {
-		w.wrong("the run's summary: %v", err)
+	if err := json.Unmarshal(w.summaryJSON, &rec); err != nil {
+		w.errorf("the run's summary: %v", err)
 	}
 	return rec
 }
 
-// close ends the process that there is, and what it does.
+// close ends the current process and waits for it.
 func (w *world) close() {
-	if p := w.at; p != nil {
+	if p := w.process; p != nil {
 		p.die()
-		w.bury(p)
-		w.at = nil
+		w.reap(p)
+		w.process = nil
 	}
 }
 
-// bury waits until nothing of a process goes on.
-func (w *world) bury(p *process) {
+// reap waits until the steps, the node and the owners of a dead process have ended.
+func (w *world) reap(p *process) {
 	close(p.gone)
 	p.cancel()
 	p.busy.Wait()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.t.Context()), leaveTime)
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.t.Context()), leaveTimeout)
 	defer cancel()
-	if err := p.n.Leave(ctx); err != nil {
-		w.wrong("a node does not end: %v", err)
+	if err := p.node.Leave(ctx); err != nil {
+		w.errorf("a node does not end: %v", err)
 	}
+
 	for _, o := range w.owners {
-		if o.p == p {
+		if o.process == p {
 			o.die()
-			<-o.over
+			<-o.returned
 		}
 	}
 }

@@ -1,27 +1,30 @@
-// Package replay tells before a new version is rolled out whether it can go on with
-// the durable runs that the version before has begun: it calls a handler with a journal that was
-// recorded, without a cluster.
+// Package replay checks, before a new version of a program is rolled out, that it can resume the
+// durable runs that an earlier version began. It calls a handler with a recorded journal and needs
+// no cluster.
 //
 //	j, err := replay.Record(ctx, node, "order-7")       // of a run in production
 //	err = j.Write("testdata/order-7.json")
 //
-//	j, err := replay.Read("testdata/order-7.json")      // in a test, for ever after
-//	err = j.Check(t.Context(), orders.Handler)          // nil, or a *Difference to read
+//	j, err := replay.Read("testdata/order-7.json")      // in a test, from then on
+//	err = j.Check(t.Context(), orders.Handler)          // nil, or a *Difference
 //
-// The journal of a run that has ended shows all that the version before did: who can go on
-// with that could have done so at each of its points. It is kept for a day, if it has at most 32 KiB.
+// The journal of an ended run covers all that the earlier version did: a handler that passes with
+// it could have resumed the run at any point. The ledger keeps such a journal for a day if it has
+// at most 32 KiB.
 //
 // # Guarantees
 //
-// Check sends nothing: no step is done. The handler gets what the journal has (plans that
-// are complete, time, random numbers, signals), and is stopped when it comes to what the journal has not. What it
-// does beside its plans it does. It waits up to a second for what is not in the journal; in a bubble of testing/synctest that costs nothing.
+// [Journal.Check] runs no steps. The handler receives the journal's completed plans, times, random
+// numbers and signals, and is stopped when it goes beyond the journal. The handler's code outside
+// its plans does run. Check waits up to a second for what is not in the journal; in a
+// [testing/synctest] bubble that takes no real time.
 //
 // # Failures
 //
-// What parks a run in production, or ends it, is a *Difference: a plan of another shape, one that the
-// handler does not come to, a panic, an input that it cannot read. A file that cannot be read, or is of a newer version, and a handler
-// of another event are other errors. A handler that does not heed its context is waited for.
+// Anything that would park the run in production, or end it at once, is reported as a
+// [*Difference]: a plan with another shape, a plan that the handler does not reach, a panic, or an
+// input that the handler cannot decode. An unreadable file, a journal of a newer version and a
+// handler of another event cause other errors. Check waits for a handler that ignores its context.
 package replay
 
 import (
@@ -45,26 +48,27 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// Journal is what the ledger had of a run when it was recorded.
+// A Journal is a recorded copy of a durable run's journal.
 type Journal struct {
 	Event string       `json:"event"`
 	Run   record.RunID `json:"run"`
 	Input []byte       `json:"input"` // encoded
-	Tells []string     `json:"tells"` // what Units say, for people; Check does not look at it
+	Tells []string     `json:"tells"` // Units as readable text; Check ignores it
 	Units [][]byte     `json:"units"`
 }
 
-// Difference is why a run would be parked, or end at once.
+// A Difference explains why a handler cannot resume a run: the run would be parked, or end at once.
 type Difference struct {
 	Run  record.RunID
-	Text string // lines
+	Text string // may have several lines
 }
 
-// Error tells it.
+// Error returns the run's ID and the explanation.
 func (d *Difference) Error() string { return fmt.Sprintf("run %s cannot go on: %s", d.Run, d.Text) }
 
-// Record asks the ledger for the journal of a durable run. ErrInvalid: the run has ended,
-// and its journal is not kept any more. ErrNoRun: the ledger does not know the run.
+// Record fetches the journal of a durable run from the ledger. It returns [distgear.ErrNoRun] if
+// the ledger does not know the run, and [distgear.ErrInvalid] if the run has ended and its journal
+// was not kept.
 func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, error) {
 	v, err := durable.ClientOf(n.Room()).Inspect(ctx, string(id))
 	if err != nil {
@@ -73,10 +77,12 @@ func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, e
 	if v.State == taskqueue.Ended && len(v.Journal) == 0 {
 		return nil, fmt.Errorf("%w: run %s has ended, and its journal was large, or never begun, so that none is kept: record one that waits, or while it goes on", distgear.ErrInvalid, id)
 	}
+
 	j := &Journal{Event: v.Kind, Run: id, Input: v.Input}
 	if j.Units, err = runlog.Units(v.Journal); err != nil {
 		return nil, err
 	}
+
 	var t journal.Describer
 	for _, u := range j.Units {
 		at, lines, err := t.Describe(u)
@@ -90,7 +96,7 @@ func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, e
 	return j, nil
 }
 
-// Write writes a journal to a file, for Read.
+// Write writes the journal to the named file as JSON, for [Read].
 func (j *Journal) Write(file string) error {
 	b, err := json.MarshalIndent(j, "", "\t")
 	if err != nil {
@@ -99,12 +105,13 @@ func (j *Journal) Write(file string) error {
 	return os.WriteFile(file, append(b, '\n'), 0o600)
 }
 
-// Read reads what Write wrote.
+// Read reads a journal from a file that [Journal.Write] wrote.
 func Read(file string) (*Journal, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
+
 	j := &Journal{}
 	if err := json.Unmarshal(b, j); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -115,48 +122,54 @@ func Read(file string) (*Journal, error) {
 	return j, nil
 }
 
-// Check calls the handler of the journal's event, which is among hs, from the top. Nil
-// means that it can go on where the journal ends. The actions of its plans need not be there. It
-// returns when the handler has, at the latest soon after ctx has ended.
+// Check calls the handler of the journal's event from the top, and returns nil if the handler can
+// continue where the journal ends. hs must include that handler, but need not include the actions
+// of its plans. Check returns when the handler has returned; the end of ctx cancels the handler.
 func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 	if !slices.ContainsFunc(hs, func(h distgear.Handler) bool { return h.Kind() == j.Event }) {
 		return fmt.Errorf("%w: run %s is of the event %q, and no handler is", distgear.ErrInvalid, j.Run, j.Event)
 	}
-	units, past, ran, err := j.units()
+	units, past, ran, err := j.replayUnits()
 	if err != nil {
 		return fmt.Errorf("%w: the journal of run %s: %w", distgear.ErrInvalid, j.Run, err)
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Hub: "", Logger: slog.New(slog.DiscardHandler), Handlers: withSteps(hs, past)})
+
+	n, err := distgear.Join(ctx, distgear.Config{Hub: "", Logger: slog.New(slog.DiscardHandler), Handlers: withStubSteps(hs, past)})
 	if err != nil {
 		return err
 	}
 	if n.HubURL() != "" {
 		return errors.Join(fmt.Errorf("%w: a journal is replayed alone: unset DISTGEAR_HUB and DISTGEAR_SERVE", distgear.ErrInvalid), n.Leave(context.WithoutCancel(ctx)))
 	}
-	f := &frontier{n: n, id: j.Run, wake: make(chan struct{}, 1), verdict: make(chan error, 1)}
+
+	f := &frontier{node: n, id: j.Run, wake: make(chan struct{}, 1), verdict: make(chan error, 1)}
 	f.lease = &durable.Lease{ID: string(j.Run), Kind: j.Event, Input: j.Input, Lease: journal.Lease{Journal: f, Epoch: 1, Units: units, Started: time.Now().Add(-ran)}}
 	run := &runner.Context{CommandKey: string(j.Run)}
 	stop := context.AfterFunc(ctx, func() { run.Cancel(context.Canceled) })
 	defer stop()
+
 	var owner sync.WaitGroup
-	owner.Go(func() { f.answer(ctx) })
+	owner.Go(func() { f.answerAppends(ctx) })
 	owner.Go(func() {
 		err := durable.ClientOf(n.Room()).Serve(run, f.lease)
-		f.put(appended{over: &Difference{j.Run, fmt.Sprintf("its handler has returned and not ended the run: %v", err)}}) // the verdict if there was none
+		f.enqueue(appendRequest{returned: &Difference{j.Run, fmt.Sprintf("its handler has returned and not ended the run: %v", err)}}) // the verdict if there was none
 	})
 	owner.Wait()
+
 	if err = <-f.verdict; ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	return errors.Join(err, n.Leave(context.WithoutCancel(ctx)))
 }
 
-// units are those of the journal, what they tell, and how long the run had gone on. Sleeps that were over when it was recorded
-// are over whatever the clock says: in a bubble it is the year 2000.
-func (j *Journal) units() (units [][]byte, past *journal.History, ran time.Duration, err error) {
+// replayUnits returns the units to replay, their parsed history, and how long the run had lasted.
+// Sleeps that were over when the journal was recorded are rewritten to be over by any clock: in a
+// bubble it is the year 2000.
+func (j *Journal) replayUnits() (units [][]byte, past *journal.History, ran time.Duration, err error) {
 	if past, err = journal.Read(j.Units); err != nil || len(j.Units) == 0 {
 		return nil, past, 0, err
 	}
+
 	last, _, _ := journal.Parse(j.Units[len(j.Units)-1]) // Read has parsed all of them
 	for _, b := range j.Units {
 		at, recs, _ := journal.Parse(b)
@@ -172,13 +185,13 @@ func (j *Journal) units() (units [][]byte, past *journal.History, ran time.Durat
 	return units, past, time.Unix(0, last).Sub(journal.StartTime(j.Units)), nil
 }
 
-// withSteps adds handlers, which are never called, for the steps of the journal's
-// plans: a plan of what nobody handles is refused.
-func withSteps(hs []distgear.Handler, past *journal.History) []distgear.Handler {
+// withStubSteps adds a stub for each step of the journal that has no handler, because a plan with
+// such a step is refused. The stubs are never called.
+func withStubSteps(hs []distgear.Handler, past *journal.History) []distgear.Handler {
 	hs = slices.Clone(hs)
 	for _, x := range past.Plans {
 		for i := range x.Shape.Steps {
-			kind := step(x.Shape.Steps[i].Kind)
+			kind := stubStep(x.Shape.Steps[i].Kind)
 			if !slices.ContainsFunc(hs, func(h distgear.Handler) bool { return h.Kind() == string(kind) }) {
 				hs = append(hs, kind)
 			}
@@ -187,49 +200,53 @@ func withSteps(hs []distgear.Handler, past *journal.History) []distgear.Handler 
 	return hs
 }
 
-// step stands for the handler of a step.
-type step string
+// stubStep stands in for the handler of the kind that it names.
+type stubStep string
 
-func (s step) Kind() string { return string(s) }
+func (s stubStep) Kind() string { return string(s) }
 
-func (s step) Serve(context.Context, *distgear.Command) ([]byte, error) {
+func (s stubStep) Serve(context.Context, *distgear.Command) ([]byte, error) {
 	return nil, distgear.Clean(fmt.Errorf("%w: %s: nothing is done in a replay", distgear.ErrInvalid, s))
 }
 
-// frontier is the journal that a replay appends to: whatever the handler appends is
-// beyond what was recorded.
+// frontier is the journal that a replay appends to. Every entry goes beyond the recording, and the
+// first significant one decides the verdict.
+//
+// Append is called with the run locked, so it only queues the entry. The goroutine in answerAppends
+// judges and answers it.
 type frontier struct {
-	n       *distgear.Node
+	node    *distgear.Node
 	id      record.RunID
 	lease   *durable.Lease
-	verdict chan error // one
-	wake    chan struct{}
+	verdict chan error    // size 1: there is one verdict
+	wake    chan struct{} // size 1: wakes answerAppends
 
-	mu   sync.Mutex
-	todo []appended
+	mu    sync.Mutex
+	queue []appendRequest
 }
 
-type appended struct {
+// appendRequest is an entry that waits for its answer.
+type appendRequest struct {
 	journal.Entry
-	then func(error)
-	left []string // plans of the journal that the handler had not come to
-	over error    // instead of an entry: the handler has returned
+	then      func(error)
+	unreached []string // plans of the journal that the handler had not reached
+	returned  error    // instead of an entry: the handler has returned
 }
 
 // Append implements journal.Journal.
 func (f *frontier) Append(e journal.Entry, then func(error)) {
-	a := appended{Entry: e, then: then}
+	a := appendRequest{Entry: e, then: then}
 	for _, x := range f.lease.History.Plans {
 		if !x.Claimed {
-			a.left = append(a.left, x.Shape.Name)
+			a.unreached = append(a.unreached, x.Shape.Name)
 		}
 	}
-	f.put(a)
+	f.enqueue(a)
 }
 
-func (f *frontier) put(a appended) {
+func (f *frontier) enqueue(a appendRequest) {
 	f.mu.Lock()
-	f.todo = append(f.todo, a)
+	f.queue = append(f.queue, a)
 	f.mu.Unlock()
 	select {
 	case f.wake <- struct{}{}:
@@ -237,30 +254,31 @@ func (f *frontier) put(a appended) {
 	}
 }
 
-// errEnd refuses what comes after the verdict: it ends the handler's part.
-var errEnd = errors.New("the replay has ended")
+// errReplayEnded refuses the entries from the verdict on, which stops the handler.
+var errReplayEnded = errors.New("the replay has ended")
 
-// answer answers appends until the handler has returned. Those that come after the
-// verdict, or when ctx has ended, are refused: that ends the handler's part.
-func (f *frontier) answer(ctx context.Context) {
-	said := false
+// answerAppends answers entries until the handler has returned. It refuses them once there is a
+// verdict or ctx has ended.
+func (f *frontier) answerAppends(ctx context.Context) {
+	decided := false
 	for range f.wake {
 		f.mu.Lock()
-		todo := f.todo
-		f.todo = nil
+		queue := f.queue
+		f.queue = nil
 		f.mu.Unlock()
-		for _, a := range todo {
-			if !said {
+
+		for _, a := range queue {
+			if !decided {
 				var err error
-				if said, err = f.judge(ctx, &a); said {
+				if decided, err = f.judge(ctx, &a); decided {
 					f.verdict <- err
 				}
 			}
 			switch {
-			case a.over != nil:
+			case a.returned != nil:
 				return
-			case said || ctx.Err() != nil:
-				a.then(errEnd)
+			case decided || ctx.Err() != nil:
+				a.then(errReplayEnded)
 			default:
 				a.then(nil)
 			}
@@ -268,12 +286,13 @@ func (f *frontier) answer(ctx context.Context) {
 	}
 }
 
-// judge tells whether an entry decides, and how. Values are what a handler may take at
-// any time: they change nothing.
-func (f *frontier) judge(ctx context.Context, a *appended) (said bool, err error) {
-	if a.over != nil {
-		return true, a.over
+// judge reports whether an entry decides the check, and returns the verdict. Values decide nothing:
+// a handler may take them at any time.
+func (f *frontier) judge(ctx context.Context, a *appendRequest) (decided bool, err error) {
+	if a.returned != nil {
+		return true, a.returned
 	}
+
 	if g := a.Release; g != nil {
 		switch g.Reason {
 		case journal.Parked:
@@ -284,10 +303,11 @@ func (f *frontier) judge(ctx context.Context, a *appended) (said bool, err error
 			if distgear.Outcome(g.Report.Outcome) == distgear.NeverRan {
 				return true, &Difference{f.id, "its handler does not begin: " + g.Report.Error.Message}
 			}
-			return true, nil // it came to all plans, or it would have been parked
+			return true, nil // it reached all plans, or it would have been parked
 		}
-		return true, f.early("it waits", a.left)
+		return true, f.unreachedError("it waits", a.unreached)
 	}
+
 	_, recs, err := journal.Parse(a.Unit)
 	if err != nil {
 		return true, err
@@ -296,43 +316,45 @@ func (f *frontier) judge(ctx context.Context, a *appended) (said bool, err error
 		switch r := &recs[i]; r.Kind {
 		case journal.Value, journal.Slept, journal.Stopped:
 		case journal.Planned:
-			return true, f.early(fmt.Sprintf("it makes a plan %q", r.Shape.Name), f.missing(ctx, a.left))
+			return true, f.unreachedError(fmt.Sprintf("it makes a plan %q", r.Shape.Name), f.awaitPlans(ctx, a.unreached))
 		default: // of a plan that the journal has
-			return true, f.early(fmt.Sprintf("it goes on with plan %q", f.lease.History.Plans[r.Plan].Shape.Name), f.missing(ctx, a.left))
+			return true, f.unreachedError(fmt.Sprintf("it goes on with plan %q", f.lease.History.Plans[r.Plan].Shape.Name), f.awaitPlans(ctx, a.unreached))
 		}
 	}
 	return false, nil
 }
 
-// early is the difference of a handler that goes on beyond the journal and has not
-// come to these plans of it.
-func (f *frontier) early(what string, left []string) error {
-	if len(left) == 0 {
+// unreachedError returns the Difference for a handler that goes beyond the journal without having
+// reached the given plans, or nil if there are none.
+func (f *frontier) unreachedError(what string, unreached []string) error {
+	if len(unreached) == 0 {
 		return nil
 	}
-	return &Difference{f.id, fmt.Sprintf("%s before it has come to what the journal has: plan %s", what, strings.Join(left, ", "))}
+	return &Difference{f.id, fmt.Sprintf("%s before it has come to what the journal has: plan %s", what, strings.Join(unreached, ", "))}
 }
 
-// comeTime is how long a handler that makes a plan may take to come to those that it
-// makes at the same time.
-const comeTime = time.Second
+// reachTimeout is how long a handler that goes beyond the journal may take to reach the plans that
+// its other goroutines make.
+const reachTimeout = time.Second
 
-// missing waits until the handler has come to the plans that were left.
-func (f *frontier) missing(ctx context.Context, left []string) []string {
-	for end := time.Now().Add(comeTime); len(left) > 0 && time.Now().Before(end) && ctx.Err() == nil; {
+// awaitPlans waits up to reachTimeout for the handler to reach the given plans, and returns those
+// that it has not reached.
+func (f *frontier) awaitPlans(ctx context.Context, unreached []string) []string {
+	for end := time.Now().Add(reachTimeout); len(unreached) > 0 && time.Now().Before(end) && ctx.Err() == nil; {
 		again := time.NewTimer(10 * time.Millisecond)
 		select {
 		case <-again.C:
 		case <-ctx.Done():
 			again.Stop()
 		}
-		rec, err := f.n.FindRun(ctx, f.id)
+
+		rec, err := f.node.FindRun(ctx, f.id)
 		if err != nil {
-			return left
+			return unreached
 		}
 		for i := range rec.Plans {
-			left = slices.DeleteFunc(left, func(name string) bool { return name == rec.Plans[i].Name })
+			unreached = slices.DeleteFunc(unreached, func(name string) bool { return name == rec.Plans[i].Name })
 		}
 	}
-	return left
+	return unreached
 }
