@@ -13,8 +13,8 @@ import (
 // approvalPrefix begins the name of the signals that carry an approval or a refusal.
 const approvalPrefix = "approve "
 
-// AwaitApproval waits until somebody approves or refuses what is named, and returns that decision. It returns errors as AwaitSignal does, and
-// fault.ErrInvalid if the signal carries no decision.
+// AwaitApproval waits until the named request is approved or refused, and returns the decision. It
+// returns errors as AwaitSignal does, and fault.ErrInvalid if the signal carries no decision.
 func (r *Run) AwaitApproval(ctx context.Context, name string) (a record.Approval, err error) {
 	v, err := r.AwaitSignal(ctx, approvalPrefix+name)
 	if err != nil {

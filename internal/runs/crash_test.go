@@ -18,7 +18,7 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-var whole = flag.Bool("whole", false, "crash at every pair of points, not at a sample of them")
+var fullReason = flag.Bool("whole", false, "crash at every pair of points, not at a sample of them")
 
 // diamond runs a → b, c → d → e with rollback; b and d have computed inputs.
 func diamond(kind string) func(ctx context.Context, r *runs.Run, h *runs.Host) ([]byte, error) {
@@ -159,7 +159,7 @@ func TestCrash_Pairs(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			n := s.run(t, nil)
-			if !*whole {
+			if !*fullReason {
 				for range 400 {
 					at := 1 + rng.IntN(n)
 					s.run(t, map[int]crash{at: crashes[rng.IntN(len(crashes))], at + 1 + rng.IntN(n): crashes[rng.IntN(len(crashes))]})

@@ -1,6 +1,8 @@
 package runs
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -16,422 +18,460 @@ import (
 )
 
 const (
-	// Grace is how long a step waits for a node to send it to (S14).
+	// PlacementGrace is how long a step waits for a node that can run it (S14).
 	PlacementGrace = 5 * time.Second
-	// LookAgain is how soon a step that found no node looks again.
+	// PlacementRetry is how long a step that found no node waits before it looks again.
 	PlacementRetry = 100 * time.Millisecond
 )
 
-// drive carries out one plan: it feeds internal/runs/plan with what happened and
-// does what that answers. The run's mutex guards it. What happened is taken in
-// between enter and exit, on whichever goroutine it comes; nothing there blocks.
+// drive executes one plan. It feeds a plan.Machine with reports, cancellations and operators'
+// decisions, and carries out the machine's effects.
+//
+// A drive has no goroutine. A report or timer is handled on the goroutine that delivers it, between
+// enter and exit, and nothing there blocks. The goroutine in Do sleeps in await and wakes only to
+// compute inputs, which is user code, and to return. Run.mu guards the drive: all methods but enter
+// and Cancelled are called with it held.
+//
+// A step goes through these methods:
+//
+//  1. applyEffects receives plan.Do; computeInput computes the input if necessary.
+//  2. dispatch chooses a node and sends an attempt.
+//  3. handleStepReport schedules another attempt or calls finishStep.
+//  4. finishStep gives the outcome to the machine, which may answer with further effects.
+//
+// A drive outlives Do: a late result, or the rollback of a parent run, can still cause undos.
 type drive struct {
-	r *Run
-	h *Host // of the cluster the steps run in
-	p *Plan
-	m plan.Machine
+	run     *Run
+	host    *Host // of the cluster the steps run in
+	plan    *Plan
+	machine plan.Machine
 
-	log    *planLog    // nil unless the run is durable
-	wake   sync.Cond   // for the goroutine in Do: calls, the end, or Host.Stop
-	hook   runner.Hook // the drive itself
-	index  int         // of the run's plans
-	tracks []track
-	firsts []attempt // the first attempt of each step
-	fx     []plan.Effect
-	calls  []int        // steps whose input the goroutine in Do has to compute
-	inputs []byte       // computed
-	cmd    wire.Command // being sent
-	now    time.Time    // when what is being taken in came
+	durable       *durablePlan // nil unless the run is durable
+	wake          sync.Cond    // wakes Do: for toCompute, the end, or Host.Stop
+	hook          runner.Hook  // the drive itself
+	index         int          // in Run.plans
+	steps         []stepState
+	firstAttempts []attempt     // the first attempt of each step
+	effects       []plan.Effect // not yet carried out
+	toCompute     []int         // steps whose input the goroutine in Do has to compute
+	inputs        []byte        // buffer that computed inputs are appended to
+	cmd           wire.Command  // the command being sent
+	now           time.Time     // when the report or timer being handled arrived
 
-	settled []chan struct{} // closed when the plan settles
-	back    bool            // Do has returned: the steps are the user's to read
-	left    bool            // the node has left before the plan had settled
-	told    bool            // it has settled once: what came later is not told to who reads the steps
-	held    bool            // something came in after Do had returned, and is not settled
-	reads   bool            // of a durable run: the goroutine in Do comes to calls at once
-	loose   bool            // who cancels may still hold on to it
+	settleWaiters []chan struct{} // closed when the plan settles
 
-	fxSpace   [4]plan.Effect
-	callSpace [4]int
+	returned      bool // Do has returned: the user may read the Steps
+	nodeLeft      bool // the node left before the plan settled
+	settledOnce   bool // later results no longer change the user's Steps
+	holdsNode     bool // Host.Hold was called, for work that came after Do had returned
+	computesSoon  bool // durable: Do serves toCompute at once, so flush may wait for it
+	cancelPending bool // a context or timer may still call Cancelled
+
+	effectSpace  [4]plan.Effect // initial storage of effects
+	computeSpace [4]int         // initial storage of toCompute
 }
 
-// attempt is one try of a step, or of its undo; it receives the report.
-// It knows the run and not the drive, which may be another plan's by the time a
-// report comes that nobody waits for.
+// attempt is one try of a step or of its undo, and the receiver of its report. It refers to the run
+// and not to the drive, which may have been recycled for another plan when a late report arrives.
 type attempt struct {
-	r    *Run
-	plan int32
+	run  *Run
+	plan int32 // index in Run.plans
 	step int32
 	undo bool
-	// Of a durable run's: what was heard of it, whether this node asked for it, or
-	// made it, and its number among all of the plan.
-	heard           heard
-	attached, fresh bool
-	number          uint32
 
-	at membership.Place
-	f  SentCommand
+	// For durable runs only.
+	report   reportState
+	attached bool   // an earlier owner made the attempt; this node asks for its outcome
+	madeHere bool   // this node made the attempt
+	number   uint32 // among all attempts of the plan
+
+	at   membership.Place
+	sent SentCommand
 }
 
-// heard is what was reported of an attempt.
-type heard uint8
+// reportState says how much has been reported of an attempt.
+type reportState uint8
 
 const (
-	heardNothing heard = iota
-	heardUnknown       // it may come still
-	heardAll
+	reportNone    reportState = iota
+	reportOverdue             // reported as unknown, but the outcome may still arrive
+	reportFinal
 )
 
-// Report implements link.Receiver.
+// Report implements transport.Receiver.
 func (a *attempt) Report(r wire.Report) {
-	a.r.mu.Lock()
-	d := a.r.plans[a.plan].d
-	if d == nil || !d.entered() {
-		a.r.mu.Unlock()
+	a.run.mu.Lock()
+	d := a.run.plans[a.plan].drive
+	if d == nil || !d.enterLocked() {
+		a.run.mu.Unlock()
 		return
 	}
+
 	switch {
-	case d.log != nil:
-		d.take(a, &r)
+	case d.durable != nil:
+		d.handleDurableReport(a, &r)
 	case a.undo:
-		d.undone(int(a.step), a, &r)
+		d.handleUndoReport(int(a.step), a, &r)
 	default:
-		d.reported(int(a.step), a, &r)
+		d.handleStepReport(int(a.step), a, &r)
 	}
 	d.exit()
 }
 
-// track is what the driver knows of a step.
-type track struct {
-	cur       *attempt // the latest; nil before the first
-	at        membership.Place
-	result    []byte
-	message   string // why the last attempt failed; "" after an OK
-	undoError string // why the last attempt to undo the step failed
-	until     int64  // grace: when to stop looking for a node, in ns since 1970
-	timer     *time.Timer
-	tries     int32 // attempts that count
-	losses    int32 // of those, how many their nodes did not finish; they do not count for Retries
-	undos     int32
-	late      int32 // results that came after another attempt's
-	outcome   wire.Outcome
-	before    plan.Outcome // of the attempts before this one, together
-	again     bool         // there were such attempts
-	reported  bool         // the machine was told its outcome
-	waiting   bool         // for another attempt, or for its input
-	failures  int8         // after the pivot
-	useless   bool         // the last failure said that trying again is
-	stuck     bool         // after the pivot
+// stepState is the drive's state of one step.
+type stepState struct {
+	latest          *attempt         // nil before the first attempt
+	at              membership.Place // where the step was sent last
+	result          []byte
+	message         string // why the last attempt failed; "" after an OK
+	undoError       string // why the last attempt to undo the step failed
+	graceEnd        int64  // when to stop looking for a node, in ns since 1970
+	timer           *time.Timer
+	tries           int32 // attempts, without those that were refused
+	losses          int32 // tries that their nodes did not finish; not counted for Retries
+	undoFailures    int32
+	lateResults     int32 // results that came after another attempt's
+	outcome         wire.Outcome
+	earlier         plan.Outcome // combined outcome of the attempts before the latest
+	hasEarlier      bool         // earlier is set
+	reported        bool         // the machine has the step's outcome
+	waiting         bool         // for another attempt, or for its input
+	forwardFailures int8         // failures after the pivot
+	permanent       bool         // the last failure was permanent
+	stuck           bool         // after the pivot: an operator has to decide
 }
 
-// stop takes back that the step waits.
-func (t *track) stop() {
+// stopWaiting cancels the step's wait for its input or its next attempt.
+func (t *stepState) stopWaiting() {
 	t.waiting = false
 	if t.timer != nil {
 		t.timer.Stop()
 	}
 }
 
-// drives are spaces for drives and their tracks.
-var drives = sync.Pool{New: func() any { return new(drive) }}
+// drivePool holds drives for reuse, with their slices of step states.
+var drivePool = sync.Pool{New: func() any { return new(drive) }}
 
-// maxTracks is up to how many tracks are kept for use again.
-const maxTracks = 64
+// maxPooledSteps is the most step states that a drive in drivePool may have.
+const maxPooledSteps = 64
 
-// newDrive returns the drive of a run's next plan. The run is locked.
+// newDrive returns a drive for the run's next plan. It is called with r.mu held.
 func newDrive(r *Run, h *Host, p *Plan) *drive {
-	d := drives.Get().(*drive)
+	d := drivePool.Get().(*drive)
 	n := len(p.Steps)
-	tracks := d.tracks
-	if n > cap(tracks) {
-		tracks = make([]track, n)
+	steps := d.steps
+	if n > cap(steps) {
+		steps = make([]stepState, n)
 	}
-	*d = drive{r: r, h: h, p: p, index: len(r.plans), tracks: tracks[:n], firsts: make([]attempt, n)}
+
+	*d = drive{run: r, host: h, plan: p, index: len(r.plans), steps: steps[:n], firstAttempts: make([]attempt, n)}
 	var space [8]plan.Step
-	d.m.Init(p.Spec(space[:0]))
+	d.machine.Init(p.Spec(space[:0]))
 	d.wake.L = &r.mu
 	d.hook = d
-	d.fx, d.calls, d.inputs = d.fxSpace[:0], d.callSpace[:0], p.InputBuffer
+	d.effects, d.toCompute, d.inputs = d.effectSpace[:0], d.computeSpace[:0], p.InputBuffer
 	return d
 }
 
-// plain tells whether all steps are OK and nothing that happened is worth
-// remembering but that, and nobody can bring anything in any more. A durable run has its record
-// in the ledger.
-func (d *drive) plain() bool {
-	if !d.back || d.left || d.held || d.loose || !d.m.Settled() || d.m.Failed() || d.m.Cancelled() {
+// recyclable reports whether the drive is no longer needed: every step was OK at its first attempt,
+// so the drive adds nothing to the run's record, and no timer or context can still call it. The
+// attempts of a durable run are recorded in the ledger.
+func (d *drive) recyclable() bool {
+	if !d.returned || d.nodeLeft || d.holdsNode || d.cancelPending || !d.machine.Settled() || d.machine.Failed() || d.machine.Cancelled() {
 		return false
 	}
-	for i := range d.tracks {
-		t := &d.tracks[i]
-		if t.cur != &d.firsts[i] || t.tries != 1 || t.late != 0 || t.outcome != wire.OK || t.timer != nil || t.cur.attached {
+
+	for i := range d.steps {
+		t := &d.steps[i]
+		if t.latest != &d.firstAttempts[i] || t.tries != 1 || t.lateResults != 0 || t.outcome != wire.OK || t.timer != nil || t.latest.attached {
 			return false
 		}
 	}
 	return true
 }
 
-// logger is where things are told, unless they were told already.
+// logger returns the host's logger, or a silent one during replay: replayed events were logged when
+// they happened.
 func (d *drive) logger() *slog.Logger {
-	if d.folding() {
+	if d.replaying() {
 		return slog.New(slog.DiscardHandler)
 	}
-	return d.h.Log
+	return d.host.Log
 }
 
-// recycle takes a plain drive back.
+// recycle returns a recyclable drive to the pool.
 func (d *drive) recycle() {
-	clear(d.tracks)
-	if cap(d.tracks) <= maxTracks {
-		*d = drive{tracks: d.tracks[:0]}
-		drives.Put(d)
+	clear(d.steps)
+	if cap(d.steps) <= maxPooledSteps {
+		*d = drive{steps: d.steps[:0]}
+		drivePool.Put(d)
 	}
 }
 
-// enter begins to take something in; false when the node has left and nobody
-// will. exit must follow.
+// enter locks the run in order to handle a report, timer or request; the caller must call exit
+// afterwards. If the node is leaving or no longer owns the run, enter returns false and leaves the
+// run unlocked.
 func (d *drive) enter() bool {
-	d.r.mu.Lock()
-	if !d.entered() {
-		d.r.mu.Unlock()
+	d.run.mu.Lock()
+	if !d.enterLocked() {
+		d.run.mu.Unlock()
 		return false
 	}
 	return true
 }
 
-// entered is enter for who has locked the run.
-func (d *drive) entered() bool {
+// enterLocked is enter for a caller that holds Run.mu. It never unlocks.
+func (d *drive) enterLocked() bool {
 	d.now = time.Now()
-	if l := d.r.log; l != nil && (l.over != nil || l.given) {
+	if ds := d.run.durable; ds != nil && (ds.stopErr != nil || ds.released) {
 		return false
 	}
-	if d.back && !d.held { // the handler has gone on
-		d.held = d.h.Hold()
-		return d.held
+	if d.returned && !d.holdsNode { // no handler waits for this work, so Leave must
+		d.holdsNode = d.host.Hold()
+		return d.holdsNode
 	}
 	return true
 }
 
-// exit does what follows from what was taken in.
+// exit carries out the pending effects, wakes the waiters if the plan has settled, and unlocks the
+// run.
 func (d *drive) exit() {
-	d.act()
-	d.r.touch()
-	if d.log != nil {
-		d.r.log.flush(d.now)
+	d.applyEffects()
+	d.run.markChanged()
+	if d.durable != nil {
+		d.run.durable.flush(d.now)
 	}
-	if d.m.Settled() {
-		for _, c := range d.settled {
+
+	if d.machine.Settled() {
+		for _, c := range d.settleWaiters {
 			close(c)
 		}
-		d.settled = nil
-		if d.held {
-			d.held = false
-			d.h.Free()
+		d.settleWaiters = nil
+		if d.holdsNode {
+			d.holdsNode = false
+			d.host.Free()
 		}
 		d.wake.Signal()
 	}
-	d.r.mu.Unlock()
+	d.run.mu.Unlock()
 }
 
 // start begins the plan.
 func (d *drive) start() {
-	if !d.folding() {
+	if !d.replaying() {
 		d.now = time.Now()
 	}
-	d.fx = d.m.Start(d.fx)
-	d.act()
+	d.effects = d.machine.Start(d.effects)
+	d.applyEffects()
 }
 
-// await returns when the plan has settled, or the node has left. In between it
-// computes inputs.
+// await waits until the plan has settled or the node has left, and computes inputs meanwhile. In a
+// durable run it also waits until all records are stored.
 func (d *drive) await() {
-	l := d.r.log
-	for !d.m.Settled() || len(d.calls) > 0 || l != nil && l.unsaid() {
-		if l != nil && l.over != nil { // somebody else finishes it
+	ds := d.run.durable
+	for !d.machine.Settled() || len(d.toCompute) > 0 || ds != nil && ds.hasUnstored() {
+		if ds != nil && ds.stopErr != nil { // the next owner finishes the plan
 			break
 		}
-		if len(d.calls) > 0 {
-			i := d.calls[0]
-			d.calls = d.calls[:copy(d.calls, d.calls[1:])]
-			if d.tracks[i].waiting { // else it was cancelled
-				d.compute(i)
-				d.act()
-				d.r.touch()
+
+		if len(d.toCompute) > 0 {
+			i := d.toCompute[0]
+			d.toCompute = d.toCompute[:copy(d.toCompute, d.toCompute[1:])]
+			if d.steps[i].waiting { // else it was cancelled
+				d.computeInput(i)
+				d.applyEffects()
+				d.run.markChanged()
 			}
-			if l != nil {
-				l.flush(time.Now())
+			if ds != nil {
+				ds.flush(time.Now())
 			}
 			continue
 		}
+
 		select {
-		case <-d.r.host.Stop: // nobody will finish it here
-			if l != nil {
-				_ = l.give(&journal.Release{Reason: journal.Suspended})
+		case <-d.run.host.Stop: // the plan cannot finish on this node
+			if ds != nil {
+				_ = ds.releaseLease(&journal.Release{Reason: journal.Suspended})
 				continue
 			}
-			d.left, d.back = true, true
+			d.nodeLeft, d.returned = true, true
 			return
 		default:
 			d.wake.Wait()
 		}
 	}
-	d.back, d.reads = true, false
+
+	d.returned, d.computesSoon = true, false
 }
 
-// promptly is how long computing an input may take for what happened before to be
-// journaled together with what follows.
-const promptly = time.Millisecond
+// maxComputeDelay is how long computing an input may take before a durable run stops holding
+// results back to journal them together with the attempts that follow.
+const maxComputeDelay = time.Millisecond
 
-// maxInputs is how much of the computed inputs shares one allocation.
-const maxInputs = 4 << 10
+// maxInputBuffer is about how many bytes of computed inputs share one allocation.
+const maxInputBuffer = 4 << 10
 
-// compute asks the user's function for a step's input, and sends it.
-func (d *drive) compute(i int) {
-	s, t := d.p.Steps[i], &d.tracks[i]
-	if len(d.inputs) > maxInputs {
+// computeInput calls the user's function for a step's input, with the run unlocked, and dispatches
+// the step.
+func (d *drive) computeInput(i int) {
+	s, t := d.plan.Steps[i], &d.steps[i]
+	if len(d.inputs) > maxInputBuffer {
 		d.inputs = nil
 	}
 	begin := len(d.inputs)
-	reads := d.reads
-	d.reads = false // it is the user's code: others do not wait for it
+
+	soon := d.computesSoon
+	d.computesSoon = false // flush must not wait for user code
 	began := time.Now()
-	d.r.mu.Unlock()
+	d.run.mu.Unlock()
 	b, err := s.AppendInput(d.inputs)
-	d.r.mu.Lock()
+	d.run.mu.Lock()
 	d.now = time.Now()
-	d.reads = reads && d.now.Sub(began) < promptly
+	d.computesSoon = soon && d.now.Sub(began) < maxComputeDelay
+
 	switch {
-	case !t.waiting || d.r.log != nil && d.r.log.over != nil: // meanwhile it was cancelled, or this node's part is over
+	case !t.waiting || d.run.durable != nil && d.run.durable.stopErr != nil: // cancelled or stopped meanwhile
 		return
-	case err == nil && d.m.Phase() != plan.Forward: // something failed: nothing starts any more
+	case err == nil && d.machine.Phase() != plan.Forward: // a step failed meanwhile: no step starts any more
 		err = fault.ErrCancelled
 	case err != nil:
 		err = fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
+
 	t.waiting = false
 	if err != nil {
-		d.ended(i, false, err)
-		d.final(i, plan.NeverRan, true, err)
+		d.journalNotSent(i, false, err)
+		d.finishStep(i, plan.NeverRan, true, err)
 		return
 	}
+
 	d.inputs, s.Input = b, b[begin:len(b):len(b)]
 	d.dispatch(i)
 }
 
-// act carries out the machine's effects, and those that follow at once.
-func (d *drive) act() {
-	for i := 0; i < len(d.fx); i++ {
-		e := d.fx[i]
-		t := &d.tracks[e.Step]
+// applyEffects carries out the machine's effects, including those that are added meanwhile.
+func (d *drive) applyEffects() {
+	for i := 0; i < len(d.effects); i++ {
+		e := d.effects[i]
+		t := &d.steps[e.Step]
 		switch e.Op {
 		case plan.Do:
-			d.p.Steps[e.Step].Started = d.now.UnixNano()
-			if d.p.Steps[e.Step].AppendInput != nil {
-				d.call(e.Step)
+			d.plan.Steps[e.Step].Started = d.now.UnixNano()
+			if d.plan.Steps[e.Step].AppendInput != nil {
+				d.requestInput(e.Step)
 			} else {
 				d.dispatch(e.Step)
 			}
 		case plan.Retry:
-			d.forward(e.Step)
+			d.retryAfterPivot(e.Step)
 		case plan.Cancel:
 			switch {
-			case t.waiting: // no attempt is in flight: there will be none
-				t.stop()
+			case t.waiting: // no attempt is in flight, and none will be sent
+				t.stopWaiting()
 				o := plan.Outcome(t.outcome)
 				if t.tries == 0 || o == plan.OK {
 					o = plan.NeverRan
 				}
-				d.final(e.Step, o, true, fault.ErrCancelled)
-			case d.log != nil:
-				if t.cur != nil && !d.log.folding {
-					d.todo(cancel, t.cur)
+				d.finishStep(e.Step, o, true, fault.ErrCancelled)
+			case d.durable != nil:
+				if t.latest != nil && !d.durable.replaying {
+					d.deferOp(opCancel, t.latest)
 				}
-			case t.cur != nil:
-				d.h.CancelCommand(t.cur.at, t.cur.f)
+			case t.latest != nil:
+				d.host.CancelCommand(t.latest.at, t.latest.sent)
 			}
 		case plan.Undo:
-			t.undos, t.until = 0, 0
+			t.undoFailures, t.graceEnd = 0, 0
 			d.dispatchUndo(e.Step)
 		}
 	}
-	d.fx = d.fx[:0]
-	d.told = d.told || d.m.Settled()
+
+	d.effects = d.effects[:0]
+	d.settledOnce = d.settledOnce || d.machine.Settled()
 }
 
-// call has a step's input computed by the goroutine in Do.
-func (d *drive) call(i int) {
-	d.tracks[i].waiting = true
-	if !d.folding() {
-		d.calls = append(d.calls, i)
+// requestInput asks the goroutine in Do to compute a step's input.
+func (d *drive) requestInput(i int) {
+	d.steps[i].waiting = true
+	if !d.replaying() {
+		d.toCompute = append(d.toCompute, i)
 		d.wake.Signal()
 	}
 }
 
-// dispatch makes the next attempt of a step.
+// dispatch chooses a node for the next attempt of a step and sends the attempt. In a durable run
+// the attempt is journaled first.
 func (d *drive) dispatch(i int) {
-	s, t := d.p.Steps[i], &d.tracks[i]
-	if d.folding() {
+	s, t := d.plan.Steps[i], &d.steps[i]
+	if d.replaying() {
 		t.waiting = true
 		return
 	}
-	at, err := d.h.PlaceCommand(s.Target, s.Kind, d.r.joining(), t.at.Life)
+
+	at, err := d.host.PlaceCommand(s.Target, s.Kind, d.run.joining(), t.at.Life)
 	if err != nil {
-		d.unplaced(i, err)
+		d.retryPlacement(i, err)
 		return
 	}
-	if d.log != nil {
-		d.commit(i, at, false)
+	if d.durable != nil {
+		d.journalAttempt(i, at, false)
 		return
 	}
+
 	s.Command(&d.cmd, int(t.tries)+1)
-	a := &d.firsts[i]
-	if t.cur != nil {
+	a := &d.firstAttempts[i]
+	if t.latest != nil {
 		a = new(attempt)
 	}
-	*a = attempt{r: d.r, plan: int32(d.index), step: int32(i), at: at}
-	t.cur = a
-	f, err := d.h.SendCommand(at, &d.cmd, d.now.Add(s.Queue), s.ReportTimeout(), a)
+	*a = attempt{run: d.run, plan: int32(d.index), step: int32(i), at: at}
+	t.latest = a
+
+	f, err := d.host.SendCommand(at, &d.cmd, d.now.Add(s.Queue), s.ReportTimeout(), a)
 	if err != nil {
-		d.unplaced(i, err)
+		d.retryPlacement(i, err)
 		return
 	}
-	a.f, t.at = f, at
+	a.sent, t.at = f, at
 	t.tries++
 }
 
-// unplaced waits for a node to send the step to, for the grace (S14).
-func (d *drive) unplaced(i int, err error) {
-	t := &d.tracks[i]
+// retryPlacement handles a step that could not be sent. The step is dispatched again until
+// PlacementGrace has passed, and then ends as never ran (S14).
+func (d *drive) retryPlacement(i int, err error) {
+	t := &d.steps[i]
 	t.message = err.Error()
-	if d.folding() { // a record tells what came of it
+	if d.replaying() { // a later record has the result
 		t.waiting = true
 		return
 	}
-	if d.patience(t) || d.m.Phase() != plan.Forward {
-		d.ended(i, false, err)
-		d.final(i, plan.NeverRan, true, err)
+
+	if d.graceExpired(t) || d.machine.Phase() != plan.Forward {
+		d.journalNotSent(i, false, err)
+		d.finishStep(i, plan.NeverRan, true, err)
 		return
 	}
-	d.later(i, PlacementRetry, d.dispatch)
+	d.retryAfter(i, PlacementRetry, d.dispatch)
 }
 
-// patience tells whether the grace is over; it begins with the first question.
-func (d *drive) patience(t *track) (over bool) {
+// graceExpired reports whether the step's PlacementGrace has passed. The first call starts it.
+func (d *drive) graceExpired(t *stepState) (over bool) {
 	now := d.now.UnixNano()
-	if t.until == 0 {
-		t.until = now + int64(PlacementGrace)
+	if t.graceEnd == 0 {
+		t.graceEnd = now + int64(PlacementGrace)
 	}
-	return now > t.until
+	return now > t.graceEnd
 }
 
-// later makes another attempt after a while.
-func (d *drive) later(i int, wait time.Duration, try func(int)) {
-	t := &d.tracks[i]
+// retryAfter calls try(i) after wait, unless the step stops waiting. During replay it only records
+// when the call is due.
+func (d *drive) retryAfter(i int, wait time.Duration, try func(int)) {
+	t := &d.steps[i]
 	t.waiting = true
-	if d.folding() {
-		d.log.due[i] = d.now.Add(wait)
+	if d.replaying() {
+		d.durable.due[i] = d.now.Add(wait)
 		return
 	}
+
 	t.timer = time.AfterFunc(wait, func() {
 		if !d.enter() {
 			return
@@ -444,81 +484,85 @@ func (d *drive) later(i int, wait time.Duration, try func(int)) {
 	})
 }
 
-// reported takes the report of an attempt in.
-func (d *drive) reported(i int, a *attempt, r *wire.Report) {
-	s, t := d.p.Steps[i], &d.tracks[i]
-	if a != t.cur || t.waiting || t.stuck { // S12: of an attempt that was given up
+// handleStepReport handles the report of an attempt to do a step: it schedules another attempt or
+// finishes the step.
+func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
+	s, t := d.plan.Steps[i], &d.steps[i]
+	if a != t.latest || t.waiting || t.stuck { // S12: the attempt had been given up
 		if r.Outcome == wire.Unknown {
 			return
 		}
-		t.late++
-		d.logger().Warn("late result of an earlier attempt", "run", d.r.id, "step", s.Name, "outcome", plan.Outcome(r.Outcome), "node", a.at.Node)
-		if r.Outcome != wire.OK || !t.waiting && !t.stuck || d.m.State(i) != plan.Running {
-			d.fx = d.m.LateResult(i, plan.Outcome(r.Outcome), d.fx)
+		t.lateResults++
+		d.logger().Warn("late result of an earlier attempt", "run", d.run.id, "step", s.Name, "outcome", plan.Outcome(r.Outcome), "node", a.at.Node)
+		if r.Outcome != wire.OK || !t.waiting && !t.stuck || d.machine.State(i) != plan.Running {
+			d.effects = d.machine.LateResult(i, plan.Outcome(r.Outcome), d.effects)
 			return
 		}
-		t.stop() // in time to save another attempt
-		t.cur, t.stuck = a, false
+		t.stopWaiting() // the OK came in time to save another attempt
+		t.latest, t.stuck = a, false
 	}
-	if d.log == nil {
-		d.move(a, r)
+
+	if d.durable == nil {
+		d.flagInterrupted(a, r)
 	}
-	t.outcome, t.useless = r.Outcome, flagged(r, fault.Permanent)
+	t.outcome, t.permanent = r.Outcome, hasFlag(r, fault.Permanent)
 	if r.Outcome == wire.OK {
 		t.result, t.message = r.Payload, ""
-		d.final(i, plan.OK, true, nil)
+		d.finishStep(i, plan.OK, true, nil)
 		return
 	}
-	err := d.h.ReportError(*r, a.at.Node, s.Kind)
+
+	err := d.host.ReportError(*r, a.at.Node, s.Kind)
 	t.message = err.Error()
 	o := plan.Outcome(r.Outcome)
 	switch {
-	case r.Outcome == wire.Unknown && !r.Over: // S3 lost: it may be running still
-		d.final(i, o, false, err)
+	case r.Outcome == wire.Unknown && !r.Over: // S3: the attempt may still be running
+		d.finishStep(i, o, false, err)
 	case t.reported && r.Outcome == wire.Unknown:
-		d.fx = d.m.AttemptsOver(i, d.fx)
+		d.effects = d.machine.AttemptsOver(i, d.effects)
 	case t.reported:
-		d.final(i, o, true, err)
-	case r.Outcome == wire.NeverRan && flagged(r, fault.Refused), r.Outcome == wire.Unknown && s.Durable:
+		d.finishStep(i, o, true, err)
+	case r.Outcome == wire.NeverRan && hasFlag(r, fault.Refused), r.Outcome == wire.Unknown && s.Durable:
 		t.tries--
-		if a.attached && d.m.Phase() == plan.Forward {
-			d.later(i, 0, d.dispatch) // its owner died before it was sent
+		if a.attached && d.machine.Phase() == plan.Forward {
+			d.retryAfter(i, 0, d.dispatch) // the earlier owner died before sending it
 			return
 		}
-		d.unplaced(i, err)
-	case flagged(r, fault.Moved):
+		d.retryPlacement(i, err)
+	case hasFlag(r, fault.Moved):
 		t.losses++
-		t.until = 0
-		t.before, t.again = t.together(plan.Unknown), true
-		d.later(i, 0, d.dispatch)
+		t.graceEnd = 0
+		t.earlier, t.hasEarlier = t.combinedOutcome(plan.Unknown), true
+		d.retryAfter(i, 0, d.dispatch)
 	default:
-		if wait, yes := d.repeats(s, t, r); yes {
-			t.until = 0
-			t.before, t.again = t.together(o), true
-			d.later(i, wait, d.dispatch)
+		if wait, yes := d.shouldRetry(s, t, r); yes {
+			t.graceEnd = 0
+			t.earlier, t.hasEarlier = t.combinedOutcome(o), true
+			d.retryAfter(i, wait, d.dispatch)
 			return
 		}
-		d.final(i, o, true, err)
+		d.finishStep(i, o, true, err)
 	}
 }
 
-func flagged(r *wire.Report, flag uint8) bool { return r.Error != nil && r.Error.Flags&flag != 0 }
+func hasFlag(r *wire.Report, flag uint8) bool { return r.Error != nil && r.Error.Flags&flag != 0 }
 
-// move marks the report of an idempotent step that its node did not finish: it
-// restarted, died, or stopped the step because its session lapsed. The step is done again then,
-// whatever its Retries. The mark is journaled with the report, so that each owner decides
-// alike, and journals without it stay as they were.
-func (d *drive) move(a *attempt, r *wire.Report) {
-	s, t := d.p.Steps[a.step], &d.tracks[a.step]
-	if !s.Idempotent || s.Event || a.undo || a != t.cur || t.waiting || t.reported || t.losses+1 >= fault.MaxLosses || d.m.Phase() != plan.Forward || d.m.Cancelled() {
+// flagInterrupted sets fault.Moved on the report of an idempotent step that its node did not
+// finish: the node restarted, died, or stopped the step because its session lapsed. Such a step is
+// repeated regardless of its Retries. The flag is journaled with the report, so that every owner
+// decides alike and journals without the flag keep their meaning.
+func (d *drive) flagInterrupted(a *attempt, r *wire.Report) {
+	s, t := d.plan.Steps[a.step], &d.steps[a.step]
+	if !s.Idempotent || s.Event || a.undo || a != t.latest || t.waiting || t.reported || t.losses+1 >= fault.MaxLosses || d.machine.Phase() != plan.Forward || d.machine.Cancelled() {
 		return
 	}
 
 	gone := r.Outcome == wire.Unknown && r.Over
-	stopped := r.Outcome == wire.Dirty && flagged(r, fault.Cancelled) // nobody here wanted that
+	stopped := r.Outcome == wire.Dirty && hasFlag(r, fault.Cancelled) // not by this run
 	if !gone && !stopped {
 		return
 	}
+
 	e := wire.Error{Message: "its session ended"}
 	if r.Error != nil {
 		e = *r.Error
@@ -527,28 +571,29 @@ func (d *drive) move(a *attempt, r *wire.Report) {
 	r.Error = &e
 }
 
-// repeats tells whether a failed attempt is followed by another, and when (S4).
-func (d *drive) repeats(s *Step, t *track, r *wire.Report) (wait time.Duration, yes bool) {
-	if d.m.Phase() != plan.Forward || flagged(r, fault.Cancelled) {
+// shouldRetry reports whether a failed attempt is followed by another, and after what wait (S4).
+func (d *drive) shouldRetry(s *Step, t *stepState, r *wire.Report) (wait time.Duration, yes bool) {
+	if d.machine.Phase() != plan.Forward || hasFlag(r, fault.Cancelled) {
 		return 0, false
 	}
-	l := plan.LastAttempt{
+
+	last := plan.LastAttempt{
 		Outcome: plan.Outcome(r.Outcome), Movable: s.Target.Name == "", Attempt: int(t.tries - t.losses),
-		Permanent: flagged(r, fault.Permanent),
-		SameNode:  r.Outcome != wire.Unknown, // who reported lives
+		Permanent: hasFlag(r, fault.Permanent),
+		SameNode:  r.Outcome != wire.Unknown, // a node that reported is alive
 	}
 	if r.Error != nil {
-		l.After = fault.After(r.Error)
+		last.After = fault.After(r.Error)
 	}
-	next, wait := plan.Policy{Retries: int(s.Retries), Idempotent: s.Idempotent}.Next(l, rand.Float64())
+	next, wait := plan.Policy{Retries: int(s.Retries), Idempotent: s.Idempotent}.Next(last, rand.Float64())
 	return wait, next == plan.Again
 }
 
-// final tells the machine how a step ended; after the first time, that this
-// came late.
-func (d *drive) final(i int, o plan.Outcome, over bool, err error) {
-	s, t := d.p.Steps[i], &d.tracks[i]
-	if !d.back && !d.told { // nor is it when the handler is called again
+// finishStep gives the outcome of a step to the machine. Any call after the first counts as a late
+// result.
+func (d *drive) finishStep(i int, o plan.Outcome, over bool, err error) {
+	s, t := d.plan.Steps[i], &d.steps[i]
+	if !d.returned && !d.settledOnce { // a replay must not show late results to the user either
 		s.Ended, s.Err, s.Node, s.Result = true, err, t.at.Node, t.result
 	}
 	s.Finished = d.now.UnixNano()
@@ -556,21 +601,78 @@ func (d *drive) final(i int, o plan.Outcome, over bool, err error) {
 	if err != nil {
 		t.message = err.Error()
 	}
+
 	if t.reported {
-		d.fx = d.m.LateResult(i, o, d.fx)
+		d.effects = d.machine.LateResult(i, o, d.effects)
 		return
 	}
-	o = t.together(o)
+	o = t.combinedOutcome(o)
 	t.outcome = wire.Outcome(o)
 	t.reported = true
-	d.fx = d.m.Report(i, o, over, d.fx)
+	d.effects = d.machine.Report(i, o, over, d.effects)
 }
 
-// together is what is known of all attempts of a step: one that failed clean
-// does not hide an unknown one before it.
-func (t *track) together(o plan.Outcome) plan.Outcome {
-	if !t.again {
+// combinedOutcome combines o with the outcomes of the step's earlier attempts: a clean failure does
+// not hide an unknown outcome before it.
+func (t *stepState) combinedOutcome(o plan.Outcome) plan.Outcome {
+	if !t.hasEarlier {
 		return o
 	}
-	return t.before.Combine(o)
+	return t.earlier.Combine(o)
+}
+
+// Cancelled implements runner.Hook: it cancels the plan (S11).
+func (d *drive) Cancelled() {
+	if d.enter() {
+		was := d.machine.Cancelled()
+		if d.effects = d.machine.Cancel(d.effects); d.durable != nil && d.machine.Cancelled() != was {
+			d.durable.timeout = errors.Is(d.durable.ctxErr(), context.DeadlineExceeded)
+			d.addRecord(journal.Record{Kind: journal.Cancelled, Timeout: d.durable.timeout})
+		}
+		d.exit()
+	}
+}
+
+// failure returns the result of Do. If the plan failed, it also sets an error on each step that has
+// not ended.
+func (d *drive) failure(ctx context.Context) *Failure {
+	if d.durable != nil && d.run.durable.stopErr != nil {
+		return &Failure{Plan: d.plan.Name, Rollback: d.plan.Rollback, Err: d.run.durable.stopErr}
+	}
+	if !d.nodeLeft && !d.machine.Failed() && !d.machine.Cancelled() {
+		return nil
+	}
+
+	f := &Failure{Plan: d.plan.Name, Rollback: d.plan.Rollback, RolledBack: d.plan.Rollback && d.machine.RolledBack()}
+	var errs []error
+	if c := d.machine.Cause(); c >= 0 {
+		f.Step = d.plan.Steps[c].Name
+		errs = append(errs, d.plan.Steps[c].Err)
+	}
+	switch {
+	case d.nodeLeft:
+		errs = append([]error{fault.ErrLeft}, errs...)
+	case d.machine.Cancelled():
+		why := fault.ErrCancelled
+		if d.durable == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) || d.durable != nil && d.durable.timeout {
+			why = fault.ErrTimeout
+		}
+		errs = append([]error{why}, errs...)
+	default:
+		for i, s := range d.plan.Steps {
+			if i != d.machine.Cause() && s.Ended && s.Err != nil {
+				errs = append(errs, fmt.Errorf("step %s: %w", s.Name, s.Err))
+			}
+		}
+	}
+	if f.Err = errs[0]; len(errs) > 1 {
+		f.Err = errors.Join(errs...)
+	}
+
+	for i, s := range d.plan.Steps {
+		if !s.Ended {
+			s.Ended, s.Err = true, fmt.Errorf("%w: step %s was %s", fault.ErrInvalid, s.Name, d.machine.State(i))
+		}
+	}
+	return f
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/fault"
-
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
@@ -18,366 +17,397 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// durable is what a durable run has besides. The run's mutex guards it.
+// durableState is the additional state of a durable run that this node owns. Run.mu guards it. Its
+// methods are called with Run.mu held, unless they lock it themselves.
 //
-// The state of the run's drives runs ahead of the journal: what an input brings
-// about is collected (unit, todo) and appended at once, and what is to be done
-// with the world is done when that was acknowledged.
+// The drives run ahead of the journal, but no command leaves the node before its cause is stored:
+//
+//  1. A drive adds records to unit, and the commands that follow from them to pending.
+//  2. flush appends the unit as one entry and moves pending into the entry's batch.
+//  3. handleAck performs the batch when the ledger has acknowledged the entry.
+//
+// The node stops working on the run when it releases the lease, when the ledger refuses an entry,
+// or when a newer lease arrives. stopErr is set then, and nothing more is appended, sent or
+// handled.
 type durableState struct {
 	journal.Lease
 
-	r     *Run
-	past  *journal.History
-	begun uint32 // plans, of the journal or new
-	unit  journal.Unit
-	space *[768]byte // it begins with
-	took  []uint64
-	stuck string // the step that has become so
-	todo  []todo
-	last  *batch // the latest that is not acknowledged
-	open  int    // how many are not
-	given bool   // the last entry was appended
-	heard uint64 // the highest number of a signal
-	over  error  // this node's part is over
-	wake  sync.Cond
+	run       *Run
+	past      *journal.History // the journal as it came with the lease
+	planCount uint32           // plans in the journal, old and new
 
-	busy  int // calls of Do that have not returned
-	seeks int // calls that look whether others come to what the journal has
-	waits []*wait
-	pause *time.Timer // until the run is suspended
+	// Collected for the next entry.
+	unit         journal.Unit
+	unitSpace    *[768]byte // initial storage of unit
+	takenSignals []uint64
+	stuckStep    string // a step that has become stuck
+	pending      []pendingOp
 
-	limits map[int64]time.Time // deadlines of the handler's contexts, as the journal has them
+	lastBatch  *batch    // of the latest entry, until it is acknowledged
+	unacked    int       // entries that are not acknowledged yet
+	released   bool      // the entry that releases the lease was appended
+	lastSignal uint64    // the highest number of a signal received
+	stopErr    error     // why this node has stopped working on the run
+	wake       sync.Cond // broadcast on acknowledgement and on stop
+
+	busy         int // calls in Do or claimSleep; they prevent suspension
+	seekers      int // calls that search the journal and may wait in awaitProgress
+	waiters      []*waiter
+	suspendTimer *time.Timer // runs while the handler does nothing but wait
+
+	deadlines map[int64]time.Time // the journaled deadline for each deadline of a context
 }
 
-// unitSpaces are those of runs that have ended.
+// unitSpaces holds the unit buffers of ended runs for reuse.
 var unitSpaces = sync.Pool{New: func() any { return new([768]byte) }}
 
-// batch is what waits for one acknowledgement.
-type batch struct{ todo []todo }
+// batch holds the operations that wait for the acknowledgement of one entry.
+type batch struct{ ops []pendingOp }
 
-// todo is something to do with the world, for an attempt.
-type todo struct {
-	d  *drive
-	a  *attempt
-	op op
+// pendingOp is a message about an attempt. It is sent once the records before it are stored.
+type pendingOp struct {
+	drive   *drive
+	attempt *attempt
+	kind    opKind
 }
 
-type op uint8
+type opKind uint8
 
 const (
-	send op = iota
-	attach
-	cancel
+	opSend   opKind = iota // send the attempt
+	opAttach               // ask for the outcome of an earlier owner's attempt
+	opCancel               // ask the attempt to stop
 )
 
-// lease makes r durable. What the journal tells is read at once, and told to the
-// handler as it comes to it.
-func (r *Run) lease(given *journal.Lease) error {
-	l := &durableState{Lease: *given, r: r, space: unitSpaces.Get().(*[768]byte)}
-	l.unit = journal.NewUnit(l.space[:])
-	l.wake.L = &r.mu
-	r.log = l
-	if !l.Started.IsZero() {
-		r.started = l.Started.UnixNano()
+// acceptLease makes r durable. It parses the lease's journal at once; plans and values are replayed
+// when the handler reaches them. An error means that the run was parked.
+func (r *Run) acceptLease(lease *journal.Lease) error {
+	ds := &durableState{Lease: *lease, run: r, unitSpace: unitSpaces.Get().(*[768]byte)}
+	ds.unit = journal.NewUnit(ds.unitSpace[:])
+	ds.wake.L = &r.mu
+	r.durable = ds
+	if !ds.Started.IsZero() {
+		r.started = ds.Started.UnixNano()
 	}
-	past, err := journal.Read(l.Units)
+
+	past, err := journal.Read(ds.Units)
 	if err != nil {
 		r.mu.Lock()
-		err = l.give(&journal.Release{Reason: journal.Parked, Text: err.Error()})
+		err = ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: err.Error()})
 		r.mu.Unlock()
 		return err
 	}
-	l.past, l.begun, given.History = past, uint32(len(past.Plans)), past
-	if err := l.begunBy(len(l.Units) > 0); err != nil {
+
+	ds.past, ds.planCount, lease.History = past, uint32(len(past.Plans)), past
+	if err := ds.loadHandlerVersion(len(ds.Units) > 0); err != nil {
 		return err
 	}
-	l.Units = nil
-	for _, s := range l.Signals {
-		l.heard = max(l.heard, s.Number)
+	ds.Units = nil
+
+	for _, s := range ds.Signals {
+		ds.lastSignal = max(ds.lastSignal, s.Number)
 	}
-	if r.stopped = past.Stopped || l.Cancelled; r.stopped && r.ctx != nil {
+	if r.cancelled = past.Stopped || ds.Cancelled; r.cancelled && r.ctx != nil {
 		r.ctx.Cancel(context.Canceled)
 	}
-	if r.stopped && !past.Stopped { // while nobody owned it: what is appended next tells of it
-		l.unit.Add(&journal.Record{Kind: journal.Stopped})
+	if r.cancelled && !past.Stopped { // cancelled while it had no owner; goes with the next entry
+		ds.unit.Add(&journal.Record{Kind: journal.Stopped})
 	}
 	return nil
 }
 
-// begunBy finds out which version of the handler began the run: this one, unless another node
-// has handled it. One that is newer than this program is for others.
-func (l *durableState) begunBy(others bool) error {
-	now := l.r.handler
-	if v, ok := l.past.Value(journal.VersionValue); ok || others {
-		l.r.handler, _ = strconv.Atoi(string(v)) // none is 0
-	} else if now != 0 {
-		l.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.VersionValue, Input: strconv.AppendInt(nil, int64(now), 10)})
+// loadHandlerVersion determines which version of the handler began the run: the journal's if the
+// run is resumed, and otherwise the current one, which it records. A run that a newer version began
+// is parked for a node that has that version.
+func (ds *durableState) loadHandlerVersion(resumed bool) error {
+	current := ds.run.handlerVersion
+	if v, ok := ds.past.Value(journal.VersionValue); ok || resumed {
+		ds.run.handlerVersion, _ = strconv.Atoi(string(v)) // no value means 0
+	} else if current != 0 {
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.VersionValue, Input: strconv.AppendInt(nil, int64(current), 10)})
 	}
-	if l.r.handler <= now || l.Cancelled || l.past.Stopped {
+
+	if ds.run.handlerVersion <= current || ds.Cancelled || ds.past.Stopped {
 		return nil
 	}
-	l.r.mu.Lock()
-	err := l.give(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
-		"run %s was begun by version %d of its handler, and this program has version %d: run one that has at least that", l.r.id, l.r.handler, now)})
-	l.r.mu.Unlock()
+	ds.run.mu.Lock()
+	err := ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
+		"run %s was begun by version %d of its handler, and this program has version %d: run one that has at least that", ds.run.id, ds.run.handlerVersion, current)})
+	ds.run.mu.Unlock()
 	return err
 }
 
-// flush appends what was collected, and does what needs no acknowledgement. What the
-// inputs of steps are computed from is appended with those (D2).
-func (l *durableState) flush(now time.Time) {
-	l.decide(now)
-	for l.over == nil && !l.given && !l.computes() {
+// flush appends the collected records and performs the operations that need no acknowledgement. It
+// holds back while an input is about to be computed, so that results are appended together with the
+// inputs computed from them (D2).
+func (ds *durableState) flush(now time.Time) {
+	ds.applyResolutionSignals(now)
+	for ds.stopErr == nil && !ds.released && !ds.aboutToCompute() {
 		switch {
-		case !l.unit.Empty():
-			l.append(nil)
-		case len(l.todo) == 0:
+		case !ds.unit.Empty():
+			ds.appendEntry(nil)
+		case len(ds.pending) == 0:
 			return
-		case l.last != nil: // it waits for those before
-			l.last.todo = append(l.last.todo, l.todo...)
-			l.todo = nil
+		case ds.lastBatch != nil: // the operations wait for the entries before them
+			ds.lastBatch.ops = append(ds.lastBatch.ops, ds.pending...)
+			ds.pending = nil
 		default:
-			ts := l.todo
-			l.todo = nil
-			l.do(ts)
+			ops := ds.pending
+			ds.pending = nil
+			ds.perform(ops)
 		}
 	}
 }
 
-// computes tells whether somebody is about to compute an input, and flushes then.
-func (l *durableState) computes() bool {
-	return slices.ContainsFunc(l.r.plans, func(x planned) bool { return x.d != nil && x.d.reads && len(x.d.calls) > 0 })
+// aboutToCompute reports whether a goroutine in Do is about to compute an input. That goroutine
+// flushes afterwards.
+func (ds *durableState) aboutToCompute() bool {
+	return slices.ContainsFunc(ds.run.plans, func(x runPlan) bool { return x.drive != nil && x.drive.computesSoon && len(x.drive.toCompute) > 0 })
 }
 
-func (l *durableState) append(g *journal.Release) {
-	b := &batch{todo: l.todo}
-	e := journal.Entry{TakenSignals: l.took, Release: g, StuckStep: l.stuck}
-	if !l.unit.Empty() {
-		e.Unit = l.unit.Bytes(l.r.host.Clock().UnixNano()) // nodes' clocks differ
+// appendEntry appends the collected records as one entry. With a release, it is the last entry of
+// this lease.
+func (ds *durableState) appendEntry(release *journal.Release) {
+	b := &batch{ops: ds.pending}
+	e := journal.Entry{TakenSignals: ds.takenSignals, Release: release, StuckStep: ds.stuckStep}
+	if !ds.unit.Empty() {
+		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
 	}
-	l.todo, l.took, l.last, l.given, l.stuck = nil, nil, b, g != nil, ""
-	l.open++
-	l.Journal.Append(e, func(err error) { l.appended(b, err) })
+
+	ds.pending, ds.takenSignals, ds.lastBatch, ds.released, ds.stuckStep = nil, nil, b, release != nil, ""
+	ds.unacked++
+	ds.Journal.Append(e, func(err error) { ds.handleAck(b, err) })
 }
 
-// appended takes in that a batch is in the journal, or was refused.
-func (l *durableState) appended(b *batch, err error) {
-	l.r.mu.Lock()
-	l.open--
-	if l.last == b {
-		l.last = nil
+// handleAck handles the ledger's answer to an entry: it performs the entry's batch, or stops if the
+// entry was refused.
+func (ds *durableState) handleAck(b *batch, err error) {
+	ds.run.mu.Lock()
+	ds.unacked--
+	if ds.lastBatch == b {
+		ds.lastBatch = nil
 	}
-	if err != nil || l.over != nil {
-		l.r.mu.Unlock()
+
+	if err != nil || ds.stopErr != nil {
+		ds.run.mu.Unlock()
 		if err != nil {
-			l.quit(fmt.Errorf("%w: this node's entry was refused: %w", fault.ErrSuspended, err))
+			ds.stop(fmt.Errorf("%w: this node's entry was refused: %w", fault.ErrSuspended, err))
 		}
 		return
 	}
-	l.do(b.todo)
-	l.flush(time.Now())
-	l.tell()
-	l.r.mu.Unlock()
+
+	ds.perform(b.ops)
+	ds.flush(time.Now())
+	ds.wakeAll()
+	ds.run.mu.Unlock()
 }
 
-// do does what was acknowledged.
-func (l *durableState) do(ts []todo) {
+// perform carries out operations whose records are stored.
+func (ds *durableState) perform(ops []pendingOp) {
 	now := time.Now()
-	for _, t := range ts {
-		t.d.now = now
-		switch t.op {
-		case send:
-			t.d.send(t.a)
-		case attach:
-			t.d.attach(t.a)
-		case cancel:
-			if t.a.f != (SentCommand{}) { // else attach will
-				t.d.h.CancelCommand(t.a.at, t.a.f)
+	for _, op := range ops {
+		op.drive.now = now
+		switch op.kind {
+		case opSend:
+			op.drive.send(op.attempt)
+		case opAttach:
+			op.drive.attach(op.attempt)
+		case opCancel:
+			if op.attempt.sent != (SentCommand{}) { // otherwise attach cancels it
+				op.drive.host.CancelCommand(op.attempt.at, op.attempt.sent)
 			}
 		}
-		t.d.act()
+		op.drive.applyEffects()
 	}
 }
 
-// tell wakes who waits for the journal.
-func (l *durableState) tell() {
-	l.wake.Broadcast()
-	for _, x := range l.r.plans {
-		if x.d != nil {
-			x.d.wake.Broadcast()
+// wakeAll wakes all goroutines that wait for the journal.
+func (ds *durableState) wakeAll() {
+	ds.wake.Broadcast()
+	for _, x := range ds.run.plans {
+		if x.drive != nil {
+			x.drive.wake.Broadcast()
 		}
 	}
 }
 
-// quit ends this node's part in the run, once: nothing more is appended, sent or
-// taken in, and the handler's context is cancelled.
-func (l *durableState) quit(why error) {
-	l.r.mu.Lock()
-	l.finish(why)
-	l.r.mu.Unlock()
-	_ = l.gone()
+// stop ends this node's work on the run and cancels the handler's context. Only the first reason is
+// kept.
+func (ds *durableState) stop(why error) {
+	ds.run.mu.Lock()
+	ds.stopLocked(why)
+	ds.run.mu.Unlock()
+	_ = ds.cancelIfStopped()
 }
 
-// gone is why this node's part is over, or nil. The handler's context is cancelled
-// before it hears of that, also when who ended it has not come to that yet.
-func (l *durableState) gone() error {
-	l.r.mu.Lock()
-	why, ctx := l.over, l.r.ctx
-	l.r.mu.Unlock()
+// cancelIfStopped returns stopErr and, unless that is nil, cancels the handler's context. So the
+// context has always ended when the handler sees the error, even if the goroutine that stopped the
+// run has not cancelled it yet.
+func (ds *durableState) cancelIfStopped() error {
+	ds.run.mu.Lock()
+	why, ctx := ds.stopErr, ds.run.ctx
+	ds.run.mu.Unlock()
 	if why != nil && ctx != nil {
 		ctx.Cancel(context.Canceled)
 	}
 	return why
 }
 
-// finish is quit for who has locked the run and calls gone later.
-func (l *durableState) finish(why error) {
-	if l.over != nil {
+// stopLocked is stop for a caller that holds Run.mu and calls cancelIfStopped after unlocking.
+func (ds *durableState) stopLocked(why error) {
+	if ds.stopErr != nil {
 		return
 	}
-	l.over = why
-	if l.pause != nil {
-		l.pause.Stop()
+
+	ds.stopErr = why
+	if ds.suspendTimer != nil {
+		ds.suspendTimer.Stop()
 	}
-	for _, w := range l.waits {
+	for _, w := range ds.waiters {
 		close(w.ready)
 	}
-	l.waits, l.todo = nil, nil
-	for _, x := range l.r.plans {
-		for i := range x.d.tracks {
-			x.d.tracks[i].stop()
+	ds.waiters, ds.pending = nil, nil
+
+	for _, x := range ds.run.plans {
+		for i := range x.drive.steps {
+			x.drive.steps[i].stopWaiting()
 		}
-		if x.d.held {
-			x.d.held = false
-			x.d.h.Free()
+		if x.drive.holdsNode {
+			x.drive.holdsNode = false
+			x.drive.host.Free()
 		}
 	}
-	l.tell()
-	l.r.touch()
+
+	ds.wakeAll()
+	ds.run.markChanged()
 }
 
-// give appends the last entry, and ends this node's part. The caller calls gone
-// when the run is not locked any more.
-func (l *durableState) give(g *journal.Release) error {
-	if l.over != nil {
-		return l.over
+// releaseLease appends the last entry, stops, and returns stopErr. The caller calls cancelIfStopped
+// after unlocking the run.
+func (ds *durableState) releaseLease(release *journal.Release) error {
+	if ds.stopErr != nil {
+		return ds.stopErr
 	}
-	l.todo = nil
-	if g.Reason == journal.Parked && l.past != nil { // the ledger has the beginning of it only
-		l.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ParkedValue, Input: []byte(g.Text)})
+
+	ds.pending = nil
+	if release.Reason == journal.Parked && ds.past != nil { // the ledger shortens a long reason
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ParkedValue, Input: []byte(release.Text)})
 	}
-	l.append(g)
+	ds.appendEntry(release)
+
 	why := fault.ErrSuspended
-	if g.Text != "" {
-		why = fmt.Errorf("%w: %s", why, g.Text)
+	if release.Text != "" {
+		why = fmt.Errorf("%w: %s", why, release.Text)
 	}
-	l.finish(why)
+	ds.stopLocked(why)
 	return why
 }
 
-// resign gives the run back because this node leaves: another may go on at once.
-func (l *durableState) resign() {
-	l.r.mu.Lock()
-	if l.given { // nobody will know of the answer
-		l.finish(fmt.Errorf("%w: %w", fault.ErrSuspended, fault.ErrLeft))
+// handOver releases the lease because this node is leaving. Another node may resume the run at once.
+func (ds *durableState) handOver() {
+	ds.run.mu.Lock()
+	if ds.released { // the acknowledgement will not be received
+		ds.stopLocked(fmt.Errorf("%w: %w", fault.ErrSuspended, fault.ErrLeft))
 	}
-	_ = l.give(&journal.Release{Reason: journal.Suspended})
-	l.r.mu.Unlock()
-	_ = l.gone()
+	_ = ds.releaseLease(&journal.Release{Reason: journal.Suspended})
+	ds.run.mu.Unlock()
+	_ = ds.cancelIfStopped()
 }
 
-// unsaid tells whether anything that happened is not in the journal yet: on its way,
-// or kept back for what is computed from it.
-func (l *durableState) unsaid() bool { return l.open > 0 || !l.given && !l.unit.Empty() }
+// hasUnstored reports whether any record is not stored yet: it is on its way to the ledger, or
+// flush holds it back.
+func (ds *durableState) hasUnstored() bool { return ds.unacked > 0 || !ds.released && !ds.unit.Empty() }
 
-// settled waits until all that happened is in the journal, or this node's part is over.
-func (l *durableState) settled() error {
-	for l.over == nil && l.unsaid() {
-		l.wake.Wait()
+// awaitStored waits until all records are stored or the node has stopped. It returns stopErr.
+func (ds *durableState) awaitStored() error {
+	for ds.stopErr == nil && ds.hasUnstored() {
+		ds.wake.Wait()
 	}
-	return l.over
+	return ds.stopErr
 }
 
-// Panicked gives a durable run back whose handler panicked; false when it is not
-// durable.
+// HandlerPanicked releases the lease of a durable run whose handler has panicked. It reports
+// whether the run is durable.
 func (r *Run) HandlerPanicked(text string) bool {
-	if r.log == nil {
+	if r.durable == nil {
 		return false
 	}
 	r.mu.Lock()
-	_ = r.log.give(&journal.Release{Reason: journal.Panicked, Text: text})
+	_ = r.durable.releaseLease(&journal.Release{Reason: journal.Panicked, Text: text})
 	r.mu.Unlock()
 	return true
 }
 
-// Supersede ends the part of a durable run that this node has leased again.
+// Supersede stops a durable run because its lease is no longer the current one.
 func (r *Run) Supersede() {
-	if r.log != nil {
-		r.log.quit(fmt.Errorf("%w: under a new lease", fault.ErrSuspended))
+	if r.durable != nil {
+		r.durable.stop(fmt.Errorf("%w: under a new lease", fault.ErrSuspended))
 	}
 }
 
-// doDurable begins a plan, or goes on with it. With a failure the run is not
-// locked any more.
-func (r *Run) doDurable(ctx context.Context, d *drive, was *journal.PlanHistory) *Failure {
-	n := len(d.p.Steps)
-	d.log = &planLog{why: ctx.Err, sent: make([]*attempt, 0, n), history: make([]record.Attempt, 0, n)}
-	d.log.limit = r.log.limit(ctx, "plan "+d.p.Name)
-	err := d.begin(was)
+// beginDurablePlan starts a plan, or resumes it from past. It is called with mu held, and unlocks
+// it if it returns a failure.
+func (r *Run) beginDurablePlan(ctx context.Context, d *drive, past *journal.PlanHistory) *Failure {
+	n := len(d.plan.Steps)
+	d.durable = &durablePlan{ctxErr: ctx.Err, sent: make([]*attempt, 0, n), history: make([]record.Attempt, 0, n)}
+	d.durable.deadline = r.durable.callDeadline(ctx, "plan "+d.plan.Name)
+	err := d.startOrResume(past)
 	if err == nil {
-		r.log.busy++
-		r.log.rest()
+		r.durable.busy++
+		r.durable.updateSuspendTimer()
 		return nil
 	}
+
 	r.plans = r.plans[:d.index]
 	r.mu.Unlock()
-	_ = r.log.gone()
-	return &Failure{Plan: d.p.Name, Rollback: d.p.Rollback, Err: err}
+	_ = r.durable.cancelIfStopped()
+	return &Failure{Plan: d.plan.Name, Rollback: d.plan.Rollback, Err: err}
 }
 
-// unwindAll undoes a run that had ended: its plans in reverse order (S16).
+// unwindAll undoes a durable run that had ended, its last plan first (S16).
 func (r *Run) unwindAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l, plans := r.log, r.inOrder()
-	for i := len(plans) - 1; i >= 0 && l.over == nil; i-- {
-		if d := plans[i].d; d.p.Rollback && !r.unwind(d) {
+	ds, plans := r.durable, r.plansInOrder()
+	for i := len(plans) - 1; i >= 0 && ds.stopErr == nil; i-- {
+		if d := plans[i].drive; d.plan.Rollback && !r.unwindPlan(d) {
 			return
 		}
 	}
 }
 
-// unwind undoes a plan that has ended, and reports whether all of it is undone. The run is locked, but
-// not while it waits.
-func (r *Run) unwind(d *drive) bool {
-	l := r.log
-	if !d.p.Rollback {
+// unwindPlan undoes a plan that has ended and reports whether all of it is undone. It is called
+// with mu held, and unlocks it while it waits.
+func (r *Run) unwindPlan(d *drive) bool {
+	ds := r.durable
+	if !d.plan.Rollback {
 		return false
 	}
 
 	d.now = time.Now()
-	if was := d.m.Phase(); was == plan.Settled {
-		if d.fx = d.m.Unwind(d.fx); d.m.Phase() != was || len(d.fx) > 0 {
-			d.note(journal.Record{Kind: journal.Unwound})
-			d.act()
-			l.flush(d.now)
+	if was := d.machine.Phase(); was == plan.Settled {
+		if d.effects = d.machine.Unwind(d.effects); d.machine.Phase() != was || len(d.effects) > 0 {
+			d.addRecord(journal.Record{Kind: journal.Unwound})
+			d.applyEffects()
+			ds.flush(d.now)
 		}
 	}
-	for l.over == nil && (!d.m.Settled() || l.unsaid()) {
-		l.wake.Wait()
+
+	for ds.stopErr == nil && (!d.machine.Settled() || ds.hasUnstored()) {
+		ds.wake.Wait()
 	}
-	return d.m.RolledBack()
+	return d.machine.RolledBack()
 }
 
-// letGo tells the nodes that the attempts of a run were sent to that their
-// outcomes can be forgotten. One that does not hear of it keeps them for an hour.
-func (r *Run) letGo() {
-	told := map[membership.Place]bool{}
+// forgetOutcomes notifies the nodes that ran the run's attempts that they can forget the outcomes.
+// A node that misses the message keeps them for OutcomeRetention.
+func (r *Run) forgetOutcomes() {
+	notified := map[membership.Place]bool{}
 	for _, x := range r.plans {
-		for _, a := range x.d.log.sent {
-			if a != nil && !told[a.at] {
-				told[a.at] = true
-				x.d.h.ForgetOutcomes(a.at, r.id, r.log.Epoch)
+		for _, a := range x.drive.durable.sent {
+			if a != nil && !notified[a.at] {
+				notified[a.at] = true
+				x.drive.host.ForgetOutcomes(a.at, r.id, r.durable.Epoch)
 			}
 		}
 	}
@@ -385,109 +415,115 @@ func (r *Run) letGo() {
 
 var errEnded = fmt.Errorf("%w: the run has ended", fault.ErrSuspended)
 
-// endDurable is End for a durable run: it returns when the journal says so.
-func (r *Run) endDurable(e *ending) error {
-	l := r.log
-	r.cancelRest(e)
-	if err := l.whole(); err != nil {
+// endDurable journals the end of a durable run and waits until it is stored.
+func (r *Run) endDurable(e *runEnd) error {
+	ds := r.durable
+	r.undoUnclaimedPlans(e)
+	if err := ds.checkAllClaimed(); err != nil {
 		return err
 	}
-	if l.Unwind {
+	if ds.Unwind {
 		r.unwindAll()
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if l.over == nil {
-		l.conclude(e)
+	if ds.stopErr == nil {
+		ds.appendEnd(e)
 	}
-	if err := l.settled(); err != nil {
+	if err := ds.awaitStored(); err != nil {
 		return err
 	}
-	l.finish(errEnded)
-	unitSpaces.Put(l.space)
-	l.unit, l.space = journal.Unit{}, nil
-	r.letGo()
+
+	ds.stopLocked(errEnded)
+	unitSpaces.Put(ds.unitSpace)
+	ds.unit, ds.unitSpace = journal.Unit{}, nil
+	r.forgetOutcomes()
 	return nil
 }
 
-// cancelRest undoes the plans of a run that was cancelled which its handler has not come to, or makes
-// differently now, the last one first: the journal tells all that it takes.
-func (r *Run) cancelRest(e *ending) {
+// undoUnclaimedPlans undoes the journaled plans of a cancelled run that its handler has not reached
+// or now builds differently, the last one first. The journal has all that the undos need. If there
+// are such plans, e becomes a cancellation.
+func (r *Run) undoUnclaimedPlans(e *runEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l, first := r.log, len(r.plans)
+	ds, first := r.durable, len(r.plans)
 
-	for _, x := range slices.Backward(l.past.Plans) {
-		if x.Claimed || !r.stopped || l.over != nil || l.Unwind {
+	for _, x := range slices.Backward(ds.past.Plans) {
+		if x.Claimed || !r.cancelled || ds.stopErr != nil || ds.Unwind {
 			continue
 		}
+
 		x.Claimed = true
 		p := PlanFromJournal(x)
 		p.SetKeys(string(r.id))
 		d := newDrive(r, r.host, p)
-		r.plans = append(r.plans, planned{p: p, d: d})
-		d.log = &planLog{why: func() error { return context.Canceled }}
-		if d.begin(x) != nil {
+		r.plans = append(r.plans, runPlan{plan: p, drive: d})
+		d.durable = &durablePlan{ctxErr: func() error { return context.Canceled }}
+		if d.startOrResume(x) != nil {
 			return
 		}
 
-		if d.m.Phase() == plan.Settled {
-			r.unwind(d)
+		if d.machine.Phase() == plan.Settled {
+			r.unwindPlan(d)
 			continue
 		}
-		if d.fx = d.m.Cancel(d.fx); d.m.Cancelled() {
-			d.note(journal.Record{Kind: journal.Cancelled})
+		if d.effects = d.machine.Cancel(d.effects); d.machine.Cancelled() {
+			d.addRecord(journal.Record{Kind: journal.Cancelled})
 		}
-		d.act()
-		l.flush(d.now)
+		d.applyEffects()
+		ds.flush(d.now)
 		d.await()
 	}
 
 	if first < len(r.plans) {
 		e.out, e.err = nil, fault.ErrCancelled
-		if r.clean() {
+		if r.fullyRolledBack() {
 			e.err = fault.Clean(e.err)
 		}
 		e.outcome = fault.Report(e.err).Outcome
 	}
 }
 
-// whole parks a run whose handler has returned without coming to a plan that the
-// journal has: what was done in it would be forgotten.
-func (l *durableState) whole() error {
-	l.r.mu.Lock()
-	defer l.r.mu.Unlock()
-	if l.over != nil {
-		return l.over
+// checkAllClaimed parks the run if its handler has returned without reaching a plan of the journal:
+// the effects of that plan would be forgotten otherwise.
+func (ds *durableState) checkAllClaimed() error {
+	ds.run.mu.Lock()
+	defer ds.run.mu.Unlock()
+	if ds.stopErr != nil {
+		return ds.stopErr
 	}
-	for _, x := range l.past.Plans {
+
+	for _, x := range ds.past.Plans {
 		if !x.Claimed {
-			return l.give(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
-				"the journal of run %s has a plan %q, and this handler returned without coming to it: run the handler that made it, or terminate the run", l.r.id, x.Shape.Name)})
+			return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
+				"the journal of run %s has a plan %q, and this handler returned without coming to it: run the handler that made it, or terminate the run", ds.run.id, x.Shape.Name)})
 		}
 	}
 	return nil
 }
 
-// summary is the record of a run that ends. It is locked.
+// summary returns the record of an ending run as JSON. It is called with mu held.
 func (r *Run) summary() []byte {
-	b, _ := json.Marshal(r.recordLocked(true)) // what it shows of payloads is JSON
+	b, _ := json.Marshal(r.recordLocked(true)) // cannot fail: codec.Show returns valid JSON
 	return b
 }
 
-// conclude appends the end of the run.
-func (l *durableState) conclude(e *ending) {
-	r := l.r
+// appendEnd appends the entry that ends the run.
+func (ds *durableState) appendEnd(e *runEnd) {
+	r := ds.run
 	rep := wire.Report{Outcome: wire.OK, Over: true, Payload: e.out}
 	if e.err != nil {
 		rep = fault.Report(e.err)
 	}
-	if was := closed(l.past); was != nil { // what it was when it ended
-		rep, *e = *l.past.Closed, *was
+	if was := endFromJournal(ds.past); was != nil { // the run had ended before and keeps that result
+		rep, *e = *ds.past.Closed, *was
 	} else {
-		l.unit.Add(&journal.Record{Kind: journal.Closed, Report: rep})
+		ds.unit.Add(&journal.Record{Kind: journal.Closed, Report: rep})
 	}
+
 	r.end = e // for the summary only: nobody sees it before it is acknowledged
-	l.append(&journal.Release{Reason: journal.Finished, State: string(r.state()), Report: rep, Summary: r.summary})
+	ds.appendEntry(&journal.Release{Reason: journal.Finished, State: string(r.state()), Report: rep, Summary: r.summary})
 	r.end = nil
 }

@@ -10,30 +10,31 @@ import (
 	"github.com/distgear/distgear/internal/runs/journal"
 )
 
-// Memoize returns the value that the journal has for this call, or else calls compute and records its result. The n-th call with a name returns
-// what the n-th call returned before, so a handler that is called again sees the same values.
+// Memoize returns the value that the journal has for this call, or else calls compute and records
+// its result. The n-th call with a name returns what the n-th call returned before, so a handler
+// that is called again sees the same values.
 //
-// Memoize does not wait until the value is stored: whatever the handler does with it through its run is appended to the journal after it. A run that
-// is not durable records nothing.
+// Memoize does not wait until the value is stored: whatever the handler does with it through its
+// run is appended to the journal after it. A run that is not durable records nothing.
 func (r *Run) Memoize(name string, compute func() []byte) []byte {
-	l := r.log
-	if l == nil {
+	ds := r.durable
+	if ds == nil {
 		return compute()
 	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.came()
+	ds.notifyProgress()
 
-	if l.past != nil {
-		if v, ok := l.past.Value(name); ok {
+	if ds.past != nil {
+		if v, ok := ds.past.Value(name); ok {
 			return v
 		}
 	}
 
 	v := compute()
-	l.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: v})
-	l.flush(time.Now())
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: v})
+	ds.flush(time.Now())
 	return v
 }
 
@@ -44,7 +45,8 @@ func (r *Run) Now() time.Time {
 	return time.Unix(0, ns)
 }
 
-// Rand returns a new source of random numbers, which yields the same numbers when the handler is called again. The source is not safe for concurrent use.
+// Rand returns a new source of random numbers, which yields the same numbers when the handler is
+// called again. The source is not safe for concurrent use.
 func (r *Run) Rand() *rand.Rand {
 	const seedSize = 16
 
@@ -58,8 +60,8 @@ func (r *Run) Rand() *rand.Rand {
 	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(seed), binary.LittleEndian.Uint64(seed[8:])))
 }
 
-// Members returns the members that list returned when the handler was first called. If list fails, its error is returned this time only, and recorded
-// as no members.
+// Members returns the members that list returned when the handler was first called. If list fails,
+// its error is returned this time only, and recorded as no members.
 func (r *Run) Members(list func() ([]cluster.Member, error)) ([]cluster.Member, error) {
 	var err error
 	v := r.Memoize("members", func() (b []byte) {

@@ -81,15 +81,15 @@ func (s *sketch) plan(r *runs.Run) *runs.Plan {
 	return p
 }
 
-// ending is how a run ended, as far as it does not depend on which of two
+// runEnd is how a run ended, as far as it does not depend on which of two
 // independent steps was first.
-type ending struct {
+type runEnd struct {
 	state   record.RunState
 	steps   string         // without rollback
 	effects map[string]int // of steps that have an undo
 }
 
-func (s *sketch) run(t *testing.T, name string, plan map[int]crash) (e ending, points int) {
+func (s *sketch) run(t *testing.T, name string, plan map[int]crash) (e runEnd, points int) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -131,7 +131,7 @@ func (s *sketch) run(t *testing.T, name string, plan map[int]crash) (e ending, p
 		}
 		w.play(nil)
 		if w.gave != nil && w.gave.Reason == journal.Finished {
-			e = ending{state: record.RunState(w.gave.State), effects: map[string]int{}}
+			e = runEnd{state: record.RunState(w.gave.State), effects: map[string]int{}}
 			for _, p := range w.summary().Plans {
 				for i, x := range p.Steps {
 					if !s.rollback {
@@ -165,7 +165,7 @@ func (s *sketch) depends(j, i int) bool {
 func TestCrash_Model(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	rounds := 150
-	if *whole {
+	if *fullReason {
 		rounds = 5000
 	}
 	for round := range rounds {

@@ -1,16 +1,3 @@
-// This file names the steps of a plan, and gives them the keys of their
-// commands.
-//
-//	faults := naming.Steps("run-1", "plan", steps) // run-1/plan/mount/do, run-1/plan/mount-2/do …
-//
-// # Guarantees
-//
-// Names are unique in a plan, and the same for the same plan.
-//
-// # Failures
-//
-// Names that the user gave twice are faults.
-
 package runs
 
 import (
@@ -21,14 +8,14 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// fewSteps is up to how many steps a name is looked for without a map.
+// fewSteps is the most steps for which NameSteps searches names linearly, without a map.
 const fewSteps = 16
 
-// Steps names the steps of a run's plan that have no name yet, after their
-// kinds, and gives all of them their keys: run/plan/step/do. of is the plan.
-// Names that are there twice are faults.
-func NameSteps(run, of string, steps []*Step) (faults []error) {
-	var numbers map[string]int // of many steps: the last number after a name, at least 1 if it is taken
+// NameSteps names the unnamed steps of a plan after their kinds (mount, mount-2, …) and sets the
+// keys of all steps: run/plan/step/do. The names are unique in the plan, and equal plans get equal
+// names. NameSteps returns an error for each name that the user gave twice.
+func NameSteps(run, planName string, steps []*Step) (faults []error) {
+	var numbers map[string]int // for large plans: the last suffix of a name; at least 1 if taken
 	if len(steps) > fewSteps {
 		numbers = make(map[string]int, len(steps))
 	}
@@ -43,10 +30,12 @@ func NameSteps(run, of string, steps []*Step) (faults []error) {
 		}
 		return false
 	}
+
+	// Check the user's names, and estimate the size of all keys.
 	var space [160]byte
 	size := 0
 	for i, s := range steps {
-		size += len(run) + len(of) + max(len(s.Name), len(s.Kind)+4) + 2 + len(wire.DoSuffix)
+		size += len(run) + len(planName) + max(len(s.Name), len(s.Kind)+4) + 2 + len(wire.DoSuffix)
 		if s.Name == "" {
 			continue
 		}
@@ -56,6 +45,7 @@ func NameSteps(run, of string, steps []*Step) (faults []error) {
 			numbers[s.Name] = 1
 		}
 	}
+
 	var keys strings.Builder // names and keys are parts of one string
 	keys.Grow(size)
 	for _, s := range steps {
@@ -72,10 +62,11 @@ func NameSteps(run, of string, steps []*Step) (faults []error) {
 				numbers[s.Kind] = n
 			}
 		}
+
 		begin := keys.Len()
 		keys.WriteString(run)
 		keys.WriteByte('/')
-		keys.WriteString(of)
+		keys.WriteString(planName)
 		keys.WriteByte('/')
 		at := keys.Len()
 		keys.Write(name)

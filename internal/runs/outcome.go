@@ -1,24 +1,3 @@
-// This file has what a node remembers of the commands that it served for
-// durable runs: what runs, what came of it, and who owns each run. Whoever goes on
-// with a run asks here before it sends anything again.
-//
-//	var t outcome.Table
-//	rep := t.Serve(ctx, command, hubTime, func() wire.Report { … }) // runs it at most once
-//	t.LetGo(run, epoch)                                              // it has ended
-//
-// # Guarantees
-//
-// A command that is to be attached runs nothing: it waits for the attempt that it
-// names and is answered as that was; of one that was not seen it says never ran,
-// and no owner before can send it any more. A command of a lower epoch than the
-// run's highest is refused. Two attempts of one key do not run at once.
-//
-// # Failures
-//
-// Outcomes are kept until the run lets go of them, for up to an hour and in up to
-// 32 MiB. An attempt that was sent before something was forgotten, and is not
-// known, is unknown. What runs is never forgotten.
-
 package runs
 
 import (
@@ -35,32 +14,46 @@ import (
 )
 
 const (
-	// Keep is for how long an outcome is kept.
+	// OutcomeRetention is how long an outcome is kept.
 	OutcomeRetention = time.Hour
-	// MaxBytes is about how much is kept.
+	// MaxOutcomeBytes is about how many bytes of outcomes are kept.
 	MaxOutcomeBytes = 32 << 20
-	// maxRuns is of how many runs the owner is kept.
-	maxRuns = 100_000
-	// margin is by how much clocks may differ.
-	margin = time.Minute
-	// overhead is about what an outcome takes besides its texts, in bytes.
-	overhead = 256
+	// maxOutcomeRuns is the number of runs whose epochs are kept.
+	maxOutcomeRuns = 100_000
+	// outcomeClockSkew is how far the clocks of an owner and this node may differ.
+	outcomeClockSkew = time.Minute
+	// outcomeOverhead is the estimated size of an outcome without its texts, in bytes.
+	outcomeOverhead = 256
 )
 
-// Table is what a node remembers. The zero value is empty; it is safe for
-// concurrent use.
+// OutcomeTable remembers the commands that a node has served for durable runs: which are running,
+// their outcomes, and each run's highest epoch. A new owner of a run asks here before it sends
+// anything again. The zero value is an empty table; it is safe for concurrent use.
+//
+// The table guarantees:
+//
+//   - A command with Owner.Attach runs nothing. It waits for the attempt that it names and gets
+//     that attempt's report. If the attempt has not arrived, the answer is never ran, and no
+//     earlier owner can send it any more.
+//   - A command with a lower epoch than the run's highest is refused.
+//   - Two attempts with the same key never run at the same time.
+//
+// Outcomes are kept until Forget, within OutcomeRetention and MaxOutcomeBytes. If the table lacks
+// an attempt that is old enough to have been evicted, its outcome is unknown. A running attempt is
+// never evicted.
 type OutcomeTable struct {
-	mu    sync.Mutex
-	runs  map[string]*run
-	done  []*entry // in the order in which they ended, from head on
-	head  int
-	bytes int
-	since time.Time // nothing that came after it was forgotten
-	queue []*run    // all of them, in the order in which they are looked at again, from first on
-	first int
+	mu          sync.Mutex
+	runs        map[string]*runOutcomes
+	done        []*outcomeEntry // in the order in which they ended, from doneHead on
+	doneHead    int
+	bytes       int
+	evictedUpTo time.Time      // no attempt that arrived later was evicted
+	queue       []*runOutcomes // all runs in the order in which sweep checks them, from queueHead on
+	queueHead   int
 }
 
-type run struct {
+// runOutcomes is the table's state of one run.
+type runOutcomes struct {
 	id      string
 	epoch   uint64
 	ended   bool
@@ -69,50 +62,54 @@ type run struct {
 	entries outcomeEntries
 }
 
-type entry struct {
-	of     *run
-	key    string
-	number uint32
-	came   time.Time
-	ended  time.Time
-	ctx    *runner.Context // nil when it has ended: rep is there
-	over   chan struct{}   // closed then; nil: nobody waits
-	rep    wire.Report
-	size   int
+// outcomeEntry is the latest attempt with one key.
+type outcomeEntry struct {
+	run     *runOutcomes
+	key     string
+	number  uint32
+	arrived time.Time
+	ended   time.Time
+	ctx     *runner.Context // nil once the attempt has ended and rep is set
+	done    chan struct{}   // closed when the attempt ends; nil if nobody waits
+	rep     wire.Report
+	size    int
 }
 
-// ErrStale is why a command of an owner before is refused.
+// ErrStale is the error with which a command of an earlier owner is refused.
 var ErrStale = errors.New("distgear: the run has another owner")
 
-// Serve runs a command of a durable run by calling do, or answers for it. now is
-// the hub's time. The command's Owner is taken out of it.
+// ServeOnce serves a command of a durable run: it calls do, at most once for each attempt, or
+// answers from the table. now is the hub's time. ServeOnce clears c.Owner.
 func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.Time, do func() wire.Report) wire.Report {
 	o := c.Owner
 	c.Owner = wire.Owner{}
-	e, runs, rep := t.admit(ctx, c, &o, now)
+	e, attemptCtx, rep := t.admit(ctx, c, &o, now)
 	if e == nil {
 		return rep
 	}
-	if runs == ctx {
+
+	if attemptCtx == ctx {
 		returned := false
 		defer func() {
 			if !returned { // the handler ended this goroutine
 				gone := fault.Report(fault.Recovered(recover(), debug.Stack()))
-				t.ended(e, &gone, now)
+				t.storeOutcome(e, &gone, now)
 			}
 		}()
 		rep = do()
 		returned = true
-		t.ended(e, &rep, now)
+		t.storeOutcome(e, &rep, now)
 		return rep
 	}
-	// Another runs it.
+
+	// Another goroutine runs the attempt.
 	select {
-	case <-e.over:
-	case <-ctx.Done(): // who asks wants it to stop; what comes of that is the answer
-		runs.Cancel(context.Canceled)
-		<-e.over
+	case <-e.done:
+	case <-ctx.Done(): // pass the cancellation on, and still wait for the outcome
+		attemptCtx.Cancel(context.Canceled)
+		<-e.done
 	}
+
 	t.mu.Lock()
 	rep = e.rep
 	t.mu.Unlock()
@@ -122,52 +119,56 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 	return rep
 }
 
-// admit decides about a command: the entry to run it as, or to wait for, and the
-// context that this runs with; or nil and the answer.
-func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner, now time.Time) (*entry, *runner.Context, wire.Report) {
+// admit decides how to serve a command. It returns the attempt's entry and the context that the
+// attempt runs with, which is ctx if the caller is to run it. If the entry is nil, the report is
+// the answer.
+func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner, now time.Time) (*outcomeEntry, *runner.Context, wire.Report) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.sweep(now)
-	r := t.of(c.Key[:o.Run], now)
+	r := t.touchRun(c.Key[:o.Run], now)
 	if o.Epoch < r.epoch || o.Epoch == r.epoch && r.ended {
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w, of epoch %d: this command is of %d", ErrStale, r.epoch, o.Epoch), fault.Permanent)
 	}
-	if o.Epoch > r.epoch { // one that had ended may be undone
+	if o.Epoch > r.epoch { // an ended run may be leased again, to be undone
 		r.epoch, r.ended = o.Epoch, false
 	}
+
 	e := r.entries.find(c.Key)
 	switch {
 	case e != nil && e.number == o.Number && !e.running():
 		return nil, nil, e.rep
 	case e != nil && e.number == o.Number:
-		if e.over == nil {
-			e.over = make(chan struct{})
+		if e.done == nil {
+			e.done = make(chan struct{})
 		}
 		return e, e.ctx, wire.Report{}
 	case e != nil && e.number > o.Number:
-		return nil, nil, wire.Report{Over: true} // that one is not remembered any more
-	case o.Attach && time.UnixMilli(c.Start).Before(t.since.Add(margin)) && !t.since.IsZero():
-		return nil, nil, wire.Report{Over: true}
+		return nil, nil, wire.Report{Over: true} // a later attempt has replaced it
+	case o.Attach && time.UnixMilli(c.Start).Before(t.evictedUpTo.Add(outcomeClockSkew)) && !t.evictedUpTo.IsZero():
+		return nil, nil, wire.Report{Over: true} // it may have been evicted
 	case o.Attach:
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w: attempt %d of %s has not come here", fault.ErrNoNode, o.Number, c.Key), fault.Refused)
 	case e != nil && e.running():
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w: an attempt of %s is running", fault.ErrNoNode, c.Key), fault.Refused)
 	}
-	e = &entry{of: r, key: c.Key, number: o.Number, came: now, ctx: ctx}
+
+	e = &outcomeEntry{run: r, key: c.Key, number: o.Number, arrived: now, ctx: ctx}
 	r.entries.put(e)
 	return e, ctx, wire.Report{}
 }
 
-func (e *entry) running() bool { return e.ctx != nil }
+func (e *outcomeEntry) running() bool { return e.ctx != nil }
 
-// of is what is known of a run.
-func (t *OutcomeTable) of(id string, now time.Time) *run {
+// touchRun returns the state of a run, creating it if necessary, and marks it as seen.
+func (t *OutcomeTable) touchRun(id string, now time.Time) *runOutcomes {
 	if t.runs == nil {
-		t.runs = map[string]*run{}
+		t.runs = map[string]*runOutcomes{}
 	}
 	r := t.runs[id]
 	if r == nil {
-		r = &run{id: id}
+		r = &runOutcomes{id: id}
 		t.runs[r.id] = r
 		t.enqueue(r, now)
 	}
@@ -175,20 +176,22 @@ func (t *OutcomeTable) of(id string, now time.Time) *run {
 	return r
 }
 
-// ended keeps what came of an attempt. One that never ran is not kept: it may be
+// storeOutcome records the report of an attempt. An attempt that never ran is not kept: it may be
 // sent here again.
-func (t *OutcomeTable) ended(e *entry, rep *wire.Report, now time.Time) {
+func (t *OutcomeTable) storeOutcome(e *outcomeEntry, rep *wire.Report, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	e.rep, e.ended, e.ctx = *rep, now, nil
-	if e.over != nil {
-		close(e.over)
+	if e.done != nil {
+		close(e.done)
 	}
-	if rep.Outcome == wire.NeverRan || e.of.ended {
-		t.forget(e)
+	if rep.Outcome == wire.NeverRan || e.run.ended {
+		t.dropEntry(e)
 		return
 	}
-	e.size = overhead + len(e.key) + len(rep.Payload)
+
+	e.size = outcomeOverhead + len(e.key) + len(rep.Payload)
 	if rep.Error != nil {
 		e.size += len(rep.Error.Message) + len(rep.Error.Stack)
 	}
@@ -197,39 +200,40 @@ func (t *OutcomeTable) ended(e *entry, rep *wire.Report, now time.Time) {
 	t.sweep(now)
 }
 
-// forget drops an entry that is not running.
-func (t *OutcomeTable) forget(e *entry) {
-	e.of.entries.drop(e)
+// dropEntry removes an entry that is not running.
+func (t *OutcomeTable) dropEntry(e *outcomeEntry) {
+	e.run.entries.drop(e)
 }
 
-// sweep forgets what is too old, or too much.
+// sweep evicts the outcomes, and then the runs, that are too old or exceed the limits.
 func (t *OutcomeTable) sweep(now time.Time) {
-	for t.head < len(t.done) {
-		e := t.done[t.head]
+	for t.doneHead < len(t.done) {
+		e := t.done[t.doneHead]
 		if t.bytes <= MaxOutcomeBytes && now.Sub(e.ended) < OutcomeRetention {
 			break
 		}
-		if e.of.entries.find(e.key) == e && !e.of.ended {
-			t.since = later(t.since, e.came)
-			t.forget(e)
+		if e.run.entries.find(e.key) == e && !e.run.ended {
+			t.evictedUpTo = laterOf(t.evictedUpTo, e.arrived)
+			t.dropEntry(e)
 		}
 		t.bytes -= e.size
-		t.done[t.head] = nil
-		t.head++
+		t.done[t.doneHead] = nil
+		t.doneHead++
 	}
-	if t.head > 1024 && t.head > len(t.done)/2 {
-		t.done = append([]*entry(nil), t.done[t.head:]...)
-		t.head = 0
+	if t.doneHead > 1024 && t.doneHead > len(t.done)/2 {
+		t.done = append([]*outcomeEntry(nil), t.done[t.doneHead:]...)
+		t.doneHead = 0
 	}
-	for range maxLooks {
-		many := len(t.runs) > maxRuns
-		if t.first == len(t.queue) || !many && now.Sub(t.queue[t.first].queued) < OutcomeRetention {
+
+	for range runsPerSweep {
+		many := len(t.runs) > maxOutcomeRuns
+		if t.queueHead == len(t.queue) || !many && now.Sub(t.queue[t.queueHead].queued) < OutcomeRetention {
 			return
 		}
-		r := t.queue[t.first]
-		t.queue[t.first] = nil
-		t.first++
-		if r.entries.none() && (many || now.Sub(r.seen) >= OutcomeRetention) {
+		r := t.queue[t.queueHead]
+		t.queue[t.queueHead] = nil
+		t.queueHead++
+		if r.entries.empty() && (many || now.Sub(r.seen) >= OutcomeRetention) {
 			delete(t.runs, r.id)
 			continue
 		}
@@ -237,41 +241,91 @@ func (t *OutcomeTable) sweep(now time.Time) {
 	}
 }
 
-// maxLooks is how many runs are looked at for each that may come: those that are old go
-// faster than others come.
-const maxLooks = 4
+// runsPerSweep is how many runs one sweep checks. A command adds at most one run, so old runs go
+// faster than new ones come.
+const runsPerSweep = 4
 
-func (t *OutcomeTable) enqueue(r *run, now time.Time) {
-	if t.first > 1024 && t.first > len(t.queue)/2 {
-		n := copy(t.queue, t.queue[t.first:])
+func (t *OutcomeTable) enqueue(r *runOutcomes, now time.Time) {
+	if t.queueHead > 1024 && t.queueHead > len(t.queue)/2 {
+		n := copy(t.queue, t.queue[t.queueHead:])
 		clear(t.queue[n:])
-		t.queue, t.first = t.queue[:n], 0
+		t.queue, t.queueHead = t.queue[:n], 0
 	}
 	r.queued = now
 	t.queue = append(t.queue, r)
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}
 	return b
 }
 
-// LetGo forgets the outcomes of a run that has ended. Its commands are refused
-// from then on: an owner before may still send some.
+// Forget drops the outcomes of a run that has ended. From then on the run's commands are refused:
+// an earlier owner may still send some.
 func (t *OutcomeTable) Forget(id string, epoch uint64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.of(id, now)
+	r := t.touchRun(id, now)
 	if epoch < r.epoch {
 		return
 	}
+
 	r.epoch, r.ended = epoch, true
 	for e := range r.entries.all {
 		if !e.running() {
-			t.forget(e)
-			e.rep = wire.Report{} // what it holds on to goes before its turn comes in done
+			t.dropEntry(e)
+			e.rep = wire.Report{} // free the payload now; the entry stays in done until it is swept
+		}
+	}
+}
+
+// outcomeEntries holds the attempts of one run by the keys of their commands. Most runs have only
+// one on a node, which needs no map.
+type outcomeEntries struct {
+	first *outcomeEntry
+	more  map[string]*outcomeEntry
+}
+
+func (x *outcomeEntries) find(key string) *outcomeEntry {
+	if x.first != nil && x.first.key == key {
+		return x.first
+	}
+	return x.more[key]
+}
+
+// put adds an entry, replacing any with the same key.
+func (x *outcomeEntries) put(e *outcomeEntry) {
+	switch {
+	case x.first != nil && x.first.key == e.key, x.first == nil && x.more[e.key] == nil:
+		x.first = e
+	case x.more == nil:
+		x.more = map[string]*outcomeEntry{e.key: e}
+	default:
+		x.more[e.key] = e
+	}
+}
+
+// drop removes an entry, unless another has taken its place.
+func (x *outcomeEntries) drop(e *outcomeEntry) {
+	if x.first == e {
+		x.first = nil
+	} else if x.more[e.key] == e {
+		delete(x.more, e.key)
+	}
+}
+
+func (x *outcomeEntries) empty() bool { return x.first == nil && len(x.more) == 0 }
+
+// all yields the entries. The caller may drop the entry that it is given.
+func (x *outcomeEntries) all(yield func(*outcomeEntry) bool) {
+	if x.first != nil && !yield(x.first) {
+		return
+	}
+	for _, e := range x.more {
+		if !yield(e) {
+			return
 		}
 	}
 }

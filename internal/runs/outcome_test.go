@@ -147,14 +147,14 @@ func TestTable_ManyRuns(t *testing.T) {
 	}
 	ok := func() wire.Report { return wire.Report{Outcome: wire.OK, Over: true} }
 	const goOn, more = 100, 20_000
-	for i := range maxRuns + more {
+	for i := range maxOutcomeRuns + more {
 		x.ServeOnce(new(runner.Context), is(i), start(), ok)
 		if i >= goOn {
 			x.Forget(id(i), 2, start())
 		}
 	}
-	if len(x.runs) > maxRuns+1 {
-		t.Errorf("%d runs are known, %d are allowed", len(x.runs), maxRuns)
+	if len(x.runs) > maxOutcomeRuns+1 {
+		t.Errorf("%d runs are known, %d are allowed", len(x.runs), maxOutcomeRuns)
 	}
 	for i := range goOn {
 		if x.runs[id(i)] == nil {
@@ -162,15 +162,15 @@ func TestTable_ManyRuns(t *testing.T) {
 		}
 	}
 	for i := range more / 2 {
-		if n := maxRuns + more - 1 - i; x.runs[id(n)] == nil {
+		if n := maxOutcomeRuns + more - 1 - i; x.runs[id(n)] == nil {
 			t.Errorf("run %d is forgotten before others", n)
 		}
 	}
-	for range maxRuns { // an hour later those that have ended go, as commands come
+	for range maxOutcomeRuns { // an hour later those that have ended go, as commands come
 		x.ServeOnce(new(runner.Context), is(0), start().Add(2*OutcomeRetention), ok)
 	}
-	if len(x.runs) > goOn || len(x.queue)-x.first != len(x.runs) {
-		t.Errorf("%d runs are known, %d queued", len(x.runs), len(x.queue)-x.first)
+	if len(x.runs) > goOn || len(x.queue)-x.queueHead != len(x.runs) {
+		t.Errorf("%d runs are known, %d queued", len(x.runs), len(x.queue)-x.queueHead)
 	}
 }
 

@@ -2,20 +2,25 @@ package runs
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
 
-// maxShown bounds, in bytes, an input or result as records show it.
-const maxShown = 16 << 10
+// maxDisplayedValueBytes limits an input or a result as a record, or a diff of plans, displays it.
+const maxDisplayedValueBytes = 16 << 10
 
-// Record is the run as others may read it; plans only if whole.
+// Record returns a snapshot of the run. The input, the result and the plans are included only if
+// whole is set.
 func (r *Run) Record(whole bool) record.Run {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -25,32 +30,33 @@ func (r *Run) Record(whole bool) record.Run {
 func (r *Run) recordLocked(whole bool) record.Run {
 	rec := record.Run{
 		ID: r.id, Event: r.event, Node: r.host.Here.Node, State: r.state(), Version: uint64(r.version),
-		Started: instant(r.started),
+		Started: timeOrZero(r.started),
 	}
 	end := r.end
 	if end == nil {
-		end = &ending{}
+		end = &runEnd{}
 	}
-	rec.Ended = instant(end.at)
+	rec.Ended = timeOrZero(end.at)
 	if end.err != nil {
 		rec.Error = fault.Clip(end.err.Error())
 	}
 	if !whole {
 		return rec
 	}
-	rec.Input, rec.Result = codec.Show(r.input, maxShown), codec.Show(end.out, maxShown)
-	for _, x := range r.inOrder() {
-		p := record.Plan{Name: x.p.Name, Rollback: x.p.Rollback, Steps: make([]record.Step, len(x.p.Steps))}
-		for i, s := range x.p.Steps {
+
+	rec.Input, rec.Result = codec.Show(r.input, maxDisplayedValueBytes), codec.Show(end.out, maxDisplayedValueBytes)
+	for _, x := range r.plansInOrder() {
+		p := record.Plan{Name: x.plan.Name, Rollback: x.plan.Rollback, Steps: make([]record.Step, len(x.plan.Steps))}
+		for i, s := range x.plan.Steps {
 			rec := &p.Steps[i]
-			*rec = record.Step{Name: s.Name, Kind: s.Kind, Target: s.Target.String(), Started: instant(s.Started), Ended: instant(s.Finished)}
+			*rec = record.Step{Name: s.Name, Kind: s.Kind, Target: s.Target.String(), Started: timeOrZero(s.Started), Ended: timeOrZero(s.Finished)}
 			for _, a := range s.After {
-				rec.After = append(rec.After, x.p.Steps[a].Name)
+				rec.After = append(rec.After, x.plan.Steps[a].Name)
 			}
-			if x.d == nil {
+			if x.drive == nil {
 				rec.State, rec.Node, rec.Attempt = record.StepState(plan.Done.String()), s.Node, 1
 			} else {
-				x.d.record(i, rec)
+				x.drive.fillStepRecord(i, rec)
 			}
 		}
 		rec.Plans = append(rec.Plans, p)
@@ -58,49 +64,52 @@ func (r *Run) recordLocked(whole bool) record.Run {
 	return rec
 }
 
-// inOrder returns the plans in the order in which they began, whichever order the handler of a
-// durable run makes them in now. The run is locked.
-func (r *Run) inOrder() []planned {
-	if r.log == nil {
+// plansInOrder returns the plans in the order in which they first began, even if the handler of a
+// resumed run reaches them in another. It is called with mu held.
+func (r *Run) plansInOrder() []runPlan {
+	if r.durable == nil {
 		return r.plans
 	}
-	return slices.SortedStableFunc(slices.Values(r.plans), func(a, b planned) int { return cmp.Compare(a.order(), b.order()) })
+	return slices.SortedStableFunc(slices.Values(r.plans), func(a, b runPlan) int { return cmp.Compare(a.journalNumber(), b.journalNumber()) })
 }
 
-// instant is a time in ns since 1970; zero is none.
-func instant(ns int64) time.Time {
+// timeOrZero converts ns since 1970 to a time, and 0 to the zero time.
+func timeOrZero(ns int64) time.Time {
 	if ns == 0 {
 		return time.Time{}
 	}
 	return time.Unix(0, ns)
 }
 
+// state derives the run's state from its plans and its end. It is called with mu held.
 func (r *Run) state() record.RunState {
 	var stuck, rolling, unwound bool
 	for _, x := range r.plans {
-		d := x.d
+		d := x.drive
 		if d == nil {
 			continue
 		}
 		stuck = stuck || d.stuck()
-		rolling = rolling || d.m.Phase() == plan.RollingBack
-		unwound = unwound || d.p.Rollback && d.m.RolledBack()
+		rolling = rolling || d.machine.Phase() == plan.RollingBack
+		unwound = unwound || d.plan.Rollback && d.machine.RolledBack()
 	}
+
 	ended, ok := r.end != nil, r.end != nil && r.end.outcome == wire.OK
 	switch {
 	case stuck:
 		return record.Stuck
 	case rolling:
 		return record.RollingBack
-	case !ended && (r.stopped || r.log == nil && r.ctx != nil && r.ctx.Cancelled() != nil): // the context of a durable run also ends when another node goes on with it
+	case !ended && (r.cancelled || r.durable == nil && r.ctx != nil && r.ctx.Cancelled() != nil):
+		// A durable run's context does not count: it also ends when another node takes over.
 		return record.Cancelling
 	case !ended:
 		return record.Running
 	case ok && !unwound:
 		return record.OK
-	case r.stopped:
+	case r.cancelled:
 		return record.Cancelled
-	case unwound && r.clean():
+	case unwound && r.fullyRolledBack():
 		return record.RolledBack
 	case ok:
 		return record.OK
@@ -108,26 +117,28 @@ func (r *Run) state() record.RunState {
 	return record.Failed
 }
 
-// record adds what the drive knows of a step.
-func (d *drive) record(i int, rec *record.Step) {
-	t := &d.tracks[i]
-	rec.State, rec.Node, rec.Error = record.StepState(d.m.State(i).String()), t.at.Node, t.message
-	rec.Attempt, rec.UndoAttempt, rec.Late = int(t.tries), int(t.undos), int(t.late)
+// fillStepRecord adds the drive's state of step i to rec.
+func (d *drive) fillStepRecord(i int, rec *record.Step) {
+	t := &d.steps[i]
+	rec.State, rec.Node, rec.Error = record.StepState(d.machine.State(i).String()), t.at.Node, t.message
+	rec.Attempt, rec.UndoAttempt, rec.Late = int(t.tries), int(t.undoFailures), int(t.lateResults)
+
 	undos := 0
-	if d.log != nil {
-		for n, a := range d.log.sent {
+	if d.durable != nil {
+		for n, a := range d.durable.sent {
 			if a != nil && int(a.step) == i {
-				rec.Attempts = append(rec.Attempts, d.log.history[n])
+				rec.Attempts = append(rec.Attempts, d.durable.history[n])
 				if a.undo {
 					undos++
 				}
 			}
 		}
 	}
-	if t.undoError != "" && d.m.State(i) != plan.Undone { // an undone step shows why it failed
+
+	if t.undoError != "" && d.machine.State(i) != plan.Undone { // an undone step shows why it failed
 		rec.Error = t.undoError
 	}
-	switch d.m.State(i) {
+	switch d.machine.State(i) {
 	case plan.Running:
 		if t.waiting && t.tries > 0 {
 			rec.State = "retrying"
@@ -136,8 +147,64 @@ func (d *drive) record(i int, rec *record.Step) {
 			rec.State = "stuck"
 		}
 		rec.Ended = time.Time{}
-	case plan.Undoing, plan.Undone: // t.undos counts those that failed
+	case plan.Undoing, plan.Undone: // undoFailures does not count this attempt
 		rec.UndoAttempt++
 	}
-	rec.UndoAttempt = max(rec.UndoAttempt, undos) // t.undos begins anew when an operator has the undo retried
+	rec.UndoAttempt = max(rec.UndoAttempt, undos) // an operator's retry resets undoFailures
+}
+
+// RecordFromJournal builds the record of a durable run by replaying its journal, without owning the
+// run. rec identifies the run. plans are the journal's plans, with policies that allow the attempts
+// that were made. Only Here, ReportError and Log of h are used.
+func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.History, plans []*Plan) (record.Run, error) {
+	r := &Run{id: rec.ID, host: h, event: rec.Event, input: input, started: rec.Started.UnixNano(), cancelled: past.Stopped, durable: &durableState{past: past}}
+	r.durable.run = r
+
+	for i, x := range past.Plans {
+		d := newDrive(r, h, plans[i])
+		d.durable = &durablePlan{number: uint32(i), replaying: true, due: map[int]time.Time{}, sent: make([]*attempt, x.NextAttempt), history: make([]record.Attempt, x.NextAttempt)}
+		r.plans = append(r.plans, runPlan{plan: d.plan, drive: d})
+
+		d.now = time.Unix(0, x.Began)
+		d.start()
+		for k := range x.Records {
+			d.now = time.Unix(0, x.Records[k].At)
+			if err := d.replayRecord(&x.Records[k].Record); err != nil {
+				return rec, err
+			}
+			d.applyEffects()
+		}
+		r.version += uint32(len(x.Records)) + 1
+	}
+
+	r.end = endFromJournal(past)
+	return r.recordLocked(true), nil
+}
+
+// endFromJournal returns the journaled end of a run, or nil if the run has not ended.
+func endFromJournal(past *journal.History) *runEnd {
+	c := past.Closed
+	if c == nil {
+		return nil
+	}
+	e := &runEnd{at: past.Ended, out: c.Payload, outcome: c.Outcome}
+	if c.Outcome != wire.OK {
+		e.err = fault.Told(c.Error)
+	}
+	return e
+}
+
+// recordFromUnits is RecordFromJournal for an encoded journal.
+func recordFromUnits(rec record.Run, input []byte, units [][]byte) (record.Run, error) {
+	past, err := journal.Read(units)
+	if err != nil {
+		return rec, err
+	}
+
+	h := &Host{Here: membership.Place{Node: rec.Node}, Log: slog.New(slog.DiscardHandler), ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.Told(r.Error) }}
+	plans := make([]*Plan, len(past.Plans))
+	for i, x := range past.Plans {
+		plans[i] = PlanFromJournal(x)
+	}
+	return RecordFromJournal(h, rec, input, past, plans)
 }

@@ -10,66 +10,79 @@ import (
 	"github.com/distgear/distgear/internal/runs/plan"
 )
 
-// Resolve carries out an operator's decision about a stuck undo, or step.
+// Resolve applies an operator's decision to a stuck undo, or to a step that is stuck after the pivot.
 func (r *Run) Resolve(step string, how plan.Resolution, reason string) error {
 	r.mu.Lock()
-	d, at := r.stuck(step)
+	d, at := r.findStuck(step)
 	r.mu.Unlock()
 	if d == nil {
 		return fault.Clean(fmt.Errorf("%w: no undo of a step %q of run %s is stuck", fault.ErrInvalid, step, r.id))
 	}
+
 	if !d.enter() {
 		return fault.ErrLeft
 	}
 	defer d.exit()
-	if d.log != nil {
-		d.note(journal.Record{Kind: journal.Decided, Step: uint32(at), How: uint8(how), Text: reason})
+	if d.durable != nil {
+		d.addRecord(journal.Record{Kind: journal.Decided, Step: uint32(at), How: uint8(how), Text: reason})
 	}
-	return d.decided(at, how)
+	return d.applyResolution(at, how)
 }
 
-// stuck is where an operator has to decide about a step; nil: nowhere.
-func (r *Run) stuck(step string) (d *drive, at int) {
+// findStuck returns the drive and the index of the last stuck step of that name. The drive is nil
+// if there is none.
+func (r *Run) findStuck(step string) (d *drive, at int) {
 	for _, x := range r.plans {
-		for i, s := range x.p.Steps {
-			if x.d != nil && s.Name == step && (x.d.m.State(i) == plan.Stuck || x.d.tracks[i].stuck) {
-				d, at = x.d, i
+		for i, s := range x.plan.Steps {
+			if x.drive != nil && s.Name == step && (x.drive.machine.State(i) == plan.Stuck || x.drive.steps[i].stuck) {
+				d, at = x.drive, i
 			}
 		}
 	}
 	return d, at
 }
 
-// decided takes a decision in.
-func (d *drive) decided(i int, how plan.Resolution) (err error) {
-	if d.tracks[i].stuck {
-		return d.decide(i, how)
+// applyResolution applies an operator's decision to step i.
+func (d *drive) applyResolution(i int, how plan.Resolution) (err error) {
+	if d.steps[i].stuck {
+		return d.resolveAfterPivot(i, how)
 	}
-	d.fx, err = d.m.Resolve(i, how, d.fx)
+	d.effects, err = d.machine.Resolve(i, how, d.effects)
 	return err
 }
 
-// decide carries out the decisions that came while nobody owned the run. One about a
-// step that is not stuck is kept until it is, or the run ends.
-func (l *durableState) decide(now time.Time) {
-	for i := 0; i < len(l.Signals); i++ {
-		s := l.Signals[i]
+// applyResolutionSignals applies the decisions that arrived as signals, while the run had no owner.
+// A decision about a step that is not stuck is kept until the step is, or the run ends.
+func (ds *durableState) applyResolutionSignals(now time.Time) {
+	for i := 0; i < len(ds.Signals); i++ {
+		s := ds.Signals[i]
 		x, ok := s.Decision()
 		if !ok {
 			continue
 		}
-		d, at := l.r.stuck(x.Step)
-		if d == nil || d.folding() {
+		d, at := ds.run.findStuck(x.Step)
+		if d == nil || d.replaying() {
 			continue
 		}
-		l.Signals = slices.Delete(l.Signals, i, i+1)
+
+		ds.Signals = slices.Delete(ds.Signals, i, i+1)
 		i--
-		l.took = append(l.took, s.Number)
+		ds.takenSignals = append(ds.takenSignals, s.Number)
+
 		d.now = now
-		d.note(journal.Record{Kind: journal.Decided, Step: uint32(at), How: x.How, Text: x.Reason})
-		if err := d.decided(at, plan.Resolution(x.How)); err != nil {
-			d.logger().Warn("an operator's decision is of no use", "run", l.r.id, "step", x.Step, "err", err)
+		d.addRecord(journal.Record{Kind: journal.Decided, Step: uint32(at), How: x.How, Text: x.Reason})
+		if err := d.applyResolution(at, plan.Resolution(x.How)); err != nil {
+			d.logger().Warn("an operator's decision is of no use", "run", ds.run.id, "step", x.Step, "err", err)
 		}
-		d.act()
+		d.applyEffects()
+	}
+}
+
+// reportStuck logs that a step needs an operator. A durable run also reports it to the ledger with
+// its next entry.
+func (d *drive) reportStuck(i int, text, why string) {
+	d.logger().Error(text, "run", d.run.id, "step", d.plan.Steps[i].Name, "err", why)
+	if d.durable != nil && !d.durable.replaying {
+		d.run.durable.stuckStep = d.plan.Steps[i].Name
 	}
 }

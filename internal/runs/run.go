@@ -2,7 +2,6 @@ package runs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -16,149 +15,139 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// Run is one execution of an event. Its zero value is for Begin.
+// Run is one execution of an event on this node. The zero value is ready for Begin.
+//
+// The handler's goroutine calls Begin, then Do for each plan, then End. A handler may call Do,
+// Sleep and AwaitSignal from several goroutines. Reports, timers, acknowledgements of the journal
+// and operators' requests arrive on other goroutines.
+//
+// mu guards the run, all its drives and its durableState. It is held while commands are sent and
+// entries are appended, neither of which blocks. It is released while the user's functions compute
+// or compare inputs, and before the context of a running handler is cancelled: that calls
+// drive.Cancelled, which locks mu. Registry.mu is never held together with mu.
 type Run struct {
-	// Joining is a node that the run may address before it is a member; set
-	// before the first Do.
+	// JoiningNode is a node that the run may address before it is a member. It must be set before
+	// the first Do.
 	JoiningNode *cluster.NodeName
 
 	id    record.RunID
 	host  *Host
 	event string
 
-	log     *durableState // nil unless it is durable
-	mu      sync.Mutex
-	ctx     *runner.Context // nil when it has ended
-	plans   []planned
-	usual   [1]planned // where plans begins
-	handler int        // the version of the handler that began the run
-	numbers int        // of unnamed plans, given so far
-	started int64      // ns since 1970
-	input   []byte
-	end     *ending       // nil while it goes on: very many may wait
-	changed chan struct{} // closed at the next change; nil: nobody waits
-	version uint32
-	lent    bool // input is part of a message
-	nested  bool
-	stopped bool // cancelled by somebody
+	durable *durableState // nil unless the run is durable
+
+	mu             sync.Mutex
+	ctx            *runner.Context // of the handler; nil once the run has ended
+	plans          []runPlan
+	planSpace      [1]runPlan // initial storage of plans
+	handlerVersion int        // the version of the handler that began the run
+	lastPlanNumber int        // the last number that NextPlanNumber returned
+	started        int64      // ns since 1970
+	input          []byte
+	end            *runEnd       // nil until the run ends; a pointer keeps waiting runs small
+	changed        chan struct{} // closed at the next change; nil if nobody waits
+	version        uint32        // of the run's record; counts the changes
+	inputBorrowed  bool          // input points into a received message
+	nested         bool          // the run is a step of another run's plan
+	cancelled      bool
 }
 
-// planned is a plan of a run.
-type planned struct {
-	p *Plan
-	d *drive // nil when the run has ended and the plan was plain: its steps say all
+// runPlan is a plan that a run has begun.
+type runPlan struct {
+	plan  *Plan
+	drive *drive // nil once recycled: the steps then hold all that a record needs
 
-	number uint32 // of the plan in the journal of a durable run, when d is nil
+	number uint32 // of the plan in a durable run's journal, once drive is nil
 }
 
-// order is the number of the plan in the journal of a durable run.
-func (x planned) order() uint32 {
-	if x.d == nil {
+// journalNumber returns the plan's number in the journal of a durable run.
+func (x runPlan) journalNumber() uint32 {
+	if x.drive == nil {
 		return x.number
 	}
-	return x.d.log.number
+	return x.drive.durable.number
 }
 
-// ending is how a run ended.
-type ending struct {
+// runEnd describes how a run ended.
+type runEnd struct {
 	at      int64 // ns since 1970
 	out     []byte
 	err     error
 	outcome wire.Outcome
 }
 
-// ID is the run's id.
+// ID returns the run's ID.
 func (r *Run) ID() record.RunID { return r.id }
 
-// Event is the name of the run's event.
+// Event returns the name of the run's event.
 func (r *Run) Event() string { return r.event }
 
-// Version is that of the handler that began the run.
-func (r *Run) Version() int { return r.handler }
+// Version returns the version of the handler that began the run.
+func (r *Run) Version() int { return r.handlerVersion }
 
-// Number returns the number of the next plan that has no name. Each is given once.
+// NextPlanNumber returns a number for the next unnamed plan. No number is returned twice.
 func (r *Run) NextPlanNumber() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.numbers = max(r.numbers, len(r.plans)) + 1
-	return r.numbers
+	r.lastPlanNumber = max(r.lastPlanNumber, len(r.plans)) + 1
+	return r.lastPlanNumber
 }
 
-// Do runs a plan, whose steps have been named, in the cluster of h, and returns
-// when nothing of it runs any more. Nil means that all steps are OK.
+// Do runs a plan in the cluster of h and returns when the plan has settled. The steps must have
+// been named. Do returns nil if all steps are OK.
 func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	r.mu.Lock()
 	if r.plans == nil {
-		r.plans = r.usual[:0]
+		r.plans = r.planSpace[:0]
 	}
-	var was *journal.PlanHistory
-	if r.log != nil {
+
+	var past *journal.PlanHistory
+	if r.durable != nil {
 		var err error
-		if was, err = r.log.recall(h, p); err != nil {
+		if past, err = r.durable.claimPlan(h, p); err != nil {
 			r.mu.Unlock()
-			_ = r.log.gone()
+			_ = r.durable.cancelIfStopped()
 			return &Failure{Plan: p.Name, Rollback: p.Rollback, Err: err}
 		}
 	}
+
 	d := newDrive(r, h, p)
-	r.plans = append(r.plans, planned{p: p, d: d})
-	r.touch()
-	if r.log == nil {
+	r.plans = append(r.plans, runPlan{plan: p, drive: d})
+	r.markChanged()
+	if r.durable == nil {
 		d.start()
-	} else if f := r.doDurable(ctx, d, was); f != nil {
+	} else if f := r.beginDurablePlan(ctx, d, past); f != nil {
 		return f
 	}
 	r.mu.Unlock()
-	// The context of a handler is ours: it needs no channel and no timer.
-	c, ours := ctx.(*runner.Context)
-	ours = ours && c.SetHook(&d.hook)
+
+	// Cancel the plan when ctx ends. A handler's own context takes a hook, which needs no channel
+	// and no timer.
+	c, hooked := ctx.(*runner.Context)
+	hooked = hooked && c.SetHook(&d.hook)
 	var stop func() bool
-	if !ours && ctx.Done() != nil {
+	if !hooked && ctx.Done() != nil {
 		stop = context.AfterFunc(ctx, d.Cancelled)
 	}
+
 	r.mu.Lock()
-	late := d.limited(ctx)
+	deadline := d.startDeadlineTimer(ctx)
 	d.await()
-	d.loose = ours && !c.ClearHook(&d.hook) || stop != nil && !stop() || late != nil && !late.Stop()
+	d.cancelPending = hooked && !c.ClearHook(&d.hook) || stop != nil && !stop() || deadline != nil && !deadline.Stop()
 	f := d.failure(ctx)
-	if r.log != nil {
-		r.log.busy--
-		r.log.rest()
+	if r.durable != nil {
+		r.durable.busy--
+		r.durable.updateSuspendTimer()
 	}
-	r.mu.Unlock() // not deferred: it is not locked while the user computes an input
-	if r.log != nil {
-		_ = r.log.gone() // the failure has it
+	r.mu.Unlock() // not deferred: await unlocks mu around user code, which may panic
+
+	if r.durable != nil {
+		_ = r.durable.cancelIfStopped() // f has the error already
 	}
 	return f
 }
 
-// Cancelled implements runner.Hook: it cancels the plan (S11).
-func (d *drive) Cancelled() {
-	if d.enter() {
-		was := d.m.Cancelled()
-		if d.fx = d.m.Cancel(d.fx); d.log != nil && d.m.Cancelled() != was {
-			d.log.timeout = errors.Is(d.log.why(), context.DeadlineExceeded)
-			d.note(journal.Record{Kind: journal.Cancelled, Timeout: d.log.timeout})
-		}
-		d.exit()
-	}
-}
-
-// limited cancels the plan of a durable run at the deadline that its context had when the plan
-// began, if ctx, which the handler has derived again, has a later one; nil: it has not.
-func (d *drive) limited(ctx context.Context) *time.Timer {
-	if d.log == nil || d.m.Settled() || d.r.log.before(ctx, d.log.limit) == 0 {
-		return nil
-	}
-	return time.AfterFunc(d.log.limit.Sub(d.r.host.Clock()), func() {
-		d.r.mu.Lock()
-		d.log.why = func() error { return context.DeadlineExceeded }
-		d.r.mu.Unlock()
-		d.Cancelled()
-	})
-}
-
-// joining is who may be addressed before it is a member; empty: nobody.
+// joining returns the name of JoiningNode, or "" if there is none.
 func (r *Run) joining() cluster.NodeName {
 	if r.JoiningNode == nil {
 		return ""
@@ -166,8 +155,9 @@ func (r *Run) joining() cluster.NodeName {
 	return *r.JoiningNode
 }
 
-// touch counts a change and tells who watches.
-func (r *Run) touch() {
+// markChanged increments the version of the run's record and wakes its watchers. It is called with
+// mu held.
+func (r *Run) markChanged() {
 	r.version++
 	if r.changed != nil {
 		close(r.changed)
@@ -175,24 +165,25 @@ func (r *Run) touch() {
 	}
 }
 
-// watch returns a channel that is closed at the next change.
-func (r *Run) watch() <-chan struct{} {
+// nextChange returns a channel that is closed at the next change. It is called with mu held.
+func (r *Run) nextChange() <-chan struct{} {
 	if r.changed == nil {
 		r.changed = make(chan struct{})
 	}
 	return r.changed
 }
 
-// Wait waits for the end of the run.
+// Wait waits until the run has ended and returns its result.
 func (r *Run) Wait(ctx context.Context) ([]byte, error) {
 	for {
 		r.mu.Lock()
 		end := r.end
-		c := r.watch()
+		c := r.nextChange()
 		r.mu.Unlock()
 		if end != nil {
 			return end.out, end.err
 		}
+
 		select {
 		case <-c:
 		case <-ctx.Done():
@@ -206,164 +197,130 @@ func (r *Run) Cancel() {
 	r.mu.Lock()
 	ctx := r.ctx
 	if ctx != nil {
-		if l := r.log; l != nil && l.over == nil && !l.given && !r.stopped {
-			l.unit.Add(&journal.Record{Kind: journal.Stopped})
-			l.flush(time.Now())
+		if ds := r.durable; ds != nil && ds.stopErr == nil && !ds.released && !r.cancelled {
+			ds.unit.Add(&journal.Record{Kind: journal.Stopped})
+			ds.flush(time.Now())
 		}
-		r.stopped = true
-		r.touch()
+		r.cancelled = true
+		r.markChanged()
 	}
 	r.mu.Unlock()
+
 	if ctx != nil {
 		ctx.Cancel(context.Canceled)
 	}
 }
 
-// leave ends every Do of a run whose node has left.
-func (r *Run) leave() {
+// wakeAll wakes every call of Do, so that it notices that the node has left.
+func (r *Run) wakeAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, x := range r.plans {
-		if x.d != nil {
-			x.d.wake.Broadcast() // it looks at Host.Stop
+		if x.drive != nil {
+			x.drive.wake.Broadcast() // await checks Host.Stop
 		}
 	}
-	if r.log != nil {
-		r.log.wake.Broadcast()
+	if r.durable != nil {
+		r.durable.wake.Broadcast()
 	}
 }
 
-// Unwind rolls a run back, once it has ended.
+// Unwind waits until a nested run has ended and rolls its plans back, the last one first.
 func (r *Run) Unwind(ctx context.Context) error {
 	if _, err := r.Wait(ctx); err != nil && ctx.Err() != nil {
 		return err
 	}
+
 	r.mu.Lock()
 	plans := r.plans
 	r.mu.Unlock()
 	for i := len(plans) - 1; i >= 0; i-- {
-		d := plans[i].d // a nested run keeps them
-		if !d.p.Rollback {
+		d := plans[i].drive // a nested run does not recycle its drives
+		if !d.plan.Rollback {
 			continue
 		}
+
 		done := make(chan struct{})
 		if !d.enter() {
 			return fault.ErrLeft
 		}
-		d.settled = append(d.settled, done)
-		d.fx = d.m.Unwind(d.fx)
+		d.settleWaiters = append(d.settleWaiters, done)
+		d.effects = d.machine.Unwind(d.effects)
 		d.exit()
+
 		select {
 		case <-done:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+
 		r.mu.Lock()
-		ok := d.m.RolledBack()
+		ok := d.machine.RolledBack()
 		r.mu.Unlock()
 		if !ok {
-			return fmt.Errorf("plan %s of run %s is not all undone", d.p.Name, r.id)
+			return fmt.Errorf("plan %s of run %s is not all undone", d.plan.Name, r.id)
 		}
 	}
 	return nil
 }
 
-// Key is the key of the command that began the run.
+// CommandKey returns the key of the command that began the run.
 func (r *Run) CommandKey() string {
-	key, _, _ := strings.Cut(string(r.id), "#") // a further attempt's id
+	key, _, _ := strings.Cut(string(r.id), "#") // a later attempt has the ID key#attempt
 	return key
 }
 
-// size is about how many bytes a finished run holds on to.
+// size estimates how many bytes a finished run retains.
 func (r *Run) size() int {
 	n := 512 + len(r.input)
 	if r.end != nil {
 		n += len(r.end.out)
 	}
 	for _, x := range r.plans {
-		n += x.p.Size()
+		n += x.plan.Size()
 	}
 	return n
 }
 
-// clean tells whether nothing of a failed run's plans is left.
-func (r *Run) clean() bool {
+// fullyRolledBack reports whether the run has plans and all of them are rolled back.
+func (r *Run) fullyRolledBack() bool {
 	for _, x := range r.plans {
-		if x.d == nil || !x.p.Rollback || !x.d.m.RolledBack() {
+		if x.drive == nil || !x.plan.Rollback || !x.drive.machine.RolledBack() {
 			return false
 		}
 	}
 	return len(r.plans) > 0
 }
 
-// settle takes the drives of plain plans back, of a run that has ended and will
-// not be undone.
-func (r *Run) settle() {
+// recycleDrives returns the recyclable drives to the pool. The run must have ended and cannot be
+// undone any more.
+func (r *Run) recycleDrives() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.plans {
-		if d := r.plans[i].d; d.plain() {
-			if d.log != nil {
-				r.plans[i].number = d.log.number
+		if d := r.plans[i].drive; d.recyclable() {
+			if d.durable != nil {
+				r.plans[i].number = d.durable.number
 			}
-			r.plans[i].d = nil
+			r.plans[i].drive = nil
 			d.recycle()
 		}
 	}
 }
 
-// failure is what Do returns.
-func (d *drive) failure(ctx context.Context) *Failure {
-	if d.log != nil && d.r.log.over != nil {
-		return &Failure{Plan: d.p.Name, Rollback: d.p.Rollback, Err: d.r.log.over}
-	}
-	if !d.left && !d.m.Failed() && !d.m.Cancelled() {
-		return nil
-	}
-	f := &Failure{Plan: d.p.Name, Rollback: d.p.Rollback, RolledBack: d.p.Rollback && d.m.RolledBack()}
-	var errs []error
-	if c := d.m.Cause(); c >= 0 {
-		f.Step = d.p.Steps[c].Name
-		errs = append(errs, d.p.Steps[c].Err)
-	}
-	switch {
-	case d.left:
-		errs = append([]error{fault.ErrLeft}, errs...)
-	case d.m.Cancelled():
-		why := fault.ErrCancelled
-		if d.log == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) || d.log != nil && d.log.timeout {
-			why = fault.ErrTimeout
-		}
-		errs = append([]error{why}, errs...)
-	default:
-		for i, s := range d.p.Steps {
-			if i != d.m.Cause() && s.Ended && s.Err != nil {
-				errs = append(errs, fmt.Errorf("step %s: %w", s.Name, s.Err))
-			}
-		}
-	}
-	if f.Err = errs[0]; len(errs) > 1 {
-		f.Err = errors.Join(errs...)
-	}
-	for i, s := range d.p.Steps {
-		if !s.Ended {
-			s.Ended, s.Err = true, fmt.Errorf("%w: step %s was %s", fault.ErrInvalid, s.Name, d.m.State(i))
-		}
-	}
-	return f
-}
-
-// Await waits until the version of the record is higher than since, or for limit.
+// AwaitVersion waits until the version of the run's record is higher than since, but no longer than
+// limit.
 func (r *Run) AwaitVersion(ctx context.Context, since uint64, limit time.Duration) {
 	t := time.NewTimer(limit)
 	defer t.Stop()
 	for {
 		r.mu.Lock()
-		newer, w := uint64(r.version) > since, r.watch()
+		newer, w := uint64(r.version) > since, r.nextChange()
 		r.mu.Unlock()
 		if newer {
 			return
 		}
+
 		select {
 		case <-w:
 		case <-t.C:

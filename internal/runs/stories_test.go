@@ -313,7 +313,7 @@ func TestCrash_Stories(t *testing.T) {
 		s := &stories[i]
 		t.Run(s.name, func(t *testing.T) {
 			n := s.run(t, nil)
-			if !*whole {
+			if !*fullReason {
 				for range 100 {
 					at := 1 + rng.IntN(n)
 					s.run(t, map[int]crash{at: kind()})

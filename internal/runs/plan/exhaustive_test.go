@@ -135,7 +135,7 @@ func fingerprint(want *model, got *Machine) string {
 		b = append(b, byte(got.bits[i]), byte(got.bits[i]>>8), byte(got.bits[i]>>16), byte(got.pending[i]))
 	}
 	flag(want.started, want.cancelled, want.pivoted, want.unwound, got.started, got.cancelled, got.pivoted, got.undoing)
-	return string(append(b, byte(want.cause), byte(got.cause), byte(got.running), byte(got.open), byte(got.stuck), byte(got.phase)))
+	return string(append(b, byte(want.cause), byte(got.cause), byte(got.running), byte(got.uncleared), byte(got.stuck), byte(got.phase)))
 }
 
 // graphs calls f with every acyclic graph of n steps whose edges go from later to earlier ones.

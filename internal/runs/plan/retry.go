@@ -2,69 +2,75 @@ package plan
 
 import "time"
 
-// Policy says when an attempt of a step is repeated (S4, S14). It is pure: the driver keeps count and time.
+// Policy says when an attempt of a step is repeated (S4, S14). It is pure: the driver keeps count
+// and time.
 type Policy struct {
 	Retries    int           // attempts after the first; zero means none
 	Idempotent bool          // running it twice is as good as once
-	Base       time.Duration // backoff after the first attempt; doubled after each one more; zero means 50ms
+	Base       time.Duration // backoff after the first attempt, then doubled; zero means 50ms
 	Max        time.Duration // longest backoff; zero means 5s
 }
 
-// Last is the attempt that has just ended, or was given up waiting for.
+// LastAttempt describes the attempt that has just ended, or that the driver stopped waiting for.
 type LastAttempt struct {
 	Outcome   Outcome
 	Permanent bool          // the action said that repeating is useless
-	After     time.Duration // the action's RetryAfter; zero means it had no wish
+	After     time.Duration // the action's RetryAfter; zero means none
 	SameNode  bool          // the node that ran it is alive and in the same life
 	Movable   bool          // the target is Any: another node will do
 	Attempt   int           // from 1
 }
 
-// Next is what to do after an attempt.
+// Decision is what to do after an attempt.
 type Decision uint8
 
 const (
 	GiveUp  Decision = iota // report the outcome
 	Again                   // one more attempt, wherever the target allows
-	AskSame                 // ask the node that ran it for the outcome, which it keeps; not a new attempt, so Last.Attempt stays what it was
+	AskSame                 // ask the attempt's node for the outcome; not a new attempt
 )
 
 // String returns the decision as people read it.
-func (n Decision) String() string { return text(int(n), "give up", "again", "ask the same node") }
+func (d Decision) String() string { return enumName(int(d), "give up", "again", "ask the same node") }
 
-// Next says what to do after an attempt, and how long to wait before. Ties are decided in this order:
+// Next returns what to do after an attempt, and how long to wait first. The first rule that applies
+// decides:
 //
-//   - Unknown and the same node alive: AskSame, always. Asking is not retrying: it is safe for any action and spends none of Retries.
-//   - OK and Permanent: GiveUp. So it is when Retries are spent.
-//   - Clean and never ran: Again. Dirty: Again only if Idempotent, for the attempt may have had effects and would have them twice. Unknown and the node or
-//     its life gone: Again only if Idempotent, for the lost attempt may have run, too. Neither depends on the target: Any moves on, a named node is waited
-//     for by the driver.
+//   - Unknown, and the node is alive: AskSame. Asking is safe for any action and does not count
+//     against Retries.
+//   - OK, Permanent, or no Retries left: GiveUp.
+//   - Clean or never ran: Again.
+//   - Dirty, or unknown with the node gone or restarted: Again only if Idempotent, because the
+//     attempt may have had effects.
 //
-// RetryAfter says when, never whether: an action whose error is not Clean and which is not Idempotent is not repeated because it named a time.
+// The target does not affect the decision: Any moves to another node, and the driver waits for a
+// named one. Nor does RetryAfter, which says when to retry and never whether.
 //
-// The wait is RetryAfter's if there is one, longer than Max or not; else none if the node is gone and another will do, since backing off spares a node
-// that is not there; else Base·2^(attempt-1), at most Max, of which jitter (0 to 1, out of that range it is clamped) decides the second half.
-func (p Policy) Next(l LastAttempt, jitter float64) (Decision, time.Duration) {
-	if l.Outcome == Unknown && l.SameNode {
-		return AskSame, p.backoff(l.Attempt, jitter)
+// The wait is RetryAfter if that is set, even above Max. Otherwise it is zero if the node is gone
+// and another will do, since there is no node to spare. Otherwise it is Base·2^(attempt-1), at most
+// Max, with the second half scaled by jitter, which is clamped to [0, 1].
+func (p Policy) Next(last LastAttempt, jitter float64) (Decision, time.Duration) {
+	if last.Outcome == Unknown && last.SameNode {
+		return AskSame, p.backoff(last.Attempt, jitter)
 	}
-	if l.Outcome == OK || l.Permanent || max(l.Attempt, 1) > p.Retries {
+	if last.Outcome == OK || last.Permanent || max(last.Attempt, 1) > p.Retries {
 		return GiveUp, 0
 	}
-	if l.Outcome != Clean && l.Outcome != NeverRan && !p.Idempotent {
+	if last.Outcome != Clean && last.Outcome != NeverRan && !p.Idempotent {
 		return GiveUp, 0
 	}
+
 	switch {
-	case l.After > 0:
-		return Again, l.After
-	case l.Movable && !l.SameNode:
+	case last.After > 0:
+		return Again, last.After
+	case last.Movable && !last.SameNode:
 		return Again, 0
 	}
-	return Again, p.backoff(l.Attempt, jitter)
+	return Again, p.backoff(last.Attempt, jitter)
 }
 
-// longestPause is the longest wait between attempts, unless Policy.Max says otherwise.
-const longestPause = 5 * time.Second
+// defaultMaxBackoff is the default of Policy.Max.
+const defaultMaxBackoff = 5 * time.Second
 
 func (p Policy) backoff(attempt int, jitter float64) time.Duration {
 	d, limit := p.Base, p.Max
@@ -72,14 +78,16 @@ func (p Policy) backoff(attempt int, jitter float64) time.Duration {
 		d = 50 * time.Millisecond
 	}
 	if limit <= 0 {
-		limit = longestPause
+		limit = defaultMaxBackoff
 	}
+
 	for ; attempt > 1 && d < limit; attempt-- {
 		if d *= 2; d <= 0 { // overflow
 			d = limit
 		}
 	}
 	d = min(d, limit)
+
 	if !(jitter > 0) { // also NaN
 		jitter = 0
 	}

@@ -11,22 +11,22 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
-
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
 
-// The kinds that nodes ask each other for. The input of all but kindList is a
-// query in JSON; kindRelease has a key instead.
+// The kinds of commands that registries send to each other. The input of kindFind, kindCancel and
+// kindResolve is a query in JSON.
 const (
-	kindList    = "_runs"    // the records without their plans, in JSON
-	kindFind    = "_run"     // the record of one run, in JSON
-	kindCancel  = "_cancel"  // to cancel a run
-	kindResolve = "_resolve" // to decide about a stuck undo
-	kindLetGo   = "_letgo"   // that durable runs have ended: the input is which
+	kindList    = "_runs"    // returns the records without their plans, in JSON
+	kindFind    = "_run"     // returns the record of one run, in JSON
+	kindCancel  = "_cancel"  // cancels a run
+	kindResolve = "_resolve" // resolves a stuck undo
+	kindForget  = "_letgo"   // the durable runs listed in the input have ended
+	kindRelease = "_release" // the nested run with the command's key can no longer be undone
 )
 
-// pollTime is how long kindFind waits for a change, and a node for others.
+// pollTime is how long serveFind waits for a change, and askAll for answers.
 const pollTime = 5 * time.Second
 
 // maxListed bounds the runs that one node lists.
@@ -41,10 +41,10 @@ type query struct {
 	Reason string
 }
 
-// Answer answers a question of another node, or of this one.
+// QueryHandler answers a query from another node or from this one.
 type QueryHandler = func(ctx context.Context, from cluster.NodeName, c *wire.Command) ([]byte, error)
 
-// Serve are the functions that answer the questions of nodes, by kind.
+// QueryHandlers returns the registry's handlers by the kind of command.
 func (g *Registry) QueryHandlers() map[string]QueryHandler {
 	return map[string]QueryHandler{
 		kindList:    g.serveList,
@@ -52,24 +52,25 @@ func (g *Registry) QueryHandlers() map[string]QueryHandler {
 		kindCancel:  g.serveCancel,
 		kindResolve: g.serveResolve,
 		kindRelease: g.serveRelease,
-		kindLetGo:   g.serveLetGo,
+		kindForget:  g.serveForget,
 	}
 }
 
 func (g *Registry) serveList(context.Context, cluster.NodeName, *wire.Command) ([]byte, error) {
 	recs := []record.Run{}
-	for _, r := range g.all() {
+	for _, r := range g.localRuns() {
 		recs = append(recs, r.Record(false))
 	}
 	slices.SortFunc(recs, func(a, b record.Run) int { return b.Started.Compare(a.Started) })
 	return json.Marshal(recs[:min(len(recs), maxListed)])
 }
 
-// asked finds the run that a command is about.
-func (g *Registry) asked(c *wire.Command) (q query, r *Run, err error) {
+// parseQuery decodes a query and looks up its run. It fails with fault.ErrInvalid or fault.ErrNoRun.
+func (g *Registry) parseQuery(c *wire.Command) (q query, r *Run, err error) {
 	if err := json.Unmarshal(c.Input, &q); err != nil {
 		return q, nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
+
 	g.mu.Lock()
 	r = g.runs[q.ID]
 	g.mu.Unlock()
@@ -80,7 +81,7 @@ func (g *Registry) asked(c *wire.Command) (q query, r *Run, err error) {
 }
 
 func (g *Registry) serveFind(ctx context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	q, r, err := g.asked(c)
+	q, r, err := g.parseQuery(c)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (g *Registry) serveFind(ctx context.Context, _ cluster.NodeName, c *wire.Co
 }
 
 func (g *Registry) serveCancel(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	_, r, err := g.asked(c)
+	_, r, err := g.parseQuery(c)
 	if err == nil {
 		r.Cancel()
 	}
@@ -100,7 +101,8 @@ var resolutions = map[record.Resolution]plan.Resolution{
 	record.Retry: plan.RetryUndo, record.Skip: plan.SkipUndo, record.MarkDone: plan.MarkUndone,
 }
 
-func resolution(how record.Resolution, reason string) (plan.Resolution, error) {
+// parseResolution validates an operator's decision. Every decision but a retry needs a reason.
+func parseResolution(how record.Resolution, reason string) (plan.Resolution, error) {
 	x, ok := resolutions[how]
 	if !ok || how != record.Retry && reason == "" {
 		return 0, fault.Clean(fmt.Errorf("%w: want retry, or skip or done with a reason", fault.ErrInvalid))
@@ -108,22 +110,23 @@ func resolution(how record.Resolution, reason string) (plan.Resolution, error) {
 	return x, nil
 }
 
-// Decision is the signal that tells a durable run which nobody owns how a stuck undo is
-// resolved.
+// ResolutionSignal returns the signal that carries an operator's decision to a durable run that has
+// no owner.
 func ResolutionSignal(step string, how record.Resolution, reason string) (journal.Signal, error) {
-	x, err := resolution(how, reason)
+	x, err := parseResolution(how, reason)
 	return journal.Decision{Step: step, How: uint8(x), Reason: reason}.Signal(), err
 }
 
 func (g *Registry) serveResolve(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	q, r, err := g.asked(c)
+	q, r, err := g.parseQuery(c)
 	if err != nil {
 		return nil, err
 	}
-	how, err := resolution(q.How, q.Reason)
+	how, err := parseResolution(q.How, q.Reason)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := r.Resolve(q.Step, how, q.Reason); err != nil {
 		return nil, err
 	}

@@ -80,8 +80,8 @@ func TestEntries(t *testing.T) {
 		unit(91, journal.Record{Kind: journal.Ended, Step: 0, Undo: true, Report: failed}),
 		unit(92, journal.Record{Kind: journal.Decided, Step: 0, How: uint8(plan.MarkUndone), Text: "by hand"}),
 	}
-	at := clock(0)
-	es, err := entries(&v, at, units)
+	at := ledgerClock(0)
+	es, err := timelineFromJournal(&v, at, units)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,14 +112,14 @@ func TestEntries(t *testing.T) {
 	}
 
 	v.State, v.Since, v.Reason, v.Node = taskqueue.Parked, 95, "look at it", ""
-	if es, err = entries(&v, at, units[:1]); err != nil || !strings.HasSuffix(findSaid(es), "\n95 parked text=look at it") {
+	if es, err = timelineFromJournal(&v, at, units[:1]); err != nil || !strings.HasSuffix(findSaid(es), "\n95 parked text=look at it") {
 		t.Errorf("parked: %v\n%s", err, findSaid(es))
 	}
 	v.State, v.Outcome, v.Reason = taskqueue.Ended, taskqueue.Dirty, "no use"
-	if es, err = entries(&v, at, nil); err != nil || !strings.HasSuffix(findSaid(es), "\n95 finished outcome=failed text=no use") {
+	if es, err = timelineFromJournal(&v, at, nil); err != nil || !strings.HasSuffix(findSaid(es), "\n95 finished outcome=failed text=no use") {
 		t.Errorf("terminated: %v\n%s", err, findSaid(es))
 	}
-	if _, err := entries(&v, at, [][]byte{{journal.Version + 1}}); err == nil {
+	if _, err := timelineFromJournal(&v, at, [][]byte{{journal.Version + 1}}); err == nil {
 		t.Error("a newer journal is read")
 	}
 }
@@ -143,18 +143,18 @@ func TestTold(t *testing.T) {
 30 sent attempt=1 node=w1 plan=trip step=a undo=true
 40 reported attempt=1 began=30 node=w1 outcome=ok plan=trip step=a undo=true
 50 finished epoch=2 node=m1 outcome=rolled back text=b: no room`
-	if got := findSaid(told(&rec, &v, 0)); got != want {
+	if got := findSaid(timelineFromRecord(&rec, &v, 0)); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	for _, u := range [][]byte{unit(3, journal.Record{Kind: journal.Value, Name: "signal go"}), unit(49, journal.Record{Kind: journal.Closed, Report: wire.Report{Outcome: wire.Dirty}})} {
 		v.Journal = append(binary.AppendUvarint(v.Journal, uint64(len(u))), u...)
 	}
-	if got := findSaid(findEnded(&rec, &v, 0)); !strings.HasSuffix(got, "3 signal name=go\n20 owner gone began=2 node=m1 text=lost\n50 finished epoch=2 node=m1 outcome=rolled back text=b: no room") {
+	if got := findSaid(timelineOfEnded(&rec, &v, 0)); !strings.HasSuffix(got, "3 signal name=go\n20 owner gone began=2 node=m1 text=lost\n50 finished epoch=2 node=m1 outcome=rolled back text=b: no room") {
 		t.Errorf("with a journal\n%s", got)
 	}
 	// It ends once, whenever the ledger took it from its owner, and not before that.
 	v.Owners = append(v.Owners, runlog.Owner{Node: "m2", Began: 21, Ended: 50})
-	if got := findSaid(findEnded(&rec, &v, 0)); !strings.HasSuffix(got, "21 owned node=m2\n50 owner gone began=21 node=m2\n50 finished epoch=2 node=m1 outcome=rolled back text=b: no room") {
+	if got := findSaid(timelineOfEnded(&rec, &v, 0)); !strings.HasSuffix(got, "21 owned node=m2\n50 owner gone began=21 node=m2\n50 finished epoch=2 node=m1 outcome=rolled back text=b: no room") {
 		t.Errorf("with another owner\n%s", got)
 	}
 	units, err := runlog.Units(v.Journal)
@@ -162,7 +162,7 @@ func TestTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.State = taskqueue.Leased
-	if es, err := entries(&v, 0, units); err != nil || strings.Contains(findSaid(es), "finished") {
+	if es, err := timelineFromJournal(&v, 0, units); err != nil || strings.Contains(findSaid(es), "finished") {
 		t.Errorf("not yet: %v\n%s", err, findSaid(es))
 	}
 }

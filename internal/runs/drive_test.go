@@ -21,7 +21,7 @@ func TestPlainPlan(t *testing.T) {
 	})
 	keys := keysOf("run-1")
 	first := six(t, h, "run-1", &keys, Invocation{Event: "plan"})
-	if first.plans[0].d != nil {
+	if first.plans[0].drive != nil {
 		t.Fatal("the drive was kept")
 	}
 	old := receivers

@@ -79,8 +79,8 @@ func FuzzFold(f *testing.F) {
 			units = madeUp(b)
 		}
 		v := &runlog.View{State: taskqueue.Leased, Node: "n"}
-		rec, err := shown(record.Run{ID: "run"}, nil, units)
-		if es, told := entries(v, 0, units); told == nil && len(es) == 0 {
+		rec, err := recordFromUnits(record.Run{ID: "run"}, nil, units)
+		if es, told := timelineFromJournal(v, 0, units); told == nil && len(es) == 0 {
 			t.Error("a journal that can be read tells nothing")
 		} else if err == nil && told != nil {
 			t.Errorf("it is shown as %+v, and not told: %v", rec, told)

@@ -1,19 +1,3 @@
-// This file finds runs wherever they are: at the nodes that handle them, or in
-// the ledger, which has the durable ones whether somebody owns them or not.
-//
-//	f := find.Finder{Nodes: registry, Desk: desk}
-//	rec, err := f.Find(ctx, "deploy-7")
-//
-// # Guarantees
-//
-// What the ledger tells of a durable run is what its journal says: what was told to
-// nobody yet is not in it.
-//
-// # Failures
-//
-// A run that neither knows is fault.ErrNoRun. When the ledger does not answer
-// within a second, what the nodes say is the answer.
-
 package runs
 
 import (
@@ -31,63 +15,68 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/runs/durable"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
+	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/record"
 )
 
 const (
-	// ledgerTime is how long the ledger is waited for that may not be there.
-	ledgerTime = time.Second
-	// lookTime is how often a durable run is looked at that is watched, and lookMost how
-	// seldom, when nothing happens: each look is an operation on the ledger.
-	findLookTime = 100 * time.Millisecond
-	lookMost     = time.Second
-	// apart is by how much the clocks of nodes and the hub may differ in a list of several
-	// pages: what began within it may be in another order.
-	apart = time.Second
-	// maxShown bounds an input as it is shown, in bytes.
-	findMaxShown = 16 << 10
+	// ledgerTimeout is how long a Finder waits for the ledger, which may be unreachable.
+	ledgerTimeout = time.Second
+
+	// Watch polls a durable run every minWatchInterval, and slows down to maxWatchInterval while
+	// nothing changes: each poll is an operation on the ledger.
+	minWatchInterval = 100 * time.Millisecond
+	maxWatchInterval = time.Second
+
+	// listClockSkew is how far the clocks of nodes and the hub may differ for a list of several
+	// pages. Runs that began within it may be listed out of order.
+	listClockSkew = time.Second
 )
 
-// Finder looks at both.
+// Finder finds runs wherever they are: on the nodes that handle them, or in the ledger, which has
+// all durable runs, with or without an owner.
+//
+// The record of a durable run comes from its journal, so it lacks what the owner has not stored
+// yet. If the ledger does not answer within ledgerTimeout, the nodes' answer is used.
 type Finder struct {
 	Registry *Registry
 	Durable  *durable.Client
 }
 
-// Find is the record of a run.
+// Find returns the record of a run, or fault.ErrNoRun if neither a node nor the ledger knows it.
 func (f Finder) Find(ctx context.Context, id record.RunID) (record.Run, error) {
 	rec, _, err := f.find(ctx, id)
 	return rec, err
 }
 
-// find also tells whether it is durable.
+// find asks the ledger and the nodes at the same time, and also reports whether the run is durable.
 func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, durable bool, err error) {
 	type answer struct {
 		rec record.Run
 		err error
 	}
-	bounded, cancel := context.WithTimeout(ctx, ledgerTime)
+
+	bounded, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
 	ledger := make(chan answer, 1)
 	go func() { // ends with bounded
 		var a answer
-		a.rec, a.err = f.look(bounded, id)
+		a.rec, a.err = f.findInLedger(bounded, id)
 		ledger <- a
 	}()
+
 	nodes := make(chan answer, 1)
-	asking, enough := context.WithCancel(ctx)
-	defer enough()
-	go func() { // likewise with asking
+	asking, stopAsking := context.WithCancel(ctx)
+	defer stopAsking()
+	go func() { // ends with asking
 		var a answer
 		a.rec, a.err = f.Registry.Find(asking, id)
 		nodes <- a
 	}()
+
 	a := <-ledger
 	if a.err == nil {
 		return a.rec, true, nil
@@ -98,35 +87,38 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, dura
 	return rec, false, a.err
 }
 
-// look is the record of a durable run.
-func (f Finder) look(ctx context.Context, id record.RunID) (rec record.Run, err error) {
+// findInLedger returns the record of a durable run.
+func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.Run, err error) {
 	v, err := f.Durable.Inspect(ctx, string(id))
 	if err != nil {
 		return rec, err
 	}
-	at := clock(time.Duration(time.Now().UnixMilli()-v.Now) * time.Millisecond)
+
+	at := ledgerClock(time.Duration(time.Now().UnixMilli()-v.Now) * time.Millisecond)
 	rec = record.Run{ID: id, Event: v.Kind, Node: cluster.NodeName(v.Node), Started: at.time(v.Started)}
 	if v.State == taskqueue.Ended && len(v.Summary) > 0 {
 		err = json.Unmarshal(v.Summary, &rec)
-		rec.Durable, rec.Journal = true, noted(findEnded(&rec, &v, at), v.Notes, at)
+		rec.Durable, rec.Journal = true, insertNotes(timelineOfEnded(&rec, &v, at), v.Notes, at)
 		return rec, err
 	}
+
 	units, err := runlog.Units(v.Journal)
 	if err == nil && len(units) > 0 {
-		rec, err = shown(rec, v.Input, units)
+		rec, err = recordFromUnits(rec, v.Input, units)
 	}
 	if err == nil {
-		rec.Journal, err = entries(&v, at, units)
+		rec.Journal, err = timelineFromJournal(&v, at, units)
 	}
 	rec.Durable, rec.Waits = true, v.Waits
-	if err != nil { // of a version that is newer than ours, say: who owns it can read it
+	if err != nil { // for example, a newer version wrote the journal; the owner can read it
 		rec.Error = err.Error()
 	}
 	if rec.Input == nil && len(v.Input) > 0 {
-		rec.Input = codec.Show(v.Input, findMaxShown)
+		rec.Input = codec.Show(v.Input, maxDisplayedValueBytes)
 	}
+
 	rec.Version = rec.Version<<3 | uint64(v.State)
-	if s := state(v.State, v.Outcome, v.Node != "", rec.State); s != "" && (v.State != taskqueue.Ended || !rec.State.Final()) {
+	if s := stateFromLedger(v.State, v.Outcome, v.Node != "", rec.State); s != "" && (v.State != taskqueue.Ended || !rec.State.Final()) {
 		rec.State = s
 	}
 	switch {
@@ -135,22 +127,23 @@ func (f Finder) look(ctx context.Context, id record.RunID) (rec record.Run, err 
 	case v.State == taskqueue.Delayed && v.Since < taskqueue.MaxTime:
 		rec.Until = at.time(v.Since)
 	}
+
 	if v.Reason != "" {
 		rec.Error = durable.ParkedReason(&v)
 	} else if v.State == taskqueue.Ended && len(rec.Journal) > 0 {
-		rec.Journal[len(rec.Journal)-1] = finished(&rec, &v)
+		rec.Journal[len(rec.Journal)-1] = finishedEntry(&rec, &v)
 	}
-	rec.Journal = noted(rec.Journal, v.Notes, at)
+	rec.Journal = insertNotes(rec.Journal, v.Notes, at)
 	return rec, nil
 }
 
-// state is that of a run that nobody owns; empty: its journal says it. reported tells whether a
-// handler has ended it.
-func state(s taskqueue.State, o taskqueue.Outcome, reported bool, is record.RunState) record.RunState {
+// stateFromLedger derives a run's state from that of its task in the ledger. It returns "" if
+// fromJournal stands. reported says whether a handler ended the run.
+func stateFromLedger(s taskqueue.State, o taskqueue.Outcome, reported bool, fromJournal record.RunState) record.RunState {
 	switch s {
 	case taskqueue.Delayed, taskqueue.Ready:
-		if is == record.RollingBack || is == record.Cancelling || is == record.Stuck {
-			return is
+		if fromJournal == record.RollingBack || fromJournal == record.Cancelling || fromJournal == record.Stuck {
+			return fromJournal
 		}
 		return record.Waiting
 	case taskqueue.Parked:
@@ -164,16 +157,17 @@ func state(s taskqueue.State, o taskqueue.Outcome, reported bool, is record.RunS
 		}
 		return record.Failed
 	}
-	if is == "" {
+	if fromJournal == "" {
 		return record.Running
 	}
 	return ""
 }
 
-// All yields the runs that there are, newest first, without their plans.
+// All yields all runs, newest first, without their plans. It merges the nodes' lists into the
+// ledger's pages.
 func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		nodes := map[record.RunID]record.Run{} // those that are not told yet
+		nodes := map[record.RunID]record.Run{} // the nodes' runs that are not yielded yet
 		for rec, err := range f.Registry.All(ctx) {
 			if err != nil {
 				yield(rec, err)
@@ -181,35 +175,39 @@ func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
 			}
 			nodes[rec.ID] = rec
 		}
-		told := map[record.RunID]bool{} // of those
+
+		yielded := map[record.RunID]bool{} // the nodes' runs that were yielded ahead of their page
 		for after := ""; ; {
 			page, next, err := f.list(ctx, after)
-			if err != nil && after != "" { // of the first page: those that the nodes do not tell of are missing, then
+			if err != nil && after != "" { // if the first page fails, only the nodes' runs are listed
 				yield(record.Run{}, err)
 				return
 			}
+
 			var all []record.Run
-			var since time.Time // up to which the page tells of all
+			var since time.Time // the page has all durable runs back to this time
 			for i := range page {
-				rec := summary(&page[i])
+				rec := recordFromTask(&page[i])
 				since = rec.Started
-				if is, ok := nodes[rec.ID]; ok {
+				if fromNode, ok := nodes[rec.ID]; ok {
 					delete(nodes, rec.ID)
-					if rec.State.Final() == is.State.Final() && rec.State != record.Waiting && rec.State != record.Parked {
-						rec, rec.Durable = is, true // it knows more
+					if rec.State.Final() == fromNode.State.Final() && rec.State != record.Waiting && rec.State != record.Parked {
+						rec, rec.Durable = fromNode, true // the node knows more
 					}
 				}
-				if !told[rec.ID] {
+				if !yielded[rec.ID] {
 					all = append(all, rec)
 				}
 			}
+
 			for id, rec := range nodes {
-				if next == "" || rec.Started.After(since.Add(apart)) { // it may be on the next page, too
+				if next == "" || rec.Started.After(since.Add(listClockSkew)) { // it may be on the next page, too
 					all = append(all, rec)
 					delete(nodes, id)
-					told[id] = true
+					yielded[id] = true
 				}
 			}
+
 			slices.SortFunc(all, func(a, b record.Run) int {
 				return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID))
 			})
@@ -225,29 +223,30 @@ func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
 	}
 }
 
-// list is a page of what the ledger has.
+// list returns a page of the ledger's runs and the cursor of the next page.
 func (f Finder) list(ctx context.Context, after string) ([]proto.TaskState, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, ledgerTime)
+	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
 	return f.Durable.List(ctx, after)
 }
 
-func summary(t *proto.TaskState) record.Run {
+// recordFromTask returns the record, without plans, of a run in the ledger's list.
+func recordFromTask(t *proto.TaskState) record.Run {
 	rec := record.Run{Durable: true, ID: record.RunID(t.ID), Event: t.Kind, Node: cluster.NodeName(t.Node), Started: time.UnixMilli(t.Submitted), Error: t.Reason}
 	states := map[string]taskqueue.State{"delayed": taskqueue.Delayed, "waiting": taskqueue.Delayed, "ready": taskqueue.Ready, "parked": taskqueue.Parked, "leased": taskqueue.Leased, "running": taskqueue.Leased}
 	s, ok := states[t.State]
 	if !ok {
 		s, rec.Ended = taskqueue.Ended, time.UnixMilli(t.Since)
 	}
-	rec.State = state(s, t.Outcome, t.Cause == taskqueue.CauseReported, "")
+	rec.State = stateFromLedger(s, t.Outcome, t.Cause == taskqueue.CauseReported, "")
 	if s != taskqueue.Ended || rec.Error != "" {
 		return rec
 	}
 
-	is := record.RunState(t.Message)
+	reported := record.RunState(t.Message)
 	switch {
-	case is == record.RolledBack, is == record.Cancelled: // its owner said so
-		rec.State = is
+	case reported == record.RolledBack, reported == record.Cancelled: // by the run's owner
+		rec.State = reported
 	case t.Outcome != taskqueue.OK: // else the message is why it was parked once
 		rec.Error = t.Message
 	}
@@ -267,28 +266,31 @@ func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run
 			}
 			return
 		}
-		pause := findLookTime
+
+		pause := minWatchInterval
 		timer := time.NewTimer(pause)
 		defer timer.Stop()
 		var last record.Run
 		var seen uint64
 		for {
 			if !reflect.DeepEqual(rec, last) {
-				last, pause = rec, findLookTime
+				last, pause = rec, minWatchInterval
 				seen = max(seen+1, rec.Version)
 				rec.Version = seen
 				if !yield(rec, nil) || rec.State.Final() {
 					return
 				}
 			}
+
 			timer.Reset(pause)
-			pause = min(pause+pause/8, lookMost)
+			pause = min(pause+pause/8, maxWatchInterval)
 			select {
 			case <-timer.C:
 			case <-ctx.Done():
 				return
 			}
-			if rec, err = f.look(ctx, id); err != nil {
+
+			if rec, err = f.findInLedger(ctx, id); err != nil {
 				if ctx.Err() == nil {
 					yield(rec, err)
 				}
@@ -300,38 +302,41 @@ func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run
 
 // Cancel cancels a run, wherever it is.
 func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
-	bounded, cancel := context.WithTimeout(ctx, ledgerTime)
+	bounded, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
-	ledger := f.Durable.OperateAndWait(bounded, ctx, string(id), durable.Cancel)
+	ledgerErr := f.Durable.OperateAndWait(bounded, ctx, string(id), durable.Cancel)
 	switch {
-	case errors.Is(ledger, durable.ErrParked), durable.IsDiskFull(ledger):
-		return ledger
-	case ledger == nil, errors.Is(ledger, fault.ErrInvalid): // it has ended
+	case errors.Is(ledgerErr, durable.ErrParked), durable.IsDiskFull(ledgerErr):
+		return ledgerErr
+	case ledgerErr == nil, errors.Is(ledgerErr, fault.ErrInvalid): // it has ended
 		return nil
 	}
+
 	err := f.Registry.Cancel(ctx, id)
-	if errors.Is(err, fault.ErrNoRun) && !errors.Is(ledger, fault.ErrNoRun) {
-		return ledger
+	if errors.Is(err, fault.ErrNoRun) && !errors.Is(ledgerErr, fault.ErrNoRun) {
+		return ledgerErr
 	}
 	return err
 }
 
-// Resolve decides about the stuck undo of a step, wherever the run is. A durable one
-// that nobody owns, or whose owner has not come to the step yet, keeps the decision until somebody does.
+// Resolve applies an operator's decision to a stuck step, wherever the run is. If a durable run has
+// no owner, or its owner has not reached the step yet, the decision is kept as a signal until an
+// owner does.
 func (f Finder) Resolve(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) error {
-	if err := f.refusal(ctx, id); err != nil {
+	if err := f.checkWritable(ctx, id); err != nil {
 		return err
 	}
+
 	err := f.Registry.Resolve(ctx, id, step, how, reason)
 	if err == nil {
-		f.resolved(ctx, id, step, how, reason)
+		f.noteResolution(ctx, id, step, how, reason)
 	}
 	notStuck := errors.Is(err, fault.ErrInvalid)
 	if !notStuck && !errors.Is(err, fault.ErrNoRun) && !errors.Is(err, fault.ErrLeft) {
 		return err
 	}
 
-	// The node that has taken the run over may not have come to the plan yet: then the journal tells what is stuck.
+	// A new owner may not have reached the plan yet. The journal then shows what is stuck.
 	rec, durable, e := f.find(ctx, id)
 	if e != nil || !durable {
 		return err
@@ -343,21 +348,22 @@ func (f Finder) Resolve(ctx context.Context, id record.RunID, step string, how r
 				return err
 			}
 			if err = f.Durable.Signal(audit.By(ctx, ""), string(id), s); err == nil {
-				f.resolved(ctx, id, step, how, reason)
+				f.noteResolution(ctx, id, step, how, reason)
 			}
 			return err
 		}
 	}
+
 	if notStuck {
 		return err
 	}
 	return fmt.Errorf("%w: no undo of a step %q of run %s is stuck: it is %s", fault.ErrInvalid, step, id, rec.State)
 }
 
-// refusal returns an error if the run is durable and the hub's disk is full: a decision that its owner
-// cannot record would be lost with that.
-func (f Finder) refusal(ctx context.Context, id record.RunID) error {
-	ctx, cancel := context.WithTimeout(ctx, ledgerTime)
+// checkWritable returns an error if the run is durable and the hub's disk is full: the owner could
+// not record a decision, which would be lost with the owner.
+func (f Finder) checkWritable(ctx context.Context, id record.RunID) error {
+	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
 	err := f.Durable.CheckWritable(ctx, string(id))
 	if err == nil {
@@ -367,4 +373,17 @@ func (f Finder) refusal(ctx context.Context, id record.RunID) error {
 		return nil
 	}
 	return err
+}
+
+// noteResolution records in the ledger who resolved a stuck undo. A run that is not durable has no
+// notes.
+func (f Finder) noteResolution(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) {
+	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	defer cancel()
+
+	text := fmt.Sprintf("%s: %s", step, how)
+	if reason != "" {
+		text += ", " + reason
+	}
+	_ = f.Durable.AddNote(ctx, string(id), "undo", text) // the decision itself is in the journal
 }

@@ -28,18 +28,18 @@ func TestDurable_KeptBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &said{}
 		r := &Run{host: &Host{Clock: time.Now}}
-		l := &durableState{Lease: journal.Lease{Journal: j}, r: r, past: &journal.History{}}
+		l := &durableState{Lease: journal.Lease{Journal: j}, run: r, past: &journal.History{}}
 		l.wake.L = &r.mu
-		d := &drive{r: r, reads: true, calls: []int{0}}
+		d := &drive{run: r, computesSoon: true, toCompute: []int{0}}
 		d.wake.L = &r.mu
-		r.log, r.plans = l, []planned{{d: d}}
+		r.durable, r.plans = l, []runPlan{{drive: d}}
 		done := make(chan int)
 		go func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			l.unit.Add(&journal.Record{Kind: journal.Stopped})
 			l.flush(time.Now())
-			if err := l.settled(); err != nil {
+			if err := l.awaitStored(); err != nil {
 				t.Error(err)
 			}
 			j.mu.Lock()
@@ -53,7 +53,7 @@ func TestDurable_KeptBack(t *testing.T) {
 		default:
 		}
 		r.mu.Lock()
-		d.calls = nil
+		d.toCompute = nil
 		l.flush(time.Now())
 		r.mu.Unlock()
 		if n := <-done; n != 1 {

@@ -17,21 +17,22 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// beginTime is how long a run that was raised here may take to begin, for who
-// asks for it.
-const beginTime = time.Second
+// beginGrace is how long a query waits for a run that was raised on this node to begin.
+const beginGrace = time.Second
 
-// askAll asks every live node, this one first, and yields the answers.
+// askAll sends a query to all live nodes at once and yields the answers as they arrive.
 func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2[membership.Place, wire.Report] {
 	type answer struct {
 		at  membership.Place
 		rep wire.Report
 	}
+
 	return func(yield func(membership.Place, wire.Report) bool) {
 		ctx, cancel := context.WithTimeout(ctx, pollTime)
 		defer cancel()
+
 		places := g.host.LiveNodes()
-		answers := make(chan answer, len(places)) // a late one finds room
+		answers := make(chan answer, len(places)) // a late answer does not block
 		for _, at := range places {
 			go func() { // ends with ctx
 				r, err := g.host.Request(ctx, at, kind, in, 0)
@@ -41,6 +42,7 @@ func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2
 				answers <- answer{at, r}
 			}()
 		}
+
 		for range places {
 			if a := <-answers; !yield(a.at, a.rep) {
 				return
@@ -49,8 +51,8 @@ func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2
 	}
 }
 
-// All yields the runs that the live nodes remember, newest first, without their
-// plans. A node that does not answer is passed over.
+// All yields the runs that the live nodes remember, newest first, without their plans. It skips
+// nodes that do not answer.
 func (g *Registry) All(ctx context.Context) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		var all []record.Run
@@ -64,6 +66,7 @@ func (g *Registry) All(ctx context.Context) iter.Seq2[record.Run, error] {
 			yield(record.Run{}, context.Cause(ctx))
 			return
 		}
+
 		slices.SortFunc(all, func(a, b record.Run) int {
 			return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID))
 		})
@@ -75,12 +78,12 @@ func (g *Registry) All(ctx context.Context) iter.Seq2[record.Run, error] {
 	}
 }
 
-// ask puts a question about a run to the node that remembers it.
+// ask sends a query about a run to all nodes and returns the answer of the node that has the run.
 func (g *Registry) ask(ctx context.Context, kind string, q query) (at membership.Place, out []byte, err error) {
 	// A run that was raised here a moment ago may not have begun yet.
-	for until := time.Now().Add(beginTime); ; {
+	for until := time.Now().Add(beginGrace); ; {
 		at, out, err = g.askOnce(ctx, kind, q)
-		if !errors.Is(err, fault.ErrNoRun) || !strings.HasPrefix(string(q.ID), g.prefix) || time.Now().After(until) {
+		if !errors.Is(err, fault.ErrNoRun) || !strings.HasPrefix(string(q.ID), g.idPrefix) || time.Now().After(until) {
 			return at, out, err
 		}
 		select {
@@ -91,11 +94,13 @@ func (g *Registry) ask(ctx context.Context, kind string, q query) (at membership
 	}
 }
 
+// askOnce is ask without waiting for the run to begin.
 func (g *Registry) askOnce(ctx context.Context, kind string, q query) (at membership.Place, out []byte, err error) {
 	in, err := json.Marshal(q)
 	if err != nil {
 		return at, nil, err
 	}
+
 	silent := false
 	err = fmt.Errorf("%w: %s", fault.ErrNoRun, q.ID)
 	for at, rep := range g.askAll(ctx, kind, in) {
@@ -109,6 +114,7 @@ func (g *Registry) askOnce(ctx context.Context, kind string, q query) (at member
 			silent = silent || rep.Outcome == wire.Unknown
 		}
 	}
+
 	if silent {
 		err = fmt.Errorf("%w (not all nodes answered)", err)
 	}
@@ -118,7 +124,7 @@ func (g *Registry) askOnce(ctx context.Context, kind string, q query) (at member
 	return membership.Place{}, nil, err
 }
 
-// Find is the record of a run, or fault.ErrNoRun when no live node remembers it.
+// Find returns the record of a run, or fault.ErrNoRun if no live node remembers it.
 func (g *Registry) Find(ctx context.Context, id record.RunID) (record.Run, error) {
 	var rec record.Run
 	_, out, err := g.ask(ctx, kindFind, query{ID: id})
@@ -145,12 +151,14 @@ func (g *Registry) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.
 				}
 				return
 			}
+
 			if rec.Version > seen {
 				seen = rec.Version
 				if !yield(rec, nil) || rec.State.Final() {
 					return
 				}
 			}
+
 			var in []byte
 			if in, err = json.Marshal(query{ID: id, Since: seen}); err == nil {
 				var rep wire.Report
@@ -158,7 +166,7 @@ func (g *Registry) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.
 				if err == nil {
 					out, err = rep.Payload, g.host.ReportError(rep, at.Node, "watching "+string(id))
 				}
-				if errors.Is(err, fault.ErrLeft) { // this node, maybe: what it ran ends with it
+				if errors.Is(err, fault.ErrLeft) { // if this node has left, it can still read its own runs
 					if own, e := g.serveFind(ctx, "", &wire.Command{Input: in}); e == nil {
 						out, err = own, nil
 					}
@@ -174,7 +182,7 @@ func (g *Registry) Cancel(ctx context.Context, id record.RunID) error {
 	return err
 }
 
-// Resolve decides about the stuck undo of a step, wherever the run is.
+// Resolve sends an operator's decision about a stuck step to the node that has the run.
 func (g *Registry) Resolve(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) error {
 	_, _, err := g.ask(ctx, kindResolve, query{ID: id, Step: step, How: how, Reason: reason})
 	return err

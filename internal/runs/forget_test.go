@@ -44,7 +44,7 @@ func TestLetGo(t *testing.T) {
 	var fail error
 	here, there := membership.Place{Node: "here", Life: 1}, membership.Place{Node: "there", Life: 2}
 	h := &Host{Here: here, Clock: time.Now, SendCommand: func(at membership.Place, c *wire.Command, _ time.Time, _ time.Duration, r transport.Receiver) (SentCommand, error) {
-		if at != there || c.Kind != kindLetGo {
+		if at != there || c.Kind != kindForget {
 			t.Errorf("%s is sent to %v", c.Kind, at)
 		}
 		if fail == nil {
@@ -68,7 +68,7 @@ func TestLetGo(t *testing.T) {
 	answered := 0
 	for ; answered < len(commands); answered++ {
 		c := commands[answered]
-		if _, err := other.serveLetGo(t.Context(), "here", &wire.Command{Input: c.in}); err != nil {
+		if _, err := other.serveForget(t.Context(), "here", &wire.Command{Input: c.in}); err != nil {
 			t.Fatal(err)
 		}
 		c.to.Report(wire.Report{Outcome: wire.OK, Over: true})
@@ -81,23 +81,23 @@ func TestLetGo(t *testing.T) {
 			t.Errorf("%s is remembered", id)
 		}
 	}
-	if len(g.farewells.to) != 0 {
-		t.Errorf("%d nodes are still told something", len(g.farewells.to))
+	if len(g.forgetQueues.byNode) != 0 {
+		t.Errorf("%d nodes are still told something", len(g.forgetQueues.byNode))
 	}
 
 	long := strings.Repeat("x", 200) // to a node that does not answer
 	for range 10_000 {
 		h.ForgetOutcomes(there, record.RunID(long), 1)
 	}
-	if n := len(g.farewells.to[there].next); n > maxFarewells+len(long)+8 {
+	if n := len(g.forgetQueues.byNode[there].next); n > maxForgetQueueBytes+len(long)+8 {
 		t.Errorf("%d bytes wait", n)
 	}
 	fail = errors.New("it is gone")
 	commands[len(commands)-1].to.Report(wire.Report{Over: true})
-	if len(g.farewells.to) != 0 {
+	if len(g.forgetQueues.byNode) != 0 {
 		t.Error("a node that is gone is still told something")
 	}
-	if _, err := other.serveLetGo(t.Context(), "here", &wire.Command{Input: []byte{1, 200, 1, 'x'}}); err == nil {
+	if _, err := other.serveForget(t.Context(), "here", &wire.Command{Input: []byte{1, 200, 1, 'x'}}); err == nil {
 		t.Error("a malformed list is taken")
 	}
 }

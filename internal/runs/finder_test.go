@@ -18,8 +18,8 @@ func TestState(t *testing.T) {
 		{taskqueue.CauseReported, record.Failed},
 		{taskqueue.CauseCancelled, record.Cancelled},
 	} {
-		listed := summary(&proto.TaskState{State: "never ran", Outcome: taskqueue.NeverRan, Cause: c.cause})
-		shown := state(taskqueue.Ended, taskqueue.NeverRan, c.cause == taskqueue.CauseReported, "")
+		listed := recordFromTask(&proto.TaskState{State: "never ran", Outcome: taskqueue.NeverRan, Cause: c.cause})
+		shown := stateFromLedger(taskqueue.Ended, taskqueue.NeverRan, c.cause == taskqueue.CauseReported, "")
 		if listed.State != c.want || shown != c.want {
 			t.Errorf("cause %v: listed as %s, shown as %s, want %s", c.cause, listed.State, shown, c.want)
 		}

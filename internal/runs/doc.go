@@ -1,0 +1,66 @@
+// Package runs executes, remembers and finds the runs of events.
+//
+// A run is one execution of an event: a call of its handler, with an ID, an input and a result. The
+// handler does its work in plans. A plan is a graph of steps; a step is a command that is sent to
+// some node, in one or more attempts, and that may be undone if the plan fails. A step that is
+// itself an event begins a nested run.
+//
+//	existing, err := registry.Begin(&r, runs.Invocation{Event: "deploy", Key: key, Input: in})
+//	failure := r.Do(ctx, host, &runs.Plan{Name: "1", Rollback: true, Steps: steps})
+//	out, err = registry.End(&r, out, err)
+//
+// Package plan decides what to do next and what to undo. A drive, one for each plan, carries these
+// decisions out and feeds the reports back.
+//
+// A durable run outlives its node. The ledger leases it to one node at a time, its owner. The owner
+// appends each report to the run's journal and sends the commands that follow only when the entry
+// is stored. The next owner calls the handler from the top: each plan, sleep and value that the
+// handler reaches claims its part of the journal and continues from there
+// (docs/adr/0007-durable-events.md). Package journal has the format; package durable obtains the
+// leases.
+//
+// # Guarantees
+//
+// This package keeps the promises of docs/guarantees.md about plans, rollback and durable runs;
+// comments cite them by number (S4, D2). An owner sends no further step after the ledger has
+// refused one of its entries, or after it has released its lease.
+//
+// # Failures
+//
+// Do returns a Failure that names the failed step and says whether the plan was rolled back. Once
+// this node has stopped working on a durable run, the run's calls fail with fault.ErrSuspended.
+//
+// # Files
+//
+// Every run:
+//
+//	host.go          Host: what runs need from their node
+//	run.go           Run: Do, Wait, Cancel, Unwind
+//	lifecycle.go     the beginning and the end of a Run
+//	plan.go          Plan and Step, and their commands
+//	naming.go        names and keys of steps
+//	drive.go         drive: attempts, reports, retries
+//	undo.go          attempts to undo a step
+//	pivot.go         retries after the pivot
+//	resolve.go       operators' decisions about stuck steps
+//
+// Durable runs:
+//
+//	durable.go       durableState: the lease, and appending to the journal
+//	durable_plan.go  journaling and replaying one plan
+//	claim.go         matching the handler's plans with the journal's
+//	wait.go          Sleep, signals, deadlines, suspension
+//	approval.go      approvals, which are signals
+//	memoize.go       journaled values: time, random numbers, members
+//	outcome.go       OutcomeTable: outcomes kept by the node that served a step
+//	forget.go        notifying those nodes that a run has ended
+//
+// Finding and showing runs:
+//
+//	registry.go      Registry: the runs of one node
+//	query.go         queries to the registries of all nodes
+//	query_serve.go   the answers to these queries
+//	finder.go        Finder: the registries and the ledger together
+//	record.go        a run as a record.Run
+//	timeline.go      a journal as a list of record.Entry
+package runs

@@ -1,0 +1,261 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/record"
+)
+
+const (
+	maxFinished      = 1000     // finished runs a node remembers
+	maxFinishedBytes = 32 << 20 // and about how many bytes of them
+	maxNested        = 10_000   // finished nested runs that can still be undone
+)
+
+// Registry holds the runs that a node handles or has handled, and answers queries about them. It is
+// safe for concurrent use.
+//
+// It remembers the latest finished runs, up to maxFinished and maxFinishedBytes, except durable
+// runs that ended OK: the ledger has those. A finished nested run is also kept in nested, so that
+// it can be undone, until its parent releases it or maxNested newer ones have finished.
+//
+// mu is never held while a run is locked.
+type Registry struct {
+	// Outcomes holds the outcomes of the commands that this node served for durable runs.
+	Outcomes OutcomeTable
+
+	host     *Host
+	idPrefix string
+	lastID   atomic.Uint64
+
+	forgetQueues forgetQueues
+
+	mu            sync.Mutex
+	runs          map[record.RunID]*Run
+	finished      []finishedRun // oldest first, from head on
+	head          int
+	bytes         int             // total size of finished
+	nested        map[string]*Run // by the parent command's key
+	nestedOrder   []string        // keys of finished nested runs, oldest first
+	evictedNested bool            // a nested run was forgotten without being released
+}
+
+// finishedRun is a finished run and its estimated size in bytes.
+type finishedRun struct {
+	run  *Run
+	size int
+}
+
+// NewRegistry returns an empty registry and sets h.ForgetOutcomes to the registry's method.
+func NewRegistry(h *Host) *Registry {
+	g := &Registry{
+		host: h, idPrefix: strconv.FormatUint(uint64(h.Here.Life), 36) + "-",
+		runs: map[record.RunID]*Run{}, nested: map[string]*Run{},
+	}
+	h.ForgetOutcomes = g.ForgetOutcomes
+	return g
+}
+
+// NewID returns a new run ID, made of the node's life and a counter (S19).
+func (g *Registry) NewID() record.RunID {
+	var b [40]byte
+	return record.RunID(strconv.AppendUint(append(b[:0], g.idPrefix...), g.lastID.Add(1), 36))
+}
+
+// Begin initializes r as the run of an invocation and registers it. If a run with the same ID is
+// known, Begin returns that run instead, or a conflict if its event or input differs. A durable run
+// replaces the run of an earlier lease; if it cannot be resumed here, the error is
+// fault.ErrSuspended.
+func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {
+	id := record.RunID(inv.Key)
+	if id == "" {
+		id = g.NewID()
+	}
+	if inv.Nested && inv.Attempt > 1 && inv.Lease == nil {
+		id += record.RunID("#" + strconv.Itoa(inv.Attempt))
+	}
+	if err := r.Begin(g.host, id, &inv); err != nil {
+		return nil, err
+	}
+
+	g.mu.Lock()
+	old := g.runs[id]
+	if old != nil && inv.Lease == nil {
+		defer g.mu.Unlock()
+		if !old.SameInvocation(&inv) {
+			return nil, fault.Conflict(string(id))
+		}
+		return old, nil
+	}
+	g.runs[id] = r
+	if inv.Nested && inv.Lease == nil {
+		g.nested[inv.Key] = r
+	}
+	g.mu.Unlock()
+
+	if old != nil { // the run of an earlier lease
+		old.Supersede()
+	}
+	if inv.Lease != nil && inv.Lease.OnBegun != nil {
+		inv.Lease.OnBegun()
+	}
+	return nil, nil
+}
+
+// End ends a run and returns the result for its caller. The end of a durable run is stored by then,
+// or else the error is fault.ErrSuspended and the run continues elsewhere.
+func (g *Registry) End(r *Run, out []byte, err error) ([]byte, error) {
+	e := r.End(out, err)
+	if e.Elsewhere {
+		g.drop(r)
+		return nil, e.Err
+	}
+	if e.Recorded {
+		g.drop(r)
+		return out, e.Err
+	}
+
+	g.mu.Lock()
+	if r.Nested() && e.Outcome == wire.Clean {
+		delete(g.nested, r.CommandKey())
+	}
+	g.rememberFinished(r, e.Size)
+	g.mu.Unlock()
+	return out, e.Err
+}
+
+// HandlerPanicked is called instead of End when the handler has panicked; text describes the panic.
+// A durable run releases its lease, any other run fails.
+func (g *Registry) HandlerPanicked(r *Run, text string) {
+	if r.HandlerPanicked(text) {
+		g.drop(r)
+		return
+	}
+	_, _ = g.End(r, nil, fmt.Errorf("panic: %s", text))
+}
+
+// drop forgets a run that goes on elsewhere, or that the ledger remembers.
+func (g *Registry) drop(r *Run) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.runs[r.ID()] == r {
+		delete(g.runs, r.ID())
+	}
+}
+
+// DeliverSignal passes a signal to a run that this node owns.
+func (g *Registry) DeliverSignal(id record.RunID, s journal.Signal) {
+	g.mu.Lock()
+	r := g.runs[id]
+	g.mu.Unlock()
+	if r != nil {
+		r.DeliverSignal(s)
+	}
+}
+
+// rememberFinished adds a finished run and evicts the oldest ones beyond the limits. It is called
+// with mu held.
+func (g *Registry) rememberFinished(r *Run, size int) {
+	g.finished = append(g.finished, finishedRun{r, size})
+	g.bytes += size
+	for len(g.finished)-g.head > maxFinished || g.bytes > maxFinishedBytes && len(g.finished)-g.head > 1 {
+		old := &g.finished[g.head]
+		delete(g.runs, old.run.ID())
+		g.bytes -= old.size
+		old.run = nil
+		if g.head++; g.head >= maxFinished {
+			g.finished = g.finished[:copy(g.finished, g.finished[g.head:])]
+			clear(g.finished[len(g.finished):cap(g.finished)])
+			g.head = 0
+		}
+	}
+
+	if !r.Nested() {
+		return
+	}
+	for g.nestedOrder = append(g.nestedOrder, r.CommandKey()); len(g.nestedOrder) > maxNested; g.nestedOrder = g.nestedOrder[1:] {
+		if _, ok := g.nested[g.nestedOrder[0]]; ok {
+			delete(g.nested, g.nestedOrder[0])
+			g.evictedNested = true
+		}
+	}
+}
+
+// Unwind rolls a finished nested run back, its last plan first (S16). key is the key of the undo
+// command.
+func (g *Registry) Unwind(ctx context.Context, key string) error {
+	key = wire.DoKey(key)
+	g.mu.Lock()
+	r, gone := g.nested[key], g.evictedNested
+	g.mu.Unlock()
+	if r == nil {
+		if gone {
+			return fmt.Errorf("%w: run %s is not remembered any more", fault.ErrNoRun, key)
+		}
+		return nil // it never began here, or failed and was rolled back: nothing to undo
+	}
+
+	if err := r.Unwind(ctx); err != nil {
+		return err
+	}
+
+	g.mu.Lock()
+	delete(g.nested, key)
+	g.mu.Unlock()
+	return nil
+}
+
+// serveRelease forgets a nested run, and releases what is nested in it.
+func (g *Registry) serveRelease(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+	g.mu.Lock()
+	r := g.nested[c.Key]
+	delete(g.nested, c.Key)
+	g.mu.Unlock()
+	if r != nil {
+		r.ReleaseNested()
+	}
+	return nil, nil
+}
+
+// CancelAll abandons the runs that have not ended: see Run.Abandon.
+func (g *Registry) CancelAll() {
+	for _, r := range g.localRuns() {
+		r.Abandon()
+	}
+}
+
+func (g *Registry) localRuns() []*Run {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	rs := make([]*Run, 0, len(g.runs))
+	for _, r := range g.runs {
+		rs = append(rs, r)
+	}
+	return rs
+}
+
+// CancelRun cancels a run if this node has it.
+func (g *Registry) CancelRun(id record.RunID) { g.withRun(id, (*Run).Cancel) }
+
+// Supersede stops this node's work on a durable run.
+func (g *Registry) Supersede(id record.RunID) { g.withRun(id, (*Run).Supersede) }
+
+// HandOver releases the lease of a durable run, so that another node resumes it.
+func (g *Registry) HandOver(id record.RunID) { g.withRun(id, (*Run).Abandon) }
+
+func (g *Registry) withRun(id record.RunID, do func(*Run)) {
+	g.mu.Lock()
+	r := g.runs[id]
+	g.mu.Unlock()
+	if r != nil {
+		do(r)
+	}
+}
