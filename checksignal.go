@@ -40,7 +40,7 @@ type checkSignalRequest struct {
 func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v json.RawMessage, strict bool) error {
 	rec, err := n.FindRun(ctx, id)
 	if err != nil {
-		return nil //nolint:nilerr // SignalRun will report it
+		return nil // SignalRun will report it
 	}
 
 	q := checkSignalRequest{Event: rec.Event, Signal: name, Value: v, Strict: strict}
@@ -52,7 +52,7 @@ func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v 
 	// Ask the other nodes that handle the event, until one knows the type.
 	question, err := json.Marshal(&q)
 	if err != nil || len(question) > MaxPayload {
-		return nil //nolint:nilerr // as CheckInput
+		return nil // as CheckInput
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
