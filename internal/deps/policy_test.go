@@ -54,7 +54,7 @@ var policy = []room{
 	{path: "internal/ledger/proto", pure: true, may: "internal/machine internal/machine/taskqueue"},
 	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
 	{path: "internal/ledger/replica", may: "internal/broker"},
-	{path: "internal/ledger", may: "internal/broker internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog"},
+	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	{path: "internal/nodeapi", may: "internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 

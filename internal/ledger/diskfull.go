@@ -3,7 +3,6 @@ package ledger
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -24,7 +23,7 @@ import (
 
 // DiskFullError is ErrOverloaded because the hub's disk is full. Nothing was done.
 type DiskFullError struct {
-	sentinel error // ErrOverloaded, or that of the package that returns the error
+	sentinel error // ErrOverloaded, or fault.ErrOverloaded after UserError
 }
 
 var errDiskFull = &DiskFullError{ErrOverloaded}
@@ -36,15 +35,6 @@ func (*DiskFullError) Error() string {
 
 // Unwrap returns the sentinel.
 func (e *DiskFullError) Unwrap() error { return e.sentinel }
-
-// WrapOverloaded converts err, which is ErrOverloaded, into an error that wraps
-// the sentinel of another package.
-func WrapOverloaded(sentinel, err error) error {
-	if _, full := errors.AsType[*DiskFullError](err); full {
-		return &DiskFullError{sentinel}
-	}
-	return fmt.Errorf("%w: %w", sentinel, err)
-}
 
 // errNowFull ends a wait for the log when the hub says that its disk is full. The
 // caller then decides anew what to do with the operation.

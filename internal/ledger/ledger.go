@@ -7,6 +7,8 @@
 //	c.Close()
 //
 // NewAlone returns a client whose ledger is in this process and needs no hub.
+// An Executor keeps one executor open across sessions. UserError converts the
+// errors of this package into those that users see.
 //
 // # Guarantees
 //

@@ -216,33 +216,37 @@ func (b *Base) Destroy(ctx context.Context) error {
 	return b.userError("destroy", err)
 }
 
-// userError converts an error of package ledger into the one that users see.
+// userError converts an error of package ledger into the one that users see. Shared objects have
+// sentinels of their own for most of them.
 func (b *Base) userError(op string, err error) error {
-	kind, mismatch := errors.AsType[*ledger.KindError](err)
-	switch {
-	case mismatch && kind.OnlySizeDiffers():
-		return fmt.Errorf("%w: %w: say the same, or use another name", ErrMismatch, kind)
-	case mismatch:
-		return fmt.Errorf("%w: %w: use another name, all kinds share them", ErrMismatch, kind)
-
-	case errors.Is(err, ledger.ErrGone):
-		b.closeDestroyed()
-		return fmt.Errorf("%w: %s of %s", ErrDestroyed, op, b.Describe())
-
-	case errors.Is(err, ledger.ErrLost):
-		name, _ := proto.DisplayName(b.Kind, b.Name)
-		return b.LostError(op, name)
-
-	case errors.Is(err, ledger.ErrNoAnswer):
-		return fmt.Errorf("%w: %s of %s: %w", fault.ErrUnknown, op, b.Describe(), err)
-	case errors.Is(err, ledger.ErrClosed):
-		return fault.ErrLeft
-	case errors.Is(err, ledger.ErrTooLarge):
-		return fmt.Errorf("%w: %s of %q: a value, with its key if it has one, has at most %d bytes, encoded", ErrInvalid, op, b.Name, ledger.MaxOpSize)
-	case errors.Is(err, ledger.ErrOverloaded):
-		return fmt.Errorf("%s of %s: %w", op, b.Describe(), ledger.WrapOverloaded(fault.ErrOverloaded, err))
+	if err == nil {
+		return nil
 	}
-	return err
+
+	subject := op + " of " + b.Describe()
+	return ledger.UserError(err, ledger.Wording{
+		Subject:  subject,
+		Mismatch: mismatchError,
+		Gone: func() error {
+			b.closeDestroyed()
+			return fmt.Errorf("%w: %s", ErrDestroyed, subject)
+		},
+		Lost: func() error {
+			name, _ := proto.DisplayName(b.Kind, b.Name)
+			return b.LostError(op, name)
+		},
+		TooLarge: func() error {
+			return fmt.Errorf("%w: %s of %q: a value, with its key if it has one, has at most %d bytes, encoded", ErrInvalid, op, b.Name, ledger.MaxOpSize)
+		},
+	})
+}
+
+// mismatchError returns the error for a name that belongs to another kind or size of object.
+func mismatchError(kind *ledger.KindError) error {
+	if kind.OnlySizeDiffers() {
+		return fmt.Errorf("%w: %w: say the same, or use another name", ErrMismatch, kind)
+	}
+	return fmt.Errorf("%w: %w: use another name, all kinds share them", ErrMismatch, kind)
 }
 
 // closeDestroyed closes the handle if its object was destroyed.

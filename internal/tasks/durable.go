@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/cron"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -70,13 +69,9 @@ type ledgerQueue struct {
 	name   string
 	origin uint64 // random prefix of generated task IDs
 	serial atomic.Uint64
-	obj    *ledger.Object
-	ctx    context.Context // until the node has left
-	cancel context.CancelCauseFunc
+	exec   *ledger.Executor
 
 	mu         sync.Mutex
-	session    machine.Session // in which it is open, and which all below that was sent means; 0: none
-	opening    bool            // somebody opens it
 	limits     Limits
 	limitsSent bool  // in this session
 	leftErr    error // set when the node begins to leave
@@ -126,8 +121,20 @@ func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
 		leases:     map[uint64]*durableAttempt{},
 		progress:   map[uint64]leaseProgress{},
 	}
-	q.ctx, q.cancel = context.WithCancelCause(context.Background())
-	q.obj = node.Ledger.Object(proto.KindExecutor, name, 0, q)
+
+	q.exec = node.Ledger.Executor(ledger.ExecutorConfig{
+		Name:       name,
+		Pool:       node.Pool,
+		Logger:     node.Logger,
+		Lock:       q.mu.Lock,
+		Unlock:     q.unlock,
+		Needed:     q.needsSession,
+		Opened:     q.handleOpened,
+		OpenFailed: q.handleOpenError,
+		Lost:       q.handleLost,
+		Destroyed:  q.handleDestroyed,
+		Message:    q.handleMessage,
+	})
 	node.AddListener((*durableListener)(q))
 	return q
 }
@@ -160,48 +167,33 @@ func (q *ledgerQueue) unlock() {
 // afterUnlock defers call(j) until mu is released.
 func (q *ledgerQueue) afterUnlock(j *Job, call func(*Job)) {
 	q.deferred = append(q.deferred, deferredCall{j, call})
-	// failJob ends a job with an error after mu is released.
 }
 
-// needsSession reports whether the queue has anything to send or to wait for.
+// failJob ends a job with an error after mu is released.
 func (q *ledgerQueue) failJob(j *Job, err error) { q.afterUnlock(j, func(j *Job) { j.End(err) }) }
 
-// needsSession tells whether a session is needed.
+// needsSession reports whether the queue has anything to send or to wait for.
 func (q *ledgerQueue) needsSession() bool {
 	return q.leftErr == nil && (len(q.entries)+len(q.batches)+len(q.workers) > 0 || q.unsent.len() > 0 || !q.limitsSent || len(q.returned) > 0)
-	// flush sends all that can be sent now, or opens the executor if that must come first.
 }
 
-// flush sends what can be sent. It is called with mu held.
+// flush sends all that can be sent now, or opens the executor if that must come first.
 func (q *ledgerQueue) flush() {
-	if q.session == 0 {
-		if q.needsSession() && !q.opening {
-			q.opening = true
-			q.node.Pool.Go((*opener)(q))
-		}
-
+	if !q.exec.EnsureOpen() {
 		return
 	}
+
 	if !q.limitsSent {
 		q.limitsSent = true
-		q.send(nil, configureOp(q.limits))
+		q.exec.Send(configureOp(q.limits))
 	}
 	q.flushReports()
 	q.flushOffer()
 	q.flushSubmissions()
-	// send sends an operation in the current session. If that fails, the operation is dropped.
 }
 
-// send sends an operation. What is not sent now is not sent in this session.
-func (q *ledgerQueue) send(r ledger.Receiver, op proto.Op) {
-	_, err := q.obj.Start(q.session, r, op)
-	q.retryIfOverloaded(err)
-	// retryIfOverloaded schedules another flush after ledger.ErrOverloaded. Other errors mean that the
-	// session is over, which handleLost deals with.
-}
-
-// retryIfOverloaded has what could not be sent sent later, if it can. With all other errors
-// the session is over: Lost will come, or has.
+// retryIfOverloaded schedules another flush after ledger.ErrOverloaded. Other errors mean that the
+// session is over, which handleLost deals with.
 func (q *ledgerQueue) retryIfOverloaded(err error) {
 	if errors.Is(err, ledger.ErrOverloaded) {
 		time.AfterFunc(50*time.Millisecond, q.lockAndFlush)
@@ -214,28 +206,11 @@ func (q *ledgerQueue) lockAndFlush() {
 	q.unlock()
 }
 
-// opener opens the queue in the session there is.
-type opener ledgerQueue
-
-// Run implements runner.Task.
-func (o *opener) Run() {
-	q := (*ledgerQueue)(o)
-	of, err := q.obj.Open(q.ctx)
-	q.mu.Lock()
-	q.opening = false
-	if now, ok := q.node.Ledger.Session(); err == nil && (!ok || now != of) { // lost, and Lost may have been told before
-		q.flush()
-		q.unlock()
-		return
-	}
-	if err != nil {
-		q.handleOpenError(err)
-		q.unlock()
-		return
-	}
-	q.session = of
+// handleOpened sends to a new session all that outlives sessions.
+func (q *ledgerQueue) handleOpened() {
 	q.limitsSent = q.limits == Limits{}
 	q.offerSent = len(q.workers) == 0
+
 	for _, e := range q.entries {
 		if e.state == entryAccepted {
 			q.sendWatch(e)
@@ -245,18 +220,16 @@ func (o *opener) Run() {
 		b.send()
 	}
 	q.flush()
-	q.unlock()
-	// handleOpenError fails all submissions and watches because the executor cannot be opened. If
-	// there are workers, it tries again in a second.
 }
 
-// handleOpenError is what becomes of who waits when the queue cannot be opened.
-func (q *ledgerQueue) handleOpenError(err error) {
-	err = q.userError("open", err) // durableListener.Left ends them
+// handleOpenError fails all submissions and watches because the executor cannot be opened. If
+// there are workers, it asks for another try.
+func (q *ledgerQueue) handleOpenError(err error) (retry bool) {
+	err = q.userError("open", err)
 	if q.leftErr != nil || errors.Is(err, fault.ErrLeft) {
-
-		return // Left tells them
+		return false // durableListener.Left ends them
 	}
+
 	for e := q.unsent.pop(); e != nil; e = q.unsent.pop() {
 		q.drop(e, err)
 	}
@@ -266,19 +239,18 @@ func (q *ledgerQueue) handleOpenError(err error) {
 	}
 	for b := range q.batches {
 		delete(q.batches, b)
-
 		q.afterUnlock(nil, func(*Job) { b.done(BatchEnd{Err: err}) })
 	}
-	if len(q.workers) > 0 {
-		q.node.Logger.Error("an executor cannot be worked for; it is tried again", "executor", q.name, "err", err)
-		time.AfterFunc(time.Second, q.lockAndFlush)
+
+	if len(q.workers) == 0 {
+		return false
 	}
+	q.node.Logger.Error("an executor cannot be worked for; it is tried again", "executor", q.name, "err", err)
+	return true
 }
 
-// Lost implements ledger.Sink.
-func (q *ledgerQueue) Lost() {
-	q.mu.Lock()
-	q.session = 0
+// handleLost queues unanswered submissions for the next session, and drops the leases.
+func (q *ledgerQueue) handleLost() (unlocked func()) {
 	var again []*durableEntry
 	for _, b := range q.inFlight {
 		for _, e := range b.entries {
@@ -290,28 +262,20 @@ func (q *ledgerQueue) Lost() {
 				e.state = entryUnsent
 				again = append(again, e)
 			}
-
 		}
 	}
 	q.unsent.pushFront(again...)
 	q.inFlight = nil
+
 	q.dropLeases()
-	q.flush()
-	q.unlock()
+	return nil
 }
 
-// Event implements ledger.Sink.
-func (q *ledgerQueue) Event(o *proto.Output) {
+// handleMessage handles a message of the ledger. It returns an error if the message is malformed.
+func (q *ledgerQueue) handleMessage(o *proto.Output) (err error) {
 	q.mu.Lock()
 	defer q.unlock()
-	if o.Code == machine.Gone {
-		q.handleDestroyed()
-		return
-	}
-	if o.Code != machine.Message {
-		return
-	}
-	var err error
+
 	switch taskqueue.Code(o.Aux) {
 	case taskqueue.StartTask:
 		err = q.handleLease(o.Num, o.Val)
@@ -329,19 +293,17 @@ func (q *ledgerQueue) Event(o *proto.Output) {
 	case taskqueue.TaskRefused:
 		err = q.handleRefusal(o.Val)
 	case taskqueue.AskNextTime:
-		err = q.next(o.Val)
+		err = q.exec.AnswerNextTime(o.Val)
 	}
-	if err != nil {
-		q.node.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", q.name, "err", err)
-	}
-	// handleDestroyed fails the tasks that were lost with a destroyed executor.
+	return err
 }
 
-// handleDestroyed takes up that the queue was destroyed for everybody: what it held is lost.
+// handleDestroyed fails the tasks that were lost with a destroyed executor.
 func (q *ledgerQueue) handleDestroyed() {
 	err := fmt.Errorf("%w: executor %q was destroyed, and its tasks with it", fault.ErrUnknown, q.name)
-	q.session, q.inFlight = 0, nil
+	q.inFlight = nil
 	q.dropLeases()
+
 	for _, e := range q.entries {
 		if e.state == entrySent {
 			q.drop(e, err)
@@ -352,59 +314,29 @@ func (q *ledgerQueue) handleDestroyed() {
 			e.eachJob(func(j *Job) { q.failJob(j, err) })
 		}
 	}
-	old := q.obj
-	q.obj = q.node.Ledger.Object(proto.KindExecutor, q.name, 0, q)
-	old.Close()
-	q.flush()
 }
 
-// next answers when a schedule is due after a time.
-func (q *ledgerQueue) next(b []byte) error {
-	a, err := taskqueue.ParseNextTimeQuery(b)
-	if err != nil {
-		return err
-	}
-	next, bad := cron.After(a.Timetable, a.Last, a.After)
-	if bad != nil { // next is tasks.CannotTell
-		q.node.Logger.Error("a schedule cannot be read here; another node is asked", "executor", q.name, "schedule", a.Name, "err", bad)
-	}
-	op := proto.Op{Verb: proto.VerbScheduleNext, Key: []byte(a.Name), A: uint64(a.Last), B: uint64(next)}
-	_, _ = q.obj.Start(0, nil, op) // in the session that was asked, or another is
-	return nil
-}
-
-// userError says an error of the client in the words of users.
+// userError converts an error of package ledger into the one that users see. what names the
+// operation. It does not need mu.
 func (q *ledgerQueue) userError(what string, err error) error {
-	kind, mismatch := errors.AsType[*ledger.KindError](err)
-	switch {
-	case mismatch:
-		return fmt.Errorf("%w: executor %q: %w: use another name", fault.ErrInvalid, q.name, kind)
-	case errors.Is(err, ledger.ErrClosed):
-		return fault.ErrLeft
-	case errors.Is(err, ledger.ErrLost):
-		return fmt.Errorf("%w: %s of executor %q: the session with the hub was lost", fault.ErrUnknown, what, q.name)
-	case errors.Is(err, ledger.ErrOverloaded):
-		return fmt.Errorf("%s of executor %q: %w", what, q.name, ledger.WrapOverloaded(fault.ErrOverloaded, err))
-	case errors.Is(err, ledger.ErrTooLarge):
-		return fmt.Errorf("%w: %s of executor %q: more than %d bytes", fault.ErrInvalid, what, q.name, ledger.MaxOpSize)
-	case errors.Is(err, ledger.ErrGone):
-		return fmt.Errorf("%w: %s of executor %q: it was destroyed", fault.ErrUnknown, what, q.name)
-	}
-	return err
-	// do sends an idempotent operation and waits for its answer. what names the operation in errors.
+	return ledger.UserError(err, ledger.Wording{
+		Subject: fmt.Sprintf("%s of executor %q", what, q.name),
+		Mismatch: func(kind *ledger.KindError) error {
+			return fmt.Errorf("%w: executor %q: %w: use another name", fault.ErrInvalid, q.name, kind)
+		},
+	})
 }
 
-// do sends one operation, which may be done twice, and waits for its answer.
-// Refused is the error that it says.
+// do sends an idempotent operation and waits for its answer. what names the operation in errors.
 func (q *ledgerQueue) do(ctx context.Context, what string, op proto.Op) error {
 	q.mu.Lock()
-	obj, left := q.obj, q.leftErr
+	left := q.leftErr
 	q.mu.Unlock()
 	if left != nil {
-
 		return left
 	}
-	a, err := obj.Do(ctx, op, true)
+
+	a, err := q.exec.Object().Do(ctx, op, true)
 	switch {
 	case err != nil:
 		return q.userError(what, err)
@@ -417,10 +349,9 @@ func (q *ledgerQueue) do(ctx context.Context, what string, op proto.Op) error {
 		return fmt.Errorf("%w: %s of executor %q", fault.ErrInvalid, what, q.name)
 	}
 	return nil
-	// taskError converts an error of package taskqueue into the one that users see.
 }
 
-// taskError is an error of the machine in the words of users.
+// taskError converts an error of package taskqueue into the one that users see.
 func taskError(err error) error {
 	switch {
 	case errors.Is(err, taskqueue.ErrConflict):
@@ -433,16 +364,15 @@ func taskError(err error) error {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 	return err
-	// durableListener is the ledgerQueue as a nodeapi.Listener.
 }
 
-// guest is the queue as its node sees it.
+// durableListener is the ledgerQueue as a nodeapi.Listener.
 type durableListener ledgerQueue
 
-// Leaving implements nodeapi.Listener. It fails unsent submissions and closes the workers.
+// Changed implements nodeapi.Listener.
 func (l *durableListener) Changed() {}
 
-// Leaving implements nodeapi.Listener.
+// Leaving implements nodeapi.Listener. It fails unsent submissions and closes the workers.
 func (l *durableListener) Leaving() {
 	q := (*ledgerQueue)(l)
 	q.mu.Lock()
@@ -450,35 +380,34 @@ func (l *durableListener) Leaving() {
 	for e := q.unsent.pop(); e != nil; e = q.unsent.pop() {
 		q.drop(e, q.leftErr)
 	}
-
 	workers := q.workers
 	q.unlock()
+
 	for _, dw := range workers {
 		dw.w.Close()
 	}
-	// Left implements nodeapi.Listener. It ends all jobs and batch watches.
 }
 
-// Left implements nodeapi.Listener.
+// Left implements nodeapi.Listener. It ends all jobs and batch watches.
 func (l *durableListener) Left() {
-
 	q := (*ledgerQueue)(l)
-	q.cancel(fault.ErrLeft)
+	q.exec.Stop()
+
 	q.mu.Lock()
 	for _, t := range []*time.Timer{q.progressTimer, q.lingerTimer} {
 		if t != nil {
 			t.Stop()
-
 		}
 	}
+
 	for _, e := range q.entries {
 		err := fmt.Errorf("%w: task %s goes on without this node: find it by its ID from another", fault.ErrLeft, e.id)
 		if e.state != entryAccepted {
 			err = fmt.Errorf("%w: submitting task %s: %w", fault.ErrUnknown, e.id, fault.ErrLeft)
 		}
-
 		q.drop(e, err)
 	}
+
 	for b := range q.batches {
 		q.afterUnlock(nil, func(*Job) { b.done(BatchEnd{Err: fault.ErrLeft}) })
 	}

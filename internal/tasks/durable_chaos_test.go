@@ -322,7 +322,7 @@ func TestRecovery(t *testing.T) {
 	victim.Kill()
 	began := time.Now()
 	for _, f := range fs {
-		if _, err := blockedSubmission(t, f, nil); err != nil {
+		if _, err := wait(t, f, nil); err != nil {
 			t.Error(err)
 		}
 	}

@@ -28,10 +28,7 @@ func (d *DurableQueue) Task(ctx context.Context, id string, what uint64, why str
 		return fmt.Errorf("%w: say why task %q is parked", fault.ErrInvalid, id)
 	}
 
-	d.q.mu.Lock()
-	obj := d.q.obj
-	d.q.mu.Unlock()
-	if err := obj.CheckWritable(ctx); err != nil { // else it would wait for disk space, as Cancel does
+	if err := d.q.exec.Object().CheckWritable(ctx); err != nil { // else it would wait for disk space, as Cancel does
 		return d.q.userError(fmt.Sprintf("task %q", id), err)
 	}
 	return d.q.do(ctx, fmt.Sprintf("task %q", id), proto.Op{Verb: proto.VerbTaskOperate, Key: []byte(id), A: what, Val: []byte(why)})

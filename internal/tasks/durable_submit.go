@@ -156,10 +156,7 @@ func (d *DurableQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
 // the previous one is on its way. For single see submission.
 func (d *DurableQueue) submit(ctx context.Context, js []*Job, single bool) (accepted int, err error) {
 	q := d.q
-	q.mu.Lock()
-	obj := q.obj
-	q.mu.Unlock()
-	if err := obj.CheckWritable(ctx); err != nil {
+	if err := q.exec.Object().CheckWritable(ctx); err != nil {
 		return 0, q.userError("submit", err)
 	}
 
@@ -335,7 +332,7 @@ func (q *ledgerQueue) abandon(s *submission, why error) {
 		}
 		if mine && !b.abandoned {
 			b.abandoned = true
-			q.send(nil, proto.Op{Verb: proto.VerbAbandon, A: b.req})
+			q.exec.Send(proto.Op{Verb: proto.VerbAbandon, A: b.req})
 		}
 	}
 
@@ -429,7 +426,7 @@ func (q *ledgerQueue) flushSubmissions() {
 		if !refuse {
 			op.A |= proto.SubmitWaits
 		}
-		req, err := q.obj.Start(q.session, b, op)
+		req, err := q.exec.Start(b, op)
 		if err != nil {
 			q.unsent.pushFront(b.entries...)
 			q.retryIfOverloaded(err)

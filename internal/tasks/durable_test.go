@@ -39,7 +39,7 @@ var (
 	}}
 )
 
-func blockedSubmission[T any](t *testing.T, f *executor.Future[T], err error) (T, error) {
+func wait[T any](t *testing.T, f *executor.Future[T], err error) (T, error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -109,10 +109,10 @@ func TestDurable_Found(t *testing.T) {
 	}
 	for range 2 {
 		g, err := executor.Find[string](t.Context(), there, "s")
-		if v, err := blockedSubmission(t, g, err); v != "slept" || err != nil {
+		if v, err := wait(t, g, err); v != "slept" || err != nil {
 			t.Error(v, err)
 		}
-		if v, err := blockedSubmission(t, f, nil); v != "slept" || err != nil {
+		if v, err := wait(t, f, nil); v != "slept" || err != nil {
 			t.Error(v, err)
 		}
 	}
@@ -134,18 +134,18 @@ func TestDurable_Large(t *testing.T) {
 		in := make([]byte, n)
 		in[n-1] = 7
 		f, err := executor.Submit(t.Context(), ex, echo, in, executor.ID(fmt.Sprint("large-", n)))
-		if out, err := blockedSubmission(t, f, err); err != nil || len(out) != n || out[0] != 1 && n > 1 || out[n-1] != 7 && n > 1 {
+		if out, err := wait(t, f, err); err != nil || len(out) != n || out[0] != 1 && n > 1 || out[n-1] != 7 && n > 1 {
 			t.Errorf("%d bytes: %d bytes back: %v", n, len(out), err)
 		}
 		g, err := executor.Find[[]byte](t.Context(), ex, executor.TaskID(fmt.Sprint("large-", n)))
-		if out, err := blockedSubmission(t, g, err); err != nil || len(out) != n {
+		if out, err := wait(t, g, err); err != nil || len(out) != n {
 			t.Errorf("%d bytes, found: %d bytes back: %v", n, len(out), err)
 		}
 	}
 	for _, n := range []int{64 << 20, 1} { // as an input, and as a result
 		f, err := executor.Submit(t.Context(), ex, echo, make([]byte, n+1))
 		if err == nil {
-			_, err = blockedSubmission(t, f, nil)
+			_, err = wait(t, f, nil)
 		}
 		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "67108864 are allowed") {
 			t.Errorf("%d bytes: %v", n+1, err)
@@ -168,7 +168,7 @@ func TestDurable_Stats(t *testing.T) {
 	if err := ex.Resume(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := blockedSubmission(t, f, err); v != 8 || err != nil {
+	if v, err := wait(t, f, err); v != 8 || err != nil {
 		t.Error(v, err)
 	}
 	b := executor.Batch("b")
@@ -197,12 +197,12 @@ func TestDurable_Cancel(t *testing.T) {
 	for i, f := range fs {
 		f.Cancel()
 		f.Cancel()
-		if _, err := blockedSubmission(t, f, nil); !errors.Is(err, distgear.ErrCancelled) {
+		if _, err := wait(t, f, nil); !errors.Is(err, distgear.ErrCancelled) {
 			t.Error(i, err)
 		}
 	}
 	f, err := executor.Submit(t.Context(), ex, double, 4)
-	if v, err := blockedSubmission(t, f, err); v != 8 || err != nil {
+	if v, err := wait(t, f, err); v != 8 || err != nil {
 		t.Error(v, err)
 	}
 }

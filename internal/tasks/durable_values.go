@@ -30,7 +30,7 @@ type durableFetch struct {
 
 // Run implements runner.Task.
 func (f *durableFetch) Run() {
-	payload, err := fetchValue(f.q.ctx, f.q.node, f.ref)
+	payload, err := fetchValue(f.q.exec.Context(), f.q.node, f.ref)
 	f.done(payload, err)
 }
 
@@ -45,6 +45,6 @@ type durableStore struct {
 
 // Run implements runner.Task.
 func (s *durableStore) Run() {
-	val, err := storeIfLarge(s.q.ctx, s.q.node, s.q.name, s.id, "out-"+strconv.FormatUint(uint64(s.epoch), 10), s.payload)
+	val, err := storeIfLarge(s.q.exec.Context(), s.q.node, s.q.name, s.id, "out-"+strconv.FormatUint(uint64(s.epoch), 10), s.payload)
 	s.done(val, err)
 }

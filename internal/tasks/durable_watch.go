@@ -103,9 +103,7 @@ func (d *DurableQueue) Cancel(j *Job) {
 // sendCancel cancels a task. The ledger cannot find a task that still waits for capacity, so accept
 // cancels it again.
 func (q *ledgerQueue) sendCancel(e *durableEntry) {
-	if q.session != 0 {
-		q.send(nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskCancel, Key: []byte(e.id)})
-	}
+	q.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskCancel, Key: []byte(e.id)})
 }
 
 // Find implements Queue.
@@ -122,7 +120,7 @@ func (d *DurableQueue) Find(ctx context.Context, j *Job) error {
 		e = &durableEntry{id: j.ID(), job: j, state: entryAccepted, sub: s}
 		s.finds = e
 		q.entries[j.ID()] = e
-		if q.session != 0 {
+		if q.exec.Session() != 0 {
 			q.sendWatch(e)
 		}
 	} else {
@@ -143,27 +141,17 @@ func (d *DurableQueue) Find(ctx context.Context, j *Job) error {
 
 // sendWatch asks the ledger to report the end of a task.
 func (q *ledgerQueue) sendWatch(e *durableEntry) {
-	q.send(&watchAnswer{q, e, q.session}, proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(e.id)})
+	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(e.id)}
+	q.retryIfOverloaded(q.exec.Request(op, func(o *proto.Output) { q.handleWatchAnswer(e, o) }))
 	if e.cancelled {
 		q.sendCancel(e)
 	}
 }
 
-// watchAnswer receives the answer to sendWatch, which says whether the task exists.
-type watchAnswer struct {
-	q       *ledgerQueue
-	e       *durableEntry
-	session machine.Session
-}
-
-// Output implements ledger.Receiver.
-func (w *watchAnswer) Output(o *proto.Output) bool {
-	q, e := w.q, w.e
-	q.mu.Lock()
-	defer q.unlock()
-
+// handleWatchAnswer handles the answer to sendWatch, which says whether the task exists.
+func (q *ledgerQueue) handleWatchAnswer(e *durableEntry, o *proto.Output) {
 	switch {
-	case w.session != q.session || e.state != entryAccepted:
+	case e.state != entryAccepted:
 	case o.Code == machine.OK:
 		// The value is empty if there was no progress yet, or if an older hub does not send it.
 		if a, err := taskqueue.ParseProgressNotice(o.Val); err == nil && len(o.Val) > 0 {
@@ -173,11 +161,7 @@ func (w *watchAnswer) Output(o *proto.Output) bool {
 	default:
 		q.drop(e, fmt.Errorf("%w: %q of executor %q", ErrNoTask, e.id, q.name))
 	}
-	return true
 }
-
-// Lost implements ledger.Receiver. The next session sends the watch again.
-func (w *watchAnswer) Lost() {}
 
 // Await implements Queue.
 func (d *DurableQueue) Await(ctx context.Context) error {
@@ -222,7 +206,7 @@ func (d *DurableQueue) WatchBatch(_ context.Context, name string, done func(Batc
 	}
 
 	q.batches[b] = struct{}{}
-	if q.session != 0 {
+	if q.exec.Session() != 0 {
 		b.send()
 	}
 	q.flush()
@@ -232,8 +216,8 @@ func (d *DurableQueue) WatchBatch(_ context.Context, name string, done func(Batc
 		defer q.unlock()
 		if _, ok := q.batches[b]; ok {
 			delete(q.batches, b)
-			if b.session == q.session && b.session != 0 {
-				q.send(nil, proto.Op{Verb: proto.VerbAbandon, A: b.req})
+			if b.session == q.exec.Session() && b.session != 0 {
+				q.exec.Send(proto.Op{Verb: proto.VerbAbandon, A: b.req})
 			}
 		}
 	}, nil
@@ -241,9 +225,9 @@ func (d *DurableQueue) WatchBatch(_ context.Context, name string, done func(Batc
 
 // send sends the watch in the current session.
 func (b *batchWatch) send() {
-	b.session = b.q.session
+	b.session = b.q.exec.Session()
 	var err error
-	if b.req, err = b.q.obj.Start(b.session, b, proto.Op{Verb: proto.VerbBatchWait, Key: []byte(b.name)}); err != nil {
+	if b.req, err = b.q.exec.Start(b, proto.Op{Verb: proto.VerbBatchWait, Key: []byte(b.name)}); err != nil {
 		b.q.retryIfOverloaded(err)
 		b.session = 0
 	}

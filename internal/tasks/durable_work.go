@@ -9,7 +9,6 @@ import (
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -112,9 +111,7 @@ func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 
 	q.mu.Lock()
 	if len(q.workers) == 0 {
-		if q.session != 0 {
-			q.send(nil, proto.Op{Verb: proto.VerbWorkerWithdraw})
-		}
+		q.exec.Send(proto.Op{Verb: proto.VerbWorkerWithdraw})
 		q.node.Ledger.AddWorkers(-1)
 	}
 	q.unlock()
@@ -137,7 +134,7 @@ func (q *ledgerQueue) flushOffer() {
 	q.offerSent, q.offerInFlight = true, true
 	o := q.combinedOffer()
 	op := proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)}
-	if _, err := q.obj.Start(q.session, &offerAnswer{q, q.session}, op); err != nil {
+	if err := q.exec.Request(op, q.handleOfferAnswer); err != nil {
 		q.offerSent, q.offerInFlight = false, false
 		q.retryIfOverloaded(err)
 	}
@@ -159,26 +156,11 @@ func (q *ledgerQueue) combinedOffer() (o taskqueue.Offer) {
 	return o
 }
 
-// offerAnswer receives the answer to an offer.
-type offerAnswer struct {
-	q       *ledgerQueue
-	session machine.Session
+// handleOfferAnswer sends the next offer, if it has changed meanwhile.
+func (q *ledgerQueue) handleOfferAnswer(*proto.Output) {
+	q.offerInFlight = false
+	q.flush()
 }
-
-// Output implements ledger.Receiver.
-func (a *offerAnswer) Output(*proto.Output) bool {
-	q := a.q
-	q.mu.Lock()
-	if a.session == q.session {
-		q.offerInFlight = false
-		q.flush()
-	}
-	q.unlock()
-	return true
-}
-
-// Lost implements ledger.Receiver. The next session sends the offer again.
-func (a *offerAnswer) Lost() {}
 
 // dropLeases ends all leases of this node. It drops waiting attempts and cancels running ones,
 // since other nodes may get their tasks.
@@ -295,7 +277,7 @@ func (q *ledgerQueue) handleRecall(code taskqueue.Code, b []byte) error {
 	}
 
 	if len(kept) > 0 {
-		q.send(nil, proto.Op{Verb: proto.VerbLeaseReturn, A: 1, Val: kept})
+		q.exec.Send(proto.Op{Verb: proto.VerbLeaseReturn, A: 1, Val: kept})
 	}
 	q.flush()
 	return err
@@ -304,35 +286,33 @@ func (q *ledgerQueue) handleRecall(code taskqueue.Code, b []byte) error {
 // returnLease queues a lease whose attempt did not start, for flush to give back.
 func (q *ledgerQueue) returnLease(l taskqueue.Lease) {
 	q.returned = taskqueue.AppendLease(q.returned, l)
-	// HandleReport implements Reporter.
 }
 
-// Reported implements work.Reporter.
+// HandleReport implements Reporter.
 func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	q, l := a.holder.q, a.lease
 	if rep.Outcome == wire.OK && len(rep.Payload) > maxInline {
 		payload := append([]byte(nil), rep.Payload...)
 		q.node.Pool.Go(&durableStore{q: q, id: a.CommandKey, epoch: l.Epoch, payload: payload, done: func(val []byte, err error) {
-			r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val} // the action has run, but its result is lost
+			r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val}
 			if err != nil {
-				failed := fault.Report(err) // what was done is known no more
+				failed := fault.Report(err) // the action has run, but its result is lost
 				r = q.ledgerReport(l, &failed)
 			}
 			a.queueReport(&r)
 		}})
-
 		return
 	}
+
 	r := q.ledgerReport(l, rep)
 	if isGivenBack(rep) {
 		a.queueReport(nil)
 		return
 	}
 	a.queueReport(&r)
-	// ledgerReport converts a report to the ledger's form. It does not need mu.
 }
 
-// ledgerReport is a report as the ledger has it.
+// ledgerReport converts a report to the ledger's form. It does not need mu.
 func (q *ledgerQueue) ledgerReport(l taskqueue.Lease, rep *wire.Report) taskqueue.Report[[]byte] {
 	r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.Outcome(rep.Outcome), Val: rep.Payload}
 	if e := rep.Error; e != nil {
@@ -340,35 +320,34 @@ func (q *ledgerQueue) ledgerReport(l taskqueue.Lease, rep *wire.Report) taskqueu
 		r.Val = appendFailure(q.node.Name, e)
 	}
 	return r
-	// queueReport ends the lease and queues its report to be sent. A nil r gives the lease back.
 }
 
-// queueReport tells the ledger; nil gives the lease back.
+// queueReport ends the lease and queues its report to be sent. A nil r gives the lease back.
 func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	q := a.holder.q
 	q.mu.Lock()
 	defer q.unlock()
 	if q.leases[a.lease.Number] != a {
-
 		return // its session is over, or it was leased again
 	}
+
 	delete(q.leases, a.lease.Number)
 	unsent, advanced := q.progress[a.lease.Number]
-
 	delete(q.progress, a.lease.Number)
 	a.holder.leased--
+
 	if r == nil {
 		q.returnLease(a.lease)
 		q.flush()
-
 		return
+	}
+
+	if q.reportsInFlight+len(q.reports) == 0 {
 		// Leaving waits for the reports. Hold cannot fail while an attempt runs, and once the node
 		// has left it does not matter.
+		q.node.Hold()
 	}
-	if q.reportsInFlight+len(q.reports) == 0 {
 
-		q.node.Hold() // whoever leaves waits for it; it cannot fail while an attempt runs, and matters no more when it does
-	}
 	n := len(q.reports)
 	if n == 0 || q.reports[n-1].n == maxOpTasks || len(q.reports[n-1].val) >= maxOpBytes {
 		q.reports = append(q.reports, reportList{})
@@ -378,10 +357,10 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	last.val = taskqueue.AppendReport(last.val, r)
 	last.n++
 	if advanced {
-
-		// While attempts wait for a slot, more reports will follow soon.
 		last.progress = taskqueue.AppendProgress(last.progress, unsent.lease, unsent.done, unsent.total)
 	}
+
+	// While attempts wait for a slot, more reports will follow soon.
 	if len(q.leases) > q.totalSlots() && last.n < maxOpTasks && len(q.reports) == 1 {
 		if !q.lingering {
 			q.lingering = true
@@ -395,86 +374,68 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	}
 	q.lingering = false
 	q.flush()
-	// totalSlots returns how many attempts the workers can run at once.
 }
 
-// totalSlots is how many tasks run here at once.
+// totalSlots returns how many attempts the workers can run at once.
 func (q *ledgerQueue) totalSlots() (n int) {
 	for _, dw := range q.workers {
 		n += dw.slots
 	}
 	return n
-	// endLinger sends the reports that were held back.
 }
 
-// endLinger sends the reports that have waited.
+// endLinger sends the reports that were held back.
 func (q *ledgerQueue) endLinger() {
 	q.mu.Lock()
 	q.lingering = false
 	q.flush()
 	q.unlock()
-	// flushReports sends returned leases and reports.
 }
 
-// flushReports sends reports and what is given back.
+// flushReports sends returned leases and reports.
 func (q *ledgerQueue) flushReports() {
 	if len(q.returned) > 0 {
-		q.send(nil, proto.Op{Verb: proto.VerbLeaseReturn, Val: q.returned})
-
+		q.exec.Send(proto.Op{Verb: proto.VerbLeaseReturn, Val: q.returned})
 		q.returned = nil
 	}
+
 	for q.reportsInFlight < maxReportsInFlight && len(q.reports) > 0 && !q.lingering {
 		if next := &q.reports[0]; len(next.progress) > 0 {
-			if _, err := q.obj.Start(q.session, nil, proto.Op{Verb: proto.VerbTaskProgress, Val: next.progress}); err != nil {
+			if _, err := q.exec.Start(nil, proto.Op{Verb: proto.VerbTaskProgress, Val: next.progress}); err != nil {
 				q.retryIfOverloaded(err)
 				return
 			}
-
 			next.progress = nil
 		}
-		if _, err := q.obj.Start(q.session, &reportAnswer{q, q.session}, proto.Op{Verb: proto.VerbTaskReport, Val: q.reports[0].val}); err != nil {
+
+		op := proto.Op{Verb: proto.VerbTaskReport, Val: q.reports[0].val}
+		if err := q.exec.Request(op, q.handleReportAnswer); err != nil {
 			q.retryIfOverloaded(err)
 			return
 		}
 		q.reportsInFlight++
 		q.reports = slices.Delete(q.reports, 0, 1)
 	}
-	// reportAnswer receives the answer to a list of reports.
 }
 
-type reportAnswer struct {
-	q       *ledgerQueue
-	session machine.Session
-}
-
-// Output implements ledger.Receiver.
-func (a *reportAnswer) Output(*proto.Output) bool {
-	q := a.q
-	q.mu.Lock()
-	if a.session == q.session {
-		if q.reportsInFlight--; q.reportsInFlight+len(q.reports) == 0 {
-			q.node.Release()
-		}
-		q.flush()
+// handleReportAnswer records that the ledger has a list of reports. If the session is lost
+// instead, the ledger either has the reports or treats their attempts as lost.
+func (q *ledgerQueue) handleReportAnswer(*proto.Output) {
+	if q.reportsInFlight--; q.reportsInFlight+len(q.reports) == 0 {
+		q.node.Release()
 	}
-	q.unlock()
-	return true
-	// Lost implements ledger.Receiver. Either the reports are in the ledger, or it treats their
-	// attempts as lost.
+	q.flush()
 }
 
 // HandleProgress implements Reporter.
-func (a *reportAnswer) Lost() {}
-
-// Advanced implements work.Reporter.
 func (a *durableAttempt) HandleProgress(_ *Attempt, done, total int64) {
 	q := a.holder.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.leases[a.lease.Number] != a {
-
 		return
 	}
+
 	q.progress[a.lease.Number] = leaseProgress{a.lease, done, total}
 	if q.progressArmed {
 		return
@@ -485,45 +446,43 @@ func (a *durableAttempt) HandleProgress(_ *Attempt, done, total int64) {
 	} else {
 		q.progressTimer.Reset(0)
 	}
-	// sendProgress sends the unsent progress, if there is any, and then sets its timer again.
 }
 
-// sendProgress tells of progress, and again after a while if there is more.
+// sendProgress sends the unsent progress, if there is any, and then sets its timer again.
 func (q *ledgerQueue) sendProgress() {
 	q.mu.Lock()
 	defer q.unlock()
-	if len(q.progress) == 0 || q.session == 0 || q.ctx.Err() != nil {
+	if len(q.progress) == 0 || q.exec.Session() == 0 || q.exec.Context().Err() != nil {
 		q.progressArmed = false
-
 		return
 	}
+
 	var b []byte
 	for _, n := range slices.Sorted(maps.Keys(q.progress)) {
 		x := q.progress[n]
 		b = taskqueue.AppendProgress(b, x.lease, x.done, x.total)
 	}
 	clear(q.progress)
-	q.send(nil, proto.Op{Verb: proto.VerbTaskProgress, Val: b})
+	q.exec.Send(proto.Op{Verb: proto.VerbTaskProgress, Val: b})
 	q.progressTimer.Reset(ledgerProgressInterval)
 }
 
-// appendFailure encodes a failure as a task's value: the node's name, then the error.
+// maxFailure is how many bytes of a failure are kept in the ledger.
 const maxFailure = 64 << 10
 
-// appendFailure is a failure as a task's value: where it was, and the error.
+// appendFailure encodes a failure as a task's value: the node's name, then the error.
 func appendFailure(node string, e *wire.Error) []byte {
 	if len(e.Stack) > maxFailure {
 		x := *e
 		x.Stack = fault.Clip(e.Stack)
-
 		e = &x
 	}
+
 	b := binary.AppendUvarint(nil, uint64(len(node)))
 	return wire.AppendError(append(b, node...), e)
-	// parseFailure parses what appendFailure wrote.
 }
 
-// parseFailure reads it.
+// parseFailure parses what appendFailure wrote.
 func parseFailure(b []byte) (node string, e *wire.Error) {
 	if n, k := binary.Uvarint(b); k > 0 && n <= uint64(len(b)-k) {
 		node, b = string(b[k:k+int(n)]), b[k+int(n):]

@@ -93,7 +93,7 @@ type valueDeletion struct {
 
 // Run implements runner.Task.
 func (d *valueDeletion) Run() {
-	ctx, cancel := context.WithTimeout(d.ctx, deleteTimeout) // after an error the hub sweeps it
+	ctx, cancel := context.WithTimeout(d.ctx, deleteTimeout)
 	defer cancel()
-	_ = d.node.Ledger.ValueStore().Delete(ctx, d.name) // else the hub does
+	_ = d.node.Ledger.ValueStore().Delete(ctx, d.name) // after an error the hub sweeps it
 }

@@ -38,7 +38,6 @@
 package durable
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -48,7 +47,6 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
@@ -106,20 +104,16 @@ type Lease struct {
 //
 // A hub's outputs arrive on the goroutine of the ledger's client, which must not block. So handlers
 // and transfers of large values run on the node's pool, and outcomes and the answers to appends go
-// through the callback queue. An in-process ledger delivers outputs on the goroutine that sends an
-// operation; see dispatch.
+// through the callback queue. So do all outputs of an in-process ledger, which delivers them on
+// the goroutine that sends an operation: that goroutine may hold mu.
 //
 // mu and ownedRun.mu are never held together. Neither is held during calls of Config.Runs.
 type Client struct {
-	cfg    Config
-	node   *nodeapi.Node
-	obj    *ledger.Object
-	ctx    context.Context // until the node has left
-	cancel context.CancelCauseFunc
+	cfg  Config
+	node *nodeapi.Node
+	exec *ledger.Executor
 
 	mu           sync.Mutex
-	session      machine.Session // in which it is open; 0: none
-	opening      bool
 	leftErr      error                  // set when the node has left
 	watches      map[string][]*runWatch // by run ID
 	kinds        []string               // the events that this node handles
@@ -139,10 +133,28 @@ type Client struct {
 
 // New returns the client of a node. It does no I/O.
 func New(cfg Config) *Client {
-	c := &Client{cfg: cfg, node: cfg.Room, watches: map[string][]*runWatch{}, leases: map[uint64]*ownedRun{}, operated: make(chan struct{}, 1)}
-	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c := &Client{
+		cfg:      cfg,
+		node:     cfg.Room,
+		watches:  map[string][]*runWatch{},
+		leases:   map[uint64]*ownedRun{},
+		operated: make(chan struct{}, 1),
+	}
 	c.callbacks.pool = c.node.Pool
-	c.obj = c.node.Ledger.Object(proto.KindExecutor, ExecutorName, 0, c)
+
+	c.exec = c.node.Ledger.Executor(ledger.ExecutorConfig{
+		Name:       ExecutorName,
+		Pool:       c.node.Pool,
+		Logger:     c.node.Logger,
+		Lock:       c.mu.Lock,
+		Unlock:     c.mu.Unlock,
+		Needed:     c.needsSession,
+		Opened:     c.handleOpened,
+		OpenFailed: c.handleOpenError,
+		Lost:       c.handleLost,
+		Message:    c.handleMessage,
+		Defer:      c.callbacks.push,
+	})
 
 	c.node.AddListener((*nodeListener)(c))
 	c.node.Value(clientKey{}, func() any { return c })
@@ -160,50 +172,30 @@ func ClientOf(node *nodeapi.Node) *Client {
 // Serve calls the handler of a run under a lease that does not come from the ledger.
 func (c *Client) Serve(ctx *runner.Context, l *Lease) error { return c.cfg.Serve(ctx, l) }
 
-// pump sees to it that there is a session if one is needed. It is called with mu
-// held, and tells whether there is.
-func (c *Client) pump() bool {
-	if c.session == 0 && !c.opening && c.leftErr == nil && len(c.watches)+len(c.kinds) > 0 {
-		c.opening = true
-		c.node.Pool.Go((*opener)(c))
-	}
-	return c.session != 0
+// needsSession reports whether the node waits for runs or handles events. It is called with mu held.
+func (c *Client) needsSession() bool {
+	return c.leftErr == nil && len(c.watches)+len(c.kinds) > 0
 }
 
-// opener opens the executor in the session there is, or waits for one.
-type opener Client
-
-// Run implements runner.Task.
-func (o *opener) Run() {
-	c := (*Client)(o)
-	of, err := c.obj.Open(c.ctx)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.opening = false
-	if now, ok := c.node.Ledger.Session(); err == nil && (!ok || now != of) { // lost, and Lost may have been told before
-		c.pump()
-		return
-	}
-	if err != nil {
-		c.handleOpenError(err)
-		return
-	}
-	c.session = of
-	_ = c.say(nil, &proto.Op{Verb: proto.VerbExecutorConfigure, Val: taskqueue.AppendLimits(nil, &taskqueue.Limits{Retain: retainMillis, MaxRetained: maxRetained})}) // without the session it is told in the next
+// handleOpened sends the limits, the offer and the watches to a new session. It is called with mu
+// held.
+func (c *Client) handleOpened() {
+	limits := taskqueue.Limits{Retain: retainMillis, MaxRetained: maxRetained}
+	c.exec.Send(proto.Op{Verb: proto.VerbExecutorConfigure, Val: taskqueue.AppendLimits(nil, &limits)})
 	c.sendOffer()
 	c.retryParked()
-	for _, rs := range c.watches {
-		for _, r := range rs {
-			r.send()
+
+	for _, watches := range c.watches {
+		for _, w := range watches {
+			w.send()
 		}
 	}
 }
 
-// handleOpenError ends all watches because the executor cannot be opened, and tries again in a
-// second. It is called with mu held.
-func (c *Client) handleOpenError(err error) {
+// handleOpenError ends all watches because the executor cannot be opened. It is called with mu held.
+func (c *Client) handleOpenError(err error) (retry bool) {
 	if c.leftErr != nil || errors.Is(err, ledger.ErrClosed) {
-		return // nodeListener.Left ends the watches
+		return false // nodeListener.Left ends the watches
 	}
 
 	c.node.Logger.Error("durable events cannot be raised or handled; it is tried again", "err", err)
@@ -215,78 +207,44 @@ func (c *Client) handleOpenError(err error) {
 		}
 	}
 	clear(c.watches)
-
-	time.AfterFunc(time.Second, func() {
-		c.mu.Lock()
-		c.pump()
-		c.mu.Unlock()
-	})
+	return true
 }
 
-// say sends an operation in the session of now; the error is also that there is
-// none.
-func (c *Client) say(r ledger.Receiver, op *proto.Op) error {
-	if c.session == 0 {
-		return ledger.ErrLost
-	}
-	_, err := c.obj.Start(c.session, r, *op)
-	return err
-}
-
-// Lost implements ledger.Sink.
-func (c *Client) Lost() {
-	c.mu.Lock()
-	c.session = 0
-	for _, rs := range c.watches {
-		for _, r := range rs {
-			r.sent = false
+// handleLost marks the watches as unsent and drops the leases. It is called with mu held; the
+// function that it returns supersedes the runs.
+func (c *Client) handleLost() (unlocked func()) {
+	for _, watches := range c.watches {
+		for _, w := range watches {
+			w.sent = false
 		}
 	}
+
 	lost := c.leases
 	c.leases = map[uint64]*ownedRun{}
-	c.pump()
-	c.mu.Unlock()
-	for _, a := range lost {
-		a.supersede()
+	return func() {
+		for _, r := range lost {
+			r.supersede()
+		}
 	}
 }
 
-// Event implements ledger.Sink.
-func (c *Client) Event(o *proto.Output) {
-	if o.Code == machine.Message {
-		c.dispatch(o, c.handleMessage)
-	}
-}
-
-// dispatch calls handle with an output of the ledger. An in-process ledger delivers outputs on the
-// sender's goroutine, which may hold mu; they are copied and handled on the callback queue.
-func (c *Client) dispatch(o *proto.Output, handle func(*proto.Output)) {
-	if !c.node.Ledger.Alone() {
-		handle(o)
-		return
-
-	}
-	copied := *o
-	c.callbacks.push(func() { handle(&copied) })
-}
-
-func (c *Client) handleMessage(o *proto.Output) {
-	var err error
+// handleMessage handles a message of the ledger. It returns an error if the message is malformed.
+func (c *Client) handleMessage(o *proto.Output) error {
 	switch taskqueue.Code(o.Aux) {
 	case taskqueue.StartTask:
-		err = c.handleLease(o)
+		return c.handleLease(o)
 	case taskqueue.StopTask:
-		err = c.handleStop(o)
+		return c.handleStop(o)
 	case taskqueue.TaskFinished:
-		err = c.handleFinished(o)
-	case taskqueue.AskNextTime:
-		err = c.next(o.Val)
+		return c.handleFinished(o)
 	case proto.AuxRunSignal:
-		err = c.handleSignal(o)
+		return c.handleSignal(o)
+	case taskqueue.AskNextTime:
+		if !c.schedulesEnded.Load() { // a schedule that endSchedules has missed gets no further times
+			return c.exec.AnswerNextTime(o.Val)
+		}
 	}
-	if err != nil {
-		c.node.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", ExecutorName, "err", err)
-	}
+	return nil
 }
 
 // handleSignal passes a signal to the owned run that it is for.
@@ -363,7 +321,7 @@ func (l *nodeListener) Left() {
 	}
 	c.mu.Unlock()
 
-	c.cancel(fault.ErrLeft)
+	c.exec.Stop()
 	for _, r := range all {
 		r.supersede()
 	}

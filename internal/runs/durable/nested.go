@@ -39,7 +39,7 @@ func (c *Client) RaiseAndWait(ctx context.Context, r *RunSpec) (*Outcome, error)
 	case <-ctx.Done():
 	}
 
-	if err := c.Operate(c.ctx, id, Cancel, ""); err != nil && !errors.Is(err, fault.ErrInvalid) { // it may have ended
+	if err := c.Operate(c.exec.Context(), id, Cancel, ""); err != nil && !errors.Is(err, fault.ErrInvalid) { // it may have ended
 		return nil, err
 	}
 	<-o.done

@@ -118,18 +118,12 @@ const pageSize = 1000
 // do sends an operation on a run and returns the value of its answer. Its errors are those that
 // users see. For retry see ledger.Object.Do.
 func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) ([]byte, error) {
-	a, err := c.obj.Do(ctx, op, retry)
+	a, err := c.exec.Object().Do(ctx, op, retry)
 	switch {
-	case errors.Is(err, ledger.ErrClosed):
-		return nil, fault.ErrLeft
-	case errors.Is(err, ledger.ErrOverloaded):
-		return nil, fmt.Errorf("run %s: %w", id, ledger.WrapOverloaded(fault.ErrOverloaded, err))
-	case errors.Is(err, ledger.ErrLost):
-		return nil, fmt.Errorf("%w: the session with the hub was lost: ask about run %s, and try again", fault.ErrUnknown, id)
-	case err != nil && ctx.Err() != nil:
+	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		return nil, fmt.Errorf("%w: the ledger has not answered about run %s: %w", fault.ErrUnknown, id, err)
 	case err != nil:
-		return nil, err
+		return nil, userError(id, err)
 	case a.Code == machine.OK:
 		return a.Val, nil
 	}
@@ -148,4 +142,14 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) ([]
 		return nil, fmt.Errorf("%w: run %s is not in the state for that: only a parked run can be adopted", fault.ErrInvalid, id)
 	}
 	return nil, fmt.Errorf("%w: run %s: %w", fault.ErrInvalid, id, why)
+}
+
+// userError converts an error of package ledger about a run into the one that users see.
+func userError(id string, err error) error {
+	return ledger.UserError(err, ledger.Wording{
+		Subject: "run " + id,
+		Lost: func() error {
+			return fmt.Errorf("%w: the session with the hub was lost: ask about run %s, and try again", fault.ErrUnknown, id)
+		},
+	})
 }

@@ -37,7 +37,7 @@ func (c *Client) OfferEvents(kinds []string) {
 		c.node.Ledger.AddWorkers(+1)
 	}
 
-	if c.pump() {
+	if c.exec.EnsureOpen() {
 		c.sendOffer()
 		c.retryParked()
 	}
@@ -50,7 +50,7 @@ func (c *Client) sendOffer() {
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
 	if len(o.Kinds) > 0 {
-		_ = c.say(nil, &proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)}) // the next session sends it again
+		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)})
 	}
 }
 
@@ -147,7 +147,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 
 	held := c.node.Hold() // before the run is in leases: Drain checks both
 	c.mu.Lock()
-	r.session = c.session
+	r.session = c.exec.Session()
 	old := c.leases[grant.Number]
 	c.leases[grant.Number] = r
 	c.leasesTaken.Add(1)
@@ -263,7 +263,7 @@ func (r *ownedRun) retryCancelled() {
 
 	r.mu.Unlock()
 	if again {
-		_, _ = r.client.obj.Start(r.session, nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(r.granted.ID)}) // refused if it is not parked
+		_, _ = r.client.exec.Object().Start(r.session, nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(r.granted.ID)}) // refused if it is not parked
 	}
 }
 
@@ -333,7 +333,7 @@ func (r *ownedRun) send(e *pendingEntry) {
 		op := proto.Op{Verb: proto.VerbRunAppend, Val: runlog.AppendEntry(nil, &x)}
 		releases := e.Release != nil
 		parks := releases && (e.Release.Reason == journal.Parked || e.Release.Reason == journal.Panicked)
-		_, err = c.obj.Start(r.session, &appendAnswer{r, then, releases, parks}, op)
+		_, err = c.exec.Object().Start(r.session, &appendAnswer{r, then, releases, parks}, op)
 	}
 	if err == nil {
 		return
@@ -346,7 +346,7 @@ func (r *ownedRun) send(e *pendingEntry) {
 		c.node.Logger.Error("a durable run is parked", "run", r.id, "why", text)
 		c.callbacks.push(func() { r.park(text) })
 	case errors.Is(err, ledger.ErrOverloaded):
-		_, _ = c.obj.Start(r.session, nil, proto.Op{Verb: proto.VerbLeaseReturn, Val: taskqueue.AppendLease(nil, r.lease)})
+		_, _ = c.exec.Object().Start(r.session, nil, proto.Op{Verb: proto.VerbLeaseReturn, Val: taskqueue.AppendLease(nil, r.lease)})
 	}
 }
 
@@ -426,7 +426,7 @@ func (w *appendAnswer) Output(o *proto.Output) bool {
 			c.callbacks.push(r.supersede)
 		}
 	}
-	if c.node.Ledger.Alone() { // this goroutine may hold mu: see dispatch
+	if c.node.Ledger.Alone() { // this goroutine may hold mu: see Client
 		c.callbacks.push(forget)
 	} else {
 		forget()

@@ -71,8 +71,8 @@ const (
 // plan: then it waits.
 func (c *Client) Raise(ctx context.Context, r *RunSpec, to OutcomeReceiver) error {
 	if !isNested(r.ID) {
-		if err := c.obj.CheckWritable(ctx); err != nil {
-			return fmt.Errorf("run %s was not raised: %w", r.ID, ledger.WrapOverloaded(fault.ErrOverloaded, err))
+		if err := c.exec.Object().CheckWritable(ctx); err != nil {
+			return ledger.UserError(err, ledger.Wording{Subject: "run " + r.ID + " was not raised"})
 		}
 	}
 
@@ -97,7 +97,7 @@ func (c *Client) startWatch(ctx context.Context, w *runWatch) error {
 		return c.leftErr
 	}
 	c.watches[w.id] = append(c.watches[w.id], w)
-	if c.pump() {
+	if c.exec.EnsureOpen() {
 		w.send()
 	}
 	c.mu.Unlock()
@@ -130,7 +130,7 @@ func (w *runWatch) send() {
 		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
 	}
 
-	switch err := w.client.say(&watchAnswer{w, w.client.session}, &op); {
+	switch err := w.client.exec.Request(op, w.handleAnswer); {
 	case err == nil:
 		w.sent = true
 	case errors.Is(err, ledger.ErrOverloaded) && w.state == watchPending:
@@ -146,29 +146,14 @@ func (w *runWatch) send() {
 func (w *runWatch) resend() {
 	w.client.mu.Lock()
 	defer w.client.mu.Unlock()
-	if w.state != watchEnded && !w.sent && w.client.session != 0 {
+	if w.state != watchEnded && !w.sent && w.client.exec.Session() != 0 {
 		w.send()
 	}
 }
 
-// watchAnswer receives the ledger's answer to runWatch.send.
-type watchAnswer struct {
-	watch   *runWatch
-	session machine.Session
-}
-
-// Output implements ledger.Receiver.
-func (a *watchAnswer) Output(o *proto.Output) bool {
-	a.watch.client.dispatch(o, a.handle)
-	return true
-}
-
-func (a *watchAnswer) handle(o *proto.Output) {
-	w := a.watch
-	c := w.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if a.session != c.session || w.state == watchEnded {
+// handleAnswer handles the ledger's answer to send.
+func (w *runWatch) handleAnswer(o *proto.Output) {
+	if w.state == watchEnded {
 		return
 	}
 
@@ -194,9 +179,6 @@ func (a *watchAnswer) handle(o *proto.Output) {
 		w.fail(fmt.Errorf("%w: the ledger refuses run %s: %w", fault.ErrInvalid, w.id, why))
 	}
 }
-
-// Lost implements ledger.Receiver. The next session sends the watch again.
-func (a *watchAnswer) Lost() {}
 
 // fail ends the watch with an error and removes it.
 func (w *runWatch) fail(err error) {

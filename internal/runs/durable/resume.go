@@ -36,8 +36,8 @@ var (
 // CheckWritable returns fault.ErrOverloaded while the hub's disk is full. Operators' requests are
 // refused then, whereas operations that follow from a plan wait for space.
 func (c *Client) CheckWritable(ctx context.Context, id string) error {
-	if err := c.obj.CheckWritable(ctx); err != nil {
-		return fmt.Errorf("run %s: %w", id, ledger.WrapOverloaded(fault.ErrOverloaded, err))
+	if err := c.exec.Object().CheckWritable(ctx); err != nil {
+		return userError(id, err)
 	}
 	return nil
 }

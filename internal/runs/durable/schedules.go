@@ -75,7 +75,7 @@ func (c *Client) endSchedules() {
 	c.schedulesEnded.Store(true)
 	all, _ := c.Schedules(context.Background(), "") // this process's own ledger always answers
 	for i := range all {
-		_, _ = c.obj.Start(0, nil, proto.Op{Verb: proto.VerbScheduleRemove, Key: []byte(all[i].Name)})
+		_, _ = c.exec.Object().Start(0, nil, proto.Op{Verb: proto.VerbScheduleRemove, Key: []byte(all[i].Name)})
 	}
 }
 
@@ -143,21 +143,3 @@ func (c *Client) RunSchedule(ctx context.Context, name string) (id string, err e
 type discardOutcome struct{}
 
 func (discardOutcome) RunEnded(string, wire.Report) {}
-
-// next answers when a schedule is due after a time.
-func (c *Client) next(b []byte) error {
-	if c.schedulesEnded.Load() { // a schedule that was kept at that moment has no further times
-		return nil
-	}
-	a, err := taskqueue.ParseNextTimeQuery(b)
-	if err != nil {
-		return err
-	}
-	next, bad := cron.After(a.Timetable, a.Last, a.After)
-	if bad != nil { // next is tasks.CannotTell
-		c.node.Logger.Error("a schedule cannot be read here; another node is asked", "executor", ExecutorName, "schedule", a.Name, "err", bad)
-	}
-	op := proto.Op{Verb: proto.VerbScheduleNext, Key: []byte(a.Name), A: uint64(a.Last), B: uint64(next)}
-	c.callbacks.push(func() { _, _ = c.obj.Start(0, nil, op) }) // in the session that was asked, or another is
-	return nil
-}

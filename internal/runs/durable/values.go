@@ -142,10 +142,10 @@ func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
 
 // fetchValues replaces the references in the lease by their values.
 func (l *Lease) fetchValues(c *Client) (err error) {
-	if l.Input, err = c.fetchValue(c.ctx, l.Input); err != nil {
+	if l.Input, err = c.fetchValue(c.exec.Context(), l.Input); err != nil {
 		return err
 	}
-	return c.fetchUnits(c.ctx, l.Units)
+	return c.fetchUnits(c.exec.Context(), l.Units)
 }
 
 // fetchResultTask fetches the large result of a run and passes the outcome to its receiver.
@@ -159,7 +159,7 @@ type fetchResultTask struct {
 
 // Run implements runner.Task.
 func (t *fetchResultTask) Run() {
-	b, err := t.client.fetchValue(t.client.ctx, t.rep.Payload)
+	b, err := t.client.fetchValue(t.client.exec.Context(), t.rep.Payload)
 	if t.rep.Payload = b; err != nil {
 		t.rep = fault.Report(fmt.Errorf("run %s is ok, but its result cannot be had: %w", t.id, err))
 	}
@@ -181,7 +181,7 @@ func (e *pendingEntry) isLarge() bool {
 // storeLargeValues stores the large values of the entry and replaces them by references.
 func (e *pendingEntry) storeLargeValues(c *Client, id string) error {
 	if len(e.Unit) > maxInline {
-		ref, err := c.storeIfLarge(c.ctx, id, e.Unit)
+		ref, err := c.storeIfLarge(c.exec.Context(), id, e.Unit)
 		if err != nil {
 			return err
 		}
@@ -194,10 +194,10 @@ func (e *pendingEntry) storeLargeValues(c *Client, id string) error {
 	g := *e.Release
 	e.Release = &g
 	var err error
-	if g.Report.Payload, err = c.storeIfLarge(c.ctx, id, g.Report.Payload); err != nil {
+	if g.Report.Payload, err = c.storeIfLarge(c.exec.Context(), id, g.Report.Payload); err != nil {
 		return err
 	}
-	e.summary, err = c.storeIfLarge(c.ctx, id, e.summary)
+	e.summary, err = c.storeIfLarge(c.exec.Context(), id, e.summary)
 	return err
 }
 

@@ -68,7 +68,7 @@ func (c *Client) passOn(r *ownedRun) bool {
 		defer c.mu.Unlock()
 		if p.pausedKinds[kind]--; p.pausedKinds[kind] <= 0 {
 			delete(p.pausedKinds, kind)
-			if c.leftErr == nil && !c.leaving && c.session != 0 {
+			if c.leftErr == nil && !c.leaving && c.exec.Session() != 0 {
 				c.sendOffer()
 			}
 		}
@@ -118,7 +118,7 @@ func (r *retryParkedTask) Run() {
 
 	q := ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, State: "parked", Limit: pageSize}
 	for {
-		p, err := c.queryPage(c.ctx, q)
+		p, err := c.queryPage(c.exec.Context(), q)
 		if err != nil {
 			return // the next node that joins tries again
 		}
@@ -128,7 +128,7 @@ func (r *retryParkedTask) Run() {
 			if !slices.Contains(kinds, t.Kind) || !journal.NeedsOtherVersion(t.Reason) {
 				continue
 			}
-			if _, err := c.do(c.ctx, t.ID, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(t.ID)}, false); err != nil && c.ctx.Err() != nil {
+			if _, err := c.do(c.exec.Context(), t.ID, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(t.ID)}, false); err != nil && c.exec.Context().Err() != nil {
 				return
 			}
 		}
