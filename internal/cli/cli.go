@@ -1,13 +1,23 @@
-// Package cli is the command distgear: it shows the library (demo), serves a
-// cluster (hub) and talks to one over its gateway (nodes, raise, runs, locks,
-// objects, queues, executors, tasks, schedules, doctor).
+// Package cli implements the distgear command. It runs a demo, starts a hub, and operates a
+// cluster through its gateway.
 //
-//	os.Exit(cli.Main(os.Args[1:]))
+//	os.Exit(int(cli.Main(os.Args[1:])))
 //
 // # Guarantees
 //
-// Results are on standard output, all else on standard error. With --json every
-// line of standard output is a JSON value. The exit codes are those of Exit.
+// Results go to standard output, everything else to standard error. With --json, every line of
+// standard output is a JSON value. The exit codes are the constants of type Exit.
+//
+// # Files
+//
+//   - cli.go: the root command and exit codes
+//   - help.go, usage.go, complete.go: help texts, usage errors, shell completion
+//   - client.go, watch.go: requests to the gateway; watches that reconnect
+//   - output.go, escape.go: printing; escaping of users' text
+//   - inspect.go: the commands locks, objects and queues, and the list code that others share
+//   - durable.go: the subcommands of runs that apply only to durable runs
+//
+// Every other file has the command that it is named for.
 package cli
 
 import (
@@ -20,24 +30,23 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/cli/show"
 )
 
-// Exit is what the command ends with.
+// Exit is an exit code of the command.
 type Exit int
 
 // The exit codes.
 const (
 	OK          Exit = 0
-	Failed      Exit = 1 // it ran, and failed
+	Failed      Exit = 1 // the operation ran and failed
 	Usage       Exit = 2
 	NeverRan    Exit = 3
-	Unknown     Exit = 4 // nobody could say
+	Unknown     Exit = 4 // the operation may have run
 	Unreachable Exit = 5 // no gateway answers
 )
 
@@ -50,12 +59,12 @@ type exitError struct {
 func (e *exitError) Error() string { return e.err.Error() }
 func (e *exitError) Unwrap() error { return e.err }
 
-func exit(code Exit, format string, args ...any) error {
+func exitErrorf(code Exit, format string, args ...any) error {
 	return &exitError{code, fmt.Errorf(format, args...)}
 }
 
-// Main runs the command with these arguments and returns its exit code. The
-// first interrupt ends it gracefully, the second at once.
+// Main runs the command with the given arguments and returns its exit code. The first interrupt
+// stops the command gracefully, the second immediately.
 func Main(args []string) Exit {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -63,33 +72,36 @@ func Main(args []string) Exit {
 	return Run(ctx, args, os.Stdin, os.Stdout, os.Stderr)
 }
 
-// Run is Main with everything given.
+// Run is like Main, but uses the given context and standard streams.
 func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) Exit {
 	root := newRoot(&app{in: in, out: out, errs: errs})
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errs)
-	strictHelp(root)
+	makeHelpStrict(root)
 	addHelp(root)
-	of, err := root.ExecuteContextC(ctx)
+
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return OK
 	}
-	known, ours := errors.AsType[*exitError](err)
-	if !ours { // what cobra says about arguments
-		err = fmt.Errorf("%w%s\nusage: %s", err, meant(of), usage(of))
+
+	exitErr, hasCode := errors.AsType[*exitError](err)
+	if !hasCode { // cobra refused the arguments
+		err = fmt.Errorf("%w%s\nusage: %s", err, suggestSubcommands(cmd), usageLines(cmd))
 	}
-	if text := show.Text(err.Error()); text != "" {
-		fmt.Fprintf(errs, "distgear: %s\n", strings.TrimPrefix(text, "distgear: ")) //nolint:errcheck // nobody is left to be told
+	if text := show.Escape(err.Error()); text != "" {
+		fmt.Fprintf(errs, "distgear: %s\n", strings.TrimPrefix(text, "distgear: ")) //nolint:errcheck // a write error cannot be reported
 	}
-	if ours {
-		return known.code
+
+	if hasCode {
+		return exitErr.code
 	}
 	return Usage
 }
 
-// app is what all commands share: where they write, and the flags of all.
+// app holds the standard streams and global flags, which all commands share.
 type app struct {
 	in        io.Reader
 	out, errs io.Writer
@@ -101,80 +113,52 @@ type app struct {
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:          "distgear",
-		SilenceUsage: true, SilenceErrors: true, PersistentPreRunE: named,
+		SilenceUsage: true, SilenceErrors: true, PersistentPreRunE: requireNonEmptyArgs,
 	}
+
 	f := root.PersistentFlags()
 	f.BoolVar(&a.json, "json", false, "write JSON, a value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
 	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN)")
-	root.AddCommand(a.demoCmd(), a.demoWorkerCmd(), a.hubCmd(), a.nodesCmd(), a.locksCmd(), a.objectsCmd(), a.queuesCmd(), a.executorsCmd(), a.tasksCmd(), a.doctorCmd(), a.raiseCmd(), a.runsCmd(), a.schedulesCmd(), a.versionCmd())
-	a.complete(root)
+
+	root.AddCommand(
+		a.hubCmd(), a.nodesCmd(), a.doctorCmd(),
+		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
+		a.executorsCmd(), a.tasksCmd(),
+		a.objectsCmd(), a.locksCmd(), a.queuesCmd(),
+		a.demoCmd(), a.demoWorkerCmd(), a.versionCmd(),
+	)
+	a.addCompletion(root)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return exit(Usage, "%w\nsee %s --help", flagError(err), c.CommandPath())
+		return exitErrorf(Usage, "%w\nsee %s --help", flagError(err), c.CommandPath())
 	})
 	return root
 }
 
-// named refuses an argument that is the name of something and empty, as that of a
-// variable which is not set.
-func named(c *cobra.Command, args []string) error {
+// requireNonEmptyArgs refuses an empty string, typically an unset shell variable, for a required
+// name. Required names are the upper-case words without brackets in the usage line.
+func requireNonEmptyArgs(c *cobra.Command, args []string) error {
 	for i, what := range strings.Fields(c.Use)[1:] {
 		if i < len(args) && args[i] == "" && what == strings.ToUpper(what) && !strings.HasPrefix(what, "[") {
-			return exit(Usage, "%s is empty\nusage: %s", what, c.UseLine())
+			return exitErrorf(Usage, "%s is empty\nusage: %s", what, c.UseLine())
 		}
 	}
 	return nil
 }
 
-// tokenOr is the --token flag, else the environment's.
-func (a *app) tokenOr() string {
-	return strings.TrimSpace(cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"))) // secrets that echo wrote end with a line end
+// resolveToken returns the token from the --token flag, or else from the environment.
+func (a *app) resolveToken() string {
+	return strings.TrimSpace(cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"))) // a secret written by echo ends with a newline
 }
 
-// write writes a line of a command's result.
-func (a *app) write(text string) error {
-	if _, err := fmt.Fprintln(a.out, harmless(strings.TrimRight(text, "\n"))); err != nil {
-		return exit(Failed, "writing the result: %w", err)
+func (a *app) versionCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			if a.json {
+				return a.printResult(fmt.Sprintf(`{"version":%q}`, distgear.Version))
+			}
+			return a.printResult("distgear " + distgear.Version)
+		},
 	}
-	return nil
-}
-
-// say writes a line for people. Nobody is left to be told when it fails.
-func (a *app) say(format string, args ...any) {
-	_, _ = fmt.Fprintln(a.errs, show.Text(fmt.Sprintf(format, args...)))
-}
-
-// harmless escapes what is left of characters that steer terminals: those that JSON need not escape. In JSON they stay what
-// they are. Colours are our own by now.
-func harmless(text string) string {
-	var b strings.Builder
-	last := 0
-	for i, r := range text {
-		if r >= 0x7f && r <= 0x9f {
-			fmt.Fprintf(&b, `%s\u%04x`, text[last:i], r)
-			last = i + utf8.RuneLen(r)
-		}
-	}
-	if last == 0 {
-		return text
-	}
-	return b.String() + text[last:]
-}
-
-func ago(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	d := time.Since(t)
-	switch {
-	case d < time.Second:
-		return "now"
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%dm", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%dh", int(d.Hours()))
-	}
-	return fmt.Sprintf("%dd", int(d.Hours()/24))
 }

@@ -25,62 +25,65 @@ import (
 
 const defaultGateway = "http://127.0.0.1:8422"
 
-// client asks a gateway. Its errors carry the exit code.
+// client sends requests to a gateway. Its errors carry an exit code.
 type client struct {
 	base, token string
-	patience    time.Duration // for an answer that the gateway need not wait for
-	exact       bool          // what the gateway sends is for programs, not for a terminal
+	getTimeout  time.Duration // limits GET requests other than streams
+	verbatim    bool          // the output is for programs: do not escape strings
 	http        *http.Client
-	greeted     *atomic.Bool // the server spoke first, as NATS does
+	sawNATS     *atomic.Bool // the server sent the greeting of NATS
 }
 
-func (a *app) client() (*client, error) {
+// newClient returns a client for the gateway that the flags or the environment name.
+func (a *app) newClient() (*client, error) {
 	base := cmp.Or(a.gateway, os.Getenv("DISTGEAR_GATEWAY"), defaultGateway)
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
 	u, err := url.Parse(base)
 	if err == nil && (u.Scheme == "nats" || u.Scheme == "tls") {
-		return nil, exit(Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
+		return nil, exitErrorf(Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
 	}
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, exit(Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
+		return nil, exitErrorf(Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
 	}
-	c := &client{base: strings.TrimRight(base, "/"), token: a.tokenOr(), patience: askTime, exact: a.json, greeted: new(atomic.Bool)}
+
+	c := &client{base: strings.TrimRight(base, "/"), token: a.resolveToken(), getTimeout: defaultGetTimeout, verbatim: a.json, sawNATS: new(atomic.Bool)}
 	c.http = &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
-		DisableKeepAlives: true, // a command asks a few times at most, and leaves no connection behind
+		DisableKeepAlives: true, // a command sends few requests, and must leave no connection open
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}
-			return &greetedConn{Conn: conn, greeted: c.greeted}, nil
+			return &natsDetectingConn{Conn: conn, sawNATS: c.sawNATS}, nil
 		},
 	}}
 	return c, nil
 }
 
-// greetedConn finds a NATS server, where nodes join, behind what was given as the URL of a gateway: it speaks first.
-type greetedConn struct {
+// natsDetectingConn detects that the user gave a hub's NATS address as the gateway's URL. A NATS
+// server sends an INFO line as soon as a client connects.
+type natsDetectingConn struct {
 	net.Conn
 
-	greeted *atomic.Bool
-	read    bool
+	sawNATS  *atomic.Bool
+	readOnce bool
 }
 
 // Read implements net.Conn.
-func (c *greetedConn) Read(b []byte) (int, error) {
+func (c *natsDetectingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if !c.read && bytes.HasPrefix(b[:n], []byte("INFO {")) {
-		c.greeted.Store(true)
+	if !c.readOnce && bytes.HasPrefix(b[:n], []byte("INFO {")) {
+		c.sawNATS.Store(true)
 		return 0, errors.New("a NATS server answers")
 	}
-	c.read = true
+	c.readOnce = true
 	return n, err
 }
 
-// problem is what a gateway answers instead of a result (RFC 9457).
+// problem is the gateway's error response (RFC 9457).
 type problem struct {
 	Type    string `json:"type"`
 	Title   string `json:"title"`
@@ -90,7 +93,7 @@ type problem struct {
 	Run     string `json:"run"`
 }
 
-// err is the problem as the command tells it.
+// err converts the problem into an error with advice for the user and an exit code.
 func (p *problem) err() error {
 	text := cmp.Or(p.Detail, p.Title, http.StatusText(p.Status))
 	slug := p.Type[strings.LastIndex(p.Type, "#")+1:]
@@ -100,7 +103,7 @@ func (p *problem) err() error {
 	case "forbidden":
 		text += ": ask from the gateway's machine, or start it with a token"
 	case "unknown-event":
-		if !strings.Contains(text, "is an action") { // which a node does handle
+		if !strings.Contains(text, "is an action") { // a node does handle that name, so the hint would mislead
 			text += "\n`distgear nodes` shows what the live nodes handle"
 		}
 	case "wrong-input":
@@ -120,9 +123,10 @@ func (p *problem) err() error {
 	case "overloaded", "unavailable", "stopping":
 		text += ": try again later"
 	}
+
 	code := Failed
 	if slug == "bad-request" {
-		return exit(Usage, "%s", text)
+		return exitErrorf(Usage, "%s", text)
 	}
 	switch p.Outcome {
 	case "never ran":
@@ -130,18 +134,20 @@ func (p *problem) err() error {
 	case "unknown":
 		code = Unknown
 		if p.Run != "" {
-			text += "\n`distgear runs show " + show.Arg(p.Run) + "` tells more"
+			text += "\n`distgear runs show " + show.ShellQuote(p.Run) + "` tells more"
 		}
 	}
-	return exit(code, "%s", text)
+	return exitErrorf(code, "%s", text)
 }
 
-// do sends a request and returns the answer, whose body the caller closes.
+// do sends a request and returns the response, whose body the caller must close. A status of
+// 400 or above is returned as an error.
 func (c *client) do(ctx context.Context, method, path string, body []byte, accept string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, exit(Usage, "%w", err)
+		return nil, exitErrorf(Usage, "%w", err)
 	}
+
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
@@ -154,6 +160,7 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
+
 	res, err := cmp.Or(c.http, http.DefaultClient).Do(req)
 	switch {
 	case ctx.Err() != nil:
@@ -161,128 +168,140 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 			_ = res.Body.Close()
 		}
 		return nil, context.Cause(ctx)
+
 	case err != nil:
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
 		}
-		if other := c.speaksOther(err); other != nil {
+		if other := c.wrongProtocolError(err); other != nil {
 			return nil, other
 		}
+		// Unless dialling failed, a request that changes state may have taken effect.
 		if op, ok := errors.AsType[*net.OpError](err); method != http.MethodGet && (!ok || op.Op != "dial") {
-			return nil, exit(Unknown, "%s did not answer: %w", c.base, err)
+			return nil, exitErrorf(Unknown, "%s did not answer: %w", c.base, err)
 		}
-		return nil, exit(Unreachable, "no hub answers at %s: start one with `distgear hub`, or say where it is with --gateway (%w)", c.base, err)
+		return nil, exitErrorf(Unreachable, "no hub answers at %s: start one with `distgear hub`, or say where it is with --gateway (%w)", c.base, err)
+
 	case res.StatusCode >= 400:
 		defer res.Body.Close()
 		p := problem{Status: res.StatusCode}
-		b, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // what there is of it
+		b, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // use whatever part arrived
 		if strings.Contains(string(b), "HTTP request to an HTTPS server") {
-			return nil, exit(Unreachable, "%s wants TLS: give --gateway with https://", c.base)
+			return nil, exitErrorf(Unreachable, "%s wants TLS: give --gateway with https://", c.base)
 		}
 		if json.Unmarshal(b, &p) != nil || p.Type == "" {
-			return nil, exit(Unreachable, "%s answers %s, but is no gateway of DistGear", c.base, res.Status)
+			return nil, exitErrorf(Unreachable, "%s answers %s, but is no gateway of DistGear", c.base, res.Status)
 		}
 		if res.StatusCode == http.StatusUnauthorized && c.token != "" {
-			return nil, exit(NeverRan, "the gateway does not take this token: give another with --token or DISTGEAR_TOKEN")
+			return nil, exitErrorf(NeverRan, "the gateway does not take this token: give another with --token or DISTGEAR_TOKEN")
 		}
 		return nil, p.err()
 	}
 	return res, nil
 }
 
-// speaksOther returns an error that says what answers instead of a gateway, if that can be told. Nothing was done.
-func (c *client) speaksOther(err error) error {
+// wrongProtocolError returns an error if err shows that the server speaks another protocol, and
+// nil otherwise. Such a request has had no effect.
+func (c *client) wrongProtocolError(err error) error {
 	switch text := err.Error(); {
-	case c.greeted != nil && c.greeted.Load():
-		return exit(Unreachable, "%s speaks NATS: nodes join a hub there (DISTGEAR_HUB). The hub's gateway has another port, which it printed when it started: give that with --gateway, such as %s", c.base, defaultGateway)
+	case c.sawNATS != nil && c.sawNATS.Load():
+		return exitErrorf(Unreachable, "%s speaks NATS: nodes join a hub there (DISTGEAR_HUB). The hub's gateway has another port, which it printed when it started: give that with --gateway, such as %s", c.base, defaultGateway)
 	case strings.Contains(text, "server gave HTTP response to HTTPS client"):
-		return exit(Unreachable, "%s speaks HTTP without TLS: give --gateway with http://", c.base)
+		return exitErrorf(Unreachable, "%s speaks HTTP without TLS: give --gateway with http://", c.base)
 	case strings.Contains(text, "malformed HTTP"):
-		return exit(Unreachable, "%s speaks something else than HTTP: it is no gateway of DistGear", c.base)
+		return exitErrorf(Unreachable, "%s speaks something else than HTTP: it is no gateway of DistGear", c.base)
 	}
 	return nil
 }
 
-// askTime is the patience of commands.
-const askTime = 15 * time.Second
+// defaultGetTimeout is the value of client.getTimeout for all commands.
+const defaultGetTimeout = 15 * time.Second
 
-// call is do with the JSON answer decoded into out.
+// call sends in as JSON, unless it is nil, and decodes the response into out.
 func (c *client) call(ctx context.Context, method, path string, in, out any) error {
 	if method == http.MethodGet {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, c.patience, exit(Unreachable, "%s does not answer: is it frozen? Ask another hub, with --gateway", c.base))
+		ctx, cancel = context.WithTimeoutCause(ctx, c.getTimeout, exitErrorf(Unreachable, "%s does not answer: is it frozen? Ask another hub, with --gateway", c.base))
 		defer cancel()
 	}
+
 	var body []byte
 	if in != nil {
 		var err error
 		if body, err = json.Marshal(in); err != nil {
-			return exit(Usage, "%w", err)
+			return exitErrorf(Usage, "%w", err)
 		}
 	}
+
 	res, err := c.do(ctx, method, path, body, "")
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
+
 	if err := json.NewDecoder(res.Body).Decode(out); err != nil {
-		return c.broken(ctx, err)
+		return c.truncatedError(ctx, err)
 	}
-	c.legible(out)
+	c.escapeForTerminal(out)
 	return nil
 }
 
-// raise posts an event and returns the answer as it is. No input is a body that is empty, and not none.
+// raise posts an event and returns the undecoded response. A nil input is sent as an empty body
+// with a Content-Type, which the gateway treats as missing input rather than as null.
 func (c *client) raise(ctx context.Context, path string, input []byte) (out []byte, status int, err error) {
 	if input == nil {
 		input = []byte{}
 	}
+
 	res, err := c.do(ctx, http.MethodPost, path, input, "")
 	if err != nil {
 		return nil, 0, err
 	}
 	defer res.Body.Close()
+
 	if out, err = io.ReadAll(res.Body); err != nil {
 		if ctx.Err() != nil {
 			return nil, 0, context.Cause(ctx)
 		}
-		return nil, 0, exit(Unknown, "the answer of %s broke off: %w", c.base, err)
+		return nil, 0, exitErrorf(Unknown, "the answer of %s broke off: %w", c.base, err)
 	}
 	return bytes.TrimSpace(out), res.StatusCode, nil
 }
 
-// broken is an answer that ended before it was whole.
-func (c *client) broken(ctx context.Context, err error) error {
+// truncatedError returns the error for a response that ended early.
+func (c *client) truncatedError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return exit(Unreachable, "the answer of %s broke off: %w", c.base, err)
+	return exitErrorf(Unreachable, "the answer of %s broke off: %w", c.base, err)
 }
 
-// event is a server-sent event.
-type event struct {
+// streamEvent is a server-sent event.
+type streamEvent struct {
 	name, data string
 }
 
-// stream yields the events of a path until the server ends it.
-func (c *client) stream(ctx context.Context, path string) iter.Seq2[event, error] {
-	return func(yield func(event, error) bool) {
+// stream yields the server-sent events at path until the server ends the stream.
+func (c *client) stream(ctx context.Context, path string) iter.Seq2[streamEvent, error] {
+	return func(yield func(streamEvent, error) bool) {
 		res, err := c.do(ctx, http.MethodGet, path, nil, "text/event-stream")
 		if err != nil {
-			yield(event{}, err)
+			yield(streamEvent{}, err)
 			return
 		}
 		defer res.Body.Close()
-		var e event
+
+		var e streamEvent
 		r := bufio.NewReader(res.Body)
 		for {
 			text, err := r.ReadString('\n')
 			if err != nil {
 				if !errors.Is(err, io.EOF) || text != "" || e.data != "" {
-					yield(event{}, c.broken(ctx, err))
+					yield(streamEvent{}, c.truncatedError(ctx, err))
 				}
 				return
 			}
+
 			text = strings.TrimRight(text, "\r\n")
 			field, value, _ := strings.Cut(text, ":")
 			value = strings.TrimPrefix(value, " ")
@@ -291,7 +310,7 @@ func (c *client) stream(ctx context.Context, path string) iter.Seq2[event, error
 				if e.data != "" && !yield(e, nil) {
 					return
 				}
-				e = event{}
+				e = streamEvent{}
 			case field == "event":
 				e.name = value
 			case field == "data":
@@ -301,8 +320,9 @@ func (c *client) stream(ctx context.Context, path string) iter.Seq2[event, error
 	}
 }
 
-// follow yields the values of a stream's events of those names.
-func follow[T any](ctx context.Context, c *client, path string, names ...string) iter.Seq2[T, error] {
+// streamValues yields the decoded data of the events that have one of the given names. An
+// "error" event ends the sequence with an error.
+func streamValues[T any](ctx context.Context, c *client, path string, names ...string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var zero T
 		for e, err := range c.stream(ctx, path) {
@@ -325,7 +345,8 @@ func follow[T any](ctx context.Context, c *client, path string, names ...string)
 				yield(zero, err)
 				return
 			}
-			c.legible(&v)
+
+			c.escapeForTerminal(&v)
 			if !yield(v, nil) {
 				return
 			}

@@ -3,12 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
-	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 
-	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/cluster"
@@ -25,24 +22,26 @@ func (a *app) demoCmd() *cobra.Command {
 			switch {
 			case a.json:
 				o.Mode = demo.JSON
-			case !plain && isTerminal(a.out) && !dumbTerminal(): // what is live moves the cursor
+			case !plain && isTerminal(a.out) && !isDumbTerminal(): // live mode moves the cursor
 				o.Mode, o.Ink = demo.Live, a.ink()
 				if isTerminal(a.in) {
 					o.In = a.in
 				}
 			}
-			ctx, stop := signal.NotifyContext(c.Context(), syscall.SIGHUP) // the terminal is closed
+
+			ctx, stop := signal.NotifyContext(c.Context(), syscall.SIGHUP) // sent when the terminal closes
 			defer stop()
 			err := demo.Run(ctx, o)
 			if errors.Is(err, context.Canceled) {
-				return exit(Failed, "interrupted")
+				return exitErrorf(Failed, "interrupted")
 			}
 			if err != nil {
-				return exit(Failed, "%w", err)
+				return exitErrorf(Failed, "%w", err)
 			}
 			return nil
 		},
 	}
+
 	c.Flags().BoolVar(&durable, "durable", false, "kill the process that owns a durable event")
 	c.Flags().BoolVar(&plain, "plain", false, "write a line per change, as without a terminal")
 	return c
@@ -54,38 +53,15 @@ func (a *app) demoWorkerCmd() *cobra.Command {
 		Use: "demo-worker", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := demo.Worker(c.Context(), cluster.NodeName(name), hub, root, a.in, a.out); err != nil {
-				return exit(Failed, "%w", err)
+				return exitErrorf(Failed, "%w", err)
 			}
 			return nil
 		},
 	}
+
 	f := c.Flags()
 	f.StringVar(&name, "name", "", "the node's name")
 	f.StringVar(&hub, "hub", "", "the hub's URL")
 	f.StringVar(&root, "root", "", "the demo's folder")
 	return c
-}
-
-// coloured reports whether what is written for people has colours: on a terminal that can show them. NO_COLOR, if it is
-// not empty, turns them off; CLICOLOR_FORCE, if it is neither empty nor 0, turns them on, in a pipe too.
-func (a *app) coloured() bool {
-	force := os.Getenv("CLICOLOR_FORCE")
-	switch {
-	case os.Getenv("NO_COLOR") != "":
-		return false
-	case force != "" && force != "0":
-		return true
-	}
-	return os.Getenv("CLICOLOR") != "0" && !dumbTerminal() && isTerminal(a.out)
-}
-
-func dumbTerminal() bool {
-	t := os.Getenv("TERM")
-	return t == "dumb" || t == "" && runtime.GOOS != "windows"
-}
-
-// isTerminal tells whether v is a terminal.
-func isTerminal(v any) bool {
-	f, ok := v.(*os.File)
-	return ok && term.IsTerminal(f.Fd())
 }

@@ -6,10 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,14 +15,14 @@ import (
 )
 
 func (a *app) executorsCmd() *cobra.Command {
-	c := a.listCmd("executors", func(f *found) [][]string {
+	c := a.listCmd("executors", func(f *listResponse) [][]string {
 		rows := [][]string{{"NAME", "CLASS", "WAITING", "DELAYED", "READY", "LEASED", "PARKED", "ENDED", "OLDEST", "RATE", "WORKERS", "SLOTS", "PAUSED"}}
 		for i := range f.Executors {
 			rows = append(rows, executorRow(&f.Executors[i]))
 		}
 		return rows
 	})
-	c.AddCommand(a.pauseCmd(), a.resumeCmd())
+	c.AddCommand(a.executorsPauseCmd(), a.executorsResumeCmd())
 	return c
 }
 
@@ -36,11 +33,11 @@ func executorRow(e *executor.Info) []string {
 	}
 	return []string{
 		e.Name, class, strconv.Itoa(e.Waiting), strconv.Itoa(e.Delayed), strconv.Itoa(e.Ready), strconv.Itoa(e.Leased), strconv.Itoa(e.Parked),
-		strconv.Itoa(e.Ended), ago(e.Oldest), perSecond(e.Rate), strconv.Itoa(e.Workers), strconv.Itoa(e.Slots), cmp.Or(e.Paused, "-"),
+		strconv.Itoa(e.Ended), formatAge(e.Oldest), formatRate(e.Rate), strconv.Itoa(e.Workers), strconv.Itoa(e.Slots), cmp.Or(e.Paused, "-"),
 	}
 }
 
-func perSecond(rate float64) string {
+func formatRate(rate float64) string {
 	switch {
 	case rate == 0:
 		return "-"
@@ -52,327 +49,48 @@ func perSecond(rate float64) string {
 
 func executorPath(name string) string { return "/v1/executors/" + url.PathEscape(name) }
 
-func (a *app) pauseCmd() *cobra.Command {
+func (a *app) executorsPauseCmd() *cobra.Command {
 	var reason string
 	c := &cobra.Command{
 		Use: "pause NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			body := map[string]string{"reason": reason}
-			return a.order(c.Context(), "POST", executorPath(args[0])+"/pause", body, "paused: `distgear executors resume %s` ends it", args[0])
+			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/pause", body, "paused: `distgear executors resume %s` ends it", args[0])
 		},
 	}
+
 	c.Flags().StringVar(&reason, "reason", "", "`reason` that the list of executors shows")
 	return c
 }
 
-func (a *app) resumeCmd() *cobra.Command {
+func (a *app) executorsResumeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "resume NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.order(c.Context(), "POST", executorPath(args[0])+"/resume", nil, "%s goes on", args[0])
+			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/resume", nil, "%s goes on", args[0])
 		},
 	}
 }
 
-// order asks for something to be done, and says so.
-func (a *app) order(ctx context.Context, method, path string, body any, says string, args ...any) error {
-	cl, err := a.client()
+// sendOperation sends a request that changes state. With --json it prints the response;
+// otherwise it prints note, formatted with args.
+func (a *app) sendOperation(ctx context.Context, method, path string, body any, note string, args ...any) error {
+	cl, err := a.newClient()
 	if err != nil {
 		return err
 	}
+
 	var raw json.RawMessage
 	if err := cl.call(ctx, method, path, body, &raw); err != nil {
 		return err
 	}
+
 	if a.json {
-		return a.write(string(raw))
+		return a.printResult(string(raw))
 	}
 	for i := range args {
-		args[i] = show.Arg(fmt.Sprint(args[i])) // they are in commands that people paste
+		args[i] = show.ShellQuote(fmt.Sprint(args[i])) // users paste the note's commands into a shell
 	}
-	a.say(says, args...)
+	a.printNote(note, args...)
 	return nil
-}
-
-func (a *app) tasksCmd() *cobra.Command {
-	c := a.tasksListCmd("tasks EXECUTOR [ID-PREFIX]")
-	c.AddCommand(
-		a.tasksListCmd("list EXECUTOR [ID-PREFIX]"), a.tasksShowCmd(),
-		a.taskVerbCmd("retry", "told: `distgear tasks show %s %s` shows what becomes of it"),
-		a.taskVerbCmd("cancel", "told: `distgear tasks show %s %s` shows what becomes of it"),
-		a.tasksParkCmd(),
-	)
-	return c
-}
-
-func (a *app) tasksListCmd(use string) *cobra.Command {
-	var f struct{ state, action, key, after string }
-	var limit int
-	var watch bool
-	c := &cobra.Command{
-		Use: use, Args: cobra.RangeArgs(1, 2),
-		RunE: func(c *cobra.Command, args []string) error {
-			if f.state != "" && !slices.Contains(executor.TaskStates(), f.state) {
-				return exit(Usage, "%s is no state of a task: want one of %s", f.state, strings.Join(executor.TaskStates(), ", "))
-			}
-			cl, err := a.client()
-			if err != nil {
-				return err
-			}
-			q := url.Values{"limit": {strconv.Itoa(limit)}, "prefix": args[1:]}
-			for name, v := range map[string]string{"state": f.state, "action": f.action, "key": f.key, "after": f.after} {
-				if v != "" {
-					q.Set(name, v)
-				}
-			}
-			path := executorPath(args[0]) + "/tasks?" + q.Encode()
-			if watch {
-				return a.watch(c.Context(), cl, path, "tasks", a.listedTasks)
-			}
-			var raw json.RawMessage
-			if err := cl.call(c.Context(), "GET", path, nil, &raw); err != nil {
-				return err
-			}
-			return a.listedTasks(raw)
-		},
-	}
-	fs := c.Flags()
-	fs.StringVar(&f.state, "state", "", "list tasks in this `state`: "+strings.Join(executor.TaskStates(), ", "))
-	fs.StringVar(&f.action, "action", "", "list tasks of this `action`")
-	fs.StringVar(&f.key, "key", "", "list tasks with this `key`")
-	fs.StringVar(&f.after, "after", "", "list the page after this `cursor`, which the page before it names")
-	fs.IntVar(&limit, "limit", 100, "longest list")
-	fs.BoolVarP(&watch, "watch", "w", false, "write the list again whenever it changes")
-	return c
-}
-
-// listedTasks writes a list of tasks.
-func (a *app) listedTasks(raw json.RawMessage) error {
-	var l struct {
-		Tasks []json.RawMessage `json:"tasks"`
-		Next  string            `json:"next"`
-	}
-	if err := a.decode(raw, &l); err != nil {
-		return err
-	}
-	if l.Next != "" {
-		a.say("there are more: --after %s, or a larger --limit", l.Next)
-	}
-	rows := [][]string{{"ID", "ACTION", "STATE", "SINCE", "NODE", "KEY", "ATTEMPTS", "PROGRESS", "ERROR"}}
-	for _, t := range l.Tasks {
-		if a.json {
-			if err := a.write(string(t)); err != nil {
-				return err
-			}
-			continue
-		}
-		var in executor.TaskInfo
-		if err := a.decode(t, &in); err != nil {
-			return err
-		}
-		rows = append(rows, []string{
-			string(in.ID), in.Action, in.State, since(&in), cmp.Or(string(in.Node), "-"), cmp.Or(in.Key, "-"), strconv.Itoa(in.Attempts), progress(&in),
-			cmp.Or(brief(in.Reason), brief(in.Error), "-"),
-		})
-	}
-	if a.json {
-		return nil
-	}
-	return a.table(rows)
-}
-
-// since is how long a task has been in its state, or when a delayed one is due.
-func since(t *executor.TaskInfo) string {
-	switch {
-	case t.State != "delayed":
-		return ago(t.Since)
-	case t.Since.IsZero():
-		return "until woken"
-	}
-	return "in " + max(time.Until(t.Since), 0).Round(time.Second).String()
-}
-
-func progress(t *executor.TaskInfo) string {
-	switch {
-	case t.Goal > 0:
-		return fmt.Sprintf("%d/%d %d%%", t.Done, t.Goal, 100*t.Done/t.Goal)
-	case t.Done > 0:
-		return strconv.FormatInt(t.Done, 10)
-	}
-	return "-"
-}
-
-// brief is the beginning of a text's first line.
-func brief(s string) string {
-	s, _, _ = strings.Cut(s, "\n")
-	if r := []rune(s); len(r) > 60 {
-		return string(r[:59]) + "…"
-	}
-	return s
-}
-
-func taskPath(args []string) string {
-	return executorPath(args[0]) + "/tasks/" + url.PathEscape(args[1])
-}
-
-func (a *app) tasksShowCmd() *cobra.Command {
-	var watch bool
-	c := &cobra.Command{
-		Use: "show EXECUTOR ID", Args: cobra.ExactArgs(2),
-		RunE: func(c *cobra.Command, args []string) error {
-			cl, err := a.client()
-			if err != nil {
-				return err
-			}
-			if watch {
-				return a.watchTask(c.Context(), cl, taskPath(args))
-			}
-			var raw json.RawMessage
-			if err := cl.call(c.Context(), "GET", taskPath(args), nil, &raw); err != nil {
-				return err
-			}
-			_, err = a.shownTask(raw)
-			return err
-		},
-	}
-	c.Flags().BoolVarP(&watch, "watch", "w", false, "write the task again whenever it changes, until it has ended; the exit code says how")
-	return c
-}
-
-// watchTask shows a task whenever it has changed.
-func (a *app) watchTask(ctx context.Context, cl *client, path string) error {
-	var state string
-	err := a.rewatch(ctx, func(seen func()) error {
-		for raw, err := range follow[json.RawMessage](ctx, cl, path, "task") {
-			if err != nil {
-				return err
-			}
-			seen()
-			if !a.json && state != "" {
-				if err := a.write("── " + time.Now().Format("15:04:05")); err != nil {
-					return err
-				}
-			}
-			if state, err = a.shownTask(raw); err != nil || over(state) {
-				return err
-			}
-		}
-		return exit(Unreachable, "the gateway at %s has ended the stream", cl.base)
-	})
-	if err == nil && over(state) && state != "ok" {
-		return exit(Failed, "the task is %s", state)
-	}
-	return err
-}
-
-func over(state string) bool {
-	return slices.Contains([]string{"ok", "failed", "cancelled", "late"}, state)
-}
-
-// shownTask writes a task, and tells its state.
-func (a *app) shownTask(raw json.RawMessage) (state string, err error) {
-	var t executor.TaskInfo
-	if err := a.decode(raw, &t); err != nil {
-		return "", err
-	}
-	if a.json {
-		return t.State, a.write(string(raw))
-	}
-	return t.State, a.write(describe(&t))
-}
-
-// durableEvents is the name of the executor whose tasks are the runs of durable events.
-const durableEvents = "distgear:events"
-
-// describe is a task for people.
-func describe(t *executor.TaskInfo) string {
-	var b strings.Builder
-	line := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "%-10s "+format+"\n", append([]any{name}, args...)...)
-	}
-	queue := "durable"
-	if t.Class == executor.Fast {
-		queue = "fast, in the memory of " + string(t.Queue)
-	}
-	line("task", "%s of executor %s (%s)", t.ID, t.Executor, queue)
-	state := t.State + " since " + ago(t.Since)
-	switch {
-	case t.State == "delayed" && t.Since.IsZero():
-		state = "delayed until something wakes it"
-	case t.State == "delayed":
-		state = "delayed, due " + since(t)
-	case t.Node != "":
-		state += ", at node " + string(t.Node)
-	}
-	if t.Executor == durableEvents {
-		line("run", "of a durable event: `distgear runs show %s` tells more", show.Arg(string(t.ID)))
-	}
-	line("action", "%s", t.Action)
-	line("state", "%s", state)
-	line("submitted", "%s ago; attempts: %d; retries: %d", ago(t.Submitted), t.Attempts, t.Retries)
-	for _, f := range [][2]string{{"key", t.Key}, {"batch", t.Batch}, {"labels", strings.Join(t.Labels, ", ")}, {"parked", t.Reason}, {"error", t.Error}} {
-		if f[1] != "" {
-			line(f[0], "%s", f[1])
-		}
-	}
-	if t.Priority != 0 {
-		line("priority", "%d", t.Priority)
-	}
-	if !t.Deadline.IsZero() {
-		line("deadline", "%s", t.Deadline.Format(time.RFC3339))
-	}
-	if p := progress(t); p != "-" {
-		line("progress", "%s", p)
-	}
-	for i, h := range t.History {
-		name := ""
-		if i == 0 {
-			name = "history"
-		}
-		what := h.Outcome
-		if h.Lost {
-			what = "lost"
-		}
-		line(name, "%s  %-9s on %s, %v: %s", h.Began.Local().Format("15:04:05"), what, cmp.Or(string(h.Node), "session "+h.Session), h.Ended.Sub(h.Began), cmp.Or(show.Line(h.Error), "-"))
-	}
-	if t.Input != nil {
-		line("input", "%s", t.Input)
-	}
-	if t.Result != nil {
-		line("result", "%s", t.Result)
-	}
-	if t.State == "parked" {
-		of, id := show.Arg(t.Executor), show.Arg(string(t.ID))
-		if t.Executor == durableEvents {
-			line("decide", "distgear runs adopt %s, or: distgear runs cancel %s", id, id)
-		} else {
-			line("decide", "distgear tasks retry %s %s, or: distgear tasks cancel %s %s", of, id, of, id)
-		}
-	}
-	return b.String()
-}
-
-func (a *app) taskVerbCmd(verb, says string) *cobra.Command {
-	return &cobra.Command{
-		Use: verb + " EXECUTOR ID", Args: cobra.ExactArgs(2),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.order(c.Context(), "POST", taskPath(args)+"/"+verb, nil, says, args[0], args[1])
-		},
-	}
-}
-
-func (a *app) tasksParkCmd() *cobra.Command {
-	var reason string
-	c := &cobra.Command{
-		Use: "park EXECUTOR ID", Args: cobra.ExactArgs(2),
-		RunE: func(c *cobra.Command, args []string) error {
-			if reason == "" {
-				return exit(Usage, "park needs a --reason: the task keeps it for who looks after it")
-			}
-			body := map[string]string{"reason": reason}
-			return a.order(c.Context(), "POST", taskPath(args)+"/park", body, "told: `distgear tasks retry %s %s` has it run again", args[0], args[1])
-		},
-	}
-	c.Flags().StringVar(&reason, "reason", "", "`reason`, which the task keeps (required)")
-	return c
 }

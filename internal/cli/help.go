@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A helpText is what the help says about a command. docs/cli.md is made of it.
+// A helpText is the help of one command. docs/cli.md is generated from these texts.
 type helpText struct {
 	short   string // a verb and its object
-	long    string // more paragraphs than that; empty: none
+	long    string // optional: the full description
 	example string
 }
 
@@ -203,30 +203,32 @@ func addHelp(root *cobra.Command) {
 			}
 		}
 	}
+
 	addHelpTexts(root, root.Name())
 }
 
 func addHelpTexts(c *cobra.Command, root string) {
 	path := strings.TrimPrefix(strings.TrimPrefix(c.CommandPath(), root), " ")
 	if t, ok := helpTexts[path]; ok {
-		c.Short, c.Long, c.Example = t.short, wrapped(t.long), t.example
+		c.Short, c.Long, c.Example = t.short, wrapText(t.long), t.example
 	}
 	for _, sub := range c.Commands() {
 		addHelpTexts(sub, root)
 	}
 }
 
-// helpWidth is how wide a line of the help may be.
+// helpWidth is the maximum width of a line of help, in characters.
 const helpWidth = 100
 
-// wrapped breaks the long lines of a text. Indented ones stay as they are.
-func wrapped(text string) string {
+// wrapText wraps the lines of text at helpWidth. Indented lines are left unchanged.
+func wrapText(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, " ") {
 			b.WriteString(line)
 			continue
 		}
+
 		width := 0
 		for i, word := range strings.Fields(line) {
 			switch n := len([]rune(word)); {

@@ -17,7 +17,7 @@ var rewrite = flag.Bool("rewrite", false, "write docs/cli.md anew")
 // TestReference: docs/cli.md is what the commands say of themselves.
 func TestReference(t *testing.T) {
 	root := newRoot(new(app))
-	strictHelp(root)
+	makeHelpStrict(root)
 	addHelp(root)
 	want := reference(root)
 
@@ -35,7 +35,7 @@ func TestReference(t *testing.T) {
 // TestHelpTexts: every command has a text, and every text a command.
 func TestHelpTexts(t *testing.T) {
 	root := newRoot(new(app))
-	strictHelp(root)
+	makeHelpStrict(root)
 	left := map[string]bool{}
 	for path := range helpTexts {
 		left[path] = true

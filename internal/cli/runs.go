@@ -41,6 +41,7 @@ func (a *app) runsListCmd() *cobra.Command {
 			return a.listRuns(c.Context(), q)
 		},
 	}
+
 	f := c.Flags()
 	f.StringArrayVar(&events, "event", nil, "list runs of this `event`; may be repeated")
 	f.StringArrayVar(&states, "state", nil, "list runs in this `state`; may be repeated")
@@ -49,43 +50,47 @@ func (a *app) runsListCmd() *cobra.Command {
 	return c
 }
 
-// watchRuns writes a line for each run, and again when its state has changed.
+// watchRuns prints a line for each run, and another whenever its state changes.
 func (a *app) watchRuns(ctx context.Context, path string) error {
-	cl, err := a.client()
+	cl, err := a.newClient()
 	if err != nil {
 		return err
 	}
-	was := map[record.RunID]record.RunState{} // of those in the list
-	return a.rewatch(ctx, func(seen func()) error {
-		for raw, err := range follow[json.RawMessage](ctx, cl, path, "runs") {
+
+	previous := map[record.RunID]record.RunState{} // states in the previous list
+	return a.watchWithReconnect(ctx, func(seen func()) error {
+		for raw, err := range streamValues[json.RawMessage](ctx, cl, path, "runs") {
 			if err != nil {
 				return err
 			}
 			seen()
+
 			var list runList
 			if err := a.decode(raw, &list); err != nil {
 				return err
 			}
-			now := make(map[record.RunID]record.RunState, len(list.Runs))
+
+			current := make(map[record.RunID]record.RunState, len(list.Runs))
 			for _, r := range slices.Backward(list.Runs) {
-				now[r.ID] = r.State
-				if was[r.ID] == r.State {
+				current[r.ID] = r.State
+				if previous[r.ID] == r.State {
 					continue
 				}
-				if err := a.changedRun(r); err != nil {
+				if err := a.printRunChange(r); err != nil {
 					return err
 				}
 			}
-			was = now
+			previous = current
 		}
-		return exit(Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
 	})
 }
 
-func (a *app) changedRun(r record.Run) error {
+func (a *app) printRunChange(r record.Run) error {
 	if a.json {
-		return a.writeRecord(r)
+		return a.printRunJSON(r)
 	}
+
 	at := time.Now()
 	if r.State.Final() {
 		at = r.Ended
@@ -95,9 +100,9 @@ func (a *app) changedRun(r record.Run) error {
 		text += "  on " + string(r.Node)
 	}
 	if r.Error != "" {
-		text += "  (" + show.Line(r.Error) + ")"
+		text += "  (" + show.OneLine(r.Error) + ")"
 	}
-	return a.write(text)
+	return a.printResult(text)
 }
 
 type runList struct {
@@ -106,21 +111,23 @@ type runList struct {
 }
 
 func (a *app) listRuns(ctx context.Context, q url.Values) error {
-	cl, err := a.client()
+	cl, err := a.newClient()
 	if err != nil {
 		return err
 	}
+
 	var list runList
 	if err := cl.call(ctx, "GET", "/v1/runs?"+q.Encode(), nil, &list); err != nil {
 		return err
 	}
 	if list.More {
-		a.say("there are more: give a larger --limit, a --state or an --event")
+		a.printNote("there are more: give a larger --limit, a --state or an --event")
 	}
+
 	rows := [][]string{{"ID", "EVENT", "STATE", "NODE", "STARTED", "TOOK"}}
 	for _, r := range list.Runs {
 		if a.json {
-			if err := a.writeRecord(r); err != nil {
+			if err := a.printRunJSON(r); err != nil {
 				return err
 			}
 			continue
@@ -129,20 +136,21 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 		if !r.Ended.IsZero() {
 			took = r.Ended.Sub(r.Started).Round(time.Millisecond).String()
 		}
-		rows = append(rows, []string{string(r.ID), r.Event, string(r.State), cmp.Or(string(r.Node), "-"), ago(r.Started), took})
+		rows = append(rows, []string{string(r.ID), r.Event, string(r.State), cmp.Or(string(r.Node), "-"), formatAge(r.Started), took})
 	}
+
 	if a.json {
 		return nil
 	}
-	return a.table(rows)
+	return a.printTable(rows)
 }
 
-func (a *app) writeRecord(r record.Run) error {
+func (a *app) printRunJSON(r record.Run) error {
 	b, err := json.Marshal(r)
 	if err != nil {
-		return exit(Unknown, "%w", err)
+		return exitErrorf(Unknown, "%w", err)
 	}
-	return a.write(string(b))
+	return a.printResult(string(b))
 }
 
 func runPath(id string) string { return "/v1/runs/" + url.PathEscape(id) }
@@ -151,11 +159,12 @@ func (a *app) runsShowCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "show ID", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			cl, err := a.client()
+			cl, err := a.newClient()
 			if err != nil {
 				return err
 			}
-			var rec shownRun
+
+			var rec runWithJournal
 			if err := cl.call(c.Context(), "GET", runPath(args[0]), nil, &rec); err != nil {
 				return err
 			}
@@ -164,20 +173,21 @@ func (a *app) runsShowCmd() *cobra.Command {
 					return err
 				}
 			}
+
 			if a.json {
 				b, err := json.Marshal(rec)
 				if err != nil {
-					return exit(Unknown, "%w", err)
+					return exitErrorf(Unknown, "%w", err)
 				}
-				return a.write(string(b))
+				return a.printResult(string(b))
 			}
-			return a.write(rec.text(a.ink()))
+			return a.printResult(rec.describe(a.ink()))
 		},
 	}
 }
 
-// shownRun is a run as show tells it.
-type shownRun struct {
+// runWithJournal is the result of "runs show".
+type runWithJournal struct {
 	record.Run
 
 	Journal *struct {
@@ -185,9 +195,9 @@ type shownRun struct {
 	} `json:"journal,omitempty"`
 }
 
-func (r *shownRun) text(ink show.Ink) string {
+func (r *runWithJournal) describe(ink show.Ink) string {
 	text := show.Tree(r.Run, time.Now(), ink)
-	text += faults(r.Run) + waits(r.Run)
+	text += describeFailedSteps(r.Run) + describeWaits(r.Run)
 	if r.Input != nil {
 		text += "\ninput   " + string(r.Input)
 	}
@@ -200,27 +210,21 @@ func (r *shownRun) text(ink show.Ink) string {
 	return text
 }
 
-func (a *app) ink() show.Ink {
-	if a.coloured() {
-		return show.Paint
-	}
-	return show.Plain
-}
-
-// waits tells what a durable run waits for, and what can be done.
-func waits(rec record.Run) string {
+// describeWaits describes what a durable run waits for, and the commands that let it continue.
+func describeWaits(rec record.Run) string {
 	var b strings.Builder
-	id := show.Arg(string(rec.ID))
+	id := show.ShellQuote(string(rec.ID))
 	for _, name := range rec.Waits {
 		if of, ok := strings.CutPrefix(name, "approve "); ok {
-			fmt.Fprintf(&b, "\nwaits   for a decision: `distgear runs approve %s %s --yes`, or `--no`", id, show.Arg(of))
+			fmt.Fprintf(&b, "\nwaits   for a decision: `distgear runs approve %s %s --yes`, or `--no`", id, show.ShellQuote(of))
 		} else {
-			fmt.Fprintf(&b, "\nwaits   for a signal: `distgear runs signal %s %s`, and the JSON that it carries, if any", id, show.Arg(name))
+			fmt.Fprintf(&b, "\nwaits   for a signal: `distgear runs signal %s %s`, and the JSON that it carries, if any", id, show.ShellQuote(name))
 		}
 	}
 	if !rec.Until.IsZero() {
 		fmt.Fprintf(&b, "\nwaits   until %s", rec.Until.Local().Format(time.DateTime))
 	}
+
 	if rec.State == record.Parked {
 		fmt.Fprintf(&b, "\nparked  %s\n        decide: `distgear runs adopt %s` lets it go on, `distgear runs cancel %s` ends it and undoes what it did,\n"+
 			"        `distgear runs fork %s STEP` raises another from a step on; `distgear runs terminate %s --reason WHY` undoes nothing",
@@ -229,8 +233,8 @@ func waits(rec record.Run) string {
 	return b.String()
 }
 
-// faults tells of steps that did not go well: why, and what can be done.
-func faults(rec record.Run) string {
+// describeFailedSteps lists the errors of steps, and the command that resolves a stuck one.
+func describeFailedSteps(rec record.Run) string {
 	var b strings.Builder
 	for _, p := range rec.Plans {
 		for _, s := range p.Steps {
@@ -239,7 +243,7 @@ func faults(rec record.Run) string {
 			}
 			fmt.Fprintf(&b, "\n%-7s %s: %s", s.State, s.Name, strings.ReplaceAll(s.Error, "\n", "\n        "))
 			if s.State == "stuck" && !rec.State.Final() {
-				fmt.Fprintf(&b, "\n        decide: `distgear runs undo %s %s retry`; or `skip` or `done`, with `--reason WHY`", show.Arg(string(rec.ID)), show.Arg(s.Name))
+				fmt.Fprintf(&b, "\n        decide: `distgear runs undo %s %s retry`; or `skip` or `done`, with `--reason WHY`", show.ShellQuote(string(rec.ID)), show.ShellQuote(s.Name))
 			}
 		}
 	}
@@ -251,50 +255,55 @@ func (a *app) runsWatchCmd() *cobra.Command {
 		Use: "watch ID",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return exit(Usage, "say which run: distgear runs watch ID; `distgear runs list --watch` tells what becomes of all")
+				return exitErrorf(Usage, "say which run: distgear runs watch ID; `distgear runs list --watch` tells what becomes of all")
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			cl, err := a.client()
+			cl, err := a.newClient()
 			if err != nil {
 				return err
 			}
-			state, err := a.watchAny(c.Context(), cl, args[0])
+
+			state, err := a.watchRunOrJournal(c.Context(), cl, args[0])
 			if err != nil {
-				return interrupted(err, "the run goes on")
+				return explainInterrupt(err, "the run goes on")
 			}
 			if state != record.OK {
-				return exit(Failed, "the run is %s", state)
+				return exitErrorf(Failed, "the run is %s", state)
 			}
 			return nil
 		},
 	}
 }
 
-// watchAny tells the changes of a run, or the journal of a durable one, and how it ended.
-func (a *app) watchAny(ctx context.Context, cl *client, id string) (record.RunState, error) {
+// watchRunOrJournal prints the changes of a run, or the journal entries of a durable run, and
+// returns the run's final state.
+func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (record.RunState, error) {
 	var rec record.Run
 	if err := cl.call(ctx, "GET", runPath(id), nil, &rec); err != nil {
 		return "", err
 	}
-	tell := func(v any, text func() string) error {
+
+	emit := func(v any, text func() string) error {
 		if !a.json {
-			return a.write(text())
+			return a.printResult(text())
 		}
 		b, err := json.Marshal(v)
 		if err != nil {
-			return exit(Unknown, "%w", err)
+			return exitErrorf(Unknown, "%w", err)
 		}
-		return a.write(string(b))
+		return a.printResult(string(b))
 	}
+
 	if !rec.Durable {
-		rec, err := a.watchRun(ctx, cl, record.RunID(id), func(ch show.Change) error { return tell(ch, ch.String) })
+		rec, err := a.watchRun(ctx, cl, record.RunID(id), func(ch show.Change) error { return emit(ch, ch.String) })
 		return rec.State, err
 	}
+
 	var since time.Time
-	wide := 0
-	for e, err := range follow[watched](ctx, cl, runPath(id)+"/journal", "entry", "end") {
+	width := 0
+	for e, err := range streamValues[journalEvent](ctx, cl, runPath(id)+"/journal", "entry", "end") {
 		switch {
 		case err != nil:
 			return "", err
@@ -303,19 +312,20 @@ func (a *app) watchAny(ctx context.Context, cl *client, id string) (record.RunSt
 		case since.IsZero():
 			since = e.At
 		}
-		wide = max(wide, len(e.Step))
-		if err := tell(e.Entry, func() string { return show.EntryLine(&e.Entry, since, wide, a.ink()) }); err != nil {
+		width = max(width, len(e.Step))
+		if err := emit(e.Entry, func() string { return show.EntryLine(&e.Entry, since, width, a.ink()) }); err != nil {
 			return "", err
 		}
 	}
+
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
-	return "", exit(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", id)
+	return "", exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", id)
 }
 
-// watched is an event of a journal's stream: an entry, or how the run ended.
-type watched struct {
+// journalEvent is an event of a journal stream: an entry, or the run's final state.
+type journalEvent struct {
 	record.Entry
 
 	State record.RunState `json:"state"`
@@ -325,29 +335,31 @@ func (a *app) runsCancelCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel ID", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.tell(c.Context(), runPath(args[0])+"/cancel", struct{}{}, args[0])
+			return a.sendRunOperation(c.Context(), runPath(args[0])+"/cancel", struct{}{}, args[0])
 		},
 	}
 }
 
-// tell posts an order about a run.
-func (a *app) tell(ctx context.Context, path string, body any, id string) error {
-	cl, err := a.client()
+// sendRunOperation posts an operation on the run with the given ID, and prints a confirmation.
+func (a *app) sendRunOperation(ctx context.Context, path string, body any, id string) error {
+	cl, err := a.newClient()
 	if err != nil {
 		return err
 	}
+
 	var accepted map[string]any
 	if err := cl.call(ctx, "POST", path, body, &accepted); err != nil {
 		return err
 	}
+
 	if a.json {
 		b, err := json.Marshal(accepted)
 		if err != nil {
-			return exit(Unknown, "%w", err)
+			return exitErrorf(Unknown, "%w", err)
 		}
-		return a.write(string(b))
+		return a.printResult(string(b))
 	}
-	a.say("the run was told: `distgear runs watch %s` shows what becomes of it", id)
+	a.printNote("the run was told: `distgear runs watch %s` shows what becomes of it", id)
 	return nil
 }
 
@@ -360,13 +372,14 @@ func (a *app) runsUndoCmd() *cobra.Command {
 			how := record.Resolution(args[2])
 			switch {
 			case how != record.Retry && how != record.Skip && how != record.MarkDone:
-				return exit(Usage, "%s is neither retry, skip nor done", how)
+				return exitErrorf(Usage, "%s is neither retry, skip nor done", how)
 			case how != record.Retry && reason == "":
-				return exit(Usage, "%s needs a --reason: it is logged where the run is", how)
+				return exitErrorf(Usage, "%s needs a --reason: it is logged where the run is", how)
 			}
-			return a.tell(c.Context(), runPath(args[0])+"/undo/"+url.PathEscape(args[1]), map[string]string{"how": string(how), "reason": reason}, args[0])
+			return a.sendRunOperation(c.Context(), runPath(args[0])+"/undo/"+url.PathEscape(args[1]), map[string]string{"how": string(how), "reason": reason}, args[0])
 		},
 	}
+
 	c.Flags().StringVar(&reason, "reason", "", "`reason`, which the journal keeps; required for skip and done")
 	return c
 }

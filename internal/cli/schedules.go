@@ -15,27 +15,29 @@ import (
 	"github.com/distgear/distgear/schedule"
 )
 
+// schedulePath returns the gateway's path for a schedule called NAME or EXECUTOR/NAME.
 func schedulePath(name string) (string, error) {
-	of, own, ok := strings.Cut(name, "/")
+	executorName, scheduleName, ok := strings.Cut(name, "/")
 	switch {
 	case !ok:
 		return "/v1/schedules/" + url.PathEscape(name), nil
-	case of == "" || own == "":
-		return "", exit(Usage, "%s is no name of a schedule: want NAME, or EXECUTOR/NAME", name)
+	case executorName == "" || scheduleName == "":
+		return "", exitErrorf(Usage, "%s is no name of a schedule: want NAME, or EXECUTOR/NAME", name)
 	}
-	return executorPath(of) + "/schedules/" + url.PathEscape(own), nil
+	return executorPath(executorName) + "/schedules/" + url.PathEscape(scheduleName), nil
 }
 
 func (a *app) schedulesCmd() *cobra.Command {
-	c := a.listCmd("schedules", func(f *found) [][]string {
+	c := a.listCmd("schedules", func(f *listResponse) [][]string {
 		rows := [][]string{{"NAME", "STARTS", "WHEN", "NEXT", "LAST", "MISSED", "STATE"}}
 		for i := range f.Schedules {
 			s := &f.Schedules[i]
-			row := cellsOf(s)
+			row := formatScheduleCells(s)
 			rows = append(rows, []string{s.FullName().String(), cmp.Or(s.Event, s.Action), s.When, row.next, row.last, row.missed, row.state})
 		}
 		return rows
 	})
+
 	c.AddCommand(
 		a.schedulesShowCmd(),
 		a.scheduleVerbCmd("pause", "POST", "paused: `distgear schedules resume %s` ends it"),
@@ -46,16 +48,17 @@ func (a *app) schedulesCmd() *cobra.Command {
 	return c
 }
 
-// scheduleCells are a schedule's columns that are alike in a table and by itself.
+// scheduleCells holds the formatted values that the list and "schedules show" share.
 type scheduleCells struct{ next, last, missed, state string }
 
-func cellsOf(s *schedules.Info) scheduleCells {
+func formatScheduleCells(s *schedules.Info) scheduleCells {
 	at := func(t time.Time) string {
 		if t.IsZero() {
 			return "-"
 		}
 		return t.Local().Format(time.DateTime)
 	}
+
 	c := scheduleCells{at(s.Next), at(s.Last), "one makes up", "on"}
 	switch s.Missed {
 	case schedule.CatchUp:
@@ -78,29 +81,31 @@ func (a *app) schedulesShowCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cl, err := a.client()
+			cl, err := a.newClient()
 			if err != nil {
 				return err
 			}
+
 			var raw json.RawMessage
 			if err := cl.call(c.Context(), "GET", path, nil, &raw); err != nil {
 				return err
 			}
 			if a.json {
-				return a.write(string(raw))
+				return a.printResult(string(raw))
 			}
+
 			var s schedules.Info
 			if err := a.decode(raw, &s); err != nil {
 				return err
 			}
-			return a.write(describeSchedule(&s))
+			return a.printResult(describeSchedule(&s))
 		},
 	}
 }
 
-// describeSchedule is a schedule for people.
+// describeSchedule formats a schedule for "schedules show".
 func describeSchedule(s *schedules.Info) string {
-	cells := cellsOf(s)
+	cells := formatScheduleCells(s)
 	starts := "a run of event " + s.Event
 	if s.Executor != "" {
 		starts = "a task of action " + s.Action + " for executor " + s.Executor
@@ -109,6 +114,7 @@ func describeSchedule(s *schedules.Info) string {
 	if !s.Last.IsZero() {
 		last += fmt.Sprintf(", ID %s@%d unless it was left out", s.Name, s.Last.UnixMilli())
 	}
+
 	var b strings.Builder
 	for _, line := range [][2]string{
 		{"schedule", s.FullName().String()}, {"starts", starts}, {"when", s.When}, {"next", cells.next}, {"last", last},
@@ -119,7 +125,7 @@ func describeSchedule(s *schedules.Info) string {
 	return b.String()
 }
 
-func (a *app) scheduleVerbCmd(verb, method, says string) *cobra.Command {
+func (a *app) scheduleVerbCmd(verb, method, note string) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -130,7 +136,7 @@ func (a *app) scheduleVerbCmd(verb, method, says string) *cobra.Command {
 			if method == "POST" {
 				path += "/" + verb
 			}
-			return a.order(c.Context(), method, path, nil, says, args[0])
+			return a.sendOperation(c.Context(), method, path, nil, note, args[0])
 		},
 	}
 }
@@ -147,25 +153,27 @@ func (a *app) runSchedule(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	cl, err := a.client()
+	cl, err := a.newClient()
 	if err != nil {
 		return err
 	}
+
 	var raw json.RawMessage
 	if err := cl.call(ctx, "POST", path+"/run", nil, &raw); err != nil {
 		return err
 	}
 	if a.json {
-		return a.write(string(raw))
+		return a.printResult(string(raw))
 	}
+
 	var begun struct{ Run, Executor, Task string }
 	if err := a.decode(raw, &begun); err != nil {
 		return err
 	}
 	if begun.Run != "" {
-		a.say("raised: `distgear runs watch %s` shows what becomes of it", begun.Run)
+		a.printNote("raised: `distgear runs watch %s` shows what becomes of it", begun.Run)
 	} else {
-		a.say("submitted: `distgear tasks show %s %s` shows what becomes of it", begun.Executor, begun.Task)
+		a.printNote("submitted: `distgear tasks show %s %s` shows what becomes of it", begun.Executor, begun.Task)
 	}
-	return a.write(begun.Run + begun.Task)
+	return a.printResult(begun.Run + begun.Task)
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/distgear/distgear/internal/span"
 )
 
-// duration is a flag that takes a time as distgear.yaml does: 5s, or 5.
-type duration time.Duration
+// durationFlag is a flag that accepts a duration in the syntax of distgear.yaml: 5s, or 5.
+type durationFlag time.Duration
 
 // Set implements pflag.Value.
-func (d *duration) Set(text string) error {
+func (d *durationFlag) Set(text string) error {
 	v, err := span.Parse(text)
-	*d = duration(v)
+	*d = durationFlag(v)
 	return err
 }
 
 // String implements pflag.Value. Zero is the default, which the help of each flag explains.
-func (d *duration) String() string {
+func (d *durationFlag) String() string {
 	if *d == 0 {
 		return ""
 	}
@@ -31,14 +31,15 @@ func (d *duration) String() string {
 }
 
 // Type implements pflag.Value.
-func (d *duration) Type() string { return "duration" }
+func (d *durationFlag) Type() string { return "duration" }
 
-// flagError says what a flag wants where its error names a function of Go.
+// flagError replaces a strconv error, which names a Go function, with what the flag expects.
 func flagError(err error) error {
 	number, ok := errors.AsType[*strconv.NumError](err)
 	if !ok {
 		return err
 	}
+
 	want := "want a whole number, such as 100"
 	switch {
 	case number.Func == "ParseBool":
@@ -49,11 +50,12 @@ func flagError(err error) error {
 	return errors.New(strings.Replace(err.Error(), number.Error(), want, 1))
 }
 
-// meant returns the subcommands that the first argument of a command may be a misspelling of.
-func meant(c *cobra.Command) string {
-	if !c.HasParent() || c.Flags().NArg() == 0 { // cobra looks among those of the root
+// suggestSubcommands suggests the subcommands whose names resemble the first argument of c.
+func suggestSubcommands(c *cobra.Command) string {
+	if !c.HasParent() || c.Flags().NArg() == 0 { // cobra makes the suggestions for the root
 		return ""
 	}
+
 	c.SuggestionsMinimumDistance = 2
 	names := c.SuggestionsFor(c.Flags().Arg(0))
 	if len(names) == 0 {
@@ -62,25 +64,28 @@ func meant(c *cobra.Command) string {
 	return "\n\nDid you mean this?\n\t" + strings.Join(names, "\n\t") + "\n"
 }
 
-// usage is the usage line of a command, and the names of its subcommands.
-func usage(c *cobra.Command) string {
+// usageLines returns the usage line of a command, followed by the names of its subcommands.
+func usageLines(c *cobra.Command) string {
 	var names []string
 	for _, sub := range c.Commands() {
 		if sub.IsAvailableCommand() {
 			names = append(names, sub.Name())
 		}
 	}
+
 	if len(names) == 0 {
 		return c.UseLine()
 	}
 	return fmt.Sprintf("%s\n       %s %s …", c.UseLine(), c.CommandPath(), strings.Join(names, "|"))
 }
 
-// strictHelp has help about what is no command, and completion for what is no shell, end with an error. Cobra shows the
-// help of the command above it, and ends with 0. The output of root must be set before: completion keeps it.
-func strictHelp(root *cobra.Command) {
+// makeHelpStrict makes "help" fail for an unknown command, and "completion" for an unknown shell.
+// By default cobra shows the parent's help and exits with 0. The output of root must already be
+// set, because the completion command captures it.
+func makeHelpStrict(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
+
 	for _, c := range root.Commands() {
 		switch c.Name() {
 		case "completion":
@@ -94,7 +99,7 @@ func strictHelp(root *cobra.Command) {
 					err = about.ValidateArgs(rest)
 				}
 				if err != nil {
-					return exit(Usage, "%w\n`%s --help` lists the commands", err, about.CommandPath())
+					return exitErrorf(Usage, "%w\n`%s --help` lists the commands", err, about.CommandPath())
 				}
 				show(c, args)
 				return nil

@@ -12,18 +12,18 @@ import (
 func at(ms int) time.Time { return time.UnixMilli(int64(1000 + ms)) }
 
 // worked is what a deploy that worked leaves.
-func worked() (*facts, string) {
-	f := &facts{release: "v1", files: map[string]string{}, rec: record.Run{State: record.OK, Plans: []record.Plan{{}}}}
+func worked() (*evidence, string) {
+	f := &evidence{release: "v1", files: map[string]string{}, rec: record.Run{State: record.OK, Plans: []record.Plan{{}}}}
 	add := func(name, node string, from, to int, after ...string) string {
 		text := name
 		for _, a := range after {
 			from, _ := f.file(a)
-			text += sum([]byte(from))
+			text += checksum([]byte(from))
 		}
 		f.files[node+"/v1."+name] = text
 		p := &f.rec.Plans[0]
 		p.Steps = append(p.Steps, record.Step{Name: name, Node: cluster.NodeName(node), State: "ok", Attempt: 1, After: after, Started: at(from), Ended: at(to)})
-		return sum([]byte(text))
+		return checksum([]byte(text))
 	}
 	add("fetch-w1", "w1", 0, 10)
 	add("fetch-w2", "w2", 1, 12)
@@ -33,7 +33,7 @@ func worked() (*facts, string) {
 }
 
 // rolledBack is what one that failed leaves.
-func rolledBack() *facts {
+func rolledBack() *evidence {
 	f, _ := worked()
 	f.rec.State, f.rec.Error, f.files = record.RolledBack, "start: port 8080 is taken", map[string]string{}
 	for i := range f.rec.Plans[0].Steps {
@@ -48,15 +48,15 @@ func rolledBack() *facts {
 }
 
 // moved, unknown: what the runs leave whose node w1 was killed.
-func moved() *facts {
-	return &facts{release: "v3", files: map[string]string{"shared/v3.index": "index on w2"},
+func moved() *evidence {
+	return &evidence{release: "v3", files: map[string]string{"shared/v3.index": "index on w2"},
 		journal: []entry{{Step: "v3.index", What: "do", Node: "w1"}, {Step: "v3.index", What: "do", Node: "w2"}, {Step: "v3.index", What: "done", Node: "w2"}},
 		rec: record.Run{State: record.OK, Plans: []record.Plan{{Steps: []record.Step{
 			{Name: "index", State: "ok", Node: "w2", Attempt: 2}}}}}}
 }
 
-func unknown() *facts {
-	return &facts{release: "v4", files: map[string]string{},
+func unknown() *evidence {
+	return &evidence{release: "v4", files: map[string]string{},
 		journal: []entry{{Step: "v4.migrate", What: "do"}, {Step: "v4.migrate", What: "undo", Outcome: "unknown"}, {Step: "v4.migrate", What: "undone"},
 			{Step: "v4.reserve", What: "undo"}, {Step: "v4.reserve", What: "undone"}},
 		rec: record.Run{State: record.RolledBack, Plans: []record.Plan{{Steps: []record.Step{
@@ -76,48 +76,48 @@ func wrong(cs []Check) string {
 // TestChecks doctors what the phases leave: each violation of a rule must be
 // seen, and said.
 func TestChecks(t *testing.T) {
-	deploy := func(doctor func(*facts)) string {
+	deploy := func(doctor func(*evidence)) string {
 		f, result := worked()
 		doctor(f)
 		return wrong(checkDeploy(f, result))
 	}
-	rollback := func(doctor func(*facts)) string {
+	rollback := func(doctor func(*evidence)) string {
 		f := rolledBack()
 		doctor(f)
 		return wrong(checkRollback(f, map[string]string{}))
 	}
-	index := func(doctor func(*facts)) string { f := moved(); doctor(f); return wrong(checkMoved(f, "w1")) }
-	migrate := func(doctor func(*facts)) string {
+	index := func(doctor func(*evidence)) string { f := moved(); doctor(f); return wrong(checkMoved(f, "w1")) }
+	migrate := func(doctor func(*evidence)) string {
 		f := unknown()
 		doctor(f)
 		return wrong(checkUnknown(f, "w1", map[string]string{"w1/v4.migrate": "partial"}))
 	}
-	step := func(f *facts, i int) *record.Step { return &f.rec.Plans[0].Steps[i] }
+	step := func(f *evidence, i int) *record.Step { return &f.rec.Plans[0].Steps[i] }
 	for _, c := range []struct {
 		name   string
-		phase  func(func(*facts)) string
-		doctor func(*facts)
+		phase  func(func(*evidence)) string
+		doctor func(*evidence)
 		want   string // empty: all is well
 	}{
-		{"deploy", deploy, func(*facts) {}, ""},
-		{"deploy failed", deploy, func(f *facts) { f.rec.State = record.Failed }, `the run is "failed"`},
-		{"no record", deploy, func(f *facts) { f.rec.Plans = nil }, "0 steps"},
-		{"one after another", deploy, func(f *facts) { step(f, 2).Started = at(11) }, "one after another"},
-		{"too early", deploy, func(f *facts) { step(f, 3).Started = at(13) }, "join began before fetch-w3 ended"},
-		{"wrong node", deploy, func(f *facts) { step(f, 1).Node = "w1" }, `fetch-w2 ran on "w1"`},
-		{"other data", deploy, func(f *facts) { f.files["w2/v1.fetch-w2"] = "other" }, "join knows nothing of fetch-w2"},
-		{"rollback", rollback, func(*facts) {}, ""},
-		{"not undone", rollback, func(f *facts) { step(f, 0).State = "ok" }, `fetch-w1 is "ok"`},
-		{"record out of order", rollback, func(f *facts) { step(f, 3).Ended = at(1) }, "join was undone before start"},
-		{"journal out of order", rollback, func(f *facts) { f.journal[1], f.journal[2] = f.journal[2], f.journal[1] }, "undo of join began before that of start ended"},
-		{"never undone", rollback, func(f *facts) { f.journal = f.journal[2:] }, "no worker has undone start"},
-		{"file left", rollback, func(f *facts) { f.files["w3/v1.fetch-w3"] = "x" }, "left over: w3/v1.fetch-w3"},
-		{"moved", index, func(*facts) {}, ""},
-		{"not moved", index, func(f *facts) { step(f, 0).Node, step(f, 0).Attempt = "w1", 1 }, "it is attempt 1"},
-		{"unknown", migrate, func(*facts) {}, ""},
-		{"ran twice", migrate, func(f *facts) { f.journal = append(f.journal, entry{Step: "v4.migrate", What: "do"}) }, "it ran twice"},
-		{"told a lie", migrate, func(f *facts) { f.journal[1].Outcome = "ok" }, `it was told "ok"`},
-		{"ran on", migrate, func(f *facts) { f.rec.State = record.OK }, `the run is "ok"`},
+		{"deploy", deploy, func(*evidence) {}, ""},
+		{"deploy failed", deploy, func(f *evidence) { f.rec.State = record.Failed }, `the run is "failed"`},
+		{"no record", deploy, func(f *evidence) { f.rec.Plans = nil }, "0 steps"},
+		{"one after another", deploy, func(f *evidence) { step(f, 2).Started = at(11) }, "one after another"},
+		{"too early", deploy, func(f *evidence) { step(f, 3).Started = at(13) }, "join began before fetch-w3 ended"},
+		{"wrong node", deploy, func(f *evidence) { step(f, 1).Node = "w1" }, `fetch-w2 ran on "w1"`},
+		{"other data", deploy, func(f *evidence) { f.files["w2/v1.fetch-w2"] = "other" }, "join knows nothing of fetch-w2"},
+		{"rollback", rollback, func(*evidence) {}, ""},
+		{"not undone", rollback, func(f *evidence) { step(f, 0).State = "ok" }, `fetch-w1 is "ok"`},
+		{"record out of order", rollback, func(f *evidence) { step(f, 3).Ended = at(1) }, "join was undone before start"},
+		{"journal out of order", rollback, func(f *evidence) { f.journal[1], f.journal[2] = f.journal[2], f.journal[1] }, "undo of join began before that of start ended"},
+		{"never undone", rollback, func(f *evidence) { f.journal = f.journal[2:] }, "no worker has undone start"},
+		{"file left", rollback, func(f *evidence) { f.files["w3/v1.fetch-w3"] = "x" }, "left over: w3/v1.fetch-w3"},
+		{"moved", index, func(*evidence) {}, ""},
+		{"not moved", index, func(f *evidence) { step(f, 0).Node, step(f, 0).Attempt = "w1", 1 }, "it is attempt 1"},
+		{"unknown", migrate, func(*evidence) {}, ""},
+		{"ran twice", migrate, func(f *evidence) { f.journal = append(f.journal, entry{Step: "v4.migrate", What: "do"}) }, "it ran twice"},
+		{"told a lie", migrate, func(f *evidence) { f.journal[1].Outcome = "ok" }, `it was told "ok"`},
+		{"ran on", migrate, func(f *evidence) { f.rec.State = record.OK }, `the run is "ok"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got := c.phase(c.doctor); c.want == "" && got != "" || !strings.Contains(got, c.want) {
@@ -134,7 +134,7 @@ func TestChecks(t *testing.T) {
 func TestFailedCheckFails(t *testing.T) {
 	var out strings.Builder
 	d := &demo{screen: newScreen(Options{Out: &out}, nil)}
-	d.check([]Check{check("fine"), check("broken", "", "it was not so")})
+	d.reportChecks([]Check{newCheck("fine"), newCheck("broken", "", "it was not so")})
 	if d.failed != 1 || d.checks != 2 || !strings.Contains(out.String(), "✗ broken\n  it was not so") {
 		t.Errorf("%d of %d failed:\n%s", d.failed, d.checks, &out)
 	}
@@ -145,11 +145,11 @@ func TestFailedCheckFails(t *testing.T) {
 }
 
 // tookOver is what an order leaves whose master was killed, in the plan or in the rollback.
-func tookOver(rollback bool) *taken {
-	t := &taken{facts: &facts{release: "o1", files: map[string]string{}, rec: record.Run{State: record.OK, Plans: []record.Plan{{}}}},
-		victim: "m1", heir: "m2", kept: 3, ran: 3, took: time.Second}
+func tookOver(rollback bool) *takeover {
+	t := &takeover{evidence: &evidence{release: "o1", files: map[string]string{}, rec: record.Run{State: record.OK, Plans: []record.Plan{{}}}},
+		victim: "m1", successor: "m2", kept: 3, ran: 3, took: time.Second}
 	var after []string
-	for i, name := range tradeSteps() {
+	for i, name := range orderSteps() {
 		t.rec.Plans[0].Steps = append(t.rec.Plans[0].Steps, record.Step{Name: name, Node: "w1", State: "ok", After: after, Started: at(1000 * i), Ended: at(1000*i + 500)})
 		t.journal = append(t.journal, entry{Step: "o1." + name, What: "do"}, entry{Step: "o1." + name, What: "done"})
 		t.files["w1/o1."+name] = name
@@ -175,22 +175,22 @@ func TestDurableChecks(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		rollback bool
-		doctor   func(*taken)
+		doctor   func(*takeover)
 		want     string // empty: all is well
 	}{
-		{"kept", false, func(*taken) {}, ""},
-		{"nobody took over", false, func(x *taken) { x.heir = "" }, `"m1" was killed, and "" went on`},
-		{"late", false, func(x *taken) { x.took = 4 * time.Second }, "after 4s"},
-		{"done twice", false, func(x *taken) { x.journal = append(x.journal, x.journal[4]) }, `pack: "do" 2 times, not 1`},
-		{"undone", false, func(x *taken) { x.journal = append(x.journal, entry{Step: "o1.pay", What: "undo"}) }, `pay: "undo" 1 times, not 0`},
-		{"killed too late", false, func(x *taken) { x.kept, x.ran = 4, 2 }, "4 kept, 2 run"},
-		{"file missing", false, func(x *taken) { delete(x.files, "w1/o1.ship") }, "there are 5 files, not 6"},
-		{"no time", false, func(x *taken) { x.rec.Plans[0].Steps[0].Started = x.rec.Plans[0].Steps[0].Ended }, "reserve took 0s"},
-		{"undone once", true, func(*taken) {}, ""},
-		{"undone twice", true, func(x *taken) { x.journal = append(x.journal, entry{Step: "o1.pay", What: "undone"}) }, `pay: "undone" 2 times, not 1`},
-		{"not undone", true, func(x *taken) { x.journal = x.journal[:len(x.journal)-2] }, `reserve: "undo" 0 times, not 1`},
-		{"left over", true, func(x *taken) { x.files["w1/o1.pay"] = "pay" }, "left over: w1/o1.pay"},
-		{"not rolled back", true, func(x *taken) { x.rec.State = record.Failed }, `the run is "failed"`},
+		{"kept", false, func(*takeover) {}, ""},
+		{"nobody took over", false, func(x *takeover) { x.successor = "" }, `"m1" was killed, and "" went on`},
+		{"late", false, func(x *takeover) { x.took = 4 * time.Second }, "after 4s"},
+		{"done twice", false, func(x *takeover) { x.journal = append(x.journal, x.journal[4]) }, `pack: "do" 2 times, not 1`},
+		{"undone", false, func(x *takeover) { x.journal = append(x.journal, entry{Step: "o1.pay", What: "undo"}) }, `pay: "undo" 1 times, not 0`},
+		{"killed too late", false, func(x *takeover) { x.kept, x.ran = 4, 2 }, "4 kept, 2 run"},
+		{"file missing", false, func(x *takeover) { delete(x.files, "w1/o1.ship") }, "there are 5 files, not 6"},
+		{"no time", false, func(x *takeover) { x.rec.Plans[0].Steps[0].Started = x.rec.Plans[0].Steps[0].Ended }, "reserve took 0s"},
+		{"undone once", true, func(*takeover) {}, ""},
+		{"undone twice", true, func(x *takeover) { x.journal = append(x.journal, entry{Step: "o1.pay", What: "undone"}) }, `pay: "undone" 2 times, not 1`},
+		{"not undone", true, func(x *takeover) { x.journal = x.journal[:len(x.journal)-2] }, `reserve: "undo" 0 times, not 1`},
+		{"left over", true, func(x *takeover) { x.files["w1/o1.pay"] = "pay" }, "left over: w1/o1.pay"},
+		{"not rolled back", true, func(x *takeover) { x.rec.State = record.Failed }, `the run is "failed"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			x := tookOver(c.rollback)

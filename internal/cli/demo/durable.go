@@ -18,114 +18,122 @@ var masters = [...]cluster.NodeName{"m1", "m2"}
 
 func isMaster(name cluster.NodeName) bool { return slices.Contains(masters[:], name) }
 
-// tradeSteps are the steps of an order, each after the one before it.
-func tradeSteps() []string { return []string{"reserve", "pay", "pack", "label", "ship", "notify"} }
+// orderSteps returns the steps of an order. Each depends on the previous one.
+func orderSteps() []string { return []string{"reserve", "pay", "pack", "label", "ship", "notify"} }
 
 const (
-	tradeTakes = 150 * time.Millisecond // a step
-	// underKill is how long the step lasts during which the master is killed: what is
-	// seen of it comes a tenth of a second late.
-	underKill = 1200 * time.Millisecond
-	killed    = 3 // the number of that step, from 0
+	orderStepTime = 150 * time.Millisecond // duration of an ordinary step
+
+	// killStepTime is the duration of the step during which the master is killed. It is long
+	// because the demo sees the step's state about 100 ms late.
+	killStepTime = 1200 * time.Millisecond
+	killStep     = 3 // index of that step
 )
 
-// order is the durable event.
-func (k *kit) order() *distgear.Event[deployment, string] {
+// orderEvent returns the durable event.
+func (k *actions) orderEvent() *distgear.Event[deployment, string] {
 	return &distgear.Event[deployment, string]{Name: "order", Durable: true, On: k.onOrder}
 }
 
-func (k *kit) onOrder(ctx context.Context, r *distgear.Run, in deployment) (string, error) {
+func (k *actions) onOrder(ctx context.Context, r *distgear.Run, in deployment) (string, error) {
 	p := distgear.Plan{Name: "order", Rollback: true}
 	var deps []distgear.Dep
-	for i, name := range tradeSteps() {
-		w := Work{Release: in.Release, Step: name, Takes: tradeTakes, Undo: tradeTakes}
+	for i, name := range orderSteps() {
+		w := Work{Release: in.Release, Step: name, Takes: orderStepTime, Undo: orderStepTime}
 		switch {
-		case in.Broken && i == killed:
-			w.Undo = underKill
-		case i == killed:
-			w.Takes = underKill
-		case in.Broken && i == len(k.Trade)-1:
+		case in.Broken && i == killStep:
+			w.Undo = killStepTime
+		case i == killStep:
+			w.Takes = killStepTime
+		case in.Broken && i == len(k.OrderSteps)-1:
 			w.Broken = true
 		}
-		deps = []distgear.Dep{k.Trade[i].Step(&p, distgear.Any(), w, deps...).Named(name)}
+		deps = []distgear.Dep{k.OrderSteps[i].Step(&p, distgear.Any(), w, deps...).Named(name)}
 	}
+
 	if err := r.Do(ctx, &p); err != nil {
 		return "", err
 	}
 	return in.Release + " is on its way", nil
 }
 
-func (d *demo) startsMasters(ctx context.Context) error {
+func (d *demo) phaseStartMasters(ctx context.Context) error {
 	d.screen.heading(0, "A hub, two workers, two masters", "m1 and m2 handle the durable event order; w1 and w2 do its six steps. All are processes of their own; the hub keeps the journal.")
-	return d.start(ctx, workers[0], workers[1], masters[0], masters[1])
+	return d.startNodes(ctx, workers[0], workers[1], masters[0], masters[1])
 }
 
-func (d *demo) kills(ctx context.Context) error {
+func (d *demo) phaseKillMaster(ctx context.Context) error {
 	d.screen.heading(1, "kill -9 of the master, in the middle of the plan", "Three steps are done and the fourth runs. The other master calls the handler again: what is in the journal is not done twice.")
-	t, err := d.underKill(ctx, deployment{Release: "o1"}, "running")
+	t, err := d.raiseAndKillOwner(ctx, deployment{Release: "o1"}, "running")
 	if err != nil {
 		return err
 	}
-	d.screen.note(fmt.Sprintf("%s goes on: %d steps kept, %d run", t.heir, t.kept, t.ran))
+
+	d.screen.note(fmt.Sprintf("%s goes on: %d steps kept, %d run", t.successor, t.kept, t.ran))
 	d.screen.note("what `distgear runs show` would tell:\n" + show.Timeline(t.rec.Journal, show.Plain))
-	d.check(checkKept(t))
+	d.reportChecks(checkKept(t))
+
 	d.screen.note("starting " + string(t.victim) + " again")
-	return d.start(ctx, t.victim)
+	return d.startNodes(ctx, t.victim)
 }
 
-func (d *demo) killsRollback(ctx context.Context) error {
+func (d *demo) phaseKillMasterInRollback(ctx context.Context) error {
 	d.screen.heading(2, "The last step fails, and the master is killed during the rollback", "Two steps are undone and the third is being undone. The other master undoes the rest, in the same order.")
-	t, err := d.underKill(ctx, deployment{Release: "o2", Broken: true}, "undoing")
+	t, err := d.raiseAndKillOwner(ctx, deployment{Release: "o2", Broken: true}, "undoing")
 	if err != nil {
 		return err
 	}
-	d.screen.note(fmt.Sprintf("%s goes on: %d undos kept, %d run, in this order: %s", t.heir, t.kept, t.ran, t.undoOrder()))
-	d.check(checkUndoneOnce(t))
+
+	d.screen.note(fmt.Sprintf("%s goes on: %d undos kept, %d run, in this order: %s", t.successor, t.kept, t.ran, t.undoOrder()))
+	d.reportChecks(checkUndoneOnce(t))
 	return nil
 }
 
-// taken is what a run leaves that was taken over.
-type taken struct {
-	*facts
+// takeover is the evidence of a run that another master took over.
+type takeover struct {
+	*evidence
 
-	victim, heir cluster.NodeName
-	kept, ran    int // steps that were done, or undone, when the owner was killed; and those after that
-	took         time.Duration
+	victim, successor cluster.NodeName
+	kept, ran         int           // steps done (or undone) before and after the owner was killed
+	took              time.Duration // from the kill until the successor owned the run
 }
 
-// underKill raises an order, kills its owner while the step killed is in that state,
-// and shows the run until it has ended.
-func (d *demo) underKill(ctx context.Context, in deployment, state record.StepState) (*taken, error) {
-	f, err := d.kit.order().Raise(ctx, d.node, in)
+// raiseAndKillOwner raises an order, kills the run's owner when step killStep reaches the given
+// state, and displays the run until it ends.
+func (d *demo) raiseAndKillOwner(ctx context.Context, in deployment, state record.StepState) (*takeover, error) {
+	f, err := d.actions.orderEvent().Raise(ctx, d.node, in)
 	if err != nil {
 		return nil, err
 	}
-	t := &taken{}
-	var at time.Time
-	over := record.StepState("ok")
+
+	t := &takeover{}
+	var killedAt time.Time
+	finalState := record.StepState("ok")
 	if state == "undoing" {
-		over = "undone"
+		finalState = "undone"
 	}
+
 	var failed error
-	rec, err := d.show(ctx, f.ID(), func(rec record.Run) {
+	rec, err := d.showRun(ctx, f.ID(), func(rec record.Run) {
 		switch {
-		case failed != nil || t.heir != "":
+		case failed != nil || t.successor != "":
 		case t.victim != "" && rec.Node != "" && rec.Node != t.victim:
-			t.heir, t.took = rec.Node, time.Since(at)
-			d.screen.note(fmt.Sprintf("%s owns the run, %.1f s after", t.heir, t.took.Seconds()))
+			t.successor, t.took = rec.Node, time.Since(killedAt)
+			d.screen.note(fmt.Sprintf("%s owns the run, %.1f s after", t.successor, t.took.Seconds()))
 		case t.victim == "" && rec.Node != "":
-			now := facts{rec: rec}
-			if now.step(tradeSteps()[killed]).State != state {
+			now := evidence{rec: rec}
+			if now.step(orderSteps()[killStep]).State != state {
 				return
 			}
+
 			t.victim = rec.Node
 			if failed = d.fleet.kill(t.victim); failed != nil {
 				return
 			}
-			at = time.Now()
-			d.screen.note(fmt.Sprintf("kill -9 %s, which owns the run: %s is %s", t.victim, tradeSteps()[killed], state))
+			killedAt = time.Now()
+			d.screen.note(fmt.Sprintf("kill -9 %s, which owns the run: %s is %s", t.victim, orderSteps()[killStep], state))
 			if rec, failed = d.node.FindRun(ctx, rec.ID); failed == nil {
-				t.kept = count(rec, over)
+				t.kept = countSteps(rec, finalState)
 			}
 		}
 	})
@@ -135,14 +143,15 @@ func (d *demo) underKill(ctx context.Context, in deployment, state record.StepSt
 	if err != nil {
 		return nil, err
 	}
-	t.ran = count(rec, over) - t.kept
-	t.facts, err = d.facts(in.Release, rec)
+
+	t.ran = countSteps(rec, finalState) - t.kept
+	t.evidence, err = d.collectEvidence(in.Release, rec)
 	return t, err
 }
 
-// count is how many steps are in a state.
-func count(rec record.Run, state record.StepState) (n int) {
-	for _, s := range (&facts{rec: rec}).steps() {
+// countSteps returns the number of steps in the given state.
+func countSteps(rec record.Run, state record.StepState) (n int) {
+	for _, s := range (&evidence{rec: rec}).steps() {
 		if s.State == state {
 			n++
 		}
@@ -150,9 +159,9 @@ func count(rec record.Run, state record.StepState) (n int) {
 	return n
 }
 
-// times: by the workers' own journal each of these steps did that so often, and
-// nothing else of it is there.
-func (t *taken) times(what string, n int, steps ...string) string {
+// wantEntryCount verifies that the workers' journal has exactly n entries of kind what for each
+// of the steps.
+func (t *takeover) wantEntryCount(what string, n int, steps ...string) string {
 	var bad []string
 	for _, s := range steps {
 		was := 0
@@ -168,8 +177,8 @@ func (t *taken) times(what string, n int, steps ...string) string {
 	return strings.Join(bad, "; ")
 }
 
-// made: so many files of the release are on disk.
-func (t *taken) made(n int) string {
+// wantFileCount verifies that n files of the release are on disk.
+func (t *takeover) wantFileCount(n int) string {
 	was := 0
 	for name := range t.files {
 		if strings.Contains(name, "/"+t.release+".") {
@@ -179,8 +188,8 @@ func (t *taken) made(n int) string {
 	return want(was == n, "there are %d files, not %d", was, n)
 }
 
-// lasted: by the record each step took so long at least.
-func (t *taken) lasted(d time.Duration) string {
+// wantMinDuration verifies in the run's record that each step took at least d.
+func (t *takeover) wantMinDuration(d time.Duration) string {
 	var bad []string
 	for _, s := range t.steps() {
 		if took := s.Ended.Sub(s.Started); took < d {
@@ -190,37 +199,36 @@ func (t *taken) lasted(d time.Duration) string {
 	return strings.Join(bad, "; ")
 }
 
-// takenOver: another master went on with it.
-func (t *taken) takenOver() Check {
-	return check("the other master owned the run within three seconds",
-		want(isMaster(t.victim) && isMaster(t.heir) && t.heir != t.victim, "%q was killed, and %q went on", t.victim, t.heir), want(t.took > 0 && t.took < 3*time.Second, "after %v", t.took))
+// checkTakeover checks that the other master continued the run in time.
+func (t *takeover) checkTakeover() Check {
+	return newCheck("the other master owned the run within three seconds",
+		want(isMaster(t.victim) && isMaster(t.successor) && t.successor != t.victim, "%q was killed, and %q went on", t.victim, t.successor), want(t.took > 0 && t.took < 3*time.Second, "after %v", t.took))
 }
 
-// checkKept is what must be true of an order whose master was killed in the middle
-// of the plan.
-func checkKept(t *taken) []Check {
+// checkKept checks an order whose master was killed in the middle of the plan.
+func checkKept(t *takeover) []Check {
 	return []Check{
-		t.takenOver(),
-		check("the run and its six steps are ok, and three of them were kept", t.runState(record.OK), t.stepStates("ok", tradeSteps()...),
-			want(t.kept == killed && t.ran == len(tradeSteps())-killed, "%d kept, %d run", t.kept, t.ran)),
-		check("by the workers' journal each step was done once, and nothing was undone",
-			t.times("do", 1, tradeSteps()...), t.times("done", 1, tradeSteps()...), t.times("undo", 0, tradeSteps()...)),
-		check("each waited for the one before it, over the change of masters, and the record tells how long it took", t.forward(), t.lasted(tradeTakes)),
-		check("there is one file of each step", t.made(len(tradeSteps()))),
+		t.checkTakeover(),
+		newCheck("the run and its six steps are ok, and three of them were kept", t.wantRunState(record.OK), t.wantStepStates("ok", orderSteps()...),
+			want(t.kept == killStep && t.ran == len(orderSteps())-killStep, "%d kept, %d run", t.kept, t.ran)),
+		newCheck("by the workers' journal each step was done once, and nothing was undone",
+			t.wantEntryCount("do", 1, orderSteps()...), t.wantEntryCount("done", 1, orderSteps()...), t.wantEntryCount("undo", 0, orderSteps()...)),
+		newCheck("each waited for the one before it, over the change of masters, and the record tells how long it took", t.wantDependencyOrder(), t.wantMinDuration(orderStepTime)),
+		newCheck("there is one file of each step", t.wantFileCount(len(orderSteps()))),
 	}
 }
 
-// checkUndoneOnce is what must be true of one that was killed during the rollback.
-func checkUndoneOnce(t *taken) []Check {
-	all := tradeSteps()
+// checkUndoneOnce checks an order whose master was killed during the rollback.
+func checkUndoneOnce(t *takeover) []Check {
+	all := orderSteps()
 	last := len(all) - 1
 	return []Check{
-		t.takenOver(),
-		check("the run is rolled back, and says why", t.runState(record.RolledBack), t.stepStates("undone", all...),
-			want(strings.Contains(t.rec.Error, "port 8080 is taken"), "its error is %q", t.rec.Error), want(t.kept == last-killed, "%d undone before the kill", t.kept)),
-		check("by the workers' journal each step was done once and undone once",
-			t.times("do", 1, all...), t.times("done", 1, all[:last]...), t.times("undo", 1, all...), t.times("undone", 1, all...)),
-		check("undone in reverse order, over the change of masters", t.backward(), t.backwardReally()),
-		check("none of its files is left", t.noFiles()),
+		t.checkTakeover(),
+		newCheck("the run is rolled back, and says why", t.wantRunState(record.RolledBack), t.wantStepStates("undone", all...),
+			want(strings.Contains(t.rec.Error, "port 8080 is taken"), "its error is %q", t.rec.Error), want(t.kept == last-killStep, "%d undone before the kill", t.kept)),
+		newCheck("by the workers' journal each step was done once and undone once",
+			t.wantEntryCount("do", 1, all...), t.wantEntryCount("done", 1, all[:last]...), t.wantEntryCount("undo", 1, all...), t.wantEntryCount("undone", 1, all...)),
+		newCheck("undone in reverse order, over the change of masters", t.wantReverseUndoInRecord(), t.wantReverseUndoInJournal()),
+		newCheck("none of its files is left", t.wantNoFiles()),
 	}
 }

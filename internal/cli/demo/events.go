@@ -22,8 +22,8 @@ type migration struct {
 	Migrate cluster.NodeName `json:"migrate"`
 }
 
-// events makes the events, which this process handles.
-func (d *demo) events() {
+// defineEvents creates the events that the demo's own process handles.
+func (d *demo) defineEvents() {
 	d.deploy = &distgear.Event[deployment, string]{Name: "deploy", On: d.onDeploy}
 	d.migrate = &distgear.Event[migration, string]{Name: "migrate-db", On: d.onMigrate}
 	d.index = &distgear.Event[string, string]{Name: "index-all", On: d.onIndex}
@@ -31,14 +31,15 @@ func (d *demo) events() {
 
 func (d *demo) onDeploy(ctx context.Context, r *distgear.Run, in deployment) (string, error) {
 	p := distgear.Plan{Rollback: true}
-	var parts []*distgear.Step[Made]
+	var parts []*distgear.Step[Artifact]
 	var deps []distgear.Dep
 	for i, w := range workers {
 		takes := time.Duration(300+150*i) * time.Millisecond
-		s := d.kit.Fetch.Step(&p, distgear.On(w), Work{Release: in.Release, Step: "fetch-" + string(w), Takes: takes}).Named("fetch-" + string(w))
+		s := d.actions.Fetch.Step(&p, distgear.On(w), Work{Release: in.Release, Step: "fetch-" + string(w), Takes: takes}).Named("fetch-" + string(w))
 		parts, deps = append(parts, s), append(deps, s)
 	}
-	join := d.kit.Join.StepFunc(&p, distgear.On(workers[0]), func() (Work, error) {
+
+	join := d.actions.Join.StepFunc(&p, distgear.On(workers[0]), func() (Work, error) {
 		var sums []string
 		for _, s := range parts {
 			made, err := s.Result()
@@ -49,10 +50,12 @@ func (d *demo) onDeploy(ctx context.Context, r *distgear.Run, in deployment) (st
 		}
 		return Work{Release: in.Release, Step: "join", Takes: 350 * time.Millisecond, Text: strings.Join(sums, " ")}, nil
 	}, deps...)
-	start := d.kit.Start.StepFunc(&p, distgear.Any(), func() (Work, error) {
+
+	start := d.actions.Start.StepFunc(&p, distgear.Any(), func() (Work, error) {
 		made, err := join.Result()
 		return Work{Release: in.Release, Step: "start", Takes: 300 * time.Millisecond, Text: made.Sum, Broken: in.Broken}, err
 	}, join)
+
 	if err := r.Do(ctx, &p); err != nil {
 		return "", err
 	}
@@ -62,8 +65,9 @@ func (d *demo) onDeploy(ctx context.Context, r *distgear.Run, in deployment) (st
 
 func (d *demo) onMigrate(ctx context.Context, r *distgear.Run, in migration) (string, error) {
 	p := distgear.Plan{Rollback: true}
-	reserve := d.kit.Reserve.Step(&p, distgear.On(in.Reserve), Work{Release: in.Release, Step: "reserve", Takes: 200 * time.Millisecond})
-	migrate := d.kit.Migrate.Step(&p, distgear.On(in.Migrate), Work{Release: in.Release, Step: "migrate", Takes: 2 * time.Second}, reserve)
+	reserve := d.actions.Reserve.Step(&p, distgear.On(in.Reserve), Work{Release: in.Release, Step: "reserve", Takes: 200 * time.Millisecond})
+	migrate := d.actions.Migrate.Step(&p, distgear.On(in.Migrate), Work{Release: in.Release, Step: "migrate", Takes: 2 * time.Second}, reserve)
+
 	if err := r.Do(ctx, &p); err != nil {
 		return "", err
 	}
@@ -73,7 +77,8 @@ func (d *demo) onMigrate(ctx context.Context, r *distgear.Run, in migration) (st
 
 func (d *demo) onIndex(ctx context.Context, r *distgear.Run, release string) (string, error) {
 	var p distgear.Plan
-	index := d.kit.Index.Step(&p, distgear.Any(), Work{Release: release, Step: "index", Takes: 1500 * time.Millisecond})
+	index := d.actions.Index.Step(&p, distgear.Any(), Work{Release: release, Step: "index", Takes: 1500 * time.Millisecond})
+
 	if err := r.Do(ctx, &p); err != nil {
 		return "", err
 	}

@@ -5,9 +5,9 @@ import (
 	"syscall"
 )
 
-// dieWithParent has the kernel kill the process when the thread that starts it
-// ends (golang.org/issue/27505). Its group is its own: Ctrl-C is for the demo,
-// which ends its workers.
+// dieWithParent makes the kernel kill the process when the thread that started it ends
+// (golang.org/issue/27505). The process gets its own group, so that Ctrl-C reaches only the demo,
+// which then stops its workers.
 func dieWithParent(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }

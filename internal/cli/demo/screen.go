@@ -12,10 +12,10 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// screen is where a demo shows itself. It is safe for concurrent use.
+// screen displays a demo. Implementations are safe for concurrent use.
 type screen interface {
 	heading(phase int, title, what string)
-	update(rec record.Run) // the last one of a run is final
+	update(rec record.Run) // the last record of a run has a final state
 	member(m cluster.Member)
 	note(text string)
 	check(c Check)
@@ -27,7 +27,7 @@ func newScreen(o Options, interrupt func()) screen {
 	case JSON:
 		return &jsonScreen{out: json.NewEncoder(o.Out), seen: map[record.RunID]record.Run{}}
 	case Live:
-		return newLive(o.In, o.Out, o.Ink, interrupt)
+		return newLiveScreen(o.In, o.Out, o.Ink, interrupt)
 	default:
 		return &plainScreen{out: o.Out, seen: map[record.RunID]record.Run{}}
 	}
@@ -41,7 +41,7 @@ type plainScreen struct {
 }
 
 func (p *plainScreen) printf(format string, args ...any) {
-	_, _ = fmt.Fprintf(p.out, format, args...) // nobody is left to be told when the terminal is gone
+	_, _ = fmt.Fprintf(p.out, format, args...) // a write error cannot be reported
 }
 
 func (p *plainScreen) heading(phase int, title, what string) {
@@ -60,10 +60,12 @@ func headingText(phase int, title, what string, ink show.Ink) string {
 func (p *plainScreen) update(rec record.Run) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, c := range show.Changes(p.seen[rec.ID], rec) {
 		p.printf("%s\n", c)
 	}
 	p.seen[rec.ID] = rec
+
 	if rec.State.Final() {
 		p.printf("\n%s\n\n", show.Tree(rec, time.Now(), show.Plain))
 	}
@@ -123,8 +125,8 @@ type jsonScreen struct {
 	seen  map[record.RunID]record.Run
 }
 
-// line is what --json writes: type says which of the others are there.
-type line struct {
+// jsonLine is a line of --json output. Type determines which other fields are set.
+type jsonLine struct {
 	Type    string          `json:"type"` // phase, change, member, note, check, summary
 	Phase   int             `json:"phase"`
 	Title   string          `json:"title,omitempty"`
@@ -136,23 +138,24 @@ type line struct {
 	Summary *Summary        `json:"summary,omitempty"`
 }
 
-func (j *jsonScreen) write(l line) {
+func (j *jsonScreen) write(l jsonLine) {
 	l.Phase = j.phase
-	_ = j.out.Encode(l) // nobody is left to be told
+	_ = j.out.Encode(l) // a write error cannot be reported
 }
 
 func (j *jsonScreen) heading(phase int, title, what string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.phase = phase
-	j.write(line{Type: "phase", Title: title, Text: what})
+	j.write(jsonLine{Type: "phase", Title: title, Text: what})
 }
 
 func (j *jsonScreen) update(rec record.Run) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	for _, c := range show.Changes(j.seen[rec.ID], rec) {
-		j.write(line{Type: "change", Change: &c})
+		j.write(jsonLine{Type: "change", Change: &c})
 	}
 	j.seen[rec.ID] = rec
 }
@@ -160,24 +163,24 @@ func (j *jsonScreen) update(rec record.Run) {
 func (j *jsonScreen) member(m cluster.Member) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.write(line{Type: "member", Member: &m})
+	j.write(jsonLine{Type: "member", Member: &m})
 }
 
 func (j *jsonScreen) note(text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.write(line{Type: "note", Text: text})
+	j.write(jsonLine{Type: "note", Text: text})
 }
 
 func (j *jsonScreen) check(c Check) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	ok := c.Wrong == ""
-	j.write(line{Type: "check", OK: &ok, Check: &c})
+	j.write(jsonLine{Type: "check", OK: &ok, Check: &c})
 }
 
 func (j *jsonScreen) close(s Summary) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.write(line{Type: "summary", OK: &s.OK, Summary: &s})
+	j.write(jsonLine{Type: "summary", OK: &s.OK, Summary: &s})
 }

@@ -26,102 +26,107 @@ type Work struct {
 	Takes   time.Duration `json:"takes"`
 	Text    string        `json:"text,omitempty"`
 	Broken  bool          `json:"broken,omitempty"`
-	Undo    time.Duration `json:"undo,omitempty"` // how long its undo takes; zero: undoTakes
+	Undo    time.Duration `json:"undo,omitempty"` // duration of the undo; zero means defaultUndoTime
 }
 
-// name is the work's name in files and journal.
+// name identifies the work in file names and in the workers' journal.
 func (w Work) name() string { return w.Release + "." + w.Step }
 
-// Made is their result.
-type Made struct {
+// Artifact is the result of every action of the demo: the file that it wrote.
+type Artifact struct {
 	Path string           `json:"path"`
 	Sum  string           `json:"sum"`
 	Node cluster.NodeName `json:"node"`
 }
 
-// kit is the actions of the demo. In a worker they act; in the demo's own
-// process they are the handles that plans are made with.
-type kit struct {
+// actions holds the demo's actions. Workers handle them; the demo's own process only builds
+// plans with them.
+type actions struct {
 	root   string // the demo's folder
 	name   cluster.NodeName
-	folder string // below nodes, where it writes
+	folder string // the folder under root/nodes that the actions write to
 
-	Fetch, Join, Start *distgear.Action[Work, Made] // deploy
-	Reserve, Migrate   *distgear.Action[Work, Made] // migrate
-	Index              *distgear.Action[Work, Made] // index
+	Fetch, Join, Start *distgear.Action[Work, Artifact] // deploy
+	Reserve, Migrate   *distgear.Action[Work, Artifact] // migrate
+	Index              *distgear.Action[Work, Artifact] // index
 
-	Trade []*distgear.Action[Work, Made] // order, one after the other
+	OrderSteps []*distgear.Action[Work, Artifact] // order, in sequence
 }
 
-func newKit(root string, name cluster.NodeName) *kit {
-	k := &kit{root: root, name: name, folder: string(name)}
-	write := func(kind string) *distgear.Action[Work, Made] {
-		return &distgear.Action[Work, Made]{Name: kind, Do: k.do, Undo: k.undo}
+func newActions(root string, name cluster.NodeName) *actions {
+	k := &actions{root: root, name: name, folder: string(name)}
+	write := func(kind string) *distgear.Action[Work, Artifact] {
+		return &distgear.Action[Work, Artifact]{Name: kind, Do: k.do, Undo: k.undo}
 	}
 	k.Fetch, k.Join, k.Start = write("fetch"), write("join"), write("start")
 	k.Reserve, k.Migrate = write("reserve"), write("migrate")
-	for _, kind := range tradeSteps() {
-		k.Trade = append(k.Trade, write("order-"+kind))
+	for _, kind := range orderSteps() {
+		k.OrderSteps = append(k.OrderSteps, write("order-"+kind))
 	}
-	shared := &kit{root: root, name: name, folder: "shared"} // doing it twice, anywhere, is doing it once
-	k.Index = &distgear.Action[Work, Made]{Name: "index", Do: shared.do, Idempotent: true, Retries: 3}
+
+	shared := &actions{root: root, name: name, folder: "shared"} // one folder for all nodes makes the action idempotent
+	k.Index = &distgear.Action[Work, Artifact]{Name: "index", Do: shared.do, Idempotent: true, Retries: 3}
 	return k
 }
 
-func (k *kit) handlers() []distgear.Handler {
+func (k *actions) handlers() []distgear.Handler {
 	if isMaster(k.name) {
-		return []distgear.Handler{k.order()}
+		return []distgear.Handler{k.orderEvent()}
 	}
+
 	hs := []distgear.Handler{k.Fetch, k.Join, k.Start, k.Reserve, k.Migrate, k.Index}
-	for _, a := range k.Trade {
+	for _, a := range k.OrderSteps {
 		hs = append(hs, a)
 	}
 	return hs
 }
 
-func (k *kit) file(w Work) string { return filepath.Join(k.root, "nodes", k.folder, w.name()) }
+func (k *actions) file(w Work) string { return filepath.Join(k.root, "nodes", k.folder, w.name()) }
 
-// do writes the step's file in this node's folder: at once a part of it, the
-// rest when its time is over. So whoever dies between leaves something behind.
-func (k *kit) do(ctx context.Context, w Work) (Made, error) {
-	if err := k.note(entry{Step: w.name(), What: "do"}); err != nil {
-		return Made{}, err
+// do writes the step's file in this node's folder: a placeholder at once, and the content after
+// w.Takes. A worker that is killed in between leaves a partial file behind.
+func (k *actions) do(ctx context.Context, w Work) (Artifact, error) {
+	if err := k.appendJournal(entry{Step: w.name(), What: "do"}); err != nil {
+		return Artifact{}, err
 	}
+
 	file := k.file(w)
 	if err := os.WriteFile(file, []byte("partial"), 0o600); err != nil {
-		return Made{}, err
+		return Artifact{}, err
 	}
-	if err := wait(ctx, w.Takes); err != nil {
-		return Made{}, err
+	if err := sleep(ctx, w.Takes); err != nil {
+		return Artifact{}, err
 	}
 	if w.Broken {
-		return Made{}, errors.New("port 8080 is taken")
+		return Artifact{}, errors.New("port 8080 is taken")
 	}
+
 	text := w.Text + "\n" + w.Step + " on " + string(k.name) + "\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		return Made{}, err
+		return Artifact{}, err
 	}
-	return Made{Path: file, Sum: sum([]byte(text)), Node: k.name}, k.note(entry{Step: w.name(), What: "done"})
+	return Artifact{Path: file, Sum: checksum([]byte(text)), Node: k.name}, k.appendJournal(entry{Step: w.name(), What: "done"})
 }
 
-// undo removes the file. It accepts that there is none.
-func (k *kit) undo(ctx context.Context, d distgear.Did[Work, Made]) error {
-	if err := k.note(entry{Step: d.In.name(), What: "undo", Outcome: d.Outcome.String()}); err != nil {
+// undo removes the step's file, if it exists.
+func (k *actions) undo(ctx context.Context, d distgear.Did[Work, Artifact]) error {
+	if err := k.appendJournal(entry{Step: d.In.name(), What: "undo", Outcome: d.Outcome.String()}); err != nil {
 		return err
 	}
-	if err := wait(ctx, cmp.Or(d.In.Undo, undoTakes)); err != nil {
+	if err := sleep(ctx, cmp.Or(d.In.Undo, defaultUndoTime)); err != nil {
 		return err
 	}
+
 	err := os.Remove(k.file(d.In))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return k.note(entry{Step: d.In.name(), What: "undone"})
+	return k.appendJournal(entry{Step: d.In.name(), What: "undone"})
 }
 
-const undoTakes = 250 * time.Millisecond // long enough to be seen
+const defaultUndoTime = 250 * time.Millisecond // long enough to be seen
 
-func wait(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -132,38 +137,40 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func sum(b []byte) string {
+func checksum(b []byte) string {
 	h := sha256.Sum256(b)
 	return hex.EncodeToString(h[:6])
 }
 
-// note adds a line to the journal that all workers share: the demo compares what
-// records say with it. Appends of a line are whole.
-func (k *kit) note(e entry) error {
+// appendJournal appends a line to the journal that all workers share, against which the demo
+// checks the records of runs. Each line is appended atomically.
+func (k *actions) appendJournal(e entry) error {
 	e.Node = k.name
 	f, err := os.OpenFile(filepath.Join(k.root, "journal"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
+
 	line, _ := json.Marshal(e) // strings only
 	_, err = f.Write(append(line, '\n'))
 	return errors.Join(err, f.Close())
 }
 
-// entry is a line of the journal.
+// entry is a line of the workers' journal.
 type entry struct {
 	Step    string           `json:"step"`
 	What    string           `json:"what"`              // do, done, undo, undone
-	Outcome string           `json:"outcome,omitempty"` // undo: what it was told
+	Outcome string           `json:"outcome,omitempty"` // for undo: the step's outcome, as passed to Undo
 	Node    cluster.NodeName `json:"node"`
 }
 
-// readJournal is the lines so far.
+// readJournal returns the entries written so far.
 func readJournal(root string) ([]entry, error) {
 	b, err := os.ReadFile(filepath.Join(root, "journal"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
+
 	var es []entry
 	for line := range bytes.Lines(b) {
 		var e entry
@@ -175,7 +182,7 @@ func readJournal(root string) ([]entry, error) {
 	return es, nil
 }
 
-// readFiles is the workers' files and what is in them, by node/name.
+// readFiles returns the contents of the workers' files, by node/name.
 func readFiles(root string) (map[string]string, error) {
 	paths, err := filepath.Glob(filepath.Join(root, "nodes", "*", "*"))
 	files := map[string]string{}
@@ -187,15 +194,16 @@ func readFiles(root string) (map[string]string, error) {
 	return files, err
 }
 
-// Worker is a worker process: the node name of the hub, until stdin ends or ctx
-// does. Its work is under root; it says "ready" on out when it is a member.
+// Worker runs a worker process. It joins the hub under the given name, prints "ready" to out,
+// and serves until in is closed or ctx ends. Its files are under root.
 func Worker(ctx context.Context, name cluster.NodeName, hub, root string, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // ends with the process, or when the demo closes its end
+	go func() { // ends with the process, or when the demo closes the pipe
 		_, _ = io.Copy(io.Discard, in)
 		cancel()
 	}()
+
 	n, err := distgear.Join(ctx, distgear.Config{
 		Cluster: clusterName, Name: name, Hub: hub, Token: os.Getenv("DISTGEAR_TOKEN"),
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
@@ -203,12 +211,13 @@ func Worker(ctx context.Context, name cluster.NodeName, hub, root string, in io.
 	if err != nil {
 		return err
 	}
-	if err := n.Handle(newKit(root, name).handlers()...); err != nil {
+	if err := n.Handle(newActions(root, name).handlers()...); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(out, "ready"); err != nil {
 		return err
 	}
+
 	<-ctx.Done()
 	lctx, stop := context.WithTimeout(context.Background(), time.Second)
 	defer stop()

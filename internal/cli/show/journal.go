@@ -10,36 +10,38 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// Timeline draws what happened in a durable run, a line for each entry.
-func Timeline(es []record.Entry, ink Ink) string {
-	wide := 0
-	for i := range es {
-		wide = max(wide, lipgloss.Width(es[i].Step))
+// Timeline formats the journal of a durable run, one line per entry.
+func Timeline(entries []record.Entry, ink Ink) string {
+	width := 0
+	for i := range entries {
+		width = max(width, lipgloss.Width(entries[i].Step))
 	}
+
 	var lines []string
-	for i := range es {
-		lines = append(lines, EntryLine(&es[i], es[0].At, wide, ink))
+	for i := range entries {
+		lines = append(lines, EntryLine(&entries[i], entries[0].At, width, ink))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// EntryLine is an entry in a line: the time since a moment, and what happened; the
-// name of a step in wide cells.
-func EntryLine(e *record.Entry, since time.Time, wide int, ink Ink) string {
-	line := ink(fmt.Sprintf("%10s", offset(e.At.Sub(since))), "dim") + "  "
+// EntryLine formats an entry as one line, with its time relative to since. The step's name is
+// padded to width cells.
+func EntryLine(e *record.Entry, since time.Time, width int, ink Ink) string {
+	line := ink(fmt.Sprintf("%10s", formatOffset(e.At.Sub(since))), "dim") + "  "
 	if e.Step == "" {
-		return strings.TrimRight(line+aboutRun(e, ink), " ")
+		return strings.TrimRight(line+describeRunEntry(e, ink), " ")
 	}
+
 	name := e.Step
 	if e.Undo {
 		name = ink("↺ ", "undone") + name
 	} else {
 		name = "  " + name
 	}
-	return strings.TrimRight(line+"  "+name+strings.Repeat(" ", max(0, wide-lipgloss.Width(e.Step)))+"  "+aboutStep(e, ink), " ")
+	return strings.TrimRight(line+"  "+name+strings.Repeat(" ", max(0, width-lipgloss.Width(e.Step)))+"  "+describeStepEntry(e, ink), " ")
 }
 
-func offset(d time.Duration) string {
+func formatOffset(d time.Duration) string {
 	switch d = max(0, d); {
 	case d < time.Minute:
 		return fmt.Sprintf("%.3f s", d.Seconds())
@@ -49,13 +51,15 @@ func offset(d time.Duration) string {
 	return fmt.Sprintf("%.1f days", d.Hours()/24)
 }
 
-func aboutRun(e *record.Entry, ink Ink) string {
-	said := func(text string) string {
+// describeRunEntry describes an entry that concerns the run or a plan rather than a step.
+func describeRunEntry(e *record.Entry, ink Ink) string {
+	withText := func(text string) string {
 		if e.Text == "" {
 			return text
 		}
-		return text + ": " + Line(e.Text)
+		return text + ": " + OneLine(e.Text)
 	}
+
 	node := string(e.Node)
 	if node == "" {
 		node = "a node that is gone"
@@ -63,15 +67,16 @@ func aboutRun(e *record.Entry, ink Ink) string {
 	if e.Epoch > 0 {
 		node = fmt.Sprintf("%s, epoch %d", node, e.Epoch)
 	}
+
 	switch e.What {
 	case record.Owned:
 		return "owned by " + node
 	case record.OwnerGone:
-		return ink(said("no more owned by "+node+" after "+strings.TrimSpace(spent(e.Began, e.At, e.At))), "retrying")
+		return ink(withText("no more owned by "+node+" after "+strings.TrimSpace(formatElapsed(e.Began, e.At, e.At))), "retrying")
 	case record.Planned:
 		return ink("plan "+e.Plan, "heading")
 	case record.PlanCancel:
-		return said("plan " + e.Plan + " cancelled")
+		return withText("plan " + e.Plan + " cancelled")
 	case record.Unwound:
 		return "plan " + e.Plan + " is to be undone"
 	case record.Adopted:
@@ -79,21 +84,21 @@ func aboutRun(e *record.Entry, ink Ink) string {
 	case record.Valued:
 		return "took " + e.Name
 	case record.Signalled:
-		return said("took the signal " + e.Name)
+		return withText("took the signal " + e.Name)
 	case record.Slept:
 		return "sleeps until " + e.Until.Local().Format(time.DateTime)
 	case record.Finished:
-		text := "finished " + ink(Sign(e.Outcome, e.At)+" "+e.Outcome, e.Outcome)
+		text := "finished " + ink(Symbol(e.Outcome, e.At)+" "+e.Outcome, e.Outcome)
 		if e.Node != "" {
 			text += "  by " + node
 		}
-		return said(text)
+		return withText(text)
 	case record.SetAside:
-		return ink(said("parked"), "stuck")
+		return ink(withText("parked"), "stuck")
 	case record.Operated:
 		text := "operator: " + e.Name
 		if e.Text != "" {
-			text += " " + Line(e.Text)
+			text += " " + OneLine(e.Text)
 		}
 		if e.By != "" {
 			text += "  by " + e.By
@@ -103,10 +108,10 @@ func aboutRun(e *record.Entry, ink Ink) string {
 		}
 		return text
 	}
-	return said(strings.Join(strings.Fields(string(e.What)+" "+e.Plan+" "+e.Name), " "))
+	return withText(strings.Join(strings.Fields(string(e.What)+" "+e.Plan+" "+e.Name), " "))
 }
 
-func aboutStep(e *record.Entry, ink Ink) string {
+func describeStepEntry(e *record.Entry, ink Ink) string {
 	var b strings.Builder
 	switch e.What {
 	case record.Sent:
@@ -116,11 +121,11 @@ func aboutStep(e *record.Entry, ink Ink) string {
 		if strings.HasPrefix(state, "failed") {
 			state = "failed"
 		}
-		b.WriteString(ink(Sign(state, e.At)+" "+e.Outcome, state))
+		b.WriteString(ink(Symbol(state, e.At)+" "+e.Outcome, state))
 		if e.Node != "" {
 			b.WriteString("  " + string(e.Node))
 		}
-		b.WriteString(spent(e.Began, e.At, e.At))
+		b.WriteString(formatElapsed(e.Began, e.At, e.At))
 	case record.Resolved:
 		b.WriteString("an operator decided: " + string(e.How))
 	case record.BeginStuck:
@@ -128,11 +133,12 @@ func aboutStep(e *record.Entry, ink Ink) string {
 	default:
 		b.WriteString(string(e.What))
 	}
+
 	if e.Attempt > 1 {
 		b.WriteString("  " + ink(fmt.Sprintf("attempt %d", e.Attempt), "retrying"))
 	}
 	if e.Text != "" {
-		b.WriteString("  (" + Line(e.Text) + ")")
+		b.WriteString("  (" + OneLine(e.Text) + ")")
 	}
 	return b.String()
 }

@@ -6,10 +6,10 @@ import (
 	"unicode/utf8"
 )
 
-// Text returns a user's text as it can be written to a terminal: characters that would steer it (escape sequences, returns,
-// changes of the direction of writing) stand there as escapes. Newlines and tabs stay.
-func Text(s string) string {
-	if !strings.ContainsFunc(s, steers) && utf8.ValidString(s) {
+// Escape makes a user's text safe to write to a terminal. It escapes control characters, such as
+// ESC, carriage return and bidirectional marks, but keeps newlines and tabs.
+func Escape(s string) string {
+	if !strings.ContainsFunc(s, isControl) && utf8.ValidString(s) {
 		return s
 	}
 
@@ -17,8 +17,8 @@ func Text(s string) string {
 	for i, r := range s {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\uFFFD"):
-			fmt.Fprintf(&b, `\x%02x`, s[i]) // a byte that is no UTF-8
-		case !steers(r):
+			fmt.Fprintf(&b, `\x%02x`, s[i]) // invalid UTF-8
+		case !isControl(r):
 			b.WriteRune(r)
 		case r == '\r':
 			b.WriteString(`\r`)
@@ -29,8 +29,8 @@ func Text(s string) string {
 	return b.String()
 }
 
-// steers reports whether a character does something to a terminal other than to appear there.
-func steers(r rune) bool {
+// isControl reports whether r controls a terminal instead of being displayed.
+func isControl(r rune) bool {
 	switch {
 	case r == '\n', r == '\t':
 		return false
@@ -40,12 +40,13 @@ func steers(r rune) bool {
 	return r == 0x061c || r == 0x200e || r == 0x200f || r == 0x2028 || r == 0x2029 || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
 }
 
-// Line returns a user's text as one line, whole.
-func Line(s string) string {
-	s = Text(strings.TrimSpace(s))
+// OneLine escapes a user's text and joins its lines, without shortening it.
+func OneLine(s string) string {
+	s = Escape(strings.TrimSpace(s))
 	if !strings.ContainsAny(s, "\n\t") {
 		return s
 	}
+
 	var lines []string
 	for l := range strings.SplitSeq(s, "\n") {
 		if l = strings.TrimSpace(l); l != "" {
@@ -55,8 +56,8 @@ func Line(s string) string {
 	return strings.Join(lines, "; ")
 }
 
-// Arg returns a text as an argument in a command that a person pastes into a shell.
-func Arg(s string) string {
+// ShellQuote quotes s, if necessary, as an argument of a command that users paste into a shell.
+func ShellQuote(s string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-@%+=:,./", r)
 	}

@@ -14,16 +14,16 @@ func TestText(t *testing.T) {
 		"\xff and \uFFFD":       `\xff and ` + "\uFFFD",
 		"<b>%s%d</b> \\u001b &": "<b>%s%d</b> \\u001b &",
 	} {
-		if got := Text(in); got != want {
+		if got := Escape(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
 		}
 	}
 	long := strings.Repeat("step: ", 100) + "the cause"
-	if got := Line("first\n\n\tsecond\t" + long + "\n"); got != "first; second "+long {
+	if got := OneLine("first\n\n\tsecond\t" + long + "\n"); got != "first; second "+long {
 		t.Error(got)
 	}
 	for in, want := range map[string]string{"a-b/c": "a-b/c", "copy data": "'copy data'", "it's": `'it'\''s'`, "": "''", "$(x)": "'$(x)'"} {
-		if got := Arg(in); got != want {
+		if got := ShellQuote(in); got != want {
 			t.Errorf("%q: %s, want %s", in, got, want)
 		}
 	}

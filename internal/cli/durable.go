@@ -17,19 +17,21 @@ func (a *app) runsSignalCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use: "signal ID NAME [JSON|-]", Args: cobra.RangeArgs(2, 3),
 		RunE: func(c *cobra.Command, args []string) error {
-			value, err := a.input(c.Context(), args[2:], "sent")
+			value, err := a.readInput(c.Context(), args[2:], "sent")
 			if err != nil {
 				return err
 			}
+
 			body := map[string]any{"name": args[1]}
 			path := runPath(args[0]) + "/signal"
 			if value != nil {
 				body["value"] = json.RawMessage(value)
 				path += "?strict=" + strconv.FormatBool(!lenient) // as for raise
 			}
-			return a.tell(c.Context(), path, body, args[0])
+			return a.sendRunOperation(c.Context(), path, body, args[0])
 		},
 	}
+
 	c.Flags().BoolVar(&lenient, "lenient", false, "ignore fields that the handler does not read")
 	return c
 }
@@ -41,8 +43,9 @@ func (a *app) runsApproveCmd() *cobra.Command {
 		Use: "approve ID NAME --yes|--no", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if yes == no {
-				return exit(Usage, "decide: --yes or --no")
+				return exitErrorf(Usage, "decide: --yes or --no")
 			}
+
 			body := map[string]any{"name": args[1], "approved": yes}
 			if by == "" {
 				if u, err := user.Current(); err == nil {
@@ -55,9 +58,10 @@ func (a *app) runsApproveCmd() *cobra.Command {
 			if comment != "" {
 				body["reason"] = comment
 			}
-			return a.tell(c.Context(), runPath(args[0])+"/approve", body, args[0])
+			return a.sendRunOperation(c.Context(), runPath(args[0])+"/approve", body, args[0])
 		},
 	}
+
 	f := c.Flags()
 	f.BoolVar(&yes, "yes", false, "approve")
 	f.BoolVar(&no, "no", false, "refuse")
@@ -71,10 +75,11 @@ func (a *app) runsForkCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use: "fork ID STEP [JSON|-]", Args: cobra.RangeArgs(2, 3),
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := a.input(c.Context(), args[2:], "raised")
+			in, err := a.readInput(c.Context(), args[2:], "raised")
 			if err != nil {
 				return err
 			}
+
 			body := map[string]any{"from": args[1]}
 			if in != nil {
 				body["input"] = json.RawMessage(in)
@@ -82,7 +87,8 @@ func (a *app) runsForkCmd() *cobra.Command {
 			if as != "" {
 				body["id"] = as
 			}
-			cl, err := a.client()
+
+			cl, err := a.newClient()
 			if err != nil {
 				return err
 			}
@@ -92,16 +98,18 @@ func (a *app) runsForkCmd() *cobra.Command {
 			if err := cl.call(c.Context(), "POST", runPath(args[0])+"/fork", body, &fork); err != nil {
 				return err
 			}
+
 			if a.json {
 				b, err := json.Marshal(fork)
 				if err != nil {
-					return exit(Unknown, "%w", err)
+					return exitErrorf(Unknown, "%w", err)
 				}
-				return a.write(string(b))
+				return a.printResult(string(b))
 			}
-			return a.write(fork.Run)
+			return a.printResult(fork.Run)
 		},
 	}
+
 	c.Flags().StringVar(&as, "id", "", "`ID` of the new run; the same ID starts it only once")
 	return c
 }
@@ -110,9 +118,9 @@ func (a *app) runsAdoptCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "adopt ID", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			err := a.tell(c.Context(), runPath(args[0])+"/adopt", nil, args[0])
+			err := a.sendRunOperation(c.Context(), runPath(args[0])+"/adopt", nil, args[0])
 			if e, ok := errors.AsType[*exitError](err); ok && strings.Contains(err.Error(), "parked again") {
-				return exit(e.code, "%w\nstart a program that can go on with it, such as the version that began it: then it goes on by itself; or `distgear runs cancel %s` undoes it", err, show.Arg(args[0]))
+				return exitErrorf(e.code, "%w\nstart a program that can go on with it, such as the version that began it: then it goes on by itself; or `distgear runs cancel %s` undoes it", err, show.ShellQuote(args[0]))
 			}
 			return err
 		},
@@ -125,11 +133,12 @@ func (a *app) runsTerminateCmd() *cobra.Command {
 		Use: "terminate ID --reason WHY", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if reason == "" {
-				return exit(Usage, "terminate needs a --reason: what the run did stays done, and its record says why")
+				return exitErrorf(Usage, "terminate needs a --reason: what the run did stays done, and its record says why")
 			}
-			return a.tell(c.Context(), runPath(args[0])+"/terminate", map[string]string{"reason": reason}, args[0])
+			return a.sendRunOperation(c.Context(), runPath(args[0])+"/terminate", map[string]string{"reason": reason}, args[0])
 		},
 	}
+
 	c.Flags().StringVar(&reason, "reason", "", "`reason`, which the journal keeps (required)")
 	return c
 }

@@ -162,7 +162,7 @@ func TestClient_FrozenGateway(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	c := client{base: "http://" + l.Addr().String(), patience: 50 * time.Millisecond}
+	c := client{base: "http://" + l.Addr().String(), getTimeout: 50 * time.Millisecond}
 	err = c.call(t.Context(), "GET", "/v1/doctor", nil, new(any))
 	if e, ok := errors.AsType[*exitError](err); !ok || e.code != Unreachable || !strings.Contains(err.Error(), "frozen") {
 		t.Fatal(err)
