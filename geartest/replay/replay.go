@@ -143,7 +143,12 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 	}
 
 	f := &frontier{node: n, id: j.Run, wake: make(chan struct{}, 1), verdict: make(chan error, 1)}
-	f.lease = &durable.Lease{ID: string(j.Run), Kind: j.Event, Input: j.Input, Lease: journal.Lease{Journal: f, Epoch: 1, Units: units, Started: time.Now().Add(-ran)}}
+	f.lease = &durable.Lease{
+		ID:    string(j.Run),
+		Kind:  j.Event,
+		Input: j.Input,
+		Lease: journal.Lease{Journal: f, Epoch: 1, Units: units, Started: time.Now().Add(-ran)},
+	}
 	run := &runner.Context{CommandKey: string(j.Run)}
 	stop := context.AfterFunc(ctx, func() { run.Cancel(context.Canceled) })
 	defer stop()

@@ -177,13 +177,15 @@ func newDrive(r *Run, h *Host, p *Plan) *drive {
 // so the drive adds nothing to the run's record, and no timer or context can still call it. The
 // attempts of a durable run are recorded in the ledger.
 func (d *drive) recyclable() bool {
-	if !d.returned || d.nodeLeft || d.holdsNode || d.cancelPending || !d.machine.Settled() || d.machine.Failed() || d.machine.Cancelled() {
+	if !d.returned || d.nodeLeft || d.holdsNode || d.cancelPending ||
+		!d.machine.Settled() || d.machine.Failed() || d.machine.Cancelled() {
 		return false
 	}
 
 	for i := range d.steps {
 		t := &d.steps[i]
-		if t.latest != &d.firstAttempts[i] || t.tries != 1 || t.lateResults != 0 || t.outcome != wire.OK || t.timer != nil || t.latest.attached {
+		if t.latest != &d.firstAttempts[i] || t.tries != 1 || t.lateResults != 0 ||
+			t.outcome != wire.OK || t.timer != nil || t.latest.attached {
 			return false
 		}
 	}
@@ -553,7 +555,8 @@ func hasFlag(r *wire.Report, flag uint8) bool { return r.Error != nil && r.Error
 // decides alike and journals without the flag keep their meaning.
 func (d *drive) flagInterrupted(a *attempt, r *wire.Report) {
 	s, t := d.plan.Steps[a.step], &d.steps[a.step]
-	if !s.Idempotent || s.Event || a.undo || a != t.latest || t.waiting || t.reported || t.losses+1 >= fault.MaxLosses || d.machine.Phase() != plan.Forward || d.machine.Cancelled() {
+	if !s.Idempotent || s.Event || a.undo || a != t.latest || t.waiting ||
+		t.reported || t.losses+1 >= fault.MaxLosses || d.machine.Phase() != plan.Forward || d.machine.Cancelled() {
 		return
 	}
 

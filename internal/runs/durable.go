@@ -162,7 +162,9 @@ func (ds *durableState) flush(now time.Time) {
 // aboutToCompute reports whether a goroutine in Do is about to compute an input. That goroutine
 // flushes afterwards.
 func (ds *durableState) aboutToCompute() bool {
-	return slices.ContainsFunc(ds.run.plans, func(x runPlan) bool { return x.drive != nil && x.drive.computesSoon && len(x.drive.toCompute) > 0 })
+	return slices.ContainsFunc(ds.run.plans, func(x runPlan) bool {
+		return x.drive != nil && x.drive.computesSoon && len(x.drive.toCompute) > 0
+	})
 }
 
 // appendEntry appends the collected records as one entry. With a release, it is the last entry of

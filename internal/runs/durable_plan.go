@@ -72,7 +72,10 @@ func (d *drive) resume(x *journal.PlanHistory) error {
 	for i := range x.Records {
 		d.now = time.Unix(0, x.Records[i].At)
 		if err := d.replayRecord(&x.Records[i].Record); err != nil {
-			return ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fmt.Sprintf("the journal of run %s does not fit together: plan %q, record %d: %v", d.run.id, d.plan.Name, i, err)})
+			return ds.releaseLease(&journal.Release{
+				Reason: journal.Parked,
+				Text:   fmt.Sprintf("the journal of run %s does not fit together: plan %q, record %d: %v", d.run.id, d.plan.Name, i, err),
+			})
 		}
 		d.applyEffects()
 	}
@@ -177,7 +180,15 @@ func (d *drive) addAttempt(i, number int, at membership.Place, undo bool) *attem
 	if t.latest != nil || undo || a.run != nil {
 		a = new(attempt)
 	}
-	*a = attempt{run: d.run, plan: int32(d.index), step: int32(i), undo: undo, at: at, number: uint32(number), madeHere: !d.durable.replaying}
+	*a = attempt{
+		run:      d.run,
+		plan:     int32(d.index),
+		step:     int32(i),
+		undo:     undo,
+		at:       at,
+		number:   uint32(number),
+		madeHere: !d.durable.replaying,
+	}
 	t.latest = a
 
 	try := int(t.undoFailures) + 1
@@ -198,7 +209,14 @@ func (d *drive) addAttempt(i, number int, at membership.Place, undo bool) *attem
 func (d *drive) journalAttempt(i int, at membership.Place, undo bool) {
 	a := d.addAttempt(i, len(d.durable.sent), at, undo)
 	s := d.plan.Steps[i]
-	x := journal.Record{Kind: journal.Sent, Step: uint32(i), Undo: undo, Number: a.number, Node: string(at.Node), Life: uint64(at.Life)}
+	x := journal.Record{
+		Kind:   journal.Sent,
+		Step:   uint32(i),
+		Undo:   undo,
+		Number: a.number,
+		Node:   string(at.Node),
+		Life:   uint64(at.Life),
+	}
 	if !undo && (s.AppendInput != nil || s.InputChanged) {
 		x.Input, x.HasInput = s.Input, true
 	}

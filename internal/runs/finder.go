@@ -232,8 +232,22 @@ func (f Finder) list(ctx context.Context, after string) ([]proto.TaskState, stri
 
 // recordFromTask returns the record, without plans, of a run in the ledger's list.
 func recordFromTask(t *proto.TaskState) record.Run {
-	rec := record.Run{Durable: true, ID: record.RunID(t.ID), Event: t.Kind, Node: cluster.NodeName(t.Node), Started: time.UnixMilli(t.Submitted), Error: t.Reason}
-	states := map[string]taskqueue.State{"delayed": taskqueue.Delayed, "waiting": taskqueue.Delayed, "ready": taskqueue.Ready, "parked": taskqueue.Parked, "leased": taskqueue.Leased, "running": taskqueue.Leased}
+	rec := record.Run{
+		Durable: true,
+		ID:      record.RunID(t.ID),
+		Event:   t.Kind,
+		Node:    cluster.NodeName(t.Node),
+		Started: time.UnixMilli(t.Submitted),
+		Error:   t.Reason,
+	}
+	states := map[string]taskqueue.State{
+		"delayed": taskqueue.Delayed,
+		"waiting": taskqueue.Delayed,
+		"ready":   taskqueue.Ready,
+		"parked":  taskqueue.Parked,
+		"leased":  taskqueue.Leased,
+		"running": taskqueue.Leased,
+	}
 	s, ok := states[t.State]
 	if !ok {
 		s, rec.Ended = taskqueue.Ended, time.UnixMilli(t.Since)

@@ -140,7 +140,15 @@ func PlanFromJournal(x *journal.PlanHistory) *Plan {
 
 	for i := range x.Shape.Steps {
 		was := &x.Shape.Steps[i]
-		s := &Step{Name: was.Name, Kind: was.Kind, Event: was.Event, Undo: was.Undo, Pivot: was.Pivot, Retries: max(tries[i]-1, 0), Idempotent: tries[i] > 1}
+		s := &Step{
+			Name:       was.Name,
+			Kind:       was.Kind,
+			Event:      was.Event,
+			Undo:       was.Undo,
+			Pivot:      was.Pivot,
+			Retries:    max(tries[i]-1, 0),
+			Idempotent: tries[i] > 1,
+		}
 		s.Restore(was, true)
 		for _, a := range was.After {
 			s.After = append(s.After, int(a))

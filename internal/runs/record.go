@@ -49,7 +49,13 @@ func (r *Run) recordLocked(whole bool) record.Run {
 		p := record.Plan{Name: x.plan.Name, Rollback: x.plan.Rollback, Steps: make([]record.Step, len(x.plan.Steps))}
 		for i, s := range x.plan.Steps {
 			rec := &p.Steps[i]
-			*rec = record.Step{Name: s.Name, Kind: s.Kind, Target: s.Target.String(), Started: timeOrZero(s.Started), Ended: timeOrZero(s.Finished)}
+			*rec = record.Step{
+				Name:    s.Name,
+				Kind:    s.Kind,
+				Target:  s.Target.String(),
+				Started: timeOrZero(s.Started),
+				Ended:   timeOrZero(s.Finished),
+			}
 			for _, a := range s.After {
 				rec.After = append(rec.After, x.plan.Steps[a].Name)
 			}
@@ -70,7 +76,9 @@ func (r *Run) plansInOrder() []runPlan {
 	if r.durable == nil {
 		return r.plans
 	}
-	return slices.SortedStableFunc(slices.Values(r.plans), func(a, b runPlan) int { return cmp.Compare(a.journalNumber(), b.journalNumber()) })
+	return slices.SortedStableFunc(slices.Values(r.plans), func(a, b runPlan) int {
+		return cmp.Compare(a.journalNumber(), b.journalNumber())
+	})
 }
 
 // timeOrZero converts ns since 1970 to a time, and 0 to the zero time.
@@ -157,12 +165,26 @@ func (d *drive) fillStepRecord(i int, rec *record.Step) {
 // run. rec identifies the run. plans are the journal's plans, with policies that allow the attempts
 // that were made. Only Here, ReportError and Log of h are used.
 func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.History, plans []*Plan) (record.Run, error) {
-	r := &Run{id: rec.ID, host: h, event: rec.Event, input: input, started: rec.Started.UnixNano(), cancelled: past.Stopped, durable: &durableState{past: past}}
+	r := &Run{
+		id:        rec.ID,
+		host:      h,
+		event:     rec.Event,
+		input:     input,
+		started:   rec.Started.UnixNano(),
+		cancelled: past.Stopped,
+		durable:   &durableState{past: past},
+	}
 	r.durable.run = r
 
 	for i, x := range past.Plans {
 		d := newDrive(r, h, plans[i])
-		d.durable = &durablePlan{number: uint32(i), replaying: true, due: map[int]time.Time{}, sent: make([]*attempt, x.NextAttempt), history: make([]record.Attempt, x.NextAttempt)}
+		d.durable = &durablePlan{
+			number:    uint32(i),
+			replaying: true,
+			due:       map[int]time.Time{},
+			sent:      make([]*attempt, x.NextAttempt),
+			history:   make([]record.Attempt, x.NextAttempt),
+		}
 		r.plans = append(r.plans, runPlan{plan: d.plan, drive: d})
 
 		d.now = time.Unix(0, x.Began)
@@ -201,7 +223,11 @@ func recordFromUnits(rec record.Run, input []byte, units [][]byte) (record.Run, 
 		return rec, err
 	}
 
-	h := &Host{Here: membership.Place{Node: rec.Node}, Log: slog.New(slog.DiscardHandler), ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.Told(r.Error) }}
+	h := &Host{
+		Here:        membership.Place{Node: rec.Node},
+		Log:         slog.New(slog.DiscardHandler),
+		ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.Told(r.Error) },
+	}
 	plans := make([]*Plan, len(past.Plans))
 	for i, x := range past.Plans {
 		plans[i] = PlanFromJournal(x)

@@ -47,7 +47,12 @@ func timelineFromJournal(v *runlog.View, at ledgerClock, units [][]byte) ([]reco
 	case taskqueue.Parked:
 		entries = append(entries, record.Entry{At: at.time(v.Since), What: record.SetAside, Text: fullReason(units, v.Reason)})
 	case taskqueue.Ended:
-		entries = append(entries, record.Entry{At: at.time(v.Since), What: record.Finished, Outcome: string(stateFromLedger(v.State, v.Outcome, v.Node != "", "")), Text: v.Reason})
+		entries = append(entries, record.Entry{
+			At:      at.time(v.Since),
+			What:    record.Finished,
+			Outcome: string(stateFromLedger(v.State, v.Outcome, v.Node != "", "")),
+			Text:    v.Reason,
+		})
 	}
 	return entries, nil
 }
@@ -88,7 +93,13 @@ func insertOwners(entries []record.Entry, v *runlog.View, at ledgerClock, units 
 			text = "lost"
 		}
 		if v.Reason == "" || text != v.Reason { // otherwise the last entry has this text
-			put(record.Entry{At: at.time(o.Ended), What: record.OwnerGone, Node: cluster.NodeName(o.Node), Began: at.time(o.Began), Text: fullReason(units, text)})
+			put(record.Entry{
+				At:    at.time(o.Ended),
+				What:  record.OwnerGone,
+				Node:  cluster.NodeName(o.Node),
+				Began: at.time(o.Began),
+				Text:  fullReason(units, text),
+			})
 		}
 	}
 	return entries
@@ -260,7 +271,14 @@ func timelineOfEnded(rec *record.Run, v *runlog.View, at ledgerClock) []record.E
 }
 
 func finishedEntry(rec *record.Run, v *runlog.View) record.Entry {
-	return record.Entry{At: rec.Ended, What: record.Finished, Node: rec.Node, Epoch: uint64(v.Epoch), Outcome: string(rec.State), Text: rec.Error}
+	return record.Entry{
+		At:      rec.Ended,
+		What:    record.Finished,
+		Node:    rec.Node,
+		Epoch:   uint64(v.Epoch),
+		Outcome: string(rec.State),
+		Text:    rec.Error,
+	}
 }
 
 // timelineFromRecord reconstructs the timeline of an ended run from the attempts in its record.
@@ -310,7 +328,14 @@ const noteClockLag = 10 * time.Millisecond
 func insertNotes(entries []record.Entry, notes []runlog.Note, at ledgerClock) []record.Entry {
 	for i := range notes {
 		n := &notes[i]
-		e := record.Entry{At: at.time(n.At), What: record.Operated, Name: n.Verb, Text: n.Text, By: n.By, Node: cluster.NodeName(n.Node)}
+		e := record.Entry{
+			At:   at.time(n.At),
+			What: record.Operated,
+			Name: n.Verb,
+			Text: n.Text,
+			By:   n.By,
+			Node: cluster.NodeName(n.Node),
+		}
 		if n.Verb == string(record.BeginStuck) {
 			e.What, e.Name, e.Step, e.Text = record.BeginStuck, "", n.Text, ""
 		}
