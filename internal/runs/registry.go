@@ -168,7 +168,9 @@ func (g *Registry) rememberFinished(r *Run, size int) {
 	g.bytes += size
 	for len(g.finished)-g.head > maxFinished || g.bytes > maxFinishedBytes && len(g.finished)-g.head > 1 {
 		old := &g.finished[g.head]
-		delete(g.runs, old.run.ID())
+		if g.runs[old.run.ID()] == old.run { // a later lease may have replaced it
+			delete(g.runs, old.run.ID())
+		}
 		g.bytes -= old.size
 		old.run = nil
 		if g.head++; g.head >= maxFinished {
