@@ -53,7 +53,7 @@ func (f Finder) Find(ctx context.Context, id record.RunID) (record.Run, error) {
 }
 
 // find asks the ledger and the nodes at the same time, and also reports whether the run is durable.
-func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, durable bool, err error) {
+func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDurable bool, err error) {
 	type answer struct {
 		rec record.Run
 		err error
@@ -271,8 +271,8 @@ func recordFromTask(t *proto.TaskState) record.Run {
 // has ended.
 func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		rec, durable, err := f.find(ctx, id)
-		if err != nil || !durable {
+		rec, isDurable, err := f.find(ctx, id)
+		if err != nil || !isDurable {
 			for rec, err := range f.Registry.Watch(ctx, id) {
 				if !yield(rec, err) {
 					return
@@ -351,8 +351,8 @@ func (f Finder) Resolve(ctx context.Context, id record.RunID, step string, how r
 	}
 
 	// A new owner may not have reached the plan yet. The journal then shows what is stuck.
-	rec, durable, e := f.find(ctx, id)
-	if e != nil || !durable {
+	rec, isDurable, e := f.find(ctx, id)
+	if e != nil || !isDurable {
 		return err
 	}
 	for _, p := range rec.Plans {
