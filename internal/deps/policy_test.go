@@ -25,6 +25,7 @@ const (
 var policy = []room{
 	// Values and texts.
 	{path: "internal/span", pure: true},
+	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/address"},
 	{path: "internal/userjson"},
@@ -35,15 +36,15 @@ var policy = []room{
 	{path: "audit", may: "record"},
 
 	// The pure state machines of what is shared.
-	{path: "internal/machine", pure: true},
+	{path: "internal/machine", pure: true, may: "internal/binenc"},
 	{path: "internal/machine/transcript"}, // for tests
-	{path: "internal/machine/taskqueue", pure: true, may: "internal/machine"},
-	{path: "internal/machine/runlog", pure: true, may: "internal/machine internal/machine/taskqueue"},
+	{path: "internal/machine/taskqueue", pure: true, may: "internal/binenc internal/machine"},
+	{path: "internal/machine/runlog", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	{path: "internal/objects/lockcache", pure: true, may: "internal/machine"},
 	{path: "internal/membership/members", pure: true},
 
 	// NATS, and commands between nodes over it.
-	{path: "internal/transport/wire", pure: true},
+	{path: "internal/transport/wire", pure: true, may: "internal/binenc"},
 	{path: "internal/broker", may: "internal/address internal/transport/wire " + nats}, // the only one that knows NATS
 	{path: "internal/runner"},
 	{path: "internal/transport", may: "internal/transport/wire internal/broker internal/runner internal/codec"},
@@ -51,7 +52,7 @@ var policy = []room{
 	{path: "internal/membership", may: "cluster internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
 
 	// The ledger.
-	{path: "internal/ledger/proto", pure: true, may: "internal/machine internal/machine/taskqueue"},
+	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
 	{path: "internal/ledger/replica", may: "internal/broker"},
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
@@ -60,7 +61,7 @@ var policy = []room{
 
 	// Runs of events, and tasks of executors.
 	{path: "internal/runs/plan", pure: true},
-	{path: "internal/runs/journal", pure: true, may: "internal/transport/wire"},
+	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/transport/wire"},
 	{path: "internal/runs/durable", may: "audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/span internal/transport/wire"},
 	{path: "internal/runs", may: "audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/span internal/transport internal/transport/wire"},

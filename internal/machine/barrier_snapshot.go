@@ -3,6 +3,8 @@ package machine
 import (
 	"encoding/binary"
 	"math"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 const barrierVersion = 1
@@ -13,11 +15,11 @@ func (x *Barrier) AppendBinary(b []byte) []byte {
 	b = binary.AppendUvarint(b, x.finished)
 	b = binary.AppendUvarint(b, uint64(x.parties))
 	b = binary.AppendUvarint(b, x.broken)
-	b = AppendBool(b, x.acting)
+	b = binenc.AppendBool(b, x.acting)
 
 	b = binary.AppendUvarint(b, uint64(len(x.arrivals)))
 	for _, a := range x.arrivals {
-		b = AppendBool(AppendWho(b, a.who), a.action)
+		b = binenc.AppendBool(AppendWho(b, a.who), a.action)
 	}
 	return b
 }
@@ -25,14 +27,14 @@ func (x *Barrier) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (x *Barrier) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != barrierVersion {
 		return ErrMalformed
 	}
 
 	n := Barrier{finished: r.Uint(math.MaxUint64 - 1), parties: int(r.Uint(math.MaxInt)), broken: r.Uint(WasReset), acting: r.Bool()}
 	for range r.Count(3) {
-		n.arrivals = append(n.arrivals, arrival{r.Who(), r.Bool()})
+		n.arrivals = append(n.arrivals, arrival{ReadWho(&r), r.Bool()})
 	}
 
 	switch {

@@ -1,6 +1,10 @@
 package machine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/binenc"
+)
 
 const counterVersion = 1
 
@@ -68,7 +72,7 @@ func (c *Counter) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (c *Counter) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	ok := r.Byte() == counterVersion
 	if v := r.Varint(); ok && r.End() {
 		c.v = v

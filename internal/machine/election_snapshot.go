@@ -1,6 +1,10 @@
 package machine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/binenc"
+)
 
 const electionVersion = 1
 
@@ -10,7 +14,7 @@ func (x *Election) AppendBinary(b []byte) []byte {
 	b = binary.AppendUvarint(b, x.token)
 	b = binary.AppendUvarint(b, uint64(len(x.candidates)))
 	for _, c := range x.candidates {
-		b = AppendBytes(AppendWho(b, c.who), c.value)
+		b = binenc.AppendBytes(AppendWho(b, c.who), c.value)
 	}
 	return AppendWhos(b, x.watchers)
 }
@@ -18,16 +22,16 @@ func (x *Election) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (x *Election) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != electionVersion {
 		return ErrMalformed
 	}
 
 	n := Election{token: r.Uvarint()}
 	for i := r.Count(3); i > 0 && !r.Bad(); i-- {
-		n.candidates = append(n.candidates, candidate{who: r.Who(), value: string(r.Bytes())})
+		n.candidates = append(n.candidates, candidate{who: ReadWho(&r), value: r.Text()})
 	}
-	n.watchers = r.Whos()
+	n.watchers = ReadWhos(&r)
 	if !r.End() || (n.token == 0) != (len(n.candidates) == 0) {
 		return ErrMalformed
 	}

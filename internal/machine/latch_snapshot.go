@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 const latchVersion = 1
@@ -12,10 +14,10 @@ const latchVersion = 1
 func (l *Latch) AppendBinary(b []byte) []byte {
 	b = append(b, latchVersion)
 	b = binary.AppendUvarint(b, uint64(l.count))
-	b = AppendBool(b, l.open)
+	b = binenc.AppendBool(b, l.open)
 	b = binary.AppendUvarint(b, uint64(len(l.ids)))
 	for _, id := range slices.Sorted(maps.Keys(l.ids)) {
-		b = AppendBytes(b, id)
+		b = binenc.AppendBytes(b, id)
 	}
 	return AppendWhos(b, l.waiters)
 }
@@ -23,7 +25,7 @@ func (l *Latch) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (l *Latch) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != latchVersion {
 		return ErrMalformed
 	}
@@ -31,7 +33,7 @@ func (l *Latch) Restore(b []byte) error {
 	n := Latch{count: r.Int(), open: r.Bool()}
 	last := ""
 	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
-		id := string(r.Bytes())
+		id := r.Text()
 		if n.ids == nil {
 			n.ids = make(map[string]struct{})
 		} else if id <= last {
@@ -40,7 +42,7 @@ func (l *Latch) Restore(b []byte) error {
 		n.ids[id] = struct{}{}
 		last = id
 	}
-	n.waiters = r.Whos()
+	n.waiters = ReadWhos(&r)
 
 	switch {
 	case !r.End():
@@ -64,13 +66,13 @@ func (g *WaitGroup) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (g *WaitGroup) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != latchVersion {
 		return ErrMalformed
 	}
 
 	n := WaitGroup{n: r.Int()}
-	n.waiters = r.Whos()
+	n.waiters = ReadWhos(&r)
 	if !r.End() || n.n == 0 && n.waiters != nil {
 		return ErrMalformed
 	}

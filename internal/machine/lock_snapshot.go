@@ -2,8 +2,9 @@ package machine
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 const lockVersion = 1
@@ -38,7 +39,7 @@ func (l *Lock) AppendBinary(b []byte) []byte {
 		b = binary.AppendUvarint(b, w.ticket)
 		b = binary.AppendVarint(b, w.since)
 		b = binary.AppendUvarint(b, uint64(w.cond))
-		b = AppendBool(b, w.notified)
+		b = binenc.AppendBool(b, w.notified)
 	}
 	return b
 }
@@ -53,13 +54,13 @@ func bit(v bool) byte {
 // ParseLock decodes the output of Lock.AppendBinary, which must be all of b, or returns
 // ErrMalformed. It does not retain b.
 func Parse(b []byte) (*Lock, error) {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	l := &Lock{}
 	if r.Byte() != lockVersion {
 		return nil, ErrMalformed
 	}
 
-	l.contentions = uint32(r.Uint(math.MaxUint32))
+	l.contentions = r.Uint32()
 	for range r.Count(4) {
 		h := lockGrant{session: Session(r.Uvarint()), token: r.Uvarint(), since: r.Varint()}
 		f := r.Flags(1<<4 - 1)
@@ -75,7 +76,7 @@ func Parse(b []byte) (*Lock, error) {
 	}
 
 	for range r.Count(4) {
-		w := condWaiter{session: Session(r.Uvarint()), ticket: r.Uvarint(), since: r.Varint(), cond: uint32(r.Uint(math.MaxUint32))}
+		w := condWaiter{session: Session(r.Uvarint()), ticket: r.Uvarint(), since: r.Varint(), cond: r.Uint32()}
 		if w.notified = r.Bool(); w.notified {
 			l.notified++
 		}

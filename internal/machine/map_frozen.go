@@ -1,6 +1,10 @@
 package machine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/binenc"
+)
 
 // FrozenMap encodes a map as it was when Freeze was called, in parts, while the map keeps changing.
 //
@@ -112,9 +116,9 @@ func (f *FrozenMap[V]) appendSlot(b []byte, slot uint32) []byte {
 	}
 
 	b = binary.AppendUvarint(append(b, slotEntry), uint64(slot))
-	b = AppendBytes(b, e.key)
+	b = binenc.AppendBytes(b, e.key)
 	f.scratch = f.appendValue(f.scratch[:0], e.v)
-	b = AppendBytes(b, f.scratch)
+	b = binenc.AppendBytes(b, f.scratch)
 	b = binary.AppendUvarint(b, e.rev)
 	return binary.AppendUvarint(b, uint64(e.at))
 }

@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 const mapVersion = 1
@@ -30,7 +31,7 @@ func (m *Map[V]) AppendBinary(b []byte, appendValue func([]byte, V) []byte) []by
 			continue
 		}
 		scratch = appendValue(scratch[:0], e.v)
-		b = AppendBytes(AppendBytes(b, e.key), scratch)
+		b = binenc.AppendBytes(binenc.AppendBytes(b, e.key), scratch)
 		b = binary.AppendUvarint(b, e.rev)
 		b = binary.AppendUvarint(b, uint64(e.at))
 
@@ -47,12 +48,12 @@ func (m *Map[V]) AppendBinary(b []byte, appendValue func([]byte, V) []byte) []by
 func (m *Map[V]) appendWatchers(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(m.keyWatchers)))
 	for _, key := range slices.Sorted(maps.Keys(m.keyWatchers)) {
-		b = AppendWhos(AppendBytes(b, key), m.keyWatchers[key])
+		b = AppendWhos(binenc.AppendBytes(b, key), m.keyWatchers[key])
 	}
 
 	b = binary.AppendUvarint(b, uint64(len(m.prefixWatchers)))
 	for _, w := range m.prefixWatchers {
-		b = AppendWho(AppendBytes(b, w.prefix), w.who)
+		b = AppendWho(binenc.AppendBytes(b, w.prefix), w.who)
 	}
 	return b
 }
@@ -60,7 +61,7 @@ func (m *Map[V]) appendWatchers(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. parse decodes one value, and must
 // not retain its argument. If b is malformed or parse fails, the state is unchanged.
 func (m *Map[V]) Restore(b []byte, parse func([]byte) (V, error)) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != mapVersion {
 		return ErrMalformed
 	}
@@ -69,7 +70,7 @@ func (m *Map[V]) Restore(b []byte, parse func([]byte) (V, error)) error {
 	var unused []uint32 // in reverse order of reuse
 	free := map[uint32]bool{}
 	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
-		slot := uint32(r.Uint(math.MaxUint32))
+		slot := r.Uint32()
 		if free[slot] {
 			return ErrMalformed
 		}
@@ -93,28 +94,28 @@ func (m *Map[V]) Restore(b []byte, parse func([]byte) (V, error)) error {
 }
 
 // restoreWatchers decodes the output of appendWatchers. It fails r if the input is malformed.
-func (m *Map[V]) restoreWatchers(r *Reader) {
+func (m *Map[V]) restoreWatchers(r *binenc.Reader) {
 	last := ""
 	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
-		key := string(r.Bytes())
+		key := r.Text()
 		if m.keyWatchers == nil {
 			m.keyWatchers = make(map[string][]Who)
 		} else if key <= last {
 			r.Fail()
 		}
 		last = key
-		if m.keyWatchers[key] = r.Whos(); m.keyWatchers[key] == nil {
+		if m.keyWatchers[key] = ReadWhos(r); m.keyWatchers[key] == nil {
 			r.Fail()
 		}
 	}
 
 	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
-		prefix := string(r.Bytes())
-		m.prefixWatchers = append(m.prefixWatchers, prefixWatcher{r.Who(), prefix})
+		prefix := r.Text()
+		m.prefixWatchers = append(m.prefixWatchers, prefixWatcher{ReadWho(r), prefix})
 	}
 }
 
-func (m *Map[V]) restoreEntries(r *Reader, free map[uint32]bool, parse func([]byte) (V, error)) error {
+func (m *Map[V]) restoreEntries(r *binenc.Reader, free map[uint32]bool, parse func([]byte) (V, error)) error {
 	count := r.Count(1)
 	total := count + uint64(len(free))
 	for slot := range free {
@@ -132,7 +133,7 @@ func (m *Map[V]) restoreEntries(r *Reader, free map[uint32]bool, parse func([]by
 			continue
 		}
 
-		key := string(r.Bytes())
+		key := r.Text()
 		v, err := parse(r.Bytes())
 		if err != nil {
 			return fmt.Errorf("maps: value: %w", err)

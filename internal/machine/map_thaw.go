@@ -2,21 +2,22 @@ package machine
 
 import (
 	"fmt"
-	"math"
 	"slices"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 // Thaw restores one part that a FrozenMap wrote. Call it on a zero Map with each part in order, and
 // then call Thawed; before that, or after an error, the map is unusable. parse decodes one value,
 // and must not retain its argument.
 func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
-	r := PackRead(part)
+	r := binenc.NewReader(part)
 	if r.Byte() == mapPartHead {
 		return m.thawHead(&r)
 	}
 
 	for len(r.Rest()) > 0 {
-		kind, slot := r.Byte(), uint32(r.Uint(math.MaxUint32))
+		kind, slot := r.Byte(), r.Uint32()
 		if r.Bad() || slot >= m.slots.n {
 			return ErrMalformed
 		}
@@ -30,7 +31,7 @@ func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
 			e.at = int64(r.Uint(uint64(m.slots.n)))
 			m.slots.numFree++
 		case slotEntry:
-			key := string(r.Bytes())
+			key := r.Text()
 			v, err := parse(r.Bytes())
 			if err != nil {
 				return fmt.Errorf("maps: value: %w", err)
@@ -65,7 +66,7 @@ func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
 	return nil
 }
 
-func (m *Map[V]) thawHead(r *Reader) error {
+func (m *Map[V]) thawHead(r *binenc.Reader) error {
 	*m = Map[V]{rev: r.Uvarint()}
 	n, head, entries := r.Uint(maxSlots), r.Uint(maxSlots), r.Uvarint()
 	m.restoreWatchers(r)

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 // FrozenQueue encodes a queue as it was when Freeze was called, in parts, while the queue keeps
@@ -41,7 +43,7 @@ func (q *Queue[T]) Freeze(sink Sink, appendItem func([]byte, T) []byte) *FrozenQ
 
 func (f *FrozenQueue[T]) append(b []byte, v T) []byte {
 	f.scratch = f.appendItem(f.scratch[:0], v)
-	return AppendBytes(b, f.scratch)
+	return binenc.AppendBytes(b, f.scratch)
 }
 
 // Next writes a part of about size bytes, and reports whether it was the last one.
@@ -97,7 +99,7 @@ func (q *Queue[T]) pop() T {
 // and then call Thawed; before that, or after an error, the queue is unusable. parse decodes one
 // item, and must not retain its argument.
 func (q *Queue[T]) Thaw(part []byte, parse func([]byte) (T, error)) error {
-	r := PackRead(part)
+	r := binenc.NewReader(part)
 	if r.Byte() == queuePartHead {
 		*q = Queue[T]{capacity: int(r.Uint(math.MaxInt))}
 		return q.restoreWaiters(&r, parse)

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 const queueVersion = 1
@@ -14,7 +16,7 @@ func (q *Queue[T]) AppendBinary(b []byte, appendItem func([]byte, T) []byte) []b
 	var scratch []byte
 	item := func(b []byte, v T) []byte {
 		scratch = appendItem(scratch[:0], v)
-		return AppendBytes(b, scratch)
+		return binenc.AppendBytes(b, scratch)
 	}
 
 	b = append(b, queueVersion)
@@ -43,7 +45,7 @@ func (q *Queue[T]) appendWaiters(b []byte, item func([]byte, T) []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. parse decodes one item, and must
 // not retain its argument. If b is malformed or parse fails, the state is unchanged.
 func (q *Queue[T]) Restore(b []byte, parse func([]byte) (T, error)) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != queueVersion {
 		return ErrMalformed
 	}
@@ -70,12 +72,12 @@ func (q *Queue[T]) Restore(b []byte, parse func([]byte) (T, error)) error {
 }
 
 // restoreWaiters decodes the output of appendWaiters, which must end the input.
-func (q *Queue[T]) restoreWaiters(r *Reader, parse func([]byte) (T, error)) error {
-	for _, w := range r.Whos() {
+func (q *Queue[T]) restoreWaiters(r *binenc.Reader, parse func([]byte) (T, error)) error {
+	for _, w := range ReadWhos(r) {
 		q.takers.Push(w)
 	}
 	for i := r.Count(3); i > 0 && !r.Bad(); i-- {
-		w := r.Who()
+		w := ReadWho(r)
 		v, err := parse(r.Bytes())
 		if err != nil {
 			return fmt.Errorf("queues: item: %w", err)
@@ -83,7 +85,7 @@ func (q *Queue[T]) restoreWaiters(r *Reader, parse func([]byte) (T, error)) erro
 		q.putters.Push(putter[T]{w, v})
 	}
 
-	q.transfersOut, q.transfersIn = r.Whos(), r.Whos()
+	q.transfersOut, q.transfersIn = ReadWhos(r), ReadWhos(r)
 	if !r.End() {
 		return ErrMalformed
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 const semaphoreVersion = 1
@@ -29,7 +31,7 @@ func (x *Semaphore) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (x *Semaphore) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != semaphoreVersion {
 		return ErrMalformed
 	}
@@ -52,7 +54,7 @@ func (x *Semaphore) Restore(b []byte) error {
 	}
 
 	for i := r.Count(3); i > 0; i-- {
-		w := permitWaiter{r.Who(), r.Int()}
+		w := permitWaiter{ReadWho(&r), r.Int()}
 		if w.n <= 0 || w.n > n.size {
 			return ErrMalformed
 		}

@@ -1,6 +1,10 @@
 package machine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/binenc"
+)
 
 const topicVersion = 1
 
@@ -13,12 +17,12 @@ func (t *Topic[V]) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. If b is malformed, it returns
 // ErrMalformed and leaves the state unchanged.
 func (t *Topic[V]) Restore(b []byte) error {
-	r := PackRead(b)
+	r := binenc.NewReader(b)
 	if r.Byte() != topicVersion {
 		return ErrMalformed
 	}
 
-	n := Topic[V]{last: r.Uvarint(), subs: r.Whos()}
+	n := Topic[V]{last: r.Uvarint(), subs: ReadWhos(&r)}
 	seen := make(map[Who]bool, len(n.subs))
 	for _, w := range n.subs {
 		seen[w] = true

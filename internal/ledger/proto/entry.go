@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -78,7 +79,7 @@ func AppendEntry(b []byte, e *Entry) []byte {
 	case EntryOpen:
 		b = binary.AppendUvarint(b, e.Stamp)
 		b = binary.AppendUvarint(b, e.TTL)
-		b = machine.AppendBytes(b, e.Name)
+		b = binenc.AppendBytes(b, e.Name)
 		if e.KnowsFull {
 			b = append(b, 1) // an older hub ignores it
 		}
@@ -98,7 +99,7 @@ func ParseEntry(b []byte) (e Entry, err error) {
 	e.Type = EntryType(b[1])
 	e.Session = machine.Session(binary.LittleEndian.Uint64(b[2:]))
 
-	r := machine.PackRead(b[10:])
+	r := binenc.NewReader(b[10:])
 	switch e.Type {
 	case EntryOps, EntryResend:
 		e.Stamp, e.Ack, e.First = r.Uvarint(), r.Uvarint(), r.Uvarint()
@@ -133,7 +134,7 @@ func (e *Entry) Next(o *Op) bool {
 		return false
 	}
 
-	r := machine.PackRead(e.ops)
+	r := binenc.NewReader(e.ops)
 	*o = Op{Verb: Verb(r.Byte()), Handle: r.Uvarint(), Req: r.Uvarint(), A: r.Uvarint(), B: r.Uvarint()}
 	o.Key, o.Val = r.Bytes(), r.Bytes()
 	e.ops = r.Rest()

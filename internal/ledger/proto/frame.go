@@ -3,6 +3,7 @@ package proto
 import (
 	"encoding/binary"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -73,11 +74,11 @@ func AppendOutput(b []byte, o *Output) []byte {
 	b = binary.AppendUvarint(b, o.Req)
 	b = binary.AppendUvarint(b, o.Num)
 	b = binary.AppendUvarint(b, o.Aux)
-	b = machine.AppendBytes(b, o.Key)
+	b = binenc.AppendBytes(b, o.Key)
 	if o.Str != "" {
-		return machine.AppendBytes(b, o.Str)
+		return binenc.AppendBytes(b, o.Str)
 	}
-	return machine.AppendBytes(b, o.Val)
+	return binenc.AppendBytes(b, o.Val)
 }
 
 // ParseFrame parses the head of a frame. Next returns the outputs.
@@ -87,7 +88,7 @@ func ParseFrame(b []byte) (f Frame, err error) {
 	}
 	f.Type = FrameType(b[1])
 
-	r := machine.PackRead(b[2:])
+	r := binenc.NewReader(b[2:])
 	f.Epoch, f.Stamp, f.Applied, f.First = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
 	f.outputs = r.Rest()
 	if len(f.outputs) == 1 && f.outputs[0] == fullMark {
@@ -107,7 +108,7 @@ func (f *Frame) Next(o *Output) bool {
 		return false
 	}
 
-	r := machine.PackRead(f.outputs)
+	r := binenc.NewReader(f.outputs)
 	*o = Output{Code: machine.Code(r.Byte()), Handle: r.Uvarint(), Req: r.Uvarint(), Num: r.Uvarint(), Aux: r.Uvarint()}
 	o.Key, o.Val = r.Bytes(), r.Bytes()
 	f.outputs = r.Rest()

@@ -3,6 +3,7 @@ package proto
 import (
 	"encoding/binary"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -24,8 +25,8 @@ func AppendOp(b []byte, o *Op) []byte {
 	b = binary.AppendUvarint(b, o.Req)
 	b = binary.AppendUvarint(b, o.A)
 	b = binary.AppendUvarint(b, o.B)
-	b = machine.AppendBytes(b, o.Key)
-	return machine.AppendBytes(b, o.Val)
+	b = binenc.AppendBytes(b, o.Key)
+	return binenc.AppendBytes(b, o.Val)
 }
 
 // OpSizeBound returns the most bytes that AppendOp may append for an operation.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -42,7 +43,7 @@ type Entry struct {
 func AppendEntry(b []byte, e *Entry) []byte {
 	b = slices.Grow(b, 64+len(e.Unit)+len(e.Text)+len(e.Report)+len(e.Summary))
 	b = taskqueue.AppendLease(b, e.Lease)
-	b = machine.AppendBytes(b, e.Unit)
+	b = binenc.AppendBytes(b, e.Unit)
 	b = binary.AppendUvarint(b, uint64(len(e.Took)))
 	for _, n := range e.Took {
 		b = binary.AppendUvarint(b, n)
@@ -54,15 +55,15 @@ func AppendEntry(b []byte, e *Entry) []byte {
 		b = binary.AppendUvarint(b, uint64(max(e.In, 0)))
 		b = binary.AppendUvarint(b, uint64(len(e.Signals)))
 		for _, name := range e.Signals {
-			b = machine.AppendBytes(b, name)
+			b = binenc.AppendBytes(b, name)
 		}
 	case Parked, Panicked:
-		b = machine.AppendBytes(b, e.Text)
+		b = binenc.AppendBytes(b, e.Text)
 	case Ended:
 		b = append(b, byte(e.Outcome))
-		b = machine.AppendBytes(b, e.Report)
-		b = machine.AppendBytes(b, e.Summary)
-		b = appendOptionalText(machine.AppendBool(b, e.Keep), e.State)
+		b = binenc.AppendBytes(b, e.Report)
+		b = binenc.AppendBytes(b, e.Summary)
+		b = appendOptionalText(binenc.AppendBool(b, e.Keep), e.State)
 	case Kept:
 		b = appendOptionalText(b, e.Stuck)
 	}
@@ -74,15 +75,15 @@ func appendOptionalText(b []byte, s string) []byte {
 	if s == "" {
 		return b
 	}
-	return machine.AppendBytes(b, s)
+	return binenc.AppendBytes(b, s)
 }
 
-func readOptionalText(r *machine.Reader) string {
+func readOptionalText(r *binenc.Reader) string {
 	if r.Bad() || len(r.Rest()) == 0 {
 		return ""
 	}
 
-	s := string(r.Bytes())
+	s := r.Text()
 	if s == "" { // it would have been left out
 		r.Fail()
 	}
@@ -91,8 +92,8 @@ func readOptionalText(r *machine.Reader) string {
 
 // ParseEntry decodes an entry. Its byte slices point into b.
 func ParseEntry(b []byte) (e Entry, err error) {
-	r := machine.PackRead(b)
-	e.Lease = taskqueue.Lease{Number: r.Uvarint(), Epoch: uint32(r.Uint(1<<32 - 1))}
+	r := binenc.NewReader(b)
+	e.Lease = taskqueue.Lease{Number: r.Uvarint(), Epoch: r.Uint32()}
 	e.Unit = r.Bytes()
 	for n := r.Count(1); n > 0; n-- {
 		e.Took = append(e.Took, r.Uvarint())
@@ -102,10 +103,10 @@ func ParseEntry(b []byte) (e Entry, err error) {
 	case Suspended:
 		e.In = r.Int()
 		for n := r.Count(1); n > 0; n-- {
-			e.Signals = append(e.Signals, string(r.Bytes()))
+			e.Signals = append(e.Signals, r.Text())
 		}
 	case Parked, Panicked:
-		e.Text = string(r.Bytes())
+		e.Text = r.Text()
 	case Ended:
 		e.Outcome = taskqueue.Outcome(r.Byte())
 		e.Report, e.Summary, e.Keep, e.State = r.Bytes(), r.Bytes(), r.Bool(), readOptionalText(&r)

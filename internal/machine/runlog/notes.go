@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
@@ -57,14 +57,14 @@ func appendNotes(b []byte, ns []Note) []byte {
 		n := &ns[i]
 		b = binary.AppendUvarint(b, uint64(max(n.At, 0)))
 		for _, s := range []string{n.Verb, n.Node, n.By, n.Text} {
-			b = machine.AppendBytes(b, s)
+			b = binenc.AppendBytes(b, s)
 		}
 	}
 	return b
 }
 
 // readNotes decodes the output of appendNotes, which must end the input.
-func readNotes(r *machine.Reader) (ns []Note) {
+func readNotes(r *binenc.Reader) (ns []Note) {
 	if r.Bad() || len(r.Rest()) == 0 {
 		return nil
 	}
@@ -74,7 +74,7 @@ func readNotes(r *machine.Reader) (ns []Note) {
 		r.Fail()
 	}
 	for ; n > 0; n-- {
-		ns = append(ns, Note{At: r.Int(), Verb: string(r.Bytes()), Node: string(r.Bytes()), By: string(r.Bytes()), Text: string(r.Bytes())})
+		ns = append(ns, Note{At: r.Int(), Verb: r.Text(), Node: r.Text(), By: r.Text(), Text: r.Text()})
 	}
 	return ns
 }

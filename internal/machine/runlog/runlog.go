@@ -32,6 +32,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -124,7 +125,7 @@ func (r *Run) Append(unit []byte, taken []uint64) error {
 	}
 
 	if len(unit) > 0 {
-		r.journal = machine.AppendBytes(r.journal, unit)
+		r.journal = binenc.AppendBytes(r.journal, unit)
 		r.panics = 0
 	}
 	if r.extra != nil && len(taken) > 0 {
@@ -313,17 +314,17 @@ func (r *Run) AppendLease(b []byte) []byte {
 	}
 
 	b = append(b, f)
-	b = machine.AppendBytes(b, r.journal)
+	b = binenc.AppendBytes(b, r.journal)
 	return appendSignals(b, r.Signals())
 }
 
 // ParseLease decodes the output of AppendLease. Its byte slices point into b.
 func ParseLease(b []byte) (l Lease, err error) {
-	r := machine.PackRead(b)
+	r := binenc.NewReader(b)
 	f := r.Flags(cancelled | adopt | unwind)
 	l.Cancelled, l.Adopt, l.Unwind = f&cancelled != 0, f&adopt != 0, f&unwind != 0
 
-	for u := machine.PackRead(r.Bytes()); len(u.Rest()) > 0 && !u.Bad(); {
+	for u := binenc.NewReader(r.Bytes()); len(u.Rest()) > 0 && !u.Bad(); {
 		if l.Units = append(l.Units, u.Bytes()); u.Bad() {
 			r.Fail()
 		}
@@ -344,7 +345,7 @@ func appendSignals(b []byte, ss []Signal) []byte {
 	return b
 }
 
-func readSignals(r *machine.Reader) (ss []Signal) {
+func readSignals(r *binenc.Reader) (ss []Signal) {
 	for n := r.Count(3); n > 0; n-- {
 		ss = append(ss, readSignal(r))
 	}
@@ -354,13 +355,13 @@ func readSignals(r *machine.Reader) (ss []Signal) {
 // AppendSignal appends one signal.
 func AppendSignal(b []byte, s *Signal) []byte {
 	b = binary.AppendUvarint(b, s.Number)
-	b = machine.AppendBytes(b, s.Name)
-	return machine.AppendBytes(b, s.Value)
+	b = binenc.AppendBytes(b, s.Name)
+	return binenc.AppendBytes(b, s.Value)
 }
 
 // ParseSignal parses one signal. Its value points into b.
 func ParseSignal(b []byte) (Signal, error) {
-	r := machine.PackRead(b)
+	r := binenc.NewReader(b)
 	s := readSignal(&r)
 	if !r.End() {
 		return Signal{}, machine.ErrMalformed
@@ -368,26 +369,26 @@ func ParseSignal(b []byte) (Signal, error) {
 	return s, nil
 }
 
-func readSignal(r *machine.Reader) Signal {
-	return Signal{Number: r.Uvarint(), Name: string(r.Bytes()), Value: r.Bytes()}
+func readSignal(r *binenc.Reader) Signal {
+	return Signal{Number: r.Uvarint(), Name: r.Text(), Value: r.Bytes()}
 }
 
 // AppendBinary appends the state.
 func (r *Run) AppendBinary(b []byte) []byte {
 	b = append(b, r.flags, r.panics)
 	b = binary.LittleEndian.AppendUint64(b, r.sum)
-	b = machine.AppendBytes(b, r.journal)
+	b = binenc.AppendBytes(b, r.journal)
 
-	b = machine.AppendBool(b, r.extra != nil)
+	b = binenc.AppendBool(b, r.extra != nil)
 	if m := r.extra; m != nil {
 		b = binary.AppendUvarint(b, m.lastSignal)
 		b = appendSignals(b, m.signals)
 		b = binary.AppendUvarint(b, uint64(len(m.waits)))
 		for _, name := range m.waits {
-			b = machine.AppendBytes(b, name)
+			b = binenc.AppendBytes(b, name)
 		}
-		b = machine.AppendBytes(b, m.summary)
-		b = machine.AppendBytes(b, m.input)
+		b = binenc.AppendBytes(b, m.summary)
+		b = binenc.AppendBytes(b, m.input)
 		b = appendNotes(b, m.notes)
 	}
 	return b
@@ -395,11 +396,9 @@ func (r *Run) AppendBinary(b []byte) []byte {
 
 // Restore replaces the state with one that AppendBinary encoded. It does not retain b.
 func (r *Run) Restore(b []byte) error {
-	x := machine.PackRead(slices.Clone(b))
+	x := binenc.NewReader(slices.Clone(b))
 	*r = Run{flags: x.Flags(allFlags), panics: x.Byte()}
-	for i := range 8 {
-		r.sum |= uint64(x.Byte()) << (8 * i)
-	}
+	r.sum = x.Fixed64()
 	r.journal = nilIfEmpty(x.Bytes())
 
 	if x.Bool() {
@@ -407,7 +406,7 @@ func (r *Run) Restore(b []byte) error {
 		m.lastSignal = x.Uvarint()
 		m.signals = readSignals(&x)
 		for n := x.Count(1); n > 0; n-- {
-			m.waits = append(m.waits, string(x.Bytes()))
+			m.waits = append(m.waits, x.Text())
 		}
 		m.summary = nilIfEmpty(x.Bytes())
 		m.input = nilIfEmpty(x.Bytes())

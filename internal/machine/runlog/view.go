@@ -3,6 +3,7 @@ package runlog
 import (
 	"encoding/binary"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -40,49 +41,49 @@ func AppendView(b []byte, v *View) []byte {
 	b = append(b, byte(v.State), byte(v.Outcome))
 	b = binary.AppendUvarint(b, uint64(max(v.Started, 0)))
 	b = binary.AppendUvarint(b, uint64(max(v.Since, 0)))
-	b = machine.AppendBytes(b, v.Kind)
-	b = machine.AppendBytes(b, v.Node)
-	b = machine.AppendBytes(b, v.Reason)
+	b = binenc.AppendBytes(b, v.Kind)
+	b = binenc.AppendBytes(b, v.Node)
+	b = binenc.AppendBytes(b, v.Reason)
 
 	b = binary.AppendUvarint(b, uint64(len(v.Waits)))
 	for _, name := range v.Waits {
-		b = machine.AppendBytes(b, name)
+		b = binenc.AppendBytes(b, name)
 	}
 
-	b = machine.AppendBytes(b, v.Input)
-	b = machine.AppendBytes(b, v.Summary)
-	b = machine.AppendBytes(b, v.Journal)
+	b = binenc.AppendBytes(b, v.Input)
+	b = binenc.AppendBytes(b, v.Summary)
+	b = binenc.AppendBytes(b, v.Journal)
 	b = binary.AppendUvarint(b, uint64(max(v.Now, 0)))
 	b = binary.AppendUvarint(b, uint64(v.Epoch))
 
 	b = binary.AppendUvarint(b, uint64(len(v.Owners)))
 	for i := range v.Owners {
 		o := &v.Owners[i]
-		b = machine.AppendBytes(b, o.Node)
+		b = binenc.AppendBytes(b, o.Node)
 		b = binary.AppendUvarint(b, uint64(max(o.Began, 0)))
 		b = binary.AppendUvarint(b, uint64(max(o.Ended, 0)))
-		b = machine.AppendBool(b, o.Lost)
-		b = machine.AppendBytes(b, o.Text)
+		b = binenc.AppendBool(b, o.Lost)
+		b = binenc.AppendBytes(b, o.Text)
 	}
 
-	b = machine.AppendBytes(b, v.Report)
+	b = binenc.AppendBytes(b, v.Report)
 	return appendNotes(b, v.Notes)
 }
 
 // ParseView decodes a view. Its byte slices point into b.
 func ParseView(b []byte) (v View, err error) {
-	r := machine.PackRead(b)
+	r := binenc.NewReader(b)
 	v.State, v.Outcome = taskqueue.State(r.Byte()), taskqueue.Outcome(r.Byte())
 	v.Started, v.Since = r.Int(), r.Int()
-	v.Kind, v.Node, v.Reason = string(r.Bytes()), string(r.Bytes()), string(r.Bytes())
+	v.Kind, v.Node, v.Reason = r.Text(), r.Text(), r.Text()
 	for n := r.Count(1); n > 0; n-- {
-		v.Waits = append(v.Waits, string(r.Bytes()))
+		v.Waits = append(v.Waits, r.Text())
 	}
 
 	v.Input, v.Summary, v.Journal = r.Bytes(), r.Bytes(), r.Bytes()
-	v.Now, v.Epoch = r.Int(), uint32(r.Uint(1<<32-1))
+	v.Now, v.Epoch = r.Int(), r.Uint32()
 	for n := r.Count(5); n > 0; n-- {
-		v.Owners = append(v.Owners, Owner{Node: string(r.Bytes()), Began: r.Int(), Ended: r.Int(), Lost: r.Bool(), Text: string(r.Bytes())})
+		v.Owners = append(v.Owners, Owner{Node: r.Text(), Began: r.Int(), Ended: r.Int(), Lost: r.Bool(), Text: r.Text()})
 	}
 	v.Report = r.Bytes()
 	v.Notes = readNotes(&r)
@@ -104,7 +105,7 @@ func Whole(b []byte) bool {
 
 // Units splits a journal into its units.
 func Units(b []byte) (units [][]byte, err error) {
-	for r := machine.PackRead(b); len(r.Rest()) > 0; {
+	for r := binenc.NewReader(b); len(r.Rest()) > 0; {
 		u := r.Bytes()
 		if r.Bad() {
 			return nil, machine.ErrMalformed

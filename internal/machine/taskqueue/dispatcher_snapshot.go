@@ -138,7 +138,7 @@ func (r *reader) bucket() bucket {
 
 func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
 	for range r.Count(3) {
-		id := classID{Kind: r.text(), Labels: r.text()}
+		id := classID{Kind: r.Text(), Labels: r.Text()}
 		flags := r.Flags(classIdempotent | classLost)
 		id.Idempotent, id.Lost = flags&classIdempotent != 0, flags&classLost != 0
 		if r.Bad() || d.classes[id] != nil {
@@ -152,7 +152,7 @@ func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
 
 func (r *restorer[V]) keys(d *dispatcher[V]) (keys []*key[V]) {
 	for range r.Count(6) {
-		k := &key[V]{name: r.text(), bucket: r.bucket(), due: r.time(), worker: r.session(), blocked: r.Bool()}
+		k := &key[V]{name: r.Text(), bucket: r.bucket(), due: r.time(), worker: r.session(), blocked: r.Bool()}
 		if r.Bad() || k.name == "" || d.keys[k.name] != nil {
 			r.Fail()
 			return nil

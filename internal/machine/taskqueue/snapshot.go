@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -50,11 +51,11 @@ func (w *writer[V]) int(vs ...int64) {
 
 func (w *writer[V]) byte(vs ...byte) { w.b = append(w.b, vs...) }
 
-func (w *writer[V]) bool(v bool) { w.b = machine.AppendBool(w.b, v) }
+func (w *writer[V]) bool(v bool) { w.b = binenc.AppendBool(w.b, v) }
 
-func (w *writer[V]) text(s string) { w.b = machine.AppendBytes(w.b, s) }
+func (w *writer[V]) text(s string) { w.b = binenc.AppendBytes(w.b, s) }
 
-func (w *writer[V]) bytes(v []byte) { w.b = machine.AppendBytes(w.b, v) }
+func (w *writer[V]) bytes(v []byte) { w.b = binenc.AppendBytes(w.b, v) }
 
 func (w *writer[V]) val(v V) {
 	w.scratch = w.appendVal(w.scratch[:0], v)
@@ -304,7 +305,7 @@ func (r *restorer[V]) head(inParts bool) {
 	r.require(err == nil)
 	m.limits = l.clamped()
 	m.dispatch.configure(m.limits)
-	m.limitsSet, m.paused = r.Bool(), r.text()
+	m.limitsSet, m.paused = r.Bool(), r.Text()
 	m.lastNumber, m.totalEnded, m.now = r.Uvarint(), r.Uvarint(), r.time()
 
 	r.lanes = r.dispatcher(m.dispatch)
@@ -331,14 +332,14 @@ func (r *restorer[V]) head(inParts bool) {
 func (r *restorer[V]) batches() {
 	m := r.m
 	for range r.Count(5) {
-		name := r.text()
+		name := r.Text()
 		r.require(m.batches[name] == nil)
 		b := m.findOrAddBatch(name)
 		b.ok, b.failed, b.endedAt = int(r.Uint(math.MaxInt32)), int(r.Uint(math.MaxInt32)), r.time()
-		b.watchers = r.Whos()
+		b.watchers = machine.ReadWhos(&r.Reader)
 	}
 	for range r.Count(2) {
-		m.endedBatches = append(m.endedBatches, endedBatch{r.text(), r.time()})
+		m.endedBatches = append(m.endedBatches, endedBatch{r.Text(), r.time()})
 	}
 }
 
@@ -348,7 +349,7 @@ func (r *restorer[V]) task() *Task[V] {
 	r.require(t.State <= Ended)
 
 	l := pick(&r.reader, r.lanes)
-	t.Epoch, t.Size = r.uint32(), r.uint32()
+	t.Epoch, t.Size = r.Uint32(), r.Uint32()
 	t.recall = recallFlags(r.Flags(byte(recalled | recallOpen | notRecalled)))
 	if r.Bad() {
 		return t
@@ -356,8 +357,8 @@ func (r *restorer[V]) task() *Task[V] {
 	t.lane = l
 	l.addTask()
 
-	t.ID, t.Val = r.text(), r.val()
-	t.Retries, t.Timeout = r.uint16(), r.uint32()
+	t.ID, t.Val = r.Text(), r.val()
+	t.Retries, t.Timeout = r.uint16(), r.Uint32()
 	t.Submitted, t.Since = r.time(), r.time()
 	if flags&taskWatched != 0 {
 		t.watcher = r.session()
@@ -375,7 +376,7 @@ func (r *restorer[V]) task() *Task[V] {
 }
 
 func (r *restorer[V]) rareFields() *rareFields[V] {
-	x := &rareFields[V]{batchName: r.text()}
+	x := &rareFields[V]{batchName: r.Text()}
 	if r.Bool() {
 		x.batch = r.m.batches[x.batchName]
 		if x.batch == nil {
@@ -386,7 +387,7 @@ func (r *restorer[V]) rareFields() *rareFields[V] {
 	}
 	x.deadline, x.retain = r.time(), r.time()
 	x.done, x.total = r.Varint(), r.Varint()
-	x.reason = r.text()
+	x.reason = r.Text()
 	x.failed = r.Bool()
 	if x.failed {
 		x.failure = r.val()
@@ -406,7 +407,7 @@ func (r *restorer[V]) rareFields() *rareFields[V] {
 func (r *restorer[V]) attempt() Attempt {
 	return Attempt{
 		Worker: r.session(), Began: r.time(), Ended: r.time(),
-		Outcome: Outcome(r.Uint(uint64(NeverRan))), Lost: r.Bool(), Message: r.text(),
+		Outcome: Outcome(r.Uint(uint64(NeverRan))), Lost: r.Bool(), Message: r.Text(),
 	}
 }
 
@@ -482,7 +483,7 @@ func (r *restorer[V]) list(place func(t *Task[V]) bool) {
 
 func (r *restorer[V]) waitingLine() {
 	for range r.Count(5) {
-		s := &submission[V]{who: r.Who(), opts: SubmitOptions{Wait: true, Watch: r.Bool()}, accepted: int(r.Uint(math.MaxInt32))}
+		s := &submission[V]{who: machine.ReadWho(&r.Reader), opts: SubmitOptions{Wait: true, Watch: r.Bool()}, accepted: int(r.Uint(math.MaxInt32))}
 		for range r.Count(7) {
 			t := r.task()
 			if r.Bad() || t.State != 0 && t.State != Delayed {
@@ -497,7 +498,7 @@ func (r *restorer[V]) waitingLine() {
 
 func (r *restorer[V]) schedules() {
 	for range r.Count(4) {
-		name, body, size := r.text(), r.Bytes(), r.uint32()
+		name, body, size := r.Text(), r.Bytes(), r.Uint32()
 		s, err := ParseSchedule(name, body)
 		if r.Bad() || err != nil || r.m.schedules[name] != nil || s.Spec.validate() != nil || !s.validTimes() {
 			r.Fail()

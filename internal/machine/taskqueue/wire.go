@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -72,7 +73,7 @@ func ParseSpecs(b []byte, f func(s *Spec, input []byte)) error {
 	var s Spec
 	for first := true; !r.atEnd(); first = false {
 		flags := r.Byte()
-		id := r.text()
+		id := r.Text()
 		input := r.Bytes()
 
 		if flags&specSame != 0 {
@@ -80,9 +81,9 @@ func ParseSpecs(b []byte, f func(s *Spec, input []byte)) error {
 		} else {
 			r.require(flags&^(specIdempotent|specRare) == 0)
 			s = Spec{Idempotent: flags&specIdempotent != 0}
-			s.Kind, s.Retries, s.Timeout = r.text(), r.uint16(), r.uint32()
+			s.Kind, s.Retries, s.Timeout = r.Text(), r.uint16(), r.Uint32()
 			if flags&specRare != 0 {
-				s.Key, s.Labels, s.Batch, s.Priority = r.text(), r.text(), r.text(), int8(r.Byte())
+				s.Key, s.Labels, s.Batch, s.Priority = r.Text(), r.Text(), r.Text(), int8(r.Byte())
 				s.NotBefore, s.Deadline, s.Retain = r.Varint(), r.Varint(), r.Varint()
 			}
 		}
@@ -120,9 +121,9 @@ func AppendGrant(b []byte, g *Grant) []byte {
 // ParseGrant parses the grant of the task with a number. Input points into b.
 func ParseGrant(number uint64, b []byte) (g Grant, err error) {
 	r := newReader(b)
-	g.Number, g.Epoch = number, r.uint32()
-	g.ID, g.Kind, g.Key = r.text(), r.text(), r.text()
-	g.Attempt, g.Timeout = r.uint32(), r.uint32()
+	g.Number, g.Epoch = number, r.Uint32()
+	g.ID, g.Kind, g.Key = r.Text(), r.Text(), r.Text()
+	g.Attempt, g.Timeout = r.Uint32(), r.Uint32()
 	g.Input = r.Bytes()
 	return g, r.end()
 }
@@ -151,7 +152,7 @@ func ParseReports(b []byte, f func(p *Report[[]byte])) error {
 		outcome := r.Byte()
 		p.Outcome, p.Permanent = Outcome(outcome>>1), outcome&1 != 0
 		if p.Outcome != OK {
-			p.RetryAfter, p.Message = r.Int(), r.text()
+			p.RetryAfter, p.Message = r.Int(), r.Text()
 		}
 		p.Val = r.Bytes()
 		if r.Bad() || p.Outcome > NeverRan {
@@ -222,7 +223,7 @@ func AppendEndNotice(b []byte, e *EndNotice) []byte {
 func ParseEndNotice(b []byte) (e EndNotice, err error) {
 	r := newReader(b)
 	e.State, e.Outcome, e.Cause = State(r.Byte()), Outcome(r.Byte()), Cause(r.Byte())
-	e.ID, e.Attempts, e.Reason, e.Val = r.text(), r.uint32(), r.text(), r.Bytes()
+	e.ID, e.Attempts, e.Reason, e.Val = r.Text(), r.Uint32(), r.Text(), r.Bytes()
 	r.require((e.State == Ended || e.State == Parked) && e.Outcome <= NeverRan && e.Cause <= CauseRequested)
 	return e, r.end()
 }
@@ -243,7 +244,7 @@ func AppendProgressNotice(b []byte, n *ProgressNotice) []byte {
 // ParseProgressNotice parses a notice.
 func ParseProgressNotice(b []byte) (n ProgressNotice, err error) {
 	r := newReader(b)
-	n.ID, n.Done, n.Total = r.text(), r.Varint(), r.Varint()
+	n.ID, n.Done, n.Total = r.Text(), r.Varint(), r.Varint()
 	return n, r.end()
 }
 
@@ -256,7 +257,7 @@ func AppendRefusal(b []byte, id string, why error) []byte {
 // ParseRefusal parses what AppendRefusal wrote.
 func ParseRefusal(b []byte) (id string, why error, err error) {
 	r := newReader(b)
-	id, why = r.text(), ErrorFromNumber(r.Uvarint())
+	id, why = r.Text(), ErrorFromNumber(r.Uvarint())
 	r.require(why != nil)
 	return id, why, r.end()
 }
@@ -283,12 +284,12 @@ func ParseOffer(b []byte) (Offer, error) {
 	r := newReader(b)
 	o := Offer{Slots: r.size(), Prefetch: r.size(), Bytes: r.size()}
 	for range r.Count(1) {
-		o.Kinds = append(o.Kinds, r.text())
+		o.Kinds = append(o.Kinds, r.Text())
 	}
 
 	last := ""
 	for i := range r.Count(2) {
-		name, value := r.text(), r.text()
+		name, value := r.Text(), r.Text()
 		r.require(i == 0 || name > last)
 		if o.Labels == nil {
 			o.Labels = make(map[string]string)
@@ -351,7 +352,7 @@ func AppendSchedule(b []byte, s *Schedule[[]byte]) []byte {
 // ParseSchedule parses the schedule with a name. Its Val points into b.
 func ParseSchedule(name string, b []byte) (s Schedule[[]byte], err error) {
 	r := newReader(b)
-	s.Name, s.Timetable, s.Next, s.Last = name, r.text(), r.Varint(), r.Varint()
+	s.Name, s.Timetable, s.Next, s.Last = name, r.Text(), r.Varint(), r.Varint()
 	flags := r.Flags(scheduleSkipMissed | scheduleCatchUpAll | schedulePaused | scheduleAsked)
 	s.SkipMissed, s.CatchUpAll, s.Paused = flags&scheduleSkipMissed != 0, flags&scheduleCatchUpAll != 0, flags&schedulePaused != 0
 	if flags&scheduleAsked != 0 {
@@ -391,11 +392,11 @@ func AppendNextTimeQuery(b []byte, q *NextTimeQuery) []byte {
 // ParseNextTimeQuery parses a query.
 func ParseNextTimeQuery(b []byte) (q NextTimeQuery, err error) {
 	r := newReader(b)
-	q.Name, q.Timetable, q.Last, q.After = r.text(), r.text(), r.Varint(), r.Varint()
+	q.Name, q.Timetable, q.Last, q.After = r.Text(), r.Text(), r.Varint(), r.Varint()
 	return q, r.end()
 }
 
-func appendText[B []byte | string](b []byte, s B) []byte { return machine.AppendBytes(b, s) }
+func appendText[B []byte | string](b []byte, s B) []byte { return binenc.AppendBytes(b, s) }
 
 // flagBits returns a byte whose lowest bit is the first flag.
 func flagBits(flags ...bool) (b byte) {
@@ -407,10 +408,10 @@ func flagBits(flags ...bool) (b byte) {
 	return b
 }
 
-// reader reads the types of this package. After a fault it is bad, and reads zeros: see machine.Reader.
-type reader struct{ machine.Reader }
+// reader reads the types of this package. After a fault it is bad, and reads zeros: see binenc.Reader.
+type reader struct{ binenc.Reader }
 
-func newReader(b []byte) reader { return reader{machine.PackRead(b)} }
+func newReader(b []byte) reader { return reader{binenc.NewReader(b)} }
 
 // end returns ErrMalformed if there was a fault, or if not all bytes were read.
 func (r *reader) end() error {
@@ -430,11 +431,7 @@ func (r *reader) require(ok bool) {
 	}
 }
 
-func (r *reader) text() string { return string(r.Bytes()) }
-
 func (r *reader) uint16() uint16 { return uint16(r.Uint(math.MaxUint16)) }
-
-func (r *reader) uint32() uint32 { return uint32(r.Uint(math.MaxUint32)) }
 
 // size reads an amount from 0 to 1<<50.
 func (r *reader) size() int { return int(r.Uint(1 << 50)) }
@@ -443,4 +440,4 @@ func (r *reader) time() int64 { return int64(r.Uint(MaxTime)) }
 
 func (r *reader) session() machine.Session { return machine.Session(r.Uvarint()) }
 
-func (r *reader) lease() Lease { return Lease{Number: r.Uvarint(), Epoch: r.uint32()} }
+func (r *reader) lease() Lease { return Lease{Number: r.Uvarint(), Epoch: r.Uint32()} }

@@ -3,9 +3,9 @@ package journal
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -55,28 +55,25 @@ func Parse(unit []byte) (at int64, recs []Record, err error) {
 	if unit[0] > Version {
 		return 0, nil, fmt.Errorf("%w: version %d; this program reads up to %d: run it with one that is at least as new", ErrNewer, unit[0], Version)
 	}
-	at, n := binary.Varint(unit[1:])
-	if unit[0] == 0 || n <= 0 {
+	in := binenc.NewLenientReader(unit[1:])
+	at = in.Varint()
+	if unit[0] == 0 || in.Bad() {
 		return 0, nil, fmt.Errorf("%w: no header", ErrMalformed)
 	}
 
-	b := unit[1+n:]
-	for len(b) > 0 {
-		k := Kind(b[0])
-		size, n := binary.Uvarint(b[1:])
-		if n <= 0 || size > uint64(len(b)-1-n) {
+	for len(in.Rest()) > 0 {
+		k, body := Kind(in.Byte()), in.Bytes()
+		if in.Bad() {
 			return 0, nil, fmt.Errorf("%w: record %d is cut off", ErrMalformed, len(recs))
 		}
 		if k == 0 || k >= numKinds {
 			return 0, nil, fmt.Errorf("%w: record %d is of the unknown kind %d", ErrMalformed, len(recs), k)
 		}
 
-		body := b[1+n : 1+n+int(size)]
-		b = b[1+n+int(size):]
-		r := reader{b: body}
+		r := reader{binenc.NewLenientReader(body)}
 		recs = append(recs, Record{Kind: k})
 		r.record(&recs[len(recs)-1])
-		if r.bad || len(r.b) > 0 {
+		if !r.End() {
 			return 0, nil, fmt.Errorf("%w: record %d (%s)", ErrMalformed, len(recs)-1, k)
 		}
 	}
@@ -113,8 +110,8 @@ type writer struct{ b []byte }
 
 func (w *writer) byte(c uint8)     { w.b = append(w.b, c) }
 func (w *writer) uvarint(n uint64) { w.b = binary.AppendUvarint(w.b, n) }
-func (w *writer) text(s string)    { w.uvarint(uint64(len(s))); w.b = append(w.b, s...) }
-func (w *writer) bytes(s []byte)   { w.uvarint(uint64(len(s))); w.b = append(w.b, s...) }
+func (w *writer) text(s string)    { w.b = binenc.AppendBytes(w.b, s) }
+func (w *writer) bytes(s []byte)   { w.b = binenc.AppendBytes(w.b, s) }
 
 // flagIf returns f if on is true, and otherwise 0.
 func flagIf(f uint8, on bool) uint8 {
@@ -227,176 +224,109 @@ func (w *writer) plan(p *Plan) {
 	}
 }
 
-// reader takes a body apart; bad says that it does not parse.
-type reader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *reader) fail() { r.b, r.bad = nil, true }
-
-func (r *reader) byte() uint8 {
-	if len(r.b) == 0 {
-		r.fail()
-		return 0
-	}
-	c := r.b[0]
-	r.b = r.b[1:]
-	return c
-}
-
-func (r *reader) number() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) small() uint32 {
-	v := r.number()
-	if v > math.MaxUint32 {
-		r.fail()
-		return 0
-	}
-	return uint32(v)
-}
-
-func (r *reader) bytes() []byte {
-	n := r.number()
-	if n > uint64(len(r.b)) {
-		r.fail()
-		return nil
-	}
-	s := r.b[:n:n]
-	r.b = r.b[n:]
-	return s
-}
-
-func (r *reader) text() string { return string(r.bytes()) }
-
-// count is how many follow, each of at least one byte.
-func (r *reader) count() int {
-	n := r.number()
-	if n > uint64(len(r.b)) {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
+// reader decodes the bodies of records.
+type reader struct{ binenc.Reader }
 
 func (r *reader) record(x *Record) {
 	switch x.Kind {
 	case Value, Slept, Stopped, Closed, Stored:
 	default:
-		x.Plan = r.small()
+		x.Plan = r.Uint32()
 	}
 
 	switch x.Kind {
 	case Planned, Adopted:
 		if x.Kind == Adopted {
-			x.Number = r.small()
+			x.Number = r.Uint32()
 		}
 		x.Shape = r.plan()
 	case Sent:
 		r.step(x)
-		x.Number, x.Node, x.Life = r.small(), r.text(), r.number()
+		x.Number, x.Node, x.Life = r.Uint32(), r.Text(), r.Uvarint()
 		if x.HasInput {
-			x.Input = r.bytes()
+			x.Input = r.Bytes()
 		}
 	case Reported:
 		r.step(x)
-		x.Number = r.small()
+		x.Number = r.Uint32()
 		r.report(&x.Report)
 	case Ended:
 		r.step(x)
 		r.report(&x.Report)
 	case Decided:
 		r.step(x)
-		x.How, x.Text = r.byte(), r.text()
+		x.How, x.Text = r.Byte(), r.Text()
 	case Cancelled:
-		x.Timeout = r.byte()&isTimeout != 0
+		x.Timeout = r.Byte()&isTimeout != 0
 	case Value:
-		x.Name, x.Input = r.text(), r.bytes()
+		x.Name, x.Input = r.Text(), r.Bytes()
 	case Slept:
-		v, n := binary.Varint(r.b)
-		if n <= 0 {
-			r.fail()
-			return
-		}
-		x.Until, r.b = v, r.b[n:]
+		x.Until = r.Varint()
 	case Closed:
 		r.report(&x.Report)
 	case Stored:
-		x.Input = r.bytes()
+		x.Input = r.Bytes()
 	case Forked:
-		x.Step, x.Name = r.small(), r.text()
+		x.Step, x.Name = r.Uint32(), r.Text()
 	}
 }
 
 func (r *reader) step(x *Record) {
-	x.Step = r.small()
-	f := r.byte()
+	x.Step = r.Uint32()
+	f := r.Byte()
 	x.Undo, x.HasInput = f&isUndo != 0, f&hasInput != 0 && x.Kind == Sent
 }
 
 func (r *reader) report(p *Report) {
-	f := r.byte()
+	f := r.Byte()
 	p.Outcome, p.Over = wire.Outcome(f&0xf), f&isOver != 0
 	if p.Outcome > wire.NeverRan {
-		r.fail()
+		r.Fail()
 		return
 	}
-	p.Payload = r.bytes()
+	p.Payload = r.Bytes()
 	if f&hasError == 0 {
 		return
 	}
 
-	e := &Error{Message: r.text(), Stack: r.text()}
-	for range r.count() {
-		e.Chain = append(e.Chain, r.text())
+	e := &Error{Message: r.Text(), Stack: r.Text()}
+	for range r.Count(1) {
+		e.Chain = append(e.Chain, r.Text())
 	}
-	e.Flags, e.AfterMS = r.byte(), r.small()
+	e.Flags, e.AfterMS = r.Byte(), r.Uint32()
 	p.Error = e
 }
 
 func (r *reader) plan() *Plan {
-	p := &Plan{Name: r.text()}
-	if len(r.b) < 8 {
-		r.fail()
-		return p
-	}
-	hash := binary.LittleEndian.Uint64(r.b)
-	r.b = r.b[8:]
-	p.Rollback = r.byte() != 0
+	p := &Plan{Name: r.Text()}
+	hash := r.Fixed64()
+	p.Rollback = r.Byte() != 0
 
-	for i := range r.count() {
-		s := Step{Name: r.text(), Kind: r.text(), Node: r.text()}
-		for range r.count() {
-			s.Labels = append(s.Labels, r.text())
+	for i := range r.Count(1) {
+		s := Step{Name: r.Text(), Kind: r.Text(), Node: r.Text()}
+		for range r.Count(1) {
+			s.Labels = append(s.Labels, r.Text())
 		}
-		for range r.count() {
-			a := r.small()
-			if int(a) >= i { // a step depends only on earlier steps, which rules out cycles
-				r.fail()
+		for range r.Count(1) {
+			a := r.Uint32()
+			if uint64(a) >= i { // a step depends only on earlier steps, which rules out cycles
+				r.Fail()
 			}
 			s.After = append(s.After, a)
 		}
 
-		f := r.byte()
+		f := r.Byte()
 		s.Event, s.Undo, s.Pivot, s.Computed = f&isEvent != 0, f&canUndo != 0, f&isPivot != 0, f&isComputed != 0
 		s.Policy, s.Idempotent, s.Durable = f&hasPolicy != 0, f&isIdempotent != 0, f&isDurable != 0
 		s.Elsewhere = f&isElsewhere != 0
-		if s.Input = r.bytes(); s.Policy {
-			s.Retries = r.small()
+		if s.Input = r.Bytes(); s.Policy {
+			s.Retries = r.Uint32()
 		}
 		p.Steps = append(p.Steps, s)
 	}
 
-	if !r.bad && hash != p.Hash() {
-		r.fail()
+	if !r.Bad() && hash != p.Hash() {
+		r.Fail()
 	}
 	return p
 }

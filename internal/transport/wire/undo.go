@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/distgear/distgear/internal/binenc"
+
 // UndoInput is the input of a command with the flag Undo. It describes the attempt to be undone.
 type UndoInput struct {
 	In, Out []byte // payloads; Out is empty unless the outcome is OK
@@ -11,12 +13,12 @@ type UndoInput struct {
 
 // AppendUndo appends u: in out outcome message node, and key if there is one.
 func AppendUndo(b []byte, u *UndoInput) []byte {
-	b = appendString(b, string(u.In))
-	b = appendString(b, string(u.Out))
+	b = binenc.AppendBytes(b, u.In)
+	b = binenc.AppendBytes(b, u.Out)
 	b = append(b, byte(u.Outcome))
-	b = appendString(b, u.Message)
-	if b = appendString(b, u.Node); u.Key != "" {
-		b = appendString(b, u.Key)
+	b = binenc.AppendBytes(b, u.Message)
+	if b = binenc.AppendBytes(b, u.Node); u.Key != "" {
+		b = binenc.AppendBytes(b, u.Key)
 	}
 	return b
 }
@@ -34,15 +36,15 @@ func KeyOf(c *Command) string {
 
 // ParseUndo is the inverse of AppendUndo; In and Out point into b.
 func ParseUndo(b []byte) (u UndoInput, err error) {
-	r := Reader{b: b}
-	u.In, u.Out, u.Outcome = r.bytes(), r.bytes(), Outcome(r.byte())
-	u.Message, u.Node = string(r.bytes()), string(r.bytes())
-	if r.err == nil && len(r.b) > 0 {
-		u.Key = string(r.bytes())
+	r := binenc.NewLenientReader(b)
+	u.In, u.Out, u.Outcome = r.Bytes(), r.Bytes(), Outcome(r.Byte())
+	u.Message, u.Node = r.Text(), r.Text()
+	if len(r.Rest()) > 0 {
+		u.Key = r.Text()
 	}
 
-	if r.err == nil && (len(r.b) > 0 || u.Outcome > NeverRan) {
-		r.err = ErrMalformed
+	if !r.End() || u.Outcome > NeverRan {
+		return u, ErrMalformed
 	}
-	return u, r.err
+	return u, nil
 }

@@ -28,6 +28,8 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 // Version is the first byte of every message. A receiver drops messages of another version, and logs
@@ -184,9 +186,9 @@ func appendBody(b []byte, c *Command) []byte {
 	}
 
 	b = append(b, byte(f))
-	b = appendString(b, c.Kind)
+	b = binenc.AppendBytes(b, c.Kind)
 	if f&hasKey != 0 {
-		b = appendString(b, c.Key)
+		b = binenc.AppendBytes(b, c.Key)
 	}
 	if f&hasAttempt != 0 {
 		b = binary.AppendUvarint(b, uint64(c.Attempt))
@@ -239,14 +241,14 @@ func AppendReport(b []byte, slot uint32, gen uint64, r *Report) []byte {
 
 // AppendError appends an error: message stack flags after count identity*.
 func AppendError(b []byte, e *Error) []byte {
-	b = appendString(b, e.Message)
-	b = appendString(b, e.Stack)
+	b = binenc.AppendBytes(b, e.Message)
+	b = binenc.AppendBytes(b, e.Stack)
 	b = append(b, e.Flags)
 	b = binary.AppendUvarint(b, uint64(e.AfterMS))
 
 	b = binary.AppendUvarint(b, uint64(len(e.Chain)))
 	for _, s := range e.Chain {
-		b = appendString(b, s)
+		b = binenc.AppendBytes(b, s)
 	}
 	return b
 }
@@ -269,8 +271,4 @@ func AppendHello(b []byte) []byte { return append(b, byte(THello)) }
 // CommandSize bounds the bytes that AppendCommand or AppendSend will add.
 func CommandSize(c *Command) int {
 	return 80 + len(c.Kind) + len(c.Key) + len(c.Input)
-}
-
-func appendString(b []byte, s string) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
