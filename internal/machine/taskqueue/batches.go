@@ -15,8 +15,8 @@ type batch[V any] struct {
 	watchers   []machine.Who
 }
 
-// endedBatch is a batch without pending tasks that is kept for Limits.Retain. The batch may have got other
-// tasks since.
+// endedBatch is a batch without pending tasks that is kept for Limits.Retain. The batch may have
+// got other tasks since.
 type endedBatch struct {
 	name string
 	at   int64
@@ -40,8 +40,8 @@ func (b *batch[V]) count(o Outcome) {
 	}
 }
 
-// taskLeftBatch records that a task of a batch has ended or was dropped. After the last one it notifies the
-// batch's watchers.
+// taskLeftBatch records that a task of a batch has ended or was dropped. After the last one it
+// notifies the batch's watchers.
 func (m *Machine[V]) taskLeftBatch(out *Out[V], b *batch[V]) {
 	b.pending--
 	if b.pending > 0 {
@@ -90,8 +90,8 @@ func (m *Machine[V]) forgetOldestBatch() {
 	}
 }
 
-// WatchBatch sends who a BatchFinished effect when all tasks of a batch have ended. It comes at once if that
-// is so, or if the batch is not known. Parked tasks have not ended.
+// WatchBatch sends the caller a BatchFinished effect when all tasks of a batch have ended. It comes
+// at once if that is so, or if the batch is not known. Parked tasks have not ended.
 func (m *Machine[V]) WatchBatch(out *Out[V], who machine.Who, name string) {
 	b := m.batches[name]
 	switch {
@@ -104,7 +104,7 @@ func (m *Machine[V]) WatchBatch(out *Out[V], who machine.Who, name string) {
 	}
 }
 
-// UnwatchBatch ends a WatchBatch. It reports whether who was watching a batch.
+// UnwatchBatch ends a WatchBatch. It reports whether the caller was watching a batch.
 func (m *Machine[V]) UnwatchBatch(who machine.Who) bool {
 	for _, b := range m.batches {
 		if i := slices.Index(b.watchers, who); i >= 0 {

@@ -7,9 +7,9 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// dispatcher decides which ready task is leased to which worker: it knows turns, limits, credit, preferred
-// workers and recalls. What becomes of a task before and after its lease is the Machine's business.
-// docs/adr/0005-executors.md has the rules.
+// dispatcher decides which ready task is leased to which worker: it knows turns, limits, credit,
+// preferred workers and recalls. What becomes of a task before and after its lease is the Machine's
+// business. docs/adr/0005-executors.md has the rules.
 //
 // # Its parts
 //
@@ -23,23 +23,26 @@ import (
 // # A lease
 //
 //  1. leaseNext checks the executor's limits.
-//  2. pick compares the first lane of each queue that has a worker with credit, and takes the one whose turn it is.
-//  3. lease gives that lane's first task to the worker, and moves the lanes of its flow to the end of their queues.
+//  2. pick compares the first lane of each queue that has a worker with credit, and takes the one
+//     whose turn it is.
+//  3. lease gives that lane's first task to the worker, and moves the lanes of its flow to the end
+//     of their queues.
 //
-// When leaseNext has nothing more, recallNext finds tasks that wait at a worker while another has a free
-// slot.
+// When leaseNext has nothing more, recallNext finds tasks that wait at a worker while another has a
+// free slot.
 //
 // # Invariants
 //
 //   - A lane is in a queue exactly while it has ready tasks and no limit blocks its key.
 //   - A class is in activeClasses exactly while its queue has a lane.
-//   - The places of a worker in the heaps of its group, and in preferred, are right: updateWorker follows each change of a worker.
+//   - The places of a worker in the heaps of its group, and in preferred, are right: updateWorker
+//     follows each change of a worker.
 //   - When leaseNext returns nil, no ready task could be leased.
 //   - No result depends on the order in which a map is walked, or in which a snapshot was read.
 //
-// One queue of ready tasks, which is searched for each free worker, would be simpler. But then each lease
-// looks at all the tasks whose key is at its limit or that no free worker can run, and there may be a hundred
-// thousand of them: see BenchmarkCrowd.
+// One queue of ready tasks, which is searched for each free worker, would be simpler. But then each
+// lease looks at all the tasks whose key is at its limit or that no free worker can run, and there
+// may be a hundred thousand of them: see BenchmarkCrowd.
 type dispatcher[V any] struct {
 	limits  Limits
 	now     int64
@@ -167,11 +170,12 @@ func (d *dispatcher[V]) add(t *Task[V], id classID, key string, priority int8) {
 	d.useLane(t.lane)
 }
 
-// forget forgets a task that is in no list of the dispatcher. Its kind, key and so on can still be read.
+// forget forgets a task that is in no list of the dispatcher. Its kind, key and so on can still be
+// read.
 func (d *dispatcher[V]) forget(t *Task[V]) { d.unuseLane(t.lane) }
 
-// neverPrefetch records that a worker was lost with a task. From then on the task is leased to free slots
-// only. The task is in no list.
+// neverPrefetch records that a worker was lost with a task. From then on the task is leased to free
+// slots only. The task is in no list.
 func (d *dispatcher[V]) neverPrefetch(t *Task[V]) {
 	old := t.lane
 	id := old.class.classID
@@ -184,8 +188,8 @@ func (d *dispatcher[V]) neverPrefetch(t *Task[V]) {
 	d.unuseLane(old)
 }
 
-// enqueue puts a task into its lane, at the end or in front, and the lane into its queue if the task is the
-// only one.
+// enqueue puts a task into its lane, at the end or in front, and the lane into its queue if the
+// task is the only one.
 func (d *dispatcher[V]) enqueue(t *Task[V], front bool) {
 	d.pushReady(t, front)
 	if l := t.lane; l.n == 1 && !l.flow.key.blocked {
@@ -218,8 +222,8 @@ func (d *dispatcher[V]) dequeue(t *Task[V]) {
 	}
 }
 
-// leaseNext leases the task whose turn it is, and returns it with its worker. It returns nil if no task can
-// be leased now.
+// leaseNext leases the task whose turn it is, and returns it with its worker. It returns nil if no
+// task can be leased now.
 func (d *dispatcher[V]) leaseNext() (*Task[V], machine.Session) {
 	d.rateDue = 0
 	if len(d.activeClasses)+len(d.preferred) == 0 || d.limits.Running > 0 && d.leased >= d.limits.Running {
@@ -237,12 +241,12 @@ func (d *dispatcher[V]) leaseNext() (*Task[V], machine.Session) {
 	return d.lease(l, w), w.session
 }
 
-// stopWaitingForRate forgets when leaseNext is wanted because of the executor's rate. A paused machine does
-// not want it.
+// stopWaitingForRate forgets when leaseNext is wanted because of the executor's rate. A paused
+// machine does not want it.
 func (d *dispatcher[V]) stopWaitingForRate() { d.rateDue = 0 }
 
-// pick returns the lane whose turn it is, among those whose first task some worker has credit for, and that
-// worker.
+// pick returns the lane whose turn it is, among those whose first task some worker has credit for,
+// and that worker.
 func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 	if d.activeStrict > 0 {
 		d.reserveSlots()
@@ -259,12 +263,14 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 			best, by = l, w
 		}
 	}
+
 	for _, w := range d.preferred {
 		l := w.queue.first()
 		if (best == nil || l.before(best)) && w.hasCreditFor(l) {
 			best, by = l, w
 		}
 	}
+
 	if best == nil || best.flow.key.isNoKey || len(best.flow.lanes) == 1 {
 		return best, by
 	}
@@ -281,8 +287,8 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 	return best, by
 }
 
-// reserveSlots notes in each group which lane with strict tasks is first. Lanes after it are not prefetched
-// by the group, so that the next slot that becomes free is for that lane.
+// reserveSlots notes in each group which lane with strict tasks is first. Lanes after it are not
+// prefetched by the group, so that the next slot that becomes free is for that lane.
 func (d *dispatcher[V]) reserveSlots() {
 	for _, c := range d.activeClasses {
 		for _, g := range c.groups {
@@ -378,8 +384,8 @@ func (d *dispatcher[V]) release(t *Task[V]) {
 	d.updateBlocked(k)
 }
 
-// recallNext returns a task that waits at one worker while another has a free slot for it, and counts it as
-// recalled; nil: there is none. It is called when leaseNext has nothing more.
+// recallNext returns a task that waits at one worker while another has a free slot for it, and
+// counts it as recalled; nil: there is none. It is called when leaseNext has nothing more.
 func (d *dispatcher[V]) recallNext() *Task[V] {
 	if d.overbooked == 0 || d.openRecalls >= d.freeSlots {
 		return nil
@@ -409,8 +415,8 @@ func (d *dispatcher[V]) recallNext() *Task[V] {
 // maxRecallSearch is how many tasks of a worker findRecallable looks at.
 const maxRecallSearch = 64
 
-// findRecallable returns the newest task that waits at a worker and that a free slot of another could run;
-// nil: there is none.
+// findRecallable returns the newest task that waits at a worker and that a free slot of another
+// could run; nil: there is none.
 func (d *dispatcher[V]) findRecallable(w *worker[V]) *Task[V] {
 	waiting := w.waiting() // the newest ones; those before them run
 	t := w.tasks.last
@@ -419,6 +425,7 @@ func (d *dispatcher[V]) findRecallable(w *worker[V]) *Task[V] {
 			continue
 		}
 		waiting--
+
 		c := t.lane.class
 		if c.strict() || d.limits.Sticky && !t.lane.flow.key.isNoKey {
 			continue
@@ -446,6 +453,6 @@ func (d *dispatcher[V]) endRecall(t *Task[V]) {
 // neverRecall keeps a leased task from being recalled.
 func (t *dispatched[V]) neverRecall() { t.recall |= notRecalled }
 
-// leasedBefore returns the task that the worker of a leased task was leased before it, among those that it
-// still has; nil: none.
+// leasedBefore returns the task that the worker of a leased task was leased before it, among those
+// that it still has; nil: none.
 func (t *dispatched[V]) leasedBefore() *Task[V] { return t.prev }

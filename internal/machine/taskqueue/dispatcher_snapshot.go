@@ -96,6 +96,7 @@ func (w *writer[V]) lanesOf(d *dispatcher[V], keys []*key[V], classes map[*class
 	slices.SortFunc(noKey, func(a, b *lane[V]) int {
 		return cmp.Or(cmp.Compare(classes[a.class], classes[b.class]), cmp.Compare(a.flow.priority, b.flow.priority))
 	})
+
 	w.uint(uint64(len(noKey)))
 	for _, l := range noKey {
 		w.uint(classes[l.class])
@@ -121,7 +122,8 @@ func (w *writer[V]) numberLane(l *lane[V]) {
 	w.laneOrder = append(w.laneOrder, l)
 }
 
-// dispatcher reads a dispatcher without tasks into d, and returns its lanes in the order of their numbers.
+// dispatcher reads a dispatcher without tasks into d, and returns its lanes in the order of their
+// numbers.
 func (r *restorer[V]) dispatcher(d *dispatcher[V]) []*lane[V] {
 	d.now, d.turns, d.leases = r.time(), r.Uvarint(), r.Uvarint()
 	d.bucket, d.rateDue = r.bucket(), r.time()
@@ -157,6 +159,7 @@ func (r *restorer[V]) keys(d *dispatcher[V]) (keys []*key[V]) {
 			r.Fail()
 			return nil
 		}
+
 		d.keys[k.name] = k
 		keys = append(keys, k)
 		if k.due != 0 {
@@ -191,6 +194,7 @@ func (r *restorer[V]) lanesOf(d *dispatcher[V], classes []*class[V], keys []*key
 		c, priority := pick(&r.reader, classes), int8(r.Byte())
 		add(c, d.noKey, priority)
 	}
+
 	for _, k := range keys {
 		for range r.Count(2) {
 			priority := int8(r.Byte())
@@ -212,6 +216,7 @@ func (r *restorer[V]) workers(d *dispatcher[V]) {
 			return
 		}
 		previous = s
+
 		d.setOffer(s, o)
 		w := d.workers[s]
 		w.lastLease, w.quiet = lastLease, quiet

@@ -42,8 +42,8 @@ const (
 	MoveFinished  = "finished"
 )
 
-// Effect is a message that the host sends, or something it does itself. Effects for a session that has ended
-// are appended all the same; the host drops them.
+// Effect is a message that the host sends, or something it does itself. Effects for a session that
+// has ended are appended all the same; the host drops them.
 type Effect[V any] struct {
 	Code        Code
 	Lease       Lease // of StartTask, RecallLease and StopTask
@@ -97,8 +97,8 @@ func (o *Out[V]) refuse(submitter machine.Who, id string, err error) {
 // ObserveMoves sets whether the host wants TaskMoved effects. It is not part of the state.
 func (m *Machine[V]) ObserveMoves(on bool) { m.observed = on }
 
-// reportMove appends a TaskMoved effect, if the host wants them. worker is the task's worker, or was until
-// now.
+// reportMove appends a TaskMoved effect, if the host wants them. worker is the task's worker, or
+// was until now.
 func (m *Machine[V]) reportMove(out *Out[V], t *Task[V], worker machine.Session, move string) {
 	if m.observed {
 		out.addMove(t, worker, move)

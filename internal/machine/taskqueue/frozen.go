@@ -10,10 +10,10 @@ import (
 // Frozen is a snapshot of a machine as it was when Freeze was called. It is written in parts while the
 // machine goes on.
 //
-// There is no copy of the tasks. A task that is about to change or to be forgotten, and is not written yet,
-// is written first: whatever changes a task calls keep before. So do Find, FindNumber and FindLeased, because
-// their callers may change what they keep beside the task, such as the journal of a run. Tasks that came
-// later have higher numbers than last.
+// There is no copy of the tasks. A task that is about to change or to be forgotten, and is not
+// written yet, is written first: whatever changes a task calls keep before. So do Find, FindNumber
+// and FindLeased, because their callers may change what they keep beside the task, such as the
+// journal of a run. Tasks that came later have higher numbers than last.
 type Frozen[V any] struct {
 	m           *Machine[V]
 	sink        machine.Sink
@@ -33,9 +33,10 @@ const (
 	partTasks        // any number of tasks, in any order
 )
 
-// Freeze begins a snapshot in parts. It writes the first part at once, which takes time by the number of
-// keys, workers, batches, schedules and waiting tasks; Next writes the others. appendVal appends a value, and
-// appendExtra what the host keeps beside a task. A machine can have one Frozen at a time.
+// Freeze begins a snapshot in parts. It writes the first part at once, which takes time by the
+// number of keys, workers, batches, schedules and waiting tasks; Next writes the others. appendVal
+// appends a value, and appendExtra what the host keeps beside a task. A machine can have one Frozen
+// at a time.
 func (m *Machine[V]) Freeze(sink machine.Sink, appendVal func([]byte, V) []byte, appendExtra func(b []byte, t *Task[V]) []byte) *Frozen[V] {
 	w := &writer[V]{b: append(sink.Begin(), partHead), appendVal: appendVal}
 	w.head(m, true)
@@ -65,6 +66,7 @@ func (f *Frozen[V]) Next(size int) (last bool) {
 			f.slot = 0
 			continue
 		}
+
 		if t := c.tasks[f.slot]; t != nil && t.Number <= f.last && !f.isWritten(at, f.slot) {
 			f.task(t)
 		}
@@ -122,8 +124,8 @@ func (f *Frozen[V]) task(t *Task[V]) {
 	w.bytes(w.scratch)
 }
 
-// thawing is a snapshot in parts that is being read. Its tasks get into their lists when all of them are
-// there.
+// thawing is a snapshot in parts that is being read. Its tasks get into their lists when all of
+// them are there.
 type thawing[V any] struct {
 	restorer[V]
 
@@ -131,9 +133,10 @@ type thawing[V any] struct {
 	ready, leased, ended []*Task[V]
 }
 
-// Thaw reads a part that Freeze or Next wrote, into a machine of New. The parts come in their order, and
-// Thawed after the last one. parse parses a value, and parseExtra what appendExtra appended for a task;
-// neither may keep the bytes. After an error, or without Thawed, the machine is of no use.
+// Thaw reads a part that Freeze or Next wrote, into a machine of New. The parts come in their
+// order, and Thawed after the last one. parse parses a value, and parseExtra what appendExtra
+// appended for a task; neither may keep the bytes. After an error, or without Thawed, the machine
+// is of no use.
 func (m *Machine[V]) Thaw(part []byte, parse func([]byte) (V, error), parseExtra func(t *Task[V], b []byte) error) error {
 	if m.thawing == nil {
 		m.thawing = &thawing[V]{restorer: restorer[V]{m: m, parse: parse}}
@@ -148,6 +151,7 @@ func (m *Machine[V]) Thaw(part []byte, parse func([]byte) (V, error), parseExtra
 		r.hasHead = true
 		return r.end()
 	}
+
 	for !r.atEnd() {
 		t, extra := r.numberedTask()
 		if r.Bad() {
@@ -165,6 +169,7 @@ func (r *thawing[V]) numberedTask() (t *Task[V], extra []byte) {
 	m := r.m
 	number := r.Uvarint()
 	r.require(r.hasHead && number > 0 && number <= m.lastNumber && !m.HasNumber(number))
+
 	t = r.task()
 	t.position = r.Varint()
 	if s := r.session(); s != 0 {

@@ -1,8 +1,9 @@
 package taskqueue
 
-// heap is a priority queue: its first element is the one that comes before all others. The order of the
-// elements must be total, so that the first element does not depend on the order in which they were pushed.
-// push, pop, remove and fix take logarithmic time. The zero value is empty, and a sorted slice is a heap.
+// heap is a priority queue: its first element is the one that comes before all others. The order of
+// the elements must be total, so that the first element does not depend on the order in which they
+// were pushed. push, pop, remove and fix take logarithmic time. The zero value is empty, and a
+// sorted slice is a heap.
 type heap[E heapElement[E]] []E
 
 type heapElement[E any] interface {
@@ -61,6 +62,7 @@ func (h *heap[E]) up(i int) (moved bool) {
 		s[i].setIndex(i)
 		i, moved = parent, true
 	}
+
 	s[i] = e
 	e.setIndex(i)
 	return moved
@@ -81,10 +83,12 @@ func (h *heap[E]) down(i int) {
 		if !s[child].before(e) {
 			break
 		}
+
 		s[i] = s[child]
 		s[i].setIndex(i)
 		i = child
 	}
+
 	s[i] = e
 	e.setIndex(i)
 }

@@ -33,8 +33,9 @@ func (m *Machine[V]) FindLeased(s machine.Session, l Lease) *Task[V] {
 // HasNumber reports whether there is a task with a number.
 func (m *Machine[V]) HasNumber(n uint64) bool { return m.byNumber.find(n) != nil }
 
-// numberIndex finds tasks by their number. Numbers are dense and new ones are the largest, so tasks whose
-// numbers follow each other share a chunk: that takes less memory and time than a map entry for each task.
+// numberIndex finds tasks by their number. Numbers are dense and new ones are the largest, so tasks
+// whose numbers follow each other share a chunk: that takes less memory and time than a map entry
+// for each task.
 type numberIndex[V any] struct {
 	chunks map[uint64]*chunk[V] // by number / chunkSize
 	newest chunkRef[V]          // the chunk that add used last; it stays in chunks while it is empty

@@ -13,8 +13,8 @@ func (m *Machine[V]) Unfinished() int {
 	return m.counts[Delayed] + m.counts[Ready] + m.counts[Leased] + m.counts[Parked]
 }
 
-// Known returns how many tasks there are, including ended ones that are kept, without those that wait for
-// room.
+// Known returns how many tasks there are, including ended ones that are kept, without those that
+// wait for room.
 func (m *Machine[V]) Known() int { return m.Unfinished() + m.counts[Ended] }
 
 // LastNumber returns the number of the last task.
@@ -23,8 +23,8 @@ func (m *Machine[V]) LastNumber() uint64 { return m.lastNumber }
 // TotalEnded returns how many tasks have ended since the executor began.
 func (m *Machine[V]) TotalEnded() uint64 { return m.totalEnded }
 
-// Unused reports whether a new machine could take the place of this one: it has no task, schedule, batch or
-// worker, nobody waits, it is not paused, and its limits are those of New.
+// Unused reports whether a new machine could take the place of this one: it has no task, schedule,
+// batch or worker, nobody waits, it is not paused, and its limits are those of New.
 func (m *Machine[V]) Unused() bool {
 	return m.Known() == 0 && m.waiting.first == nil && len(m.schedules) == 0 && len(m.batches) == 0 &&
 		len(m.dispatch.workers) == 0 && !m.limitsSet && m.paused == ""
@@ -60,11 +60,13 @@ func (m *Machine[V]) Stats() Stats {
 		Workers: len(d.workers), Slots: d.slots, Total: m.totalEnded,
 		Oldest: d.oldestReady(), Paused: m.paused, Schedules: len(m.schedules),
 	}
+
 	for _, w := range d.workers {
 		if w.quiet {
 			s.Quiet++
 		}
 	}
+
 	unserved := d.unservedKinds()
 	s.Unserved = unserved[:min(len(unserved), maxUnserved)]
 	return s
@@ -81,8 +83,8 @@ func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// oldestReady returns when the oldest of the tasks was submitted that are first in their lanes; 0: there are
-// none.
+// oldestReady returns when the oldest of the tasks was submitted that are first in their lanes; 0:
+// there are none.
 func (d *dispatcher[V]) oldestReady() (at int64) {
 	look := func(l *lane[V]) {
 		if t := l.tasks.first; t != nil {
@@ -146,15 +148,15 @@ func matches[V any](f *Filter, t *Task[V]) bool {
 		strings.HasPrefix(t.ID, f.Prefix)
 }
 
-// Page returns the first n tasks that match a filter and have numbers above cursor, by number. next is the
-// cursor of the next page; 0: there is none. A page looks at 100 tasks for each of n at most, so it may have
-// fewer than n although others follow.
+// Page returns the first n tasks that match a filter and have numbers above cursor, by number. next
+// is the cursor of the next page; 0: there is none. A page looks at 100 tasks for each of n at
+// most, so it may have fewer than n although others follow.
 func (m *Machine[V]) Page(f Filter, cursor uint64, n int) (tasks []*Task[V], next uint64) {
 	return page(m.byNumber.above(cursor), &f, cursor, n)
 }
 
-// PageNewestFirst is as Page, from the highest number to the lowest: its tasks have numbers below cursor; 0:
-// any.
+// PageNewestFirst is as Page, from the highest number to the lowest: its tasks have numbers below
+// cursor; 0: any.
 func (m *Machine[V]) PageNewestFirst(f Filter, cursor uint64, n int) (tasks []*Task[V], next uint64) {
 	return page(m.byNumber.below(cursor), &f, cursor, n)
 }
@@ -168,6 +170,7 @@ func page[V any](tasks iter.Seq[*Task[V]], f *Filter, cursor uint64, n int) (mat
 		if looked == maxPageSearch*n || len(matching) == n {
 			return matching, cursor
 		}
+
 		looked++
 		cursor = t.Number
 		if matches(f, t) {

@@ -15,9 +15,9 @@ type classID struct {
 	Lost       bool // a worker was lost with the task
 }
 
-// strict reports whether tasks of the class are leased to free slots only, and never prefetched. What waits
-// at a worker is lost with the worker, too, and it would count as another loss or park a task that has not
-// run.
+// strict reports whether tasks of the class are leased to free slots only, and never prefetched.
+// What waits at a worker is lost with the worker, too, and it would count as another loss or park a
+// task that has not run.
 func (id *classID) strict() bool { return !id.Idempotent || id.Lost }
 
 // class is the tasks with the same classID.
@@ -35,8 +35,8 @@ type class[V any] struct {
 
 // key is a Spec.Key.
 //
-// Tasks without a key have dispatcher.noKey, with isNoKey set. It has no limits and no preferred worker, and
-// its lanes take turns each by itself.
+// Tasks without a key have dispatcher.noKey, with isNoKey set. It has no limits and no preferred
+// worker, and its lanes take turns each by itself.
 type key[V any] struct {
 	name    string
 	isNoKey bool
@@ -84,7 +84,8 @@ func (l *lane[V]) before(o *lane[V]) bool {
 	}
 }
 
-// queue is lanes that wait for their turn. It belongs to a class, or to a worker that the lanes' keys prefer.
+// queue is lanes that wait for their turn. It belongs to a class, or to a worker that the lanes'
+// keys prefer.
 type queue[V any] struct {
 	class  *class[V]  // nil: it is a worker's
 	worker *worker[V] // nil: it is a class's
@@ -144,6 +145,7 @@ func (q *queue[V]) remove(l *lane[V]) {
 	} else {
 		level.last = l.prev
 	}
+
 	l.queue, l.prev, l.next = nil, nil, nil
 	q.n--
 }
@@ -293,7 +295,8 @@ func (l *lane[V]) addTask() bool {
 	return true
 }
 
-// unuseLane records that a task does not belong to a lane any more. It drops the lane after the last one.
+// unuseLane records that a task does not belong to a lane any more. It drops the lane after the
+// last one.
 func (d *dispatcher[V]) unuseLane(l *lane[V]) {
 	l.inUse--
 	if l.inUse > 0 {
@@ -376,8 +379,8 @@ func (d *dispatcher[V]) queueChanged(q *queue[V]) {
 	}
 }
 
-// passTurn gives a served lane, and the others of its flow, a turn after all others. newWorker says that its
-// key prefers another worker now: then all lanes of the key move to that worker's queue.
+// passTurn gives a served lane, and the others of its flow, a turn after all others. newWorker says
+// that its key prefers another worker now: then all lanes of the key move to that worker's queue.
 func (d *dispatcher[V]) passTurn(l *lane[V], newWorker bool) {
 	k := l.flow.key
 	if k.isNoKey {
@@ -438,6 +441,7 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 				d.unqueueLane(l)
 				continue
 			}
+
 			if turn == 0 {
 				turn = d.newTurn()
 			}
@@ -449,8 +453,8 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 // maxIdleKeys is how many keys without tasks are kept for their preferred worker.
 const maxIdleKeys = 10_000
 
-// dropIfUnused drops a key without tasks. It stays until its bucket is full, because a new key has a full
-// one; and it may stay longer for its preferred worker.
+// dropIfUnused drops a key without tasks. It stays until its bucket is full, because a new key has
+// a full one; and it may stay longer for its preferred worker.
 func (d *dispatcher[V]) dropIfUnused(k *key[V]) {
 	if k.inUse > 0 || k.isNoKey || k.idle {
 		return
@@ -459,6 +463,7 @@ func (d *dispatcher[V]) dropIfUnused(k *key[V]) {
 		d.setKeyTimer(k, full)
 		return
 	}
+
 	k.due = 0
 	if k.worker == 0 || !d.limits.Sticky {
 		delete(d.keys, k.name)
@@ -529,6 +534,7 @@ func (x *keyList[V]) remove(k *key[V]) {
 	} else {
 		x.last = k.prev
 	}
+
 	k.prev, k.next, k.idle = nil, nil, false
 	x.n--
 }

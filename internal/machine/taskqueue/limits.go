@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// Limits are the limits of an executor. Zero means none, unless the field says otherwise. Hubs show them as
-// JSON: the names and the order of the fields are part of it.
+// Limits are the limits of an executor. Zero means none, unless the field says otherwise. Hubs show
+// them as JSON: the names and the order of the fields are part of it.
 type Limits struct {
 	Capacity    int   // tasks that have not ended; further submissions wait or are refused
 	Rate        int64 // attempts that are leased per 1000 s, including those whose lease is returned
@@ -29,8 +29,8 @@ const (
 	defaultMaxLosses   = 3
 )
 
-// A rate is a number of attempts per 1000 s. A bucket with the rate r regains r units each ms, so that a
-// whole attempt takes attemptCost units.
+// A rate is a number of attempts per 1000 s. A bucket with the rate r regains r units each ms, so
+// that a whole attempt takes attemptCost units.
 const attemptCost = 1_000_000
 
 // The bounds of rates and bursts. With them, a bucket's arithmetic cannot overflow.
@@ -39,8 +39,8 @@ const (
 	maxBurst = 1 << 32
 )
 
-// RateAndCost returns the Rate and RateCost of Limits for a number of attempts per 1000 s that is at least 1
-// and need not be whole.
+// RateAndCost returns the Rate and RateCost of Limits for a number of attempts per 1000 s that is
+// at least 1 and need not be whole.
 func RateAndCost(perThousandSeconds float64) (rate, cost int64) {
 	rate = int64(perThousandSeconds)
 	cost = int64(math.Round(attemptCost * float64(rate) / perThousandSeconds))

@@ -1,7 +1,7 @@
 package taskqueue
 
-// Cancel ends a task. If the task is leased, its worker is asked to stop, and the task ends with the worker's
-// report. Cancel returns ErrEnded if the task has ended.
+// Cancel ends a task. If the task is leased, its worker is asked to stop, and the task ends with
+// the worker's report. Cancel returns ErrEnded if the task has ended.
 func (m *Machine[V]) Cancel(out *Out[V], t *Task[V]) error {
 	m.frozen.keep(t)
 	switch t.State {
@@ -20,9 +20,9 @@ func (m *Machine[V]) Cancel(out *Out[V], t *Task[V]) error {
 	}
 }
 
-// Park keeps a task from being leased until an operator retries or cancels it. If the task is leased, its
-// worker is asked to stop, and the worker's report parks the task, unless its outcome is OK. Park returns
-// ErrEnded if the task has ended.
+// Park keeps a task from being leased until an operator retries or cancels it. If the task is
+// leased, its worker is asked to stop, and the worker's report parks the task, unless its outcome
+// is OK. Park returns ErrEnded if the task has ended.
 func (m *Machine[V]) Park(out *Out[V], t *Task[V], reason string) error {
 	m.frozen.keep(t)
 	switch t.State {
@@ -35,6 +35,7 @@ func (m *Machine[V]) Park(out *Out[V], t *Task[V], reason string) error {
 		m.unqueue(t)
 		m.park(out, t, CauseRequested)
 	}
+
 	t.needRare().reason = ShortenMessage(reason)
 	m.leaseReady(out)
 	return nil
@@ -54,8 +55,9 @@ func (m *Machine[V]) stopWorker(out *Out[V], t *Task[V]) {
 	}
 }
 
-// Retry makes a parked or failed task ready, as if it were new. Its history and its deadline stay, but a
-// deadline that has passed is dropped. Retry returns ErrNotRetried if the task is neither parked nor failed.
+// Retry makes a parked or failed task ready, as if it were new. Its history and its deadline stay,
+// but a deadline that has passed is dropped. Retry returns ErrNotRetried if the task is neither
+// parked nor failed.
 func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	m.frozen.keep(t)
 	switch {
@@ -81,8 +83,8 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	return nil
 }
 
-// The methods that follow are for the runs of durable events. Their workers own a run and keep its journal at
-// the host, and return the lease while the run waits.
+// The methods that follow are for the runs of durable events. Their workers own a run and keep its
+// journal at the host, and return the lease while the run waits.
 
 // Suspend takes the lease of a task back until a time, in ms; 0: until Wake.
 func (m *Machine[V]) Suspend(out *Out[V], t *Task[V], until int64) {
@@ -146,6 +148,7 @@ func (m *Machine[V]) Terminate(out *Out[V], t *Task[V], reason string) error {
 	default:
 		m.unqueue(t)
 	}
+
 	t.needRare().reason = ShortenMessage(reason)
 	m.end(out, t, Dirty, CauseRequested)
 	m.settle(out)

@@ -17,8 +17,9 @@ type Report[V any] struct {
 	Val        V      // the result; of a failure, the encoded error
 }
 
-// HandleReports ends attempts with the results that their worker reports. It returns how many reports were
-// under stale leases; those change nothing. After the outcome OK the task's value is the report's.
+// HandleReports ends attempts with the results that their worker reports. It returns how many
+// reports were under stale leases; those change nothing. After the outcome OK the task's value is
+// the report's.
 func (m *Machine[V]) HandleReports(out *Out[V], worker machine.Session, reports []Report[V]) (stale int) {
 	for i := range reports {
 		r := &reports[i]
@@ -39,6 +40,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 		m.recordAttempt(t, r.Outcome, false, r.Message)
 	}
 	m.endLease(t)
+
 	if t.Attempts < math.MaxUint16 {
 		t.Attempts++
 	}
@@ -53,6 +55,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 	rare := t.needRare()
 	rare.failure, rare.failed = r.Val, true
 	idempotent := t.Idempotent()
+
 	switch {
 	case request&cancelRequested != 0:
 		m.end(out, t, r.Outcome, CauseCancelled)
@@ -67,15 +70,16 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 	}
 }
 
-// The backoff after the first failure, and the longest one, in ms. Plans have the same: internal/runs/plan.
+// The backoff after the first failure, and the longest one, in ms. Plans have the same:
+// internal/runs/plan.
 const (
 	firstBackoff = 50
 	maxBackoff   = 5000
 )
 
-// backoff returns how long a task waits after its attempt number attempt, in ms. It is retryAfter, if the
-// report has one. Otherwise it doubles with each attempt, and half of it is random. The machine is pure, so
-// the random part is a function of the task and the attempt.
+// backoff returns how long a task waits after its attempt number attempt, in ms. It is retryAfter,
+// if the report has one. Otherwise it doubles with each attempt, and half of it is random. The
+// machine is pure, so the random part is a function of the task and the attempt.
 func backoff(number uint64, attempt uint16, retryAfter int64) int64 {
 	if retryAfter > 0 {
 		return retryAfter
@@ -97,13 +101,15 @@ func scatter(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// ReturnLeases takes back the leases of tasks that their worker has not started. Stale ones change nothing.
+// ReturnLeases takes back the leases of tasks that their worker has not started. Stale ones change
+// nothing.
 func (m *Machine[V]) ReturnLeases(out *Out[V], worker machine.Session, leases []Lease) {
 	for _, l := range slices.Backward(leases) { // each task goes to the front, so the first one goes last
 		t := m.FindLeased(worker, l)
 		if t == nil {
 			continue
 		}
+
 		request := t.request
 		m.endLease(t)
 		switch {
@@ -115,11 +121,12 @@ func (m *Machine[V]) ReturnLeases(out *Out[V], worker machine.Session, leases []
 			m.makeReadyAgain(out, t)
 		}
 	}
+
 	m.clearQuiet(worker)
 	m.settle(out)
 }
 
-// SetProgress records how far an attempt is, and notifies those who watch the task. With a stale lease it
+// SetProgress records how far an attempt is, and notifies the task's watchers. With a stale lease it
 // does nothing.
 func (m *Machine[V]) SetProgress(out *Out[V], worker machine.Session, l Lease, done, total int64) {
 	t := m.FindLeased(worker, l)
@@ -138,7 +145,8 @@ func (m *Machine[V]) delay(t *Task[V], until int64) {
 	m.setTimer(t)
 }
 
-// makeReadyAgain puts a task whose lease is over in front of others, or ends it if its deadline has passed.
+// makeReadyAgain puts a task whose lease is over in front of others, or ends it if its deadline has
+// passed.
 func (m *Machine[V]) makeReadyAgain(out *Out[V], t *Task[V]) {
 	if m.deadlinePassed(t) {
 		m.end(out, t, t.lastOutcome(), CauseDeadline)

@@ -10,8 +10,8 @@ import (
 
 // Schedule submits a task again and again. Times are in ms since 1970.
 //
-// The machine cannot read timetables. It keeps the schedule's next time only. When that has come, it submits
-// the task and asks a session, by AskNextTime, for the time that follows.
+// The machine cannot read timetables. It keeps the schedule's next time only. When that has come,
+// it submits the task and asks a session, by AskNextTime, for the time that follows.
 type Schedule[V any] struct {
 	Name      string
 	Timetable string // sessions parse it; the machine does not
@@ -54,10 +54,10 @@ const maxTimetable = 1024
 // maxScheduleName leaves room in a task's ID for the time that follows the name.
 const maxScheduleName = maxText - 24
 
-// The session that is asked for a time may never answer: its version may not know the timetable's syntax, or
-// it hangs. So others are asked in turn: every askInterval in the first minute after the schedule was due
-// last, then every minute. The turns follow from the schedule alone, so that all hubs agree on them and
-// snapshots need not have them.
+// The session that is asked for a time may never answer: its version may not know the timetable's
+// syntax, or it hangs. So others are asked in turn: every askInterval in the first minute after the
+// schedule was due last, then every minute. The turns follow from the schedule alone, so that all
+// hubs agree on them and snapshots need not have them.
 const (
 	askInterval     = 5_000
 	slowAskInterval = 60_000
@@ -78,10 +78,10 @@ func nextAskTime(last, now int64) int64 {
 	return last + (max(now-last, 0)/interval+1)*interval
 }
 
-// PutSchedule adds a schedule, or replaces the one of the same name. A program does this at each start, so
-// nothing is forgotten: a replaced schedule stays paused and keeps its Last, and also its Next if the
-// timetable is the same. If Next is 0, a session is asked for it. PutSchedule returns ErrInvalid if the
-// schedule is not valid.
+// PutSchedule adds a schedule, or replaces the one of the same name. A program does this at each
+// start, so nothing is forgotten: a replaced schedule stays paused and keeps its Last, and also its
+// Next if the timetable is the same. If Next is 0, a session is asked for it. PutSchedule returns
+// ErrInvalid if the schedule is not valid.
 func (m *Machine[V]) PutSchedule(out *Out[V], s Schedule[V]) error {
 	s.AskedAfter = 0
 	if s.Name == "" || len(s.Name) > maxScheduleName || len(s.Timetable) > maxTimetable || s.Spec.validate() != nil || !s.validTimes() {
@@ -98,6 +98,7 @@ func (m *Machine[V]) PutSchedule(out *Out[V], s Schedule[V]) error {
 	if s.Next == 0 {
 		m.askNextTime(out, &s, 0)
 	}
+
 	m.fireSchedules(out)
 	m.settle(out)
 	return nil
@@ -107,7 +108,8 @@ func (s *Schedule[V]) validTimes() bool {
 	return validTime(s.Next) && validTime(s.Last) && validTime(s.AskedAfter)
 }
 
-// RemoveSchedule removes a schedule. Its tasks stay. It returns ErrNoSchedule if there is no such schedule.
+// RemoveSchedule removes a schedule. Its tasks stay. It returns ErrNoSchedule if there is no such
+// schedule.
 func (m *Machine[V]) RemoveSchedule(name string) error {
 	if m.schedules[name] == nil {
 		return ErrNoSchedule
@@ -117,8 +119,8 @@ func (m *Machine[V]) RemoveSchedule(name string) error {
 	return nil
 }
 
-// SetSchedulePaused pauses or resumes a schedule. A paused schedule submits nothing, and times that come
-// meanwhile are left out. It returns ErrNoSchedule if there is no such schedule.
+// SetSchedulePaused pauses or resumes a schedule. A paused schedule submits nothing, and times that
+// come meanwhile are left out. It returns ErrNoSchedule if there is no such schedule.
 func (m *Machine[V]) SetSchedulePaused(out *Out[V], name string, paused bool) error {
 	s := m.schedules[name]
 	if s == nil {
@@ -140,9 +142,9 @@ func (m *Machine[V]) SetSchedulePaused(out *Out[V], name string, paused bool) er
 // NextTimeUnknown is the answer to AskNextTime of a session that cannot read the timetable.
 const NextTimeUnknown = -1
 
-// SetNextTime handles the answer to an AskNextTime effect: the next time of the schedule; 0 if there is none,
-// and the schedule is removed; or NextTimeUnknown, and another session is asked. last is the schedule's Last
-// in the question. An answer to an earlier question changes nothing.
+// SetNextTime handles the answer to an AskNextTime effect: the next time of the schedule; 0 if
+// there is none, and the schedule is removed; or NextTimeUnknown, and another session is asked.
+// last is the schedule's Last in the question. An answer to an earlier question changes nothing.
 func (m *Machine[V]) SetNextTime(out *Out[V], name string, last, next int64) {
 	s := m.schedules[name]
 	if s == nil || s.Next != 0 || s.Last != last || next < NextTimeUnknown || next > MaxTime {
@@ -161,7 +163,8 @@ func (m *Machine[V]) SetNextTime(out *Out[V], name string, last, next int64) {
 	}
 }
 
-// AskNextTimes asks again for each next time that is not known, because a session has come that may know it.
+// AskNextTimes asks again for each next time that is not known, because a session has come that may
+// know it.
 func (m *Machine[V]) AskNextTimes(out *Out[V]) {
 	for _, s := range m.Schedules() {
 		if s.Next == 0 {
@@ -170,9 +173,9 @@ func (m *Machine[V]) AskNextTimes(out *Out[V]) {
 	}
 }
 
-// askNextTime asks a session for the next time of a schedule, after turn others have not answered. However
-// late the answer comes, the question stays the same. So times that come before the answer are missed times,
-// and treated as such.
+// askNextTime asks a session for the next time of a schedule, after turn others have not answered.
+// However late the answer comes, the question stays the same. So times that come before the answer
+// are missed times, and treated as such.
 func (m *Machine[V]) askNextTime(out *Out[V], s *Schedule[V], turn int64) {
 	if s.AskedAfter == 0 {
 		s.AskedAfter = max(m.now, s.Last)
@@ -192,8 +195,8 @@ func (m *Machine[V]) Schedules() []*Schedule[V] {
 	return all
 }
 
-// updateScheduleTime finds out when the first schedule is due, or when the next session is to be asked for a
-// time.
+// updateScheduleTime finds out when the first schedule is due, or when the next session is to be
+// asked for a time.
 func (m *Machine[V]) updateScheduleTime() {
 	m.scheduleTime = 0
 	for _, s := range m.schedules {
@@ -208,7 +211,8 @@ func (m *Machine[V]) updateScheduleTime() {
 	}
 }
 
-// fireSchedules submits the tasks of schedules that are due, and asks for the times that nobody has answered.
+// fireSchedules submits the tasks of schedules that are due, and asks for the times that nobody has
+// answered.
 func (m *Machine[V]) fireSchedules(out *Out[V]) {
 	m.askInTurn(out) // before updateScheduleTime, which forgets whose turn it was
 	m.updateScheduleTime()
@@ -220,6 +224,7 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		if s.Paused || s.Next == 0 || s.Next > m.now {
 			continue
 		}
+
 		at := s.Next
 		s.Last, s.Next, s.AskedAfter = at, 0, 0
 		if !s.SkipMissed || m.now-at <= skipAfter {
@@ -242,8 +247,8 @@ func (m *Machine[V]) askInTurn(out *Out[V]) {
 	}
 }
 
-// submitScheduled submits the task of a schedule for a time, unless there is one. The task does not wait for
-// room, because nobody waits for it.
+// submitScheduled submits the task of a schedule for a time, unless there is one. The task does not
+// wait for room, because nobody waits for it.
 func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], at int64) {
 	spec := s.Spec
 	spec.ID = scheduledID(s.Name, at)
@@ -254,6 +259,7 @@ func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], at int64) {
 	if m.byID[spec.ID] != nil {
 		return
 	}
+
 	t := &Task[V]{}
 	m.prepare(&Item[V]{Task: t, Spec: spec, Val: s.Val})
 	m.accept(out, t, machine.Who{}, SubmitOptions{})

@@ -6,8 +6,8 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// SetOffer sets what a worker can do from now on. A session becomes a worker with its first offer. A quiet
-// worker is not quiet any more.
+// SetOffer sets what a worker can do from now on. A session becomes a worker with its first offer.
+// A quiet worker is not quiet any more.
 func (m *Machine[V]) SetOffer(out *Out[V], worker machine.Session, o Offer) {
 	m.clearQuiet(worker)
 	m.dispatch.setOffer(worker, o)
@@ -24,9 +24,9 @@ func (m *Machine[V]) DeclineRecalls(out *Out[V], worker machine.Session, leases 
 	m.leaseReady(out)
 }
 
-// MarkQuiet records that the host has not heard of a worker for a while. The worker's idempotent tasks are
-// leased to others; it is asked to stop them, and gets no tasks until it is heard of again. node is its node,
-// for the history of the tasks.
+// MarkQuiet records that the host has not heard of a worker for a while. The worker's idempotent
+// tasks are leased to others; it is asked to stop them, and gets no tasks until it is heard of
+// again. node is its node, for the history of the tasks.
 func (m *Machine[V]) MarkQuiet(out *Out[V], worker machine.Session, node string) {
 	if known, quiet := m.dispatch.findWorker(worker); !known || quiet {
 		return
@@ -43,6 +43,7 @@ func (m *Machine[V]) MarkQuiet(out *Out[V], worker machine.Session, node string)
 		}
 		t = before
 	}
+
 	m.quiet[worker] = taken
 	m.settle(out)
 }
@@ -54,39 +55,43 @@ func (m *Machine[V]) MarkHeard(out *Out[V], worker machine.Session) {
 	}
 }
 
-// clearQuiet reports whether a worker was quiet, and ends that. The worker was not lost after all, so the
-// tasks that were taken from it have one loss less.
+// clearQuiet reports whether a worker was quiet, and ends that. The worker was not lost after all,
+// so the tasks that were taken from it have one loss less.
 func (m *Machine[V]) clearQuiet(worker machine.Session) bool {
 	taken, quiet := m.quiet[worker]
 	if !quiet {
 		return false
 	}
+
 	for _, number := range taken {
 		if t := m.FindNumber(number); t != nil && t.State < Parked && t.losses > 0 {
 			t.losses--
 		}
 	}
+
 	delete(m.quiet, worker)
 	m.dispatch.setQuiet(worker, false)
 	return true
 }
 
-// RemoveWorker removes a worker that stops working and has returned what it had not started. The tasks that
-// it still has are lost, but this does not count for MaxLosses. node is its node, for the history of the
-// tasks.
+// RemoveWorker removes a worker that stops working and has returned what it had not started. The
+// tasks that it still has are lost, but this does not count for MaxLosses. node is its node, for
+// the history of the tasks.
 func (m *Machine[V]) RemoveWorker(out *Out[V], worker machine.Session, node string) {
 	m.removeWorker(out, worker, false, node)
 }
 
-// ExpireSession ends a session. The tasks that it has leased are lost, its submissions that wait for room are
-// dropped, and it watches no batch any more. node is its node, for the history of the tasks.
+// ExpireSession ends a session. The tasks that it has leased are lost, its submissions that wait
+// for room are dropped, and it watches no batch any more. node is its node, for the history of the
+// tasks.
 func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) {
 	m.dropSubmissionsOf(out, s)
 	m.unwatchBatchesOf(s)
 	m.removeWorker(out, s, true, node)
 }
 
-// removeWorker removes a worker, if the session is one. died says that one of its tasks may have ended it.
+// removeWorker removes a worker, if the session is one. died says that one of its tasks may have
+// ended it.
 func (m *Machine[V]) removeWorker(out *Out[V], s machine.Session, died bool, node string) {
 	for t := m.dispatch.latestLease(s); t != nil; t = m.dispatch.latestLease(s) {
 		m.loseLease(out, t, died, node)
@@ -96,12 +101,13 @@ func (m *Machine[V]) removeWorker(out *Out[V], s machine.Session, died bool, nod
 	m.settle(out)
 }
 
-// loseLease ends the lease of a task whose worker is lost or quiet. An idempotent task becomes ready again;
-// others are parked.
+// loseLease ends the lease of a task whose worker is lost or quiet. An idempotent task becomes
+// ready again; others are parked.
 func (m *Machine[V]) loseLease(out *Out[V], t *Task[V], died bool, node string) {
 	m.frozen.keep(t)
 	m.recordAttempt(t, Unknown, true, node)
 	m.reportMove(out, t, t.Worker(), MoveOwnerLost)
+
 	request := t.request
 	m.endLease(t)
 	if died && t.losses < math.MaxUint8 {

@@ -18,7 +18,8 @@ import (
 //	places     which tasks are in which list, and in what order
 //	the rest   submissions that wait for room, and schedules
 //
-// Lanes have numbers in a snapshot, by which tasks name theirs: the order in which the head has the lanes.
+// Lanes have numbers in a snapshot, by which tasks name theirs: the order in which the head has the
+// lanes.
 const snapshotVersion = 1
 
 // The flags that a task begins with.
@@ -62,8 +63,8 @@ func (w *writer[V]) val(v V) {
 	w.bytes(w.scratch)
 }
 
-// AppendBinary appends the machine's state to b. appendVal appends a value. Equal states give equal bytes, if
-// equal values do.
+// AppendBinary appends the machine's state to b. appendVal appends a value. Equal states give equal
+// bytes, if equal values do.
 func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []byte {
 	w := &writer[V]{b: append(b, snapshotVersion), appendVal: appendVal}
 	w.head(m, false)
@@ -80,9 +81,9 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 	return w.b
 }
 
-// head writes all but tasks, waiting submissions and schedules. inParts says that the snapshot is one of
-// Freeze: then the head also has the turns of the lanes, which are with the places otherwise, and keys have
-// any order.
+// head writes all but tasks, waiting submissions and schedules. inParts says that the snapshot is
+// one of Freeze: then the head also has the turns of the lanes, which are with the places
+// otherwise, and keys have any order.
 func (w *writer[V]) head(m *Machine[V], inParts bool) {
 	w.bytes(AppendLimits(nil, &m.limits))
 	w.bool(m.limitsSet)
@@ -232,9 +233,9 @@ func withVal[Old, New any](s *Schedule[Old], val New) *Schedule[New] {
 	}
 }
 
-// Restore sets m to the state that AppendBinary wrote as b. parse parses a value, which is a part of b that
-// it must not keep. If Restore returns an error, b is not such a state or parse has refused a value, and m is
-// as before.
+// Restore sets m to the state that AppendBinary wrote as b. parse parses a value, which is a part
+// of b that it must not keep. If Restore returns an error, b is not such a state or parse has
+// refused a value, and m is as before.
 func (m *Machine[V]) Restore(b []byte, parse func([]byte) (V, error)) error {
 	r := &restorer[V]{reader: newReader(b), m: New[V](Limits{}, 0), parse: parse}
 	r.all()
@@ -320,12 +321,14 @@ func (r *restorer[V]) head(inParts bool) {
 		_, twice := m.quiet[s]
 		_, quiet := m.dispatch.findWorker(s)
 		r.require(quiet && !twice)
+
 		var taken []uint64
 		for range r.Count(1) {
 			taken = append(taken, r.Uvarint())
 		}
 		m.quiet[s] = taken
 	}
+
 	r.batches()
 }
 
@@ -360,6 +363,7 @@ func (r *restorer[V]) task() *Task[V] {
 	t.ID, t.Val = r.Text(), r.val()
 	t.Retries, t.Timeout = r.uint16(), r.Uint32()
 	t.Submitted, t.Since = r.time(), r.time()
+
 	if flags&taskWatched != 0 {
 		t.watcher = r.session()
 	}
@@ -385,6 +389,7 @@ func (r *restorer[V]) rareFields() *rareFields[V] {
 		}
 		x.batch.pending++
 	}
+
 	x.deadline, x.retain = r.time(), r.time()
 	x.done, x.total = r.Varint(), r.Varint()
 	x.reason = r.Text()
@@ -419,6 +424,7 @@ func (r *restorer[V]) add(t *Task[V]) {
 		m.byID[t.ID] = t
 	}
 	r.require(t.State != 0 && (t.State != Ended || t.ID != ""))
+
 	m.byNumber.add(t)
 	m.setTimer(t)
 	m.counts[t.State]++
@@ -466,8 +472,8 @@ func (r *restorer[V]) places() {
 	r.require(r.unplaced == 0)
 }
 
-// list reads a list and calls place with each of its tasks. place returns false if the task cannot be in the
-// list.
+// list reads a list and calls place with each of its tasks. place returns false if the task cannot
+// be in the list.
 func (r *restorer[V]) list(place func(t *Task[V]) bool) {
 	number := uint64(0)
 	for range r.Count(1) {

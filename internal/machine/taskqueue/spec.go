@@ -3,15 +3,16 @@ package taskqueue
 // MaxTime bounds all times, in ms. It is beyond the year 30000.
 const MaxTime = 1 << 50
 
-// Spec is what a submitter says about a task. Times are in ms, by the clock that the machine's host uses.
+// Spec is what a submitter says about a task. Times are in ms, by the clock that the machine's host
+// uses.
 type Spec struct {
-	// ID finds the task, and recognizes it when it is submitted again. A task without an ID cannot be found,
-	// and is forgotten at its end.
+	// ID finds the task, and recognizes it when it is submitted again. A task without an ID cannot be
+	// found, and is forgotten at its end.
 	ID   string
 	Kind string // the name of the action; not empty
 
-	// Key is what limits per key, fairness and preferred workers go by. Tasks without one take turns with the
-	// keys, but have no limit per key and no preferred worker.
+	// Key is what limits per key, fairness and preferred workers go by. Tasks without one take turns
+	// with the keys, but have no limit per key and no preferred worker.
 	Key        string
 	Labels     string // the worker must have them: "k=v" sorted, joined by newlines
 	Batch      string // the batch that the task belongs to: see Machine.WatchBatch
@@ -36,6 +37,7 @@ func (s *Spec) validate() error {
 	if s.Kind == "" || len(s.Labels) > maxLabels {
 		return ErrInvalid
 	}
+
 	for _, text := range [...]string{s.Kind, s.ID, s.Key, s.Batch} {
 		if len(text) > maxText {
 			return ErrInvalid

@@ -19,11 +19,12 @@ type SubmitOptions struct {
 
 // Submit adds tasks in their order, and returns how many were accepted. It does not keep items.
 //
-// A task whose ID is known is not added again: its Task stays zero, and Watch is for the older task. A task
-// that can never be accepted is answered TaskRefused, with ErrInvalid or ErrConflict. Both count as accepted.
+// A task whose ID is known is not added again: its Task stays zero, and Watch is for the older
+// task. A task that can never be accepted is answered TaskRefused, with ErrInvalid or ErrConflict.
+// Both count as accepted.
 //
-// When the executor is full, n is less than len(items). With Wait, waits is true: the other tasks wait for
-// room, and SubmissionAccepted follows when all of them are accepted.
+// When the executor is full, n is less than len(items). With Wait, waits is true: the other tasks
+// wait for room, and SubmissionAccepted follows when all of them are accepted.
 func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, items []Item[V]) (n int, waits bool) {
 	for n < len(items) && m.waiting.first == nil { // nobody overtakes a submission that waits
 		it := &items[n]
@@ -43,6 +44,7 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 		m.waitForRoom(out, who, opts, items[n:], n)
 		waits = true
 	}
+
 	m.settle(out)
 	return n, waits
 }
@@ -51,8 +53,8 @@ func (m *Machine[V]) hasRoom() bool {
 	return m.limits.Capacity == 0 || m.Unfinished() < m.limits.Capacity
 }
 
-// isKnown reports whether there is a task with an ID already. If so, it watches the task for the submitter,
-// or refuses the submitter's task if that is of another kind.
+// isKnown reports whether there is a task with an ID already. If so, it watches the task for the
+// submitter, or refuses the submitter's task if that is of another kind.
 func (m *Machine[V]) isKnown(out *Out[V], who machine.Who, opts SubmitOptions, id, kind string) bool {
 	if id == "" {
 		return false
@@ -95,6 +97,7 @@ func (m *Machine[V]) accept(out *Out[V], t *Task[V], who machine.Who, opts Submi
 		t.Number, t.Submitted = m.lastNumber+1, m.now
 	}
 	m.lastNumber = max(m.lastNumber, t.Number)
+
 	m.byNumber.add(t)
 	if t.ID != "" {
 		m.byID[t.ID] = t
@@ -108,6 +111,7 @@ func (m *Machine[V]) accept(out *Out[V], t *Task[V], who machine.Who, opts Submi
 		m.end(out, t, NeverRan, CauseDeadline)
 		return
 	}
+
 	if t.State == Delayed && t.Since > m.now {
 		m.counts[Delayed]++
 	} else {
@@ -116,8 +120,8 @@ func (m *Machine[V]) accept(out *Out[V], t *Task[V], who machine.Who, opts Submi
 	m.setTimer(t)
 }
 
-// AddEndedOutside counts tasks that the host has run without the machine. last is the highest number that it
-// gave to such a task, or to a task that it will submit with its number.
+// AddEndedOutside counts tasks that the host has run without the machine. last is the highest
+// number that it gave to such a task, or to a task that it will submit with its number.
 func (m *Machine[V]) AddEndedOutside(last, ended uint64) {
 	m.lastNumber = max(m.lastNumber, last)
 	m.totalEnded += ended
@@ -220,8 +224,8 @@ func (m *Machine[V]) discard(out *Out[V], t *Task[V]) {
 	*t = Task[V]{}
 }
 
-// AbandonSubmission drops the tasks of a submission that wait for room. It returns how many others had been
-// accepted; ok is false if the submission does not wait.
+// AbandonSubmission drops the tasks of a submission that wait for room. It returns how many others
+// had been accepted; ok is false if the submission does not wait.
 func (m *Machine[V]) AbandonSubmission(out *Out[V], who machine.Who) (accepted int, ok bool) {
 	for s := m.waiting.first; s != nil; s = s.next {
 		if s.who == who {

@@ -7,8 +7,8 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// State is where a task stands; the package comment has the transitions. A task that waits for room in a full
-// executor has the state 0, or Delayed if its time has not come.
+// State is where a task stands; the package comment has the transitions. A task that waits for room
+// in a full executor has the state 0, or Delayed if its time has not come.
 type State uint8
 
 // The states.
@@ -45,8 +45,8 @@ const (
 	CauseRequested                  // parked or ended because an operator or its worker asked for it: see Task.Reason
 )
 
-// Task is a task as the machine keeps it. The host allocates it as a zero value, alone or in a struct of its
-// own, and only reads it once it is submitted.
+// Task is a task as the machine keeps it. The host allocates it as a zero value, alone or in a
+// struct of its own, and only reads it once it is submitted.
 type Task[V any] struct {
 	Number uint64 // in this executor; it grows from each task to the next. 0: the task waits for room
 	ID     string
@@ -73,8 +73,8 @@ type Task[V any] struct {
 	dispatched[V]
 }
 
-// Lease names an attempt: the task, and which of its leases it is. Only the task's latest lease is current;
-// others are stale.
+// Lease names an attempt: the task, and which of its leases it is. Only the task's latest lease is
+// current; others are stale.
 type Lease struct {
 	Number uint64 // Task.Number
 	Epoch  uint32 // counts the leases of the task, from 1
@@ -175,7 +175,8 @@ func (t *Task[V]) Progress() (done, total int64) {
 	return t.rare.done, t.rare.total
 }
 
-// ResetLosses forgets the workers that were lost with the task, because its present worker makes progress.
+// ResetLosses forgets the workers that were lost with the task, because its present worker makes
+// progress.
 func (t *Task[V]) ResetLosses() { t.losses = 0 }
 
 // Attempt is a lease of a task that is over.
@@ -191,8 +192,8 @@ type Attempt struct {
 // maxHistory is how many attempts of a task are kept.
 const maxHistory = 16
 
-// History returns the task's last attempts that failed, were lost or undid a run, at most 16, oldest first.
-// The caller must not keep the slice.
+// History returns the task's last attempts that failed, were lost or undid a run, at most 16,
+// oldest first. The caller must not keep the slice.
 func (t *Task[V]) History() []Attempt {
 	if t.rare == nil {
 		return nil
@@ -253,8 +254,8 @@ func (t *Task[V]) StateName() string {
 	}
 }
 
-// StateNames returns the names that Filter.State can have: those of StateName, and "ended" for all ended
-// tasks.
+// StateNames returns the names that Filter.State can have: those of StateName, and "ended" for all
+// ended tasks.
 func StateNames() []string {
 	return []string{"delayed", "ready", "leased", "parked", "ok", "failed", "cancelled", "late", "ended"}
 }
@@ -262,8 +263,8 @@ func StateNames() []string {
 // maxMessage is how many bytes of a message are kept.
 const maxMessage = 200
 
-// MinShortened is how many bytes ShortenMessage leaves at least of a text that it cuts: a character has up to
-// four.
+// MinShortened is how many bytes ShortenMessage leaves at least of a text that it cuts: a character
+// has up to four.
 const MinShortened = maxMessage - 3
 
 // ShortenMessage returns the beginning of a text, at most 200 bytes and no part of a character.

@@ -1,7 +1,7 @@
 package taskqueue
 
-// taskList is a list of tasks, linked through the tasks themselves: a task is in one list at most. The zero
-// value is empty.
+// taskList is a list of tasks, linked through the tasks themselves: a task is in one list at most.
+// The zero value is empty.
 type taskList[V any] struct{ first, last *Task[V] }
 
 // push adds a task at the end.

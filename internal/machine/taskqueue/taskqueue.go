@@ -7,9 +7,10 @@
 //	m.HandleReports(&out, session, reports) // the results of a worker's attempts
 //	m.Tick(&out, now)                       // when Due says so
 //
-// The package is pure: it has no clock, no goroutine and no I/O. Its host is a process, or the ledger. The
-// host allocates the tasks (a Task may be part of a larger struct), calls the methods one at a time, and
-// sends the messages that the effects in out ask for. The reasons are in docs/adr/0005-executors.md.
+// The package is pure: it has no clock, no goroutine and no I/O. Its host is a process, or the
+// ledger. The host allocates the tasks (a Task may be part of a larger struct), calls the methods
+// one at a time, and sends the messages that the effects in out ask for. The reasons are in
+// docs/adr/0005-executors.md.
 //
 // # Words
 //
@@ -35,41 +36,70 @@
 //	Parked   | an operator              | Ready by Retry; Ended by Cancel
 //	Ended    | the end of its retention | forgotten, at once if it has no ID; Ready by Retry if it failed
 //
-// A task has at most one current lease, and it ends once, unless an operator retries it. Reports under an
-// earlier lease change nothing. The state and the effects are a function of the operations and their times.
+// A task has at most one current lease, and it ends once, unless an operator retries it. Reports
+// under an earlier lease change nothing. The state and the effects are a function of the operations
+// and their times.
 //
-// Tasks of a higher priority are leased first. Within a priority, the keys that may run take turns; tasks of
-// one key, priority and kind are leased first in, first out. A task whose lease was returned goes to the
-// front. Tasks without a key take their turn as those of a key do, but no limit per key applies to them.
+// Tasks of a higher priority are leased first. Within a priority, the keys that may run take turns;
+// tasks of one key, priority and kind are leased first in, first out. A task whose lease was
+// returned goes to the front. Tasks without a key take their turn as those of a key do, but no
+// limit per key applies to them.
 //
 // # Failures
 //
-// A task that is not idempotent is never run again after an attempt that was lost or whose outcome is
-// unknown: it is parked. A task is also parked after MaxLosses workers were lost with it, because it may be
-// what ends them. From the first loss on it is leased to free slots only, where it starts at once. So tasks
-// that only waited at the lost workers are not parked.
+// A task that is not idempotent is never run again after an attempt that was lost or whose outcome
+// is unknown: it is parked. A task is also parked after MaxLosses workers were lost with it,
+// because it may be what ends them. From the first loss on it is leased to free slots only, where
+// it starts at once. So tasks that only waited at the lost workers are not parked.
+//
+// # Files
+//
+//	taskqueue.go            the Machine
+//	task.go, spec.go        a task, and its description by the submitter
+//	effects.go, errors.go   results of operations
+//	submit.go               accepting tasks, and waiting for capacity
+//	reports.go              workers' reports, and retries
+//	sessions.go             workers that go quiet or are lost
+//	operate.go, inspect.go  operators' commands and queries
+//	watch.go, batches.go    watchers of tasks and of batches
+//	schedules.go            tasks that are submitted by the clock
+//	timers.go               delays and deadlines
+//	retention.go            keeping and forgetting ended tasks
+//	limits.go               the limits of an executor
+//	dispatcher.go           choosing the next task and its worker
+//	lanes.go, workers.go    the dispatcher's queues and workers
+//	*snapshot.go            encoding the state at once
+//	frozen.go               encoding the state in parts
+//	wire.go                 messages of submitters and workers
+//	index.go                tasks by number
+//	heap.go, tasklist.go    containers
 package taskqueue
 
 import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// Machine is the queue of one executor. Use New. It is not safe for concurrent use: its host serializes the
-// calls.
+// Machine is the queue of one executor. Use New. It is not safe for concurrent use: its host
+// serializes the calls.
 //
 // # Steps
 //
-//  1. Submit puts each task into the state Ready or Delayed. While the executor is full, submissions wait in order.
-//  2. leaseReady asks the dispatcher for the next task and its worker, until nothing more can be leased.
-//  3. A report ends the task, delays it before another attempt, or parks it. When the worker is lost, its tasks become ready
-//     again or are parked.
+//  1. Submit puts each task into the state Ready or Delayed. While the executor is full,
+//     submissions wait in order.
+//  2. leaseReady asks the dispatcher for the next task and its worker, until nothing more can be
+//     leased.
+//  3. A report ends the task, delays it before another attempt, or parks it. When the worker is
+//     lost, its tasks become ready again or are parked.
 //  4. An ended task with an ID is kept for as long as its Spec or the executor's Limits say.
 //
 // # Invariants
 //
-//   - byID and byNumber hold all tasks but those that wait for room, and counts has their number by state.
-//   - Ready and leased tasks are in a list of the dispatcher, ended ones in retained or retainedBySpec, others in none.
-//   - Each operation that makes room or credit ends with settle, so that nothing waits that could go on.
+//   - byID and byNumber hold all tasks but those that wait for room, and counts has their number by
+//     state.
+//   - Ready and leased tasks are in a list of the dispatcher, ended ones in retained or
+//     retainedBySpec, others in none.
+//   - Each operation that makes room or credit ends with settle, so that nothing waits that could
+//     go on.
 //   - Whatever changes a task calls frozen.keep before.
 type Machine[V any] struct {
 	limits     Limits
@@ -151,14 +181,15 @@ func (m *Machine[V]) Resume(out *Out[V]) {
 	m.leaseReady(out)
 }
 
-// settle admits waiting submissions and leases what can be leased. Each operation that may have made room or
-// credit ends with it.
+// settle admits waiting submissions and leases what can be leased. Each operation that may have
+// made room or credit ends with it.
 func (m *Machine[V]) settle(out *Out[V]) {
 	m.admitWaiting(out)
 	m.leaseReady(out)
 }
 
-// leaseReady leases what can be leased, and recalls leases that a free slot of another worker could run now.
+// leaseReady leases what can be leased, and recalls leases that a free slot of another worker could
+// run now.
 func (m *Machine[V]) leaseReady(out *Out[V]) {
 	if m.paused != "" {
 		m.dispatch.stopWaitingForRate()
@@ -178,8 +209,8 @@ func (m *Machine[V]) leaseReady(out *Out[V]) {
 	}
 }
 
-// makeReady queues a task that is in no list: behind others of its key, priority and kind, or in front of
-// them.
+// makeReady queues a task that is in no list: behind others of its key, priority and kind, or in
+// front of them.
 func (m *Machine[V]) makeReady(t *Task[V], front bool) {
 	t.State, t.Since = Ready, m.now
 	m.counts[Ready]++
@@ -193,7 +224,8 @@ func (m *Machine[V]) endLease(t *Task[V]) {
 	m.dispatch.release(t)
 }
 
-// unqueue takes a ready or delayed task out of its queue. The caller then decides what becomes of the task.
+// unqueue takes a ready or delayed task out of its queue. The caller then decides what becomes of
+// the task.
 func (m *Machine[V]) unqueue(t *Task[V]) {
 	if t.State == Ready {
 		m.dispatch.dequeue(t)

@@ -20,8 +20,8 @@ func compareTimers(a, b taskTimer) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.number, b.number))
 }
 
-// dueTime returns when a task has something to do by itself; 0: never. Tasks in Machine.retained have no
-// timer: they expire in the order of their list.
+// dueTime returns when a task has something to do by itself; 0: never. Tasks in Machine.retained
+// have no timer: they expire in the order of their list.
 func (m *Machine[V]) dueTime(t *Task[V]) int64 {
 	r := t.rare
 	switch {
@@ -51,8 +51,8 @@ func (m *Machine[V]) isVoid(e taskTimer) bool {
 	return t == nil || m.dueTime(t) != e.at
 }
 
-// dropVoidTimers drops void timers until the first timer is not void. When most of all timers must be void,
-// it drops all of those.
+// dropVoidTimers drops void timers until the first timer is not void. When most of all timers must
+// be void, it drops all of those.
 func (m *Machine[V]) dropVoidTimers() {
 	for len(m.timers) > 0 && m.isVoid(m.timers[0]) {
 		m.timers.pop()
@@ -73,6 +73,7 @@ func (m *Machine[V]) Due() int64 {
 	if len(m.timers) > 0 {
 		due = earlier(due, m.timers[0].at)
 	}
+
 	if t := m.retained.first; t != nil {
 		due = earlier(due, addTime(t.Since, m.limits.retain()))
 	}
@@ -93,8 +94,8 @@ func earlier(a, b int64) int64 {
 // maxTickWork is how much one Tick does at most, so that it does not hold up other operations.
 const maxTickWork = 4096
 
-// Tick does what is due at now. There may be more to do than one call does: the host calls Tick again while
-// Due is not after now.
+// Tick does what is due at now. There may be more to do than one call does: the host calls Tick
+// again while Due is not after now.
 func (m *Machine[V]) Tick(out *Out[V], now int64) {
 	m.Advance(now)
 

@@ -6,8 +6,9 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// Watch sends a session TaskProgressed and TaskFinished effects of a task. If the task has ended or is
-// parked, TaskFinished comes at once. A parked task is still watched: TaskFinished comes again when it ends.
+// Watch sends a session TaskProgressed and TaskFinished effects of a task. If the task has ended or
+// is parked, TaskFinished comes at once. A parked task is still watched: TaskFinished comes again
+// when it ends.
 func (m *Machine[V]) Watch(out *Out[V], s machine.Session, t *Task[V]) {
 	m.frozen.keep(t)
 	if t.State >= Parked {

@@ -10,12 +10,13 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// The messages between a node and a machine in the ledger. Numbers are uvarints, signed ones zigzag; a text
-// or a value is its length and its bytes. A list has no length: it ends where its bytes end.
+// The messages between a node and a machine in the ledger. Numbers are uvarints, signed ones
+// zigzag; a text or a value is its length and its bytes. A list has no length: it ends where its
+// bytes end.
 //
-// Any bytes may be parsed. The functions that parse a list call back for each element that they have read, so
-// there may be calls before ErrMalformed is returned. A caller that applies a list as a whole parses it
-// twice, or collects its elements first.
+// Any bytes may be parsed. The functions that parse a list call back for each element that they
+// have read, so there may be calls before ErrMalformed is returned. A caller that applies a list as
+// a whole parses it twice, or collects its elements first.
 
 // The flags that a spec begins with.
 const (
@@ -29,8 +30,8 @@ func (s *Spec) hasRareFields() bool {
 	return s.Key != "" || s.Labels != "" || s.Batch != "" || s.Priority != 0 || s.NotBefore != 0 || s.Deadline != 0 || s.Retain != 0
 }
 
-// AppendSpec appends a task to a list of tasks to be submitted. previous is the spec before it in the list;
-// nil: it is the first. Spec.Size is not sent, because it is the length of the input.
+// AppendSpec appends a task to a list of tasks to be submitted. previous is the spec before it in
+// the list; nil: it is the first. Spec.Size is not sent, because it is the length of the input.
 func AppendSpec(b []byte, s, previous *Spec, input []byte) []byte {
 	if previous != nil {
 		same := *previous
@@ -49,12 +50,14 @@ func AppendSpec(b []byte, s, previous *Spec, input []byte) []byte {
 	if s.hasRareFields() {
 		flags |= specRare
 	}
+
 	b = append(b, flags)
 	b = appendText(b, s.ID)
 	b = appendText(b, input)
 	b = appendText(b, s.Kind)
 	b = binary.AppendUvarint(b, uint64(s.Retries))
 	b = binary.AppendUvarint(b, uint64(s.Timeout))
+
 	if flags&specRare != 0 {
 		b = appendText(b, s.Key)
 		b = appendText(b, s.Labels)
@@ -90,13 +93,14 @@ func ParseSpecs(b []byte, f func(s *Spec, input []byte)) error {
 		if r.Bad() {
 			return ErrMalformed
 		}
+
 		s.ID, s.Size = id, uint32(min(uint64(len(input)), math.MaxUint32))
 		f(&s, input)
 	}
 	return nil
 }
 
-// Grant tells a worker of a lease.
+// Grant notifies a worker of a lease.
 type Grant struct {
 	Lease          // its Number is in the message's envelope
 	ID      string // of the task
@@ -143,8 +147,8 @@ func AppendReport(b []byte, r *Report[[]byte]) []byte {
 	return appendText(b, r.Val)
 }
 
-// ParseReports calls f with each report of a list, in order. p is valid during the call, and its Val points
-// into b.
+// ParseReports calls f with each report of a list, in order. p is valid during the call, and its
+// Val points into b.
 func ParseReports(b []byte, f func(p *Report[[]byte])) error {
 	r := newReader(b)
 	for !r.atEnd() {
@@ -155,6 +159,7 @@ func ParseReports(b []byte, f func(p *Report[[]byte])) error {
 			p.RetryAfter, p.Message = r.Int(), r.Text()
 		}
 		p.Val = r.Bytes()
+
 		if r.Bad() || p.Outcome > NeverRan {
 			return ErrMalformed
 		}
@@ -199,7 +204,7 @@ func ParseProgress(b []byte, f func(l Lease, done, total int64)) error {
 	return nil
 }
 
-// EndNotice tells a session that a task which it watches has ended or was parked.
+// EndNotice notifies a session that a task which it watches has ended or was parked.
 type EndNotice struct {
 	ID       string
 	State    State // Ended or Parked
@@ -228,7 +233,7 @@ func ParseEndNotice(b []byte) (e EndNotice, err error) {
 	return e, r.end()
 }
 
-// ProgressNotice tells a session of the progress of a task that it watches.
+// ProgressNotice notifies a session of the progress of a task that it watches.
 type ProgressNotice struct {
 	ID          string
 	Done, Total int64
@@ -267,10 +272,12 @@ func AppendOffer(b []byte, o *Offer) []byte {
 	b = binary.AppendUvarint(b, uint64(max(o.Slots, 0)))
 	b = binary.AppendUvarint(b, uint64(max(o.Prefetch, 0)))
 	b = binary.AppendUvarint(b, uint64(max(o.Bytes, 0)))
+
 	b = binary.AppendUvarint(b, uint64(len(o.Kinds)))
 	for _, k := range o.Kinds {
 		b = appendText(b, k)
 	}
+
 	b = binary.AppendUvarint(b, uint64(len(o.Labels)))
 	for _, name := range slices.Sorted(maps.Keys(o.Labels)) {
 		b = appendText(b, name)
@@ -309,6 +316,7 @@ func AppendLimits(b []byte, l *Limits) []byte {
 		b = binary.AppendUvarint(b, uint64(max(v, 0)))
 	}
 	b = append(b, flagBits(l.Sticky))
+
 	if l.RateCost != 0 || l.KeyRateCost != 0 {
 		b = binary.AppendUvarint(b, uint64(max(l.RateCost, 0)))
 		b = binary.AppendUvarint(b, uint64(max(l.KeyRateCost, 0)))
@@ -408,7 +416,7 @@ func flagBits(flags ...bool) (b byte) {
 	return b
 }
 
-// reader reads the types of this package. After a fault it is bad, and reads zeros: see binenc.Reader.
+// reader decodes the types of this package. See binenc.Reader for how it fails.
 type reader struct{ binenc.Reader }
 
 func newReader(b []byte) reader { return reader{binenc.NewReader(b)} }

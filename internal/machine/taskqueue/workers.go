@@ -48,8 +48,8 @@ type group[V any] struct {
 	firstStrict *lane[V]             // see reserveSlots
 }
 
-// creditRank orders workers with credit: the one with the most free slots is first, then the one that has had
-// no new task for longest.
+// creditRank orders workers with credit: the one with the most free slots is first, then the one
+// that has had no new task for longest.
 type creditRank[V any] struct{ *worker[V] }
 
 func (a creditRank[V]) setIndex(i int) { a.creditIndex = i }
@@ -102,8 +102,9 @@ func (w *worker[V]) hasCredit() bool {
 	if w.bytes >= most {
 		return false
 	}
-	// A strict lane that prefers the worker waits for a free slot. Whatever is prefetched now would be in its
-	// way.
+
+	// A strict lane that prefers the worker waits for a free slot. Whatever is prefetched now would be
+	// in its way.
 	l := w.queue.first()
 	return l == nil || !l.class.strict()
 }
@@ -135,8 +136,8 @@ func (w *worker[V]) canRun(c *class[V]) bool {
 	return true
 }
 
-// preferredWorker returns the worker that the key of a lane prefers, if it can run the lane's tasks; nil:
-// there is none.
+// preferredWorker returns the worker that the key of a lane prefers, if it can run the lane's
+// tasks; nil: there is none.
 func (d *dispatcher[V]) preferredWorker(l *lane[V]) *worker[V] {
 	k := l.flow.key
 	if !d.limits.Sticky || k.isNoKey || k.worker == 0 {
@@ -195,7 +196,8 @@ func (d *dispatcher[V]) updateWorker(w *worker[V]) {
 	}
 }
 
-// joinGroup puts a worker into the group of those that can run these classes, which are sorted by serial.
+// joinGroup puts a worker into the group of those that can run these classes, which are sorted by
+// serial.
 func (d *dispatcher[V]) joinGroup(w *worker[V], classes []*class[V]) {
 	id := make([]byte, 0, 4*len(classes))
 	for _, c := range classes {
@@ -215,7 +217,8 @@ func (d *dispatcher[V]) joinGroup(w *worker[V], classes []*class[V]) {
 	d.updateWorker(w)
 }
 
-// leaveGroup takes a worker out of its group. The caller then puts it into another one, or drops the worker.
+// leaveGroup takes a worker out of its group. The caller then puts it into another one, or drops
+// the worker.
 func (d *dispatcher[V]) leaveGroup(w *worker[V]) {
 	g := w.group
 	if w.creditIndex >= 0 {
@@ -253,8 +256,8 @@ func (d *dispatcher[V]) updateGroup(w *worker[V]) {
 // maxSlots bounds slots and prefetch.
 const maxSlots = 1 << 20
 
-// setOffer sets what a worker can do. A session that is not a worker becomes one, and a quiet one is not
-// quiet any more.
+// setOffer sets what a worker can do. A session that is not a worker becomes one, and a quiet one
+// is not quiet any more.
 func (d *dispatcher[V]) setOffer(s machine.Session, o Offer) {
 	o.Slots = min(max(o.Slots, 0), maxSlots)
 	o.Prefetch = min(max(o.Prefetch, 0), maxSlots)
@@ -320,8 +323,8 @@ func (d *dispatcher[V]) setQuiet(s machine.Session, quiet bool) {
 	}
 }
 
-// latestLease returns the task that a worker was leased last, among those that it still has; nil: it has
-// none.
+// latestLease returns the task that a worker was leased last, among those that it still has; nil:
+// it has none.
 func (d *dispatcher[V]) latestLease(s machine.Session) *Task[V] {
 	if w := d.workers[s]; w != nil {
 		return w.tasks.last
