@@ -1,6 +1,6 @@
-// Package executor distributes tasks over workers: over the goroutines of one
-// process, or over the nodes of a cluster, with the same program. A task is an
-// action with an input; its result comes by a future.
+// Package executor distributes tasks over workers. The same program runs on the goroutines of one
+// process or on the nodes of a cluster. A task is an action with an input; a [Future] delivers
+// its result.
 //
 //	ex := executor.New(n, "render")                        // cheap, no I/O
 //	f, err := executor.Submit(ctx, ex, Render, frame)      // waits only while the executor is full
@@ -10,35 +10,38 @@
 //
 //	err := ex.Work(ctx, 8, Render)                         // elsewhere, or here: until ctx ends
 //
-// Alone, an executor for which nobody works in the process runs its tasks itself,
-// as many at once as there are processors. In a cluster it needs workers: tasks
-// wait until one comes that offers their action. Workers are leased tasks as they have
-// free slots, so load balances itself; they come and go at any time.
+// In a process that is alone, an executor without a call of [Executor.Work] runs its tasks itself,
+// as many at once as there are processors. In a cluster it needs workers: a task waits until some
+// worker offers its action. The queue leases tasks to workers that have free slots, which balances
+// the load. Workers may come and go at any time.
 //
-// An action is run as by Action.Call: Timeout, Retries, Idempotent, Permanent,
-// Clean, RetryAfter and panics mean the same. distgear.KeyOf is the task's ID in all
-// attempts. Action.Queue does not apply: see Deadline.
+// A worker runs an action as [distgear.Action.Call] does: Timeout, Retries, Idempotent, Permanent,
+// Clean, RetryAfter and panics mean the same. [distgear.KeyOf] returns the task's ID in every
+// attempt. Action.Queue does not apply; use [Deadline] instead.
 //
 // # Guarantees
 //
-// A future ends once. Attempts of a task do not overlap, but for an idempotent
-// task whose worker was lost. What was cancelled before it started never runs.
-// Higher Priority first; within a priority keys take turns, and tasks of one key
-// are leased in the order in which they came. What a worker gives back goes to the front.
+// A future ends once. The attempts of a task do not overlap, unless the task is idempotent and its
+// worker was lost. A task that is cancelled before it starts never runs.
 //
-// Without Durable the queue is in the process that submits: its tasks end with it,
-// and limits, priorities and keys hold for what one process submits. Values that
-// nobody could change behind the other's back stay as they are within a process;
-// all others are encoded when they are submitted, and results when they are there. In a
-// cluster an input or a result has at most 64 MiB encoded; what is above
-// distgear.MaxPayload (64 KiB, if Durable) goes by the hub's object store.
+// Tasks with a higher [Priority] start first. Within a priority, keys take turns, and the tasks of
+// one [Key] are leased in the order of their arrival. A task that a worker gives back goes to the
+// front of the queue.
+//
+// Without Config.Durable, each submitting process has its own queue: its tasks end with the
+// process, and limits, priorities and keys apply to each process separately.
+//
+// Submitter and action never share mutable memory. Within a process, a value that is safe to copy
+// by assignment is passed as it is. Any other input is encoded when it is submitted, and any other
+// result when the action returns. In a cluster, an encoded input or result has at most 64 MiB. One
+// above [distgear.MaxPayload] (64 KiB for a durable executor) goes through the hub's object store.
 //
 // # Failures
 //
-// A task that failed is a *distgear.RemoteError, as a call is. When its worker was
-// lost an idempotent task goes to another one; others end with distgear.ErrUnknown, as
-// does a task with which three workers were lost. ErrFull, ErrShutdown and distgear.ErrInvalid
-// mean that nothing was taken up.
+// A failed task returns a [*distgear.RemoteError], as a failed call does. When a worker is lost,
+// its idempotent tasks go to other workers. Its other tasks end with [distgear.ErrUnknown], and so
+// does a task that has lost three workers. [ErrFull], [ErrShutdown] and [distgear.ErrInvalid] from
+// a submission mean that the task was not accepted.
 package executor
 
 import (
@@ -59,39 +62,56 @@ import (
 	"github.com/distgear/distgear/internal/tasks"
 )
 
-// The errors of executors.
+// Errors that executors return.
 var (
-	// ErrFull: the executor has as many tasks as it may. Nothing was taken up.
+	// ErrFull means that the executor is at its Capacity. The task was not accepted.
 	ErrFull = tasks.ErrFull
-	// ErrShutdown: it was shut down. Nothing was taken up; a task that ends with it never ran.
+
+	// ErrShutdown means that the executor was shut down and did not accept the task. A task that
+	// ends with this error never ran.
 	ErrShutdown = tasks.ErrShutdown
-	// ErrNoTask: no task has that ID, or its result is not kept any more.
+
+	// ErrNoTask means that no task has the ID, or that its result is no longer retained.
 	ErrNoTask = tasks.ErrNoTask
-	// ErrNoSchedule: the executor has no schedule of that name. It is distgear.ErrInvalid, too.
+
+	// ErrNoSchedule means that the executor has no schedule of that name. Such an error also
+	// matches distgear.ErrInvalid.
 	ErrNoSchedule = tasks.ErrNoSchedule
-	// ErrParked: the task waits for a person.
+
+	// ErrParked means that the task waits for an operator.
 	ErrParked = tasks.ErrParked
 )
 
-// Config says how an executor is; the zero value works. All who use an executor
-// say the same; in one process another Config for the same name is refused.
+// Config configures an executor. The zero value is ready to use. All users of an executor must
+// pass the same Config; within a process, a different Config for the same name is refused.
 type Config struct {
-	// Durable: tasks are kept by the cluster's ledger. What was accepted survives its
-	// submitter, the workers and the hub; alone it is as without.
+	// Durable keeps the tasks in the cluster's ledger, so that an accepted task survives its
+	// submitter, the workers and the hub. It has no effect in a process that is alone.
 	Durable bool
-	// Capacity is how many tasks there may be that have not ended; zero means
-	// 1 000 000. Who submits more waits.
+
+	// Capacity limits the number of tasks that have not ended; zero means 1 000 000. Further
+	// submissions wait.
 	Capacity int
-	// Refuse: who submits more is refused, with ErrFull, instead of waiting.
+
+	// Refuse makes a submission beyond Capacity fail with ErrFull instead of waiting.
 	Refuse bool
 
-	Rate           float64       // attempts that may start per second; zero means no limit
-	Concurrency    int           // attempts at once, over all workers; zero means no limit
-	KeyRate        float64       // as Rate, for the tasks of each Key
-	KeyConcurrency int           // as Concurrency, for the tasks of each Key
-	Sticky         bool          // tasks of a Key go to the worker that had the last one, while that works
-	Retain         time.Duration // how long the result of a task with an ID is kept; zero means 1 min. No more than 100 000 are kept
-	Grace          time.Duration // what runs when its Work ends goes on for so long, and is cancelled then; zero means 30 s
+	Rate           float64 // attempts that may start per second; zero means no limit
+	Concurrency    int     // attempts at once, over all workers; zero means no limit
+	KeyRate        float64 // as Rate, for the tasks of each Key
+	KeyConcurrency int     // as Concurrency, for the tasks of each Key
+
+	// Sticky sends a task to the worker that had the previous task of its Key, as long as that
+	// worker keeps working.
+	Sticky bool
+
+	// Retain is how long the result of a task with an ID is kept; zero means 1 min. At most
+	// 100 000 results are kept.
+	Retain time.Duration
+
+	// Grace is how long running tasks may continue after the context of their Work has ended,
+	// before they are cancelled; zero means 30 s.
+	Grace time.Duration
 }
 
 const (
@@ -100,100 +120,112 @@ const (
 	maxName         = 100
 )
 
-// Executor is a named queue of tasks, and those who work on it. Make it with New;
-// it is safe for concurrent use. Executors of one name at one node are the same one.
+// Executor is a named queue of tasks together with its workers. Create one with [New]. Executors
+// with the same name on the same node share their state. An Executor is safe for concurrent use.
 type Executor struct{ *core }
 
-// core is what the Executors of one name have in common.
+// core is the state that the Executors of one name share on a node. It validates and encodes; the
+// queues and workers of internal/tasks do the scheduling. It has no lock: the first group of
+// fields does not change after construction, and the others synchronize themselves.
 type core struct {
-	n     *distgear.Node
-	room  *nodeapi.Node
-	name  string
-	cfg   Config
-	fault error // why it cannot be used
-	fast  *tasks.FastQueue
-	class tasks.Queue // fast, or the durable one
+	node      *distgear.Node
+	api       *nodeapi.Node
+	name      string
+	cfg       Config
+	configErr error            // if not nil, every operation returns it, and the queues may be nil
+	fast      *tasks.FastQueue // the queue in this process
+	queue     tasks.Queue      // where tasks are submitted: fast, or the durable queue
 
-	last    atomic.Pointer[preparing] // what was submitted last
-	actions sync.Map                  // any of *distgear.Action → *prepared
-	waiters sync.Pool                 // see work.Job.Wait
+	lastAction atomic.Pointer[cachedAction] // saves the lookup in actions
+	actions    sync.Map                     // *distgear.Action → *preparedAction
+	waiters    sync.Pool                    // see tasks.Job.Wait
 }
 
+// coreKey is the key under which a node keeps the core of an executor: its name.
 type coreKey string
 
-// New returns the executor with that name, with the zero Config. The name has at
-// most 100 bytes, without blanks and : /. It does no I/O; a fault is told by Submit and Work.
+// New returns the executor with the given name and the zero [Config]. The name has at most 100
+// bytes and contains no blanks, colons or slashes. New does no I/O. If the name or the Config is
+// invalid, [Submit] and [Executor.Work] return the error.
 func New(n *distgear.Node, name string) *Executor { return Config{}.New(n, name) }
 
-// New returns the executor with that name; see the function New.
+// New is like the function [New], but configures the executor with c.
 func (c Config) New(n *distgear.Node, name string) *Executor {
-	r := n.Room()
-	e := r.Value(coreKey(name), func() any { return c.open(n, r, name) }).(*core) //nolint:forcetypeassert // it is ours
+	api := n.Room()
+	e := api.Value(coreKey(name), func() any { return c.newCore(n, api, name) }).(*core) //nolint:forcetypeassert // it is ours
 	if e.cfg != c {
-		return &Executor{&core{n: n, room: r, name: name, cfg: c, fast: e.fast, class: e.class,
-			fault: fmt.Errorf("%w: executor %q is in use in this process with another Config", distgear.ErrInvalid, name)}}
+		return &Executor{&core{node: n, api: api, name: name, cfg: c, fast: e.fast, queue: e.queue,
+			configErr: fmt.Errorf("%w: executor %q is in use in this process with another Config", distgear.ErrInvalid, name)}}
 	}
 	return &Executor{e}
 }
 
-func (c Config) open(n *distgear.Node, r *nodeapi.Node, name string) *core {
-	e := &core{n: n, room: r, name: name, cfg: c}
-	if err := c.check(name); err != nil {
-		e.fault = fmt.Errorf("%w: executor %q: %w", distgear.ErrInvalid, name, err)
+// newCore creates an executor's queues. If c or name is invalid, it only records the error.
+func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core {
+	e := &core{node: n, api: api, name: name, cfg: c}
+	if err := c.validate(name); err != nil {
+		e.configErr = fmt.Errorf("%w: executor %q: %w", distgear.ErrInvalid, name, err)
 		return e
 	}
-	l := tasks.Limits{Capacity: c.Capacity, Running: c.Concurrency, KeyRunning: c.KeyConcurrency, Sticky: c.Sticky, Retain: span.Millis(c.Retain)}
+
+	limits := tasks.Limits{Capacity: c.Capacity, Running: c.Concurrency, KeyRunning: c.KeyConcurrency, Sticky: c.Sticky, Retain: span.Millis(c.Retain)}
 	if c.Rate > 0 {
-		l.Rate, l.RateCost = taskqueue.RateAndCost(c.Rate * 1000)
+		limits.Rate, limits.RateCost = taskqueue.RateAndCost(c.Rate * 1000)
 	}
 	if c.KeyRate > 0 {
-		l.KeyRate, l.KeyRateCost = taskqueue.RateAndCost(c.KeyRate * 1000)
+		limits.KeyRate, limits.KeyRateCost = taskqueue.RateAndCost(c.KeyRate * 1000)
 	}
-	if l.Capacity == 0 {
-		l.Capacity = defaultCapacity
+	if limits.Capacity == 0 {
+		limits.Capacity = defaultCapacity
 	}
-	e.fast = tasks.NewFastQueue(r, name, l, c.Refuse)
-	e.class = e.fast
-	if c.Durable && !r.Ledger.Alone() {
-		e.class = tasks.NewDurableQueue(r, name, l, c.Refuse)
+
+	e.fast = tasks.NewFastQueue(api, name, limits, c.Refuse)
+	e.queue = e.fast
+	if c.Durable && !api.Ledger.Alone() {
+		e.queue = tasks.NewDurableQueue(api, name, limits, c.Refuse)
 	}
 	return e
 }
 
-func (c Config) check(name string) error {
+// validate returns all faults of c and name as one error.
+func (c Config) validate(name string) error {
 	var faults []error
-	fault := func(bad bool, format string, args ...any) {
+	faultIf := func(bad bool, format string, args ...any) {
 		if bad {
 			faults = append(faults, fmt.Errorf(format, args...))
 		}
 	}
+
 	if err := ids.Fault("its name", name, maxName, ":/"); err != nil {
 		faults = append(faults, err)
 	}
-	fault(c.Capacity < 0, "Capacity %d is negative", c.Capacity)
-	fault(c.Concurrency < 0 || c.KeyConcurrency < 0, "Concurrency and KeyConcurrency must not be negative")
+	faultIf(c.Capacity < 0, "Capacity %d is negative", c.Capacity)
+	faultIf(c.Concurrency < 0 || c.KeyConcurrency < 0, "Concurrency and KeyConcurrency must not be negative")
 	for _, rate := range []float64{c.Rate, c.KeyRate} {
-		fault(rate != 0 && !(rate >= 0.001 && rate <= math.MaxInt64/2000), "rate %v: want at least 0.001 in a second, or zero for no limit", rate)
+		faultIf(rate != 0 && !(rate >= 0.001 && rate <= math.MaxInt64/2000), "rate %v: want at least 0.001 in a second, or zero for no limit", rate)
 	}
-	fault(c.Retain < 0 || c.Grace < 0, "Retain and Grace must not be negative")
+	faultIf(c.Retain < 0 || c.Grace < 0, "Retain and Grace must not be negative")
 	return errors.Join(faults...)
 }
 
-// Name is the executor's name.
+// Name returns the executor's name.
 func (e *Executor) Name() string { return e.name }
 
-// Work offers so many slots for some actions, here, until ctx ends; then it gives back what
-// has not started, and waits for what runs: for Grace, then it cancels that, and
-// waits as long again. Concurrency 0 means as many as there are processors. It
-// returns nil when nothing runs any more; distgear.ErrLeft when the node has left.
+// Work runs tasks of the given actions on this node, up to concurrency at once, until ctx ends. A
+// concurrency of 0 means the number of processors.
 //
-// Several may work at one node, each with slots of its own. The actions need not be
-// handled by the node. Alone, an executor for which somebody works runs nothing itself.
+// When ctx ends, Work gives back the tasks that have not started and waits up to Config.Grace for
+// the running ones. Then it cancels them and waits as long again. It returns nil if no task runs
+// any more, and [distgear.ErrLeft] if the node has left.
+//
+// Several calls of Work may run on one node, each with its own slots. The node need not handle the
+// actions. In a process that is alone, the executor runs no tasks itself while Work runs.
 func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgear.Handler) error {
-	if err := e.faulty(); err != nil {
-		return err
+	if e.configErr != nil {
+		return e.configErr
 	}
-	m := make(map[string]any, len(actions))
+
+	handlers := make(map[string]any, len(actions))
 	var faults []error
 	if concurrency < 0 || concurrency > 1<<16 {
 		faults = append(faults, fmt.Errorf("concurrency %d: want 1 to 65536, or 0 for the number of processors", concurrency))
@@ -206,14 +238,14 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 			faults = append(faults, fmt.Errorf("action %d is nil", i+1))
 			continue
 		}
-		if err := e.room.CheckHandler(a); err != nil {
+		if err := e.api.CheckHandler(a); err != nil {
 			faults = append(faults, err)
 			continue
 		}
-		if m[a.Kind()] != nil {
+		if handlers[a.Kind()] != nil {
 			faults = append(faults, fmt.Errorf("action %q is there twice", a.Kind()))
 		}
-		m[a.Kind()] = a
+		handlers[a.Kind()] = a
 	}
 	if len(faults) > 0 {
 		return fmt.Errorf("%w: work for executor %q: %w", distgear.ErrInvalid, e.name, errors.Join(faults...))
@@ -221,36 +253,42 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 	if concurrency == 0 {
 		concurrency = runtime.GOMAXPROCS(0)
 	}
-	w := tasks.NewWorker(e.room, concurrency, m, false)
-	leaveStand := tasks.OfferWorker(e.room, e.name, w)
-	leave := []func(context.Context){func(context.Context) { leaveStand() }, e.fast.AddWorker(w)}
-	if e.class != tasks.Queue(e.fast) {
-		leave = append(leave, e.class.AddWorker(w))
+
+	// The worker serves the queues of other nodes, that of this process, and the durable one.
+	w := tasks.NewWorker(e.api, concurrency, handlers, false)
+	withdrawOffer := tasks.OfferWorker(e.api, e.name, w)
+	detachers := []func(context.Context){func(context.Context) { withdrawOffer() }, e.fast.AddWorker(w)}
+	if e.queue != tasks.Queue(e.fast) {
+		detachers = append(detachers, e.queue.AddWorker(w))
 	}
+
 	var err error
 	select {
 	case <-ctx.Done():
 	case <-w.Closed():
 		err = distgear.ErrLeft
 	}
+
 	w.Close()
-	if left := e.drain(w); left != nil && err == nil {
-		err = left
+	if drainErr := e.drain(w); drainErr != nil && err == nil {
+		err = drainErr
 	}
-	over, cancel := context.WithTimeout(context.Background(), time.Second)
+
+	detachCtx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	for _, l := range leave {
-		l(over)
+	for _, detach := range detachers {
+		detach(detachCtx)
 	}
 	return err
 }
 
-// drain waits for what runs, at first as long as it likes.
+// drain waits one grace period for w's running tasks, then cancels them and waits another.
 func (e *Executor) drain(w *tasks.Worker) error {
 	grace := e.cfg.Grace
 	if grace == 0 {
 		grace = defaultGrace
 	}
+
 	for range 2 {
 		ctx, cancel := context.WithTimeout(context.Background(), grace)
 		err := w.Await(ctx)
@@ -263,101 +301,103 @@ func (e *Executor) drain(w *tasks.Worker) error {
 	return fmt.Errorf("executor %q: %d tasks were cancelled and run all the same after %v: their actions do not heed their context", e.name, w.Running(), grace)
 }
 
-func (e *core) faulty() error { return e.fault }
-
-// Shutdown takes no more tasks of this process, and waits until those that it has
-// submitted have ended. The error is ctx's cause: some go on.
+// Shutdown stops accepting tasks from this process and waits until the tasks that the process has
+// submitted have ended. If ctx ends first, Shutdown returns its cause and the tasks continue.
 func (e *Executor) Shutdown(ctx context.Context) error {
-	if e.fault != nil {
-		return e.fault
+	if e.configErr != nil {
+		return e.configErr
 	}
-	e.class.Close(false)
-	return e.class.Await(ctx)
+	e.queue.Close(false)
+	return e.queue.Await(ctx)
 }
 
-// ShutdownNow takes no more tasks of this process, ends those that have not
-// started with ErrShutdown (durable ones stay in the queue), and waits for what runs. It
-// tells how many have not started, as far as that is known at once.
+// ShutdownNow stops accepting tasks from this process, ends those that have not started with
+// [ErrShutdown], and waits for the running ones. Durable tasks stay in the queue. It returns the
+// number of tasks that had not started, as far as that is known without waiting.
 func (e *Executor) ShutdownNow(ctx context.Context) (int, error) {
-	if e.fault != nil {
-		return 0, e.fault
+	if e.configErr != nil {
+		return 0, e.configErr
 	}
-	n := e.class.Close(true)
-	return n, e.class.Await(ctx)
+	n := e.queue.Close(true)
+	return n, e.queue.Await(ctx)
 }
 
-// Await waits until all tasks that this process has submitted have ended. The
-// error is ctx's cause.
+// Await waits until all tasks that this process has submitted have ended. If ctx ends first, Await
+// returns its cause.
 func (e *Executor) Await(ctx context.Context) error {
-	if e.fault != nil {
-		return e.fault
+	if e.configErr != nil {
+		return e.configErr
 	}
-	return e.class.Await(ctx)
+	return e.queue.Await(ctx)
 }
 
-// Pause keeps tasks from being started until Resume; what runs goes on. The reason is
-// for people; empty means "paused". Without Durable it is for what this process submits.
+// Pause keeps tasks from starting until [Executor.Resume]; running tasks continue. The reason is
+// shown to operators; empty means "paused". Unless the executor is durable, Pause affects only the
+// tasks that this process submits.
 func (e *Executor) Pause(ctx context.Context, reason string) error {
-	if e.fault != nil {
-		return e.fault
+	if e.configErr != nil {
+		return e.configErr
 	}
 	if reason == "" {
 		reason = "paused"
 	}
-	return e.class.Pause(ctx, reason)
+	return e.queue.Pause(ctx, reason)
 }
 
-// Resume ends a Pause.
+// Resume lets tasks start again after [Executor.Pause].
 func (e *Executor) Resume(ctx context.Context) error {
-	if e.fault != nil {
-		return e.fault
+	if e.configErr != nil {
+		return e.configErr
 	}
-	return e.class.Pause(ctx, "")
+	return e.queue.Pause(ctx, "")
 }
 
-// Stats is how an executor stands; without Durable: its queue in this process.
+// Stats describes the state of an executor's queue. Unless the executor is durable, that is the
+// queue in this process.
 type Stats struct {
 	Waiting  int           // tasks that wait for their time, or for a worker
 	Ready    int           // of those, tasks that wait for a worker only
-	Leased   int           // with a worker: running, or about to
-	Parked   int           // waiting for a person
-	Ended    int           // and still known by their ID
-	Oldest   time.Duration // how long the oldest of Ready waits, about
+	Leased   int           // tasks that a worker runs or is about to run
+	Parked   int           // tasks that wait for an operator
+	Ended    int           // ended tasks that can still be found by ID
+	Oldest   time.Duration // roughly how long the oldest ready task has waited
 	Workers  int           // calls of Work that this queue knows
-	Slots    int           // of those workers
-	Paused   string        // why; empty: it is not
-	Unserved []string      // actions that wait, and that no worker offers; at most 16
+	Slots    int           // total slots of those workers
+	Paused   string        // the reason for the pause; empty if not paused
+	Unserved []string      // actions of waiting tasks that no worker offers; at most 16
 }
 
-// Stats tells how the executor stands.
+// Stats returns the current state of the executor's queue.
 func (e *Executor) Stats(ctx context.Context) (Stats, error) {
-	if e.fault != nil {
-		return Stats{}, e.fault
+	if e.configErr != nil {
+		return Stats{}, e.configErr
 	}
-	s, err := e.class.Stats(ctx)
+	s, err := e.queue.Stats(ctx)
 	return Stats(s), err
 }
 
-// BatchEnd is what became of the tasks of a batch.
+// BatchEnd counts the tasks of a batch by outcome.
 type BatchEnd struct {
-	OK     int // tasks
-	Failed int // all others: those that were cancelled, too
+	OK     int // tasks that succeeded
+	Failed int // all other tasks, including cancelled ones
 }
 
-// AwaitBatch waits until all tasks of a Batch have ended that were submitted so far, and
-// tells what became of them. An unknown batch is one that has ended, with no tasks:
-// what has ended is forgotten with its results (Retain).
+// AwaitBatch waits until all tasks submitted so far with the given [Batch] have ended, and counts
+// their outcomes. An ended batch is forgotten together with its results (see [Retain]), so an
+// unknown batch counts as ended, with no tasks.
 func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, error) {
-	if e.fault != nil {
-		return BatchEnd{}, e.fault
+	if e.configErr != nil {
+		return BatchEnd{}, e.configErr
 	}
-	told := make(chan tasks.BatchEnd, 1) // told once, and nobody may be there any more
-	stop, err := e.class.WatchBatch(ctx, batch, func(b tasks.BatchEnd) { told <- b })
+
+	ended := make(chan tasks.BatchEnd, 1) // one send, which must not block if ctx has ended
+	stop, err := e.queue.WatchBatch(ctx, batch, func(b tasks.BatchEnd) { ended <- b })
 	if err != nil {
 		return BatchEnd{}, err
 	}
+
 	select {
-	case b := <-told:
+	case b := <-ended:
 		return BatchEnd{b.OK, b.Failed}, b.Err
 	case <-ctx.Done():
 		stop()
@@ -365,9 +405,9 @@ func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, erro
 	}
 }
 
-// Progress tells who submitted the task that ctx belongs to how far it is: done
-// of total, in whatever unit. Elsewhere than in a task it does nothing. It may be
-// called often: at most five a second are sent, and the last one always.
+// Progress reports to the submitter that the task running with ctx has completed done of total
+// units of work; see [Future.Progress]. Outside a task it does nothing. It may be called often: at
+// most five reports a second are sent, and the last one always is.
 func Progress(ctx context.Context, done, total int64) {
 	if a := tasks.AttemptOf(ctx); a != nil {
 		a.ReportProgress(done, total)

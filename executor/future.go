@@ -9,8 +9,8 @@ import (
 	"github.com/distgear/distgear/internal/tasks"
 )
 
-// TaskID is how a task is known: what ID gave it, or else a name that is its own,
-// by which distgear.KeyOf knows it too but Find does not.
+// TaskID identifies a task. It is the value of the [ID] option, or else a generated unique name.
+// [distgear.KeyOf] returns either kind, but [Find] does not know generated names.
 type TaskID string
 
 // Future is a handle on the result of a task. It is safe for concurrent use.
@@ -20,28 +20,31 @@ type Future[Out any] struct {
 	out  Out
 }
 
-// ID is the task's.
+// ID returns the task's ID.
 func (f *Future[Out]) ID() TaskID { return TaskID(f.job.ID()) }
 
-// Wait waits for the result. When ctx ends first the task goes on, and the error
-// wraps ctx's cause. A task that waits for another one, with its own context, lends its
-// slot meanwhile, so that tasks may wait for tasks of their executor.
+// Wait waits for the task to end and returns its result. If ctx ends first, the error wraps ctx's
+// cause and the task continues.
+//
+// A task that calls Wait with its own context lends its slot to other tasks meanwhile, so tasks
+// may wait for tasks of the same executor.
 func (f *Future[Out]) Wait(ctx context.Context) (Out, error) {
 	if err := f.job.Wait(ctx, &f.core.waiters); err != nil {
 		var none Out
-		return none, f.gaveUp(err)
+		return none, f.waitError(err)
 	}
 	return f.out, f.job.Err()
 }
 
-// gaveUp is the error of who waited in vain.
-func (f *Future[Out]) gaveUp(err error) error {
-	return f.core.gaveUp(fmt.Sprintf("stopped waiting for task %s of executor %q", f.job.ID(), f.core.name), f.job.Kind(), err)
+// waitError returns the error of a Wait whose context ended with err.
+func (f *Future[Out]) waitError(err error) error {
+	return f.core.waitError(fmt.Sprintf("stopped waiting for task %s of executor %q", f.job.ID(), f.core.name), f.job.Kind(), err)
 }
 
-// gaveUp says why what ended by err may have waited for an action in vain.
-func (e *core) gaveUp(what, kind string, err error) error {
-	if fast, ok := e.class.(*tasks.FastQueue); ok {
+// waitError wraps err, which ended a wait for tasks of the action kind. If no worker offers that
+// action to the queue in this process, the message says so.
+func (e *core) waitError(what, kind string, err error) error {
+	if fast, ok := e.queue.(*tasks.FastQueue); ok {
 		if s, bad := fast.Stats(context.Background()); bad == nil && slices.Contains(s.Unserved, kind) {
 			return fmt.Errorf("%s: no worker of executor %q offers %q: call Work with it on some node: %w", what, e.name, kind, err)
 		}
@@ -49,34 +52,37 @@ func (e *core) gaveUp(what, kind string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// Done is closed when the task has ended.
+// Done returns a channel that is closed when the task has ended.
 func (f *Future[Out]) Done() <-chan struct{} { return f.job.Done() }
 
-// Cancel asks that the task ends. It does not wait: one that has not started ends at once
-// with distgear.ErrCancelled, what runs is told by its context and ends when its action
-// returns, and one that has ended stays as it is.
-func (f *Future[Out]) Cancel() { f.core.class.Cancel(&f.job) }
+// Cancel cancels the task without waiting for it. A task that has not started ends at once with
+// [distgear.ErrCancelled]. A running task has its context cancelled, and ends when its action
+// returns. Cancel has no effect on a task that has ended.
+func (f *Future[Out]) Cancel() { f.core.queue.Cancel(&f.job) }
 
-// Progress returns what the action reported last with the function Progress; zeros before. A future of Find has it at once;
-// one of Submit, with the ID of a task of another process, has it from the next report on.
+// Progress returns the values that the action last passed to the function [Progress], or zeros
+// before the first report. A future from [Find] has them at once. A future from [Submit] with the
+// ID of another process's task has them from the next report on.
 func (f *Future[Out]) Progress() (done, total int64) { return f.job.Progress() }
 
-// result takes the encoded result.
-func (f *Future[Out]) result(b []byte) (err error) {
-	if f.out, err = outOf[Out](b); err != nil {
+// decodeResult decodes b into f.out.
+func (f *Future[Out]) decodeResult(b []byte) (err error) {
+	if f.out, err = decodeAs[Out](b); err != nil {
 		return fmt.Errorf("%w: result of %s: %w", distgear.ErrInvalid, f.job.Label(), err)
 	}
 	return nil
 }
 
-// future is for who has the Job only.
+// future gives access to the Future in a tasks.Body whose input type is not known.
 func (f *Future[Out]) future() *Future[Out] { return f }
 
+// futureOf returns the future of j, whose result must have the type Out.
 func futureOf[Out any](j *tasks.Job) *Future[Out] {
 	return j.Body().(interface{ future() *Future[Out] }).future() //nolint:forcetypeassert // of tasks with that result only
 }
 
-func (f *Future[Out]) copyOf(from tasks.Body) error {
+// copyResult copies the result from another handle on the same task.
+func (f *Future[Out]) copyResult(from tasks.Body) error {
 	o, ok := from.(interface{ future() *Future[Out] })
 	if !ok {
 		return fmt.Errorf("%w: the result of task %s has another type", distgear.ErrConflict, f.job.ID())

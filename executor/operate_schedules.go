@@ -15,8 +15,8 @@ import (
 	"github.com/distgear/distgear/internal/tasks"
 )
 
-// Schedules yields the schedules of the executors in the ledger of which EXECUTOR/NAME begins
-// with prefix, in that order.
+// Schedules yields the schedules of durable executors whose EXECUTOR/NAME begins with prefix,
+// sorted by executor and name.
 func (o Ops) Schedules(ctx context.Context, prefix string) iter.Seq2[ScheduleInfo, error] {
 	return func(yield func(ScheduleInfo, error) bool) {
 		executor, name, whole := strings.Cut(prefix, "/")
@@ -25,11 +25,13 @@ func (o Ops) Schedules(ctx context.Context, prefix string) iter.Seq2[ScheduleInf
 			yield(ScheduleInfo{}, err)
 			return
 		}
+
 		for _, in := range infos {
-			if in.Class != Durable || in.Schedules == 0 || strings.Contains(in.Name, ":") || whole && in.Name != executor { // with a : it is that of events, see package schedule
+			// A name with a colon is the executor of durable events; see package schedule.
+			if in.Class != Durable || in.Schedules == 0 || strings.Contains(in.Name, ":") || whole && in.Name != executor {
 				continue
 			}
-			for s, err := range scheduled(ctx, o.n, in.Name, "") {
+			for s, err := range querySchedules(ctx, o.node, in.Name, "") {
 				if err == nil && !strings.HasPrefix(s.Name, name) {
 					continue
 				}
@@ -41,23 +43,25 @@ func (o Ops) Schedules(ctx context.Context, prefix string) iter.Seq2[ScheduleInf
 	}
 }
 
-// Schedule is a schedule of an executor, with the input of its tasks. ErrNoExecutor, ErrNoSchedule.
+// Schedule returns a schedule of an executor, including the input of its tasks. The error is
+// [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
 func (o Ops) Schedule(ctx context.Context, executor string, name ScheduleID) (ScheduleInfo, error) {
-	st, s, err := o.schedule(ctx, executor, name)
+	st, s, err := o.findSchedule(ctx, executor, name)
 	if err != nil {
 		return ScheduleInfo{}, err
 	}
 	in := scheduleInfo(executor, &st)
-	in.Input = value(s.Val)
+	in.Input = valueToJSON(s.Val)
 	return in, nil
 }
 
-// schedule finds a schedule, as it stands and as it was kept.
-func (o Ops) schedule(ctx context.Context, executor string, name ScheduleID) (st tasks.ScheduleState, s taskqueue.Schedule[[]byte], err error) {
-	if _, err := o.scheduler(ctx, executor, name); err != nil {
+// findSchedule returns the current state and the stored definition of a schedule.
+func (o Ops) findSchedule(ctx context.Context, executor string, name ScheduleID) (st tasks.ScheduleState, s taskqueue.Schedule[[]byte], err error) {
+	if _, err := o.scheduleQueue(ctx, executor, name); err != nil {
 		return st, s, err
 	}
-	for st, err := range scheduled(ctx, o.n, executor, string(name)) {
+
+	for st, err := range querySchedules(ctx, o.node, executor, string(name)) {
 		if err == nil && len(st.Whole) == 0 {
 			err = fmt.Errorf("%w: the hub is of a version that does not tell what schedule %q submits", distgear.ErrRefused, name)
 		}
@@ -66,20 +70,22 @@ func (o Ops) schedule(ctx context.Context, executor string, name ScheduleID) (st
 		}
 		return st, s, err
 	}
+
+	// Not found: suggest similar names.
 	var names []string
-	for s, err := range scheduled(ctx, o.n, executor, "") {
+	for s, err := range querySchedules(ctx, o.node, executor, "") {
 		if err != nil {
 			break
 		}
 		names = append(names, s.Name)
 	}
-	return st, s, fmt.Errorf("%w: %w: %q of executor %q%s", distgear.ErrInvalid, ErrNoSchedule, name, executor, meant(string(name), names))
+	return st, s, fmt.Errorf("%w: %w: %q of executor %q%s", distgear.ErrInvalid, ErrNoSchedule, name, executor, didYouMean(string(name), names))
 }
 
-// scheduler is the queue of an executor in the ledger. ErrNoExecutor; ErrNoSchedule: it is
-// not durable.
-func (o Ops) scheduler(ctx context.Context, executor string, name ScheduleID) (*tasks.DurableQueue, error) {
-	infos, err := o.named(ctx, executor)
+// scheduleQueue returns the queue in the ledger that holds an executor's schedules. The error is
+// ErrNoExecutor if the executor is unknown, and ErrNoSchedule if it is not durable.
+func (o Ops) scheduleQueue(ctx context.Context, executor string, name ScheduleID) (*tasks.DurableQueue, error) {
+	infos, err := o.queuesOf(ctx, executor)
 	switch {
 	case err != nil:
 		return nil, err
@@ -90,53 +96,57 @@ func (o Ops) scheduler(ctx context.Context, executor string, name ScheduleID) (*
 	case !slices.ContainsFunc(infos, func(in Info) bool { return in.Class == Durable }):
 		return nil, fmt.Errorf("%w: %w: executor %q is not durable, so it has none", distgear.ErrInvalid, ErrNoSchedule, executor)
 	}
-	return o.ledger(executor), nil
+	return o.durableQueue(executor), nil
 }
 
-// Unschedule ends a schedule of an executor. Its tasks stay. ErrNoExecutor, ErrNoSchedule.
+// Unschedule removes a schedule of an executor, but not the tasks that it has submitted. The error
+// is [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
 func (o Ops) Unschedule(ctx context.Context, executor string, name ScheduleID) error {
-	q, err := o.scheduler(ctx, executor, name)
+	q, err := o.scheduleQueue(ctx, executor, name)
 	if err != nil {
 		return err
 	}
 	return q.Unschedule(ctx, string(name))
 }
 
-// PauseSchedule has the times of a schedule left out until ResumeSchedule; what was due
-// meanwhile stays left out. ErrNoExecutor, ErrNoSchedule.
+// PauseSchedule makes a schedule skip its times until [Ops.ResumeSchedule]. Skipped times are not
+// made up for. The error is [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
 func (o Ops) PauseSchedule(ctx context.Context, executor string, name ScheduleID) error {
 	return o.pauseSchedule(ctx, executor, name, true)
 }
 
-// ResumeSchedule ends a pause. ErrNoExecutor, ErrNoSchedule.
+// ResumeSchedule resumes a paused schedule of an executor. The error is [ErrNoExecutor] or
+// [ErrNoSchedule] if either does not exist.
 func (o Ops) ResumeSchedule(ctx context.Context, executor string, name ScheduleID) error {
 	return o.pauseSchedule(ctx, executor, name, false)
 }
 
 func (o Ops) pauseSchedule(ctx context.Context, executor string, name ScheduleID, on bool) error {
-	q, err := o.scheduler(ctx, executor, name)
+	q, err := o.scheduleQueue(ctx, executor, name)
 	if err != nil {
 		return err
 	}
 	return q.PauseSchedule(ctx, string(name), on)
 }
 
-// RunSchedule submits a task of a schedule now, paused or not, besides its times, and tells its
-// ID: name@now in ms since 1970, and -now. ErrNoExecutor, ErrNoSchedule, and the errors of the
-// function Submit.
+// RunSchedule submits an extra task of a schedule now, even if the schedule is paused. It returns
+// the task's ID, NAME@TIME-now, with the current time in ms since 1970. The errors are
+// [ErrNoExecutor], [ErrNoSchedule] and those of the function [Submit].
 func (o Ops) RunSchedule(ctx context.Context, executor string, name ScheduleID) (TaskID, error) {
-	_, s, err := o.schedule(ctx, executor, name)
+	_, s, err := o.findSchedule(ctx, executor, name)
 	if err != nil {
 		return "", err
 	}
+
 	type raw = json.RawMessage
-	e := &core{n: o.n, room: o.n.Room(), name: executor, cfg: Config{Durable: true}, class: o.ledger(executor)}
-	t := &task[raw, raw]{raw: s.Val, p: &prepared[raw, raw]{a: &distgear.Action[raw, raw]{Name: s.Spec.Kind}, spec: s.Spec, in: codec.For[raw](), out: codec.For[raw]()}}
+	e := &core{node: o.node, api: o.node.Room(), name: executor, cfg: Config{Durable: true}, queue: o.durableQueue(executor)}
+	t := &task[raw, raw]{raw: s.Val, prepared: &preparedAction[raw, raw]{action: &distgear.Action[raw, raw]{Name: s.Spec.Kind}, spec: s.Spec, inCodec: codec.For[raw](), outCodec: codec.For[raw]()}}
 	t.core = e
 	id := taskqueue.RunNowID(s.Name, time.Now().UnixMilli())
-	t.job.Init(&s.Spec, id, t.p.a, t)
-	if err := e.class.Submit(ctx, &t.job); err != nil {
-		return "", e.notTaken(err)
+	t.job.Init(&s.Spec, id, t.prepared.action, t)
+
+	if err := e.queue.Submit(ctx, &t.job); err != nil {
+		return "", e.submitError(err)
 	}
 	return TaskID(id), nil
 }

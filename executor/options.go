@@ -13,60 +13,72 @@ import (
 	"github.com/distgear/distgear/internal/tasks"
 )
 
-// TaskOption is an option of a task: ID, Delay, Priority, Key, Deadline, Labels,
-// Retain or Batch; for Map: Ahead, Ordered, Bar; and for Every: Missed.
+// TaskOption is an option of a task: [ID], [Delay], [Priority], [Key], [Deadline], [Labels],
+// [Retain] or [Batch]. [Ahead], [Ordered] and [Bar] apply only to [Map], and [Missed] only to
+// [Every].
 type TaskOption interface{ set(*options) }
 
 type (
-	// ID names a task; without one it cannot be found, and is forgotten at its end. A
-	// task that is submitted again under an ID that is known is the same task, whatever
-	// its input: the future ends as that does. It is distgear.ErrConflict if the action
-	// is another one. At most 200 bytes, without blanks.
+	// ID names a task, in at most 200 bytes without blanks. A task without an ID cannot be found
+	// with [Find], and is forgotten when it ends.
+	//
+	// Submitting a known ID again creates no new task, whatever the input: the future ends as the
+	// existing task does. If the action differs, the error is [distgear.ErrConflict].
 	ID string
+
 	// Delay is how long a task waits before it may start.
 	Delay time.Duration
-	// Priority says who is first: tasks with a higher one start first. -128 to 127; the default is 0.
+
+	// Priority orders tasks: higher ones start first. The range is -128 to 127, the default 0.
 	Priority int
-	// Key is whose task it is: keys take turns, and have limits (Config). At most 200 bytes.
+
+	// Key groups tasks, for example by tenant. Keys take turns, and [Config] can limit each of
+	// them. A key has at most 200 bytes.
 	Key string
-	// Deadline says when it is too late: a task that has not started by then never does, and ends with
-	// distgear.ErrQueueTimeout.
+
+	// Deadline is the latest time at which a task may start. A task that has not started by then
+	// never runs, and ends with [distgear.ErrQueueTimeout].
 	Deadline time.Time
-	// Labels are what the worker's node must have, each "key=value".
+
+	// Labels restricts a task to workers whose node has all of these labels, each "key=value".
 	Labels []string
-	// Retain is how long the result of a task with an ID is kept, instead of the
-	// executor's Retain.
+
+	// Retain is how long the result of a task with an [ID] is kept. It overrides Config.Retain.
 	Retain time.Duration
-	// Batch is the name of what the task is a part of; see AwaitBatch. At most 200 bytes.
+
+	// Batch adds a task to a named group that [Executor.AwaitBatch] can wait for. The name has at
+	// most 200 bytes.
 	Batch string
-	// Ahead is how many tasks of a Map may be submitted and not yielded; zero
-	// means 1000.
+
+	// Ahead limits the tasks that [Map] has submitted but not yet yielded; zero means 1000.
 	Ahead int
-	// Ordered says that a Map yields its results in the order of the inputs.
+
+	// Ordered makes [Map] yield its results in the order of the inputs.
 	Ordered bool
 )
 
-// options are what the options of a task say.
+// options collects the TaskOptions of one call, and their faults.
 type options struct {
-	spec    tasks.Spec
-	id      string
-	ahead   int
-	ordered bool
-	bar     *Bar
-	bulk    bool // Ahead, Ordered or Bar was given
-	missed  Missed
-	repeats bool // Missed was given
-	faults  []error
+	spec      tasks.Spec
+	id        string
+	ahead     int
+	ordered   bool
+	bar       *Bar
+	mapOnly   bool // Ahead, Ordered or Bar was given
+	missed    Missed
+	everyOnly bool // Missed was given
+	faults    []error
 }
 
-func (o *options) fault(bad bool, format string, args ...any) bool {
+// faultIf records a fault if bad is true, and returns bad.
+func (o *options) faultIf(bad bool, format string, args ...any) bool {
 	if bad {
 		o.faults = append(o.faults, fmt.Errorf(format, args...))
 	}
 	return bad
 }
 
-// longestDelay is what the ledger keeps: 100 years.
+// longestDelay is the longest delay that the ledger can store: 100 years.
 const longestDelay = 100 * 366 * 24 * time.Hour
 
 // maxText bounds IDs, keys and batches, in bytes.
@@ -88,18 +100,18 @@ func (d Delay) set(o *options) {
 }
 
 func (p Priority) set(o *options) {
-	o.fault(p < -128 || p > 127, "Priority %d: want -128 to 127", int(p))
+	o.faultIf(p < -128 || p > 127, "Priority %d: want -128 to 127", int(p))
 	o.spec.Priority = int8(p)
 }
 
 func (k Key) set(o *options) {
-	o.fault(len(k) > maxText, "Key: at most %d bytes", maxText)
+	o.faultIf(len(k) > maxText, "Key: at most %d bytes", maxText)
 	o.spec.Key = string(k)
 }
 
 func (d Deadline) set(o *options) {
 	left := time.Until(time.Time(d))
-	o.fault(left <= 0, "Deadline %v is past", time.Time(d))
+	o.faultIf(left <= 0, "Deadline %v is past", time.Time(d))
 	o.spec.Deadline = span.Millis(left)
 }
 
@@ -107,39 +119,40 @@ func (l Labels) set(o *options) {
 	ls := slices.Sorted(slices.Values(l))
 	for _, s := range ls {
 		k, _, ok := strings.Cut(s, "=")
-		o.fault(!ok || k == "" || strings.ContainsAny(s, "\n"), "label %q: want key=value", s)
+		o.faultIf(!ok || k == "" || strings.ContainsAny(s, "\n"), "label %q: want key=value", s)
 	}
 	o.spec.Labels = strings.Join(slices.Compact(ls), "\n")
 }
 
 func (d Retain) set(o *options) {
-	o.fault(d < 0, "Retain %v is negative", time.Duration(d))
+	o.faultIf(d < 0, "Retain %v is negative", time.Duration(d))
 	o.spec.Retain = span.Millis(time.Duration(d))
 }
 
 func (b Batch) set(o *options) {
-	o.fault(len(b) > maxText, "Batch: at most %d bytes", maxText)
+	o.faultIf(len(b) > maxText, "Batch: at most %d bytes", maxText)
 	o.spec.Batch = string(b)
 }
 
 func (n Ahead) set(o *options) {
-	o.fault(n < 0, "Ahead %d is negative", int(n))
-	o.ahead, o.bulk = int(n), true
+	o.faultIf(n < 0, "Ahead %d is negative", int(n))
+	o.ahead, o.mapOnly = int(n), true
 }
 
-func (b Ordered) set(o *options) { o.ordered, o.bulk = bool(b), true }
+func (b Ordered) set(o *options) { o.ordered, o.mapOnly = bool(b), true }
 
-// read reads the options for tasks whose spec is, without, base.
-func read(base *tasks.Spec, opts []TaskOption, bulk bool) (*options, error) {
+// parseOptions applies opts to a copy of base, and validates them for Map or for Submit.
+func parseOptions(base *tasks.Spec, opts []TaskOption, forMap bool) (*options, error) {
 	o := &options{spec: *base}
 	for _, opt := range opts {
-		if !o.fault(opt == nil, "an option is nil") {
+		if !o.faultIf(opt == nil, "an option is nil") {
 			opt.set(o)
 		}
 	}
-	o.fault(o.bulk && !bulk, "Ahead, Ordered and Bar are for Map")
-	o.fault(bulk && o.id != "", "an ID is for one task")
-	o.fault(o.repeats, "Missed is for Every")
+
+	o.faultIf(o.mapOnly && !forMap, "Ahead, Ordered and Bar are for Map")
+	o.faultIf(forMap && o.id != "", "an ID is for one task")
+	o.faultIf(o.everyOnly, "Missed is for Every")
 	if len(o.faults) > 0 {
 		return nil, fmt.Errorf("%w: task of %s: %w", distgear.ErrInvalid, base.Kind, errors.Join(o.faults...))
 	}

@@ -41,18 +41,18 @@ func TestBarRate(t *testing.T) {
 	m := &meter{}
 	now := m.began
 	for range 100 { // 10 s with 100 per second
-		now = now.Add(redraw)
+		now = now.Add(redrawInterval)
 		m.done.Add(10)
-		m.rate(now)
+		m.updateRate(now)
 	}
-	if r := m.rate(now); r < 99 || r > 101 {
+	if r := m.updateRate(now); r < 99 || r > 101 {
 		t.Errorf("%v per second, want 100", r)
 	}
 	for range 100 { // 10 s with nothing
-		now = now.Add(redraw)
-		m.rate(now)
+		now = now.Add(redrawInterval)
+		m.updateRate(now)
 	}
-	if r := m.rate(now); r > 5 {
+	if r := m.updateRate(now); r > 5 {
 		t.Errorf("%v per second after 10 s without any", r)
 	}
 }
@@ -64,7 +64,7 @@ func TestBarShown(t *testing.T) {
 		m := &meter{Bar: Bar{"tiles", 4}, out: &out, width: func() int { return 61 }}
 		m.start()
 		m.add()
-		time.Sleep(redraw + redraw/2) // of the bubble's clock: one tick
+		time.Sleep(redrawInterval + redrawInterval/2) // of the bubble's clock: one tick
 		synctest.Wait()
 		m.add()
 		m.stop()
