@@ -23,20 +23,34 @@ import (
 	"github.com/distgear/distgear/cluster"
 )
 
-// Handlers makes what one node handles. A handler that must know its node, to raise events or to keep its own state, gets it here.
+// Handlers returns the handlers of one node. It receives the node for handlers that raise events
+// or keep state per node.
 type Handlers func(n *distgear.Node) []distgear.Handler
 
-// Nodes says what a cluster is made of: a hub in this process, whose node handles nothing, and nodes that do.
+// Nodes configures a [Cluster]: a hub in this process, whose own node handles nothing, and a number
+// of nodes with handlers.
 type Nodes struct {
-	Count     int                      // zero means 3
-	Handlers  Handlers                 // of each node; nil means none
-	Role      string                   // of Main's Roles, made by NodeRole with the same Handlers: nodes are processes; empty: they are in this process
-	EncodeAll bool                     // values are encoded also where they stay within the process, so that nodes in it find what would change on the way to another (distgear.Config.EncodeAll)
-	Proxied   bool                     // each node reaches the hub through a Proxy of its own, for Cut
-	Configure func(c *distgear.Config) // changes each node's configuration, the hub's included (Name "hub"); nil means nothing. To a process go Cluster, Token and Labels
+	Count    int      // number of nodes besides the hub; zero means 3
+	Handlers Handlers // called for each node; nil means no handlers
+
+	// Role, if not empty, runs each node in a child process. It names one of Main's Roles, made by
+	// NodeRole with the same Handlers.
+	Role string
+
+	// EncodeAll encodes values even if they stay within the process, which reveals what sending
+	// would change. See distgear.Config.EncodeAll.
+	EncodeAll bool
+
+	// Proxied connects each node to the hub through its own Proxy, as Cluster.Cut requires.
+	Proxied bool
+
+	// Configure, if not nil, changes the configuration of each node, including the hub's (Name
+	// "hub"). A child process receives only Name, Hub, Cluster, Token and Labels.
+	Configure func(c *distgear.Config)
 }
 
-// A Cluster is a hub and nodes for a test, over real NATS on loopback, or one node alone. Nodes are named node-1, node-2, …
+// A Cluster is a hub and nodes for a test, connected by real NATS on loopback, or a single node
+// that is alone. The nodes are named node-1, node-2, and so on.
 type Cluster struct {
 	t       testing.TB
 	nodes   Nodes
@@ -48,18 +62,21 @@ type Cluster struct {
 	mu        sync.Mutex
 	local     map[cluster.NodeName]*distgear.Node
 	processes map[cluster.NodeName]*Process
-	kinds     map[cluster.NodeName][]string // what each handles
+	kinds     map[cluster.NodeName][]string // the kinds that each node handles
 }
 
-// fastTTL is the time-to-live of a test's sessions: short enough to wait for, long enough for a machine that is busy with other tests.
+// fastTTL is the time-to-live of a test's sessions: short enough to wait for, and long enough for a
+// machine that is busy with other tests.
 const fastTTL = time.Second
 
-// StartCluster starts a hub and nodes, and returns when each of them knows what all the others handle. Everything leaves when the test is over.
+// StartCluster starts a hub and nodes, and returns when each of them knows what all the others
+// handle. All nodes leave when the test ends.
 func StartCluster(t testing.TB, nodes Nodes) *Cluster {
 	t.Helper()
 	nodes.Count = cmp.Or(nodes.Count, 3)
 	c := newCluster(t, nodes)
 	c.here = c.join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0"}, nil)
+
 	for i := range nodes.Count {
 		name := cluster.NodeName(fmt.Sprintf("node-%d", i+1))
 		c.names = append(c.names, name)
@@ -67,14 +84,16 @@ func StartCluster(t testing.TB, nodes Nodes) *Cluster {
 			c.proxies[name] = NewProxy(t, hostPort(t, c.here.HubURL()))
 		}
 	}
-	for _, name := range c.names { // one after the other: what goes wrong is easier to read
+
+	for _, name := range c.names { // one by one, so that failures are easier to read
 		c.Start(name)
 	}
 	c.Settle()
 	return c
 }
 
-// Alone makes a cluster of one node that is also the test's own, with the handlers, and nothing listening.
+// Alone returns a cluster of one node that listens on no port. That node has the handlers and is
+// also the one that [Cluster.Here] returns.
 func Alone(t testing.TB, nodes Nodes) *Cluster {
 	t.Helper()
 	c := newCluster(t, nodes)
@@ -83,14 +102,17 @@ func Alone(t testing.TB, nodes Nodes) *Cluster {
 	return c
 }
 
-// Placements runs body three times, as sub-tests: on a node alone, on nodes in this process, and on nodes that are processes (nodes.Role). The body gets its
-// node names from Name, so that it need not know which it is in. The node alone has EncodeAll: what fails in a cluster because of its values fails there first.
+// Placements runs body in three subtests: on a node that is alone, on nodes in this process, and on
+// nodes in child processes, which requires nodes.Role. A body that takes its node names from
+// [Cluster.Name] works in all three. The node that is alone has EncodeAll set, so a value that
+// cannot be sent fails there first.
 func Placements(t *testing.T, nodes Nodes, body func(t *testing.T, c *Cluster)) {
 	t.Helper()
 	inside := nodes
 	inside.Role = ""
 	encoded := inside
 	encoded.EncodeAll = true
+
 	t.Run("alone", func(t *testing.T) { body(t, Alone(t, encoded)) })
 	t.Run("nodes", func(t *testing.T) { body(t, StartCluster(t, inside)) })
 	t.Run("processes", func(t *testing.T) {
@@ -106,10 +128,11 @@ func newCluster(t testing.TB, nodes Nodes) *Cluster {
 		t: t, nodes: nodes, log: &testLog{to: t.Output()}, proxies: map[cluster.NodeName]*Proxy{},
 		local: map[cluster.NodeName]*distgear.Node{}, processes: map[cluster.NodeName]*Process{}, kinds: map[cluster.NodeName][]string{},
 	}
-	t.Cleanup(c.log.end) // after the nodes' own clean-ups, which come later and so run earlier
+	t.Cleanup(c.log.close) // registered first, so it runs after the nodes' cleanups
 	return c
 }
 
+// hostPort returns host:port of the first URL in a comma-separated list.
 func hostPort(t testing.TB, hub string) string {
 	t.Helper()
 	first, _, _ := strings.Cut(hub, ",")
@@ -123,8 +146,8 @@ func hostPort(t testing.TB, hub string) string {
 	return u.Host
 }
 
-// config is what a node is started with.
-func (c *Cluster) config(cfg distgear.Config) distgear.Config {
+// nodeConfig adds the cluster's settings to cfg.
+func (c *Cluster) nodeConfig(cfg distgear.Config) distgear.Config {
 	cfg.TTL, cfg.EncodeAll = fastTTL, c.nodes.EncodeAll
 	cfg.Logger = slog.New(slog.NewTextHandler(c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", cfg.Name)
 	if c.nodes.Configure != nil {
@@ -136,37 +159,41 @@ func (c *Cluster) config(cfg distgear.Config) distgear.Config {
 // join starts a node in this process, which leaves when the test is over.
 func (c *Cluster) join(cfg distgear.Config, handlers Handlers) *distgear.Node {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), defaultTimeout)
 	defer cancel()
-	n, err := distgear.Join(ctx, c.config(cfg))
+	n, err := distgear.Join(ctx, c.nodeConfig(cfg))
 	if err != nil {
 		c.t.Fatalf("node %s: %v", cfg.Name, err)
 	}
+
 	c.t.Cleanup(func() {
 		if p := c.proxies[cfg.Name]; p != nil {
 			p.Heal()
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), defaultTimeout)
 		defer cancel()
 		if err := n.Leave(ctx); err != nil {
 			c.t.Errorf("node %s: leaving: %v", cfg.Name, err)
 		}
 	})
-	kinds, err := handle(n, handlers)
+
+	kinds, err := addHandlers(n, handlers)
 	if err != nil {
 		c.t.Fatalf("node %s: %v", cfg.Name, err)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.local[cfg.Name], c.kinds[cfg.Name] = n, kinds
 	return n
 }
 
-// handle adds handlers to a node and returns their kinds.
-func handle(n *distgear.Node, handlers Handlers) ([]string, error) {
+// addHandlers adds handlers to a node and returns their kinds.
+func addHandlers(n *distgear.Node, handlers Handlers) ([]string, error) {
 	if handlers == nil {
 		return nil, nil
 	}
+
 	hs := handlers(n)
 	kinds := []string{}
 	for _, h := range hs {
@@ -175,8 +202,8 @@ func handle(n *distgear.Node, handlers Handlers) ([]string, error) {
 	return kinds, n.Handle(hs...)
 }
 
-// Start starts a node of that name, in this process or as one, and returns when it has joined. StartCluster has done it for all; it is for one that was killed
-// or left, and comes back.
+// Start starts the named node, in this process or as a child, and returns when it has joined. Use
+// it to bring back a node that was killed or has left; [StartCluster] starts all nodes itself.
 func (c *Cluster) Start(name cluster.NodeName) {
 	c.t.Helper()
 	hub := c.here.HubURL()
@@ -188,7 +215,8 @@ func (c *Cluster) Start(name cluster.NodeName) {
 		c.join(cfg, c.nodes.Handlers)
 		return
 	}
-	cfg = c.config(cfg)
+
+	cfg = c.nodeConfig(cfg)
 	var labels []string
 	for _, k := range slices.Sorted(maps.Keys(cfg.Labels)) {
 		labels = append(labels, k+"="+cfg.Labels[k])
@@ -197,42 +225,48 @@ func (c *Cluster) Start(name cluster.NodeName) {
 		"DISTGEAR_NAME=" + string(cfg.Name), "DISTGEAR_HUB=" + cfg.Hub, "DISTGEAR_CLUSTER=" + cfg.Cluster, "DISTGEAR_TOKEN=" + cfg.Token,
 		"DISTGEAR_LABELS=" + strings.Join(labels, ","),
 	}})
-	c.t.Cleanup(func() { c.end(name, p) })
+	c.t.Cleanup(func() { c.stopProcess(name, p) })
+
 	var kinds []string
 	if err := json.Unmarshal([]byte(p.Ready()), &kinds); err != nil {
 		c.t.Fatalf("node %s: what it handles is %q: %v", name, p.Ready(), err)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.processes[name], c.kinds[name] = p, kinds
 }
 
-// end asks a process to leave, unless the test has ended it already: killed, it could not say that it had a fault.
-func (c *Cluster) end(name cluster.NodeName, p *Process) {
+// stopProcess asks a node's process to leave, unless it has already ended. Killing it would hide an
+// error in leaving.
+func (c *Cluster) stopProcess(name cluster.NodeName, p *Process) {
 	if c.proxies[name] != nil {
 		c.proxies[name].Heal()
 	}
+
 	select {
 	case <-p.Done():
 		return
 	default:
 	}
 	if c.t.Failed() {
-		return // it is in who knows what state, and killed next
+		return // its state is unknown; the next cleanup kills it
 	}
+
 	p.Resume()
 	if err := p.Stop(); err != nil {
 		c.t.Errorf("node %s: leaving: %v", name, err)
 	}
 }
 
-// Here returns the test's own node, which it raises events from: the hub's, or the node alone.
+// Here returns the node from which the test raises events: the hub's, or the node that is alone.
 func (c *Cluster) Here() *distgear.Node { return c.here }
 
-// Name returns the name of the i-th node that has the handlers, counted from 0; after the last comes the first, so that a body for three nodes also runs on one.
+// Name returns the name of the i-th node with handlers, counting from 0. The index wraps around, so
+// that a test written for three nodes also runs on one.
 func (c *Cluster) Name(i int) cluster.NodeName { return c.names[i%len(c.names)] }
 
-// Node returns a node that is in this process. The test fails if it is not.
+// Node returns the named node. The test fails unless the node runs in this process.
 func (c *Cluster) Node(name cluster.NodeName) *distgear.Node {
 	c.t.Helper()
 	c.mu.Lock()
@@ -243,7 +277,7 @@ func (c *Cluster) Node(name cluster.NodeName) *distgear.Node {
 	return c.local[name]
 }
 
-// Process returns a node that is a process, to kill or pause it. The test fails if it is not.
+// Process returns the child process of the named node. The test fails if there is none.
 func (c *Cluster) Process(name cluster.NodeName) *Process {
 	c.t.Helper()
 	c.mu.Lock()
@@ -260,13 +294,13 @@ func (c *Cluster) Cut(name cluster.NodeName) {
 	c.Proxy(name).Cut()
 }
 
-// Heal ends Cut.
+// Heal reconnects a node after [Cluster.Cut].
 func (c *Cluster) Heal(name cluster.NodeName) {
 	c.t.Helper()
 	c.Proxy(name).Heal()
 }
 
-// Proxy returns what stands between a node and the hub. The test fails if nothing does.
+// Proxy returns the proxy between a node and the hub. The test fails unless the cluster is Proxied.
 func (c *Cluster) Proxy(name cluster.NodeName) *Proxy {
 	c.t.Helper()
 	if c.proxies[name] == nil {
@@ -275,11 +309,13 @@ func (c *Cluster) Proxy(name cluster.NodeName) *Proxy {
 	return c.proxies[name]
 }
 
-// Await waits until the test's own node sees a node in one of these states. The test fails after 30 s.
+// Await waits until [Cluster.Here] sees the named node in one of the given states. The test fails
+// after 30 s.
 func (c *Cluster) Await(name cluster.NodeName, states ...cluster.State) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), defaultTimeout)
 	defer cancel()
+
 	var last cluster.State
 	for m, err := range c.here.Watch(ctx) {
 		if err != nil {
@@ -292,23 +328,27 @@ func (c *Cluster) Await(name cluster.NodeName, states ...cluster.State) {
 			return
 		}
 	}
-	c.t.Fatalf("node %s is %v, after %v not yet %v", name, last, patience, states)
+	c.t.Fatalf("node %s is %v, after %v not yet %v", name, last, defaultTimeout, states)
 }
 
-// Settle waits until every node of the cluster knows all others as alive, in their present incarnation, with what they handle. StartCluster has done it; it is
-// for nodes that came back. The test fails after 30 s.
+// Settle waits until every node sees all others alive, in their current incarnation and with their
+// handlers. Call it after a node has come back; [StartCluster] calls it itself. The test fails
+// after 30 s.
 func (c *Cluster) Settle() {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), defaultTimeout)
 	defer cancel()
+
 	want := roster{}
 	c.mu.Lock()
 	for name, kinds := range c.kinds {
-		want[name] = entry{Kinds: kinds}
+		want[name] = rosterEntry{Kinds: kinds}
 	}
 	c.mu.Unlock()
-	// The test's own node is next to the hub. What it has seen, a node that came back must have seen too, itself included: before that it takes no commands.
-	if err := settle(ctx, c.here, want); err != nil {
+
+	// The test's own node is next to the hub, so it supplies the incarnations. A node that came back
+	// must see them too, its own included: until then it accepts no commands.
+	if err := awaitRoster(ctx, c.here, want); err != nil {
 		c.t.Fatalf("node %s: %v", c.here.Name(), err)
 	}
 	for m, err := range c.here.Members(ctx) {
@@ -316,9 +356,10 @@ func (c *Cluster) Settle() {
 			c.t.Fatal(err)
 		}
 		if e, ok := want[m.Name]; ok {
-			want[m.Name] = entry{e.Kinds, m.Incarnation}
+			want[m.Name] = rosterEntry{e.Kinds, m.Incarnation}
 		}
 	}
+
 	text, err := json.Marshal(want)
 	if err != nil {
 		c.t.Fatal(err)
@@ -328,7 +369,7 @@ func (c *Cluster) Settle() {
 		n, p := c.local[name], c.processes[name]
 		c.mu.Unlock()
 		if n != nil {
-			err = settle(ctx, n, want)
+			err = awaitRoster(ctx, n, want)
 		} else {
 			p.Say(settlePrefix + string(text))
 			if answer := p.Line(settlePrefix); answer != "ok" {
@@ -344,16 +385,16 @@ func (c *Cluster) Settle() {
 // settlePrefix begins the line that asks a process to settle, and its answer.
 const settlePrefix = "settle "
 
-// A roster is who must be known, and as what.
-type roster map[cluster.NodeName]entry
+// A roster lists the members that a node must know. It is sent to children as JSON.
+type roster map[cluster.NodeName]rosterEntry
 
-type entry struct {
+type rosterEntry struct {
 	Kinds       []string
 	Incarnation uint64 // this one or a later one
 }
 
-// settle waits until n knows all of these members as alive.
-func settle(ctx context.Context, n *distgear.Node, want roster) error {
+// awaitRoster waits until n sees all members of want alive.
+func awaitRoster(ctx context.Context, n *distgear.Node, want roster) error {
 	missing := maps.Clone(want)
 	for m, err := range n.Watch(ctx) {
 		if err != nil {
@@ -363,6 +404,7 @@ func settle(ctx context.Context, n *distgear.Node, want roster) error {
 		if !asked {
 			continue
 		}
+
 		missing[m.Name] = w
 		if m.State == cluster.Alive && m.Incarnation >= w.Incarnation &&
 			!slices.ContainsFunc(w.Kinds, func(k string) bool { return !slices.Contains(m.Kinds, k) }) {
@@ -375,28 +417,33 @@ func settle(ctx context.Context, n *distgear.Node, want roster) error {
 	return fmt.Errorf("it does not know %v yet: %w", missing, context.Cause(ctx))
 }
 
-// NodeRole makes a role for Main whose process is a node of a Cluster with these handlers. It leaves when it is stopped, and ends when it has left.
+// NodeRole returns a role for [Main] that runs a node of a [Cluster] with the given handlers. The
+// node leaves when the process is stopped, and the process exits when the node has left.
 func NodeRole(handlers Handlers) func(ctx context.Context, args []string) error {
 	return func(ctx context.Context, _ []string) error {
-		n, err := distgear.Join(ctx, distgear.Config{Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))}) // the rest is in the environment
+		// The rest of the configuration comes from the environment.
+		n, err := distgear.Join(ctx, distgear.Config{Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 		if err != nil {
 			return err
 		}
 		leave := func() error {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultTimeout)
 			defer cancel()
 			return n.Leave(ctx)
 		}
-		kinds, err := handle(n, handlers)
+
+		kinds, err := addHandlers(n, handlers)
 		if err != nil {
 			return errors.Join(err, leave())
 		}
-		said, err := json.Marshal(kinds)
+		kindsJSON, err := json.Marshal(kinds)
 		if err != nil {
 			return errors.Join(err, leave())
 		}
-		Ready(string(said))
-		go func() { // until the process ends: reading standard input cannot be interrupted
+		Ready(string(kindsJSON))
+
+		// Answer Cluster.Settle until the process exits: a read of stdin cannot be interrupted.
+		go func() {
 			in := bufio.NewScanner(os.Stdin)
 			in.Buffer(nil, 1<<20)
 			for in.Scan() {
@@ -404,10 +451,11 @@ func NodeRole(handlers Handlers) func(ctx context.Context, args []string) error 
 				if !ok {
 					continue
 				}
+
 				var want roster
 				answer, err := "ok", json.Unmarshal([]byte(text), &want)
 				if err == nil {
-					err = settle(ctx, n, want)
+					err = awaitRoster(ctx, n, want)
 				}
 				if err != nil {
 					answer = err.Error()
@@ -415,6 +463,7 @@ func NodeRole(handlers Handlers) func(ctx context.Context, args []string) error 
 				fmt.Println(settlePrefix + answer)
 			}
 		}()
+
 		select {
 		case <-ctx.Done():
 			return leave()
@@ -424,7 +473,7 @@ func NodeRole(handlers Handlers) func(ctx context.Context, args []string) error 
 	}
 }
 
-// testLog writes to a test's log until the test is over: what a node says after that has no place to go.
+// testLog writes to a test's log. It discards what nodes log after the test has ended.
 type testLog struct {
 	mu sync.Mutex
 	to io.Writer // nil when the test is over
@@ -439,7 +488,7 @@ func (l *testLog) Write(b []byte) (int, error) {
 	return l.to.Write(b)
 }
 
-func (l *testLog) end() {
+func (l *testLog) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.to = nil

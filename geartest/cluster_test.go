@@ -154,11 +154,11 @@ func TestSettle(t *testing.T) {
 	n := StartCluster(t, Nodes{Count: 1, Handlers: handlers}).Here()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 10*time.Millisecond, errors.New("enough"))
 	defer cancel()
-	err := settle(ctx, n, roster{"node-1": {Kinds: []string{"whereami", "nothing"}}})
+	err := awaitRoster(ctx, n, roster{"node-1": {Kinds: []string{"whereami", "nothing"}}})
 	if err == nil || !strings.Contains(err.Error(), "node-1") || !strings.Contains(err.Error(), "enough") {
 		t.Errorf("settle = %v", err)
 	}
-	if err := settle(t.Context(), n, roster{"node-1": {Kinds: []string{"whereami"}}}); err != nil {
+	if err := awaitRoster(t.Context(), n, roster{"node-1": {Kinds: []string{"whereami"}}}); err != nil {
 		t.Errorf("settle = %v", err)
 	}
 }

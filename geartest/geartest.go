@@ -1,5 +1,7 @@
-// Package geartest makes clusters, and bad days for them, in tests of programs that use DistGear: nodes in the test's process or in processes of their own, to
-// kill and pause; connections to cut and delay; hosts to cut off; a check that no goroutine was left.
+// Package geartest starts clusters and injects faults for tests of programs that use DistGear.
+// Nodes run in the test's process, or in child processes that the test can kill and pause. A
+// [Proxy] cuts and delays connections, a [Network] isolates hosts, and [Leaks] finds leaked
+// goroutines.
 //
 //	func TestMain(m *testing.M) { geartest.Main(m, geartest.Roles{"shop": geartest.NodeRole(handlers)}) }
 //
@@ -11,21 +13,25 @@
 //		receipt, err := f.Wait(t.Context())
 //	}
 //
-// A Scenario is a program that several nodes run at once and that checks itself; RunScenarios runs it alone, on nodes and in processes, on good days and on bad
-// ones. Same runs a whole program as one process and as several, and compares what it prints. Package history, below, checks what clients were answered against a model; crash and replay try durable events (docs/testing.md).
+// A [Scenario] is a self-checking program that several nodes run at once. [RunScenarios] runs it
+// alone, on nodes and in processes, with and without faults. [Same] runs a whole program as one
+// process and as several, and compares the output. The subpackage history checks the answers that
+// clients received against a model; crash and replay test durable events (docs/testing.md).
 //
-// Nodes.EncodeAll finds, within the process, what the way to another one does to values: an unexported field that is lost, a pointer that is no longer shared, a result
-// that is too large.
+// Nodes.EncodeAll reveals within one process what sending does to values: an unexported field is
+// lost, a pointer is no longer shared, a result is too large.
 //
 // # Guarantees
 //
-// A child does not outlive its test: it is killed by the test's clean-up, and on Linux by the kernel if the test process dies first. Kill, Pause and Cut return
-// when it has happened. What a test made (processes, listeners, network namespaces) is gone when the test is over.
+// A child process does not outlive its test. The test's cleanup kills it, and on Linux the kernel
+// does if the test process dies first. Kill, Pause and Cut return once they have taken effect. A
+// test's processes, listeners and network namespaces are removed when the test ends.
 //
 // # Failures
 //
-// What goes wrong in the instruments fails the test, with the output of its children. Pause needs a Unix; Network needs Linux, root and the `ip` command for
-// real network namespaces and uses proxies anywhere else, so that the same test runs everywhere.
+// An error in one of these helpers fails the test and logs the output of its children. Pause needs
+// Unix. Network uses network namespaces if it has Linux, root and the ip command, and proxies
+// otherwise, so that the same test runs everywhere.
 package geartest
 
 import (
@@ -43,25 +49,28 @@ import (
 	"go.uber.org/goleak"
 )
 
-var leftByNATS = goleak.IgnoreTopFunction("github.com/nats-io/nats.go/jetstream.(*jetStream).resetPendingAcksOnReconnect") // now and then, by its client, after large values
+// ignoreNATSLeak ignores a goroutine that the NATS client sometimes leaks after large values.
+var ignoreNATSLeak = goleak.IgnoreTopFunction("github.com/nats-io/nats.go/jetstream.(*jetStream).resetPendingAcksOnReconnect")
 
-// Roles are what a child process of a test can run, by name. A role ends when ctx does (Process.Stop); its error ends the process with exit code 1.
+// Roles maps names to the functions that a child process of a test can run. A role should return
+// when ctx ends, which [Process.Stop] causes. If it returns an error, the process exits with code 1.
 type Roles map[string]func(ctx context.Context, args []string) error
 
-// roleEnv names the role in the environment of a child that is the test binary.
+// roleEnv is the environment variable that tells the test binary which role to run as a child.
 const roleEnv = "GEARTEST_ROLE"
 
-// Main belongs into TestMain. In a child it runs the role the child was started for; otherwise it runs the tests, and fails if goroutines are left at the end.
-// It does not return.
+// Main is called from TestMain and does not return. In a child process it runs the child's role.
+// Otherwise it runs the tests, and fails if goroutines are left at the end.
 func Main(m *testing.M, roles Roles) {
 	name, child := os.LookupEnv(roleEnv)
 	if !child {
-		goleak.VerifyTestMain(m, leftByNATS, goleak.Cleanup(func(code int) {
+		goleak.VerifyTestMain(m, ignoreNATSLeak, goleak.Cleanup(func(code int) {
 			http.DefaultClient.CloseIdleConnections()
 			os.Exit(code)
 		}))
 		return
 	}
+
 	if err := runRole(roles, name, os.Args[1:]); err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
 		os.Exit(1)
@@ -71,72 +80,79 @@ func Main(m *testing.M, roles Roles) {
 
 func runRole(roles Roles, name string, args []string) error {
 	run := roles[name]
-	if name == hubChild {
+	if name == builtinHubRole {
 		run = HubsRole
 	}
 	if run == nil {
 		return errors.New("no such role: is it in the Roles that TestMain gives to geartest.Main?")
 	}
-	if err := os.Unsetenv(roleEnv); err != nil { // or a program that starts itself again would be this role again
+
+	// A program that starts itself again must not inherit the role.
+	if err := os.Unsetenv(roleEnv); err != nil {
 		return err
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return run(ctx, args)
 }
 
-// Ready tells the test that this child serves now, and what the test must know to use it: an address, a name. Start waits for it. A role calls it once.
+// Ready notifies the test that this child is serving; [Start] waits for that. The words, such as an
+// address or a name, become the result of [Process.Ready]. A role calls Ready once.
 func Ready(words ...any) {
 	fmt.Println(strings.TrimSuffix("ready "+fmt.Sprintln(words...), "\n"))
 }
 
-// Eventually waits until cond holds. The test fails, naming what it waited for, if that takes longer than within; cond is called by one goroutine at a time,
-// the test's own. A zero within means 30 s.
+// Eventually polls cond on the calling goroutine until it returns true. If that takes longer than
+// within, the test fails with a message that includes what. A zero within means 30 s.
 func Eventually(t testing.TB, within time.Duration, what string, cond func() bool) {
 	t.Helper()
 	if within == 0 {
-		within = patience
+		within = defaultTimeout
 	}
 	if !poll(within, cond) {
 		t.Fatalf("after %v still not: %s", within, what)
 	}
 }
 
-// patience is how long the instruments wait for something that should happen at once, on a machine that is busy with the other tests.
-const patience = 30 * time.Second
+// defaultTimeout limits the wait for something that should happen at once. It allows for a machine
+// that is busy with other tests.
+const defaultTimeout = 30 * time.Second
 
-// poll reports whether cond came to hold in time, and asks it a last time at the end.
+// poll reports whether cond became true in time. It calls cond once more when the time is up.
 func poll(within time.Duration, cond func() bool) bool {
 	if cond() {
 		return true
 	}
-	end := time.NewTimer(within)
-	defer end.Stop()
-	nap := time.Millisecond
-	again := time.NewTimer(nap)
-	defer again.Stop()
+
+	deadline := time.NewTimer(within)
+	defer deadline.Stop()
+	interval := time.Millisecond
+	retry := time.NewTimer(interval)
+	defer retry.Stop()
+
 	for {
 		select {
-		case <-end.C:
+		case <-deadline.C:
 			return cond()
-		case <-again.C:
+		case <-retry.C:
 			if cond() {
 				return true
 			}
-			nap = min(nap*2, 50*time.Millisecond)
-			again.Reset(nap)
+			interval = min(interval*2, 50*time.Millisecond)
+			retry.Reset(interval)
 		}
 	}
 }
 
-// Leaks fails the test if goroutines that it started are left when it is over, its clean-ups included: call it first. Not for tests that run in parallel with
-// others, whose goroutines it would see.
+// Leaks fails the test if goroutines that the test started still run after its cleanups. Call it
+// first in the test. Do not use it in parallel tests: it would see the goroutines of the others.
 func Leaks(t testing.TB) {
 	t.Helper()
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
-		if err := goleak.Find(before, leftByNATS); err != nil {
+		if err := goleak.Find(before, ignoreNATSLeak); err != nil {
 			t.Errorf("goroutines left: %v", err)
 		}
 	})

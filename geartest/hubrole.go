@@ -8,16 +8,19 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// HubRole is a role for Main: a process that hosts a hub on a port of its own, until it is stopped. Ready is the URL that nodes join it by (DISTGEAR_HUB).
-// The environment may say more (DISTGEAR_DIR, DISTGEAR_TTL …).
+// HubRole is a role for [Main] that hosts a hub on a free port until the process is stopped.
+// [Process.Ready] returns the URL for joining it (DISTGEAR_HUB). Further settings come from the
+// environment, such as DISTGEAR_DIR and DISTGEAR_TTL.
 func HubRole(ctx context.Context, _ []string) error {
 	n, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err != nil {
 		return err
 	}
+
 	Ready(n.HubURL())
 	<-ctx.Done()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultTimeout)
 	defer cancel()
 	return n.Leave(ctx)
 }

@@ -18,30 +18,34 @@ import (
 	"github.com/distgear/distgear/internal/testport"
 )
 
-// Hubs says how hubs are run as processes: one, or three that are one.
+// Hubs configures hubs that run in child processes: a single one, or three replicas.
 type Hubs struct {
-	Role  string        // of Main's Roles, whose value is HubsRole
-	Count int           // 1 or 3; zero means 3
-	Disk  bool          // each keeps its ledger in a directory of its own, which survives Kill
-	TTL   time.Duration // of nodes' sessions; zero means 1 s. It may be shorter than a take-over takes: then nodes are lost by one
+	Role  string // the name of HubsRole in Main's Roles
+	Count int    // 1 or 3; zero means 3
+	Disk  bool   // each keeps its ledger in a directory of its own, which survives Kill
+
+	// TTL is the time-to-live of the nodes' sessions; zero means 1 s. If a failover takes longer
+	// than that, nodes are lost.
+	TTL time.Duration
 }
 
 // HubProcesses are hubs that can be killed, frozen and started again. They are numbered from 0.
 type HubProcesses struct {
 	t    testing.TB
-	what Hubs
+	spec Hubs
 	cfg  []hub.Config
 
-	mu     sync.Mutex
-	all    []*Process
-	frozen []bool
+	mu        sync.Mutex
+	processes []*Process
+	frozen    []bool
 }
 
-// StartHubs starts hubs and returns when nodes can join them. They are killed when the test is over.
+// StartHubs starts hubs and returns when nodes can join them. They are killed when the test ends.
 func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 	t.Helper()
 	what.Count, what.TTL = cmp.Or(what.Count, 3), cmp.Or(what.TTL, fastTTL)
-	h := &HubProcesses{t: t, what: what, all: make([]*Process, what.Count), frozen: make([]bool, what.Count)}
+	h := &HubProcesses{t: t, spec: what, processes: make([]*Process, what.Count), frozen: make([]bool, what.Count)}
+
 	addrs := FreeAddrs(t, 2*what.Count)
 	dir := ""
 	if what.Disk {
@@ -57,16 +61,18 @@ func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 		}
 		h.cfg = append(h.cfg, cfg)
 	}
-	var wg sync.WaitGroup // two of three must be there before any is ready
+
+	// Start all hubs before waiting for any: none is ready until two of three run.
+	var wg sync.WaitGroup
 	for i := range what.Count {
 		wg.Go(func() {
-			p, err := start(t, h.child(i))
+			p, err := startProcess(t, h.child(i))
 			if err != nil {
 				t.Errorf("starting hub %d: %v", i, err)
 				return
 			}
 			h.mu.Lock()
-			h.all[i] = p
+			h.processes[i] = p
 			h.mu.Unlock()
 		})
 	}
@@ -74,14 +80,15 @@ func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 	if t.Failed() {
 		t.FailNow()
 	}
-	for i := range h.all {
-		h.await(i)
+
+	for i := range h.processes {
+		h.awaitReady(i)
 	}
 	return h
 }
 
-// FreeAddrs finds loopback addresses that nobody listens on now. They are below the ports that systems give to those who dial, so that nobody takes one while
-// the hub that has it is gone.
+// FreeAddrs returns n loopback addresses that are not in use. Their ports are below the ephemeral
+// range, so no outgoing connection takes one while its hub is down.
 func FreeAddrs(t testing.TB, n int) (all []string) {
 	t.Helper()
 	return testport.Free(t, n)
@@ -92,21 +99,21 @@ func (h *HubProcesses) child(i int) Child {
 	if err != nil {
 		h.t.Errorf("hub %d: %v", i, err) // a Config is plain data
 	}
-	return Child{Role: h.what.Role, Args: []string{string(args)}}
+	return Child{Role: h.spec.Role, Args: []string{string(args)}}
 }
 
-// await waits until a hub that was started says that nodes can join it.
-func (h *HubProcesses) await(i int) {
+// awaitReady waits until hub i reports that nodes can join it.
+func (h *HubProcesses) awaitReady(i int) {
 	h.t.Helper()
 	p := h.Process(i)
-	rest, ok := p.out.next("ready", 2*patience, p.done)
+	rest, ok := p.out.nextLine("ready", 2*defaultTimeout, p.done)
 	if !ok {
 		h.t.Fatalf("hub %d is not ready: %s", i, p.state())
 	}
 	p.ready = rest
 }
 
-// URLs is what nodes are given as Config.Hub.
+// URLs returns the URLs of all hubs as a value for distgear.Config.Hub.
 func (h *HubProcesses) URLs() string {
 	var all []string
 	for i := range h.cfg {
@@ -115,27 +122,28 @@ func (h *HubProcesses) URLs() string {
 	return strings.Join(all, ",")
 }
 
-// URL is where one of the hubs serves.
+// URL returns the URL of hub i.
 func (h *HubProcesses) URL(i int) string { return "nats://" + h.cfg[i].Listen }
 
-// Dir is where a hub keeps its ledger; empty: in memory.
+// Dir returns the directory of hub i's ledger, or "" if the ledger is in memory.
 func (h *HubProcesses) Dir(i int) string { return h.cfg[i].Dir }
 
-// Process is the process of a hub, the latest one.
+// Process returns the most recent process of hub i.
 func (h *HubProcesses) Process(i int) *Process {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.all[i]
+	return h.processes[i]
 }
 
-// Writer is the hub that writes the ledger. The test fails if after 30 s there is not exactly one among those that are not frozen.
+// Writer returns the number of the hub that writes the ledger. It waits until exactly one of the
+// hubs that are not frozen does so. The test fails after 30 s.
 func (h *HubProcesses) Writer() int {
 	h.t.Helper()
 	writer := -1
 	Eventually(h.t, 0, "one hub writes", func() bool {
 		n := 0
 		for i := range h.cfg {
-			if h.writes(i) {
+			if h.isWriter(i) {
 				writer = i
 				n++
 			}
@@ -145,12 +153,13 @@ func (h *HubProcesses) Writer() int {
 	return writer
 }
 
-// writes asks a hub whether it is the writer. One that is frozen or gone is not.
-func (h *HubProcesses) writes(i int) bool {
+// isWriter asks hub i whether it is the writer. It returns false for a frozen or dead hub.
+func (h *HubProcesses) isWriter(i int) bool {
 	h.t.Helper()
 	h.mu.Lock()
-	p, frozen := h.all[i], h.frozen[i]
+	p, frozen := h.processes[i], h.frozen[i]
 	h.mu.Unlock()
+
 	select {
 	case <-p.done:
 		return false
@@ -159,11 +168,12 @@ func (h *HubProcesses) writes(i int) bool {
 	if frozen {
 		return false
 	}
+
 	p.Say("writer?")
 	return p.Line("writer") == "true"
 }
 
-// Kill ends a hub with its NATS server, as a crash does.
+// Kill kills hub i and its NATS server, as a crash would.
 func (h *HubProcesses) Kill(i int) {
 	h.t.Helper()
 	h.Process(i).Kill()
@@ -172,20 +182,22 @@ func (h *HubProcesses) Kill(i int) {
 	h.frozen[i] = false
 }
 
-// Start starts a hub again that was killed, with what its directory holds, and returns when nodes can join it.
+// Start restarts hub i after Kill, with the contents of its directory, and returns when nodes can
+// join it.
 func (h *HubProcesses) Start(i int) {
 	h.t.Helper()
-	p, err := start(h.t, h.child(i))
+	p, err := startProcess(h.t, h.child(i))
 	if err != nil {
 		h.t.Fatalf("starting hub %d again: %v", i, err)
 	}
+
 	h.mu.Lock()
-	h.all[i] = p
+	h.processes[i] = p
 	h.mu.Unlock()
-	h.await(i)
+	h.awaitReady(i)
 }
 
-// Freeze stops a hub where it stands, with its NATS server (SIGSTOP).
+// Freeze suspends hub i and its NATS server with SIGSTOP.
 func (h *HubProcesses) Freeze(i int) {
 	h.t.Helper()
 	h.Process(i).Pause()
@@ -194,7 +206,7 @@ func (h *HubProcesses) Freeze(i int) {
 	h.frozen[i] = true
 }
 
-// Thaw ends Freeze.
+// Thaw resumes hub i after Freeze.
 func (h *HubProcesses) Thaw(i int) {
 	h.t.Helper()
 	h.Process(i).Resume()
@@ -203,26 +215,30 @@ func (h *HubProcesses) Thaw(i int) {
 	h.frozen[i] = false
 }
 
-// HubsRole is a role for Main whose process is a hub, and nothing else, as StartHubs starts it.
+// HubsRole is the role for [Main] that [StartHubs] needs. It runs a hub without a node.
 func HubsRole(ctx context.Context, args []string) error {
 	var cfg hub.Config
 	if err := json.Unmarshal([]byte(args[0]), &cfg); err != nil {
 		return err
 	}
 	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
+
 	h, err := hub.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer h.Close()
 	Ready(h.URL())
-	go func() { // until the process ends: reading standard input cannot be interrupted
+
+	// Answer HubProcesses.Writer until the process exits: a read of stdin cannot be interrupted.
+	go func() {
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 			if in.Text() == "writer?" {
 				fmt.Println("writer", h.Writer())
 			}
 		}
 	}()
+
 	select {
 	case <-ctx.Done():
 		return nil

@@ -13,24 +13,24 @@ import (
 	"testing"
 )
 
-// A lan is a switch in a network namespace of its own, and the namespaces plugged into it. Nothing in it has a route to the outside, so its addresses are seen
-// by nobody else.
+// A lan is a switch in its own network namespace, and the namespaces connected to it. It has no
+// route to the outside, so its addresses are private.
 type lan struct {
 	t      testing.TB
 	prefix string // of the namespaces' names
 }
 
-// String returns how the names of its namespaces begin.
+// String returns the common prefix of the namespaces' names.
 func (l *lan) String() string { return l.prefix }
 
-// A place is a host's namespace, its cable's end at the switch, and its address.
-type place struct{ namespace, port, addr string }
+// A lanHost is a host's namespace, its port at the switch, and its address.
+type lanHost struct{ namespace, port, addr string }
 
-// lans numbers the networks of this process.
-var lans atomic.Int64
+// lanCount numbers the networks of this process.
+var lanCount atomic.Int64
 
-// namespaces is where `ip netns` keeps them.
-const namespaces = "/run/netns"
+// netnsDir is where `ip netns` keeps namespaces.
+const netnsDir = "/run/netns"
 
 func newLAN(t testing.TB) (*lan, error) {
 	if os.Geteuid() != 0 {
@@ -39,8 +39,9 @@ func newLAN(t testing.TB) (*lan, error) {
 	if _, err := exec.LookPath("ip"); err != nil {
 		return nil, err
 	}
-	sweep()
-	l := &lan{t: t, prefix: fmt.Sprintf("geartest-%d-%d-", os.Getpid(), lans.Add(1))}
+
+	removeStaleNamespaces()
+	l := &lan{t: t, prefix: fmt.Sprintf("geartest-%d-%d-", os.Getpid(), lanCount.Add(1))}
 	sw := l.prefix + "switch"
 	t.Cleanup(func() { l.remove(sw) })
 	return l, l.ip([]string{"netns", "add", sw},
@@ -48,12 +49,13 @@ func newLAN(t testing.TB) (*lan, error) {
 		[]string{"-n", sw, "link", "set", "bridge", "up"})
 }
 
-// plug makes the n-th host of the lan.
-func (l *lan) plug(n int) (place, error) {
+// addHost creates the n-th host and connects it to the switch.
+func (l *lan) addHost(n int) (lanHost, error) {
 	if n > 250 {
-		return place{}, errors.New("more hosts than addresses")
+		return lanHost{}, errors.New("more hosts than addresses")
 	}
-	p := place{namespace: l.prefix + strconv.Itoa(n), port: "port" + strconv.Itoa(n), addr: fmt.Sprintf("10.93.0.%d", n+1)}
+
+	p := lanHost{namespace: l.prefix + strconv.Itoa(n), port: "port" + strconv.Itoa(n), addr: fmt.Sprintf("10.93.0.%d", n+1)}
 	sw := l.prefix + "switch"
 	l.t.Cleanup(func() { l.remove(p.namespace) })
 	return p, l.ip([]string{"netns", "add", p.namespace},
@@ -64,9 +66,10 @@ func (l *lan) plug(n int) (place, error) {
 		[]string{"-n", p.namespace, "link", "set", "eth0", "up"})
 }
 
-// cable takes a host off the switch or puts it back. The port leaves the bridge rather than going down, so that the host's own interface stays up, as with a
-// cable cut further away: with its carrier gone the kernel would tell programs that the network is unreachable.
-func (l *lan) cable(p place, in bool) error {
+// setConnected connects a host to the switch or disconnects it. The port leaves the bridge rather
+// than going down, so that the host's own interface stays up, as with a cut further away. Without
+// a carrier, the kernel would report to programs that the network is unreachable.
+func (l *lan) setConnected(p lanHost, in bool) error {
 	how := []string{"nomaster"}
 	if in {
 		how = []string{"master", "bridge"}
@@ -74,6 +77,7 @@ func (l *lan) cable(p place, in bool) error {
 	return l.ip(append([]string{"-n", l.prefix + "switch", "link", "set", p.port}, how...))
 }
 
+// ip runs the ip command once for each list of arguments, and stops at the first error.
 func (l *lan) ip(commands ...[]string) error {
 	for _, args := range commands {
 		if out, err := exec.CommandContext(l.t.Context(), "ip", args...).CombinedOutput(); err != nil {
@@ -84,17 +88,18 @@ func (l *lan) ip(commands ...[]string) error {
 }
 
 func (l *lan) remove(namespace string) {
-	if _, err := os.Stat(filepath.Join(namespaces, namespace)); errors.Is(err, fs.ErrNotExist) {
-		return // it could not be made
+	if _, err := os.Stat(filepath.Join(netnsDir, namespace)); errors.Is(err, fs.ErrNotExist) {
+		return // it was never created
 	}
 	if out, err := exec.Command("ip", "netns", "del", namespace).CombinedOutput(); err != nil { //nolint:noctx // the test's context is over
 		l.t.Errorf("removing network namespace %s: %v: %s", namespace, err, out)
 	}
 }
 
-// sweep removes the namespaces of test processes that died before they could: they carry the process's id in their names.
-func sweep() {
-	names, err := filepath.Glob(filepath.Join(namespaces, "geartest-*"))
+// removeStaleNamespaces removes the namespaces of test processes that died before their cleanup.
+// The name of a namespace contains the ID of its process.
+func removeStaleNamespaces() {
+	names, err := filepath.Glob(filepath.Join(netnsDir, "geartest-*"))
 	if err != nil {
 		return // only a bad pattern
 	}

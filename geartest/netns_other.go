@@ -12,10 +12,10 @@ type lan struct{}
 
 func (*lan) String() string { return "" }
 
-// A place is where a host stands in a lan.
-type place struct{ namespace, addr string }
+// A lanHost is a host's namespace and address.
+type lanHost struct{ namespace, addr string }
 
 func newLAN(testing.TB) (*lan, error) { return nil, errors.New("no network namespaces here") }
 
-func (*lan) plug(int) (place, error) { panic("no lan") } // newLAN made none
-func (*lan) cable(place, bool) error { panic("no lan") }
+func (*lan) addHost(int) (lanHost, error)     { panic("no lan") } // newLAN made none
+func (*lan) setConnected(lanHost, bool) error { panic("no lan") }

@@ -6,9 +6,12 @@ import (
 	"testing"
 )
 
-// A Network is a few hosts that can be cut off from one another. Where it can (Linux, root, the `ip` command) each host is a network namespace with a cable to a
-// switch, and cutting pulls the cable; elsewhere all hosts are this machine, and proxies stand where one reaches another. What runs on a host is a child
-// process (Child.Host). The test itself is on none: it talks to its children by Say and Line.
+// A Network is a set of hosts that can be cut off from one another. With Linux, root and the ip
+// command, each host is a network namespace connected to a switch, and a cut disconnects it.
+// Otherwise all hosts are this machine, and they reach each other through proxies.
+//
+// Child processes run on hosts (Child.Host). The test itself is on none: it talks to its children
+// with [Process.Say] and [Process.Line].
 //
 //	net := geartest.NewNetwork(t)
 //	a, b := net.Host("a"), net.Host("b")
@@ -17,23 +20,24 @@ import (
 //	b.Cut()
 type Network struct {
 	t     testing.TB
-	lan   *lan // nil: proxies
+	lan   *lan // nil if the network uses proxies
 	mu    sync.Mutex
 	hosts map[string]*Host
 }
 
 // A Host is one machine of a Network.
 type Host struct {
-	net  *Network
-	name string
-	at   place // its namespace; zero with proxies
+	net   *Network
+	name  string
+	netns lanHost // its namespace; zero with proxies
 
 	mu      sync.Mutex
 	cut     bool
 	proxies map[string]*Proxy // by target
 }
 
-// NewNetwork makes a network, of namespaces if it can and else of proxies; the test's log says which.
+// NewNetwork returns a network of namespaces if possible, and otherwise one of proxies. It logs
+// which.
 func NewNetwork(t testing.TB) *Network {
 	t.Helper()
 	lan, err := newLAN(t)
@@ -45,13 +49,13 @@ func NewNetwork(t testing.TB) *Network {
 	return &Network{t: t, lan: lan, hosts: map[string]*Host{}}
 }
 
-// NewProxyNetwork makes a network of proxies everywhere.
+// NewProxyNetwork returns a network of proxies, even where namespaces are available.
 func NewProxyNetwork(t testing.TB) *Network { return &Network{t: t, hosts: map[string]*Host{}} }
 
 // Namespaces reports whether the hosts have network namespaces of their own.
 func (n *Network) Namespaces() bool { return n.lan != nil }
 
-// Host returns the host of that name, new if there was none.
+// Host returns the named host, and creates it on first use.
 func (n *Network) Host(name string) *Host {
 	n.t.Helper()
 	n.mu.Lock()
@@ -60,27 +64,29 @@ func (n *Network) Host(name string) *Host {
 	if h != nil {
 		return h
 	}
+
 	h = &Host{net: n, name: name, proxies: map[string]*Proxy{}}
 	if n.lan != nil {
-		at, err := n.lan.plug(len(n.hosts))
+		at, err := n.lan.addHost(len(n.hosts))
 		if err != nil {
 			n.t.Fatalf("host %s: %v", name, err)
 		}
-		h.at = at
+		h.netns = at
 	}
 	n.hosts[name] = h
 	return h
 }
 
-// Addr returns the host's address, without a port: what its processes listen on.
+// Addr returns the IP address on which the host's processes should listen.
 func (h *Host) Addr() string {
 	if h.net.lan == nil {
 		return "127.0.0.1"
 	}
-	return h.at.addr
+	return h.netns.addr
 }
 
-// Via returns the address (host:port) at which this host reaches a process that listens on addr (host:port) on another: addr itself, or a proxy's.
+// Via returns the address that this host must dial to reach addr on another host: addr itself, or
+// that of a proxy. Both have the form host:port.
 func (h *Host) Via(addr string) string {
 	h.net.t.Helper()
 	if h.net.lan != nil {
@@ -89,6 +95,7 @@ func (h *Host) Via(addr string) string {
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		h.net.t.Fatalf("host %s: %v", h.name, err)
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.proxies[addr]
@@ -102,20 +109,23 @@ func (h *Host) Via(addr string) string {
 	return p.Addr()
 }
 
-// Cut separates the host from all others: nothing arrives either way, and no connection breaks by it. With proxies that holds for the addresses that the host
-// got from Via; what others dialled to reach it is theirs to cut.
-func (h *Host) Cut() { h.set(true) }
+// Cut separates the host from all others. No data arrives in either direction, but connections stay
+// open. With proxies, Cut affects only the addresses that this host got from [Host.Via]; a
+// connection that another host dialled must be cut at that host.
+func (h *Host) Cut() { h.setCut(true) }
 
-// Heal ends Cut. What TCP kept is sent again: at once with proxies, after its retransmission timeout in namespaces.
-func (h *Host) Heal() { h.set(false) }
+// Heal reconnects the host after [Host.Cut]. Buffered data arrives at once with proxies, and after
+// TCP's retransmission timeout with namespaces.
+func (h *Host) Heal() { h.setCut(false) }
 
-func (h *Host) set(cut bool) {
+func (h *Host) setCut(cut bool) {
 	h.net.t.Helper()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.cut = cut
 	if h.net.lan != nil {
-		if err := h.net.lan.cable(h.at, !cut); err != nil {
+		if err := h.net.lan.setConnected(h.netns, !cut); err != nil {
 			h.net.t.Fatalf("host %s: %v", h.name, err)
 		}
 	}
@@ -128,10 +138,10 @@ func (h *Host) set(cut bool) {
 	}
 }
 
-// prefix is what comes before a command to run it on the host. A nil Host is beside the test.
-func (h *Host) prefix() []string {
+// commandPrefix returns the words that make a command run on the host. h may be nil.
+func (h *Host) commandPrefix() []string {
 	if h == nil || h.net.lan == nil {
 		return nil
 	}
-	return []string{"ip", "netns", "exec", h.at.namespace}
+	return []string{"ip", "netns", "exec", h.netns.namespace}
 }

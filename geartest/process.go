@@ -6,29 +6,27 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// Child says what to start.
+// Child describes a child process for [Start].
 type Child struct {
-	Role  string        // of Main's Roles; empty means that Path is a program of its own
+	Role  string        // a name in Main's Roles; empty if Path is another program
 	Path  string        // the program; empty means this test binary
 	Args  []string      // nil means none
 	Env   []string      // "KEY=value", on top of this process's environment; nil means none
 	Dir   string        // working directory; empty means this process's
-	Host  *Host         // where it runs; nil means beside the test
-	Ready string        // how the line of its output begins that says it serves; empty means "ready", as the function Ready prints it
-	Wait  time.Duration // for that line; zero means 30 s
+	Host  *Host         // where it runs; nil means in the test's own network
+	Ready string        // prefix of the line that signals readiness; empty means "ready" (see Ready)
+	Wait  time.Duration // how long to wait for that line; zero means 30 s
 
-	whole bool // all of its standard output is kept
+	keepStdout bool // keep all standard output, not only the last lines
 }
 
-// A Process is a child process of a test. Its methods may be called by several goroutines.
+// A Process is a child process of a test. It is safe for concurrent use.
 type Process struct {
 	t     testing.TB
 	name  string
@@ -37,25 +35,28 @@ type Process struct {
 	stdin *os.File // our end of a pipe
 	out   output
 	done  chan struct{} // closed when the process ended and its output was read
-	err   error         // of cmd.Wait; read after done
+	err   error         // result of cmd.Wait; valid once done is closed
 }
 
-// Start starts a child and waits until it says that it is ready; the test fails if it ends before, or takes too long. It is killed when the test is over, and
-// what it printed is logged if the test failed.
+// Start starts a child and waits until it signals that it is ready. The test fails if the child
+// exits first or takes too long. When the test ends the child is killed, and its output is logged
+// if the test failed.
 func Start(t testing.TB, c Child) *Process {
 	t.Helper()
-	p, err := start(t, c)
+	p, err := startProcess(t, c)
 	if err != nil {
 		t.Fatalf("starting %s: %v", c.name(), err)
 	}
+
 	prefix, within := c.Ready, c.Wait
 	if prefix == "" {
 		prefix = "ready"
 	}
 	if within == 0 {
-		within = patience
+		within = defaultTimeout
 	}
-	rest, ok := p.out.next(prefix, within, p.done)
+
+	rest, ok := p.out.nextLine(prefix, within, p.done)
 	if !ok {
 		select {
 		case <-p.done:
@@ -78,10 +79,12 @@ func (c Child) name() string {
 	return "child"
 }
 
-func start(t testing.TB, c Child) (*Process, error) {
+// startProcess starts a child without waiting for it to be ready.
+func startProcess(t testing.TB, c Child) (*Process, error) {
 	if _, child := os.LookupEnv(roleEnv); child {
 		return nil, errors.New("this is a child itself: TestMain must call geartest.Main")
 	}
+
 	path := c.Path
 	if path == "" {
 		self, err := os.Executable()
@@ -90,30 +93,35 @@ func start(t testing.TB, c Child) (*Process, error) {
 		}
 		path = self
 	}
-	argv := append(c.Host.prefix(), path)
+
+	argv := append(c.Host.commandPrefix(), path)
 	p := &Process{t: t, name: c.name(), done: make(chan struct{})}
-	if c.whole {
-		p.out.whole = new(bytes.Buffer)
+	if c.keepStdout {
+		p.out.fullStdout = new(bytes.Buffer)
 	}
+
 	p.cmd = exec.Command(argv[0], append(argv[1:], c.Args...)...) //nolint:noctx // it ends when the test says so, in its own way
 	p.cmd.Dir = c.Dir
 	p.cmd.Env = append(os.Environ(), c.Env...)
 	if os.Getenv("GORACE") == "" {
-		p.cmd.Env = append(p.cmd.Env, "GORACE=atexit_sleep_ms=10") // under the race detector each process would take a second to end
+		// By default the race detector delays each exit by a second.
+		p.cmd.Env = append(p.cmd.Env, "GORACE=atexit_sleep_ms=10")
 	}
 	if c.Role != "" {
 		p.cmd.Env = append(p.cmd.Env, roleEnv+"="+c.Role)
 	}
 	p.cmd.Stdout, p.cmd.Stderr = &p.out, p.out.stderr()
 	p.cmd.SysProcAttr = sysProcAttr()
-	p.cmd.WaitDelay = time.Second // for what a child of the child still holds open
+	p.cmd.WaitDelay = time.Second // a grandchild may keep the output open
+
 	stdin, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = stdin.Close() }() // the child has its own copy
 	p.cmd.Stdin, p.stdin = stdin, w
-	started := make(chan error, 1) // the sender may be gone before we look
+
+	started := make(chan error, 1) // one send, which need not wait for the receiver
 	go p.run(started)
 	if err := <-started; err != nil {
 		_ = w.Close()
@@ -123,7 +131,8 @@ func start(t testing.TB, c Child) (*Process, error) {
 	return p, nil
 }
 
-// run starts the process and waits for it on one OS thread, because the kernel ties "kill it when the parent dies" to the thread that started it.
+// run starts the process and waits for it. It stays on one OS thread, because the kernel sends the
+// parent-death signal when the thread that started the child exits.
 func (p *Process) run(started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -132,17 +141,20 @@ func (p *Process) run(started chan<- error) {
 	if err != nil {
 		return
 	}
+
 	p.err = p.cmd.Wait()
-	p.out.end()
+	p.out.flush()
 	close(p.done)
 }
 
+// cleanup kills the process at the end of the test, and fails the test if it had a data race.
 func (p *Process) cleanup() {
 	if err := killGroup(p.cmd.Process); err != nil {
 		p.t.Errorf("killing %s: %v", p.name, err)
 	}
 	<-p.done
 	_ = p.stdin.Close()
+
 	if strings.Contains(p.Output(), "WARNING: DATA RACE") {
 		p.t.Errorf("%s has a data race", p.name)
 	}
@@ -151,66 +163,69 @@ func (p *Process) cleanup() {
 	}
 }
 
-// Ready returns what followed the word in the line that said the process is ready.
+// Ready returns the rest of the line with which the process signalled that it is ready.
 func (p *Process) Ready() string { return p.ready }
 
 // Pid returns the id of the process.
 func (p *Process) Pid() int { return p.cmd.Process.Pid }
 
-// Done is closed when the process has ended.
+// Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Wait waits until the process ended by itself, and returns how: nil for exit code 0, otherwise an *exec.ExitError. The test fails after 30 s.
+// Wait waits for the process to exit. It returns nil for exit code 0, and otherwise an
+// [*exec.ExitError]. The test fails after 30 s.
 func (p *Process) Wait() error {
 	p.t.Helper()
 	select {
 	case <-p.done:
 		return p.err
-	case <-time.After(patience):
-		p.t.Fatalf("%s has not ended after %v", p.name, patience)
+	case <-time.After(defaultTimeout):
+		p.t.Fatalf("%s has not ended after %v", p.name, defaultTimeout)
 		return nil
 	}
 }
 
-// Kill ends the process as a crash does (SIGKILL), also when it is paused, and returns when it is gone.
+// Kill kills the process with SIGKILL, even if it is paused, and returns when it has exited.
 func (p *Process) Kill() {
 	p.t.Helper()
 	p.signal(syscall.SIGKILL)
 	<-p.done
 }
 
-// Stop asks the process to end (SIGTERM: a role's context ends) and returns as Wait does.
+// Stop sends SIGTERM, which ends a role's context, and then waits like [Process.Wait].
 func (p *Process) Stop() error {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
 	return p.Wait()
 }
 
-// Pause stops the process where it stands (SIGSTOP), as a long garbage collection, a suspended machine or a debugger does, and returns when all of its threads
-// have stopped. Its connections stay open, and its kernel goes on acknowledging what arrives.
+// Pause suspends the process with SIGSTOP, and returns when all its threads have stopped. This
+// imitates a long garbage collection, a suspended machine or a debugger: connections stay open,
+// and the kernel keeps acknowledging data.
 func (p *Process) Pause() {
 	p.t.Helper()
-	p.signal(pause)
+	p.signal(sigPause)
+
 	var err error
-	if !poll(patience, func() bool {
+	if !poll(defaultTimeout, func() bool {
 		var is bool
-		is, err = stopped(p.Pid())
+		is, err = isStopped(p.Pid())
 		return is || err != nil
 	}) {
-		p.t.Fatalf("%s has not stopped after %v", p.name, patience)
+		p.t.Fatalf("%s has not stopped after %v", p.name, defaultTimeout)
 	}
 	if err != nil {
 		p.t.Fatalf("pausing %s: %v", p.name, err)
 	}
 }
 
-// Resume lets a paused process go on.
+// Resume continues a paused process.
 func (p *Process) Resume() {
 	p.t.Helper()
-	p.signal(resume)
+	p.signal(sigResume)
 }
 
-// signal sends a signal. A process that has ended already is not an error for Kill and Stop, and is for the others.
+// signal sends s. If the process has already exited, the test fails unless s is SIGKILL or SIGTERM.
 func (p *Process) signal(s syscall.Signal) {
 	p.t.Helper()
 	err := p.cmd.Process.Signal(s)
@@ -228,21 +243,22 @@ func (p *Process) Say(line string) {
 	}
 }
 
-// Line waits for the next line on standard output that begins with prefix, passing over others, and returns what follows the prefix, without spaces around it.
-// The test fails if the process ends before, or after 30 s.
+// Line waits for the next line of standard output that begins with prefix, and discards the lines
+// before it. It returns the rest of the line without surrounding spaces. The test fails if the
+// process exits first, or after 30 s.
 func (p *Process) Line(prefix string) string {
 	p.t.Helper()
-	rest, ok := p.out.next(prefix, patience, p.done)
+	rest, ok := p.out.nextLine(prefix, defaultTimeout, p.done)
 	if !ok {
 		p.t.Fatalf("%s (%v) printed no line that begins with %q", p.name, p.state(), prefix)
 	}
 	return rest
 }
 
-// Output returns what the process printed up to now, standard error included: the last 2,000 lines.
+// Output returns the last 2,000 lines of the process's standard output and standard error.
 func (p *Process) Output() string { return p.out.String() }
 
-// state says in words whether and how the process ended.
+// state describes whether and how the process has exited.
 func (p *Process) state() string {
 	select {
 	case <-p.done:
@@ -250,127 +266,4 @@ func (p *Process) state() string {
 	default:
 		return "running"
 	}
-}
-
-// maxLines is how many lines of a child's output are kept.
-const maxLines = 2000
-
-// output collects the lines of a child, as the writer that exec copies its standard output into.
-type output struct {
-	mu      sync.Mutex
-	partial []byte        // of standard output, up to the next newline
-	stdout  []string      // lines that next has not seen
-	all     []string      // the last lines of both
-	whole   *bytes.Buffer // standard output; nil: it is not kept
-	changed chan struct{} // closed when a line comes; nil while nobody waits
-}
-
-// Write takes what the child printed on standard output.
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.whole != nil {
-		o.whole.Write(b)
-	}
-	for line := range bytes.Lines(b) {
-		o.partial = append(o.partial, line...)
-		if bytes.HasSuffix(line, []byte("\n")) {
-			o.add(string(bytes.TrimRight(o.partial, "\r\n")), true)
-			o.partial = o.partial[:0]
-		}
-	}
-	return len(b), nil
-}
-
-// end takes what was left of a line when the child ended.
-func (o *output) end() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.partial) > 0 {
-		o.add(string(o.partial), true)
-		o.partial = nil
-	}
-}
-
-// add keeps a line. The caller holds mu.
-func (o *output) add(line string, stdout bool) {
-	if stdout {
-		o.stdout = keep(o.stdout, line)
-	}
-	o.all = keep(o.all, line)
-	if o.changed != nil {
-		close(o.changed)
-		o.changed = nil
-	}
-}
-
-func keep(lines []string, line string) []string {
-	if len(lines) >= maxLines {
-		lines = slices.Delete(lines, 0, len(lines)-maxLines+1)
-	}
-	return append(lines, line)
-}
-
-// next takes lines until one begins with prefix. It returns false if none came in time, or the child has ended and none is left.
-func (o *output) next(prefix string, within time.Duration, done <-chan struct{}) (string, bool) {
-	late := time.NewTimer(within)
-	defer late.Stop()
-	for {
-		over := false
-		select {
-		case <-done:
-			over = true // all its lines are here: look at them once more
-		default:
-		}
-		o.mu.Lock()
-		for len(o.stdout) > 0 {
-			line := o.stdout[0]
-			o.stdout = o.stdout[1:]
-			if rest, ok := strings.CutPrefix(line, prefix); ok {
-				o.mu.Unlock()
-				return strings.TrimSpace(rest), true
-			}
-		}
-		if o.changed == nil {
-			o.changed = make(chan struct{})
-		}
-		changed := o.changed
-		o.mu.Unlock()
-		if over {
-			return "", false
-		}
-		select {
-		case <-changed:
-		case <-done:
-		case <-late.C:
-			return "", false
-		}
-	}
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return strings.Join(o.all, "\n")
-}
-
-// stderr is a writer for standard error, whose lines Line does not see.
-func (o *output) stderr() *errorLines { return &errorLines{o: o} }
-
-type errorLines struct {
-	o       *output
-	partial []byte // used by exec's one copying goroutine only
-}
-
-func (e *errorLines) Write(b []byte) (int, error) {
-	for line := range bytes.Lines(b) {
-		e.partial = append(e.partial, line...)
-		if bytes.HasSuffix(line, []byte("\n")) {
-			e.o.mu.Lock()
-			e.o.add("! "+string(bytes.TrimRight(e.partial, "\r\n")), false)
-			e.o.mu.Unlock()
-			e.partial = e.partial[:0]
-		}
-	}
-	return len(b), nil
 }

@@ -9,18 +9,20 @@ import (
 	"syscall"
 )
 
-// sysProcAttr makes the child the head of a group of its own, and the kernel kill it when we die.
+// sysProcAttr gives the child its own process group, and has the kernel kill it if the parent dies.
 func sysProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// stopped reports whether all threads of a process have stopped: each stops by itself after the signal, and one that runs on could still send.
-func stopped(pid int) (bool, error) {
+// isStopped reports whether all threads of a process have stopped. Each thread stops separately
+// after the signal, and one that still runs could still send.
+func isStopped(pid int) (bool, error) {
 	tasks := fmt.Sprintf("/proc/%d/task", pid)
 	threads, err := os.ReadDir(tasks)
 	if err != nil {
 		return false, err
 	}
+
 	for _, thread := range threads {
 		stat, err := os.ReadFile(tasks + "/" + thread.Name() + "/stat")
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
@@ -29,7 +31,8 @@ func stopped(pid int) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		// pid (name) state …, and a name may contain anything, so what counts is the last parenthesis.
+
+		// The format is "pid (name) state …". The name may contain anything, so find the last ")".
 		_, after, _ := bytes.Cut(stat[max(bytes.LastIndexByte(stat, ')'), 0):], []byte(" "))
 		if len(after) == 0 || after[0] != 'T' {
 			return false, nil

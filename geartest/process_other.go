@@ -10,13 +10,13 @@ import (
 
 // Signals that do not exist here: sending them fails the test.
 const (
-	pause  = syscall.Signal(0x13)
-	resume = syscall.Signal(0x12)
+	sigPause  = syscall.Signal(0x13)
+	sigResume = syscall.Signal(0x12)
 )
 
 func sysProcAttr() *syscall.SysProcAttr { return nil }
 
-func stopped(int) (bool, error) { return false, errors.ErrUnsupported }
+func isStopped(int) (bool, error) { return false, errors.ErrUnsupported }
 
 // killGroup kills the child; there are no groups.
 func killGroup(p *os.Process) error {

@@ -73,8 +73,8 @@ func TestProcessPause(t *testing.T) {
 	for range 3 {
 		p.Line("n ")
 		p.Pause()
-		if is, err := stopped(p.Pid()); !is || err != nil {
-			t.Errorf("after Pause stopped() = %v, %v", is, err)
+		if is, err := isStopped(p.Pid()); !is || err != nil {
+			t.Errorf("after Pause isStopped() = %v, %v", is, err)
 		}
 		// All that it printed is in the pipe, which we read dry; then nothing may come.
 		last := p.Output()
@@ -86,8 +86,8 @@ func TestProcessPause(t *testing.T) {
 		p.Resume()
 		Eventually(t, 0, "a resumed process goes on", func() bool { return p.Output() != last })
 	}
-	if is, err := stopped(p.Pid()); is || err != nil {
-		t.Errorf("after Resume stopped() = %v, %v", is, err)
+	if is, err := isStopped(p.Pid()); is || err != nil {
+		t.Errorf("after Resume isStopped() = %v, %v", is, err)
 	}
 }
 

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	pause  = syscall.SIGSTOP
-	resume = syscall.SIGCONT
+	sigPause  = syscall.SIGSTOP
+	sigResume = syscall.SIGCONT
 )
 
-// killGroup kills a child and what it may have started.
+// killGroup kills a child and the processes that it has started.
 func killGroup(p *os.Process) error {
-	if err := syscall.Kill(-p.Pid, syscall.SIGKILL); !errors.Is(err, syscall.ESRCH) { // they ended by themselves
+	if err := syscall.Kill(-p.Pid, syscall.SIGKILL); !errors.Is(err, syscall.ESRCH) { // ESRCH: all have exited
 		return err
 	}
 	return nil

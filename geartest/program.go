@@ -10,75 +10,98 @@ import (
 	"time"
 )
 
-// A Program is one that must print the same as one process, which may host the hub, and as several. What its processes print on standard output is compared byte for byte, one process's
-// behind the other's: lines that any of them may print want AnyOrder.
+// A Program describes a program for [Same]. It must print the same whether it runs as one process,
+// with or without hosting the hub, or as several. The standard outputs of the processes are
+// concatenated in order and compared byte for byte.
 type Program struct {
-	Role      string                   // of Main's Roles; it runs the program, as by func(context.Context, []string) error { main(); return nil }
-	Processes int                      // as how many it runs the second time; zero means 3
-	Args      func(i, of int) []string // of process i, counted from 0, of so many: of 1 when it is alone; nil means none
-	Keep      func(line string) bool   // which lines count: not those that name a process; nil means all
-	AnyOrder  bool                     // lines are compared, and returned, in alphabetical order
-	Leads     int                      // how many of the processes, the first ones, end by themselves; the others print a line when they work, and are stopped then. Zero means all
+	// Role names the one of Main's Roles that runs the program, typically
+	// func(context.Context, []string) error { main(); return nil }.
+	Role string
+
+	// Processes is the number of processes in the distributed run; zero means 3.
+	Processes int
+
+	// Args returns the arguments of process i, counting from 0, in a run with the given number of
+	// processes. Nil means no arguments.
+	Args func(i, of int) []string
+
+	// Keep reports whether a line is compared; nil means all are. Use it to drop lines that name
+	// a process.
+	Keep func(line string) bool
+
+	// AnyOrder sorts the lines before they are compared and returned. Set it if a line may come
+	// from any of the processes.
+	AnyOrder bool
+
+	// Leads is the number of processes, from the first on, that exit by themselves; zero means
+	// all. Each other process must print a line once it works, and is stopped after the leads
+	// have exited.
+	Leads int
 }
 
-// Same runs a program as one process, as one that hosts the hub, then as several with a hub beside them, and returns what it printed as one. The test fails if it
-// printed something else in the other two, or a process ended with an error or not in time. Each process has an empty working directory of its own.
+// Same runs a program three times: as one process that is alone, as one that hosts the hub, and as
+// several with a separate hub. It returns the output of the first run. The test fails if another
+// run prints something else, or if a process fails or does not exit in time. Each process has its
+// own empty working directory.
 func Same(t testing.TB, p Program) string {
 	t.Helper()
 	n := cmp.Or(p.Processes, 3)
 	want := p.run(t, 1, "", "")
 	hosting := p.run(t, 1, "", "127.0.0.1:0")
-	got := p.run(t, n, StartHubs(t, Hubs{Role: hubChild, Count: 1, TTL: 3 * time.Second}).URLs(), "")
+	got := p.run(t, n, StartHubs(t, Hubs{Role: builtinHubRole, Count: 1, TTL: 3 * time.Second}).URLs(), "")
+
 	if hosting != want {
-		t.Errorf("as one process that hosts the hub it printed something else than alone: %s", difference(hosting, want))
+		t.Errorf("as one process that hosts the hub it printed something else than alone: %s", firstDifference(hosting, want))
 	}
 	if got != want {
-		t.Errorf("as %d processes it printed something else than as one: %s", n, difference(got, want))
+		t.Errorf("as %d processes it printed something else than as one: %s", n, firstDifference(got, want))
 	}
 	return want
 }
 
-// run runs the program as so many processes and returns what counts of what they printed.
-func (p *Program) run(t testing.TB, of int, hub, serve string) string {
+// run runs the program as count processes and returns the output to be compared.
+func (p *Program) run(t testing.TB, count int, hub, serve string) string {
 	t.Helper()
-	all := make([]*Process, of)
+	all := make([]*Process, count)
 	for i := range all {
-		c := Child{Role: p.Role, Dir: t.TempDir(), Env: []string{"DISTGEAR_HUB=" + hub, "DISTGEAR_SERVE=" + serve}, whole: true}
-		if of > 1 {
+		c := Child{Role: p.Role, Dir: t.TempDir(), Env: []string{"DISTGEAR_HUB=" + hub, "DISTGEAR_SERVE=" + serve}, keepStdout: true}
+		if count > 1 {
 			c.Env = append(c.Env, fmt.Sprint("DISTGEAR_NAME=p", i))
 		}
 		if p.Args != nil {
-			c.Args = p.Args(i, of)
+			c.Args = p.Args(i, count)
 		}
 		var err error
-		if all[i], err = start(t, c); err != nil {
+		if all[i], err = startProcess(t, c); err != nil {
 			t.Fatalf("starting %s: %v", p.Role, err)
 		}
-		all[i].name = fmt.Sprintf("%s, process %d of %d", p.Role, i+1, of)
+		all[i].name = fmt.Sprintf("%s, process %d of %d", p.Role, i+1, count)
 	}
+
 	var lines []string
-	for i, one := range all {
+	for i, proc := range all {
 		if p.Leads > 0 && i >= p.Leads {
-			_ = one.Line("") // it works
-			one.signal(syscall.SIGTERM)
+			_ = proc.Line("") // wait until it works
+			proc.signal(syscall.SIGTERM)
 		}
-		if err := one.Wait(); err != nil {
-			t.Fatalf("%s: %v", one.name, err)
+		if err := proc.Wait(); err != nil {
+			t.Fatalf("%s: %v", proc.name, err)
 		}
-		for line := range strings.Lines(one.out.whole.String()) {
+		for line := range strings.Lines(proc.out.fullStdout.String()) {
 			if p.Keep == nil || p.Keep(strings.TrimRight(line, "\r\n")) {
 				lines = append(lines, line)
 			}
 		}
 	}
+
 	if p.AnyOrder {
 		slices.Sort(lines)
 	}
 	return strings.Join(lines, "")
 }
 
-// difference says where two texts begin to differ.
-func difference(got, want string) string {
+// firstDifference describes where two texts begin to differ.
+func firstDifference(got, want string) string {
 	a, b := strings.SplitAfter(got, "\n"), strings.SplitAfter(want, "\n")
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {

@@ -11,176 +11,191 @@ import (
 	"time"
 )
 
-// A Proxy is a TCP connection's bad road: it stands between a node and the hub, and loses, delays or breaks what passes. Its methods may be called by several
-// goroutines.
+// A Proxy forwards TCP connections, typically from a node to the hub, and can block, delay or reset
+// them. It is safe for concurrent use.
 type Proxy struct {
-	target string
-	l      net.Listener
-	ctx    context.Context // of the proxy's life: Close ends it
-	stop   context.CancelFunc
-	work   sync.WaitGroup
+	// One goroutine accepts. Each connection has one that serves it, and a reader and a writer for
+	// each direction. No write starts while cut is set, and Cut interrupts the writes in progress
+	// with a deadline in the past. mu is never held during a read or a write.
 
-	mu      sync.Mutex
-	quiet   sync.Cond // writing went to zero
-	cut     bool
-	healed  chan struct{} // closed when not cut
-	delay   time.Duration
-	writing int // writes in progress
-	roads   map[*road]struct{}
+	target     string
+	listener   net.Listener
+	ctx        context.Context // cancelled by Close
+	stop       context.CancelFunc
+	goroutines sync.WaitGroup
+
+	mu         sync.Mutex
+	writesDone sync.Cond // broadcast when writing drops to zero
+	cut        bool
+	healed     chan struct{} // closed when not cut
+	delay      time.Duration
+	writing    int // writes in progress
+	conns      map[*connPair]struct{}
 }
 
-// A road is one connection through the proxy: from who dialled, to the target.
-type road struct{ from, to *net.TCPConn }
+// A connPair is one connection through the proxy: from the dialler, and to the target.
+type connPair struct{ from, to *net.TCPConn }
 
-func (r *road) each(f func(*net.TCPConn)) {
-	for _, c := range []*net.TCPConn{r.from, r.to} {
+func (pair *connPair) each(f func(*net.TCPConn)) {
+	for _, c := range []*net.TCPConn{pair.from, pair.to} {
 		if c != nil {
 			f(c)
 		}
 	}
 }
 
-// NewProxy starts a proxy on a loopback port in front of target (host:port). It is closed when the test is over.
+// NewProxy starts a proxy for target (host:port) on a loopback port. It is closed when the test ends.
 func NewProxy(t testing.TB, target string) *Proxy {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatalf("listening for a proxy: %v", err)
 	}
-	p := &Proxy{target: target, l: l, healed: make(chan struct{}), roads: map[*road]struct{}{}}
-	p.quiet.L = &p.mu
+
+	p := &Proxy{target: target, listener: l, healed: make(chan struct{}), conns: map[*connPair]struct{}{}}
+	p.writesDone.L = &p.mu
 	close(p.healed)
 	p.ctx, p.stop = context.WithCancel(context.Background())
-	p.work.Go(p.accept)
+	p.goroutines.Go(p.accept)
 	t.Cleanup(p.Close)
 	return p
 }
 
-// Addr returns the proxy's own address, host:port: what the node dials.
-func (p *Proxy) Addr() string { return p.l.Addr().String() }
+// Addr returns the address (host:port) to dial instead of the target.
+func (p *Proxy) Addr() string { return p.listener.Addr().String() }
 
-// Cut loses everything from now on, both ways: connections stay open, and no byte arrives. New ones are accepted and come to nothing. When it returns, nothing
-// sent later arrives before Heal. What either side sends meanwhile is kept, as TCP keeps it, up to what buffers hold; then its writes block.
+// Cut stops all traffic in both directions. Connections stay open, and new ones are accepted but
+// not forwarded. Nothing that is sent after Cut returns arrives before [Proxy.Heal]. As in TCP,
+// the data is buffered meanwhile, and writes block when the buffers are full.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cut {
 		return
 	}
+
 	p.cut = true
 	p.healed = make(chan struct{})
-	for r := range p.roads { // a write that is blocked, because its reader is paused, ends
-		r.each(func(c *net.TCPConn) { _ = c.SetWriteDeadline(time.Unix(1, 0)) })
+	for pair := range p.conns { // interrupt writes that a paused reader blocks
+		pair.each(func(c *net.TCPConn) { _ = c.SetWriteDeadline(time.Unix(1, 0)) })
 	}
 	for p.writing > 0 {
-		p.quiet.Wait()
+		p.writesDone.Wait()
 	}
 }
 
-// Heal ends Cut: what was kept arrives, then what is sent.
+// Heal lets traffic pass again after [Proxy.Cut], starting with the buffered data.
 func (p *Proxy) Heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.cut {
 		return
 	}
+
 	p.cut = false
-	for r := range p.roads {
-		r.each(func(c *net.TCPConn) { _ = c.SetWriteDeadline(time.Time{}) })
+	for pair := range p.conns {
+		pair.each(func(c *net.TCPConn) { _ = c.SetWriteDeadline(time.Time{}) })
 	}
 	close(p.healed)
 }
 
-// Delay makes each byte take d longer each way, from the next one read on. Order and throughput stay. Zero ends it.
+// Delay adds the latency d in each direction to data that the proxy reads from now on. Order and
+// throughput are preserved. Zero removes the delay.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = d
 }
 
-// Reset breaks the connections there are (both sides see a reset, as when a firewall forgets them); what was on the way is lost. New ones are served.
+// Reset breaks the current connections. Both sides see a TCP reset, as when a firewall forgets a
+// connection, and data in transit is lost. New connections are still served.
 func (p *Proxy) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for r := range p.roads {
-		r.each(reset)
+	for pair := range p.conns {
+		pair.each(resetConn)
 	}
 }
 
-func reset(c *net.TCPConn) {
+func resetConn(c *net.TCPConn) {
 	_ = c.SetLinger(0)
 	c.Close()
 }
 
-// Close ends the proxy and its connections, and returns when its goroutines are gone. It may be called more than once.
+// Close closes the proxy and its connections, and waits for its goroutines. It may be called more
+// than once.
 func (p *Proxy) Close() {
 	p.stop()
-	p.l.Close()
+	p.listener.Close()
 	p.Reset()
-	p.work.Wait()
+	p.goroutines.Wait()
 }
 
 func (p *Proxy) accept() {
 	for {
-		c, err := p.l.Accept()
+		c, err := p.listener.Accept()
 		if err != nil {
 			return // closed
 		}
-		p.work.Go(func() { p.serve(c.(*net.TCPConn)) })
+		p.goroutines.Go(func() { p.serve(c.(*net.TCPConn)) })
 	}
 }
 
-// serve connects one connection to the target, when nothing is cut, and carries both directions.
+// serve waits until the proxy is not cut, dials the target, and forwards both directions.
 func (p *Proxy) serve(from *net.TCPConn) {
-	r := &road{from: from}
-	if !p.add(r, nil) {
+	pair := &connPair{from: from}
+	if !p.register(pair, nil) {
 		return
 	}
-	defer p.remove(r)
-	if !p.open() {
+	defer p.unregister(pair)
+
+	if !p.awaitHealed() {
 		return
 	}
 	to, err := (&net.Dialer{}).DialContext(p.ctx, "tcp", p.target)
 	if err != nil {
-		reset(from)
+		resetConn(from)
 		return
 	}
-	if !p.add(r, to.(*net.TCPConn)) {
+	if !p.register(pair, to.(*net.TCPConn)) {
 		return
 	}
+
 	var both sync.WaitGroup
-	both.Go(func() { p.carry(r.from, r.to) })
-	both.Go(func() { p.carry(r.to, r.from) })
+	both.Go(func() { p.forward(pair.from, pair.to) })
+	both.Go(func() { p.forward(pair.to, pair.from) })
 	both.Wait()
 }
 
-// add registers a road, or its second half, unless the proxy has been closed.
-func (p *Proxy) add(r *road, to *net.TCPConn) bool {
+// register records a pair, or adds its connection to the target. If the proxy is closed, it resets
+// the pair and returns false.
+func (p *Proxy) register(pair *connPair, to *net.TCPConn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if to != nil {
-		r.to = to
+		pair.to = to
 	}
 	if p.ctx.Err() != nil {
-		r.each(reset)
+		pair.each(resetConn)
 		return false
 	}
+
 	if p.cut {
-		r.each(func(c *net.TCPConn) { _ = c.SetWriteDeadline(time.Unix(1, 0)) })
+		pair.each(func(c *net.TCPConn) { _ = c.SetWriteDeadline(time.Unix(1, 0)) })
 	}
-	p.roads[r] = struct{}{}
+	p.conns[pair] = struct{}{}
 	return true
 }
 
-func (p *Proxy) remove(r *road) {
+func (p *Proxy) unregister(pair *connPair) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.roads, r)
-	r.each(func(c *net.TCPConn) { c.Close() })
+	delete(p.conns, pair)
+	pair.each(func(c *net.TCPConn) { c.Close() })
 }
 
-// open waits until the road is open. It returns false if the proxy was closed.
-func (p *Proxy) open() bool {
+// awaitHealed waits until the proxy is not cut. It returns false if the proxy was closed.
+func (p *Proxy) awaitHealed() bool {
 	p.mu.Lock()
 	healed := p.healed
 	p.mu.Unlock()
@@ -192,21 +207,23 @@ func (p *Proxy) open() bool {
 	}
 }
 
-// A parcel is a piece of a direction's stream, due at a time, and how the stream ended after it: nil means it goes on, io.EOF an orderly end.
-type parcel struct {
+// A chunk is the result of one read, and the time at which to deliver it.
+type chunk struct {
 	data []byte
 	due  time.Time
-	end  error
+	end  error // nil if the stream continues, io.EOF for an orderly end
 }
 
-// carry moves one direction of a road until it ends. Reading and writing are apart, so that a delay delays each byte and not each after the other; between
-// them are at most 64 parcels of 32 KiB, then the sender has to wait, as with a full window.
-func (p *Proxy) carry(src, dst *net.TCPConn) {
-	parcels := make(chan parcel, 64)
-	gone := make(chan struct{}) // nobody takes parcels any more
+// forward copies src to dst until the stream ends. Reading and writing run separately, so that the
+// delays of chunks do not add up. At most 64 chunks of 32 KiB wait between them; then the sender
+// blocks, as with a full TCP window.
+func (p *Proxy) forward(src, dst *net.TCPConn) {
+	chunks := make(chan chunk, 64)
+	writerDone := make(chan struct{}) // closed when no more chunks are received
+
 	var reading sync.WaitGroup
 	reading.Go(func() {
-		defer close(parcels)
+		defer close(chunks)
 		for {
 			buf := make([]byte, 32<<10)
 			n, err := src.Read(buf)
@@ -214,8 +231,8 @@ func (p *Proxy) carry(src, dst *net.TCPConn) {
 			due := time.Now().Add(p.delay)
 			p.mu.Unlock()
 			select {
-			case parcels <- parcel{buf[:n], due, err}:
-			case <-gone:
+			case chunks <- chunk{buf[:n], due, err}:
+			case <-writerDone:
 				return
 			}
 			if err != nil {
@@ -223,19 +240,21 @@ func (p *Proxy) carry(src, dst *net.TCPConn) {
 			}
 		}
 	})
-	for x := range parcels {
+
+	for x := range chunks {
 		if !p.deliver(dst, x) {
-			reset(dst)
-			reset(src)
+			resetConn(dst)
+			resetConn(src)
 			break
 		}
 	}
-	close(gone)
+	close(writerDone)
 	reading.Wait()
 }
 
-// deliver writes a parcel when it is due and the road is open. It returns false when the road is broken, or was at its other end.
-func (p *Proxy) deliver(dst *net.TCPConn, x parcel) bool {
+// deliver writes a chunk once it is due and the proxy is not cut. It returns false if either
+// connection is broken.
+func (p *Proxy) deliver(dst *net.TCPConn, x chunk) bool {
 	if wait := time.Until(x.due); wait > 0 {
 		late := time.NewTimer(wait)
 		defer late.Stop()
@@ -245,6 +264,7 @@ func (p *Proxy) deliver(dst *net.TCPConn, x parcel) bool {
 			return false
 		}
 	}
+
 	for len(x.data) > 0 {
 		n, err := p.write(dst, x.data)
 		x.data = x.data[n:]
@@ -252,19 +272,20 @@ func (p *Proxy) deliver(dst *net.TCPConn, x parcel) bool {
 			return false
 		}
 	}
+
 	if x.end == nil {
 		return true
 	}
-	if !p.open() { // also the end of a stream does not pass a road that is cut
+	if !p.awaitHealed() { // a cut holds back the end of a stream too
 		return false
 	}
 	return errors.Is(x.end, io.EOF) && dst.CloseWrite() == nil
 }
 
-// write writes what it can while the road is open.
+// write waits until the proxy is not cut, and then writes data. Cut may interrupt the write.
 func (p *Proxy) write(dst *net.TCPConn, data []byte) (int, error) {
 	for {
-		if !p.open() {
+		if !p.awaitHealed() {
 			return 0, net.ErrClosed
 		}
 		p.mu.Lock()
@@ -275,11 +296,13 @@ func (p *Proxy) write(dst *net.TCPConn, data []byte) (int, error) {
 	}
 	p.writing++
 	p.mu.Unlock()
+
 	n, err := dst.Write(data)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.writing--; p.writing == 0 {
-		p.quiet.Broadcast()
+		p.writesDone.Broadcast()
 	}
 	return n, err
 }

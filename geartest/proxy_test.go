@@ -63,7 +63,7 @@ func (c *talk) hear(d time.Duration) (string, error) {
 
 func (c *talk) expect(want string) {
 	c.t.Helper()
-	if got, err := c.hear(patience); got != want+"\n" || err != nil {
+	if got, err := c.hear(defaultTimeout); got != want+"\n" || err != nil {
 		c.t.Fatalf("heard %q, %v; want %q", got, err, want)
 	}
 }
@@ -117,7 +117,7 @@ func TestProxyCutHidesTheEnd(t *testing.T) {
 	far.Close()
 	c.expectNothing()
 	p.Heal()
-	if got, err := c.hear(patience); got != "" || !errors.Is(err, io.EOF) {
+	if got, err := c.hear(defaultTimeout); got != "" || !errors.Is(err, io.EOF) {
 		t.Errorf("after Heal heard %q, %v; want the end", got, err)
 	}
 }
@@ -172,7 +172,7 @@ func TestProxyReset(t *testing.T) {
 	old.say("before")
 	old.expect("before")
 	p.Reset()
-	if got, err := old.hear(patience); !errors.Is(err, syscall.ECONNRESET) {
+	if got, err := old.hear(defaultTimeout); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("heard %q, %v; want a reset", got, err)
 	}
 	young := newTalk(t, p.Addr())

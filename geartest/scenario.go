@@ -21,47 +21,51 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// A Scenario is a program that several nodes run at once, and that checks itself. RunScenarios runs it on good days and on bad ones.
+// A Scenario is a self-checking program that several nodes run at once. [RunScenarios] runs it with
+// and without faults.
 type Scenario struct {
 	Name string
 
-	// Setup is called first, once; nil means nothing is to be set up.
+	// Setup, if not nil, is called once before Run.
 	Setup func(ctx context.Context, n *distgear.Node) error
 
-	// Run is called for each Part, all at once. What is not an answer to be expected on such a day is its error.
+	// Run is called concurrently for each Part. It returns an error for any answer that the faults
+	// of the Mode do not explain.
 	Run func(ctx context.Context, p *Part) error
 
-	// Verify is called when all have run, at a node that has seen nothing of it; where hubs are killed, after one more was. Nil means that Run has said all.
+	// Verify, if not nil, is called after all parts have returned. In a cluster it gets a new node.
+	// In modes that kill hubs, one more hub is killed first.
 	Verify func(ctx context.Context, t testing.TB, n *distgear.Node)
 
-	Modes []Mode // those that it is for; nil means all
+	Modes []Mode // the modes to run in; nil means all
 }
 
 // A Part is one node's part in a scenario.
 type Part struct {
 	Node  *distgear.Node
 	Index int        // 0 … Count-1
-	Count int        // how many parts there are; alone they share one node
-	Mode  Mode       // what happens meanwhile; in Tiny a scenario makes what it uses as small as it may be
-	Rand  *rand.Rand // of this part's own, by the seed; for one goroutine
+	Count int        // number of parts; with OnOneNode they share a node
+	Mode  Mode       // in Tiny, a scenario should make its objects as small as possible
+	Rand  *rand.Rand // this part's own, derived from the seed; not for concurrent use
 
-	over *atomic.Bool
+	faultsOver *atomic.Bool
 }
 
-// Going reports whether the bad day goes on: Run does what it does again and again while it is, or for a fixed number of times.
-func (p *Part) Going() bool { return !p.over.Load() }
+// Going reports whether the period of faults is still going on. Run typically repeats its work
+// while Going returns true, or a fixed number of times.
+func (p *Part) Going() bool { return !p.faultsOver.Load() }
 
-// Mode is what happens while scenarios run.
+// Mode selects the faults that occur while scenarios run.
 type Mode string
 
-// The modes. Of a node that is alone there are Calm and Tiny.
+// The modes. Only Calm and Tiny apply to a node that is alone.
 const (
-	Calm       Mode = "calm"       // nothing happens
-	Tiny       Mode = "tiny"       // nothing happens, and everything is small: see Part
+	Calm       Mode = "calm"       // no faults
+	Tiny       Mode = "tiny"       // no faults, and minimal sizes; see Part.Mode
 	Cuts       Mode = "cuts"       // links between nodes and the hub are cut for 100 ms, and half the time reset
 	Isolations Mode = "isolations" // one node is cut off until its session is lost; the others go on
 	Restarts   Mode = "restarts"   // the hub, which has its ledger on disk, is killed and started again
-	Absences   Mode = "absences"   // the same, but it stays away until all sessions are lost
+	Absences   Mode = "absences"   // like Restarts, but the hub stays down until all sessions are lost
 	Failovers  Mode = "failovers"  // one of three hubs is killed, or frozen; some seconds later it comes back
 )
 
@@ -70,32 +74,34 @@ type Placement string
 
 // The placements.
 const (
-	OnOneNode   Placement = "alone"     // all parts are goroutines beside one node that is alone
+	OnOneNode   Placement = "alone"     // all parts are goroutines that share a node that is alone
 	OnNodes     Placement = "nodes"     // each part has a node of its own, in the test's process
-	InProcesses Placement = "processes" // each part is a process, of the Role made with ScenarioRole
+	InProcesses Placement = "processes" // each part is a child process that runs a ScenarioRole
 )
 
 // Matrix says in which placements and modes scenarios run, and for how long.
 type Matrix struct {
-	Placements []Placement   // nil means all; of InProcesses only if there is a Role
-	Modes      []Mode        // nil means all; in processes Calm, Restarts and Failovers
-	Role       string        // the name that the scenarios' role has in TestMain's Roles; empty: none run in processes
-	Count      int           // of parts; zero means 3
-	Seed       uint64        // of all choices; zero means another one each time. A failure prints it
-	Least      time.Duration // for how long scenarios go on; zero means 300 ms
-	Faults     int           // how many faults happen meanwhile, in modes with faults; zero means 3
-	Every      time.Duration // how long it is quiet before a fault; zero means 500 ms
+	Placements []Placement   // nil means all; InProcesses needs a Role
+	Modes      []Mode        // nil means all; InProcesses has only Calm, Restarts and Failovers
+	Role       string        // the name of the ScenarioRole in Main's Roles; empty skips InProcesses
+	Count      int           // number of parts; zero means 3
+	Seed       uint64        // seeds all choices, and is logged on failure; zero means random
+	Least      time.Duration // minimum duration of a run; zero means 300 ms
+	Faults     int           // number of faults, in modes that have any; zero means 3
+	Every      time.Duration // pause before each fault; zero means 500 ms
 }
 
-// scenarioTime is how long Run and Verify may take beyond what the Matrix says.
-const scenarioTime = 2 * time.Minute
+// scenarioTimeout is how long Run and Verify may take beyond the durations in the Matrix.
+const scenarioTimeout = 2 * time.Minute
 
-// RunScenarios runs scenarios, all at once, once for each placement and mode that applies: give their objects names of their own. Each call of a make makes the
-// scenario anew; in processes there are several of each, so that what they share must be shared objects.
+// RunScenarios runs scenarios in a subtest for each placement and mode that applies. The scenarios
+// run concurrently, so their objects need distinct names. Each function in makes must return a new
+// Scenario on every call. Child processes create their own instances, so parts can share state
+// only through shared objects.
 //
 //	geartest.RunScenarios(t, geartest.Matrix{Role: "bank"}, transfers)
 //
-// A seed repeats the choices (Part.Rand, which link, which hub), not what the scheduler does.
+// A seed reproduces the random choices (Part.Rand, which link, which hub), but not the scheduling.
 func RunScenarios(t *testing.T, m Matrix, makes ...func() Scenario) {
 	t.Helper()
 	m.Count, m.Least = cmp.Or(m.Count, 3), cmp.Or(m.Least, 300*time.Millisecond)
@@ -106,8 +112,11 @@ func RunScenarios(t *testing.T, m Matrix, makes ...func() Scenario) {
 			t.Logf("the seed was %d", m.Seed)
 		}
 	})
+
 	modes := map[Placement][]Mode{
-		OnOneNode: {Calm, Tiny}, OnNodes: {Calm, Tiny, Cuts, Isolations, Restarts, Absences, Failovers}, InProcesses: {Calm, Restarts, Failovers},
+		OnOneNode:   {Calm, Tiny},
+		OnNodes:     {Calm, Tiny, Cuts, Isolations, Restarts, Absences, Failovers},
+		InProcesses: {Calm, Restarts, Failovers},
 	}
 	for _, p := range []Placement{OnOneNode, OnNodes, InProcesses} {
 		if m.Placements != nil && !slices.Contains(m.Placements, p) || p == InProcesses && m.Role == "" {
@@ -117,63 +126,72 @@ func RunScenarios(t *testing.T, m Matrix, makes ...func() Scenario) {
 			if m.Modes != nil && !slices.Contains(m.Modes, mode) {
 				continue
 			}
-			var all []Scenario
-			for _, make := range makes { //nolint:predeclared // it is the word
-				if s := make(); s.Modes == nil || slices.Contains(s.Modes, mode) {
-					all = append(all, s)
-				}
-			}
-			if len(all) > 0 {
+			if all := scenariosFor(mode, makes); len(all) > 0 {
 				t.Run(string(p)+"/"+string(mode), func(t *testing.T) { m.run(t, p, mode, all) })
 			}
 		}
 	}
 }
 
+// scenariosFor creates the scenarios and returns those that apply to mode.
+func scenariosFor(mode Mode, makes []func() Scenario) []Scenario {
+	var all []Scenario
+	for _, newScenario := range makes {
+		if s := newScenario(); s.Modes == nil || slices.Contains(s.Modes, mode) {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
 // run runs scenarios in one placement and mode.
 func (m *Matrix) run(t *testing.T, placement Placement, mode Mode, all []Scenario) {
-	w := newWorld(t, m, placement, mode)
-	defer w.leaveAll()
-	ctx, cancel := context.WithTimeout(t.Context(), scenarioTime+m.Least+time.Duration(m.Faults)*(m.Every+10*time.Second))
+	bed := newTestbed(t, m, placement, mode)
+	defer bed.leaveAll()
+	ctx, cancel := context.WithTimeout(t.Context(), scenarioTimeout+m.Least+time.Duration(m.Faults)*(m.Every+10*time.Second))
 	defer cancel()
+
 	failed := make([]error, len(all))
-	first := w.nodes
+	first := bed.nodes
 	if placement == InProcesses {
-		first = []*distgear.Node{w.join("setup")}
+		first = []*distgear.Node{bed.join("setup")}
 	}
 	for i, s := range all {
 		if s.Setup != nil {
 			failed[i] = s.Setup(ctx, first[0])
 		}
 	}
+
 	over := &atomic.Bool{}
-	var ran func() // waits until all have run
+	var awaitParts func()
 	if placement == InProcesses {
-		ran = w.runProcesses(all, failed)
+		awaitParts = bed.runProcesses(all, failed)
 	} else {
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		for i := range m.Count {
 			wg.Go(func() {
-				for j, err := range runParts(ctx, all, Part{Node: w.nodes[i], Index: i, Count: m.Count, Mode: mode, over: over}, m.Seed) {
+				for j, err := range runParts(ctx, all, Part{Node: bed.nodes[i], Index: i, Count: m.Count, Mode: mode, faultsOver: over}, m.Seed) {
 					mu.Lock()
 					failed[j] = errors.Join(failed[j], err)
 					mu.Unlock()
 				}
 			})
 		}
-		ran = wg.Wait
+		awaitParts = wg.Wait
 	}
+
 	began := time.Now()
-	w.badDay()
+	bed.injectFaults()
 	over.Store(true)
 	last := time.Now()
-	ran()
+	awaitParts()
 	t.Logf("it was a bad day for %v, and %v until all was done", last.Sub(began).Round(time.Millisecond), time.Since(last).Round(time.Millisecond))
-	w.lastFault()
-	fresh := w.nodes
+
+	bed.killWriter()
+	fresh := bed.nodes
 	if placement != OnOneNode {
-		fresh = []*distgear.Node{w.join("verifier")}
+		fresh = []*distgear.Node{bed.join("verifier")}
 	}
 	for i, s := range all {
 		t.Run(s.Name, func(t *testing.T) {
@@ -187,7 +205,7 @@ func (m *Matrix) run(t *testing.T, placement Placement, mode Mode, all []Scenari
 	}
 }
 
-// runParts runs one node's part of all scenarios, and returns what went wrong with each.
+// runParts runs one node's part of all scenarios, and returns the error of each.
 func runParts(ctx context.Context, all []Scenario, p Part, seed uint64) []error {
 	failed := make([]error, len(all))
 	var wg sync.WaitGroup
@@ -209,20 +227,21 @@ func runParts(ctx context.Context, all []Scenario, p Part, seed uint64) []error 
 	return failed
 }
 
-// The words between the test and a process that runs parts.
+// The lines that the test exchanges with a process that runs parts.
 const (
-	overWord = "over"
-	ranWord  = "ran "
+	overWord = "over" // to the child: the faults have ended
+	ranWord  = "ran " // from the child, followed by its errors as JSON
 )
 
-// ScenarioRole makes a role for Main whose process runs one part of these scenarios.
+// ScenarioRole returns a role for [Main] that runs one part of each of the given scenarios.
 func ScenarioRole(makes ...func() Scenario) func(ctx context.Context, args []string) error {
 	return func(ctx context.Context, args []string) error {
-		n, err := distgear.Join(ctx, distgear.Config{}) // all is in the environment
+		n, err := distgear.Join(ctx, distgear.Config{}) // configured by the environment
 		if err != nil {
 			return err
 		}
-		p := Part{Node: n, over: &atomic.Bool{}}
+
+		p := Part{Node: n, faultsOver: &atomic.Bool{}}
 		var seed uint64
 		if len(args) != 4 {
 			return errors.New("the arguments are index, count, mode and seed")
@@ -231,59 +250,59 @@ func ScenarioRole(makes ...func() Scenario) func(ctx context.Context, args []str
 		p.Count, _ = strconv.Atoi(args[1])
 		p.Mode = Mode(args[2])
 		seed, _ = strconv.ParseUint(args[3], 10, 64)
-		var all []Scenario
-		for _, make := range makes { //nolint:predeclared // it is the word
-			if s := make(); s.Modes == nil || slices.Contains(s.Modes, p.Mode) {
-				all = append(all, s)
-			}
-		}
+		all := scenariosFor(p.Mode, makes)
+
 		go func() { // until the process ends: reading standard input cannot be interrupted
 			for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 				if in.Text() == overWord {
-					p.over.Store(true)
+					p.faultsOver.Store(true)
 				}
 			}
 		}()
 		Ready()
-		said := []string{}
+
+		failures := []string{}
 		for j, err := range runParts(ctx, all, p, seed) {
 			if err != nil {
-				said = append(said, all[j].Name+": "+err.Error())
+				failures = append(failures, all[j].Name+": "+err.Error())
 			}
 		}
-		text, err := json.Marshal(said)
+		text, err := json.Marshal(failures)
 		fmt.Println(ranWord + string(text))
+
 		<-ctx.Done()
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultTimeout)
 		defer cancel()
 		return errors.Join(err, n.Leave(ctx))
 	}
 }
 
-// runProcesses starts a process for each part; what it returns waits for them.
-func (w *world) runProcesses(all []Scenario, failed []error) func() {
+// runProcesses starts a process for each part. The function that it returns ends the parts, waits
+// for them, and adds their errors to failed.
+func (bed *testbed) runProcesses(all []Scenario, failed []error) func() {
 	var ps []*Process
-	for i := range w.m.Count {
-		ps = append(ps, Start(w.t, Child{Role: w.m.Role, Args: []string{
-			strconv.Itoa(i), strconv.Itoa(w.m.Count), string(w.mode), strconv.FormatUint(w.m.Seed, 10),
-		}, Env: []string{"DISTGEAR_NAME=part-" + strconv.Itoa(i), "DISTGEAR_HUB=" + w.url(), "DISTGEAR_TTL=" + w.ttl().String()}}))
+	for i := range bed.matrix.Count {
+		ps = append(ps, Start(bed.t, Child{Role: bed.matrix.Role, Args: []string{
+			strconv.Itoa(i), strconv.Itoa(bed.matrix.Count), string(bed.mode), strconv.FormatUint(bed.matrix.Seed, 10),
+		}, Env: []string{"DISTGEAR_NAME=part-" + strconv.Itoa(i), "DISTGEAR_HUB=" + bed.hubURL(), "DISTGEAR_TTL=" + bed.ttl().String()}}))
 	}
+
 	return func() {
-		w.t.Helper()
+		bed.t.Helper()
 		for _, p := range ps {
 			p.Say(overWord)
 		}
 		for i, p := range ps {
-			var said []string
-			if err := json.Unmarshal([]byte(p.Line(ranWord)), &said); err != nil {
-				w.t.Errorf("part %d: %v", i, err)
+			var failures []string
+			if err := json.Unmarshal([]byte(p.Line(ranWord)), &failures); err != nil {
+				bed.t.Errorf("part %d: %v", i, err)
 			}
-			for _, s := range said {
+			for _, s := range failures {
 				j := slices.IndexFunc(all, func(sc Scenario) bool { return strings.HasPrefix(s, sc.Name+": ") })
 				failed[max(j, 0)] = errors.Join(failed[max(j, 0)], errors.New(s))
 			}
 			if err := p.Stop(); err != nil {
-				w.t.Errorf("part %d: %v", i, err)
+				bed.t.Errorf("part %d: %v", i, err)
 			}
 		}
 	}

@@ -82,11 +82,11 @@ func TestRunScenarios_FindsFaults(t *testing.T) {
 		{Name: "bad", Run: func(context.Context, *Part) error { return errors.New("as it was told") }},
 		{Name: "panics", Run: func(context.Context, *Part) error { panic("as it was told") }},
 	}
-	errs := runParts(t.Context(), all, Part{over: &atomic.Bool{}}, 1)
+	errs := runParts(t.Context(), all, Part{faultsOver: &atomic.Bool{}}, 1)
 	if errs[0] != nil || errs[1] == nil || errs[2] == nil || !strings.Contains(errs[2].Error(), fail.Error()) {
 		t.Errorf("%v", errs)
 	}
-	w := newWorld(t, &Matrix{Count: 1, Role: "bad"}, InProcesses, Calm)
+	w := newTestbed(t, &Matrix{Count: 1, Role: "bad"}, InProcesses, Calm)
 	failed := make([]error, len(all))
 	w.runProcesses(all, failed)()
 	if failed[0] != nil || failed[1] == nil || failed[2] != nil {

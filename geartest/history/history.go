@@ -1,5 +1,6 @@
-// Package history records what clients did with an object and were answered, and checks it against a model of the object: whether all of it could have happened
-// one after the other (linearizability), or whatever the model asks for.
+// Package history records the operations of clients on an object, with the answers, and checks them
+// against a model of the object. The usual check is linearizability: the operations could have
+// happened one at a time. A model can require other properties as well.
 //
 //	h := history.New[history.RegisterIn, history.Value]()
 //	err := h.Do(client, history.RegisterIn{Verb: history.Add, A: 1}, func() (history.Value, error) {
@@ -8,16 +9,18 @@
 //	})
 //	history.Check(t, history.RegisterModel(), h)
 //
-// There are models of locks, semaphores, registers and counters, maps and sets, queues, latches, barriers and unique numbers; a Model of your own is one function.
+// The package has models of locks, semaphores, registers and counters, maps and sets, queues,
+// latches, barriers and unique numbers. A custom [Model] needs only one function.
 //
 // # Guarantees
 //
-// What Check refuses is wrong: no order of the operations, with the unknown ones done at some time or not at all, is one that the model allows. What it lets pass
-// may still be wrong in a way that this history does not show.
+// A history that [Check] rejects is wrong: the model allows no order of its operations, whenever
+// and whether the unknown ones took effect. If a history passes, the object may still have a fault
+// that this history does not show.
 //
 // # Failures
 //
-// A history that is refused fails the test, and stays as a page to look at. The checker itself is porcupine's.
+// A rejected history fails the test, and is saved as an HTML page. The checker is porcupine.
 package history
 
 import (
@@ -40,17 +43,18 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// An Op is one operation of a History: who asked for what, what was answered, and between which times.
+// An Op is one operation of a [History]: its client, input, answer and times.
 type Op[In, Out any] struct {
-	Client  int // who asked: one thing at a time; a Model may know it as the holder of something
+	Client  int // a client does one operation at a time; a Model may treat it as a holder
 	In      In
-	Out     Out  // zero where Unknown
-	Unknown bool // nobody knows whether it was done, and if so when: at any time after Call, also long after the caller was told so
+	Out     Out  // zero if Unknown
+	Unknown bool // it may take effect at any time after Call, even after the call failed, or never
 
 	Call, Return time.Duration // since the history began
 }
 
-// A History is what clients did with one object, as they saw it: the input of Check. Its methods may be called by several goroutines.
+// A History records the operations on one object as its clients saw them, for [Check]. It is safe
+// for concurrent use.
 type History[In, Out any] struct {
 	began time.Time
 
@@ -58,13 +62,13 @@ type History[In, Out any] struct {
 	ops []*Op[In, Out]
 }
 
-// never marks an operation that is certain not to have been done.
+// never is the Return of an operation that certainly did not take effect.
 const never = time.Duration(-1)
 
-// New begins a history.
+// New returns an empty history whose clock starts now.
 func New[In, Out any]() *History[In, Out] { return &History[In, Out]{began: time.Now()} }
 
-// A Pending is an operation that was begun. If it is not ended when the history is checked, it is Unknown.
+// A Pending is an operation that has begun. It counts as unknown until Done or Never is called.
 type Pending[In, Out any] struct {
 	h  *History[In, Out]
 	op *Op[In, Out]
@@ -73,6 +77,7 @@ type Pending[In, Out any] struct {
 // Begin records that an operation begins now.
 func (h *History[In, Out]) Begin(client int, in In) Pending[In, Out] {
 	op := &Op[In, Out]{Client: client, In: in, Unknown: true}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	op.Call = time.Since(h.began)
@@ -88,21 +93,24 @@ func (p Pending[In, Out]) Done(out Out) {
 	p.op.Out, p.op.Unknown, p.op.Return = out, false, at
 }
 
-// Unknown records that the operation ended and nobody knows whether it was done.
+// Unknown records that the operation ended with an unknown outcome.
 func (p Pending[In, Out]) Unknown() {}
 
-// Never records that the operation was not done, and never will be.
+// Never records that the operation has not taken effect, and never will.
 func (p Pending[In, Out]) Never() {
 	p.h.mu.Lock()
 	defer p.h.mu.Unlock()
 	p.op.Return = never
 }
 
-// Do records one call, and returns its error. With nil it was done; with distgear.ErrUnknown or a context's error it may have been, then or later; any other
-// error says that it was not done. Use Begin where an object promises more, or less.
+// Do calls f, records the call as an operation, and returns f's error. A nil error means that the
+// operation took effect. [distgear.ErrUnknown] or a context's error means that it may have, or may
+// do so later. Any other error means that it did not. Use [History.Begin] for an object with
+// different guarantees.
 func (h *History[In, Out]) Do(client int, in In, f func() (Out, error)) error {
 	p := h.Begin(client, in)
 	out, err := f()
+
 	switch {
 	case err == nil:
 		p.Done(out)
@@ -114,10 +122,11 @@ func (h *History[In, Out]) Do(client int, in In, f func() (Out, error)) error {
 	return err
 }
 
-// Ops are the operations that were, or may have been, done, by their Call.
+// Ops returns the operations that took effect or may have, sorted by Call.
 func (h *History[In, Out]) Ops() []Op[In, Out] {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	var ops []Op[In, Out]
 	for _, op := range h.ops {
 		if op.Return != never {
@@ -128,61 +137,69 @@ func (h *History[In, Out]) Ops() []Op[In, Out] {
 	return ops
 }
 
-// A Model says what an object may answer. A history is right if its operations, each at one moment between its Call and its Return, could have been made one
-// after the other: it is linearizable.
+// A Model specifies the answers that an object with the state S may give. A history is linearizable
+// if the model allows its operations in some sequence, with each one taking effect at an instant
+// between its Call and its Return.
 type Model[S, In, Out any] struct {
-	// Init makes the first state; nil means the zero S.
+	// Init returns the initial state; nil means the zero S.
 	Init func() S
 
-	// Step is what op does to a state, and whether op.Out is what it may answer there. It must not change s. When op is Unknown it is what op would do, or
-	// s if it could do nothing there; it is never refused: what is taken up after everything else has not been done. Nil means that Audit is all.
+	// Step returns the state after op, and whether op.Out is a valid answer in the state s. It must
+	// not modify s. If Step is nil, only Audit is checked.
+	//
+	// For an Unknown op, Step returns the state that op would produce, or s if op could do nothing,
+	// and always true. The checker covers the case that op never took effect by ordering it last.
 	Step func(s S, op Op[In, Out]) (S, bool)
 
-	// Key splits a history into parts that have nothing to do with each other, each with a state of its own, which makes the check faster; nil means one part.
+	// Key partitions a history into independent parts with separate states, which speeds up the
+	// check; nil means one part.
 	Key func(in In) string
 
-	// Audit looks at the whole history, for what is not a question of order; nil means nothing.
+	// Audit, if not nil, checks properties of the whole history other than linearizability.
 	Audit func(ops []Op[In, Out]) error
 
-	// Equal compares states; nil means ==, which S must have.
+	// Equal compares states. If it is nil, S must be comparable and == is used.
 	Equal func(a, b S) bool
 }
 
-// checkTime is how long Check thinks before it gives up. What it does not find in seconds it does not find in hours.
-const checkTime = 30 * time.Second
+// checkTimeout limits Check. A search that does not end in seconds will not end in hours.
+const checkTimeout = 30 * time.Second
 
-// Check fails the test if the history is not one that the model allows. It leaves the history as a page to look at in a browser, and as text, and prints where:
-// in t's ArtifactDir if `go test -artifacts` keeps it, otherwise in a directory below os.TempDir. It reports whether all was well.
+// Check reports whether the model allows the history. If not, it fails the test, saves the history
+// as an HTML page and as text, and logs the path: in t.ArtifactDir with `go test -artifacts`, and
+// otherwise in a directory below [os.TempDir].
 //
-// The time it takes grows with the number of operations that overlap, at worst exponentially: many short histories say more than a long one. One that could not
-// be decided in 30 s fails the test, and says so.
+// The running time grows with the number of overlapping operations, at worst exponentially, so
+// prefer many short histories to a long one. A history that cannot be decided in 30 s fails the
+// test with a message that says so.
 func Check[S, In, Out any](t testing.TB, m Model[S, In, Out], h *History[In, Out]) bool {
 	t.Helper()
 	ops := h.Ops()
 	c := checker[S, In, Out]{m, ops}
 	if m.Audit != nil {
 		if err := m.Audit(ops); err != nil {
-			t.Errorf("the history of %d operations is not right: %v\n%s", len(ops), err, c.draw(t, nil))
+			t.Errorf("the history of %d operations is not right: %v\n%s", len(ops), err, c.writeReport(t, nil))
 			return false
 		}
 	}
+
 	if m.Step == nil || len(ops) == 0 {
 		return true
 	}
 	model := c.model()
-	result, info := porcupine.CheckOperationsVerbose(model, c.operations(), checkTime)
+	result, info := porcupine.CheckOperationsVerbose(model, c.operations(), checkTimeout)
 	switch result {
 	case porcupine.Ok:
 		return true
 	case porcupine.Unknown:
-		t.Errorf("the history of %d operations could not be checked in %v: make it shorter\n%s", len(ops), checkTime, c.draw(t, nil))
+		t.Errorf("the history of %d operations could not be checked in %v: make it shorter\n%s", len(ops), checkTimeout, c.writeReport(t, nil))
 	case porcupine.Illegal:
-		t.Errorf("the history of %d operations is not linearizable\n%s", len(ops), c.draw(t, &info))
+		t.Errorf("the history of %d operations is not linearizable\n%s", len(ops), c.writeReport(t, &info))
 	}
 	return false
 }
 
-// checker is a history and its model in porcupine's words. An operation's input is its place in ops.
+// checker adapts a history and its model to porcupine. An operation's input is its index in ops.
 type checker[S, In, Out any] struct {
 	m   Model[S, In, Out]
 	ops []Op[In, Out]
@@ -204,9 +221,10 @@ func (c checker[S, In, Out]) model() porcupine.Model {
 			s, ok := c.m.Step(state.(S), c.ops[in.(int)])
 			return ok, s
 		},
-		DescribeOperation: func(in, _ any) string { return c.ops[in.(int)].said() },
+		DescribeOperation: func(in, _ any) string { return c.ops[in.(int)].describe() },
 		DescribeState:     func(state any) string { return fmt.Sprintf("%+v", state) },
 	}
+
 	if c.m.Equal != nil {
 		m.Equal = func(a, b any) bool { return c.m.Equal(a.(S), b.(S)) }
 	}
@@ -227,7 +245,8 @@ func (c checker[S, In, Out]) model() porcupine.Model {
 	return m
 }
 
-// operations are the history for porcupine. After an unknown outcome a client goes on under another number: there, one does one thing at a time.
+// operations converts the history for porcupine. An unknown operation never returns, and porcupine's
+// clients do one thing at a time, so the client continues under a new number.
 func (c checker[S, In, Out]) operations() []porcupine.Operation {
 	all := make([]porcupine.Operation, 0, len(c.ops))
 	row, rows := map[int]int{}, 0
@@ -237,6 +256,7 @@ func (c checker[S, In, Out]) operations() []porcupine.Operation {
 			n, rows = rows, rows+1
 			row[op.Client] = n
 		}
+
 		o := porcupine.Operation{ClientId: n, Input: i, Call: int64(op.Call), Return: int64(op.Return)}
 		if op.Unknown {
 			o.Return = math.MaxInt64
@@ -247,15 +267,16 @@ func (c checker[S, In, Out]) operations() []porcupine.Operation {
 	return all
 }
 
-func (op Op[In, Out]) said() string {
+func (op Op[In, Out]) describe() string {
 	if op.Unknown {
 		return fmt.Sprintf("%+v → ?", op.In)
 	}
 	return fmt.Sprintf("%+v → %+v", op.In, op.Out)
 }
 
-// draw writes the history down, and says where. Without info it is drawn as it was recorded.
-func (c checker[S, In, Out]) draw(t testing.TB, info *porcupine.LinearizationInfo) string {
+// writeReport saves the history as HTML and text, and returns a message with the path and an
+// excerpt. With a nil info, the history is drawn as it was recorded.
+func (c checker[S, In, Out]) writeReport(t testing.TB, info *porcupine.LinearizationInfo) string {
 	var dir string
 	if f := flag.Lookup("test.artifacts"); f != nil && f.Value.String() == "true" {
 		dir = t.ArtifactDir()
@@ -265,13 +286,16 @@ func (c checker[S, In, Out]) draw(t testing.TB, info *porcupine.LinearizationInf
 			return err.Error()
 		}
 	}
+
 	model, fits := c.model(), map[int]bool{}
 	if info == nil {
 		c.m.Step = nil // everything fits, so that it can be drawn
 		model = c.model()
-		_, all := porcupine.CheckOperationsVerbose(model, c.operations(), checkTime)
+		_, all := porcupine.CheckOperationsVerbose(model, c.operations(), checkTimeout)
 		info = &all
 	}
+
+	// An operation fits if it is in the longest linearization of its part.
 	for _, part := range info.PartialLinearizationsOperations() {
 		var longest []porcupine.Operation
 		for _, some := range part {
@@ -283,6 +307,7 @@ func (c checker[S, In, Out]) draw(t testing.TB, info *porcupine.LinearizationInf
 			fits[o.Input.(int)] = true
 		}
 	}
+
 	var text strings.Builder
 	first := -1
 	for i, op := range c.ops {
@@ -296,14 +321,17 @@ func (c checker[S, In, Out]) draw(t testing.TB, info *porcupine.LinearizationInf
 		if !op.Unknown {
 			end = fmt.Sprint(op.Return.Microseconds())
 		}
-		fmt.Fprintf(&text, "%c client %d, %d to %s µs: %s\n", mark, op.Client, op.Call.Microseconds(), end, op.said())
+		fmt.Fprintf(&text, "%c client %d, %d to %s µs: %s\n", mark, op.Client, op.Call.Microseconds(), end, op.describe())
 	}
+
 	page := filepath.Join(dir, "history.html")
 	err := errors.Join(porcupine.VisualizePath(model, *info, page), os.WriteFile(filepath.Join(dir, "history.txt"), []byte(text.String()), 0o600))
 	if err != nil {
 		return err.Error()
 	}
-	const around = 12 // lines before and after the first that does not fit: mostly that is where it went wrong
+
+	// The cause is usually within this many lines of the first operation that does not fit.
+	const around = 12
 	lines := strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
 	from := max(0, first-around)
 	return fmt.Sprintf("history: %s\nof it, where the first (!) does not fit:\n%s", page, strings.Join(lines[from:min(len(lines), max(0, first)+around)], "\n"))

@@ -8,50 +8,56 @@ import (
 	"strings"
 )
 
-// LockVerb is what is asked of a lock.
+// LockVerb is an operation on a lock.
 type LockVerb string
 
-// The verbs of locks. What a TryLock is refused for a model cannot know: it may be refused at any time.
+// The operations on a lock. The model cannot know why a TryLock fails, so it allows a refusal at
+// any time.
 const (
 	Lock      LockVerb = "lock"
-	Unlock    LockVerb = "unlock" // Unknown if it was lost: free at any time from then on
+	Unlock    LockVerb = "unlock" // record a lost lock as an Unknown Unlock: it may be free from then on
 	RLock     LockVerb = "rlock"
 	RUnlock   LockVerb = "runlock"
 	Downgrade LockVerb = "downgrade"
 )
 
-// Grant is what a lock answers.
+// Grant is the answer of a lock.
 type Grant struct {
-	OK    bool   // it is held
-	Token uint64 // zero: the lock gives none, or it was not noted
+	OK    bool   // the lock was acquired
+	Token uint64 // zero if the lock has no tokens, or the token was not recorded
 }
 
 // Locked is the state of LockModel.
 type Locked struct {
-	writer  int    // client+1; zero: nobody
-	readers uint64 // a bit for each client
-	wrote   uint64 // the highest token of a writer
-	highest uint64 // of anybody
+	writer      int    // client+1; zero if there is no writer
+	readers     uint64 // a bit for each client
+	writerToken uint64 // the highest token of a writer
+	maxToken    uint64 // the highest token of any holder
 }
 
-// LockModel is a mutex, or a read/write mutex: a writer is alone; its token is higher than all before it, a reader's higher than each writer's before it.
-// Clients are 0 … 63 and hold at most one grant each: one whose Unlock is Unknown goes on as another client.
+// LockModel returns the model of a mutex or a read/write mutex. A writer excludes all other holders.
+// A writer's token exceeds all earlier tokens, and a reader's those of all earlier writers.
+//
+// Clients are numbered 0 to 63 and hold at most one grant each. A client whose Unlock is Unknown
+// must continue under another number.
 func LockModel() Model[Locked, LockVerb, Grant] {
 	return Model[Locked, LockVerb, Grant]{Step: func(s Locked, op Op[LockVerb, Grant]) (Locked, bool) {
 		me := uint64(1) << (op.Client & 63)
 		token := op.Out.Token
+
 		switch op.In {
 		case Lock, RLock:
 			if op.Unknown || !op.Out.OK {
-				return s, true // whoever had it then, had it for nothing
+				return s, true // even if the lock was granted, the client did not use it
 			}
 			write := op.In == Lock
-			if s.writer != 0 || write && s.readers != 0 || token != 0 && (token <= s.wrote || write && token <= s.highest) {
+			if s.writer != 0 || write && s.readers != 0 || token != 0 && (token <= s.writerToken || write && token <= s.maxToken) {
 				return s, false
 			}
-			s.highest = max(s.highest, token)
+
+			s.maxToken = max(s.maxToken, token)
 			if write {
-				s.writer, s.wrote = op.Client+1, s.highest
+				s.writer, s.writerToken = op.Client+1, s.maxToken
 			} else {
 				s.readers |= me
 			}
@@ -76,13 +82,15 @@ func LockModel() Model[Locked, LockVerb, Grant] {
 	}}
 }
 
-// PermitsIn is what is asked of a semaphore: to take K permits, or with Release to give them back (Unknown if they were lost).
+// PermitsIn is an operation on a semaphore: it acquires K permits or, with Release, releases them.
+// Record lost permits as an Unknown release.
 type PermitsIn struct {
 	K       int
 	Release bool
 }
 
-// SemaphoreModel is a semaphore of that size. It answers an acquire with true, or at any time with false.
+// SemaphoreModel returns the model of a semaphore with size permits. An acquire answers true if it
+// succeeds, and may answer false at any time.
 func SemaphoreModel(size int) Model[int, PermitsIn, bool] {
 	return Model[int, PermitsIn, bool]{Step: func(used int, op Op[PermitsIn, bool]) (int, bool) {
 		switch {
@@ -95,33 +103,34 @@ func SemaphoreModel(size int) Model[int, PermitsIn, bool] {
 	}}
 }
 
-// RegisterVerb is what is asked of a register.
+// RegisterVerb is a kind of operation on a register.
 type RegisterVerb string
 
-// The verbs of registers.
+// The operations on a register.
 const (
 	Load          RegisterVerb = "load"
 	Store         RegisterVerb = "store"
 	Add           RegisterVerb = "add"
-	CompareAndSet RegisterVerb = "compare and set" // A is what it must be, B what it becomes
-	Delete        RegisterVerb = "delete"          // of a map's entry: OK if there was one
-	LoadOrStore   RegisterVerb = "load or store"   // of a map's entry: OK if there was one
+	CompareAndSet RegisterVerb = "compare and set" // A is the expected value, B the new one
+	Delete        RegisterVerb = "delete"          // maps only; OK if the entry existed
+	LoadOrStore   RegisterVerb = "load or store"   // maps only; OK if the entry existed
 )
 
-// RegisterIn is what is asked of a register, or of one key of a map.
+// RegisterIn is an operation on a register, or on one key of a map.
 type RegisterIn struct {
-	Key  string // of a map
+	Key  string // maps only
 	Verb RegisterVerb
 	A, B int64
 }
 
-// Value is what a register answers.
+// Value is the answer of a register, a map or a queue.
 type Value struct {
-	V  int64 // of Load, and the sum of Add
-	OK bool  // of CompareAndSet: it was done; of a map's entry: there is one
+	V  int64 // the value read, or the sum after Add
+	OK bool  // CompareAndSet succeeded, or the map's entry exists
 }
 
-// RegisterModel is a counter, or a register with compare and set, that begins at zero.
+// RegisterModel returns the model of a counter, or a register with compare-and-set, that starts at
+// zero.
 func RegisterModel() Model[int64, RegisterIn, Value] {
 	return Model[int64, RegisterIn, Value]{Step: func(v int64, op Op[RegisterIn, Value]) (int64, bool) {
 		switch op.In.Verb {
@@ -144,64 +153,65 @@ func RegisterModel() Model[int64, RegisterIn, Value] {
 	}}
 }
 
-// MapModel is a map whose keys have nothing to do with each other, which begins empty. It is a set if there are only LoadOrStore, Delete and Load. With
-// CompareAndSet A is the value that must be there.
+// MapModel returns the model of an initially empty map with independent keys. With only LoadOrStore,
+// Delete and Load it models a set. CompareAndSet requires an existing entry with the value A.
 func MapModel() Model[Value, RegisterIn, Value] {
 	return Model[Value, RegisterIn, Value]{
 		Key: func(in RegisterIn) string { return in.Key },
 		Step: func(was Value, op Op[RegisterIn, Value]) (now Value, ok bool) {
 			now = was
-			said := was // what must be answered
+			want := was // the expected answer
 			switch op.In.Verb {
 			case Load:
 			case Store:
-				now, said = Value{op.In.A, true}, Value{}
+				now, want = Value{op.In.A, true}, Value{}
 			case Add:
 				now = Value{was.V + op.In.A, true}
-				said = now
+				want = now
 			case LoadOrStore:
 				if !was.OK {
 					now = Value{op.In.A, true}
-					said = Value{op.In.A, false}
+					want = Value{op.In.A, false}
 				}
 			case Delete:
-				now, said = Value{}, Value{OK: was.OK}
+				now, want = Value{}, Value{OK: was.OK}
 			case CompareAndSet:
-				said = Value{OK: was.OK && was.V == op.In.A}
-				if said.OK {
+				want = Value{OK: was.OK && was.V == op.In.A}
+				if want.OK {
 					now = Value{op.In.B, true}
 				}
 			default:
 				return was, false
 			}
-			return now, op.Unknown || op.Out == said
+			return now, op.Unknown || op.Out == want
 		},
 	}
 }
 
-// QueueVerb is what is asked of a queue.
+// QueueVerb is a kind of operation on a queue.
 type QueueVerb string
 
-// The verbs of queues.
+// The operations on a queue.
 const (
-	Put      QueueVerb = "put"      // OK: it is in
-	Take     QueueVerb = "take"     // not OK: there was nothing to take
-	Peek     QueueVerb = "peek"     // not OK: there was nothing to see
-	Len      QueueVerb = "len"      // V
+	Put      QueueVerb = "put"      // OK if the item was added
+	Take     QueueVerb = "take"     // OK unless the queue was empty
+	Peek     QueueVerb = "peek"     // OK unless the queue was empty
+	Len      QueueVerb = "len"      // V is the length
 	Transfer QueueVerb = "transfer" // from the first queue to the second; otherwise like Take
 )
 
-// QueueIn is what is asked of a queue.
+// QueueIn is an operation on a queue.
 type QueueIn struct {
 	Verb   QueueVerb
-	Second bool  // of two queues, the one that Transfer moves to
-	V      int64 // of Put
+	Second bool  // operate on the second queue, which Transfer moves to
+	V      int64 // the item to Put
 }
 
-// Queues is the state of QueueModel: what is in each, the first in front.
+// Queues is the state of [QueueModel]: the items of each queue, oldest first.
 type Queues [2][]int64
 
-// QueueModel is a queue, or two, first in, first out, of that capacity each; zero means no bound.
+// QueueModel returns the model of one or two FIFO queues, each with the given capacity; zero means
+// unbounded.
 func QueueModel(capacity int) Model[Queues, QueueIn, Value] {
 	full := func(q []int64) bool { return capacity > 0 && len(q) >= capacity }
 	return Model[Queues, QueueIn, Value]{
@@ -213,6 +223,7 @@ func QueueModel(capacity int) Model[Queues, QueueIn, Value] {
 			}
 			q := s[i]
 			empty := len(q) == 0
+
 			switch op.In.Verb {
 			case Put:
 				if op.Unknown && full(q) || !op.Unknown && !op.Out.OK {
@@ -221,15 +232,16 @@ func QueueModel(capacity int) Model[Queues, QueueIn, Value] {
 				s[i] = append(q[:len(q):len(q)], op.In.V)
 				return s, !full(q)
 			case Take, Transfer:
-				to := op.In.Verb == Transfer
-				if op.Unknown && (empty || to && full(s[1])) || !op.Unknown && !op.Out.OK {
-					return s, op.Unknown || empty || to && full(s[1])
+				transfer := op.In.Verb == Transfer
+				if op.Unknown && (empty || transfer && full(s[1])) || !op.Unknown && !op.Out.OK {
+					return s, op.Unknown || empty || transfer && full(s[1])
 				}
 				if empty || !op.Unknown && op.Out.V != q[0] {
 					return s, false
 				}
+
 				s[i] = q[1:]
-				if to {
+				if transfer {
 					if full(s[1]) {
 						return s, false
 					}
@@ -246,11 +258,12 @@ func QueueModel(capacity int) Model[Queues, QueueIn, Value] {
 	}
 }
 
-// TotalModel is a queue of which only the total is looked at, with values that are put once each, drained at the end: nothing that was put is lost, nothing
-// comes out twice, or without having been put. An unknown Take may have taken one item; so as many may be missing. It has no order, and no bound on length.
+// TotalModel returns a model that checks only that a queue conserves its items: none is lost, taken
+// twice, or taken without having been put. Each unknown Take excuses one missing item. Order and
+// length are not checked. The test must put each value once, and drain the queue at the end.
 func TotalModel() Model[struct{}, QueueIn, Value] {
 	return Model[struct{}, QueueIn, Value]{Audit: func(ops []Op[QueueIn, Value]) error {
-		put, taken, mayMiss := map[int64]bool{}, map[int64]int{}, 0 // put: whether it is certain
+		put, taken, mayMiss := map[int64]bool{}, map[int64]int{}, 0 // put[v] is false if unknown
 		for _, op := range ops {
 			switch {
 			case op.In.Verb == Put && (op.Unknown || op.Out.OK):
@@ -261,6 +274,7 @@ func TotalModel() Model[struct{}, QueueIn, Value] {
 				taken[op.Out.V]++
 			}
 		}
+
 		var faults []string
 		for _, v := range slices.Sorted(maps.Keys(taken)) {
 			if _, ok := put[v]; !ok {
@@ -270,6 +284,7 @@ func TotalModel() Model[struct{}, QueueIn, Value] {
 				faults = append(faults, fmt.Sprintf("%d came out %d times", v, taken[v]))
 			}
 		}
+
 		var missing []int64
 		for v, certain := range put {
 			if certain && taken[v] == 0 {
@@ -280,17 +295,19 @@ func TotalModel() Model[struct{}, QueueIn, Value] {
 		if len(missing) > mayMiss {
 			faults = append(faults, fmt.Sprintf("%v were put and did not come out, when %d takes are unknown", missing, mayMiss))
 		}
-		return faulty(faults)
+		return joinFaults(faults)
 	}}
 }
 
-// LatchIn is what is asked of a latch: to count an id (0 … 63) down, or, with Wait, to wait until it is open.
+// LatchIn is an operation on a latch: it counts down with an ID from 0 to 63 or, with Wait, waits
+// until the latch is open.
 type LatchIn struct {
 	ID   int
 	Wait bool
 }
 
-// LatchModel is a latch that opens after that many different ids. Counting down answers how many are missing.
+// LatchModel returns the model of a latch that opens after count distinct IDs. A count-down answers
+// the number of IDs that are still missing.
 func LatchModel(count int) Model[uint64, LatchIn, int] {
 	return Model[uint64, LatchIn, int]{Step: func(seen uint64, op Op[LatchIn, int]) (uint64, bool) {
 		missing := func() int {
@@ -300,6 +317,7 @@ func LatchModel(count int) Model[uint64, LatchIn, int] {
 			}
 			return max(0, n)
 		}
+
 		if op.In.Wait {
 			return seen, op.Unknown || missing() == 0
 		}
@@ -308,14 +326,15 @@ func LatchModel(count int) Model[uint64, LatchIn, int] {
 	}}
 }
 
-// Arrival is what a barrier answers to one that came: the generation, and its place in it.
+// Arrival is a barrier's answer to a party: the generation, and the party's index in it.
 type Arrival struct {
 	Generation uint64
 	Index      int
 }
 
-// BarrierModel is a cyclic barrier: to each generation come so many parties, with indexes 0, 1, …, and none is let go before the last has come; the
-// generations of one client grow. Arrivals at a barrier that broke are not recorded, or Never.
+// BarrierModel returns the model of a cyclic barrier. Each generation has the given number of
+// parties, indexed from 0, and none is released before the last has arrived. A client's generations
+// increase. Do not record an arrival at a barrier that broke, or record it with [Pending.Never].
 func BarrierModel(parties int) Model[struct{}, struct{}, Arrival] {
 	return Model[struct{}, struct{}, Arrival]{Audit: func(ops []Op[struct{}, Arrival]) error {
 		var faults []string
@@ -332,34 +351,38 @@ func BarrierModel(parties int) Model[struct{}, struct{}, Arrival] {
 			}
 			last[op.Client] = g
 		}
+
 		for _, g := range slices.Sorted(maps.Keys(generations)) {
-			came := generations[g]
+			arrivals := generations[g]
 			indexes := map[int]bool{}
-			for _, op := range came {
+			for _, op := range arrivals {
 				indexes[op.Out.Index] = op.Out.Index >= 0 && op.Out.Index < parties
-				for _, other := range came {
+				for _, other := range arrivals {
 					if op.Return < other.Call {
 						faults = append(faults, fmt.Sprintf("generation %d: client %d was let go before client %d came", g, op.Client, other.Client))
 					}
 				}
 			}
-			unknown -= parties - len(came)
-			if len(came) > parties || len(indexes) != len(came) || slices.Contains(slices.Collect(maps.Values(indexes)), false) {
-				faults = append(faults, fmt.Sprintf("generation %d of %d parties: %d came, with %d different indexes", g, parties, len(came), len(indexes)))
+			unknown -= parties - len(arrivals)
+			if len(arrivals) > parties || len(indexes) != len(arrivals) || slices.Contains(slices.Collect(maps.Values(indexes)), false) {
+				faults = append(faults, fmt.Sprintf("generation %d of %d parties: %d came, with %d different indexes", g, parties, len(arrivals), len(indexes)))
 			}
 		}
+
 		if unknown < 0 {
 			faults = append(faults, fmt.Sprintf("%d parties are missing in all generations together", -unknown))
 		}
-		return faulty(faults)
+		return joinFaults(faults)
 	}}
 }
 
-// UniqueModel is what gives out numbers: none twice, and one that was asked for after another had been given is higher.
+// UniqueModel returns the model of a source of unique numbers. No number is issued twice, and a
+// number is higher than all that were issued before it was requested.
 func UniqueModel() Model[struct{}, struct{}, uint64] {
 	return Model[struct{}, struct{}, uint64]{Audit: func(ops []Op[struct{}, uint64]) error {
 		ops = slices.DeleteFunc(slices.Clone(ops), func(op Op[struct{}, uint64]) bool { return op.Unknown })
 		slices.SortFunc(ops, func(a, b Op[struct{}, uint64]) int { return cmp.Compare(a.Out, b.Out) })
+
 		var faults []string
 		var latest Op[struct{}, uint64] // of the lower numbers, the one asked for last
 		for i, op := range ops {
@@ -373,14 +396,16 @@ func UniqueModel() Model[struct{}, struct{}, uint64] {
 				latest = op
 			}
 		}
-		return faulty(faults)
+		return joinFaults(faults)
 	}}
 }
 
-func faulty(faults []string) error {
+// joinFaults returns an error that lists the first faults, or nil if there are none.
+func joinFaults(faults []string) error {
 	if len(faults) == 0 {
 		return nil
 	}
+
 	const enough = 10
 	if len(faults) > enough {
 		faults = append(faults[:enough], fmt.Sprintf("and %d more", len(faults)-enough))
