@@ -95,7 +95,7 @@ linters:
         text: Close|Leave|Fprint|Members|Watch          # in a test what matters is checked before the clean-up
       - path: _test\.go
         linters: [unparam, noctx]         # helpers keep their shape when one test uses them; loopback needs no context
-      - path: internal/codec/travel_test\.go
+      - path: internal/codec/sendable_test\.go
         linters: [unused]
         text: ^field                      # fields that do not travel are what it is about
       - path: _test\.go

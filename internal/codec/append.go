@@ -13,10 +13,11 @@ import (
 	fast "github.com/segmentio/encoding/json"
 )
 
-// appendFlat appends the payload of the value at p, of a type that is flat. Its memory is read by its kind, which is what f.op and f.size say: that saves the
-// named types (type ID string) a conversion through reflect, and all of them the allocation of an interface. Nothing here may keep p.
-func (f *form) appendFlat(dst []byte, p unsafe.Pointer) ([]byte, error) {
-	switch f.op {
+// appendFlat appends the payload of the flat value at p. It reads the memory directly, according to
+// ti.op and ti.size. That avoids allocating an interface, and converting named types (type ID
+// string) through reflect. It must not retain p.
+func (ti *typeInfo) appendFlat(dst []byte, p unsafe.Pointer) ([]byte, error) {
+	switch ti.op {
 	case opEmpty:
 		return dst, nil
 	case opString:
@@ -32,13 +33,13 @@ func (f *form) appendFlat(dst []byte, p unsafe.Pointer) ([]byte, error) {
 	case opBool:
 		return strconv.AppendBool(append(dst, TagJSON), *(*bool)(p)), nil
 	case opInt:
-		return strconv.AppendInt(append(dst, TagJSON), f.int(p), 10), nil
+		return strconv.AppendInt(append(dst, TagJSON), ti.loadInt(p), 10), nil
 	case opUint:
-		return strconv.AppendUint(append(dst, TagJSON), f.uint(p), 10), nil
+		return strconv.AppendUint(append(dst, TagJSON), ti.loadUint(p), 10), nil
 	case opFloat:
-		v, bits := f.float(p)
+		v, bits := ti.loadFloat(p)
 		if math.IsNaN(v) || math.IsInf(v, 0) {
-			return dst, fmt.Errorf("codec: cannot encode %v of type %s: JSON has no such number; send it as a string", v, f.typ)
+			return dst, fmt.Errorf("codec: cannot encode %v of type %s: JSON has no such number; send it as a string", v, ti.typ)
 		}
 		return appendFloat(append(dst, TagJSON), v, bits), nil
 	default: // opRawJSON
@@ -54,8 +55,8 @@ func (f *form) appendFlat(dst []byte, p unsafe.Pointer) ([]byte, error) {
 	}
 }
 
-func (f *form) int(p unsafe.Pointer) int64 {
-	switch f.size {
+func (ti *typeInfo) loadInt(p unsafe.Pointer) int64 {
+	switch ti.size {
 	case 1:
 		return int64(*(*int8)(p))
 	case 2:
@@ -67,8 +68,8 @@ func (f *form) int(p unsafe.Pointer) int64 {
 	}
 }
 
-func (f *form) uint(p unsafe.Pointer) uint64 {
-	switch f.size {
+func (ti *typeInfo) loadUint(p unsafe.Pointer) uint64 {
+	switch ti.size {
 	case 1:
 		return uint64(*(*uint8)(p))
 	case 2:
@@ -80,14 +81,14 @@ func (f *form) uint(p unsafe.Pointer) uint64 {
 	}
 }
 
-func (f *form) float(p unsafe.Pointer) (v float64, bits int) {
-	if f.size == 4 {
+func (ti *typeInfo) loadFloat(p unsafe.Pointer) (v float64, bits int) {
+	if ti.size == 4 {
 		return float64(*(*float32)(p)), 32
 	}
 	return *(*float64)(p), 64
 }
 
-// appendFloat writes a number as encoding/json does: as ES6 does, and e-09 as e-9.
+// appendFloat formats a number as encoding/json does: like ES6, with e-09 shortened to e-9.
 func appendFloat(dst []byte, v float64, bits int) []byte {
 	abs, format := math.Abs(v), byte('f')
 	if abs != 0 {
@@ -95,6 +96,7 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 			format = 'e'
 		}
 	}
+
 	dst = strconv.AppendFloat(dst, v, format, -1, bits)
 	if n := len(dst); format == 'e' && n >= 4 && dst[n-4] == 'e' && dst[n-3] == '-' && dst[n-2] == '0' {
 		dst[n-2] = dst[n-1]
@@ -103,49 +105,52 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 	return dst
 }
 
-// appendDeep appends the payload of the value that p, a pointer to f.typ, points to.
-func (f *form) appendDeep(dst []byte, p any) ([]byte, error) {
-	if f.nils && reflect.ValueOf(p).Elem().IsNil() {
+// appendDeep appends the payload of a value that is not flat. p is a pointer to a ti.typ.
+func (ti *typeInfo) appendDeep(dst []byte, p any) ([]byte, error) {
+	if ti.nilIsEmpty && reflect.ValueOf(p).Elem().IsNil() {
 		return dst, nil
 	}
+
 	n := len(dst)
 	var err error
-	switch f.op {
+	switch ti.op {
 	case opRefused:
-		return dst, f.fault
+		return dst, ti.fault
 	case opInterface:
 		return AppendAny(dst, reflect.ValueOf(p).Elem().Interface())
 	case opPlain:
 		dst, err = fast.Append(append(dst, TagJSON), p, fast.EscapeHTML|fast.SortMapKeys)
 	default:
-		dst, err = f.appendByMethods(dst, p)
+		dst, err = ti.appendByMethods(dst, p)
 	}
 	if err != nil {
-		return dst[:n], f.encodeError(err)
+		return dst[:n], ti.encodeError(err)
 	}
 	return dst, nil
 }
 
-// appendByMethods encodes a value whose type, or one within it, may have methods for that. Their panics become errors.
-func (f *form) appendByMethods(dst []byte, p any) (out []byte, err error) {
+// appendByMethods encodes a value that may have marshalling methods, at any depth. It converts their
+// panics into errors.
+func (ti *typeInfo) appendByMethods(dst []byte, p any) (out []byte, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			out, err = dst, fmt.Errorf("a method of the type panicked: %v", v)
 		}
 	}()
-	if f.op == opBinary {
-		return appendBinary(append(dst, TagBinary), f.methods(p))
+
+	if ti.op == opBinary {
+		return appendBinary(append(dst, TagBinary), ti.methodReceiver(p))
 	}
 	b, err := json.Marshal(p)
 	return append(append(dst, TagJSON), b...), err
 }
 
-func (f *form) encodeError(err error) error {
+func (ti *typeInfo) encodeError(err error) error {
 	var unsupported *json.UnsupportedTypeError
 	if errors.As(err, &unsupported) {
-		return fmt.Errorf("codec: cannot encode %s: %w: leave the field out with the tag `json:\"-\"`, or give its type MarshalJSON", f.typ, err)
+		return fmt.Errorf("codec: cannot encode %s: %w: leave the field out with the tag `json:\"-\"`, or give its type MarshalJSON", ti.typ, err)
 	}
-	return fmt.Errorf("codec: cannot encode %s: %w: change the value, or give its type MarshalJSON", f.typ, err)
+	return fmt.Errorf("codec: cannot encode %s: %w: change the value, or give its type MarshalJSON", ti.typ, err)
 }
 
 func appendBinary(dst []byte, v any) ([]byte, error) {
@@ -160,13 +165,14 @@ func appendBinary(dst []byte, v any) ([]byte, error) {
 		}
 		return b, nil
 	}
+
 	b, err := v.(encoding.BinaryMarshaler).MarshalBinary()
 	return append(dst, b...), err
 }
 
-// methods returns the value that has the methods of f.typ: p, or the pointer in it.
-func (f *form) methods(p any) any {
-	if f.typ.Kind() == reflect.Pointer {
+// methodReceiver returns the value that has the methods of ti.typ: p, or *p for a pointer type.
+func (ti *typeInfo) methodReceiver(p any) any {
+	if ti.typ.Kind() == reflect.Pointer {
 		return reflect.ValueOf(p).Elem().Interface()
 	}
 	return p

@@ -6,27 +6,46 @@
 //	'r'  raw: the bytes of a string or of a []byte
 //	'b'  binary: what MarshalBinary or AppendBinary of the type returned
 //
-// A payload of no bytes at all is the zero value: struct{}, and nil of a pointer, a slice, a map or an interface.
+// An empty payload is the zero value: struct{}, or a nil pointer, slice, map or interface.
 //
 //	b, err := codec.Append(nil, order)    // b[0] == 'j'
 //	var o Order
 //	err = codec.Decode(b, &o)
 //
-// Which of the three a type gets: a type that marshals itself to JSON or text is JSON; one that marshals itself to binary only is binary; json.RawMessage is
-// JSON as it is; other types of kind string and []byte are raw; all else is JSON. A type that marshals itself with methods on its pointer does so here even
-// when it is passed by value, so that what was encoded can be decoded.
+// The first rule that matches a type selects its format:
+//
+//   - json.RawMessage is JSON, unchanged.
+//   - A type that marshals itself to JSON or text is JSON.
+//   - A type that marshals itself only to binary is binary.
+//   - Other types of kind string and []byte are raw.
+//   - Everything else is JSON.
+//
+// Marshalling methods with a pointer receiver are used even if the value is not passed by pointer,
+// so that every encoded value can be decoded.
 //
 // # Guarantees
 //
-// Decode keeps no reference to its input. JSON is what encoding/json accepts and means, whichever of two libraries reads it (docs/adr/0002-codec.md); types that
-// marshal themselves, arrays, interfaces and recursive types always go to encoding/json. Strings and []byte decode from JSON too, as do binary types (base64):
-// an HTTP gateway has nothing but JSON to send. All functions are safe for concurrent use; the values given to them are only as safe as they are.
+// Decode keeps no reference to its input. Two libraries read JSON (docs/adr/0002-codec.md), but the
+// behaviour is always that of encoding/json. Types that marshal themselves, arrays, interfaces and
+// recursive types always go to encoding/json. Strings, []byte and binary types (in base64) also
+// decode from JSON, because the HTTP gateway sends nothing else. All functions are safe for
+// concurrent use, but do not synchronize access to their arguments.
 //
 // # Failures
 //
-// Append returns dst as it was and an error for values that have no JSON (functions, channels, NaN, cycles) or whose own methods fail. Decode returns an error,
-// and leaves the zero value, for data that do not fit the type. A panic of a type's own method is an error, too. Both refuse types of which nothing would arrive,
-// or less than a reader of the type expects: see Of.DecodeFault. Errors name the Go type. Nothing is retried.
+// Append returns dst unchanged and an error if the value has no JSON (functions, channels, NaN,
+// cycles) or its own methods fail. Decode returns an error and leaves the zero value if the data do
+// not fit the type. A panic in a type's method becomes an error. Both functions refuse types that
+// would arrive empty or lose exported fields; see [Of.DecodeFault]. Errors name the Go type.
+// Nothing is retried.
+//
+// # Files
+//
+//   - codec.go, pair.go, show.go: the entry points
+//   - typeinfo.go: the choice of an encoding for each type
+//   - append.go, decode.go: encoding and decoding
+//   - fields.go: the fast path for structs of scalars
+//   - sendable.go: the detection of types that cannot be sent
 package codec
 
 import (
@@ -43,58 +62,62 @@ const (
 	TagBinary = 'b'
 )
 
-// Of is the codec of one type, looked up once; its methods then save the look-up that the functions of the same names do on each call. The zero value works, and
-// looks up on each call.
-type Of[T any] struct{ form *form }
+// Of is the codec of the type T. One returned by For saves the type lookup that the package's
+// functions do on each call. The zero value works too, but does that lookup.
+type Of[T any] struct{ info *typeInfo }
 
 // For returns the codec of T.
-func For[T any]() Of[T] { return Of[T]{formOf(reflect.TypeFor[T]())} }
+func For[T any]() Of[T] { return Of[T]{typeInfoOf(reflect.TypeFor[T]())} }
 
-func (o Of[T]) get() *form {
-	if o.form != nil {
-		return o.form
+func (o Of[T]) lookup() *typeInfo {
+	if o.info != nil {
+		return o.info
 	}
-	return formOf(reflect.TypeFor[T]())
+	return typeInfoOf(reflect.TypeFor[T]())
 }
 
 // Append appends the payload of v to dst.
 func (o Of[T]) Append(dst []byte, v T) ([]byte, error) {
-	f := o.get()
-	if f.op.flat() {
-		// Nothing below keeps &v, so v stays on the stack: strings, bytes and numbers are encoded without an allocation.
-		return f.appendFlat(dst, unsafe.Pointer(&v))
+	ti := o.lookup()
+	if ti.op.isFlat() {
+		// appendFlat does not retain &v, so v stays on the stack: strings, bytes and numbers are
+		// encoded without an allocation.
+		return ti.appendFlat(dst, unsafe.Pointer(&v))
 	}
-	if f.fields != nil {
-		if b, ok := appendFields(append(dst, TagJSON), f.fields, unsafe.Pointer(&v)); ok {
+	if ti.fields != nil {
+		if b, ok := appendFields(append(dst, TagJSON), ti.fields, unsafe.Pointer(&v)); ok {
 			return b, nil
 		}
 	}
-	return appendHeap(dst, f, v)
+	return appendHeap(dst, ti, v)
 }
 
-// appendHeap is apart from Append so that only its own copy of the value moves to the heap.
+// appendHeap is separate from Append so that only its own copy of v escapes to the heap.
 //
 //go:noinline
-func appendHeap[T any](dst []byte, f *form, v T) ([]byte, error) { return f.appendDeep(dst, &v) }
+func appendHeap[T any](dst []byte, ti *typeInfo, v T) ([]byte, error) { return ti.appendDeep(dst, &v) }
 
-// Decode stores in *v the value of a payload. *v is the zero value first, so that nothing of an earlier value shows through, and after an error. If T is an
-// interface type and *v holds a non-nil pointer, the payload is decoded into what it points to, as by DecodeAny.
+// Decode decodes a payload into *v. It zeroes *v first, so that no part of an earlier value
+// remains, and again after an error. If T is an interface type and *v holds a non-nil pointer,
+// Decode decodes into the pointer's target, as DecodeAny does.
 func (o Of[T]) Decode(data []byte, v *T) error {
-	f := o.get()
-	if f.op == opInterface {
+	ti := o.lookup()
+	if ti.op == opInterface {
 		if p := reflect.ValueOf(*v); p.Kind() == reflect.Pointer && !p.IsNil() {
 			return DecodeAny(data, p.Interface())
 		}
 	}
+
 	var zero T
 	*v = zero
 	if len(data) == 0 {
 		return nil
 	}
-	done, err := f.decodeFlat(data, unsafe.Pointer(v))
+
+	done, err := ti.decodeFlat(data, unsafe.Pointer(v))
 	if !done {
 		*v = zero
-		err = f.decodeDeep(data, v)
+		err = ti.decodeDeep(data, v)
 	}
 	if err != nil {
 		*v = zero
@@ -102,16 +125,17 @@ func (o Of[T]) Decode(data []byte, v *T) error {
 	return err
 }
 
-// New returns the value of a payload. It is Decode into a variable that stays on the stack where the type allows.
+// New decodes a payload and returns the value, which stays on the stack if the type allows.
 func (o Of[T]) New(data []byte) (T, error) {
 	var v, zero T
 	if len(data) == 0 {
 		return zero, nil
 	}
-	f := o.get()
-	done, err := f.decodeFlat(data, unsafe.Pointer(&v))
+
+	ti := o.lookup()
+	done, err := ti.decodeFlat(data, unsafe.Pointer(&v))
 	if !done {
-		return newHeap[T](data, f)
+		return newHeap[T](data, ti)
 	}
 	if err != nil {
 		return zero, err
@@ -119,11 +143,11 @@ func (o Of[T]) New(data []byte) (T, error) {
 	return v, nil
 }
 
-// newHeap is apart from New so that only its own value moves to the heap.
+// newHeap is separate from New so that only its own variable escapes to the heap.
 //
 //go:noinline
-func newHeap[T any](data []byte, f *form) (v T, err error) {
-	if err = f.decodeDeep(data, &v); err != nil {
+func newHeap[T any](data []byte, ti *typeInfo) (v T, err error) {
+	if err = ti.decodeDeep(data, &v); err != nil {
 		var zero T
 		return zero, err
 	}
@@ -131,59 +155,66 @@ func newHeap[T any](data []byte, f *form) (v T, err error) {
 }
 
 // Copies is the method form of the function Copies.
-func (o Of[T]) Copies() bool { return o.get().copies }
+func (o Of[T]) Copies() bool { return o.lookup().copies }
 
-// Append appends the payload of v to dst. On an error dst is returned as it was. An interface is encoded as the value in it.
+// Append appends the payload of v to dst. With an error it returns dst unchanged. An interface is
+// encoded as its dynamic value.
 func Append[T any](dst []byte, v T) ([]byte, error) { return Of[T]{}.Append(dst, v) }
 
-// Decode stores in *v the value of a payload; see Of.Decode.
+// Decode decodes a payload into *v; see [Of.Decode].
 func Decode[T any](data []byte, v *T) error { return Of[T]{}.Decode(data, v) }
 
-// Copies reports whether a value of T can be handed to another goroutine as it is, without encoding and decoding it, because nothing that one side does to its
-// copy can be seen by the other: T is made of booleans, numbers, strings and time.Time, in structs and arrays. A slice, map, pointer, interface, function or
-// channel anywhere in it makes it false.
+// Copies reports whether assignment makes an independent copy of a T, so that a value can be passed
+// to another goroutine without encoding. That holds for booleans, numbers, strings and time.Time,
+// and for structs and arrays of them. It does not hold for a type that contains a slice, map,
+// pointer, interface, function or channel.
 func Copies[T any]() bool { return Of[T]{}.Copies() }
 
-// AppendAny is Append for a value whose type is known only when the program runs. It costs an allocation more.
+// AppendAny is Append for a type that is known only at run time. It costs one more allocation.
 func AppendAny(dst []byte, v any) ([]byte, error) {
 	if v == nil {
 		return dst, nil
 	}
+
 	rv := reflect.ValueOf(v)
-	p := reflect.New(rv.Type()) // an addressable copy: methods on the pointer count, as they do in Append
+	p := reflect.New(rv.Type()) // an addressable copy, so that pointer methods apply as in Append
 	p.Elem().Set(rv)
-	f := formOf(rv.Type())
-	if f.op.flat() {
-		return f.appendFlat(dst, p.UnsafePointer())
+
+	ti := typeInfoOf(rv.Type())
+	if ti.op.isFlat() {
+		return ti.appendFlat(dst, p.UnsafePointer())
 	}
-	if f.fields != nil {
-		if b, ok := appendFields(append(dst, TagJSON), f.fields, p.UnsafePointer()); ok {
+	if ti.fields != nil {
+		if b, ok := appendFields(append(dst, TagJSON), ti.fields, p.UnsafePointer()); ok {
 			return b, nil
 		}
 	}
-	return f.appendDeep(dst, p.Interface())
+	return ti.appendDeep(dst, p.Interface())
 }
 
-// DecodeAny is Decode for a value whose type is known only when the program runs: v is a non-nil pointer to it.
+// DecodeAny is Decode for a type that is known only at run time. v must be a non-nil pointer.
 func DecodeAny(data []byte, v any) error {
 	p := reflect.ValueOf(v)
 	if p.Kind() != reflect.Pointer || p.IsNil() {
 		return fmt.Errorf("codec: cannot decode into %s: pass a non-nil pointer", typeName(reflect.TypeOf(v)))
 	}
-	f := formOf(p.Type().Elem())
-	if f.op == opInterface {
+
+	ti := typeInfoOf(p.Type().Elem())
+	if ti.op == opInterface {
 		if e := p.Elem().Elem(); e.Kind() == reflect.Pointer && !e.IsNil() && e.UnsafePointer() != p.UnsafePointer() {
 			return DecodeAny(data, e.Interface())
 		}
 	}
+
 	p.Elem().SetZero()
 	if len(data) == 0 {
 		return nil
 	}
-	done, err := f.decodeFlat(data, p.UnsafePointer())
+
+	done, err := ti.decodeFlat(data, p.UnsafePointer())
 	if !done {
 		p.Elem().SetZero()
-		err = f.decodeDeep(data, v)
+		err = ti.decodeDeep(data, v)
 	}
 	if err != nil {
 		p.Elem().SetZero()
@@ -191,13 +222,17 @@ func DecodeAny(data []byte, v any) error {
 	return err
 }
 
-// ToJSON returns a payload as JSON for people and for clients that speak nothing else: JSON as it is, raw data as a JSON string if they are valid UTF-8 and in
-// base64 otherwise, binary in base64, no bytes as null. A []byte that happens to be UTF-8 is shown as text; a program that must tell decodes into its type.
+// ToJSON converts a payload to JSON, for display and for clients that speak only JSON. JSON stays
+// unchanged. Raw data become a string if they are valid UTF-8; other raw data and binary data
+// become base64. An empty payload becomes null.
+//
+// A []byte that happens to be UTF-8 thus looks like text. A caller that must distinguish the two
+// should decode into the type instead.
 func ToJSON(data []byte) (json.RawMessage, error) {
 	if len(data) == 0 {
 		return json.RawMessage("null"), nil
 	}
-	return rawJSON(data)
+	return payloadToJSON(data)
 }
 
 func typeName(t reflect.Type) string {

@@ -18,12 +18,13 @@ import (
 	"github.com/distgear/distgear/internal/userjson"
 )
 
-// decodeFlat decodes what needs neither reflect nor methods into the zero value at p, and reports whether it did. Nothing here may keep p or data.
-func (f *form) decodeFlat(data []byte, p unsafe.Pointer) (done bool, err error) {
+// decodeFlat decodes data into the zero value at p if that needs neither reflect nor methods, and
+// reports whether it did. It must not retain p or data.
+func (ti *typeInfo) decodeFlat(data []byte, p unsafe.Pointer) (done bool, err error) {
 	body := data[1:]
 	switch data[0] {
 	case TagRaw:
-		switch f.op {
+		switch ti.op {
 		case opString:
 			*(*string)(p) = string(body)
 			return true, nil
@@ -32,7 +33,7 @@ func (f *form) decodeFlat(data []byte, p unsafe.Pointer) (done bool, err error) 
 			return true, nil
 		}
 	case TagJSON:
-		switch f.op {
+		switch ti.op {
 		case opBool:
 			switch string(body) {
 			case "true":
@@ -43,26 +44,28 @@ func (f *form) decodeFlat(data []byte, p unsafe.Pointer) (done bool, err error) 
 			}
 		case opInt:
 			if v, ok := parseInt(body); ok {
-				return f.setInt(p, v), nil
+				return ti.setInt(p, v), nil
 			}
 		case opUint:
 			if v, ok := parseInt(body); ok && body[0] != '-' {
-				return f.setUint(p, uint64(v)), nil
+				return ti.setUint(p, uint64(v)), nil
 			}
 		case opFloat:
-			return f.setFloat(p, body), nil
+			return ti.setFloat(p, body), nil
 		case opPlain:
-			return f.fields != nil && decodeFields(body, f.fields, p), nil
+			return ti.fields != nil && decodeFields(body, ti.fields, p), nil
 		}
 	}
-	if f.op == opRawJSON {
-		*(*json.RawMessage)(p), err = rawJSON(data)
+
+	if ti.op == opRawJSON {
+		*(*json.RawMessage)(p), err = payloadToJSON(data)
 		return true, err
 	}
 	return false, nil
 }
 
-// parseInt parses the integers whose value surely fits; the rest, and all that is wrong, is left to encoding/json.
+// parseInt parses a valid integer of at most 18 digits, which cannot overflow. It returns false for
+// anything else, which is left to encoding/json.
 func parseInt(b []byte) (int64, bool) {
 	neg := len(b) > 0 && b[0] == '-'
 	if neg {
@@ -71,6 +74,7 @@ func parseInt(b []byte) (int64, bool) {
 	if len(b) == 0 || len(b) > 18 || b[0] == '0' && len(b) > 1 {
 		return 0, false
 	}
+
 	var v int64
 	for _, c := range b {
 		if c < '0' || c > '9' {
@@ -84,8 +88,9 @@ func parseInt(b []byte) (int64, bool) {
 	return v, true
 }
 
-func (f *form) setInt(p unsafe.Pointer, v int64) bool {
-	switch f.size {
+// setInt stores v at p and reports whether it fits.
+func (ti *typeInfo) setInt(p unsafe.Pointer, v int64) bool {
+	switch ti.size {
 	case 1:
 		*(*int8)(p) = int8(v)
 		return v == int64(int8(v))
@@ -101,8 +106,9 @@ func (f *form) setInt(p unsafe.Pointer, v int64) bool {
 	}
 }
 
-func (f *form) setUint(p unsafe.Pointer, v uint64) bool {
-	switch f.size {
+// setUint stores v at p and reports whether it fits.
+func (ti *typeInfo) setUint(p unsafe.Pointer, v uint64) bool {
+	switch ti.size {
 	case 1:
 		*(*uint8)(p) = uint8(v)
 		return v <= math.MaxUint8
@@ -118,11 +124,13 @@ func (f *form) setUint(p unsafe.Pointer, v uint64) bool {
 	}
 }
 
-// setFloat parses the numbers that JSON and strconv read alike. What strconv reads and JSON does not (0x1p4, 1_000, Inf, .5, 01) is left to encoding/json.
-func (f *form) setFloat(p unsafe.Pointer, b []byte) bool {
+// setFloat stores the number b at p if JSON and strconv read it alike, and reports whether it did.
+// Forms that only strconv accepts (0x1p4, 1_000, Inf, .5, 01) are left to encoding/json.
+func (ti *typeInfo) setFloat(p unsafe.Pointer, b []byte) bool {
 	if len(b) == 0 || len(b) > 32 { // 32: string(b) below stays on the stack
 		return false
 	}
+
 	digits := b
 	if digits[0] == '-' {
 		digits = digits[1:]
@@ -138,11 +146,12 @@ func (f *form) setFloat(p unsafe.Pointer, b []byte) bool {
 			return false
 		}
 	}
-	v, err := strconv.ParseFloat(string(b), int(f.size)*8)
+
+	v, err := strconv.ParseFloat(string(b), int(ti.size)*8)
 	if err != nil {
 		return false
 	}
-	if f.size == 4 {
+	if ti.size == 4 {
 		*(*float32)(p) = float32(v)
 	} else {
 		*(*float64)(p) = v
@@ -150,61 +159,65 @@ func (f *form) setFloat(p unsafe.Pointer, b []byte) bool {
 	return true
 }
 
-// decodeDeep decodes the rest into what v, a pointer to f.typ, points to. data is not empty.
-func (f *form) decodeDeep(data []byte, v any) error {
-	if f.op == opPlain {
-		return f.decodeTagged(data, v)
+// decodeDeep decodes a non-empty payload that decodeFlat has declined. v is a pointer to a ti.typ.
+func (ti *typeInfo) decodeDeep(data []byte, v any) error {
+	if ti.op == opPlain {
+		return ti.decodeTagged(data, v)
 	}
-	return f.decodeByMethods(data, v)
+	return ti.decodeByMethods(data, v)
 }
 
-// decodeByMethods decodes into a type that may have methods for that, or have one within it that does. Their panics become errors: the sender chose the data, and
-// results are decoded on goroutines that belong to all of the process. An embedded nil pointer, whose UnmarshalX is called, is the usual one.
-func (f *form) decodeByMethods(data []byte, v any) (err error) {
-	if f.fault != nil {
-		return f.fault
+// decodeByMethods decodes into a type that may have unmarshalling methods, at any depth. It converts
+// their panics into errors, because the sender chose the data, and results are decoded on goroutines
+// that the whole process shares. The usual panic is an UnmarshalX of an embedded nil pointer.
+func (ti *typeInfo) decodeByMethods(data []byte, v any) (err error) {
+	if ti.fault != nil {
+		return ti.fault
 	}
+
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("codec: cannot decode %s: a method of the type panicked: %v", f.typ, p)
+			err = fmt.Errorf("codec: cannot decode %s: a method of the type panicked: %v", ti.typ, p)
 		}
 	}()
-	return f.decodeTagged(data, v)
+	return ti.decodeTagged(data, v)
 }
 
-// decodeTagged decodes a payload as its tag says.
-func (f *form) decodeTagged(data []byte, v any) error {
+// decodeTagged decodes a payload according to its tag.
+func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 	tag, body := data[0], data[1:]
 	switch {
 	case tag != TagJSON && tag != TagRaw && tag != TagBinary:
-		return fmt.Errorf("codec: cannot decode %s: the payload's tag %q is none of 'j', 'r', 'b': it was not made by this package, or by a later version", f.typ, tag)
-	case tag == TagJSON && f.op != opBinary && userjson.IsInput(body):
+		return fmt.Errorf("codec: cannot decode %s: the payload's tag %q is none of 'j', 'r', 'b': it was not made by this package, or by a later version", ti.typ, tag)
+	case tag == TagJSON && ti.op != opBinary && userjson.IsInput(body):
 		if err := userjson.DecodeInput(body, v); err != nil {
 			return &InputError{err}
 		}
 		return nil
-	case f.op == opInterface && tag != TagJSON:
-		return f.decodeInterface(tag, body, v)
-	case f.op == opBinary:
-		return f.decodeBinary(tag, body, v)
+	case ti.op == opInterface && tag != TagJSON:
+		return ti.decodeInterface(tag, body, v)
+	case ti.op == opBinary:
+		return ti.decodeBinary(tag, body, v)
 	case tag == TagRaw:
-		return fmt.Errorf("codec: cannot decode raw data of %d bytes into %s: decode into string or []byte, or send a %[2]s", len(body), f.typ)
+		return fmt.Errorf("codec: cannot decode raw data of %d bytes into %s: decode into string or []byte, or send a %[2]s", len(body), ti.typ)
 	case tag == TagBinary:
-		return fmt.Errorf("codec: cannot decode binary data of %d bytes into %s: decode into the type that was sent, which has MarshalBinary", len(body), f.typ)
+		return fmt.Errorf("codec: cannot decode binary data of %d bytes into %s: decode into the type that was sent, which has MarshalBinary", len(body), ti.typ)
 	}
+
 	var err error
-	if f.op == opPlain && shallow(body) && !longDigits(body) && !longS(body) {
+	if ti.op == opPlain && isShallow(body) && !hasLongDigitRun(body) && !mayHaveLongS(body) {
 		err = decodePlain(body, v)
 	} else {
 		err = json.Unmarshal(body, v)
 	}
 	if err != nil {
-		return fmt.Errorf("codec: cannot decode JSON into %s: %w: send JSON that fits the type", f.typ, err)
+		return fmt.Errorf("codec: cannot decode JSON into %s: %w: send JSON that fits the type", ti.typ, err)
 	}
 	return nil
 }
 
-// An InputError is what is wrong with an input that people wrote (userjson.Input). It speaks to them, not to the programmer.
+// An InputError reports a fault in an input that a person wrote (userjson.Input). Its message
+// addresses that person, not the programmer.
 type InputError struct{ Err error }
 
 // Error says what is wrong, and where.
@@ -216,25 +229,28 @@ func (e *InputError) Unwrap() error { return e.Err }
 // maxDepth is how deep encoding/json lets JSON nest.
 const maxDepth = 10_000
 
-// shallow says that body cannot nest deeper than maxDepth. The fast library follows any nesting, even of fields it does not know, until the stack ends the
-// process.
-func shallow(body []byte) bool {
+// isShallow reports whether body certainly nests no deeper than maxDepth. The fast library recurses
+// without limit, even into unknown fields, until a stack overflow kills the process.
+func isShallow(body []byte) bool {
 	return len(body) <= maxDepth || bytes.Count(body, []byte("["))+bytes.Count(body, []byte("{")) <= maxDepth
 }
 
-// longS reports whether body may have an ſ, which encoding/json takes for an s in names, and the fast library does not.
-func longS(body []byte) bool {
+// mayHaveLongS reports whether body may contain an ſ. encoding/json matches it with an s in field
+// names; the fast library does not.
+func mayHaveLongS(body []byte) bool {
 	return bytes.Contains(body, []byte("ſ")) || bytes.Contains(body, []byte(`\u017`))
 }
 
-// longDigits says that body has 20 digits in a row, in a number or elsewhere. The fast library lets some integers of so many digits overflow without an error.
-// Such a row covers one of the bytes 19, 39, 59 …, so only these are looked at, and their neighbours where they are digits.
-func longDigits(body []byte) bool {
+// hasLongDigitRun reports whether body has 20 consecutive digits, in a number or elsewhere. The fast
+// library lets some integers of that length overflow without an error. Every such run covers one of
+// the offsets 19, 39, 59 …, so the search starts only from those.
+func hasLongDigitRun(body []byte) bool {
 	const row = 20
 	for i := row - 1; i < len(body); i += row {
 		if !isDigit(body[i]) {
 			continue
 		}
+
 		from, to := i, i+1
 		for from > 0 && isDigit(body[from-1]) {
 			from--
@@ -251,8 +267,9 @@ func longDigits(body []byte) bool {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// decodePlain decodes by the fast library. It is not known to panic; it uses unsafe, the data come from another process, and a plain type has no methods of the
-// user's whose panic this would hide.
+// decodePlain decodes with the fast library. The library is not known to panic, but it uses unsafe
+// and the data come from another process, so decodePlain recovers. That hides no panic of the
+// user's code, because a plain type has no unmarshalling methods.
 func decodePlain(body []byte, v any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -262,12 +279,13 @@ func decodePlain(body []byte, v any) (err error) {
 	return fast.Unmarshal(body, v)
 }
 
-// decodeInterface decodes data that are not JSON into an interface: the text or bytes themselves.
-func (f *form) decodeInterface(tag byte, body []byte, v any) error {
+// decodeInterface decodes raw or binary data into an any, as a string or a []byte.
+func (ti *typeInfo) decodeInterface(tag byte, body []byte, v any) error {
 	p, ok := v.(*any)
 	if !ok {
-		return fmt.Errorf("codec: cannot decode into the interface %s: decode into any, or into the type that was sent", f.typ)
+		return fmt.Errorf("codec: cannot decode into the interface %s: decode into any, or into the type that was sent", ti.typ)
 	}
+
 	if tag == TagRaw && utf8.Valid(body) {
 		*p = string(body)
 	} else {
@@ -276,36 +294,38 @@ func (f *form) decodeInterface(tag byte, body []byte, v any) error {
 	return nil
 }
 
-func (f *form) decodeBinary(tag byte, body []byte, v any) error {
+// decodeBinary passes binary data, or a JSON string in base64, to the type's UnmarshalBinary.
+func (ti *typeInfo) decodeBinary(tag byte, body []byte, v any) error {
 	switch {
 	case tag == TagRaw:
-		return fmt.Errorf("codec: cannot decode raw data of %d bytes into %s: send a %[2]s, or its binary form in base64 as a JSON string", len(body), f.typ)
+		return fmt.Errorf("codec: cannot decode raw data of %d bytes into %s: send a %[2]s, or its binary form in base64 as a JSON string", len(body), ti.typ)
 	case tag == TagJSON && string(bytes.TrimSpace(body)) == "null":
 		return nil
 	case tag == TagJSON:
 		var b []byte // encoding/json fills it from an array of numbers too, which we did not promise
 		if !bytes.HasPrefix(bytes.TrimSpace(body), []byte(`"`)) || json.Unmarshal(body, &b) != nil {
-			return fmt.Errorf("codec: cannot decode JSON into %s: the type has a binary form only; send that in base64 as a JSON string", f.typ)
+			return fmt.Errorf("codec: cannot decode JSON into %s: the type has a binary form only; send that in base64 as a JSON string", ti.typ)
 		}
 		body = b
 	default:
 		body = bytes.Clone(body) // UnmarshalBinary should copy what it keeps; some forget
 	}
-	if f.typ.Kind() == reflect.Pointer {
-		n := reflect.New(f.typ.Elem())
+
+	if ti.typ.Kind() == reflect.Pointer {
+		n := reflect.New(ti.typ.Elem())
 		reflect.ValueOf(v).Elem().Set(n)
 		v = n.Interface()
 	}
 	if err := v.(encoding.BinaryUnmarshaler).UnmarshalBinary(body); err != nil {
-		return fmt.Errorf("codec: cannot decode %s: its UnmarshalBinary: %w", f.typ, err)
+		return fmt.Errorf("codec: cannot decode %s: its UnmarshalBinary: %w", ti.typ, err)
 	}
 	return nil
 }
 
 var errNotJSON = errors.New("codec: the payload is tagged as JSON and is not valid JSON: its sender made it without this package")
 
-// rawJSON returns a payload that is not empty as JSON, in memory of its own.
-func rawJSON(data []byte) (json.RawMessage, error) {
+// payloadToJSON converts a non-empty payload to JSON. The result does not alias data.
+func payloadToJSON(data []byte) (json.RawMessage, error) {
 	tag, body := data[0], data[1:]
 	switch {
 	case tag == TagJSON:

@@ -2,17 +2,17 @@ package codec
 
 import "sync"
 
-// Pair is what there is to know about the types of an input and a result, looked
-// up once. The zero value works; it must not be copied.
+// Pair caches the codecs of an input type and a result type. The zero value is ready for Get. A Pair
+// must not be copied.
 type Pair[In, Out any] struct {
 	In     Of[In]
 	Out    Of[Out]
-	Copies bool // values may be handed over as they are
+	Copies bool // both types can be passed without encoding
 
 	once sync.Once
 }
 
-// Get looks the types up.
+// Get fills in the fields on its first call, and returns p.
 func (p *Pair[In, Out]) Get() *Pair[In, Out] {
 	p.once.Do(func() {
 		p.In, p.Out = For[In](), For[Out]()

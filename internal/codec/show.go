@@ -2,15 +2,16 @@ package codec
 
 import "encoding/json"
 
-// Show is ToJSON for a payload that is to be looked at: nothing of what cannot be
-// read, and no more than most bytes.
-func Show(payload []byte, most int) json.RawMessage {
+// Show is ToJSON for display. It returns nil for an empty or unreadable payload, and a placeholder
+// for one of more than limit bytes.
+func Show(payload []byte, limit int) json.RawMessage {
 	if len(payload) == 0 {
 		return nil
 	}
-	if len(payload) > most {
+	if len(payload) > limit {
 		return json.RawMessage(`"(large)"`)
 	}
+
 	b, err := ToJSON(payload)
 	if err != nil {
 		return nil

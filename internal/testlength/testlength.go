@@ -1,5 +1,5 @@
-// Package testlength says how much of a long test runs, and how many at once: a sample in the plain `go test ./...`, which shall take minutes,
-// and all of it where DISTGEAR_TESTS=whole, as `make check` sets it.
+// Package testlength scales long tests. A plain `go test ./...`, which should take only minutes,
+// runs a sample. With DISTGEAR_TESTS=whole, which `make check` sets, tests run at full length.
 package testlength
 
 import (
@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// Of returns one of two lengths of a test: how deep, how many, how long.
+// Of returns whole if tests run at full length, and otherwise plain: a depth, a count or a duration.
 func Of[T any](plain, whole T) T {
 	if Whole() {
 		return whole
@@ -19,8 +19,9 @@ func Of[T any](plain, whole T) T {
 // Whole reports whether tests run at full length.
 func Whole() bool { return os.Getenv("DISTGEAR_TESTS") == "whole" }
 
-// Together sets how many parallel tests of a package run at once, whatever the number of processors, where they wait more
-// than they compute. -parallel on the command line wins. Call it in TestMain.
+// SetParallel sets how many parallel tests of a package run at once, regardless of the number of
+// processors. Call it in the TestMain of a package whose tests mostly wait. The flag -parallel
+// overrides it.
 func Together(n int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(n)); err != nil {
 		panic(err)

@@ -10,59 +10,63 @@ import (
 	"strings"
 )
 
-// checker compares JSON with the type that it is to be decoded into, and collects what does not fit.
+// checker compares parsed JSON with the target type and collects the mismatches.
 type checker struct {
 	text     []byte
-	lenient  bool // names that the type does not have are ignored
+	lenient  bool // ignore unknown fields
 	faults   []Fault
-	integers []integer
+	rewrites []integerRewrite
 }
 
-// An integer was written in another way, as 3.0 or 3e0.
-type integer struct {
+// An integerRewrite replaces a literal such as 3.0 or 3e0 with plain digits.
+type integerRewrite struct {
 	from, to int
 	digits   string
 }
 
-func (c *checker) fault(n node, path, reason string) Fault {
+func (c *checker) newFault(n node, path, reason string) Fault {
 	line, column := position(c.text, n.from)
 	return Fault{Line: line, Column: column, Path: path, Reason: reason}
 }
 
 func (c *checker) report(n node, path, format string, args ...any) {
-	c.faults = append(c.faults, c.fault(n, path, fmt.Sprintf(format, args...)))
+	c.faults = append(c.faults, c.newFault(n, path, fmt.Sprintf(format, args...)))
 }
 
 // rewritten returns the JSON of n with its integers written as encoding/json reads them.
 func (c *checker) rewritten(n node) []byte {
-	if len(c.integers) == 0 {
+	if len(c.rewrites) == 0 {
 		return c.text[n.from:n.to]
 	}
+
 	var out []byte
 	at := n.from
-	for _, i := range c.integers {
+	for _, i := range c.rewrites {
 		out = append(append(out, c.text[at:i.from]...), i.digits...)
 		at = i.to
 	}
 	return append(out, c.text[at:n.to]...)
 }
 
-// names of what stands in JSON and of what a type wants.
+// kindNames names the kinds of nodes in error messages.
 var kindNames = map[byte]string{'{': "an object", '[': "a list", '"': "a string", '0': "a number", 't': "true or false", 'n': "null"}
 
-// want reports whether n is of a kind, or null, which any type takes.
-func (c *checker) want(kind byte, n node, path string) bool {
+// expectKind reports whether n has the given kind. If not, it records a fault, unless n is null,
+// which every type accepts.
+func (c *checker) expectKind(kind byte, n node, path string) bool {
 	if n.kind != kind && n.kind != 'n' {
 		c.report(n, path, "want %s, found %s", kindNames[kind], kindNames[n.kind])
 	}
 	return n.kind == kind
 }
 
+// check records the faults of n as a value of type t.
 func (c *checker) check(n node, t reflect.Type, path string) {
-	if ownsItsForm(t) {
-		c.try(n, t, path)
+	if unmarshalsItself(t) {
+		c.checkByDecoding(n, t, path)
 		return
 	}
+
 	switch k := t.Kind(); k {
 	case reflect.Pointer:
 		c.check(n, t.Elem(), path)
@@ -71,49 +75,49 @@ func (c *checker) check(n node, t reflect.Type, path string) {
 			c.report(n, path, "%s cannot be read from JSON: only null can", t)
 		}
 	case reflect.Bool:
-		c.want('t', n, path)
+		c.expectKind('t', n, path)
 	case reflect.String:
 		if t != reflect.TypeFor[json.Number]() {
-			c.want('"', n, path)
+			c.expectKind('"', n, path)
 			return
 		}
-		c.try(n, t, path)
+		c.checkByDecoding(n, t, path)
 	case reflect.Float32, reflect.Float64:
-		if c.want('0', n, path) {
+		if c.expectKind('0', n, path) {
 			if _, err := strconv.ParseFloat(string(c.text[n.from:n.to]), t.Bits()); err != nil {
 				c.report(n, path, "%s is out of the range of %s", c.text[n.from:n.to], k)
 			}
 		}
 	case reflect.Struct:
-		if c.want('{', n, path) {
+		if c.expectKind('{', n, path) {
 			c.checkStruct(n, t, path)
 		}
 	case reflect.Map:
-		if c.want('{', n, path) {
+		if c.expectKind('{', n, path) {
 			for _, m := range n.members {
-				c.check(m.value, t.Elem(), join(path, m.name))
+				c.check(m.value, t.Elem(), joinPath(path, m.name))
 			}
 		}
 	case reflect.Slice, reflect.Array:
 		c.checkList(n, t, path)
 	default:
 		if k < reflect.Int || k > reflect.Uintptr {
-			c.try(n, t, path)
-		} else if c.want('0', n, path) {
+			c.checkByDecoding(n, t, path)
+		} else if c.expectKind('0', n, path) {
 			c.checkInteger(n, t, path)
 		}
 	}
 }
 
-// ownsItsForm reports whether a type reads its own JSON or text.
-func ownsItsForm(t reflect.Type) bool {
+// unmarshalsItself reports whether t has UnmarshalJSON or UnmarshalText.
+func unmarshalsItself(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
 	return t.Kind() != reflect.Interface && t.Kind() != reflect.Pointer &&
 		(p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()))
 }
 
-// try decodes a value by itself, to find where an error belongs.
-func (c *checker) try(n node, t reflect.Type, path string) {
+// checkByDecoding decodes n on its own, so that an error gets n's position.
+func (c *checker) checkByDecoding(n node, t reflect.Type, path string) {
 	if err := unmarshal(c.text[n.from:n.to], reflect.New(t).Interface()); err != nil {
 		c.report(n, path, "%s", reasonOf(err))
 	}
@@ -121,12 +125,13 @@ func (c *checker) try(n node, t reflect.Type, path string) {
 
 func (c *checker) checkList(n node, t reflect.Type, path string) {
 	if t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && n.kind == '"' {
-		c.try(n, t, path) // base64
+		c.checkByDecoding(n, t, path) // base64
 		return
 	}
-	if !c.want('[', n, path) {
+	if !c.expectKind('[', n, path) {
 		return
 	}
+
 	if t.Kind() == reflect.Array && len(n.elements) > t.Len() {
 		c.report(n, path, "%d elements, at most %d fit", len(n.elements), t.Len())
 	}
@@ -140,30 +145,32 @@ func (c *checker) checkStruct(n node, t reflect.Type, path string) {
 	seen := map[string]string{}
 	for _, m := range n.members {
 		at := node{from: m.at}
-		f, ok := match(fields, m.name)
+		f, ok := matchField(fields, m.name)
 		if !ok {
 			if !c.lenient {
-				f := c.fault(at, join(path, m.name), unknown(m.name, fields))
-				f.Foreign = !misspelt(m.name, fields, n.members)
+				f := c.newFault(at, joinPath(path, m.name), unknownFieldReason(m.name, fields))
+				f.Foreign = !isMisspelt(m.name, fields, n.members)
 				c.faults = append(c.faults, f)
 			}
 			continue
 		}
+
 		if before, twice := seen[f.Name]; twice {
-			c.report(at, join(path, m.name), "%q means the same field: remove one", before)
+			c.report(at, joinPath(path, m.name), "%q means the same field: remove one", before)
 		}
 		seen[f.Name] = m.name
+
 		if f.Quoted {
-			c.checkQuoted(m.value, f, join(path, m.name))
+			c.checkQuoted(m.value, f, joinPath(path, m.name))
 			continue
 		}
-		c.check(m.value, f.Type, join(path, m.name))
+		c.check(m.value, f.Type, joinPath(path, m.name))
 	}
 }
 
 // checkQuoted checks the value of a field whose tag has the option "string".
 func (c *checker) checkQuoted(n node, f Field, path string) {
-	if c.want('"', n, path) {
+	if c.expectKind('"', n, path) {
 		var inner string
 		_ = json.Unmarshal(c.text[n.from:n.to], &inner)
 		if err := unmarshal([]byte(inner), reflect.New(f.Type).Interface()); err != nil {
@@ -172,8 +179,9 @@ func (c *checker) checkQuoted(n node, f Field, path string) {
 	}
 }
 
-// match finds the field that encoding/json takes for a name: the same, or one that differs in case only.
-func match(fields []Field, name string) (Field, bool) {
+// matchField finds the field that encoding/json uses for a name: an exact match, or else one that
+// differs only in case.
+func matchField(fields []Field, name string) (Field, bool) {
 	for _, f := range fields {
 		if f.Name == name {
 			return f, true
@@ -187,14 +195,15 @@ func match(fields []Field, name string) (Field, bool) {
 	return Field{}, false
 }
 
-func join(path, name string) string {
+func joinPath(path, name string) string {
 	if path == "" {
 		return name
 	}
 	return path + "." + name
 }
 
-// checkInteger notes how an integer is written plainly, if it is one and fits t.
+// checkInteger checks that n is an integer in the range of t, and records a rewrite if n is not
+// written in plain digits.
 func (c *checker) checkInteger(n node, t reflect.Type, path string) {
 	literal := string(c.text[n.from:n.to])
 	digits, ok := plainInteger(literal)
@@ -202,6 +211,7 @@ func (c *checker) checkInteger(n node, t reflect.Type, path string) {
 		c.report(n, path, "%s is no integer", literal)
 		return
 	}
+
 	var err error
 	var least, most string
 	if t.Kind() <= reflect.Int64 {
@@ -211,14 +221,16 @@ func (c *checker) checkInteger(n node, t reflect.Type, path string) {
 		_, err = strconv.ParseUint(digits, 10, t.Bits())
 		least, most = "0", strconv.FormatUint(math.MaxUint64>>(64-t.Bits()), 10)
 	}
+
 	if err != nil {
 		c.report(n, path, "%s is not from %s to %s", literal, least, most)
 	} else if digits != literal {
-		c.integers = append(c.integers, integer{n.from, n.to, digits})
+		c.rewrites = append(c.rewrites, integerRewrite{n.from, n.to, digits})
 	}
 }
 
-// plainInteger writes a JSON number without fraction and exponent. It returns false if the number is no integer.
+// plainInteger rewrites a JSON number without fraction and exponent. It returns false if the number
+// is not an integer.
 func plainInteger(literal string) (string, bool) {
 	number, sign := literal, ""
 	if strings.HasPrefix(number, "-") {
@@ -230,6 +242,7 @@ func plainInteger(literal string) (string, bool) {
 	if digits == "" {
 		return "0", true
 	}
+
 	// The value is digits × 10^shift.
 	significant := strings.TrimRight(digits, "0")
 	shift := len(digits) - len(significant) - len(fraction)
@@ -240,6 +253,7 @@ func plainInteger(literal string) (string, bool) {
 		}
 		shift += e
 	}
+
 	switch {
 	case shift < 0:
 		return "", false

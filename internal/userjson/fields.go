@@ -12,16 +12,16 @@ type Field struct {
 	Name    string // in JSON
 	Path    string // in Go, through embedded structs: Base.ID
 	Type    reflect.Type
-	Quoted  bool // by the option "string"
+	Quoted  bool // the option "string" applies
 	MayOmit bool // omitempty or omitzero
 	tagged  bool
 	depth   int
 }
 
-// Fields returns the fields of a struct that encoding/json writes and reads, in no particular order, and those exported ones that it hides because others have
-// their names.
+// Fields returns the fields of a struct that encoding/json writes and reads, in no particular order,
+// and the exported fields that it hides because their names conflict.
 func Fields(t reflect.Type) (fields, hidden []Field) {
-	all := collect(t, "", 0, nil)
+	all := collectFields(t, "", 0, nil)
 	byName := map[string][]Field{}
 	var names []string
 	for _, f := range all {
@@ -31,7 +31,7 @@ func Fields(t reflect.Type) (fields, hidden []Field) {
 		byName[f.Name] = append(byName[f.Name], f)
 	}
 
-	// The least depth wins, there a name from a tag; if that leaves more than one, none of them counts.
+	// The shallowest field wins, then one that is named by a tag. In a tie, all are hidden.
 	for _, name := range names {
 		same := byName[name]
 		slices.SortStableFunc(same, func(a, b Field) int {
@@ -46,6 +46,7 @@ func Fields(t reflect.Type) (fields, hidden []Field) {
 			}
 			return 0
 		})
+
 		if len(same) > 1 && same[0].depth == same[1].depth && same[0].tagged == same[1].tagged {
 			hidden = append(hidden, same...)
 			continue
@@ -56,10 +57,10 @@ func Fields(t reflect.Type) (fields, hidden []Field) {
 	return fields, hidden
 }
 
-// collect lists the fields of t and of the structs embedded in it. outer is the types that t is embedded in.
-func collect(t reflect.Type, prefix string, depth int, outer []reflect.Type) []Field {
+// collectFields lists the fields of t and of its embedded structs. outer lists the types that embed t.
+func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Type) []Field {
 	if slices.Contains(outer, t) {
-		return nil // embedded in itself: what is deeper never wins
+		return nil // embedded in itself: deeper fields never win
 	}
 	outer = append(slices.Clip(outer), t)
 
@@ -70,6 +71,7 @@ func collect(t reflect.Type, prefix string, depth int, outer []reflect.Type) []F
 		if !validName(name) {
 			name = ""
 		}
+
 		elem := sf.Type
 		if elem.Kind() == reflect.Pointer && elem.Name() == "" {
 			elem = elem.Elem()
@@ -79,9 +81,10 @@ func collect(t reflect.Type, prefix string, depth int, outer []reflect.Type) []F
 			continue
 		}
 		if sf.Anonymous && isStruct && name == "" {
-			fields = append(fields, collect(elem, prefix+sf.Name+".", depth+1, outer)...)
+			fields = append(fields, collectFields(elem, prefix+sf.Name+".", depth+1, outer)...)
 			continue
 		}
+
 		f := Field{Name: name, Path: prefix + sf.Name, Type: sf.Type, tagged: name != "", depth: depth}
 		if name == "" {
 			f.Name = sf.Name
@@ -95,7 +98,7 @@ func collect(t reflect.Type, prefix string, depth int, outer []reflect.Type) []F
 	return fields
 }
 
-// validName reports whether encoding/json takes the name in a tag.
+// validName reports whether encoding/json accepts s as the name in a tag.
 func validName(s string) bool {
 	for _, c := range s {
 		if !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", c) && !unicode.IsLetter(c) && !unicode.IsDigit(c) {

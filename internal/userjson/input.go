@@ -9,18 +9,22 @@ import (
 	"strings"
 )
 
-// An input that people wrote travels as JSON behind a mark, which tells the node that has its type how to read it. The mark is white space: programs that do not
-// know it, and earlier versions, read the same JSON without the checks. No editor writes a carriage return before a tab.
+// An input that a person wrote is sent as JSON after a mark, which tells the handling node how to
+// decode it. The mark is white space, so programs and versions that do not know it read the same
+// JSON without the checks. No editor writes a carriage return before a tab.
 const (
 	markBegin   = "\r\t"
 	markStrict  = markBegin + "\r"
 	markLenient = markBegin + "\t"
-	markNothing = markBegin + "\r\r" // and null: no input was given
+	markNothing = markBegin + "\r\r" // followed by null: no input was given
 )
 
-// Input returns JSON that people wrote as the input of an event, action or task, whose type only the node that handles it knows: there it is read as by Decode,
-// or by DecodeLenient if lenient is set, and refused before the handler runs. Data without a value mean that no input was given: the handler is then refused
-// unless it takes nothing, which are struct{}, a struct whose fields may all be omitted, a pointer, any and json.RawMessage.
+// Input marks JSON that a person wrote as the input of an event, action or task. Only the handling
+// node knows the input's type. That node decodes the input with Decode, or with DecodeLenient if
+// lenient is set, and refuses a faulty one before the handler runs.
+//
+// Data without a value mean that no input was given. The node accepts that only for struct{}, a
+// struct whose fields may all be omitted, a pointer, any and json.RawMessage.
 func Input(data []byte, lenient bool) (json.RawMessage, error) {
 	text, root, err := parse(data, false)
 	switch {
@@ -29,11 +33,13 @@ func Input(data []byte, lenient bool) (json.RawMessage, error) {
 	case err != nil:
 		return nil, err
 	}
+
 	mark := markStrict
 	if lenient {
 		mark = markLenient
 	}
-	// What stands before the value stays: errors count lines from there.
+
+	// Keep the leading white space, so that errors have the right line numbers.
 	return append(json.RawMessage(mark), text[:root.to]...), nil
 }
 
@@ -50,12 +56,12 @@ func Unmarked(text []byte) []byte {
 	return text
 }
 
-// DecodeInput decodes what Input returned.
+// DecodeInput decodes a result of Input into the target of v, according to its mark.
 func DecodeInput(text []byte, v any) error {
 	switch s := string(text[:min(len(text), len(markNothing))]); {
 	case s == markNothing:
-		if t := reflect.TypeOf(v).Elem(); !takesNothing(t) {
-			return fmt.Errorf("no input was given: want %s", shape(t))
+		if t := reflect.TypeOf(v).Elem(); !inputIsOptional(t) {
+			return fmt.Errorf("no input was given: want %s", describeType(t))
 		}
 		return nil
 	case strings.HasPrefix(s, markLenient):
@@ -66,13 +72,13 @@ func DecodeInput(text []byte, v any) error {
 	return DecodeLenient(text, v) // a mark of a later version
 }
 
-// takesNothing reports whether a handler with an input of type t can do without any.
-func takesNothing(t reflect.Type) bool {
+// inputIsOptional reports whether a handler with the input type t can run without an input.
+func inputIsOptional(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		return true
 	case reflect.Struct:
-		if ownsItsForm(t) {
+		if unmarshalsItself(t) {
 			return false
 		}
 		fields, _ := Fields(t)
@@ -86,11 +92,12 @@ func takesNothing(t reflect.Type) bool {
 	return t == reflect.TypeFor[json.RawMessage]()
 }
 
-// shape describes the JSON of a type in a few words.
-func shape(t reflect.Type) string {
-	if t.Kind() != reflect.Struct || ownsItsForm(t) {
+// describeType describes the JSON of a type in a few words.
+func describeType(t reflect.Type) string {
+	if t.Kind() != reflect.Struct || unmarshalsItself(t) {
 		return "a " + t.String()
 	}
+
 	fields, _ := Fields(t)
 	names := make([]string, 0, len(fields))
 	for _, f := range fields {

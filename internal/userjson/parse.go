@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// A node is a JSON value and where it stands in the text.
+// A node is a JSON value and its range of bytes in the text.
 type node struct {
 	kind     byte // one of { [ " 0 t n: object, list, string, number, boolean, null
 	from, to int
@@ -15,32 +15,34 @@ type node struct {
 	elements []node   // of a list
 }
 
+// A member is a name and a value in an object.
 type member struct {
 	name  string
-	at    int // of the name
+	at    int // offset of the name
 	value node
 }
 
 // maxDepth is how deep values nest at most, as in encoding/json.
 const maxDepth = 10_000
 
-// parser reads JSON for people: its errors say what they probably did.
+// parser is a recursive-descent JSON parser whose errors name the writer's likely mistake. Each parse
+// method starts at the first byte of its value and leaves pos after the last.
 type parser struct {
-	text  []byte
-	at    int
-	depth int
-	keep  bool // members and elements, for checker
+	text      []byte
+	pos       int
+	depth     int
+	buildTree bool // record members and elements, which the checker needs
 }
 
-// syntaxError is how the parser's functions give up; parse recovers it.
+// syntaxError is the panic value with which the parser stops; parse recovers it.
 type syntaxError struct {
 	at     int
 	reason string
 }
 
-// parse returns data as UTF-8 and the one value in it, with all values within it if keep says so.
-func parse(data []byte, keep bool) (text []byte, root node, err error) {
-	p := &parser{text: toUTF8(data), keep: keep}
+// parse returns data as UTF-8 and the single value in it. With buildTree, root has its nested values.
+func parse(data []byte, buildTree bool) (text []byte, root node, err error) {
+	p := &parser{text: toUTF8(data), buildTree: buildTree}
 	defer func() {
 		if r := recover(); r != nil {
 			e, ok := r.(syntaxError)
@@ -53,14 +55,15 @@ func parse(data []byte, keep bool) (text []byte, root node, err error) {
 	}()
 
 	p.checkEncoding()
-	p.space()
-	if p.at == len(p.text) {
+	p.skipSpace()
+	if p.pos == len(p.text) {
 		return nil, node{}, ErrEmpty
 	}
-	root = p.value()
-	p.space()
-	if p.at < len(p.text) {
-		p.failAfter()
+
+	root = p.parseValue()
+	p.skipSpace()
+	if p.pos < len(p.text) {
+		p.failTrailing()
 	}
 	return p.text, root, nil
 }
@@ -69,7 +72,7 @@ func (p *parser) fail(at int, format string, args ...any) {
 	panic(syntaxError{at, fmt.Sprintf(format, args...)})
 }
 
-// checkEncoding refuses text in an old code page.
+// checkEncoding fails if the text is not UTF-8, as with a legacy code page.
 func (p *parser) checkEncoding() {
 	for i := 0; i < len(p.text); {
 		r, size := utf8.DecodeRune(p.text[i:])
@@ -80,28 +83,28 @@ func (p *parser) checkEncoding() {
 	}
 }
 
-// failAfter reports what stands behind the value.
-func (p *parser) failAfter() {
-	if strings.IndexByte(`{["`, p.text[p.at]) >= 0 {
-		p.fail(p.at, "a second value begins here: give one, or put several into a list [ … , … ]")
+// failTrailing fails because more text follows the value.
+func (p *parser) failTrailing() {
+	if strings.IndexByte(`{["`, p.text[p.pos]) >= 0 {
+		p.fail(p.pos, "a second value begins here: give one, or put several into a list [ … , … ]")
 	}
-	p.fail(p.at, "%s stands behind the end of the JSON: remove it", p.found())
+	p.fail(p.pos, "%s stands behind the end of the JSON: remove it", p.describeNext())
 }
 
-// found names what is at the parser's place.
-func (p *parser) found() string {
-	if p.at >= len(p.text) {
+// describeNext describes the next character for an error message.
+func (p *parser) describeNext() string {
+	if p.pos >= len(p.text) {
 		return "the end"
 	}
-	r, _ := utf8.DecodeRune(p.text[p.at:])
+	r, _ := utf8.DecodeRune(p.text[p.pos:])
 	return fmt.Sprintf("%q", r)
 }
 
-func (p *parser) space() {
-	for p.at < len(p.text) {
-		switch p.text[p.at] {
+func (p *parser) skipSpace() {
+	for p.pos < len(p.text) {
+		switch p.text[p.pos] {
 		case ' ', '\t', '\r', '\n':
-			p.at++
+			p.pos++
 		default:
 			return
 		}
@@ -110,172 +113,178 @@ func (p *parser) space() {
 
 // peek returns the next byte, or 0 at the end.
 func (p *parser) peek() byte {
-	if p.at < len(p.text) {
-		return p.text[p.at]
+	if p.pos < len(p.text) {
+		return p.text[p.pos]
 	}
 	return 0
 }
 
-func (p *parser) value() node {
-	n := node{from: p.at}
+func (p *parser) parseValue() node {
+	n := node{from: p.pos}
 	switch c := p.peek(); {
 	case c == '{':
 		n.kind = '{'
-		n.members = p.object()
+		n.members = p.parseObject()
 	case c == '[':
 		n.kind = '['
-		n.elements = p.list()
+		n.elements = p.parseList()
 	case c == '"':
 		n.kind = '"'
-		p.string()
+		p.parseString()
 	case c == '-' || c >= '0' && c <= '9':
 		n.kind = '0'
-		p.number()
+		p.parseNumber()
 	default:
-		n.kind = p.word()
+		n.kind = p.parseLiteral()
 	}
-	n.to = p.at
+	n.to = p.pos
 	return n
 }
 
-// enter begins an object or a list.
+// enter consumes the opening bracket of an object or a list.
 func (p *parser) enter() {
 	if p.depth++; p.depth > maxDepth {
-		p.fail(p.at, "the values nest deeper than %d levels", maxDepth)
+		p.fail(p.pos, "the values nest deeper than %d levels", maxDepth)
 	}
-	p.at++
-	p.space()
+	p.pos++
+	p.skipSpace()
 }
 
-// next ends a member or an element, and reports whether another one follows.
-func (p *parser) next(end byte, what string) bool {
-	p.space()
+// nextItem consumes the comma or closing bracket after a member or an element, and reports whether
+// another one follows.
+func (p *parser) nextItem(end byte, what string) bool {
+	p.skipSpace()
 	switch p.peek() {
 	case ',':
-		comma := p.at
-		p.at++
-		p.space()
+		comma := p.pos
+		p.pos++
+		p.skipSpace()
 		if p.peek() == end {
 			p.fail(comma, "a comma too many before %q: remove it", end)
 		}
 		return true
 	case end:
-		p.at++
+		p.pos++
 		p.depth--
 		return false
 	}
-	p.fail(p.at, "want a comma or %q after the %s, found %s", end, what, p.found())
+	p.fail(p.pos, "want a comma or %q after the %s, found %s", end, what, p.describeNext())
 	return false
 }
 
-func (p *parser) object() []member {
+func (p *parser) parseObject() []member {
 	p.enter()
 	if p.peek() == '}' {
-		p.at++
+		p.pos++
 		p.depth--
 		return nil
 	}
+
 	var members []member
 	seen := map[string]bool{}
 	for {
-		m := member{at: p.at}
+		m := member{at: p.pos}
 		if p.peek() != '"' {
-			p.fail(p.at, "want a name in double quotes, found %s", p.found())
+			p.fail(p.pos, "want a name in double quotes, found %s", p.describeNext())
 		}
-		m.name = p.string()
+		m.name = p.parseString()
 		if seen[m.name] {
 			p.fail(m.at, "the name %q is given twice: remove one", m.name)
 		}
 		seen[m.name] = true
-		p.space()
+
+		p.skipSpace()
 		if p.peek() != ':' {
-			p.fail(p.at, "want a colon after the name %q, found %s", m.name, p.found())
+			p.fail(p.pos, "want a colon after the name %q, found %s", m.name, p.describeNext())
 		}
-		p.at++
-		p.space()
-		if m.value = p.value(); p.keep {
+		p.pos++
+		p.skipSpace()
+
+		if m.value = p.parseValue(); p.buildTree {
 			members = append(members, m)
 		}
-		if !p.next('}', "value of "+quote(m.name)) {
+		if !p.nextItem('}', "value of "+quote(m.name)) {
 			return members
 		}
 	}
 }
 
-func (p *parser) list() []node {
+func (p *parser) parseList() []node {
 	p.enter()
 	if p.peek() == ']' {
-		p.at++
+		p.pos++
 		p.depth--
 		return nil
 	}
+
 	var elements []node
 	for {
-		if n := p.value(); p.keep {
+		if n := p.parseValue(); p.buildTree {
 			elements = append(elements, n)
 		}
-		if !p.next(']', "element") {
+		if !p.nextItem(']', "element") {
 			return elements
 		}
 	}
 }
 
-func (p *parser) string() string {
-	begin := p.at
-	for p.at++; p.at < len(p.text); p.at++ {
-		switch c := p.text[p.at]; {
+func (p *parser) parseString() string {
+	begin := p.pos
+	for p.pos++; p.pos < len(p.text); p.pos++ {
+		switch c := p.text[p.pos]; {
 		case c == '"':
-			p.at++
+			p.pos++
 			var s string
-			if err := json.Unmarshal(p.text[begin:p.at], &s); err != nil {
+			if err := json.Unmarshal(p.text[begin:p.pos], &s); err != nil {
 				p.fail(begin, "the string has a wrong escape: write a backslash as \\\\")
 			}
 			return s
 		case c == '\\':
-			p.at++
+			p.pos++
 		case c == '\n' || c == '\r':
 			p.fail(begin, "the string has no closing quote on its line: close it, or write the new line as \\n")
 		case c < 0x20:
-			p.fail(p.at, "a control character in a string: write it as \\u%04x", c)
+			p.fail(p.pos, "a control character in a string: write it as \\u%04x", c)
 		}
 	}
 	p.fail(begin, "the string has no closing quote")
 	return ""
 }
 
-func (p *parser) number() {
-	begin := p.at
-	for p.at < len(p.text) && strings.IndexByte("+-.0123456789eE", p.text[p.at]) >= 0 {
-		p.at++
+func (p *parser) parseNumber() {
+	begin := p.pos
+	for p.pos < len(p.text) && strings.IndexByte("+-.0123456789eE", p.text[p.pos]) >= 0 {
+		p.pos++
 	}
-	if s := p.text[begin:p.at]; !json.Valid(s) {
+	if s := p.text[begin:p.pos]; !json.Valid(s) {
 		p.fail(begin, "%s is not how JSON writes a number", s)
 	}
 }
 
-// word reads true, false and null, and explains what else people write.
-func (p *parser) word() byte {
-	begin := p.at
-	for p.at < len(p.text) && (p.text[p.at] >= 'a' && p.text[p.at] <= 'z' || p.text[p.at] >= 'A' && p.text[p.at] <= 'Z' || p.text[p.at] == '_') {
-		p.at++
+// parseLiteral reads true, false or null and returns its kind. For anything else it fails with a hint.
+func (p *parser) parseLiteral() byte {
+	begin := p.pos
+	for p.pos < len(p.text) && (p.text[p.pos] >= 'a' && p.text[p.pos] <= 'z' || p.text[p.pos] >= 'A' && p.text[p.pos] <= 'Z' || p.text[p.pos] == '_') {
+		p.pos++
 	}
-	word := string(p.text[begin:p.at])
+	word := string(p.text[begin:p.pos])
 	switch word {
 	case "true", "false":
 		return 't'
 	case "null":
 		return 'n'
 	}
-	p.at = begin
+
+	p.pos = begin
 	switch lower := strings.ToLower(word); lower {
 	case "":
 		if strings.HasPrefix(string(p.text[begin:]), "//") || strings.HasPrefix(string(p.text[begin:]), "/*") || p.peek() == '#' {
 			p.fail(begin, "JSON has no comments: remove it")
 		}
 		if strings.HasPrefix(string(p.text[begin:]), "'") || strings.ContainsRune("“”„‘’", firstRune(p.text[begin:])) {
-			p.fail(begin, "%s begins no value: strings stand in double quotes", p.found())
+			p.fail(begin, "%s begins no value: strings stand in double quotes", p.describeNext())
 		}
-		p.fail(begin, "want a value, found %s", p.found())
+		p.fail(begin, "want a value, found %s", p.describeNext())
 	case "true", "false", "null":
 		p.fail(begin, "%s is written %s", word, lower)
 	case "none", "nil", "undefined":

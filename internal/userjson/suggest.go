@@ -2,22 +2,25 @@ package userjson
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // maxListed is how many names an error lists.
 const maxListed = 8
 
-// unknown explains a name that a type does not have.
-func unknown(name string, fields []Field) string {
+// unknownFieldReason returns the message for an unknown field. It suggests a similar field, or else
+// lists the fields.
+func unknownFieldReason(name string, fields []Field) string {
 	best, least := "", 0
 	names := make([]string, len(fields))
 	for i, f := range fields {
 		names[i] = f.Name
-		if d := distance(simplified(name), simplified(f.Name)); best == "" || d < least {
+		if d := editDistance(normalizeName(name), normalizeName(f.Name)); best == "" || d < least {
 			best, least = f.Name, d
 		}
 	}
+
 	switch {
 	case best == "":
 		return "unknown field: there is none here"
@@ -29,17 +32,19 @@ func unknown(name string, fields []Field) string {
 	return "unknown field: there are " + strings.Join(names, ", ")
 }
 
-// simplified makes max_size, max-size and maxSize the same.
-func simplified(name string) string {
+// normalizeName maps max_size, max-size and maxSize to the same string.
+func normalizeName(name string) string {
 	return strings.NewReplacer("_", "", "-", "", ".", "", " ", "").Replace(strings.ToLower(name))
 }
 
-// distance counts the letters to add, remove, replace or swap with their neighbour to make b of a (optimal string alignment).
-func distance(a, b string) int {
+// editDistance counts the insertions, deletions, substitutions and swaps of neighbours that turn a
+// into b (optimal string alignment).
+func editDistance(a, b string) int {
 	from, to := []rune(a), []rune(b)
 	if len(from) > 100 {
 		from = from[:100]
 	}
+
 	rows := make([][]int, len(from)+1)
 	for i := range rows {
 		rows[i] = make([]int, len(to)+1)
@@ -48,6 +53,7 @@ func distance(a, b string) int {
 	for j := range rows[0] {
 		rows[0][j] = j
 	}
+
 	for i := 1; i <= len(from); i++ {
 		for j := 1; j <= len(to); j++ {
 			change := 1
@@ -61,4 +67,18 @@ func distance(a, b string) int {
 		}
 	}
 	return rows[len(from)][len(to)]
+}
+
+// isMisspelt reports whether name resembles a field that the object lacks. If the object has that
+// field too, the similar name is taken to mean something else.
+func isMisspelt(name string, fields []Field, members []member) bool {
+	return slices.ContainsFunc(fields, func(f Field) bool {
+		if editDistance(normalizeName(name), normalizeName(f.Name)) > 1+len(f.Name)/5 {
+			return false
+		}
+		return !slices.ContainsFunc(members, func(m member) bool {
+			given, ok := matchField(fields, m.name)
+			return ok && given.Name == f.Name
+		})
+	})
 }

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// toUTF8 returns text that people saved as UTF-8, without a byte-order mark.
+// toUTF8 converts UTF-16 to UTF-8 and removes a byte-order mark.
 func toUTF8(data []byte) []byte {
 	switch {
 	case bytes.HasPrefix(data, []byte("\xef\xbb\xbf")):
@@ -16,7 +16,7 @@ func toUTF8(data []byte) []byte {
 		return fromUTF16(data[2:], binary.LittleEndian)
 	case bytes.HasPrefix(data, []byte("\xfe\xff")):
 		return fromUTF16(data[2:], binary.BigEndian)
-	// JSON begins with an ASCII character, and has no NUL: without a mark, a NUL beside the first character tells UTF-16.
+		// JSON begins with an ASCII character and has no NUL, so a NUL in the first two bytes means UTF-16.
 	case len(data) >= 2 && data[0] != 0 && data[1] == 0:
 		return fromUTF16(data, binary.LittleEndian)
 	case len(data) >= 2 && data[0] == 0 && data[1] != 0:

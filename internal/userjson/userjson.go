@@ -1,20 +1,30 @@
-// Package userjson reads JSON that people type or save: arguments, files, standard input, HTTP bodies.
+// Package userjson reads JSON that people write: arguments, files, standard input, HTTP bodies.
 //
 //	var order Order
-//	err := userjson.Decode(data, &order)      // into a type that is known here
-//	text, err := userjson.Text(data)          // one JSON value as UTF-8, of a type that is not
-//	input, err := userjson.Input(data, false) // the input of an event or action: the node that handles it checks it against the type
+//	err := userjson.Decode(data, &order)      // the type is known here
+//	text, err := userjson.Text(data)          // the type is unknown: one JSON value as UTF-8
+//	input, err := userjson.Input(data, false) // the handling node checks it against the type
 //
 // # Guarantees
 //
-// A byte-order mark and UTF-16, which Windows writes, are read. 3.0 and 3e0 are 3 where an integer is wanted. Nothing is dropped or rounded silently: a second
-// value, a name given twice, a name that the type does not have, an integer out of range are errors. Otherwise JSON means what encoding/json makes of it: also a
-// number within an any, which becomes a float64.
+// The package accepts a byte-order mark and UTF-16, which Windows writes, and 3.0 or 3e0 for the
+// integer 3. It drops or rounds nothing silently: a second value, a duplicate name, an unknown field
+// and an integer out of range are errors. Otherwise it behaves as encoding/json does; in particular
+// a number in an any becomes a float64.
 //
 // # Failures
 //
-// All errors are *Error and say where (line, column, and the path to the field) and what to do, but ErrEmpty for data without any value: that is not null. After
-// an error the target is unchanged. Faults of syntax are reported one at a time, faults of content all at once.
+// Data without any value yield ErrEmpty, not null. Other faults of the data are an *Error, which
+// gives the line, the column, the path to the field and a remedy. After an error the target is
+// unchanged. Syntax errors are reported one at a time, mismatches with the type all at once.
+//
+// # Files
+//
+//   - userjson.go: Decode, Text and the errors
+//   - input.go: inputs that another node checks
+//   - text.go, parse.go: character encodings and syntax
+//   - check.go, fields.go: the comparison with a Go type
+//   - suggest.go: suggestions for misspelt names
 package userjson
 
 import (
@@ -25,20 +35,21 @@ import (
 	"strings"
 )
 
-// ErrEmpty reports that there is no JSON at all, as in an empty file. A value that is not there on purpose is written null.
+// ErrEmpty means that the data contain no JSON value, as in an empty file. An intentionally absent
+// value is written as null.
 var ErrEmpty = errors.New("there is no JSON here: it is empty")
 
-// Error says what is wrong with JSON.
+// Error lists the faults of a JSON text.
 type Error struct {
 	Faults []Fault // at least one, in the order of the text
 }
 
-// A Fault is one thing that is wrong.
+// A Fault is one mistake in a JSON text, with its position.
 type Fault struct {
 	Line, Column int    // from 1; columns count characters
-	Path         string // to the field, such as servers[2].port; empty for the whole, and for faults of syntax
+	Path         string // such as servers[2].port; empty for the root and for syntax errors
 	Reason       string
-	Foreign      bool // a name that the type does not have, and that is no misspelt one: it may be there for others
+	Foreign      bool // an unknown field that does not look misspelt; it may be meant for another reader
 }
 
 // Error lists the faults.
@@ -50,7 +61,7 @@ func (e *Error) Error() string {
 	return strings.Join(texts, "; ")
 }
 
-// String says where and what.
+// String returns the position and the reason.
 func (f Fault) String() string {
 	if f.Path == "" {
 		return fmt.Sprintf("line %d, column %d: %s", f.Line, f.Column, f.Reason)
@@ -58,7 +69,8 @@ func (f Fault) String() string {
 	return fmt.Sprintf("line %d, column %d: %s: %s", f.Line, f.Column, f.Path, f.Reason)
 }
 
-// Text returns the one JSON value that is in data, as UTF-8 without white space around it. Use it where the type of the value is not known.
+// Text returns the single JSON value in data as UTF-8, without surrounding white space. Use it if the
+// type of the value is not known.
 func Text(data []byte) (json.RawMessage, error) {
 	text, root, err := parse(data, false)
 	if err != nil {
@@ -67,10 +79,11 @@ func Text(data []byte) (json.RawMessage, error) {
 	return json.RawMessage(text[root.from:root.to]), nil
 }
 
-// Decode stores in what v points to the one JSON value that is in data. A name that the type does not have is an error.
+// Decode decodes the single JSON value in data into the target of v. An unknown field is an error.
 func Decode(data []byte, v any) error { return decode(data, v, false) }
 
-// DecodeLenient is Decode that ignores names that the type does not have, for JSON that was written for another version of it.
+// DecodeLenient is like Decode but ignores unknown fields, for JSON that was written for another
+// version of the type.
 func DecodeLenient(data []byte, v any) error { return decode(data, v, true) }
 
 func decode(data []byte, v any, lenient bool) error {
@@ -91,13 +104,13 @@ func decode(data []byte, v any, lenient bool) error {
 
 	fresh := reflect.New(target.Type().Elem())
 	if err := unmarshal(c.rewritten(root), fresh.Interface()); err != nil {
-		return &Error{[]Fault{c.fault(root, "", reasonOf(err))}}
+		return &Error{[]Fault{c.newFault(root, "", reasonOf(err))}}
 	}
 	target.Elem().Set(fresh.Elem())
 	return nil
 }
 
-// unmarshal is json.Unmarshal that survives a panic of a type's own method.
+// unmarshal calls json.Unmarshal, and converts a panic in a type's own method into an error.
 func unmarshal(data []byte, v any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -107,7 +120,7 @@ func unmarshal(data []byte, v any) (err error) {
 	return json.Unmarshal(data, v)
 }
 
-// reasonOf words an error of encoding/json or of a type's own method without the name of the library.
+// reasonOf formats an error of encoding/json or of a type's method without the library's name.
 func reasonOf(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		reason := fmt.Sprintf("%s does not fit %s", e.Value, e.Type)

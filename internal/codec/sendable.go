@@ -9,25 +9,35 @@ import (
 	"github.com/distgear/distgear/internal/userjson"
 )
 
-// DecodeFault returns why T is of no use as what another node sends, or nil. It finds channels and functions; structs whose fields are all unexported, which
-// arrive empty; and structs with exported fields beside an embedded type that encodes itself, and is taken for the whole. Append and Decode return the same
-// error. Where encoding/json loses a part there is no fault: a mutex or a cache beside exported fields is no mistake.
-func (o Of[T]) DecodeFault() error { return o.get().fault }
+// DecodeFault returns the reason why a T cannot be received from another node, or nil. Append and
+// Decode return the same error. It detects:
+//
+//   - channels and functions;
+//   - structs whose fields are all unexported, which would arrive empty;
+//   - structs with exported fields next to an embedded type whose marshalling method is promoted,
+//     so that it stands for the whole struct.
+//
+// Other parts that encoding/json drops are no fault: a mutex or a cache next to exported fields is
+// intended.
+func (o Of[T]) DecodeFault() error { return o.lookup().fault }
 
-// EncodeFault returns why no value of T can be sent to another node, or nil: those of DecodeFault, and structs with an exported field that JSON has no form for.
-// They can be received, from programs that leave the field out.
+// EncodeFault returns the reason why no T can be sent to another node, or nil. Beyond DecodeFault,
+// it detects structs with an exported field that JSON cannot represent. Such a struct can still be
+// received from a program that omits the field.
 func (o Of[T]) EncodeFault() error {
-	f := o.get()
-	if f.fault != nil || f.typ.Kind() != reflect.Struct || encodesItself(f.typ, true) {
-		return f.fault
+	ti := o.lookup()
+	if ti.fault != nil || ti.typ.Kind() != reflect.Struct || encodesItself(ti.typ, true) {
+		return ti.fault
 	}
-	if field, ok := neverEncodedField(f.typ); ok {
-		return fmt.Errorf("codec: %s cannot travel to another node: its field %s is a %s: leave the field out with the tag `json:\"-\"`, or give %[1]s MarshalJSON and UnmarshalJSON", f.typ, field.Path, field.Type)
+
+	if field, ok := neverEncodedField(ti.typ); ok {
+		return fmt.Errorf("codec: %s cannot travel to another node: its field %s is a %s: leave the field out with the tag `json:\"-\"`, or give %[1]s MarshalJSON and UnmarshalJSON", ti.typ, field.Path, field.Type)
 	}
 	return nil
 }
 
-// faultOf finds the fault of a type. What lies behind pointers and in lists is looked at as the type itself: without it nothing is left.
+// faultOf implements DecodeFault. It judges a pointer, slice or array by its element type, which
+// holds all the data.
 func faultOf(t reflect.Type) error {
 	whole := true // t is the whole payload
 	for depth := 0; depth < 8; depth++ {
@@ -37,6 +47,7 @@ func faultOf(t reflect.Type) error {
 		}
 		t, whole = t.Elem(), whole && !isList
 	}
+
 	switch {
 	case encodesItself(t, whole):
 		return embeddedFault(t, whole)
@@ -48,7 +59,8 @@ func faultOf(t reflect.Type) error {
 	return nil
 }
 
-// encodesItself reports whether the codec uses methods of t. Binary forms count only for a whole payload: encoding/json does not know them.
+// encodesItself reports whether the codec uses methods of t. Binary methods count only if t is the
+// whole payload, because encoding/json ignores them.
 func encodesItself(t reflect.Type, whole bool) bool {
 	return t.Kind() != reflect.Interface && (hasText(t) || whole && hasBinary(t))
 }
@@ -57,7 +69,8 @@ func neverEncodes(t reflect.Type) bool {
 	return t.Kind() == reflect.Chan || t.Kind() == reflect.Func || t.Kind() == reflect.UnsafePointer
 }
 
-// neverEncodedField finds a field that encoding/json refuses whatever is in it. A nil list or pointer is encoded whatever its elements are.
+// neverEncodedField finds a field that encoding/json refuses whatever its value. Slices and pointers
+// do not count, because nil can always be encoded.
 func neverEncodedField(t reflect.Type) (userjson.Field, bool) {
 	fields, _ := userjson.Fields(t)
 	for _, f := range fields {
@@ -75,7 +88,8 @@ func neverEncodedField(t reflect.Type) (userjson.Field, bool) {
 	return userjson.Field{}, false
 }
 
-// arrivesEmpty reports whether t has data, and encoding/json writes none of them. outer is the types around t.
+// arrivesEmpty reports whether t holds data of which encoding/json writes nothing. outer lists the
+// types that enclose t.
 func arrivesEmpty(t reflect.Type, outer []reflect.Type) bool {
 	for _, o := range outer {
 		if o == t {
@@ -83,6 +97,7 @@ func arrivesEmpty(t reflect.Type, outer []reflect.Type) bool {
 		}
 	}
 	outer = append(outer, t)
+
 	switch {
 	case encodesItself(t, false):
 		return false
@@ -91,27 +106,31 @@ func arrivesEmpty(t reflect.Type, outer []reflect.Type) bool {
 	case t.Kind() != reflect.Struct:
 		return false
 	}
+
 	fields, _ := userjson.Fields(t)
 	for _, f := range fields {
 		if !arrivesEmpty(f.Type, outer) {
 			return false
 		}
 	}
+
 	data := false
 	for f := range t.Fields() {
 		if f.Tag.Get("json") == "-" {
-			return false // its author knows what travels
+			return false // the author has chosen what is sent
 		}
 		data = data || f.Name != "_" && f.Type.Size() > 0
 	}
 	return data
 }
 
-// embeddedFault finds exported fields that are lost because t has the methods of a type embedded in it, which encode that one only.
+// embeddedFault returns an error if t would lose exported fields because its marshalling method is
+// promoted from an embedded type, and encodes only that type.
 func embeddedFault(t reflect.Type, whole bool) error {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
+
 	method, marshaler := "", reflect.Type(nil)
 	switch p := reflect.PointerTo(t); {
 	case p.Implements(jsonMarshaler):
@@ -121,7 +140,7 @@ func embeddedFault(t reflect.Type, whole bool) error {
 	case whole && p.Implements(binaryMarshaler) && !hasText(t):
 		method, marshaler = "MarshalBinary", binaryMarshaler
 	}
-	if method == "" || !promoted(t, method) {
+	if method == "" || !isPromoted(t, method) {
 		return nil
 	}
 
@@ -141,12 +160,14 @@ func embeddedFault(t reflect.Type, whole bool) error {
 		t, lost, method, from)
 }
 
-// promoted reports whether t has a method from a field that is embedded in it. Package reflect does not tell, but the compiler generates such methods. When in
-// doubt the answer is false: generic types have generated methods of their own.
-func promoted(t reflect.Type, method string) bool {
+// isPromoted reports whether t's method comes from an embedded field. Package reflect does not
+// expose that, but such a method is generated by the compiler. In doubt the result is false:
+// generic types have generated methods of their own.
+func isPromoted(t reflect.Type, method string) bool {
 	if strings.Contains(t.Name(), "[") {
 		return false
 	}
+
 	m, ok := methodOf(t, method)
 	if !ok {
 		m, ok = methodOf(reflect.PointerTo(t), method)
@@ -154,6 +175,7 @@ func promoted(t reflect.Type, method string) bool {
 	if !ok {
 		return false
 	}
+
 	f := runtime.FuncForPC(m.Func.Pointer())
 	if f == nil {
 		return false
@@ -162,7 +184,8 @@ func promoted(t reflect.Type, method string) bool {
 	return file == "<autogenerated>" && strings.HasSuffix(f.Name(), "."+method) && (t.Name() == "" || strings.Contains(f.Name(), t.Name()))
 }
 
-// methodOf is t.MethodByName, with constants: with a variable the linker would keep all methods of the program.
+// methodOf calls t.MethodByName with a constant name. With a variable, the linker would keep all
+// methods of the program.
 func methodOf(t reflect.Type, method string) (reflect.Method, bool) {
 	switch method {
 	case "MarshalJSON":

@@ -14,87 +14,90 @@ type op uint8
 
 const (
 	opEmpty     op = iota // a struct without fields: no bytes
-	opString              // raw; so is opBytes
-	opBytes               //
-	opBool                // JSON by strconv; so are the next three
-	opInt                 //
-	opUint                //
-	opFloat               //
+	opString              // raw
+	opBytes               // raw
+	opBool                // JSON by strconv
+	opInt                 // JSON by strconv
+	opUint                // JSON by strconv
+	opFloat               // JSON by strconv
 	opRawJSON             // json.RawMessage
 	opBinary              // MarshalBinary
-	opInterface           // the value in it
+	opInterface           // as its dynamic value
 	opPlain               // JSON by the fast library
 	opJSON                // JSON by encoding/json
-	opRefused             // not at all: form.fault
+	opRefused             // not at all; see typeInfo.fault
 )
 
-// flat says that appendFlat encodes it, from its memory alone and without methods.
-func (o op) flat() bool { return o <= opRawJSON }
+// isFlat reports whether appendFlat can encode the value from its memory alone, without methods.
+func (o op) isFlat() bool { return o <= opRawJSON }
 
-// form is what codec knows about a type.
-type form struct {
-	typ    reflect.Type
-	op     op
-	size   uint8 // bytes of a number
-	copies bool
-	nils   bool    // the type has a nil that is the empty payload
-	fields []field // of a plain struct of the simplest kind
-	fault  error   // why values cannot travel
+// typeInfo describes how a type is encoded. It does not change after construction.
+type typeInfo struct {
+	typ        reflect.Type
+	op         op
+	size       uint8   // bytes of a number
+	copies     bool    // see Copies
+	nilIsEmpty bool    // nil is encoded as the empty payload
+	fields     []field // set for a plain struct of scalars
+	fault      error   // why values cannot be sent
 }
 
-// forms caches the forms by type, as encoding/json caches its encoders. It only grows, by as many types as the program has.
-var forms sync.Map // reflect.Type → *form
+// typeInfos caches the typeInfo of each type, as encoding/json caches its encoders. It never
+// shrinks; the number of types in the program bounds it.
+var typeInfos sync.Map // reflect.Type → *typeInfo
 
-func formOf(t reflect.Type) *form {
-	if f, ok := forms.Load(t); ok {
-		return f.(*form)
+func typeInfoOf(t reflect.Type) *typeInfo {
+	if ti, ok := typeInfos.Load(t); ok {
+		return ti.(*typeInfo)
 	}
-	f, _ := forms.LoadOrStore(t, newForm(t))
-	return f.(*form)
+	ti, _ := typeInfos.LoadOrStore(t, newTypeInfo(t))
+	return ti.(*typeInfo)
 }
 
-func newForm(t reflect.Type) *form {
-	f := &form{typ: t, op: opJSON, copies: copies(t)}
-	if f.fault = faultOf(t); f.fault != nil {
-		f.op = opRefused
-		return f
+func newTypeInfo(t reflect.Type) *typeInfo {
+	ti := &typeInfo{typ: t, op: opJSON, copies: copiesByAssignment(t)}
+	if ti.fault = faultOf(t); ti.fault != nil {
+		ti.op = opRefused
+		return ti
 	}
-	self, binary := hasText(t), hasBinary(t)
+
+	text, binary := hasText(t), hasBinary(t)
 	switch k := t.Kind(); {
 	case t == reflect.TypeFor[json.RawMessage]():
-		f.op = opRawJSON
+		ti.op = opRawJSON
 	case k == reflect.Interface:
-		f.op = opInterface
-	case self:
+		ti.op = opInterface
+	case text:
 	case binary:
-		f.op = opBinary
+		ti.op = opBinary
 	case k == reflect.String && t != reflect.TypeFor[json.Number]():
-		f.op = opString
+		ti.op = opString
 	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !hasText(t.Elem()) && !hasBinary(t.Elem()):
-		f.op = opBytes
+		ti.op = opBytes
 	case k == reflect.Struct && t.NumField() == 0:
-		f.op = opEmpty
+		ti.op = opEmpty
 	case k == reflect.Bool:
-		f.op = opBool
+		ti.op = opBool
 	case k >= reflect.Int && k <= reflect.Int64:
-		f.op, f.size = opInt, uint8(t.Size())
+		ti.op, ti.size = opInt, uint8(t.Size())
 	case k >= reflect.Uint && k <= reflect.Uintptr:
-		f.op, f.size = opUint, uint8(t.Size())
+		ti.op, ti.size = opUint, uint8(t.Size())
 	case k == reflect.Float32 || k == reflect.Float64:
-		f.op, f.size = opFloat, uint8(t.Size())
-	case plain(t, nil):
-		f.op = opPlain
+		ti.op, ti.size = opFloat, uint8(t.Size())
+	case isPlain(t, nil):
+		ti.op = opPlain
 		if k == reflect.Struct {
-			f.fields = fieldsOf(t)
+			ti.fields = scalarFields(t)
 		}
 	}
+
 	switch t.Kind() {
 	case reflect.Pointer:
-		f.nils = true
+		ti.nilIsEmpty = true
 	case reflect.Slice, reflect.Map:
-		f.nils = !self && !binary // the method of a nil map may have something to say
+		ti.nilIsEmpty = !text && !binary // a method may encode nil in its own way
 	}
-	return f
+	return ti
 }
 
 var (
@@ -107,7 +110,7 @@ var (
 	binaryUnmarshaler = reflect.TypeFor[encoding.BinaryUnmarshaler]()
 )
 
-// pointerTo returns the type with all the methods that values of t can have: *t, or t itself if it is a pointer.
+// pointerTo returns the type with t's full method set: *t, or t itself if it is a pointer.
 func pointerTo(t reflect.Type) reflect.Type {
 	if t.Kind() == reflect.Pointer {
 		return t
@@ -115,29 +118,31 @@ func pointerTo(t reflect.Type) reflect.Type {
 	return reflect.PointerTo(t)
 }
 
-// hasText says that t has a JSON or text form of its own, in either direction.
+// hasText reports whether t marshals or unmarshals itself as JSON or text.
 func hasText(t reflect.Type) bool {
 	p := pointerTo(t)
 	return p.Implements(jsonMarshaler) || p.Implements(jsonUnmarshaler) || p.Implements(textMarshaler) || p.Implements(textUnmarshaler)
 }
 
-// hasBinary says that t has a binary form of its own, in both directions: one of them alone would lose the value.
+// hasBinary reports whether t both marshals and unmarshals itself as binary. One direction alone
+// would lose the value.
 func hasBinary(t reflect.Type) bool {
 	p := pointerTo(t)
 	return (p.Implements(binaryMarshaler) || p.Implements(binaryAppender)) && p.Implements(binaryUnmarshaler)
 }
 
-func copies(t reflect.Type) bool {
+// copiesByAssignment implements Copies.
+func copiesByAssignment(t reflect.Type) bool {
 	switch k := t.Kind(); {
-	case t == reflect.TypeFor[time.Time](): // its pointer is to a Location, which nobody changes
+	case t == reflect.TypeFor[time.Time](): // it points only to an immutable Location
 		return true
 	case k >= reflect.Bool && k <= reflect.Complex128, k == reflect.String:
 		return true
 	case k == reflect.Array:
-		return t.Len() == 0 || copies(t.Elem())
+		return t.Len() == 0 || copiesByAssignment(t.Elem())
 	case k == reflect.Struct:
 		for i := range t.NumField() {
-			if !copies(t.Field(i).Type) {
+			if !copiesByAssignment(t.Field(i).Type) {
 				return false
 			}
 		}
@@ -146,12 +151,14 @@ func copies(t reflect.Type) bool {
 	return false
 }
 
-// plain says that the fast library reads and writes t exactly as encoding/json does. What it leaves out is where the two were seen to differ, or where values
-// can be cyclic or arbitrarily deep, which encoding/json survives and the other does not. outer is the types around t.
-func plain(t reflect.Type, outer []reflect.Type) bool {
+// isPlain reports whether the fast library reads and writes t exactly as encoding/json does. It
+// excludes types for which the two are known to differ, and types whose values can be cyclic or
+// arbitrarily deep, which only encoding/json survives. outer lists the types that enclose t.
+func isPlain(t reflect.Type, outer []reflect.Type) bool {
 	if hasText(t) || t == reflect.TypeFor[json.Number]() || t == reflect.TypeFor[time.Duration]() {
 		return false
 	}
+
 	switch k := t.Kind(); k {
 	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64:
 		return true
@@ -162,21 +169,23 @@ func plain(t reflect.Type, outer []reflect.Type) bool {
 			}
 		}
 		outer = append(outer, t)
+
 		switch {
 		case k == reflect.Struct:
-			return plainFields(t, outer)
+			return hasPlainFields(t, outer)
 		case k == reflect.Map && t.Key() != reflect.TypeFor[string]():
 			return false
 		case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 			return t.Elem() == reflect.TypeFor[byte]()
 		}
-		return plain(t.Elem(), outer)
+		return isPlain(t.Elem(), outer)
 	default:
 		return k >= reflect.Int && k <= reflect.Uint64
 	}
 }
 
-func plainFields(t reflect.Type, outer []reflect.Type) bool {
+// hasPlainFields is isPlain for a struct.
+func hasPlainFields(t reflect.Type, outer []reflect.Type) bool {
 	seen := make(map[string]bool)
 	for i := range t.NumField() {
 		sf := t.Field(i)
@@ -187,27 +196,31 @@ func plainFields(t reflect.Type, outer []reflect.Type) bool {
 		if !sf.IsExported() || tag == "-" {
 			continue
 		}
+
 		name, options, _ := strings.Cut(tag, ",")
 		if name == "" {
 			name = sf.Name
 		}
-		if tagged && options != "" && options != "omitempty" || !plainName(name) {
+		if tagged && options != "" && options != "omitempty" || !isPlainName(name) {
 			return false
 		}
-		// Names that differ in case only: which of them a third spelling means is a subtlety.
+
+		// If two names differ only in case, the libraries may match a third spelling differently.
 		if name = strings.ToLower(name); seen[name] {
 			return false
 		}
 		seen[name] = true
-		if !plain(sf.Type, outer) {
+
+		if !isPlain(sf.Type, outer) {
 			return false
 		}
 	}
 	return true
 }
 
-// plainName leaves out names that need escaping, and those with letters that fold to something outside ASCII or from it.
-func plainName(s string) bool {
+// isPlainName rejects field names that need escaping, and non-ASCII ones, whose case folding is
+// subtle.
+func isPlainName(s string) bool {
 	for i := range len(s) {
 		c := s[i]
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' && c != '-' && c != '.' {
