@@ -40,7 +40,11 @@ func Input(data []byte, lenient bool) (json.RawMessage, error) {
 	}
 
 	// Keep the leading white space, so that errors have the right line numbers.
-	return append(json.RawMessage(mark), text[:root.to]...), nil
+	input := append(json.RawMessage(mark), text[:root.to]...)
+	if text[0] == '\r' {
+		input[len(mark)] = ' ' // markStrict and a carriage return would read as markNothing
+	}
+	return input, nil
 }
 
 // IsInput reports whether text was made by Input.
