@@ -251,7 +251,9 @@ func plainInteger(literal string) (string, bool) {
 		if err != nil {
 			return sign + tooLong, !strings.HasPrefix(exponent, "-")
 		}
-		shift += e
+		// Beyond this limit the result is the same, but the sums could overflow.
+		limit := len(literal) + len(tooLong)
+		shift += min(max(e, -limit), limit)
 	}
 
 	switch {
