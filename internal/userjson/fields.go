@@ -90,12 +90,17 @@ func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Typ
 			f.Name = sf.Name
 		}
 		for option := range strings.SplitSeq(options, ",") {
-			f.Quoted = f.Quoted || option == "string"
+			f.Quoted = f.Quoted || option == "string" && isQuotable(elem.Kind())
 			f.MayOmit = f.MayOmit || option == "omitempty" || option == "omitzero"
 		}
 		fields = append(fields, f)
 	}
 	return fields
+}
+
+// isQuotable reports whether encoding/json applies the option "string" to a kind.
+func isQuotable(k reflect.Kind) bool {
+	return k >= reflect.Bool && k <= reflect.Float64 || k == reflect.String
 }
 
 // validName reports whether encoding/json accepts s as the name in a tag.
