@@ -22,239 +22,264 @@ import (
 )
 
 const (
-	// round is how many requests are applied before their changes are
-	// published and their answers sent.
-	round = 256
-	// maxBroadcast is the size in bytes after which a broadcast is cut.
+	// maxBatch is how many requests the loop handles before it publishes their changes and sends
+	// their replies. It also limits the changes in one ledger entry.
+	maxBatch = 256
+	// maxBroadcast is the size in bytes at which a broadcast is split.
 	maxBroadcast = 256 << 10
-	// raiseTime is how long the init event or the loss event may run.
-	raiseTime = 30 * time.Second
-	// flushTime is how long a NATS of others may take to hear of a subscription.
-	flushTime = 5 * time.Second
+	// eventTimeout is how long the init event or the loss event may run.
+	eventTimeout = 30 * time.Second
+	// flushTimeout is how long an external NATS server may take to register a subscription.
+	flushTimeout = 5 * time.Second
 )
 
-// authority decides who is a member, in one term of this hub. It goes on with what
-// the ledger has: nodes do not notice, and join again only in another ledger.
+// authority decides who is a member, during one term of this hub. It starts from the roster in
+// the ledger, so nodes do not notice a new term; they join again only if the ledger is another one.
+//
+// A decision takes these steps (decisions.go):
+//
+//  1. A request or a tick changes machine, and the changes are added to decided.
+//  2. submitDecisions hands them to the ledger and moves them to inFlight.
+//  3. The ledger calls confirm when the log has stored them.
+//  4. publishChanges applies them to roster and broadcasts them.
+//  5. The replies and events that waited for them in deferred are sent.
+//
+// So machine is ahead of the log, and roster never is. Replying straight from machine would show
+// nodes a change that the next hub may not know.
+//
+// The goroutine of loop owns the membership state. Other goroutines reach it through inbox, post
+// and the atomic fields. postMu and mu are leaf locks.
 type authority struct {
-	cfg    *Config
-	term   *term
-	prefix string
-	log    *slog.Logger
-	conn   *broker.Conn
-	former uint64 // see Hub
-	alone  bool   // nothing else keeps a second hub away
+	cfg        *Config
+	term       *term
+	prefix     string
+	log        *slog.Logger
+	conn       *broker.Conn
+	formerNode uint64 // see Hub.formerNode
+	noLedger   bool   // there is no ledger to keep a second hub away
 
-	pool     *runner.Pool
-	requests *transport.Endpoint // answers as link.Hub, in whatever life
-	own      *transport.Endpoint // raises; its life is the number of the term
-	unview   func()              // ends the subscription to the view
+	pool        *runner.Pool
+	requests    *transport.Endpoint // serves transport.Hub, the address of whichever hub decides
+	events      *transport.Endpoint // raises events; its ID is the number of the term
+	unsubscribe func()              // ends the subscription to the view
 
-	machine *members.Machine
-	roster  *members.Roster   // what the log has: what may be told
-	decided members.Decisions // the ledger is to take it
-	flight  []members.Changed // the ledger has taken it
-	held    []held
-	again   <-chan time.Time // when the ledger is asked again; nil: it takes what it is given
-	stuck   bool             // that it does not was logged
-	proving int64            // when prove asked last, after began
+	machine      *members.Machine
+	roster       *members.Roster   // the members as stored in the log; nodes see only this
+	decided      members.Decisions // not yet submitted to the ledger
+	inFlight     []members.Changed // submitted, not yet stored
+	deferred     []deferredAction
+	retry        <-chan time.Time // fires when a refused submission is retried; nil if none was refused
+	warned       bool             // the refusal has been logged
+	proofAskedAt int64            // when requestProof last submitted an entry, in ns after began
 
-	began     time.Time
-	kept      atomic.Uint64 // the last change that is in the log
-	proved    atomic.Int64  // when the last round that is in the log was cut, after began
-	waiting   atomic.Bool   // something is held
-	confirmed chan struct{} // 1: look at kept and proved
+	began         time.Time
+	storedVersion atomic.Uint64 // version of the last change that is in the log
+	provedAt      atomic.Int64  // when the last stored round was cut, in ns after began
+	waiting       atomic.Bool   // deferred is not empty
+	confirmed     chan struct{} // size 1: signals that storedVersion or provedAt has changed
 
-	inbox   chan *transport.Inbound
-	touched map[uint64]bool          // lives that own has ever sent to
-	logged  map[uint64]members.State // by life: what the log says
-	skews   map[uint64]int64         // by life: ns that its clock is ahead
-	waits   waits
-	look    func(context.Context, ledger.Query) ledger.Inspection
+	inbox         chan *transport.Inbound
+	contacted     map[uint64]bool          // lives that events has ever sent to
+	logged        map[uint64]members.State // by life: the state that was logged last
+	skews         map[uint64]int64         // by life: how far the node's clock is ahead, in ns
+	waits         waitGraph
+	inspectLedger func(context.Context, ledger.Query) ledger.Inspection
 
-	pmu    sync.Mutex
+	postMu sync.Mutex
 	posts  []func()      // for the loop
-	posted chan struct{} // 1: there are posts
+	posted chan struct{} // size 1: signals that posts is not empty
 
-	ctx    context.Context // of the goroutines
-	cancel context.CancelCauseFunc
-	wg     sync.WaitGroup // loop
-	raises sync.WaitGroup // started by loop only
-	done   chan struct{}
-	mu     sync.Mutex
-	err    error
+	ctx        context.Context // of the goroutines
+	cancel     context.CancelCauseFunc
+	wg         sync.WaitGroup // loop
+	background sync.WaitGroup // events and inspections; only loop starts them
+	done       chan struct{}
+
+	mu  sync.Mutex
+	err error
 }
 
-// startAuthority returns when nodes can join.
+// startAuthority starts the authority for a term. Nodes can join when it returns.
 func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err error) {
-	now, alone := time.Now(), t.desk == nil
+	now, noLedger := time.Now(), t.server == nil
 	a := &authority{
-		cfg: &h.cfg, term: t, prefix: h.prefix, log: h.log, conn: h.conn, former: h.former, alone: alone,
+		cfg: &h.cfg, term: t, prefix: h.prefix, log: h.log, conn: h.conn, formerNode: h.formerNode, noLedger: noLedger,
 		pool:    runner.New(),
 		machine: members.From(members.Config{TTL: h.cfg.TTL, Grace: t.grace(h.cfg.TTL)}, now, t.roster),
-		roster:  t.roster, began: now, proving: math.MinInt64 / 2, confirmed: make(chan struct{}, 1),
-		inbox:   make(chan *transport.Inbound, 256), // a round of the loop
-		posted:  make(chan struct{}, 1),
-		touched: make(map[uint64]bool),
-		logged:  make(map[uint64]members.State),
-		skews:   make(map[uint64]int64),
-		look:    h.look,
-		done:    make(chan struct{}),
+		roster:  t.roster, began: now, proofAskedAt: math.MinInt64 / 2, confirmed: make(chan struct{}, 1),
+		inbox:         make(chan *transport.Inbound, 256), // a round of the loop
+		posted:        make(chan struct{}, 1),
+		contacted:     make(map[uint64]bool),
+		logged:        make(map[uint64]members.State),
+		skews:         make(map[uint64]int64),
+		inspectLedger: h.inspectLedger,
+		done:          make(chan struct{}),
 	}
-	a.kept.Store(a.machine.Version())
-	a.proved.Store(math.MinInt64 / 2)
+	a.storedVersion.Store(a.machine.Version())
+	a.provedAt.Store(math.MinInt64 / 2)
 	for _, m := range t.roster.Members() {
 		a.logged[m.Life] = m.State
 	}
+
 	a.ctx, a.cancel = context.WithCancelCause(context.Background())
 	defer func() {
 		if err != nil {
 			a.release()
 		}
 	}()
-	a.own, err = transport.Open(transport.Config{ID: transport.ID(t.number), Name: "hub", Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: refuse, Logger: a.cfg.Logger})
+
+	a.events, err = transport.Open(transport.Config{ID: transport.ID(t.number), Name: "hub", Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: refuseCommand, Logger: a.cfg.Logger})
 	if err != nil {
 		return nil, err
 	}
-	if alone && h.server == nil {
-		if err = a.probe(ctx); err != nil {
+	if noLedger && h.server == nil {
+		if err = a.checkNoOtherHub(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	a.requests, err = transport.Open(transport.Config{ID: transport.Hub, Name: "hub", Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: a.serve, Logger: a.cfg.Logger})
 	if err != nil {
 		return nil, err
 	}
-	if alone {
-		a.unview, err = a.conn.Subscribe(membership.ViewSubject(a.prefix), a.overhear)
+	if noLedger {
+		a.unsubscribe, err = a.conn.Subscribe(membership.ViewSubject(a.prefix), a.detectOtherHub)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if t.desk != nil {
-		t.desk.confirming(a)
+
+	if t.server != nil {
+		t.server.setAuthority(a)
 	}
 	a.wg.Go(a.loop)
 	return a, nil
 }
 
-// probe asks whether a hub is there already.
-func (h *authority) probe(ctx context.Context) error {
-	flush, done := context.WithTimeout(ctx, flushTime) // a flush is refused without a deadline
+// checkNoOtherHub returns an error if another hub of the cluster answers a probe.
+func (a *authority) checkNoOtherHub(ctx context.Context) error {
+	flush, done := context.WithTimeout(ctx, flushTimeout) // a flush is refused without a deadline
 	defer done()
-	if err := h.conn.Flush(flush); err != nil {
-		return fmt.Errorf("NATS at %s: %w", h.cfg.URLs, err)
+	if err := a.conn.Flush(flush); err != nil {
+		return fmt.Errorf("NATS at %s: %w", a.cfg.URLs, err)
 	}
 
-	wait, cancel := context.WithTimeout(ctx, probeTime)
+	wait, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	rep, err := h.own.Do(wait, transport.Hub, &wire.Command{Kind: membership.KindProbe}, 0)
+	rep, err := a.events.Do(wait, transport.Hub, &wire.Command{Kind: membership.KindProbe}, 0)
 	switch {
 	case err == nil && rep.Outcome == wire.OK:
-		return fmt.Errorf("cluster %q has a hub already on the NATS at %s: stop that one, or name another cluster", h.cfg.Cluster, h.cfg.URLs)
+		return fmt.Errorf("cluster %q has a hub already on the NATS at %s: stop that one, or name another cluster", a.cfg.Cluster, a.cfg.URLs)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
 	return nil
 }
 
-// close ends the authority and returns when its goroutines are gone.
-func (h *authority) close() {
-	h.cancel(errors.New("hub: closed"))
-	h.wg.Wait() // first: it uses what is released
-	h.release()
+// close stops the authority and waits for its goroutines.
+func (a *authority) close() {
+	a.cancel(errors.New("hub: closed"))
+	a.wg.Wait() // the loop uses what release closes
+	a.release()
 }
 
-// release gives back what start took, in reverse order.
-func (h *authority) release() {
-	h.cancel(nil)
-	if h.term.desk != nil {
-		h.term.desk.confirming(nil)
+// release frees what startAuthority acquired, in reverse order.
+func (a *authority) release() {
+	a.cancel(nil)
+
+	if a.term.server != nil {
+		a.term.server.setAuthority(nil)
 	}
-	if h.unview != nil {
-		h.unview()
+	if a.unsubscribe != nil {
+		a.unsubscribe()
 	}
-	if h.requests != nil {
-		h.requests.Close()
+	if a.requests != nil {
+		a.requests.Close()
 	}
-	h.raises.Wait()
-	if h.own != nil {
-		h.own.Close()
+	a.background.Wait()
+	if a.events != nil {
+		a.events.Close()
 	}
-	h.pool.Close()
+	a.pool.Close()
 }
 
-// refuse answers commands to the hub's own life: there are none.
-func refuse(in *transport.Inbound) { in.Reply(failure("a hub does not serve " + in.Kind)) }
+// refuseCommand answers commands sent to the events endpoint, which serves none.
+func refuseCommand(in *transport.Inbound) { in.Reply(neverRan("a hub does not serve " + in.Kind)) }
 
-func failure(why string) wire.Report {
+// neverRan returns the report for a request that the hub refuses.
+func neverRan(why string) wire.Report {
 	return wire.Report{Outcome: wire.NeverRan, Over: true, Error: &wire.Error{Message: why}}
+
 }
 
 // serve hands a request to the loop.
-func (h *authority) serve(in *transport.Inbound) {
+func (a *authority) serve(in *transport.Inbound) {
 	select {
-	case h.inbox <- in:
-	case <-h.ctx.Done():
-		in.Reply(failure("the hub is closing"))
+	case a.inbox <- in:
+	case <-a.ctx.Done():
+		in.Reply(neverRan("the hub is closing"))
 	}
 }
 
-// post has f called by the loop, unless the hub ends first. It does not block.
-func (h *authority) post(f func()) {
-	h.pmu.Lock()
-	h.posts = append(h.posts, f)
-	h.pmu.Unlock()
+// post queues f for the loop, which calls it unless the authority ends first. It does not block.
+func (a *authority) post(f func()) {
+	a.postMu.Lock()
+	a.posts = append(a.posts, f)
+	a.postMu.Unlock()
 	select {
-	case h.posted <- struct{}{}:
+	case a.posted <- struct{}{}:
 	default:
 	}
 }
 
-func (h *authority) takePosts() []func() {
-	h.pmu.Lock()
-	defer h.pmu.Unlock()
-	posts := h.posts
-	h.posts = nil
+func (a *authority) takePosts() []func() {
+	a.postMu.Lock()
+	defer a.postMu.Unlock()
+	posts := a.posts
+	a.posts = nil
 	return posts
 }
 
-// loop owns the machine. When it ends the hub is deaf: a request that nobody
-// answers is one the other hub, if there is one, can answer.
-func (h *authority) loop() {
-	defer close(h.done)
-	defer h.requests.Close()
-	tick := time.NewTicker(h.cfg.TTL / 10)
+// loop owns the machine. It closes the requests endpoint when it ends, so that another hub, if
+// there is one, answers further requests.
+func (a *authority) loop() {
+	defer close(a.done)
+	defer a.requests.Close()
+	tick := time.NewTicker(a.cfg.TTL / 10)
 	defer tick.Stop()
-	h.hello() // nodes that wait for a hub hear that there is one
-	h.prove(time.Now())
-	h.apply(h.machine.End(time.Now(), h.former))
-	for n := 0; ; h.settle() {
+
+	a.announce() // nodes may be waiting for a hub
+	a.requestProof(time.Now())
+	a.applyEffects(a.machine.End(time.Now(), a.formerNode))
+
+	for n := 0; ; a.advance() {
 		select {
-		case <-h.ctx.Done():
+		case <-a.ctx.Done():
 			return
-		case <-h.posted:
-			for _, f := range h.takePosts() {
+		case <-a.posted:
+			for _, f := range a.takePosts() {
 				f()
 			}
-		case <-h.confirmed:
-		case <-h.again:
-			h.again = nil
+		case <-a.confirmed:
+		case <-a.retry:
+			a.retry = nil
 		case now := <-tick.C:
-			h.apply(h.machine.Tick(time.Now()))
-			h.prove(now)
+			a.applyEffects(a.machine.Tick(time.Now()))
+			a.requestProof(now)
+
 			n++
 			loads := map[uint64]members.Load(nil)
 			if n%2 == 0 {
-				loads = h.machine.Loads()
+				loads = a.machine.Loads()
 			}
 			if loads != nil || n%10 == 0 {
-				h.broadcast(membership.Broadcast{Version: h.roster.Version(), Loads: loads})
+				a.broadcast(membership.Broadcast{Version: a.roster.Version(), Loads: loads})
 			}
-		case in := <-h.inbox:
-			for more, n := true, 0; more && n < round; n++ {
-				h.request(in)
+		case in := <-a.inbox:
+			for more, n := true, 0; more && n < maxBatch; n++ {
+				a.handleRequest(in)
 				select {
-				case in = <-h.inbox:
+				case in = <-a.inbox:
 				default:
 					more = false
 				}
@@ -263,10 +288,11 @@ func (h *authority) loop() {
 	}
 }
 
-// request applies one request. Its answer is held until the log has what it tells.
-func (h *authority) request(in *transport.Inbound) {
+// handleRequest handles one request. A reply that depends on a decision is deferred until the log
+// has stored that decision.
+func (a *authority) handleRequest(in *transport.Inbound) {
 	now := time.Now()
-	stamp := func() membership.Stamp { return membership.StampAt(h.term.ledger, h.term.number, now, time.Now()) }
+	stamp := func() membership.Stamp { return membership.StampAt(a.term.ledgerID, a.term.number, now, time.Now()) }
 	reply := func(v any) {
 		data, err := json.Marshal(v)
 		if err != nil {
@@ -275,181 +301,192 @@ func (h *authority) request(in *transport.Inbound) {
 		}
 		in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: data})
 	}
-	understood := func(q any) bool {
+	decode := func(q any) bool {
 		err := json.Unmarshal(in.Input, q)
 		if err != nil {
-			in.Reply(failure(fmt.Sprintf("malformed input of %s: %v", in.Kind, err)))
+			in.Reply(neverRan(fmt.Sprintf("malformed input of %s: %v", in.Kind, err)))
 		}
 		return err == nil
 	}
-	stand := func(m members.Member, err error) func() {
+	stateReply := func(m members.Member, err error) func() {
 		return func() {
-			r := membership.BeatReply{Stamp: stamp(), Version: h.roster.Version(), State: m.State, Reason: m.Reason, Again: errors.Is(err, members.ErrJoinAgain), TTL: h.cfg.TTL}
+			r := membership.BeatReply{Stamp: stamp(), Version: a.roster.Version(), State: m.State, Reason: m.Reason, Again: errors.Is(err, members.ErrJoinAgain), TTL: a.cfg.TTL}
 			if err != nil && !r.Again {
 				r.Reason = err.Error()
 			}
 			reply(r)
 		}
 	}
-	hold := func(do func()) {
-		h.held = append(h.held, held{version: h.machine.Version(), do: do, in: in, at: now})
+	deferReply := func(do func()) {
+		a.deferred = append(a.deferred, deferredAction{version: a.machine.Version(), do: do, in: in, at: now})
 	}
+
 	switch in.Kind {
 	case membership.KindJoin:
 		var q membership.JoinRequest
-		if !understood(&q) {
+		if !decode(&q) {
 			return
 		}
-		r := membership.JoinReply{TTL: h.cfg.TTL}
+
+		r := membership.JoinReply{TTL: a.cfg.TTL}
 		switch {
 		case q.Protocol != membership.Protocol:
 			r.Refused = fmt.Sprintf("it speaks protocol %d, the hub %d: run the same version of DistGear on both", q.Protocol, membership.Protocol)
-		case q.Prefix != h.prefix:
-			r.Refused = fmt.Sprintf("it wants to join %q, this is the hub of %q", q.Prefix, h.prefix)
+		case q.Prefix != a.prefix:
+			r.Refused = fmt.Sprintf("it wants to join %q, this is the hub of %q", q.Prefix, a.prefix)
 		case transport.ID(q.Life) != in.From():
 			r.Refused = fmt.Sprintf("it joins as life %x and sends as %v", q.Life, in.From())
 		default:
-			m, effects, err := h.machine.Join(now, q.Request)
+			m, effects, err := a.machine.Join(now, q.Request)
 			if err != nil {
 				r.Refused = err.Error()
 			}
 			r.Member = m
-			h.apply(effects)
+			a.applyEffects(effects)
 		}
+
 		if r.Refused != "" {
-			h.log.Warn("refused a node", "node", q.Name, "life", in.From(), "reason", r.Refused)
+			a.log.Warn("refused a node", "node", q.Name, "life", in.From(), "reason", r.Refused)
 		}
-		h.held = append(h.held, held{version: h.machine.Version(), in: in, at: now, renews: true, do: func() {
+		a.deferred = append(a.deferred, deferredAction{version: a.machine.Version(), in: in, at: now, renews: true, do: func() {
 			r.Stamp = stamp()
 			reply(r)
 		}})
 	case membership.KindBeat:
 		var q membership.BeatRequest
-		if !understood(&q) {
+		if !decode(&q) {
 			return
 		}
-		m, effects, err := h.machine.Beat(now, q.Life, q.Incarnation, q.Load)
-		h.apply(effects)
+
+		m, effects, err := a.machine.Beat(now, q.Life, q.Incarnation, q.Load)
+		a.applyEffects(effects)
 		if err != nil {
-			hold(stand(m, err))
+			deferReply(stateReply(m, err))
 			return
 		}
-		h.skews[q.Life] = q.Skew
-		h.held = append(h.held, held{in: in, at: now, renews: true, do: func() {
-			if k, ok := h.roster.Member(q.Life); ok && k.Incarnation == q.Incarnation {
-				m = k // what the log does not have is not told
+
+		a.skews[q.Life] = q.Skew
+		a.deferred = append(a.deferred, deferredAction{in: in, at: now, renews: true, do: func() {
+			if k, ok := a.roster.Member(q.Life); ok && k.Incarnation == q.Incarnation {
+				m = k // report only what the log has stored
 			}
-			stand(m, nil)()
+			stateReply(m, nil)()
 		}})
 	case membership.KindKinds:
 		var q membership.KindsRequest
-		if !understood(&q) {
+		if !decode(&q) {
 			return
 		}
-		m, effects, err := h.machine.SetKinds(now, q.Life, q.Incarnation, q.Kinds, q.Rev)
-		h.apply(effects)
-		hold(stand(m, err))
+		m, effects, err := a.machine.SetKinds(now, q.Life, q.Incarnation, q.Kinds, q.Rev)
+		a.applyEffects(effects)
+		deferReply(stateReply(m, err))
 	case membership.KindLeave:
 		var q membership.BeatRequest
-		if !understood(&q) {
+		if !decode(&q) {
 			return
 		}
-		h.apply(h.machine.Leave(now, q.Life, q.Incarnation))
-		m, _ := h.machine.Member(q.Life)
-		hold(stand(m, nil))
+		a.applyEffects(a.machine.Leave(now, q.Life, q.Incarnation))
+		m, _ := a.machine.Member(q.Life)
+		deferReply(stateReply(m, nil))
 	case membership.KindView:
 		var q membership.ViewRequest
-		if !understood(&q) {
+		if !decode(&q) {
 			return
 		}
-		r := h.view(q)
+		r := a.view(q)
 		r.Stamp = stamp()
 		reply(r)
 	case membership.KindProbe:
 		reply(stamp())
 	case ledger.KindInspect:
 		var q ledger.Query
-		if understood(&q) {
-			h.inspect(q, reply)
+		if decode(&q) {
+			a.inspect(q, reply)
 		}
 	case ledger.KindWaits:
 		var q ledger.WaitsReport
-		if understood(&q) {
-			reply(h.report(now, uint64(in.From()), q))
+		if decode(&q) {
+			reply(a.handleWaits(now, uint64(in.From()), q))
 		}
 	default:
-		in.Reply(failure("a hub does not serve " + in.Kind))
+		in.Reply(neverRan("a hub does not serve " + in.Kind))
 	}
 }
 
-// raise runs an event of a member on a handler, and has ended called by the
-// loop with what became of it.
-func (h *authority) raise(kind string, m, handler members.Member, ended func(m, handler members.Member, rep wire.Report, err error)) {
-	if now, _ := h.machine.Member(handler.Life); now.Incarnation != handler.Incarnation || !now.State.Live() {
-		return // its session is over, and the machine has asked another
+// raise runs an event about member m on the node handler. The loop calls ended with the result.
+func (a *authority) raise(kind string, m, handler members.Member, ended func(m, handler members.Member, rep wire.Report, err error)) {
+	if current, _ := a.machine.Member(handler.Life); current.Incarnation != handler.Incarnation || !current.State.Live() {
+		return // the handler's session is over, and the machine has chosen another
 	}
-	h.touched[handler.Life] = true
+
+	a.contacted[handler.Life] = true
 	data, err := json.Marshal(m)
 	if err != nil {
-		h.log.Error("cannot encode a member", "node", m.Name, "err", err)
+		a.log.Error("cannot encode a member", "node", m.Name, "err", err)
 		return
 	}
 	cmd := &wire.Command{
 		Kind:  kind,
 		Key:   fmt.Sprintf("%s/%x/%d", kind, m.Life, m.Incarnation),
-		Run:   uint32(raiseTime / time.Millisecond),
+		Run:   uint32(eventTimeout / time.Millisecond),
 		Input: append([]byte{'j'}, data...),
 	}
-	h.raises.Go(func() {
-		// The handler itself ends the event at raiseTime; this bound is for
-		// one that does not.
-		ctx, cancel := context.WithTimeout(h.ctx, raiseTime+h.cfg.TTL)
+
+	a.background.Go(func() {
+		// The handler ends the event itself at eventTimeout; this limit is for one that does not.
+		ctx, cancel := context.WithTimeout(a.ctx, eventTimeout+a.cfg.TTL)
 		defer cancel()
-		rep, err := h.own.Do(ctx, transport.ID(handler.Life), cmd, 0)
-		h.post(func() { ended(m, handler, rep, err) })
+		rep, err := a.events.Do(ctx, transport.ID(handler.Life), cmd, 0)
+		a.post(func() { ended(m, handler, rep, err) })
 	})
 }
 
-func (h *authority) initEnded(m, handler members.Member, rep wire.Report, err error) {
+// initEnded admits or refuses a joining node, according to the result of its init event.
+func (a *authority) initEnded(m, handler members.Member, rep wire.Report, err error) {
 	now := time.Now()
 	switch {
 	case err == nil && rep.Outcome == wire.OK:
-		h.apply(h.machine.Admit(now, m.Life, m.Incarnation, handler.Life))
-	case err == nil && (rep.Outcome == wire.Clean || rep.Outcome == wire.Dirty || useless(rep)):
-		h.apply(h.machine.Refuse(now, m.Life, m.Incarnation, handler.Life, reason(rep)))
+		a.applyEffects(a.machine.Admit(now, m.Life, m.Incarnation, handler.Life))
+	case err == nil && (rep.Outcome == wire.Clean || rep.Outcome == wire.Dirty || refusedPermanently(rep)):
+		a.applyEffects(a.machine.Refuse(now, m.Life, m.Incarnation, handler.Life, handlerFailure(rep)))
 	default:
-		h.log.Warn("the init event could not be run", "node", m.Name, "on", handler.Name, "reason", cause(rep, err))
-		h.apply(h.machine.InitFailed(now, m.Life, m.Incarnation, handler.Life))
+		a.log.Warn("the init event could not be run", "node", m.Name, "on", handler.Name, "reason", deliveryFailure(rep, err))
+		a.applyEffects(a.machine.InitFailed(now, m.Life, m.Incarnation, handler.Life))
 	}
 }
 
-func (h *authority) lossEnded(m, handler members.Member, rep wire.Report, err error) {
+// lossEnded passes the result of a loss event to the machine. An event whose handler ran and
+// failed counts as delivered.
+func (a *authority) lossEnded(m, handler members.Member, rep wire.Report, err error) {
 	now := time.Now()
-	if err != nil || rep.Outcome == wire.Unknown || rep.Outcome == wire.NeverRan && !useless(rep) {
-		h.log.Warn("a loss could not be told", "node", m.Name, "to", handler.Name, "reason", cause(rep, err))
-		h.apply(h.machine.LossFailed(now, m.Life, m.Incarnation, handler.Life))
+	if err != nil || rep.Outcome == wire.Unknown || rep.Outcome == wire.NeverRan && !refusedPermanently(rep) {
+		a.log.Warn("a loss could not be told", "node", m.Name, "to", handler.Name, "reason", deliveryFailure(rep, err))
+		a.applyEffects(a.machine.LossFailed(now, m.Life, m.Incarnation, handler.Life))
 		return
 	}
+
 	if rep.Outcome != wire.OK {
-		h.log.Warn("the handler of a loss failed", "node", m.Name, "on", handler.Name, "reason", reason(rep))
+		a.log.Warn("the handler of a loss failed", "node", m.Name, "on", handler.Name, "reason", handlerFailure(rep))
 	}
-	h.apply(h.machine.LossTold(now, m.Life, m.Incarnation))
+	a.applyEffects(a.machine.LossTold(now, m.Life, m.Incarnation))
 }
 
-// useless tells that asking the handler again would not help: it takes another
-// input than a member, say.
-func useless(rep wire.Report) bool {
+// refusedPermanently reports whether raising the event again would not help, for example because
+// the handler's input is not a member.
+func refusedPermanently(rep wire.Report) bool {
 	return rep.Outcome == wire.NeverRan && rep.Error != nil && rep.Error.Flags&wire.Permanent != 0
 }
 
-func reason(rep wire.Report) string {
+// handlerFailure describes why the handler of an event failed.
+func handlerFailure(rep wire.Report) string {
 	if rep.Error == nil {
 		return "its handler failed"
 	}
 	return cmp.Or(rep.Error.Message, "its handler failed")
 }
 
-func cause(rep wire.Report, err error) string {
+// deliveryFailure describes why an event has no result.
+func deliveryFailure(rep wire.Report, err error) string {
 	switch {
 	case err != nil:
 		return err.Error()
@@ -461,45 +498,48 @@ func cause(rep wire.Report, err error) string {
 
 // reconnected makes up for what the hub may have missed while its connection
 // was down.
-func (h *authority) reconnected() {
-	h.requests.Reconnected()
-	h.own.Reconnected()
-	h.hello()
+func (a *authority) reconnected() {
+	a.requests.Reconnected()
+	a.events.Reconnected()
+	a.announce()
 }
 
-// overhear notices another hub of the cluster. Of two, the later ends.
-func (h *authority) overhear(data []byte) {
+// detectOtherHub looks for another hub of the cluster in a broadcast. Of two hubs, the one that
+// started later ends.
+func (a *authority) detectOtherHub(data []byte) {
 	var b struct {
 		Hub uint64 `json:"hub"`
 	}
-	if json.Unmarshal(data, &b) != nil || b.Hub == 0 || b.Hub == h.term.ledger {
+	if json.Unmarshal(data, &b) != nil || b.Hub == 0 || b.Hub == a.term.ledgerID {
 		return
 	}
-	if b.Hub > h.term.ledger {
-		h.post(h.hello) // it shall hear of us
+
+	if b.Hub > a.term.ledgerID {
+		a.post(a.announce) // so that the later hub notices this one
 		return
 	}
-	h.fail(fmt.Errorf("hub: an earlier hub of cluster %q serves on the same NATS (life %v)", h.cfg.Cluster, transport.ID(b.Hub)))
+	a.fail(fmt.Errorf("hub: an earlier hub of cluster %q serves on the same NATS (life %v)", a.cfg.Cluster, transport.ID(b.Hub)))
 }
 
-// fail ends the hub by itself: it stops deciding at once, and holds what it
-// has until Close.
-func (h *authority) fail(err error) {
-	h.mu.Lock()
-	first := h.err == nil && h.ctx.Err() == nil
+// fail ends the authority with an error. It stops deciding at once, and keeps its resources until
+// close.
+func (a *authority) fail(err error) {
+	a.mu.Lock()
+	first := a.err == nil && a.ctx.Err() == nil
 	if first {
-		h.err = err
+		a.err = err
 	}
-	h.mu.Unlock()
+	a.mu.Unlock()
+
 	if first {
-		h.log.Error("the hub ends", "err", err)
-		h.cancel(err)
+		a.log.Error("the hub ends", "err", err)
+		a.cancel(err)
 	}
 }
 
-// failed says why the authority ended by itself.
-func (h *authority) failed() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.err
+// failure returns the error with which the authority ended by itself, or nil.
+func (a *authority) failure() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.err
 }

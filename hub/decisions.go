@@ -9,195 +9,206 @@ import (
 	"github.com/distgear/distgear/internal/transport"
 )
 
-// What the authority decides it tells when the ledger has it in the log, and acts on
-// then: broadcasts, answers, events. The machine is ahead of that, as the ledger's own
-// state is. Beats are not in the log: they are answered at once with what is known to
-// be in it, as long as it is sure that no other hub decides (docs/adr/0006).
+// The authority acts on a decision (broadcasts, replies, events) only when the log has stored it.
+// The machine runs ahead of the log, as the ledger's own state does. Beats are not stored: they
+// are answered at once from the stored roster, as long as it is certain that no other hub decides
+// (docs/adr/0006).
 
-// held is what is done when the log has what it depends on. It belongs to the loop.
-type held struct {
-	version uint64 // of the view
+// deferredAction is a reply or an event that waits for the log. The loop owns it.
+type deferredAction struct {
+	version uint64 // of the view; the log must have stored it
 	do      func()
-	in      *transport.Inbound // the request that it answers; nil: it is an event
-	at      time.Time          // when that came
-	renews  bool               // the answer renews a session: the hub has to be the one at that time
+	in      *transport.Inbound // the request that do answers; nil for an event
+	at      time.Time          // when the request arrived
+	renews  bool               // the reply renews a session; see mayRenew
 }
 
 const (
-	decisionsBytes = 128 << 10             // of changes in one entry, about
-	keepAgain      = 20 * time.Millisecond // until what the ledger did not take is handed in again
+	maxDecisionBytes = 128 << 10             // approximate limit of the changes in one entry
+	resubmitDelay    = 20 * time.Millisecond // before decisions that the ledger refused are submitted again
 )
 
-// apply takes up what the machine wants.
-func (h *authority) apply(effects []members.Effect) {
+// applyEffects queues the decisions and events that the machine has produced.
+func (a *authority) applyEffects(effects []members.Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case members.Changed:
-			h.decided.Changes = append(h.decided.Changes, e)
+			a.decided.Changes = append(a.decided.Changes, e)
 		case members.Told:
-			h.decided.Told = append(h.decided.Told, e)
+			a.decided.Told = append(a.decided.Told, e)
 		case members.NeedInit:
-			h.hold(func() { h.raise(members.KindJoin, e.Member, e.Handler, h.initEnded) })
+			a.afterStored(func() { a.raise(members.KindJoin, e.Member, e.Handler, a.initEnded) })
 		case members.RaiseLost:
-			h.hold(func() { h.raise(members.KindLost, e.Member, e.Handler, h.lossEnded) })
+			a.afterStored(func() { a.raise(members.KindLost, e.Member, e.Handler, a.lossEnded) })
 		}
 	}
 }
 
-// hold has f called when all that was decided so far is in the log.
-func (h *authority) hold(f func()) {
-	h.held = append(h.held, held{version: h.machine.Version(), do: f})
+// afterStored has the loop call f when all decisions so far are in the log.
+func (a *authority) afterStored(f func()) {
+	a.deferred = append(a.deferred, deferredAction{version: a.machine.Version(), do: f})
 }
 
-// late tells whether a request has waited too long for its answer. It is answered that
-// it was in vain then, and its node tries again: one that hears nothing tries more
-// and more rarely.
-func (h *authority) late(x *held) bool { return x.in != nil && time.Since(x.at) > h.cfg.TTL/2 }
+// overdue reports whether a request has waited too long for its reply. Such a request is refused,
+// so that its node retries: a node that gets no reply retries less and less often.
+func (a *authority) overdue(x *deferredAction) bool {
+	return x.in != nil && time.Since(x.at) > a.cfg.TTL/2
+}
 
-// settle goes on with what was decided as far as it can.
-func (h *authority) settle() {
-	h.keep()
-	kept := h.kept.Load()
-	h.tell(kept)
-	h.waiting.Store(len(h.held) > 0) // before it looks: see confirm
-	rest := h.held[:0]
-	for _, x := range h.held {
+// advance submits new decisions, publishes those that are stored, and runs the deferred actions
+// that are ready.
+func (a *authority) advance() {
+	a.submitDecisions()
+	stored := a.storedVersion.Load()
+	a.publishChanges(stored)
+
+	a.waiting.Store(len(a.deferred) > 0) // before provedAt is read; see confirm
+	rest := a.deferred[:0]
+	for _, x := range a.deferred {
 		switch {
-		case x.version <= kept && (!x.renews || h.sure(x.at)):
+		case x.version <= stored && (!x.renews || a.mayRenew(x.at)):
 			x.do()
-		case h.late(&x):
-			x.in.Reply(failure("the ledger does not take anything now"))
+		case a.overdue(&x):
+			x.in.Reply(neverRan("the ledger does not take anything now"))
 		default:
 			rest = append(rest, x)
 		}
 	}
-	clear(h.held[len(rest):])
-	h.held = rest
-	h.waiting.Store(len(h.held) > 0)
+	clear(a.deferred[len(rest):])
+	a.deferred = rest
+	a.waiting.Store(len(a.deferred) > 0)
 }
 
-// keep hands to the ledger what was decided.
-func (h *authority) keep() {
-	for h.again == nil && len(h.decided.Changes)+len(h.decided.Told) > 0 {
-		all := h.decided.Changes
+// submitDecisions hands the pending decisions to the ledger, in entries of limited size.
+func (a *authority) submitDecisions() {
+	for a.retry == nil && len(a.decided.Changes)+len(a.decided.Told) > 0 {
+		all := a.decided.Changes
 		n, size := 0, 0
-		for n < len(all) && n < round && (n == 0 || size < decisionsBytes) {
+		for n < len(all) && n < maxBatch && (n == 0 || size < maxDecisionBytes) {
 			size += all[n].Weight()
 			n++
 		}
 		d := members.Decisions{Changes: all[:n]}
 		if n == len(all) {
-			d.Told = h.decided.Told
+			d.Told = a.decided.Told
 		}
-		if !h.term.keep(&d) {
-			if !h.stuck {
-				h.stuck = true
-				h.log.Warn("what was decided about members waits for the ledger", "changes", len(all))
+
+		if !a.term.submitDecisions(&d) {
+			if !a.warned {
+				a.warned = true
+				a.log.Warn("what was decided about members waits for the ledger", "changes", len(all))
 			}
-			h.again = time.After(keepAgain)
+			a.retry = time.After(resubmitDelay)
 			return
 		}
-		h.stuck = false
-		h.flight = append(h.flight, d.Changes...)
-		h.decided.Changes = all[n:]
+
+		a.warned = false
+		a.inFlight = append(a.inFlight, d.Changes...)
+		a.decided.Changes = all[n:]
 		if n == len(all) {
-			h.decided = members.Decisions{}
+			a.decided = members.Decisions{}
 		}
-		if h.term.desk == nil && n > 0 { // nothing keeps it: it counts at once
-			h.kept.Store(d.Changes[n-1].Version)
+		if a.term.server == nil && n > 0 { // without a ledger a decision counts at once
+			a.storedVersion.Store(d.Changes[n-1].Version)
 		}
 	}
 }
 
-// confirm says up to which change of the view the log has them, and that no other hub
-// was the writer before cut. The ledger's goroutines call it.
-func (h *authority) confirm(version uint64, cut time.Time) {
-	for at := int64(cut.Sub(h.began)); ; {
-		old := h.proved.Load()
-		if old >= at || h.proved.CompareAndSwap(old, at) {
+// confirm records that the log has the view's changes up to version, and that no other hub was the
+// writer before cut. The ledger's goroutines call it.
+func (a *authority) confirm(version uint64, cut time.Time) {
+	for at := int64(cut.Sub(a.began)); ; {
+		old := a.provedAt.Load()
+		if old >= at || a.provedAt.CompareAndSwap(old, at) {
 			break
 		}
 	}
-	news := false
-	for old := h.kept.Load(); old < version && !news; old = h.kept.Load() {
-		news = h.kept.CompareAndSwap(old, version)
+
+	advanced := false
+	for old := a.storedVersion.Load(); old < version && !advanced; old = a.storedVersion.Load() {
+		advanced = a.storedVersion.CompareAndSwap(old, version)
 	}
-	if news || h.waiting.Load() {
+	if advanced || a.waiting.Load() {
 		select {
-		case h.confirmed <- struct{}{}:
+		case a.confirmed <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// sure tells whether a session may be renewed by what came at a time: so soon after a
-// round that is in the log that another hub, if it took over since then, counts the
-// session as live longer than its node does. See term.grace.
-func (h *authority) sure(at time.Time) bool {
-	return !h.term.several || int64(at.Sub(h.began))-h.proved.Load() <= int64(h.cfg.TTL/10*9)
+// mayRenew reports whether a request that arrived at the given time may renew a session. It must
+// have arrived so soon after a stored round that another hub, had it taken over since, would count
+// the session as live for longer than the node does. See term.grace.
+func (a *authority) mayRenew(at time.Time) bool {
+	return !a.term.multiHub || int64(at.Sub(a.began))-a.provedAt.Load() <= int64(a.cfg.TTL/10*9)
 }
 
-// prove has the ledger confirm, while nothing else happens, that this hub is the
-// writer.
-func (h *authority) prove(now time.Time) {
-	at := int64(now.Sub(h.began))
-	if proved := h.proved.Load(); h.term.several && at-proved > int64(h.cfg.TTL/20*9) && proved >= h.proving && h.term.prove() {
-		h.proving = at
+// requestProof submits a no-op if no round was stored lately. Storing it proves that this hub is
+// still the writer.
+func (a *authority) requestProof(now time.Time) {
+	at := int64(now.Sub(a.began))
+	if proved := a.provedAt.Load(); a.term.multiHub && at-proved > int64(a.cfg.TTL/20*9) && proved >= a.proofAskedAt && a.term.submitNoop() {
+		a.proofAskedAt = at
 	}
 }
 
-// tell tells what the log has.
-func (h *authority) tell(version uint64) {
+// publishChanges applies the changes up to version to the roster and broadcasts them.
+func (a *authority) publishChanges(version uint64) {
 	n := 0
-	for n < len(h.flight) && h.flight[n].Version <= version {
+	for n < len(a.inFlight) && a.inFlight[n].Version <= version {
 		n++
 	}
 	if n == 0 {
 		return
 	}
-	changes := h.flight[:n]
-	h.flight = h.flight[n:]
-	h.roster.Apply(&members.Decisions{Changes: changes})
+
+	changes := a.inFlight[:n]
+	a.inFlight = a.inFlight[n:]
+	a.roster.Apply(&members.Decisions{Changes: changes})
+
 	from, size := 0, 0
 	for i := range changes {
-		h.changed(&changes[i])
+		a.memberChanged(&changes[i])
 		if size += changes[i].Weight(); size > maxBroadcast || i == n-1 {
-			h.broadcast(membership.Broadcast{Version: changes[i].Version, Changes: changes[from : i+1]})
+			a.broadcast(membership.Broadcast{Version: changes[i].Version, Changes: changes[from : i+1]})
 			from, size = i+1, 0
 		}
 	}
 }
 
-// changed logs a change of the view, and keeps the links in step with it.
-func (h *authority) changed(c *members.Changed) {
+// memberChanged logs a change of the view, and updates the endpoints' links to the member.
+func (a *authority) memberChanged(c *members.Changed) {
 	m := &c.Member
 	switch {
 	case c.Dropped:
-		h.requests.Forget(transport.ID(m.Life))
-	case m.State.Over() && h.touched[m.Life]:
-		h.own.Over(transport.ID(m.Life)) // who waits for it, a raise, waits no more
-	case m.State == members.Joining && h.touched[m.Life]:
-		h.own.Back(transport.ID(m.Life))
+		a.requests.Forget(transport.ID(m.Life))
+	case m.State.Over() && a.contacted[m.Life]:
+		a.events.Over(transport.ID(m.Life)) // ends the events that wait for this node
+	case m.State == members.Joining && a.contacted[m.Life]:
+		a.events.Back(transport.ID(m.Life))
 	}
+
 	if c.Dropped {
-		delete(h.logged, m.Life)
-		delete(h.skews, m.Life)
-		if h.touched[m.Life] && m.State == members.Left && !m.Refused() { // it never comes back
-			delete(h.touched, m.Life)
-			h.own.Forget(transport.ID(m.Life))
+		delete(a.logged, m.Life)
+		delete(a.skews, m.Life)
+		if a.contacted[m.Life] && m.State == members.Left && !m.Refused() { // it never comes back
+			delete(a.contacted, m.Life)
+			a.events.Forget(transport.ID(m.Life))
 		}
 		return
 	}
-	if h.logged[m.Life] == m.State { // other kinds, say: nothing for the log
+
+	if a.logged[m.Life] == m.State { // only its kinds have changed, for example
 		return
 	}
-	h.logged[m.Life] = m.State
-	level := h.log.Info
+	a.logged[m.Life] = m.State
+
+	level := a.log.Info
 	if m.State == members.Joining {
-		level = h.log.Debug
+		level = a.log.Debug
 	}
 	if m.State == members.Suspect || m.State == members.Lost || m.Refused() {
-		level = h.log.Warn
+		level = a.log.Warn
 	}
 	args := []any{"node", m.Name, "state", m.State, "incarnation", m.Incarnation, "life", transport.ID(m.Life)}
 	if m.Reason != "" {
@@ -206,40 +217,42 @@ func (h *authority) changed(c *members.Changed) {
 	level("member", args...)
 }
 
-// hello says that this hub is there, and what the last change was.
-func (h *authority) hello() { h.broadcast(membership.Broadcast{Version: h.roster.Version()}) }
+// announce broadcasts that this hub is there, with the version of the last change.
+func (a *authority) announce() { a.broadcast(membership.Broadcast{Version: a.roster.Version()}) }
 
-// broadcast publishes to every session. What is lost of it is found missing by the
-// next one, and by beats.
-func (h *authority) broadcast(b membership.Broadcast) {
-	b.Hub, b.Term = h.term.ledger, h.term.number
+// broadcast publishes to every session. A node notices a lost broadcast by the next one, or by the
+// reply to a beat.
+func (a *authority) broadcast(b membership.Broadcast) {
+	b.Hub, b.Term = a.term.ledgerID, a.term.number
 	data, err := json.Marshal(b)
 	if err != nil {
-		h.log.Error("cannot encode a broadcast", "err", err) // a load that is no number
+		a.log.Error("cannot encode a broadcast", "err", err) // a load is NaN or infinite
 		return
 	}
-	_ = h.conn.Publish(membership.ViewSubject(h.prefix), data)
+	_ = a.conn.Publish(membership.ViewSubject(a.prefix), data)
 }
 
-// view answers what the log has: the changes since the one that was asked for, or all.
-func (h *authority) view(q membership.ViewRequest) (r membership.ViewReply) {
-	r.Version = h.roster.Version()
-	loaded := func(m *members.Member) {
-		if now, ok := h.machine.Member(m.Life); ok && now.Incarnation == m.Incarnation {
-			m.Load = now.Load
+// view returns the stored changes after q.Since or, if they are not available, all members.
+func (a *authority) view(q membership.ViewRequest) (r membership.ViewReply) {
+	r.Version = a.roster.Version()
+	setLoad := func(m *members.Member) {
+		if current, ok := a.machine.Member(m.Life); ok && current.Incarnation == m.Incarnation {
+			m.Load = current.Load
 		}
 	}
-	if q.Hub == h.term.ledger && q.Since != 0 {
-		if r.Changes, r.Partial = h.roster.Since(q.Since); r.Partial {
+
+	if q.Hub == a.term.ledgerID && q.Since != 0 {
+		if r.Changes, r.Partial = a.roster.Since(q.Since); r.Partial {
 			for i := range r.Changes {
-				loaded(&r.Changes[i].Member)
+				setLoad(&r.Changes[i].Member)
 			}
 			return r
 		}
 	}
-	r.Members = h.roster.Members()
+
+	r.Members = a.roster.Members()
 	for i := range r.Members {
-		loaded(&r.Members[i])
+		setLoad(&r.Members[i])
 	}
 	return r
 }

@@ -1,34 +1,38 @@
-// Package hub is the process that others join: an embedded NATS server and
-// the authority over who is a member.
+// Package hub runs the process that nodes join. A hub embeds a NATS server, decides who is a
+// member, and keeps the ledger.
 //
 //	h, err := hub.Start(ctx, hub.Config{Cluster: "default", Listen: "127.0.0.1:4222"})
 //	fmt.Println(h.URL()) // what nodes are given as Config.Hub
 //	h.Close()
 //
-// A hub runs no user code. The init event of a node that joins, and the loss
-// of one, are commands of the kinds node.join and node.lost to a member that
-// handles them; their input is the member as JSON (package codec's 'j').
+// A hub runs no user code. When a node joins or is lost, the hub sends a command of the kind
+// node.join (the init event) or node.lost to a member that handles it. The input is the member,
+// encoded as JSON.
 //
 // # Guarantees
 //
-// One goroutine owns the membership; what it decides is internal/membership/members.
-// A decision is told when the ledger has it, and a change of the view before the answer
-// that tells of it. So all nodes see the same changes in the same order, whichever hub
-// decides, and nodes go on with another hub as with the one before. The init
-// event is raised at least once for a node that joins, and its error refuses the
-// node; a loss is told at least once to one member that handles it, if one was
-// alive. A hub without a token listens on loopback only. Of several
-// hubs of one cluster, with Peers or on a NATS of others that has JetStream, one
-// decides and writes the ledger, and the others stand by; without JetStream the
-// later one ends, with an error.
+// The hub publishes a change of membership only after the ledger has stored it, and before any
+// reply that depends on it. So all nodes see the same changes in the same order, and carry on
+// unaffected when another hub takes over.
+//
+// The init event is raised at least once for a node that joins; if it returns an error, the node
+// is refused. A loss is reported at least once to one member that handles it, if one was alive.
+//
+// A hub without a token listens on loopback only.
+//
+// A cluster may have several hubs, either with [Config.Peers] or on an external NATS with
+// JetStream. One of them decides and writes the ledger, and the others stand by. Without
+// JetStream, the hub that started later ends with an error.
 //
 // # Failures
 //
-// While no hub is there the nodes work on what they know until their leases lapse. A
-// hub in memory that is started again begins anew: they join it, and bring what they
-// knew of each other; a loss that was not told yet is not told. While the ledger takes
-// nothing, its disk is full say, members stay what they are: those who beat keep their
-// leases, and nobody joins, leaves or is lost before it goes on.
+// While no hub runs, nodes work with what they know until their leases lapse.
+//
+// A hub that keeps its ledger in memory restarts empty. Nodes join it again and bring what they
+// knew of each other. A loss that had not been reported yet is never reported.
+//
+// While the ledger cannot store, for example because its disk is full, membership is frozen: nodes
+// that send beats keep their leases, and no node joins, leaves or is lost.
 package hub
 
 import (
@@ -49,73 +53,97 @@ import (
 	"github.com/distgear/distgear/internal/ledger/replica"
 )
 
-// probeTime is how long a hub that starts on a NATS of others waits for a word
-// of another hub.
-const probeTime = 250 * time.Millisecond
+// probeTimeout is how long a hub that starts on an external NATS waits for another hub to answer.
+const probeTimeout = 250 * time.Millisecond
 
-// logSubject ends the subject of the ledger's log; see openDesk.
+// logSubject is the suffix of the subject of the ledger's log; see openLedgerServer.
 const logSubject = ".log"
 
-// maxRevive is how many seconds lie between two attempts to open a store that
-// cannot be written, at most.
-const maxRevive = 10
+// maxReopenSeconds is the longest pause between attempts to reopen a store that cannot be written.
+const maxReopenSeconds = 10
 
-// Config says how to run a hub. Its zero value serves this process only.
+// Config configures a hub. With the zero value the hub serves this process only.
 type Config struct {
-	Cluster string        // zero: "default"
-	Listen  string        // host:port of the embedded NATS server, port 0 chooses; zero: in this process only
-	Token   string        // what nodes must present; needed to listen beyond loopback
-	TTL     time.Duration // of a node's session; zero: 3 s; at least 50 ms
-	URLs    string        // use the NATS there instead of an embedded one; excludes Listen
-	Name    string        // of this hub among several, the same after a restart; needed with Peers
-	Route   string        // host:port where the other hubs connect; needed with Peers
-	Peers   []string      // the Routes of all hubs of the cluster, three of them, this one's too, in any order; zero: this is the only one
-	Dir     string        // where the embedded NATS server keeps the ledger, synced before it is acknowledged; zero: in memory
-	Version string        // of the program, for people
-	Logger  *slog.Logger  // nil means slog.Default()
+	// Cluster is the name of the cluster. Empty means "default".
+	Cluster string
 
-	// Node is the life of the node that this process has in the cluster; zero: none. A hub that was killed
-	// and is started again on its Dir then knows that the node of its process before has ended, too.
+	// Listen is the host:port of the embedded NATS server; port 0 picks a free port. If it is
+	// empty, only nodes in this process can connect.
+	Listen string
+
+	// Token is the secret that nodes must present. It is required to listen beyond loopback.
+	Token string
+
+	// TTL is the time-to-live of a node's session, at least 50 ms. Zero means 3 s.
+	TTL time.Duration
+
+	// URLs are the comma-separated addresses of an external NATS to use instead of an embedded
+	// server. URLs and Listen exclude each other.
+	URLs string
+
+	// Name identifies this hub among several, and must stay the same across restarts. It is
+	// required with Peers.
+	Name string
+
+	// Route is the host:port at which the other hubs connect. It is required with Peers.
+	Route string
+
+	// Peers are the Routes of all three hubs of the cluster, including this one, in any order.
+	// Empty means that this is the only hub.
+	Peers []string
+
+	// Dir is the directory in which the embedded server stores the ledger. Writes are synced
+	// before they are acknowledged. Empty means that the ledger is kept in memory.
+	Dir string
+
+	// Version is the version of the program, for display only.
+	Version string
+
+	// Logger receives the hub's log. Nil means slog.Default().
+	Logger *slog.Logger
+
+	// Node is the life of the node that runs in this process; zero means that there is none. A hub
+	// that was killed and restarts on its Dir then knows that its former node has ended too.
 	Node uint64
 
-	// Credentials are files with what the NATS at URLs asks for, comma separated: a user's
-	// creds file or the seed of an nkey, certificates of the authorities that its servers are
-	// trusted by, and this client's certificate with its private key, as PEM. A user's password
-	// stands in the URLs: nats://user:password@host.
+	// Credentials is a comma-separated list of the files that the NATS at URLs requires: a user's
+	// creds file or an nkey seed and, as PEM, the CA certificates of its servers and a client
+	// certificate with its private key. A password goes in the URLs: nats://user:password@host.
 	Credentials string
 }
 
 // Hub is a running hub. It is safe for concurrent use.
 type Hub struct {
-	cfg    Config // its URLs are for people: without passwords
-	urls   string
-	prefix string
-	former uint64 // life of the node of this hub's process before, which has ended; zero: not known
-	log    *slog.Logger
+	cfg        Config // its URLs are redacted, for messages
+	urls       string // with passwords
+	prefix     string
+	formerNode uint64 // life of the node in this hub's previous process, which has ended; 0 if unknown
+	log        *slog.Logger
 
 	server *broker.Server // nil with Config.URLs
 	conn   *broker.Conn
 
-	ctx       context.Context // of the hub's goroutines
-	cancel    context.CancelCauseFunc
-	wg        sync.WaitGroup
-	done      chan struct{}
-	doneOnce  sync.Once
-	closeOnce sync.Once
-	leadOnce  sync.Once
-	looking   chan struct{} // 1: holds who looks into the ledger
-	led       chan struct{} // closed when this hub decides, for the first time
+	ctx        context.Context // of the hub's goroutines
+	cancel     context.CancelCauseFunc
+	wg         sync.WaitGroup
+	done       chan struct{}
+	doneOnce   sync.Once
+	closeOnce  sync.Once
+	leadOnce   sync.Once
+	inspecting chan struct{} // size 1: a semaphore for inspectLedger
+	led        chan struct{} // closed when this hub first becomes the authority
 
-	mu        sync.Mutex
-	desk      *desk      // nil while there is no ledger
-	authority *authority // nil while another hub is the one
-	err       error
+	mu           sync.Mutex    // a leaf lock
+	ledgerServer *ledgerServer // nil while there is no ledger
+	authority    *authority    // nil while another hub decides
+	err          error
 }
 
-// Prefix is what the subjects of a cluster begin with.
+// Prefix returns the prefix of a cluster's NATS subjects.
 func Prefix(cluster string) string { return "dg." + cluster }
 
-// CheckCluster says what is wrong with a cluster's name, or nil.
+// CheckCluster returns an error if cluster is not a valid name. A valid name has 1 to 64 ASCII
+// letters, digits, '-' and '_', and begins with a letter or a digit.
 func CheckCluster(cluster string) error {
 	for i, c := range []byte(cluster) {
 		switch {
@@ -130,10 +158,12 @@ func CheckCluster(cluster string) error {
 	return nil
 }
 
-// Start starts a hub and returns when nodes can connect to it. With Peers, or on a
-// NATS of others, it first waits until most of the servers are there and it has
-// read the ledger, and with Peers until it has a copy of its own (20 s at most): so
-// hubs can be restarted one after the other; a node's Join waits until one of the hubs is the writer.
+// Start starts a hub and returns when nodes can connect to it.
+//
+// With Peers, or on an external NATS, Start first waits until a majority of the servers is up and
+// the hub has read the ledger. With Peers it also waits up to 20 s for the hub's own copy of the
+// ledger, so that hubs can be restarted one after the other. A node's Join waits until one of the
+// hubs is the writer.
 func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
 	cfg.TTL = cmp.Or(cfg.TTL, 3*time.Second)
@@ -143,13 +173,15 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	for i, p := range cfg.Peers {
 		cfg.Peers[i] = strings.TrimSpace(p)
 	}
+
 	token, err := address.Token(cfg.Token)
 	if err := errors.Join(CheckCluster(cfg.Cluster), err, cfg.check()); err != nil {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
+
 	urls := cfg.URLs
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
-	h := &Hub{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), looking: make(chan struct{}, 1), led: make(chan struct{})}
+	h := &Hub{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
 	if err := h.start(ctx); err != nil {
 		h.release()
@@ -158,13 +190,15 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	return h, nil
 }
 
+// start connects to NATS and opens the ledger. After an error the caller must call release.
 func (h *Hub) start(ctx context.Context) (err error) {
 	cfg := &h.cfg
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
 	conn := broker.ConnConfig{
 		URLs: h.urls, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear hub of " + cfg.Cluster, Logger: cfg.Logger,
-		OnUp: h.reconnected, OnDenied: fail, // a subject that is refused would be waited for
+		OnUp: h.reconnected, OnDenied: fail, // or start would wait on a refused subject until ctx ends
 	}
 	if cfg.URLs == "" {
 		sc := broker.ServerConfig{Listen: cfg.Listen, Token: cfg.Token, Logger: cfg.Logger, Tier: broker.Memory, Dir: cfg.Dir}
@@ -184,73 +218,77 @@ func (h *Hub) start(ctx context.Context) (err error) {
 			return err
 		}
 		conn.Server = h.server
-		h.former, _ = strconv.ParseUint(h.server.Former(), 16, 64) // zero: it did not say
+		h.formerNode, _ = strconv.ParseUint(h.server.Former(), 16, 64) // 0 if none was recorded
 	}
 	if h.conn, err = broker.Dial(ctx, conn); err != nil {
 		return err
 	}
+
 	lc := replica.Config{Name: "distgear-" + cfg.Cluster, Hub: cmp.Or(cfg.Name, replica.Unnamed), Logger: cfg.Logger}
 	switch {
 	case len(cfg.Peers) > 0:
 		lc.Memory, lc.Replicas = cfg.Dir == "", len(cfg.Peers)
 		if cfg.Dir != "" {
-			h.wg.Go(h.revive)
+			h.wg.Go(h.reopenStoreLoop)
 		}
-		if err = h.standBy(ctx, lc); err != nil {
+		if err = h.openLedger(ctx, lc); err != nil {
 			return err
 		}
-		return h.fill(ctx, lc.Name)
-	case h.server != nil: // nobody else can be the hub
+		return h.awaitOwnCopy(ctx, lc.Name)
+	case h.server != nil: // no other hub is possible
 		lc.Memory, lc.Eager = cfg.Dir == "", true
 		if cfg.Dir != "" {
-			h.wg.Go(h.revive)
+			h.wg.Go(h.reopenStoreLoop)
 		}
-		if err = h.standBy(ctx, lc); err == nil {
-			h.begun(ctx)
+		if err = h.openLedger(ctx, lc); err == nil {
+			h.awaitFirstTerm(ctx)
 		}
 		return err
 	}
-	if err = h.conn.MayPublish(ctx, h.prefix+logSubject+".beat"); err != nil { // what is no beat is not listened to
+
+	// The NATS is external: check the permissions, and whether it has JetStream.
+	if err = h.conn.MayPublish(ctx, h.prefix+logSubject+".beat"); err != nil { // replicas ignore an empty beat
 		return err
 	}
 	if lc.Replicas, err = h.conn.Logs(ctx, broker.LogConfig{Name: lc.Name, Subject: h.prefix + logSubject}); err != nil {
 		return err
 	}
 	if lc.Replicas > 0 {
-		return h.standBy(ctx, lc)
+		return h.openLedger(ctx, lc)
 	}
+
 	h.log.Warn("the NATS at these addresses has no JetStream: there are no shared objects, and no second hub can stand by", "urls", cfg.URLs)
-	if h.authority, err = h.startAuthority(ctx, only(time.Now())); err != nil {
+	if h.authority, err = h.startAuthority(ctx, termWithoutLedger(time.Now())); err != nil {
 		return err
 	}
-	h.wg.Go(h.watch)
+	h.wg.Go(h.watchAuthority)
 	return nil
 }
 
-// standBy opens the ledger: whichever hub is its writer is the authority.
-func (h *Hub) standBy(ctx context.Context, cfg replica.Config) error {
+// openLedger opens the ledger. The hub that is its writer becomes the authority.
+func (h *Hub) openLedger(ctx context.Context, cfg replica.Config) error {
 	failed := func() bool { return h.server != nil && h.server.StoreFailed() }
-	d, err := openDesk(ctx, h.conn, h.prefix, cfg, failed, h.lead)
+	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, failed, h.lead)
 	if err == nil {
 		h.mu.Lock()
-		h.desk = d
+		h.ledgerServer = srv
 		h.mu.Unlock()
-		h.wg.Go(func() { h.sweep(d) })
+		h.wg.Go(func() { h.sweepLoop(srv) })
 	}
 	return err
 }
 
-// fillTime is how long Start waits for this hub's own copy of the ledger.
-const fillTime = 20 * time.Second
+// ownCopyTimeout is how long Start waits for this hub's own copy of the ledger.
+const ownCopyTimeout = 20 * time.Second
 
-// fill waits until this hub has its own copy of the ledger: who restarts hubs one
-// after the other may end the next one then. Not for ever, since two of three that
-// are full can do without it.
-func (h *Hub) fill(ctx context.Context, log string) error {
-	late := time.NewTimer(fillTime)
+// awaitOwnCopy waits until this hub has its own copy of the ledger, so that a rolling restart may
+// stop the next hub. The wait is limited, since two complete copies of three are enough to work.
+func (h *Hub) awaitOwnCopy(ctx context.Context, log string) error {
+	late := time.NewTimer(ownCopyTimeout)
 	defer late.Stop()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
+
 	for !h.server.Full(log) {
 		select {
 		case <-tick.C:
@@ -264,9 +302,9 @@ func (h *Hub) fill(ctx context.Context, log string) error {
 	return nil
 }
 
-// begun waits until nodes can join; not for long, since the log may not take
-// anything now.
-func (h *Hub) begun(ctx context.Context) {
+// awaitFirstTerm waits until nodes can join. The wait is short, since the log may be unable to
+// store now.
+func (h *Hub) awaitFirstTerm(ctx context.Context) {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()
 	select {
@@ -277,11 +315,12 @@ func (h *Hub) begun(ctx context.Context) {
 	}
 }
 
-// revive opens the server's store again when it could not be written. The servers of
-// the other hubs, if there are some, go on meanwhile.
-func (h *Hub) revive() {
+// reopenStoreLoop reopens the server's store when it could not be written, or when the disk has
+// more room than the store may use. The servers of other hubs, if any, go on meanwhile.
+func (h *Hub) reopenStoreLoop() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
+
 	for skip, tries := 0, 0; ; {
 		select {
 		case <-t.C:
@@ -291,6 +330,7 @@ func (h *Hub) revive() {
 		if skip--; skip > 0 {
 			continue
 		}
+
 		if !h.server.StoreFailed() {
 			tries = 0
 			if h.server.StoreOutgrown() {
@@ -301,8 +341,9 @@ func (h *Hub) revive() {
 			}
 			continue
 		}
+
 		tries++
-		skip = min(tries, maxRevive)
+		skip = min(tries, maxReopenSeconds)
 		h.log.Error("the ledger cannot be stored here (is the disk full?): it is tried again until there is room", "dir", h.cfg.Dir)
 		if err := h.server.Revive(); err != nil {
 			h.log.Error("the ledger's store cannot be opened yet", "err", err)
@@ -310,23 +351,24 @@ func (h *Hub) revive() {
 	}
 }
 
-// watch ends the hub when its only authority ends by itself.
-func (h *Hub) watch() {
+// watchAuthority ends a hub without a ledger when its authority ends by itself.
+func (h *Hub) watchAuthority() {
 	a := h.authority
 	select {
 	case <-a.done:
 	case <-h.ctx.Done():
 		return
 	}
+
 	h.mu.Lock()
-	h.err = a.failed()
+	h.err = a.failure()
 	h.mu.Unlock()
 	h.cancel(h.err)
 	h.doneOnce.Do(func() { close(h.done) })
 }
 
-// lead makes this hub the authority in a term, or with nil makes it stop. The desk
-// calls it when the ledger has another writer, one call after the other.
+// lead stops the current authority and, unless t is nil, starts one for t. The ledgerServer calls
+// it when this hub's role changes, one call at a time.
 func (h *Hub) lead(t *term) error {
 	h.mu.Lock()
 	old := h.authority
@@ -338,6 +380,7 @@ func (h *Hub) lead(t *term) error {
 	if t == nil {
 		return nil
 	}
+
 	a, err := h.startAuthority(h.ctx, t)
 	if err != nil {
 		return err
@@ -360,11 +403,13 @@ func (h *Hub) reconnected() {
 	}
 }
 
+// check returns all faults of the configuration, except those of Cluster and Token.
 func (cfg *Config) check() error {
 	var faults []error
 	if cfg.TTL < 50*time.Millisecond {
 		faults = append(faults, fmt.Errorf("TTL %v is shorter than 50ms", cfg.TTL))
 	}
+
 	switch {
 	case cfg.URLs != "" && cfg.Listen != "":
 		faults = append(faults, errors.New("either listen or use the NATS at URLs"))
@@ -377,6 +422,7 @@ func (cfg *Config) check() error {
 		_, _, err := address.Listen(cfg.Listen)
 		faults = append(faults, err)
 	}
+
 	for _, a := range cfg.Peers {
 		if _, port, err := address.Listen(a); err != nil {
 			faults = append(faults, fmt.Errorf("of the Peers: %w", err))
@@ -384,6 +430,7 @@ func (cfg *Config) check() error {
 			faults = append(faults, fmt.Errorf("of the Peers: address %q: want the port at which that hub listens for the others", address.Redact(a)))
 		}
 	}
+
 	if n := len(cfg.Peers); n > 0 {
 		peers := make([]string, n)
 		for i, p := range cfg.Peers {
@@ -397,24 +444,24 @@ func (cfg *Config) check() error {
 			faults = append(faults, errors.New("either name the Peers of this hub or use the NATS at URLs"))
 		case cfg.Route == "" || cfg.Name == "":
 			faults = append(faults, errors.New("a hub among several needs a Name and a Route"))
-		case !cfg.among():
+		case !cfg.routeAmongPeers():
 			faults = append(faults, fmt.Errorf("the Route %s is none of the Peers %s: a fourth hub would take part in their votes; one that replaces another has its Name, and the same Peers as all", address.Redact(cfg.Route), named))
 		}
 	}
 	return errors.Join(faults...)
 }
 
-// among tells whether the Route may be one of the Peers, whatever the host is
-// called there.
-func (cfg *Config) among() bool {
+// routeAmongPeers reports whether Route may be one of the Peers. It compares ports only, since the
+// host may have another name there.
+func (cfg *Config) routeAmongPeers() bool {
 	_, own, err := net.SplitHostPort(cfg.Route)
-	return err != nil || slices.ContainsFunc(cfg.Peers, func(p string) bool { // the server tells what is wrong with an address
+	return err != nil || slices.ContainsFunc(cfg.Peers, func(p string) bool { // the server reports malformed addresses
 		_, port, err := net.SplitHostPort(p)
 		return err != nil || port == own
 	})
 }
 
-// URL is where nodes connect; empty when the hub serves this process only.
+// URL returns the address at which nodes connect, or "" if the hub serves this process only.
 func (h *Hub) URL() string {
 	if h.server == nil {
 		return h.urls
@@ -422,27 +469,27 @@ func (h *Hub) URL() string {
 	return h.server.URL()
 }
 
-// Server is the embedded NATS server, for nodes in this process; nil when
-// Config.URLs was given.
+// Server returns the embedded NATS server, for nodes in this process. It returns nil if
+// [Config.URLs] was set.
 func (h *Hub) Server() *broker.Server { return h.server }
 
-// Prefix is what the subjects of the hub's cluster begin with.
+// Prefix returns the prefix of the NATS subjects of the hub's cluster.
 func (h *Hub) Prefix() string { return h.prefix }
 
-// Done is closed when the hub has ended: by Close, or because an earlier hub
-// of its cluster was found.
+// Done returns a channel that is closed when the hub has ended, either by [Hub.Close] or because
+// it found an earlier hub of its cluster.
 func (h *Hub) Done() <-chan struct{} { return h.done }
 
-// Err says why the hub ended by itself; nil before that and after Close.
+// Err returns the reason why the hub ended by itself. It returns nil while the hub runs, and if
+// [Hub.Close] ended it.
 func (h *Hub) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.err
 }
 
-// Close stops the hub and returns when its goroutines are gone. Another hub, if
-// there is one, takes over at once; otherwise nodes go on with what they know
-// until their leases lapse.
+// Close stops the hub and waits for its goroutines. Another hub, if there is one, takes over at
+// once; otherwise nodes go on with what they know until their leases lapse.
 func (h *Hub) Close() {
 	h.closeOnce.Do(func() {
 		h.cancel(errors.New("hub: closed"))
@@ -451,12 +498,13 @@ func (h *Hub) Close() {
 	})
 }
 
-// release gives back what start took, in reverse order.
+// release frees what start acquired, in reverse order.
 func (h *Hub) release() {
 	h.cancel(nil)
 	h.wg.Wait()
-	if h.desk != nil {
-		h.desk.close()
+
+	if h.ledgerServer != nil {
+		h.ledgerServer.close()
 	}
 	if h.authority != nil {
 		h.authority.close()
@@ -469,10 +517,10 @@ func (h *Hub) release() {
 	}
 }
 
-// Writer tells whether this hub writes the ledger now, as far as it knows.
+// Writer reports whether this hub is the ledger's writer now, as far as it knows.
 func (h *Hub) Writer() bool {
 	h.mu.Lock()
-	d := h.desk
+	srv := h.ledgerServer
 	h.mu.Unlock()
-	return d != nil && d.ledger.Writer()
+	return srv != nil && srv.ledger.Writer()
 }

@@ -13,25 +13,25 @@ import (
 	"github.com/distgear/distgear/internal/membership/members"
 )
 
-// inspectTime is how long a look at the ledger may take.
-const inspectTime = 3 * time.Second
+// inspectTimeout is how long a query of the ledger may take.
+const inspectTimeout = 3 * time.Second
 
-// inspect answers a query. What the loop owns is looked at now, the ledger
-// beside the loop.
-func (h *authority) inspect(q ledger.Query, reply func(any)) {
+// inspect answers a query. It reads the loop's state at once, and the ledger on another goroutine.
+func (a *authority) inspect(q ledger.Query, reply func(any)) {
 	var nodes []ledger.NodeStatus
-	var loops []ledger.Cycle
+	var cycles []ledger.Cycle
 	switch q.What {
 	case ledger.Status:
-		nodes = h.nodes()
+		nodes = a.nodeStatuses()
 	case ledger.Cycles:
-		loops = h.waits.loops(time.Now())
+		cycles = a.waits.cycles(time.Now())
 	}
-	h.raises.Go(func() {
-		ctx, cancel := context.WithTimeout(h.ctx, inspectTime)
+
+	a.background.Go(func() {
+		ctx, cancel := context.WithTimeout(a.ctx, inspectTimeout)
 		defer cancel()
-		r := h.look(ctx, q)
-		r.Cycles = loops
+		r := a.inspectLedger(ctx, q)
+		r.Cycles = cycles
 		if r.Hub != nil {
 			r.Hub.Nodes = nodes
 		}
@@ -39,83 +39,90 @@ func (h *authority) inspect(q ledger.Query, reply func(any)) {
 	})
 }
 
-// nodes are the members and what is known of their clocks: of each name who has it, or
-// had it last. Who was refused was none.
-func (h *authority) nodes() []ledger.NodeStatus {
-	ms := slices.DeleteFunc(h.roster.Members(), func(m members.Member) bool { return m.Refused() })
-	last := make(map[string]uint64, len(ms)) // incarnations
+// nodeStatuses returns the members with their clock skews. For each name it lists the current or
+// last holder. Refused nodes are left out.
+func (a *authority) nodeStatuses() []ledger.NodeStatus {
+	ms := slices.DeleteFunc(a.roster.Members(), func(m members.Member) bool { return m.Refused() })
+	last := make(map[string]uint64, len(ms)) // by name: the highest incarnation
 	for _, m := range ms {
 		last[m.Name] = max(last[m.Name], m.Incarnation)
 	}
+
 	all := make([]ledger.NodeStatus, 0, len(ms))
 	for _, m := range ms {
 		if m.State.Over() && m.Incarnation < last[m.Name] {
 			continue
 		}
 		n := ledger.NodeStatus{Name: m.Name, State: m.State.String(), Version: m.Version}
-		if skew, ok := h.skews[m.Life]; ok && m.State.Live() {
+		if skew, ok := a.skews[m.Life]; ok && m.State.Live() {
 			n.Skew = &skew
 		}
 		all = append(all, n)
 	}
-	slices.SortFunc(all, func(a, b ledger.NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
+
+	slices.SortFunc(all, func(x, y ledger.NodeStatus) int { return cmp.Compare(x.Name, y.Name) })
 	return all
 }
 
-// look answers a query about the ledger. One looks at a time, and then nobody
-// for nine times as long: queries hold the writer up for at most a tenth of its time.
-func (h *Hub) look(ctx context.Context, q ledger.Query) (r ledger.Inspection) {
+// inspectLedger answers a query about the ledger. Queries run one at a time, each followed by a
+// pause nine times as long, so they take at most a tenth of the writer's time.
+func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspection) {
 	h.mu.Lock()
-	d := h.desk
+	srv := h.ledgerServer
 	h.mu.Unlock()
+
 	if q.What == ledger.Status {
-		r.Hub = h.status(ctx, d)
+		r.Hub = h.status(ctx, srv)
 		return r
 	}
 	if q.What == ledger.Cycles {
 		return r
 	}
-	if d == nil {
+	if srv == nil {
 		return ledger.Inspection{Error: "the hub has no ledger, or it is not open yet"}
 	}
+
 	select {
-	case h.looking <- struct{}{}:
+	case h.inspecting <- struct{}{}:
 	case <-ctx.Done():
 		return ledger.Inspection{Error: "too many look at the ledger: " + context.Cause(ctx).Error()}
 	}
+
 	var ok bool
 	var took time.Duration
-	err := d.ledger.Do(ctx, func() {
+	err := srv.ledger.Do(ctx, func() {
 		now := time.Now()
-		r.Page, ok = d.shard.Page(q)
-		r.Page.Now += max(now.Sub(d.cut).Milliseconds(), 0)
-		if zero := now.UnixMilli() - r.Page.Now; max(zero-d.zero, d.zero-zero) > 50 {
-			d.zero = zero // it differs by a ms or so each time: what did not change shall look so
+		r.Page, ok = srv.state.Page(q)
+		r.Page.Now += max(now.Sub(srv.lastCut).Milliseconds(), 0)
+		if zero := now.UnixMilli() - r.Page.Now; max(zero-srv.clockZero, srv.clockZero-zero) > 50 {
+			srv.clockZero = zero // smaller jitter is ignored, so that unchanged times look unchanged
 		}
-		r.Zero = d.zero
+		r.Zero = srv.clockZero
 		took = time.Since(now)
 	})
-	if err != nil { // f did not run, and will not
-		<-h.looking
+	if err != nil { // the function did not run, and will not
+		<-h.inspecting
 		return ledger.Inspection{Error: "the ledger: " + err.Error()}
 	}
-	time.AfterFunc(9*took, func() { <-h.looking })
+
+	time.AfterFunc(9*took, func() { <-h.inspecting })
 	if !ok {
 		return ledger.Inspection{Error: "there are no " + q.What}
 	}
 	return r
 }
 
-// status tells how the hub and its ledger are; d may be nil.
-func (h *Hub) status(ctx context.Context, d *desk) *ledger.HubStatus {
+// status returns the status of the hub and its ledger. srv may be nil.
+func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	st := &ledger.HubStatus{
 		Name: cmp.Or(h.cfg.Name, replica.Unnamed), Cluster: h.cfg.Cluster, Version: h.cfg.Version, Protocol: membership.Protocol,
 		Engine: h.conn.ServerVersion(), Time: time.Now().UnixNano(), Peers: len(h.cfg.Peers), Foreign: h.server == nil, Dir: h.cfg.Dir,
 	}
-	if d == nil {
+	if srv == nil {
 		return st
 	}
-	s := d.ledger.Stats()
+
+	s := srv.ledger.Stats()
 	l := ledger.LedgerStatus{
 		Open: true, Writer: s.WriterHub, Epoch: s.Epoch, Last: s.Last, Now: s.Now, Rounds: s.Rounds, Entries: s.Entries, Rate: s.Rate,
 		Pending: s.Pending, InFlight: s.InFlight, Tier: s.Tier, Replicas: s.Replicas, LogBytes: s.LogBytes, Snapshot: s.Snapshot.Milliseconds(),
@@ -124,13 +131,14 @@ func (h *Hub) status(ctx context.Context, d *desk) *ledger.HubStatus {
 	if h.server != nil && h.server.Tier() == broker.Sync {
 		l.Tier = "file, synced always"
 	}
-	ctx, cancel := context.WithTimeout(ctx, inspectTime/3) // a ledger in trouble may be busy; the rest is told all the same
+
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout/3) // a ledger in trouble may be busy; report the rest anyway
 	defer cancel()
 	if s.Replicas > 1 {
-		l.Behind, _ = d.ledger.Behind(ctx) // a log that does not answer is Trouble
+		l.Behind, _ = srv.ledger.Behind(ctx) // a log that does not answer is Trouble
 	}
 	var sessions, objects int
-	if d.ledger.Do(ctx, func() { sessions, objects = d.shard.Totals() }) == nil {
+	if srv.ledger.Do(ctx, func() { sessions, objects = srv.state.Totals() }) == nil {
 		l.Sessions, l.Objects = sessions, objects
 	}
 	st.Ledger = l

@@ -5,30 +5,32 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
-// The lease of a session with the ledger is renewed by what the log has taken. While this hub reads its log, or cannot store,
-// the log takes nothing: no session can end, and nobody can be given what one holds. So the only hub renews leases by itself
-// then. After that each session has its whole time-to-live again (desk.begin). Where other hubs may write, one of them may end
-// a session that this one renews: there only the log does it.
+// Normally a session's lease is renewed by the entries that the log stores. While this hub loads
+// its log, or cannot store, no session can end and nothing that it holds can go to another. A
+// single hub therefore renews leases by itself in that time. When a term begins, each session has
+// its full time-to-live again (trackSessions). With several hubs only the log renews, because
+// another writer might end a session that this hub has renewed.
 
-// renew confirms that the session of an entry goes on. It confirms none of its operations, and no session that is new. With full it also
-// says that the disk is full: a node that understands that is told even if its session is new.
-func (d *desk) renew(e *proto.Entry, full bool) {
+// renewLease confirms that the session of an entry goes on. It confirms neither operations nor a
+// new session. With full it also reports that the disk is full; a node that understands that flag
+// gets the frame even if its session is new.
+func (srv *ledgerServer) renewLease(e *proto.Entry, full bool) {
 	renews := e.Type == proto.EntryOps || e.Type == proto.EntryResend || full && e.KnowsFull
-	if d.several || !renews {
+	if srv.multiHub || !renews {
 		return
 	}
-	d.send(e.Session, proto.AppendFrame(nil, &proto.Frame{Type: proto.FrameOutputs, Stamp: e.Stamp, First: 1, Full: full}))
+	srv.sendFrame(e.Session, proto.AppendFrame(nil, &proto.Frame{Type: proto.FrameOutputs, Stamp: e.Stamp, First: 1, Full: full}))
 }
 
-// renewAll renews whoever says something until stop is called: this hub reads its log.
-func (d *desk) renewAll() (stop func()) {
-	stop, err := d.conn.Subscribe(ledger.EntrySubject(d.prefix), func(entry []byte) {
+// renewWhileLoading renews the lease of every session that sends an entry, until stop is called.
+func (srv *ledgerServer) renewWhileLoading() (stop func()) {
+	stop, err := srv.conn.Subscribe(ledger.EntrySubject(srv.prefix), func(entry []byte) {
 		if e, err := proto.ParseEntry(entry); err == nil {
-			d.renew(&e, false)
+			srv.renewLease(&e, false)
 		}
 	})
 	if err != nil {
-		return func() {} // sessions last for as long as they do
+		return func() {} // leases are not renewed then, and may lapse
 	}
 	return stop
 }

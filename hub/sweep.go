@@ -13,64 +13,68 @@ const (
 	// sweepEvery is how often the writer looks for stored values that no task
 	// refers to any more.
 	sweepEvery = 30 * time.Second
-	// sweepAge is how old such a value is, at least, that is deleted: whoever stored it
-	// may not have told the ledger yet.
+	// sweepAge is the minimum age at which such a value is deleted: the node that stored it may not
+	// have notified the ledger yet.
 	sweepAge = 10 * time.Minute
-	// orphanAge is the same for one of a task that was never known: it may wait in
-	// line.
+	// orphanAge replaces sweepAge if the value's task was never seen: its submission may be waiting.
 	orphanAge = 24 * time.Hour
 )
 
 // sweeper deletes the large inputs and results that no task refers to any more,
 // while this hub writes the ledger.
 type sweeper struct {
-	d     *desk
-	store *broker.Objects
-	known map[string]bool // of what was seen: its task was there
+	server *ledgerServer
+	store  *broker.Objects
+	known  map[string]bool // by object name: its task has been seen in the ledger
 }
 
-// sweep looks now and then until the hub ends.
-func (h *Hub) sweep(d *desk) {
-	s := &sweeper{d: d, store: h.conn.Objects(ledger.LogName(h.cfg.Cluster)), known: map[string]bool{}}
+// sweepLoop sweeps periodically until the hub ends.
+func (h *Hub) sweepLoop(srv *ledgerServer) {
+	s := &sweeper{server: srv, store: h.conn.Objects(ledger.LogName(h.cfg.Cluster)), known: map[string]bool{}}
 	t := time.NewTicker(sweepEvery)
 	defer t.Stop()
+
 	for {
 		select {
 		case <-t.C:
 		case <-h.ctx.Done():
 			return
 		}
-		if !d.ledger.Writer() {
+
+		if !srv.ledger.Writer() {
 			clear(s.known)
 			continue
 		}
-		if err := s.once(h.ctx, time.Now()); err != nil && h.ctx.Err() == nil {
+		if err := s.sweep(h.ctx, time.Now()); err != nil && h.ctx.Err() == nil {
 			h.log.Warn("large values that nobody needs are not deleted yet", "err", err)
 		}
 	}
 }
 
-// once looks at all that is stored.
-func (s *sweeper) once(ctx context.Context, now time.Time) error {
+// sweep checks every stored value once.
+func (s *sweeper) sweep(ctx context.Context, now time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepEvery)
 	defer cancel()
 	all, err := s.store.List(ctx)
 	if err != nil {
 		return err
 	}
+
 	known := make(map[string]bool, len(all))
 	for _, o := range all {
 		executor, id, ok := wire.ParseTaskObject(o.Name)
 		if !ok {
-			continue // somebody else's
+			continue // not the value of a task
 		}
-		var is, refers bool
+
+		var exists, refers bool
 		val := string(wire.AppendRef(nil, wire.Ref{Name: o.Name, Size: o.Size}))
-		if err := s.d.ledger.Do(ctx, func() { is, refers = s.d.shard.Refers(executor, id, val) }); err != nil {
+		if err := s.server.ledger.Do(ctx, func() { exists, refers = s.server.state.Refers(executor, id, val) }); err != nil {
 			return err
 		}
+
 		age := now.Sub(o.At)
-		known[o.Name] = is || s.known[o.Name]
+		known[o.Name] = exists || s.known[o.Name]
 		if refers || age < sweepAge || !known[o.Name] && age < orphanAge {
 			continue
 		}

@@ -45,7 +45,7 @@ func TestSweep(t *testing.T) {
 	if err != nil || a.Code != machine.OK {
 		t.Fatal(a, err)
 	}
-	s := &sweeper{d: h.desk, store: store, known: map[string]bool{}}
+	s := &sweeper{server: h.ledgerServer, store: store, known: map[string]bool{}}
 	names := func() (all []string) {
 		t.Helper()
 		infos, err := store.List(context.WithoutCancel(ctx))
@@ -67,7 +67,7 @@ func TestSweep(t *testing.T) {
 		{sweepAge + time.Minute, []string{wire.TaskObject("ex", "nobody", "in-1"), ref.Name}},
 		{orphanAge + time.Minute, []string{ref.Name}},
 	} {
-		if err := s.once(ctx, now.Add(step.after)); err != nil {
+		if err := s.sweep(ctx, now.Add(step.after)); err != nil {
 			t.Fatal(err)
 		}
 		if got := names(); !slices.Equal(got, step.left) {
@@ -77,7 +77,7 @@ func TestSweep(t *testing.T) {
 	if a, err = o.Do(ctx, proto.Op{Verb: proto.VerbDestroy}, false); err != nil || a.Code != machine.OK {
 		t.Fatal(a, err)
 	}
-	if err := s.once(ctx, now.Add(sweepAge+time.Minute)); err != nil {
+	if err := s.sweep(ctx, now.Add(sweepAge+time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	if got := names(); len(got) > 0 {

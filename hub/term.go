@@ -12,135 +12,142 @@ import (
 	"github.com/distgear/distgear/internal/transport"
 )
 
-// term is a time in which this hub decides who is a member: all the time that it
-// runs, or where there is a ledger as long as it is the writer.
+// term is a period in which this hub decides who is a member. It lasts while the hub is the
+// ledger's writer or, without a ledger, for the hub's whole life.
 type term struct {
-	number   uint64          // above those of all terms before it, whatever hub had them, and whatever its clock says
-	ledger   uint64          // which log it is: in another one nodes join again
-	roster   *members.Roster // how it begins
+	number   uint64          // above that of every earlier term of any hub, regardless of clocks
+	ledgerID uint64          // identifies the log; nodes join again if it changes
+	roster   *members.Roster // the members when the term begins
 	sessions []fsm.SessionInfo
-	several  bool // another hub may take over
-	desk     *desk
+	multiHub bool          // another hub may take over
+	server   *ledgerServer // nil without a ledger
 }
 
-// only is the term of a hub that has no ledger: nothing outlives it.
-func only(now time.Time) *term {
+// termWithoutLedger returns the only term of a hub that has no ledger. Nothing outlives it.
+func termWithoutLedger(now time.Time) *term {
 	id := uint64(transport.NewID(now))
-	return &term{number: id, ledger: id, roster: &members.Roster{}}
+	return &term{number: id, ledgerID: id, roster: &members.Roster{}}
 }
 
-// grace is how much longer than its time-to-live a session that has not beaten yet may
-// be silent when the term begins. A beat that the hub before answered when a
-// round was in the log 0.9 TTL ago is good for 0.8 TTL more at its node: 1.7 TTL.
+// grace returns how much longer than its time-to-live a session may be silent before its first
+// beat of this term. The previous hub may have answered a beat 0.9 TTL after its last stored round,
+// and the node trusts that answer for another 0.8 TTL: 1.7 TTL in all.
 func (t *term) grace(ttl time.Duration) time.Duration {
-	if t.several {
+	if t.multiHub {
 		return ttl / 4 * 3
 	}
 	return 0
 }
 
-// keep hands decisions to the ledger, which has to be in this term still; false: it
-// does not take them now.
-func (t *term) keep(d *members.Decisions) (taken bool) {
-	if t.desk == nil {
+// submitDecisions hands decisions to the ledger and reports whether it accepted them.
+func (t *term) submitDecisions(d *members.Decisions) (taken bool) {
+	if t.server == nil {
 		return true
 	}
+
 	entry, err := fsm.AppendDecisions(nil, d)
 	if err != nil {
-		t.desk.log.Error("cannot encode what was decided about members", "err", err)
+		t.server.log.Error("cannot encode what was decided about members", "err", err)
 		return false
 	}
 	return t.submit(entry)
 }
 
-// prove hands in an entry that does nothing but have its place in the log.
-func (t *term) prove() (taken bool) { return t.submit(nothing()) }
+// submitNoop submits an entry whose only purpose is to be stored.
+func (t *term) submitNoop() (taken bool) { return t.submit(noopEntry()) }
 
-func nothing() []byte {
+func noopEntry() []byte {
 	return proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: proto.NoSession})
 }
 
+// submit hands an entry to the ledger, unless a later term has begun.
 func (t *term) submit(entry []byte) (taken bool) {
-	t.desk.mu.Lock() // as Lead has it when the next term begins, before which the ledger takes nothing
-	defer t.desk.mu.Unlock()
-	return t.desk.term == t.number && t.desk.submit(entry)
+	t.server.mu.Lock() // newTerm takes mu before the ledger accepts entries of the next term
+	defer t.server.mu.Unlock()
+	return t.server.term == t.number && t.server.submit(entry)
 }
 
-// begins makes the term in which this hub is the writer. The State's goroutine calls
-// it.
-func (d *desk) begins(epoch uint64, base int64) *term {
+// newTerm begins a term of this hub as the writer. It runs on the state goroutine.
+func (srv *ledgerServer) newTerm(epoch uint64, base int64) *term {
 	t := &term{
-		number: uint64(base)<<22 | epoch&(1<<22-1), ledger: uint64(base) << 22, several: d.several,
-		roster: d.shard.Roster(), sessions: d.shard.Sessions(), desk: d,
+		number: uint64(base)<<22 | epoch&(1<<22-1), ledgerID: uint64(base) << 22, multiHub: srv.multiHub,
+		roster: srv.state.Roster(), sessions: srv.state.Sessions(), server: srv,
 	}
-	d.view = t.roster.Version()
-	d.mu.Lock()
-	d.term = t.number
-	d.mu.Unlock()
+
+	srv.rosterVersion = t.roster.Version()
+	srv.mu.Lock()
+	srv.term = t.number
+	srv.mu.Unlock()
 	return t
 }
 
-// confirming has a told of the rounds that are in the log, and of nodes that are quiet; nil: nobody.
-func (d *desk) confirming(a *authority) {
-	d.confirm.mu.Lock()
-	defer d.confirm.mu.Unlock()
-	d.confirm.a = a
+// setAuthority sets the authority to notify of stored rounds and quiet nodes. It may be nil.
+func (srv *ledgerServer) setAuthority(a *authority) {
+	srv.authority.mu.Lock()
+	defer srv.authority.mu.Unlock()
+	srv.authority.current = a
 }
 
-type confirm struct {
-	mu sync.Mutex
-	a  *authority
+// authorityRef holds the current authority, if there is one.
+type authorityRef struct {
+	mu      sync.Mutex
+	current *authority
 }
 
-// tellTime is how long the hub waits between telling the nodes that one is suspect and giving its work to them.
-const tellTime = 50 * time.Millisecond
+// suspectLeadTime is how long the hub waits between announcing that a node is suspect and giving
+// its work to other nodes.
+const suspectLeadTime = 50 * time.Millisecond
 
-// quieten gives the leased tasks and runs of a silent session to other nodes. It is called with mu held. Before that it marks the
-// session's node as suspect and tells all nodes: the next owner of a run would otherwise send its next step to that node.
-func (d *desk) quieten(id machine.Session, p *pulse, silent time.Duration) {
-	d.confirm.mu.Lock()
-	a := d.confirm.a
-	d.confirm.mu.Unlock()
+// markQuiet gives the leased tasks and runs of a silent session to other nodes. First it marks the
+// session's node as suspect and notifies all nodes: the next owner of a run would otherwise send
+// its next step to that node. It is called with mu held.
+func (srv *ledgerServer) markQuiet(id machine.Session, p *liveness, silent time.Duration) {
+	srv.authority.mu.Lock()
+	a := srv.authority.current
+	srv.authority.mu.Unlock()
+
 	p.quiet = true
 	if a == nil {
-		d.passOn(id, p)
+		srv.submitQuiet(id, p)
 		return
 	}
+
 	a.post(func() {
-		a.apply(a.machine.Quiet(time.Now(), p.node, silent))
-		a.hold(func() { // the nodes have been told; a lease takes another way to them and could overtake that
-			time.AfterFunc(tellTime, func() {
-				d.mu.Lock()
-				defer d.mu.Unlock()
-				if d.heard[id] == p && p.quiet { // else it was heard of again
-					d.passOn(id, p)
+		a.applyEffects(a.machine.Quiet(time.Now(), p.node, silent))
+		a.afterStored(func() { // the broadcast is out, but a lease takes another path and could overtake it
+			time.AfterFunc(suspectLeadTime, func() {
+				srv.mu.Lock()
+				defer srv.mu.Unlock()
+				if srv.sessions[id] == p && p.quiet { // the session is still silent
+					srv.submitQuiet(id, p)
 				}
 			})
 		})
 	})
 }
 
-// passOn tells the ledger that a session is quiet, with mu held.
-func (d *desk) passOn(id machine.Session, p *pulse) {
-	p.quiet = d.submit(proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryQuiet, Session: id}))
+// submitQuiet submits the entry that marks a session as quiet. It is called with mu held.
+func (srv *ledgerServer) submitQuiet(id machine.Session, p *liveness) {
+	p.quiet = srv.submit(proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryQuiet, Session: id}))
 }
 
-// confirmed is a round's Release that also tells the authority.
-type confirmed struct {
-	told    replica.Release // nil: nothing
-	d       *desk
+// confirmingRelease is a round's Release that also notifies the authority.
+type confirmingRelease struct {
+	frames  replica.Release // nil if the round sends nothing
+	server  *ledgerServer
 	version uint64
 	cut     time.Time
 }
 
-// Release implements ledger.Release.
-func (c *confirmed) Release() {
-	if c.told != nil {
-		c.told.Release()
+// Release implements replica.Release.
+func (c *confirmingRelease) Release() {
+	if c.frames != nil {
+		c.frames.Release()
 	}
-	c.d.confirm.mu.Lock()
-	a := c.d.confirm.a
-	c.d.confirm.mu.Unlock()
+
+	c.server.authority.mu.Lock()
+	a := c.server.authority.current
+	c.server.authority.mu.Unlock()
 	if a != nil {
 		a.confirm(c.version, c.cut)
 	}

@@ -18,15 +18,15 @@ func wait(id uint64, lock string, holds ...string) ledger.LockWait {
 // TestWaits_ACycleIsToldWhenAllWaitedAtOnce: what two nodes said one after the
 // other may never have been true together.
 func TestWaits_ACycleIsToldWhenAllWaitedAtOnce(t *testing.T) {
-	var w waits
+	var w waitGraph
 	now := time.Now()
 	say := func(life, seen uint64, xs ...ledger.LockWait) uint64 {
-		w.take(now, life, "n", ledger.WaitsReport{Seen: seen, Waits: xs})
+		w.record(now, life, "n", ledger.WaitsReport{Seen: seen, Waits: xs})
 		return w.number
 	}
 	expect := func(want int, when string) {
 		t.Helper()
-		if ls := w.loops(now); len(ls) != want || want > 0 && len(ls[0]) != 2 {
+		if ls := w.cycles(now); len(ls) != want || want > 0 && len(ls[0]) != 2 {
 			t.Errorf("%s: %v", when, ls)
 		}
 	}
@@ -51,7 +51,7 @@ func TestWaits_ACycleIsToldWhenAllWaitedAtOnce(t *testing.T) {
 	say(2, w.number)
 	expect(0, "the second has ended")
 	now = now.Add(2 * forgetWaits)
-	if w.loops(now); len(w.nodes) != 0 {
+	if w.cycles(now); len(w.nodes) != 0 {
 		t.Error("nothing is forgotten")
 	}
 }
@@ -63,12 +63,12 @@ func TestWaits_ReadersAreInNobodysWay(t *testing.T) {
 	also := wait(1, "y", "x")
 	also.Write, also.Holds[0].Write = false, false
 	for want, x := range map[int]ledger.LockWait{0: also, 1: wait(1, "y", "x")} {
-		var w waits
+		var w waitGraph
 		for range 3 {
-			w.take(time.Now(), 1, "a", ledger.WaitsReport{Seen: w.number, Waits: []ledger.LockWait{read}})
-			w.take(time.Now(), 2, "b", ledger.WaitsReport{Seen: w.number, Waits: []ledger.LockWait{x}})
+			w.record(time.Now(), 1, "a", ledger.WaitsReport{Seen: w.number, Waits: []ledger.LockWait{read}})
+			w.record(time.Now(), 2, "b", ledger.WaitsReport{Seen: w.number, Waits: []ledger.LockWait{x}})
 		}
-		if ls := w.loops(time.Now()); len(ls) != want {
+		if ls := w.cycles(time.Now()); len(ls) != want {
 			t.Errorf("%v, not %d", ls, want)
 		}
 	}
@@ -76,14 +76,14 @@ func TestWaits_ReadersAreInNobodysWay(t *testing.T) {
 
 // TestWaits_LongCycles: of five, among waits that lead nowhere.
 func TestWaits_LongCycles(t *testing.T) {
-	var w waits
+	var w waitGraph
 	for range 3 {
 		for i, lock := range []string{"b", "c", "d", "e", "a"} {
 			holds := string("abcde"[i])
-			w.take(time.Now(), uint64(i)+1, "n", ledger.WaitsReport{Seen: w.number, Waits: []ledger.LockWait{wait(1, lock, holds, "z"), wait(2, holds, "q"), wait(3, "z")}})
+			w.record(time.Now(), uint64(i)+1, "n", ledger.WaitsReport{Seen: w.number, Waits: []ledger.LockWait{wait(1, lock, holds, "z"), wait(2, holds, "q"), wait(3, "z")}})
 		}
 	}
-	if ls := w.loops(time.Now()); len(ls) != 1 || len(ls[0]) != 5 {
+	if ls := w.cycles(time.Now()); len(ls) != 1 || len(ls[0]) != 5 {
 		t.Error(ls)
 	}
 }

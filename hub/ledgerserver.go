@@ -1,0 +1,398 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/machine"
+)
+
+// ledgerServer connects the sessions of nodes to this hub's replica of the ledger. While the hub
+// is the writer, it submits the sessions' entries, sends their frames, and expires silent sessions.
+//
+// Goroutines:
+//
+//   - The replica's state goroutine calls replicaState. Only it may use state, lastCut, clockZero
+//     and rosterVersion; others go through ledger.Do.
+//   - roleLoop starts and stops serving when the hub becomes the writer or a standby.
+//   - The connection's goroutine calls handleEntry.
+//   - expireLoop checks the sessions and the disk.
+//   - answerReads serves reads while the disk is full (diskfull.go).
+//
+// Entries are submitted with mu held, so the log has a session's entries and its expiry in the
+// order in which they were judged. mu is taken before the replica's locks and before authority.mu.
+// workersMu is a leaf lock.
+type ledgerServer struct {
+	conn      *broker.Conn
+	prefix    string
+	log       *slog.Logger
+	state     *fsm.State
+	ledger    *replica.Ledger
+	lastCut   time.Time // when the last round was cut
+	clockZero int64     // the wall clock in ms at ledger time 0; see Hub.inspectLedger
+
+	rosterVersion uint64 // at the last cut
+	multiHub      bool   // other hubs may become the writer
+	authority     authorityRef
+
+	lead        func(t *term) error
+	storeFailed func() bool   // reports whether the store could not be written
+	reads       chan []byte   // entries for answerReads
+	ready       chan struct{} // closed when ledger is set
+	roles       chan *term    // size 1: the latest role; a term as the writer, or nil as a standby
+	quit        chan struct{}
+	wg          sync.WaitGroup
+
+	workersMu sync.Mutex
+	workers   map[machine.Session]bool // sessions that work for executors
+
+	mu       sync.Mutex
+	term     uint64                        // number of this hub's latest term as the writer
+	sessions map[machine.Session]*liveness // nil while another hub is the writer
+	disk     diskStatus
+}
+
+// liveness is what the writer knows about whether a session is alive.
+type liveness struct {
+	node      string
+	lastHeard time.Time
+	ttl       time.Duration
+	open      bool // it has sent more than an EntryOpen, so it knows that it is open
+	quiet     bool // its executors do not wait for it
+	expiring  bool // it is to be expired, but the ledger has not accepted that entry yet
+}
+
+// quietAfter is how long a session that works for executors may be silent before its tasks go to
+// other workers. Such a session sends at least twice a second (ledger.Client.AddWorkers).
+const quietAfter = 1500 * time.Millisecond
+
+// clockEvery is how often the hub submits its wall clock to the ledger.
+const clockEvery = time.Minute
+
+// openLedgerServer opens the ledger. One goroutine calls lead: with a term when this hub becomes
+// the writer, and with nil when that ends. failed reports whether the log's store could not be
+// written.
+func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg replica.Config, failed func() bool, lead func(t *term) error) (*ledgerServer, error) {
+	srv := &ledgerServer{
+		conn: conn, prefix: prefix, log: cfg.Logger.With("room", "ledger"), multiHub: !cfg.Eager,
+		reads: make(chan []byte, maxReads), ready: make(chan struct{}), roles: make(chan *term, 1), quit: make(chan struct{}),
+	}
+	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame, WorkerChanged: srv.setWorker})
+	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
+	srv.lead, srv.storeFailed = lead, failed
+	srv.wg.Go(srv.roleLoop)
+
+	stopRenewing := srv.renewWhileLoading()
+	var err error
+	srv.ledger, err = replica.Open(ctx, cfg)
+	stopRenewing()
+	if err != nil {
+		close(srv.quit)
+		srv.wg.Wait()
+		return nil, err
+	}
+
+	close(srv.ready)
+	srv.wg.Go(srv.expireLoop)
+	srv.wg.Go(srv.answerReads)
+	return srv, nil
+}
+
+// close hands the ledger over, if this hub is the writer, and stops the server.
+func (srv *ledgerServer) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	srv.ledger.Leave(ctx)
+	close(srv.quit)
+	srv.wg.Wait()
+}
+
+// replicaState adapts fsm.State to replica.State, and notifies the server of rounds and roles.
+type replicaState struct {
+	*fsm.State
+	server *ledgerServer
+}
+
+// Cut implements replica.State.
+func (s replicaState) Cut() replica.Release {
+	s.server.lastCut = time.Now()
+	r := s.State.Cut()
+	if v := s.RosterVersion(); v != s.server.rosterVersion || s.server.multiHub {
+		s.server.rosterVersion = v
+		c := &confirmingRelease{server: s.server, version: v, cut: s.server.lastCut}
+		if r != nil {
+			c.frames = r
+		}
+		return c
+	}
+
+	if r != nil {
+		return r
+	}
+	return nil
+}
+
+// Lead implements replica.State.
+func (s replicaState) Lead(epoch uint64, base int64) {
+	s.server.lastCut = time.Now()
+	s.State.Lead(epoch)
+	s.server.resetWorkers(s.Workers())
+	s.server.setRole(s.server.newTerm(epoch, base))
+}
+
+// Follow implements replica.State.
+func (s replicaState) Follow() {
+	s.State.Follow()
+	s.server.setRole(nil)
+}
+
+// setRole passes the hub's new role to roleLoop. It replaces a role that was not received yet.
+func (srv *ledgerServer) setRole(t *term) {
+	for {
+		select {
+		case srv.roles <- t:
+			return
+		default:
+		}
+		select {
+		case <-srv.roles:
+		default:
+		}
+	}
+}
+
+// roleLoop follows the hub's role. As the writer it subscribes to entries and calls lead, and
+// retries both until they succeed.
+func (srv *ledgerServer) roleLoop() {
+	select {
+	case <-srv.ready:
+	case <-srv.quit:
+		return
+	}
+
+	var (
+		t     *term
+		stop  func() // ends the subscription; nil if there is none
+		led   bool   // lead has accepted t
+		retry <-chan time.Time
+	)
+	for {
+		select {
+		case t = <-srv.roles:
+			if stop != nil {
+				stop()
+				stop = nil
+			}
+			srv.trackSessions(nil)
+			led = false
+			_ = srv.lead(nil) // it cannot fail
+		case <-retry:
+		case <-srv.quit:
+			if stop != nil {
+				stop()
+			}
+			return
+		}
+		if retry = nil; t == nil {
+			continue
+		}
+
+		var err error
+		if stop == nil {
+			srv.trackSessions(t)
+			if stop, err = srv.conn.Subscribe(ledger.EntrySubject(srv.prefix), srv.handleEntry); err != nil {
+				srv.trackSessions(nil) // sessions must not expire while the hub cannot hear them
+			} else {
+				srv.mu.Lock()
+				srv.submit(noopEntry()) // its round shows all sessions the new writer
+				srv.submit(clockEntry())
+				srv.mu.Unlock()
+			}
+		}
+
+		if err == nil && !led {
+			err = srv.lead(t)
+			led = err == nil
+		}
+		if err != nil {
+			srv.log.Error("the writer cannot serve yet; nodes wait for it", "err", err)
+			retry = time.After(100 * time.Millisecond)
+		}
+	}
+}
+
+// trackSessions starts to track the sessions of a term, each with its full time-to-live. With nil
+// it stops tracking.
+func (srv *ledgerServer) trackSessions(t *term) {
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	srv.sessions = nil
+	if t == nil {
+		return
+	}
+
+	srv.sessions = make(map[machine.Session]*liveness, len(t.sessions))
+	now := time.Now()
+	for _, s := range t.sessions {
+		srv.sessions[s.ID] = &liveness{node: s.Name, lastHeard: now, ttl: s.TTL, open: true}
+	}
+}
+
+// handleEntry handles an entry from a session. It runs on the connection's goroutine.
+func (srv *ledgerServer) handleEntry(entry []byte) {
+	e, err := proto.ParseEntry(entry)
+	if err == nil && e.Type == proto.EntryRead {
+		srv.queueRead(entry)
+		return
+	}
+	if err != nil || e.Type >= proto.EntryMembers { // only the hub submits these types
+		srv.log.Warn("dropped a malformed entry; does a node have another version?", "bytes", len(entry))
+		return
+	}
+
+	srv.mu.Lock() // held until the entry is submitted, so that a later expiry follows it in the log
+	defer srv.mu.Unlock()
+	p := srv.sessions[e.Session]
+	switch {
+	case srv.sessions == nil, p != nil && p.expiring:
+		return
+	case e.Type == proto.EntryExpire:
+		srv.expire(e.Session)
+		return
+	case p != nil:
+		p.lastHeard, p.quiet, p.open = time.Now(), false, p.open || e.Type != proto.EntryOpen
+	case e.Type == proto.EntryOpen:
+		p = &liveness{node: string(e.Name), lastHeard: time.Now(), ttl: proto.TTL(e.TTL)}
+		srv.sessions[e.Session] = p
+	}
+
+	if e.KnowsFull {
+		entry = entry[:len(entry)-1] // the flag is the last byte, and is not stored
+	}
+	full := srv.disk.full
+	if !full { // else the session sends it again when there is room
+		srv.submit(entry)
+	}
+	if p != nil && (full || srv.ledger.Stalled()) {
+		srv.renewLease(&e, full)
+	}
+}
+
+// submit hands an entry to the ledger and reports whether it was accepted. Sessions resend entries
+// that were not. It is called with mu held.
+func (srv *ledgerServer) submit(entry []byte) (taken bool) {
+	err := srv.ledger.Submit(entry)
+	if err != nil && !errors.Is(err, replica.ErrBusy) && !errors.Is(err, replica.ErrNotWriter) && !errors.Is(err, replica.ErrClosed) && !errors.Is(err, replica.ErrStorage) {
+		srv.log.Warn("an entry is not taken", "err", err)
+	}
+	return err == nil
+}
+
+// expire ends a session. If the ledger refuses the entry, expireLoop retries: no session would
+// resend it. It is called with mu held.
+func (srv *ledgerServer) expire(id machine.Session) {
+	taken := srv.submit(proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
+	if p := srv.sessions[id]; taken {
+		delete(srv.sessions, id)
+	} else if p != nil {
+		p.expiring = true
+	}
+}
+
+func (srv *ledgerServer) sendFrame(to machine.Session, frame []byte) {
+	_ = srv.conn.Publish(ledger.FrameSubject(srv.prefix, to), frame) // the session asks for lost frames
+}
+
+// expireLoop ends the sessions that were silent for their time-to-live, and marks silent workers
+// as quiet. It also checks the disk and submits the clock.
+func (srv *ledgerServer) expireLoop() {
+	t := time.NewTicker(50 * time.Millisecond)
+	defer t.Stop()
+
+	last := time.Now()
+	lastClock := last
+	var workers map[machine.Session]bool
+	for {
+		select {
+		case <-t.C:
+		case <-srv.quit:
+			return
+		}
+
+		workers = srv.copyWorkers(workers)
+		now := time.Now()
+		paused := now.Sub(last) > time.Second // this process stood still, and has not read what was sent meanwhile
+		last = now
+
+		srv.mu.Lock()
+		srv.checkDisk()
+		for id, p := range srv.sessions {
+			switch {
+			case p.expiring:
+				srv.expire(id)
+			case paused:
+				p.lastHeard = now
+			case now.Sub(p.lastHeard) > p.ttl:
+				srv.log.Info("a session was silent for its time-to-live", "session", uint64(id))
+				srv.expire(id)
+			case workers[id] && !p.quiet && now.Sub(p.lastHeard) > quietAfter:
+				srv.log.Info("a session that works for executors is quiet; what it has goes to others", "session", uint64(id))
+				srv.markQuiet(id, p, now.Sub(p.lastHeard))
+			}
+		}
+
+		if srv.sessions != nil && now.Sub(lastClock) > clockEvery {
+			srv.submit(clockEntry())
+			lastClock = now
+		}
+		srv.mu.Unlock()
+	}
+}
+
+// clockEntry returns an entry with the wall clock. Executors follow that clock, which also counts
+// the time in which the ledger did not run.
+func clockEntry() []byte {
+	return proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryClock, Session: proto.NoSession, Stamp: uint64(time.Now().UnixMilli())})
+}
+
+// setWorker records whether a session works for executors.
+func (srv *ledgerServer) setWorker(s machine.Session, works bool) {
+	srv.workersMu.Lock()
+	defer srv.workersMu.Unlock()
+	if works {
+		srv.workers[s] = true
+	} else {
+		delete(srv.workers, s)
+	}
+}
+
+// resetWorkers replaces the set of workers when this hub becomes the writer.
+func (srv *ledgerServer) resetWorkers(all []machine.Session) {
+	srv.workersMu.Lock()
+	defer srv.workersMu.Unlock()
+	srv.workers = make(map[machine.Session]bool, len(all))
+	for _, s := range all {
+		srv.workers[s] = true
+	}
+}
+
+// copyWorkers returns a copy of the set of workers. It reuses into.
+func (srv *ledgerServer) copyWorkers(into map[machine.Session]bool) map[machine.Session]bool {
+	srv.workersMu.Lock()
+	defer srv.workersMu.Unlock()
+	clear(into)
+	if into == nil && len(srv.workers) > 0 {
+		into = make(map[machine.Session]bool, len(srv.workers))
+	}
+	maps.Copy(into, srv.workers)
+	return into
+}
