@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// A beat tells the others that a ledger lives: the writer's that nobody need
-// take over. It is 'D' 'B', the version, flags, and as little-endian integers of
-// 64 bits the life of the sender, the epoch and the last sequence number that it
-// knows to be in the log; then the hub's name.
+// A beat shows the other replicas that its sender is alive. The writer's beats keep the standbys
+// from taking over.
+//
+// The encoding is 'D', 'B', the version and the flags; then, as little-endian 64-bit integers, the
+// sender's life, its epoch and the last sequence number it knows to be stored; then the hub's name.
 type beat struct {
 	flags byte
 	life  uint64
@@ -19,7 +20,7 @@ type beat struct {
 
 const (
 	beatWriter  = 1
-	beatLeaving = 2 // the writer's last: take over
+	beatLeaving = 2 // the writer's last beat: a standby should take over
 )
 
 func (b *beat) append(buf []byte) []byte {
@@ -38,33 +39,34 @@ func parseBeat(p []byte) (b beat, ok bool) {
 	return beat{p[3], le.Uint64(p[4:]), le.Uint64(p[12:]), le.Uint64(p[20:]), string(p[28:])}, true
 }
 
-// peer is what was heard of another ledger.
+// peer is the last beat of another replica.
 type peer struct {
 	beat
 	at time.Time
 }
 
-// Unnamed is what hubs are called that were given no name. Several may be.
+// Unnamed is the name of a hub that was given none. Several hubs may have it.
 const Unnamed = "hub"
 
-// peerForget is when a standby that says nothing is no longer counted.
-const peerForget = 3 * time.Second
+// peerTimeout is how long a silent standby is still counted.
+const peerTimeout = 3 * time.Second
 
-// hear is called by the connection.
-func (l *Ledger) hear(data []byte) {
+// handleBeat records another replica's beat. It runs on the connection's goroutine.
+func (l *Ledger) handleBeat(data []byte) {
 	b, ok := parseBeat(data)
 	if !ok || b.life == l.life {
 		return
 	}
+
 	now := time.Now()
 	l.mu.Lock()
 	for life, p := range l.peers {
 		restarted := b.hub != "" && b.hub != Unnamed && p.hub == b.hub && life != b.life
-		if restarted || now.Sub(p.at) > peerForget {
+		if restarted || now.Sub(p.at) > peerTimeout {
 			delete(l.peers, life)
 		}
 	}
-	if len(l.peers) < 64 || b.flags&beatWriter != 0 { // more standbys than anybody runs are not counted
+	if len(l.peers) < 64 || b.flags&beatWriter != 0 { // bounds the map; no real cluster has that many standbys
 		l.peers[b.life] = peer{b, now}
 	}
 	if b.flags&beatWriter != 0 && b.epoch >= l.writer.epoch {
@@ -72,13 +74,16 @@ func (l *Ledger) hear(data []byte) {
 		l.beats++
 	}
 	l.mu.Unlock()
+
 	l.wake()
 }
 
-// beater sends beats while the ledger's goroutine gets on.
-func (l *Ledger) beater() {
+// beatLoop sends beats as long as the state goroutine makes progress. A standby sends a fifth as
+// many as the writer.
+func (l *Ledger) beatLoop() {
 	t := time.NewTicker(beatEvery)
 	defer t.Stop()
+
 	var seen uint64
 	still := 0
 	for n := 0; ; n++ {
@@ -87,12 +92,14 @@ func (l *Ledger) beater() {
 			return
 		case <-t.C:
 		}
+
 		if p := l.progress.Load(); p != seen {
 			seen, still = p, 0
 		} else {
 			still++
 		}
-		writer := l.leading.Load() && l.trouble.Load() < troubleTicks
+
+		writer := l.leading.Load() && l.recoveryTicks.Load() < troubleTicks
 		if time.Duration(still)*beatEvery > l.cfg.stall || !writer && n%5 != 0 {
 			continue
 		}
@@ -104,8 +111,9 @@ func (l *Ledger) sendBeat(writer bool, flags byte) {
 	l.mu.Lock()
 	b := beat{flags, l.life, l.stats.Epoch, l.stats.Last, l.cfg.Hub}
 	l.mu.Unlock()
+
 	if writer {
 		b.flags |= beatWriter
 	}
-	_ = l.cfg.Conn.Publish(l.beatSubject(), b.append(nil)) // who does not hear it takes over, or waits for the next
+	_ = l.cfg.Conn.Publish(l.beatSubject(), b.append(nil)) // a standby that misses it waits for the next, or takes over
 }

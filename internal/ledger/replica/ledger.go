@@ -1,30 +1,38 @@
-// Package replica is a replicated log of entries with one writer at a time,
-// which applies them to a State, and standbys which follow and take over. It
-// does not look into the entries.
+// Package replica implements a replicated log of opaque entries. One writer at a time applies the
+// entries to a State and appends them; standbys follow the log, and take over when the writer fails.
 //
-//	l, err := ledger.Open(ctx, ledger.Config{Conn: c, Name: "default", Hub: "a", State: s})
-//	err = l.Submit(entry) // at the writer: applied, appended, and then s.Cut's Release is released
-//	l.Leave(ctx)          // another takes over at once
+//	l, err := replica.Open(ctx, replica.Config{Conn: c, Name: "default", Hub: "a", State: s})
+//	err = l.Submit(entry) // at the writer: applied, appended, and then s.Cut's result is released
+//	l.Leave(ctx)          // a standby takes over at once
 //
-// Entries that pile up while earlier ones are on their way travel as one
-// record, a round: there is no timer. docs/adr/0004 tells how the log is used.
+// Entries that arrive while earlier ones are in flight are appended as one record, a round. No
+// timer delays them. docs/adr/0004 describes how the log is used.
 //
 // # Guarantees
 //
-// A release happens only after its round is in the log at the tier of the
-// servers, in the order of the rounds. Every ledger applies the same entries in
-// the same order with the same times. Two writers are never both acknowledged:
-// the log itself refuses one of them, whatever the clocks say, and who was
-// refused reads the log before it does anything else.
+// Rounds are released in order, each only after the log has stored it at the servers' tier. Every
+// replica applies the same entries in the same order with the same times. Two writers are never
+// both acknowledged: the log itself refuses one of them, regardless of clocks, and the refused
+// writer reads the log before it does anything else.
 //
 // # Failures
 //
-// An append that was rejected or not answered is unknown. The writer reads the
-// log behind the last round it is sure of, opens an epoch of its own there and
-// appends what is missing; or finds that another has begun an epoch, drops what
-// was not released, and follows. What Submit took and was not released then is
-// lost, or not: whoever submits must know by what is released, and submit again.
-// A writer that cannot store refuses entries and goes on trying.
+// The outcome of a rejected or unanswered append is unknown. The writer then reads the log after
+// the last round it knows to be stored. Either it opens a new epoch there and appends what is
+// missing, or it finds another writer's epoch, drops the unreleased rounds and becomes a standby.
+// An entry that Submit accepted and that was not released may then be lost or not: the submitter
+// must find out from what is released, and submit it again. A writer that cannot store refuses
+// entries and keeps trying.
+//
+// # Files
+//
+//   - ledger.go: the API
+//   - loop.go: the state goroutine; loading the log, and following it as a standby
+//   - write.go: taking over, sending rounds, and recovering from an unknown append
+//   - snapshot.go: writing and restoring snapshots, and purging the log
+//   - record.go: the format of records, and which of them count
+//   - beat.go: heartbeats between replicas
+//   - reader.go: a second State that has only what is stored
 package replica
 
 import (
@@ -42,55 +50,58 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 )
 
-// The errors of Submit: nothing was taken.
+// Errors of Submit. Each means that the entry was not accepted.
 var (
 	ErrNotWriter = errors.New("ledger: another is the writer, or nobody is yet")
 	ErrBusy      = errors.New("ledger: too many entries wait for the log")
 	ErrTooLarge  = errors.New("ledger: the entry is larger than 768 KiB")
 	ErrClosed    = errors.New("ledger: closed")
-	ErrStorage   = errors.New("ledger: the log cannot store (is the disk full?)") // it is tried again: at what was taken before, too
+	ErrStorage   = errors.New("ledger: the log cannot store (is the disk full?)") // the writer keeps retrying earlier entries
 )
 
 // State is what the entries are applied to. All its methods are called by one
 // goroutine at a time.
 type State interface {
-	// Apply applies an entry, or a tick if it is empty, at ledger time now in
-	// ms, which never goes back. It must depend on nothing but the state. The
-	// entry is never written again, but who keeps a part of it keeps its
-	// whole round, up to 256 KiB.
+	// Apply applies an entry, or a tick if the entry is empty. now is the ledger time in ms, which
+	// never goes back. Apply must be deterministic. The entry is never modified, but retaining a
+	// part of it retains its whole round, up to 256 KiB.
 	Apply(now int64, entry []byte)
-	// Cut returns what the entries since the last Cut want told, or nil.
-	// It is called at the writer, once for each round.
+
+	// Cut returns the outputs of the entries since the last Cut, or nil. It is called at the
+	// writer, once for each round.
 	Cut() Release
-	// Due is the ledger time in ms when a tick is wanted; 0 is never.
+
+	// Due returns the ledger time in ms at which the state needs a tick, or 0 for never.
 	Due() int64
-	// Snapshot begins to write the state down as it is now, while entries go on being applied.
-	// next returns the next part, of about size bytes, which is the ledger's, and whether it is the last one.
-	// Every entry waits while Snapshot or next runs. stop is called in the end, also when the last part was not asked for. A nil next
-	// is the state of an empty log.
+
+	// Snapshot begins a snapshot of the current state; entries go on being applied meanwhile. next
+	// hands the ledger the next part, of about size bytes, and reports whether it is the last. All
+	// entries wait while Snapshot or next runs. The ledger calls stop at the end, even if it has not
+	// asked for the last part. A nil next stands for the state of an empty log.
 	Snapshot() (next func(size int) (part []byte, last bool), stop func())
-	// Restore replaces the state by the one whose parts follow, and keeps them; nil is the state of an empty log. The parts
-	// may end early, when the writer of the snapshot died: then any error will do, and Restore is called again. Otherwise
-	// an error ends the ledger.
+
+	// Restore replaces the state by a snapshot, whose parts it may retain. Nil stands for the state
+	// of an empty log. The parts end early if the snapshot's writer died: then Restore may return
+	// any error, and is called again. Otherwise an error ends the ledger.
 	Restore(parts iter.Seq[[]byte]) error
-	// Lead tells that this process became the writer, before it applies its
-	// first entry as such. base is the wall clock in ms at the beginning of
-	// the log, with which the ledger's time began.
+
+	// Lead is called when this process has become the writer, before its first entry as such. base
+	// is the wall clock in ms at the beginning of the log, where ledger time began.
 	Lead(epoch uint64, base int64)
-	// Follow tells that it is not the writer any more.
+
+	// Follow is called when this process is no longer the writer.
 	Follow()
 }
 
-// Release is what a round wants told.
+// Release holds the outputs of a round until the round is stored.
 type Release interface {
-	// Release is called when the round is in the log, in the order of the
-	// rounds, from one goroutine, beside the State's. While it blocks, rounds wait.
-	// A round that was in the log in time may be released late, when another
-	// is the writer already and has told the same.
+	// Release is called when the round is in the log. One goroutine, not the State's, calls it in
+	// the order of the rounds; while it blocks, later rounds wait. A stored round may be released
+	// late, when another writer has already sent the same outputs.
 	Release()
 }
 
-// Config says what a ledger is. Conn, Name, Hub and State are needed.
+// Config configures a Ledger. Conn, Name, Hub and State are required.
 type Config struct {
 	Conn   *broker.Conn // not closed by the ledger
 	Name   string       // of the log: letters, digits, '-' and '_'
@@ -103,20 +114,23 @@ type Config struct {
 	Memory   bool   // keep the log in memory only
 	MaxBytes int64  // of the log, several times SnapshotBytes; zero: what the servers allow
 
-	// Eager takes the lead before Open returns if it can, without waiting for a
-	// word of another writer first: for the only hub on a server of its own.
+	// Eager makes Open take over at once if it can, without listening for another writer first.
+	// It is for a single hub on its own server.
 	Eager bool
-	// Patience is how long a standby hears nothing before it takes over; up to
-	// half as much again is added by chance. Zero: 700 ms.
+
+	// Patience is how long the writer may be silent before a standby takes over. A random jitter
+	// of up to half as much is added. Zero: 700 ms.
 	Patience time.Duration
-	// SnapshotBytes is how much is appended before the state is written into
-	// the log again and what was before is removed, or as much as the last
-	// snapshot was, if that is more. Zero: 64 MiB.
+
+	// SnapshotBytes is how much is appended before a snapshot is written and the log before it is
+	// purged. If the last snapshot was larger, its size applies instead. Zero: 64 MiB.
 	SnapshotBytes int64
+
 	// MaxPending is how many bytes of entries may wait for the log. Zero: 32 MiB.
 	MaxPending int
-	// Window is how many rounds may be on their way to the log. Zero: 4; more
-	// made smaller rounds and no more entries per second.
+
+	// Window is how many rounds may be in flight. Zero: 4; a larger window gives smaller rounds
+	// and no more entries per second.
 	Window int
 
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
@@ -125,29 +139,29 @@ type Config struct {
 
 // Times and sizes.
 const (
-	beatEvery    = 100 * time.Millisecond
-	tickEvery    = 50 * time.Millisecond // the loop's look around
-	ackTicks     = 20                    // of silence until an append is unknown
-	openTimeout  = 500 * time.Millisecond
-	sureEvery    = 1000      // ms between the records of an idle writer among several
-	troubleTicks = 40        // of recovery until the writer's beats stop
-	stalledTicks = 2         // until an append is late
-	pollTicks    = 5         // between a standby's looks into the log without a beat
-	maxRound     = 256 << 10 // bytes; one entry may be larger
-	maxEntries   = 4096      // of a round
+	beatEvery       = 100 * time.Millisecond
+	tickEvery       = 50 * time.Millisecond // period of the loop's ticker
+	ackTicks        = 20                    // of silence until an append is unknown
+	openTimeout     = 500 * time.Millisecond
+	idleRecordEvery = 1000      // ms between the records of an idle writer among several
+	troubleTicks    = 40        // of recovery until the writer's beats stop
+	stalledTicks    = 2         // until an append is late
+	pollTicks       = 5         // between a standby's reads of the log when no beat prompts one
+	maxRound        = 256 << 10 // bytes; one entry may be larger
+	maxEntries      = 4096      // of a round
 )
 
-// Stats is what a ledger knows of itself.
+// Stats describes a replica as it sees itself.
 type Stats struct {
 	Writer    bool
 	Epoch     uint64
 	Last      uint64  // sequence number of the last record that was applied and is in the log
 	Now       int64   // ledger time in ms of that record
 	Rounds    uint64  // released by this process
-	Entries   uint64  // in those
+	Entries   uint64  // in those rounds
 	Rate      float64 // rounds/s, over the last second
 	Pending   int     // bytes that wait for the log
-	InFlight  int     // rounds on their way to it
+	InFlight  int     // records sent and not yet acknowledged
 	Tier      string  // "memory" or "file"; the server knows how often it syncs
 	Replicas  int
 	LogBytes  uint64        // appended since the last snapshot
@@ -157,47 +171,62 @@ type Stats struct {
 	Trouble   string        // why nothing can be appended now; empty: nothing is wrong
 }
 
-// Ledger is one process's part in a log. It is safe for concurrent use.
+// Ledger is one process's replica of a log. It is safe for concurrent use.
+//
+// At the writer an entry takes these steps:
+//
+//  1. Submit copies it into the last round of pending.
+//  2. sendNext applies that round to the State, cuts it, and appends it: it is now in inFlight.
+//  3. handleAcks sees that the log has stored the round, and queues it in releases.
+//  4. releaseLoop calls the round's Release.
+//
+// So the writer's State is ahead of the log by the rounds in flight, and a writer that steps down
+// with any in flight loads its State again. Every append names the sequence number that it must
+// follow. That excludes a second writer; beats only decide when a standby tries to take over.
+//
+// The state goroutine (run) owns the State and loopState. releaseLoop, beatLoop and at most one
+// purge run beside it. The connection's goroutines pass acks and beats to it under mu. submitMu and
+// mu are never held together, nor while the State is called.
 type Ledger struct {
-	cfg    Config
-	log    *broker.Log
-	slog   *slog.Logger
-	life   uint64
-	unbeat func()
+	cfg         Config
+	log         *broker.Log
+	logger      *slog.Logger
+	life        uint64
+	unsubscribe func()
 
 	ctx    context.Context // of the goroutines
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
 	done   chan struct{} // closed when the loop has ended
-	kick   chan struct{} // 1: something is there for the loop
+	wakeup chan struct{} // size 1: signals that the loop has work
 
-	leading  atomic.Bool
-	refuse   atomic.Pointer[error] // why Submit takes nothing; nil: it takes
-	progress atomic.Uint64         // the loop gets on
-	trouble  atomic.Uint64         // ticks that a recovery takes; 0: none
-	stalled  atomic.Bool           // see Stalled
+	leading       atomic.Bool
+	refusal       atomic.Pointer[error] // the error that Submit returns; nil while it accepts entries
+	progress      atomic.Uint64         // grows while the loop makes progress
+	recoveryTicks atomic.Uint64         // how long the current recovery has taken; 0 if there is none
+	stalled       atomic.Bool           // see Stalled
 
-	smu      sync.Mutex
-	pending  []*chunk
-	waiting  int // bytes in pending
-	roundCap int // bytes that a new chunk has room for: a bit more than the last round had
-	want     int // bytes that the loop waits for; 0: it does not
+	submitMu     sync.Mutex
+	pending      []*pendingRound
+	pendingBytes int
+	roundCap     int // capacity of a new round in bytes: a bit more than the last round had
+	wakeAtBytes  int // size of the pending round at which Submit wakes the loop; 0: none
 
 	mu      sync.Mutex
 	acks    []ack
-	funcs   []func()
+	funcs   []func() // for the loop to call
 	peers   map[uint64]peer
-	writer  beat   // the last of the highest epoch
-	beats   uint64 // of a writer that were heard
+	writer  beat   // the last writer's beat of the highest epoch
+	beats   uint64 // how many such beats were received
 	leaving bool   // Leave was called
 	stats   Stats
 	err     error
 
-	loop
+	loopState
 }
 
-// chunk is a round being filled: a record whose header is not sealed.
-type chunk struct {
+// pendingRound is a round that is being filled: a record whose header is not sealed yet.
+type pendingRound struct {
 	buf []byte
 	n   int // entries
 }
@@ -212,26 +241,29 @@ func Open(ctx context.Context, cfg Config) (*Ledger, error) {
 	cfg.Window = min(cmp.Or(cfg.Window, 4), 60) // of a pipe's 64
 	cfg.stall = cmp.Or(cfg.stall, 5*time.Second)
 	cfg.purgeStep = cmp.Or(cfg.purgeStep, purgeStep)
+
 	l := &Ledger{
-		cfg:   cfg,
-		slog:  cfg.Logger.With("room", "ledger", "log", cfg.Name, "hub", cfg.Hub),
-		life:  rand.Uint64(),
-		done:  make(chan struct{}),
-		kick:  make(chan struct{}, 1),
-		peers: map[uint64]peer{},
+		cfg:    cfg,
+		logger: cfg.Logger.With("room", "ledger", "log", cfg.Name, "hub", cfg.Hub),
+		life:   rand.Uint64(),
+		done:   make(chan struct{}),
+		wakeup: make(chan struct{}, 1),
+		peers:  map[uint64]peer{},
 	}
-	l.releases = make(chan released, 4*cfg.Window) // so that a slow Release holds up nothing at once
-	l.refuse.Store(&errNotWriter)
+	l.releases = make(chan storedRound, 4*cfg.Window) // so that a slow Release does not stop rounds at once
+	l.refusal.Store(&errNotWriter)
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
+
 	if err := l.open(ctx); err != nil {
 		l.cancel(err)
-		if l.unbeat != nil {
-			l.unbeat()
+		if l.unsubscribe != nil {
+			l.unsubscribe()
 		}
 		return nil, fmt.Errorf("ledger %s: %w", cfg.Name, err)
 	}
-	l.wg.Go(l.beater)
-	l.wg.Go(l.releaser)
+
+	l.wg.Go(l.beatLoop)
+	l.wg.Go(l.releaseLoop)
 	l.wg.Go(l.run)
 	return l, nil
 }
@@ -247,13 +279,15 @@ func (l *Ledger) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if l.unbeat, err = l.cfg.Conn.Subscribe(l.beatSubject(), l.hear); err != nil {
+	if l.unsubscribe, err = l.cfg.Conn.Subscribe(l.beatSubject(), l.handleBeat); err != nil {
 		return err
 	}
+
 	l.stats.Replicas, l.stats.Tier = max(l.cfg.Replicas, 1), "file"
 	if l.cfg.Memory {
 		l.stats.Tier = "memory"
 	}
+
 	if err := l.load(ctx); err != nil {
 		return err
 	}
@@ -263,57 +297,59 @@ func (l *Ledger) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// Submit hands an entry to the log; it copies it, and does not wait. Nil means
-// that it was taken, not that it will be in the log. An error means that it
-// was not taken: ErrBusy is over when some of what waits is in the log.
+// Submit queues a copy of an entry for the log, without waiting. Nil means that the entry was
+// accepted, not that it will be stored. An error means that it was not accepted. ErrBusy ends when
+// the log has taken some of the pending entries.
 func (l *Ledger) Submit(entry []byte) error {
 	if len(entry) > maxEntry {
 		return ErrTooLarge
 	}
-	l.smu.Lock()
-	if why := l.refuse.Load(); why != nil {
-		l.smu.Unlock()
+
+	l.submitMu.Lock()
+	if why := l.refusal.Load(); why != nil {
+		l.submitMu.Unlock()
 		return *why
 	}
 	need := len(entry) + 4
-	if l.waiting+need > l.cfg.MaxPending && l.waiting > 0 {
-		l.smu.Unlock()
+	if l.pendingBytes+need > l.cfg.MaxPending && l.pendingBytes > 0 {
+		l.submitMu.Unlock()
 		return ErrBusy
 	}
-	var c *chunk
+
+	var c *pendingRound
 	if n := len(l.pending); n > 0 {
 		c = l.pending[n-1]
 	}
 	if c == nil || c.n == maxEntries || len(c.buf)+need > maxRound {
-		c = &chunk{buf: make([]byte, headLen+1, max(headLen+1+need, l.roundCap))}
+		c = &pendingRound{buf: make([]byte, headLen+1, max(headLen+1+need, l.roundCap))}
 		l.pending = append(l.pending, c)
 	}
 	was := len(c.buf)
 	c.buf = appendEntry(c.buf, entry)
 	c.n++
-	l.waiting += len(c.buf) - was
-	look := len(l.pending) == 1 && c.n == 1
-	if l.want > 0 && (len(l.pending) > 1 || len(c.buf) >= l.want) {
-		look, l.want = true, 0
+	l.pendingBytes += len(c.buf) - was
+
+	wake := len(l.pending) == 1 && c.n == 1
+	if l.wakeAtBytes > 0 && (len(l.pending) > 1 || len(c.buf) >= l.wakeAtBytes) {
+		wake, l.wakeAtBytes = true, 0
 	}
-	l.smu.Unlock()
-	if look {
+	l.submitMu.Unlock()
+	if wake {
 		l.wake()
 	}
 	return nil
 }
 
-// wake makes the loop look around.
+// wake makes the loop take a step.
 func (l *Ledger) wake() {
 	select {
-	case l.kick <- struct{}{}:
+	case l.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// Do runs f on the State's goroutine, between entries, and returns when it has
-// run: the state is as of all entries applied, of which the last may not be in
-// the log yet. An error means that f did not run, and will not.
+// Do runs f on the State's goroutine, between entries, and waits for it. f sees all applied
+// entries, the last of which may not be stored yet. An error means that f did not run, and will not.
 func (l *Ledger) Do(ctx context.Context, f func()) error {
 	var once sync.Once // f runs, or is given up
 	ran := make(chan struct{})
@@ -321,6 +357,7 @@ func (l *Ledger) Do(ctx context.Context, f func()) error {
 	l.funcs = append(l.funcs, func() { once.Do(func() { f(); close(ran) }) })
 	l.mu.Unlock()
 	l.wake()
+
 	var err error
 	select {
 	case <-ran:
@@ -330,6 +367,7 @@ func (l *Ledger) Do(ctx context.Context, f func()) error {
 	case <-l.done:
 		err = ErrClosed
 	}
+
 	once.Do(func() {})
 	select {
 	case <-ran:
@@ -339,24 +377,25 @@ func (l *Ledger) Do(ctx context.Context, f func()) error {
 	}
 }
 
-// Writer tells whether this process is the writer, as far as it knows.
+// Writer reports whether this process is the writer, as far as it knows.
 func (l *Ledger) Writer() bool { return l.leading.Load() }
 
-// Stalled reports whether this process is the writer and the log stores nothing now: a disk is full, say, or slow. What Submit
-// takes then is not released soon.
+// Stalled reports whether this process is the writer and the log stores nothing now, for example
+// because a disk is full or slow. Entries that Submit accepts then are not released soon.
 func (l *Ledger) Stalled() bool { return l.leading.Load() && l.stalled.Load() }
 
-// Full reports whether this process is the writer and Submit refuses entries with ErrStorage, until there is room.
+// Full reports whether this process is the writer and Submit refuses entries with ErrStorage.
 func (l *Ledger) Full() bool {
-	why := l.refuse.Load()
+	why := l.refusal.Load()
 	return l.leading.Load() && why != nil && errors.Is(*why, ErrStorage)
 }
 
-// Stats tells how the ledger is.
+// Stats returns the replica's current statistics.
 func (l *Ledger) Stats() Stats {
-	l.smu.Lock()
-	pending := l.waiting
-	l.smu.Unlock()
+	l.submitMu.Lock()
+	pending := l.pendingBytes
+	l.submitMu.Unlock()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.stats
@@ -366,7 +405,7 @@ func (l *Ledger) Stats() Stats {
 		s.Snapshot = time.Since(l.snapshotAt)
 	}
 	for _, p := range l.peers {
-		if p.flags&beatWriter == 0 && time.Since(p.at) < peerForget {
+		if p.flags&beatWriter == 0 && time.Since(p.at) < peerTimeout {
 			s.Standbys++
 		}
 	}
@@ -377,39 +416,39 @@ func (l *Ledger) Stats() Stats {
 	return s
 }
 
-// Behind asks the log which servers run and do not keep their replica up, because
-// their disk is full, say, or their directory was lost and is being filled.
+// Behind returns the running servers whose copy of the log lags, for example because their disk is
+// full, or their directory was lost and is being refilled.
 func (l *Ledger) Behind(ctx context.Context) ([]string, error) {
 	b, err := l.log.Bounds(ctx)
 	return b.Behind, err
 }
 
-// Done is closed when the ledger has ended: by Close, or by an error.
+// Done returns a channel that is closed when the ledger has ended, by Close or by an error.
 func (l *Ledger) Done() <-chan struct{} { return l.done }
 
-// Err tells why the ledger ended by itself; nil before that and after Close.
+// Err returns the reason why the ledger ended by itself; nil while it runs, or if Close ended it.
 func (l *Ledger) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
 }
 
-// Close ends the ledger at once and returns when its goroutines are gone. What
-// waits for the log is dropped; what is on its way may be in it. Others notice
-// by the silence.
+// Close ends the ledger at once and waits for its goroutines. Pending entries are dropped; those
+// in flight may be stored. The standbys notice that the beats stop.
 func (l *Ledger) Close() {
 	l.cancel(ErrClosed)
 	l.wg.Wait()
-	l.unbeat()
+	l.unsubscribe()
 }
 
-// Leave takes no more entries, waits until what was taken is in the log and
-// released, or ctx ends, tells the standbys to take over, and closes.
+// Leave stops accepting entries and waits until the accepted ones are stored and released, or ctx
+// ends. It asks the standbys to take over, and closes the ledger.
 func (l *Ledger) Leave(ctx context.Context) {
 	l.mu.Lock()
 	l.leaving = true
 	l.mu.Unlock()
 	l.wake()
+
 	select {
 	case <-l.done:
 	case <-ctx.Done():

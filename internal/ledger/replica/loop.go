@@ -11,38 +11,38 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 )
 
-// loop is what the ledger's goroutine keeps to itself. The chain and next are of
-// what is surely in the log; what the writer has in flight comes after.
-type loop struct {
-	chain      chain
-	base       int64     // ms: the wall clock at the beginning of the log
-	next       uint64    // sequence number of the record after; 0: the log is empty
-	col        collector // of the pieces that go by
-	bytes      uint64    // of the records that were accepted, without the pieces of snapshots
-	snapBytes  uint64    // bytes at the last snapshot
-	snapSize   uint64    // of the last snapshot
-	snapshotAt time.Time // when it was complete; under mu
-	steps      steps     // of the next purge
-	ticks      uint64    // of the loop
+// loopState is the state that the state goroutine owns. chain and next describe what is known to
+// be stored; the writer's records in flight come after that.
+type loopState struct {
+	chain       chain
+	base        int64        // ms: the wall clock at the beginning of the log
+	next        uint64       // sequence number of the next record; 0: the log is empty
+	pieces      pieceTracker // follows the snapshot pieces that are read
+	bytes       uint64       // of the records that were accepted, without the pieces of snapshots
+	snapBytes   uint64       // bytes at the last snapshot
+	snapSize    uint64       // of the last snapshot
+	snapshotAt  time.Time    // when it was complete; under mu
+	purgePoints purgePoints  // of the next purge
+	ticks       uint64       // of the loop
 
-	// A standby's.
-	misses    int // ticks without a word of the writer
-	patience  int // ticks
-	sincePoll int // ticks
-	seenBeats uint64
-	failed    int // take-overs that did not work out
+	// Used by a standby.
+	silentTicks     int // since the last sign of the writer
+	patience        int // silentTicks at which this standby takes over
+	sincePoll       int // ticks
+	seenBeats       uint64
+	failedTakeovers int // in a row
 
-	writing
+	writerState
 	rate
-	releases chan released
-	unheard  atomic.Int64 // releases that are not done
-	held     atomic.Bool  // the loop waits for one
+	releases   chan storedRound
+	unreleased atomic.Int64 // stored rounds whose Release has not returned
+	blocked    atomic.Bool  // the loop waits for room in releases
 }
 
-// released goes to the releaser.
-type released struct {
-	r Release
-	n int // entries
+// storedRound is a round that waits for releaseLoop.
+type storedRound struct {
+	release Release
+	n       int // entries
 }
 
 // rate counts rounds per second.
@@ -59,55 +59,60 @@ func (l *Ledger) run() {
 	defer tick.Stop()
 	l.due = time.NewTimer(time.Hour)
 	defer l.due.Stop()
-	err := l.turn(tick)
+
+	err := l.loop(tick)
 	if errors.Is(err, errLeft) || l.ctx.Err() != nil {
 		err = nil
 	}
+
 	l.dropSnapshot()
 	l.leading.Store(false)
-	l.smu.Lock()
-	l.refuse.Store(&errClosed)
-	l.pending, l.waiting = nil, 0
-	l.smu.Unlock()
+	l.submitMu.Lock()
+	l.refusal.Store(&errClosed)
+	l.pending, l.pendingBytes = nil, 0
+	l.submitMu.Unlock()
 	l.closePipe()
 	close(l.releases)
+
 	l.mu.Lock()
 	l.err = err
 	l.stats.Writer = false
 	l.mu.Unlock()
 	if err != nil {
-		l.slog.Error("the ledger has ended", "err", err)
+		l.logger.Error("the ledger has ended", "err", err)
 	}
 	close(l.done)
 }
 
 var errClosed = ErrClosed // for a pointer to it
 
-func (l *Ledger) turn(tick *time.Ticker) error {
-	l.rearm()
+// loop takes a step as the writer or as a standby whenever it is woken, until the ledger ends.
+func (l *Ledger) loop(tick *time.Ticker) error {
+	l.randomizePatience()
 	for {
 		ticked := false
 		select {
 		case <-l.ctx.Done():
 			return nil
-		case <-l.kick:
+		case <-l.wakeup:
 		case <-l.due.C:
 		case <-tick.C:
 			ticked = true
 			l.ticks++
 		}
+
 		l.progress.Add(1)
 		l.runFuncs()
 		var err error
 		if l.leading.Load() {
-			err = l.write(ticked)
+			err = l.stepWriter(ticked)
 		} else {
-			err = l.follow(ticked)
+			err = l.stepStandby(ticked)
 		}
 		if err != nil {
 			return err
 		}
-		l.tell(ticked)
+		l.updateStats(ticked)
 	}
 }
 
@@ -121,96 +126,101 @@ func (l *Ledger) runFuncs() {
 	}
 }
 
-// tell brings Stats up to date.
-func (l *Ledger) tell(ticked bool) {
+// updateStats copies the loop's state to stats.
+func (l *Ledger) updateStats(ticked bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.stats
 	s.Writer, s.Epoch, s.Last, s.Now = l.leading.Load(), l.chain.epoch, max(l.next, 1)-1, l.chain.now
-	s.InFlight, s.LogBytes = len(l.flight), l.bytes-l.snapBytes
+	s.InFlight, s.LogBytes = len(l.inFlight), l.bytes-l.snapBytes
 	if now := time.Now(); ticked && now.Sub(l.rate.at) >= time.Second {
 		s.Rate = float64(s.Rounds-l.rate.rounds) / now.Sub(l.rate.at).Seconds()
 		l.rate = rate{now, s.Rounds}
 	}
 }
 
-// releaser tells what the rounds want told.
-func (l *Ledger) releaser() {
+// releaseLoop releases the stored rounds, in order.
+func (l *Ledger) releaseLoop() {
 	for r := range l.releases {
-		if r.r != nil {
-			r.r.Release()
+		if r.release != nil {
+			r.release.Release()
 		}
+
 		l.mu.Lock()
 		l.stats.Rounds++
 		l.stats.Entries += uint64(r.n)
 		l.mu.Unlock()
-		if l.unheard.Add(-1) == 0 || l.held.Load() {
+		if l.unreleased.Add(-1) == 0 || l.blocked.Load() {
 			l.wake()
 		}
 	}
 }
 
-// rearm draws how long this standby is patient.
-func (l *Ledger) rearm() {
+// randomizePatience draws how long this standby waits for a silent writer.
+func (l *Ledger) randomizePatience() {
 	n := max(int(l.cfg.Patience/tickEvery), 2)
 	l.patience = n + rand.IntN(n/2+1)
 }
 
-// damage is a record that the ledger cannot read.
-func (l *Ledger) damage(seq uint64, err error) error {
+// damageError returns the error for a record that cannot be parsed.
+func (l *Ledger) damageError(seq uint64, err error) error {
 	return fmt.Errorf("record %d of the log %s: %w: another program wrote to %s, or the store is damaged; "+
 		"restore the store directory from a copy, or stop all hubs and remove the log (stream %s) to begin a new one without what this one held",
 		seq, l.cfg.Name, err, l.cfg.Subject, l.cfg.Name)
 }
 
-// loadTries is how often in a row the log may give no record before a load begins anew: what was read would be lost, and a
-// machine that has much to do would never have read all of a large log.
+// loadTries is how many reads in a row may yield no record before a load starts over. Starting over
+// loses what was read, so with few tries a busy machine would never finish a large log.
 const loadTries = 20
 
-// readAgain is how long a reader waits before it asks again: while the connection is down it is refused at once.
-const readAgain = 100 * time.Millisecond
+// readRetryDelay is the pause between reads, which fail at once while the connection is down.
+const readRetryDelay = 100 * time.Millisecond
 
-// readOn is Log.Read, and reads on where an answer ended early, until none of so many tries gives a record.
-func (l *Ledger) readOn(ctx context.Context, from uint64, tries int, f func(seq uint64, data []byte) error) error {
+// readWithRetry is Log.Read, but resumes a read that ended early. It gives up after tries reads in
+// a row without a record.
+func (l *Ledger) readWithRetry(ctx context.Context, from uint64, tries int, f func(seq uint64, data []byte) error) error {
 	for left := tries; ; {
 		next, err := l.log.Read(ctx, from, f)
 		if !errors.Is(err, broker.ErrUnavailable) || ctx.Err() != nil {
 			return err
 		}
+
 		if left--; next != from {
 			from, left = next, tries
 		}
 		if left == 0 {
 			return err
 		}
+
 		l.progress.Add(1)
 		select {
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), err)
-		case <-time.After(readAgain):
+		case <-time.After(readRetryDelay):
 		}
 	}
 }
 
-// read calls f with the records that count, from next on, as far as a replica
-// has them. One that f refuses is not taken.
+// read calls f with the records that count, from l.next on, as far as the answering server has
+// them. A record for which f returns an error is not consumed.
 func (l *Ledger) read(ctx context.Context, tries int, f func(r *record) error) error {
-	return l.readOn(ctx, l.next, tries, func(seq uint64, data []byte) error {
-		r, err := parse(data)
+	return l.readWithRetry(ctx, l.next, tries, func(seq uint64, data []byte) error {
+		r, err := parseRecord(data)
 		if err != nil {
-			return l.damage(seq, err)
+			return l.damageError(seq, err)
 		}
+
 		if c := l.chain; c.accept(&r) {
 			if err := f(&r); err != nil {
 				return err
 			}
 			l.chain = c
-			l.grow(r.kind, len(data))
-			l.steps.passed(seq, len(data), l.cfg.purgeStep)
-			if r.kind == piece {
-				if _, _, complete := l.col.add(&r, l.bytes); complete {
-					l.snapSize = l.col.size
-					l.snapshotDone(l.col.bytes)
+			l.countBytes(r.kind, len(data))
+			l.purgePoints.add(seq, len(data), l.cfg.purgeStep)
+			if r.kind == kindPiece {
+				if _, _, complete := l.pieces.add(&r, l.bytes); complete {
+					l.snapSize = l.pieces.size
+					l.snapshotDone(l.pieces.bytes)
 				}
 			}
 		}
@@ -219,14 +229,15 @@ func (l *Ledger) read(ctx context.Context, tries int, f func(r *record) error) e
 	})
 }
 
-// grow counts a record that the log has. The pieces of a snapshot do not count: a snapshot larger than
-// SnapshotBytes would be the reason for the next one.
-func (l *Ledger) grow(k kind, bytes int) {
-	if k != piece {
+// countBytes adds a stored record to l.bytes. Snapshot pieces are left out: a snapshot larger than
+// SnapshotBytes would otherwise trigger the next one.
+func (l *Ledger) countBytes(k kind, bytes int) {
+	if k != kindPiece {
 		l.bytes += uint64(bytes)
 	}
 }
 
+// snapshotDone records that the snapshot taken at the given value of l.bytes is complete.
 func (l *Ledger) snapshotDone(bytes uint64) {
 	l.snapBytes = bytes
 	l.mu.Lock()
@@ -234,10 +245,10 @@ func (l *Ledger) snapshotDone(bytes uint64) {
 	l.mu.Unlock()
 }
 
-// replay applies a record of another writer.
-func (l *Ledger) replay(r *record) error {
-	if r.kind == round {
-		if r.tick() {
+// replayRound applies a record to the State, if it is a round.
+func (l *Ledger) replayRound(r *record) error {
+	if r.kind == kindRound {
+		if r.hasTick() {
 			l.cfg.State.Apply(r.now, nil)
 		}
 		for e := range r.entries {
@@ -264,6 +275,7 @@ func (l *Ledger) load(ctx context.Context) error {
 		default:
 			return err
 		}
+
 		l.progress.Add(1)
 		select {
 		case <-ctx.Done():
@@ -273,56 +285,62 @@ func (l *Ledger) load(ctx context.Context) error {
 	}
 }
 
+// loadOnce makes one attempt to build the state. A log that begins with its genesis record is
+// replayed in full. Of a purged log it restores the first usable snapshot and replays the rest.
 func (l *Ledger) loadOnce(ctx context.Context) error {
-	l.chain, l.next, l.col, l.bytes, l.snapBytes, l.snapSize = chain{}, 0, collector{}, 0, 0, 0
-	l.steps = steps{}
+	l.chain, l.next, l.pieces, l.bytes, l.snapBytes, l.snapSize = chain{}, 0, pieceTracker{}, 0, 0, 0
+	l.purgePoints = purgePoints{}
+
 	var last record
-	var in *restoring // the snapshot that is read; nil: none has begun
+	var restore *snapshotReader // the snapshot being restored; nil if none has begun
 	drop := func() {
-		if in != nil {
-			_ = in.end() // its writer died before the last piece
-			in = nil
+		if restore != nil {
+			_ = restore.end() // its writer died before the last piece
+			restore = nil
 		}
 	}
 	defer drop()
-	var behind tail
-	fresh, purged := true, false
-	begins := uint64(0) // sequence number of the first record
-	err := l.readOn(ctx, 0, loadTries, func(seq uint64, data []byte) error {
-		r, err := parse(data)
+
+	var buffered tail
+	empty, purged := true, false
+	firstSeq := uint64(0) // sequence number of the first record
+	err := l.readWithRetry(ctx, 0, loadTries, func(seq uint64, data []byte) error {
+		r, err := parseRecord(data)
 		if err != nil {
-			return l.damage(seq, err)
+			return l.damageError(seq, err)
 		}
-		if fresh {
-			fresh = false
-			if r.kind == genesis {
-				return errComplete // from here on it is read as any log
+		if empty {
+			empty = false
+			if r.kind == kindGenesis {
+				return errComplete // no snapshot is needed
 			}
-			purged, begins = true, seq
+			purged, firstSeq = true, seq
 			l.chain.begin(&r)
 			return nil
 		}
-		behind.add(seq, &r)
+
+		buffered.add(seq, &r)
 		if !l.chain.accept(&r) {
 			return nil
 		}
-		l.steps.passed(seq, len(data), l.cfg.purgeStep)
-		if r.kind != piece {
+		l.purgePoints.add(seq, len(data), l.cfg.purgeStep)
+		if r.kind != kindPiece {
 			return nil
 		}
-		first, ok, complete := l.col.add(&r, 0)
-		if ok && l.col.head.at+1 < begins { // a later one is whole: it is being purged for that
+
+		first, ok, complete := l.pieces.add(&r, 0)
+		if ok && l.pieces.head.at+1 < firstSeq { // its records are partly purged, so a later snapshot is complete
 			first, ok, complete = false, false, false
 		}
 		if first || !ok {
 			drop()
 		}
 		if first {
-			in = l.startRestore()
-			behind.begin(l.col.head.at + 1)
+			restore = l.startRestore()
+			buffered.begin(l.pieces.head.at + 1)
 		}
 		if ok {
-			in.add(r.body[pieceHeadLen:])
+			restore.add(r.body[pieceHeadLen:])
 		}
 		if complete {
 			last = r
@@ -330,10 +348,11 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 		}
 		return nil
 	})
+
 	switch {
 	case err != nil && !errors.Is(err, errComplete):
 		return err
-	case fresh: // empty
+	case empty: // empty
 		return l.restoreError(l.cfg.State.Restore(nil))
 	case !purged:
 		if err := l.cfg.State.Restore(nil); err != nil {
@@ -343,31 +362,32 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 	case err == nil:
 		return fmt.Errorf("log %s: %w", l.cfg.Name, errNoSnapshot)
 	default:
-		h, size := l.col.head, l.col.size
-		l.col = collector{}
-		err := in.end()
-		if in = nil; err != nil {
+		h, size := l.pieces.head, l.pieces.size
+		l.pieces = pieceTracker{}
+		err := restore.end()
+		if restore = nil; err != nil {
 			return l.restoreError(err)
 		}
 		l.chain = chain{last.epoch, last.nonce, h.index, last.now}
 		l.base, l.next, l.snapSize = h.base, h.at+1, size
 		l.snapshotDone(0)
-		if err := l.replayTail(&behind); err != nil {
+		if err := l.replayTail(&buffered); err != nil {
 			return err
 		}
 	}
-	return l.read(ctx, loadTries, l.taken)
+
+	return l.read(ctx, loadTries, l.replay)
 }
 
-// replayTail applies what was read behind the place of the snapshot while its pieces were.
+// replayTail applies the records after the snapshot's position that were read among its pieces.
 func (l *Ledger) replayTail(t *tail) error {
 	for i := range t.records {
 		r := &t.records[i]
 		if l.chain.accept(r) {
-			if err := l.taken(r); err != nil {
+			if err := l.replay(r); err != nil {
 				return err
 			}
-			l.grow(r.kind, headLen+len(r.body))
+			l.countBytes(r.kind, headLen+len(r.body))
 		}
 		l.next = t.from + uint64(i) + 1
 		t.records[i] = record{}
@@ -375,21 +395,21 @@ func (l *Ledger) replayTail(t *tail) error {
 	return nil
 }
 
-// taken is replay that knows the first record.
-func (l *Ledger) taken(r *record) error {
-	if r.kind == genesis {
+// replay applies a record that was read from the log.
+func (l *Ledger) replay(r *record) error {
+	if r.kind == kindGenesis {
 		l.base = r.now
 	}
-	return l.replay(r)
+	return l.replayRound(r)
 }
 
-// catchUp reads what is new. That the log does not answer is no error: it is
-// tried again.
+// catchUp applies the log's new records. An unavailable log is not an error: the next step retries.
 func (l *Ledger) catchUp(ctx context.Context) error {
 	if l.next == 0 {
 		return l.load(ctx)
 	}
-	err := l.read(ctx, 1, l.taken)
+
+	err := l.read(ctx, 1, l.replay)
 	switch {
 	case errors.Is(err, broker.ErrTruncated):
 		return l.load(ctx)
@@ -399,16 +419,17 @@ func (l *Ledger) catchUp(ctx context.Context) error {
 	return err
 }
 
-// follow is a standby's look around.
-func (l *Ledger) follow(ticked bool) error {
+// stepStandby follows the log, and takes over if the writer has been silent for too long.
+func (l *Ledger) stepStandby(ticked bool) error {
 	l.mu.Lock()
 	w, beats, leaving := l.writer, l.beats, l.leaving
 	l.mu.Unlock()
 	if leaving {
 		return errLeft
 	}
+
 	if ticked {
-		l.misses++
+		l.silentTicks++
 		l.sincePoll++
 	}
 	if w.last >= l.next || l.sincePoll >= pollTicks {
@@ -418,30 +439,33 @@ func (l *Ledger) follow(ticked bool) error {
 			return err
 		}
 		if l.next != was {
-			l.misses = 0
-		} else { // a replica that did not answer is no word of the writer either
-			l.misses += min(int(time.Since(began)/tickEvery), l.patience/2)
+			l.silentTicks = 0
+		} else { // time spent on an unanswered read counts as silence too
+			l.silentTicks += min(int(time.Since(began)/tickEvery), l.patience/2)
 		}
 	}
+
 	if beats != l.seenBeats && w.epoch >= l.chain.epoch {
-		l.misses = 0
+		l.silentTicks = 0
 		if w.flags&beatLeaving != 0 {
-			l.misses = l.patience - rand.IntN(2)
+			l.silentTicks = l.patience - rand.IntN(2)
 		}
 	}
 	l.seenBeats = beats
-	if l.misses < l.patience {
+	if l.silentTicks < l.patience {
 		return nil
 	}
+
 	err := l.takeOver(l.ctx)
 	if l.leading.Load() {
-		l.failed = 0
+		l.failedTakeovers = 0
 		return err
 	}
-	l.rearm()
-	l.misses = l.patience - 1 - rand.IntN(4)
-	if l.failed++; err == nil && l.failed%20 == 0 {
-		err = l.exists()
+
+	l.randomizePatience()
+	l.silentTicks = l.patience - 1 - rand.IntN(4)
+	if l.failedTakeovers++; err == nil && l.failedTakeovers%20 == 0 {
+		err = l.checkLogExists()
 	}
 	return err
 }

@@ -8,14 +8,14 @@ import (
 	"math"
 )
 
-// kind of a record.
+// kind is the type of a record.
 type kind byte
 
 const (
-	genesis kind = 1 + iota // the first record of all; its time is the wall clock
-	opening                 // an epoch begins; the body is the writer's name
-	round                   // entries
-	piece                   // of a snapshot
+	kindGenesis kind = 1 + iota // the first record of all; its time is the wall clock
+	kindOpening                 // an epoch begins; the body is the writer's name
+	kindRound                   // entries
+	kindPiece                   // of a snapshot
 )
 
 // A record is a header of 40 bytes and a body, integers little-endian:
@@ -34,7 +34,7 @@ const (
 	version = 1
 )
 
-// flagTick: the state was given a tick before the entries.
+// flagTick marks a round in which the state got a tick before the entries.
 const flagTick = 1
 
 // maxEntry is the size of the largest entry, in bytes: with its round's header
@@ -43,7 +43,7 @@ const maxEntry = 768 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// record is a parsed record. The body is part of what was parsed.
+// record is a parsed record. Its body aliases the parsed bytes.
 type record struct {
 	kind  kind
 	epoch uint64
@@ -53,7 +53,7 @@ type record struct {
 	body  []byte
 }
 
-// errRecord is of whatever is no record.
+// errRecord is wrapped by every error about a malformed record.
 var errRecord = errors.New("not a record of a ledger")
 
 // seal writes the header into the first headLen bytes of b, whose body is
@@ -67,9 +67,9 @@ func seal(b []byte, k kind, epoch, index, nonce uint64, now int64) {
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
 }
 
-// parse reads a record. Of a round it checks the entries too, so that reading
+// parseRecord parses a record. It also validates the entries of a round, so that iterating over
 // them cannot fail.
-func parse(b []byte) (r record, err error) {
+func parseRecord(b []byte) (r record, err error) {
 	switch {
 	case len(b) < headLen || b[0] != 'D' || b[1] != 'L':
 		return r, errRecord
@@ -78,6 +78,7 @@ func parse(b []byte) (r record, err error) {
 	case binary.LittleEndian.Uint32(b[4:]) != crc32.Checksum(b[8:], castagnoli):
 		return r, fmt.Errorf("%w: its checksum is wrong", errRecord)
 	}
+
 	r = record{
 		kind:  kind(b[3]),
 		epoch: binary.LittleEndian.Uint64(b[8:]),
@@ -86,16 +87,17 @@ func parse(b []byte) (r record, err error) {
 		now:   int64(binary.LittleEndian.Uint64(b[32:])),
 		body:  b[headLen:],
 	}
+
 	ok := false
 	switch r.kind {
-	case genesis:
+	case kindGenesis:
 		ok = len(r.body) == 0 && r.epoch == 0
-	case opening:
+	case kindOpening:
 		ok = r.epoch > 0 && r.index == 0
-	case round:
-		ok = r.index > 0 && len(r.body) > 0 && entriesWell(r.body[1:])
-	case piece:
-		ok = r.index > 0 && pieceWell(r.body)
+	case kindRound:
+		ok = r.index > 0 && len(r.body) > 0 && validEntries(r.body[1:])
+	case kindPiece:
+		ok = r.index > 0 && validPiece(r.body)
 	}
 	if !ok {
 		return r, fmt.Errorf("%w: kind %d is malformed", errRecord, r.kind)
@@ -103,7 +105,7 @@ func parse(b []byte) (r record, err error) {
 	return r, nil
 }
 
-func entriesWell(b []byte) bool {
+func validEntries(b []byte) bool {
 	for len(b) > 0 {
 		n, w := binary.Uvarint(b)
 		if w <= 0 || n > uint64(len(b)-w) {
@@ -120,10 +122,10 @@ func appendEntry(b, entry []byte) []byte {
 	return append(b, entry...)
 }
 
-// tick tells whether a round begins with one.
-func (r *record) tick() bool { return r.body[0]&flagTick != 0 }
+// hasTick reports whether a round begins with a tick.
+func (r *record) hasTick() bool { return r.body[0]&flagTick != 0 }
 
-// entries yields what a round holds.
+// entries yields the entries of a round.
 func (r *record) entries(yield func([]byte) bool) { eachEntry(r.body[1:], yield) }
 
 func eachEntry(b []byte, yield func([]byte) bool) {
@@ -137,11 +139,16 @@ func eachEntry(b []byte, yield func([]byte) bool) {
 	}
 }
 
-// pieceHead is what each piece of a snapshot begins with, 32 bytes: the sequence
-// number of the record after which the snapshot was taken, the index of the one
-// after that, the wall clock at the beginning of the log, the number of the
-// piece and how many there are: manyParts in all but the last, because the writer does not know that before. (Hubs before that
-// wrote the number into each.) The epoch is the piece's own, the time that of the round.
+// pieceHead is the first 32 bytes of each piece of a snapshot:
+//
+//   - at: the sequence number of the record after which the snapshot was taken
+//   - index: the index of the record after that one
+//   - base: the wall clock at the beginning of the log
+//   - part: the number of this piece
+//   - parts: the number of pieces. It is unknownParts in all but the last piece, because the writer
+//     does not know it earlier. Logs of older hubs have the number in every piece.
+//
+// The record's epoch is the piece's own; its time is that of the round before the snapshot.
 type pieceHead struct {
 	at, index   uint64
 	base        int64
@@ -151,7 +158,7 @@ type pieceHead struct {
 const (
 	pieceHeadLen = 32
 	maxPiece     = 256 << 10 // bytes of the state in a piece, about
-	manyParts    = math.MaxUint32
+	unknownParts = math.MaxUint32
 )
 
 func (h *pieceHead) append(b []byte) []byte {
@@ -162,7 +169,7 @@ func (h *pieceHead) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, h.parts)
 }
 
-func pieceWell(b []byte) bool {
+func validPiece(b []byte) bool {
 	if len(b) < pieceHeadLen {
 		return false
 	}
@@ -175,9 +182,9 @@ func parsePiece(b []byte) pieceHead {
 	return pieceHead{le.Uint64(b), le.Uint64(b[8:]), int64(le.Uint64(b[16:])), le.Uint32(b[24:]), le.Uint32(b[28:])}
 }
 
-// chain tells which records of the log count. A record that its writer had
-// given up may be stored late, where it fits by accident; all who read the log
-// skip it, because it is not the next of the epoch in force.
+// chain decides which records of the log count. A record that its writer has given up may be stored
+// late, at a position where it fits by accident. Every reader skips it, because it is not the next
+// record of the current epoch.
 type chain struct {
 	epoch uint64
 	nonce uint64
@@ -185,27 +192,27 @@ type chain struct {
 	now   int64  // time of the last record
 }
 
-// accept tells whether the record counts, and goes on if so.
+// accept reports whether the record counts, and if so advances the chain.
 func (c *chain) accept(r *record) bool {
 	switch r.kind {
-	case genesis:
+	case kindGenesis:
 		if c.now != 0 {
 			return false
 		}
 		c.now = r.now
 		return true
-	case opening:
+	case kindOpening:
 		if r.epoch <= c.epoch {
 			return false
 		}
 		*c = chain{r.epoch, r.nonce, 1, max(c.now, r.now)}
 		return true
-	case round, piece:
+	case kindRound, kindPiece:
 		if r.epoch != c.epoch || r.nonce != c.nonce || r.index != c.next {
 			return false
 		}
 		c.next++
-		if r.kind == round {
+		if r.kind == kindRound {
 			c.now = max(c.now, r.now)
 		}
 		return true
@@ -213,27 +220,29 @@ func (c *chain) accept(r *record) bool {
 	return false
 }
 
-// begin takes the first record of a log that was purged, which counts.
+// begin starts the chain at the first record of a purged log, which always counts.
 func (c *chain) begin(r *record) { *c = chain{r.epoch, r.nonce, r.index + 1, r.now} }
 
-// collector follows the pieces of a snapshot that go by.
-type collector struct {
+// pieceTracker follows the pieces of a snapshot as they are read.
+type pieceTracker struct {
 	head  pieceHead // of the last piece
 	bytes uint64    // Ledger.bytes at the first piece
 	size  uint64    // of the snapshot, as far as it was read
 }
 
-// add takes the next piece. first tells that a snapshot begins with it, ok that it goes on or begins, and complete that this
-// is its last piece. A piece out of its order, of a snapshot whose writer is gone, is dropped: ok is false.
-func (c *collector) add(r *record, bytes uint64) (first, ok, complete bool) {
+// add records the next piece. It reports whether the piece is the first of a snapshot, whether it
+// is in order, and whether it completes the snapshot. A piece that is out of order belongs to a
+// snapshot whose writer is gone, and is dropped.
+func (c *pieceTracker) add(r *record, bytes uint64) (first, ok, complete bool) {
 	h, before := parsePiece(r.body), c.head
 	switch {
 	case h.part == 0:
-		*c = collector{bytes: bytes}
-	case h.at != before.at || h.part != before.part+1 || h.parts != before.parts && (before.parts != manyParts || h.parts != h.part+1):
-		*c = collector{}
+		*c = pieceTracker{bytes: bytes}
+	case h.at != before.at || h.part != before.part+1 || h.parts != before.parts && (before.parts != unknownParts || h.parts != h.part+1):
+		*c = pieceTracker{}
 		return false, false, false
 	}
+
 	c.head = h
 	c.size += uint64(len(r.body) - pieceHeadLen)
 	return h.part == 0, true, h.part+1 == h.parts

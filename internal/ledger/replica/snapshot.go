@@ -7,153 +7,161 @@ import (
 	"time"
 )
 
-// A snapshot is cut at one record, and written in pieces behind it while rounds go on: the State writes down what it
-// was at that record. A reader takes the snapshot, and then every round behind that record, also those between the pieces.
+// A snapshot holds the State as of one record, and is appended in pieces after that record while
+// rounds go on. A reader restores the snapshot and then applies every round after that record,
+// including those between the pieces.
 
-// taking is a snapshot that is being written.
-type taking struct {
+// snapshotWriter is a snapshot that is being written.
+type snapshotWriter struct {
 	head  pieceHead // of the next piece
 	next  func(size int) (part []byte, last bool)
 	stop  func()
 	now   int64
 	size  uint64 // so far
-	bytes uint64 // of the log, where it was taken
+	bytes uint64 // Ledger.bytes at the snapshot's position
 
-	last  bool          // the last piece was sent
-	way   bool          // a piece is on its way
-	began time.Time     // when the last piece was asked for
-	took  time.Duration // until it was in the log
+	last     bool          // the last piece was sent
+	inFlight bool          // a piece is in flight
+	began    time.Time     // when the latest piece was requested
+	took     time.Duration // from then until it was stored
 }
 
-// A piece is sent when no round is wanted, or when rounds had the log for piecePause times as long as the last piece took, and
-// at least after pieceEvery: a snapshot must end, however much else there is.
+// A piece is sent when no round is waiting, or when rounds have had the log for piecePause times as
+// long as the last piece took, but after pieceEvery at the latest: a snapshot must finish under any
+// load.
 const (
 	piecePause = 3
 	pieceEvery = 20 * time.Millisecond
 )
 
-// takeAgain is how long a snapshot is not tried again that had to be given up.
-const takeAgain = 2 * time.Second
+// snapshotRetryDelay is the pause after a snapshot that had to be given up.
+const snapshotRetryDelay = 2 * time.Second
 
-// take begins a snapshot of the state after the last record that was sent.
-func (l *Ledger) take() {
+// startSnapshot begins a snapshot of the state after the last record that was sent.
+func (l *Ledger) startSnapshot() {
 	next, stop := l.cfg.State.Snapshot()
 	if next == nil {
-		return // as good as the empty log: nothing can be removed for it
+		return // the state of an empty log: it allows no purge
 	}
+
 	bytes := l.bytes
-	for _, f := range l.flight {
+	for _, f := range l.inFlight {
 		bytes += uint64(len(f.buf))
 	}
-	l.taking = &taking{
-		head: pieceHead{at: l.head, index: l.index, base: l.base, parts: manyParts},
+	l.snapshot = &snapshotWriter{
+		head: pieceHead{at: l.head, index: l.index, base: l.base, parts: unknownParts},
 		next: next, stop: stop, now: l.lastNow, bytes: bytes,
 	}
 }
 
 // dropSnapshot ends the snapshot that is being written, if there is one.
 func (l *Ledger) dropSnapshot() {
-	if l.taking != nil {
-		l.taking.stop()
-		l.taking = nil
+	if l.snapshot != nil {
+		l.snapshot.stop()
+		l.snapshot = nil
 	}
 }
 
-// pieceDue reports whether the next piece is to be sent before the next round. One piece is on its way at a time, so no
-// round waits for more than that.
+// pieceDue reports whether the next piece should be sent before the next round. Only one piece is
+// in flight at a time, so no round waits for more than one.
 func (l *Ledger) pieceDue() bool {
-	t := l.taking
-	if t == nil || t.last || t.way {
+	t := l.snapshot
+	if t == nil || t.last || t.inFlight {
 		return false
 	}
-	return !l.wanted() || l.between && time.Since(t.began) >= t.took+min(piecePause*t.took, pieceEvery)
+	return !l.roundDue() || l.roundSincePiece && time.Since(t.began) >= t.took+min(piecePause*t.took, pieceEvery)
 }
 
 // sendPiece sends the next piece of a snapshot.
-func (l *Ledger) sendPiece(t *taking) {
-	t.began, t.way = time.Now(), true
+func (l *Ledger) sendPiece(t *snapshotWriter) {
+	t.began, t.inFlight = time.Now(), true
 	part, last := t.next(maxPiece)
 	if last {
 		t.last, t.head.parts = true, t.head.part+1
 	}
-	f := &flying{buf: make([]byte, headLen, headLen+pieceHeadLen+len(part)), kind: piece, now: t.now, of: t}
+
+	f := &sentRecord{buf: make([]byte, headLen, headLen+pieceHeadLen+len(part)), kind: kindPiece, now: t.now, snapshot: t}
 	f.buf = append(t.head.append(f.buf), part...)
 	t.head.part++
 	t.size += uint64(len(part))
-	l.fly(f)
+	l.sendRecord(f)
 }
 
-// pieceLanded notes that a piece is in the log.
-func (l *Ledger) pieceLanded(t *taking) {
-	t.way, t.took = false, time.Since(t.began)
-	if t != l.taking || !t.last {
+// pieceStored records that a piece is in the log. After the last piece it starts the purge.
+func (l *Ledger) pieceStored(t *snapshotWriter) {
+	t.inFlight, t.took = false, time.Since(t.began)
+	if t != l.snapshot || !t.last {
 		return
 	}
+
 	l.snapshotDone(t.bytes)
-	l.snapSize, l.keep, l.purgeAt = t.size, t.head.at, l.ticks
+	l.snapSize, l.purgeBefore, l.purgeAt = t.size, t.head.at, l.ticks
 	l.dropSnapshot()
 	l.purge()
 }
 
-// purgeStep is how much is removed from the log at once, in bytes, about: nothing is appended meanwhile.
+// purgeStep is about how many bytes are purged at once. The log appends nothing meanwhile.
 const purgeStep = 8 << 20
 
 // purgePause is how long the log is left to the rounds between two steps.
 const purgePause = 50 * time.Millisecond
 
-// maxSteps is how many steps are kept: those of a log of 32 GiB.
-const maxSteps = 4096
+// maxPurgePoints is how many purge points are kept: enough for a log of 32 GiB.
+const maxPurgePoints = 4096
 
-// steps are sequence numbers at which the log may begin, one for each purgeStep bytes: those of records that count. (One that
-// does not, because its writer had given it up, would hide those behind it; see chain.)
-type steps struct {
+// purgePoints are sequence numbers at which a purged log may begin, one per purgeStep bytes. All
+// belong to records that count: a log that began with an abandoned record would hide those after
+// it (see chain).
+type purgePoints struct {
 	seqs  []uint64
 	bytes int // since the last of them
 }
 
-// passed notes a record that counts.
-func (s *steps) passed(seq uint64, bytes, step int) {
+// add accounts for a record that counts.
+func (s *purgePoints) add(seq uint64, bytes, step int) {
 	if s.bytes += bytes; s.bytes < step || len(s.seqs) > 0 && seq <= s.seqs[len(s.seqs)-1] {
 		return
 	}
-	if len(s.seqs) == maxSteps {
-		s.seqs = slices.Delete(s.seqs, 0, maxSteps/2)
+	if len(s.seqs) == maxPurgePoints {
+		s.seqs = slices.Delete(s.seqs, 0, maxPurgePoints/2)
 	}
 	s.seqs, s.bytes = append(s.seqs, seq), 0
 }
 
-// until takes out the steps before seq, and returns them with seq behind them.
-func (s *steps) until(seq uint64) []uint64 {
+// takeUntil removes the points before seq, and returns them followed by seq.
+func (s *purgePoints) takeUntil(seq uint64) []uint64 {
 	n, _ := slices.BinarySearch(s.seqs, seq)
 	before := append(slices.Clone(s.seqs[:n]), seq)
 	s.seqs = slices.Delete(s.seqs, 0, n)
 	return before
 }
 
-// purge removes from the log what the last snapshot holds, but for the record
-// after which it was taken: so the first record of the log always counts. It goes in steps, from the front. When this process
-// ends between two of them, the log may still hold a snapshot before the last one, whole or not, but not all the records
-// behind that: loadOnce passes it over.
+// purge removes the records that the last snapshot covers, except the one after which it was
+// taken, so that the first record of the log always counts. It works in steps, from the front. If
+// the process ends between two steps, the log may still hold an earlier snapshot, complete or not,
+// without all the records after it; loadOnce skips such a snapshot.
 func (l *Ledger) purge() {
-	if l.keep == 0 || l.purging || l.ticks < l.purgeAt {
+	if l.purgeBefore == 0 || l.purging || l.ticks < l.purgeAt {
 		return
 	}
+
 	l.purging = true
-	keep := l.keep
-	ways := l.steps.until(keep)
+	keep := l.purgeBefore
+	points := l.purgePoints.takeUntil(keep)
 	l.wg.Go(func() {
-		err := l.purgeSteps(ways)
+		err := l.purgeSteps(points)
+
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.funcs = append(l.funcs, func() {
 			l.purging = false
 			l.purgeAt = l.ticks + uint64(2*time.Second/tickEvery)
-			if err == nil && l.keep == keep {
-				l.keep = 0
+			if err == nil && l.purgeBefore == keep {
+				l.purgeBefore = 0
 			}
 		})
 		if err != nil && l.ctx.Err() == nil {
-			l.slog.Warn("what a snapshot holds could not be removed from the log yet", "err", err)
+			l.logger.Warn("what a snapshot holds could not be removed from the log yet", "err", err)
 		}
 		l.wake()
 	})
@@ -181,19 +189,19 @@ func (l *Ledger) purgeSteps(seqs []uint64) error {
 	return nil
 }
 
-// restoring is a snapshot that is read: the State takes the pieces on a goroutine of its own while the log is read on. The
-// pieces are never put together.
-type restoring struct {
+// snapshotReader is a snapshot that is being restored. The State consumes the pieces on a goroutine
+// of its own while the log is being read; they are never concatenated.
+type snapshotReader struct {
 	parts chan []byte
 	done  chan struct{}
 	err   error // once done
 }
 
-// piecesAhead is how many pieces may be read that the State has not taken.
+// piecesAhead is how many pieces may wait for the State.
 const piecesAhead = 8
 
-func (l *Ledger) startRestore() *restoring {
-	r := &restoring{parts: make(chan []byte, piecesAhead), done: make(chan struct{})}
+func (l *Ledger) startRestore() *snapshotReader {
+	r := &snapshotReader{parts: make(chan []byte, piecesAhead), done: make(chan struct{})}
 	go func() { // end waits for it
 		defer close(r.done)
 		r.err = l.cfg.State.Restore(func(yield func([]byte) bool) {
@@ -207,22 +215,22 @@ func (l *Ledger) startRestore() *restoring {
 	return r
 }
 
-// add hands a piece over; it returns at once when the State has refused one before.
-func (r *restoring) add(part []byte) {
+// add hands a piece to the State. It returns at once if Restore has already returned.
+func (r *snapshotReader) add(part []byte) {
 	select {
 	case r.parts <- part:
 	case <-r.done:
 	}
 }
 
-// end says that no piece follows, and returns what the State says.
-func (r *restoring) end() error {
+// end signals that no piece follows, and returns the result of Restore.
+func (r *snapshotReader) end() error {
 	close(r.parts)
 	<-r.done
 	return r.err
 }
 
-// restoreError says which log's snapshot the State refuses.
+// restoreError adds the log's name to an error of Restore. It returns nil for nil.
 func (l *Ledger) restoreError(err error) error {
 	if err != nil {
 		return fmt.Errorf("log %s: snapshot: %w", l.cfg.Name, err)
@@ -230,13 +238,13 @@ func (l *Ledger) restoreError(err error) error {
 	return nil
 }
 
-// tail is the records that were read since the place of a snapshot, among its pieces: so that the log, of which the pieces are the
-// most, is not read twice.
+// tail buffers the records after a snapshot's position that are read among its pieces, so that the
+// log, which is mostly pieces, is not read twice.
 type tail struct {
 	from    uint64 // sequence number of the first
 	records []record
 	bytes   int
-	full    bool // what follows is read again
+	full    bool // later records are not buffered, and are read again
 }
 
 // maxTail is how many bytes of rounds may be kept.
@@ -249,8 +257,9 @@ func (t *tail) add(seq uint64, r *record) {
 	if len(t.records) == 0 {
 		t.from = seq
 	}
+
 	kept := *r
-	if r.kind == piece {
+	if r.kind == kindPiece {
 		kept.body = nil // the State has it
 	}
 	t.records = append(t.records, kept)
@@ -261,7 +270,7 @@ func (t *tail) add(seq uint64, r *record) {
 // begin drops the records before seq: the snapshot holds them.
 func (t *tail) begin(seq uint64) {
 	switch {
-	case t.from > seq, t.full && t.from+uint64(len(t.records)) <= seq: // what is right behind the snapshot was not kept
+	case t.from > seq, t.full && t.from+uint64(len(t.records)) <= seq: // the records right after the snapshot were not buffered
 		*t = tail{full: true}
 		return
 	case seq > t.from:

@@ -131,9 +131,9 @@ func TestSnapshot_Incomplete(t *testing.T) {
 	a.put(t, "one")
 	if err := a.Do(t.Context(), func() { // two of three pieces, and no more
 		a.state.pad = 2 * maxPiece
-		a.take()
-		a.sendPiece(a.taking)
-		a.sendPiece(a.taking)
+		a.startSnapshot()
+		a.sendPiece(a.snapshot)
+		a.sendPiece(a.snapshot)
 		a.dropSnapshot()
 	}); err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func TestSnapshot_StoppedWhilePurging(t *testing.T) {
 	put := func() { a.put(t, fmt.Sprint("entry ", n)); n++ }
 	snapshot := func() {
 		put()
-		do(func() { a.state.pad = maxPiece; a.take() })
+		do(func() { a.state.pad = maxPiece; a.startSnapshot() })
 		for range 5 {
 			put()
 		}
@@ -176,8 +176,8 @@ func TestSnapshot_StoppedWhilePurging(t *testing.T) {
 	var seqs []uint64
 	eventually(t, "the second snapshot is complete", func() bool {
 		do(func() {
-			if a.keep != 0 {
-				seqs = a.steps.until(a.keep)
+			if a.purgeBefore != 0 {
+				seqs = a.purgePoints.takeUntil(a.purgeBefore)
 			}
 		})
 		return seqs != nil
@@ -231,7 +231,7 @@ func TestSnapshot_ReadOnAfterACut(t *testing.T) {
 	s := server(t, broker.ServerConfig{Listen: "127.0.0.1:0", Tier: broker.Memory})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true})
 	a.put(t, "one")
-	if err := a.Do(t.Context(), func() { a.state.pad = 20 << 20; a.take() }); err != nil { // several answers
+	if err := a.Do(t.Context(), func() { a.state.pad = 20 << 20; a.startSnapshot() }); err != nil { // several answers
 		t.Fatal(err)
 	}
 	eventually(t, "the snapshot is complete", func() bool { return a.bounds(t).First > 1 })
@@ -318,7 +318,7 @@ func TestLogIsGone(t *testing.T) {
 
 // TestCollector: pieces that carry their number are a snapshot as those of today are, and what is out of order is none.
 func TestCollector(t *testing.T) {
-	const many = manyParts
+	const many = unknownParts
 	for name, x := range map[string]struct {
 		pieces   [][3]uint64 // at, part, parts
 		complete int         // after which piece; -1: never
@@ -332,11 +332,11 @@ func TestCollector(t *testing.T) {
 		"of two writers":          {[][3]uint64{{5, 0, many}, {9, 1, 2}}, -1},
 		"another count":           {[][3]uint64{{5, 0, 3}, {5, 1, 2}}, -1},
 	} {
-		var c collector
+		var c pieceTracker
 		done := -1
 		for i, p := range x.pieces {
 			h := pieceHead{at: p[0], index: 1, part: uint32(p[1]), parts: uint32(p[2])}
-			if _, _, complete := c.add(&record{kind: piece, body: h.append(nil)}, 0); complete {
+			if _, _, complete := c.add(&record{kind: kindPiece, body: h.append(nil)}, 0); complete {
 				done = i
 			}
 		}
@@ -356,19 +356,19 @@ func TestChain(t *testing.T) {
 		r    record
 		want bool
 	}{
-		{rec(genesis, 0, 0, 0), true},
-		{rec(genesis, 0, 0, 0), false},
-		{rec(round, 0, 1, 0), false},
-		{rec(opening, 1, 0, 11), true},
-		{rec(round, 1, 1, 11), true},
-		{rec(round, 1, 3, 11), false}, // the one before is not there
-		{rec(round, 1, 2, 12), false}, // not this writer's
-		{rec(piece, 1, 2, 11), true},
-		{rec(opening, 1, 0, 13), false}, // late
-		{rec(opening, 4, 0, 14), true},
-		{rec(round, 1, 3, 11), false}, // late
-		{rec(opening, 3, 0, 15), false},
-		{rec(round, 4, 1, 14), true},
+		{rec(kindGenesis, 0, 0, 0), true},
+		{rec(kindGenesis, 0, 0, 0), false},
+		{rec(kindRound, 0, 1, 0), false},
+		{rec(kindOpening, 1, 0, 11), true},
+		{rec(kindRound, 1, 1, 11), true},
+		{rec(kindRound, 1, 3, 11), false}, // the one before is not there
+		{rec(kindRound, 1, 2, 12), false}, // not this writer's
+		{rec(kindPiece, 1, 2, 11), true},
+		{rec(kindOpening, 1, 0, 13), false}, // late
+		{rec(kindOpening, 4, 0, 14), true},
+		{rec(kindRound, 1, 3, 11), false}, // late
+		{rec(kindOpening, 3, 0, 15), false},
+		{rec(kindRound, 4, 1, 14), true},
 		{rec(kind(9), 4, 2, 14), false},
 	} {
 		if got := c.accept(&x.r); got != x.want {
@@ -378,15 +378,15 @@ func TestChain(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for k := genesis; k <= piece; k++ {
+	for k := kindGenesis; k <= kindPiece; k++ {
 		b := make([]byte, headLen+1)
-		if k == round {
+		if k == kindRound {
 			b = appendEntry(b, []byte("entry"))
 		}
-		if k == piece {
+		if k == kindPiece {
 			b = (&pieceHead{at: 1, index: 1, parts: 1}).append(b[:headLen])
 		}
-		if k == genesis {
+		if k == kindGenesis {
 			b = b[:headLen]
 		}
 		seal(b, k, uint64(k)-1, uint64(k)-uint64(min(k, 2)), 5, 6)
@@ -394,7 +394,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Add([]byte("DL"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, err := parse(b); err != nil {
+		if _, err := parseRecord(b); err != nil {
 			if len(b) < headLen { // make the rest of the parser see it
 				return
 			}
@@ -402,14 +402,14 @@ func FuzzParse(f *testing.F) {
 			k := kind(b[3])
 			seal(b, k, 1, uint64(b[16]), 3, 4)
 		}
-		r, err := parse(b)
+		r, err := parseRecord(b)
 		if err != nil {
 			return
 		}
 		var c chain
 		c.accept(&r)
 		switch r.kind {
-		case round:
+		case kindRound:
 			n := 0
 			for e := range r.entries {
 				n += len(e) + 1
@@ -417,8 +417,8 @@ func FuzzParse(f *testing.F) {
 			if n > len(r.body) {
 				t.Fatalf("%d bytes of entries in %d", n, len(r.body))
 			}
-		case piece:
-			var col collector
+		case kindPiece:
+			var col pieceTracker
 			col.add(&r, 1)
 		}
 		if h, ok := parseBeat(b); ok && len(h.hub) > len(b) {

@@ -66,7 +66,7 @@ func TestStandby_RestartedCountsOnce(t *testing.T) {
 	s := server(t, broker.ServerConfig{Tier: broker.Memory})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true})
 	for _, b := range []beat{{life: 1, hub: "b"}, {life: 2, hub: "c"}, {life: 3, hub: "b"}, {life: 4, hub: Unnamed}, {life: 5, hub: Unnamed}} {
-		a.hear(b.append(nil))
+		a.handleBeat(b.append(nil))
 	}
 	if got := a.Stats().Standbys; got != 4 {
 		t.Errorf("%d standbys, want b, c and two without a name", got)

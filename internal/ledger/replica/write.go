@@ -11,54 +11,54 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 )
 
-// writing is what the loop keeps while it is the writer.
-type writing struct {
-	pipe   *broker.Pipe
-	gen    uint64 // of the pipe: answers to an earlier one are not looked at
-	epoch  uint64
-	nonce  uint64
-	index  uint64 // of the next record
-	head   uint64 // sequence number that the last record in flight will have
-	flight []*flying
-	broken error // why the last record could not be sent
+// writerState is the part of loopState that only the writer uses.
+type writerState struct {
+	pipe     *broker.Pipe
+	gen      uint64 // generation of the pipe; acks of earlier ones are ignored
+	epoch    uint64
+	nonce    uint64
+	index    uint64 // of the next record
+	head     uint64 // sequence number that the last record in flight will have
+	inFlight []*sentRecord
+	sendErr  error // why the last record could not be sent
 
-	began    time.Time // when the lead began
-	beganNow int64     // and the ledger's time then
+	began    time.Time // when this process became the writer
+	beganNow int64     // the ledger time then
 	lastNow  int64     // of the last round
 	tickNow  int64     // of the last tick
 	due      *time.Timer
 
-	taking  *taking // the snapshot that is being written
-	takeAt  uint64  // ticks before which none begins
-	between bool    // a round was sent since the last piece
-	keep    uint64  // purge what is before; 0: nothing to purge
-	purging bool
-	purgeAt uint64 // ticks when it may be tried (again)
+	snapshot        *snapshotWriter // the snapshot that is being written
+	nextSnapshotAt  uint64          // no snapshot begins before this tick
+	roundSincePiece bool
+	purgeBefore     uint64 // sequence number; 0: nothing to purge
+	purging         bool
+	purgeAt         uint64 // no purge begins before this tick
 }
 
-// flying is a record on its way to the log.
-type flying struct {
-	buf     []byte
-	kind    kind
-	index   uint64
-	now     int64
-	release Release
-	n       int     // entries
-	sent    uint64  // ticks
-	seq     uint64  // it has; 0: not known
-	of      *taking // the snapshot of which it is a piece
+// sentRecord is a record in flight to the log.
+type sentRecord struct {
+	buf      []byte
+	kind     kind
+	index    uint64
+	now      int64
+	release  Release
+	n        int             // entries
+	sent     uint64          // the tick at which it was sent
+	seq      uint64          // 0 until it is acknowledged
+	snapshot *snapshotWriter // set if the record is a piece
 }
 
 // ack is the answer to an append.
 type ack struct {
-	gen uint64
-	f   *flying
-	seq uint64
-	err error
+	gen    uint64
+	record *sentRecord
+	seq    uint64
+	err    error
 }
 
-// takeOver opens an epoch behind all that the log holds. Nil does not mean that
-// it worked; an error ends the ledger.
+// takeOver tries to open an epoch at the end of the log. Nil does not mean that it succeeded; an
+// error ends the ledger.
 func (l *Ledger) takeOver(ctx context.Context) error {
 	if err := l.catchUp(ctx); err != nil {
 		return err
@@ -66,69 +66,72 @@ func (l *Ledger) takeOver(ctx context.Context) error {
 	if err := l.openPipe(); err != nil {
 		return nil //nolint:nilerr // the connection is down: it is tried again
 	}
+
 	if l.next == 0 {
 		b := make([]byte, headLen)
-		seal(b, genesis, 0, 0, rand.Uint64(), time.Now().UnixMilli())
+		seal(b, kindGenesis, 0, 0, rand.Uint64(), time.Now().UnixMilli())
 		if _, err := l.appendWait(ctx, 0, b); err != nil {
-			l.note(err)
+			l.setTrouble(err)
 		}
-		// Whether it is ours or another's, it is read.
+		// Read the genesis record, whichever replica wrote it.
 		if err := l.catchUp(ctx); err != nil || l.next == 0 {
 			return err
 		}
 	}
+
 	seq, err := l.openEpoch(ctx)
 	if err != nil {
-		l.note(err)
+		l.setTrouble(err)
 		l.closePipe()
 		return nil
 	}
+
 	l.began, l.beganNow, l.lastNow, l.tickNow = time.Now(), l.chain.now, l.chain.now, 0
-	l.flight, l.broken = nil, nil
-	l.leads(seq)
+	l.inFlight, l.sendErr = nil, nil
+	l.enterEpoch(seq)
 	l.cfg.State.Lead(l.epoch, l.base)
 	l.leading.Store(true)
-	l.accept(nil)
-	l.tell(false)
+	l.setRefusal(nil)
+
+	l.updateStats(false)
 	l.wake()
-	l.slog.Info("this hub is the writer", "epoch", l.epoch, "sequence", seq)
+	l.logger.Info("this hub is the writer", "epoch", l.epoch, "sequence", seq)
 	l.sendBeat(true, 0)
 	return nil
 }
 
-// openEpoch appends an opening behind next, with a new epoch and nonce, which it
-// leaves in l.
+// openEpoch sets a new l.epoch and l.nonce, and appends their opening record at l.next.
 func (l *Ledger) openEpoch(ctx context.Context) (seq uint64, err error) {
 	l.mu.Lock()
 	heard := l.writer.epoch
 	l.mu.Unlock()
 	l.epoch, l.nonce = max(l.chain.epoch, heard)+1, rand.Uint64()
 	b := append(make([]byte, headLen), l.cfg.Hub...)
-	seal(b, opening, l.epoch, 0, l.nonce, l.chain.now)
+	seal(b, kindOpening, l.epoch, 0, l.nonce, l.chain.now)
 	return l.appendWait(ctx, l.next-1, b)
 }
 
-// leads goes on from the opening that has the number seq.
-func (l *Ledger) leads(seq uint64) {
+// enterEpoch positions the writer after its opening record, which was stored as seq.
+func (l *Ledger) enterEpoch(seq uint64) {
 	l.chain = chain{l.epoch, l.nonce, 1, l.chain.now}
 	l.next, l.head, l.index = seq+1, seq, 1
-	l.note(nil)
-	l.trouble.Store(0)
+	l.setTrouble(nil)
+	l.recoveryTicks.Store(0)
 }
 
-// accept says what Submit says from now on; nil: it takes entries.
-func (l *Ledger) accept(why error) {
-	l.smu.Lock()
-	defer l.smu.Unlock()
+// setRefusal sets the error that Submit returns. With nil, Submit accepts entries.
+func (l *Ledger) setRefusal(why error) {
+	l.submitMu.Lock()
+	defer l.submitMu.Unlock()
 	if why == nil {
-		l.refuse.Store(nil)
+		l.refusal.Store(nil)
 		return
 	}
-	l.refuse.Store(&why)
+	l.refusal.Store(&why)
 }
 
-// note keeps why nothing can be appended.
-func (l *Ledger) note(err error) {
+// setTrouble sets Stats.Trouble, the reason why nothing can be appended. Nil clears it.
+func (l *Ledger) setTrouble(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stats.Trouble = ""
@@ -157,6 +160,7 @@ func (l *Ledger) appendWait(ctx context.Context, last uint64, b []byte) (uint64,
 	if err := l.pipe.Append(last, b, func(seq uint64, err error) { answer <- ack{seq: seq, err: err} }); err != nil {
 		return 0, err
 	}
+
 	t := time.NewTimer(openTimeout)
 	defer t.Stop()
 	select {
@@ -169,74 +173,81 @@ func (l *Ledger) appendWait(ctx context.Context, last uint64, b []byte) (uint64,
 	}
 }
 
-// write is the writer's look around.
-func (l *Ledger) write(ticked bool) error {
+// stepWriter handles the acks that have arrived and sends as many records as the window allows. If
+// the outcome of an append is unknown, it recovers.
+func (l *Ledger) stepWriter(ticked bool) error {
 	l.mu.Lock()
 	acks, other, leaving := l.acks, l.writer.epoch, l.leaving
 	l.acks = nil
 	l.mu.Unlock()
 	if leaving {
-		l.accept(ErrClosed)
+		l.setRefusal(ErrClosed)
 		l.dropSnapshot() // the next writer takes one
 	}
-	unknown := l.landed(acks)
-	if unknown == nil && len(l.flight) > 0 && l.ticks-l.flight[0].sent > ackTicks {
+
+	unknown := l.handleAcks(acks)
+	if unknown == nil && len(l.inFlight) > 0 && l.ticks-l.inFlight[0].sent > ackTicks {
 		unknown = fmt.Errorf("log %s: %w", l.cfg.Name, broker.ErrUnavailable)
 	}
 	if ticked {
-		l.stalled.Store(len(l.flight) > 0 && l.ticks-l.flight[0].sent >= stalledTicks)
+		l.stalled.Store(len(l.inFlight) > 0 && l.ticks-l.inFlight[0].sent >= stalledTicks)
 	}
-	if unknown == nil && ticked && len(l.flight) > 0 && !l.cfg.Conn.Up() {
+	if unknown == nil && ticked && len(l.inFlight) > 0 && !l.cfg.Conn.Up() {
 		unknown = fmt.Errorf("log %s: %w: the connection is down", l.cfg.Name, broker.ErrUnavailable)
 	}
 	if unknown == nil && other > l.epoch {
 		unknown = errors.New("another writer was heard")
 	}
-	for unknown == nil && l.broken == nil && l.room() && l.send() {
+
+	for unknown == nil && l.sendErr == nil && l.canSend() && l.sendNext() {
 	}
 	if unknown == nil {
-		unknown = l.broken
+		unknown = l.sendErr
 	}
 	if unknown != nil {
-		return l.recover(unknown)
+		return l.recoverLog(unknown)
 	}
+
 	if ticked {
 		l.purge()
 	}
-	l.schedule()
-	if leaving && len(l.flight) == 0 && l.unheard.Load() == 0 && l.empty() {
-		l.tell(false)
+	l.scheduleTick()
+	if leaving && len(l.inFlight) == 0 && l.unreleased.Load() == 0 && l.nothingPending() {
+		l.updateStats(false)
 		l.sendBeat(true, beatLeaving)
 		return errLeft
 	}
 	return nil
 }
 
-func (l *Ledger) empty() bool {
-	l.smu.Lock()
-	defer l.smu.Unlock()
+func (l *Ledger) nothingPending() bool {
+	l.submitMu.Lock()
+	defer l.submitMu.Unlock()
 	return len(l.pending) == 0
 }
 
-// room tells whether a round may be sent now.
-func (l *Ledger) room() bool {
-	if len(l.flight) >= l.cfg.Window {
+// canSend reports whether both the window and releases have room for another round.
+func (l *Ledger) canSend() bool {
+	if len(l.inFlight) >= l.cfg.Window {
 		return false
 	}
-	full := func() bool { return len(l.flight)+len(l.releases) >= cap(l.releases) }
+
+	full := func() bool { return len(l.inFlight)+len(l.releases) >= cap(l.releases) }
 	if !full() {
 		return true
 	}
-	l.held.Store(true)
-	if full() { // the releaser has not got on before it could see held
+
+	l.blocked.Store(true)
+	if full() { // check again: releaseLoop may have advanced before it could see the flag
 		return false
 	}
-	l.held.Store(false)
+	l.blocked.Store(false)
 	return true
 }
 
-// landed takes answers. An error means that something is unknown.
-func (l *Ledger) landed(acks []ack) (unknown error) {
+// handleAcks commits the acknowledged records, in order. An error means that the outcome of an
+// append is unknown.
+func (l *Ledger) handleAcks(acks []ack) (unknown error) {
 	for _, a := range acks {
 		if a.gen != l.gen {
 			continue
@@ -245,124 +256,132 @@ func (l *Ledger) landed(acks []ack) (unknown error) {
 			unknown = a.err
 			break
 		}
-		a.f.seq = a.seq
+		a.record.seq = a.seq
 	}
-	for len(l.flight) > 0 && l.flight[0].seq != 0 {
-		if f := l.flight[0]; f.seq != l.next {
+
+	for len(l.inFlight) > 0 && l.inFlight[0].seq != 0 {
+		if f := l.inFlight[0]; f.seq != l.next {
 			return fmt.Errorf("log %s: record %d was acknowledged as %d", l.cfg.Name, l.next, f.seq)
 		}
-		l.land()
+		l.commitFirst()
 	}
 	return unknown
 }
 
-// land is for the first record in flight, which is in the log.
-func (l *Ledger) land() {
-	f := l.flight[0]
-	l.flight[0] = nil
-	l.flight = l.flight[1:]
+// commitFirst removes the first record from inFlight. The log must have stored it.
+func (l *Ledger) commitFirst() {
+	f := l.inFlight[0]
+	l.inFlight[0] = nil
+	l.inFlight = l.inFlight[1:]
+
 	l.next++
 	l.chain.next = f.index + 1
 	l.chain.now = max(l.chain.now, f.now)
-	l.grow(f.kind, len(f.buf))
-	l.steps.passed(f.seq, len(f.buf), l.cfg.purgeStep)
-	if f.kind == round {
-		l.unheard.Add(1)
-		l.releases <- released{f.release, f.n} // there is room: see room
+	l.countBytes(f.kind, len(f.buf))
+	l.purgePoints.add(f.seq, len(f.buf), l.cfg.purgeStep)
+
+	if f.kind == kindRound {
+		l.unreleased.Add(1)
+		l.releases <- storedRound{f.release, f.n} // does not block; see canSend
 	}
-	if f.of != nil {
-		l.pieceLanded(f.of)
+	if f.snapshot != nil {
+		l.pieceStored(f.snapshot)
 	}
 }
 
-// send sends a record, and tells false if there was nothing to send.
-func (l *Ledger) send() bool {
+// sendNext sends the next piece or round, and reports whether there was one.
+func (l *Ledger) sendNext() bool {
 	if l.pieceDue() {
-		l.between = false
-		l.sendPiece(l.taking)
+		l.roundSincePiece = false
+		l.sendPiece(l.snapshot)
 		return true
 	}
+
 	now := max(l.lastNow, l.beganNow+time.Since(l.began).Milliseconds())
 	due := l.nextDue()
 	tick := due != 0 && due <= now && now > l.tickNow
-	l.smu.Lock()
-	var c *chunk
-	if len(l.pending) > 0 && (tick || !l.better()) {
+	l.submitMu.Lock()
+	var c *pendingRound
+	if len(l.pending) > 0 && (tick || !l.shouldBatch()) {
 		c = l.pending[0]
 		l.pending[0] = nil
 		l.pending = l.pending[1:]
-		l.waiting -= len(c.buf) - headLen - 1
+		l.pendingBytes -= len(c.buf) - headLen - 1
 		l.roundCap = min(max(len(c.buf)+len(c.buf)/4, 512), maxRound)
 		if len(l.pending) == 0 {
 			l.pending = nil
 		}
 	}
-	l.smu.Unlock()
+	l.submitMu.Unlock()
 	if c == nil {
 		if !tick {
 			return false
 		}
-		c = &chunk{buf: make([]byte, headLen+1)}
+		c = &pendingRound{buf: make([]byte, headLen+1)}
 	}
+
 	if tick {
 		c.buf[headLen] |= flagTick
 		l.tickNow = now
 		l.cfg.State.Apply(now, nil)
 	}
-	l.lastNow, l.between = now, true
+	l.lastNow, l.roundSincePiece = now, true
 	eachEntry(c.buf[headLen+1:], func(e []byte) bool { l.cfg.State.Apply(now, e); return true })
-	l.fly(&flying{buf: c.buf, kind: round, now: now, n: c.n, release: l.cfg.State.Cut()})
-	if l.taking == nil && l.keep == 0 && l.ticks >= l.takeAt && l.bytes-l.snapBytes >= max(uint64(l.cfg.SnapshotBytes), l.snapSize) {
-		l.take()
+	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, release: l.cfg.State.Cut()})
+
+	if l.snapshot == nil && l.purgeBefore == 0 && l.ticks >= l.nextSnapshotAt && l.bytes-l.snapBytes >= max(uint64(l.cfg.SnapshotBytes), l.snapSize) {
+		l.startSnapshot()
 	}
 	return true
 }
 
-// better tells whether what is pending had better wait for more to come, or for the answer to the
-// latest round, whichever is first: a smaller round behind it costs a sync of its own and is not in the
-// log much earlier (group commit; DeWitt et al., Implementation Techniques for Main Memory Database Systems, 1984,
-// §5.2). A log in the memory of one server has nothing to wait for. It is called with smu held.
-func (l *Ledger) better() bool {
-	l.want = 0
+// shouldBatch reports whether the pending round should wait for more entries or for the ack of the
+// latest round, whichever comes first. A smaller round after that one would cost a sync of its own
+// and not be stored much earlier (group commit; DeWitt et al., Implementation Techniques for Main
+// Memory Database Systems, 1984, §5.2). A log in the memory of one server gains nothing by waiting.
+// It is called with submitMu held.
+func (l *Ledger) shouldBatch() bool {
+	l.wakeAtBytes = 0
 	if l.cfg.Memory && l.cfg.Replicas <= 1 {
 		return false
 	}
-	if n := len(l.flight); n > 0 && l.flight[n-1].kind == round && len(l.pending) == 1 && len(l.pending[0].buf) < len(l.flight[n-1].buf) {
-		l.want = len(l.flight[n-1].buf)
+	if n := len(l.inFlight); n > 0 && l.inFlight[n-1].kind == kindRound && len(l.pending) == 1 && len(l.pending[0].buf) < len(l.inFlight[n-1].buf) {
+		l.wakeAtBytes = len(l.inFlight[n-1].buf)
 	}
-	return l.want > 0
+	return l.wakeAtBytes > 0
 }
 
-// nextDue is when the next tick is wanted. A writer among several has one each
-// second at least: so it notices that it has no majority any more.
+// nextDue returns the ledger time of the next tick, or 0. With several replicas the writer ticks at
+// least once a second, so that it notices the loss of its majority.
 func (l *Ledger) nextDue() int64 {
 	due := l.cfg.State.Due()
-	if sure := l.lastNow + sureEvery; l.cfg.Replicas > 1 && (due == 0 || sure < due) {
-		return sure
+	if latest := l.lastNow + idleRecordEvery; l.cfg.Replicas > 1 && (due == 0 || latest < due) {
+		return latest
 	}
 	return due
 }
 
-// wanted tells whether a round is wanted now.
-func (l *Ledger) wanted() bool {
-	if !l.empty() {
+// roundDue reports whether entries are pending or a tick is due.
+func (l *Ledger) roundDue() bool {
+	if !l.nothingPending() {
 		return true
 	}
 	due := l.nextDue()
 	return due != 0 && due <= l.beganNow+time.Since(l.began).Milliseconds()
 }
 
-// fly seals a record and sends it behind those in flight.
-func (l *Ledger) fly(f *flying) {
+// sendRecord seals a record and sends it after those in flight.
+func (l *Ledger) sendRecord(f *sentRecord) {
 	f.index = l.index
 	l.index++
 	f.sent, f.seq = l.ticks, 0
 	seal(f.buf, f.kind, l.epoch, f.index, l.nonce, f.now)
-	l.flight = append(l.flight, f)
+	l.inFlight = append(l.inFlight, f)
+
 	last, gen := l.head, l.gen
 	l.head++
-	if l.broken == nil { // else the place of those before is open
-		l.broken = l.pipe.Append(last, f.buf, func(seq uint64, err error) {
+	if l.sendErr == nil { // otherwise an earlier record is missing
+		l.sendErr = l.pipe.Append(last, f.buf, func(seq uint64, err error) {
 			l.mu.Lock()
 			l.acks = append(l.acks, ack{gen, f, seq, err})
 			l.mu.Unlock()
@@ -371,8 +390,8 @@ func (l *Ledger) fly(f *flying) {
 	}
 }
 
-// schedule wakes the loop when a tick is due.
-func (l *Ledger) schedule() {
+// scheduleTick sets the timer that wakes the loop for the next tick.
+func (l *Ledger) scheduleTick() {
 	if due := l.nextDue(); due != 0 {
 		now := l.beganNow + time.Since(l.began).Milliseconds()
 		const most = int64(time.Hour / time.Millisecond) // a state may name a time that no Duration reaches
@@ -380,62 +399,68 @@ func (l *Ledger) schedule() {
 	}
 }
 
-// recover is called when an append is unknown. It finds out what the log holds,
-// and goes on behind it, or finds that another has, and follows.
-func (l *Ledger) recover(why error) error {
-	l.slog.Warn("an append is unknown; reading the log", "err", why)
+// recoverLog reads the log after an append with an unknown outcome. It then resumes in a new epoch,
+// or steps down if another writer has opened one.
+func (l *Ledger) recoverLog(why error) error {
+	l.logger.Warn("an append is unknown; reading the log", "err", why)
 	var mine []uint64 // nonces of openings that were tried
-	began, said := l.ticksNow(), false
+	began, logged := l.ticksNow(), false
 	l.stalled.Store(true)
+
 	for try := 0; ; try++ {
 		l.progress.Add(1)
 		l.runFuncs()
-		l.trouble.Store(l.ticksNow() - began)
-		l.note(why)
-		foreign, err := l.reread(mine)
+		l.recoveryTicks.Store(l.ticksNow() - began)
+		l.setTrouble(why)
+
+		foreign, err := l.reconcile(mine)
 		if foreign {
 			return l.stepDown()
 		}
 		if err == nil {
 			err = l.openPipe()
 		}
-		if err == nil && errors.Is(why, broker.ErrStorage) && l.sealedNext() {
-			// An opening is small: it would be stored where the refused record is not, and
-			// take what room is left, again and again. The record itself tells whether there is
-			// room. It is the one that was sent, so it counts once wherever its copies are stored.
-			if _, err = l.appendWait(l.ctx, l.next-1, l.flight[0].buf); err == nil {
-				why = errRoom
-				continue // it is taken when the log is read
+		if err == nil && errors.Is(why, broker.ErrStorage) && l.canResendFirst() {
+			// An opening is small: it would fit where the refused record does not, and use up the
+			// remaining room try after try. So test for room with the record itself. It is
+			// unchanged, so it counts once however many copies are stored.
+			if _, err = l.appendWait(l.ctx, l.next-1, l.inFlight[0].buf); err == nil {
+				why = errRoomAgain
+				continue // reconcile will find it in the log
 			}
 		}
+
 		if err == nil {
 			seq, e := l.openEpoch(l.ctx)
 			mine = append(mine[max(0, len(mine)-64):], l.nonce)
 			if err = e; err == nil && l.resume(seq) {
-				l.accept(nil)
-				l.slog.Info("this hub is the writer again", "epoch", l.epoch, "sequence", seq)
+				l.setRefusal(nil)
+				l.logger.Info("this hub is the writer again", "epoch", l.epoch, "sequence", seq)
 				return nil
 			}
 		}
+
 		if err != nil && try%20 == 19 {
-			err = errors.Join(err, l.exists())
+			err = errors.Join(err, l.checkLogExists())
 		}
-		if err != nil && fatal(err) {
+		if err != nil && isFatal(err) {
 			return err
 		}
 		if l.ctx.Err() != nil {
 			return context.Cause(l.ctx)
 		}
+
 		if err != nil {
 			why = err
 		}
 		if errors.Is(why, broker.ErrStorage) {
-			l.accept(ErrStorage)
-			if !said {
-				said = true
-				l.slog.Error("the log cannot store: nothing is accepted until it can", "err", why)
+			l.setRefusal(ErrStorage)
+			if !logged {
+				logged = true
+				l.logger.Error("the log cannot store: nothing is accepted until it can", "err", why)
 			}
 		}
+
 		select {
 		case <-l.ctx.Done():
 			return nil
@@ -444,30 +469,31 @@ func (l *Ledger) recover(why error) error {
 	}
 }
 
-var errRoom = errors.New("the log had no room, and has some again")
+var errRoomAgain = errors.New("the log had no room, and has some again")
 
-// sealedNext tells whether the first record in flight is, as it was sent, the next that
-// counts, and a round: the pieces of a snapshot are given up.
-func (l *Ledger) sealedNext() bool {
-	if len(l.flight) == 0 {
+// canResendFirst reports whether the first record in flight, as it was sealed, is the next one that
+// counts. It must be a round: snapshot pieces are given up.
+func (l *Ledger) canResendFirst() bool {
+	if len(l.inFlight) == 0 {
 		return false
 	}
-	r, err := parse(l.flight[0].buf)
-	return err == nil && r.kind == round && r.epoch == l.chain.epoch && r.nonce == l.chain.nonce && r.index == l.chain.next
+	r, err := parseRecord(l.inFlight[0].buf)
+	return err == nil && r.kind == kindRound && r.epoch == l.chain.epoch && r.nonce == l.chain.nonce && r.index == l.chain.next
 }
 
-// ticksNow counts by the clock what the loop's ticker cannot while it waits.
+// ticksNow counts ticks by the clock, since l.ticks stands still during a recovery.
 func (l *Ledger) ticksNow() uint64 { return uint64(time.Since(l.began) / tickEvery) }
 
-// exists asks for the log, of which nothing is heard, and tells ErrGone only.
-func (l *Ledger) exists() error {
+// checkLogExists returns broker.ErrGone if the log has been deleted. It ignores other errors.
+func (l *Ledger) checkLogExists() error {
 	ask := func() error {
 		ctx, cancel := context.WithTimeout(l.ctx, openTimeout)
 		defer cancel()
 		_, err := l.log.Bounds(ctx)
 		return err
 	}
-	for range 2 { // a server that opens its store does not know it for a moment
+
+	for range 2 { // a server that is opening its store does not know the log for a moment
 		if err := ask(); !errors.Is(err, broker.ErrGone) {
 			return nil
 		}
@@ -483,32 +509,33 @@ func (l *Ledger) exists() error {
 	return nil
 }
 
-// fatal tells whether it is of no use to try again.
-func fatal(err error) bool {
+// isFatal reports whether retrying after err is useless.
+func isFatal(err error) bool {
 	return errors.Is(err, errRecord) || errors.Is(err, broker.ErrDamaged) || errors.Is(err, broker.ErrGone)
 }
 
 var errForeign = errors.New("another writer's epoch")
 
-// reread takes what the log holds of the flight, and tells whether another
-// writer has begun an epoch.
-func (l *Ledger) reread(mine []uint64) (foreign bool, err error) {
+// reconcile reads the log and releases the rounds in flight that it finds there. It reports whether
+// another writer has opened an epoch; mine has the nonces of this writer's openings.
+func (l *Ledger) reconcile(mine []uint64) (foreign bool, err error) {
 	err = l.read(l.ctx, 1, func(r *record) error {
-		if r.kind == opening {
+		if r.kind == kindOpening {
 			if !slices.Contains(mine, r.nonce) {
 				return errForeign
 			}
 			return nil
 		}
-		// It is the next of an epoch of ours, so it is the first in flight.
-		if len(l.flight) == 0 || l.flight[0].index != r.index || l.flight[0].kind != r.kind {
+
+		// The record is the next of this writer's epoch, so it must be the first in flight.
+		if len(l.inFlight) == 0 || l.inFlight[0].index != r.index || l.inFlight[0].kind != r.kind {
 			return fmt.Errorf("log %s: %w: record %d of epoch %d is not what was sent", l.cfg.Name, errRecord, r.index, r.epoch)
 		}
-		f := l.flight[0]
-		l.flight = l.flight[1:]
-		if f.kind == round {
-			l.unheard.Add(1)
-			l.releases <- released{f.release, f.n}
+		f := l.inFlight[0]
+		l.inFlight = l.inFlight[1:]
+		if f.kind == kindRound {
+			l.unreleased.Add(1)
+			l.releases <- storedRound{f.release, f.n}
 		}
 		return nil
 	})
@@ -519,20 +546,21 @@ func (l *Ledger) reread(mine []uint64) (foreign bool, err error) {
 	return false, err
 }
 
-// resume sends the flight again behind the opening seq. Pieces are dropped: the
-// place where their snapshot was taken has another number now.
+// resume resends the rounds in flight after the opening record seq. Pieces are dropped, because the
+// position of their snapshot has another sequence number now.
 func (l *Ledger) resume(seq uint64) bool {
-	flight := l.flight
-	l.leads(seq)
-	if l.taking != nil {
+	flight := l.inFlight
+	l.enterEpoch(seq)
+	if l.snapshot != nil {
 		l.dropSnapshot()
-		l.takeAt = l.ticks + uint64(takeAgain/tickEvery) // where there is no room for the pieces, there is none at once
+		l.nextSnapshotAt = l.ticks + uint64(snapshotRetryDelay/tickEvery) // a log without room for the pieces will not have any at once
 	}
-	l.flight, l.broken = nil, nil
+
+	l.inFlight, l.sendErr = nil, nil
 	l.ticks = max(l.ticks, 1)
 	for _, f := range flight {
-		if f.kind == round {
-			l.fly(f)
+		if f.kind == kindRound {
+			l.sendRecord(f)
 		}
 	}
 	l.wake()
@@ -541,21 +569,23 @@ func (l *Ledger) resume(seq uint64) bool {
 
 // stepDown makes this process a standby.
 func (l *Ledger) stepDown() error {
-	l.accept(ErrNotWriter)
-	l.smu.Lock()
-	l.pending, l.waiting = nil, 0
-	l.smu.Unlock()
+	l.setRefusal(ErrNotWriter)
+	l.submitMu.Lock()
+	l.pending, l.pendingBytes = nil, 0
+	l.submitMu.Unlock()
+
 	l.leading.Store(false)
 	l.closePipe()
-	ahead := len(l.flight)
+	ahead := len(l.inFlight)
 	l.dropSnapshot()
-	l.flight, l.broken, l.misses = nil, nil, 0
-	l.trouble.Store(0)
-	l.note(nil)
-	l.rearm()
+	l.inFlight, l.sendErr, l.silentTicks = nil, nil, 0
+	l.recoveryTicks.Store(0)
+	l.setTrouble(nil)
+	l.randomizePatience()
+
 	l.cfg.State.Follow()
-	l.tell(false)
-	l.slog.Warn("another hub is the writer", "epoch", l.epoch, "dropped", ahead)
+	l.updateStats(false)
+	l.logger.Warn("another hub is the writer", "epoch", l.epoch, "dropped", ahead)
 	if ahead > 0 {
 		return l.load(l.ctx) // the state ran ahead of the log
 	}
