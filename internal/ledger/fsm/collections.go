@@ -1,63 +1,64 @@
 package fsm
 
 import (
-	"github.com/distgear/distgear/internal/machine"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 )
 
-type mapOf struct {
+// sharedMap adapts machine.Map to stateMachine.
+type sharedMap struct {
 	machine.Map[Value]
 }
 
-func newMap(_, floor uint64) thing { return &mapOf{*machine.New[Value](floor)} }
+func newMap(_, floor uint64) stateMachine { return &sharedMap{*machine.New[Value](floor)} }
 
-func (x *mapOf) apply(c *call) {
+func (x *sharedMap) apply(c *call) {
 	o, who := &c.op, c.who()
 	switch o.Verb {
 	case proto.VerbMapLoad:
-		x.Load(&c.vals, who, string(o.Key), o.A != 0)
+		x.Load(&c.valueEffects, who, string(o.Key), o.A != 0)
 	case proto.VerbMapStore:
-		x.Store(&c.vals, who, string(o.Key), c.value(), c.now, int64(o.B))
+		x.Store(&c.valueEffects, who, string(o.Key), c.value(), c.now, int64(o.B))
 	case proto.VerbMapLoadOrStore:
-		x.LoadOrStore(&c.vals, who, string(o.Key), c.value(), c.now, int64(o.B))
+		x.LoadOrStore(&c.valueEffects, who, string(o.Key), c.value(), c.now, int64(o.B))
 	case proto.VerbMapCompareAndSwap:
-		x.CompareAndSwap(&c.vals, who, string(o.Key), o.A, c.value(), c.now, int64(o.B))
+		x.CompareAndSwap(&c.valueEffects, who, string(o.Key), o.A, c.value(), c.now, int64(o.B))
 	case proto.VerbMapDelete:
-		x.Delete(&c.vals, who, string(o.Key), o.A)
+		x.Delete(&c.valueEffects, who, string(o.Key), o.A)
 	case proto.VerbMapClear:
-		x.Clear(&c.vals, who)
+		x.Clear(&c.valueEffects, who)
 	case proto.VerbMapLen:
-		x.Len(&c.vals, who)
+		x.Len(&c.valueEffects, who)
 	case proto.VerbMapRange:
-		x.page(&c.vals, who, o.A, int(min(o.B, 10_000)))
+		x.rangePage(&c.valueEffects, who, o.A, int(min(o.B, 10_000)))
 	case proto.VerbMapWatch:
-		x.Watch(&c.vals, who, string(o.Key), o.A != 0)
+		x.Watch(&c.valueEffects, who, string(o.Key), o.A != 0)
 	case proto.VerbMapUnwatch:
-		x.Unwatch(&c.vals, machine.Who{Session: who.Session, Req: o.A})
-		c.vals.Effects[len(c.vals.Effects)-1].To = who // who ends it is answered, and forgets the watcher
+		x.Unwatch(&c.valueEffects, machine.Who{Session: who.Session, Req: o.A})
+		c.valueEffects.Effects[len(c.valueEffects.Effects)-1].To = who // answer the request that ends the watch; its caller forgets the watcher
 	case proto.VerbMapDrop:
 		x.Drop(who.Session, string(o.Key))
 	case proto.VerbMapTimeLeft:
-		x.Left(&c.vals, who, string(o.Key), c.now)
+		x.Left(&c.valueEffects, who, string(o.Key), c.now)
 	default:
 		c.invalid()
 	}
 }
 
-// An answer of several values ends before it has more than pageSize bytes, but for
-// those of pageStep more values: it fits in an outbox.
+// An answer with several values ends once it has pageSize bytes, so that it fits in an outbox. The
+// size is checked every pageStep values.
 const (
 	pageSize = 1 << 20
-	pageStep = 8 // the largest have a bit less than 1 MiB each: client.MaxOp
+	pageStep = 8 // a value has a bit less than 1 MiB at most
 )
 
-// page is Range, of at most pageSize bytes.
-func (x *mapOf) page(out *machine.Out[Value], who machine.Who, cursor uint64, most int) {
+// rangePage is Range, limited to about pageSize bytes.
+func (x *sharedMap) rangePage(out *machine.Out[Value], who machine.Who, cursor uint64, most int) {
 	if most <= 0 {
 		x.Range(out, who, cursor, most)
 		return
 	}
+
 	first, size := len(out.Effects), 0
 	for {
 		n := len(out.Effects)
@@ -73,6 +74,7 @@ func (x *mapOf) page(out *machine.Out[Value], who machine.Who, cursor uint64, mo
 			break
 		}
 	}
+
 	n := len(out.Effects)
 	for i := first; i < n; i++ {
 		out.Effects[i].Aux = uint64(n - i)
@@ -80,34 +82,34 @@ func (x *mapOf) page(out *machine.Out[Value], who machine.Who, cursor uint64, mo
 	out.Tell(who, machine.OK, cursor)
 }
 
-func (x *mapOf) abandon(*call, machine.Who) {}
+func (x *sharedMap) abandon(*call, machine.Who) {}
 
-func (x *mapOf) leave(out *machine.Out[Value], who machine.Who) { x.Unwatch(out, who) }
+func (x *sharedMap) removeWatcher(out *machine.Out[Value], who machine.Who) { x.Unwatch(out, who) }
 
-func (x *mapOf) expire(c *call)  { x.Expire(&c.vals, c.ses.id) }
-func (x *mapOf) destroy(c *call) { x.Destroy(&c.vals) }
-func (x *mapOf) floor() uint64   { return x.Revision() }
-func (x *mapOf) due() int64      { return x.Due() }
+func (x *sharedMap) expire(c *call)  { x.Expire(&c.valueEffects, c.ses.id) }
+func (x *sharedMap) destroy(c *call) { x.Destroy(&c.valueEffects) }
+func (x *sharedMap) floor() uint64   { return x.Revision() }
+func (x *sharedMap) due() int64      { return x.Due() }
 
-func (x *mapOf) tick(c *call) {
+func (x *sharedMap) tick(c *call) {
 	for d := x.Due(); d != 0 && d <= c.now; d = x.Due() {
-		x.Tick(&c.vals, c.now)
+		x.Tick(&c.valueEffects, c.now)
 	}
 }
 
-// AppendBinary implements thing.
-func (x *mapOf) AppendBinary(b []byte) []byte { return x.Map.AppendBinary(b, appendValue) }
+// AppendBinary implements stateMachine.
+func (x *sharedMap) AppendBinary(b []byte) []byte { return x.Map.AppendBinary(b, appendValue) }
 
-// Restore implements thing.
-func (x *mapOf) Restore(b []byte) error { return x.Map.Restore(b, parseValue) }
+// Restore implements stateMachine.
+func (x *sharedMap) Restore(b []byte) error { return x.Map.Restore(b, parseValue) }
 
-func (x *mapOf) elements() int { return x.Entries() + x.Kept() }
+func (x *sharedMap) elements() int { return x.Entries() + x.Kept() }
 
-func (x *mapOf) freeze(sink machine.Sink) frozen { return x.Freeze(sink, appendValue) }
+func (x *sharedMap) freeze(sink machine.Sink) frozen { return x.Freeze(sink, appendValue) }
 
-func (x *mapOf) thaw(part []byte) error { return x.Thaw(part, parseValue) }
+func (x *sharedMap) thaw(part []byte) error { return x.Thaw(part, parseValue) }
 
-func (x *mapOf) thawed() error { return x.Thawed() }
+func (x *sharedMap) thawed() error { return x.Thawed() }
 
 func appendValue(b []byte, v Value) []byte { return append(b, v.S...) }
 
@@ -116,13 +118,14 @@ func parseValue(b []byte) (Value, error) { return Value{S: string(b)}, nil }
 // maxItems is how many items a queue without a capacity may hold.
 const maxItems = 10_000_000
 
+// queue adapts machine.Queue to stateMachine.
 type queue struct {
-	plain
+	defaults
 	machine.Queue[Value]
 	bound machine.Bound
 }
 
-func newQueue(param, _ uint64) thing {
+func newQueue(param, _ uint64) stateMachine {
 	return &queue{bound: machine.Bound{Capacity: int(min(param, maxItems)), Most: maxItems}}
 }
 
@@ -130,19 +133,19 @@ func (x *queue) apply(c *call) {
 	o, who := &c.op, c.who()
 	switch o.Verb {
 	case proto.VerbQueuePut:
-		x.Put(&c.vals, who, c.value(), x.bound, o.B == 0)
+		x.Put(&c.valueEffects, who, c.value(), x.bound, o.B == 0)
 	case proto.VerbQueueTake:
-		x.some(&c.vals, who, int(min(o.A, maxItems)), o.B == 0)
+		x.takePage(&c.valueEffects, who, int(min(o.A, maxItems)), o.B == 0)
 	case proto.VerbQueueDrain:
 		most := int(min(o.A, maxItems))
 		if most == 0 {
 			most = maxItems
 		}
-		x.some(&c.vals, who, most, false)
+		x.takePage(&c.valueEffects, who, most, false)
 	case proto.VerbQueuePeek:
-		x.Peek(&c.vals, who)
+		x.Peek(&c.valueEffects, who)
 	case proto.VerbQueueLen:
-		x.Len(&c.vals, who)
+		x.Len(&c.valueEffects, who)
 	case proto.VerbQueueTransfer:
 		to := c.ses.object(o.A)
 		if to == nil || to.kind != proto.KindQueue {
@@ -153,23 +156,25 @@ func (x *queue) apply(c *call) {
 			c.answer(machine.Gone, 0, 0)
 			return
 		}
-		c.keep(to)
-		t := to.thing.(*queue)
-		machine.Transfer(&c.vals, &x.Queue, &t.Queue, who, t.bound, o.B == 0)
+
+		c.beforeChange(to)
+		t := to.stateMachine.(*queue)
+		machine.Transfer(&c.valueEffects, &x.Queue, &t.Queue, who, t.bound, o.B == 0)
 	default:
 		c.invalid()
 	}
 }
 
-// some is Take, of at most pageSize bytes.
-func (x *queue) some(out *machine.Out[Value], who machine.Who, most int, wait bool) {
+// takePage is Take, limited to about pageSize bytes.
+func (x *queue) takePage(out *machine.Out[Value], who machine.Who, most int, wait bool) {
 	if most <= pageStep || x.Length() <= pageStep {
 		x.Take(out, who, most, wait)
 		return
 	}
-	var mine []int // effects that answer who
+
+	var mine []int // indexes of the effects that answer this request
 	size := 0
-	for left := min(most, x.Length()); left > 0 && size < pageSize; { // those who wait to put come in behind
+	for left := min(most, x.Length()); left > 0 && size < pageSize; { // not the items that waiting putters add meanwhile
 		n, step := len(out.Effects), min(left, pageStep)
 		x.Take(out, who, step, false)
 		for i := n; i < n+step; i++ {
@@ -178,29 +183,29 @@ func (x *queue) some(out *machine.Out[Value], who machine.Who, most int, wait bo
 		}
 		left -= step
 	}
+
 	for i, at := range mine {
 		out.Effects[at].Num, out.Effects[at].Aux = uint64(len(mine)), uint64(len(mine)-1-i)
 	}
 }
 
-// abandon also takes back a Transfer's wait at the queue it goes to: B names it
-// as in VerbQueueTransfer.
+// abandon also cancels a Transfer's wait at its destination queue, whose handle is in B.
 func (x *queue) abandon(c *call, who machine.Who) {
-	n := len(c.vals.Effects)
-	x.Abandon(&c.vals, who)
-	if to := c.ses.object(c.op.B); to != nil && to.kind == proto.KindQueue && !to.gone && len(c.vals.Effects) == n {
-		c.keep(to)
-		to.thing.(*queue).Abandon(&c.vals, who)
+	n := len(c.valueEffects.Effects)
+	x.Abandon(&c.valueEffects, who)
+	if to := c.ses.object(c.op.B); to != nil && to.kind == proto.KindQueue && !to.gone && len(c.valueEffects.Effects) == n {
+		c.beforeChange(to)
+		to.stateMachine.(*queue).Abandon(&c.valueEffects, who)
 	}
 }
 
-func (x *queue) expire(c *call)  { x.Expire(&c.vals, c.ses.id) }
-func (x *queue) destroy(c *call) { x.Destroy(&c.vals) }
+func (x *queue) expire(c *call)  { x.Expire(&c.valueEffects, c.ses.id) }
+func (x *queue) destroy(c *call) { x.Destroy(&c.valueEffects) }
 
-// AppendBinary implements thing.
+// AppendBinary implements stateMachine.
 func (x *queue) AppendBinary(b []byte) []byte { return x.Queue.AppendBinary(b, appendValue) }
 
-// Restore implements thing.
+// Restore implements stateMachine.
 func (x *queue) Restore(b []byte) error { return x.Queue.Restore(b, parseValue) }
 
 func (x *queue) elements() int { return x.Length() }

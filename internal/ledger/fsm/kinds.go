@@ -5,15 +5,15 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// makers is all that the shard knows of kinds: to add one is to add a line, the thing
-// behind it, and its words in package operation. floor is the highest number that a
-// dropped or destroyed object of the kind had.
-var makers = [proto.KindEnd]func(param, floor uint64) thing{
+// constructors has the constructor of each kind of object. A new kind needs a line here, a
+// stateMachine, and its verbs in package proto. floor is the highest number that a dropped or
+// destroyed object of the kind had.
+var constructors = [proto.KindEnd]func(param, floor uint64) stateMachine{
 	proto.KindLock:      newLock,
 	proto.KindSemaphore: newSemaphore,
 	proto.KindBarrier:   newBarrier,
 	proto.KindLatch:     newLatch,
-	proto.KindWaitGroup: newGroup,
+	proto.KindWaitGroup: newWaitGroup,
 	proto.KindCounter:   newCounter,
 	proto.KindMap:       newMap,
 	proto.KindQueue:     newQueue,
@@ -22,26 +22,26 @@ var makers = [proto.KindEnd]func(param, floor uint64) thing{
 	proto.KindExecutor:  newExecutor,
 }
 
-// thing is a machine as the shard sees it.
-type thing interface {
+// stateMachine is the interface through which State drives a machine of any kind.
+type stateMachine interface {
 	apply(c *call)
-	abandon(c *call, who machine.Who) // who waits no more
-	expire(c *call)                   // the session c.ses ended
+	abandon(c *call, who machine.Who) // cancels the wait of a request
+	expire(c *call)                   // the session c.ses has ended, or has closed the object
 	destroy(c *call)
-	due() int64 // when it wants a tick, ledger ms; 0: never
+	due() int64 // when it needs a tick, in ms; 0: never
 	tick(c *call)
-	floor() uint64 // of the objects of its name that follow
+	floor() uint64 // the number above which later objects must count
 	Idle() bool
 	AppendBinary(b []byte) []byte
 	Restore(b []byte) error
 }
 
-// plain is what most things have in common: no time, no numbers.
-type plain struct{}
+// defaults is embedded by machines that need no ticks. Its floor is 0.
+type defaults struct{}
 
-func (plain) due() int64    { return 0 }
-func (plain) tick(*call)    {}
-func (plain) floor() uint64 { return 0 }
+func (defaults) due() int64    { return 0 }
+func (defaults) tick(*call)    {}
+func (defaults) floor() uint64 { return 0 }
 
 // Value is what an object holds: bytes at a hub, anything in a process that is
 // alone.
@@ -50,5 +50,5 @@ type Value struct {
 	X any
 }
 
-// value is the operation's value, for an object to keep.
+// value returns the operation's value in a form that an object may retain.
 func (c *call) value() Value { return Value{string(c.op.Val), c.op.Local} }

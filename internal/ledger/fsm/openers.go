@@ -1,23 +1,23 @@
 package fsm
 
-// openers is who has an object open, and under which number. Most objects are
-// open in one session: that costs nothing beside the object.
+// openers is the set of sessions that have an object open, with their handles. Most objects are
+// open in one session, which needs no allocation.
 type openers struct {
 	ses    *session
 	more   map[*session]uint32 // the others; nil: none
 	handle uint32              // of ses
 }
 
-// of is the session's number for the object; 0: it has none.
-func (p *openers) of(ses *session) uint64 {
+// handleOf returns the session's handle for the object, or 0.
+func (p *openers) handleOf(ses *session) uint64 {
 	if p.ses == ses && ses != nil {
 		return uint64(p.handle)
 	}
 	return uint64(p.more[ses])
 }
 
-// set notes a session's number, at most maxHandles.
-func (p *openers) set(ses *session, handle uint64) {
+// addOpener records a session's handle, which is at most maxHandles.
+func (p *openers) addOpener(ses *session, handle uint64) {
 	switch {
 	case p.ses == nil:
 		p.ses, p.handle = ses, uint32(handle)
@@ -29,8 +29,8 @@ func (p *openers) set(ses *session, handle uint64) {
 	ses.open++
 }
 
-// drop forgets a session.
-func (p *openers) drop(ses *session) {
+// removeOpener forgets a session.
+func (p *openers) removeOpener(ses *session) {
 	if p.ses == ses {
 		p.ses, p.handle = nil, 0
 	} else {
@@ -42,16 +42,16 @@ func (p *openers) drop(ses *session) {
 	ses.open--
 }
 
-// count is how many sessions there are.
-func (p *openers) count() int {
+// numOpeners returns the number of sessions.
+func (p *openers) numOpeners() int {
 	if p.ses != nil {
 		return 1 + len(p.more)
 	}
 	return len(p.more)
 }
 
-// each calls f with every session and its number for the object, in any order.
-func (p *openers) each(f func(ses *session, handle uint64)) {
+// eachOpener calls f with every session and its handle, in any order.
+func (p *openers) eachOpener(f func(ses *session, handle uint64)) {
 	if p.ses != nil {
 		f(p.ses, uint64(p.handle))
 	}

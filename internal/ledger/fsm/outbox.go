@@ -2,19 +2,18 @@ package fsm
 
 import "github.com/distgear/distgear/internal/ledger/proto"
 
-// outbox is what is told to one session: numbered outputs, kept until the
-// session acknowledges them.
+// outbox holds the numbered outputs of one session until the session acknowledges them.
 type outbox struct {
-	chunks []chunk // full ones, oldest first
-	cur    chunk   // being filled
-	last   uint64  // number of the last output ever appended
-	size   int     // bytes kept
-	next   int     // the first of chunks that the writer has not given to Cut
-	way    int     // bytes of those before it
-	held   bool    // a snapshot has chunks, also when they are acknowledged
+	chunks   []chunk // full ones, oldest first
+	cur      chunk   // being filled
+	last     uint64  // number of the last output ever appended
+	size     int     // bytes kept
+	next     int     // index of the first chunk that Cut has not taken
+	inFlight int     // bytes of the chunks before next
+	held     bool    // a snapshot refers to chunks, so ack must not clear them
 }
 
-// chunk is the outputs first … first+n-1 in a row.
+// chunk holds the encoded outputs first … first+n-1.
 type chunk struct {
 	first uint64
 	n     uint64
@@ -24,10 +23,10 @@ type chunk struct {
 func (c *chunk) end() uint64 { return c.first + c.n - 1 }
 
 const (
-	maxChunk  = 48 << 10 // bytes of outputs in one frame, but for one that is larger by itself
-	maxWay    = 8 << 20  // bytes that are on the way to a session: far less than for what NATS ends a connection
-	maxBehind = 32 << 20 // with more than that, its watchers and subscriptions are cut off
-	maxOutbox = 64 << 20 // bytes that a session may leave unacknowledged: twice what the ledger takes in before the log has it
+	maxChunk    = 48 << 10 // bytes of outputs at which a frame is full; the last output may exceed it
+	maxInFlight = 8 << 20  // bytes in flight to a session: far below where NATS closes a slow connection
+	maxBehind   = 32 << 20 // unacknowledged bytes above which watchers and subscriptions are cut off
+	maxOutbox   = 64 << 20 // unacknowledged bytes above which the session ends: twice replica's MaxPending
 )
 
 func (o *outbox) add(out *proto.Output) {
@@ -35,6 +34,7 @@ func (o *outbox) add(out *proto.Output) {
 	if o.cur.n == 0 {
 		o.cur.first = o.last
 	}
+
 	n := len(o.cur.bytes)
 	o.cur.bytes = proto.AppendOutput(o.cur.bytes, out)
 	o.cur.n++
@@ -52,16 +52,17 @@ func (o *outbox) seal() {
 	}
 }
 
-// ack forgets what the session has.
+// ack drops the chunks whose outputs are all numbered n or lower.
 func (o *outbox) ack(n uint64) {
 	i := 0
 	for i < len(o.chunks) && o.chunks[i].end() <= n {
 		o.size -= len(o.chunks[i].bytes)
 		if i < o.next {
-			o.way -= len(o.chunks[i].bytes)
+			o.inFlight -= len(o.chunks[i].bytes)
 		}
 		i++
 	}
+
 	o.next = max(o.next-i, 0)
 	if i > 0 {
 		if !o.held {
@@ -69,6 +70,7 @@ func (o *outbox) ack(n uint64) {
 		}
 		o.chunks = o.chunks[i:]
 	}
+
 	if o.cur.n > 0 && o.cur.end() <= n {
 		o.size -= len(o.cur.bytes)
 		o.cur = chunk{}
@@ -78,7 +80,7 @@ func (o *outbox) ack(n uint64) {
 	}
 }
 
-// hold returns the chunks that there are, for a snapshot. They stay what they are until release.
+// hold returns the current chunks for a snapshot. They stay unchanged until release.
 func (o *outbox) hold() []chunk {
 	o.seal()
 	o.held = len(o.chunks) > 0
@@ -96,23 +98,23 @@ func (o *outbox) release(held []chunk) {
 	}
 }
 
-// unsent are the chunks that Cut has not given out yet, as far as there is room on
-// the way; the others follow when the session has acknowledged some.
-func (o *outbox) unsent() []chunk {
+// takeUnsent returns the next chunks to send, up to about maxInFlight unacknowledged bytes. The
+// rest follow when the session has acknowledged some.
+func (o *outbox) takeUnsent() []chunk {
 	o.seal()
 	first := o.next
-	for o.next < len(o.chunks) && o.way < maxWay {
-		o.way += len(o.chunks[o.next].bytes)
+	for o.next < len(o.chunks) && o.inFlight < maxInFlight {
+		o.inFlight += len(o.chunks[o.next].bytes)
 		o.next++
 	}
 	return o.chunks[first:o.next]
 }
 
-// again makes unsent begin with what is not acknowledged.
-func (o *outbox) again() { o.next, o.way = 0, 0 }
+// rewind makes takeUnsent start over at the first unacknowledged chunk.
+func (o *outbox) rewind() { o.next, o.inFlight = 0, 0 }
 
-// following is the number of the first output that was not given out.
-func (o *outbox) following() uint64 {
+// firstUnsent returns the number of the first output that takeUnsent has not returned.
+func (o *outbox) firstUnsent() uint64 {
 	if o.next < len(o.chunks) {
 		return o.chunks[o.next].first
 	}

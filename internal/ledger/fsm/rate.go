@@ -1,22 +1,23 @@
 package fsm
 
-// rate counts what ended in the last seconds, for people: it is no part of the state.
+// rate measures how many tasks ended in the last seconds. It is for display, and is not part of
+// the replicated state.
 type rate struct {
 	marks [16]mark // by second
 }
 
 type mark struct {
 	second int64
-	total  uint64 // when it began
+	total  uint64 // when the second began
 }
 
-func (r *rate) note(now int64, total uint64) {
+func (r *rate) record(now int64, total uint64) {
 	if m := &r.marks[now/1000%16]; m.second != now/1000 {
 		*m = mark{now / 1000, total}
 	}
 }
 
-// perSecond is the average of the last ten seconds.
+// perSecond returns the average over the last ten seconds.
 func (r *rate) perSecond(now int64, total uint64) float64 {
 	first := mark{second: now / 1000, total: total}
 	for _, m := range r.marks {
@@ -24,6 +25,7 @@ func (r *rate) perSecond(now int64, total uint64) float64 {
 			first = m
 		}
 	}
+
 	if took := now - first.second*1000; took > 0 && first.total < total {
 		return float64(total-first.total) / float64(took) * 1000
 	}

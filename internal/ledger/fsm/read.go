@@ -5,14 +5,15 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// Read answers an operation that Reads and returns the encoded outputs, for request 1. No session needs to have the object open: open is the
-// VerbOpen that would open it. If the name is that of another kind, or has another parameter, the answer is the one that VerbOpen gets.
+// Read answers a read-only operation and returns its encoded outputs, as those of request 1. No
+// session needs to have the object open: open is the VerbOpen that would open it. If the object has
+// another kind or parameter, the answer is the one that VerbOpen would get.
 func (s *State) Read(open, op proto.Op) (outputs []byte) {
 	ses := &session{id: proto.NoSession}
 	c := call{State: s, ses: ses, op: op}
 	c.op.Req = 1
 	if op.Verb == proto.VerbMapLoad {
-		c.op.A = 0 // without a watch: the hub could not tell the node of later changes
+		c.op.A = 0 // no watch: the hub could not notify the node of later changes
 	}
 
 	kind := proto.Kind(open.A)
@@ -20,16 +21,16 @@ func (s *State) Read(open, op proto.Op) (outputs []byte) {
 	switch {
 	case !op.ReadOnly() || op.Verb.Kind() != kind:
 		c.invalid()
-	case o == nil: // it would be made now, and is empty
-		c.obj = &object{name: string(open.Key), kind: kind, param: open.B, thing: makers[kind](open.B, s.floors[kind])}
+	case o == nil: // read from an empty object, as VerbOpen would create
+		c.obj = &object{name: string(open.Key), kind: kind, param: open.B, stateMachine: constructors[kind](open.B, s.floors[kind])}
 		c.obj.apply(&c)
-		c.told()
+		c.flushEffects()
 	case o.kind != kind || o.param != open.B:
 		c.answer(machine.Invalid, uint64(o.kind), o.param)
 	default:
 		c.obj = o
 		c.obj.apply(&c)
-		c.told()
+		c.flushEffects()
 	}
 
 	ses.out.seal()

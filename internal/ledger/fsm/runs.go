@@ -7,21 +7,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
-// A task whose worker keeps a journal is the run of a durable event: docs/adr/0007.
-// What the ledger has of it beside the task is in Executor.runs, by the task's number. It is
-// there from the first VAppend, VSignal or RunCancel on, until the task is
-// forgotten.
+// A task whose worker keeps a journal is the run of a durable event (docs/adr/0007). The rest of a
+// run's state is in Executor.runs, by task number. It exists from the first operation that needs it
+// until the task is forgotten.
 
-// run is what there is beside a task, made when there is nothing.
-func (x *Executor) run(t *taskqueue.Task[string]) *runlog.Run {
+// ensureRun returns the run of a task, and creates it if there is none.
+func (x *Executor) ensureRun(t *taskqueue.Task[string]) *runlog.Run {
 	r := x.runs[t.Number]
 	if r == nil {
 		if x.runs == nil {
@@ -34,42 +31,45 @@ func (x *Executor) run(t *taskqueue.Task[string]) *runlog.Run {
 	return r
 }
 
-// sweepRuns forgets the runs of tasks that are forgotten, when they may be half of all.
+// sweepRuns drops the runs of forgotten tasks once they make up about half of all runs.
 func (x *Executor) sweepRuns() {
-	if len(x.runs) < 2*x.m.Known()+1024 {
+	if len(x.runs) < 2*x.queue.Known()+1024 {
 		return
 	}
+
 	for n := range x.runs {
-		if !x.m.HasNumber(n) {
+		if !x.queue.HasNumber(n) {
 			delete(x.runs, n)
 		}
 	}
 }
 
-// raised tells whether the runs to be submitted are those that their IDs say.
-func (x *Executor) raised(c *Call) bool {
+// matchesKnownRuns reports whether each submitted run whose ID is known has the same kind and input
+// as the known run.
+func (x *Executor) matchesKnownRuns(c *Call) bool {
 	for i := range x.items {
 		it := &x.items[i]
-		t := x.m.Find(it.Spec.ID)
+		t := x.queue.Find(it.Spec.ID)
 		if t == nil {
 			continue
 		}
-		if r := x.runs[t.Number]; r == nil || t.Kind() != it.Spec.Kind || r.Sum() != sum(it.Val, c.Op.Key) {
+		if r := x.runs[t.Number]; r == nil || t.Kind() != it.Spec.Kind || r.Sum() != inputSum(it.Val, c.Op.Key) {
 			return false
 		}
 	}
 	return true
 }
 
-// begin notes what runs were raised with.
-func (x *Executor) begin(c *Call) {
+// beginRuns records what the newly submitted runs were raised with.
+func (x *Executor) beginRuns(c *Call) {
 	if c.Op.A&proto.SubmitRuns == 0 {
 		return
 	}
+
 	for i := range x.items {
 		if t := x.items[i].Task; t.Number != 0 {
-			r := x.run(t)
-			r.Begin(sum(x.items[i].Val, c.Op.Key))
+			r := x.ensureRun(t)
+			r.Begin(inputSum(x.items[i].Val, c.Op.Key))
 			if c.Op.A&proto.SubmitForks != 0 {
 				r.Fork(slices.Clone(c.Op.Key))
 			}
@@ -77,26 +77,27 @@ func (x *Executor) begin(c *Call) {
 	}
 }
 
-// sum tells inputs apart, and the journals of forks.
-func sum(in string, journal []byte) uint64 {
+// inputSum returns a checksum of a run's input and, for a fork, its journal.
+func inputSum(in string, journal []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(in)) // never fails
 	_, _ = h.Write(journal)
 	return h.Sum64()
 }
 
-// view is what there is to tell of a run.
-func (x *Executor) view(c *Call, t *taskqueue.Task[string], b []byte) []byte {
+// appendRunView appends the runlog.View of a run to b.
+func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) []byte {
 	v := runlog.View{Kind: t.Kind(), State: t.State, Outcome: t.Outcome, Now: c.Now, Started: t.Submitted, Since: t.Since, Reason: t.Reason(), Epoch: t.Epoch}
 	for _, a := range t.History() {
 		v.Owners = append(v.Owners, runlog.Owner{Node: c.Ledger.Node(a.Worker), Began: a.Began, Ended: a.Ended, Lost: a.Lost, Text: a.Message})
 	}
 	if n := len(v.Owners); n > 0 && t.State == taskqueue.Ended && t.Cause == taskqueue.CauseReported && (t.Outcome != taskqueue.OK || t.History()[n-1].Outcome == taskqueue.OK) {
-		v.Owners[n-1].Text = "" // how the run ended is not why this one gave it back
+		v.Owners[n-1].Text = "" // the text is how the run ended, not why this owner gave it back
 	}
 	if s := t.Worker(); s != 0 {
 		v.Node = c.Ledger.Node(s)
 	}
+
 	r := x.runs[t.Number]
 	if r != nil {
 		v.Waits, v.Summary, v.Journal, v.Notes = r.Waits(), r.Summary(), r.Units(), r.Notes()
@@ -104,27 +105,30 @@ func (x *Executor) view(c *Call, t *taskqueue.Task[string], b []byte) []byte {
 	if r != nil && r.Ended() {
 		v.Input = r.Input()
 		if t.State == taskqueue.Ended && len(v.Summary) == 0 {
-			v.Report = reported(t)
+			v.Report = reportedValue(t)
 		}
 	} else {
 		v.Input = []byte(t.Val)
 	}
+
 	return runlog.AppendView(b, &v)
 }
 
-// append takes an entry of a run's owner up (VAppend).
-func (x *Executor) append(c *Call) {
+// appendJournal handles VerbRunAppend: a journal entry from the run's owner.
+func (x *Executor) appendJournal(c *Call) {
 	e, err := runlog.ParseEntry(c.Op.Val)
 	if err != nil {
 		x.invalid(c)
 		return
 	}
-	t := x.m.FindLeased(c.By, e.Lease)
+
+	t := x.queue.FindLeased(c.By, e.Lease)
 	if t == nil {
-		x.say(c, machine.Stale, 0, 0)
+		x.reply(c, machine.Stale, 0, 0)
 		return
 	}
-	r := x.run(t)
+
+	r := x.ensureRun(t)
 	if err := r.Append(slices.Clone(e.Unit), e.Took); err != nil {
 		x.answer(c, err)
 		return
@@ -132,18 +136,19 @@ func (x *Executor) append(c *Call) {
 	if len(e.Unit) > 0 {
 		t.ResetLosses()
 	}
+
 	switch e.Why {
 	case runlog.Suspended:
 		x.suspend(c, t, r, &e)
 	case runlog.Parked:
 		r.Park()
-		x.m.ParkLeased(&x.out, t, taskqueue.Clean, e.Text)
+		x.queue.ParkLeased(&x.out, t, taskqueue.Clean, e.Text)
 	case runlog.Panicked:
 		if r.Panicked() {
 			r.Park()
-			x.m.ParkLeased(&x.out, t, taskqueue.Dirty, e.Text)
+			x.queue.ParkLeased(&x.out, t, taskqueue.Dirty, e.Text)
 		} else {
-			x.m.Suspend(&x.out, t, c.Now+PanicWait)
+			x.queue.Suspend(&x.out, t, c.Now+PanicWait)
 		}
 	case runlog.Ended:
 		in := r.Input()
@@ -151,40 +156,45 @@ func (x *Executor) append(c *Call) {
 			in = []byte(t.Val)
 		}
 		r.End(slices.Clone(e.Summary), in, e.Keep)
-		x.ended = e.State
-		x.dones = append(x.dones[:0], taskqueue.Report[string]{Lease: e.Lease, Outcome: e.Outcome, Permanent: true, Message: cmp.Or(e.Text, e.State), Val: string(e.Report)})
-		x.m.HandleReports(&x.out, c.By, x.dones)
-		clear(x.dones)
-		x.dones = x.dones[:0]
+		x.endState = e.State
+		x.reports = append(x.reports[:0], taskqueue.Report[string]{Lease: e.Lease, Outcome: e.Outcome, Permanent: true, Message: cmp.Or(e.Text, e.State), Val: string(e.Report)})
+		x.queue.HandleReports(&x.out, c.By, x.reports)
+		clear(x.reports)
+		x.reports = x.reports[:0]
 	case runlog.Kept:
 		if e.Stuck != "" {
-			x.stuck(c, t, e.Stuck)
+			x.reportStuck(c, t, e.Stuck)
 		}
 	}
-	x.say(c, machine.OK, 0, 0)
+
+	x.reply(c, machine.OK, 0, 0)
 }
 
-// PanicWait is how long a run rests, in ms, whose handler has panicked.
+// PanicWait is how long a run pauses after its handler has panicked, in ms.
 const PanicWait = 500
 
+// suspend takes a run from its owner until a signal or a time. A run that has nothing to wait for
+// is queued again at once.
 func (x *Executor) suspend(c *Call, t *taskqueue.Task[string], r *runlog.Run, e *runlog.Entry) {
 	if e.In != 0 || len(e.Signals) > 0 {
 		r.Adopted()
 	}
+
 	switch {
 	case r.Suspend(slices.Clone(e.Signals)), e.In == 0 && len(e.Signals) == 0:
-		x.m.ReturnLeases(&x.out, c.By, []taskqueue.Lease{e.Lease})
+		x.queue.ReturnLeases(&x.out, c.By, []taskqueue.Lease{e.Lease})
 	case e.In == 0:
-		x.m.Suspend(&x.out, t, 0)
+		x.queue.Suspend(&x.out, t, 0)
 	default:
-		x.m.Suspend(&x.out, t, c.Now+min(e.In, MaxDelay))
+		x.queue.Suspend(&x.out, t, c.Now+min(e.In, MaxDelay))
 	}
 }
 
-// signal keeps a signal to a run, or tells it its owner (VSignal).
+// signal handles VerbRunSignal. It stores the signal, and forwards it to the run's owner or wakes
+// the run.
 func (x *Executor) signal(c *Call) {
-	t := x.m.Find(string(c.Op.Key))
-	who, val := c.by()
+	t := x.queue.Find(string(c.Op.Key))
+	who, val := c.splitOperator()
 	s, err := runlog.ParseSignal(val)
 	switch {
 	case err != nil:
@@ -197,36 +207,39 @@ func (x *Executor) signal(c *Call) {
 		x.answer(c, taskqueue.ErrEnded)
 		return
 	}
-	s, wake, err := x.run(t).Signal(s.Name, slices.Clone(s.Value))
+
+	s, wake, err := x.ensureRun(t).Signal(s.Name, slices.Clone(s.Value))
 	if err != nil {
 		x.answer(c, err)
 		return
 	}
+
 	if len(who) > 0 {
 		verb, of := "signal", s.Name
 		if name, ok := strings.CutPrefix(s.Name, "approve "); ok {
 			verb, of = "approve", name
 		}
-		x.note(c, t, verb, []byte(of))
+		x.addNote(c, t, verb, []byte(of))
 	}
+
 	if t.State == taskqueue.Leased {
 		x.buf = runlog.AppendSignal(x.buf[:0], &s)
-		x.said = proto.Output{Code: machine.Message, Aux: proto.AuxRunSignal, Num: t.Number, Val: x.buf}
-		c.Ledger.Tell(machine.Who{Session: t.Worker()}, &x.said)
+		x.output = proto.Output{Code: machine.Message, Aux: proto.AuxRunSignal, Num: t.Number, Val: x.buf}
+		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)
 	} else if wake {
-		x.m.Wake(&x.out, t)
+		x.queue.Wake(&x.out, t)
 	}
-	x.say(c, machine.OK, s.Number, 0)
+	x.reply(c, machine.OK, s.Number, 0)
 }
 
-// operate does to a run what VTask says.
-func (x *Executor) operate(c *Call, t *taskqueue.Task[string]) {
+// operateRun handles the forms of VerbTaskOperate that apply to runs.
+func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 	r := x.runs[t.Number]
-	_, why := c.by()
+	_, why := c.splitOperator()
 	switch c.Op.A {
 	case proto.RunCancel:
 		if t.State != taskqueue.Ended {
-			x.note(c, t, "cancel", why)
+			x.addNote(c, t, "cancel", why)
 		}
 		x.cancelRun(c, t, r)
 	case proto.RunAdopt:
@@ -234,65 +247,67 @@ func (x *Executor) operate(c *Call, t *taskqueue.Task[string]) {
 			x.answer(c, taskqueue.ErrNotRetried)
 			return
 		}
-		x.note(c, t, runlog.AdoptVerb, why)
-		x.run(t).Adopt()
-		x.run(t).Resume()
-		x.answer(c, x.m.Retry(&x.out, t))
+		x.addNote(c, t, runlog.AdoptVerb, why)
+		x.ensureRun(t).Adopt()
+		x.ensureRun(t).Resume()
+		x.answer(c, x.queue.Retry(&x.out, t))
 	case proto.RunUnwind:
 		if t.State != taskqueue.Ended || r == nil || len(r.Units()) == 0 {
 			x.answer(c, taskqueue.ErrNotRetried)
 			return
 		}
 		r.Unwind()
-		x.answer(c, x.m.Reopen(&x.out, t))
+		x.answer(c, x.queue.Reopen(&x.out, t))
 	case proto.RunTerminate:
 		if t.State != taskqueue.Ended {
-			x.note(c, t, "terminate", why)
+			x.addNote(c, t, "terminate", why)
 		}
-		x.answer(c, x.m.Terminate(&x.out, t, string(why)))
+		x.answer(c, x.queue.Terminate(&x.out, t, string(why)))
 	case proto.RunNote:
-		x.noted(c, t)
+		x.handleNote(c, t)
 	default:
 		x.invalid(c)
 	}
 }
 
-// cancelRun cancels a run: its owner is told, or there will be one to undo what was done.
+// cancelRun cancels a run. It notifies the owner; a run that has a journal and no owner is queued,
+// so that its next owner undoes what was done.
 func (x *Executor) cancelRun(c *Call, t *taskqueue.Task[string], r *runlog.Run) {
 	switch {
 	case t.State == taskqueue.Ended:
 		x.answer(c, taskqueue.ErrEnded)
 		return
 	case t.State == taskqueue.Leased:
-		x.run(t).Cancel()
+		x.ensureRun(t).Cancel()
 		x.buf = taskqueue.AppendLease(x.buf[:0], taskqueue.Lease{Number: t.Number, Epoch: t.Epoch})
-		x.said = proto.Output{Code: machine.Message, Aux: uint64(taskqueue.StopTask), Num: t.Number, Val: x.buf}
-		c.Ledger.Tell(machine.Who{Session: t.Worker()}, &x.said)
+		x.output = proto.Output{Code: machine.Message, Aux: uint64(taskqueue.StopTask), Num: t.Number, Val: x.buf}
+		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)
 	case r == nil || len(r.Units()) == 0:
-		x.answer(c, x.m.Cancel(&x.out, t))
+		x.answer(c, x.queue.Cancel(&x.out, t))
 		return
 	case t.State == taskqueue.Parked:
 		r.Cancel()
 		r.Resume()
-		x.answer(c, x.m.Retry(&x.out, t))
+		x.answer(c, x.queue.Retry(&x.out, t))
 		return
 	default:
 		r.Cancel()
 		r.Wake()
-		x.m.Wake(&x.out, t)
+		x.queue.Wake(&x.out, t)
 	}
-	x.say(c, machine.OK, 0, 0)
+	x.reply(c, machine.OK, 0, 0)
 }
 
 // appendRuns appends the runs to a snapshot.
 func (x *Executor) appendRuns(b []byte) []byte {
 	numbers := make([]uint64, 0, len(x.runs))
 	for n := range x.runs {
-		if x.m.HasNumber(n) {
+		if x.queue.HasNumber(n) {
 			numbers = append(numbers, n)
 		}
 	}
 	slices.SortFunc(numbers, cmp.Compare)
+
 	b = binary.AppendUvarint(b, uint64(len(numbers)))
 	var one []byte
 	for _, n := range numbers {
@@ -307,11 +322,11 @@ func (x *Executor) restoreRuns(r *machine.Reader) error {
 	x.runs = nil
 	for n := r.Count(2); n > 0; n-- {
 		number := r.Uvarint()
-		t := x.m.FindNumber(number)
+		t := x.queue.FindNumber(number)
 		if t == nil {
 			return machine.ErrMalformed
 		}
-		if err := x.run(t).Restore(r.Bytes()); err != nil {
+		if err := x.ensureRun(t).Restore(r.Bytes()); err != nil {
 			return err
 		}
 	}

@@ -7,11 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
 // leased is the lease that a session was told of, and what it brings of the run.

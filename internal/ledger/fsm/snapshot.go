@@ -8,125 +8,130 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/distgear/distgear/internal/machine"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 )
 
-// snapshotVersion is the format that is written: its number in a byte, and then records. Those before it are read by
-// restoreWhole.
+// snapshotVersion is the format that is written: a byte with this number, followed by records.
+// restoreLegacy reads the earlier formats.
 const snapshotVersion = 4
 
 var errSnapshot = errors.New("shard: malformed snapshot")
 
-// A record is the length of what follows in 4 bytes, little-endian, one of these, and its body. Those of sessions come
-// before those of objects.
+// A record is the length of the rest (4 bytes, little-endian), one of these types, and a body. The
+// records of sessions precede those of objects.
 const (
 	recHead    = 1 + iota // times, tokens, numbers and the roster
-	recSession            // one session, but for its outputs and the objects that it has open
+	recSession            // one session, without its outputs and its open objects
 	recOutputs            // a chunk of a session's outbox
 	recObject             // one object: its openers and its whole state
 	recLarge              // an object whose state follows in parts
-	recPart               // one of them; the objects of recLarge are numbered from 0
+	recPart               // one such part; the objects of recLarge are numbered from 0
 	recEnd                // how many sessions and objects there were
 )
 
 const recHeadLen = 5
 
-// maxWhole is how many elements a large object may have to be written like others.
+// maxWhole is the most elements with which a freezable object is still written as one record.
 const maxWhole = 16
 
-// large is an object that may have too many elements to be written at once.
-type large interface {
+// freezable is a machine that may have too many elements to be written at once.
+type freezable interface {
 	elements() int
 	freeze(sink machine.Sink) frozen
 	thaw(part []byte) error
 	thawed() error
 }
 
-// frozen writes such an object as it was, in parts, while it goes on changing; see maps.Frozen.
+// frozen writes a freezable machine in parts, as it was when frozen, while it goes on changing.
 type frozen interface {
 	Next(size int) (last bool)
 	Close()
 }
 
-// snapshot writes the state down as it was when it began, while the shard goes on. It has no copy of the state:
+// snapshot writes the state as it was when the snapshot began, while entries go on being applied.
+// It does not copy the state:
 //
-//   - What is small, or many things but few bytes (times, the roster, the sessions without their outputs), is written at
-//     once.
-//   - Outputs are never changed, so it keeps the chunks that each outbox had.
-//   - An object that changes is written first (State.keep), and others in any order when their turn comes. object.gen says
-//     which are written, or came later.
-//   - Of maps, queues and executors that is true of each element: they are frozen, and write an element before it changes.
+//   - The small parts (times, the roster, the sessions without their outputs) are written at once.
+//   - Outputs never change, so the snapshot holds on to the chunks that each outbox had.
+//   - An object is written just before it changes (State.beforeChange), or else when its turn
+//     comes, in any order. object.gen marks the objects that are written or were created later.
+//   - Maps, queues and executors do the same for each element: they are frozen, and write an
+//     element before it changes.
 //
-// All of it is appended to out, of which the ledger takes its pieces.
+// Everything is appended to out, from which the replica takes its pieces.
 type snapshot struct {
 	*State
 	out   []byte
 	taken int // bytes of out that next has returned
 
-	sessions uint64
-	boxes    []box
-	objects  uint64
-	rest     func() (*object, bool) // what was there; objects that came later may be among them
-	stopRest func()
-	frozen   []frozen // that are not written
-	larges   uint64
-	ended    bool
+	sessions    uint64
+	outboxes    []heldOutbox
+	objects     uint64
+	nextObject  func() (*object, bool) // iterates over the objects; it may also yield some created later
+	stopObjects func()
+	frozen      []frozen // not yet completely written
+	numLarge    uint64
+	ended       bool
 }
 
-// box is the outputs that a session had.
-type box struct {
+// heldOutbox is the outputs that a session had when the snapshot began.
+type heldOutbox struct {
 	ses     *session
 	chunks  []chunk
-	written int // of them
+	written int // number of chunks
 }
 
-// Snapshot begins to write the state down as it is now; see ledger.State. A second one ends the first.
+// Snapshot begins a snapshot of the current state; see replica.State. It stops an earlier one.
 func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop func()) {
-	if s.shot != nil {
-		s.shot.stop()
+	if s.activeSnapshot != nil {
+		s.activeSnapshot.stop()
 	}
+
 	s.gen++
 	x := &snapshot{State: s, out: []byte{snapshotVersion}}
-	x.rest, x.stopRest = iter.Pull(maps.Values(s.names)) // a map may change while it is walked
-	s.shot = x
-	x.head()
+	x.nextObject, x.stopObjects = iter.Pull(maps.Values(s.names)) // a map may change while it is walked
+	s.activeSnapshot = x
+
+	x.writeHead()
 	for _, ses := range s.sessions {
-		x.session(ses)
+		x.writeSession(ses)
 	}
 	return x.next, x.stop
 }
 
-// maxLook is how many things next looks at for one part, at most: they may be written, or have come later.
-const maxLook = 10_000
+// maxStepsPerPart limits the work of one call of next. A step writes nothing if its object is
+// written already or was created later.
+const maxStepsPerPart = 10_000
 
-// next implements the function of ledger.State.
+// next returns the next part; see replica.State.
 func (x *snapshot) next(size int) (part []byte, last bool) {
 	x.out = append(x.out[:0], x.out[x.taken:]...)
-	for i := 0; len(x.out) < size && !x.ended && i < maxLook; i++ {
-		x.more(size - len(x.out))
+	for i := 0; len(x.out) < size && !x.ended && i < maxStepsPerPart; i++ {
+		x.writeNext(size - len(x.out))
 	}
 	x.taken = min(size, len(x.out))
 	return x.out[:x.taken], x.ended && x.taken == len(x.out)
 }
 
-// more writes something that is not written yet.
-func (x *snapshot) more(size int) {
+// writeNext takes one step: it writes a chunk of outputs, a part of a frozen object, an object, or
+// the end.
+func (x *snapshot) writeNext(size int) {
 	switch {
-	case len(x.boxes) > 0:
-		x.outputs()
+	case len(x.outboxes) > 0:
+		x.writeOutputs()
 	case len(x.frozen) > 0:
 		if last := len(x.frozen) - 1; x.frozen[last].Next(size) {
 			x.frozen[last] = nil
 			x.frozen = x.frozen[:last]
 		}
 	default:
-		o, ok := x.rest()
+		o, ok := x.nextObject()
 		if ok {
-			x.keep(o)
+			x.beforeChange(o)
 			return
 		}
+
 		b := binary.AppendUvarint(x.begin(recEnd), x.sessions)
 		x.end(binary.AppendUvarint(b, x.objects))
 		x.ended = true
@@ -135,20 +140,21 @@ func (x *snapshot) more(size int) {
 
 // stop ends the snapshot, whether it is written or not.
 func (x *snapshot) stop() {
-	x.stopRest()
+	x.stopObjects()
 	for _, f := range x.frozen {
 		f.Close()
 	}
-	for _, to := range x.boxes {
-		to.ses.out.release(to.chunks)
+	for _, held := range x.outboxes {
+		held.ses.out.release(held.chunks)
 	}
-	x.ended, x.out, x.taken, x.frozen, x.boxes = true, nil, 0, nil, nil
-	if x.shot == x {
-		x.shot = nil
+
+	x.ended, x.out, x.taken, x.frozen, x.outboxes = true, nil, 0, nil, nil
+	if x.activeSnapshot == x {
+		x.activeSnapshot = nil
 	}
 }
 
-// begin begins a record. What it returns is to be handed to end.
+// begin begins a record. The caller appends the body to the result and passes that to end.
 func (x *snapshot) begin(rec byte) []byte { return append(x.out, 0, 0, 0, 0, rec) }
 
 func (x *snapshot) end(b []byte) {
@@ -157,7 +163,7 @@ func (x *snapshot) end(b []byte) {
 	x.out = b
 }
 
-func (x *snapshot) head() {
+func (x *snapshot) writeHead() {
 	b := binary.AppendUvarint(x.begin(recHead), uint64(x.now))
 	b = binary.AppendUvarint(b, x.token)
 	b = binary.AppendVarint(b, x.drift)
@@ -168,15 +174,16 @@ func (x *snapshot) head() {
 	x.end(machine.AppendBytes(b, x.roster.AppendBinary(nil)))
 }
 
-func (x *snapshot) session(ses *session) {
+func (x *snapshot) writeSession(ses *session) {
 	x.sessions++
 	b := binary.AppendUvarint(x.begin(recSession), uint64(ses.id))
 	b = machine.AppendBytes(b, ses.name)
 	b = machine.AppendBool(b, ses.quiet)
-	for _, v := range []uint64{ses.ttl, ses.stamp, ses.applied, ses.out.last, uint64(len(ses.handles)), uint64(len(ses.odd))} {
+	for _, v := range []uint64{ses.ttl, ses.stamp, ses.applied, ses.out.last, uint64(len(ses.handles)), uint64(len(ses.unlisted))} {
 		b = binary.AppendUvarint(b, v)
 	}
-	for h := range ses.odd {
+
+	for h := range ses.unlisted {
 		o := ses.handles[h-1]
 		b = binary.AppendUvarint(b, h)
 		if o.gone {
@@ -186,96 +193,104 @@ func (x *snapshot) session(ses *session) {
 		}
 	}
 	x.end(b)
+
 	if chunks := ses.out.hold(); len(chunks) > 0 {
-		x.boxes = append(x.boxes, box{ses: ses, chunks: chunks})
+		x.outboxes = append(x.outboxes, heldOutbox{ses: ses, chunks: chunks})
 	}
 }
 
-// outputs writes what a session had to be told, a chunk at a time.
-func (x *snapshot) outputs() {
-	last := len(x.boxes) - 1
-	to := &x.boxes[last]
-	c := to.chunks[to.written]
-	b := binary.AppendUvarint(x.begin(recOutputs), uint64(to.ses.id))
+// writeOutputs writes one chunk of a held outbox.
+func (x *snapshot) writeOutputs() {
+	last := len(x.outboxes) - 1
+	held := &x.outboxes[last]
+	c := held.chunks[held.written]
+	b := binary.AppendUvarint(x.begin(recOutputs), uint64(held.ses.id))
 	b = binary.AppendUvarint(b, c.first)
 	b = binary.AppendUvarint(b, c.n)
 	x.end(machine.AppendBytes(b, c.bytes))
-	if to.written++; to.written == len(to.chunks) {
-		to.ses.out.release(to.chunks)
-		x.boxes[last] = box{}
-		x.boxes = x.boxes[:last]
+
+	if held.written++; held.written == len(held.chunks) {
+		held.ses.out.release(held.chunks)
+		x.outboxes[last] = heldOutbox{}
+		x.outboxes = x.outboxes[:last]
 	}
 }
 
-// keep writes an object that is about to change, unless that was done or there is no snapshot.
-func (s *State) keep(o *object) {
-	if s.shot == nil || o.gen == s.gen || o.gone {
+// beforeChange writes an object to the running snapshot, if there is one that still needs it. It
+// must be called before the object changes.
+func (s *State) beforeChange(o *object) {
+	if s.activeSnapshot == nil || o.gen == s.gen || o.gone {
 		return
 	}
+
 	o.gen = s.gen
-	s.shot.object(o)
-	if o.kind == proto.KindExecutor { // it publishes there
+	s.activeSnapshot.writeObject(o)
+	if o.kind == proto.KindExecutor { // an executor also changes its lifecycle topic
 		if topic := s.names[o.name+proto.LifecycleSuffix]; topic != nil {
-			s.keep(topic)
+			s.beforeChange(topic)
 		}
 	}
 }
 
-// keepExecutors keeps those that a session has open.
-func (s *State) keepExecutors(ses *session) {
-	if s.shot == nil {
+// beforeExecutorsChange calls beforeChange for the executors that a session has open.
+func (s *State) beforeExecutorsChange(ses *session) {
+	if s.activeSnapshot == nil {
 		return
 	}
 	for _, o := range ses.handles {
 		if o != nil && o.kind == proto.KindExecutor {
-			s.keep(o)
+			s.beforeChange(o)
 		}
 	}
 }
 
-func (x *snapshot) object(o *object) {
+func (x *snapshot) writeObject(o *object) {
 	x.objects++
-	l, big := o.thing.(large)
+	l, big := o.stateMachine.(freezable)
 	rec := byte(recObject)
 	if big = big && l.elements() > maxWhole; big {
 		rec = recLarge
 	}
+
 	b := machine.AppendBytes(x.begin(rec), o.name)
 	b = append(b, byte(o.kind))
 	b = binary.AppendUvarint(b, o.param)
-	b = binary.AppendUvarint(b, uint64(o.count()))
-	o.each(func(ses *session, handle uint64) {
+	b = binary.AppendUvarint(b, uint64(o.numOpeners()))
+	o.eachOpener(func(ses *session, handle uint64) {
 		b = binary.AppendUvarint(b, uint64(ses.id))
 		b = binary.AppendUvarint(b, handle)
 	})
+
 	if !big {
 		x.end(o.AppendBinary(b))
 		return
 	}
+
 	x.end(b)
-	x.frozen = append(x.frozen, l.freeze(&parts{x, x.larges}))
-	x.larges++
+	x.frozen = append(x.frozen, l.freeze(&partSink{x, x.numLarge}))
+	x.numLarge++
 }
 
-// parts is the pack.Sink of one object.
-type parts struct {
+// partSink is the machine.Sink of one frozen object.
+type partSink struct {
 	*snapshot
 	number uint64
 }
 
-// Begin implements pack.Sink.
-func (p *parts) Begin() []byte { return binary.AppendUvarint(p.begin(recPart), p.number) }
+// Begin implements machine.Sink.
+func (p *partSink) Begin() []byte { return binary.AppendUvarint(p.begin(recPart), p.number) }
 
-// End implements pack.Sink.
-func (p *parts) End(b []byte) { p.end(b) }
+// End implements machine.Sink.
+func (p *partSink) End(b []byte) { p.end(b) }
 
-// Restore replaces the state by the one whose parts follow, or by that of a new log if there are none; see ledger.State.
-// With an error the state is empty.
+// Restore replaces the state by a snapshot or, if parts is nil, by the state of a new log; see
+// replica.State. After an error the state is empty.
 func (s *State) Restore(parts iter.Seq[[]byte]) error {
 	s.reset()
 	if parts == nil {
 		return nil
 	}
+
 	err := s.restore(parts)
 	if err != nil {
 		s.reset()
@@ -285,7 +300,8 @@ func (s *State) Restore(parts iter.Seq[[]byte]) error {
 
 func (s *State) restore(parts iter.Seq[[]byte]) error {
 	x := restorer{State: s}
-	var whole, rest []byte // a snapshot of an older format, and the beginning of a record whose end is in the next part
+	var whole []byte // a snapshot in an older format
+	var rest []byte  // the beginning of a record that ends in a later part
 	version := byte(0)
 	for part := range parts {
 		if version == 0 && len(part) > 0 {
@@ -302,39 +318,40 @@ func (s *State) restore(parts iter.Seq[[]byte]) error {
 			rest = append(rest, part...)
 			part = rest
 		}
-		n, err := x.records(part)
+		n, err := x.readRecords(part)
 		if err != nil {
 			return err
 		}
 		rest = append(rest[:0], part[n:]...)
 	}
+
 	if version != snapshotVersion {
 		r := machine.PackRead(whole)
-		return s.restoreWhole(&r)
+		return s.restoreLegacy(&r)
 	}
 	if len(rest) > 0 {
 		return errSnapshot
 	}
-	return x.done()
+	return x.finish()
 }
 
 // restorer reads the records of a snapshot.
 type restorer struct {
 	*State
-	large   []*object
-	seconds []second
-	ended   bool
+	large         []*object
+	secondHandles []secondHandle
+	ended         bool
 }
 
-// second is a session's second number for an object, which is read later.
-type second struct {
+// secondHandle is a session's further handle for an object that is read later.
+type secondHandle struct {
 	ses    *session
 	handle uint64
 	name   string
 }
 
-// records takes up the whole records that b begins with, and tells how long they are.
-func (x *restorer) records(b []byte) (n int, err error) {
+// readRecords reads the complete records at the beginning of b, and returns their total length.
+func (x *restorer) readRecords(b []byte) (n int, err error) {
 	for len(b)-n >= recHeadLen {
 		size := int(binary.LittleEndian.Uint32(b[n:]))
 		if size == 0 || x.ended {
@@ -343,7 +360,7 @@ func (x *restorer) records(b []byte) (n int, err error) {
 		if size > len(b)-n-4 {
 			return n, nil
 		}
-		if err := x.record(b[n+4], b[n+recHeadLen:n+4+size]); err != nil {
+		if err := x.readRecord(b[n+4], b[n+recHeadLen:n+4+size]); err != nil {
 			return n, err
 		}
 		n += 4 + size
@@ -351,7 +368,7 @@ func (x *restorer) records(b []byte) (n int, err error) {
 	return n, nil
 }
 
-func (x *restorer) record(rec byte, body []byte) error {
+func (x *restorer) readRecord(rec byte, body []byte) error {
 	r := machine.PackRead(body)
 	var err error
 	switch rec {
@@ -369,20 +386,20 @@ func (x *restorer) record(rec byte, body []byte) error {
 		if err = o.Restore(r.Rest()); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
-		x.timing(o)
+		x.scheduleTick(o)
 		return nil
 	case recLarge:
 		o := x.readObject(&r)
-		if _, ok := o.thing.(large); !ok {
+		if _, ok := o.stateMachine.(freezable); !ok {
 			return errSnapshot
 		}
 		x.large = append(x.large, o)
 	case recPart:
-		o := pick(x.large, r.Uvarint()+1)
+		o := objectAt(x.large, r.Uvarint()+1)
 		if o == nil {
 			return errSnapshot
 		}
-		if err := o.thing.(large).thaw(r.Rest()); err != nil {
+		if err := o.stateMachine.(freezable).thaw(r.Rest()); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
 		return nil
@@ -393,6 +410,7 @@ func (x *restorer) record(rec byte, body []byte) error {
 	default:
 		return errSnapshot
 	}
+
 	if err == nil && !r.End() {
 		err = errSnapshot
 	}
@@ -414,6 +432,7 @@ func (x *restorer) readHead(r *machine.Reader) error {
 func (x *restorer) readSession(r *machine.Reader) {
 	ses := &session{id: machine.Session(r.Uvarint()), name: string(r.Bytes()), quiet: r.Bool()}
 	ses.ttl, ses.stamp, ses.applied, ses.out.last = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
+
 	ses.handles = make([]*object, r.Uint(maxHandles))
 	for range r.Count(3) {
 		h := r.Uvarint()
@@ -424,13 +443,14 @@ func (x *restorer) readSession(r *machine.Reader) {
 		switch r.Byte() {
 		case handleGone:
 			ses.handles[h-1] = &object{kind: proto.Kind(r.Byte()), gone: true}
-			ses.strange(h)
+			ses.markUnlisted(h)
 		case handleSecond:
-			x.seconds = append(x.seconds, second{ses, h, string(r.Bytes())})
+			x.secondHandles = append(x.secondHandles, secondHandle{ses, h, string(r.Bytes())})
 		default:
 			r.Fail()
 		}
 	}
+
 	if ses.id == 0 || x.sessions[ses.id] != nil {
 		r.Fail()
 		return
@@ -449,54 +469,59 @@ func (x *restorer) readOutputs(r *machine.Reader) {
 		r.Fail()
 		return
 	}
+
 	ses.out.chunks = append(ses.out.chunks, c)
 	ses.out.size += len(c.bytes)
 }
 
-// readObject reads an object without its state. After a fault r is bad.
+// readObject reads an object without its state. If the object is malformed, r.Bad reports true.
 func (x *restorer) readObject(r *machine.Reader) *object {
 	o := &object{name: string(r.Bytes()), kind: proto.Kind(r.Byte()), param: r.Uvarint()}
 	if r.Bad() || !o.kind.Known() || x.names[o.name] != nil {
 		r.Fail()
 		return o
 	}
-	o.thing = makers[o.kind](o.param, 0)
+
+	o.stateMachine = constructors[o.kind](o.param, 0)
 	x.names[o.name] = o
 	for range r.Count(2) {
 		ses, h := x.sessions[machine.Session(r.Uvarint())], r.Uvarint()
-		if ses == nil || h == 0 || h > uint64(len(ses.handles)) || ses.handles[h-1] != nil || o.of(ses) != 0 {
+		if ses == nil || h == 0 || h > uint64(len(ses.handles)) || ses.handles[h-1] != nil || o.handleOf(ses) != 0 {
 			r.Fail()
 			return o
 		}
 		ses.handles[h-1] = o
-		o.set(ses, h)
+		o.addOpener(ses, h)
 	}
 	return o
 }
 
-// done ends the records.
-func (x *restorer) done() error {
+// finish completes the restore after the last record.
+func (x *restorer) finish() error {
 	if !x.ended {
 		return errSnapshot
 	}
+
 	for _, o := range x.large {
-		if err := o.thing.(large).thawed(); err != nil {
+		if err := o.stateMachine.(freezable).thawed(); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
-		x.timing(o)
+		x.scheduleTick(o)
 	}
-	for _, s := range x.seconds {
+
+	for _, s := range x.secondHandles {
 		o := x.names[s.name]
-		if o == nil || o.of(s.ses) == 0 || s.ses.handles[s.handle-1] != nil {
+		if o == nil || o.handleOf(s.ses) == 0 || s.ses.handles[s.handle-1] != nil {
 			return errSnapshot
 		}
 		s.ses.handles[s.handle-1] = o
-		s.ses.twice++
-		s.ses.strange(s.handle)
+		s.ses.duplicates++
+		s.ses.markUnlisted(s.handle)
 	}
+
 	for id, ses := range x.sessions {
-		if ses.works() {
-			x.working[id] = true
+		if ses.isWorker() {
+			x.workers[id] = true
 		}
 	}
 	return nil

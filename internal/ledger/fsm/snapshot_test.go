@@ -87,8 +87,8 @@ func TestSnapshot_WhileEntriesAreApplied(t *testing.T) {
 			then = nil
 			snapshots++
 		}
-		if w.shot != nil {
-			w.shot.stop()
+		if w.activeSnapshot != nil {
+			w.activeSnapshot.stop()
 		}
 	}
 	if snapshots < 100 {

@@ -4,32 +4,33 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/distgear/distgear/internal/machine"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 )
 
-// The formats of snapshots that were written in one go: the first has no roster, the first two know no executors.
+// The older snapshot formats, which are not divided into records. The first has no roster, and the
+// first two have no executors.
 const (
 	snapshotThird  = 3
 	snapshotSecond = 2
 	snapshotFirst  = 1
 )
 
-// What a handle stands for, in a snapshot. Those of today have only the second and the last.
+// The types of handles in a snapshot. The current format uses only handleGone and handleSecond.
 const (
 	handleFree   = iota
 	handleGone   // an object that was destroyed
 	handleOpen   // an object of the snapshot
-	handleSecond // the same, once more
+	handleSecond // a further handle for such an object
 )
 
-// restoreWhole reads a snapshot of an older format.
-func (s *State) restoreWhole(r *machine.Reader) error {
+// restoreLegacy reads a snapshot in an older format.
+func (s *State) restoreLegacy(r *machine.Reader) error {
 	v := r.Byte()
 	if v < snapshotFirst || v > snapshotThird {
 		return fmt.Errorf("%w: version %d, and this program knows %d: run the hub with the version that wrote it, or a newer one", errSnapshot, v, snapshotVersion)
 	}
+
 	s.now, s.token = int64(r.Uvarint()), r.Uvarint()
 	floors := uint64(proto.KindExecutor)
 	if v > snapshotSecond {
@@ -41,6 +42,7 @@ func (s *State) restoreWhole(r *machine.Reader) error {
 	for i := range floors {
 		s.floors[i] = r.Uvarint()
 	}
+
 	var all []*object
 	for range r.Count(1) {
 		o := &object{name: string(r.Bytes()), kind: proto.Kind(r.Byte()), param: r.Uvarint()}
@@ -48,16 +50,17 @@ func (s *State) restoreWhole(r *machine.Reader) error {
 		if r.Bad() || !o.kind.Known() || s.names[o.name] != nil {
 			return errSnapshot
 		}
-		o.thing = makers[o.kind](o.param, 0)
+		o.stateMachine = constructors[o.kind](o.param, 0)
 		if err := o.Restore(state); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
 		s.names[o.name] = o
 		all = append(all, o)
-		s.timing(o)
+		s.scheduleTick(o)
 	}
+
 	for range r.Count(1) {
-		ses, err := parseSession(r, v, all)
+		ses, err := parseLegacySession(r, v, all)
 		if err != nil {
 			return err
 		}
@@ -65,10 +68,11 @@ func (s *State) restoreWhole(r *machine.Reader) error {
 			return errSnapshot
 		}
 		s.sessions[ses.id] = ses
-		if ses.works() {
-			s.working[ses.id] = true
+		if ses.isWorker() {
+			s.workers[ses.id] = true
 		}
 	}
+
 	if v > snapshotFirst {
 		if err := s.roster.Restore(r.Bytes()); err != nil {
 			return err
@@ -80,35 +84,37 @@ func (s *State) restoreWhole(r *machine.Reader) error {
 	return nil
 }
 
-func parseSession(r *machine.Reader, version byte, all []*object) (*session, error) {
+func parseLegacySession(r *machine.Reader, version byte, all []*object) (*session, error) {
 	ses := &session{id: machine.Session(r.Uvarint()), name: string(r.Bytes())}
 	if version > snapshotSecond {
 		ses.quiet = r.Bool()
 	}
 	ses.ttl, ses.stamp, ses.applied, ses.out.last = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
+
 	for i := range r.Count(1) {
 		var o *object
 		switch r.Byte() {
 		case handleFree:
 		case handleGone:
 			o = &object{kind: proto.Kind(r.Byte()), gone: true}
-			ses.strange(i + 1)
+			ses.markUnlisted(i + 1)
 		case handleOpen:
-			if o = pick(all, r.Uvarint()); o == nil || o.of(ses) != 0 || i >= maxHandles {
+			if o = objectAt(all, r.Uvarint()); o == nil || o.handleOf(ses) != 0 || i >= maxHandles {
 				return nil, errSnapshot
 			}
-			o.set(ses, i+1)
+			o.addOpener(ses, i+1)
 		case handleSecond:
-			if o = pick(all, r.Uvarint()); o == nil {
+			if o = objectAt(all, r.Uvarint()); o == nil {
 				return nil, errSnapshot
 			}
-			ses.twice++
-			ses.strange(i + 1)
+			ses.duplicates++
+			ses.markUnlisted(i + 1)
 		default:
 			return nil, errSnapshot
 		}
 		ses.handles = append(ses.handles, o)
 	}
+
 	next := uint64(0)
 	for range r.Count(1) {
 		c := chunk{first: r.Uvarint(), n: r.Uvarint(), bytes: slices.Clone(r.Bytes())}
@@ -119,13 +125,15 @@ func parseSession(r *machine.Reader, version byte, all []*object) (*session, err
 		ses.out.chunks = append(ses.out.chunks, c)
 		ses.out.size += len(c.bytes)
 	}
+
 	if r.Bad() || ses.id == 0 {
 		return nil, errSnapshot
 	}
 	return ses, nil
 }
 
-func pick(all []*object, i uint64) *object {
+// objectAt returns the i-th object, counted from 1, or nil.
+func objectAt(all []*object, i uint64) *object {
 	if i == 0 || i > uint64(len(all)) {
 		return nil
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// SessionInfo is what there is to tell of a session.
+// SessionInfo describes a session.
 type SessionInfo struct {
 	ID   machine.Session
 	Name string // of the node
 	TTL  time.Duration
 }
 
-// Sessions are the sessions, by ID. The answer is not nil.
+// Sessions returns the sessions, sorted by ID. The result is not nil.
 func (s *State) Sessions() []SessionInfo {
 	all := make([]SessionInfo, 0, len(s.sessions))
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
@@ -28,26 +28,26 @@ func (s *State) Sessions() []SessionInfo {
 	return all
 }
 
-// A page has no more things, and of one object no more is told.
+// Limits of the items in a page, and of the details of one object.
 const (
-	listed     = 100
-	maxListed  = 1000
-	maxPerLock = 64 // holders, places and waiters each
-	maxOpeners = 16
+	defaultListed = 100
+	maxListed     = 1000
+	maxPerLock    = 64 // holders, places and waiters each
+	maxOpeners    = 16
 )
 
-// Totals counts.
+// Totals returns the numbers of sessions and objects.
 func (s *State) Totals() (sessions, objects int) { return len(s.sessions), len(s.names) }
 
-// Page answers a query; false: there is no such What. It looks at every name
-// once: with a million objects that takes 0.15 s (BenchmarkPage_OfAMillion), in
-// which the writer does nothing else.
+// Page answers a query; ok is false if q.What is unknown. It visits every name once. With a million
+// objects that takes 0.15 s (BenchmarkPage_OfAMillion), in which the writer does nothing else.
 func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 	if q.Limit <= 0 {
-		q.Limit = listed
+		q.Limit = defaultListed
 	}
 	q.Limit = min(q.Limit, maxListed)
 	p.Now = s.now
+
 	if q.What == proto.QuerySessions {
 		s.pageSessions(&p, q)
 		return p, true
@@ -62,6 +62,7 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 		}
 		return p, true
 	}
+
 	var kind proto.Kind
 	switch q.What {
 	case proto.QueryLocks:
@@ -74,18 +75,21 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 	default:
 		return p, false
 	}
-	first := newFirst(q)
+
+	first := newFirstNames(q)
 	for name, o := range s.names {
-		if first.wants(name) && (kind == 0 || o.kind == kind) { // the name first: o is not in the cache
+		if first.wants(name) && (kind == 0 || o.kind == kind) { // the name first: reading o misses the CPU cache
 			first.add(name)
 		}
 	}
+
 	size := 0
-	for _, name := range first.done() {
+	for _, name := range first.sorted() {
 		if size > proto.MaxPageBytes {
 			first.more = true
 			break
 		}
+
 		o := s.names[name]
 		size += 128 + 2*len(name)
 		p.Next = name
@@ -95,11 +99,11 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 			size += 128 * (len(l.Holders) + len(l.Queue) + len(l.Waiters))
 			p.Locks = append(p.Locks, l)
 		case proto.QueryQueues:
-			x := &o.thing.(*queue).Queue
+			x := &o.stateMachine.(*queue).Queue
 			t, w := x.Waiting()
 			p.Queues = append(p.Queues, proto.QueueState{Name: name, Length: x.Length(), Capacity: int(min(o.param, maxItems)), Takers: t, Putters: w})
 		case proto.QueryExecutors:
-			x := s.executorState(name, o.thing.(*executor))
+			x := s.executorState(name, o.stateMachine.(*executor))
 			size += 256 + 64*len(x.Unserved)
 			p.Executors = append(p.Executors, x)
 		default:
@@ -108,6 +112,7 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 			p.Objects = append(p.Objects, os)
 		}
 	}
+
 	if !first.more {
 		p.Next = ""
 	}
@@ -115,7 +120,7 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 }
 
 func (s *State) pageSessions(p *proto.Page, q proto.Query) {
-	first := newFirst(q)
+	first := newFirstNames(q)
 	byKey := make(map[string]*session, len(s.sessions))
 	for id, ses := range s.sessions {
 		key := ses.name + "\x00" + strconv.FormatUint(uint64(id), 16)
@@ -124,7 +129,8 @@ func (s *State) pageSessions(p *proto.Page, q proto.Query) {
 			first.add(key)
 		}
 	}
-	for _, key := range first.done() {
+
+	for _, key := range first.sorted() {
 		ses := byKey[key]
 		p.Sessions = append(p.Sessions, proto.SessionState{Node: ses.name, ID: ses.id, TTL: proto.TTL(ses.ttl).Milliseconds(), Open: ses.open, Unacked: ses.out.size})
 		p.Next = key
@@ -134,28 +140,28 @@ func (s *State) pageSessions(p *proto.Page, q proto.Query) {
 	}
 }
 
-// first collects the first names of a query, out of any order.
-type first struct {
+// firstNames selects the q.Limit lowest names of a query from names that come in any order.
+type firstNames struct {
 	q     proto.Query
 	names []string
-	bound string // none after it is wanted; empty: all are
-	more  bool   // there are others
+	bound string // names above it are not needed; empty: no bound yet
+	more  bool   // further names match the query
 }
 
-func newFirst(q proto.Query) *first { return &first{q: q} }
+func newFirstNames(q proto.Query) *firstNames { return &firstNames{q: q} }
 
-// wants tells whether a name is asked for, and not after those there are.
-func (f *first) wants(name string) bool {
+// wants reports whether a name matches the query and may be among the lowest.
+func (f *firstNames) wants(name string) bool {
 	return name > f.q.After && strings.HasPrefix(name, f.q.Prefix) && (f.bound == "" || name <= f.bound)
 }
 
-func (f *first) add(name string) {
+func (f *firstNames) add(name string) {
 	if f.names = append(f.names, name); len(f.names) >= 4*f.q.Limit {
-		f.cut()
+		f.trim()
 	}
 }
 
-func (f *first) cut() {
+func (f *firstNames) trim() {
 	slices.Sort(f.names)
 	if len(f.names) > f.q.Limit {
 		f.names, f.more = f.names[:f.q.Limit], true
@@ -163,13 +169,13 @@ func (f *first) cut() {
 	}
 }
 
-func (f *first) done() []string {
-	f.cut()
+func (f *firstNames) sorted() []string {
+	f.trim()
 	return f.names
 }
 
-// node is the name of a session's node.
-func (s *State) node(id machine.Session) string {
+// nodeName returns the name of a session's node, or "" if there is no such session.
+func (s *State) nodeName(id machine.Session) string {
 	if ses := s.sessions[id]; ses != nil {
 		return ses.name
 	}
@@ -177,43 +183,44 @@ func (s *State) node(id machine.Session) string {
 }
 
 func (s *State) lockState(o *object) proto.LockState {
-	in := o.thing.(*lock).Info()
+	in := o.stateMachine.(*lock).Info()
 	l := proto.LockState{Name: o.name, Param: o.param, Queued: len(in.Queue), Waiting: len(in.Waiters), Contentions: in.Contentions}
-	for _, h := range head(in.Holders) {
-		l.Holders = append(l.Holders, proto.LockParty{Node: s.node(h.Session), Session: h.Session, Token: h.Token, Mode: h.Mode.String(), Since: h.Since, Recalled: h.Recalled})
+	for _, h := range limitPerLock(in.Holders) {
+		l.Holders = append(l.Holders, proto.LockParty{Node: s.nodeName(h.Session), Session: h.Session, Token: h.Token, Mode: h.Mode.String(), Since: h.Since, Recalled: h.Recalled})
 	}
-	for _, w := range head(in.Queue) {
-		l.Queue = append(l.Queue, proto.LockParty{Node: s.node(w.Session), Session: w.Session, Mode: w.Mode.String(), Since: w.Since, Try: w.Try})
+	for _, w := range limitPerLock(in.Queue) {
+		l.Queue = append(l.Queue, proto.LockParty{Node: s.nodeName(w.Session), Session: w.Session, Mode: w.Mode.String(), Since: w.Since, Try: w.Try})
 	}
-	for _, w := range head(in.Waiters) {
-		l.Waiters = append(l.Waiters, proto.LockWaiter{Node: s.node(w.Session), Session: w.Session, Since: w.Since, Notified: w.Notified})
+	for _, w := range limitPerLock(in.Waiters) {
+		l.Waiters = append(l.Waiters, proto.LockWaiter{Node: s.nodeName(w.Session), Session: w.Session, Since: w.Since, Notified: w.Notified})
 	}
 	return l
 }
 
-func head[E any](all []E) []E { return all[:min(len(all), maxPerLock)] }
+func limitPerLock[E any](all []E) []E { return all[:min(len(all), maxPerLock)] }
 
 func (s *State) objectState(o *object) proto.ObjectState {
-	st := proto.ObjectState{Name: o.name, Kind: o.kind.String(), Param: o.param, Open: o.count()}
-	if o.count() > 0 {
+	st := proto.ObjectState{Name: o.name, Kind: o.kind.String(), Param: o.param, Open: o.numOpeners()}
+	if o.numOpeners() > 0 {
 		for _, ses := range s.sessions {
-			if o.of(ses) == 0 {
+			if o.handleOf(ses) == 0 {
 				continue
 			}
-			if st.Nodes = append(st.Nodes, ses.name); len(st.Nodes) == min(o.count(), maxOpeners) {
+			if st.Nodes = append(st.Nodes, ses.name); len(st.Nodes) == min(o.numOpeners(), maxOpeners) {
 				break
 			}
 		}
 		slices.Sort(st.Nodes)
 	}
-	switch x := o.thing.(type) {
+
+	switch x := o.stateMachine.(type) {
 	case *lock:
 		in := x.Info()
 		st.Entries, st.Waiting = len(in.Holders), len(in.Queue)+len(in.Waiters)
 	case *queue:
 		t, w := x.Queue.Waiting()
 		st.Entries, st.Waiting = x.Length(), t+w
-	case *mapOf:
+	case *sharedMap:
 		st.Entries = x.Entries()
 	case *topic:
 		st.Entries = x.Subscribers()
@@ -225,7 +232,7 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		st.Waiting = x.Barrier.Waiting()
 	case *latch:
 		st.Waiting, st.Value = x.Latch.Waiting(), x.Missing()
-	case *group:
+	case *waitGroup:
 		st.Waiting, st.Value = x.WaitGroup.Waiting(), x.Count()
 	case *counter:
 		st.Value = x.Value()

@@ -87,7 +87,7 @@ func (ses *session) append(b []byte, index map[*object]uint64) []byte {
 			b = append(b, handleFree)
 		case o.gone:
 			b = append(b, handleGone, byte(o.kind))
-		case o.of(ses) == uint64(i)+1:
+		case o.handleOf(ses) == uint64(i)+1:
 			b = binary.AppendUvarint(append(b, handleOpen), index[o])
 		default:
 			b = binary.AppendUvarint(append(b, handleSecond), index[o])

@@ -3,10 +3,9 @@ package fsm
 import (
 	"testing"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
 // The next time of a schedule is asked of one session after another, until one can tell it: also when one says that it

@@ -7,11 +7,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
 // TestSnapshot_WhileRunsGoOn: the journals and signals of runs are written as they were when the snapshot began, while they are

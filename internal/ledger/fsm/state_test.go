@@ -7,9 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/machine"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 )
 
 // world is a shard and what it sent, by session.
@@ -210,7 +209,7 @@ func TestShard_ASilentSessionIsBounded_L12(t *testing.T) {
 		do(proto.Op{Verb: proto.VerbMapStore, Handle: 2, Key: []byte("k")})
 	}
 	all, _ := w.told(t, 7)
-	if n := len(all) - 3; n < 1 || n*len(val) > maxWay+2*len(val) { // the first three are answers
+	if n := len(all) - 3; n < 1 || n*len(val) > maxInFlight+2*len(val) { // the first three are answers
 		t.Errorf("%d outputs are on the way", n)
 	}
 	ses := w.sessions[7]
@@ -274,8 +273,8 @@ func TestShard_AStandbyKeepsNothingOfSessionsThatComeAndGo(t *testing.T) {
 		w.Apply(2, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
 		w.Apply(2, entry(id, 3, 1))
 	}
-	if cap(w.dirty) != 0 || cap(w.over) != 0 || len(w.owing) != 0 || len(w.sessions) != 2 || len(w.names) != 0 {
-		t.Fatalf("kept: %d to be told, %d over, %d owing, %d sessions, %d names", cap(w.dirty), cap(w.over), len(w.owing), len(w.sessions), len(w.names))
+	if cap(w.dirty) != 0 || cap(w.over) != 0 || len(w.unconfirmed) != 0 || len(w.sessions) != 2 || len(w.names) != 0 {
+		t.Fatalf("kept: %d to be told, %d over, %d owing, %d sessions, %d names", cap(w.dirty), cap(w.over), len(w.unconfirmed), len(w.sessions), len(w.names))
 	}
 	w.Lead(2)
 	w.Apply(3, entry(1, 1, 0, proto.Op{Verb: proto.VerbOpen, Handle: 1, Req: 1, A: uint64(proto.KindCounter), Key: []byte("c")}))

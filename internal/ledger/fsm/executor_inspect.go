@@ -9,21 +9,21 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// State tells how the executor stands. Times are its own.
+// State returns a summary of the executor, in executor time.
 func (x *Executor) State(name string, now int64) proto.ExecutorState {
-	st := proto.NewExecutorState(name, x.m)
+	st := proto.NewExecutorState(name, x.queue)
 	st.Rate = x.rate.perSecond(now, st.Total)
 	return st
 }
 
-// Tasks are those that a query asks for, or the one with its ID, and the After of the
-// next page. Times are the executor's.
+// Tasks returns the tasks that match q, or the one named by q.ID, and the After of the next page.
+// Times are in executor time.
 func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts []proto.TaskState, next string) {
 	if q.ID == "" {
-		sts, next = proto.LatestTasks(x.m, q, node)
+		sts, next = proto.LatestTasks(x.queue, q, node)
 		for i := range sts {
 			st := &sts[i]
-			if t := x.m.Find(st.ID); t != nil && t.State == taskqueue.Ended && x.runs[t.Number] != nil {
+			if t := x.queue.Find(st.ID); t != nil && t.State == taskqueue.Ended && x.runs[t.Number] != nil {
 				text, failed := t.Failure()
 				if !failed {
 					text = t.Val
@@ -33,10 +33,12 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 		}
 		return sts, next
 	}
-	t := x.m.Find(q.ID)
+
+	t := x.queue.Find(q.ID)
 	if t == nil {
 		return nil, ""
 	}
+
 	st := proto.NewTaskState(t, node)
 	st.Val = []byte(t.Val)
 	if v, ok := t.Failure(); ok {
@@ -45,16 +47,18 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 	return []proto.TaskState{st}, ""
 }
 
-// Schedules are those after q.After, by name, and the After of the next page; or the one that q.ID names, whole.
+// Schedules returns the schedules after q.After, sorted by name, and the After of the next page.
+// With q.ID it returns that one schedule in full.
 func (x *Executor) Schedules(q proto.Query) (all []proto.ScheduleState, next string) {
 	size := 0
-	for _, s := range x.m.Schedules() {
+	for _, s := range x.queue.Schedules() {
 		if s.Name <= q.After || q.ID != "" && s.Name != q.ID {
 			continue
 		}
 		if len(all) == q.Limit || size > proto.MaxPageBytes {
 			return all, next
 		}
+
 		size += 128 + len(s.Name) + len(s.Timetable) + len(s.Spec.Kind)
 		st := proto.ScheduleState{Name: s.Name, Text: s.Timetable, Kind: s.Spec.Kind, Next: s.Next, Last: s.Last, Skip: s.SkipMissed, All: s.CatchUpAll, Paused: s.Paused}
 		if q.ID != "" {
@@ -65,13 +69,13 @@ func (x *Executor) Schedules(q proto.Query) (all []proto.ScheduleState, next str
 	return all, ""
 }
 
-// Len is how many tasks have not ended.
-func (x *Executor) Len() int { return x.m.Unfinished() }
+// Len returns the number of tasks that have not ended.
+func (x *Executor) Len() int { return x.queue.Unfinished() }
 
-// Refers tells whether a task is known, and whether the value that it has now, its input or
-// its result, is val; of a run, whether what is kept of it refers to val.
+// Refers reports whether a task is known, and whether its current value (input or result) is val.
+// For a run it reports whether anything kept of the run refers to val.
 func (x *Executor) Refers(id, val string) (known, refers bool) {
-	t := x.m.Find(id)
+	t := x.queue.Find(id)
 	if t == nil {
 		return false, false
 	}

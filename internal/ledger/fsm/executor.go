@@ -1,0 +1,453 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// Executor is an executor in the ledger: the machine of its tasks (internal/machine/taskqueue) and
+// the journals of those tasks that are durable runs. It decodes operations and encodes their
+// outputs, and sees the rest of the state only through Ledger. It is not safe for concurrent use.
+//
+//	x := NewExecutor(floor)
+//	x.Apply(&Call{Op: op, By: session, Now: ms, Ledger: ledger})
+//
+// Its state is a function of the calls and their order. A list in an operation is applied as a
+// whole or, if it is malformed, not at all. Malformed operations are answered Invalid, and those
+// that the state does not allow Refused, with the number of an error; neither changes anything.
+type Executor struct {
+	queue    *taskqueue.Machine[string]
+	out      taskqueue.Out[string]
+	items    []taskqueue.Item[string]
+	reports  []taskqueue.Report[string]
+	buf      []byte
+	output   proto.Output // scratch
+	rate     rate
+	runs     map[uint64]*runlog.Run // by task number; see ensureRun
+	endState string                 // how the run ended, according to the entry being applied
+}
+
+// Ledger is what an Executor needs from the state that contains it.
+type Ledger interface {
+	// Publish sends a lifecycle event to its subscribers.
+	Publish(event *LifecycleEvent)
+
+	// Emit sends an output. It does not retain the output's bytes.
+	Emit(to machine.Who, o *proto.Output)
+
+	// Timekeeper returns the session to ask for the next time of a schedule after turn others
+	// were asked, or 0 if there is none.
+	Timekeeper(turn int64) machine.Session
+
+	// Node returns the name of a session's node, or "" if the session ended before this call.
+	Node(of machine.Session) string
+}
+
+// Call is an input of an Executor: an operation, a tick, or a change of a session.
+type Call struct {
+	Op       proto.Op        // zero: no operation
+	By       machine.Session // the session that sent the operation or has changed; 0: none
+	Now      int64           // executor time in ms; see State.wallTime
+	Ledger   Ledger
+	Observed bool // lifecycle events have subscribers; see Ledger.Publish
+}
+
+func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }
+
+// NewExecutor returns an executor without tasks. floor is at least the highest task number of any
+// earlier executor of the same name.
+func NewExecutor(floor uint64) *Executor {
+	return &Executor{queue: taskqueue.New[string](taskqueue.Limits{}, floor)}
+}
+
+// Apply applies an operation.
+func (x *Executor) Apply(c *Call) {
+	o, who := &c.Op, c.who()
+	x.advance(c)
+
+	switch o.Verb {
+	case proto.VerbExecutorConfigure:
+		l, err := taskqueue.ParseLimits(o.Val)
+		if err == nil {
+			l.RateCost, l.KeyRateCost = int64(o.A), int64(o.B)
+			x.queue.Configure(&x.out, l)
+		}
+		x.answer(c, err)
+	case proto.VerbTaskSubmit:
+		x.submit(c)
+	case proto.VerbWorkerOffer:
+		offer, err := taskqueue.ParseOffer(o.Val)
+		if err == nil {
+			x.queue.SetOffer(&x.out, who.Session, offer)
+		}
+		x.answer(c, err)
+	case proto.VerbWorkerWithdraw:
+		x.queue.RemoveWorker(&x.out, who.Session, c.Ledger.Node(c.By))
+		x.answer(c, nil)
+	case proto.VerbTaskReport:
+		x.handleReports(c)
+	case proto.VerbLeaseReturn:
+		ls, err := taskqueue.ParseLeases(o.Val)
+		if err == nil && o.A == 1 {
+			x.queue.DeclineRecalls(&x.out, who.Session, ls)
+		} else if err == nil {
+			x.queue.ReturnLeases(&x.out, who.Session, ls)
+		}
+		x.answer(c, err)
+	case proto.VerbTaskProgress:
+		err := taskqueue.ParseProgress(o.Val, func(taskqueue.Lease, int64, int64) {})
+		if err == nil {
+			_ = taskqueue.ParseProgress(o.Val, func(l taskqueue.Lease, done, total int64) { x.queue.SetProgress(&x.out, who.Session, l, done, total) })
+		}
+		x.answer(c, err)
+	case proto.VerbTaskOperate, proto.VerbTaskWatch:
+		x.applyToTask(c)
+	case proto.VerbBatchWait:
+		x.queue.WatchBatch(&x.out, who, string(o.Key))
+	case proto.VerbExecutorPause:
+		if len(o.Key) > 0 {
+			x.queue.Pause(string(o.Key))
+		} else {
+			x.queue.Resume(&x.out)
+		}
+		x.answer(c, nil)
+	case proto.VerbScheduleSet:
+		s, err := taskqueue.ParseSchedule(string(o.Key), o.Val)
+		if err != nil {
+			x.invalid(c)
+			return
+		}
+		x.answer(c, x.queue.PutSchedule(&x.out, taskqueue.Schedule[string]{Name: s.Name, Timetable: s.Timetable, Spec: s.Spec, Val: string(s.Val), Next: s.Next, Last: s.Last, SkipMissed: s.SkipMissed, CatchUpAll: s.CatchUpAll, Paused: s.Paused}))
+	case proto.VerbScheduleRemove:
+		if o.A != 0 {
+			x.answer(c, x.queue.SetSchedulePaused(&x.out, string(o.Key), o.A == proto.SchedulePause))
+			break
+		}
+		x.answer(c, x.queue.RemoveSchedule(string(o.Key)))
+	case proto.VerbScheduleNext:
+		x.queue.SetNextTime(&x.out, string(o.Key), int64(o.A), int64(o.B))
+		x.answer(c, nil)
+	case proto.VerbRunAppend:
+		x.appendJournal(c)
+	case proto.VerbRunSignal:
+		x.signal(c)
+	default:
+		x.invalid(c)
+	}
+
+	x.flushEffects(c)
+}
+
+// advance prepares the machine for a call.
+func (x *Executor) advance(c *Call) {
+	x.queue.Advance(c.Now)
+	x.queue.ObserveMoves(c.Observed)
+}
+
+// reply answers the operation, if it asked for an answer.
+func (x *Executor) reply(c *Call, code machine.Code, num, aux uint64) {
+	if c.Op.Req != 0 {
+		x.output = proto.Output{Code: code, Num: num, Aux: aux}
+		c.Ledger.Emit(c.who(), &x.output)
+	}
+}
+
+func (x *Executor) invalid(c *Call) { x.reply(c, machine.Invalid, 0, 0) }
+
+// answer replies OK for nil, Refused for an error that has a number, and Invalid otherwise.
+func (x *Executor) answer(c *Call, err error) {
+	switch n := taskqueue.ErrorNumber(err); {
+	case err == nil:
+		x.reply(c, machine.OK, 0, 0)
+	case n > 0:
+		x.reply(c, machine.Refused, 0, n)
+	default:
+		x.invalid(c)
+	}
+}
+
+// submit handles VerbTaskSubmit. The times in a spec are relative to now.
+func (x *Executor) submit(c *Call) {
+	now, bad := c.Now, false
+	err := taskqueue.ParseSpecs(c.Op.Val, func(s *taskqueue.Spec, val []byte) {
+		x.items = append(x.items, taskqueue.Item[string]{Task: &taskqueue.Task[string]{}, Spec: *s, Val: string(val)})
+		spec := &x.items[len(x.items)-1].Spec
+		for _, at := range []*int64{&spec.NotBefore, &spec.Deadline} {
+			if *at > 0 {
+				*at = min(*at, MaxDelay) + now
+			}
+		}
+		bad = bad || s.ID == ""
+	})
+	defer func() {
+		clear(x.items)
+		x.items = x.items[:0]
+	}()
+
+	if err != nil || bad {
+		x.invalid(c)
+		return
+	}
+	if c.Op.A&proto.SubmitForks != 0 && (len(x.items) != 1 || !runlog.Whole(c.Op.Key)) {
+		x.invalid(c)
+		return
+	}
+	if c.Op.A&proto.SubmitRuns != 0 && !x.matchesKnownRuns(c) {
+		x.answer(c, taskqueue.ErrConflict)
+		return
+	}
+
+	how := taskqueue.SubmitOptions{Wait: c.Op.A&proto.SubmitWaits != 0, Watch: c.Op.A&proto.SubmitWatches != 0}
+	n, waits := x.queue.Submit(&x.out, c.who(), how, x.items)
+	if c.Op.A&proto.SubmitRuns == 0 {
+		x.flushEffects(c) // refusals of single tasks precede the answer
+	}
+
+	switch {
+	case waits: // the answer comes later
+	case n == len(x.items):
+		x.beginRuns(c)
+		x.reply(c, machine.OK, uint64(n), 0)
+	default:
+		x.reply(c, machine.Refused, uint64(n), taskqueue.ErrorNumber(taskqueue.ErrFull))
+	}
+}
+
+// MaxDelay is how far away a task's times may be, in ms: 100 years.
+const MaxDelay = 100 * 366 * 86_400_000
+
+// handleReports handles VerbTaskReport.
+func (x *Executor) handleReports(c *Call) {
+	err := taskqueue.ParseReports(c.Op.Val, func(r *taskqueue.Report[[]byte]) {
+		x.reports = append(x.reports, taskqueue.Report[string]{Lease: r.Lease, Outcome: r.Outcome, Permanent: r.Permanent, RetryAfter: r.RetryAfter, Message: r.Message, Val: string(r.Val)})
+	})
+	if err != nil {
+		x.invalid(c)
+	} else {
+		x.reply(c, machine.OK, uint64(x.queue.HandleReports(&x.out, c.By, x.reports)), 0)
+	}
+
+	clear(x.reports)
+	x.reports = x.reports[:0]
+}
+
+// applyToTask handles VerbTaskOperate and VerbTaskWatch.
+func (x *Executor) applyToTask(c *Call) {
+	o := &c.Op
+	t := x.queue.Find(string(o.Key))
+	if o.Verb == proto.VerbTaskOperate && len(o.Key) == 0 {
+		t = x.queue.FindNumber(o.B)
+	}
+	if t == nil {
+		x.answer(c, taskqueue.ErrNoTask)
+		return
+	}
+
+	if o.Verb == proto.VerbTaskWatch {
+		x.watch(c, t)
+		return
+	}
+	switch o.A {
+	case proto.TaskCancel:
+		x.answer(c, x.queue.Cancel(&x.out, t))
+	case proto.TaskRetry:
+		x.answer(c, x.queue.Retry(&x.out, t))
+	case proto.TaskPark:
+		x.answer(c, x.queue.Park(&x.out, t, string(o.Val)))
+	default:
+		x.operateRun(c, t)
+	}
+}
+
+// watch handles VerbTaskWatch: it reads a task or run, or starts or stops a watch.
+func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
+	x.output = proto.Output{Code: machine.OK, Num: t.Number, Aux: uint64(t.State)}
+	switch c.Op.A {
+	case proto.ReadTask:
+		if t.State >= taskqueue.Parked {
+			x.buf = appendEnd(x.buf[:0], t)
+			x.output.Val = x.buf
+		}
+	case proto.StartWatch:
+		x.queue.Watch(&x.out, c.By, t)
+		if done, total := t.Progress(); done != 0 || total != 0 {
+			x.buf = taskqueue.AppendProgressNotice(x.buf[:0], &taskqueue.ProgressNotice{ID: t.ID, Done: done, Total: total})
+			x.output.Val = x.buf
+		}
+	case proto.StopWatch:
+		x.queue.Unwatch(c.By, t)
+	case proto.ReadRun:
+		x.buf = x.appendRunView(c, t, x.buf[:0])
+		x.output.Val = x.buf
+	default:
+		x.invalid(c)
+		return
+	}
+
+	if c.Op.Req != 0 {
+		c.Ledger.Emit(c.who(), &x.output)
+	}
+}
+
+func appendEnd(b []byte, t *taskqueue.Task[string]) []byte {
+	e := taskqueue.EndNotice{ID: t.ID, State: t.State, Outcome: t.Outcome, Cause: t.Cause, Attempts: uint32(t.Attempts), Reason: t.Reason()}
+	e.Val = reportedValue(t)
+	return taskqueue.AppendEndNotice(b, &e)
+}
+
+// reportedValue returns the result or failure reported for a task that has ended, or nil.
+func reportedValue(t *taskqueue.Task[string]) []byte {
+	if t.Outcome == taskqueue.OK {
+		return []byte(t.Val)
+	}
+	if v, failed := t.Failure(); failed {
+		return []byte(v)
+	}
+	return nil
+}
+
+// flushEffects encodes the machine's effects and emits them.
+func (x *Executor) flushEffects(c *Call) {
+	for i := range x.out.Effects {
+		e := &x.out.Effects[i]
+		if e.Code == taskqueue.TaskMoved {
+			x.publishMove(c, e)
+			continue
+		}
+
+		to, b := machine.Who{Session: e.To.Session}, x.buf[:0]
+		x.output = proto.Output{Code: machine.Message, Aux: uint64(e.Code)}
+		if e.Task != nil {
+			x.output.Num = e.Task.Number
+		}
+		switch e.Code {
+		case taskqueue.StartTask:
+			t := e.Task
+			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
+			if r := x.runs[t.Number]; r != nil {
+				x.output.Key = r.AppendLease(nil)
+				if in := r.Input(); in != nil {
+					g.Input = in
+				}
+			}
+			b = taskqueue.AppendGrant(b, &g)
+		case taskqueue.RecallLease, taskqueue.StopTask:
+			b = taskqueue.AppendLease(b, e.Lease)
+		case taskqueue.TaskFinished:
+			b = appendEnd(b, e.Task)
+		case taskqueue.TaskProgressed:
+			done, total := e.Task.Progress()
+			b = taskqueue.AppendProgressNotice(b, &taskqueue.ProgressNotice{ID: e.Task.ID, Done: done, Total: total})
+		case taskqueue.SubmissionAccepted:
+			to, x.output = e.To, proto.Output{Code: machine.OK}
+		case taskqueue.BatchFinished:
+			to, x.output = e.To, proto.Output{Code: machine.OK, Num: uint64(e.OK), Aux: uint64(e.Failed)}
+		case taskqueue.TaskRefused:
+			b = taskqueue.AppendRefusal(b, e.Text, e.Err)
+		case taskqueue.AskNextTime:
+			to.Session = c.Ledger.Timekeeper(e.Turn)
+			b = taskqueue.AppendNextTimeQuery(b, &taskqueue.NextTimeQuery{Name: e.Schedule.Name, Timetable: e.Schedule.Timetable, Last: e.Schedule.Last, After: e.Schedule.AskedAfter})
+		}
+
+		x.buf, x.output.Val = b, b
+		c.Ledger.Emit(to, &x.output)
+	}
+
+	x.out.Reset()
+	x.endState = ""
+	x.rate.record(c.Now, x.queue.TotalEnded())
+}
+
+// Abandon cancels a waiting submission, or the wait for a batch.
+func (x *Executor) Abandon(c *Call, who machine.Who) {
+	x.advance(c)
+	in, ok := x.queue.AbandonSubmission(&x.out, who)
+	if ok || x.queue.UnwatchBatch(who) {
+		x.output = proto.Output{Code: machine.Refused, Num: uint64(in)}
+		c.Ledger.Emit(who, &x.output)
+	}
+	x.flushEffects(c)
+}
+
+// Expire removes the session c.By, which has ended or has closed the executor.
+func (x *Executor) Expire(c *Call) {
+	x.advance(c)
+	x.queue.ExpireSession(&x.out, c.By, c.Ledger.Node(c.By))
+	x.out.Effects = slices.DeleteFunc(x.out.Effects, func(e taskqueue.Effect[string]) bool { return e.Code == taskqueue.AskNextTime })
+	x.queue.AskNextTimes(&x.out)
+	x.flushEffects(c)
+}
+
+// Destroy drops all tasks and keeps only the last task number. It returns the former workers.
+func (x *Executor) Destroy() (workers []machine.Session) {
+	for _, w := range x.queue.Workers() {
+		workers = append(workers, w.Session)
+	}
+	x.queue = taskqueue.New[string](taskqueue.Limits{}, x.queue.LastNumber())
+	return workers
+}
+
+// Opened is called when the session c.By has opened the executor.
+func (x *Executor) Opened(c *Call) {
+	x.advance(c)
+	x.queue.AskNextTimes(&x.out)
+	x.flushEffects(c)
+}
+
+// SetQuiet records that the session c.By has been silent for a while, or has been heard again.
+func (x *Executor) SetQuiet(c *Call, quiet bool) {
+	x.advance(c)
+	if quiet {
+		x.queue.MarkQuiet(&x.out, c.By, c.Ledger.Node(c.By))
+		x.queue.AskNextTimes(&x.out) // the quiet session may have been the one asked
+	} else {
+		x.queue.MarkHeard(&x.out, c.By)
+	}
+	x.flushEffects(c)
+}
+
+// IsWorker reports whether a session works for the executor.
+func (x *Executor) IsWorker(s machine.Session) bool { return x.queue.IsWorker(s) }
+
+// Last returns the highest task number.
+func (x *Executor) Last() uint64 { return x.queue.LastNumber() }
+
+// Due returns the time at which the executor needs a tick, or 0 for never.
+func (x *Executor) Due() int64 { return x.queue.Due() }
+
+// Tick does what is due.
+func (x *Executor) Tick(c *Call) {
+	x.queue.ObserveMoves(c.Observed)
+	for {
+		x.queue.Tick(&x.out, c.Now)
+		x.flushEffects(c)
+		if d := x.queue.Due(); d == 0 || d > c.Now {
+			return
+		}
+	}
+}
+
+// Idle reports whether the executor could be dropped without a visible effect.
+func (x *Executor) Idle() bool { return x.queue.Unused() }
+
+// AppendBinary appends the executor's state to b.
+func (x *Executor) AppendBinary(b []byte) []byte {
+	m := x.queue.AppendBinary(nil, func(b []byte, v string) []byte { return append(b, v...) })
+	return x.appendRuns(machine.AppendBytes(b, m))
+}
+
+// Restore reads the state that AppendBinary wrote.
+func (x *Executor) Restore(b []byte) error {
+	r := machine.PackRead(b)
+	if err := x.queue.Restore(r.Bytes(), func(b []byte) (string, error) { return string(b), nil }); err != nil {
+		return err
+	}
+	if err := x.restoreRuns(&r); err != nil || !r.End() {
+		return machine.ErrMalformed
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package fsm
+
+import (
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// Freeze begins a snapshot of the executor, which may go on changing: a task and its run are
+// written before either changes. That holds because all code that changes a run gets its task from
+// Find, FindNumber or FindLeased.
+func (x *Executor) Freeze(sink machine.Sink) *taskqueue.Frozen[string] {
+	return x.queue.Freeze(sink, func(b []byte, v string) []byte { return append(b, v...) }, func(b []byte, t *taskqueue.Task[string]) []byte {
+		if r := x.runs[t.Number]; r != nil {
+			b = r.AppendBinary(b)
+		}
+		return b
+	})
+}
+
+// Thaw restores one part of what Freeze wrote. The first part needs a new executor.
+func (x *Executor) Thaw(part []byte) error {
+	return x.queue.Thaw(part, func(b []byte) (string, error) { return string(b), nil }, func(t *taskqueue.Task[string], b []byte) error {
+		if len(b) == 0 {
+			return nil
+		}
+
+		r := &runlog.Run{}
+		if x.runs == nil {
+			x.runs = map[uint64]*runlog.Run{}
+		}
+		x.runs[t.Number] = r
+		return r.Restore(b)
+	})
+}
+
+// Thawed completes the restore after the last part.
+func (x *Executor) Thawed() error { return x.queue.Thawed() }
+
+// Elements returns the number of tasks, including those that have ended.
+func (x *Executor) Elements() int { return x.queue.Known() }
+
+// An executor is freezable: a snapshot writes it task by task.
+
+func (x *executor) elements() int { return x.Elements() }
+
+func (x *executor) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
+
+func (x *executor) thaw(part []byte) error { return x.Thaw(part) }
+
+func (x *executor) thawed() error { return x.Thawed() }

@@ -1,0 +1,628 @@
+// Package fsm is the state of a ledger: the sessions of nodes, the shared objects by name, and the
+// outputs that each session is owed. It is pure: entries in, frames out.
+//
+//	s := fsm.New(fsm.Config{Send: publish})
+//	s.Apply(now, entry) // an entry of the log, or of a round in flight to it
+//	r := s.Cut()        // at the writer: the frames for the entries since the last Cut
+//	r.Release()         // once the round is in the log
+//
+// The hub adapts it to the State of internal/ledger/replica. A session's operations are numbered,
+// and applied in that order, each once. Its outputs are numbered too, and kept until it
+// acknowledges them (docs/adr/0004).
+//
+// # Guarantees
+//
+// The state is a function of the entries and their times. Malformed entries change nothing and
+// never panic. If the entry's head can be parsed, the sender learns that its session is over or
+// that the operation is invalid.
+//
+// # Failures
+//
+// A session that leaves 32 MiB unacknowledged loses its topic subscriptions and map watches, and is
+// notified of that. One that leaves 64 MiB is expired.
+//
+// # Files
+//
+//   - state.go, openers.go: entries, sessions, handles and ticks
+//   - outbox.go, cut.go: outputs on their way to sessions
+//   - kinds.go: the interface of an object's machine
+//   - lock.go, election.go, sync.go, collections.go, values.go, executor_adapter.go: its adapters
+//   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
+//   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
+//   - roster.go: the membership
+//   - inspect.go, read.go: queries and reads that bypass the log
+//   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/membership/members"
+)
+
+// Config has the callbacks of a State.
+type Config struct {
+	// Send publishes a frame for a session. Only Release calls it. It must not retain the frame.
+	Send func(to machine.Session, frame []byte)
+
+	// Deliver replaces Send in a process that is alone, and is called with each output. There is
+	// one session then, and outputs are neither kept nor encoded.
+	Deliver func(o *proto.Output)
+
+	// WorkerChanged is called at the writer when a session starts or stops working for executors.
+	// A new writer gets the current set from Workers. It may be nil.
+	WorkerChanged func(of machine.Session, works bool)
+}
+
+// State is the state of a ledger. It has no goroutines or locks, and is not safe for concurrent use.
+//
+// An operation takes these steps:
+//
+//  1. applyOps skips it unless it is the session's next.
+//  2. call.apply finds the object by its handle and calls its machine.
+//  3. flushEffects moves the machine's effects into the sessions' outboxes.
+//  4. At the writer, Cut takes the new outputs, and Release sends them.
+//
+// Invariants:
+//
+//   - Standbys fill the same outboxes as the writer, so a new writer can resend them. Only the
+//     writer has sessions in dirty, unconfirmed and over.
+//   - Replicated state never depends on the order in which a Go map is walked.
+//   - beforeChange is called before an object changes, so that a running snapshot has its old state.
+type State struct {
+	cfg            Config
+	now            int64  // ledger ms
+	token          uint64 // the last one issued
+	epoch          uint64 // of this writer; 0: a standby
+	sessions       map[machine.Session]*session
+	names          map[string]*object
+	floors         [proto.KindEnd]uint64 // see constructors
+	timed          map[*object]struct{}  // objects whose due is not 0
+	due            int64                 // no object is due before; 0: none is
+	drift          int64                 // the hub's wall clock minus now; see proto.EntryClock
+	workers        map[machine.Session]bool
+	roster         members.Roster
+	activeSnapshot *snapshot // the snapshot being written, or nil
+	gen            uint32    // generation of the last snapshot
+
+	aloneSession *session                  // see Do
+	aloneCall    call                      // reused by Do, so that it does not allocate
+	output       proto.Output              // scratch
+	dirty        []*session                // have outputs or a confirmation for the next Cut
+	unconfirmed  []*session                // have a delayed confirmation, oldest first; stale if owedSince is 0
+	over         []machine.Session         // ended sessions that the next Cut notifies
+	slow         []machine.Who             // scratch; see cutOffSlow
+	overflowed   []*session                // sessions that Apply must end; may have duplicates
+	effects      machine.Out[machine.None] // scratch: effects without a value
+	valueEffects machine.Out[Value]        // scratch: effects with a value
+}
+
+// session is the state of one node's session.
+type session struct {
+	id         machine.Session
+	name       string
+	ttl        uint64 // ms
+	stamp      uint64
+	applied    uint64 // number of the last operation
+	out        outbox
+	handles    []*object           // by handle-1; nil: free
+	open       int                 // objects that have it among their openers
+	duplicates int                 // number of further handles for objects that it has open already
+	unlisted   map[uint64]struct{} // those handles, and handles of destroyed objects; see markUnlisted
+	owedSince  int64               // ledger ms since when a confirmation is delayed; 0: none is
+	dirty      bool
+	queued     bool // it is in State.unconfirmed
+	confirmNow bool // the next confirmation must not be delayed
+	quiet      bool // its executors have marked it as quiet
+}
+
+// object is a named machine.
+type object struct {
+	name string
+	stateMachine
+	param uint64 // what it was created with: size, capacity, parties
+	openers
+	kind proto.Kind
+	gone bool   // destroyed
+	gen  uint32 // the last snapshot that has it, or that began before it existed; see beforeChange
+}
+
+// call is an operation being applied.
+type call struct {
+	*State
+	ses *session
+	obj *object
+	op  proto.Op
+}
+
+func (c *call) who() machine.Who { return machine.Who{Session: c.ses.id, Req: c.op.Req} }
+
+// New returns an empty state.
+func New(cfg Config) *State {
+	s := &State{cfg: cfg}
+	s.reset()
+	return s
+}
+
+func (s *State) reset() {
+	if s.activeSnapshot != nil {
+		s.activeSnapshot.stop()
+	}
+	*s = State{cfg: s.cfg, epoch: s.epoch,
+		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
+}
+
+// nextToken returns a new token. Tokens grow with every call and with the ledger's time, so they
+// keep growing when a lost log is replaced by a new one.
+func (s *State) nextToken() uint64 {
+	s.token = max(s.token+1, uint64(s.now)<<proto.TokenBits)
+	return s.token
+}
+
+// Do applies one operation of the only session of a process that is alone. It uses the time of the
+// last Apply, so the caller must call Apply first for objects that depend on the time.
+func (s *State) Do(op *proto.Op) {
+	if s.aloneSession == nil {
+		s.aloneSession = &session{id: 1}
+		s.sessions[1] = s.aloneSession
+	}
+
+	s.aloneCall = call{State: s, ses: s.aloneSession, op: *op}
+	s.aloneCall.apply()
+	s.aloneCall.op.Local, s.output.Local = nil, nil
+}
+
+// Apply applies one entry at ledger time now. An empty entry is a tick.
+func (s *State) Apply(now int64, entry []byte) {
+	s.applyEntry(now, entry)
+
+	for len(s.overflowed) > 0 {
+		ses := s.overflowed[0]
+		s.overflowed = s.overflowed[1:]
+		if s.sessions[ses.id] == ses {
+			s.endSession(ses)
+		}
+	}
+	s.overflowed = nil
+}
+
+func (s *State) applyEntry(now int64, entry []byte) {
+	s.now = max(s.now, now)
+	if s.due != 0 && s.due <= s.now {
+		s.tick()
+	}
+
+	if len(entry) == 0 {
+		return
+	}
+	e, err := proto.ParseEntry(entry)
+	if err != nil {
+		return // without a head there is no session to notify
+	}
+
+	ses := s.sessions[e.Session]
+	switch e.Type {
+	case proto.EntryOpen:
+		if ses == nil {
+			ses = &session{id: e.Session, name: string(e.Name), ttl: e.TTL}
+			s.sessions[e.Session] = ses
+		}
+		ses.stamp = max(ses.stamp, e.Stamp)
+		ses.confirmNow = true
+		s.markDirty(ses)
+	case proto.EntryExpire:
+		if ses != nil {
+			s.endSession(ses)
+		}
+	case proto.EntryMembers:
+		s.applyDecisions(e.Decisions)
+	case proto.EntryQuiet:
+		if ses != nil {
+			s.beforeExecutorsChange(ses)
+			s.setQuiet(ses, true)
+		}
+	case proto.EntryClock:
+		s.setClock(e.Stamp)
+	case proto.EntryOps, proto.EntryResend:
+		if ses == nil {
+			s.notifyOver(e.Session)
+			return
+		}
+		s.applyOps(ses, &e)
+	}
+}
+
+// applyOps applies the acknowledgement and the new operations of an entry.
+func (s *State) applyOps(ses *session, e *proto.Entry) {
+	ses.stamp = max(ses.stamp, e.Stamp)
+	ses.out.ack(min(e.Ack, ses.out.last))
+	if e.Type == proto.EntryResend {
+		ses.out.rewind()
+		ses.confirmNow = true
+	}
+	s.markDirty(ses)
+
+	if ses.quiet {
+		s.beforeExecutorsChange(ses)
+		s.setQuiet(ses, false)
+	}
+
+	c := call{State: s, ses: ses}
+	for n := e.First; e.Next(&c.op); n++ {
+		if n <= ses.applied {
+			continue // resent, and done already
+		}
+		if n != ses.applied+1 {
+			return // an earlier one was lost; the session learns what was applied, and resends
+		}
+		ses.applied = n
+		c.apply()
+	}
+}
+
+// markDirty queues a session for the next Cut, which sends its new outputs. A standby sends
+// nothing: Lead marks every session when this replica becomes the writer.
+func (s *State) markDirty(ses *session) {
+	if !ses.dirty && s.epoch != 0 {
+		ses.dirty = true
+		s.dirty = append(s.dirty, ses)
+	}
+}
+
+// notifyOver has the next Cut notify a session that it is over. A session that ends while this
+// replica is a standby is notified when it next sends an entry.
+func (s *State) notifyOver(id machine.Session) {
+	if s.epoch != 0 && !slices.Contains(s.over, id) {
+		s.over = append(s.over, id)
+	}
+}
+
+// apply applies c.op to the object that its handle names.
+func (c *call) apply() {
+	if c.op.Verb == proto.VerbOpen {
+		c.open()
+		return
+	}
+
+	c.obj = c.ses.object(c.op.Handle)
+	if c.obj != nil {
+		c.beforeChange(c.obj)
+	}
+
+	switch {
+	case c.obj == nil:
+		c.answer(machine.Invalid, 0, 0)
+	case c.op.Verb == proto.VerbClose:
+		c.closeHandle()
+	case c.obj.gone:
+		c.answer(machine.Gone, 0, 0)
+	case c.op.Verb == proto.VerbAbandon:
+		c.obj.abandon(c, machine.Who{Session: c.ses.id, Req: c.op.A})
+		c.flushEffects()
+	case c.op.Verb == proto.VerbDestroy:
+		c.destroyObject()
+		c.answer(machine.OK, 0, 0)
+	case c.op.Verb.Kind() != c.obj.kind:
+		c.answer(machine.Invalid, 0, 0)
+	default:
+		c.obj.apply(c)
+		c.flushEffects()
+		c.scheduleTick(c.obj)
+	}
+}
+
+func (ses *session) object(handle uint64) *object {
+	if handle == 0 || handle > uint64(len(ses.handles)) {
+		return nil
+	}
+	return ses.handles[handle-1]
+}
+
+const maxHandles = 1 << 22 // objects that one session may have open
+
+// open binds Handle to the object named Key, and creates the object with kind A and parameter B if
+// needed. Handles need not be consecutive: in a new session a node reopens the objects it uses under
+// their old handles. If the object has another kind or parameter, the answer is Invalid with the
+// kind in Num and the parameter in Aux.
+func (c *call) open() {
+	h, name, kind := c.op.Handle, string(c.op.Key), proto.Kind(c.op.A)
+	if h == 0 || h > maxHandles || c.ses.object(h) != nil || !kind.Known() || name == "" {
+		c.answer(machine.Invalid, 0, 0)
+		return
+	}
+
+	o := c.names[name]
+	if o == nil {
+		o = &object{name: name, kind: kind, param: c.op.B, stateMachine: constructors[kind](c.op.B, c.floors[kind]), gen: c.gen}
+		c.names[name] = o
+	} else if o.kind != kind || o.param != c.op.B {
+		c.answer(machine.Invalid, uint64(o.kind), o.param)
+		return
+	}
+
+	c.beforeChange(o)
+	for uint64(len(c.ses.handles)) < h {
+		c.ses.handles = append(c.ses.handles, nil)
+	}
+	c.ses.handles[h-1] = o
+	if o.handleOf(c.ses) == 0 {
+		o.addOpener(c.ses, h)
+	} else {
+		c.ses.duplicates++
+		c.ses.markUnlisted(h)
+	}
+
+	c.answer(machine.OK, 0, 0)
+	if x, ok := o.stateMachine.(*executor); ok {
+		c.obj = o
+		x.opened(c)
+	}
+}
+
+// closeHandle frees a handle. With its last handle the session loses what it holds of the object.
+func (c *call) closeHandle() {
+	o, h := c.obj, c.op.Handle
+	c.ses.handles[h-1] = nil
+	delete(c.ses.unlisted, h)
+
+	switch primary := o.handleOf(c.ses); {
+	case primary == h && c.ses.duplicates > 0 && slices.Contains(c.ses.handles, o): // another handle takes its place
+		o.removeOpener(c.ses)
+		other := uint64(slices.Index(c.ses.handles, o)) + 1
+		o.addOpener(c.ses, other)
+		c.ses.duplicates--
+		if !o.gone {
+			delete(c.ses.unlisted, other)
+		}
+	case primary == h:
+		if !o.gone {
+			o.expire(c)
+			c.flushEffects()
+		}
+		c.closeObject(o, c.ses)
+	case primary != 0:
+		c.ses.duplicates--
+	}
+	c.answer(machine.OK, 0, 0)
+}
+
+// markUnlisted records a handle that a snapshot cannot derive from the openers of the live objects.
+func (ses *session) markUnlisted(handle uint64) {
+	if ses.unlisted == nil {
+		ses.unlisted = map[uint64]struct{}{}
+	}
+	ses.unlisted[handle] = struct{}{}
+}
+
+// closeObject removes a session from an object's openers, and drops the object if it is then unused
+// and idle.
+func (s *State) closeObject(o *object, ses *session) {
+	o.removeOpener(ses)
+	if o.numOpeners() == 0 && !o.gone && o.Idle() {
+		s.removeObject(o)
+	}
+}
+
+func (c *call) destroyObject() {
+	c.obj.destroy(c)
+	c.flushEffects()
+	c.obj.gone = true
+	c.obj.eachOpener(func(ses *session, handle uint64) { ses.markUnlisted(handle) })
+	c.removeObject(c.obj)
+}
+
+func (s *State) removeObject(o *object) {
+	delete(s.names, o.name)
+	delete(s.timed, o)
+	s.floors[o.kind] = max(s.floors[o.kind], o.floor())
+}
+
+// endSession ends a session and frees what it held.
+func (s *State) endSession(ses *session) {
+	delete(s.sessions, ses.id)
+	s.notifyOver(ses.id)
+
+	for _, o := range ses.handles {
+		if o == nil || o.handleOf(ses) == 0 {
+			continue
+		}
+		s.beforeChange(o)
+		c := call{State: s, ses: ses, obj: o}
+		if !o.gone {
+			o.expire(&c)
+			c.flushEffects()
+			s.scheduleTick(o)
+		}
+		s.closeObject(o, ses)
+	}
+}
+
+// answer answers the operation, if it asked for an answer.
+func (c *call) answer(code machine.Code, num, aux uint64) {
+	if c.op.Req != 0 {
+		c.output = proto.Output{Code: code, Num: num, Aux: aux}
+		c.emit(c.who(), &c.output, "")
+	}
+}
+
+func (c *call) invalid() { c.answer(machine.Invalid, 0, 0) }
+
+// flushEffects moves a machine's effects into the outboxes.
+func (c *call) flushEffects() {
+	for i := range c.effects.Effects {
+		e := &c.effects.Effects[i]
+		c.output = proto.Output{Code: e.Code, Num: e.Num, Aux: e.Aux}
+		c.emit(e.To, &c.output, e.Key)
+	}
+	for i := range c.valueEffects.Effects {
+		e := &c.valueEffects.Effects[i]
+		c.output = proto.Output{Code: e.Code, Num: e.Num, Aux: e.Aux, Str: e.Val.S, Local: e.Val.X}
+		c.emit(e.To, &c.output, e.Key)
+	}
+
+	c.effects.Reset()
+	c.valueEffects.Reset()
+	c.cutOffSlow()
+}
+
+// watchable is a machine with watchers or subscribers.
+type watchable interface {
+	removeWatcher(out *machine.Out[Value], who machine.Who)
+}
+
+// cutOffSlow ends the watches and subscriptions in c.slow. emit has already sent them Refused.
+func (c *call) cutOffSlow() {
+	if len(c.slow) == 0 {
+		return
+	}
+
+	for _, who := range c.slow {
+		c.obj.stateMachine.(watchable).removeWatcher(&c.valueEffects, who)
+	}
+	c.valueEffects.Reset() // they need no second notice
+	c.slow = c.slow[:0]
+}
+
+// tooFarBehind reports whether an output is for a watch or subscription whose session has more than
+// maxBehind bytes unacknowledged.
+func (c *call) tooFarBehind(ses *session, to machine.Who, o *proto.Output) bool {
+	if ses.out.size <= maxBehind || to.Req == 0 || o.Code != machine.Message && o.Code != machine.Changed {
+		return false
+	}
+	_, can := c.obj.stateMachine.(watchable)
+	return can
+}
+
+// emit adds an output to its session's outbox, or delivers it in a process that is alone.
+func (c *call) emit(to machine.Who, o *proto.Output, key string) {
+	ses := c.ses
+	if ses == nil || ses.id != to.Session {
+		if ses = c.sessions[to.Session]; ses == nil {
+			return
+		}
+	}
+
+	if to.Req == 0 {
+		if o.Code < machine.Granted && c.obj.kind != proto.KindLock { // the answer to an operation that wants none
+			return
+		}
+		if o.Handle = c.obj.handleOf(ses); o.Handle == 0 {
+			return
+		}
+	}
+
+	if c.tooFarBehind(ses, to, o) {
+		if slices.Contains(c.slow, to) {
+			return
+		}
+		c.slow = append(c.slow, to)
+		*o, key = proto.Output{Code: machine.Refused}, ""
+	}
+
+	o.Req = to.Req
+	if len(key) > 0 {
+		o.Key = []byte(key)
+	}
+	if c.cfg.Deliver != nil {
+		c.cfg.Deliver(o)
+		return
+	}
+
+	ses.out.add(o)
+	if ses.out.size > maxOutbox {
+		c.overflowed = append(c.overflowed, ses)
+	}
+	c.markDirty(ses)
+}
+
+// scheduleTick records when an object needs its next tick.
+func (s *State) scheduleTick(o *object) {
+	d := s.dueOf(o)
+	if d == 0 {
+		if len(s.timed) > 0 {
+			delete(s.timed, o)
+		}
+		return
+	}
+
+	s.timed[o] = struct{}{}
+	if s.due == 0 || d < s.due {
+		s.due = d
+	}
+}
+
+// dueOf returns the ledger time in ms at which an object needs a tick, or 0 for never.
+func (s *State) dueOf(o *object) int64 {
+	d := o.due()
+	if o.kind == proto.KindExecutor && d != 0 {
+		d = max(d-s.drift, 1)
+	}
+	return d
+}
+
+// tick ticks the objects that are due, in the order of their names.
+func (s *State) tick() {
+	var ready []*object
+	for o := range s.timed {
+		if s.dueOf(o) <= s.now {
+			ready = append(ready, o)
+		}
+	}
+	slices.SortFunc(ready, func(a, b *object) int { return strings.Compare(a.name, b.name) })
+
+	for _, o := range ready {
+		s.beforeChange(o)
+		c := call{State: s, obj: o}
+		o.tick(&c)
+		c.flushEffects()
+	}
+
+	s.due = 0
+	for o := range s.timed {
+		s.scheduleTick(o)
+	}
+}
+
+// Due returns the ledger time in ms at which the state needs its next tick, or 0 for never.
+func (s *State) Due() int64 {
+	i := 0
+	for i < len(s.unconfirmed) && s.unconfirmed[i].owedSince == 0 { // another frame has confirmed it
+		s.unconfirmed[i].queued = false
+		i++
+	}
+	s.unconfirmed = slices.Delete(s.unconfirmed, 0, i)
+
+	if len(s.unconfirmed) == 0 {
+		return s.due
+	}
+	d := s.unconfirmed[0].owedSince + confirmWithin
+	if s.due != 0 {
+		d = min(d, s.due)
+	}
+	return d
+}
+
+// Lead makes this the writer's state. The next Cut resends every session's unacknowledged outputs.
+func (s *State) Lead(epoch uint64) {
+	s.epoch = epoch
+	for _, ses := range s.sessions {
+		ses.out.rewind()
+		ses.confirmNow = true
+		s.markDirty(ses)
+	}
+}
+
+// Follow makes this a standby's state. It drops what was queued for Cut, and keeps the outboxes.
+func (s *State) Follow() {
+	s.epoch = 0
+	for _, ses := range s.unconfirmed {
+		ses.owedSince, ses.queued = 0, false
+	}
+	for _, ses := range s.dirty {
+		ses.dirty = false
+	}
+	s.unconfirmed, s.dirty, s.over = nil, nil, nil
+}
