@@ -276,13 +276,9 @@ func (a *authority) loop() {
 				a.broadcast(membership.Broadcast{Version: a.roster.Version(), Loads: loads})
 			}
 		case in := <-a.inbox:
-			for more, n := true, 0; more && n < maxBatch; n++ {
-				a.handleRequest(in)
-				select {
-				case in = <-a.inbox:
-				default:
-					more = false
-				}
+			a.handleRequest(in)
+			for handled := 1; handled < maxBatch && len(a.inbox) > 0; handled++ {
+				a.handleRequest(<-a.inbox) // does not block: only the loop receives
 			}
 		}
 	}

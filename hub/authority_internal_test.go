@@ -1,0 +1,61 @@
+package hub
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/transport"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// Every request is answered when more of them wait than the loop handles in one batch.
+func TestAuthority_AnswersMoreThanABatch(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	h, err := Start(ctx, Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+
+	var a *authority
+	for ; a == nil; runtime.Gosched() {
+		if ctx.Err() != nil {
+			t.Fatal("the hub has not become the authority")
+		}
+		h.mu.Lock()
+		a = h.authority
+		h.mu.Unlock()
+	}
+
+	// Another endpoint collects the requests, so that the loop finds them all waiting.
+	const requests = 2*maxBatch + 1
+	inbox := make(chan *transport.Inbound, requests)
+	collect := func(in *transport.Inbound) {
+		inbox <- in
+		if len(inbox) == requests {
+			a.post(func() { a.inbox = inbox })
+		}
+	}
+	id := transport.NewID(time.Now())
+	collector, err := transport.Open(transport.Config{ID: id, Name: "collector", Prefix: h.prefix, Conn: h.conn, Runner: a.pool, Serve: collect, Logger: h.log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer collector.Close()
+
+	var wg sync.WaitGroup
+	for i := range requests {
+		wg.Go(func() {
+			rep, err := a.events.Do(ctx, id, &wire.Command{Kind: membership.KindProbe}, 0)
+			if err != nil || rep.Outcome != wire.OK {
+				t.Errorf("request %d: outcome %v, error %v", i, rep.Outcome, err)
+			}
+		})
+	}
+	wg.Wait()
+}
