@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// crew is a shard with an executor that sessions have open as handle 1.
+// crew is a State with an executor that sessions have open as handle 1.
 type crew struct {
 	t *testing.T
 	*world

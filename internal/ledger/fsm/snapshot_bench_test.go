@@ -10,7 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
-// fill makes a shard with so many elements of 100 bytes of one kind, and returns what changes one of them.
+// fill makes a State with so many elements of 100 bytes of one kind, and returns what changes one of them.
 func fill(b *testing.B, kind proto.Kind, many int) (w *world, change func(i int) []byte) {
 	b.Helper()
 	w = newWorld()

@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// world is a shard and what it sent, by session.
+// world is a State and what it sent, by session.
 type world struct {
 	*State
 	sent map[machine.Session][][]byte
