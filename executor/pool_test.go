@@ -175,7 +175,7 @@ func failures(t *testing.T, p *pool) {
 		if c.is != nil && !errors.Is(err, c.is) {
 			t.Errorf("%s: %v is not %v", c.how, err, c.is)
 		}
-		if c.how == "panic" && !strings.Contains(e.Stack, "place_test.go") {
+		if c.how == "panic" && !strings.Contains(e.Stack, "main_test.go") {
 			t.Errorf("the panic has no stack: %q", e.Stack)
 		}
 		if c.how == "clean" && p.workers == 1 && e.Message != "try 4: told so" {
