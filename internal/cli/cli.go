@@ -117,7 +117,7 @@ func newRoot(a *app) *cobra.Command {
 	}
 
 	f := root.PersistentFlags()
-	f.BoolVar(&a.json, "json", false, "write JSON, a value per line")
+	f.BoolVar(&a.json, "json", false, "write JSON, one value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
 	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN)")
 

@@ -65,7 +65,7 @@ func (a *app) runsApproveCmd() *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&yes, "yes", false, "approve")
 	f.BoolVar(&no, "no", false, "refuse")
-	f.StringVar(&by, "by", "", "`name` of who decides (default the user of this command)")
+	f.StringVar(&by, "by", "", "`name` of the person who decides (default the current user)")
 	f.StringVar(&comment, "comment", "", "`reason` for the decision")
 	return c
 }

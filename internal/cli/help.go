@@ -19,7 +19,7 @@ var helpTexts = map[string]helpText{
 		short: "Run functions, plans and tasks on the nodes of a cluster",
 		long: `DistGear runs functions, plans and tasks on the nodes of a cluster.
 
-See it with "distgear demo". Start a cluster with "distgear hub"; the other commands talk to its gateway.
+Try it with "distgear demo". Start a cluster with "distgear hub"; the other commands talk to its gateway.
 
 Exit codes:
   0  done
@@ -38,7 +38,7 @@ Results are written to standard output, everything else to standard error. Colou
 
 With --durable it kills the process that owns a durable event, once in the middle of a plan and once during a rollback. Another process continues.
 
-Each phase checks its result. The exit code is 0 only if all phases ended as they should.`,
+Each phase checks its result. The command fails if any check fails.`,
 	},
 	"hub": {
 		short: "Start a hub and its gateway",
@@ -62,7 +62,7 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		short: "Check the hub, its ledger and the nodes",
 		long: `Reports durability, replicas, standbys, versions and clocks, and what to do about each problem (✗). A note (·) is about something that may be intended, such as a single hub.
 
-The exit code is 0 only if there is no problem.`,
+The command fails if it finds a problem.`,
 	},
 
 	"raise": {
@@ -88,7 +88,7 @@ With --watch the newest comes last, followed by a line whenever a run begins, ch
 	},
 	"runs watch": {
 		short: "Follow a run until it has ended",
-		long:  `Writes a line for each change of a run. The exit code is 0 if the run ended OK, else 1.`,
+		long:  `Writes a line for each change of a run. The command fails unless the run ends OK.`,
 	},
 	"runs cancel": {
 		short: "Cancel a run and undo its plans with rollback",
@@ -105,7 +105,7 @@ skip and done need a --reason.`,
 	},
 	"runs signal": {
 		short: "Send a signal to a durable run",
-		long: `Sends a signal, with the given JSON or, for "-", with standard input. The run keeps it until its handler takes it.
+		long: `Sends a signal, with the given JSON or, for "-", with standard input. The run keeps the signal until its handler receives it.
 
 JSON with a field that the handler does not read is refused if a handler has waited for this signal before. Use --lenient to send it anyway.`,
 		example: `  distgear runs signal order-17 paid '{"amount": 12.50}'`,
@@ -130,7 +130,7 @@ The new run has the input of the earlier one unless JSON is given.`,
 
 	"schedules": {
 		short: "List and operate schedules",
-		long: `Lists the schedules whose names begin with PREFIX: what each starts, its times, and what it does about times that were missed.
+		long: `Lists the schedules whose names begin with PREFIX: event or action, due times, and the policy for missed times.
 
 Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 	},
@@ -140,17 +140,17 @@ Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 	"schedules remove": {short: "Delete a schedule; its runs and tasks stay"},
 	"schedules run": {
 		short: "Start a run or task of a schedule now",
-		long:  `Starts what the schedule starts, even if it is paused, and writes the ID of the run or task to standard output. The schedule's times do not change.`,
+		long:  `Starts a run or task, even if the schedule is paused, and writes its ID to standard output. The schedule's times do not change.`,
 	},
 
 	"executors": {
 		short: "List, pause and resume executors",
 		long: `Lists the executors whose names begin with PREFIX: their tasks by state, how long the oldest ready task has waited, tasks that end per second, and workers.
 
-A durable executor is in the ledger. A fast one is in the memory of the node that is shown behind the @.`,
+A durable executor is in the ledger. A fast one is in the memory of the node that is shown after the @.`,
 	},
-	"executors pause":  {short: "Start no more tasks; running ones continue"},
-	"executors resume": {short: "Start tasks again"},
+	"executors pause":  {short: "Pause an executor; running tasks continue"},
+	"executors resume": {short: "Resume a paused executor"},
 	"tasks": {
 		short: "List and operate the tasks of an executor",
 		long:  `Lists the tasks of an executor, the newest first. The subcommands show and operate a single task.`,
@@ -170,7 +170,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 	},
 	"locks": {
 		short: "List locks and deadlocks",
-		long:  `Lists the locks whose names begin with PREFIX: holders, since when, and who waits; and goroutines that wait for each other's locks.`,
+		long:  `Lists the locks whose names begin with PREFIX: holders, how long they have held the lock, and waiting nodes. Also reports goroutines that wait for each other's locks.`,
 	},
 	"queues": {
 		short: "List queues",

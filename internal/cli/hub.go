@@ -96,13 +96,13 @@ func (a *app) hubCmd() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&listen, "listen", "127.0.0.1:4222", "`address` where nodes join, or the nats:// URLs of a running NATS; beyond loopback a token is required")
 	f.StringVar(&http, "http", gateway.DefaultAddr, "`address` of the gateway; beyond loopback a token is required")
-	f.StringSliceVar(&origins, "origin", nil, "`origins` of web pages that may use the gateway, such as https://ops.example; * is any, with a token only (default $DISTGEAR_ORIGINS)")
+	f.StringSliceVar(&origins, "origin", nil, "`origins` of web pages that may use the gateway, such as https://ops.example; * allows any, and requires a token (default $DISTGEAR_ORIGINS)")
 	f.StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	f.StringVar(&name, "name", "", "`name` of the hub's node (default $DISTGEAR_NAME, or after the host)")
+	f.StringVar(&name, "name", "", "`name` of the hub's node (default $DISTGEAR_NAME, or derived from the host name)")
 	f.StringVar(&dir, "dir", "", "`directory` of shared data; changes are on disk before they are acknowledged (default $DISTGEAR_DIR, or in memory)")
 	f.StringVar(&route, "route", "", "`address` where the other hubs connect; required with --peers (default $DISTGEAR_ROUTE)")
 	f.StringVar(&peers, "peers", "", "`routes` of all three hubs, comma separated (default $DISTGEAR_PEERS)")
-	f.Var((*durationFlag)(&ttl), "ttl", "`time` without a sign of life after which a node counts as lost (default $DISTGEAR_TTL or 3s)")
+	f.Var((*durationFlag)(&ttl), "ttl", "`time` without a heartbeat after which a node counts as lost (default $DISTGEAR_TTL or 3s)")
 	return c
 }
 

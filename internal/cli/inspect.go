@@ -137,7 +137,7 @@ func (a *app) listCmd(what string, table func(*listResponse) [][]string) *cobra.
 	}
 
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "write the list again whenever it changes")
-	c.Flags().IntVar(&limit, "limit", 1000, "longest list")
+	c.Flags().IntVar(&limit, "limit", 1000, "maximum `number` of items to list")
 	return c
 }
 

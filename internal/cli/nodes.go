@@ -69,7 +69,7 @@ func (a *app) nodesCmd() *cobra.Command {
 	}
 
 	fs := c.Flags()
-	fs.BoolVarP(&watch, "watch", "w", false, "write every change, too")
+	fs.BoolVarP(&watch, "watch", "w", false, "keep running, and write each change")
 	fs.StringArrayVar(&f.states, "state", nil, "list nodes in this `state`: "+strings.Join(nodeStates(), ", ")+"; may be repeated")
 	fs.StringVar(&f.handles, "handles", "", "list nodes that handle this `event` or action")
 	return c

@@ -51,9 +51,9 @@ func (a *app) raiseCmd() *cobra.Command {
 
 	f := c.Flags()
 	f.BoolVar(&async, "async", false, "write the ID of the run instead of waiting")
-	f.BoolVar(&lenient, "lenient", false, "ignore fields that the event does not have, and take missing input for null")
+	f.BoolVar(&lenient, "lenient", false, "ignore fields that the event does not have, and treat missing input as null")
 	f.StringVar(&id, "id", "", "`ID` of the run; the same ID starts it only once")
-	f.Var((*durationFlag)(&timeout), "timeout", "longest `time` to wait for the result; the run continues")
+	f.Var((*durationFlag)(&timeout), "timeout", "maximum `time` to wait for the result; the run continues")
 	f.Var((*durationFlag)(&delay), "delay", "`time` to wait before the run begins")
 	return c
 }

@@ -45,8 +45,8 @@ func (a *app) runsListCmd() *cobra.Command {
 	f := c.Flags()
 	f.StringArrayVar(&events, "event", nil, "list runs of this `event`; may be repeated")
 	f.StringArrayVar(&states, "state", nil, "list runs in this `state`; may be repeated")
-	f.IntVar(&limit, "limit", 100, "longest list")
-	f.BoolVarP(&watch, "watch", "w", false, "write every change of state, too")
+	f.IntVar(&limit, "limit", 100, "maximum `number` of items to list")
+	f.BoolVarP(&watch, "watch", "w", false, "keep running, and write each change of state")
 	return c
 }
 

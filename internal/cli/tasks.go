@@ -67,8 +67,8 @@ func (a *app) tasksListCmd(use string) *cobra.Command {
 	fs.StringVar(&f.state, "state", "", "list tasks in this `state`: "+strings.Join(executor.TaskStates(), ", "))
 	fs.StringVar(&f.action, "action", "", "list tasks of this `action`")
 	fs.StringVar(&f.key, "key", "", "list tasks with this `key`")
-	fs.StringVar(&f.after, "after", "", "list the page after this `cursor`, which the page before it names")
-	fs.IntVar(&limit, "limit", 100, "longest list")
+	fs.StringVar(&f.after, "after", "", "list the page after this `cursor`, printed with the previous page")
+	fs.IntVar(&limit, "limit", 100, "maximum `number` of items to list")
 	fs.BoolVarP(&watch, "watch", "w", false, "write the list again whenever it changes")
 	return c
 }
@@ -167,7 +167,7 @@ func (a *app) tasksShowCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().BoolVarP(&watch, "watch", "w", false, "write the task again whenever it changes, until it has ended; the exit code says how")
+	c.Flags().BoolVarP(&watch, "watch", "w", false, "write the task again whenever it changes, until it ends; fail unless it ends OK")
 	return c
 }
 
