@@ -23,7 +23,7 @@ type journalResponse struct {
 
 // getJournal serves GET /v1/runs/{id}/journal.
 func (h *handler) getJournal(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
+	w.Header().Add("Vary", "Accept")
 	if _, p := parseQuery(r); p != nil {
 		h.writeProblem(w, r, p)
 		return

@@ -42,7 +42,7 @@ type pausedExecutor struct {
 
 // listTasks serves GET /v1/executors/{name}/tasks.
 func (h *handler) listTasks(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
+	w.Header().Add("Vary", "Accept")
 	q, p := parseQuery(r, "state", "action", "key", "prefix", "after", "limit")
 	limit := 0
 	if p == nil {
@@ -76,7 +76,7 @@ func (h *handler) listTasks(w http.ResponseWriter, r *http.Request) {
 
 // findTask serves GET /v1/executors/{name}/tasks/{id}.
 func (h *handler) findTask(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
+	w.Header().Add("Vary", "Accept")
 	if _, p := parseQuery(r); p != nil {
 		h.writeProblem(w, r, p)
 		return

@@ -239,3 +239,17 @@ func TestRaise_AsPeopleWrite(t *testing.T) {
 		t.Error(m)
 	}
 }
+
+// TestVary: a response that depends on both Origin and Accept names both.
+func TestVary(t *testing.T) {
+	h := serve(&fake{}, Config{Origins: []string{"https://ops.example"}})
+	for _, path := range []string{
+		"/v1/runs", "/v1/runs/r", "/v1/runs/r/journal", "/v1/members", "/v1/locks",
+		"/v1/executors/e/tasks", "/v1/executors/e/tasks/t",
+	} {
+		a := do(t, h, "GET", path+"?unknown", "") // refused before the backend is called
+		if got := strings.Join(a.header.Values("Vary"), ", "); got != "Origin, Accept" {
+			t.Errorf("%s: Vary is %q", path, got)
+		}
+	}
+}

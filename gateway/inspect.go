@@ -117,7 +117,7 @@ func (h *handler) inspect(what string) http.HandlerFunc {
 	}
 
 	return func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Vary", "Accept")
+		w.Header().Add("Vary", "Accept")
 		q, p := parseQuery(r, names...)
 		if p != nil {
 			h.writeProblem(w, r, p)

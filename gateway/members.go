@@ -11,7 +11,7 @@ import (
 
 // listMembers serves GET /v1/members.
 func (h *handler) listMembers(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
+	w.Header().Add("Vary", "Accept")
 	if _, p := parseQuery(r); p != nil {
 		h.writeProblem(w, r, p)
 		return

@@ -19,7 +19,7 @@ const (
 
 // listRuns serves GET /v1/runs.
 func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
+	w.Header().Add("Vary", "Accept")
 	q, p := parseQuery(r, "event", "state", "limit")
 	if p != nil {
 		h.writeProblem(w, r, p)
@@ -82,7 +82,7 @@ func runStates() []record.RunState {
 
 // findRun serves GET /v1/runs/{id}.
 func (h *handler) findRun(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Vary", "Accept")
+	w.Header().Add("Vary", "Accept")
 	if wantsStream(r) {
 		h.watchRun(w, r)
 		return
