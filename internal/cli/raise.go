@@ -229,7 +229,7 @@ func (a *app) watchRun(ctx context.Context, cl *client, id record.RunID, onChang
 		return last, context.Cause(ctx)
 	}
 	if !last.State.Final() {
-		return last, exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", id)
+		return last, exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(string(id)))
 	}
 	return last, nil
 }

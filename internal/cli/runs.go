@@ -321,7 +321,7 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
-	return "", exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", id)
+	return "", exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(id))
 }
 
 // journalEvent is an event of a journal stream: an entry, or the run's final state.
@@ -359,7 +359,7 @@ func (a *app) sendRunOperation(ctx context.Context, path string, body any, id st
 		}
 		return a.printResult(string(b))
 	}
-	a.printNote("the run was told: `distgear runs watch %s` shows what becomes of it", id)
+	a.printNote("the run was told: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(id))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/schedule"
 )
@@ -171,9 +172,9 @@ func (a *app) runSchedule(ctx context.Context, name string) error {
 		return err
 	}
 	if begun.Run != "" {
-		a.printNote("raised: `distgear runs watch %s` shows what becomes of it", begun.Run)
+		a.printNote("raised: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(begun.Run))
 	} else {
-		a.printNote("submitted: `distgear tasks show %s %s` shows what becomes of it", begun.Executor, begun.Task)
+		a.printNote("submitted: `distgear tasks show %s %s` shows what becomes of it", show.ShellQuote(begun.Executor), show.ShellQuote(begun.Task))
 	}
 	return a.printResult(begun.Run + begun.Task)
 }
