@@ -9,7 +9,7 @@
 //	curl localhost:8422/v1/events/deploy?async -d '{"name":"data"}'   # 202 {"run":"…"}
 //	curl localhost:8422/v1/runs/ID/events                             # server-sent events
 //
-// New returns the same as an http.Handler, for a server of your own. Any node may have a
+// [New] returns the gateway as an http.Handler, for a server of your own. Any node may have a
 // gateway, or several.
 //
 // docs/http.md lists the routes and errors. GET /v1/openapi.json describes every path and
@@ -34,5 +34,5 @@
 // a gateway behind a proxy needs a token.
 //
 // HTTP is not encrypted. Beyond loopback, give the gateway a token and put a server with
-// TLS in front, or New into one.
+// TLS in front of it, or mount the handler from [New] in such a server.
 package gateway
