@@ -19,8 +19,8 @@ func TestMain(m *testing.M) {
 
 // BenchmarkRow runs each side of each row with small sizes: a check that all of it works and that nothing is lost. `go run .` measures.
 func BenchmarkRow(b *testing.B) {
-	o := options{Quick: true, Hub: "own", Server: "plain", small: new(programs)}
-	defer o.small.drop()
+	o := options{Quick: true, Hub: "own", Server: "plain", programs: new(programs)}
+	defer o.programs.removeAll()
 	for _, r := range rows() {
 		for _, side := range r.sides {
 			if why := leftOut(r.Name, side); why != "" {
@@ -91,7 +91,7 @@ func TestBar(t *testing.T) {
 
 func TestNumber(t *testing.T) {
 	for v, want := range map[float64]string{0: "0.00", 1.234: "1.23", 12.34: "12.3", 123.4: "123", 1234.5: "1 235", 1234567: "1 234 567", -1234: "-1 234"} {
-		if got := number(v); got != want {
+		if got := formatNumber(v); got != want {
 			t.Errorf("number(%v) = %q, not %q", v, got, want)
 		}
 	}

@@ -12,58 +12,103 @@ import (
 	"github.com/distgear/distgear/bench/proc"
 )
 
-// queued is a trial with many durable tasks that nobody works for: what the hub needs for them, and how long it takes until they are all there again after it was
-// killed and started anew. None may be lost.
-func queued(sp spec, o options) (map[string]float64, error) {
+// poolTrial runs tasks within one process.
+func poolTrial(sp spec, o options) (map[string]float64, error) {
+	sp.Role = "caller"
+	c, err := o.programs.startChild(sp)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Stop()
+
+	r, err := c.Ask("run")
+	return r.Values, err
+}
+
+// taskTrial runs tasks or workflows with a server. A rival's submitter and workers share one
+// process, which is in its favour; its server is another.
+func taskTrial(sp spec, o options) (map[string]float64, error) {
+	roles := []string{"caller"}
+	if sp.Side == "distgear" && strings.HasPrefix(sp.Row, "exec-") {
+		roles = append(roles, "worker")
+	}
+	if sp.Row == "exec-fast" {
+		roles = append(roles, "worker")
+	}
+
+	s, err := startTestbed(sp, o, sp.Side != "asynq-memory" && sp.Row != "exec-fast", roles...)
+	if err != nil {
+		return nil, err
+	}
+	defer s.stop()
+
+	r, err := s.callers[0].Ask("run")
+	if err == nil && len(r.Values) == 0 {
+		err = fmt.Errorf("no figure")
+	}
+	return r.Values, err
+}
+
+// backlogTrial queues many durable tasks without a worker. It measures the hub's memory, and the
+// time until a killed and restarted hub has all tasks again. None may be lost.
+func backlogTrial(sp spec, o options) (map[string]float64, error) {
 	at, err := freeAddrs(1)
 	if err != nil {
 		return nil, err
 	}
 	sp.Listen = at[0]
-	s, err := open(sp, o, true, "caller")
+	s, err := startTestbed(sp, o, true, "caller")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	if _, err := s.callers[0].Ask("fill"); err != nil {
 		return nil, err
 	}
+
 	time.Sleep(sp.Settle)
 	rss, err := proc.Resident(strconv.Itoa(s.hub.Cmd.Process.Pid))
 	if err != nil {
 		return nil, err
 	}
-	ready, err := s.restart(sp, o)
+
+	ready, err := s.restartHub(sp, o)
 	return map[string]float64{"rss": rss, "ready": float64(ready)}, err
 }
 
-// restart kills the hub and starts it again at the same address. It returns how long it took until the hub has answered the
-// first caller's question "all".
-func (s *stage) restart(sp spec, o options) (ready time.Duration, err error) {
+// restartHub kills the hub and starts it again at the same address. It returns the time until the
+// first caller has answered the question "all", for which it needs the hub.
+func (s *testbed) restartHub(sp spec, o options) (ready time.Duration, err error) {
 	if err := s.hub.Cmd.Process.Kill(); err != nil {
 		return 0, err
 	}
 	s.hub.Stop()
+
 	sp.Role, sp.Dir = "hub", filepath.Join(s.dir, "hub")
 	began := time.Now()
-	if s.hub, err = o.small.child(sp); err != nil {
+	if s.hub, err = o.programs.startChild(sp); err != nil {
 		return 0, err
 	}
 	s.all = append(s.all, s.hub)
+
 	_, err = s.callers[0].Ask("all")
 	return time.Since(began), err
 }
 
-// recovered is a trial in which a worker is killed that was leased tasks which never end there: how long until the last has ended at the other one.
-func recovered(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, true, "caller", "worker", "worker")
+// recoveryTrial kills a worker that holds blocked tasks or runs, and measures the time until the
+// last of them has ended at the other worker.
+func recoveryTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, true, "caller", "worker", "worker")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	if _, err := s.callers[0].Ask("stick"); err != nil {
 		return nil, err
 	}
+
 	if err := s.callers[1].Cmd.Process.Kill(); err != nil {
 		return nil, err
 	}
@@ -72,13 +117,15 @@ func recovered(sp spec, o options) (map[string]float64, error) {
 	return map[string]float64{"gap": float64(time.Since(began))}, err
 }
 
-// rested is a trial with runs that wait: what the heaps of all processes grow by for each. Some are woken, and must end as they should.
-func rested(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, true, "caller", "worker")
+// waitingRunsTrial measures each process's heap growth per run that waits for a signal. It then
+// wakes a sample of the runs, which must end with the right results.
+func waitingRunsTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, true, "caller", "worker")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	began := time.Now()
 	who := map[string]*proc.Child{"hub": s.hub, "caller": s.callers[0], "worker": s.callers[1]}
 	v := map[string]float64{}
@@ -95,6 +142,7 @@ func rested(sp spec, o options) (map[string]float64, error) {
 	if err := measure(-1); err != nil {
 		return nil, err
 	}
+
 	for _, q := range []struct {
 		who      *proc.Child
 		question string
@@ -107,35 +155,41 @@ func rested(sp spec, o options) (map[string]float64, error) {
 	if err := measure(1); err != nil {
 		return nil, err
 	}
+
 	_, err = s.callers[0].Ask("wake")
 	return v, err
 }
 
-// computed is a trial with tasks that use a processor for 1 ms each, at two workers with a slot each: the share of two processors that went into tasks, of what
-// other programs left of them. It needs Linux: /proc/stat says what all programs used.
-func computed(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, true, "caller", "worker", "worker")
+// cpuShareTrial runs tasks of 1 ms CPU time on two workers with one slot each. It measures the
+// share of two processors that went into tasks, not counting the time that other programs used. It
+// needs Linux, for /proc/stat.
+func cpuShareTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, true, "caller", "worker", "worker")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	if _, err := s.callers[0].Ask("warm"); err != nil {
 		return nil, err
 	}
+
 	ours, err := s.usage()
 	if err != nil {
 		return nil, err
 	}
-	all, err := busy()
+	all, err := machineCPUTime()
 	if err != nil {
 		return nil, err
 	}
+
 	began := time.Now()
 	if _, err := s.callers[0].Ask("run"); err != nil {
 		return nil, err
 	}
 	took := time.Since(began).Seconds()
-	allAfter, err := busy()
+
+	allAfter, err := machineCPUTime()
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +197,7 @@ func computed(sp spec, o options) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	used := oursAfter["cpu"] - ours["cpu"]
 	others := max(allAfter-all-used, 0)
 	cores := float64(min(runtime.NumCPU(), 2))
@@ -150,8 +205,9 @@ func computed(sp spec, o options) (map[string]float64, error) {
 	return map[string]float64{"share": 100 * useful / (cores*took - others*cores/float64(runtime.NumCPU())), "own": 100 * (used - useful) / useful}, nil
 }
 
-// busy is how long processors were in use since the machine began, in seconds, and what the machine below took.
-func busy() (float64, error) {
+// machineCPUTime returns the busy time of all processors since boot in seconds, including the time
+// stolen by the hypervisor.
+func machineCPUTime() (float64, error) {
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return 0, err
@@ -161,6 +217,7 @@ func busy() (float64, error) {
 	if len(f) < 9 || f[0] != "cpu" {
 		return 0, fmt.Errorf("/proc/stat: %q", line)
 	}
+
 	var ticks float64
 	for _, i := range []int{1, 2, 3, 6, 7, 8} {
 		v, err := strconv.ParseFloat(f[i], 64)

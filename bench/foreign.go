@@ -14,11 +14,12 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// foreign is two hubs on three nats-servers that are not ours: the fleet's processes are the servers, with the timers that they are sold with.
+// foreign is two hubs on an external cluster of three nats-servers. The processes of the embedded
+// fleet are the servers, which run with the default timers of NATS.
 type foreign struct {
 	fleet
-	at   spec // of a hub
-	hubs [2]*proc.Child
+	hubSpec spec // template for both hubs
+	hubs    [2]*proc.Child
 }
 
 func startForeign(sp spec, o options) (f *foreign, err error) {
@@ -26,9 +27,10 @@ func startForeign(sp spec, o options) (f *foreign, err error) {
 	started := f
 	defer func() {
 		if err != nil {
-			started.end()
+			started.stop()
 		}
 	}()
+
 	if f.dir, err = os.MkdirTemp(o.Dir, "distgear-bench-"); err != nil {
 		return nil, err
 	}
@@ -36,52 +38,57 @@ func startForeign(sp spec, o options) (f *foreign, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	errs := make([]error, 3)
 	var wg sync.WaitGroup
 	for i := range f.fleet.hubs {
 		s := spec{Side: "nats", Row: sp.Row, Role: "hub", Name: fmt.Sprint("s", i), Route: addrs[i], Peers: addrs[:3], Listen: addrs[3+i]}
 		s.Dir = filepath.Join(f.dir, s.Name)
-		f.sp[i] = s
+		f.specs[i] = s
 		wg.Go(func() { f.fleet.hubs[i], errs[i] = proc.StartSelf(s) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	f.at = sp
-	f.at.Role, f.at.URL = "hub", "nats://"+strings.Join(addrs[3:], ",nats://")
+
+	f.hubSpec = sp
+	f.hubSpec.Role, f.hubSpec.URL = "hub", "nats://"+strings.Join(addrs[3:], ",nats://")
 	for i := range f.hubs {
 		if err := f.startHub(i, o); err != nil {
 			return nil, err
 		}
 	}
-	f.js, err = nats.Connect(f.at.URL, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
+
+	f.conn, err = nats.Connect(f.hubSpec.URL, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
 	return f, err
 }
 
 func (f *foreign) startHub(i int, o options) (err error) {
-	h := f.at
+	h := f.hubSpec
 	h.Name = fmt.Sprint("h", i)
-	f.hubs[i], err = o.small.child(h)
+	f.hubs[i], err = o.programs.startChild(h)
 	return err
 }
 
-func (f *foreign) end() {
+func (f *foreign) stop() {
 	for _, h := range f.hubs {
 		if h != nil {
-			h.Cmd.Process.Kill() // no server may be there to say farewell to
+			h.Cmd.Process.Kill() // a graceful stop needs a server, and none may be left
 			h.Stop()
 		}
 	}
-	f.fleet.end()
+	f.fleet.stop()
 }
 
-// whole waits until all servers' replicas are current and one hub is the writer; it tells which hub, and which server leads the stream.
-func (f *foreign) whole() (hub, server int, err error) {
-	js, err := f.js.JetStream(nats.MaxWait(2 * time.Second))
+// awaitHealthy waits until all replicas of the stream are current and exactly one hub is the
+// writer. It returns the indexes of that hub and of the server that leads the stream.
+func (f *foreign) awaitHealthy() (hub, server int, err error) {
+	js, err := f.conn.JetStream(nats.MaxWait(2 * time.Second))
 	if err != nil {
 		return 0, 0, err
 	}
+
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		writers := 0
 		for i, h := range f.hubs {
@@ -94,11 +101,12 @@ func (f *foreign) whole() (hub, server int, err error) {
 				writers++
 			}
 		}
+
 		info, err := js.StreamInfo(stream)
 		if err != nil || writers != 1 || info.Cluster == nil || len(info.Cluster.Replicas) != 2 || !info.Cluster.Replicas[0].Current || !info.Cluster.Replicas[1].Current {
 			continue
 		}
-		for i, s := range f.sp {
+		for i, s := range f.specs {
 			if s.Name == info.Cluster.Leader {
 				return hub, i, nil
 			}
@@ -107,18 +115,20 @@ func (f *foreign) whole() (hub, server int, err error) {
 	return 0, 0, errors.New("the servers are not whole, or there is no writer, for a minute")
 }
 
-// takeOverForeign is a trial of sp.Count take-overs of each kind; its figures are their medians.
-func takeOverForeign(sp spec, o options) (map[string]float64, error) {
+// foreignTakeoverTrial kills the writer and the stream's leader in turn, sp.Count times each, and
+// reports the median and the longest gap of each kind.
+func foreignTakeoverTrial(sp spec, o options) (map[string]float64, error) {
 	f, err := startForeign(sp, o)
 	if err != nil {
 		return nil, err
 	}
-	defer f.end()
-	var sum tally
+	defer f.stop()
+
+	var sum additions
 	var gaps [2][]float64
 	worst := [2]float64{}
 	for k := range 2 * sp.Count {
-		g, err := f.one(sp, o, k%2 == 1, &sum)
+		g, err := f.measureTakeover(sp, o, k%2 == 1, &sum)
 		if err != nil {
 			return nil, fmt.Errorf("take-over %d: %w", k+1, err)
 		}
@@ -128,26 +138,30 @@ func takeOverForeign(sp spec, o options) (map[string]float64, error) {
 	return map[string]float64{"hub": median(gaps[0]), "hubmax": worst[0], "server": median(gaps[1]), "servermax": worst[1], "unknown": float64(sum.unknown)}, nil
 }
 
-// one is one take-over: the longest silence that a node has heard after the writing hub, or the server that leads its stream, was killed.
-func (f *foreign) one(sp spec, o options, server bool, sum *tally) (gap float64, err error) {
-	h, s, err := f.whole()
+// measureTakeover kills the writer or, if server is set, the server that leads the stream, and
+// restarts it afterwards. It returns the longest time in ms that a node got no answer.
+func (f *foreign) measureTakeover(sp spec, o options, server bool, sum *additions) (gap float64, err error) {
+	h, s, err := f.awaitHealthy()
 	if err != nil {
 		return 0, err
 	}
-	var st stage
-	defer st.cast.end()
-	if err := f.nodes(sp, o, &st); err != nil {
+
+	var st testbed
+	defer st.processes.stop()
+	if err := f.startNodes(sp, o, &st); err != nil {
 		return 0, err
 	}
-	if _, err := st.both("go"); err != nil {
+
+	if _, err := st.askAll("go"); err != nil {
 		return 0, err
 	}
 	time.Sleep(300 * time.Millisecond)
-	before, err := st.both("reset")
+	before, err := st.askAll("reset")
 	if err != nil {
 		return 0, err
 	}
 	time.Sleep(200 * time.Millisecond)
+
 	victim := f.hubs[h]
 	if server {
 		victim = f.fleet.hubs[s]
@@ -155,21 +169,23 @@ func (f *foreign) one(sp spec, o options, server bool, sum *tally) (gap float64,
 	if err := victim.Cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		return 0, err
 	}
-	if err := st.answered(before); err != nil {
+
+	if err := st.awaitAnswers(before); err != nil {
 		return 0, err
 	}
-	gaps, err := st.both("gap")
+	gaps, err := st.askAll("gap")
 	if err != nil {
 		return 0, err
 	}
 	for _, g := range gaps {
 		gap = max(gap, g.Values["gap"])
 	}
+
 	victim.Stop()
 	if server {
-		f.fleet.hubs[s], err = proc.StartSelf(f.sp[s])
+		f.fleet.hubs[s], err = proc.StartSelf(f.specs[s])
 	} else {
 		err = f.startHub(h, o)
 	}
-	return gap, errors.Join(err, st.count(sum))
+	return gap, errors.Join(err, st.checkCounter(sum))
 }

@@ -1,5 +1,5 @@
-// Command bench measures every figure that DistGear's documents quote, side by side with what a user would pick instead: plain NATS request/reply
-// (nats.go's Request) and gRPC-go unary.
+// Command bench measures every figure that DistGear's documents quote, side by side with what a
+// user would pick instead, such as plain NATS request/reply (nats.go's Request) and gRPC-go unary.
 //
 //	go run .                     every row, five rounds, a markdown table
 //	go run . -run 'call' -n 9    the rows whose name matches, nine rounds
@@ -9,13 +9,24 @@
 //
 // # How it measures
 //
-// A row is a set of trials, one for each side; a round runs them one after another (A B C A B C …), so a drift of the machine meets all of them. Each trial
-// starts fresh processes: this binary executes itself as hub, worker and caller. The parent only waits.
+// A row is one benchmark. A side is DistGear or a rival. A trial runs one row on one side, and a
+// round runs one trial per side. Sides therefore alternate (A B C A B C …), so that a drift of the
+// machine affects them all. Each trial starts fresh processes: this binary executes itself as hub,
+// worker and caller. The parent only sends them questions and waits.
 //
 // # Guarantees
 //
-// A trial in which a command was lost, run twice, or answered with another's result has no figure: callers check the content of each answer, workers count what
-// they ran, and the two counts must be equal.
+// A trial in which a command was lost, run twice, or answered with another's result has no figure:
+// callers check the content of each answer, workers count the commands that they ran, and the two
+// counts must be equal.
+//
+// # Files
+//
+//   - rows.go, sharedrows.go, execrows.go: the rows, with their sizes and targets
+//   - trials.go, sharedtrials.go, exectrials.go: the trials of those rows
+//   - takeover.go, foreign.go: trials that kill a hub, on embedded and on external NATS servers
+//   - programs.go: building and starting the programs of the sides
+//   - report.go: the description of the machine, and the tables
 package main
 
 import (
@@ -45,18 +56,18 @@ func main() {
 
 // options is the command line.
 type options struct {
-	Run     string   // rows whose name matches
-	N       int      // rounds
-	JSON    bool     // JSON instead of markdown
-	Quick   bool     // small sizes, for a check that everything works
-	Sides   []string // which sides run
-	Hub     string   // "own" or "caller": the process that hosts the NATS server
-	Server  string   // "plain" or "hub": the server that the plain NATS side talks to
-	Profile string   // folder for profiles; empty means none
-	Dir     string   // folder on a disk, for what is to be durable
-	Program named    // programs of sides that this module does not import
+	Run     string       // rows whose name matches
+	N       int          // rounds
+	JSON    bool         // JSON instead of markdown
+	Quick   bool         // small sizes, for a check that everything works
+	Sides   []string     // which sides run
+	Hub     string       // "own" or "caller": the process that hosts the NATS server
+	Server  string       // "plain" or "hub": the server that the plain NATS side talks to
+	Profile string       // folder for profiles; empty means none
+	Dir     string       // folder on a disk, for durable data
+	Program programPaths // programs of sides that this module does not import
 
-	small *programs
+	programs *programs
 }
 
 func run(args []string, stdout, stderr io.Writer) error {
@@ -75,6 +86,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
+
 	o.Sides = strings.Split(*names, ",")
 	match, err := regexp.Compile(o.Run)
 	if err != nil {
@@ -84,8 +96,9 @@ func run(args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 
-	o.small = &programs{named: o.Program}
-	defer o.small.drop()
+	o.programs = &programs{paths: o.Program}
+	defer o.programs.removeAll()
+
 	start := time.Now()
 	m := thisMachine()
 	var results []rowResult
@@ -94,15 +107,16 @@ func run(args []string, stdout, stderr io.Writer) error {
 			continue
 		}
 		if m.Fsync == "" && onDisk(r.Name) && !o.Quick {
-			m.Fsync = fsyncOf(o.Dir)
-			m.rivalVersions()
+			m.Fsync = measureFsync(o.Dir)
+			m.addRivalVersions()
 		}
 		results = append(results, r.measure(o, stderr))
 	}
 	if len(results) == 0 {
 		return fmt.Errorf("no row matches %q and has one of the sides %s", o.Run, strings.Join(o.Sides, ","))
 	}
-	m.After = load()
+
+	m.After = loadAverage()
 	rep := report{Machine: m, Options: o, Took: time.Since(start).Round(time.Second).String(), Rows: results}
 	if o.JSON {
 		enc := json.NewEncoder(stdout)
@@ -111,6 +125,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 	} else {
 		err = rep.markdown(stdout)
 	}
+
 	if err == nil && slices.ContainsFunc(results, func(r rowResult) bool { return len(r.Errors) > 0 }) {
 		err = fmt.Errorf("some trials have no figure: see above")
 	}

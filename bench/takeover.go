@@ -17,12 +17,17 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// fleet is three hubs that are one.
+// fleet is three hubs that form one cluster. One takeover goes as follows:
+//
+//  1. placeLeader finds the writer and moves the stream's leader to or away from its hub.
+//  2. startNodes connects one node to each hub. The nodes add to one counter continuously.
+//  3. The writer is killed or frozen, and awaitAnswers waits until all nodes get answers again.
+//  4. reviveHub restores the hub, and checkCounter verifies that no addition was lost or repeated.
 type fleet struct {
-	dir  string
-	sp   [3]spec
-	hubs [3]*proc.Child
-	js   *nats.Conn
+	dir   string
+	specs [3]spec
+	hubs  [3]*proc.Child
+	conn  *nats.Conn
 }
 
 // freeAddrs finds loopback addresses that nobody listens on now.
@@ -35,6 +40,7 @@ func freeAddrs(n int) (all []string, err error) {
 		}
 		ls, all = append(ls, l), append(all, l.Addr().String())
 	}
+
 	for _, l := range ls {
 		err = errors.Join(err, l.Close())
 	}
@@ -46,9 +52,10 @@ func startFleet(sp spec, o options) (f *fleet, err error) {
 	started := f
 	defer func() {
 		if err != nil {
-			started.end()
+			started.stop()
 		}
 	}()
+
 	if f.dir, err = os.MkdirTemp(o.Dir, "distgear-bench-"); err != nil {
 		return nil, err
 	}
@@ -56,32 +63,35 @@ func startFleet(sp spec, o options) (f *fleet, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	errs := make([]error, 3)
 	var wg sync.WaitGroup
 	for i := range f.hubs {
 		h := sp
 		h.Role, h.Name, h.Route, h.Peers, h.Listen = "hub", fmt.Sprint("h", i), addrs[i], addrs[:3], addrs[3+i]
 		h.Dir = filepath.Join(f.dir, h.Name)
-		f.sp[i] = h
-		wg.Go(func() { f.hubs[i], errs[i] = o.small.child(h) })
+		f.specs[i] = h
+		wg.Go(func() { f.hubs[i], errs[i] = o.programs.startChild(h) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+
 	urls := "nats://" + addrs[3] + ",nats://" + addrs[4] + ",nats://" + addrs[5]
-	f.js, err = nats.Connect(urls, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
+	f.conn, err = nats.Connect(urls, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
 	return f, err
 }
 
-func (f *fleet) end() {
-	if f.js != nil {
-		f.js.Close()
+func (f *fleet) stop() {
+	if f.conn != nil {
+		f.conn.Close()
 	}
+
 	var wg sync.WaitGroup
 	for _, h := range f.hubs {
 		if h != nil {
-			h.Cmd.Process.Kill() // three that end together wait for each other
+			h.Cmd.Process.Kill() // hubs that stop gracefully together wait for each other
 			wg.Go(h.Stop)
 		}
 	}
@@ -89,8 +99,8 @@ func (f *fleet) end() {
 	os.RemoveAll(f.dir)
 }
 
-// writer finds the hub that writes.
-func (f *fleet) writer() (int, error) {
+// findWriter waits until exactly one hub is the writer, and returns its index.
+func (f *fleet) findWriter() (int, error) {
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		w, n := 0, 0
 		for i, h := range f.hubs {
@@ -113,59 +123,64 @@ func (f *fleet) writer() (int, error) {
 // stream is the name of the log's stream.
 const stream = "distgear-default"
 
-// steer sees to it that the stream's leader is at the hub named, all its replicas are current, and w is the writer still.
-func (f *fleet) steer(w int, leader string) error {
-	js, err := f.js.JetStream(nats.MaxWait(2 * time.Second))
+// moveLeader moves the stream's leader to the named hub and waits until all replicas are current.
+// It returns errWriterChanged if hub w is then no longer the writer.
+func (f *fleet) moveLeader(w int, leader string) error {
+	js, err := f.conn.JetStream(nats.MaxWait(2 * time.Second))
 	if err != nil {
 		return err
 	}
-	said := ""
+
+	reason := ""
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		info, err := js.StreamInfo(stream)
 		switch {
 		case err != nil:
-			said = err.Error()
+			reason = err.Error()
 			continue
 		case info.Cluster == nil || len(info.Cluster.Replicas) != 2:
-			said = "the stream has not three replicas"
+			reason = "the stream has not three replicas"
 			continue
 		case !info.Cluster.Replicas[0].Current || !info.Cluster.Replicas[1].Current:
-			said = "a replica is not current"
+			reason = "a replica is not current"
 			continue
 		case info.Cluster.Leader == leader:
-			now, err := f.writer()
+			now, err := f.findWriter()
 			if err == nil && now != w {
-				err = errNotSteered
+				err = errWriterChanged
 			}
 			return err
 		}
-		said = "its leader stays at " + info.Cluster.Leader
-		if _, err := f.js.Request("$JS.API.STREAM.LEADER.STEPDOWN."+stream, []byte(`{"placement":{"preferred":"`+leader+`"}}`), 2*time.Second); err != nil {
-			said = err.Error()
+
+		reason = "its leader stays at " + info.Cluster.Leader
+		if _, err := f.conn.Request("$JS.API.STREAM.LEADER.STEPDOWN."+stream, []byte(`{"placement":{"preferred":"`+leader+`"}}`), 2*time.Second); err != nil {
+			reason = err.Error()
 		}
 		time.Sleep(300 * time.Millisecond)
 	}
-	return fmt.Errorf("the stream cannot be led by %s: %s", leader, said)
+	return fmt.Errorf("the stream cannot be led by %s: %s", leader, reason)
 }
 
-var errNotSteered = errors.New("the writer changed with the stream's leader")
+var errWriterChanged = errors.New("the writer changed with the stream's leader")
 
-// takeOver is a trial of sp.Count take-overs; its figures are their medians.
-func takeOver(sp spec, o options) (map[string]float64, error) {
+// takeoverTrial causes sp.Count takeovers and reports the median and the longest gaps.
+func takeoverTrial(sp spec, o options) (map[string]float64, error) {
 	f, err := startFleet(sp, o)
 	if err != nil {
 		return nil, err
 	}
-	defer f.end()
+	defer f.stop()
+
 	var all, others []float64
-	var sum tally
+	var sum additions
 	for k := range sp.Count {
-		a, b, err := f.one(sp, o, &sum)
+		a, b, err := f.measureTakeover(sp, o, &sum)
 		if err != nil {
 			return nil, fmt.Errorf("take-over %d: %w", k+1, err)
 		}
 		all, others = append(all, a), append(others, b)
 	}
+
 	worst := 0.0
 	for _, v := range all {
 		worst = max(worst, v)
@@ -173,29 +188,33 @@ func takeOver(sp spec, o options) (map[string]float64, error) {
 	return map[string]float64{"all": median(all), "others": median(others), "max": worst, "unknown": float64(sum.unknown)}, nil
 }
 
-// tally is what all adders know of the counter.
-type tally struct{ acked, unknown uint64 }
+// additions counts the acknowledged additions of all nodes, and those with an unknown outcome.
+type additions struct{ acked, unknown uint64 }
 
-// one is one take-over: the longest silence that a node has heard, and of those at the other hubs.
-func (f *fleet) one(sp spec, o options, sum *tally) (all, others float64, err error) {
-	w, err := f.prepare(sp.Row == "shared-takeover-hub")
+// measureTakeover causes one takeover. It returns the longest time in ms without an answer, among
+// all nodes and among the nodes at the surviving hubs.
+func (f *fleet) measureTakeover(sp spec, o options, sum *additions) (all, others float64, err error) {
+	w, err := f.placeLeader(sp.Row == "shared-takeover-hub")
 	if err != nil {
 		return 0, 0, err
 	}
-	var s stage
-	defer s.cast.end()
-	if err := f.nodes(sp, o, &s); err != nil {
+
+	var s testbed
+	defer s.processes.stop()
+	if err := f.startNodes(sp, o, &s); err != nil {
 		return 0, 0, err
 	}
-	if _, err := s.both("go"); err != nil {
+
+	if _, err := s.askAll("go"); err != nil {
 		return 0, 0, err
 	}
 	time.Sleep(300 * time.Millisecond)
-	before, err := s.both("reset")
+	before, err := s.askAll("reset")
 	if err != nil {
 		return 0, 0, err
 	}
 	time.Sleep(200 * time.Millisecond)
+
 	sig := syscall.SIGKILL
 	if sp.Row == "shared-takeover-frozen" {
 		sig = syscall.SIGSTOP
@@ -203,10 +222,11 @@ func (f *fleet) one(sp spec, o options, sum *tally) (all, others float64, err er
 	if err := f.hubs[w].Cmd.Process.Signal(sig); err != nil {
 		return 0, 0, err
 	}
-	if err := s.answered(before); err != nil {
+
+	if err := s.awaitAnswers(before); err != nil {
 		return 0, 0, err
 	}
-	gaps, err := s.both("gap")
+	gaps, err := s.askAll("gap")
 	if err != nil {
 		return 0, 0, err
 	}
@@ -216,27 +236,31 @@ func (f *fleet) one(sp spec, o options, sum *tally) (all, others float64, err er
 			others = max(others, g.Values["gap"])
 		}
 	}
-	if err := f.mend(w, sig, o); err != nil {
+
+	if err := f.reviveHub(w, sig, o); err != nil {
 		return 0, 0, err
 	}
-	return all, others, s.count(sum)
+	return all, others, s.checkCounter(sum)
 }
 
-// nodes starts nodes that know all hubs, until one is connected to each; they are in the order of the hubs.
-func (f *fleet) nodes(sp spec, o options, s *stage) error {
+// startNodes starts nodes that know all hubs until one is connected to each hub. It stores those in
+// s.callers, in the order of the hubs.
+func (f *fleet) startNodes(sp spec, o options, s *testbed) error {
 	var at [3]*proc.Child
 	var urls, found []string
-	for i := range f.sp {
-		urls = append(urls, "nats://"+f.sp[i].Listen)
+	for i := range f.specs {
+		urls = append(urls, "nats://"+f.specs[i].Listen)
 	}
+
 	for n := 0; n < 30 && len(found) < len(at); n++ {
 		c := sp
 		c.Role, c.Node, c.URL = "caller", n, strings.Join(urls, ",")
-		p, err := o.small.child(c)
+		p, err := o.programs.startChild(c)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(f.sp[:], func(h spec) bool { return connected(p.Cmd.Process.Pid, h.Listen) })
+
+		i := slices.IndexFunc(f.specs[:], func(h spec) bool { return connected(p.Cmd.Process.Pid, h.Listen) })
 		if i < 0 || at[i] != nil {
 			p.Stop()
 			continue
@@ -244,6 +268,7 @@ func (f *fleet) nodes(sp spec, o options, s *stage) error {
 		at[i] = p
 		s.all, found = append(s.all, p), append(found, urls[i])
 	}
+
 	if len(found) < len(at) {
 		return fmt.Errorf("no node connects to each hub, only to %v", found)
 	}
@@ -251,7 +276,7 @@ func (f *fleet) nodes(sp spec, o options, s *stage) error {
 	return nil
 }
 
-// connected tells whether a process has a TCP connection to a loopback address.
+// connected reports whether a process has a TCP connection to a loopback address.
 func connected(pid int, addr string) bool {
 	_, port, err := net.SplitHostPort(addr)
 	n, err2 := strconv.Atoi(port)
@@ -259,12 +284,14 @@ func connected(pid int, addr string) bool {
 	if errors.Join(err, err2, err3) != nil {
 		return false
 	}
+
 	sockets := map[string]bool{} // inodes
 	fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 	for _, fd := range fds {
 		to, _ := os.Readlink(fd) // empty: it was closed meanwhile
 		sockets[strings.TrimSuffix(strings.TrimPrefix(to, "socket:["), "]")] = true
 	}
+
 	remote := fmt.Sprintf("0100007F:%04X", n)
 	for line := range strings.Lines(string(table)) {
 		if w := strings.Fields(line); len(w) > 9 && w[2] == remote && w[3] == "01" && sockets[w[9]] {
@@ -274,39 +301,42 @@ func connected(pid int, addr string) bool {
 	return false
 }
 
-// prepare finds the writer, and puts the stream's leader at the writer's hub, or not there.
-func (f *fleet) prepare(there bool) (w int, err error) {
+// placeLeader returns the writer's index, after moving the stream's leader to the writer's hub if
+// atWriter is set, and to another hub otherwise.
+func (f *fleet) placeLeader(atWriter bool) (w int, err error) {
 	for range 5 {
-		if w, err = f.writer(); err != nil {
+		if w, err = f.findWriter(); err != nil {
 			return 0, err
 		}
-		leader := f.sp[w].Name
-		if !there {
-			leader = f.sp[(w+1)%3].Name
+		leader := f.specs[w].Name
+		if !atWriter {
+			leader = f.specs[(w+1)%3].Name
 		}
-		if err = f.steer(w, leader); !errors.Is(err, errNotSteered) {
+		if err = f.moveLeader(w, leader); !errors.Is(err, errWriterChanged) {
 			break
 		}
 	}
 	return w, err
 }
 
-// answered waits until each node has had answers for half a second again.
-func (s *stage) answered(before []reply) error {
-	time.Sleep(time.Second) // a silence begins at once, or not at all
+// awaitAnswers waits until every node gets answers again, and then for another half second.
+func (s *testbed) awaitAnswers(before []reply) error {
+	time.Sleep(time.Second) // a gap begins at once, or not at all
+
 	var now []reply
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		var err error
-		if now, err = s.both("gap"); err != nil {
+		if now, err = s.askAll("gap"); err != nil {
 			return err
 		}
-		well := 0
+
+		healthy := 0
 		for i, r := range now {
 			if r.Calls > before[i].Calls+50 && r.Values["silent"] < 50 {
-				well++
+				healthy++
 			}
 		}
-		if well == len(now) {
+		if healthy == len(now) {
 			time.Sleep(500 * time.Millisecond)
 			return nil
 		}
@@ -314,19 +344,19 @@ func (s *stage) answered(before []reply) error {
 	return fmt.Errorf("no answers after 30 s: %v", now)
 }
 
-// mend lets the frozen hub go on, or starts the killed one again.
-func (f *fleet) mend(w int, sig syscall.Signal, o options) (err error) {
+// reviveHub resumes the frozen hub, or restarts the killed one.
+func (f *fleet) reviveHub(w int, sig syscall.Signal, o options) (err error) {
 	if sig == syscall.SIGSTOP {
 		return f.hubs[w].Cmd.Process.Signal(syscall.SIGCONT)
 	}
 	f.hubs[w].Stop()
-	f.hubs[w], err = o.small.child(f.sp[w])
+	f.hubs[w], err = o.programs.startChild(f.specs[w])
 	return err
 }
 
-// count ends the nodes' adding and compares the counter with what they were answered.
-func (s *stage) count(sum *tally) error {
-	ends, err := s.both("halt")
+// checkCounter stops the additions and compares the counter with the answers that the nodes got.
+func (s *testbed) checkCounter(sum *additions) error {
+	ends, err := s.askAll("halt")
 	if err != nil {
 		return err
 	}
@@ -334,6 +364,7 @@ func (s *stage) count(sum *tally) error {
 		sum.acked += r.Calls
 		sum.unknown += uint64(r.Values["unknown"])
 	}
+
 	v, err := s.callers[0].Ask("value")
 	if err != nil {
 		return err

@@ -1,5 +1,8 @@
-// Command durable is Temporal's side of the rows about durable workflows: its development server on a SQLite file, as a child of this process, and a caller that is
-// client and worker in one. It is a module of its own, so that nobody who builds bench downloads Temporal; package bench starts it where -sides names temporal.
+// Command durable is Temporal's side of the rows about durable workflows. The hub runs Temporal's
+// development server on a SQLite file, as a child process; the caller is both client and worker.
+//
+// It is a separate module, so that building bench does not download Temporal. Command bench starts
+// it if -sides names temporal.
 package main
 
 import (
@@ -32,13 +35,19 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 	return nil, fmt.Errorf("no role %s of %s", sp.Role, sp.Side)
 }
 
-// server runs the program that lies beside this one. Its defaults are kept but for three, in its favour: a write-ahead log, which syncs at each commit too, but once
-// rather than four times, so that 256 workflows can be in flight; and how often it looks for tasks that follow from a step, which by default is 20 times a second at most.
+// server runs the temporal binary that is beside this program. It changes three defaults, all in
+// Temporal's favour:
+//
+//   - SQLite uses a write-ahead log. Each commit still syncs, but once rather than four times, so
+//     that 256 workflows can be in flight.
+//   - The transfer and the timer processor each poll more often for the tasks that follow a step.
+//     The default is at most 20 times a second.
 func server(sp proc.Spec) (*proc.Role, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -46,6 +55,7 @@ func server(sp proc.Spec) (*proc.Role, error) {
 	addr := l.Addr().String()
 	l.Close()
 	_, port, _ := strings.Cut(addr, ":")
+
 	var said bytes.Buffer
 	cmd := exec.Command(filepath.Join(filepath.Dir(self), "temporal"), "server", "start-dev",
 		"--ip", "127.0.0.1", "--port", port, "--headless", "--log-level", "error", "--db-filename", filepath.Join(sp.Dir, "temporal.db"),
@@ -56,9 +66,10 @@ func server(sp proc.Spec) (*proc.Role, error) {
 		return nil, err
 	}
 	stop := func() {
-		cmd.Process.Kill() // nobody reads what it keeps
+		cmd.Process.Kill() // its data is discarded
 		cmd.Wait()
 	}
+
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		c, err := client.Dial(client.Options{HostPort: addr, Logger: quiet{}})
 		if err == nil {
@@ -78,13 +89,14 @@ const (
 	steps = 10 // of a workflow of the row durable-steps
 )
 
-// caller starts workflows and works on them, with the SDK's defaults.
+// caller starts and executes workflows, with the SDK's defaults.
 func caller(sp proc.Spec) (*proc.Role, error) {
 	ctx := context.Background()
 	c, err := client.Dial(client.Options{HostPort: sp.URL, Logger: quiet{}})
 	if err != nil {
 		return nil, err
 	}
+
 	var tally proc.Tally
 	keep := func(t proc.Tally) { tally = t } // before the first workflow is started
 	step := func(_ context.Context, number int) (int, error) {
@@ -101,16 +113,19 @@ func caller(sp proc.Spec) (*proc.Role, error) {
 		}
 		return n, nil
 	}
+
 	w := worker.New(c, queue, worker.Options{})
 	named(w, flow, step)
 	if err := w.Start(); err != nil {
 		return nil, err
 	}
+
 	one := func(first, steps int) error {
 		run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{TaskQueue: queue}, "flow", first, steps)
 		if err != nil {
 			return err
 		}
+
 		var last int
 		if err := run.Get(ctx, &last); err != nil {
 			return err
@@ -120,6 +135,7 @@ func caller(sp proc.Spec) (*proc.Role, error) {
 		}
 		return nil
 	}
+
 	run := func(string) (proc.Reply, error) {
 		if sp.Row == "durable-steps" {
 			return proc.Sequence(sp, steps, keep, func(task int) error { return one(task*steps, steps) })

@@ -6,7 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 )
 
-// quiet is a logger that says nothing.
+// quiet is a logger that discards everything.
 type quiet struct{}
 
 func (quiet) Debug(string, ...any) {}
@@ -14,7 +14,7 @@ func (quiet) Info(string, ...any)  {}
 func (quiet) Warn(string, ...any)  {}
 func (quiet) Error(string, ...any) {}
 
-// named registers what a workflow calls by name.
+// named registers the workflow as "flow" and its activity as "step".
 func named(w worker.Worker, flow, step any) {
 	w.RegisterWorkflowWithOptions(flow, workflow.RegisterOptions{Name: "flow"})
 	w.RegisterActivityWithOptions(step, activity.RegisterOptions{Name: "step"})

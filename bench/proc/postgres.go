@@ -7,11 +7,12 @@ import (
 	"slices"
 )
 
-// Postgres is the folder with PostgreSQL's programs: Debian keeps initdb out of PATH.
+// Postgres returns the folder of PostgreSQL's programs. Debian keeps initdb out of PATH.
 func Postgres() (string, error) {
 	if p, err := exec.LookPath("initdb"); err == nil {
 		return filepath.Dir(p), nil
 	}
+
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	if err != nil || len(found) == 0 {
 		return "", errors.New("PostgreSQL is not installed (apt-get install postgresql)")

@@ -1,5 +1,13 @@
-// Package proc is how the processes of a trial are started and talked to: a child prints one line of JSON when it is ready, and one for each question
-// on its standard input, until that ends.
+// Package proc starts the processes of a trial and talks to them. A child prints one line of JSON
+// when it is ready, and one for each question on its standard input, until the input ends.
+//
+// The package also has the timed loops that DistGear and its rivals share. Files:
+//
+//   - proc.go: the protocol, with the child's end (Run) and the parent's end (Child)
+//   - contend.go, page.go: timed loops for locks, and the check of mutual exclusion
+//   - tasks.go: timed loops for tasks, and the check that each task ran once
+//   - usage.go: CPU time and memory of a process
+//   - postgres.go: the location of PostgreSQL
 package proc
 
 import (
@@ -16,29 +24,30 @@ import (
 	"time"
 )
 
-// childVar carries a child's spec. It does not start with DISTGEAR_, which the library would read.
+// childVar is the environment variable that carries a child's Spec. It does not start with
+// DISTGEAR_, which the library would read.
 const childVar = "BENCH_CHILD"
 
-// Spec says what a child process is and does.
+// Spec describes a child process and its workload.
 type Spec struct {
-	Side    string // distgear, nats, grpc
+	Side    string // distgear, nats, grpc, go, or a rival's name
 	Role    string // hub, caller, worker
 	Row     string
-	URL     string        // the hub's, or for grpc what the role needs
+	URL     string        // address of the hub or server; for grpc, of the peer
 	Host    bool          // a caller that hosts the hub itself
 	Callers int           // concurrent callers
-	Warm    time.Duration // before the window
-	Window  time.Duration // measured
+	Warm    time.Duration // warm-up before the window
+	Window  time.Duration // length of the measurement
 	Count   int           // operations, for rows that count rather than time
-	Settle  time.Duration // before memory is read
+	Settle  time.Duration // pause before memory is read, and before each task of Sequence
 	Profile string        // folder for profiles; empty means none
-	Node    int           // number of the process among those that do the same
-	Page    string        // file of the page that judges a lock
-	Dir     string        // folder for what a server keeps; a hub without one keeps it in memory
+	Node    int           // number of the process among those of its role
+	Page    string        // file of the Page that checks a lock
+	Dir     string        // a server's data folder; a hub without one uses memory
 	Name    string        // of a hub among several
 	Listen  string        // where a hub listens; empty means a port of the system's choice
 	Route   string        // of a hub among several
-	Peers   []string      // the routes of all of them
+	Peers   []string      // routes of all hubs
 }
 
 // Reply is a line from a child to its parent.
@@ -46,28 +55,30 @@ type Reply struct {
 	Err    string             `json:",omitempty"`
 	URL    string             `json:",omitempty"` // of the hub, where the child hosts one
 	Addr   string             `json:",omitempty"` // of the child's gRPC server
-	Calls  uint64             `json:",omitempty"` // commands sent and answered rightly
+	Calls  uint64             `json:",omitempty"` // commands sent and answered correctly
 	Runs   uint64             `json:",omitempty"` // commands run by this process
 	Values map[string]float64 `json:",omitempty"` // figures
 }
 
-// Role is a child that stands ready: it answers questions from its parent, one line each, until its standard input ends.
+// Role is the behaviour of a child. Run sends Ready to the parent, looks up each question in
+// Answers by its first word, and calls Stop, if set, when standard input ends.
 type Role struct {
 	Ready   Reply
 	Answers map[string]func(arg string) (Reply, error)
 	Stop    func()
 }
 
-// IsChild tells whether this process is a child of a trial.
+// IsChild reports whether this process is a child of a trial.
 func IsChild() bool { return os.Getenv(childVar) != "" }
 
-// Run is the main function of a child process.
+// Run is the main function of a child process. It returns the exit code.
 func Run(newRole func(Spec) (*Role, error)) int {
 	var sp Spec
 	if err := json.Unmarshal([]byte(os.Getenv(childVar)), &sp); err != nil {
 		fmt.Fprintln(os.Stderr, "bench child:", err)
 		return 2
 	}
+
 	out := json.NewEncoder(os.Stdout)
 	rl, err := newRole(sp)
 	if err != nil {
@@ -76,6 +87,7 @@ func Run(newRole func(Spec) (*Role, error)) int {
 	}
 	rl.Answers["usage"] = usage
 	out.Encode(rl.Ready)
+
 	var profile *os.File
 	in := bufio.NewReader(os.Stdin)
 	for {
@@ -83,12 +95,14 @@ func Run(newRole func(Spec) (*Role, error)) int {
 		if err != nil {
 			break // the parent is done with this child, or gone
 		}
+
 		q, arg, _ := strings.Cut(strings.TrimSpace(line), " ")
 		f := rl.Answers[q]
 		if f == nil {
 			out.Encode(Reply{Err: "unknown question " + q})
 			continue
 		}
+
 		if sp.Profile != "" && profile == nil && (q == "run" || q == "count") {
 			if profile, err = os.Create(filepath.Join(sp.Profile, sp.Row+"-"+sp.Side+"-"+sp.Role+".pprof")); err == nil {
 				err = pprof.StartCPUProfile(profile)
@@ -97,12 +111,14 @@ func Run(newRole func(Spec) (*Role, error)) int {
 				fmt.Fprintln(os.Stderr, "bench child:", err)
 			}
 		}
+
 		r, err := f(arg)
 		if err != nil {
 			r.Err = err.Error()
 		}
 		out.Encode(r)
 	}
+
 	if profile != nil {
 		pprof.StopCPUProfile()
 		profile.Close()
@@ -116,7 +132,8 @@ func Run(newRole func(Spec) (*Role, error)) int {
 	return 0
 }
 
-// WriteProfile writes the profile of that name beside the CPU profile; the tag tells several apart.
+// WriteProfile writes the named profile beside the CPU profile. tag distinguishes several profiles
+// of the same name.
 func WriteProfile(sp Spec, name, tag string) error {
 	f, err := os.Create(filepath.Join(sp.Profile, sp.Row+"-"+sp.Side+"-"+sp.Role+"-"+name+tag+".pprof"))
 	if err != nil {
@@ -134,10 +151,11 @@ type Child struct {
 	Ready Reply
 }
 
-// patience is how long a child may take over one answer.
-const patience = 2 * time.Minute
+// replyTimeout is how long the parent waits for one reply.
+const replyTimeout = 2 * time.Minute
 
-// StartSelf executes this binary again as the child that sp describes, and returns when the child is ready.
+// StartSelf executes this binary again as the child that sp describes, and returns when the child
+// is ready.
 func StartSelf(sp Spec) (*Child, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -152,6 +170,7 @@ func StartProgram(path string, sp Spec) (*Child, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.Command(path)
 	cmd.Env = append(CleanEnv(), childVar+"="+string(b))
 	return Start(cmd, sp.Side+" "+sp.Role)
@@ -171,6 +190,7 @@ func Start(cmd *exec.Cmd, name string) (*Child, error) {
 	if cmd.Stderr == nil {
 		cmd.Stderr = os.Stderr
 	}
+
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -181,25 +201,27 @@ func Start(cmd *exec.Cmd, name string) (*Child, error) {
 			c.lines <- s.Text()
 		}
 	}()
-	if c.Ready, err = c.answer(); err != nil {
+
+	if c.Ready, err = c.readReply(); err != nil {
 		c.Stop()
 		return nil, err
 	}
 	return c, nil
 }
 
-// Ask puts a question to the child and waits for the answer.
+// Ask sends a question to the child and waits for the reply.
 func (c *Child) Ask(question string) (Reply, error) {
 	if _, err := io.WriteString(c.in, question+"\n"); err != nil {
 		return Reply{}, fmt.Errorf("%s: %w", c.name, err)
 	}
-	return c.answer()
+	return c.readReply()
 }
 
-func (c *Child) answer() (Reply, error) {
+func (c *Child) readReply() (Reply, error) {
 	var r Reply
-	t := time.NewTimer(patience)
+	t := time.NewTimer(replyTimeout)
 	defer t.Stop()
+
 	select {
 	case line, ok := <-c.lines:
 		if !ok {
@@ -213,21 +235,22 @@ func (c *Child) answer() (Reply, error) {
 		}
 		return r, nil
 	case <-t.C:
-		return r, fmt.Errorf("%s: no answer within %v", c.name, patience)
+		return r, fmt.Errorf("%s: no answer within %v", c.name, replyTimeout)
 	}
 }
 
-// Stop ends the child: softly by the end of its input, hard after five seconds.
+// Stop closes the child's input and waits for it to exit. It kills the child after five seconds.
 func (c *Child) Stop() {
 	c.in.Close()
 	hard := time.AfterFunc(5*time.Second, func() { c.Cmd.Process.Kill() })
 	defer hard.Stop()
+
 	for range c.lines { // until its output ends
 	}
 	c.Cmd.Wait()
 }
 
-// CleanEnv is this process's environment without what would configure a node.
+// CleanEnv returns this process's environment without the variables that configure a node or a child.
 func CleanEnv() []string {
 	var env []string
 	for _, kv := range os.Environ() {

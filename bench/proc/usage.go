@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// usage answers what this process has used so far: processor time in seconds, and how often it allocated.
+// usage reports this process's CPU time in seconds and its number of allocations so far.
 func usage(string) (Reply, error) {
 	var u syscall.Rusage
 	err := syscall.Getrusage(syscall.RUSAGE_SELF, &u)
@@ -18,12 +18,13 @@ func usage(string) (Reply, error) {
 	return Reply{Values: map[string]float64{"cpu": float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9, "allocs": float64(m.Mallocs)}}, err
 }
 
-// Resident is the resident memory of a process in bytes; pid is a number or "self".
+// Resident returns the resident memory of a process in bytes; pid is a number or "self".
 func Resident(pid string) (float64, error) {
 	b, err := os.ReadFile("/proc/" + pid + "/statm")
 	if err != nil {
 		return 0, err
 	}
+
 	f := strings.Fields(string(b))
 	if len(f) < 2 {
 		return 0, fmt.Errorf("statm: %q", b)

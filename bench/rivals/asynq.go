@@ -14,20 +14,26 @@ import (
 )
 
 const (
-	// asynqWorkers is how many tasks asynq's server runs at once; its default, the number of processors, is slower where Redis syncs.
+	// asynqWorkers is how many tasks asynq's server runs at once. The default, the number of
+	// processors, is slower when Redis syncs.
 	asynqWorkers = 256
-	// asynqSubmitters hand in tasks side by side: asynq has no call for many. Redis syncs once for what came in together.
+
+	// asynqSubmitters is how many goroutines submit tasks, since asynq has no batch call. Redis
+	// syncs once for all writes that arrive together.
 	asynqSubmitters = 64
 )
 
-// asynqCaller is asynq's client and its server in one process, both with their defaults but for the numbers above. A task's result is that its function ended; asynq
-// keeps it in Redis, where only asking again and again finds it.
+// asynqCaller runs asynq's client and server in one process, with their defaults except for the
+// constants above. The end of a task's function counts as its result: asynq keeps results in Redis,
+// where only polling finds them.
 //
-// A worker's death is not measured: asynq takes a task back 30 s after its lease of 30 s was last renewed, looks once a minute, and so needs about 90 s.
+// A worker's death is not measured. asynq reclaims a task when its lease of 30 s has expired and
+// checks once a minute, so it needs about 90 s.
 func asynqCaller(sp proc.Spec) (*proc.Role, error) {
 	at := asynq.RedisClientOpt{Addr: sp.URL, PoolSize: asynqSubmitters + asynqWorkers}
 	client, inspector := asynq.NewClient(at), asynq.NewInspector(at)
 	server := asynq.NewServer(at, asynq.Config{Concurrency: asynqWorkers, LogLevel: asynq.ErrorLevel})
+
 	var (
 		tally atomic.Pointer[proc.Tally]
 		ended = make(chan int, asynqWorkers) // as many as run at once
@@ -41,6 +47,7 @@ func asynqCaller(sp proc.Spec) (*proc.Role, error) {
 	if err := server.Start(handler); err != nil {
 		return nil, err
 	}
+
 	submit := func(i int) error {
 		_, err := client.Enqueue(asynq.NewTask("none", binary.BigEndian.AppendUint64(nil, uint64(i))))
 		return err
@@ -50,6 +57,7 @@ func asynqCaller(sp proc.Spec) (*proc.Role, error) {
 		client.Close()
 		inspector.Close()
 	}
+
 	if sp.Row == "exec-durable-latency" {
 		return runRole(func() (proc.Reply, error) {
 			return proc.Sequence(sp, 1, func(t proc.Tally) { tally.Store(&t) }, func(i int) error {
@@ -63,10 +71,11 @@ func asynqCaller(sp proc.Spec) (*proc.Role, error) {
 			})
 		}, stop), nil
 	}
+
 	return runRole(func() (proc.Reply, error) {
 		return proc.BurnDown(sp, func(t proc.Tally) error {
 			tally.Store(&t)
-			return spread(asynqSubmitters, sp.Count, submit)
+			return forEachParallel(asynqSubmitters, sp.Count, submit)
 		}, func(ctx context.Context) error {
 			for range sp.Count {
 				select {
@@ -75,7 +84,8 @@ func asynqCaller(sp proc.Spec) (*proc.Role, error) {
 					return ctx.Err()
 				}
 			}
-			for { // until Redis knows it too
+
+			for { // until Redis has recorded all completions
 				q, err := inspector.GetQueueInfo("default")
 				if err != nil || q.Size == 0 {
 					return err
@@ -89,8 +99,8 @@ func asynqCaller(sp proc.Spec) (*proc.Role, error) {
 	}, stop), nil
 }
 
-// spread calls do with 0 … n-1 from several goroutines.
-func spread(goroutines, n int, do func(i int) error) error {
+// forEachParallel calls do with 0 … n-1 from several goroutines.
+func forEachParallel(goroutines, n int, do func(i int) error) error {
 	var next atomic.Int64
 	errs := make([]error, goroutines)
 	var wg sync.WaitGroup
@@ -105,6 +115,7 @@ func spread(goroutines, n int, do func(i int) error) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }

@@ -13,11 +13,12 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
-// etcdServer runs a server with default options: what it acknowledged it has synced.
+// etcdServer runs a server with default options, which syncs each write before acknowledging it.
 func etcdServer(sp proc.Spec) (*proc.Role, error) {
 	cfg := embed.NewConfig()
 	cfg.Dir = sp.Dir
-	cfg.LogLevel = "fatal" // it calls its own end an error
+	cfg.LogLevel = "fatal" // etcd logs its own shutdown as an error
+
 	client, err := freeURL()
 	if err != nil {
 		return nil, err
@@ -29,6 +30,7 @@ func etcdServer(sp proc.Spec) (*proc.Role, error) {
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
+
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return nil, err
@@ -42,7 +44,7 @@ func etcdServer(sp proc.Spec) (*proc.Role, error) {
 	return &proc.Role{Ready: proc.Reply{URL: client.String()}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: e.Close}, nil
 }
 
-// freeURL has a loopback port on which nobody listens now.
+// freeURL returns a URL with a loopback port that is free at the moment.
 func freeURL() (url.URL, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -52,14 +54,15 @@ func freeURL() (url.URL, error) {
 	return url.URL{Scheme: "http", Host: l.Addr().String()}, nil
 }
 
-// etcdCaller has one connection, and a session for each caller: a Mutex of a session is re-entrant for all of it.
+// etcdCaller uses one connection, and one session per caller: a Mutex is re-entrant within a session.
 func etcdCaller(sp proc.Spec) (*proc.Role, error) {
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{sp.URL}, DialTimeout: 10 * time.Second})
 	if err != nil {
 		return nil, err
 	}
+
 	ctx := context.Background()
-	return callerRole(sp, func(name string) (proc.Locker, error) {
+	return lockRole(sp, func(name string) (proc.Locker, error) {
 		s, err := concurrency.NewSession(c)
 		if err != nil {
 			return proc.Locker{}, err

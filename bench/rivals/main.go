@@ -1,5 +1,8 @@
-// Command rivals is the sides of etcd and redsync (locks), and of pond, ants, asynq and River (tasks): a program of its own, so that what it imports is not in the
-// memory of the other sides. It also hosts the servers: etcd in its process, real redis-server and PostgreSQL as its children. Package bench starts it.
+// Command rivals implements the sides of etcd and redsync (locks), and of pond, ants, asynq and
+// River (tasks). It also hosts their servers: etcd in its own process, redis-server and PostgreSQL
+// as children. Command bench starts it.
+//
+// It is a separate program so that its imports do not add to the memory of the other sides.
 package main
 
 import (
@@ -37,8 +40,9 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 	return nil, fmt.Errorf("no role %s of %s", sp.Role, sp.Side)
 }
 
-// callerRole answers what is asked of a rival's locks; locker makes one caller's way to the lock of that name.
-func callerRole(sp proc.Spec, locker func(name string) (proc.Locker, error), stop func()) (*proc.Role, error) {
+// lockRole returns the role that measures a rival's lock. locker returns one caller's handle of the
+// named lock.
+func lockRole(sp proc.Spec, locker func(name string) (proc.Locker, error), stop func()) (*proc.Role, error) {
 	run := func(string) (proc.Reply, error) {
 		return proc.Contend(sp, func(int) (proc.Locker, error) { return locker("contended") })
 	}
@@ -56,5 +60,6 @@ func callerRole(sp proc.Spec, locker func(name string) (proc.Locker, error), sto
 			})
 		}
 	}
+
 	return &proc.Role{Answers: map[string]func(string) (proc.Reply, error){"run": run}, Stop: stop}, nil
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/panjf2000/ants/v2"
 )
 
-// pondCaller runs tasks in a pool with results: each by its future, or many as a group, which is what pond has for those that are handed in together.
+// pondCaller runs tasks in a pool with results: each with its own future, or as a group, which is
+// pond's way to submit many tasks together.
 func pondCaller(sp proc.Spec) (*proc.Role, error) {
 	pool := pond.NewResultPool[int](runtime.GOMAXPROCS(0))
 	same := func(want, got int) error {
@@ -20,6 +21,7 @@ func pondCaller(sp proc.Spec) (*proc.Role, error) {
 		}
 		return nil
 	}
+
 	return poolRole(sp, func(t proc.Tally, first, n int) error {
 		task := func(i int) func() int {
 			return func() int { t.Ran(i); return i }
@@ -28,6 +30,7 @@ func pondCaller(sp proc.Spec) (*proc.Role, error) {
 			got, err := pool.Submit(task(first)).Wait()
 			return errors.Join(err, same(first, got))
 		}
+
 		if sp.Row != "exec-alone-group" {
 			fs := make([]pond.ResultTask[int], n)
 			for i := range fs {
@@ -41,6 +44,7 @@ func pondCaller(sp proc.Spec) (*proc.Role, error) {
 			}
 			return nil
 		}
+
 		g := pool.NewGroup()
 		for i := range n {
 			g.Submit(task(first + i))
@@ -58,12 +62,13 @@ func pondCaller(sp proc.Spec) (*proc.Role, error) {
 	}, pool.StopAndWait)
 }
 
-// antsCaller runs tasks without results, since ants has none: a WaitGroup tells that they have ended.
+// antsCaller runs tasks without results, since ants has none. A WaitGroup detects their end.
 func antsCaller(sp proc.Spec) (*proc.Role, error) {
 	pool, err := ants.NewPool(runtime.GOMAXPROCS(0))
 	if err != nil {
 		return nil, err
 	}
+
 	return poolRole(sp, func(t proc.Tally, first, n int) error {
 		var wg sync.WaitGroup
 		wg.Add(n)
@@ -81,7 +86,7 @@ func poolRole(sp proc.Spec, run func(t proc.Tally, first, n int) error, stop fun
 	return runRole(func() (proc.Reply, error) { return proc.Tasks(sp, run) }, stop), nil
 }
 
-// runRole answers the one question that a rival's caller is asked about tasks.
+// runRole returns a role that answers "run", the only question of a rival's task rows.
 func runRole(run func() (proc.Reply, error), stop func()) *proc.Role {
 	return &proc.Role{Answers: map[string]func(string) (proc.Reply, error){"run": func(string) (proc.Reply, error) { return run() }}, Stop: stop}
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// postgresServer runs a real PostgreSQL with its defaults (fsync and synchronous_commit on) in a new folder, on a loopback port, as a child of this process.
+// postgresServer runs PostgreSQL as a child process, with its defaults (fsync and
+// synchronous_commit on), in a new folder and on a loopback port.
 func postgresServer(sp proc.Spec) (*proc.Role, error) {
 	bin, err := proc.Postgres()
 	if err != nil {
@@ -26,8 +27,9 @@ func postgresServer(sp proc.Spec) (*proc.Role, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	attr := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
-	if os.Getuid() == 0 { // which PostgreSQL refuses
+	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
 		if attr.Credential, err = postgresUser(sp.Dir); err != nil {
 			return nil, err
 		}
@@ -38,18 +40,21 @@ func postgresServer(sp proc.Spec) (*proc.Role, error) {
 		cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = sp.Dir, &log, &log, attr
 		return cmd
 	}
+
 	data := filepath.Join(sp.Dir, "data")
 	if err := command("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--pgdata="+data).Run(); err != nil {
 		return nil, fmt.Errorf("initdb: %w\n%s", err, log.Bytes())
 	}
+
 	cmd := command("postgres", "-D", data, "-p", u.Port(), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=")
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	stop := func() {
-		cmd.Process.Signal(syscall.SIGQUIT) // nobody reads what it keeps
+		cmd.Process.Signal(syscall.SIGQUIT) // its data is discarded
 		cmd.Wait()
 	}
+
 	url := "postgres://bench@" + u.Host + "/postgres?sslmode=disable"
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		c, err := pgx.Connect(context.Background(), url)
@@ -65,7 +70,7 @@ func postgresServer(sp proc.Spec) (*proc.Role, error) {
 	return &proc.Role{Ready: proc.Reply{URL: url}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stop}, nil
 }
 
-// postgresUser is the user that Debian's package makes, to whom the folder is given.
+// postgresUser gives dir to the user that Debian's package creates, and returns that user's IDs.
 func postgresUser(dir string) (*syscall.Credential, error) {
 	u, err := user.Lookup("postgres")
 	if err != nil {
@@ -79,7 +84,8 @@ func postgresUser(dir string) (*syscall.Credential, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(filepath.Dir(dir), 0o711); err != nil { // it has to pass through the trial's folder
+
+	if err := os.Chmod(filepath.Dir(dir), 0o711); err != nil { // the user must traverse the trial's folder
 		return nil, err
 	}
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, os.Chown(dir, int(uid), int(gid))

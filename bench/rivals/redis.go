@@ -14,12 +14,14 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// redisServer runs a real redis-server on a loopback port, as a child of this process: in memory, but for asynq's first side, where it syncs each write.
+// redisServer runs redis-server as a child process on a loopback port. It syncs each write for the
+// side "asynq", and keeps its data in memory for the others.
 func redisServer(sp proc.Spec) (*proc.Role, error) {
 	u, err := freeURL()
 	if err != nil {
 		return nil, err
 	}
+
 	var log bytes.Buffer
 	appendOnly := "no"
 	if sp.Side == "asynq" {
@@ -31,9 +33,10 @@ func redisServer(sp proc.Spec) (*proc.Role, error) {
 		return nil, fmt.Errorf("%w: is it installed? (apt-get install redis-server)", err)
 	}
 	stop := func() {
-		cmd.Process.Kill() // it keeps nothing
+		cmd.Process.Kill() // its data is discarded
 		cmd.Wait()
 	}
+
 	c := redis.NewClient(&redis.Options{Addr: u.Host})
 	defer c.Close()
 	for end := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
@@ -48,11 +51,13 @@ func redisServer(sp proc.Spec) (*proc.Role, error) {
 	return &proc.Role{Ready: proc.Reply{URL: u.Host}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stop}, nil
 }
 
-// redisCaller locks with redsync's default options. Where it gives up it tries again: that is the same wait.
+// redisCaller locks with redsync's default options. When redsync gives up, the caller tries again,
+// which counts as the same wait.
 func redisCaller(sp proc.Spec) (*proc.Role, error) {
 	c := redis.NewClient(&redis.Options{Addr: sp.URL, PoolSize: max(sp.Callers, 10)})
 	rs := redsync.New(goredis.NewPool(c))
-	return callerRole(sp, func(name string) (proc.Locker, error) {
+
+	return lockRole(sp, func(name string) (proc.Locker, error) {
 		m := rs.NewMutex(name)
 		return proc.Locker{
 			Lock: func() (uint64, error) {

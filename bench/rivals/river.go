@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	riverWorkers = river.QueueNumWorkersMax // River looks for jobs ten times a second: what it takes at once is its rate
+	riverWorkers = river.QueueNumWorkersMax // River fetches ten times a second, so this limits its rate
 	riverBatch   = 5000                     // jobs in a call of InsertManyFast
 )
 
@@ -26,8 +26,9 @@ type noneArgs struct {
 
 func (noneArgs) Kind() string { return "none" }
 
-// riverCaller is a River client that inserts and works in one process, with its defaults but for the numbers above. A job's result is the event that it is complete,
-// which River sends when the database says so.
+// riverCaller runs a River client that inserts and executes jobs in one process, with its defaults
+// except for the constants above. A job's result is its completion event, which River sends once
+// the database has recorded it.
 //
 // A worker's death is not measured: River rescues a job after an hour (RescueStuckJobsAfter).
 func riverCaller(sp proc.Spec) (*proc.Role, error) {
@@ -36,6 +37,7 @@ func riverCaller(sp proc.Spec) (*proc.Role, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	driver := riverpgxv5.New(pool)
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	migrator, err := rivermigrate.New(driver, &rivermigrate.Config{Logger: log})
@@ -45,6 +47,7 @@ func riverCaller(sp proc.Spec) (*proc.Role, error) {
 	if _, err := migrator.Migrate(ctx, rivermigrate.DirectionUp, nil); err != nil {
 		return nil, err
 	}
+
 	var tally atomic.Pointer[proc.Tally]
 	workers := river.NewWorkers()
 	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[noneArgs]) error {
@@ -57,7 +60,9 @@ func riverCaller(sp proc.Spec) (*proc.Role, error) {
 	if err != nil {
 		return nil, err
 	}
-	ended, unsubscribe := c.SubscribeConfig(&river.SubscribeConfig{ // all: it drops what does not fit
+
+	// The channel has room for all events: River drops those that do not fit.
+	ended, unsubscribe := c.SubscribeConfig(&river.SubscribeConfig{
 		ChanSize: sp.Count + 1, Kinds: []river.EventKind{river.EventKindJobCompleted, river.EventKindJobFailed, river.EventKindJobCancelled}})
 	next := func(ctx context.Context) (int64, error) {
 		var e *river.Event
@@ -71,6 +76,7 @@ func riverCaller(sp proc.Spec) (*proc.Role, error) {
 		}
 		return e.Job.ID, nil
 	}
+
 	if err := c.Start(ctx); err != nil {
 		return nil, err
 	}
@@ -81,6 +87,7 @@ func riverCaller(sp proc.Spec) (*proc.Role, error) {
 		unsubscribe()
 		pool.Close()
 	}
+
 	if sp.Row == "exec-durable-latency" {
 		return runRole(func() (proc.Reply, error) {
 			return proc.Sequence(sp, 1, func(t proc.Tally) { tally.Store(&t) }, func(i int) error {
@@ -96,6 +103,7 @@ func riverCaller(sp proc.Spec) (*proc.Role, error) {
 			})
 		}, stop), nil
 	}
+
 	return runRole(func() (proc.Reply, error) {
 		return proc.BurnDown(sp, func(t proc.Tally) error {
 			tally.Store(&t)

@@ -11,16 +11,16 @@ import (
 	"github.com/distgear/distgear/shared"
 )
 
-// adder is a node that adds to one counter all the time, and watches how long it gets no answer.
+// adder increments one counter continuously and measures how long the hub does not answer.
 type adder struct {
 	stop atomic.Bool
 
 	mu      sync.Mutex
-	last    time.Time     // of an answer
-	gap     time.Duration // longest time without one
+	last    time.Time     // time of the last answer
+	gap     time.Duration // longest time between two answers
 	wait    time.Duration // longest time that one addition took
-	acked   uint64        // answered
-	unknown uint64        // whose outcome nobody told
+	acked   uint64        // additions that succeeded
+	unknown uint64        // additions with an unknown outcome
 	err     error
 }
 
@@ -29,6 +29,7 @@ func (a *adder) run(ctx context.Context, c *shared.Counter) {
 		began := time.Now()
 		_, err := c.Add(ctx, 1)
 		now := time.Now()
+
 		a.mu.Lock()
 		switch {
 		case err == nil:
@@ -41,16 +42,22 @@ func (a *adder) run(ctx context.Context, c *shared.Counter) {
 			a.err = err
 		}
 		a.mu.Unlock()
+
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// adderAnswers: "go" begins; "reset" forgets the longest silence and the longest wait; "gap" tells them; "halt" ends the adding; "value" reads the counter.
+// adderAnswers registers the questions of the takeover rows:
+//
+//   - "go" starts adding, and "halt" stops it
+//   - "gap" reports the longest gap and the longest wait in ms, and "reset" clears them
+//   - "value" reads the counter
 func adderAnswers(n *distgear.Node, answers map[string]func(string) (reply, error)) {
 	a := &adder{}
 	c := shared.NewCounter(n, "takeover")
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
+
 	state := func(string) (reply, error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -58,8 +65,9 @@ func adderAnswers(n *distgear.Node, answers map[string]func(string) (reply, erro
 			"gap": float64(a.gap.Microseconds()) / 1e3, "wait": float64(a.wait.Microseconds()) / 1e3, "silent": float64(time.Since(a.last).Microseconds()) / 1e3, "unknown": float64(a.unknown),
 		}}, a.err
 	}
+
 	answers["go"] = func(string) (reply, error) {
-		_, err := c.Add(ctx, 1) // there is a session
+		_, err := c.Add(ctx, 1) // establishes the session
 		a.acked, a.last = 1, time.Now()
 		for range 4 {
 			wg.Go(func() { a.run(ctx, c) })

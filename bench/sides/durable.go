@@ -11,16 +11,16 @@ import (
 	"github.com/distgear/distgear/cluster"
 )
 
-// chain is the input of an event of so many steps: the number of the first.
+// chain is the input of an event: the number of its first step, and how many steps it has.
 type chain struct{ First, Steps int }
 
-// durables is what a process of the DistGear side of a row about durable events knows.
-type durables struct {
+// durableSide is the state of a DistGear process in a row about durable events.
+type durableSide struct {
 	sp      spec
-	n       *distgear.Node
+	node    *distgear.Node
 	tally   proc.Tally
 	step    *distgear.Action[int, int]
-	hold    *distgear.Action[int, int] // waits until the rest may go on
+	hold    *distgear.Action[int, int] // blocks until open is closed
 	durable *distgear.Event[chain, int]
 	plain   *distgear.Event[chain, int]
 	holding atomic.Int64
@@ -28,18 +28,21 @@ type durables struct {
 	held    []*distgear.Future[int]
 }
 
-// parallel is how many runs are under way when one of two masters is killed.
-const parallel = 64
+// recoveryRuns is how many runs are in progress when one of their two owners is killed.
+const recoveryRuns = 64
 
-// durableRole is a process of the DistGear side of a row about durable events. As with its rivals one process raises, owns the runs and does the steps; the
-// ledger is in another. Of the row durable-recovery two workers own the runs, and the caller does the steps.
+// durableRole returns a DistGear process for a row about durable events. As with the rivals, one
+// process raises the events, owns the runs and executes the steps; the ledger is in another. In
+// durable-recovery, two workers own the runs and the caller executes the steps.
 func durableRole(sp spec) (*role, error) {
 	if sp.Role == "hub" {
 		return sharedHub(sp)
 	}
+
 	cfg := gearConfig(cluster.NodeName(fmt.Sprint(sp.Role, sp.Node)))
 	cfg.Hub = sp.URL
-	x := &durables{sp: sp, open: make(chan struct{})}
+
+	x := &durableSide{sp: sp, open: make(chan struct{})}
 	x.step = &distgear.Action[int, int]{Name: "step", Do: func(_ context.Context, i int) (int, error) {
 		if x.tally != nil {
 			x.tally.Ran(i)
@@ -54,19 +57,22 @@ func durableRole(sp spec) (*role, error) {
 		}
 		return i + 1, nil
 	}}
-	x.durable = &distgear.Event[chain, int]{Name: "durable", Durable: true, On: x.on}
-	x.plain = &distgear.Event[chain, int]{Name: "plain", On: x.on}
+	x.durable = &distgear.Event[chain, int]{Name: "durable", Durable: true, On: x.runChain}
+	x.plain = &distgear.Event[chain, int]{Name: "plain", On: x.runChain}
+
 	n, err := distgear.Join(context.Background(), cfg)
 	if err != nil {
 		return nil, err
 	}
-	x.n = n
+	x.node = n
+
 	answers := map[string]func(string) (reply, error){}
 	rl := &role{Answers: answers, Stop: func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		n.Leave(ctx) // the parent has its figures; nothing hangs on this
+		n.Leave(ctx) // best effort: the parent already has its figures
 	}}
+
 	if sp.Row == "durable-waiting" {
 		return rl, waitingRole(sp, n, rl)
 	}
@@ -74,31 +80,34 @@ func durableRole(sp spec) (*role, error) {
 		if sp.Role == "worker" {
 			return rl, n.Handle(x.durable)
 		}
-		answers["stick"] = func(string) (reply, error) { return reply{}, x.stick() }
-		answers["ended"] = func(string) (reply, error) { return reply{}, x.ended() }
+		answers["stick"] = func(string) (reply, error) { return reply{}, x.raiseHeld() }
+		answers["ended"] = func(string) (reply, error) { return reply{}, x.releaseHeld() }
 		return rl, n.Handle(x.step, x.hold)
 	}
+
 	keep := func(t proc.Tally) { x.tally = t }
 	one := func(e *distgear.Event[chain, int], first, steps int) error {
 		f, err := e.Raise(context.Background(), n, chain{first, steps})
 		if err != nil {
 			return err
 		}
-		return ended(f, first+steps)
+		return awaitRun(f, first+steps)
 	}
+
 	answers["run"] = func(string) (reply, error) {
 		switch sp.Row {
 		case "durable-steps":
 			return proc.Sequence(sp, 10, keep, func(task int) error { return one(x.durable, task*10, 10) })
 		case "durable-cost":
-			return x.cost(keep, one)
+			return x.measureCost(keep, one)
 		}
 		return proc.InFlight(sp, keep, func(task int) error { return one(x.durable, task, 1) })
 	}
 	return rl, n.Handle(x.step, x.hold, x.durable, x.plain)
 }
 
-func ended(f *distgear.Future[int], want int) error {
+// awaitRun waits for a run and checks its result.
+func awaitRun(f *distgear.Future[int], want int) error {
 	last, err := f.Wait(context.Background())
 	if err == nil && last != want {
 		err = fmt.Errorf("the event ended with %d, not %d", last, want)
@@ -106,8 +115,9 @@ func ended(f *distgear.Future[int], want int) error {
 	return err
 }
 
-// on runs steps one after another; of the row durable-recovery the second of three is held.
-func (x *durables) on(ctx context.Context, r *distgear.Run, in chain) (int, error) {
+// runChain handles both events: it runs steps one after another. In durable-recovery, the second of
+// the three steps blocks.
+func (x *durableSide) runChain(ctx context.Context, r *distgear.Run, in chain) (int, error) {
 	p := distgear.Plan{Name: "flow"}
 	s := x.step.Step(&p, distgear.Any(), in.First)
 	for i := 1; i < in.Steps; i++ {
@@ -117,18 +127,20 @@ func (x *durables) on(ctx context.Context, r *distgear.Run, in chain) (int, erro
 		}
 		s = a.StepFunc(&p, distgear.Any(), before.Result, before)
 	}
+
 	if err := r.Do(ctx, &p); err != nil {
 		return 0, err
 	}
 	return s.Result()
 }
 
-// cost compares durable events of one step with the same that are not.
-func (x *durables) cost(keep func(proc.Tally), one func(e *distgear.Event[chain, int], first, steps int) error) (reply, error) {
+// measureCost compares the rates of durable and plain events of one step.
+func (x *durableSide) measureCost(keep func(proc.Tally), one func(e *distgear.Event[chain, int], first, steps int) error) (reply, error) {
 	plain, err := proc.InFlight(x.sp, keep, func(task int) error { return one(x.plain, task, 1) })
 	if err != nil {
 		return reply{}, err
 	}
+
 	r, err := proc.InFlight(x.sp, keep, func(task int) error { return one(x.durable, task, 1) })
 	if err == nil {
 		r.Values["cost"] = plain.Values["rate"] / r.Values["rate"]
@@ -136,33 +148,35 @@ func (x *durables) cost(keep func(proc.Tally), one func(e *distgear.Event[chain,
 	return r, err
 }
 
-// stick raises runs and waits until all are in their second step.
-func (x *durables) stick() error {
-	for i := range parallel {
-		f, err := x.durable.Raise(context.Background(), x.n, chain{i, 3})
+// raiseHeld raises runs and waits until all are blocked in their second step.
+func (x *durableSide) raiseHeld() error {
+	for i := range recoveryRuns {
+		f, err := x.durable.Raise(context.Background(), x.node, chain{i, 3})
 		if err != nil {
 			return err
 		}
 		x.held = append(x.held, f)
 	}
-	for end := time.Now().Add(20 * time.Second); x.holding.Load() < parallel; time.Sleep(time.Millisecond) {
+
+	for end := time.Now().Add(20 * time.Second); x.holding.Load() < recoveryRuns; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			return fmt.Errorf("%d of %d runs are under way", x.holding.Load(), parallel)
+			return fmt.Errorf("%d of %d runs are under way", x.holding.Load(), recoveryRuns)
 		}
 	}
 	return nil
 }
 
-// ended lets them go on, and waits until all have ended. Nothing may have run twice.
-func (x *durables) ended() error {
+// releaseHeld unblocks the held runs, waits for them, and checks that no held step ran twice.
+func (x *durableSide) releaseHeld() error {
 	close(x.open)
 	for i, f := range x.held {
-		if err := ended(f, i+3); err != nil {
+		if err := awaitRun(f, i+3); err != nil {
 			return err
 		}
 	}
-	if n := x.holding.Load(); n != parallel {
-		return fmt.Errorf("%d steps ran for %d runs", n, parallel)
+
+	if n := x.holding.Load(); n != recoveryRuns {
+		return fmt.Errorf("%d steps ran for %d runs", n, recoveryRuns)
 	}
 	return nil
 }

@@ -20,36 +20,38 @@ import (
 // execSlots is how many tasks a worker runs at once.
 const execSlots = 256
 
-// tasks is what a process of the DistGear side of a row about executors knows.
-type tasks struct {
+// execSide is the state of a DistGear process in a row about executors.
+type execSide struct {
 	sp   spec
-	n    *distgear.Node
+	node *distgear.Node
 	ex   *executor.Executor
-	none *distgear.Action[int64, int64] // a task that does nothing: it answers its number
-	hold *distgear.Action[int64, int64] // one that never ends at the first worker
-	busy *distgear.Action[int64, int64] // one that computes for 1 ms
+	noop *distgear.Action[int64, int64] // returns its input
+	hold *distgear.Action[int64, int64] // blocks for good on worker 1
+	busy *distgear.Action[int64, int64] // computes for 1 ms
 	runs *distgear.Action[struct{}, int64]
 	held []*executor.Future[int64]
-	stop context.CancelFunc // of the work
+	stop context.CancelFunc // ends a worker's Work
 	work sync.WaitGroup
 
-	handed int64 // tasks that were submitted to workers elsewhere
+	submitted int64 // tasks submitted to workers in other processes
 
 	mu    sync.Mutex
-	tally proc.Tally // alone, or a worker's
+	tally proc.Tally // set if the process is alone or measures latency
 	ran   int64
 }
 
-// execRole is a process of the DistGear side of a row about executors.
+// execRole returns a DistGear process for a row about executors.
 func execRole(sp spec) (*role, error) {
 	if sp.Role == "hub" {
 		return sharedHub(sp)
 	}
+
 	cfg := gearConfig(cluster.NodeName(fmt.Sprint(sp.Role, sp.Node)))
-	cfg.Hub = sp.URL // none: alone
-	x := &tasks{sp: sp}
-	x.none = &distgear.Action[int64, int64]{Name: "none", Idempotent: true, Do: func(_ context.Context, i int64) (int64, error) {
-		x.count(i)
+	cfg.Hub = sp.URL // empty means alone
+
+	x := &execSide{sp: sp}
+	x.noop = &distgear.Action[int64, int64]{Name: "none", Idempotent: true, Do: func(_ context.Context, i int64) (int64, error) {
+		x.countRun(i)
 		return i, nil
 	}}
 	x.hold = &distgear.Action[int64, int64]{Name: "hold", Idempotent: true, Timeout: time.Hour, Do: func(ctx context.Context, i int64) (int64, error) {
@@ -59,15 +61,17 @@ func execRole(sp spec) (*role, error) {
 		return i, nil
 	}}
 	x.busy = &distgear.Action[int64, int64]{Name: "busy", Idempotent: true, Do: func(_ context.Context, i int64) (int64, error) {
-		x.count(i)
-		return i, compute(time.Millisecond)
+		x.countRun(i)
+		return i, burnCPU(time.Millisecond)
 	}}
-	x.runs = &distgear.Action[struct{}, int64]{Name: "runs", Do: x.total}
+	x.runs = &distgear.Action[struct{}, int64]{Name: "runs", Do: x.totalRuns}
+
 	var err error
-	if x.n, err = distgear.Join(context.Background(), cfg); err != nil {
+	if x.node, err = distgear.Join(context.Background(), cfg); err != nil {
 		return nil, err
 	}
-	x.ex = executor.Config{Durable: strings.HasPrefix(sp.Row, "exec-durable")}.New(x.n, "bench")
+	x.ex = executor.Config{Durable: strings.HasPrefix(sp.Row, "exec-durable")}.New(x.node, "bench")
+
 	rl := &role{Answers: map[string]func(string) (reply, error){}, Stop: x.leave}
 	switch {
 	case sp.Role == "worker":
@@ -81,125 +85,133 @@ func execRole(sp spec) (*role, error) {
 			case "exec-durable-recovery":
 				slots = 64
 			}
-			_ = x.ex.Work(ctx, slots, x.none, x.hold, x.busy) // what it cannot do shows in the figures
+			_ = x.ex.Work(ctx, slots, x.noop, x.hold, x.busy) // a failure shows in the figures
 		})
-		return rl, x.n.Handle(x.runs)
+		return rl, x.node.Handle(x.runs)
 	case sp.URL == "":
-		rl.Answers["run"] = func(string) (reply, error) { return proc.Tasks(sp, x.some) }
+		rl.Answers["run"] = func(string) (reply, error) { return proc.Tasks(sp, x.runBatch) }
 	case sp.Row == "exec-durable-latency":
-		rl.Answers["run"] = func(string) (reply, error) { return x.checked(proc.Sequence(sp, 1, x.begin, x.one)) }
+		rl.Answers["run"] = func(string) (reply, error) { return x.checkRuns(proc.Sequence(sp, 1, x.setTally, x.runRemote)) }
 	case sp.Row == "exec-durable-recovery":
-		rl.Answers["stick"] = func(string) (reply, error) { return reply{}, x.stick() }
-		rl.Answers["ended"] = func(string) (reply, error) { return reply{}, x.ended() }
+		rl.Answers["stick"] = func(string) (reply, error) { return reply{}, x.submitHeld() }
+		rl.Answers["ended"] = func(string) (reply, error) { return reply{}, x.awaitHeld() }
 	case sp.Row == "exec-durable-queued":
 		rl.Answers["fill"] = func(string) (reply, error) { return reply{}, x.fill() }
-		rl.Answers["all"] = func(string) (reply, error) { return reply{}, x.waiting(sp.Count) }
+		rl.Answers["all"] = func(string) (reply, error) { return reply{}, x.awaitQueued(sp.Count) }
 	case sp.Row == "exec-durable-cpu":
-		rl.Answers["warm"] = func(string) (reply, error) { return reply{}, x.compute(0, 100) }
-		rl.Answers["run"] = func(string) (reply, error) { return x.checked(reply{}, x.compute(100, sp.Count)) }
+		rl.Answers["warm"] = func(string) (reply, error) { return reply{}, x.runBusy(0, 100) }
+		rl.Answers["run"] = func(string) (reply, error) { return x.checkRuns(reply{}, x.runBusy(100, sp.Count)) }
 	default:
-		rl.Answers["run"] = func(string) (reply, error) { return x.checked(x.burn()) }
+		rl.Answers["run"] = func(string) (reply, error) { return x.checkRuns(x.burnDown()) }
 	}
 	return rl, nil
 }
 
-func (x *tasks) leave() {
+func (x *execSide) leave() {
 	if x.stop != nil {
 		x.stop()
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	x.n.Leave(ctx) // the parent has its figures; nothing hangs on this
+	x.node.Leave(ctx) // best effort: the parent already has its figures
 	x.work.Wait()
 }
 
-// count counts one run of a task: alone in the tally, elsewhere for total.
-func (x *tasks) count(i int64) {
+// countRun records one run of task i: in the tally if there is one, otherwise for totalRuns.
+func (x *execSide) countRun(i int64) {
 	if x.tally != nil {
 		x.tally.Ran(int(i))
 		return
 	}
+
 	x.mu.Lock()
 	x.ran++
 	x.mu.Unlock()
 }
 
-// total tells how many runs there were here.
-func (x *tasks) total(context.Context, struct{}) (int64, error) {
+// totalRuns returns how many tasks have run in this process.
+func (x *execSide) totalRuns(context.Context, struct{}) (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.ran, nil
 }
 
-// checked asks all workers how much ran: each task has a result, so what is more than one run of each ran twice.
-func (x *tasks) checked(r reply, err error) (reply, error) {
+// checkRuns passes a measurement on after comparing the workers' run counts with the number of
+// submitted tasks. Every task has a result by now, so a surplus means that a task ran twice.
+func (x *execSide) checkRuns(r reply, err error) (reply, error) {
 	if err != nil {
 		return r, err
 	}
+
 	ctx := context.Background()
 	var ran int64
-	for m, err := range x.n.Members(ctx) {
+	for m, err := range x.node.Members(ctx) {
 		if err != nil {
 			return r, err
 		}
 		if !slices.Contains(m.Kinds, x.runs.Name) {
 			continue
 		}
-		n, err := x.runs.Call(ctx, x.n, distgear.On(m.Name), struct{}{})
+
+		n, err := x.runs.Call(ctx, x.node, distgear.On(m.Name), struct{}{})
 		if err != nil {
 			return r, err
 		}
 		ran += n
 	}
-	if ran != x.handed {
-		err = fmt.Errorf("%d tasks were run %d times", x.handed, ran)
+
+	if ran != x.submitted {
+		err = fmt.Errorf("%d tasks were run %d times", x.submitted, ran)
 	}
 	return r, err
 }
 
-// some runs the tasks first … first+n-1 alone.
-func (x *tasks) some(t proc.Tally, first, n int) error {
+// runBatch runs the tasks first … first+n-1 in a process that is alone.
+func (x *execSide) runBatch(t proc.Tally, first, n int) error {
 	x.tally = t
 	ctx := context.Background()
 	if n == 1 {
-		f, err := executor.Submit(ctx, x.ex, x.none, int64(first))
+		f, err := executor.Submit(ctx, x.ex, x.noop, int64(first))
 		if err != nil {
 			return err
 		}
-		return same(f, int64(first))
+		return awaitTask(f, int64(first))
 	}
+
 	fs, err := x.submit(ctx, first, n)
 	if err != nil {
 		return err
 	}
 	for i, f := range fs {
-		if err := same(f, int64(first+i)); err != nil {
+		if err := awaitTask(f, int64(first+i)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// submit hands tasks in, one by one or together.
-func (x *tasks) submit(ctx context.Context, first, n int) (fs []*executor.Future[int64], err error) {
+// submit submits n tasks, one by one or as a group, depending on the row.
+func (x *execSide) submit(ctx context.Context, first, n int) (fs []*executor.Future[int64], err error) {
 	if x.sp.Row != "exec-alone-group" {
 		fs = make([]*executor.Future[int64], n)
 		for i := range fs {
-			if fs[i], err = executor.Submit(ctx, x.ex, x.none, int64(first+i)); err != nil {
+			if fs[i], err = executor.Submit(ctx, x.ex, x.noop, int64(first+i)); err != nil {
 				return nil, err
 			}
 		}
 		return fs, nil
 	}
+
 	ins := make([]int64, n)
 	for i := range ins {
 		ins[i] = int64(first + i)
 	}
-	return executor.InvokeAll(ctx, x.ex, x.none, ins...)
+	return executor.InvokeAll(ctx, x.ex, x.noop, ins...)
 }
 
-// same waits for a task's result, which is its number.
-func same(f *executor.Future[int64], want int64) error {
+// awaitTask waits for a task and checks that its result is its number.
+func awaitTask(f *executor.Future[int64], want int64) error {
 	got, err := f.Wait(context.Background())
 	if err == nil && got != want {
 		err = fmt.Errorf("task %d has the result of %d", want, got)
@@ -207,53 +219,55 @@ func same(f *executor.Future[int64], want int64) error {
 	return err
 }
 
-// until waits for what the hub says of the executor.
-func (x *tasks) until(what string, is func(s executor.Stats) bool) (err error) {
+// awaitStats polls the executor's statistics until done accepts them, for at most a minute. what
+// begins the error text.
+func (x *execSide) awaitStats(what string, done func(s executor.Stats) bool) (err error) {
 	var s executor.Stats
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second) // a hub that was killed answers nothing
 		s, err = x.ex.Stats(ctx)
 		cancel()
-		if err == nil && is(s) {
+		if err == nil && done(s) {
 			return nil
 		}
 	}
 	return fmt.Errorf("%s: %+v, %w", what, s, err)
 }
 
-// ready waits until somebody works.
-func (x *tasks) ready() error {
+// awaitWorkers waits until the row's workers offer their slots.
+func (x *execSide) awaitWorkers() error {
 	slots := execSlots
 	if x.sp.Row == "exec-fast" {
 		slots *= 2
 	}
-	return x.until("nobody works", func(s executor.Stats) bool { return s.Slots >= slots })
+	return x.awaitStats("nobody works", func(s executor.Stats) bool { return s.Slots >= slots })
 }
 
-func (x *tasks) waiting(n int) error {
-	return x.until("tasks are lost", func(s executor.Stats) bool { return s.Waiting == n })
+func (x *execSide) awaitQueued(n int) error {
+	return x.awaitStats("tasks are lost", func(s executor.Stats) bool { return s.Waiting == n })
 }
 
-// fill submits tasks that nobody does.
-func (x *tasks) fill() error {
+// fill queues sp.Count tasks for which there is no worker.
+func (x *execSide) fill() error {
 	const part = 20_000
 	for first := 0; first < x.sp.Count; first += part {
 		ins := make([]int64, min(part, x.sp.Count-first))
 		for i := range ins {
 			ins[i] = 1e14 + int64(first+i) // 16 bytes, encoded
 		}
-		if _, err := executor.InvokeAll(context.Background(), x.ex, x.none, ins...); err != nil {
+		if _, err := executor.InvokeAll(context.Background(), x.ex, x.noop, ins...); err != nil {
 			return err
 		}
 	}
-	return x.waiting(x.sp.Count)
+	return x.awaitQueued(x.sp.Count)
 }
 
-// stick submits tasks, and waits until those that can have ended.
-func (x *tasks) stick() (err error) {
-	if err := x.until("two work", func(s executor.Stats) bool { return s.Slots == 128 }); err != nil {
+// submitHeld submits tasks and waits until only those that block on worker 1 remain.
+func (x *execSide) submitHeld() (err error) {
+	if err := x.awaitStats("two work", func(s executor.Stats) bool { return s.Slots == 128 }); err != nil {
 		return err
 	}
+
 	ins := make([]int64, x.sp.Count)
 	for i := range ins {
 		ins[i] = int64(i)
@@ -261,44 +275,47 @@ func (x *tasks) stick() (err error) {
 	if x.held, err = executor.InvokeAll(context.Background(), x.ex, x.hold, ins...); err != nil {
 		return err
 	}
-	return x.until("half of them are held", func(s executor.Stats) bool { return s.Leased == 64 && s.Waiting == 0 })
+	return x.awaitStats("half of them are held", func(s executor.Stats) bool { return s.Leased == 64 && s.Waiting == 0 })
 }
 
-func (x *tasks) ended() error {
+func (x *execSide) awaitHeld() error {
 	for i, f := range x.held {
-		if err := same(f, int64(i)); err != nil {
+		if err := awaitTask(f, int64(i)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compute runs tasks that compute.
-func (x *tasks) compute(first, n int) error {
-	if err := x.until("two work", func(s executor.Stats) bool { return s.Slots == 2 }); err != nil {
+// runBusy runs n CPU-bound tasks and checks their results.
+func (x *execSide) runBusy(first, n int) error {
+	if err := x.awaitStats("two work", func(s executor.Stats) bool { return s.Slots == 2 }); err != nil {
 		return err
 	}
+
 	ins := make([]int64, n)
 	for i := range ins {
 		ins[i] = int64(first + i)
 	}
-	x.handed += int64(n)
+	x.submitted += int64(n)
 	fs, err := executor.InvokeAll(context.Background(), x.ex, x.busy, ins...)
 	if err != nil {
 		return err
 	}
+
 	for i, f := range fs {
-		if err := same(f, ins[i]); err != nil {
+		if err := awaitTask(f, ins[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compute uses a processor for so long, by the clock of the thread.
-func compute(d time.Duration) error {
+// burnCPU spins until the thread has used d of CPU time.
+func burnCPU(d time.Duration) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	used := func() (time.Duration, error) {
 		var now syscall.Timespec
 		if _, _, err := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, threadClock, uintptr(unsafe.Pointer(&now)), 0); err != 0 {
@@ -306,6 +323,7 @@ func compute(d time.Duration) error {
 		}
 		return time.Duration(now.Nano()), nil
 	}
+
 	began, err := used()
 	for now := began; err == nil && now-began < d; now, err = used() {
 	}
@@ -315,40 +333,44 @@ func compute(d time.Duration) error {
 // threadClock is CLOCK_THREAD_CPUTIME_ID of Linux.
 const threadClock = 3
 
-func (x *tasks) begin(t proc.Tally) { x.tally = t }
+func (x *execSide) setTally(t proc.Tally) { x.tally = t }
 
-// one runs one task elsewhere; its result says that it ran.
-func (x *tasks) one(i int) error {
+// runRemote runs one task on a worker, and counts the result as a run.
+func (x *execSide) runRemote(i int) error {
 	if i == 0 {
-		if err := x.ready(); err != nil {
+		if err := x.awaitWorkers(); err != nil {
 			return err
 		}
 	}
-	x.handed++
-	f, err := executor.Submit(context.Background(), x.ex, x.none, int64(i))
+
+	x.submitted++
+	f, err := executor.Submit(context.Background(), x.ex, x.noop, int64(i))
 	if err != nil {
 		return err
 	}
-	if err := same(f, int64(i)); err != nil {
+
+	if err := awaitTask(f, int64(i)); err != nil {
 		return err
 	}
 	x.tally.Ran(i)
 	return nil
 }
 
-// burn submits all tasks and takes their results.
-func (x *tasks) burn() (reply, error) {
-	if err := x.ready(); err != nil {
+// burnDown submits all tasks and collects their results concurrently.
+func (x *execSide) burnDown() (reply, error) {
+	if err := x.awaitWorkers(); err != nil {
 		return reply{}, err
 	}
-	x.handed += int64(x.sp.Count)
+	x.submitted += int64(x.sp.Count)
+
 	const part = 10_000
 	type futures struct {
 		fs    []*executor.Future[int64]
 		first int64
 	}
-	parts := make(chan futures, x.sp.Count/part+1) // all of them
+	parts := make(chan futures, x.sp.Count/part+1) // holds all parts: the submitter never blocks
 	var tally proc.Tally
+
 	return proc.BurnDown(x.sp, func(t proc.Tally) error {
 		tally = t
 		defer close(parts)
@@ -357,7 +379,7 @@ func (x *tasks) burn() (reply, error) {
 			for i := range ins {
 				ins[i] = int64(first + i)
 			}
-			fs, err := executor.InvokeAll(context.Background(), x.ex, x.none, ins...)
+			fs, err := executor.InvokeAll(context.Background(), x.ex, x.noop, ins...)
 			if err != nil {
 				return err
 			}
@@ -367,7 +389,7 @@ func (x *tasks) burn() (reply, error) {
 	}, func(ctx context.Context) error {
 		for p := range parts {
 			for i, f := range p.fs {
-				if err := same(f, p.first+int64(i)); err != nil {
+				if err := awaitTask(f, p.first+int64(i)); err != nil {
 					return err
 				}
 				tally.Ran(int(p.first) + i)

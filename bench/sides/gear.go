@@ -19,14 +19,14 @@ const (
 	workerName = cluster.NodeName("worker")
 )
 
-// gear is what a process of the DistGear side knows: its actions and events, and what they counted.
+// gear is the state of a DistGear process: its actions and events, and their counters.
 type gear struct {
 	sp    spec
-	n     *distgear.Node
+	node  *distgear.Node
 	runs  atomic.Uint64
 	undos atomic.Uint64
 	gate  *gate
-	flow  flow
+	sink  sink
 
 	text  *distgear.Action[string, string]
 	order *distgear.Action[order, order]
@@ -60,9 +60,10 @@ func newGear(sp spec) *gear {
 		return in, g.gate.wait(ctx)
 	}}
 	g.tick = &distgear.Action[int64, struct{}]{Name: "tick", Do: func(_ context.Context, in int64) (struct{}, error) {
-		g.flow.take(in)
+		g.sink.receive(in)
 		return struct{}{}, nil
 	}}
+
 	g.plan = &distgear.Event[int64, int64]{Name: "plan", On: g.onPlan}
 	g.hold = &distgear.Event[int64, int64]{Name: "hold", On: func(ctx context.Context, r *distgear.Run, in int64) (int64, error) {
 		g.runs.Add(1)
@@ -81,6 +82,7 @@ func (g *gear) onPlan(ctx context.Context, r *distgear.Run, x int64) (int64, err
 	d := g.step.StepFunc(&p, on, c.Result, c)
 	e := g.step.Step(&p, on, x)
 	f := g.step.StepFunc(&p, on, func() (int64, error) { return sum(d, e) }, d, e)
+
 	if err := r.Do(ctx, &p); err != nil {
 		return 0, err
 	}
@@ -100,31 +102,35 @@ func gearConfig(name cluster.NodeName) distgear.Config {
 	return distgear.Config{Name: name, Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 }
 
+// gearRole returns a DistGear process for a row about commands, plans or memory.
 func gearRole(sp spec) (*role, error) {
 	ctx := context.Background()
 	rl := &role{Answers: map[string]func(string) (reply, error){}}
 	g := newGear(sp)
+
 	cfg := gearConfig(cluster.NodeName(sp.Role))
 	cfg.Hub = sp.URL
 	if sp.Role == "hub" || sp.Host || sp.Row == "one-way" {
 		cfg.Hub, cfg.Serve = "", "127.0.0.1:0"
 	}
 	var err error
-	if g.n, err = distgear.Join(ctx, cfg); err != nil {
+	if g.node, err = distgear.Join(ctx, cfg); err != nil {
 		return nil, err
 	}
-	rl.Ready.URL = g.n.HubURL()
+
+	rl.Ready.URL = g.node.HubURL()
 	rl.Stop = func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		g.n.Leave(ctx) // the parent has its figures; nothing hangs on this
+		g.node.Leave(ctx) // best effort: the parent already has its figures
 	}
+
 	switch {
 	case sp.Role == "hub":
 	case sp.Row == "one-way":
-		return rl, g.oneWay(ctx, rl)
+		return rl, g.setUpOneWay(ctx, rl)
 	case sp.Row == "same-node" || sp.Row == "same-node-struct":
-		return rl, g.sameNode(ctx, rl)
+		return rl, g.setUpSameNode(ctx, rl)
 	case sp.Role == "worker":
 		rl.Answers["count"] = func(string) (reply, error) {
 			if n := g.undos.Load(); n > 0 {
@@ -133,15 +139,16 @@ func gearRole(sp spec) (*role, error) {
 			return reply{Runs: g.runs.Load()}, nil
 		}
 		rl.Answers["rss"] = rssAnswer(sp)
-		return rl, g.n.Handle(g.text, g.order, g.step, g.hold)
+		return rl, g.node.Handle(g.text, g.order, g.step, g.hold)
 	case sp.Role == "caller":
-		return rl, g.caller(ctx, rl)
+		return rl, g.setUpCaller(ctx, rl)
 	}
 	return rl, nil
 }
 
-// contact waits until call succeeds: the caller's view of the members may be older than the worker.
-func contact(call func() error) func(string) (reply, error) {
+// contactAnswer returns an answer that retries call for up to 10 s: the caller's view of the
+// members may not include the worker yet.
+func contactAnswer(call func() error) func(string) (reply, error) {
 	return func(string) (reply, error) {
 		var err error
 		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -153,62 +160,66 @@ func contact(call func() error) func(string) (reply, error) {
 	}
 }
 
-func (g *gear) caller(ctx context.Context, rl *role) error {
+// setUpCaller registers the caller's answers and handlers for the row.
+func (g *gear) setUpCaller(ctx context.Context, rl *role) error {
 	on := distgear.On(workerName)
 	text := func(caller int) func(int) error {
-		in := ringOf(caller)
+		in := payloadRing(caller)
 		return func(k int) error {
-			out, err := g.text.Call(ctx, g.n, on, in[k%ring])
-			if err == nil && out != in[k%ring] {
-				err = errMixed(caller, k)
+			out, err := g.text.Call(ctx, g.node, on, in[k%ringSize])
+			if err == nil && out != in[k%ringSize] {
+				err = errWrongAnswer(caller, k)
 			}
 			return err
 		}
 	}
+
 	orders := func(caller int) func(int) error {
-		var in [ring]order
+		var in [ringSize]order
 		for i := range in {
 			in[i] = orderOf(caller, i)
 		}
 		return func(k int) error {
-			out, err := g.order.Call(ctx, g.n, on, in[k%ring])
-			if err == nil && out != in[k%ring] {
-				err = errMixed(caller, k)
+			out, err := g.order.Call(ctx, g.node, on, in[k%ringSize])
+			if err == nil && out != in[k%ringSize] {
+				err = errWrongAnswer(caller, k)
 			}
 			return err
 		}
 	}
+
 	plans := func(caller int) func(int) error {
 		return func(k int) error {
 			x := int64(caller)<<32 | int64(k)
-			f, err := g.plan.Raise(ctx, g.n, x)
+			f, err := g.plan.Raise(ctx, g.node, x)
 			if err != nil {
 				return err
 			}
 			v, err := f.Wait(ctx)
 			if err == nil && v != planResult(x) {
-				err = errMixed(caller, k)
+				err = errWrongAnswer(caller, k)
 			}
 			return err
 		}
 	}
-	rl.Answers["contact"] = contact(func() error {
-		_, err := g.text.Call(ctx, g.n, on, "contact")
+
+	rl.Answers["contact"] = contactAnswer(func() error {
+		_, err := g.text.Call(ctx, g.node, on, "contact")
 		return err
 	})
 	switch g.sp.Row {
 	case "call":
-		rl.Answers["run"] = func(string) (reply, error) { return latency(g.sp, text) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(g.sp, text) }
 	case "commands-string":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(g.sp, text) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(g.sp, text) }
 	case "commands-struct":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(g.sp, orders) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(g.sp, orders) }
 	case "plan":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(g.sp, plans) }
-		return g.n.Handle(g.plan)
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(g.sp, plans) }
+		return g.node.Handle(g.plan)
 	case "memory":
 		memoryAnswers(g.sp, rl, g.gate, func(x int64) func() (int64, error) {
-			f, err := g.hold.Raise(ctx, g.n, x)
+			f, err := g.hold.Raise(ctx, g.node, x)
 			return func() (int64, error) {
 				if err != nil {
 					return 0, err
@@ -216,21 +227,22 @@ func (g *gear) caller(ctx context.Context, rl *role) error {
 				return f.Wait(ctx)
 			}
 		})
-		return g.n.Handle(g.wait)
+		return g.node.Handle(g.wait)
 	default:
 		return fmt.Errorf("distgear has no row %q", g.sp.Row)
 	}
 	return nil
 }
 
-// oneWay has a second node in this process, joined to the first over loopback.
-func (g *gear) oneWay(ctx context.Context, rl *role) error {
+// setUpOneWay starts the receiver: a second node in this process, joined over loopback.
+func (g *gear) setUpOneWay(ctx context.Context, rl *role) error {
 	cfg := gearConfig(workerName)
-	cfg.Hub = g.n.HubURL()
+	cfg.Hub = g.node.HubURL()
 	b, err := distgear.Join(ctx, cfg)
 	if err != nil {
 		return err
 	}
+
 	stop := rl.Stop
 	rl.Stop = func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
@@ -238,18 +250,20 @@ func (g *gear) oneWay(ctx context.Context, rl *role) error {
 		b.Leave(ctx)
 		stop()
 	}
+
 	if err := b.Handle(g.tick, g.text); err != nil {
 		return err
 	}
 	on := distgear.On(workerName)
-	if _, err := contact(func() error { _, err := g.text.Call(ctx, g.n, on, "contact"); return err })(""); err != nil {
+	if _, err := contactAnswer(func() error { _, err := g.text.Call(ctx, g.node, on, "contact"); return err })(""); err != nil {
 		return err
 	}
+
 	rl.Answers["run"] = func(string) (reply, error) {
 		full := 0
-		r, err := oneWay(g.sp, &g.flow, func(v int64) error {
+		r, err := measureOneWay(g.sp, &g.sink, func(v int64) error {
 			for {
-				err := g.tick.Send(ctx, g.n, on, v)
+				err := g.tick.Send(ctx, g.node, on, v)
 				if !errors.Is(err, distgear.ErrOverloaded) {
 					return err
 				}
@@ -265,26 +279,28 @@ func (g *gear) oneWay(ctx context.Context, rl *role) error {
 	return nil
 }
 
-func (g *gear) sameNode(ctx context.Context, rl *role) error {
-	if err := g.n.Handle(g.text, g.order); err != nil {
+// setUpSameNode prepares the rows in which a node calls itself.
+func (g *gear) setUpSameNode(ctx context.Context, rl *role) error {
+	if err := g.node.Handle(g.text, g.order); err != nil {
 		return err
 	}
-	on := distgear.On(g.n.Name())
+
+	on := distgear.On(g.node.Name())
 	rl.Answers["run"] = func(string) (reply, error) {
-		in, o := ringOf(0)[0], orderOf(0, 0)
+		in, o := payloadRing(0)[0], orderOf(0, 0)
 		if g.sp.Row == "same-node-struct" {
-			return local(g.sp, func(k int) error {
-				out, err := g.order.Call(ctx, g.n, on, o)
+			return measureLocal(g.sp, func(k int) error {
+				out, err := g.order.Call(ctx, g.node, on, o)
 				if err == nil && out != o {
-					err = errMixed(0, k)
+					err = errWrongAnswer(0, k)
 				}
 				return err
 			})
 		}
-		return local(g.sp, func(k int) error {
-			out, err := g.text.Call(ctx, g.n, on, in)
+		return measureLocal(g.sp, func(k int) error {
+			out, err := g.text.Call(ctx, g.node, on, in)
 			if err == nil && out != in {
-				err = errMixed(0, k)
+				err = errWrongAnswer(0, k)
 			}
 			return err
 		})

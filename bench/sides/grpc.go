@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// unary is a method of a service written by hand, as protoc-gen-go-grpc would write it, with protobuf messages on both sides.
+// unary describes a unary method with protobuf messages, as protoc-gen-go-grpc would.
 func unary[In any, PIn interface {
 	*In
 	proto.Message
@@ -28,12 +28,13 @@ func unary[In any, PIn interface {
 	}}
 }
 
-// grpcServe serves the methods of one service called "bench" on a loopback port, and returns its address.
+// grpcServe serves methods as the service "bench" on a loopback port, and returns its address.
 func grpcServe(methods ...grpc.MethodDesc) (*grpc.Server, string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, "", err
 	}
+
 	s := grpc.NewServer()
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "bench", HandlerType: (*any)(nil), Methods: methods}, struct{}{})
 	go s.Serve(l) // ends with s.Stop
@@ -78,12 +79,14 @@ func grpcWorker(sp spec, rl *role) error {
 			return out, back.Invoke(ctx, "/bench/Gate", in, out)
 		}),
 	}
+
 	if sp.Row == "memory" {
 		var err error
 		if back, err = grpcDial(sp.URL); err != nil {
 			return err
 		}
 	}
+
 	s, addr, err := grpcServe(methods...)
 	if err != nil {
 		return err
@@ -106,50 +109,54 @@ func grpcCaller(sp spec, rl *role) error {
 		defer cancel()
 		return reply{}, cc.Invoke(ctx, "/bench/Ping", wrapperspb.Int64(1), new(wrapperspb.Int64Value), grpc.WaitForReady(true))
 	}
+
 	text := func(caller int) func(int) error {
-		in := ringOf(caller)
+		in := payloadRing(caller)
 		return func(k int) error {
 			out := new(wrapperspb.StringValue)
-			if err := cc.Invoke(ctx, "/bench/Text", wrapperspb.String(in[k%ring]), out); err != nil {
+			if err := cc.Invoke(ctx, "/bench/Text", wrapperspb.String(in[k%ringSize]), out); err != nil {
 				return err
 			}
-			if out.Value != in[k%ring] {
-				return errMixed(caller, k)
+			if out.Value != in[k%ringSize] {
+				return errWrongAnswer(caller, k)
 			}
 			return nil
 		}
 	}
+
 	raw := func(caller int) func(int) error {
-		var in [ring][]byte
+		var in [ringSize][]byte
 		for i := range in {
 			in[i] = orderBytes(caller, i)
 		}
 		return func(k int) error {
 			out := new(wrapperspb.BytesValue)
-			if err := cc.Invoke(ctx, "/bench/Bytes", wrapperspb.Bytes(in[k%ring]), out); err != nil {
+			if err := cc.Invoke(ctx, "/bench/Bytes", wrapperspb.Bytes(in[k%ringSize]), out); err != nil {
 				return err
 			}
-			if !bytes.Equal(out.Value, in[k%ring]) {
-				return errMixed(caller, k)
+			if !bytes.Equal(out.Value, in[k%ringSize]) {
+				return errWrongAnswer(caller, k)
 			}
 			return nil
 		}
 	}
+
 	number := func(method string, x int64) (int64, error) {
 		out := new(wrapperspb.Int64Value)
 		err := cc.Invoke(ctx, method, wrapperspb.Int64(x), out)
 		return out.Value, err
 	}
+
 	switch sp.Row {
 	case "call":
-		rl.Answers["run"] = func(string) (reply, error) { return latency(sp, text) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(sp, text) }
 	case "commands-string":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(sp, text) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, text) }
 	case "commands-struct":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(sp, raw) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, raw) }
 	case "plan":
 		rl.Answers["run"] = func(string) (reply, error) {
-			return throughput(sp, plansByHand(func(x int64) (int64, error) { return number("/bench/Step", x) }))
+			return measureThroughput(sp, plansByHand(func(x int64) (int64, error) { return number("/bench/Step", x) }))
 		}
 	case "memory":
 		g := newGate()
@@ -160,6 +167,7 @@ func grpcCaller(sp spec, rl *role) error {
 			return err
 		}
 		rl.Ready.Addr, rl.Stop = addr, s.Stop
+
 		memoryAnswers(sp, rl, g, func(x int64) func() (int64, error) {
 			return inBackground(func() (int64, error) { return number("/bench/Event", x) })
 		})

@@ -8,7 +8,7 @@ import (
 func TestPayloads(t *testing.T) {
 	seen := map[string]bool{}
 	for caller := range 3 {
-		for i, s := range ringOf(caller) {
+		for i, s := range payloadRing(caller) {
 			o := string(orderBytes(caller, i))
 			if len(s) != payloadSize || len(o) != payloadSize {
 				t.Errorf("caller %d, %d: %d and %d bytes, not %d", caller, i, len(s), len(o), payloadSize)
@@ -30,16 +30,16 @@ func TestPlanByHand(t *testing.T) {
 func TestOneWayNoticesWhatIsWrong(t *testing.T) {
 	nothing := func() error { return nil }
 	sp := spec{Count: 100}
-	var right flow
-	if _, err := oneWay(sp, &right, func(v int64) error { right.take(v); return nil }, nothing); err != nil {
+	var right sink
+	if _, err := measureOneWay(sp, &right, func(v int64) error { right.receive(v); return nil }, nothing); err != nil {
 		t.Error(err)
 	}
-	var twice flow // 7 came twice, 8 never: the number of arrivals alone would not tell
-	_, err := oneWay(sp, &twice, func(v int64) error {
+	var twice sink // 7 came twice, 8 never: the number of arrivals alone would not tell
+	_, err := measureOneWay(sp, &twice, func(v int64) error {
 		if v == 8 {
 			v = 7
 		}
-		twice.take(v)
+		twice.receive(v)
 		return nil
 	}, nothing)
 	if err == nil {
@@ -51,15 +51,15 @@ func TestWrongAnswerHasNoFigure(t *testing.T) {
 	wrong := func(caller int) func(int) error {
 		return func(k int) error {
 			if k == 50 {
-				return errMixed(caller, k)
+				return errWrongAnswer(caller, k)
 			}
 			return nil
 		}
 	}
-	if _, err := latency(spec{Count: 100}, wrong); err == nil {
+	if _, err := measureLatency(spec{Count: 100}, wrong); err == nil {
 		t.Error("latency has a figure")
 	}
-	if _, err := throughput(spec{Callers: 4, Window: time.Millisecond}, wrong); err == nil {
+	if _, err := measureThroughput(spec{Callers: 4, Window: time.Millisecond}, wrong); err == nil {
 		t.Error("throughput has a figure")
 	}
 }

@@ -19,6 +19,7 @@ func natsServer() (*server.Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.Start()
 	if !s.ReadyForConnections(10 * time.Second) {
 		return nil, fmt.Errorf("nats-server is not ready after 10 s")
@@ -26,7 +27,8 @@ func natsServer() (*server.Server, error) {
 	return s, nil
 }
 
-// natsMember starts one of three nats-servers that are a JetStream cluster: its name, places and folder are said, all else is the default.
+// natsMember starts one of the three servers of a JetStream cluster. sp gives its name, addresses
+// and folder; the other options are the defaults.
 func natsMember(sp spec) (*server.Server, error) {
 	listen, err := net.ResolveTCPAddr("tcp", sp.Listen)
 	if err != nil {
@@ -36,6 +38,7 @@ func natsMember(sp spec) (*server.Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o := &server.Options{
 		ServerName: sp.Name, Host: listen.IP.String(), Port: listen.Port, NoSigs: true, NoLog: true, JetStream: true, StoreDir: sp.Dir,
 		Cluster: server.ClusterOpts{Name: "foreign", Host: route.IP.String(), Port: route.Port},
@@ -43,6 +46,7 @@ func natsMember(sp spec) (*server.Server, error) {
 	for _, p := range sp.Peers {
 		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: p})
 	}
+
 	s, err := server.NewServer(o)
 	if err != nil {
 		return nil, err
@@ -59,6 +63,7 @@ func natsConnect(address string, opts ...nats.Option) (*nats.Conn, error) {
 	return nats.Connect(address, opts...)
 }
 
+// natsRole returns a server, worker or caller on plain NATS.
 func natsRole(sp spec) (*role, error) {
 	rl := &role{Answers: map[string]func(string) (reply, error){}}
 	at := sp.URL
@@ -70,6 +75,7 @@ func natsRole(sp spec) (*role, error) {
 		rl.Ready.URL, rl.Stop = s.ClientURL(), s.Shutdown
 		return rl, nil
 	}
+
 	if sp.Role == "hub" || sp.Host {
 		s, err := natsServer()
 		if err != nil {
@@ -82,14 +88,17 @@ func natsRole(sp spec) (*role, error) {
 			return rl, nil
 		}
 	}
+
 	if sp.Row == "one-way" || sp.Row == "same-node" {
 		return rl, natsSolo(sp, rl)
 	}
+
 	nc, err := natsConnect(at)
 	if err != nil {
 		return nil, err
 	}
 	rl.Stop = nc.Close
+
 	switch sp.Role {
 	case "worker":
 		return rl, natsWorker(sp, nc, rl)
@@ -99,7 +108,8 @@ func natsRole(sp spec) (*role, error) {
 	return nil, fmt.Errorf("no role %q", sp.Role)
 }
 
-// natsWorker answers as a program written on nats.go would: in the subscription's callback, or in a goroutine where it has to wait.
+// natsWorker responds as a typical nats.go program would: in the subscription's callback, or in a
+// goroutine if it has to wait.
 func natsWorker(sp spec, nc *nats.Conn, rl *role) error {
 	var runs atomic.Uint64
 	subs := map[string]nats.MsgHandler{
@@ -112,7 +122,7 @@ func natsWorker(sp spec, nc *nats.Conn, rl *role) error {
 			runs.Add(1)
 			v, err := getInt(m.Data)
 			if err != nil {
-				return // the caller's timeout tells
+				return // the caller times out
 			}
 			m.Respond(putInt(nil, v+1))
 		},
@@ -127,6 +137,7 @@ func natsWorker(sp spec, nc *nats.Conn, rl *role) error {
 			}()
 		},
 	}
+
 	for subject, f := range subs {
 		s, err := nc.Subscribe(subject, f)
 		if err != nil {
@@ -136,6 +147,7 @@ func natsWorker(sp spec, nc *nats.Conn, rl *role) error {
 			return err
 		}
 	}
+
 	rl.Answers["count"] = func(string) (reply, error) { return reply{Runs: runs.Load()}, nil }
 	rl.Answers["rss"] = rssAnswer(sp)
 	return nc.Flush()
@@ -152,25 +164,27 @@ func natsCaller(sp spec, nc *nats.Conn, rl *role) error {
 		}
 		return r, err
 	}
-	echo := func(payload func(caller, i int) []byte) work {
+
+	echo := func(payload func(caller, i int) []byte) workload {
 		return func(caller int) func(int) error {
-			var in [ring][]byte
+			var in [ringSize][]byte
 			for i := range in {
 				in[i] = payload(caller, i)
 			}
 			return func(k int) error {
-				m, err := nc.Request("bench.echo", in[k%ring], natsTimeout)
+				m, err := nc.Request("bench.echo", in[k%ringSize], natsTimeout)
 				if err != nil {
 					return err
 				}
-				if !bytes.Equal(m.Data, in[k%ring]) {
-					return errMixed(caller, k)
+				if !bytes.Equal(m.Data, in[k%ringSize]) {
+					return errWrongAnswer(caller, k)
 				}
 				return nil
 			}
 		}
 	}
-	text := func(caller, i int) []byte { return []byte(ringOf(caller)[i]) }
+
+	text := func(caller, i int) []byte { return []byte(payloadRing(caller)[i]) }
 	step := func(x int64) (int64, error) {
 		m, err := nc.Request("bench.step", putInt(nil, x), natsTimeout)
 		if err != nil {
@@ -178,15 +192,16 @@ func natsCaller(sp spec, nc *nats.Conn, rl *role) error {
 		}
 		return getInt(m.Data)
 	}
+
 	switch sp.Row {
 	case "call":
-		rl.Answers["run"] = func(string) (reply, error) { return latency(sp, echo(text)) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(sp, echo(text)) }
 	case "commands-string":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(sp, echo(text)) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, echo(text)) }
 	case "commands-struct":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(sp, echo(orderBytes)) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, echo(orderBytes)) }
 	case "plan":
-		rl.Answers["run"] = func(string) (reply, error) { return throughput(sp, plansByHand(step)) }
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, plansByHand(step)) }
 	case "memory":
 		g := newGate()
 		_, err := nc.Subscribe("bench.gate", func(m *nats.Msg) {
@@ -198,6 +213,7 @@ func natsCaller(sp spec, nc *nats.Conn, rl *role) error {
 		if err != nil {
 			return err
 		}
+
 		raise := func(x int64) func() (int64, error) {
 			return inBackground(func() (int64, error) {
 				m, err := nc.Request("bench.event", putInt(nil, x), time.Hour)
@@ -215,12 +231,13 @@ func natsCaller(sp spec, nc *nats.Conn, rl *role) error {
 	return nil
 }
 
-// natsSolo is the two rows within one process.
+// natsSolo sets up the rows that run within one process: one-way and same-node.
 func natsSolo(sp spec, rl *role) error {
 	s, err := natsServer()
 	if err != nil {
 		return err
 	}
+
 	opts := []nats.Option{}
 	if sp.Row == "same-node" {
 		opts = append(opts, nats.InProcessServer(s)) // 15 µs rather than 71: the better of nats.go's two ways within a process
@@ -234,11 +251,12 @@ func natsSolo(sp spec, rl *role) error {
 		return err
 	}
 	rl.Stop = func() { a.Close(); b.Close(); s.Shutdown() }
+
 	if sp.Row == "one-way" {
-		var f flow
+		var f sink
 		sub, err := b.Subscribe("bench.tick", func(m *nats.Msg) {
 			if v, err := getInt(m.Data); err == nil {
-				f.take(v)
+				f.receive(v)
 			}
 		})
 		if err != nil {
@@ -247,21 +265,23 @@ func natsSolo(sp spec, rl *role) error {
 		if err := sub.SetPendingLimits(-1, -1); err != nil {
 			return err
 		}
+
 		rl.Answers["run"] = func(string) (reply, error) {
 			buf := make([]byte, 0, 8)
-			return oneWay(sp, &f, func(v int64) error { return a.Publish("bench.tick", putInt(buf, v)) }, a.Flush)
+			return measureOneWay(sp, &f, func(v int64) error { return a.Publish("bench.tick", putInt(buf, v)) }, a.Flush)
 		}
 		return b.Flush()
 	}
+
 	if _, err := b.Subscribe("bench.echo", func(m *nats.Msg) { m.Respond(m.Data) }); err != nil {
 		return err
 	}
 	rl.Answers["run"] = func(string) (reply, error) {
-		in := []byte(ringOf(0)[0])
-		return local(sp, func(k int) error {
+		in := []byte(payloadRing(0)[0])
+		return measureLocal(sp, func(k int) error {
 			m, err := a.Request("bench.echo", in, natsTimeout)
 			if err == nil && !bytes.Equal(m.Data, in) {
-				err = errMixed(0, k)
+				err = errWrongAnswer(0, k)
 			}
 			return err
 		})

@@ -17,30 +17,33 @@ import (
 	"github.com/distgear/distgear/shared"
 )
 
-// sharedRole is a process of the DistGear side of a row about shared objects.
+// sharedRole returns a DistGear process for a row about shared objects.
 func sharedRole(sp spec) (*role, error) {
 	if sp.Role == "hub" {
 		return sharedHub(sp)
 	}
+
 	cfg := gearConfig(cluster.NodeName(fmt.Sprint(sp.Role, sp.Node)))
-	cfg.Hub = sp.URL // none: alone
+	cfg.Hub = sp.URL // empty means alone
 	n, err := distgear.Join(context.Background(), cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	answers := map[string]func(string) (reply, error){}
 	rl := &role{Answers: answers, Stop: func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		n.Leave(ctx) // the parent has its figures; nothing hangs on this
+		n.Leave(ctx) // best effort: the parent already has its figures
 	}}
+
 	switch sp.Row {
 	case "shared-lock":
-		answers["run"] = func(string) (reply, error) { return uncontended(sp, n) }
+		answers["run"] = func(string) (reply, error) { return measureUncontended(sp, n) }
 	case "shared-alone-mutex":
 		answers["run"] = func(string) (reply, error) {
 			m := shared.NewMutex(n, "alone")
-			return mutexes(sp, func() (func() error, func() error) {
+			return measureMutex(sp, func() (func() error, func() error) {
 				var s shared.Lease
 				lock := func() (err error) {
 					s, err = m.Lock(context.Background())
@@ -53,7 +56,7 @@ func sharedRole(sp spec) (*role, error) {
 		answers["run"] = func(string) (reply, error) { return proc.Contend(sp, gearLocker(n)) }
 	case "shared-memory-lock":
 		answers["fill"] = func(string) (reply, error) { return fillLocks(sp, n) }
-		answers["heap"] = heap(sp)
+		answers["heap"] = heapAnswer(sp)
 	case "shared-takeover-frozen", "shared-takeover-killed", "shared-takeover-hub", "shared-takeover-foreign":
 		adderAnswers(n, answers)
 	case "shared-large":
@@ -71,14 +74,15 @@ func sharedRole(sp spec) (*role, error) {
 func sharedHub(sp spec) (*role, error) {
 	log := gearConfig("").Logger
 	if len(sp.Peers) > 0 {
-		log = slog.New(slog.DiscardHandler) // hubs that are killed on purpose make the others talk
+		log = slog.New(slog.DiscardHandler) // the survivors would log every deliberate kill
 	}
 	listen := sp.Listen
-	if sp.URL != "" { // a NATS of others
+	if sp.URL != "" { // an external NATS cluster
 		log = slog.New(slog.DiscardHandler)
 	} else if listen == "" {
 		listen = "127.0.0.1:0"
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	h, err := hub.Start(ctx, hub.Config{
@@ -87,22 +91,26 @@ func sharedHub(sp spec) (*role, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &role{Ready: reply{URL: h.URL()}, Stop: h.Close, Answers: map[string]func(string) (reply, error){
-		"heap":   heap(sp),
-		"run":    func(string) (reply, error) { return reply{}, nil }, // a profile begins
-		"writer": func(string) (reply, error) { return reply{Values: map[string]float64{"writer": is(h.Writer())}}, nil },
+		"heap": heapAnswer(sp),
+		"run":  func(string) (reply, error) { return reply{}, nil }, // only starts the CPU profile
+		"writer": func(string) (reply, error) {
+			return reply{Values: map[string]float64{"writer": boolToFloat(h.Writer())}}, nil
+		},
 	}}, nil
 }
 
-func is(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// uncontended locks and unlocks what no other node wants; the page sees to it that it is locked.
-func uncontended(sp spec, n *distgear.Node) (reply, error) {
+// measureUncontended times Lock and Unlock of a mutex that no other node wants, and checks that the
+// tokens increase.
+func measureUncontended(sp spec, n *distgear.Node) (reply, error) {
 	ctx := context.Background()
 	m := shared.NewMutex(n, "uncontended")
 	var last shared.Token
@@ -135,8 +143,9 @@ func gearLocker(n *distgear.Node) func(int) (proc.Locker, error) {
 	}
 }
 
-// mutexes locks and unlocks from one goroutine, and from eight that want it all the time, counting under the lock. pair makes one goroutine's lock and unlock.
-func mutexes(sp spec, pair func() (lock, unlock func() error)) (reply, error) {
+// measureMutex times lock and unlock from one goroutine, then from eight that compete. A counter
+// under the lock checks mutual exclusion. pair returns the lock and unlock of one goroutine.
+func measureMutex(sp spec, pair func() (lock, unlock func() error)) (reply, error) {
 	var count int // guarded by the lock that is measured
 	lock, unlock := pair()
 	r, err := proc.Paced(sp, func(int) error {
@@ -149,6 +158,7 @@ func mutexes(sp spec, pair func() (lock, unlock func() error)) (reply, error) {
 	if err != nil {
 		return r, err
 	}
+
 	const goroutines = 8
 	var wg sync.WaitGroup
 	errs := make([]error, goroutines)
@@ -167,6 +177,7 @@ func mutexes(sp spec, pair func() (lock, unlock func() error)) (reply, error) {
 	}
 	wg.Wait()
 	took := time.Since(began)
+
 	if err := errors.Join(errs...); err != nil {
 		return r, err
 	}
@@ -177,14 +188,14 @@ func mutexes(sp spec, pair func() (lock, unlock func() error)) (reply, error) {
 	return r, nil
 }
 
-// goRole is what a program within one process uses.
+// goRole returns a process that measures Go's own sync.Mutex, sync.Map or channel.
 func goRole(sp spec) (*role, error) {
 	rl := &role{Answers: map[string]func(string) (reply, error){}}
 	switch sp.Row {
 	case "shared-alone-mutex":
 		rl.Answers["run"] = func(string) (reply, error) {
 			var m sync.Mutex
-			return mutexes(sp, func() (func() error, func() error) {
+			return measureMutex(sp, func() (func() error, func() error) {
 				return func() error { m.Lock(); return nil }, func() error { m.Unlock(); return nil }
 			})
 		}
@@ -196,7 +207,7 @@ func goRole(sp spec) (*role, error) {
 	return rl, nil
 }
 
-// fillLocks makes sp.Count locks that were used and are idle.
+// fillLocks creates sp.Count idle locks by using each once.
 func fillLocks(sp spec, n *distgear.Node) (reply, error) {
 	return fill(sp, func(ctx context.Context, i int) error {
 		s, err := shared.NewMutex(n, fmt.Sprintf("lock-%07d", i)).Lock(ctx)
@@ -204,7 +215,7 @@ func fillLocks(sp spec, n *distgear.Node) (reply, error) {
 	})
 }
 
-// fill does something sp.Count times, 256 at a time.
+// fill calls f for 0 … sp.Count-1, from 256 goroutines.
 func fill(sp spec, f func(ctx context.Context, i int) error) (reply, error) {
 	var next atomic.Int64
 	var wg sync.WaitGroup
@@ -220,15 +231,16 @@ func fill(sp spec, f func(ctx context.Context, i int) error) (reply, error) {
 			}
 		})
 	}
+
 	wg.Wait()
 	return reply{Calls: uint64(sp.Count)}, errors.Join(errs...)
 }
 
-// encode is for an argument of a question; it has no line breaks.
-func encode(v any) string {
+// encodeArg encodes v as the argument of a question: JSON without line breaks.
+func encodeArg(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // numbers
+		panic(err) // v holds only numbers
 	}
 	return string(b)
 }

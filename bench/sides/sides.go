@@ -1,8 +1,15 @@
-// Package sides is the processes of the sides that are measured: hubs, callers and workers on DistGear, on plain NATS, on gRPC, and on what Go itself has.
-// A process stands ready, answers the questions of the parent, which is package main, and checks what it gets. The parent decides what runs when.
+// Package sides implements the measured processes: hubs, callers and workers on DistGear, plain
+// NATS, gRPC and Go's own primitives. A process answers the questions of its parent, package main,
+// and checks every result that it gets. The parent decides what runs when.
 //
-// Each side has its file (gear.go, nats.go, grpc.go; exec.go for executors; durable.go for durable events; shared.go, values.go and adder.go for shared objects, with Go's own beside DistGear's). What all sides do
-// alike is in load.go and memory.go: the payloads, the loops that are timed, and the checks.
+// Files:
+//
+//   - gear.go, nats.go, grpc.go: commands and plans on each side
+//   - exec.go: executors
+//   - durable.go, waiting.go: durable events
+//   - shared.go, values.go: locks, maps and queues, of DistGear and of Go
+//   - adder.go: the load during a hub takeover
+//   - load.go, memory.go: the payloads, timed loops and checks that all sides share
 package sides
 
 import (
@@ -12,14 +19,14 @@ import (
 	"github.com/distgear/distgear/bench/proc"
 )
 
-// The words of package proc.
+// Short names for the types of package proc.
 type (
 	spec  = proc.Spec
 	reply = proc.Reply
 	role  = proc.Role
 )
 
-// New makes the process that a spec describes: it picks the side, and the side picks the role.
+// New returns the role that sp describes.
 func New(sp proc.Spec) (*proc.Role, error) {
 	switch sp.Side {
 	case "distgear":

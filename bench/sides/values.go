@@ -16,34 +16,36 @@ import (
 	"github.com/distgear/distgear/shared"
 )
 
-// valueAnswers are a node's answers in the rows about maps and queues; false: it is another row.
+// valueAnswers registers a node's answers for a row about maps or queues. It reports whether sp.Row
+// is such a row.
 func valueAnswers(sp spec, n *distgear.Node, answers map[string]func(string) (reply, error)) bool {
 	ctx := context.Background()
 	m := func() *shared.Map[string, string] { return shared.NewMap[string, string](n, "map") }
+
 	switch sp.Row {
 	case "shared-alone-map-load", "shared-alone-map-store":
 		m := m()
 		answers["run"] = func(string) (reply, error) {
-			return mapping(sp, func(k string) (string, bool, error) { return m.Load(ctx, k) }, func(k, v string) error { return m.Store(ctx, k, v) })
+			return measureMap(sp, func(k string) (string, bool, error) { return m.Load(ctx, k) }, func(k, v string) error { return m.Store(ctx, k, v) })
 		}
 	case "shared-alone-queue":
 		q := shared.NewQueue[int64](n, "queue", sp.Count)
 		answers["run"] = func(string) (reply, error) {
-			return queueing(sp, func(v int64) error { return q.Put(ctx, v) }, func() (int64, error) { return q.Take(ctx) })
+			return measureQueue(sp, func(v int64) error { return q.Put(ctx, v) }, func() (int64, error) { return q.Take(ctx) })
 		}
 	case "shared-map":
-		s := &storer{m: m(), done: make([]int, sp.Callers)}
+		s := &mapLoad{m: m(), done: make([]int, sp.Callers)}
 		answers["run"] = func(string) (reply, error) { return s.run(sp) }
-		answers["done"] = func(string) (reply, error) { return reply{URL: encode(s.done)}, nil }
+		answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(s.done)}, nil }
 		answers["check"] = func(arg string) (reply, error) { return reply{}, s.check(arg) }
 	case "shared-queue", "shared-queue-many":
-		p := &passing{many: sp.Row == "shared-queue-many", q: shared.NewQueue[int64](n, "queue", 8192), done: make([]int, sp.Callers)}
+		p := &queueLoad{batched: sp.Row == "shared-queue-many", q: shared.NewQueue[int64](n, "queue", 8192), done: make([]int, sp.Callers)}
 		answers["run"] = func(string) (reply, error) { return p.run(sp) }
-		answers["done"] = func(string) (reply, error) { return reply{URL: encode(p.done)}, nil }
-		answers["take"] = func(string) (reply, error) { p.take(sp); return reply{}, nil }
+		answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(p.done)}, nil }
+		answers["take"] = func(string) (reply, error) { p.startConsumers(sp); return reply{}, nil }
 		answers["check"] = func(arg string) (reply, error) { return reply{}, p.check(arg) }
 	case "shared-memory-entry":
-		answers["heap"] = heap(sp)
+		answers["heap"] = heapAnswer(sp)
 		answers["fill"] = func(string) (reply, error) {
 			m := m()
 			r, err := fill(sp, func(ctx context.Context, i int) error { return m.Store(ctx, entryKey(i), entryValue(i)) })
@@ -61,6 +63,7 @@ func valueAnswers(sp spec, n *distgear.Node, answers map[string]func(string) (re
 	return true
 }
 
+// goValueAnswers is valueAnswers for sync.Map and channels.
 func goValueAnswers(sp spec, answers map[string]func(string) (reply, error)) bool {
 	switch sp.Row {
 	case "shared-alone-map-load", "shared-alone-map-store":
@@ -71,12 +74,12 @@ func goValueAnswers(sp spec, answers map[string]func(string) (reply, error)) boo
 				s, _ := v.(string)
 				return s, ok, nil
 			}
-			return mapping(sp, load, func(k, v string) error { m.Store(k, v); return nil })
+			return measureMap(sp, load, func(k, v string) error { m.Store(k, v); return nil })
 		}
 	case "shared-alone-queue":
 		q := make(chan int64, sp.Count)
 		answers["run"] = func(string) (reply, error) {
-			return queueing(sp, func(v int64) error { q <- v; return nil }, func() (int64, error) { return <-q, nil })
+			return measureQueue(sp, func(v int64) error { q <- v; return nil }, func() (int64, error) { return <-q, nil })
 		}
 	default:
 		return false
@@ -86,14 +89,14 @@ func goValueAnswers(sp spec, answers map[string]func(string) (reply, error)) boo
 
 func entryKey(i int) string { return fmt.Sprintf("key-%06d", i) }
 
-// entryValue has 100 bytes and names the entry.
+// entryValue returns 100 bytes that name entry i.
 func entryValue(i int) string {
 	s := fmt.Sprintf("value of entry %06d ", i)
 	return s + strings.Repeat("x", payloadSize-len(s))
 }
 
-// mapping loads, or stores, entries of a map that has them all.
-func mapping(sp spec, load func(string) (string, bool, error), store func(k, v string) error) (reply, error) {
+// measureMap fills a map, then times loads or stores of its entries, depending on the row.
+func measureMap(sp spec, load func(string) (string, bool, error), store func(k, v string) error) (reply, error) {
 	keys, values := make([]string, sp.Count), make([]string, sp.Count)
 	for i := range keys {
 		keys[i], values[i] = entryKey(i), entryValue(i)
@@ -101,23 +104,27 @@ func mapping(sp spec, load func(string) (string, bool, error), store func(k, v s
 			return reply{}, err
 		}
 	}
+
 	at := func(k int) int { return int(uint32(k) * 2654435761 % uint32(len(keys))) }
 	if sp.Row == "shared-alone-map-load" {
 		return proc.Paced(sp, func(k int) error {
 			i := at(k)
 			v, ok, err := load(keys[i])
 			if err == nil && (!ok || v != values[i]) {
-				err = errMixed(0, k)
+				err = errWrongAnswer(0, k)
 			}
 			return err
 		})
 	}
-	last := make([]int, len(keys)) // number of the store, plus one; 0: as it was at first
+
+	last := make([]int, len(keys)) // number of each key's last store, plus one; 0 means none
 	r, err := proc.Paced(sp, func(k int) error {
 		i := at(k)
 		last[i] = k + 1
 		return store(keys[i], values[k%len(values)])
 	})
+
+	// Every key must have the value that was stored last.
 	for i, k := range last {
 		if err != nil {
 			break
@@ -134,21 +141,22 @@ func mapping(sp spec, load func(string) (string, bool, error), store func(k, v s
 	return r, err
 }
 
-// queueing puts and takes with one goroutine, and from one to another.
-func queueing(sp spec, put func(int64) error, take func() (int64, error)) (reply, error) {
+// measureQueue times put and take within one goroutine, then from one goroutine to another.
+func measureQueue(sp spec, put func(int64) error, take func() (int64, error)) (reply, error) {
 	r, err := proc.Paced(sp, func(k int) error {
 		if err := put(int64(k)); err != nil {
 			return err
 		}
 		v, err := take()
 		if err == nil && v != int64(k) {
-			err = errMixed(0, k)
+			err = errWrongAnswer(0, k)
 		}
 		return err
 	})
 	if err != nil {
 		return r, err
 	}
+
 	n := max(int(sp.Window.Nanoseconds()/200), 100)
 	var wg sync.WaitGroup
 	var putErr error
@@ -161,24 +169,27 @@ func queueing(sp spec, put func(int64) error, take func() (int64, error)) (reply
 	for k := 0; k < n && err == nil; k++ {
 		var v int64
 		if v, err = take(); err == nil && v != int64(k) {
-			err = errMixed(0, k)
+			err = errWrongAnswer(0, k)
 		}
 	}
 	took := time.Since(began)
+
 	wg.Wait()
 	r.Values["between"] = float64(took) / float64(n)
 	return r, errors.Join(err, putErr)
 }
 
-// storer stores entries of a map: caller c has eight keys, and its store number k goes to the key k % 8.
-type storer struct {
+// mapLoad stores entries of a shared map. Each caller has eight keys; its store number k goes to
+// key k % 8.
+type mapLoad struct {
 	m    *shared.Map[string, string]
 	done []int // stores by caller
 }
 
-func storeKey(caller, k int) string { return fmt.Sprintf("caller-%03d-%d", caller, k%ring) }
+func storeKey(caller, k int) string { return fmt.Sprintf("caller-%03d-%d", caller, k%ringSize) }
 
-// storeValue has 100 bytes; it is made with one allocation, which is not to be what is measured.
+// storeValue returns a value of 100 bytes. It allocates only once, so that it does not dominate the
+// measurement.
 func storeValue(caller, k int) string {
 	var b [payloadSize]byte
 	s := append(b[:0], "caller "...)
@@ -191,15 +202,15 @@ func storeValue(caller, k int) string {
 
 var filler = strings.Repeat("x", payloadSize)
 
-func (s *storer) run(sp spec) (reply, error) {
+func (s *mapLoad) run(sp spec) (reply, error) {
 	ctx := context.Background()
-	return throughput(sp, func(caller int) func(int) error {
-		var keys [ring]string
+	return measureThroughput(sp, func(caller int) func(int) error {
+		var keys [ringSize]string
 		for i := range keys {
 			keys[i] = storeKey(caller, i)
 		}
 		return func(k int) error {
-			err := s.m.Store(ctx, keys[k%ring], storeValue(caller, k))
+			err := s.m.Store(ctx, keys[k%ringSize], storeValue(caller, k))
 			if err == nil {
 				s.done[caller] = k + 1
 			}
@@ -208,16 +219,17 @@ func (s *storer) run(sp spec) (reply, error) {
 	})
 }
 
-// check reads what the callers of another process have stored last.
-func (s *storer) check(arg string) error {
+// check verifies the last stores of another process. arg is that process's done, as JSON.
+func (s *mapLoad) check(arg string) error {
 	var done []int
 	if err := json.Unmarshal([]byte(arg), &done); err != nil {
 		return err
 	}
+
 	ctx := context.Background()
 	entries := 0
 	for c, n := range done {
-		for k := max(0, n-ring); k < n; k++ {
+		for k := max(0, n-ringSize); k < n; k++ {
 			entries++
 			v, ok, err := s.m.Load(ctx, storeKey(c, k))
 			if err != nil {
@@ -228,31 +240,32 @@ func (s *storer) check(arg string) error {
 			}
 		}
 	}
+
 	if n, err := s.m.Len(ctx); err != nil || n != entries {
 		return errors.Join(err, fmt.Errorf("the map has %d entries, not %d", n, entries))
 	}
 	return nil
 }
 
-// passing is the two ends of a queue. Item k of caller c is c<<40 | k.
-type passing struct {
-	q    *shared.Queue[int64]
-	many bool
-	done []int // items put, by caller
+// queueLoad is the producing or the consuming end of a queue. Item k of caller c is c<<40 | k.
+type queueLoad struct {
+	q       *shared.Queue[int64]
+	batched bool
+	done    []int // items put, by caller
 
-	took atomic.Int64
-	mu   sync.Mutex
-	got  map[int]map[int]bool // caller → item
-	err  error
+	taken atomic.Int64
+	mu    sync.Mutex
+	got   map[int]map[int]bool // caller → item
+	err   error
 }
 
-const together = 64 // items at a time
+const batchSize = 64 // items per PutAll or TakeN
 
-func (p *passing) run(sp spec) (reply, error) {
+func (p *queueLoad) run(sp spec) (reply, error) {
 	ctx := context.Background()
-	r, err := throughput(sp, func(caller int) func(int) error {
+	r, err := measureThroughput(sp, func(caller int) func(int) error {
 		item := func(k int) int64 { return int64(caller)<<40 | int64(k) }
-		if !p.many {
+		if !p.batched {
 			return func(k int) error {
 				err := p.q.Put(ctx, item(k))
 				if err == nil {
@@ -261,27 +274,29 @@ func (p *passing) run(sp spec) (reply, error) {
 				return err
 			}
 		}
-		items := make([]int64, together)
+
+		items := make([]int64, batchSize)
 		return func(k int) error {
 			for i := range items {
-				items[i] = item(k*together + i)
+				items[i] = item(k*batchSize + i)
 			}
 			n, err := p.q.PutAll(ctx, items...)
-			if err == nil && n != together {
-				err = fmt.Errorf("%d of %d items were put", n, together)
+			if err == nil && n != batchSize {
+				err = fmt.Errorf("%d of %d items were put", n, batchSize)
 			}
 			p.done[caller] += n
 			return err
 		}
 	})
-	if p.many && err == nil {
-		r.Values["rate"] *= together
+
+	if p.batched && err == nil {
+		r.Values["rate"] *= batchSize
 	}
 	return r, err
 }
 
-// take takes from the queue until the process ends.
-func (p *passing) take(sp spec) {
+// startConsumers starts goroutines that take from the queue until the process ends.
+func (p *queueLoad) startConsumers(sp spec) {
 	p.got = map[int]map[int]bool{}
 	ctx := context.Background()
 	for range sp.Callers {
@@ -290,13 +305,14 @@ func (p *passing) take(sp spec) {
 			for {
 				var err error
 				mine = mine[:0]
-				if p.many {
-					mine, err = p.q.TakeN(ctx, together)
+				if p.batched {
+					mine, err = p.q.TakeN(ctx, batchSize)
 				} else {
 					var v int64
 					v, err = p.q.Take(ctx)
 					mine = append(mine, v)
 				}
+
 				p.mu.Lock()
 				if err != nil {
 					p.err = err
@@ -314,29 +330,32 @@ func (p *passing) take(sp spec) {
 					p.got[c][k] = true
 				}
 				p.mu.Unlock()
-				p.took.Add(int64(len(mine)))
+				p.taken.Add(int64(len(mine)))
 			}
 		}()
 	}
 }
 
-// check waits until all that was put has been taken.
-func (p *passing) check(arg string) error {
+// check waits until all items have been taken, and verifies that each was taken once. arg is the
+// producer's done, as JSON.
+func (p *queueLoad) check(arg string) error {
 	var done []int
 	if err := json.Unmarshal([]byte(arg), &done); err != nil {
 		return err
 	}
+
 	total := int64(0)
 	for _, n := range done {
 		total += int64(n)
 	}
-	for end := time.Now().Add(20 * time.Second); p.took.Load() < total && time.Now().Before(end); {
+	for end := time.Now().Add(20 * time.Second); p.taken.Load() < total && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
-	time.Sleep(20 * time.Millisecond) // for a duplicate to show itself
+	time.Sleep(20 * time.Millisecond) // give duplicates time to arrive
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if n := p.took.Load(); n != total {
+	if n := p.taken.Load(); n != total {
 		return errors.Join(p.err, fmt.Errorf("%d items were put and %d taken", total, n))
 	}
 	for c, n := range done {
@@ -347,7 +366,8 @@ func (p *passing) check(arg string) error {
 	return p.err
 }
 
-// largeAnswers: "fill" stores sp.Count entries; "all" returns when the map has answered that it has them all.
+// largeAnswers registers the questions of the row shared-large: "fill" stores sp.Count entries,
+// and "all" checks that the map has them all.
 func largeAnswers(sp spec, n *distgear.Node, answers map[string]func(string) (reply, error)) {
 	m := shared.NewMap[int, string](n, "large")
 	answers["fill"] = func(string) (reply, error) {

@@ -1,5 +1,8 @@
-// Command dbos is the side of DBOS Transact in the rows about durable workflows: a caller that starts workflows and runs them in its own process, on the PostgreSQL
-// whose address it is given. It is a module of its own, so that nobody who builds bench downloads DBOS; package bench starts it where -program names dbos.
+// Command dbos is the side of DBOS Transact in the rows about durable workflows. Its caller starts
+// and executes workflows in one process, on the PostgreSQL whose address it is given.
+//
+// It is a separate module, so that building bench does not download DBOS. Command bench starts it
+// if -program names dbos.
 package main
 
 import (
@@ -20,16 +23,18 @@ const steps = 10 // of a workflow of the row durable-steps
 // work is a workflow's input.
 type work struct{ First, Steps int }
 
-// newRole starts workflows directly, not by one of DBOS's queues, which are polled: the fastest way that it has. All else is DBOS's default, so is its pool of 20
-// connections: with 64 and with 90 it does less on two cores.
+// newRole starts workflows directly, which is the fastest way in DBOS: its queues are polled. All
+// settings are the defaults, including the pool of 20 connections: 64 and 90 are slower on two cores.
 func newRole(sp proc.Spec) (*proc.Role, error) {
 	if sp.Role != "caller" {
 		return nil, fmt.Errorf("no role %s of %s", sp.Role, sp.Side)
 	}
+
 	c, err := dbos.NewContext(context.Background(), dbos.Config{AppName: "bench", DatabaseURL: sp.URL, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}
+
 	var tally proc.Tally
 	keep := func(t proc.Tally) { tally = t } // before the first workflow is started
 	flow := func(ctx dbos.Context, w work) (int, error) {
@@ -45,15 +50,18 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 		}
 		return n, nil
 	}
+
 	dbos.RegisterWorkflow(c, flow, dbos.WithWorkflowName("flow"))
 	if err := dbos.Launch(c); err != nil {
 		return nil, err
 	}
+
 	one := func(first, steps int) error {
 		run, err := dbos.RunWorkflow(c, flow, work{first, steps})
 		if err != nil {
 			return err
 		}
+
 		last, err := run.GetResult()
 		if err != nil {
 			return err
@@ -63,6 +71,7 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 		}
 		return nil
 	}
+
 	run := func(string) (proc.Reply, error) {
 		if sp.Row == "durable-steps" {
 			return proc.Sequence(sp, steps, keep, func(task int) error { return one(task*steps, steps) })

@@ -1,6 +1,8 @@
-// Command goworkflows is the side of go-workflows in the rows about durable workflows, on a SQLite file: a caller that is client and worker in one, which opens the
-// file in the folder that its hub was given. It is a module of its own, so that nobody who builds bench downloads go-workflows; package bench starts it where
-// -program names goworkflows.
+// Command goworkflows is the side of go-workflows in the rows about durable workflows. Its caller
+// is both client and worker, and opens a SQLite file in the hub's folder.
+//
+// It is a separate module, so that building bench does not download go-workflows. Command bench
+// starts it if -program names goworkflows.
 package main
 
 import (
@@ -36,13 +38,14 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 
 const (
 	steps    = 10          // of a workflow of the row durable-steps
-	cached   = 1024        // executors of workflows that are kept: more than there are in flight, where the default is 128
-	patience = time.Minute // for a result; the default is 20 s
+	cached   = 1024        // cached workflow executors: more than are in flight; the default is 128
+	patience = time.Minute // timeout for a result; the default is 20 s
 )
 
-// caller starts workflows and works on them. As the library's own benchmark does, it has the worker told of new tasks (monoprocess), which else looks for them each
-// 200 ms, and keeps the SQLite backend's settings: one connection, a write-ahead log, a sync at each commit. A result can only be polled for, with pauses that
-// grow from 1 ms by half.
+// caller starts and executes workflows. Like the library's own benchmark, it uses monoprocess to
+// notify the worker of new tasks, which would otherwise poll every 200 ms, and keeps the SQLite
+// backend's settings: one connection, a write-ahead log, a sync at each commit. Results can only be
+// polled, with pauses that start at 1 ms and grow by half.
 func caller(sp proc.Spec) (*proc.Role, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := monoprocess.NewMonoprocessBackend(sqlite.NewSqliteBackend(filepath.Join(sp.URL, "flows.db"),
@@ -55,6 +58,7 @@ func caller(sp proc.Spec) (*proc.Role, error) {
 		w.WaitForCompletion()
 		b.Close()
 	}
+
 	var tally proc.Tally
 	keep := func(t proc.Tally) { tally = t } // before the first workflow is started
 	step := func(_ context.Context, number int) (int, error) {
@@ -71,6 +75,7 @@ func caller(sp proc.Spec) (*proc.Role, error) {
 		}
 		return n, nil
 	}
+
 	if err := w.RegisterWorkflow(flow, registry.WithName("flow")); err != nil {
 		cancel()
 		return nil, err
@@ -83,12 +88,14 @@ func caller(sp proc.Spec) (*proc.Role, error) {
 		cancel()
 		return nil, err
 	}
+
 	c := client.New(b)
 	one := func(first, steps int) error {
 		run, err := c.CreateWorkflowInstance(ctx, client.WorkflowInstanceOptions{InstanceID: "flow-" + strconv.Itoa(first)}, "flow", first, steps)
 		if err != nil {
 			return err
 		}
+
 		last, err := client.GetWorkflowResult[int](ctx, c, run, patience)
 		if err != nil {
 			return err
@@ -98,6 +105,7 @@ func caller(sp proc.Spec) (*proc.Role, error) {
 		}
 		return nil
 	}
+
 	run := func(string) (proc.Reply, error) {
 		if sp.Row == "durable-steps" {
 			return proc.Sequence(sp, steps, keep, func(task int) error { return one(task*steps, steps) })

@@ -1,4 +1,5 @@
-// Command gear is a minimal program on DistGear: it joins, raises one event, says how long that took, and idles until its standard input ends.
+// Command gear is a minimal DistGear program. It joins, raises one event, prints how long that
+// took, and idles until its standard input ends.
 //
 //	gear alone        one node, no hub
 //	gear hub          hosts the hub on a loopback port
@@ -26,10 +27,12 @@ func main() {
 	case "worker":
 		cfg.Hub = os.Args[2]
 	}
+
 	ctx := context.Background()
 	n, err := distgear.Join(ctx, cfg)
 	check(err)
 	check(n.Handle(hello))
+
 	f, err := hello.Raise(ctx, n, "gear")
 	check(err)
 	s, err := f.Wait(ctx)
@@ -37,6 +40,7 @@ func main() {
 	if s != "hello gear" {
 		check(fmt.Errorf("answered %q", s))
 	}
+
 	fmt.Printf("{\"URL\": %q, \"Values\": {\"main\": %d}}\n", n.HubURL(), time.Since(start).Nanoseconds())
 	io.Copy(io.Discard, os.Stdin)
 	check(n.Leave(ctx))

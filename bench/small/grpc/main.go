@@ -1,4 +1,5 @@
-// Command grpc is what gear is, on grpc-go: a server on a loopback port that calls itself once and then idles.
+// Command grpc is the counterpart of command gear on grpc-go: a server on a loopback port that
+// calls itself once and then idles.
 package main
 
 import (
@@ -29,6 +30,7 @@ func main() {
 	s := grpc.NewServer()
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "small", HandlerType: (*any)(nil), Methods: []grpc.MethodDesc{{MethodName: "Hello", Handler: hello}}}, struct{}{})
 	go s.Serve(l) // ends with the process
+
 	cc, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	check(err)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -38,6 +40,7 @@ func main() {
 	if out.Value != "hello gear" {
 		check(fmt.Errorf("answered %q", out.Value))
 	}
+
 	fmt.Printf("{\"Values\": {\"main\": %d}}\n", time.Since(start).Nanoseconds())
 	io.Copy(io.Discard, os.Stdin)
 }

@@ -1,4 +1,4 @@
-// Command nats is what gear is, on plain nats.go and nats-server.
+// Command nats is the counterpart of command gear on plain nats.go and nats-server.
 //
 //	nats hub          embeds a server on a loopback port and answers itself
 //	nats worker URL   connects to the server at URL and answers itself
@@ -29,15 +29,18 @@ func main() {
 	case "worker":
 		url = os.Args[2]
 	}
+
 	nc, err := nats.Connect(url)
 	check(err)
 	_, err = nc.Subscribe("hello."+fmt.Sprint(os.Getpid()), func(m *nats.Msg) { m.Respond(append([]byte("hello "), m.Data...)) })
 	check(err)
+
 	m, err := nc.Request("hello."+fmt.Sprint(os.Getpid()), []byte("gear"), 10*time.Second)
 	check(err)
 	if string(m.Data) != "hello gear" {
 		check(fmt.Errorf("answered %q", m.Data))
 	}
+
 	fmt.Printf("{\"URL\": %q, \"Values\": {\"main\": %d}}\n", url, time.Since(start).Nanoseconds())
 	io.Copy(io.Discard, os.Stdin)
 }

@@ -28,24 +28,25 @@ type report struct {
 	Rows    []rowResult
 }
 
-// machine says where and when.
+// machine describes where and when the figures were measured.
 type machine struct {
 	Date, CPU, Kernel, Go string
 	Cores                 int
 	MemoryGiB             float64
 	Modules               map[string]string // path → version
 	Before, After         string            // load averages
-	Fsync                 string            // of 400 B in the folder for what is durable; empty where no row needs it
+	Fsync                 string            // time to write and sync 400 B in -dir; empty if no row needs it
 }
 
 func thisMachine() machine {
 	m := machine{
 		Date: time.Now().UTC().Format("2006-01-02 15:04 MST"), Go: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
-		Cores: runtime.NumCPU(), Kernel: firstLine("/proc/sys/kernel/osrelease"), CPU: field("/proc/cpuinfo", "model name"), Before: load(), Modules: map[string]string{},
+		Cores: runtime.NumCPU(), Kernel: firstLine("/proc/sys/kernel/osrelease"), CPU: readField("/proc/cpuinfo", "model name"), Before: loadAverage(), Modules: map[string]string{},
 	}
-	if kb, err := strconv.ParseFloat(strings.TrimSuffix(field("/proc/meminfo", "MemTotal"), " kB"), 64); err == nil {
+	if kb, err := strconv.ParseFloat(strings.TrimSuffix(readField("/proc/meminfo", "MemTotal"), " kB"), 64); err == nil {
 		m.MemoryGiB = math.Round(kb / (1 << 20))
 	}
+
 	if bi, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range bi.Deps {
 			switch d.Path {
@@ -60,8 +61,8 @@ func thisMachine() machine {
 //go:embed go.mod
 var goMod string
 
-// rivalVersions adds what the program of the rivals is made of.
-func (m *machine) rivalVersions() {
+// addRivalVersions records the versions of the rivals' modules and servers.
+func (m *machine) addRivalVersions() {
 	for line := range strings.Lines(goMod) {
 		switch f := strings.Fields(line); {
 		case len(f) < 2:
@@ -70,6 +71,7 @@ func (m *machine) rivalVersions() {
 			m.Modules[f[0]] = f[1]
 		}
 	}
+
 	if out, err := exec.Command("redis-server", "--version").Output(); err == nil {
 		for _, w := range strings.Fields(string(out)) {
 			if v, ok := strings.CutPrefix(w, "v="); ok {
@@ -77,6 +79,7 @@ func (m *machine) rivalVersions() {
 			}
 		}
 	}
+
 	if dir, err := proc.Postgres(); err == nil {
 		if out, err := exec.Command(filepath.Join(dir, "postgres"), "--version").Output(); err == nil {
 			if _, v, ok := strings.Cut(string(out), ") "); ok {
@@ -92,7 +95,8 @@ func firstLine(path string) string {
 	return string(line)
 }
 
-func field(path, name string) string {
+// readField returns the value of the first line "name: value" in a file, or "".
+func readField(path, name string) string {
 	b, _ := os.ReadFile(path) // empty where there is no such file
 	for line := range strings.Lines(string(b)) {
 		if k, v, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(k) == name {
@@ -102,12 +106,13 @@ func field(path, name string) string {
 	return ""
 }
 
-func load() string {
+func loadAverage() string {
 	f := strings.Fields(firstLine("/proc/loadavg"))
 	return strings.Join(f[:min(3, len(f))], " ")
 }
 
-// markdown prints the table: medians, lowest and highest trial in brackets, and DistGear over each rival.
+// markdown prints the tables: medians, the lowest and highest trial in brackets, and the ratio of
+// DistGear to each rival.
 func (r report) markdown(w io.Writer) error {
 	var b strings.Builder
 	m := r.Machine
@@ -115,6 +120,7 @@ func (r report) markdown(w io.Writer) error {
 	for _, p := range slices.Sorted(maps.Keys(m.Modules)) {
 		fmt.Fprintf(&b, " · %s %s", strings.TrimPrefix(p, "github.com/nats-io/"), m.Modules[p])
 	}
+
 	place := "in a process of its own"
 	if r.Options.Hub == "caller" {
 		place = "in the caller's process"
@@ -131,6 +137,7 @@ func (r report) markdown(w io.Writer) error {
 	if r.Options.Quick {
 		b.WriteString("\n**-quick: these figures measure nothing.**\n")
 	}
+
 	var last []string
 	for _, row := range r.Rows {
 		rivals := rivalsOf(row.Name)
@@ -140,26 +147,28 @@ func (r report) markdown(w io.Writer) error {
 		}
 		row.markdown(&b, rivals)
 	}
+
 	for _, row := range r.Rows {
 		for _, e := range row.Errors {
 			fmt.Fprintf(&b, "\nNo figure: `%s` %s", row.Name, e)
 		}
 	}
+
 	_, err := io.WriteString(w, b.String()+"\n")
 	return err
 }
 
-// tables are the rivals that share a table, by how its rows' names begin.
+// tables maps a prefix of row names to the rivals in the table of those rows.
 var tables = map[string][]string{
 	"": {"nats", "grpc"}, "shared-": {"etcd", "redsync", "go"},
 	"exec-alone-": {"pond", "ants"}, "exec-fast": {"asynq", "asynq-memory", "river"}, "exec-durable": {"asynq", "asynq-memory", "river"}, "durable-": {"dbos", "goworkflows", "temporal"},
 }
 
-// titles are the heads of the columns.
+// titles maps each side to its column heading.
 var titles = map[string]string{"distgear": "DistGear", "nats": "NATS", "grpc": "gRPC", "etcd": "etcd", "redsync": "redsync", "go": "Go",
 	"pond": "pond", "ants": "ants", "asynq": "asynq", "asynq-memory": "asynq, Redis in memory", "river": "River", "dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal"}
 
-// rivalsOf says in which table a row stands.
+// rivalsOf returns the rivals in the table that shows the row.
 func rivalsOf(row string) []string {
 	for begin, rivals := range tables {
 		if begin != "" && strings.HasPrefix(row, begin) {
@@ -189,6 +198,7 @@ func (row rowResult) markdown(b *strings.Builder, rivals []string) {
 		if l.What != "" {
 			what += ": " + l.What
 		}
+
 		fmt.Fprintf(b, "| %s | %s | %s |", what, l.Unit, l.cell("distgear"))
 		for _, s := range rivals {
 			b.WriteString(" " + l.cell(s) + " |")
@@ -206,9 +216,9 @@ func (l lineResult) cell(side string) string {
 	case 0:
 		return "–"
 	case 1:
-		return number(t[0])
+		return formatNumber(t[0])
 	}
-	return fmt.Sprintf("%s (%s–%s)", number(l.Medians[side]), number(slices.Min(t)), number(slices.Max(t)))
+	return fmt.Sprintf("%s (%s–%s)", formatNumber(l.Medians[side]), formatNumber(slices.Min(t)), formatNumber(slices.Max(t)))
 }
 
 func (l lineResult) ratio(rival string) string {
@@ -220,7 +230,7 @@ func (l lineResult) ratio(rival string) string {
 	return fmt.Sprintf("%.2f", d/r)
 }
 
-// median of no values is not asked for.
+// median returns the median of v, which must not be empty.
 func median(v []float64) float64 {
 	s := slices.Sorted(slices.Values(v))
 	if n := len(s); n%2 == 0 {
@@ -229,8 +239,9 @@ func median(v []float64) float64 {
 	return s[len(s)/2]
 }
 
-// number prints three digits that matter, and thousands apart.
-func number(v float64) string {
+// formatNumber formats v with up to two decimals, fewer the larger it is, and with spaces between
+// thousands.
+func formatNumber(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 1000:
 		s := strconv.FormatInt(int64(math.Round(v)), 10)

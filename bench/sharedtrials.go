@@ -13,31 +13,33 @@ import (
 	"github.com/distgear/distgear/bench/proc"
 )
 
-// stage is the processes of a row about shared objects, and a folder for what they keep.
-type stage struct {
-	cast
+// testbed is a hub or a rival's server, its client processes, and a folder for their data.
+type testbed struct {
+	processes
 	dir     string
 	hub     *proc.Child
 	callers []*proc.Child
 }
 
-func (s *stage) end() {
-	s.cast.end()
+func (s *testbed) stop() {
+	s.processes.stop()
 	os.RemoveAll(s.dir)
 }
 
-// open starts a server, which keeps what it has on disk if durable, and a process for each role.
-func open(sp spec, o options, durable bool, roles ...string) (s *stage, err error) {
-	opened := new(stage) // s is nil where an error is returned
+// startTestbed starts a server and one process per role. If durable is set, the server keeps its
+// data on disk.
+func startTestbed(sp spec, o options, durable bool, roles ...string) (s *testbed, err error) {
+	opened := new(testbed) // for the cleanup: error returns set s to nil
 	s = opened
 	if s.dir, err = os.MkdirTemp(o.Dir, "distgear-bench-"); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			opened.end()
+			opened.stop()
 		}
 	}()
+
 	h := sp
 	h.Role = "hub"
 	if durable || sp.Side != "distgear" {
@@ -49,30 +51,32 @@ func open(sp spec, o options, durable bool, roles ...string) (s *stage, err erro
 			return nil, err
 		}
 	}
-	if s.hub, err = o.small.child(h); err != nil {
+	if s.hub, err = o.programs.startChild(h); err != nil {
 		return nil, err
 	}
 	s.all = append(s.all, s.hub)
+
 	sp.URL, sp.Page = s.hub.Ready.URL, filepath.Join(s.dir, "page")
 	if err := proc.NewPage(sp.Page); err != nil {
 		return nil, err
 	}
 	for i, r := range roles {
 		sp.Role, sp.Node = r, i
-		p, err := o.small.child(sp)
+		p, err := o.programs.startChild(sp)
 		if err != nil {
 			return nil, err
 		}
 		s.all, s.callers = append(s.all, p), append(s.callers, p)
 	}
+
 	if sp.Side == "distgear" && sp.Profile != "" {
-		_, err = s.hub.Ask("run")
+		_, err = s.hub.Ask("run") // starts the hub's CPU profile
 	}
 	return s, err
 }
 
-// both asks all callers at once.
-func (s *stage) both(question string) ([]reply, error) {
+// askAll asks all callers concurrently.
+func (s *testbed) askAll(question string) ([]reply, error) {
 	answers, errs := make([]reply, len(s.callers)), make([]error, len(s.callers))
 	var wg sync.WaitGroup
 	for i, c := range s.callers {
@@ -82,28 +86,31 @@ func (s *stage) both(question string) ([]reply, error) {
 	return answers, errors.Join(errs...)
 }
 
-// remote is a trial with one caller and a server in another process.
-func remote(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, sp.Side == "etcd", "caller") // etcd has no other way
+// remoteTrial runs one caller against a server in another process.
+func remoteTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, sp.Side == "etcd", "caller") // etcd is always durable
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	r, err := s.callers[0].Ask("run")
 	return r.Values, err
 }
 
-// handoff is a trial in which all callers of two processes want one lock all the time.
-func handoff(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, strings.HasSuffix(sp.Row, "-fsync"), "caller", "worker")
+// handoffTrial has all callers of two processes compete for one lock, and checks mutual exclusion.
+func handoffTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, strings.HasSuffix(sp.Row, "-fsync"), "caller", "worker")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
-	answers, err := s.both("run")
+	defer s.stop()
+
+	answers, err := s.askAll("run")
 	if err != nil {
 		return nil, err
 	}
+
 	page, err := proc.OpenPage(filepath.Join(s.dir, "page"))
 	if err != nil {
 		return nil, err
@@ -115,6 +122,7 @@ func handoff(sp spec, o options) (map[string]float64, error) {
 	if grants, _, violations := page.Counts(); violations > 0 || grants != mine {
 		return nil, fmt.Errorf("%d locks taken, %d counted under the lock; %d times two held it or a token did not grow", mine, grants, violations)
 	}
+
 	v := answers[0].Values
 	p99, err := proc.Quantile(0.99, answers...)
 	if err != nil || v["grants"] == 0 {
@@ -127,13 +135,15 @@ func handoff(sp spec, o options) (map[string]float64, error) {
 	}, err
 }
 
-// bytesEach is a trial that makes sp.Count idle things, and divides by them what the hub's and the caller's heap have grown.
-func bytesEach(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, true, "caller") // or the log would be in the hub's heap
+// objectHeapTrial creates sp.Count idle locks or entries, and measures the heap growth of the hub
+// and of the caller for each.
+func objectHeapTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, true, "caller") // durable, to keep the log out of the hub's heap
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	caller := s.callers[0]
 	var r [5]reply
 	for i, q := range []struct {
@@ -144,6 +154,7 @@ func bytesEach(sp spec, o options) (map[string]float64, error) {
 			return nil, err
 		}
 	}
+
 	n := float64(r[2].Calls)
 	return map[string]float64{
 		"hub":    (r[3].Values["heap"] - r[0].Values["heap"]) / n,
@@ -151,17 +162,19 @@ func bytesEach(sp spec, o options) (map[string]float64, error) {
 	}, nil
 }
 
-// stores is a trial in which one process stores, and another reads what was stored.
-func stores(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, true, "caller", "worker")
+// mapTrial has one process store entries, and another verify them.
+func mapTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, true, "caller", "worker")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	r, err := s.callers[0].Ask("run")
 	if err != nil {
 		return nil, err
 	}
+
 	done, err := s.callers[0].Ask("done")
 	if err != nil {
 		return nil, err
@@ -170,13 +183,14 @@ func stores(sp spec, o options) (map[string]float64, error) {
 	return r.Values, err
 }
 
-// passed is a trial in which one process puts and another takes.
-func passed(sp spec, o options) (map[string]float64, error) {
-	s, err := open(sp, o, true, "caller", "worker")
+// queueTrial has one process put items, and another take them.
+func queueTrial(sp spec, o options) (map[string]float64, error) {
+	s, err := startTestbed(sp, o, true, "caller", "worker")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	if _, err := s.callers[1].Ask("take"); err != nil {
 		return nil, err
 	}
@@ -184,6 +198,7 @@ func passed(sp spec, o options) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	done, err := s.callers[0].Ask("done")
 	if err != nil {
 		return nil, err
@@ -192,37 +207,42 @@ func passed(sp spec, o options) (map[string]float64, error) {
 	return r.Values, err
 }
 
-// large is a trial in which one node fills a map, while another one watches how long the hub lets it wait.
-func large(sp spec, o options) (map[string]float64, error) {
+// largeMapTrial has one node fill a map while another measures its longest wait for the hub. It
+// then restarts the hub.
+func largeMapTrial(sp spec, o options) (map[string]float64, error) {
 	at, err := freeAddrs(1)
 	if err != nil {
 		return nil, err
 	}
 	sp.Listen = at[0]
-	s, err := open(sp, o, true, "caller", "watcher")
+	s, err := startTestbed(sp, o, true, "caller", "watcher")
 	if err != nil {
 		return nil, err
 	}
-	defer s.end()
+	defer s.stop()
+
 	filler, watcher := s.callers[0], s.callers[1]
 	if _, err := watcher.Ask("go"); err != nil {
 		return nil, err
 	}
+
 	began := time.Now()
 	if _, err := filler.Ask("fill"); err != nil {
 		return nil, err
 	}
 	rate := float64(sp.Count) / time.Since(began).Seconds()
+
 	time.Sleep(sp.Settle) // the last snapshot is written, and the log before it removed
 	waits, err := watcher.Ask("halt")
 	if err != nil {
 		return nil, err
 	}
+
 	before, err := proc.Resident(strconv.Itoa(s.hub.Cmd.Process.Pid))
 	if err != nil {
 		return nil, err
 	}
-	ready, err := s.restart(sp, o)
+	ready, err := s.restartHub(sp, o)
 	if err != nil {
 		return nil, err
 	}

@@ -11,39 +11,41 @@ import (
 	"github.com/distgear/distgear/bench/proc"
 )
 
-// programs are the minimal programs of the sides. They are programs of their own, not this binary, because what this one imports would be in their memory
-// and in their start. The zero value is ready; they are built when first needed. Not safe for concurrent use.
+// programs builds the programs of the sides on first use, and starts them. The minimal programs and
+// the rivals are separate binaries, because this one's imports would add to their memory and
+// start-up time. The zero value is ready to use. It is not safe for concurrent use.
 type programs struct {
 	dir   string // empty until something is built
-	named named
+	paths programPaths
 }
 
-// named is the programs that the command line names, by side.
-type named map[string]string
+// programPaths maps a side to the program given with -program. It implements flag.Value.
+type programPaths map[string]string
 
-func (n named) String() string { return fmt.Sprint(map[string]string(n)) }
+func (n programPaths) String() string { return fmt.Sprint(map[string]string(n)) }
 
-// Set takes SIDE=PATH.
-func (n *named) Set(text string) error {
+// Set parses SIDE=PATH.
+func (n *programPaths) Set(text string) error {
 	side, path, ok := strings.Cut(text, "=")
 	if !ok || titles[side] == "" || path == "" {
 		return fmt.Errorf("SIDE=PATH is asked for, not %q", text)
 	}
+
 	if *n == nil {
-		*n = named{}
+		*n = programPaths{}
 	}
 	(*n)[side] = path
 	return nil
 }
 
-func (p *programs) drop() {
+func (p *programs) removeAll() {
 	if p.dir != "" {
 		os.RemoveAll(p.dir)
 	}
 }
 
-// folder makes the folder that the programs are in, once.
-func (p *programs) folder() (err error) {
+// ensureDir creates the folder for the binaries, once.
+func (p *programs) ensureDir() (err error) {
 	if p.dir != "" {
 		return nil
 	}
@@ -55,9 +57,10 @@ func (p *programs) folder() (err error) {
 
 // build builds a program of this module, once.
 func (p *programs) build(folder string) (bin string, err error) {
-	if err := p.folder(); err != nil {
+	if err := p.ensureDir(); err != nil {
 		return "", err
 	}
+
 	bin = filepath.Join(p.dir, filepath.Base(folder))
 	if _, err := os.Stat(bin); err != nil {
 		out, err := exec.Command("go", "build", "-o", bin, "github.com/distgear/distgear/bench/"+folder).CombinedOutput()
@@ -68,8 +71,9 @@ func (p *programs) build(folder string) (bin string, err error) {
 	return bin, nil
 }
 
-// child starts a process of a trial: this binary again, the program of most rivals, that of Temporal, or one that the command line names.
-func (p *programs) child(sp spec) (*proc.Child, error) {
+// startChild starts a process of a trial. Depending on the side, it runs this binary, the rivals'
+// program, Temporal's, or one given with -program.
+func (p *programs) startChild(sp spec) (*proc.Child, error) {
 	var bin string
 	var err error
 	switch {
@@ -77,8 +81,8 @@ func (p *programs) child(sp spec) (*proc.Child, error) {
 		return proc.StartSelf(sp)
 	case sp.Side == "dbos" && sp.Role == "hub": // PostgreSQL
 		bin, err = p.build("rivals")
-	case p.named[sp.Side] != "":
-		bin = p.named[sp.Side]
+	case p.paths[sp.Side] != "":
+		bin = p.paths[sp.Side]
 	case sp.Side == "temporal":
 		bin, err = p.buildDurable()
 	case sp.Side == "goworkflows", sp.Side == "dbos":
@@ -92,15 +96,17 @@ func (p *programs) child(sp spec) (*proc.Child, error) {
 	return proc.StartProgram(bin, sp)
 }
 
-// buildDurable builds the program of Temporal's side and, beside it, Temporal's server: modules of their own, which take minutes and much of a disk.
+// buildDurable builds the program of Temporal's side and, beside it, Temporal's server. They are
+// separate modules, and take minutes and much disk space to build.
 func (p *programs) buildDurable() (bin string, err error) {
-	if err := p.folder(); err != nil {
+	if err := p.ensureDir(); err != nil {
 		return "", err
 	}
 	bin = filepath.Join(p.dir, "durable")
 	if _, err := os.Stat(bin); err == nil {
 		return bin, nil
 	}
+
 	for _, b := range []struct{ folder, to, what string }{
 		{"durable/server", filepath.Join(p.dir, "temporal"), "github.com/temporalio/cli/cmd/temporal"},
 		{"durable", bin, "."},
@@ -112,19 +118,21 @@ func (p *programs) buildDurable() (bin string, err error) {
 	return bin, nil
 }
 
-// start runs a side's minimal program in an empty folder, where no distgear.yaml is.
-func (p *programs) start(side, mode, url string) (*proc.Child, error) {
+// startMinimal runs a side's minimal program in an empty folder, so that it finds no distgear.yaml.
+func (p *programs) startMinimal(side, mode, url string) (*proc.Child, error) {
 	bin, err := p.build("small/" + map[string]string{"distgear": "gear", "nats": "nats", "grpc": "grpc"}[side])
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.Command(bin, mode, url)
 	cmd.Dir, cmd.Env = filepath.Join(p.dir, "empty"), proc.CleanEnv()
-	var log bytes.Buffer // a node says at length who joins; shown only if the program fails
+	var log bytes.Buffer // a node logs every join; shown only if the program fails
 	cmd.Stderr = &log
+
 	c, err := proc.Start(cmd, side+" "+mode)
 	if err != nil {
-		err = fmt.Errorf("%w\n%s", err, log.Bytes()) // start has waited for the program
+		err = fmt.Errorf("%w\n%s", err, log.Bytes()) // safe to read: Start has waited for the program
 	}
 	return c, err
 }
