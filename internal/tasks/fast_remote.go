@@ -217,6 +217,7 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 	f.mu.Lock()
 	defer f.unlock()
 
+	inputStored := a.input.Name != ""
 	a.deleteInput()
 	if j.remote == a {
 		j.remote = nil
@@ -236,7 +237,7 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 	}
 
 	f.state.Advance(f.now())
-	if a.input.Name != "" && rep.Outcome == wire.NeverRan && fault.TraceOf(rep.Error).Is(errValueGone) {
+	if inputStored && rep.Outcome == wire.NeverRan && fault.TraceOf(rep.Error).Is(errValueGone) {
 		rep = givenBackReport() // a hub that keeps its data in memory has restarted: store the input again
 	}
 
