@@ -64,9 +64,7 @@ func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 
 	q.mu.Lock()
 	q.workers = append(q.workers, dw)
-	if len(q.workers) == 1 {
-		q.node.Ledger.AddWorkers(+1)
-	}
+	q.node.Ledger.AddWorkers(+1)
 	q.offerSent = false
 	q.flush()
 	q.unlock()
@@ -112,8 +110,8 @@ func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 	q.mu.Lock()
 	if len(q.workers) == 0 {
 		q.exec.Send(proto.Op{Verb: proto.VerbWorkerWithdraw})
-		q.node.Ledger.AddWorkers(-1)
 	}
+	q.node.Ledger.AddWorkers(-1)
 	q.unlock()
 }
 
