@@ -57,13 +57,14 @@ func (e *durableEntry) eachJob(f func(*Job)) {
 
 // submission is a caller's wait for tasks to be accepted or found.
 type submission struct {
-	finds      *durableEntry // the entry that Find has made
-	single     bool          // the refusal of its only task is its error
-	unanswered int           // tasks without an answer
-	accepted   int           // so many of the first tasks are accepted
-	err        error         // why the others are not
-	done       chan struct{} // closed when unanswered is 0
-	stream     *ledgerQueue  // set for a Stream: nobody waits, and refused tasks end with a *NotTaken
+	finds      *durableEntry   // the entry that Find waits for
+	shared     []*durableEntry // its entries that other submissions wait for too
+	single     bool            // the refusal of its only task is its error
+	unanswered int             // tasks without an answer
+	accepted   int             // so many of the first tasks are accepted
+	err        error           // why the others are not
+	done       chan struct{}   // closed when unanswered is 0
+	stream     *ledgerQueue    // set for a Stream: nobody waits, and refused tasks end with a *NotTaken
 }
 
 // recordAnswer counts one task as accepted, or as refused with err.
@@ -79,6 +80,16 @@ func (s *submission) recordAnswer(err error) {
 	}
 	if s.unanswered--; s.unanswered == 0 {
 		close(s.done)
+	}
+}
+
+// addSubmission lets a further submission wait for the entry's answer.
+func (e *durableEntry) addSubmission(s *submission) {
+	e.otherSubs = append(e.otherSubs, s)
+	for _, sub := range []*submission{e.sub, s} {
+		if sub != nil && sub.stream == nil { // nobody waits for a stream
+			sub.shared = append(sub.shared, e)
+		}
 	}
 }
 
@@ -276,7 +287,7 @@ func (d *DurableQueue) enqueue(s *submission, es []*durableEntry) error {
 			if existing.state == entryAccepted && existing.sub == nil {
 				s.recordAnswer(nil)
 			} else {
-				existing.otherSubs = append(existing.otherSubs, s)
+				existing.addSubmission(s)
 			}
 		}
 	}
@@ -338,6 +349,32 @@ func (q *ledgerQueue) abandon(s *submission, why error) {
 
 	if e := s.finds; e != nil && e.state == entryAccepted && own(e) {
 		q.drop(e, why)
+	}
+	q.detachShared(s, why)
+}
+
+// detachShared ends a submission's wait for the entries that it shares with other submissions.
+// Their tasks cannot be taken back, so whether they will be accepted is unknown.
+func (q *ledgerQueue) detachShared(s *submission, why error) {
+	// A stand-in that nobody waits for takes the place of s, and gets the ledger's answer.
+	detach := func(e *durableEntry) *submission {
+		if s.finds != nil {
+			s.recordAnswer(why)
+		} else {
+			s.recordAnswer(fmt.Errorf("%w: task %s may still be accepted, since another call has waited for it too: %w", fault.ErrUnknown, e.id, why))
+		}
+		return &submission{single: true, unanswered: 1, done: make(chan struct{})}
+	}
+
+	for _, e := range s.shared {
+		if e.sub == s {
+			e.sub = detach(e)
+		}
+		for i, other := range e.otherSubs {
+			if other == s {
+				e.otherSubs[i] = detach(e)
+			}
+		}
 	}
 }
 

@@ -129,7 +129,8 @@ func (d *DurableQueue) Find(ctx context.Context, j *Job) error {
 		if e.state == entryAccepted && e.sub == nil {
 			s.recordAnswer(nil)
 		} else {
-			e.otherSubs = append(e.otherSubs, s)
+			s.finds = e
+			e.addSubmission(s)
 		}
 	}
 	q.flush()
