@@ -10,8 +10,8 @@ import (
 	"github.com/distgear/distgear/internal/runs/journal"
 )
 
-// KindPrefix, followed by an event's name, is the kind by which a node announces that it handles
-// the event as a durable one.
+// KindPrefix begins the kind by which a node announces that it handles an event as a durable one.
+// The event's name follows.
 const KindPrefix = "_durable:"
 
 // During a rollout, nodes with different versions of a handler own runs. A node whose handler makes
