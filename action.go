@@ -87,7 +87,7 @@ func (a *Action[In, Out]) checkTypes() error {
 
 // checkLimits returns an error if Timeout, Queue or Retries is out of range.
 func (a *Action[In, Out]) checkLimits() error {
-	if uint64(a.Timeout) <= uint64(span.Most32) && a.Queue >= 0 && a.Retries >= 0 { // fast path
+	if uint64(a.Timeout) <= uint64(span.Max32) && a.Queue >= 0 && a.Retries >= 0 { // fast path
 		return nil
 	}
 
@@ -96,8 +96,8 @@ func (a *Action[In, Out]) checkLimits() error {
 		retries = fmt.Errorf("its Retries %d are negative", a.Retries)
 	}
 	return errors.Join(
-		span.Fault("its Timeout", a.Timeout, span.Most32),
-		span.Fault("its Queue", a.Queue, math.MaxInt64),
+		span.Check("its Timeout", a.Timeout, span.Max32),
+		span.Check("its Queue", a.Queue, math.MaxInt64),
 		retries,
 	)
 }
@@ -115,7 +115,7 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 	codecs := a.codecs.Get()
 	in, err := codecs.In.New(c.Input)
 	if err != nil {
-		return nil, fault.Unread[In]("action", a.Name, c.Input, err)
+		return nil, fault.UndecodableInput[In]("action", a.Name, c.Input, err)
 	}
 
 	out, err := a.Do(ctx, in)
@@ -125,13 +125,13 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 
 	if c.lender != Handler(a) {
 		b, err := codecs.Out.Append(nil, out)
-		return b, fault.BadOutput(a.Name, err)
+		return b, fault.UnencodableResult(a.Name, err)
 	}
 
 	// The node called Serve directly and releases the result after sending it: use a pooled buffer.
 	c.lent = getSendBuffer()
 	c.lent.buf, err = codecs.Out.Append(c.lent.buf[:0], out)
-	return c.lent.buf, fault.BadOutput(a.Name, err)
+	return c.lent.buf, fault.UnencodableResult(a.Name, err)
 }
 
 // initialPayloadCap is the initial capacity of a payload's buffer, in bytes. Many payloads fit.
@@ -139,7 +139,7 @@ const initialPayloadCap = 32
 
 func encodeResult[Out any](kind string, out Out) ([]byte, error) {
 	b, err := codec.Append(make([]byte, 0, initialPayloadCap), out)
-	return b, fault.BadOutput(kind, err)
+	return b, fault.UnencodableResult(kind, err)
 }
 
 // serveUndo decodes an undo command into a Did and calls Undo.

@@ -112,7 +112,7 @@ func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *send
 		Attempt: attempt,
 		Input:   s.buf,
 		Run:     span.Millis32(orDefault(a.Timeout, defaultTimeout)),
-		Start:   span.At(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
+		Start:   span.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
 	}
 	return s, nil
 }
@@ -120,7 +120,7 @@ func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *send
 func (a *Action[In, Out]) decodeResult(b []byte, at membership.Place) (Out, error) {
 	out, err := a.codecs.Get().Out.New(b)
 	if err != nil {
-		return out, fault.BadResult(a.Name, at.Node, err)
+		return out, fault.UndecodableResult(a.Name, at.Node, err)
 	}
 	return out, nil
 }
@@ -177,7 +177,7 @@ func (s *callState) interruptedByNode(err error) bool {
 func (s *callState) lastAttempt(err error, attempt int) plan.LastAttempt {
 	l := plan.LastAttempt{Outcome: plan.Outcome(OutcomeOf(err)), Movable: s.target.Name == "", Attempt: attempt}
 	if e, ok := errors.AsType[*RemoteError](err); ok {
-		l.Permanent, l.After = e.trace.Has(fault.Permanent), e.trace.Wish()
+		l.Permanent, l.After = e.trace.Has(fault.Permanent), e.trace.RetryAfter()
 	} else {
 		l.Permanent = errors.Is(err, ErrInvalid) // a local error: the input can never be sent
 	}
@@ -321,7 +321,7 @@ func (c *directCall[In, Out]) Run() {
 
 	out, err := c.action.Do(c, c.in)
 	if err != nil {
-		c.report = fault.Failed(c.Cancelled(), err)
+		c.report = fault.FailureReport(c.Cancelled(), err)
 		return
 	}
 	c.out, c.report = out, wire.Report{Outcome: wire.OK, Over: true}
@@ -330,7 +330,7 @@ func (c *directCall[In, Out]) Run() {
 // finish wakes the caller. Run defers it, because Do may panic or end its goroutine.
 func (c *directCall[In, Out]) finish() {
 	if v := recover(); v != nil || !c.report.Over { //nolint:revive // finish itself is deferred
-		c.report = fault.Failed(c.Cancelled(), fault.Recovered(v, debug.Stack()))
+		c.report = fault.FailureReport(c.Cancelled(), fault.Recovered(v, debug.Stack()))
 	}
 
 	c.offer.inFlight.Add(-1)

@@ -98,7 +98,7 @@ func (e *Event[In, Out]) checkInput(in []byte, strict bool) error {
 		_, err = codec.Of[In]{}.New(encoded)
 	}
 	if err = ignoreForeignFields(err, strict); err != nil {
-		return fault.Unread[In]("event", e.Name, encoded, err)
+		return fault.UndecodableInput[In]("event", e.Name, encoded, err)
 	}
 	return nil
 }

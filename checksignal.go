@@ -58,7 +58,7 @@ func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	for _, m := range s.View().Handling(durableKindPrefix + q.Event) {
-		at := membership.Of(m)
+		at := membership.PlaceOf(m)
 		if at.Life == n.id {
 			continue
 		}

@@ -28,7 +28,7 @@ func (n *Node) isDurable(kind string) bool {
 
 // initDurableRuns creates the node's client for durable runs. n.api.Ledger must be set.
 func (n *Node) initDurableRuns() {
-	n.durableRuns = durable.New(durable.Config{Room: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock})
+	n.durableRuns = durable.New(durable.Config{Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock})
 }
 
 // offerDurableEvents notifies the ledger of the durable events whose runs this node can own.

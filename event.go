@@ -147,10 +147,10 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 
 	if durableCtx != nil && err == nil && len(b) > r.node.durableRuns.MaxResult() {
 		// The journal could not store the result, so the run would never end.
-		b, err = nil, fault.ServedTooLarge(len(b), r.node.durableRuns.MaxResult())
+		b, err = nil, fault.ResultTooLarge(len(b), r.node.durableRuns.MaxResult())
 	}
 	if durableCtx != nil && err != nil {
-		_, err = fault.Stopped(durableCtx.Cancelled(), err)
+		_, err = fault.WrapStopped(durableCtx.Cancelled(), err)
 	}
 
 	return r.node.runs.End(&r.inner, b, err)
@@ -160,7 +160,7 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 func (e *Event[In, Out]) decodeInput(r *Run, input []byte) (In, error) {
 	in, err := codec.Of[In]{}.New(input)
 	if err != nil {
-		return in, fault.Unread[In]("event", e.Name, input, err)
+		return in, fault.UndecodableInput[In]("event", e.Name, input, err)
 	}
 
 	if e.Name == NodeJoin {

@@ -148,5 +148,5 @@ func (n *Node) acknowledgeLeave(id transport.ID) {
 	cancel()
 	_ = n.endpoint.Send(noWait, id, &wire.Command{Kind: kindLeaveAck})
 
-	n.endpoint.Leaving(id)
+	n.endpoint.PeerLeft(id)
 }

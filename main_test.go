@@ -19,7 +19,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testlength.Together(4)
+	testlength.SetParallel(4)
 	geartest.Main(m, geartest.Roles{"worker": geartest.NodeRole(workerHandlers), "hub": hubRole, "slow": geartest.NodeRole(slowHandlers), "jobs": geartest.NodeRole(jobHandlers), "hubs": geartest.HubsRole, "storm": stormRole})
 }
 

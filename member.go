@@ -111,13 +111,13 @@ func (n *Node) handleMemberChange(m members.Member) {
 		case members.Left:
 			n.acknowledgeLeave(id)
 		case members.Lost:
-			n.endpoint.Over(id)
+			n.endpoint.PeerEnded(id)
 		case members.Alive, members.Joining:
-			n.endpoint.Back(id)
+			n.endpoint.PeerRejoined(id)
 		}
 	}
 
-	n.watchers.Put(&m)
+	n.watchers.Notify(&m)
 	n.farewell.Heard("") // a Leave in progress may have one member less to wait for
 	n.api.NotifyChanged()
 }
@@ -150,8 +150,8 @@ func Any(labels ...string) Target { return Target{membership.Target{Labels: labe
 func (t Target) String() string { return t.to.String() }
 
 // newPlacement returns the map by which this node chooses the nodes for its commands.
-func (n *Node) newPlacement() *membership.Map {
-	return &membership.Map{
+func (n *Node) newPlacement() *membership.Placer {
+	return &membership.Placer{
 		Here:     membership.Place{Node: n.name, Life: n.id},
 		Labels:   n.cfg.Labels,
 		Self:     n.selfMember,

@@ -85,7 +85,7 @@ type Node struct {
 	since time.Time    // when Join was called
 
 	pool        *runner.Pool
-	placement   *membership.Map                    // chooses the node for a command
+	placement   *membership.Placer                 // chooses the node for a command
 	api         nodeapi.Node                       // this node as objects, tasks and durable runs see it
 	hub         *hub.Hub                           // nil unless this process hosts it
 	conn        *broker.Conn                       // nil when alone
@@ -325,7 +325,7 @@ func (n *Node) newRunHost() *runs.Host {
 		Clock:         func() time.Time { return n.hubTime(time.Now()) },
 		SendCommand: func(at membership.Place, c *wire.Command, begin time.Time, lost time.Duration, r transport.Receiver) (runs.SentCommand, error) {
 			if !begin.IsZero() {
-				c.Start = span.At(n.hubTime(begin))
+				c.Start = span.UnixMillis(n.hubTime(begin))
 			}
 			return n.startCommand(at, c, lost, r)
 		},

@@ -224,7 +224,7 @@ func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]by
 
 		begin := len(b)
 		if b, err = codec.Append(b, v); err == nil && len(b)-begin > MaxPayload {
-			err = fault.TooLarge(kind, len(b)-begin)
+			err = fault.InputTooLarge(kind, len(b)-begin)
 		}
 		return b, err
 	}
@@ -260,7 +260,7 @@ func (p *Plan) validate(n *Node, run record.RunID) error {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, err))
 		}
 		if len(s.Input) > MaxPayload {
-			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.TooLarge(s.Kind, len(s.Input))))
+			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.InputTooLarge(s.Kind, len(s.Input))))
 		}
 		if s.Target.Name == "" || s.Target.Name == n.name {
 			if !n.placement.Known(s.Kind) {

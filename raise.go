@@ -69,7 +69,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return nil, fmt.Errorf("%w: input of %s: %w", ErrInvalid, e.Name, err)
 	}
 	if len(b) > MaxPayload {
-		return nil, fault.TooLarge(e.Name, len(b))
+		return nil, fault.InputTooLarge(e.Name, len(b))
 	}
 
 	r := &pendingRaise[Out]{node: n, kind: e.Name}
@@ -91,7 +91,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return &r.Future, nil
 	}
 
-	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.Run(e.Timeout)}
+	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.RunLimit(e.Timeout)}
 	if o.delay > 0 {
 		return e.raiseDelayed(n, r, &c, o)
 	}

@@ -47,7 +47,7 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 // unreturnedReport builds the report of a handler that did not return, or whose error panicked in
 // its Error method. v is the result of recover: nil if the handler ended the goroutine.
 func unreturnedReport(ctx *runner.Context, v any) wire.Report {
-	return fault.Failed(ctx.Cancelled(), fault.Recovered(v, debug.Stack()))
+	return fault.FailureReport(ctx.Cancelled(), fault.Recovered(v, debug.Stack()))
 }
 
 // reply sends the report and releases the command. It is separate from serveInbound, whose stack
@@ -55,7 +55,7 @@ func unreturnedReport(ctx *runner.Context, v any) wire.Report {
 func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sendBuffer) {
 	in.Reply(rep)
 	if lent != nil {
-		if len(rep.Payload) > transport.Copied {
+		if len(rep.Payload) > transport.MaxCopiedResult {
 			lent.buf = nil // too large to be copied: the transport owns it now
 		}
 		lent.release()
@@ -95,7 +95,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1) // the handler may end this goroutine
 	if w.Run > 0 {
-		ctx.SetDeadline(now.Add(span.Of(int64(w.Run))))
+		ctx.SetDeadline(now.Add(span.FromMillis(int64(w.Run))))
 	}
 
 	c := n.newCommand(ctx, o, w, from)
@@ -104,7 +104,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 		c.lender = o.plain
 	}
 	out, lent, err := serveRecovering(ctx, o.handler, c)
-	return fault.Ended(ctx.Cancelled(), out, err, MaxPayload), lent
+	return fault.ResultReport(ctx.Cancelled(), out, err, MaxPayload), lent
 }
 
 // checkAdmission returns an error, and the flags for its report, if a command must not start.
@@ -183,5 +183,5 @@ func (n *Node) serveBuiltin(ctx *runner.Context, w *wire.Command, from cluster.N
 	}
 
 	out, err := f(ctx, from, w)
-	return fault.Ended(ctx.Cancelled(), out, err, MaxPayload)
+	return fault.ResultReport(ctx.Cancelled(), out, err, MaxPayload)
 }

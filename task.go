@@ -27,7 +27,7 @@ func (n *Node) newExecution() nodeapi.Execution {
 		AnnounceKinds: n.announceKinds,
 		CheckHandler:  checkAction,
 		Serve:         n.serveTask,
-		FailureReport: func(c *runner.Context, err error) wire.Report { return fault.Failed(c.Cancelled(), err) },
+		FailureReport: func(c *runner.Context, err error) wire.Report { return fault.FailureReport(c.Cancelled(), err) },
 		ReportError:   func(r wire.Report, node, kind string) error { return reportError(r, cluster.NodeName(node), kind) },
 		MembersHandling: func(kind string) []*members.Member {
 			if s := n.session.Load(); s != nil {
@@ -58,5 +58,5 @@ func (n *Node) serveTask(ctx context.Context, c *runner.Context, h any, w *wire.
 	}
 
 	out, _, err := serveRecovering(ctx, o.handler, n.newCommand(c, o, w, cluster.NodeName(from)))
-	return fault.Ended(c.Cancelled(), out, err, broker.MaxObject) // large results go to the object store
+	return fault.ResultReport(c.Cancelled(), out, err, broker.MaxObject) // large results go to the object store
 }

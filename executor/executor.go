@@ -196,7 +196,7 @@ func (c Config) validate(name string) error {
 		}
 	}
 
-	if err := ids.Fault("its name", name, maxName, ":/"); err != nil {
+	if err := ids.Check("its name", name, maxName, ":/"); err != nil {
 		faults = append(faults, err)
 	}
 	faultIf(c.Capacity < 0, "Capacity %d is negative", c.Capacity)

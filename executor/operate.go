@@ -100,7 +100,7 @@ func (o Ops) changeTask(ctx context.Context, executor string, id TaskID, verb ui
 		return o.sendRequest(ctx, t.Queue, req)
 	}
 
-	err = o.durableQueue(executor).Task(ctx, string(id), verb, reason)
+	err = o.durableQueue(executor).OperateTask(ctx, string(id), verb, reason)
 	if errors.Is(err, taskqueue.ErrEnded) || errors.Is(err, taskqueue.ErrNotRetried) { // the state has just changed
 		if t, err := o.findTask(ctx, infos, id); err == nil {
 			if err := t.checkAllowed(verb); err != nil {

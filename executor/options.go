@@ -86,14 +86,14 @@ const maxText = 200
 
 func (d ID) set(o *options) {
 	s := string(d)
-	if err := ids.Fault("ID", s, maxText, ""); err != nil {
+	if err := ids.Check("ID", s, maxText, ""); err != nil {
 		o.faults = append(o.faults, err)
 	}
 	o.id = s
 }
 
 func (d Delay) set(o *options) {
-	if err := span.Fault("Delay", time.Duration(d), longestDelay); err != nil {
+	if err := span.Check("Delay", time.Duration(d), longestDelay); err != nil {
 		o.faults = append(o.faults, err)
 	}
 	o.spec.NotBefore = span.Millis(time.Duration(d))

@@ -83,7 +83,7 @@ func parseScheduleOptions(base *tasks.Spec, name ScheduleID, opts []TaskOption) 
 		}
 	}
 
-	if err := ids.Fault("its name", string(name), maxName, ""); err != nil {
+	if err := ids.Check("its name", string(name), maxName, ""); err != nil {
 		o.faults = append(o.faults, err)
 	}
 	o.faultIf(o.mapOnly, "Ahead and Ordered are for Map")

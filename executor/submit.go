@@ -151,7 +151,7 @@ func (e *core) checkSize(what, kind string, n int) error {
 	if e.api.Links == nil && !e.api.Encoded { // the value never leaves the process
 		return nil
 	}
-	return tasks.TooLarge(what, kind, n)
+	return tasks.CheckValueSize(what, kind, n)
 }
 
 // Do implements tasks.Body. It runs the action in the submitter's process.

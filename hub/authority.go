@@ -105,7 +105,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 	a := &authority{
 		cfg: &h.cfg, term: t, prefix: h.prefix, log: h.log, conn: h.conn, formerNode: h.formerNode, noLedger: noLedger,
 		pool:    runner.New(),
-		machine: members.From(members.Config{TTL: h.cfg.TTL, Grace: t.grace(h.cfg.TTL)}, now, t.roster),
+		machine: members.FromRoster(members.Config{TTL: h.cfg.TTL, Grace: t.grace(h.cfg.TTL)}, now, t.roster),
 		roster:  t.roster, began: now, proofAskedAt: math.MinInt64 / 2, confirmed: make(chan struct{}, 1),
 		inbox:         make(chan *transport.Inbound, 256), // a round of the loop
 		posted:        make(chan struct{}, 1),
@@ -464,7 +464,7 @@ func (a *authority) lossEnded(m, handler members.Member, rep wire.Report, err er
 	if rep.Outcome != wire.OK {
 		a.log.Warn("the handler of a loss failed", "node", m.Name, "on", handler.Name, "reason", handlerFailure(rep))
 	}
-	a.applyEffects(a.machine.LossTold(now, m.Life, m.Incarnation))
+	a.applyEffects(a.machine.LossHandled(now, m.Life, m.Incarnation))
 }
 
 // refusedPermanently reports whether raising the event again would not help, for example because

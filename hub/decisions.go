@@ -34,7 +34,7 @@ func (a *authority) applyEffects(effects []members.Effect) {
 		switch e := e.(type) {
 		case members.Changed:
 			a.decided.Changes = append(a.decided.Changes, e)
-		case members.Told:
+		case members.LossSettled:
 			a.decided.Told = append(a.decided.Told, e)
 		case members.NeedInit:
 			a.afterStored(func() { a.raise(members.KindJoin, e.Member, e.Handler, a.initEnded) })
@@ -183,9 +183,9 @@ func (a *authority) memberChanged(c *members.Changed) {
 	case c.Dropped:
 		a.requests.Forget(transport.ID(m.Life))
 	case m.State.Over() && a.contacted[m.Life]:
-		a.events.Over(transport.ID(m.Life)) // ends the events that wait for this node
+		a.events.PeerEnded(transport.ID(m.Life)) // ends the events that wait for this node
 	case m.State == members.Joining && a.contacted[m.Life]:
-		a.events.Back(transport.ID(m.Life))
+		a.events.PeerRejoined(transport.ID(m.Life))
 	}
 
 	if c.Dropped {

@@ -250,7 +250,7 @@ func (h *Hub) start(ctx context.Context) (err error) {
 	if err = h.conn.MayPublish(ctx, h.prefix+logSubject+".beat"); err != nil { // replicas ignore an empty beat
 		return err
 	}
-	if lc.Replicas, err = h.conn.Logs(ctx, broker.LogConfig{Name: lc.Name, Subject: h.prefix + logSubject}); err != nil {
+	if lc.Replicas, err = h.conn.EnsureLog(ctx, broker.LogConfig{Name: lc.Name, Subject: h.prefix + logSubject}); err != nil {
 		return err
 	}
 	if lc.Replicas > 0 {

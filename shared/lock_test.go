@@ -17,7 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testlength.Together(4)
+	testlength.SetParallel(4)
 	geartest.Main(m, conformanceRoles())
 }
 

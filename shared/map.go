@@ -123,7 +123,7 @@ func encodeTTL(opts []StoreOption) (ms int64, ok bool) {
 		ms = int64((o.ttl-1)/time.Millisecond) + 1 // rounded up
 	}
 	if o.keep {
-		ms += machine.Keep
+		ms += machine.KeepTTL
 	}
 	return ms, true
 }

@@ -136,7 +136,7 @@ const noAnswerTimeout = 5 * time.Second
 // creates a missing log: with three replicas if the servers are a cluster that can keep them, and
 // otherwise with one. It has to try, because a single server or a leaf node may have a cluster name
 // too.
-func (c *Conn) Logs(ctx context.Context, cfg LogConfig) (replicas int, err error) {
+func (c *Conn) EnsureLog(ctx context.Context, cfg LogConfig) (replicas int, err error) {
 	js, err := jetstream.New(c.nc, jetstream.WithDefaultTimeout(2*time.Second))
 	if err != nil {
 		return 0, err

@@ -292,7 +292,7 @@ func TestLogs_WithoutALeader(t *testing.T) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if n, err := c.Logs(ctx, LogConfig{Name: "l", Subject: "l", noAnswerTimeout: time.Millisecond}); n != 3 || err != nil || ctx.Err() != nil {
+	if n, err := c.EnsureLog(ctx, LogConfig{Name: "l", Subject: "l", noAnswerTimeout: time.Millisecond}); n != 3 || err != nil || ctx.Err() != nil {
 		t.Fatalf("%d replicas, %v", n, err)
 	}
 	if left, _ := ctx.Deadline(); time.Until(left) < 40*time.Second {
@@ -340,7 +340,7 @@ func TestLogs_NameOfAClusterOnly(t *testing.T) {
 		}
 		t.Cleanup(c.Close)
 		cfg := LogConfig{Name: "l", Subject: "l"}
-		n, err := c.Logs(t.Context(), cfg)
+		n, err := c.EnsureLog(t.Context(), cfg)
 		if err != nil || n != 1 {
 			t.Errorf("%s: %d replicas, %v", config, n, err)
 		}
@@ -359,7 +359,7 @@ func TestLogs_TwoServers(t *testing.T) {
 	}
 	t.Cleanup(c.Close)
 	cfg := LogConfig{Name: "l", Subject: "l", Memory: true, fewPeersTimeout: time.Millisecond, noAnswerTimeout: time.Minute}
-	if n, err := c.Logs(t.Context(), cfg); err != nil || n != 1 {
+	if n, err := c.EnsureLog(t.Context(), cfg); err != nil || n != 1 {
 		t.Errorf("%d replicas, %v", n, err)
 	}
 }

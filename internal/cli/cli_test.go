@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "demo-worker" { // a demo of this process starts it again
 		os.Exit(int(Main(os.Args[1:])))
 	}
-	testlength.Together(4)
+	testlength.SetParallel(4)
 	testscript.Main(m, map[string]func(){"distgear": func() { os.Exit(int(Main(os.Args[1:]))) }})
 }
 

@@ -83,7 +83,7 @@ func Marked(err error, m Mark) error {
 func Clean(err error) error { return Marked(err, Mark{Clean: true}) }
 
 // CleanPermanent marks err as a failure that changed nothing and is not to be retried.
-func Useless(err error) error { return Marked(err, Mark{Clean: true, Permanent: true}) }
+func CleanPermanent(err error) error { return Marked(err, Mark{Clean: true, Permanent: true}) }
 
 // Unwrap returns the marked error.
 func (m *Mark) Unwrap() error { return m.error }
@@ -100,7 +100,7 @@ func TraceOf(w *wire.Error) *Trace {
 	if w == nil {
 		return &Trace{}
 	}
-	return &Trace{w.Chain, w.Flags, After(w)}
+	return &Trace{w.Chain, w.Flags, RetryAfter(w)}
 }
 
 // Error lists the identities of the leaves.
@@ -126,7 +126,7 @@ func (t *Trace) Has(flag uint8) bool { return t != nil && t.Flags&flag != 0 }
 
 // RetryAfter returns the delay before the next attempt that the handler asked for; zero for a nil
 // trace.
-func (t *Trace) Wish() time.Duration {
+func (t *Trace) RetryAfter() time.Duration {
 	if t == nil {
 		return 0
 	}

@@ -26,7 +26,7 @@ func BadTypes(in, out error) error {
 }
 
 // InputTooLarge returns the ErrInvalid for an input of n bytes.
-func TooLarge(kind string, n int) error {
+func InputTooLarge(kind string, n int) error {
 	return fmt.Errorf("%w: input of %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, kind, n, wire.MaxPayload)
 }
 
@@ -36,12 +36,12 @@ func BadInput(kind string, size int, err error) error {
 	if err != nil {
 		return fmt.Errorf("%w: input of %s: %w", ErrInvalid, kind, err)
 	}
-	return TooLarge(kind, size)
+	return InputTooLarge(kind, size)
 }
 
 // UnencodableResult returns the permanent ErrInvalid for a result that its handler cannot encode.
 // It returns nil if err is nil.
-func BadOutput(kind string, err error) error {
+func UnencodableResult(kind string, err error) error {
 	if err != nil {
 		return Marked(fmt.Errorf("%w: result of %s: %w", ErrInvalid, kind, err), Mark{Permanent: true})
 	}
@@ -49,13 +49,13 @@ func BadOutput(kind string, err error) error {
 }
 
 // UndecodableResult returns the ErrInvalid for a result that the caller cannot decode.
-func BadResult(kind string, from cluster.NodeName, err error) error {
+func UndecodableResult(kind string, from cluster.NodeName, err error) error {
 	return fmt.Errorf("%w: result of %s from %s: %w", ErrInvalid, kind, from, err)
 }
 
 // UndecodableInput returns the ErrInvalid for an input that cannot be decoded into In. The handler
 // never ran, and retrying is useless. what is "action" or "event".
-func Unread[In any](what, kind string, input []byte, err error) error {
+func UndecodableInput[In any](what, kind string, input []byte, err error) error {
 	mark := Mark{NeverRan: true, Permanent: true}
 	if wrong, ok := errors.AsType[*codec.InputError](err); ok {
 		return Marked(fmt.Errorf("%w: input of %s %s: %w", ErrInvalid, what, kind, wrong), mark)

@@ -6,7 +6,7 @@ import "github.com/distgear/distgear/internal/transport/wire"
 type reportedError struct{ e *wire.Error }
 
 // FromWire returns an error with the message and the sentinels of e. It is not nil even if e is.
-func Told(e *wire.Error) error { return &reportedError{e} }
+func FromWire(e *wire.Error) error { return &reportedError{e} }
 
 // Error implements error.
 func (r *reportedError) Error() string {

@@ -15,7 +15,7 @@ import (
 const longDelayPrefix = "distgear after ms:"
 
 // RetryAfter returns the delay before the next attempt that the handler asked for, or zero.
-func After(w *wire.Error) time.Duration {
+func RetryAfter(w *wire.Error) time.Duration {
 	if w == nil {
 		return 0
 	}
@@ -30,7 +30,7 @@ func After(w *wire.Error) time.Duration {
 			}
 		}
 	}
-	return span.Of(ms)
+	return span.FromMillis(ms)
 }
 
 // setRetryAfter stores in w the delay that RetryAfter returns.

@@ -16,7 +16,7 @@ import (
 // Check returns an error unless id is 1 to maxLen bytes of UTF-8 without spaces, control characters
 // or characters in forbidden, and is neither "." nor "..". what is the user's term for id in the
 // error.
-func Fault(what, id string, maxLen int, forbidden string) error {
+func Check(what, id string, maxLen int, forbidden string) error {
 	const shown = 40 // bytes of id that an error quotes
 	quoted := fmt.Sprintf("%q", id[:min(len(id), shown)])
 

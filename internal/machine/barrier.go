@@ -40,7 +40,7 @@ type arrival struct {
 
 // NewBarrier returns a barrier in the generation after gens. Pass the highest Generation of all
 // dropped or destroyed barriers, so that the numbers under one name never decrease.
-func BarriersNew(gens uint64) *Barrier { return &Barrier{finished: gens} }
+func NewBarrier(gens uint64) *Barrier { return &Barrier{finished: gens} }
 
 // Await adds the caller as a party and waits for the others. If the last party passes action, it
 // runs the barrier's action before the release.
@@ -54,7 +54,7 @@ func BarriersNew(gens uint64) *Barrier { return &Barrier{finished: gens} }
 //     in Num (0: nobody waits). Nothing is changed.
 func (x *Barrier) Await(out *Out[None], who Who, parties int, action bool) {
 	if parties <= 0 || x.parties != 0 && x.parties != parties {
-		out.Tell(who, Invalid, uint64(x.parties))
+		out.Emit(who, Invalid, uint64(x.parties))
 		return
 	}
 	if x.broken != 0 {
@@ -77,7 +77,7 @@ func (x *Barrier) Await(out *Out[None], who Who, parties int, action bool) {
 func (x *Barrier) Trip(out *Out[None], who Who, failed bool) {
 	switch {
 	case !x.acting || x.arrivals[x.parties-1].who != who:
-		out.Tell(who, Stale, x.Generation())
+		out.Emit(who, Stale, x.Generation())
 	case failed:
 		x.fail(out, Failed)
 	default:
@@ -102,7 +102,7 @@ func (x *Barrier) Reset(out *Out[None], who Who) {
 	}
 
 	x.nextGeneration(early)
-	out.Tell(who, OK, x.Generation())
+	out.Emit(who, OK, x.Generation())
 	x.releaseComplete(out)
 }
 
@@ -150,7 +150,7 @@ func (x *Barrier) Expire(out *Out[None], s Session) {
 // unbroken and in the next generation.
 func (x *Barrier) Destroy(out *Out[None]) {
 	for _, a := range x.arrivals {
-		out.Tell(a.who, Gone, x.Generation())
+		out.Emit(a.who, Gone, x.Generation())
 	}
 	*x = Barrier{finished: x.Generation()}
 }
@@ -169,7 +169,7 @@ func (x *Barrier) Parties() int { return x.parties }
 func (x *Barrier) Waiting() int { return len(x.arrivals) }
 
 // BrokenReason returns why the barrier is broken, or 0 if it is not.
-func (x *Barrier) Why() uint64 { return x.broken }
+func (x *Barrier) BrokenReason() uint64 { return x.broken }
 
 // releaseComplete releases complete generations until one needs its action run, and grants that
 // action to the last party.

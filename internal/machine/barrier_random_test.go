@@ -31,7 +31,7 @@ func (m *barriersModel) await(a arrival, parties int) {
 		if len(m.here)+len(m.early) > 0 {
 			n = m.parties
 		}
-		m.told.Tell(a.who, Invalid, uint64(n))
+		m.told.Emit(a.who, Invalid, uint64(n))
 	case m.why != 0:
 		m.tell(a.who, Broken, m.why)
 	default:
@@ -81,7 +81,7 @@ func (m *barriersModel) admit() {
 func (m *barriersModel) trip(who Who, failed bool) {
 	switch {
 	case !m.acting || m.here[len(m.here)-1].who != who:
-		m.told.Tell(who, Stale, m.gen)
+		m.told.Emit(who, Stale, m.gen)
 	case failed:
 		m.fail(Failed)
 	default:
@@ -101,7 +101,7 @@ func (m *barriersModel) reset(who Who) {
 		m.tell(a.who, Broken, WasReset)
 	}
 	m.gen++
-	m.told.Tell(who, OK, m.gen)
+	m.told.Emit(who, OK, m.gen)
 	m.here, m.acting, m.why = nil, false, 0
 	m.admit()
 }
@@ -137,7 +137,7 @@ func (m *barriersModel) destroy() {
 func TestBarrier_L10_RandomHistories(t *testing.T) {
 	for seed := range uint64(400) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		x, m := BarriersNew(seed), &barriersModel{gen: seed + 1}
+		x, m := NewBarrier(seed), &barriersModel{gen: seed + 1}
 		var got barriersOut
 		var asked []Who
 		parties := 1 + rng.IntN(4)
@@ -194,7 +194,7 @@ func TestBarrier_L10_RandomHistories(t *testing.T) {
 			if len(got.Effects)+len(m.told.Effects) > 0 && !slices.Equal(got.Effects, m.told.Effects) {
 				t.Fatalf("seed %d step %d, %s:\n got %v\nwant %v", seed, step, did, got.Effects, m.told.Effects)
 			}
-			if !slices.Equal(x.arrivals, append(slices.Clone(m.here), m.early...)) || x.Generation() != m.gen || x.Why() != m.why || x.acting != m.acting || x.Idle() != (len(m.here)+len(m.early) == 0 && m.why == 0) {
+			if !slices.Equal(x.arrivals, append(slices.Clone(m.here), m.early...)) || x.Generation() != m.gen || x.BrokenReason() != m.why || x.acting != m.acting || x.Idle() != (len(m.here)+len(m.early) == 0 && m.why == 0) {
 				t.Fatalf("seed %d step %d, %s: state %+v, want %+v", seed, step, did, x, m)
 			}
 		}

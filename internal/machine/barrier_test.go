@@ -33,7 +33,7 @@ func TestBarrier_L10_GenerationsAreNumbered(t *testing.T) {
 		x.Await(&o, barriersWho(1), 2, false)
 		barriersExpect(t, &o, barriersTell(2, OK, gen, 0), barriersTell(1, OK, gen, 1))
 	}
-	if !x.Idle() || BarriersNew(x.Generation()).Generation() <= x.Generation() {
+	if !x.Idle() || NewBarrier(x.Generation()).Generation() <= x.Generation() {
 		t.Errorf("the barrier after %+v does not go on behind it", x)
 	}
 	x.Await(&o, barriersWho(1), 1, false) // of one party

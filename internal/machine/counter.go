@@ -28,7 +28,7 @@ func (c *Counter) Add(out *Out[None], who Who, delta int64) {
 
 // Load answers OK with the value in Num.
 func (c *Counter) Load(out *Out[None], who Who) {
-	out.Tell(who, OK, uint64(c.v))
+	out.Emit(who, OK, uint64(c.v))
 }
 
 // Store sets the value and answers OK: Num is the value, Aux the one before it, in
@@ -44,12 +44,12 @@ func (c *Counter) Store(out *Out[None], who Who, v int64) {
 //   - Refused: it was not; Num is the value. Nothing is changed.
 func (c *Counter) CompareAndSet(out *Out[None], who Who, old, v int64) {
 	if c.v != old {
-		out.Tell(who, Refused, uint64(c.v))
+		out.Emit(who, Refused, uint64(c.v))
 		return
 	}
 
 	c.v = v
-	out.Tell(who, OK, uint64(c.v))
+	out.Emit(who, OK, uint64(c.v))
 }
 
 // Expire does nothing: a counter has no state per session.

@@ -109,11 +109,11 @@ func (x *Election) Expire(out *electionOut, next func() uint64, s Session) {
 func (x *Election) Destroy(out *electionOut) {
 	for i, c := range x.candidates {
 		if i > 0 {
-			out.Tell(c.who, Gone, 0)
+			out.Emit(c.who, Gone, 0)
 		}
 	}
 	for _, w := range x.watchers {
-		out.Tell(w, Gone, 0)
+		out.Emit(w, Gone, 0)
 	}
 
 	*x = Election{}

@@ -14,7 +14,7 @@ var ErrMalformed = errors.New("malformed state")
 type Reader = binenc.Reader
 
 // NewReader is [binenc.NewReader].
-func PackRead(b []byte) Reader { return binenc.NewReader(b) }
+func NewReader(b []byte) Reader { return binenc.NewReader(b) }
 
 // AppendBytes is [binenc.AppendBytes].
 func AppendBytes[B []byte | string](b []byte, s B) []byte { return binenc.AppendBytes(b, s) }

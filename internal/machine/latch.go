@@ -60,7 +60,7 @@ func (l *Latch) Wait(out *Out[None], who Who, count int64) {
 	l.setCount(count)
 
 	if l.open {
-		out.Tell(who, OK, 0)
+		out.Emit(who, OK, 0)
 		return
 	}
 	l.waiters = append(l.waiters, who)
@@ -84,7 +84,7 @@ func (l *Latch) Abandon(out *Out[None], who Who) {
 	missing := l.Missing()
 	var found bool
 	if l.waiters, found = removeWaiter(l.waiters, who); found {
-		out.Tell(who, Refused, uint64(missing))
+		out.Emit(who, Refused, uint64(missing))
 		l.resetIfIdle()
 	}
 }
@@ -122,7 +122,7 @@ func (l *Latch) Waiting() int { return len(l.waiters) }
 // checkCount reports whether count is valid for the latch, and answers Invalid if not.
 func (l *Latch) checkCount(out *Out[None], who Who, count int64) bool {
 	if count < 0 || (l.count != 0 || l.open) && count != l.count {
-		out.Tell(who, Invalid, uint64(l.count))
+		out.Emit(who, Invalid, uint64(l.count))
 		return false
 	}
 	return true
@@ -145,7 +145,7 @@ func (l *Latch) resetIfIdle() {
 
 func emitToAll(out *Out[None], wait []Who, code Code) {
 	for _, w := range wait {
-		out.Tell(w, code, 0)
+		out.Emit(w, code, 0)
 	}
 }
 

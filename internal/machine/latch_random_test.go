@@ -33,7 +33,7 @@ func (m *latchesModel) names(who Who, count int64) bool {
 		if fresh {
 			n = 0
 		}
-		m.told.Tell(who, Invalid, uint64(n))
+		m.told.Emit(who, Invalid, uint64(n))
 		return false
 	}
 	m.count = count
@@ -55,7 +55,7 @@ func (m *latchesModel) down(who Who, count int64, id string) {
 	if !m.open && m.missing() == 0 {
 		m.open = true
 		for _, w := range m.wait {
-			m.told.Tell(w, OK, 0)
+			m.told.Emit(w, OK, 0)
 		}
 		m.wait = nil
 	}
@@ -65,7 +65,7 @@ func (m *latchesModel) waits(who Who, count int64) {
 	switch {
 	case !m.names(who, count):
 	case m.open:
-		m.told.Tell(who, OK, 0)
+		m.told.Emit(who, OK, 0)
 	default:
 		m.wait = append(m.wait, who)
 	}
@@ -101,7 +101,7 @@ func TestLatch_L10_RandomHistories(t *testing.T) {
 				did = fmt.Sprintf("abandon %v", who)
 				x.Abandon(&got, who)
 				if i := slices.Index(m.wait, who); i >= 0 {
-					m.told.Tell(who, Refused, uint64(m.missing()))
+					m.told.Emit(who, Refused, uint64(m.missing()))
 					m.wait = slices.Delete(m.wait, i, i+1)
 				}
 			case k < 80:
@@ -112,7 +112,7 @@ func TestLatch_L10_RandomHistories(t *testing.T) {
 				did = "destroy"
 				x.Destroy(&got)
 				for _, w := range m.wait {
-					m.told.Tell(w, Gone, 0)
+					m.told.Emit(w, Gone, 0)
 				}
 				*m = latchesModel{told: m.told}
 			default:
@@ -155,14 +155,14 @@ func TestWaitGroup_L10_RandomHistories(t *testing.T) {
 				d := rng.Int64N(5) - 2
 				x.Add(&got, who, d)
 				if n+d < 0 {
-					want.Tell(who, Invalid, uint64(n))
+					want.Emit(who, Invalid, uint64(n))
 					break
 				}
 				n += d
-				want.Tell(who, OK, uint64(n))
+				want.Emit(who, OK, uint64(n))
 				if n == 0 {
 					for _, w := range wait {
-						want.Tell(w, OK, 0)
+						want.Emit(w, OK, 0)
 					}
 					wait = nil
 				}
@@ -172,13 +172,13 @@ func TestWaitGroup_L10_RandomHistories(t *testing.T) {
 				if n > 0 {
 					wait = append(wait, who)
 				} else {
-					want.Tell(who, OK, 0)
+					want.Emit(who, OK, 0)
 				}
 			case k < 80 && len(asked) > 0:
 				who = asked[rng.IntN(len(asked))]
 				x.Abandon(&got, who)
 				if i := slices.Index(wait, who); i >= 0 {
-					want.Tell(who, Refused, uint64(n))
+					want.Emit(who, Refused, uint64(n))
 					wait = slices.Delete(wait, i, i+1)
 				}
 			case k < 90:
@@ -187,7 +187,7 @@ func TestWaitGroup_L10_RandomHistories(t *testing.T) {
 			case k < 92:
 				x.Destroy(&got)
 				for _, w := range wait {
-					want.Tell(w, Gone, 0)
+					want.Emit(w, Gone, 0)
 				}
 				n, wait = 0, nil
 			default:

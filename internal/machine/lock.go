@@ -35,7 +35,7 @@ const (
 )
 
 // LockOut collects the effects of a Lock.
-type LocksOut = Out[None]
+type LockOut = Out[None]
 
 // At gives a lock operation the ledger's time and its source of tokens. Next is called once per
 // grant, and its results must grow.
@@ -129,15 +129,15 @@ func (l *Lock) Idle() bool { return len(l.grants)+len(l.queue)+len(l.waiters) ==
 //
 // If the session already has a grant or a place, it sent the request before it knew that, and the
 // request is merged into the grant or place.
-func (l *Lock) Want(out *LocksOut, who Who, at At, mode Mode, try bool) {
+func (l *Lock) Want(out *LockOut, who Who, at At, mode Mode, try bool) {
 	if !mode.valid() {
-		out.Tell(who, Invalid, 0)
+		out.Emit(who, Invalid, 0)
 		return
 	}
 
 	if i := l.grantIndex(who.Session); i >= 0 {
 		if l.grants[i].mode < mode { // not sent by our nodes, which release before they upgrade
-			out.Tell(who, Refused, 0)
+			out.Emit(who, Refused, 0)
 		}
 		return
 	}
@@ -160,7 +160,7 @@ func (l *Lock) Want(out *LocksOut, who Who, at At, mode Mode, try bool) {
 	}
 
 	if try && slices.ContainsFunc(l.queue, func(w lockRequest) bool { return !w.try }) {
-		out.Tell(who, Refused, 0)
+		out.Emit(who, Refused, 0)
 		return
 	}
 
@@ -173,13 +173,13 @@ func (l *Lock) Want(out *LocksOut, who Who, at At, mode Mode, try bool) {
 
 // Abandon cancels the session's request and answers it with Refused. It does nothing if an answer is
 // already in flight, or if a notified waiter of the session needs the place.
-func (l *Lock) Abandon(out *LocksOut, who Who, at At) {
+func (l *Lock) Abandon(out *LockOut, who Who, at At) {
 	i := l.queueIndex(who.Session)
 	if i < 0 || l.hasNotifiedWaiter(who.Session) {
 		return
 	}
 
-	out.Tell(Who{Session: who.Session, Req: l.queue[i].req}, Refused, 0)
+	out.Emit(Who{Session: who.Session, Req: l.queue[i].req}, Refused, 0)
 	l.queue = slices.Delete(l.queue, i, i+1)
 	l.grantAndRecall(out, at)
 }
@@ -188,10 +188,10 @@ func (l *Lock) Abandon(out *LocksOut, who Who, at At) {
 // It is also queued if it has a notified waiter that has not resumed, because the Wake may have
 // crossed the Release on the wire. If the session does not hold the grant, the answer is Stale and
 // again is ignored.
-func (l *Lock) Release(out *LocksOut, who Who, at At, token uint64, again Mode) {
+func (l *Lock) Release(out *LockOut, who Who, at At, token uint64, again Mode) {
 	i := l.tokenIndex(who.Session, token)
 	if i < 0 {
-		out.Tell(who, Stale, token)
+		out.Emit(who, Stale, token)
 		return
 	}
 	l.grants = slices.Delete(l.grants, i, i+1)
@@ -207,7 +207,7 @@ func (l *Lock) Release(out *LocksOut, who Who, at At, token uint64, again Mode) 
 
 // Busy is the holder's answer to a Recall with AuxTry when the grant is in use: all queued tries
 // receive Refused. A token that is not held is ignored.
-func (l *Lock) Busy(out *LocksOut, who Who, at At, token uint64) {
+func (l *Lock) Busy(out *LockOut, who Who, at At, token uint64) {
 	i := l.tokenIndex(who.Session, token)
 	if i < 0 || !l.grants[i].tryPending {
 		return
@@ -220,10 +220,10 @@ func (l *Lock) Busy(out *LocksOut, who Who, at At, token uint64) {
 
 // Downgrade turns a write grant into a read grant with the same token, so that readers at the front
 // of the queue can join. It answers Stale if the session does not hold the grant.
-func (l *Lock) Downgrade(out *LocksOut, who Who, at At, token uint64) {
+func (l *Lock) Downgrade(out *LockOut, who Who, at At, token uint64) {
 	i := l.tokenIndex(who.Session, token)
 	if i < 0 {
-		out.Tell(who, Stale, token)
+		out.Emit(who, Stale, token)
 		return
 	}
 
@@ -234,9 +234,9 @@ func (l *Lock) Downgrade(out *LocksOut, who Who, at At, token uint64) {
 // Wait adds a goroutine as a waiter on a condition. ticket is the node's number for the waiter, and
 // must not be in use. The session keeps its write grant, to pass to another goroutine or to release.
 // Wait answers Stale if the session does not hold this write grant.
-func (l *Lock) Wait(out *LocksOut, who Who, at At, token uint64, cond uint32, ticket uint64) {
+func (l *Lock) Wait(out *LockOut, who Who, at At, token uint64, cond uint32, ticket uint64) {
 	if !l.holdsWrite(who.Session, token) || l.waiterIndex(who.Session, ticket) >= 0 {
-		out.Tell(who, Stale, token)
+		out.Emit(who, Stale, token)
 		return
 	}
 	l.waiters = append(l.waiters, condWaiter{session: who.Session, ticket: ticket, since: at.Now, cond: cond})
@@ -245,9 +245,9 @@ func (l *Lock) Wait(out *LocksOut, who Who, at At, token uint64, cond uint32, ti
 // Notify wakes the n oldest waiters on a condition, or all if n is negative, and queues those of
 // their sessions that have neither a place nor the grant. It answers Stale if the session does not
 // hold this write grant.
-func (l *Lock) Notify(out *LocksOut, who Who, at At, token uint64, cond uint32, n int) {
+func (l *Lock) Notify(out *LockOut, who Who, at At, token uint64, cond uint32, n int) {
 	if !l.holdsWrite(who.Session, token) {
-		out.Tell(who, Stale, token)
+		out.Emit(who, Stale, token)
 		return
 	}
 
@@ -255,7 +255,7 @@ func (l *Lock) Notify(out *LocksOut, who Who, at At, token uint64, cond uint32, 
 	l.grantAndRecall(out, at) // recalls the grant for the sessions just queued
 }
 
-func (l *Lock) notify(out *LocksOut, at At, cond uint32, n int) {
+func (l *Lock) notify(out *LockOut, at At, cond uint32, n int) {
 	for i := range l.waiters {
 		if n == 0 {
 			return
@@ -274,7 +274,7 @@ func (l *Lock) notify(out *LocksOut, at At, cond uint32, n int) {
 }
 
 // queueForWrite ensures that the session of a notified waiter will get a write grant.
-func (l *Lock) queueForWrite(out *LocksOut, at At, s Session) {
+func (l *Lock) queueForWrite(out *LockOut, at At, s Session) {
 	if l.grantIndex(s) >= 0 {
 		return // Release gives it a place
 	}
@@ -300,15 +300,15 @@ func (l *Lock) queueForWrite(out *LocksOut, at At, s Session) {
 
 // CancelWait removes a waiter and answers OK. It answers Stale if the waiter is unknown or already
 // notified: its Wake then precedes the answer.
-func (l *Lock) CancelWait(out *LocksOut, who Who, ticket uint64) {
+func (l *Lock) CancelWait(out *LockOut, who Who, ticket uint64) {
 	i := l.waiterIndex(who.Session, ticket)
 	if i < 0 || l.waiters[i].notified {
-		out.Tell(who, Stale, ticket)
+		out.Emit(who, Stale, ticket)
 		return
 	}
 
 	l.waiters = slices.Delete(l.waiters, i, i+1)
-	out.Tell(who, OK, ticket)
+	out.Emit(who, OK, ticket)
 	l.trim()
 }
 
@@ -325,7 +325,7 @@ func (l *Lock) Resume(who Who, ticket uint64) {
 
 // Expire removes the grant, place and waiters of a session that has ended. Notifications of waiters
 // that had not resumed pass to the next waiters.
-func (l *Lock) Expire(out *LocksOut, at At, s Session) {
+func (l *Lock) Expire(out *LockOut, at At, s Session) {
 	l.grants = slices.DeleteFunc(l.grants, func(h lockGrant) bool { return h.session == s })
 	l.queue = slices.DeleteFunc(l.queue, func(w lockRequest) bool { return w.session == s })
 
@@ -345,12 +345,12 @@ func (l *Lock) Expire(out *LocksOut, at At, s Session) {
 }
 
 // Destroy sends Gone once to every session with a grant, place or waiter, and frees the lock.
-func (l *Lock) Destroy(out *LocksOut) {
+func (l *Lock) Destroy(out *LockOut) {
 	var notified []Session
 	notify := func(s Session) {
 		if !slices.Contains(notified, s) {
 			notified = append(notified, s)
-			out.Tell(Who{Session: s}, Gone, 0)
+			out.Emit(Who{Session: s}, Gone, 0)
 		}
 	}
 
@@ -369,14 +369,14 @@ func (l *Lock) Destroy(out *LocksOut) {
 
 // grantAndRecall grants requests from the front of the queue, and recalls the grants that block the
 // remaining ones.
-func (l *Lock) grantAndRecall(out *LocksOut, at At) {
+func (l *Lock) grantAndRecall(out *LockOut, at At) {
 	firstEffect, firstGrant := len(out.Effects), len(l.grants)
 	for len(l.queue) > 0 {
 		if w := l.queue[0]; l.canGrant(w.mode) {
 			l.queue = slices.Delete(l.queue, 0, 1)
 			h := lockGrant{session: w.session, token: at.Next(), since: at.Now, mode: w.mode}
 			l.grants = append(l.grants, h)
-			out.Tell(Who{Session: w.session, Req: w.req}, Granted, h.token)
+			out.Emit(Who{Session: w.session, Req: w.req}, Granted, h.token)
 			continue
 		}
 		if len(l.grants) == firstGrant || !l.queue[0].try {
@@ -408,7 +408,7 @@ func (l *Lock) grantAndRecall(out *LocksOut, at At) {
 }
 
 // recall recalls every grant that blocks a queued request, unless it was recalled before.
-func (l *Lock) recall(out *LocksOut) {
+func (l *Lock) recall(out *LockOut) {
 	if len(l.queue) == 0 || len(l.grants) == 0 {
 		return
 	}
@@ -419,7 +419,7 @@ func (l *Lock) recall(out *LocksOut) {
 		h := &l.grants[i]
 		if blocked && !h.recalled {
 			h.recalled = true
-			out.Tell(Who{Session: h.session}, Recall, h.token)
+			out.Emit(Who{Session: h.session}, Recall, h.token)
 		}
 		if l.queue[0].try && !h.tryPending {
 			h.tryPending = true
@@ -474,10 +474,10 @@ func (l *Lock) hasNotifiedWaiter(s Session) bool {
 
 // refuseTries removes all tries from the queue and answers them with Refused. They are at the front,
 // because Want never queues a try behind an ordinary request.
-func (l *Lock) refuseTries(out *LocksOut) {
+func (l *Lock) refuseTries(out *LockOut) {
 	n := 0
 	for n < len(l.queue) && l.queue[n].try {
-		out.Tell(Who{Session: l.queue[n].session, Req: l.queue[n].req}, Refused, 0)
+		out.Emit(Who{Session: l.queue[n].session, Req: l.queue[n].req}, Refused, 0)
 		n++
 	}
 	l.queue = slices.Delete(l.queue, 0, n)

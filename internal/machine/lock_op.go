@@ -1,24 +1,24 @@
 package machine
 
 // LockVerb selects the method that a LockOp calls.
-type Verb uint8
+type LockVerb uint8
 
 // The verbs, and the fields of a LockOp that they use.
 const (
-	DoWant       Verb = 1 + iota // Mode, Try
-	DoAbandon                    // none
-	DoRelease                    // Token, Mode: again, or 0
-	DoBusy                       // Token
-	DoDowngrade                  // Token
-	DoWait                       // Token, Cond, Ticket
-	DoNotify                     // Token, Cond, N
-	DoCancelWait                 // Ticket
-	DoResume                     // Ticket
+	DoWant       LockVerb = 1 + iota // Mode, Try
+	DoAbandon                        // none
+	DoRelease                        // Token, Mode: again, or 0
+	DoBusy                           // Token
+	DoDowngrade                      // Token
+	DoWait                           // Token, Cond, Ticket
+	DoNotify                         // Token, Cond, N
+	DoCancelWait                     // Ticket
+	DoResume                         // Ticket
 )
 
 // LockOp is one operation on a Lock, as a value. Fields that its verb does not use are zero.
-type Op struct {
-	Verb   Verb
+type LockOp struct {
+	Verb   LockVerb
 	Mode   Mode
 	Try    bool
 	Cond   uint32
@@ -28,7 +28,7 @@ type Op struct {
 }
 
 // Do calls the method that op's verb selects. It answers an unknown verb with Invalid.
-func (l *Lock) Do(out *LocksOut, who Who, at At, op Op) {
+func (l *Lock) Do(out *LockOut, who Who, at At, op LockOp) {
 	switch op.Verb {
 	case DoWant:
 		l.Want(out, who, at, op.Mode, op.Try)
@@ -49,6 +49,6 @@ func (l *Lock) Do(out *LocksOut, who Who, at At, op Op) {
 	case DoResume:
 		l.Resume(who, op.Ticket)
 	default:
-		out.Tell(who, Invalid, 0)
+		out.Emit(who, Invalid, 0)
 	}
 }

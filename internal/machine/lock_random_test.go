@@ -64,7 +64,7 @@ func locksCompare(r *rand.Rand) error {
 	for range 60 {
 		s := Session(1 + r.IntN(5))
 		who := Who{Session: s}
-		var out LocksOut
+		var out LockOut
 		i := m.find(s)
 		var name string
 		mode := Mode(1 + r.IntN(2))
@@ -144,11 +144,11 @@ func anything(r *rand.Rand) (path []string, err error) {
 	at := At{Next: func() uint64 { last++; return last }}
 	for range 80 {
 		s := Session(1 + r.IntN(4))
-		op := Op{Verb: Verb(1 + r.IntN(9)), Mode: Mode(r.IntN(3)), Try: r.IntN(4) == 0, Cond: uint32(r.IntN(2)), Ticket: uint64(r.IntN(4)), N: int32(r.IntN(4) - 1)}
+		op := LockOp{Verb: LockVerb(1 + r.IntN(9)), Mode: Mode(r.IntN(3)), Try: r.IntN(4) == 0, Cond: uint32(r.IntN(2)), Ticket: uint64(r.IntN(4)), N: int32(r.IntN(4) - 1)}
 		if i := l.grantIndex(s); i >= 0 && r.IntN(8) > 0 {
 			op.Token = l.grants[i].token
 		}
-		var out LocksOut
+		var out LockOut
 		parked, notified := count(l, false), count(l, true)
 		if r.IntN(16) == 0 {
 			path = append(path, "expire "+letter(s))
@@ -182,7 +182,7 @@ func anything(r *rand.Rand) (path []string, err error) {
 	}
 	// Everything ends when the sessions do.
 	for s := range Session(5) {
-		l.Expire(&LocksOut{}, at, s)
+		l.Expire(&LockOut{}, at, s)
 	}
 	if !l.Idle() {
 		return path, fmt.Errorf("left over: %+v", l.Info())
@@ -212,7 +212,7 @@ func anyLeft(l *Lock) bool {
 	return has[0] && has[1]
 }
 
-func tally(out *LocksOut, c Code) int {
+func tally(out *LockOut, c Code) int {
 	n := 0
 	for _, e := range out.Effects {
 		if e.Code == c {

@@ -53,7 +53,7 @@ func bit(v bool) byte {
 
 // ParseLock decodes the output of Lock.AppendBinary, which must be all of b, or returns
 // ErrMalformed. It does not retain b.
-func Parse(b []byte) (*Lock, error) {
+func ParseLock(b []byte) (*Lock, error) {
 	r := binenc.NewReader(b)
 	l := &Lock{}
 	if r.Byte() != lockVersion {

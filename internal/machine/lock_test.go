@@ -88,7 +88,7 @@ func TestSnapshot_RefusesMalformedBytes(t *testing.T) {
 	p.run(t, busy)
 	good := p.l.AppendBinary([]byte("before"))[6:]
 	for i := range good {
-		if _, err := Parse(good[:i]); err == nil {
+		if _, err := ParseLock(good[:i]); err == nil {
 			t.Errorf("the first %d bytes of %d are taken", i, len(good))
 		}
 		for v := range 256 {
@@ -97,7 +97,7 @@ func TestSnapshot_RefusesMalformedBytes(t *testing.T) {
 			check(t, b)
 		}
 	}
-	if _, err := Parse(append(bytes.Clone(good), 0)); err == nil {
+	if _, err := ParseLock(append(bytes.Clone(good), 0)); err == nil {
 		t.Error("a byte too many is taken")
 	}
 }
@@ -105,7 +105,7 @@ func TestSnapshot_RefusesMalformedBytes(t *testing.T) {
 // check holds that what Parse takes is a state, written as AppendBinary
 // writes it.
 func check(t *testing.T, b []byte) {
-	l, err := Parse(b)
+	l, err := ParseLock(b)
 	if err != nil {
 		return
 	}
@@ -139,7 +139,7 @@ func TestLock_IdleLocksAreSmall(t *testing.T) {
 	}
 	before := used()
 	all := map[string]*Lock{}
-	var out LocksOut
+	var out LockOut
 	token := uint64(0)
 	at := At{Next: func() uint64 { token++; return token }}
 	for i := range n {

@@ -49,12 +49,12 @@ func (p *player) do(f []string) error {
 			words = append(words, s)
 		}
 	}
-	var out LocksOut
-	op := Op{Token: n["token"], Cond: uint32(n["cond"]), Ticket: n["ticket"], N: 1}
+	var out LockOut
+	op := LockOp{Token: n["token"], Cond: uint32(n["cond"]), Ticket: n["ticket"], N: 1}
 	if v, ok := n["n"]; ok {
 		op.N = int32(v)
 	}
-	verbs := map[string]Verb{
+	verbs := map[string]LockVerb{
 		"want": DoWant, "abandon": DoAbandon, "release": DoRelease, "busy": DoBusy, "downgrade": DoDowngrade,
 		"wait": DoWait, "notify": DoNotify, "cancelwait": DoCancelWait, "resume": DoResume, "nonsense": 99,
 	}
@@ -102,7 +102,7 @@ func (p *player) do(f []string) error {
 		return fmt.Errorf("%s: %+v", s, p.l.Info())
 	}
 	b := p.l.AppendBinary(nil)
-	l, err := Parse(b)
+	l, err := ParseLock(b)
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ type Out[V any] struct{ Effects []Effect[V] }
 type None = struct{}
 
 // Emit appends an effect without key and value.
-func (o *Out[V]) Tell(to Who, code Code, num uint64) {
+func (o *Out[V]) Emit(to Who, code Code, num uint64) {
 	o.Effects = append(o.Effects, Effect[V]{To: to, Code: code, Num: num})
 }
 

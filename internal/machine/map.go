@@ -50,14 +50,14 @@ type Map[V any] struct {
 
 // KeepTTL, added to a time to live, makes it apply only to a new entry: an existing entry keeps its
 // expiry time.
-const Keep = math.MinInt64
+const KeepTTL = math.MinInt64
 
 // validTTL reports whether ttl is a valid time to live, with or without KeepTTL.
-func validTTL(ttl int64) bool { return ttl >= 0 || ttl-Keep <= math.MaxInt64/2 }
+func validTTL(ttl int64) bool { return ttl >= 0 || ttl-KeepTTL <= math.MaxInt64/2 }
 
 // NewMap returns an empty map at revision rev. Pass the highest Revision of all dropped or destroyed
 // maps, so that the revisions under one name never decrease.
-func New[V any](rev uint64) *Map[V] { return &Map[V]{rev: rev} }
+func NewMap[V any](rev uint64) *Map[V] { return &Map[V]{rev: rev} }
 
 // Load reads the entry of key. With cache, the session asks to cache the entry and to be notified
 // when it changes.
@@ -68,7 +68,7 @@ func New[V any](rev uint64) *Map[V] { return &Map[V]{rev: rev} }
 func (m *Map[V]) Load(out *Out[V], who Who, key string, cache bool) {
 	slot, ok := m.slot(key)
 	if !ok {
-		out.Tell(who, Refused, 0)
+		out.Emit(who, Refused, 0)
 		return
 	}
 
@@ -99,7 +99,7 @@ func (m *Map[V]) Load(out *Out[V], who Who, key string, cache bool) {
 //  3. Each watcher of a prefix of the key, likewise.
 func (m *Map[V]) Store(out *Out[V], who Who, key string, v V, now, ttl int64) {
 	if !validTTL(ttl) {
-		out.Tell(who, Invalid, 0)
+		out.Emit(who, Invalid, 0)
 		return
 	}
 
@@ -118,7 +118,7 @@ func (m *Map[V]) Store(out *Out[V], who Who, key string, v V, now, ttl int64) {
 //   - Invalid: ttl is negative.
 func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int64) {
 	if !validTTL(ttl) {
-		out.Tell(who, Invalid, 0)
+		out.Emit(who, Invalid, 0)
 		return
 	}
 
@@ -128,7 +128,7 @@ func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int
 		return
 	}
 
-	out.Tell(who, OK, m.rev+1)
+	out.Emit(who, OK, m.rev+1)
 	m.set(out, who.Session, key, v, now, ttl)
 }
 
@@ -139,14 +139,14 @@ func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int
 //   - Invalid: ttl is negative.
 func (m *Map[V]) CompareAndSwap(out *Out[V], who Who, key string, rev uint64, v V, now, ttl int64) {
 	if !validTTL(ttl) {
-		out.Tell(who, Invalid, 0)
+		out.Emit(who, Invalid, 0)
 		return
 	}
 	if m.refuseMismatch(out, who, key, rev) {
 		return
 	}
 
-	out.Tell(who, OK, m.rev+1)
+	out.Emit(who, OK, m.rev+1)
 	m.set(out, who.Session, key, v, now, ttl)
 }
 
@@ -162,12 +162,12 @@ func (m *Map[V]) Delete(out *Out[V], who Who, key string, rev uint64) {
 			return
 		}
 		if !ok {
-			out.Tell(who, Refused, 0)
+			out.Emit(who, Refused, 0)
 			return
 		}
 	}
 
-	out.Tell(who, OK, m.rev+1)
+	out.Emit(who, OK, m.rev+1)
 	m.remove(out, who.Session, slot, Deleted)
 }
 
@@ -200,10 +200,10 @@ func (m *Map[V]) Clear(out *Out[V], who Who) {
 //
 //   - OK: Num is its revision; Aux is the time in ms, at least 1, or 0 if it never expires.
 //   - Refused: there is no entry.
-func (m *Map[V]) Left(out *Out[V], who Who, key string, now int64) {
+func (m *Map[V]) TTL(out *Out[V], who Who, key string, now int64) {
 	slot, ok := m.slot(key)
 	if !ok {
-		out.Tell(who, Refused, 0)
+		out.Emit(who, Refused, 0)
 		return
 	}
 
@@ -217,7 +217,7 @@ func (m *Map[V]) Left(out *Out[V], who Who, key string, now int64) {
 
 // Len answers OK with the number of entries in Num.
 func (m *Map[V]) Len(out *Out[V], who Who) {
-	out.Tell(who, OK, uint64(m.index.n))
+	out.Emit(who, OK, uint64(m.index.n))
 }
 
 // maxSkippedSlots limits the number of free slots that one page of Range skips.
@@ -234,7 +234,7 @@ const maxSkippedSlots = 4096
 //   - Invalid: limit is not positive.
 func (m *Map[V]) Range(out *Out[V], who Who, cursor uint64, limit int) {
 	if limit <= 0 {
-		out.Tell(who, Invalid, 0)
+		out.Emit(who, Invalid, 0)
 		return
 	}
 
@@ -254,7 +254,7 @@ func (m *Map[V]) Range(out *Out[V], who Who, cursor uint64, limit int) {
 	for i := first; i < n; i++ {
 		out.Effects[i].Aux = uint64(n - i)
 	}
-	out.Tell(who, OK, slot)
+	out.Emit(who, OK, slot)
 }
 
 // Expire removes a session that has ended from the watchers and cachers. It has no effects.
@@ -274,7 +274,7 @@ func (m *Map[V]) Expire(_ *Out[V], s Session) {
 // Destroy drops all entries and keeps the revision. It sends Gone, with the revision in Num, to
 // every caching session and watcher, in the order of Clear.
 func (m *Map[V]) Destroy(out *Out[V]) {
-	m.eachRecipient(func(to Who) { out.Tell(to, Gone, m.rev) })
+	m.eachRecipient(func(to Who) { out.Emit(to, Gone, m.rev) })
 	*m = Map[V]{rev: m.rev}
 }
 
@@ -295,7 +295,7 @@ func (m *Map[V]) refuseMismatch(out *Out[V], who Who, key string, rev uint64) bo
 	slot, ok := m.slot(key)
 	if !ok {
 		if rev != 0 {
-			out.Tell(who, Refused, 0)
+			out.Emit(who, Refused, 0)
 		}
 		return rev != 0
 	}
@@ -341,7 +341,7 @@ func expiryTime(now, ttl int64, existed bool, old int64) int64 {
 		if existed {
 			return old
 		}
-		ttl -= Keep
+		ttl -= KeepTTL
 	}
 
 	switch {

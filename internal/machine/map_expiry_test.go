@@ -11,19 +11,19 @@ func TestKeep(t *testing.T) {
 	left := func(key string, now int64) uint64 {
 		t.Helper()
 		o.Reset()
-		x.Left(&o, who(1), key, now)
+		x.TTL(&o, who(1), key, now)
 		if o.Effects[0].Code != OK {
 			t.Fatalf("%+v", o.Effects[0])
 		}
 		return o.Effects[0].Aux
 	}
 	x.Store(&o, who(1), "timed", "a", 10, 100)
-	x.Store(&o, who(1), "timed", "b", 50, Keep)
-	x.CompareAndSwap(&o, who(1), "timed", x.Revision(), "c", 60, Keep+5)
+	x.Store(&o, who(1), "timed", "b", 50, KeepTTL)
+	x.CompareAndSwap(&o, who(1), "timed", x.Revision(), "c", 60, KeepTTL+5)
 	x.Store(&o, who(1), "for ever", "a", 10, 0)
-	x.Store(&o, who(1), "for ever", "b", 10, Keep+5)
-	x.Store(&o, who(1), "new", "a", 10, Keep+500)
-	x.LoadOrStore(&o, who(1), "newer", "a", 10, Keep)
+	x.Store(&o, who(1), "for ever", "b", 10, KeepTTL+5)
+	x.Store(&o, who(1), "new", "a", 10, KeepTTL+500)
+	x.LoadOrStore(&o, who(1), "newer", "a", 10, KeepTTL)
 	for key, want := range map[string]uint64{"timed": 50, "for ever": 0, "new": 450, "newer": 0} {
 		if got := left(key, 60); got != want {
 			t.Errorf("%s has %d ms left, not %d", key, got, want)
@@ -34,7 +34,7 @@ func TestKeep(t *testing.T) {
 	}
 	x.Tick(&o, 110)
 	o.Reset()
-	if x.Left(&o, who(1), "timed", 110); o.Effects[0].Code != Refused {
+	if x.TTL(&o, who(1), "timed", 110); o.Effects[0].Code != Refused {
 		t.Errorf("it is there after its time: %+v", o.Effects[0])
 	}
 }

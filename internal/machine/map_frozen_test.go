@@ -17,7 +17,7 @@ func TestFrozen_OfAMapThatIsEmptied(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := New[string](0)
+			x := NewMap[string](0)
 			fill := func(v string) {
 				var o out
 				for i := range 2 * chunkSize {

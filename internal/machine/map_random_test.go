@@ -147,7 +147,7 @@ func TestMap_RandomHistories(t *testing.T) {
 
 func history(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 9))
-	x, m := New[string](seed), &model{rev: seed, lines: map[string]*line{}}
+	x, m := NewMap[string](seed), &model{rev: seed, lines: map[string]*line{}}
 	var got out
 	var watches []Who
 	var now int64
@@ -170,7 +170,7 @@ func history(t *testing.T, seed uint64) {
 			keep := rng.IntN(3) > 0
 			x.Load(&got, who, key, keep)
 			if l == nil {
-				m.told.Tell(who, Refused, 0)
+				m.told.Emit(who, Refused, 0)
 				break
 			}
 			e := effect{To: who, Code: OK, Num: l.rev, Val: l.v}
@@ -188,7 +188,7 @@ func history(t *testing.T, seed uint64) {
 			x.CompareAndSwap(&got, who, key, 0, v, now, ttl)
 			x.Range(&got, who, 0, 0)
 			for range 4 {
-				m.told.Tell(who, Invalid, 0)
+				m.told.Emit(who, Invalid, 0)
 			}
 		case k < 35:
 			did = fmt.Sprintf("store %v %s at %d for %d", who, key, now, ttl)
@@ -206,7 +206,7 @@ func history(t *testing.T, seed uint64) {
 				m.told.Add(effect{To: who, Code: OK, Num: l.rev, Aux: 1, Val: l.v})
 				break
 			}
-			m.told.Tell(who, OK, m.rev+1)
+			m.told.Emit(who, OK, m.rev+1)
 			m.store(who.Session, key, v, now, ttl)
 		case k < 60: // by revision
 			rev := max(m.rev, 4) - rng.Uint64N(4)
@@ -228,10 +228,10 @@ func history(t *testing.T, seed uint64) {
 			case is.Num != rev && (swap || rev != 0) || !swap && l == nil:
 				m.told.Add(is)
 			case swap:
-				m.told.Tell(who, OK, m.rev+1)
+				m.told.Emit(who, OK, m.rev+1)
 				m.store(who.Session, key, v, now, ttl)
 			default:
-				m.told.Tell(who, OK, m.rev+1)
+				m.told.Emit(who, OK, m.rev+1)
 				m.change(who.Session, key, Deleted)
 			}
 		case k < 72:
@@ -254,7 +254,7 @@ func history(t *testing.T, seed uint64) {
 			x.Watch(&got, who, w.key, w.prefix)
 			watches = append(watches, who)
 			m.watch = append(m.watch, w)
-			m.told.Tell(who, OK, m.rev)
+			m.told.Emit(who, OK, m.rev)
 		case k < 82 && len(watches) > 0:
 			who = watches[rng.IntN(len(watches))]
 			did = fmt.Sprintf("unwatch %v", who)
@@ -265,7 +265,7 @@ func history(t *testing.T, seed uint64) {
 			if len(m.watch) == n {
 				code = Stale
 			}
-			m.told.Tell(who, code, m.rev)
+			m.told.Emit(who, code, m.rev)
 		case k < 86:
 			did = fmt.Sprintf("drop %d %s", who.Session, key)
 			x.Drop(who.Session, key)
@@ -282,7 +282,7 @@ func history(t *testing.T, seed uint64) {
 		case k < 91:
 			did = "destroy"
 			x.Destroy(&got)
-			m.everybody(func(to Who) { m.told.Tell(to, Gone, m.rev) })
+			m.everybody(func(to Who) { m.told.Emit(to, Gone, m.rev) })
 			*m = model{rev: m.rev, lines: map[string]*line{}, told: m.told}
 		case k < 93:
 			did = fmt.Sprintf("clear %v", who)
@@ -352,9 +352,9 @@ func compare(t *testing.T, x *Map[string], m *model, where string, most int) {
 	var o out
 	x.Len(&o, Who{})
 	_, due := m.due()
-	if len(all) != len(m.lines) || x.Entries() != len(m.lines) || o.Effects[0].Num != uint64(len(m.lines)) || x.Kept() != kept || x.expiring != timed ||
+	if len(all) != len(m.lines) || x.Entries() != len(m.lines) || o.Effects[0].Num != uint64(len(m.lines)) || x.Cachers() != kept || x.expiring != timed ||
 		x.Watchers() != len(m.watch) || x.Due() != due || x.Revision() != m.rev || x.Idle() != (len(m.lines)+len(m.watch) == 0) {
-		t.Fatalf("%s: %d entries in pages, %d kept, %d watchers, due %d, revision %d, idle %t; want %+v, %d kept, due %d", where, len(all), x.Kept(), x.Watchers(), x.Due(), x.Revision(), x.Idle(), m, kept, due)
+		t.Fatalf("%s: %d entries in pages, %d kept, %d watchers, due %d, revision %d, idle %t; want %+v, %d kept, due %d", where, len(all), x.Cachers(), x.Watchers(), x.Due(), x.Revision(), x.Idle(), m, kept, due)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestMap_RevisionsGrowOverDeletionAndDestruction(t *testing.T) {
 			t.Fatalf("destroyed at revision %d, was %d", x.Revision(), last)
 		}
 		last = x.Revision()
-		x = *New[string](last) // dropped, and made again
+		x = *NewMap[string](last) // dropped, and made again
 		o.Reset()
 	}
 }
@@ -64,8 +64,8 @@ func TestMap_ANearCacheIsToldOnce(t *testing.T) {
 	x.Tick(&o, 9)
 	x.Tick(&o, 10)
 	expect(t, &o, effect{To: Who{Session: 2}, Code: Changed, Num: 4, Aux: Expired, Key: "k"})
-	if x.Kept() != 0 {
-		t.Errorf("%d notes of an entry that is gone", x.Kept())
+	if x.Cachers() != 0 {
+		t.Errorf("%d notes of an entry that is gone", x.Cachers())
 	}
 }
 
@@ -89,13 +89,13 @@ func TestMap_NotesAreBounded(t *testing.T) {
 		x.Load(&o, who(1), fmt.Sprint(i), true)
 	}
 	for i := range 10 * chunkSize {
-		if n := x.Kept(); n != MaxCachersPerKey+10*chunkSize-i {
+		if n := x.Cachers(); n != MaxCachersPerKey+10*chunkSize-i {
 			t.Fatalf("%d notes after %d drops", n, i)
 		}
 		x.Drop(1, fmt.Sprint(i))
 	}
 	x.Delete(&o, who(1), "k", 0)
-	if x.Kept() != 0 || x.cachers.bySlot != nil {
+	if x.Cachers() != 0 || x.cachers.bySlot != nil {
 		t.Errorf("left: %+v", x.cachers)
 	}
 }

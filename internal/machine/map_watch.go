@@ -33,7 +33,7 @@ func (m *Map[V]) Watch(out *Out[V], who Who, key string, prefix bool) {
 		}
 		m.keyWatchers[key] = append(m.keyWatchers[key], who)
 	}
-	out.Tell(who, OK, m.rev)
+	out.Emit(who, OK, m.rev)
 }
 
 // Unwatch removes the watcher that the request who added.
@@ -45,7 +45,7 @@ func (m *Map[V]) Unwatch(out *Out[V], who Who) {
 	if m.removeWatchers(func(w Who) bool { return w == who }) {
 		code = OK
 	}
-	out.Tell(who, code, m.rev)
+	out.Emit(who, code, m.rev)
 }
 
 // Drop records that a session has evicted the entry of key from its cache. It has no effects, but a
@@ -67,7 +67,7 @@ func (m *Map[V]) Watchers() int {
 }
 
 // Cachers returns the number of (entry, caching session) pairs.
-func (m *Map[V]) Kept() int { return m.cachers.n }
+func (m *Map[V]) Cachers() int { return m.cachers.n }
 
 // removeWatchers removes the watchers that match, and reports whether there were any.
 func (m *Map[V]) removeWatchers(match func(Who) bool) bool {

@@ -8,7 +8,7 @@ type Bound struct {
 	Capacity int
 	// Limit is the length at which an unbounded queue refuses a Put, even one that would wait.
 	// Zero means no limit. The queue does not store it: each Put passes its own.
-	Most int
+	Limit int
 }
 
 // Reasons why a queue refused an operation, in Aux of Refused.
@@ -86,7 +86,7 @@ func (q *Queue[T]) Put(out *Out[T], who Who, v T, bound Bound, wait bool) {
 func (q *Queue[T]) Take(out *Out[T], who Who, limit int, wait bool) {
 	switch {
 	case limit <= 0:
-		out.Tell(who, Invalid, uint64(q.items.Len()))
+		out.Emit(who, Invalid, uint64(q.items.Len()))
 	case q.items.Len() > 0:
 		n := min(limit, q.items.Len())
 		for i := range n {
@@ -181,16 +181,16 @@ func (q *Queue[T]) Expire(_ *Out[T], s Session) {
 // queue to the zero value.
 func (q *Queue[T]) Destroy(out *Out[T]) {
 	for i := range q.takers.Len() {
-		out.Tell(*q.takers.At(i), Gone, 0)
+		out.Emit(*q.takers.At(i), Gone, 0)
 	}
 	for i := range q.putters.Len() {
-		out.Tell(q.putters.At(i).who, Gone, 0)
+		out.Emit(q.putters.At(i).who, Gone, 0)
 	}
 	for _, w := range q.transfersOut {
-		out.Tell(w, Gone, 0)
+		out.Emit(w, Gone, 0)
 	}
 	for _, w := range q.transfersIn {
-		out.Tell(w, Gone, 0)
+		out.Emit(w, Gone, 0)
 	}
 
 	q.frozen.takeOverItems()
@@ -215,8 +215,8 @@ func (q *Queue[T]) Waiting() (takers, putters int) {
 
 // checkBound reports whether bound is valid for the queue, and answers Invalid if not.
 func (q *Queue[T]) checkBound(out *Out[T], who Who, bound Bound) bool {
-	if bound.Capacity < 0 || bound.Most < 0 || q.capacitySet && q.capacity != bound.Capacity {
-		out.Tell(who, Invalid, uint64(q.capacity))
+	if bound.Capacity < 0 || bound.Limit < 0 || q.capacitySet && q.capacity != bound.Capacity {
+		out.Emit(who, Invalid, uint64(q.capacity))
 		return false
 	}
 	return true
@@ -226,7 +226,7 @@ func (q *Queue[T]) checkBound(out *Out[T], who Who, bound Bound) bool {
 func (q *Queue[T]) hasSpace(bound Bound) bool {
 	limit := bound.Capacity
 	if limit == 0 {
-		limit = bound.Most
+		limit = bound.Limit
 	}
 	return limit == 0 || q.items.Len() < limit
 }
@@ -257,7 +257,7 @@ func (q *Queue[T]) serveWaiters(out *Out[T]) {
 		}
 		w := q.putters.Pop()
 		q.items.Push(w.v)
-		out.Tell(w.who, OK, uint64(q.items.Len()))
+		out.Emit(w.who, OK, uint64(q.items.Len()))
 	}
 
 	if q.items.Len() > 0 {
@@ -274,7 +274,7 @@ func (q *Queue[T]) serveWaiters(out *Out[T]) {
 
 func wakeAll[T any](out *Out[T], ws []Who) []Who {
 	for _, w := range ws {
-		out.Tell(w, Wake, 0)
+		out.Emit(w, Wake, 0)
 	}
 	return nil
 }

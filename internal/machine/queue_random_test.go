@@ -32,12 +32,12 @@ func (m *queuesModel) idle() bool {
 func (m *queuesModel) length() uint64 { return uint64(len(m.items)) }
 
 func (m *queuesModel) fits(w *world, who Who, b Bound) bool {
-	if b.Capacity < 0 || b.Most < 0 || len(m.items) > 0 && m.bound != b.Capacity {
+	if b.Capacity < 0 || b.Limit < 0 || len(m.items) > 0 && m.bound != b.Capacity {
 		n := m.bound
 		if len(m.items) == 0 {
 			n = 0
 		}
-		w.told.Tell(who, Invalid, uint64(n))
+		w.told.Emit(who, Invalid, uint64(n))
 		return false
 	}
 	m.bound = b.Capacity
@@ -45,7 +45,7 @@ func (m *queuesModel) fits(w *world, who Who, b Bound) bool {
 }
 
 func (m *queuesModel) full(b Bound) bool {
-	return b.Capacity > 0 && len(m.items) >= b.Capacity || b.Capacity == 0 && b.Most > 0 && len(m.items) >= b.Most
+	return b.Capacity > 0 && len(m.items) >= b.Capacity || b.Capacity == 0 && b.Limit > 0 && len(m.items) >= b.Limit
 }
 
 func (m *queuesModel) settle(w *world) {
@@ -56,13 +56,13 @@ func (m *queuesModel) settle(w *world) {
 			m.items, m.take = m.items[1:], m.take[1:]
 		case len(m.put) > 0 && len(m.items) < m.bound:
 			m.items = append(m.items, m.put[0].v)
-			w.told.Tell(m.put[0].who, OK, m.length())
+			w.told.Emit(m.put[0].who, OK, m.length())
 			m.put = m.put[1:]
 		case len(m.items) > 0 && len(m.item) > 0:
-			w.told.Tell(m.item[0], Wake, 0)
+			w.told.Emit(m.item[0], Wake, 0)
 			m.item = m.item[1:]
 		case len(m.items) < m.bound && len(m.space) > 0:
-			w.told.Tell(m.space[0], Wake, 0)
+			w.told.Emit(m.space[0], Wake, 0)
 			m.space = m.space[1:]
 		default:
 			if len(m.items) == 0 {
@@ -102,7 +102,7 @@ func (m *queuesModel) puts(w *world, who Who, v string, b Bound, wait bool) {
 func (m *queuesModel) takes(w *world, who Who, most int, wait bool) {
 	switch {
 	case most <= 0:
-		w.told.Tell(who, Invalid, m.length())
+		w.told.Emit(who, Invalid, m.length())
 	case len(m.items) == 0 && wait:
 		m.take = append(m.take, who)
 	case len(m.items) == 0:
@@ -151,7 +151,7 @@ func (m *queuesModel) destroy(w *world) {
 		who = append(who, p.who)
 	}
 	for _, g := range append(append(who, m.item...), m.space...) {
-		w.told.Tell(g, Gone, 0)
+		w.told.Emit(g, Gone, 0)
 	}
 	*m = queuesModel{}
 }
@@ -182,7 +182,7 @@ func TestQueue_Q02_RandomHistories(t *testing.T) {
 		qs, w := [2]*Queue[string]{{}, {}}, &world{q: [2]*queuesModel{{}, {}}}
 		var got queuesOut
 		var asked []Who
-		bounds := [2]Bound{{Capacity: rng.IntN(5)}, {Capacity: rng.IntN(3), Most: rng.IntN(4)}}
+		bounds := [2]Bound{{Capacity: rng.IntN(5)}, {Capacity: rng.IntN(3), Limit: rng.IntN(4)}}
 		var frozen *FrozenQueue[string] // nil: none is being written
 		var written queuesParts
 		var then []byte // the state when it began

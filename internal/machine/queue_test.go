@@ -81,7 +81,7 @@ func TestQueue_Q08_AConsumerThatDiesWhileItWaits(t *testing.T) {
 func TestQueue_MostOfAQueueWithoutBound(t *testing.T) {
 	var x Queue[string]
 	var o queuesOut
-	b := Bound{Most: 1}
+	b := Bound{Limit: 1}
 	x.Put(&o, queuesWho(1), "a", b, true)
 	x.Put(&o, queuesWho(1), "b", b, true)
 	x.Put(&o, queuesWho(1), "c", Bound{}, true)

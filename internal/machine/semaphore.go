@@ -39,7 +39,7 @@ type permitWaiter struct {
 //     which is in Num (0: not set). Nothing is changed.
 func (x *Semaphore) Acquire(out *Out[None], who Who, size, n int64, try bool) {
 	if size <= 0 || n <= 0 || n > size || x.size != 0 && x.size != size {
-		out.Tell(who, Invalid, uint64(x.size))
+		out.Emit(who, Invalid, uint64(x.size))
 		return
 	}
 
@@ -51,7 +51,7 @@ func (x *Semaphore) Acquire(out *Out[None], who Who, size, n int64, try bool) {
 	case x.Waiting() == 0 && n <= x.free:
 		x.grant(out, permitWaiter{who, n})
 	case try:
-		out.Tell(who, Refused, uint64(x.free))
+		out.Emit(who, Refused, uint64(x.free))
 	default:
 		x.waiters = append(x.waiters, permitWaiter{who, n})
 	}
@@ -67,10 +67,10 @@ func (x *Semaphore) Release(out *Out[None], who Who, n int64) {
 	has := x.held[who.Session]
 	switch {
 	case n <= 0:
-		out.Tell(who, Invalid, uint64(has))
+		out.Emit(who, Invalid, uint64(has))
 		return
 	case n > has:
-		out.Tell(who, Stale, uint64(has))
+		out.Emit(who, Stale, uint64(has))
 		return
 	case n == has:
 		delete(x.held, who.Session)
@@ -79,7 +79,7 @@ func (x *Semaphore) Release(out *Out[None], who Who, n int64) {
 	}
 
 	x.free += n
-	out.Tell(who, OK, uint64(has-n))
+	out.Emit(who, OK, uint64(has-n))
 	x.serveWaiters(out)
 }
 
@@ -93,7 +93,7 @@ func (x *Semaphore) Abandon(out *Out[None], who Who) {
 	for i := x.head; i < len(x.waiters); i++ {
 		if x.waiters[i].who == who {
 			x.waiters = append(x.waiters[:i], x.waiters[i+1:]...)
-			out.Tell(who, Refused, uint64(x.free))
+			out.Emit(who, Refused, uint64(x.free))
 			x.serveWaiters(out)
 			return
 		}
@@ -121,7 +121,7 @@ func (x *Semaphore) Expire(out *Out[None], s Session) {
 // are not notified; their Release will be Stale.
 func (x *Semaphore) Destroy(out *Out[None]) {
 	for _, w := range x.waiters[x.head:] {
-		out.Tell(w.who, Gone, 0)
+		out.Emit(w.who, Gone, 0)
 	}
 	*x = Semaphore{}
 }
@@ -161,5 +161,5 @@ func (x *Semaphore) grant(out *Out[None], w permitWaiter) {
 	}
 	x.free -= w.n
 	x.held[w.who.Session] += w.n
-	out.Tell(w.who, OK, uint64(w.n))
+	out.Emit(w.who, OK, uint64(w.n))
 }

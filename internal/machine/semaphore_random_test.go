@@ -37,7 +37,7 @@ func (m *semaphoresModel) settle() {
 		for range w.n {
 			m.out = append(m.out, w.who.Session)
 		}
-		m.told.Tell(w.who, OK, uint64(w.n))
+		m.told.Emit(w.who, OK, uint64(w.n))
 	}
 	if len(m.wait)+len(m.out) == 0 {
 		m.size = 0
@@ -46,12 +46,12 @@ func (m *semaphoresModel) settle() {
 
 func (m *semaphoresModel) acquire(who Who, size, n int64, try bool) {
 	if size <= 0 || n <= 0 || n > size || m.size > 0 && m.size != size {
-		m.told.Tell(who, Invalid, uint64(m.size))
+		m.told.Emit(who, Invalid, uint64(m.size))
 		return
 	}
 	m.size = size
 	if try && (len(m.wait) > 0 || m.free() < n) {
-		m.told.Tell(who, Refused, uint64(m.free()))
+		m.told.Emit(who, Refused, uint64(m.free()))
 		return
 	}
 	m.wait = append(m.wait, permitWaiter{who, n})
@@ -62,15 +62,15 @@ func (m *semaphoresModel) release(who Who, n int64) {
 	has := m.has(who.Session)
 	switch {
 	case n <= 0:
-		m.told.Tell(who, Invalid, uint64(has))
+		m.told.Emit(who, Invalid, uint64(has))
 	case has < n:
-		m.told.Tell(who, Stale, uint64(has))
+		m.told.Emit(who, Stale, uint64(has))
 	default:
 		for range n {
 			i := slices.Index(m.out, who.Session)
 			m.out = slices.Delete(m.out, i, i+1)
 		}
-		m.told.Tell(who, OK, uint64(has-n))
+		m.told.Emit(who, OK, uint64(has-n))
 		m.settle()
 	}
 }
@@ -78,7 +78,7 @@ func (m *semaphoresModel) release(who Who, n int64) {
 func (m *semaphoresModel) abandon(who Who) {
 	for i, w := range m.wait {
 		if w.who == who {
-			m.told.Tell(who, Refused, uint64(m.free()))
+			m.told.Emit(who, Refused, uint64(m.free()))
 			m.wait = slices.Delete(m.wait, i, i+1)
 			m.settle()
 			return
@@ -94,7 +94,7 @@ func (m *semaphoresModel) expire(s Session) {
 
 func (m *semaphoresModel) destroy() {
 	for _, w := range m.wait {
-		m.told.Tell(w.who, Gone, 0)
+		m.told.Emit(w.who, Gone, 0)
 	}
 	*m = semaphoresModel{told: m.told}
 }

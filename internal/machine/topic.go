@@ -14,7 +14,7 @@ type Topic[V any] struct {
 
 // NewTopic returns a topic whose next message has the number last+1. Pass the highest Last of all
 // dropped or destroyed topics, so that the numbers under one name never decrease.
-func TopicsNew[V any](last uint64) *Topic[V] { return &Topic[V]{last: last} }
+func NewTopic[V any](last uint64) *Topic[V] { return &Topic[V]{last: last} }
 
 // Publish sends v to all subscribers, including the publisher if it is one.
 //
@@ -36,7 +36,7 @@ func (t *Topic[V]) Subscribe(out *Out[V], who Who) {
 	if t.find(who) < 0 {
 		t.subs = append(t.subs, who)
 	}
-	out.Tell(who, OK, t.last)
+	out.Emit(who, OK, t.last)
 }
 
 // Unsubscribe ends the subscription that the request who made.
@@ -46,12 +46,12 @@ func (t *Topic[V]) Subscribe(out *Out[V], who Who) {
 func (t *Topic[V]) Unsubscribe(out *Out[V], who Who) {
 	i := t.find(who)
 	if i < 0 {
-		out.Tell(who, Stale, t.last)
+		out.Emit(who, Stale, t.last)
 		return
 	}
 
 	t.subs = append(t.subs[:i], t.subs[i+1:]...)
-	out.Tell(who, OK, t.last)
+	out.Emit(who, OK, t.last)
 }
 
 // Expire removes the subscriptions of a session that has ended. It has no effects.
@@ -69,7 +69,7 @@ func (t *Topic[V]) Expire(_ *Out[V], s Session) {
 // in Num. The numbering continues.
 func (t *Topic[V]) Destroy(out *Out[V]) {
 	for _, w := range t.subs {
-		out.Tell(w, Gone, t.last)
+		out.Emit(w, Gone, t.last)
 	}
 	t.subs = nil
 }

@@ -6,7 +6,7 @@ import (
 
 // TestRestoreRefuses what no operation can have left, every part of a state, and a state with something behind it.
 func TestTopics_RestoreRefuses(t *testing.T) {
-	a := TopicsNew[string](300)
+	a := NewTopic[string](300)
 	var o topicsOut
 	a.Subscribe(&o, Who{Session: 1, Req: 300})
 	a.Subscribe(&o, Who{Session: 2, Req: 1})

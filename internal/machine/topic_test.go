@@ -13,7 +13,7 @@ type topicsOut = Out[string]
 func TestTopic_Q06_RandomHistories(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 4))
-		x := TopicsNew[string](seed)
+		x := NewTopic[string](seed)
 		last := seed
 		var subs, asked []Who
 		for step := range 300 {
@@ -75,7 +75,7 @@ func TestTopic_Q06_RandomHistories(t *testing.T) {
 
 // FuzzRestore: what is no state is an error, and what is one restores again to the same and works.
 func FuzzTopics_Restore(f *testing.F) {
-	x := TopicsNew[string](7)
+	x := NewTopic[string](7)
 	var o topicsOut
 	f.Add(x.AppendBinary(nil))
 	for i := range uint64(3) {

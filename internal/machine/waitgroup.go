@@ -20,12 +20,12 @@ type WaitGroup struct {
 func (g *WaitGroup) Add(out *Out[None], who Who, delta int64) {
 	n := g.n + delta // both are signed: a sum over 63 bits is negative too
 	if n < 0 {
-		out.Tell(who, Invalid, uint64(g.n))
+		out.Emit(who, Invalid, uint64(g.n))
 		return
 	}
 
 	g.n = n
-	out.Tell(who, OK, uint64(n))
+	out.Emit(who, OK, uint64(n))
 	if n == 0 {
 		emitToAll(out, g.waiters, OK)
 		g.waiters = nil
@@ -35,7 +35,7 @@ func (g *WaitGroup) Add(out *Out[None], who Who, delta int64) {
 // Wait answers OK, now or later, when the counter is zero. A later Add does not revoke the answer.
 func (g *WaitGroup) Wait(out *Out[None], who Who) {
 	if g.n == 0 {
-		out.Tell(who, OK, 0)
+		out.Emit(who, OK, 0)
 		return
 	}
 	g.waiters = append(g.waiters, who)
@@ -43,7 +43,7 @@ func (g *WaitGroup) Wait(out *Out[None], who Who) {
 
 // Load answers OK with the counter in Num.
 func (g *WaitGroup) Load(out *Out[None], who Who) {
-	out.Tell(who, OK, uint64(g.n))
+	out.Emit(who, OK, uint64(g.n))
 }
 
 // Abandon cancels the caller's wait.
@@ -53,7 +53,7 @@ func (g *WaitGroup) Load(out *Out[None], who Who) {
 func (g *WaitGroup) Abandon(out *Out[None], who Who) {
 	var found bool
 	if g.waiters, found = removeWaiter(g.waiters, who); found {
-		out.Tell(who, Refused, uint64(g.n))
+		out.Emit(who, Refused, uint64(g.n))
 	}
 }
 

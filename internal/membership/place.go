@@ -21,7 +21,7 @@ type Place struct {
 }
 
 // PlaceOf returns the place of a member.
-func Of(m *members.Member) Place { return Place{cluster.NodeName(m.Name), transport.ID(m.Life)} }
+func PlaceOf(m *members.Member) Place { return Place{cluster.NodeName(m.Name), transport.ID(m.Life)} }
 
 // Error converts an error of the transport into the one that callers see.
 func (p *Place) Error(err error) error {
@@ -107,10 +107,10 @@ func LeastLoaded(t Target, here Place, hereLoad int, handling []*members.Member,
 		}
 		switch {
 		case best.Life == 0 || n < low:
-			best, low, ties = Of(m), n, 1
+			best, low, ties = PlaceOf(m), n, 1
 		case n == low && best.Life != self:
 			if ties++; rand.IntN(ties) == 0 {
-				best = Of(m)
+				best = PlaceOf(m)
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func Rendezvous(id string, handling []*members.Member) Place {
 		h := fnv.New64a()
 		_, _ = h.Write([]byte(m.Name + "/" + id)) // never fails
 		if w := h.Sum64(); best.Life == 0 || w > high {
-			best, high = Of(m), w
+			best, high = PlaceOf(m), w
 		}
 	}
 	return best

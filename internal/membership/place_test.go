@@ -33,8 +33,8 @@ func (v view) Handling(kind string) (ms []*members.Member) {
 	return ms
 }
 
-func seen(v view, sent map[transport.ID]int) *membership.Map {
-	return &membership.Map{
+func seen(v view, sent map[transport.ID]int) *membership.Placer {
+	return &membership.Placer{
 		Here: membership.Place{Node: "here", Life: 1}, View: func() membership.PlaceView { return v },
 		Offers: func(string) bool { return false }, Draining: func() bool { return false }, Load: func() int { return 0 },
 		Sent: func(id transport.ID) int { return sent[id] },

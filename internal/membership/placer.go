@@ -20,7 +20,7 @@ type PlaceView interface {
 
 // Placer chooses nodes for commands and events, from this node's state and its view. Its fields do
 // not change; it is safe for concurrent use.
-type Map struct {
+type Placer struct {
 	Here     Place
 	Labels   map[string]string      // this node's
 	Self     func() *members.Member // this node as a member
@@ -36,7 +36,7 @@ type Map struct {
 }
 
 // Members returns the known members, sorted by name.
-func (p *Map) Members() []*members.Member {
+func (p *Placer) Members() []*members.Member {
 	v := p.View()
 	if v == nil {
 		return []*members.Member{p.Self()}
@@ -48,11 +48,11 @@ func (p *Map) Members() []*members.Member {
 }
 
 // Places returns this node, followed by the others that are alive or suspect.
-func (p *Map) Places() []Place {
+func (p *Placer) Places() []Place {
 	ps := []Place{p.Here}
 	for _, o := range p.Members() {
 		if o.Life != uint64(p.Here.Life) && (o.State == members.Alive || o.State == members.Suspect) {
-			ps = append(ps, Of(o))
+			ps = append(ps, PlaceOf(o))
 		}
 	}
 	return ps
@@ -60,7 +60,7 @@ func (p *Map) Places() []Place {
 
 // Find chooses the node for a command. joining names a node that may be addressed although it is
 // not admitted yet. avoid is the life that was just tried.
-func (p *Map) Find(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
+func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	v := p.View()
 	if p.Anyone && v == nil {
 		if t.Name != "" {
@@ -92,7 +92,7 @@ func (p *Map) Find(t Target, kind string, joining cluster.NodeName, avoid transp
 
 // FindStep is Find for a step of a run that this node drives. A leaving node finishes its runs, so
 // it runs their steps itself if no other node can.
-func (p *Map) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
+func (p *Placer) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	at, err := p.Find(t, kind, joining, avoid)
 	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.Anyone && p.View() == nil) {
 		return p.Here, nil
@@ -101,7 +101,7 @@ func (p *Map) FindStep(t Target, kind string, joining cluster.NodeName, avoid tr
 }
 
 // findNamed is Find for a target with a name. previous is the life that was tried before, or 0.
-func (p *Map) findNamed(v PlaceView, name cluster.NodeName, kind string, joining cluster.NodeName, previous transport.ID) (Place, error) {
+func (p *Placer) findNamed(v PlaceView, name cluster.NodeName, kind string, joining cluster.NodeName, previous transport.ID) (Place, error) {
 	if name == p.Here.Node {
 		return p.Here, nil
 	}
@@ -112,7 +112,7 @@ func (p *Map) findNamed(v PlaceView, name cluster.NodeName, kind string, joining
 			if previous != 0 && o.Life != uint64(previous) && !o.Handles(kind) { // restarted, and still adding its handlers
 				return Place{}, fmt.Errorf("%w: node %q was started again, and does not handle %q yet", fault.ErrNoNode, name, kind)
 			}
-			return Of(o), nil
+			return PlaceOf(o), nil
 		}
 	}
 	return Place{}, fmt.Errorf("%w: node %q is not a live member", fault.ErrNoNode, name)
@@ -121,7 +121,7 @@ func (p *Map) findNamed(v PlaceView, name cluster.NodeName, kind string, joining
 // FindEvent chooses the node for an event: this node, if it handles the kind. Otherwise, events with
 // the same ID go to the same node while the set of handlers is unchanged, so that this one
 // recognizes the ID.
-func (p *Map) FindEvent(kind, id string) (Place, error) {
+func (p *Placer) FindEvent(kind, id string) (Place, error) {
 	if p.Offers(kind) {
 		if p.Draining() {
 			return Place{}, fault.ErrLeft
@@ -142,7 +142,7 @@ func (p *Map) FindEvent(kind, id string) (Place, error) {
 }
 
 // Known reports whether any member, alive or not, handles the kind.
-func (p *Map) Known(kind string) bool {
+func (p *Placer) Known(kind string) bool {
 	if p.Offers(kind) {
 		return true
 	}

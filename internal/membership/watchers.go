@@ -51,7 +51,7 @@ func (ws *Watchers) Remove(w *Watcher) {
 }
 
 // Notify queues a change for every watcher.
-func (ws *Watchers) Put(m *members.Member) {
+func (ws *Watchers) Notify(m *members.Member) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for w := range ws.all {

@@ -150,7 +150,7 @@ func (l *Lock) acquireInSession(ctx context.Context, m lockcache.Mode, try bool)
 	}
 
 	obj := l.object()
-	session, err := obj.OpenFor(ctx, proto.EncodeLockOp(machine.Op{Verb: machine.DoWant, Mode: m, Try: try}))
+	session, err := obj.OpenFor(ctx, proto.EncodeLockOp(machine.LockOp{Verb: machine.DoWant, Mode: m, Try: try}))
 	if errors.Is(err, ledger.ErrGone) && l.replaced(obj) {
 		return 0, false, errTryAgain // this node has closed or destroyed it since
 	}

@@ -52,7 +52,7 @@ type aloneValue[V any] struct {
 }
 
 func newAloneMap[K comparable, V any](m *Map[K, V]) *aloneMap[K, V] {
-	return &aloneMap[K, V]{m: m, start: time.Now(), machine: machine.New[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{}}
+	return &aloneMap[K, V]{m: m, start: time.Now(), machine: machine.NewMap[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{}}
 }
 
 // now returns the time for the machine: milliseconds, never 0.
@@ -108,7 +108,7 @@ func (a *aloneMap[K, V]) call(ctx context.Context, what string, op *MapOp[K, V])
 
 	// The clock is read only if entries expire, because that costs as much as an operation.
 	var now int64
-	setsTTL := op.TTL != 0 && op.TTL != machine.Keep
+	setsTTL := op.TTL != 0 && op.TTL != machine.KeepTTL
 	if setsTTL || a.timerDue != 0 {
 		now = a.now()
 		if setsTTL {
@@ -167,7 +167,7 @@ func (a *aloneMap[K, V]) apply(op *MapOp[K, V], key string, now int64) bool {
 	case proto.VerbMapLen:
 		m.Len(out, aloneCaller)
 	case proto.VerbMapTimeLeft:
-		m.Left(out, aloneCaller, key, now)
+		m.TTL(out, aloneCaller, key, now)
 	default:
 		return false
 	}
@@ -195,7 +195,7 @@ func (a *aloneMap[K, V]) updateFront(op *MapOp[K, V], key string, answer *MapAns
 
 func (a *aloneMap[K, V]) storeFront(op *MapOp[K, V], key string, rev uint64) {
 	switch {
-	case op.TTL == machine.Keep: // if the entry expires, its key is in expiringKeys already
+	case op.TTL == machine.KeepTTL: // if the entry expires, its key is in expiringKeys already
 	case op.TTL == 0:
 		delete(a.expiringKeys, key)
 	default:

@@ -34,7 +34,7 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 	id := ID{Kind: proto.KindQueue, Name: name, Param: uint64(capacity)}
 
 	existing := h.Room.Value(id, func() any {
-		q := &Queue[T]{items: codec.For[T](), bound: machine.Bound{Capacity: capacity, Most: maxItems}}
+		q := &Queue[T]{items: codec.For[T](), bound: machine.Bound{Capacity: capacity, Limit: maxItems}}
 		q.Base = NewBase(h, id, q)
 		if capacity < 0 || capacity > maxItems {
 			q.Err = fmt.Errorf("%w: the capacity of queue %q is 0 to %d, not %d", ErrInvalid, name, maxItems, capacity)
@@ -142,7 +142,7 @@ func (q *Queue[T]) putResult(code machine.Code, wait bool) (bool, error) {
 
 // fullError is the error of a queue that has no capacity, and as many items as a queue may have.
 func (q *Queue[T]) fullError() error {
-	return fmt.Errorf("%w: queue %q has %d items", fault.ErrOverloaded, q.Name, q.bound.Most)
+	return fmt.Errorf("%w: queue %q has %d items", fault.ErrOverloaded, q.Name, q.bound.Limit)
 }
 
 // An itemTaker collects an answer with one item at most.

@@ -586,7 +586,7 @@ func (d *drive) shouldRetry(s *Step, t *stepState, r *wire.Report) (wait time.Du
 		SameNode:  r.Outcome != wire.Unknown, // a node that reported is alive
 	}
 	if r.Error != nil {
-		last.After = fault.After(r.Error)
+		last.After = fault.RetryAfter(r.Error)
 	}
 	next, wait := plan.Policy{Retries: int(s.Retries), Idempotent: s.Idempotent}.Next(last, rand.Float64())
 	return wait, next == plan.Again

@@ -109,7 +109,7 @@ func (d *drive) replayRecord(x *journal.Record) error {
 		d.handleDurableReport(a, &x.Report)
 	case journal.Ended:
 		d.steps[i].waiting = false
-		err := fault.Told(x.Report.Error)
+		err := fault.FromWire(x.Report.Error)
 		if x.Undo {
 			d.handleUndoFailure(i, err, nil)
 		} else {

@@ -72,7 +72,7 @@ func TestDurable_D5_Fork(t *testing.T) {
 						w.wrong("c has the input %q", in)
 					}
 					if !forked && step == "c" || forked && step == c.fails {
-						return fault.Report(fault.Clean(fault.Useless(errors.New("boom"))))
+						return fault.Report(fault.Clean(fault.CleanPermanent(errors.New("boom"))))
 					}
 					return wire.Report{Outcome: wire.OK, Over: true, Payload: []byte("did " + key)}
 				}

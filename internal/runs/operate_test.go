@@ -89,7 +89,7 @@ func TestDurable_S10_Stuck(t *testing.T) {
 				}
 				w.do = func(_ *world, _, step, _ string, _ []byte, _ uint32) wire.Report {
 					if step == "c" {
-						return fault.Report(fault.Useless(errors.New("boom")))
+						return fault.Report(fault.CleanPermanent(errors.New("boom")))
 					}
 					return wire.Report{Outcome: wire.OK, Over: true}
 				}
@@ -126,7 +126,7 @@ func TestDurable_S10_DecidedWhileNobodyOwnsIt(t *testing.T) {
 		}
 		w.do = func(_ *world, _, step, _ string, _ []byte, _ uint32) wire.Report {
 			if step == "c" {
-				return fault.Report(fault.Useless(errors.New("boom")))
+				return fault.Report(fault.CleanPermanent(errors.New("boom")))
 			}
 			return wire.Report{Outcome: wire.OK, Over: true}
 		}
@@ -171,7 +171,7 @@ func TestDurable_S15_StuckAfterThePivot(t *testing.T) {
 				}
 				w.do = func(_ *world, _, step, _ string, _ []byte, _ uint32) wire.Report {
 					if step == "b" && !fixed {
-						return fault.Report(fault.Useless(errors.New("boom")))
+						return fault.Report(fault.CleanPermanent(errors.New("boom")))
 					}
 					return wire.Report{Outcome: wire.OK, Over: true}
 				}
@@ -349,7 +349,7 @@ func TestDurable_Record(t *testing.T) {
 		w.handler = diamond("op")
 		w.do = func(_ *world, _, step, _ string, _ []byte, _ uint32) wire.Report {
 			if step == "e" {
-				return fault.Report(fault.Useless(errors.New("boom")))
+				return fault.Report(fault.CleanPermanent(errors.New("boom")))
 			}
 			return wire.Report{Outcome: wire.OK, Over: true, Payload: []byte("did " + step)}
 		}

@@ -79,7 +79,7 @@ func (p *Plan) Spec(space []plan.Step) plan.Spec {
 
 // Command sets c to the command for an attempt of the step.
 func (s *Step) Command(c *wire.Command, attempt int) {
-	*c = wire.Command{Kind: s.Kind, Key: s.Key, Attempt: uint32(attempt), Run: span.Run(s.Timeout), Input: s.Input}
+	*c = wire.Command{Kind: s.Kind, Key: s.Key, Attempt: uint32(attempt), Run: span.RunLimit(s.Timeout), Input: s.Input}
 	if s.Event {
 		c.Flags |= wire.Nested | wire.Event
 	}

@@ -211,7 +211,7 @@ func endFromJournal(past *journal.History) *runEnd {
 	}
 	e := &runEnd{at: past.Ended, out: c.Payload, outcome: c.Outcome}
 	if c.Outcome != wire.OK {
-		e.err = fault.Told(c.Error)
+		e.err = fault.FromWire(c.Error)
 	}
 	return e
 }
@@ -226,7 +226,7 @@ func recordFromUnits(rec record.Run, input []byte, units [][]byte) (record.Run, 
 	h := &Host{
 		Here:        membership.Place{Node: rec.Node},
 		Log:         slog.New(slog.DiscardHandler),
-		ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.Told(r.Error) },
+		ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.FromWire(r.Error) },
 	}
 	plans := make([]*Plan, len(past.Plans))
 	for i, x := range past.Plans {

@@ -126,7 +126,7 @@ func (d *drive) handleUndoFailure(i int, err error, r *wire.Report) {
 
 	wait := min(2*time.Second, 50*time.Millisecond<<min(t.undoFailures-1, 8))
 	if r != nil && r.Error != nil {
-		wait = max(wait, fault.After(r.Error))
+		wait = max(wait, fault.RetryAfter(r.Error))
 	}
 	d.retryAfter(i, wait, d.dispatchUndo)
 }

@@ -260,7 +260,7 @@ func parseWaitError(b []byte) error {
 	what, more, ok := bytes.Cut(b, []byte{0})
 	if ok {
 		if e, err := wire.ParseError(more); err == nil {
-			return fault.Told(e)
+			return fault.FromWire(e)
 		}
 	}
 	if string(what) == context.DeadlineExceeded.Error() {

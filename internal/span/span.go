@@ -47,7 +47,7 @@ func Parse(text string) (time.Duration, error) {
 }
 
 // Max32 is the longest duration whose milliseconds fit in 32 bits: 49 days.
-const Most32 = math.MaxUint32 * time.Millisecond
+const Max32 = math.MaxUint32 * time.Millisecond
 
 // Longest is the longest Duration in whole ms: 292 years.
 const Longest = time.Duration(math.MaxInt64 / int64(time.Millisecond) * int64(time.Millisecond))
@@ -65,15 +65,15 @@ func Millis32(d time.Duration) uint32 { return uint32(min(Millis(d), math.MaxUin
 
 // RunLimit converts a command's timeout for the wire, where zero means no limit. A timeout above
 // Max32 also becomes zero: only events have such timeouts, and the handling node knows them itself.
-func Run(d time.Duration) uint32 {
-	if d > Most32 {
+func RunLimit(d time.Duration) uint32 {
+	if d > Max32 {
 		return 0
 	}
 	return Millis32(d)
 }
 
 // FromMillis converts milliseconds to a Duration.
-func Of(ms int64) time.Duration {
+func FromMillis(ms int64) time.Duration {
 	const limit = int64(Longest / time.Millisecond)
 	return time.Duration(min(max(ms, -limit), limit)) * time.Millisecond
 }
@@ -93,10 +93,10 @@ func Sum(ds ...time.Duration) time.Duration {
 }
 
 // UnixMillis returns t in milliseconds since 1970, rounded up.
-func At(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
+func UnixMillis(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
 
 // Check returns an error if d is negative or exceeds limit. name is the user's term for d.
-func Fault(name string, d, limit time.Duration) error {
+func Check(name string, d, limit time.Duration) error {
 	switch {
 	case d < 0:
 		return fmt.Errorf("%s %v is negative", name, d)

@@ -14,7 +14,7 @@ func durations(t *testing.T) []time.Duration {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	ds := []time.Duration{0, 1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, span.Most32 - 1, span.Most32, span.Most32 + 1, span.Longest, math.MaxInt64, -1, math.MinInt64}
+	ds := []time.Duration{0, 1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, span.Max32 - 1, span.Max32, span.Max32 + 1, span.Longest, math.MaxInt64, -1, math.MinInt64}
 	for range 1000 {
 		ds = append(ds, time.Duration(r.Int64()>>r.IntN(63)))
 	}
@@ -23,12 +23,12 @@ func durations(t *testing.T) []time.Duration {
 
 func TestThereAndBack(t *testing.T) {
 	for _, d := range durations(t) {
-		back := span.Of(span.Millis(d))
+		back := span.FromMillis(span.Millis(d))
 		if d <= 0 && back != 0 || d > 0 && d <= span.Longest && (back < d || back-d >= time.Millisecond) || d > span.Longest && back != span.Longest {
 			t.Errorf("%d ns are %d ns when they come back", d, back)
 		}
-		short := span.Of(int64(span.Millis32(d)))
-		if span.Fault("d", d, span.Most32) == nil && short != back || short > span.Most32 {
+		short := span.FromMillis(int64(span.Millis32(d)))
+		if span.Check("d", d, span.Max32) == nil && short != back || short > span.Max32 {
 			t.Errorf("%d ns are %d ns when 32 bits have kept them", d, short)
 		}
 	}
@@ -37,7 +37,7 @@ func TestThereAndBack(t *testing.T) {
 			t.Errorf("%v and an hour are %v", d, sum)
 		}
 	}
-	if span.Of(math.MaxInt64) != span.Longest || span.Of(math.MinInt64) != -span.Longest {
+	if span.FromMillis(math.MaxInt64) != span.Longest || span.FromMillis(math.MinInt64) != -span.Longest {
 		t.Error("more ms than a Duration has")
 	}
 }

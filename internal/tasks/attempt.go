@@ -126,11 +126,11 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 		h = a.job.handler
 	}
 	if h == nil {
-		return fault.NeverRan(fault.Useless(fmt.Errorf("%w: it does not work on %q: name the action in its Work", fault.ErrNoNode, a.Kind)), 0)
+		return fault.NeverRan(fault.CleanPermanent(fmt.Errorf("%w: it does not work on %q: name the action in its Work", fault.ErrNoNode, a.Kind)), 0)
 	}
 
 	if a.Timeout > 0 {
-		a.SetDeadline(now.Add(span.Of(int64(a.Timeout))))
+		a.SetDeadline(now.Add(span.FromMillis(int64(a.Timeout))))
 	}
 	if a.job == nil {
 		return a.serveEncoded(w, h, a.Input)
@@ -147,7 +147,7 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 
 	in, err := a.job.AppendInput(nil)
 	if err != nil {
-		return fault.NeverRan(fault.Useless(err), 0)
+		return fault.NeverRan(fault.CleanPermanent(err), 0)
 	}
 	return a.serveEncoded(w, h, in)
 }

@@ -23,7 +23,7 @@ const (
 // OperateTask cancels, retries or parks a task. why is shown to operators; parking requires it.
 // OperateTask returns when the ledger has recorded the operation, or ErrNoTask if the task is
 // unknown or forgotten.
-func (d *DurableQueue) Task(ctx context.Context, id string, what uint64, why string) error {
+func (d *DurableQueue) OperateTask(ctx context.Context, id string, what uint64, why string) error {
 	if what == ParkTask && why == "" {
 		return fmt.Errorf("%w: say why task %q is parked", fault.ErrInvalid, id)
 	}

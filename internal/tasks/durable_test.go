@@ -16,7 +16,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testlength.Together(4)
+	testlength.SetParallel(4)
 	geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole, "worker": chaosWorker, "submitter": chaosSubmitter, "sleeper": sleeper})
 }
 

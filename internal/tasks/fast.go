@@ -629,7 +629,7 @@ func (f *FastQueue) endJob(j *Job) bool {
 // setTimer schedules tick for a time of the machine.
 func (f *FastQueue) setTimer(due int64) {
 	f.due = due
-	d := time.Until(f.start.Add(span.Of(due - 1)))
+	d := time.Until(f.start.Add(span.FromMillis(due - 1)))
 	if f.timer == nil {
 		f.timer = time.AfterFunc(d, f.tick)
 		return

@@ -190,7 +190,7 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 // retryAfterMillis returns the delay that an error asks for before the next attempt, or 0. It adds
 // 1 ms: the time of queues is rounded down, so the attempt would begin early.
 func retryAfterMillis(e *wire.Error) int64 {
-	if after := fault.After(e); after > 0 {
+	if after := fault.RetryAfter(e); after > 0 {
 		return span.Millis(after) + 1
 	}
 	return 0

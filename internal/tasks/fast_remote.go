@@ -176,7 +176,7 @@ func (w *fastWorker) sendAttempt(j *Job, l taskqueue.Lease) {
 
 // fail reports that an attempt could not be sent.
 func (a *remoteAttempt) fail(err error) {
-	rep := fault.NeverRan(fault.Useless(err), 0)
+	rep := fault.NeverRan(fault.CleanPermanent(err), 0)
 	a.worker.f.applyReport(a.worker, a.job, a.lease, &rep, a.worker.f.node.Name, false)
 }
 

@@ -41,7 +41,7 @@ func AppendLease(b []byte, l taskqueue.Lease) []byte {
 
 // ParseLease parses what AppendLease wrote, and returns the bytes that follow.
 func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
-	r := machine.PackRead(b)
+	r := machine.NewReader(b)
 	l.Number, l.Epoch = r.Uint(math.MaxUint64), uint32(r.Uint(math.MaxUint32))
 	if r.Bad() {
 		return taskqueue.Lease{}, nil, machine.ErrMalformed
@@ -51,7 +51,7 @@ func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
 
 // ParseProgress parses the two numbers that follow the lease in a KindProgress command.
 func ParseProgress(b []byte) (done, total int64, err error) {
-	r := machine.PackRead(b)
+	r := machine.NewReader(b)
 	done, total = int64(r.Uint(math.MaxInt64)), int64(r.Uint(math.MaxInt64))
 	if !r.End() {
 		return 0, 0, machine.ErrMalformed
@@ -84,7 +84,7 @@ func AppendOffers(version uint64, offers map[uint64]taskqueue.Offer) []byte {
 
 // ParseOffers parses what AppendOffers wrote.
 func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, err error) {
-	r := machine.PackRead(b)
+	r := machine.NewReader(b)
 	version = r.Uint(math.MaxUint64)
 	offers = map[uint64]taskqueue.Offer{}
 

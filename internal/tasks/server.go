@@ -104,7 +104,7 @@ func (s *workerServer) attemptHandler(w *Worker, kind string) func(*transport.In
 	return func(in *transport.Inbound) {
 		l, input, err := ParseLease(in.Input)
 		if err != nil {
-			in.Reply(fault.NeverRan(fault.Useless(fmt.Errorf("%w: lease of a task: %w", fault.ErrInvalid, err)), 0))
+			in.Reply(fault.NeverRan(fault.CleanPermanent(fmt.Errorf("%w: lease of a task: %w", fault.ErrInvalid, err)), 0))
 			in.Free()
 			return
 		}

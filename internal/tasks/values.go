@@ -33,7 +33,7 @@ var errValueGone = broker.ErrNoObject
 
 // CheckValueSize returns an error if n bytes are too many for an input or result. what and kind
 // name the value and its action.
-func TooLarge(what, kind string, n int) error {
+func CheckValueSize(what, kind string, n int) error {
 	if n <= maxValueSize {
 		return nil
 	}
@@ -46,7 +46,7 @@ func fastNamespace(executor string) string { return "fast:" + executor }
 
 // storeValue stores a value and returns an encoded reference. what distinguishes a task's values.
 func storeValue(ctx context.Context, node *nodeapi.Node, executor, task, what string, val []byte) ([]byte, error) {
-	if err := TooLarge("a value", "task "+task, len(val)); err != nil {
+	if err := CheckValueSize("a value", "task "+task, len(val)); err != nil {
 		return nil, err
 	}
 

@@ -22,7 +22,7 @@ func Whole() bool { return os.Getenv("DISTGEAR_TESTS") == "whole" }
 // SetParallel sets how many parallel tests of a package run at once, regardless of the number of
 // processors. Call it in the TestMain of a package whose tests mostly wait. The flag -parallel
 // overrides it.
-func Together(n int) {
+func SetParallel(n int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(n)); err != nil {
 		panic(err)
 	}

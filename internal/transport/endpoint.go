@@ -325,16 +325,16 @@ func (e *Endpoint) Load(to ID) int {
 
 // PeerEnded records that a peer's session is over. Commands in flight to it are reported as unknown,
 // and new ones are refused.
-func (e *Endpoint) Over(id ID) { e.linkTo(id).endSession(e.now()) }
+func (e *Endpoint) PeerEnded(id ID) { e.linkTo(id).endSession(e.now()) }
 
 // PeerLeft records that a peer has ended its own session after sending all its reports. New commands
 // are refused at once. Those in flight are reported as unknown only after a second, because their
 // reports may still be on the way.
-func (e *Endpoint) Leaving(id ID) { e.linkTo(id).refuseCommands(e.now()) }
+func (e *Endpoint) PeerLeft(id ID) { e.linkTo(id).refuseCommands(e.now()) }
 
 // PeerRejoined records that a peer whose session was over has joined again with the same ID, and
 // asks it for all outstanding outcomes.
-func (e *Endpoint) Back(id ID) {
+func (e *Endpoint) PeerRejoined(id ID) {
 	l := e.linkTo(id)
 	l.mu.Lock()
 	l.endedAt = 0
@@ -492,7 +492,7 @@ func (e *Endpoint) sweepLoop() {
 // forgotten: the slots would start at generation 1 again, and the peer would answer new commands
 // with old outcomes.
 func (e *Endpoint) Forget(id ID) {
-	e.Over(id)
+	e.PeerEnded(id)
 
 	e.mu.Lock()
 	links := maps.Clone(*e.links.Load())

@@ -245,14 +245,14 @@ func TestUnknownThenLate_S12(t *testing.T) {
 	if r := <-rec; r.Outcome != wire.Unknown || r.Over {
 		t.Fatalf("%+v", r)
 	}
-	a.Over(b.ID())
+	a.PeerEnded(b.ID())
 	if r := <-rec; r.Outcome != wire.Unknown || !r.Over {
 		t.Fatalf("%+v", r)
 	}
 	if _, err := a.Start(b.ID(), &wire.Command{Kind: "x"}, 0, rec); !errors.Is(err, ErrOver) {
 		t.Fatalf("sent to a node that is over: %v", err)
 	}
-	a.Back(b.ID())
+	a.PeerRejoined(b.ID())
 	close(release)
 	if r := <-rec; r.Outcome != wire.OK || !r.Late {
 		t.Fatalf("%+v", r)
@@ -405,11 +405,11 @@ func TestDoubt(t *testing.T) {
 	}
 	outcome <- wire.OK
 	eventually(t, func() bool { return a.Load(b.ID()) == 0 })
-	a.Over(b.ID())
+	a.PeerEnded(b.ID())
 	if a.Load(b.ID()) < doubtPenalty {
 		t.Error("its session is over")
 	}
-	if a.Back(b.ID()); a.Load(b.ID()) != 0 {
+	if a.PeerRejoined(b.ID()); a.Load(b.ID()) != 0 {
 		t.Error("it is back")
 	}
 }

@@ -22,7 +22,7 @@ const (
 
 // MaxCopiedResult is the size in bytes up to which Reply copies a result into a buffer of the slot.
 // Later commands in the slot reuse that buffer.
-const Copied = 256
+const MaxCopiedResult = 256
 
 // inSlot holds the latest command of a slot at the destination, and then its outcome.
 //
@@ -102,7 +102,7 @@ func (in *Inbound) Reply(r wire.Report) {
 
 	buf := s.rep.Payload
 	s.state, s.in, s.spare, s.rep, s.doneAt = slotDone, nil, in, r, b.endpoint.now()
-	if len(r.Payload) <= Copied {
+	if len(r.Payload) <= MaxCopiedResult {
 		s.rep.Payload = append(buf[:0], r.Payload...)
 	}
 	b.sendReportAndUnlock(in.ref, &r)
@@ -161,7 +161,7 @@ func (b *inbox) admitLocked(rs *receiveState, f *wire.Frame) (rep wire.Report, a
 	rs.queueCommand(in, b, f)
 
 	buf := s.rep.Payload[:0]
-	if cap(buf) > Copied {
+	if cap(buf) > MaxCopiedResult {
 		buf = nil
 	}
 	*s = inSlot{gen: f.Gen, state: slotRunning, in: in, rep: wire.Report{Payload: buf}}

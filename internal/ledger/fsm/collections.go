@@ -10,7 +10,7 @@ type sharedMap struct {
 	machine.Map[Value]
 }
 
-func newMap(_, floor uint64) stateMachine { return &sharedMap{*machine.New[Value](floor)} }
+func newMap(_, floor uint64) stateMachine { return &sharedMap{*machine.NewMap[Value](floor)} }
 
 func (x *sharedMap) apply(c *call) {
 	o, who := &c.op, c.who()
@@ -39,7 +39,7 @@ func (x *sharedMap) apply(c *call) {
 	case proto.VerbMapDrop:
 		x.Drop(who.Session, string(o.Key))
 	case proto.VerbMapTimeLeft:
-		x.Left(&c.valueEffects, who, string(o.Key), c.now)
+		x.TTL(&c.valueEffects, who, string(o.Key), c.now)
 	default:
 		c.invalid()
 	}
@@ -79,7 +79,7 @@ func (x *sharedMap) rangePage(out *machine.Out[Value], who machine.Who, cursor u
 	for i := first; i < n; i++ {
 		out.Effects[i].Aux = uint64(n - i)
 	}
-	out.Tell(who, machine.OK, cursor)
+	out.Emit(who, machine.OK, cursor)
 }
 
 func (x *sharedMap) abandon(*call, machine.Who) {}
@@ -103,7 +103,7 @@ func (x *sharedMap) AppendBinary(b []byte) []byte { return x.Map.AppendBinary(b,
 // Restore implements stateMachine.
 func (x *sharedMap) Restore(b []byte) error { return x.Map.Restore(b, parseValue) }
 
-func (x *sharedMap) elements() int { return x.Entries() + x.Kept() }
+func (x *sharedMap) elements() int { return x.Entries() + x.Cachers() }
 
 func (x *sharedMap) freeze(sink machine.Sink) frozen { return x.Freeze(sink, appendValue) }
 
@@ -126,7 +126,7 @@ type queue struct {
 }
 
 func newQueue(param, _ uint64) stateMachine {
-	return &queue{bound: machine.Bound{Capacity: int(min(param, maxItems)), Most: maxItems}}
+	return &queue{bound: machine.Bound{Capacity: int(min(param, maxItems)), Limit: maxItems}}
 }
 
 func (x *queue) apply(c *call) {

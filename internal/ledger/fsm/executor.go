@@ -192,7 +192,7 @@ func (x *Executor) submit(c *Call) {
 		x.invalid(c)
 		return
 	}
-	if c.Op.A&proto.SubmitForks != 0 && (len(x.items) != 1 || !runlog.Whole(c.Op.Key)) {
+	if c.Op.A&proto.SubmitForks != 0 && (len(x.items) != 1 || !runlog.ValidJournal(c.Op.Key)) {
 		x.invalid(c)
 		return
 	}
@@ -442,7 +442,7 @@ func (x *Executor) AppendBinary(b []byte) []byte {
 
 // Restore reads the state that AppendBinary wrote.
 func (x *Executor) Restore(b []byte) error {
-	r := machine.PackRead(b)
+	r := machine.NewReader(b)
 	if err := x.queue.Restore(r.Bytes(), func(b []byte) (string, error) { return string(b), nil }); err != nil {
 		return err
 	}

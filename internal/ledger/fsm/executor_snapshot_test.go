@@ -48,7 +48,7 @@ func TestSnapshot_WhileRunsGoOn(t *testing.T) {
 			c.do(7, proto.Op{Verb: proto.VerbRunSignal, Key: fmt.Append(nil, "r", r.IntN(i)), Val: runlog.AppendSignal(nil, &runlog.Signal{Name: "go", Value: fmt.Append(nil, i)})})
 		default:
 			at := r.IntN(len(leases))
-			c.entry(8, runlog.Entry{Lease: leases[at], Why: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out"), Summary: []byte("{}")})
+			c.entry(8, runlog.Entry{Lease: leases[at], Reason: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out"), Summary: []byte("{}")})
 			leases = slices.Delete(leases, at, at+1)
 		}
 

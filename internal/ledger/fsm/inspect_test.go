@@ -25,7 +25,7 @@ func TestPage_TellsWhatThereIs(t *testing.T) {
 	w := newWorld()
 	w.Apply(10, opening(1))
 	w.Apply(10, opening(2))
-	want := proto.EncodeLockOp(machine.Op{Verb: machine.DoWant, Mode: machine.Write})
+	want := proto.EncodeLockOp(machine.LockOp{Verb: machine.DoWant, Mode: machine.Write})
 	w.Apply(20, entry(1, 1, 0, open(1, "l", proto.KindLock, 0), on(1, want), open(2, "q", proto.KindQueue, 2), on(2, proto.Op{Verb: proto.VerbQueuePut, Val: []byte("x")}), on(2, proto.Op{Verb: proto.VerbQueuePut}), on(2, proto.Op{Verb: proto.VerbQueuePut})))
 	w.Apply(30, entry(2, 1, 0, open(1, "l", proto.KindLock, 0), on(1, want), open(2, "c", proto.KindCounter, 0), on(2, proto.Op{Verb: proto.VerbCounterAdd, A: 7})))
 	get := func(what string) proto.Page {

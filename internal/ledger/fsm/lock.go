@@ -22,7 +22,7 @@ func (x *lock) destroy(c *call)            { c.notifyGone(); x.Lock = machine.Lo
 
 // Restore implements stateMachine.
 func (x *lock) Restore(b []byte) error {
-	l, err := machine.Parse(b)
+	l, err := machine.ParseLock(b)
 	if err == nil {
 		x.Lock = *l
 	}

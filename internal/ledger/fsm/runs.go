@@ -129,7 +129,7 @@ func (x *Executor) appendJournal(c *Call) {
 	}
 
 	r := x.ensureRun(t)
-	if err := r.Append(slices.Clone(e.Unit), e.Took); err != nil {
+	if err := r.Append(slices.Clone(e.Unit), e.TakenSignals); err != nil {
 		x.answer(c, err)
 		return
 	}
@@ -137,7 +137,7 @@ func (x *Executor) appendJournal(c *Call) {
 		t.ResetLosses()
 	}
 
-	switch e.Why {
+	switch e.Reason {
 	case runlog.Suspended:
 		x.suspend(c, t, r, &e)
 	case runlog.Parked:
@@ -176,17 +176,17 @@ const PanicWait = 500
 // suspend takes a run from its owner until a signal or a time. A run that has nothing to wait for
 // is queued again at once.
 func (x *Executor) suspend(c *Call, t *taskqueue.Task[string], r *runlog.Run, e *runlog.Entry) {
-	if e.In != 0 || len(e.Signals) > 0 {
+	if e.WakeIn != 0 || len(e.Signals) > 0 {
 		r.Adopted()
 	}
 
 	switch {
-	case r.Suspend(slices.Clone(e.Signals)), e.In == 0 && len(e.Signals) == 0:
+	case r.Suspend(slices.Clone(e.Signals)), e.WakeIn == 0 && len(e.Signals) == 0:
 		x.queue.ReturnLeases(&x.out, c.By, []taskqueue.Lease{e.Lease})
-	case e.In == 0:
+	case e.WakeIn == 0:
 		x.queue.Suspend(&x.out, t, 0)
 	default:
-		x.queue.Suspend(&x.out, t, c.Now+min(e.In, MaxDelay))
+		x.queue.Suspend(&x.out, t, c.Now+min(e.WakeIn, MaxDelay))
 	}
 }
 

@@ -74,7 +74,7 @@ func TestRuns_I5_TheNextOwnerHasTheJournalAndTheOneBeforeCannotAppend(t *testing
 	if code := answered(t, c.entry(9, runlog.Entry{Lease: first.Lease, Unit: []byte("late")})); code != machine.Stale {
 		t.Errorf("an older epoch appends: %v", code)
 	}
-	end := runlog.Entry{Lease: second.Lease, Unit: []byte("end"), Why: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out"), Summary: []byte("{}")}
+	end := runlog.Entry{Lease: second.Lease, Unit: []byte("end"), Reason: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out"), Summary: []byte("{}")}
 	if code := answered(t, c.entry(9, end)); code != machine.OK {
 		t.Fatal(code)
 	}
@@ -92,7 +92,7 @@ func TestRuns_SuspendedUntilASignalOrATime(t *testing.T) {
 	c := newCrew(t, 7, 8)
 	c.do(7, proto.Op{Verb: proto.VerbTaskSubmit, Val: spec("r")})
 	g, _ := leased(t, c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1)}))
-	all := c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Why: runlog.Suspended, Signals: []string{"go"}})
+	all := c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Reason: runlog.Suspended, Signals: []string{"go"}})
 	if len(all) != 1 || answered(t, all) != machine.OK {
 		t.Fatalf("%+v", all)
 	}
@@ -103,7 +103,7 @@ func TestRuns_SuspendedUntilASignalOrATime(t *testing.T) {
 	if len(l.Signals) != 1 || string(l.Signals[0].Value) != "v" || l.Signals[0].Number != 1 {
 		t.Fatalf("%+v", l)
 	}
-	all = c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("took"), Took: []uint64{1}, Why: runlog.Suspended, In: 5000})
+	all = c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("took"), TakenSignals: []uint64{1}, Reason: runlog.Suspended, WakeIn: 5000})
 	if len(all) != 1 {
 		t.Fatalf("%+v", all)
 	}
@@ -122,7 +122,7 @@ func TestRuns_SuspendedUntilASignalOrATime(t *testing.T) {
 		t.Fatal(code)
 	}
 	one(t, c.hear(8), taskqueue.StopTask)
-	g2, l := leased(t, c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Why: runlog.Suspended, In: 5000}))
+	g2, l := leased(t, c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Reason: runlog.Suspended, WakeIn: 5000}))
 	if !l.Cancelled || g2.Epoch == g.Epoch {
 		t.Fatalf("a cancelled run rests: %+v", l)
 	}
@@ -133,12 +133,12 @@ func TestRuns_D9_ThreePanicsPark(t *testing.T) {
 	c.do(7, proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches, Val: spec("r")})
 	g, _ := leased(t, c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1)}))
 	for range 2 {
-		c.entry(8, runlog.Entry{Lease: g.Lease, Why: runlog.Panicked, Text: "boom"})
+		c.entry(8, runlog.Entry{Lease: g.Lease, Reason: runlog.Panicked, Text: "boom"})
 		c.now += PanicWait
 		c.Apply(c.now, nil)
 		g, _ = leased(t, c.hear(8))
 	}
-	c.entry(8, runlog.Entry{Lease: g.Lease, Why: runlog.Panicked, Text: "boom"})
+	c.entry(8, runlog.Entry{Lease: g.Lease, Reason: runlog.Panicked, Text: "boom"})
 	e := one(t, c.hear(7), taskqueue.TaskFinished)
 	if end, err := taskqueue.ParseEndNotice(e.Val); err != nil || end.State != taskqueue.Parked || end.Reason != "boom" {
 		t.Fatalf("%+v %v", end, err)
@@ -183,7 +183,7 @@ func TestRuns_D1_TheSameIDWithAnotherInputIsAConflict(t *testing.T) {
 	if err != nil || v.Kind != "deploy" || v.State != taskqueue.Leased || string(v.Input) != "in" {
 		t.Errorf("%+v %v", v, err)
 	}
-	c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Why: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out"), Summary: []byte("{}"), Keep: true})
+	c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Reason: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out"), Summary: []byte("{}"), Keep: true})
 	c.hear(7)
 	check()
 	if code := answered(t, c.do(7, proto.Op{Verb: proto.VerbTaskOperate, Key: []byte("r"), A: proto.RunUnwind})); code != machine.OK {
@@ -211,7 +211,7 @@ func TestRuns_D10_RefersToWhatIsKeptElsewhere(t *testing.T) {
 	g, _ := leased(t, c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1)}))
 	c.entry(8, runlog.Entry{Lease: g.Lease, Unit: []byte("head R5ref-unit tail")})
 	check("while it runs", "R5ref-unit")
-	c.entry(8, runlog.Entry{Lease: g.Lease, Why: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("node R5ref-out"), Summary: []byte("R5ref-shown")})
+	c.entry(8, runlog.Entry{Lease: g.Lease, Reason: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("node R5ref-out"), Summary: []byte("R5ref-shown")})
 	check("when it has ended", "R5ref-unit", "R5ref-out", "R5ref-shown")
 }
 
@@ -254,7 +254,7 @@ func TestRuns_OfASchedule(t *testing.T) {
 	if v := look(); string(v.Input) != "in" || len(v.Owners) != 1 || v.State != taskqueue.Leased {
 		t.Errorf("%+v", v)
 	}
-	if code := answered(t, c.entry(second, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Why: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out")})); code != machine.OK {
+	if code := answered(t, c.entry(second, runlog.Entry{Lease: g.Lease, Unit: []byte("u"), Reason: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("out")})); code != machine.OK {
 		t.Fatal(code)
 	}
 	if v := look(); string(v.Input) != "in" || v.State != taskqueue.Ended || v.Outcome != taskqueue.OK {

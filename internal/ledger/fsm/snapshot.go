@@ -326,7 +326,7 @@ func (s *State) restore(parts iter.Seq[[]byte]) error {
 	}
 
 	if version != snapshotVersion {
-		r := machine.PackRead(whole)
+		r := machine.NewReader(whole)
 		return s.restoreLegacy(&r)
 	}
 	if len(rest) > 0 {
@@ -369,7 +369,7 @@ func (x *restorer) readRecords(b []byte) (n int, err error) {
 }
 
 func (x *restorer) readRecord(rec byte, body []byte) error {
-	r := machine.PackRead(body)
+	r := machine.NewReader(body)
 	var err error
 	switch rec {
 	case recHead:

@@ -135,7 +135,7 @@ func TestShard_OpenTwiceIsClosedTwice(t *testing.T) {
 	open := func(h, req uint64) proto.Op {
 		return proto.Op{Verb: proto.VerbOpen, Handle: h, Req: req, A: uint64(proto.KindLock), Key: []byte("l")}
 	}
-	want := proto.EncodeLockOp(machine.Op{Verb: machine.DoWant, Mode: machine.Write})
+	want := proto.EncodeLockOp(machine.LockOp{Verb: machine.DoWant, Mode: machine.Write})
 	w := newWorld()
 	w.Apply(1, opening(7))
 	w.Apply(1, opening(8))
@@ -321,7 +321,7 @@ func randomEntry(r *rand.Rand, next map[machine.Session]uint64) []byte {
 		default:
 			o.Verb = proto.Verb(o.Handle<<4) + proto.Verb(r.IntN(12))
 			if o.Handle == uint64(proto.KindLock) {
-				o = proto.EncodeLockOp(machine.Op{Verb: machine.Verb(1 + r.IntN(9)), Mode: machine.Mode(1 + r.IntN(2)), Token: r.Uint64N(50), Ticket: 1 + r.Uint64N(3)})
+				o = proto.EncodeLockOp(machine.LockOp{Verb: machine.LockVerb(1 + r.IntN(9)), Mode: machine.Mode(1 + r.IntN(2)), Token: r.Uint64N(50), Ticket: 1 + r.Uint64N(3)})
 				o.Handle = uint64(proto.KindLock)
 			}
 			if r.IntN(2) == 0 {

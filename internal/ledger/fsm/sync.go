@@ -51,7 +51,7 @@ type barrier struct {
 }
 
 func newBarrier(param, floor uint64) stateMachine {
-	return &barrier{Barrier: *machine.BarriersNew(floor), parties: int(param)}
+	return &barrier{Barrier: *machine.NewBarrier(floor), parties: int(param)}
 }
 
 func (x *barrier) apply(c *call) {
@@ -130,7 +130,7 @@ func (x *waitGroup) destroy(c *call)                  { x.Destroy(&c.effects) }
 func (c *call) notifyGone() {
 	for _, id := range slices.Sorted(maps.Keys(c.sessions)) {
 		if c.obj.handleOf(c.sessions[id]) != 0 {
-			c.effects.Tell(machine.Who{Session: id}, machine.Gone, 0)
+			c.effects.Emit(machine.Who{Session: id}, machine.Gone, 0)
 		}
 	}
 }

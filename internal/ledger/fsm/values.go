@@ -38,7 +38,7 @@ type topic struct {
 	machine.Topic[Value]
 }
 
-func newTopic(_, floor uint64) stateMachine { return &topic{Topic: *machine.TopicsNew[Value](floor)} }
+func newTopic(_, floor uint64) stateMachine { return &topic{Topic: *machine.NewTopic[Value](floor)} }
 
 func (x *topic) apply(c *call) {
 	switch c.op.Verb {

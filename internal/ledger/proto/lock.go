@@ -4,7 +4,7 @@ import "github.com/distgear/distgear/internal/machine"
 
 // EncodeLockOp returns the operation that carries an operation on a lock. The ledger answers none of them by request: it
 // notifies the session, which finds the lock by its handle.
-func EncodeLockOp(op machine.Op) Op {
+func EncodeLockOp(op machine.LockOp) Op {
 	o := Op{Verb: verbLock + Verb(op.Verb)}
 
 	switch op.Verb {
@@ -29,8 +29,8 @@ func EncodeLockOp(op machine.Op) Op {
 }
 
 // DecodeLockOp returns the operation that EncodeLockOp has encoded as o.
-func DecodeLockOp(o *Op) machine.Op {
-	op := machine.Op{Verb: machine.Verb(o.Verb - verbLock)}
+func DecodeLockOp(o *Op) machine.LockOp {
+	op := machine.LockOp{Verb: machine.LockVerb(o.Verb - verbLock)}
 
 	switch op.Verb {
 	case machine.DoWant:

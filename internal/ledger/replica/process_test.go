@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	testlength.Together(4)
+	testlength.SetParallel(4)
 	goleak.VerifyTestMain(m)
 }
 

@@ -10,25 +10,25 @@ import (
 )
 
 // Reason is why an owner releases a run.
-type Why uint8
+type Reason uint8
 
 // The reasons. Except for Kept, the numbers are those of journal.Reason.
 const (
-	Kept      Why = iota // the owner keeps the run
-	Ended                // with Outcome and Report
-	Suspended            // until a time or a signal; with neither, until a node can take it
-	Parked               // an operator has to decide; Text has the question
-	Panicked             // the handler panicked with Text
+	Kept      Reason = iota // the owner keeps the run
+	Ended                   // with Outcome and Report
+	Suspended               // until a time or a signal; with neither, until a node can take it
+	Parked                  // an operator has to decide; Text has the question
+	Panicked                // the handler panicked with Text
 )
 
 // Entry is one atomic append by the owner of a run.
 type Entry struct {
-	Lease taskqueue.Lease
-	Unit  []byte   // empty: nothing is recorded
-	Took  []uint64 // numbers of the signals that the entry consumes
+	Lease        taskqueue.Lease
+	Unit         []byte   // empty: nothing is recorded
+	TakenSignals []uint64 // numbers of the signals that the entry consumes
 
-	Why     Why
-	In      int64    // Suspended: ms until the run wakes; 0: never, or at once if Signals is nil
+	Reason  Reason
+	WakeIn  int64    // Suspended: ms until the run wakes; 0: never, or at once if Signals is nil
 	Signals []string // Suspended
 	Text    string   // Parked, Panicked
 	Outcome taskqueue.Outcome
@@ -44,15 +44,15 @@ func AppendEntry(b []byte, e *Entry) []byte {
 	b = slices.Grow(b, 64+len(e.Unit)+len(e.Text)+len(e.Report)+len(e.Summary))
 	b = taskqueue.AppendLease(b, e.Lease)
 	b = binenc.AppendBytes(b, e.Unit)
-	b = binary.AppendUvarint(b, uint64(len(e.Took)))
-	for _, n := range e.Took {
+	b = binary.AppendUvarint(b, uint64(len(e.TakenSignals)))
+	for _, n := range e.TakenSignals {
 		b = binary.AppendUvarint(b, n)
 	}
 
-	b = append(b, byte(e.Why))
-	switch e.Why {
+	b = append(b, byte(e.Reason))
+	switch e.Reason {
 	case Suspended:
-		b = binary.AppendUvarint(b, uint64(max(e.In, 0)))
+		b = binary.AppendUvarint(b, uint64(max(e.WakeIn, 0)))
 		b = binary.AppendUvarint(b, uint64(len(e.Signals)))
 		for _, name := range e.Signals {
 			b = binenc.AppendBytes(b, name)
@@ -96,12 +96,12 @@ func ParseEntry(b []byte) (e Entry, err error) {
 	e.Lease = taskqueue.Lease{Number: r.Uvarint(), Epoch: r.Uint32()}
 	e.Unit = r.Bytes()
 	for n := r.Count(1); n > 0; n-- {
-		e.Took = append(e.Took, r.Uvarint())
+		e.TakenSignals = append(e.TakenSignals, r.Uvarint())
 	}
 
-	switch e.Why = Why(r.Byte()); e.Why {
+	switch e.Reason = Reason(r.Byte()); e.Reason {
 	case Suspended:
-		e.In = r.Int()
+		e.WakeIn = r.Int()
 		for n := r.Count(1); n > 0; n-- {
 			e.Signals = append(e.Signals, r.Text())
 		}

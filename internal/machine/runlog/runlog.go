@@ -48,7 +48,7 @@ const (
 const maxKept = 32 << 10
 
 // RecordedSize returns an upper bound on the space that a unit of n bytes takes in a journal.
-func Recorded(n int) int { return n + binary.MaxVarintLen32 }
+func RecordedSize(n int) int { return n + binary.MaxVarintLen32 }
 
 // Keeps reports whether an ended run keeps a journal and input of n bytes together. If so, it needs
 // no summary.

@@ -137,13 +137,13 @@ func TestRun_Snapshot(t *testing.T) {
 func entries() []runlog.Entry {
 	l := taskqueue.Lease{Number: 7, Epoch: 3}
 	return []runlog.Entry{
-		{Lease: l, Unit: []byte("unit"), Took: []uint64{1, 300}},
-		{Lease: l, Unit: []byte{}, Why: runlog.Suspended, In: 5000, Signals: []string{"a", "b"}},
-		{Lease: l, Unit: []byte{}, Why: runlog.Suspended},
-		{Lease: l, Unit: []byte("u"), Why: runlog.Parked, Text: "waiting for version"},
-		{Lease: l, Unit: []byte{}, Why: runlog.Panicked, Text: "boom"},
-		{Lease: l, Unit: []byte("u"), Why: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("r"), Summary: []byte("{}"), Keep: true},
-		{Lease: l, Unit: []byte("u"), Why: runlog.Ended, Outcome: taskqueue.Dirty, Report: []byte("r"), Summary: []byte("{}"), State: "rolled back"},
+		{Lease: l, Unit: []byte("unit"), TakenSignals: []uint64{1, 300}},
+		{Lease: l, Unit: []byte{}, Reason: runlog.Suspended, WakeIn: 5000, Signals: []string{"a", "b"}},
+		{Lease: l, Unit: []byte{}, Reason: runlog.Suspended},
+		{Lease: l, Unit: []byte("u"), Reason: runlog.Parked, Text: "waiting for version"},
+		{Lease: l, Unit: []byte{}, Reason: runlog.Panicked, Text: "boom"},
+		{Lease: l, Unit: []byte("u"), Reason: runlog.Ended, Outcome: taskqueue.OK, Report: []byte("r"), Summary: []byte("{}"), Keep: true},
+		{Lease: l, Unit: []byte("u"), Reason: runlog.Ended, Outcome: taskqueue.Dirty, Report: []byte("r"), Summary: []byte("{}"), State: "rolled back"},
 		{Lease: l, Unit: []byte("u"), Stuck: "pay"},
 	}
 }

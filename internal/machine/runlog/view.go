@@ -98,7 +98,7 @@ func ParseView(b []byte) (v View, err error) {
 }
 
 // ValidJournal reports whether Units can split b.
-func Whole(b []byte) bool {
+func ValidJournal(b []byte) bool {
 	_, err := Units(b)
 	return err == nil
 }

@@ -301,7 +301,7 @@ func (m *Machine) InitFailed(now time.Time, life, incarnation, handler uint64) [
 }
 
 // LossHandled records that a handler has accepted a loss event.
-func (m *Machine) LossTold(now time.Time, life, incarnation uint64) []Effect {
+func (m *Machine) LossHandled(now time.Time, life, incarnation uint64) []Effect {
 	m.advanceClock(now)
 	m.dropLosses(func(l *loss) bool { return l.member.Life == life && l.member.Incarnation == incarnation })
 	return m.takeEffects()
@@ -417,7 +417,7 @@ func (m *Machine) dropLosses(done func(*loss) bool) {
 		if !done(l) {
 			return false
 		}
-		m.effects = append(m.effects, Told{Life: l.member.Life, Incarnation: l.member.Incarnation})
+		m.effects = append(m.effects, LossSettled{Life: l.member.Life, Incarnation: l.member.Incarnation})
 		return true
 	})
 }

@@ -132,7 +132,7 @@ type Changed struct {
 }
 
 // LossSettled means that a loss event was handled or has expired. It does not change the view.
-type Told struct {
+type LossSettled struct {
 	Life        uint64 `json:"life"`
 	Incarnation uint64 `json:"incarnation"`
 }
@@ -145,10 +145,10 @@ type NeedInit struct{ Member, Handler Member }
 // with LossHandled or LossFailed.
 type RaiseLost struct{ Member, Handler Member }
 
-func (Changed) effect()   {}
-func (Told) effect()      {}
-func (NeedInit) effect()  {}
-func (RaiseLost) effect() {}
+func (Changed) effect()     {}
+func (LossSettled) effect() {}
+func (NeedInit) effect()    {}
+func (RaiseLost) effect()   {}
 
 // The limits of a request. They keep a view of a thousand members within a few megabytes, and one
 // member within an entry of the ledger, even if JSON escapes each byte as six.

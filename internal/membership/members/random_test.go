@@ -110,7 +110,7 @@ func (c *checker) keep(effects []Effect) {
 		switch e := e.(type) {
 		case Changed:
 			d.Changes = append(d.Changes, e)
-		case Told:
+		case LossSettled:
 			d.Told = append(d.Told, e)
 		}
 	}
@@ -128,7 +128,7 @@ func (c *checker) takeOver() error {
 	for _, l := range c.m.losses {
 		told[l.member.Incarnation] = true
 	}
-	c.m = From(Config{TTL: ttl, Keep: 3 * ttl, Init: 4 * ttl}, c.now, &r)
+	c.m = FromRoster(Config{TTL: ttl, Keep: 3 * ttl, Init: 4 * ttl}, c.now, &r)
 	for _, l := range c.m.losses {
 		if !told[l.member.Incarnation] {
 			return fmt.Errorf("%s would be told again", show(l.member))
@@ -245,7 +245,7 @@ func (c *checker) act(n int, r func(int) int) error {
 		l := c.losses[0]
 		c.losses = c.losses[1:]
 		if r(2) == 0 {
-			return c.do("losstold", 0, c.m.LossTold(c.now, l.Member.Life, l.Member.Incarnation))
+			return c.do("losstold", 0, c.m.LossHandled(c.now, l.Member.Life, l.Member.Incarnation))
 		}
 		return c.do("lossfailed", 0, c.m.LossFailed(c.now, l.Member.Life, l.Member.Incarnation, l.Handler.Life))
 	case 7:

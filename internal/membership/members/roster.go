@@ -10,8 +10,8 @@ import (
 
 // Decisions is a batch of a Machine's effects, as the ledger stores it and a Roster applies it.
 type Decisions struct {
-	Changes []Changed `json:"changes,omitempty"`
-	Told    []Told    `json:"told,omitempty"`
+	Changes []Changed     `json:"changes,omitempty"`
+	Told    []LossSettled `json:"told,omitempty"`
 }
 
 // Roster is the replicated part of membership: the view, built from its changes, and all else that
@@ -204,7 +204,7 @@ func (r *Roster) Restore(b []byte) error {
 
 // FromRoster returns a machine that continues from a roster. All members count as just heard, and the
 // next Tick raises the pending events again. With an empty roster, FromRoster is New.
-func From(cfg Config, now time.Time, r *Roster) *Machine {
+func FromRoster(cfg Config, now time.Time, r *Roster) *Machine {
 	m := New(cfg, now)
 	if r.version == 0 {
 		return m

@@ -35,7 +35,7 @@ func TestRoster_AnotherGoesOn(t *testing.T) {
 	version, incarnation := m.Version(), m.lives[2].member.Incarnation
 
 	now = now.Add(time.Hour) // nobody was the writer
-	m = From(cfg, now, r)
+	m = FromRoster(cfg, now, r)
 	if m.Version() != version {
 		t.Fatalf("version %d goes on as %d", version, m.Version())
 	}
@@ -86,7 +86,7 @@ func TestRoster_Grace(t *testing.T) {
 		_, effects, _ := m.Join(now, kinds(n+1))
 		taken(r, effects)
 	}
-	m = From(Config{TTL: time.Second, Grace: 500 * time.Millisecond}, now, r)
+	m = FromRoster(Config{TTL: time.Second, Grace: 500 * time.Millisecond}, now, r)
 	if _, _, err := m.Beat(now, 1, m.lives[1].member.Incarnation, Load{}); err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestRoster_WhatWasRaisedIsRaisedAgain(t *testing.T) {
 		taken(r, m.Tick(now)) // life 2 is lost, and that is told
 	}
 	raised := ""
-	m = From(cfg, now, r)
+	m = FromRoster(cfg, now, r)
 	for _, e := range m.Tick(now) {
 		switch e := e.(type) {
 		case NeedInit:
@@ -138,9 +138,9 @@ func TestRoster_WhatWasRaisedIsRaisedAgain(t *testing.T) {
 	if raised != " init 3 on 1 loss 2 to 1" {
 		t.Errorf("raised again:%s", raised)
 	}
-	taken(r, m.LossTold(now, 2, m.lives[2].member.Incarnation))
+	taken(r, m.LossHandled(now, 2, m.lives[2].member.Incarnation))
 	taken(r, m.Leave(now, 1, m.lives[1].member.Incarnation))
-	m = From(cfg, now, r)
+	m = FromRoster(cfg, now, r)
 	if effects := m.Tick(now); len(effects) != 0 {
 		t.Errorf("nobody handles anything, and there is %v", effects)
 	}
@@ -198,7 +198,7 @@ func TestRoster_TakesTheNextOnly(t *testing.T) {
 	nobody.Member.Life = 0
 	stateless.Version++
 	stateless.Member.State = 0
-	r.Apply(&Decisions{Changes: []Changed{again, ahead, nobody, stateless}, Told: []Told{{Life: 9}}})
+	r.Apply(&Decisions{Changes: []Changed{again, ahead, nobody, stateless}, Told: []LossSettled{{Life: 9}}})
 	if got := r.AppendBinary(nil); !bytes.Equal(got, was) {
 		t.Errorf("%s became %s", was, got)
 	}
@@ -223,6 +223,6 @@ func FuzzRoster(f *testing.F) {
 		if err := r.Restore(once); err != nil || !bytes.Equal(r.AppendBinary(nil), once) {
 			t.Fatalf("%s: %v", once, err)
 		}
-		From(Config{}, epoch, &r).Tick(epoch)
+		FromRoster(Config{}, epoch, &r).Tick(epoch)
 	})
 }

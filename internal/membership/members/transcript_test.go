@@ -105,7 +105,7 @@ func (p *player) do(f []string) error {
 	case "initfailed":
 		effects = p.m.InitFailed(p.now, life(0), inc(), life(1))
 	case "losstold":
-		effects = p.m.LossTold(p.now, life(0), inc())
+		effects = p.m.LossHandled(p.now, life(0), inc())
 	case "lossfailed":
 		effects = p.m.LossFailed(p.now, life(0), inc(), life(1))
 	case "stall": // time passes and nobody looks

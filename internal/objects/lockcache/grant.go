@@ -60,7 +60,7 @@ func (l *Lock) handleRecall(try bool, out *Out) {
 		return
 	}
 	if !l.ReturnIdleGrant(out) {
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoBusy, Token: l.grant})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoBusy, Token: l.grant})
 	}
 }
 
@@ -168,7 +168,7 @@ func (l *Lock) shareGrant(out *Out) {
 	served := l.queue.first == nil || l.turnLeft == 0
 	if l.recalled && l.mode == Write && len(l.readers) > 0 && served {
 		l.mode = Read
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoDowngrade, Token: l.grant})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoDowngrade, Token: l.grant})
 	}
 }
 
@@ -180,10 +180,10 @@ func (l *Lock) updateRequest(out *Out) {
 	case l.grant != 0:
 	case next != nil && !l.requested:
 		l.requested = true
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoWant, Mode: next.Mode, Try: next.Try})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoWant, Mode: next.Mode, Try: next.Try})
 	case next == nil && l.requested && !l.withdrawn:
 		l.withdrawn = true
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoAbandon})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoAbandon})
 	}
 }
 
@@ -198,7 +198,7 @@ func (l *Lock) ReturnIdleGrant(out *Out) bool {
 
 // release returns the grant, and asks for another one unless again is zero.
 func (l *Lock) release(again Mode, out *Out) {
-	out.Ops = append(out.Ops, machine.Op{Verb: machine.DoRelease, Token: l.grant, Mode: again})
+	out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoRelease, Token: l.grant, Mode: again})
 	l.forgetGrant()
 	l.requested = again != 0
 }

@@ -90,9 +90,9 @@ var (
 
 // Out collects what the caller has to do after a call. The zero value is empty.
 type Out struct {
-	Ops    []machine.Op // to be sent to the hub, in order
-	Notify []*Waiter    // their State is final now
-	Lost   []Token      // acquisitions that were lost
+	Ops    []machine.LockOp // to be sent to the hub, in order
+	Notify []*Waiter        // their State is final now
+	Lost   []Token          // acquisitions that were lost
 }
 
 // Reset empties o and keeps its memory.
@@ -255,7 +255,7 @@ func (l *Lock) Unlock(t Token, out *Out) error {
 func (l *Lock) endWriter(out *Out) {
 	l.writer = 0
 	if l.resumedTicket != 0 {
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoResume, Ticket: l.resumedTicket})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoResume, Ticket: l.resumedTicket})
 		l.resumedTicket = 0
 	}
 }
@@ -289,7 +289,7 @@ func (l *Lock) Wait(t Token, cond uint32, w *Waiter, out *Out) error {
 	w.waited, w.cond, w.ticket = true, cond, l.newTicket()
 	l.parked.push(w)
 	if !l.alone {
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoWait, Token: l.grant, Cond: cond, Ticket: w.ticket})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoWait, Token: l.grant, Cond: cond, Ticket: w.ticket})
 	}
 
 	l.pump(out)
@@ -323,7 +323,7 @@ func (l *Lock) Notify(t Token, cond uint32, n int, out *Out) error {
 
 	if !l.alone {
 		n = max(-1, min(n, 1<<31-1)) // an operation has 32 bits for it
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoNotify, Token: l.grant, Cond: cond, N: int32(n)})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoNotify, Token: l.grant, Cond: cond, N: int32(n)})
 		return nil
 	}
 
@@ -388,7 +388,7 @@ func (l *Lock) Abandon(w *Waiter, out *Out) bool {
 
 	default: // the hub knows whether it was notified in the meantime
 		w.cancelled = true
-		out.Ops = append(out.Ops, machine.Op{Verb: machine.DoCancelWait, Ticket: w.ticket})
+		out.Ops = append(out.Ops, machine.LockOp{Verb: machine.DoCancelWait, Ticket: w.ticket})
 	}
 	return false
 }

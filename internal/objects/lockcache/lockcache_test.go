@@ -204,7 +204,7 @@ func compare(r *rand.Rand, alone bool) (path []string, err error) {
 			}
 			op := out.Ops[0]
 			out.Ops = out.Ops[1:]
-			var fx machine.LocksOut
+			var fx machine.LockOut
 			hub.Do(&fx, machine.Who{Session: 1}, machine.At{Next: func() uint64 { next++; return next }}, op)
 			for _, e := range fx.Effects {
 				l.HandleEffect(e, &out)
@@ -261,7 +261,7 @@ func TestTokens_L1_AGrantIsUsedUp(t *testing.T) {
 	w.Reset()
 	w.Mode = Write
 	l.Enqueue(w, &out)
-	if want := (machine.Op{Verb: machine.DoRelease, Token: 3, Mode: Write}); len(out.Ops) != 1 || out.Ops[0] != want {
+	if want := (machine.LockOp{Verb: machine.DoRelease, Token: 3, Mode: Write}); len(out.Ops) != 1 || out.Ops[0] != want {
 		t.Fatalf("%+v", out.Ops)
 	}
 	l.HandleEffect(machine.Effect[machine.None]{Code: machine.Granted, Num: 4, Aux: machine.AuxWrite}, &out)

@@ -140,7 +140,7 @@ func (p *player) do(f []string) error {
 
 func show(t Token) string { return fmt.Sprintf("%d.%d", t.Grant(), uint64(t)%Uses) }
 
-func showOp(op machine.Op) string {
+func showOp(op machine.LockOp) string {
 	s := [...]string{"", "want", "abandon", "release", "busy", "downgrade", "wait", "notify", "cancel wait", "resume"}[op.Verb]
 	if op.Token != 0 {
 		s += fmt.Sprintf(" %d", op.Token)

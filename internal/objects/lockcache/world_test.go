@@ -58,7 +58,7 @@ type node struct {
 }
 
 type message struct {
-	op    machine.Op
+	op    machine.LockOp
 	items int // change of the number of items; it comes with an operation or alone
 }
 
@@ -88,7 +88,7 @@ func (w *world) program(n, p int) string { return strings.TrimSuffix(w.cfg.progr
 // clone copies the world. The state of the hub is encoded and decoded, as when another hub takes over.
 func (w *world) clone() *world {
 	c := *w
-	hub, err := machine.Parse(w.hub.AppendBinary(nil))
+	hub, err := machine.ParseLock(w.hub.AppendBinary(nil))
 	if err != nil {
 		panic(fmt.Sprintf("%v: %+v", err, w.hub.Info()))
 	}
@@ -174,7 +174,7 @@ func (w *world) do(e event) error {
 	n.afterRead = false
 	var out Out
 	var err error
-	var sent machine.LocksOut // by the hub
+	var sent machine.LockOut // by the hub
 	at := machine.At{Next: func() uint64 { w.next++; return w.next }}
 	who := machine.Who{Session: n.session}
 

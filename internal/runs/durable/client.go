@@ -72,7 +72,7 @@ const (
 
 // Config is what a Client needs of its node. All fields are required.
 type Config struct {
-	Room *nodeapi.Node
+	Node *nodeapi.Node
 	Runs Runs
 	// Serve calls the handler of a run's event and waits for it. An error means that the handler
 	// never got the run, for example because a middleware refused it.
@@ -135,7 +135,7 @@ type Client struct {
 func New(cfg Config) *Client {
 	c := &Client{
 		cfg:      cfg,
-		node:     cfg.Room,
+		node:     cfg.Node,
 		watches:  map[string][]*runWatch{},
 		leases:   map[uint64]*ownedRun{},
 		operated: make(chan struct{}, 1),

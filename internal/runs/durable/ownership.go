@@ -135,7 +135,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 
 	r := &ownedRun{client: c, lease: grant.Lease, id: record.RunID(grant.ID)}
 	for _, u := range l.Units {
-		r.journalSize += runlog.Recorded(len(u))
+		r.journalSize += runlog.RecordedSize(len(u))
 	}
 	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Lease: journal.Lease{
 		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
@@ -290,7 +290,7 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 
 	x := pendingEntry{Entry: e, then: then}
 	r.mu.Lock()
-	r.journalSize += runlog.Recorded(len(e.Unit))
+	r.journalSize += runlog.RecordedSize(len(e.Unit))
 	if release := e.Release; release != nil {
 		r.released = true
 		if release.Summary != nil && (isNested(string(r.id)) || !runlog.Keeps(r.journalSize+len(r.granted.Input))) {
@@ -320,7 +320,7 @@ func isNested(id string) bool { return strings.Contains(id, "/") }
 // send sends an entry whose large values are stored.
 func (r *ownedRun) send(e *pendingEntry) {
 	c, then := r.client, e.then
-	x := runlog.Entry{Lease: r.lease, Unit: e.Unit, Took: e.TakenSignals, Summary: e.summary, Stuck: e.StuckStep}
+	x := runlog.Entry{Lease: r.lease, Unit: e.Unit, TakenSignals: e.TakenSignals, Summary: e.summary, Stuck: e.StuckStep}
 	r.mu.Lock()
 	superseded := r.superseded
 	if e.Release != nil {
@@ -355,7 +355,7 @@ func (r *ownedRun) encodeRelease(x *runlog.Entry, release *journal.Release) {
 	x.Text = release.Text
 	switch release.Reason {
 	case journal.Finished:
-		x.Why, x.Outcome = runlog.Ended, taskqueue.Outcome(release.Report.Outcome)
+		x.Reason, x.Outcome = runlog.Ended, taskqueue.Outcome(release.Report.Outcome)
 		x.Report = appendReport(nil, r.client.node.Name, &release.Report)
 		x.Keep = isNested(string(r.id))
 		if s := record.RunState(release.State); s == record.RolledBack || s == record.Cancelled { // other states follow from the outcome
@@ -363,19 +363,19 @@ func (r *ownedRun) encodeRelease(x *runlog.Entry, release *journal.Release) {
 		}
 
 	case journal.Suspended:
-		x.Why, x.Signals = runlog.Suspended, release.Signals
+		x.Reason, x.Signals = runlog.Suspended, release.Signals
 		until := release.Until
 		if at, ok := r.Deadline(); ok && (!until.IsZero() || len(release.Signals) > 0) && (until.IsZero() || at.Before(until)) {
 			until = at
 		}
 		if !until.IsZero() {
-			x.In = max(span.Millis(until.Sub(r.client.cfg.Now())), 1)
+			x.WakeIn = max(span.Millis(until.Sub(r.client.cfg.Now())), 1)
 		}
 
 	case journal.Parked:
-		x.Why = runlog.Parked
+		x.Reason = runlog.Parked
 	case journal.Panicked:
-		x.Why = runlog.Panicked
+		x.Reason = runlog.Panicked
 	}
 }
 

@@ -30,13 +30,13 @@ type RunSpec struct {
 // ValidateOptions checks the ID and the delay that a user gives a run.
 func ValidateOptions(id string, delay time.Duration) error {
 	const longestDelay = 100 * 366 * 24 * time.Hour // the ledger's limit
-	if err := span.Fault("Delay", delay, longestDelay); err != nil {
+	if err := span.Check("Delay", delay, longestDelay); err != nil {
 		return err
 	}
 	if id == "" {
 		return nil
 	}
-	return ids.Fault("ID", id, 200, "/")
+	return ids.Check("ID", id, 200, "/")
 }
 
 // OutcomeReceiver receives the outcome of a run, which may be unknown. It must not block.

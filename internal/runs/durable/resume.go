@@ -66,7 +66,7 @@ func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what ui
 	parked := before.State == taskqueue.Parked
 	needed := parked && (what != Cancel || len(before.Journal) > 0) // cancelling a run that never began needs no handler
 	if needed && !c.awaitHandler(ctx, before.Kind) {
-		return fault.Useless(fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, before.Kind, id))
+		return fault.CleanPermanent(fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, before.Kind, id))
 	}
 
 	if err := c.CheckWritable(bounded, id); err != nil {
@@ -105,7 +105,7 @@ func (c *Client) awaitResumed(ctx context.Context, id string, what uint64, befor
 		case err != nil:
 			return nil //nolint:nilerr // the ledger has recorded the operation
 		case current.State == taskqueue.Parked && current.Epoch != before.Epoch && (what != Cancel || time.Since(parkedAt) > cancelGrace):
-			return fault.Useless(fmt.Errorf("%w again: run %s: %s", ErrParked, id, ParkedReason(&current)))
+			return fault.CleanPermanent(fmt.Errorf("%w again: run %s: %s", ErrParked, id, ParkedReason(&current)))
 		case current.State == taskqueue.Ended, current.State == taskqueue.Delayed, current.State == taskqueue.Leased && len(current.Journal) > len(before.Journal):
 			return nil
 		}
