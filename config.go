@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/settings"
 )
 
 // Config configures a node for [Join]. The zero value is a node that is alone: it listens on no
@@ -85,7 +86,7 @@ type Config struct {
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
 func (c *Config) fill() error {
-	s := settings{
+	s := settings.Settings{
 		Cluster:     c.Cluster,
 		Name:        string(c.Name),
 		Hub:         c.Hub,

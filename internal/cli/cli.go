@@ -35,6 +35,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/cli/show"
+	"github.com/distgear/distgear/internal/settings"
 )
 
 // Exit is an exit code of the command.
@@ -119,10 +120,10 @@ func newRoot(a *app) *cobra.Command {
 	f := root.PersistentFlags()
 	f.BoolVar(&a.json, "json", false, "write JSON, one value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
-	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN)")
+	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
 
 	root.AddCommand(
-		a.hubCmd(), a.nodesCmd(), a.doctorCmd(),
+		a.hubCmd(), a.nodesCmd(), a.doctorCmd(), a.backupCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(),
 		a.objectsCmd(), a.locksCmd(), a.queuesCmd(),
@@ -146,9 +147,11 @@ func requireNonEmptyArgs(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// resolveToken returns the token from the --token flag, or else from the environment.
+// resolveToken returns the token from the --token flag, the environment or distgear.yaml.
 func (a *app) resolveToken() string {
-	return strings.TrimSpace(cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"))) // a secret written by echo ends with a newline
+	s := settings.Settings{Token: cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"))}
+	_ = s.Fill(distgear.ConfigFile)   // a faulty file stops a hub, in Join, but not a gateway's client
+	return strings.TrimSpace(s.Token) // a secret written by echo ends with a newline
 }
 
 func (a *app) versionCmd() *cobra.Command {

@@ -58,6 +58,14 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		example: `  distgear nodes --state alive
   distgear nodes --handles deploy --watch`,
 	},
+	"backup": {
+		short: "Copy the data of a running cluster into a new directory",
+		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway.
+
+To restore, start a single hub of the same --cluster on a copy of the directory.`,
+		example: `  distgear backup /backups/monday --hub nats://h1.example:4222
+  cp -a /backups/monday restored && distgear hub --dir restored`,
+	},
 	"doctor": {
 		short: "Check the hub, its ledger and the nodes",
 		long: `Reports durability, replicas, standbys, versions and clocks, and what to do about each problem (✗). A note (·) is about something that may be intended, such as a single hub.
@@ -184,7 +192,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Cluster", "hub nodes doctor"},
+	{"Cluster", "hub nodes doctor backup"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks"},
 	{"Shared objects", "objects locks queues"},

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A room is one line of the import policy.
-type room struct {
+// An importRule is one line of the import policy.
+type importRule struct {
 	path string // folder; a final /... means each package below it
 	pure bool   // no clock, no goroutine, no I/O: of the standard library only what pureStd lists, and nothing of ours that is not pure
 	may  string // what else it may import: folders of ours ("." is the root, a final /... what is below), modules by path
@@ -22,81 +22,130 @@ const (
 
 // policy is the picture of docs/architecture.md as a table, from the bottom up: imports point down only. A package that is not here fails the test: add its
 // row, and think about the arrow. Packages of one level that users import (shared, executor, schedule) do not import each other; gateway shows them all.
-var policy = []room{
-	// Values and texts.
+var policy = []importRule{
+	// ── Values and texts.
+
 	{path: "internal/span", pure: true},
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/address"},
 	{path: "internal/userjson"},
+	// Decodes JSON that people typed by userjson, and plain types by a faster library.
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
+	// The only package that parses cron texts.
 	{path: "internal/cron", may: "github.com/netresearch/go-cron"},
 	{path: "cluster", pure: true},
+	// Records name nodes.
 	{path: "record", pure: true, may: "cluster"},
+	// Operators' decisions are part of records.
 	{path: "audit", may: "record"},
 
-	// The pure state machines of what is shared.
+	// ── The pure state machines of what is shared.
+
+	// Machines write and read their own snapshots.
 	{path: "internal/machine", pure: true, may: "internal/binenc"},
 	{path: "internal/machine/transcript"}, // for tests
+	// A machine like the others, in a package of its own for its size.
 	{path: "internal/machine/taskqueue", pure: true, may: "internal/binenc internal/machine"},
+	// A durable run is a task with a journal.
 	{path: "internal/machine/runlog", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
+	// The node's side of the lock machine.
 	{path: "internal/objects/lockcache", pure: true, may: "internal/machine"},
 	{path: "internal/membership/members", pure: true},
 
-	// NATS, and commands between nodes over it.
+	// ── NATS, and commands between nodes over it.
+
+	// Frames are binary.
 	{path: "internal/transport/wire", pure: true, may: "internal/binenc"},
 	{path: "internal/broker", may: "internal/address internal/transport/wire " + nats}, // the only one that knows NATS
 	{path: "internal/runner"},
+	// Sends frames over NATS and runs their commands.
 	{path: "internal/transport", may: "internal/transport/wire internal/broker internal/runner internal/codec"},
+	// Errors name nodes and travel in reports.
 	{path: "internal/fault", may: "cluster internal/span internal/codec internal/transport/wire"},
+	// Talks to the hub by commands, and reports the machine's load.
 	{path: "internal/membership", may: "cluster internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
 
-	// The ledger.
+	// ── The ledger.
+
+	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
+	// Dispatches operations to all machines.
 	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
+	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/broker"},
+	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
+	// Serves the ledger and membership. It runs no user code, so it is below the root.
 	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
-	// Runs of events, and tasks of executors.
+	// ── Runs of events, and tasks of executors.
+
 	{path: "internal/runs/plan", pure: true},
+	// Records hold the outcomes of commands.
 	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/transport/wire"},
+	// Leases runs from the ledger and appends their journals.
 	{path: "internal/runs/durable", may: "audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/span internal/transport/wire"},
+	// Drives plans by commands, and turns journals into records.
 	{path: "internal/runs", may: "audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/span internal/transport internal/transport/wire"},
+	// Runs a task queue in this process, or uses one in the ledger.
 	{path: "internal/tasks", may: "internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/span internal/transport internal/transport/wire"},
 
-	// The root, and what users import beside it.
+	// ── The root, and what users import beside it.
+
+	// The only package that reads YAML; checks addresses, labels and times.
+	{path: "internal/settings", may: "internal/address internal/membership internal/span go.yaml.in/yaml/v4"},
+	// Puts a node together, and may host the hub.
 	{path: ".", may: "cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
-		"internal/span internal/transport internal/transport/wire internal/userjson go.yaml.in/yaml/v4"},
+		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},
+	// Turns calls into operations of the ledger.
 	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/objects/lockcache"},
+	// The typed surface of objects. Doctor also looks at tasks.
 	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/tasks"},
+	// The typed surface of tasks. Bar needs the size of the terminal.
 	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
+	// Events about durable runs arrive on a shared topic.
 	{path: "lifecycle", may: ". cluster record shared internal/ledger/proto internal/runs/durable"},
 
-	// What shows and operates them.
+	// ── What shows and operates them.
+
+	// Lists the schedules of events and of executors as one.
 	{path: "internal/schedules", may: ". executor schedule"},
+	// Serves the public packages over HTTP, and reaches no subsystem directly.
 	{path: "gateway", may: ". audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
-	{path: "internal/cli", may: ". cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	// A client of the gateway, which also starts hubs and backs them up.
+	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
+	// Use only what users can import.
 	{path: "examples/...", may: ". schedule shared executor cluster record gateway examples/..."},
 
-	// Tests, and what they are written with.
+	// ── Tests, and what they are written with.
+
 	{path: "internal/testport"},
 	{path: "internal/testlength"},
+	// Starts nodes and hubs, and finds leaked goroutines.
 	{path: "geartest", may: ". hub cluster internal/testport go.uber.org/goleak"},
+	// Feeds a recorded journal to a handler.
 	{path: "geartest/replay", may: ". record internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner internal/runs/durable internal/runs/journal"},
+	// Stands in for ledger and workers, to stop a run at each point.
 	{path: "geartest/crash", may: ". cluster record internal/codec internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner internal/runs internal/runs/durable internal/runs/journal internal/transport/wire"},
+	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	{path: "internal/deps"},
+	// Uses the public API as a program of the first release did.
 	{path: "internal/compat", may: ". executor record schedule shared"},
 }
 
-// instruments is what test files may import besides what their room may: geartest, and what tests of the rooms above and beside are written with.
-const instruments = "cluster record internal/machine/transcript internal/testlength internal/testport geartest geartest/history go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
+// instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.
+const instruments = "cluster record internal/machine/transcript internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
 var pureStd = strings.Fields("bytes cmp encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
@@ -109,7 +158,7 @@ var impure = map[string][]string{
 	"fmt":          strings.Fields("Print Printf Println Scan Scanf Scanln"),
 }
 
-func (r room) holds(pkg string) bool { return covers(r.path, pkg) }
+func (r importRule) holds(pkg string) bool { return covers(r.path, pkg) }
 
 // covers reports whether an entry of the table means p: itself, what is below it if it ends in /..., or a package of that module.
 func covers(entry, p string) bool {
@@ -123,10 +172,10 @@ func allowed(list, p string) bool {
 	return slices.ContainsFunc(strings.Fields(list), func(e string) bool { return covers(e, p) })
 }
 
-func roomOf(pkg string) (room, bool) {
-	i := slices.IndexFunc(policy, func(r room) bool { return r.holds(pkg) })
+func ruleFor(pkg string) (importRule, bool) {
+	i := slices.IndexFunc(policy, func(r importRule) bool { return r.holds(pkg) })
 	if i < 0 {
-		return room{}, false
+		return importRule{}, false
 	}
 	return policy[i], true
 }
@@ -137,7 +186,7 @@ func TestImports(t *testing.T) {
 		if own(pkg) {
 			return
 		}
-		r, ok := roomOf(pkg)
+		r, ok := ruleFor(pkg)
 		if !ok {
 			t.Errorf("%s: package %s is not in the import policy (internal/deps/policy_test.go)", f.path, pkg)
 			return
@@ -148,11 +197,11 @@ func TestImports(t *testing.T) {
 				t.Errorf("%s imports %s", f.path, imp)
 			case f.test && (imp == pkg || std(imp, tr) || allowed(r.may, imp) || allowed(instruments, imp)):
 			case f.test && tr.packages[imp] != nil && above(imp, pkg):
-				// An external test may look at its room through the rooms above it; Go itself refuses a cycle.
+				// An external test may look at its package through the packages above it; Go itself refuses a cycle.
 			case !f.test && r.pure && std(imp, tr) && !slices.Contains(pureStd, imp):
 				t.Errorf("%s: a pure package imports %s", f.path, imp)
 			case !f.test && std(imp, tr):
-			case !f.test && allowed(r.may, imp) && (!r.pure || pureRoom(imp)):
+			case !f.test && allowed(r.may, imp) && (!r.pure || isPure(imp)):
 			default:
 				t.Errorf("%s: package %s may not import %s", f.path, pkg, imp)
 			}
@@ -169,11 +218,11 @@ func own(pkg string) bool {
 	return first == "bench" || first == "tools"
 }
 
-func pureRoom(pkg string) bool { r, ok := roomOf(pkg); return ok && r.pure }
+func isPure(pkg string) bool { r, ok := ruleFor(pkg); return ok && r.pure }
 
 // above reports whether a comes later in the policy than b.
 func above(a, b string) bool {
-	index := func(p string) int { return slices.IndexFunc(policy, func(r room) bool { return r.holds(p) }) }
+	index := func(p string) int { return slices.IndexFunc(policy, func(r importRule) bool { return r.holds(p) }) }
 	return index(a) > index(b)
 }
 
@@ -208,7 +257,7 @@ func checkPure(t *testing.T, tr *tree, f *file) {
 	})
 }
 
-// TestPolicyTable checks the table itself: each arrow points to a line above it, or to a package of its own room.
+// TestPolicyTable checks the table itself: each arrow points to a line above it, or to a package of its own package.
 func TestPolicyTable(t *testing.T) {
 	seen := map[string]bool{}
 	for i, r := range policy {
@@ -220,7 +269,7 @@ func TestPolicyTable(t *testing.T) {
 			if strings.Contains(strings.SplitN(e, "/", 2)[0], ".") && e != "." {
 				continue // a module
 			}
-			at := slices.IndexFunc(policy, func(q room) bool { return q.path == e })
+			at := slices.IndexFunc(policy, func(q importRule) bool { return q.path == e })
 			if at < 0 || at > i && e != r.path+"/..." {
 				t.Errorf("%s may import %s, which is not below it", r.path, e)
 			}

@@ -1,4 +1,6 @@
-package distgear
+// Package settings reads the configuration that comes from outside a program: the DISTGEAR_
+// variables (settings.go) and distgear.yaml (configfile.go). Nodes and the command line both use it.
+package settings
 
 import (
 	"errors"
@@ -16,8 +18,8 @@ import (
 	"github.com/distgear/distgear/internal/span"
 )
 
-// settings holds the fields of Config that can also be set in the environment or in a file.
-type settings struct {
+// Settings holds the fields of distgear.Config that can also be set in the environment or in a file.
+type Settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
@@ -72,7 +74,7 @@ func (f *rawSettings) stringField(name string) *string {
 //
 // The error lists all problems. Each names the variable, or the file and line, and says what to
 // change.
-func (s *settings) Fill(file string) error {
+func (s *Settings) Fill(file string) error {
 	env, envErr := readEnvironment()
 	f, fileErr := readConfigFile(file)
 	if err := errors.Join(envErr, fileErr); err != nil {
@@ -124,7 +126,7 @@ func parseLabels(s string) (map[string]string, error) {
 }
 
 // merge sets the zero fields of s from f. from names the source in errors.
-func (s *settings) merge(f *rawSettings, from string) error {
+func (s *Settings) merge(f *rawSettings, from string) error {
 	for _, x := range []struct {
 		to *string
 		v  string
@@ -153,12 +155,12 @@ func (s *settings) merge(f *rawSettings, from string) error {
 	return nil
 }
 
-func (s *settings) warn(format string, args ...any) {
+func (s *Settings) warn(format string, args ...any) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
 }
 
 // warnIgnoredPlacement warns if the program overrides a different Hub or Serve in the environment.
-func (s *settings) warnIgnoredPlacement(env *rawSettings) {
+func (s *Settings) warnIgnoredPlacement(env *rawSettings) {
 	if s.Hub == "" && s.Serve == "" || env.Hub == "" && env.Serve == "" {
 		return
 	}
@@ -170,7 +172,7 @@ func (s *settings) warnIgnoredPlacement(env *rawSettings) {
 
 // warnMisspelled warns of variables and files that are not read because their names are slightly
 // wrong.
-func (s *settings) warnMisspelled(file string) {
+func (s *Settings) warnMisspelled(file string) {
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
 		short, ok := strings.CutPrefix(strings.ToUpper(name), envPrefix)
@@ -192,7 +194,7 @@ func (s *settings) warnMisspelled(file string) {
 }
 
 // warnContradictions warns of settings that exclude each other or have no effect.
-func (s *settings) warnContradictions() {
+func (s *Settings) warnContradictions() {
 	if s.Serve != "" && s.Hub != "" && !sharesPort(s.Serve, s.Hub) {
 		s.warn("Serve and Hub are both set: this process hosts a hub of its own at %s and does not join the one at %s; remove one of the two", address.Redact(s.Serve), address.Redact(s.Hub))
 	}

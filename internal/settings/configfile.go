@@ -1,4 +1,4 @@
-package distgear
+package settings
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package distgear
+package settings
 
 import (
 	"encoding/binary"
@@ -19,7 +19,7 @@ func TestFill_WhatCountsFirst(t *testing.T) {
 	t.Setenv("DISTGEAR_SERVE", "127.0.0.1:0")
 	t.Setenv("DISTGEAR_CLUSTER", "environment")
 	t.Setenv("DISTGEAR_DIR", "/environment")
-	s := settings{Dir: "/program"}
+	s := Settings{Dir: "/program"}
 	if err := s.Fill(file); err != nil {
 		t.Fatal(err)
 	}
@@ -52,13 +52,13 @@ func TestFill_Bad(t *testing.T) {
 			if c.env != "" {
 				t.Setenv(c.env, c.value)
 			}
-			var s settings
+			var s Settings
 			if err := s.Fill(write(t, c.file)); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("error %v, want one with %q", err, c.want)
 			}
 		})
 	}
-	if err := new(settings).Fill(filepath.Join(t.TempDir(), "distgear.yaml")); err != nil {
+	if err := new(Settings).Fill(filepath.Join(t.TempDir(), "distgear.yaml")); err != nil {
 		t.Errorf("a file that is not there: %v", err)
 	}
 }
@@ -90,7 +90,7 @@ func TestFill_FilesAsPeopleSaveThem(t *testing.T) {
 		"a blank, a list":       "---\nhub: [nats://a:4222]\nttl: 5 s\nlabels: [zone=a]\n",
 		"words":                 "hub: ' nats://a:4222 '\nttl: 5 seconds\nlabels: {zone: a}\nname: ~\n",
 	} {
-		var s settings
+		var s Settings
 		if err := s.Fill(write(t, text)); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -100,13 +100,13 @@ func TestFill_FilesAsPeopleSaveThem(t *testing.T) {
 	}
 
 	for _, text := range []string{"", "\n", "# hub: nats://a:4222\n", "---\n", "\ufeff", "\t\r\n"} {
-		var s settings
+		var s Settings
 		if err := s.Fill(write(t, text)); err != nil || s.Hub != "" {
 			t.Errorf("%q, which says nothing: %+v, %v", text, s, err)
 		}
 	}
 
-	var s settings
+	var s Settings
 	if err := s.Fill(write(t, "name: 007\nlabels: {ssd: yes, rack: 7}\ndir: C:\\data\n")); err != nil || s.Name != "007" || s.Labels["ssd"] != "yes" || s.Labels["rack"] != "7" || s.Dir != `C:\data` {
 		t.Errorf("values are not as they are written: %+v, %v", s, err)
 	}
@@ -117,22 +117,22 @@ func TestFill_FilesAsPeopleSaveThem(t *testing.T) {
 func TestFill_Warnings(t *testing.T) {
 	const hub, own = "nats://a:4222", "127.0.0.1:5222"
 	for _, c := range []struct {
-		s          settings
+		s          Settings
 		env, value string
 		file, want string
 		ymlToo     bool
 	}{
-		{s: settings{Hub: hub, Serve: own}, want: "Serve and Hub are both set"},
+		{s: Settings{Hub: hub, Serve: own}, want: "Serve and Hub are both set"},
 		{file: "hub: " + hub + "\nserve: " + own + "\n", want: "Serve and Hub are both set"},
-		{s: settings{Hub: hub, Serve: ":4222"}}, // all processes have the same settings
-		{s: settings{Serve: own, Route: "127.0.0.1:6222"}, want: "Route is set and Peers is not"},
-		{s: settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
-		{s: settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
+		{s: Settings{Hub: hub, Serve: ":4222"}}, // all processes have the same settings
+		{s: Settings{Serve: own, Route: "127.0.0.1:6222"}, want: "Route is set and Peers is not"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
+		{s: Settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
 		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
-		{s: settings{Dir: "/data"}, want: "Dir has no effect: this process hosts no hub"},
-		{s: settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
-		{s: settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
-		{s: settings{Dir: "/data", Serve: hub}, want: "Dir has no effect: the ledger is kept by the NATS at " + hub},
+		{s: Settings{Dir: "/data"}, want: "Dir has no effect: this process hosts no hub"},
+		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
+		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir has no effect: the ledger is kept by the NATS at " + hub},
 		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: is DISTGEAR_HUB meant?"},
 		{env: "distgear_hub", value: hub, want: "is DISTGEAR_HUB meant?"},
 		{env: "DISTGEAR_SERVICE_HOST", value: "10.0.0.1"}, // of Kubernetes, for a service called distgear
@@ -170,7 +170,7 @@ func write(t *testing.T, text string) string {
 
 // docs/configuration.md has a row for each setting, and its distgear.yaml is one.
 func TestPage(t *testing.T) {
-	text, err := os.ReadFile("docs/configuration.md")
+	text, err := os.ReadFile("../../docs/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +189,7 @@ func TestPage(t *testing.T) {
 
 	_, example, _ := strings.Cut(page, "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
-	var s settings
+	var s Settings
 	if err := s.Fill(write(t, example)); err != nil || s.Cluster != "production" || s.Labels["ssd"] != "yes" || len(s.Warnings) > 0 {
 		t.Errorf("its distgear.yaml: %+v, %v", s, err)
 	}

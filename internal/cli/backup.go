@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/settings"
+)
+
+// backupCmd returns the command "backup". It connects to the hub itself, not to a gateway.
+func (a *app) backupCmd() *cobra.Command {
+	var urls, clusterName string
+	c := &cobra.Command{
+		Use: "backup DIR", Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if c.Flags().Changed("gateway") {
+				return exitErrorf(Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
+			}
+
+			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.token}
+			if err := s.Fill(distgear.ConfigFile); err != nil {
+				return exitErrorf(NeverRan, "%w", err)
+			}
+			if s.Hub == "" && s.Serve != "" {
+				return exitErrorf(Usage, "the settings host a hub instead of joining one: give --hub the address that nodes join")
+			}
+
+			err := hub.Backup(c.Context(), args[0], hub.BackupConfig{
+				URLs:        cmp.Or(s.Hub, "nats://127.0.0.1:4222"),
+				Cluster:     s.Cluster,
+				Token:       s.Token,
+				Credentials: s.Credentials,
+				Logger:      slog.New(slog.NewTextHandler(a.errs, &slog.HandlerOptions{Level: slog.LevelWarn})),
+			})
+			if err != nil {
+				return exitErrorf(NeverRan, "%w", err)
+			}
+
+			if a.json {
+				b, _ := json.Marshal(map[string]string{"dir": args[0]}) // strings cannot fail
+				return a.printResult(string(b))
+			}
+			return a.printResult(args[0])
+		},
+	}
+
+	c.Flags().StringVar(&urls, "hub", "", "`URLs` that nodes join (default $DISTGEAR_HUB or nats://127.0.0.1:4222)")
+	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
+	return c
+}
