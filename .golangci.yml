@@ -79,7 +79,7 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000                       # internal/deps checks package comments, also of rooms that do not compile yet
+        - -ST1000                       # internal/deps checks package comments, also of packages that do not compile yet
         - -ST1003                       # revive's naming rules are enough: it wants IDs where the wire says Id
         - -QF1010                       # it converts where a method prints better
         - -QF1001                       # !(a && b) is often how the sentence reads
@@ -101,7 +101,7 @@ linters:
       - path: _test\.go
         linters: [revive]
         text: exported|import-shadowing   # what a test file exports nobody imports
-      - path: ^bench/|bench/(child|gear|grpc|nats|rows|small|load|main|table)|small/(gear|grpc|nats)/main
+      - path: (^|/)bench/|small/(gear|grpc|nats)/main
         linters: [errcheck, noctx]        # programs that measure and exit: what went missing shows in the counts that they compare
       - path: small/grpc/main
         linters: [revive]

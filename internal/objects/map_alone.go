@@ -194,9 +194,9 @@ func (a *aloneMap[K, V]) updateFront(op *MapOp[K, V], key string, answer *MapAns
 }
 
 func (a *aloneMap[K, V]) storeFront(op *MapOp[K, V], key string, rev uint64) {
-	switch {
-	case op.TTL == machine.KeepTTL: // if the entry expires, its key is in expiringKeys already
-	case op.TTL == 0:
+	switch op.TTL {
+	case machine.KeepTTL: // if the entry expires, its key is in expiringKeys already
+	case 0:
 		delete(a.expiringKeys, key)
 	default:
 		if a.expiringKeys == nil {
