@@ -93,7 +93,8 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 	})
 }
 
-// Sleep waits for d, counted from when the run first reached this call.
+// Sleep waits for d, counted from when the run first reached this call. A durable run sleeps until
+// the year 2262 at the longest.
 //
 // A durable run that does nothing but wait for more than a second is suspended, and occupies no
 // node. Sleep then returns an error, on which the handler must return at once. The handler is

@@ -85,7 +85,7 @@ var policy = []importRule{
 
 	{path: "internal/runs/plan", pure: true},
 	// Records hold the outcomes of commands.
-	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/transport/wire"},
+	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/span internal/transport/wire"},
 	// Leases runs from the ledger and appends their journals.
 	{path: "internal/runs/durable", may: "audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/span internal/transport/wire"},
@@ -104,7 +104,7 @@ var policy = []importRule{
 	// Turns calls into operations of the ledger.
 	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/objects/lockcache"},
 	// The typed surface of objects. Doctor also looks at tasks.
-	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/tasks"},
+	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/span internal/tasks"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
 	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Schedules raise durable runs.

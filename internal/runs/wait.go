@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -106,7 +107,7 @@ func (ds *durableState) claimSleep(d time.Duration) (*journal.SleepCall, error) 
 			return n, nil
 		case quiet == seekRounds: // no other goroutine claims it: the duration has changed
 			n := ds.past.NextSleep(true)
-			n.Until = n.Began + int64(d)
+			n.Until = n.EndAfter(d)
 			return n, nil
 		}
 
@@ -155,7 +156,7 @@ func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time
 		until = ds.run.host.Clock().Add(time.Until(at))
 		ds.deadlines[at.UnixNano()] = until
 	}
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, until.UnixNano())})
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, span.UnixNanos(until))})
 	return until
 }
 

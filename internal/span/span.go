@@ -95,6 +95,10 @@ func Sum(ds ...time.Duration) time.Duration {
 // UnixMillis returns t in milliseconds since 1970, rounded up.
 func UnixMillis(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
 
+// UnixNanos returns t in nanoseconds since 1970. Unlike t.UnixNano it saturates, in the years 1677
+// and 2262.
+func UnixNanos(t time.Time) int64 { return int64(t.Sub(time.Unix(0, 0))) }
+
 // Check returns an error if d is negative or exceeds limit. name is the user's term for d.
 func Check(name string, d, limit time.Duration) error {
 	switch {

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/distgear/distgear/internal/span"
 )
 
 // Names of Value records, and their prefixes.
@@ -50,6 +52,11 @@ type SleepCall struct {
 
 // ErrName returns the name of the Value record that holds Err.
 func (n *SleepCall) ErrName() string { return sleepPrefix + strconv.Itoa(n.Number) + " was broken off" }
+
+// EndAfter returns the Until that the call has if it sleeps for d.
+func (n *SleepCall) EndAfter(d time.Duration) int64 {
+	return span.UnixNanos(time.Unix(0, n.Began).Add(d))
+}
 
 // SignalWait is the recorded result of a wait for a signal.
 type SignalWait struct {
@@ -114,14 +121,14 @@ func (h *History) SleepFor(d time.Duration) *SleepCall {
 		if n.Until < n.Began { // recorded in a replay, when it was already over
 			return looseTolerance - 1
 		}
-		return time.Duration(n.Until-n.Began) - d
+		return time.Duration(n.Until - n.EndAfter(d))
 	})
 }
 
 // SleepUntil consumes the recorded sleep that ends at about end, or returns nil. It serves handlers
 // that compute the duration from the clock.
 func (h *History) SleepUntil(end time.Time) *SleepCall {
-	return h.takeNearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - end.UnixNano()) })
+	return h.takeNearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - span.UnixNanos(end)) })
 }
 
 // takeNearestSleep consumes the sleep with the smallest difference, within the tolerances.
@@ -159,7 +166,7 @@ func (h *History) NextSleep(take bool) *SleepCall {
 
 // AddSleep adds a sleep that is not in the journal yet, as already consumed.
 func (h *History) AddSleep(now, until time.Time) *SleepCall {
-	n := &SleepCall{Until: until.UnixNano(), Began: now.UnixNano(), Number: len(h.sleeps) + 1, taken: true}
+	n := &SleepCall{Until: span.UnixNanos(until), Began: now.UnixNano(), Number: len(h.sleeps) + 1, taken: true}
 	h.sleeps = append(h.sleeps, n)
 	return n
 }
