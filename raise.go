@@ -43,6 +43,9 @@ func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 // Raising the event again with the same ID and an input of equal value returns the same run. This
 // holds while the handling node remembers the run or, if it is durable, for a day. A different
 // input fails with [ErrConflict].
+//
+// Once a durable run with an input above 16 KiB has ended, the hub may keep only a checksum of the
+// input. An equal value is then a conflict unless it is also encoded the same way.
 func ID(id string) RaiseOption { return idOption(id) }
 
 // Raise raises the event and returns a future of its result. The run is on n if n handles the

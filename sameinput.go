@@ -45,11 +45,11 @@ func (inputComparer[In]) Same(a, b []byte) bool {
 // though in a different encoding. The hub compares only bytes, since it does not know the event's
 // type.
 func raisedWithSameInput[In any](ctx context.Context, n *Node, kind string, id record.RunID, in []byte) bool {
-	rec, err := n.FindRun(ctx, id)
-	if err != nil || rec.Event != kind {
+	stored, ok := n.finder().DurableInput(ctx, kind, id)
+	if !ok {
 		return false
 	}
-	was, err := codec.Append(nil, rec.Input)
+	was, err := codec.Append(nil, stored)
 	if err != nil {
 		return false
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/distgear/distgear"
@@ -47,4 +49,54 @@ func TestRaise_SameInput(t *testing.T) {
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, nodes).Here()) })
 	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, nodes).Here()) }) // raised where nobody handles it
+}
+
+// TestRaise_SameInput_Large: inputs that are too large for a record to display are compared by
+// value, for as long as the hub keeps them.
+func TestRaise_SameInput_Large(t *testing.T) {
+	e := &distgear.Event[json.RawMessage, string]{Name: "large", Durable: true,
+		On: func(ctx context.Context, r *distgear.Run, _ json.RawMessage) (out string, err error) {
+			err = r.Signal(ctx, "result", &out)
+			return out, err
+		}}
+	nodes := geartest.Nodes{Count: 1, Configure: func(c *distgear.Config) { c.TTL = slow },
+		Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{e} }}
+
+	body := func(t *testing.T, n *distgear.Node) {
+		for _, c := range []struct {
+			input, result int  // bytes
+			kept          bool // the input, after the end
+		}{{20 << 10, 1, true}, {40 << 10, 1, false}, {200 << 10, 1, false}, {1, 40 << 10, true}} {
+			raise := func(in string, want error) *distgear.Future[string] {
+				t.Helper()
+				f, err := e.Raise(t.Context(), n, json.RawMessage(in), distgear.ID(fmt.Sprint("size-", c.input)))
+				if !errors.Is(err, want) {
+					t.Errorf("%+v, %.12s: %v, want %v", c, in, err, want)
+				}
+				return f
+			}
+			text := strings.Repeat("x", c.input)
+			first, swapped, other := `{"A":1,"B":"`+text+`"}`, `{"B":"`+text+`","A":1}`, `{"A":2,"B":"`+text+`"}`
+
+			f := raise(first, nil)
+			raise(swapped, nil)
+			raise(other, distgear.ErrConflict)
+
+			if err := n.SignalRun(t.Context(), f.ID(), "result", strings.Repeat("y", c.result)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := f.Wait(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+
+			raise(first, nil)
+			raise(other, distgear.ErrConflict)
+			raise(`"(large)"`, distgear.ErrConflict) // what the record displays
+			if c.kept {
+				raise(swapped, nil)
+			}
+		}
+	}
+	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, nodes).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, nodes).Here()) })
 }

@@ -2,6 +2,9 @@ package codec
 
 import "encoding/json"
 
+// Large is the JSON that Show returns in place of a payload above its limit.
+const Large = `"(large)"`
+
 // Show is ToJSON for display. It returns nil for an empty or unreadable payload, and a placeholder
 // for one of more than limit bytes.
 func Show(payload []byte, limit int) json.RawMessage {
@@ -9,7 +12,7 @@ func Show(payload []byte, limit int) json.RawMessage {
 		return nil
 	}
 	if len(payload) > limit {
-		return json.RawMessage(`"(large)"`)
+		return json.RawMessage(Large)
 	}
 
 	b, err := ToJSON(payload)

@@ -137,6 +137,24 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	return rec, nil
 }
 
+// DurableInput returns the whole input of a durable run of the event, as JSON. It returns false if
+// the run cannot be read, is of another event, or has ended and was too large to keep its input.
+func (f Finder) DurableInput(ctx context.Context, event string, id record.RunID) (json.RawMessage, bool) {
+	v, err := f.Durable.Inspect(ctx, string(id))
+	if err != nil || v.Kind != event {
+		return nil, false
+	}
+	if len(v.Input) > 0 || len(v.Summary) == 0 {
+		in, err := codec.ToJSON(v.Input)
+		return in, err == nil
+	}
+
+	// Only the summary is left, which has the input as it is displayed.
+	var rec record.Run
+	err = json.Unmarshal(v.Summary, &rec)
+	return rec.Input, err == nil && string(rec.Input) != codec.Large
+}
+
 // stateFromLedger derives a run's state from that of its task in the ledger. It returns "" if
 // fromJournal stands. reported says whether a handler ended the run.
 func stateFromLedger(s taskqueue.State, o taskqueue.Outcome, reported bool, fromJournal record.RunState) record.RunState {
