@@ -107,6 +107,7 @@ type Node struct {
 	left      atomic.Bool
 
 	delayedRaises sync.WaitGroup // added to under mu, while !leaving
+	delayedInputs sync.Map       // delayedRun to []byte: inputs of the delayed raises that have an ID
 	done          chan struct{}  // closed when the node has left
 	stop          chan struct{}  // closed when draining is over
 

@@ -35,7 +35,8 @@ func (d delayOption) apply(r *raiseOptions) { r.delay = time.Duration(d) }
 func (d idOption) apply(r *raiseOptions)    { r.id = string(d) }
 
 // Delay postpones the event by d. Until then the hub holds a durable event. Any other event is held
-// by the raising node, and is lost with that node.
+// by the raising node, and is lost with that node. Only that node knows its [ID] in the meantime:
+// another node can still take the ID for a different input.
 func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 
 // ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
@@ -95,8 +96,12 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 	}
 
 	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.RunLimit(e.Timeout)}
+	release, err := e.reserveID(ctx, n, b, o)
+	if err != nil {
+		return nil, err
+	}
 	if o.delay > 0 {
-		return e.raiseDelayed(n, r, &c, o)
+		return e.raiseDelayed(n, r, &c, o, release)
 	}
 	if err := r.send(&c, o.id != ""); err != nil {
 		return nil, err
@@ -115,8 +120,43 @@ func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*F
 	return &r.Future, nil
 }
 
-// raiseDelayed sends c after o.delay. If the node leaves first, the future fails with ErrLeft.
-func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Command, o raiseOptions) (*Future[Out], error) {
+// delayedRun identifies a run that is not durable while the raising node holds it back.
+type delayedRun struct{ event, id string }
+
+// reserveID returns ErrConflict if n holds back a raise of e with the same ID and another input,
+// which no handling node knows of yet. The first delayed raise of an ID reserves it until release
+// is called. For any other raise, release does nothing.
+func (e *Event[In, Out]) reserveID(ctx context.Context, n *Node, in []byte, o raiseOptions) (release func(), err error) {
+	if o.id == "" {
+		return releaseNothing, nil
+	}
+
+	key := delayedRun{e.Name, o.id}
+	held, found := n.delayedInputs.Load(key)
+	if !found && o.delay > 0 {
+		if held, found = n.delayedInputs.LoadOrStore(key, in); !found {
+			return func() { n.delayedInputs.Delete(key) }, nil
+		}
+	}
+
+	if was, ok := held.([]byte); ok && !sameEventInput[In](ctx, n, e.Name, was, in) {
+		return nil, fault.Conflict(o.id)
+	}
+	return releaseNothing, nil
+}
+
+// releaseNothing is not a literal because that would allocate in a generic method.
+func releaseNothing() {}
+
+// raiseDelayed sends c after o.delay. If the node leaves first, the future fails with ErrLeft. It
+// calls release once it no longer holds c.
+func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Command, o raiseOptions, release func()) (_ *Future[Out], err error) {
+	defer func() {
+		if err != nil {
+			release()
+		}
+	}()
+
 	if n.left.Load() {
 		return nil, ErrLeft
 	}
@@ -134,14 +174,18 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 		t := time.NewTimer(o.delay)
 		defer t.Stop()
 
-		var none Out
+		var err error
 		select {
 		case <-t.C:
-			if err := r.send(c, o.id != ""); err != nil {
-				r.resolve(none, err)
-			}
+			err = r.send(c, o.id != "")
 		case <-n.stop:
-			r.resolve(none, ErrLeft)
+			err = ErrLeft
+		}
+
+		release()
+		if err != nil {
+			var none Out
+			r.resolve(none, err)
 		}
 	})
 	return &r.Future, nil

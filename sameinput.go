@@ -50,8 +50,14 @@ func raisedWithSameInput[In any](ctx context.Context, n *Node, kind string, id r
 		return false
 	}
 	was, err := codec.Append(nil, stored)
-	if err != nil {
-		return false
+	return err == nil && sameEventInput[In](ctx, n, kind, was, in)
+}
+
+// sameEventInput reports whether two encoded inputs of an event have the same value. It may ask
+// another node.
+func sameEventInput[In any](ctx context.Context, n *Node, kind string, was, in []byte) bool {
+	if bytes.Equal(was, in) {
+		return true
 	}
 
 	// Prefer the handler's type, here or on another node, to the raiser's.
