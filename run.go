@@ -100,11 +100,20 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 // node. Sleep then returns an error, on which the handler must return at once. The handler is
 // called again when the time has come. [Run.Signal] and [Run.Approve] suspend a run in the same
 // way.
+//
+// A durable run records the deadline of a context when the context is first passed to Sleep, Signal,
+// Approve or Do. If the handler is called again before that, [context.WithTimeout] starts anew. For
+// a deadline that includes earlier waits, count from [Run.Now]:
+//
+//	limited, cancel := context.WithDeadline(ctx, r.Now().Add(time.Hour))
 func (r *Run) Sleep(ctx context.Context, d time.Duration) error { return r.inner.Sleep(ctx, d) }
 
 // Signal waits for the named signal (see [Node.SignalRun]) and decodes its value into v. If v is
 // nil, the value is discarded. Each signal is received once. The run must be durable, and may be
 // suspended as in [Run.Sleep].
+//
+// A timeout of ctx starts anew if the run is suspended before it first uses ctx. [Run.Sleep] shows
+// how to set a deadline that does not.
 //
 // [Node.CheckSignal] checks values against the type of v.
 func (r *Run) Signal(ctx context.Context, name string, v any) error {

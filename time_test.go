@@ -222,3 +222,29 @@ func TestTime_LeaveWithSchedule(t *testing.T) {
 		}
 	})
 }
+
+// TestTime_DeadlineFromNow: a deadline computed from Run.Now holds even if the run is suspended
+// before it first uses the context.
+func TestTime_DeadlineFromNow(t *testing.T) {
+	for _, sleep := range []time.Duration{4 * time.Second, 8 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			e := &timed{Name: "ask", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+				limited, cancel := context.WithDeadline(ctx, r.Now().Add(6*time.Second))
+				defer cancel()
+				if err := r.Sleep(ctx, sleep); err != nil {
+					return 0, err
+				}
+				if err := r.Signal(limited, "answer", nil); !errors.Is(err, context.DeadlineExceeded) {
+					return 0, err
+				}
+				return 0, nil
+			}}
+			n := bubbled(t, e)
+			f, err := e.Raise(t.Context(), n, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantEndAfter(t, n, f, max(sleep, 6*time.Second))
+		})
+	}
+}
