@@ -72,11 +72,14 @@ func (r *Run) Do(ctx context.Context, p *Plan) error {
 }
 
 // Now returns the cluster's time. When the handler of a durable run is called again, each call of
-// Now returns what it returned the first time.
+// Now returns what it returned the first time. Calls are matched by their order, as with [Run.Rand].
 func (r *Run) Now() time.Time { return r.inner.Now() }
 
 // Rand returns a source of random numbers, which is not safe for concurrent use. When the handler
 // of a durable run is called again, it gets the same numbers.
+//
+// The numbers repeat in the order of the calls, so that order must be the same each time. It is not
+// while ranging over a map, or among goroutines: sort the keys, and draw before starting goroutines.
 func (r *Run) Rand() *rand.Rand { return r.inner.Rand() }
 
 // Members returns the members of the cluster. When the handler of a durable run is called again,
