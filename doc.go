@@ -42,6 +42,12 @@
 //   - structs with fields beside an embedded type that encodes itself, such as [time.Time], because
 //     the encoding of the embedded type would replace that of the struct.
 //
+// A value is refused when it is encoded if an exported field or an element, at any depth, is a
+// non-zero struct with only unexported fields. The error gives its path. Maps, queues and topics
+// also refuse a non-nil field of an interface type with methods, such as error; in an input or a
+// result, such a field may fail only when it is decoded. The unexported fields of an embedded struct
+// count as those of the outer struct, and stay behind.
+//
 // Within a process some values are passed without being encoded. [Config.EncodeAll] encodes these
 // too, so that tests in one process see the values that a cluster would deliver.
 //

@@ -41,7 +41,7 @@ type Topic[T any] struct {
 // NewTopic returns the topic with the given name. It does no I/O.
 func NewTopic[T any](n *distgear.Node, name string) *Topic[T] {
 	h, id := host(n), objects.ID{Kind: proto.KindTopic, Name: name}
-	return &Topic[T]{objects.Get(h, id, nil), codec.For[T](), objects.CheckType[T](h, id, "the messages")}
+	return &Topic[T]{objects.Get(h, id, nil), codec.ForRoundTrip[T](), objects.CheckType[T](h, id, "the messages")}
 }
 
 // A PublisherID identifies the publisher of a message: a node, for as long as its session with

@@ -115,3 +115,37 @@ func TestEncodeAll(t *testing.T) {
 		}
 	}
 }
+
+// A value with a field that would be lost is refused by the field's name, and is not stored.
+func TestFieldsThatCannotTravel(t *testing.T) {
+	type item struct {
+		Name  string
+		Price price
+		Err   error
+	}
+	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	encoded := join(t, distgear.Config{Name: "encoded", EncodeAll: true})
+	for _, n := range []*distgear.Node{hub, encoded} {
+		ctx := t.Context()
+		q := shared.NewQueue[item](n, "queue", 0)
+		for v, want := range map[item]string{
+			{Price: price{500}}:            "item.Price",
+			{Err: errors.New("no room")}:   "item.Err",
+			{Err: &distgear.RemoteError{}}: "item.Err",
+		} {
+			_, published := shared.NewTopic[item](n, "topic").Publish(ctx, v)
+			for _, err := range []error{published, q.Put(ctx, v), shared.NewMap[string, item](n, "map").Store(ctx, "a", v)} {
+				if !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), want) {
+					t.Errorf("%s: %v, want …%s…", n.Name(), err, want)
+				}
+			}
+		}
+
+		if err := q.Put(ctx, item{Name: "whole"}); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := q.Take(ctx); err != nil || got.Name != "whole" {
+			t.Errorf("%s: %+v, %v", n.Name(), got, err)
+		}
+	}
+}

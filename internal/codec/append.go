@@ -126,6 +126,12 @@ func (ti *typeInfo) appendDeep(dst []byte, p any) ([]byte, error) {
 	if err != nil {
 		return dst[:n], ti.encodeError(err)
 	}
+
+	if ti.loss != nil && ti.op != opBinary {
+		if err := ti.lossError(p, dst[n:]); err != nil {
+			return dst[:n], err
+		}
+	}
 	return dst, nil
 }
 

@@ -37,7 +37,7 @@
 // cycles) or its own methods fail. Decode returns an error and leaves the zero value if the data do
 // not fit the type. A panic in a type's method becomes an error. Both functions refuse types that
 // would arrive empty or lose exported fields; see [Of.DecodeFault]. Errors name the Go type.
-// Nothing is retried.
+// Append also refuses a value of which a non-zero part would arrive empty. Nothing is retried.
 //
 // # Files
 //
@@ -45,7 +45,7 @@
 //   - typeinfo.go: the choice of an encoding for each type
 //   - append.go, decode.go: encoding and decoding
 //   - fields.go: the fast path for structs of scalars
-//   - sendable.go: the detection of types that cannot be sent
+//   - sendable.go, loss.go: the detection of types and values that cannot be sent
 package codec
 
 import (
@@ -68,6 +68,20 @@ type Of[T any] struct{ info *typeInfo }
 
 // For returns the codec of T.
 func For[T any]() Of[T] { return Of[T]{typeInfoOf(reflect.TypeFor[T]())} }
+
+// ForRoundTrip returns the codec for values that will be decoded into T again. Its Append also
+// refuses a part that is a non-nil interface with methods. The codec of For allows such a part,
+// because an HTTP client or a receiver with another type can read it.
+func ForRoundTrip[T any]() Of[T] {
+	o := For[T]()
+	if o.info.loss == nil {
+		return o
+	}
+
+	ti := *o.info
+	ti.planLossCheck(true)
+	return Of[T]{&ti}
+}
 
 func (o Of[T]) lookup() *typeInfo {
 	if o.info != nil {

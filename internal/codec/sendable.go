@@ -18,7 +18,7 @@ import (
 //     so that it stands for the whole struct.
 //
 // Other parts that encoding/json drops are no fault: a mutex or a cache next to exported fields is
-// intended.
+// intended. Append judges the exported fields by their values; see lossCheck.
 func (o Of[T]) DecodeFault() error { return o.lookup().fault }
 
 // EncodeFault returns the reason why no T can be sent to another node, or nil. Beyond DecodeFault,

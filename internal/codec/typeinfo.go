@@ -40,6 +40,9 @@ type typeInfo struct {
 	nilIsEmpty bool    // nil is encoded as the empty payload
 	fields     []field // set for a plain struct of scalars
 	fault      error   // why values cannot be sent
+
+	loss          *lossCheck // nil if no value can lose a part
+	hasUnreadable bool       // loss contains a check with unreadable set
 }
 
 // typeInfos caches the typeInfo of each type, as encoding/json caches its encoders. It never
@@ -56,6 +59,7 @@ func typeInfoOf(t reflect.Type) *typeInfo {
 
 func newTypeInfo(t reflect.Type) *typeInfo {
 	ti := &typeInfo{typ: t, op: opJSON, copies: copiesByAssignment(t)}
+	ti.planLossCheck(false)
 	if ti.fault = faultOf(t); ti.fault != nil {
 		ti.op = opRefused
 		return ti

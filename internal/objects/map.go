@@ -36,7 +36,7 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 	id := ID{Kind: proto.KindMap, Name: name}
 
 	existing := h.Room.Value(id, func() any {
-		m := &Map[K, V]{keys: newKeyCodec[K](), values: codec.For[V](), sharesDecoded: codec.Copies[V]()}
+		m := &Map[K, V]{keys: newKeyCodec[K](), values: codec.ForRoundTrip[V](), sharesDecoded: codec.Copies[V]()}
 		m.calls.New = func() any { return &mapCall[K, V]{m: m} }
 		m.Base = NewBase(h, id, m)
 		if m.Err == nil {

@@ -34,7 +34,7 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 	id := ID{Kind: proto.KindQueue, Name: name, Param: uint64(capacity)}
 
 	existing := h.Room.Value(id, func() any {
-		q := &Queue[T]{items: codec.For[T](), bound: machine.Bound{Capacity: capacity, Limit: maxItems}}
+		q := &Queue[T]{items: codec.ForRoundTrip[T](), bound: machine.Bound{Capacity: capacity, Limit: maxItems}}
 		q.Base = NewBase(h, id, q)
 		if capacity < 0 || capacity > maxItems {
 			q.Err = fmt.Errorf("%w: the capacity of queue %q is 0 to %d, not %d", ErrInvalid, name, maxItems, capacity)

@@ -9,13 +9,15 @@ import (
 
 // A Field is a field of a struct as encoding/json sees it.
 type Field struct {
-	Name    string // in JSON
-	Path    string // in Go, through embedded structs: Base.ID
-	Type    reflect.Type
-	Quoted  bool // the option "string" applies
-	MayOmit bool // omitempty or omitzero
-	tagged  bool
-	depth   int
+	Name     string // in JSON
+	Path     string // in Go, through embedded structs: Base.ID
+	Index    []int  // for reflect.Value.FieldByIndex
+	Type     reflect.Type
+	Quoted   bool // the option "string" applies
+	MayOmit  bool // omitempty or omitzero
+	OmitZero bool
+	tagged   bool
+	depth    int
 }
 
 // Fields returns the fields of a struct that encoding/json writes and reads, in no particular order,
@@ -81,17 +83,21 @@ func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Typ
 			continue
 		}
 		if sf.Anonymous && isStruct && name == "" {
-			fields = append(fields, collectFields(elem, prefix+sf.Name+".", depth+1, outer)...)
+			for _, f := range collectFields(elem, prefix+sf.Name+".", depth+1, outer) {
+				f.Index = slices.Concat(sf.Index, f.Index)
+				fields = append(fields, f)
+			}
 			continue
 		}
 
-		f := Field{Name: name, Path: prefix + sf.Name, Type: sf.Type, tagged: name != "", depth: depth}
+		f := Field{Name: name, Path: prefix + sf.Name, Index: sf.Index, Type: sf.Type, tagged: name != "", depth: depth}
 		if name == "" {
 			f.Name = sf.Name
 		}
 		for option := range strings.SplitSeq(options, ",") {
 			f.Quoted = f.Quoted || option == "string" && isQuotable(elem.Kind())
 			f.MayOmit = f.MayOmit || option == "omitempty" || option == "omitzero"
+			f.OmitZero = f.OmitZero || option == "omitzero"
 		}
 		fields = append(fields, f)
 	}
