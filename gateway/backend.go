@@ -41,7 +41,7 @@ type backend interface {
 	tasks(ctx context.Context, of string, f executor.TaskFilter) iter.Seq2[executor.TaskInfo, error]
 	task(ctx context.Context, of string, id executor.TaskID) (executor.TaskInfo, error)
 	operate(ctx context.Context, verb, of string, id executor.TaskID, reason string) error
-	submit(ctx context.Context, to string, t executor.Named, durably bool) (pendingTask, error)
+	submit(ctx context.Context, to string, t executor.Named, durably bool, strict strictness) (pendingTask, error)
 	findSchedule(ctx context.Context, name schedules.Name) (schedules.Info, error)
 	changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error)
 

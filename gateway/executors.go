@@ -13,7 +13,6 @@ import (
 
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/span"
-	"github.com/distgear/distgear/internal/userjson"
 )
 
 // Operations on a task or an executor; see backend.operate.
@@ -170,11 +169,6 @@ func (h *handler) submitTask(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	t, durably, p := decodeTask(body)
-	if p == nil && o.strictness == refuseUnknown && len(t.Input) > 0 { // only the worker knows the type, so it checks the fields
-		if in, err := userjson.Input(t.Input, false); err == nil {
-			t.Input = in
-		}
-	}
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return
@@ -190,7 +184,7 @@ func (h *handler) submitTask(w http.ResponseWriter, r *http.Request) {
 	}
 
 	name := r.PathValue("name")
-	f, err := h.backend.submit(r.Context(), name, t, durably)
+	f, err := h.backend.submit(r.Context(), name, t, durably, o.strictness)
 	if err != nil {
 		h.writeProblem(w, r, problemOfTask(err))
 		return

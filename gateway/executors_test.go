@@ -304,3 +304,47 @@ func TestTasks_Stream(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// The input of a task is checked by the same rules as that of an event.
+func TestTasks_WrongInput(t *testing.T) {
+	type fleet struct {
+		Servers []string `json:"servers"`
+	}
+	count := &distgear.Action[fleet, int]{Name: "count", Do: func(_ context.Context, in fleet) (int, error) { return len(in.Servers), nil }}
+	ping := &distgear.Action[struct{}, int]{Name: "ping", Do: func(context.Context, struct{}) (int, error) { return 7, nil }}
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	h := newHandler(nodeBackend{hub}, Config{}, nil)
+
+	for name, cfg := range map[string]executor.Config{"fast": {}, "durable": {Durable: true}} {
+		t.Run(name, func(t *testing.T) {
+			ended := make(chan error, 1)
+			go func() { ended <- cfg.New(hub, name).Work(t.Context(), 1, count, ping, half) }()
+			t.Cleanup(func() { <-ended })
+			submit := func(query, members string) answer {
+				return do(t, h, "POST", "/v1/executors/"+name+"/tasks"+query, fmt.Sprintf(`{"durable":%t,"retries":3,%s}`, cfg.Durable, members))
+			}
+			geartest.Eventually(t, 30*time.Second, "the worker is known", func() bool { return submit("", `"action":"ping"`).status == 200 })
+
+			for _, c := range []struct {
+				query, members string
+				status         int
+				want           string
+			}{
+				{"", `"action":"count","input":{"sevrers":["a"]}`, 400, "did you mean"},
+				{"", `"action":"count","input":{"servers":["a"],"colour":1}`, 200, "1"},
+				{"", `"action":"count"`, 200, "0"},
+				{"", `"action":"half","input":8.0`, 200, "4"},
+				{"?strict=false", `"action":"count","input":{"sevrers":["a"]}`, 200, "0"},
+				{"?strict=true", `"action":"count","input":{"servers":["a"],"colour":1}`, 400, "unknown field"},
+				{"?strict=true", `"action":"count"`, 400, "no input was given"},
+				{"?strict=true", `"action":"half"`, 400, "no input was given"},
+				{"?strict=true", `"action":"count","input":null`, 200, "0"},
+				{"?strict=true", `"action":"ping"`, 200, "7"},
+			} {
+				if a := submit(c.query, c.members); a.status != c.status || !strings.Contains(a.body, c.want) {
+					t.Errorf("%s %s: %d %s, want %d …%s…", c.query, c.members, a.status, a.body, c.status, c.want)
+				}
+			}
+		})
+	}
+}

@@ -179,7 +179,7 @@ func (f *fake) operate(_ context.Context, verb, name string, id executor.TaskID,
 	return f.onOperate(verb, name, id, reason)
 }
 
-func (f *fake) submit(_ context.Context, name string, t executor.Named, durably bool) (pendingTask, error) {
+func (f *fake) submit(_ context.Context, name string, t executor.Named, durably bool, _ strictness) (pendingTask, error) {
 	if f.onSubmit == nil {
 		return nil, executor.ErrNoExecutor
 	}

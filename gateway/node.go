@@ -181,15 +181,37 @@ func (b nodeBackend) operate(ctx context.Context, verb, name string, id executor
 
 }
 
-func (b nodeBackend) submit(ctx context.Context, name string, t executor.Named, durably bool) (pendingTask, error) { // not f: a nil *Future is not a nil pendingTask
-	if len(t.Input) > 0 {
-		t.Input = markUserInput(t.Input)
-	}
+func (b nodeBackend) submit(ctx context.Context, name string, t executor.Named, durably bool, strict strictness) (pendingTask, error) {
+	t.Input = markTaskInput(t.Input, strict)
 	f, err := executor.Operate(b.node).Submit(ctx, name, t, durably)
 	if err != nil {
 		return nil, err // not f, as above
 	}
 	return f, nil
+}
+
+// markTaskInput marks an input with the checks that the worker is to make before it runs the action.
+// They cannot precede the submission: only a worker knows the type, and there may be none yet.
+func markTaskInput(in json.RawMessage, strict strictness) json.RawMessage {
+	var marked json.RawMessage
+	var err error
+	switch {
+	case strict == refuseUnknown:
+		marked, err = userjson.Input(in, false)
+	case len(in) == 0: // means null, as an event without a body does
+		return in
+	case strict == refuseMisspelt:
+		if marked, err = userjson.SpellCheckedInput(in); len(marked) > maxInput {
+			return markUserInput(in)
+		}
+	default:
+		return markUserInput(in)
+	}
+
+	if err != nil {
+		return in // the decoder will report malformed input
+	}
+	return marked
 }
 
 func (b nodeBackend) name() cluster.NodeName { return b.node.Name() }

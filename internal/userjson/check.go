@@ -10,12 +10,21 @@ import (
 	"strings"
 )
 
+// strictness selects which unknown fields are faults.
+type strictness int
+
+const (
+	refuseUnknown strictness = iota
+	refuseMisspelt
+	refuseNone
+)
+
 // checker compares parsed JSON with the target type and collects the mismatches.
 type checker struct {
-	text     []byte
-	lenient  bool // ignore unknown fields
-	faults   []Fault
-	rewrites []integerRewrite
+	text       []byte
+	strictness strictness
+	faults     []Fault
+	rewrites   []integerRewrite
 }
 
 // An integerRewrite replaces a literal such as 3.0 or 3e0 with plain digits.
@@ -147,7 +156,7 @@ func (c *checker) checkStruct(n node, t reflect.Type, path string) {
 		at := node{from: m.at}
 		f, ok := matchField(fields, m.name)
 		if !ok {
-			if !c.lenient {
+			if c.strictness == refuseUnknown || c.strictness == refuseMisspelt && isMisspelt(m.name, fields, n.members) {
 				f := c.newFault(at, joinPath(path, m.name), unknownFieldReason(m.name, fields))
 				f.Foreign = !isMisspelt(m.name, fields, n.members)
 				c.faults = append(c.faults, f)

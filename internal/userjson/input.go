@@ -17,6 +17,9 @@ const (
 	markStrict  = markBegin + "\r"
 	markLenient = markBegin + "\t"
 	markNothing = markBegin + "\r\r" // followed by null: no input was given
+
+	// Versions that do not know this mark read it as markLenient.
+	markSpellChecked = markLenient + "\r"
 )
 
 // Input marks JSON that a person wrote as the input of an event, action or task. Only the handling
@@ -26,6 +29,19 @@ const (
 // Data without a value mean that no input was given. The node accepts that only for struct{}, a
 // struct whose fields may all be omitted, a pointer, any and json.RawMessage.
 func Input(data []byte, lenient bool) (json.RawMessage, error) {
+	if lenient {
+		return markInput(data, markLenient)
+	}
+	return markInput(data, markStrict)
+}
+
+// SpellCheckedInput is like Input, but the node refuses only those unknown fields that look
+// misspelt.
+func SpellCheckedInput(data []byte) (json.RawMessage, error) {
+	return markInput(data, markSpellChecked)
+}
+
+func markInput(data []byte, mark string) (json.RawMessage, error) {
 	text, root, err := parse(data, false)
 	switch {
 	case errors.Is(err, ErrEmpty):
@@ -34,15 +50,10 @@ func Input(data []byte, lenient bool) (json.RawMessage, error) {
 		return nil, err
 	}
 
-	mark := markStrict
-	if lenient {
-		mark = markLenient
-	}
-
 	// Keep the leading white space, so that errors have the right line numbers.
 	input := append(json.RawMessage(mark), text[:root.to]...)
 	if text[0] == '\r' {
-		input[len(mark)] = ' ' // markStrict and a carriage return would read as markNothing
+		input[len(mark)] = ' ' // with a carriage return, the mark would read as another
 	}
 	return input, nil
 }
@@ -68,6 +79,8 @@ func DecodeInput(text []byte, v any) error {
 			return fmt.Errorf("no input was given: want %s", describeType(t))
 		}
 		return nil
+	case s == markSpellChecked:
+		return decode(text[len(markSpellChecked):], v, refuseMisspelt)
 	case strings.HasPrefix(s, markLenient):
 		return DecodeLenient(text[len(markLenient):], v)
 	case strings.HasPrefix(s, markStrict):

@@ -80,13 +80,13 @@ func Text(data []byte) (json.RawMessage, error) {
 }
 
 // Decode decodes the single JSON value in data into the target of v. An unknown field is an error.
-func Decode(data []byte, v any) error { return decode(data, v, false) }
+func Decode(data []byte, v any) error { return decode(data, v, refuseUnknown) }
 
 // DecodeLenient is like Decode but ignores unknown fields, for JSON that was written for another
 // version of the type.
-func DecodeLenient(data []byte, v any) error { return decode(data, v, true) }
+func DecodeLenient(data []byte, v any) error { return decode(data, v, refuseNone) }
 
-func decode(data []byte, v any, lenient bool) error {
+func decode(data []byte, v any, s strictness) error {
 	target := reflect.ValueOf(v)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
 		return fmt.Errorf("userjson: cannot decode into %T: pass a non-nil pointer", v)
@@ -96,7 +96,7 @@ func decode(data []byte, v any, lenient bool) error {
 		return err
 	}
 
-	c := checker{text: text, lenient: lenient}
+	c := checker{text: text, strictness: s}
 	c.check(root, target.Type().Elem(), "")
 	if len(c.faults) > 0 {
 		return &Error{c.faults}
