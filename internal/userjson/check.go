@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // strictness selects which unknown fields are faults.
@@ -24,13 +25,13 @@ type checker struct {
 	text       []byte
 	strictness strictness
 	faults     []Fault
-	rewrites   []integerRewrite
+	rewrites   []rewrite
 }
 
-// An integerRewrite replaces a literal such as 3.0 or 3e0 with plain digits.
-type integerRewrite struct {
+// A rewrite replaces a literal with the spelling that encoding/json reads, such as 3.0 with 3.
+type rewrite struct {
 	from, to int
-	digits   string
+	literal  string
 }
 
 func (c *checker) newFault(n node, path, reason string) Fault {
@@ -42,7 +43,7 @@ func (c *checker) report(n node, path, format string, args ...any) {
 	c.faults = append(c.faults, c.newFault(n, path, fmt.Sprintf(format, args...)))
 }
 
-// rewritten returns the JSON of n with its integers written as encoding/json reads them.
+// rewritten returns the JSON of n with its integers and times written as encoding/json reads them.
 func (c *checker) rewritten(n node) []byte {
 	if len(c.rewrites) == 0 {
 		return c.text[n.from:n.to]
@@ -51,7 +52,7 @@ func (c *checker) rewritten(n node) []byte {
 	var out []byte
 	at := n.from
 	for _, i := range c.rewrites {
-		out = append(append(out, c.text[at:i.from]...), i.digits...)
+		out = append(append(out, c.text[at:i.from]...), i.literal...)
 		at = i.to
 	}
 	return append(out, c.text[at:n.to]...)
@@ -71,6 +72,10 @@ func (c *checker) expectKind(kind byte, n node, path string) bool {
 
 // check records the faults of n as a value of type t.
 func (c *checker) check(n node, t reflect.Type, path string) {
+	if t == reflect.TypeFor[time.Time]() {
+		c.checkTime(n, path)
+		return
+	}
 	if unmarshalsItself(t) {
 		c.checkByDecoding(n, t, path)
 		return
@@ -130,6 +135,31 @@ func (c *checker) checkByDecoding(n node, t reflect.Type, path string) {
 	if err := unmarshal(c.text[n.from:n.to], reflect.New(t).Interface()); err != nil {
 		c.report(n, path, "%s", reasonOf(err))
 	}
+}
+
+// checkTime checks that n is a time, and records a rewrite if time.Time does not read its spelling.
+// A time without a zone is a fault: nodes in different zones would disagree about it.
+func (c *checker) checkTime(n node, path string) {
+	literal := c.text[n.from:n.to]
+	if new(time.Time).UnmarshalJSON(literal) == nil {
+		return
+	}
+
+	found := kindNames[n.kind]
+	var text string
+	if json.Unmarshal(literal, &text) == nil {
+		found = quote(text)
+		text = strings.ToUpper(text)
+		for _, clock := range []string{"T15:04:05", " 15:04:05", " 15:04:05 "} {
+			for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
+				if t, err := time.Parse(time.DateOnly+clock+zone, text); err == nil {
+					c.rewrites = append(c.rewrites, rewrite{n.from, n.to, strconv.Quote(t.Format(time.RFC3339Nano))})
+					return
+				}
+			}
+		}
+	}
+	c.report(n, path, `want a date, a time and a zone, such as "2026-03-04T05:06:07Z", found %s`, found)
 }
 
 func (c *checker) checkList(n node, t reflect.Type, path string) {
@@ -234,7 +264,7 @@ func (c *checker) checkInteger(n node, t reflect.Type, path string) {
 	if err != nil {
 		c.report(n, path, "%s is not from %s to %s", literal, least, most)
 	} else if digits != literal {
-		c.rewrites = append(c.rewrites, integerRewrite{n.from, n.to, digits})
+		c.rewrites = append(c.rewrites, rewrite{n.from, n.to, digits})
 	}
 }
 

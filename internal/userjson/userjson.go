@@ -12,6 +12,8 @@
 // and an integer out of range are errors. Otherwise it behaves as encoding/json does; in particular
 // a number in an any becomes a float64.
 //
+// A time.Time may have a blank for the T, and an offset such as +0200 or +02. It must have a zone.
+//
 // # Failures
 //
 // Data without any value yield ErrEmpty, not null. Other faults of the data are an *Error, which

@@ -109,7 +109,7 @@ func TestFaults(t *testing.T) {
 		`{"parts": [{}, {"Size": 1.5}]}`:       `parts[1].Size: 1.5 is no integer`,
 		`{"by_name": {"a b": {"Size": true}}}`: `by_name.a b.Size: want a number, found true or false`,
 		`{"pair": [1, 2, 3]}`:                  `pair: 3 elements, at most 2 fit`,
-		`{"at": "today"}`:                      `column 8: at: parsing time "today"`,
+		`{"at": "today"}`:                      `column 8: at: want a date, a time and a zone`,
 		`{"every": "5s"}`:                      `every: want a number, found a string`,
 		`{"bytes": "%"}`:                       `bytes: illegal base64`,
 		`{"quoted": 5}`:                        `quoted: want a string, found a number`,
