@@ -106,12 +106,6 @@ func (p *problem) err() error {
 		if !strings.Contains(text, "is an action") { // a node does handle that name, so the hint would mislead
 			text += "\n`distgear nodes` shows what the live nodes handle"
 		}
-	case "wrong-input":
-		if strings.Contains(text, ": signal ") {
-			text += "\nnothing was sent; with --lenient it is: unknown fields are ignored then"
-		} else if strings.Contains(text, "unknown field") || strings.Contains(text, "no input was given") {
-			text += "\nnothing ran; with --lenient it does: unknown fields are ignored then, and no input is null"
-		}
 	case "unknown-run":
 		text += "\n`distgear runs list` shows what the nodes remember"
 	case "unknown-executor":
@@ -137,7 +131,25 @@ func (p *problem) err() error {
 			text += "\n`distgear runs show " + show.ShellQuote(p.Run) + "` tells more"
 		}
 	}
+	if slug == "wrong-input" {
+		return exitErrorf(code, "%w", wrongInputError(text))
+	}
 	return exitErrorf(code, "%s", text)
+}
+
+// wrongInputError is the gateway's reason for refusing an input or the value of a signal.
+type wrongInputError string
+
+func (e wrongInputError) Error() string { return string(e) }
+
+// adviseLenient adds advice to err if --lenient would avoid the error. Only commands that have the
+// flag call it.
+func adviseLenient(err error, advice string) error {
+	reason, _ := errors.AsType[wrongInputError](err)
+	if !strings.Contains(string(reason), "unknown field") && !strings.Contains(string(reason), "no input was given") {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, advice)
 }
 
 // do sends a request and returns the response, whose body the caller must close. A status of

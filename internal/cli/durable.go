@@ -28,7 +28,8 @@ func (a *app) runsSignalCmd() *cobra.Command {
 				body["value"] = json.RawMessage(value)
 				path += "?strict=" + strconv.FormatBool(!lenient) // as for raise
 			}
-			return a.sendRunOperation(c.Context(), path, body, args[0])
+			err = a.sendRunOperation(c.Context(), path, body, args[0])
+			return adviseLenient(err, "nothing was sent; with --lenient it is: unknown fields are ignored then")
 		},
 	}
 

@@ -45,7 +45,8 @@ func (a *app) raiseCmd() *cobra.Command {
 			if id == "" { // an ID is needed to watch the run, and to name it if the response is lost
 				r.id = "cli-" + strings.ToLower(rand.Text()[:16])
 			}
-			return a.raise(c.Context(), cl, r)
+			err = a.raise(c.Context(), cl, r)
+			return adviseLenient(err, "nothing ran; with --lenient it does: unknown fields are ignored then, and no input is null")
 		},
 	}
 
