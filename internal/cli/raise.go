@@ -7,8 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"iter"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -83,9 +85,10 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 	flushProgress := func() {}
 	if !r.async {
 		wctx, stop := context.WithCancel(ctx)
-		done := make(chan struct{})
-		go func() { a.printProgress(wctx, cl, record.RunID(r.id)); close(done) }()
+		accepted, done := make(chan struct{}), make(chan struct{})
+		go func() { a.printProgress(wctx, cl, r, accepted); close(done) }()
 		flushProgress = func() { // lets the last progress lines precede the result
+			close(accepted)
 			late := time.AfterFunc(time.Second, stop)
 			<-done
 			late.Stop()
@@ -126,9 +129,28 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 }
 
 // printProgress waits until a run exists, and prints its changes to standard error until it ends.
-func (a *app) printProgress(ctx context.Context, cl *client, id record.RunID) {
+//
+// The ID may belong to another run. If the record does not look like r, printProgress prints nothing
+// until accepted is closed: only the handler's node can tell whether two inputs mean the same.
+func (a *app) printProgress(ctx context.Context, cl *client, r raiseRequest, accepted <-chan struct{}) {
+	id := record.RunID(r.id)
+	records := func(yield func(record.Run, error) bool) {
+		for rec, err := range runRecords(ctx, cl, id) {
+			if err == nil && !r.resembles(rec) {
+				select {
+				case <-accepted:
+				case <-ctx.Done():
+					return
+				}
+			}
+			if !yield(rec, err) {
+				return
+			}
+		}
+	}
+
 	for ctx.Err() == nil {
-		_, err := a.watchRun(ctx, cl, id, func(c show.Change) error {
+		_, err := reportChanges(ctx, records, id, func(c show.Change) error {
 			if a.json {
 				b, _ := json.Marshal(c) // strings and numbers
 				a.printNote("%s", b)
@@ -148,6 +170,20 @@ func (a *app) printProgress(ctx context.Context, cl *client, id record.RunID) {
 			t.Stop()
 		}
 	}
+}
+
+// resembles reports whether rec has the event of r and, as far as the record shows it, the input.
+func (r raiseRequest) resembles(rec record.Run) bool {
+	if rec.Event != r.event {
+		return false
+	}
+
+	var recorded, sent any
+	if json.Unmarshal(rec.Input, &recorded) != nil || recorded == "(large)" {
+		return true
+	}
+	_ = json.Unmarshal(r.input, &sent) // no input is null
+	return reflect.DeepEqual(recorded, sent)
 }
 
 // explainInterrupt replaces context.Canceled with an error that includes advice.
@@ -213,8 +249,18 @@ func readAll(ctx context.Context, r io.Reader) (b []byte, err error) {
 
 // watchRun calls onChange for each change of a run, and returns the run's last record.
 func (a *app) watchRun(ctx context.Context, cl *client, id record.RunID, onChange func(show.Change) error) (record.Run, error) {
+	return reportChanges(ctx, runRecords(ctx, cl, id), id, onChange)
+}
+
+// runRecords streams the record of a run each time it changes.
+func runRecords(ctx context.Context, cl *client, id record.RunID) iter.Seq2[record.Run, error] {
+	return streamValues[record.Run](ctx, cl, "/v1/runs/"+url.PathEscape(string(id))+"/events", "run")
+}
+
+// reportChanges is watchRun for a given stream of records.
+func reportChanges(ctx context.Context, records iter.Seq2[record.Run, error], id record.RunID, onChange func(show.Change) error) (record.Run, error) {
 	var last record.Run
-	for rec, err := range streamValues[record.Run](ctx, cl, "/v1/runs/"+url.PathEscape(string(id))+"/events", "run") {
+	for rec, err := range records {
 		if err != nil {
 			return last, err
 		}
