@@ -114,7 +114,8 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 	return runlog.AppendView(b, &v)
 }
 
-// appendJournal handles VerbRunAppend: a journal entry from the run's owner.
+// appendJournal handles VerbRunAppend: a journal entry from the run's owner. Op.A is the reserve
+// that the entry may use, in bytes.
 func (x *Executor) appendJournal(c *Call) {
 	e, err := runlog.ParseEntry(c.Op.Val)
 	if err != nil {
@@ -129,7 +130,7 @@ func (x *Executor) appendJournal(c *Call) {
 	}
 
 	r := x.ensureRun(t)
-	if err := r.Append(slices.Clone(e.Unit), e.TakenSignals); err != nil {
+	if err := r.Append(slices.Clone(e.Unit), e.TakenSignals, c.Op.A); err != nil {
 		x.answer(c, err)
 		return
 	}

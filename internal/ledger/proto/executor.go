@@ -60,7 +60,8 @@ const (
 	// B: the next time; 0: there is none. Answer: OK.
 	VerbScheduleNext
 
-	// VerbRunAppend appends the runlog.Entry in Val to the journal of the run whose lease it names. Answer: OK, Stale, Refused.
+	// VerbRunAppend appends the runlog.Entry in Val to the journal of the run whose lease it names. A is by how many
+	// bytes the journal may exceed runlog.MaxJournal. Answer: OK, Stale, Refused.
 	VerbRunAppend
 
 	// VerbRunSignal sends the runlog.Signal in Val, which has no number yet, to the run whose ID is Key.

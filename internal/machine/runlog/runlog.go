@@ -3,7 +3,7 @@
 // the run's owner parses it.
 //
 //	var r runlog.Run
-//	err := r.Append(unit, taken)      // an entry of the run's owner
+//	err := r.Append(unit, taken, 0)   // an entry of the run's owner
 //	ready := r.Suspend(names)         // ready: one of the signals is pending
 //	s, wake, err := r.Signal(name, v) // wake: the run was waiting for it
 //
@@ -17,7 +17,7 @@
 // # Failures
 //
 // Signal refuses more than MaxSignals pending signals; Append refuses a journal of more than
-// MaxJournal bytes.
+// MaxJournal bytes, plus the reserve that the owner asks for to end a run whose journal is full.
 //
 // # Files
 //
@@ -41,6 +41,12 @@ import (
 const (
 	MaxJournal = 3 << 20 // bytes: a lease must fit in one message; large values are stored elsewhere
 	MaxSignals = 10_000  // pending signals
+)
+
+// The space beyond MaxJournal, in bytes, that an owner asks for to undo and end a run.
+const (
+	Reserve    = 512 << 10 // with a hub: the lease still fits in one message
+	MaxReserve = 256 << 20 // in a process that is alone, whose journals hold large values too
 )
 
 // maxKept is the size, in bytes, up to which an ended run keeps its journal and input, so that it
@@ -118,9 +124,14 @@ func (r *Run) Sum() uint64 { return r.sum }
 func (r *Run) Units() []byte { return r.journal }
 
 // Append applies an entry of the owner: it appends unit, unless that is empty, and removes the
-// signals with the numbers in taken.
-func (r *Run) Append(unit []byte, taken []uint64) error {
-	if len(r.journal)+len(unit) > MaxJournal {
+// signals with the numbers in taken. The journal may exceed MaxJournal by reserve bytes.
+//
+// The reserve comes with the entry and does not follow from Cancel: a hub that replays the log of
+// an older one must refuse the same entries.
+func (r *Run) Append(unit []byte, taken []uint64, reserve uint64) error {
+	// An owner can release a run that has used its reserve, even an older owner that asks for none.
+	exempt := len(unit) == 0 && len(r.journal) > RecordedSize(MaxJournal)
+	if !exempt && len(r.journal)+len(unit) > MaxJournal+int(min(reserve, MaxReserve)) {
 		return taskqueue.ErrJournalFull
 	}
 

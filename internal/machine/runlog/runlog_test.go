@@ -20,11 +20,11 @@ func TestRun_LeaseBringsTheJournalAndWhatIsNotTaken(t *testing.T) {
 		}
 	}
 	for _, u := range []string{"one", "two"} {
-		if err := r.Append([]byte(u), nil); err != nil {
+		if err := r.Append([]byte(u), nil, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := r.Append(nil, []uint64{1}); err != nil {
+	if err := r.Append(nil, []uint64{1}, 0); err != nil {
 		t.Fatal(err)
 	}
 	r.Cancel()
@@ -55,7 +55,7 @@ func TestRun_SignalWakesWhoWaitsForIt(t *testing.T) {
 	if !r.Suspend([]string{"b"}) {
 		t.Error("the signal is there, and it waits all the same")
 	}
-	if err := r.Append(nil, []uint64{2, 3}); err != nil {
+	if err := r.Append(nil, []uint64{2, 3}, 0); err != nil {
 		t.Fatal(err)
 	}
 	if r.Suspend([]string{"b"}) {
@@ -84,7 +84,7 @@ func TestRun_PanicsInARowPark(t *testing.T) {
 		}
 	}
 	twice()
-	if err := r.Append([]byte("u"), nil); err != nil {
+	if err := r.Append([]byte("u"), nil, 0); err != nil {
 		t.Fatal(err)
 	}
 	if twice(); !r.Panicked() {
@@ -94,7 +94,7 @@ func TestRun_PanicsInARowPark(t *testing.T) {
 
 func TestRun_Bounds(t *testing.T) {
 	var r runlog.Run
-	if err := r.Append(make([]byte, runlog.MaxJournal+1), nil); !errors.Is(err, taskqueue.ErrJournalFull) || !strings.Contains(err.Error(), fmt.Sprint(runlog.MaxJournal>>20, " MiB")) {
+	if err := r.Append(make([]byte, runlog.MaxJournal+1), nil, 0); !errors.Is(err, taskqueue.ErrJournalFull) || !strings.Contains(err.Error(), fmt.Sprint(runlog.MaxJournal>>20, " MiB")) {
 		t.Error(err)
 	}
 	for range runlog.MaxSignals {
@@ -111,7 +111,7 @@ func TestRun_Snapshot(t *testing.T) {
 	var r runlog.Run
 	states := []func(){
 		func() {},
-		func() { _ = r.Append([]byte("unit"), nil) },
+		func() { _ = r.Append([]byte("unit"), nil, 0) },
 		func() { _, _, _ = r.Signal("s", []byte("v")) },
 		func() { r.Suspend([]string{"x", "y"}) },
 		func() { r.Panicked() },
@@ -162,7 +162,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(runlog.AppendEntry(nil, &e))
 	}
 	var r runlog.Run
-	_ = r.Append([]byte("unit"), nil)
+	_ = r.Append([]byte("unit"), nil, 0)
 	_, _, _ = r.Signal("s", []byte("v"))
 	f.Add(r.AppendLease(nil))
 	f.Add(r.AppendBinary(nil))
@@ -181,4 +181,28 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("state %x is written otherwise", b)
 		}
 	})
+}
+
+// Entries of older logs ask for no reserve, and are refused as they were then.
+func TestRun_Reserve(t *testing.T) {
+	var r runlog.Run
+	r.Cancel()
+	for i, e := range []struct {
+		size    int
+		reserve uint64
+		want    error
+	}{
+		{runlog.MaxJournal, 0, nil},
+		{1, 0, taskqueue.ErrJournalFull},
+		{0, 0, taskqueue.ErrJournalFull},
+		{0, runlog.Reserve, nil},
+		{runlog.Reserve - 4, runlog.Reserve, nil},
+		{1, runlog.Reserve, taskqueue.ErrJournalFull},
+		{0, runlog.Reserve, nil},
+		{0, 0, nil},
+	} {
+		if err := r.Append(make([]byte, e.size), nil, e.reserve); !errors.Is(err, e.want) {
+			t.Errorf("entry %d: %v, want %v", i, err, e.want)
+		}
+	}
 }

@@ -65,6 +65,10 @@ func (c *Client) sendOffer() {
 //
 // At any step the run may be superseded, because the session is lost or the ledger has leased the
 // run again. No entry is sent after that.
+//
+// A journal has no gaps: after a refused entry, only the entry that parks the run is sent. The
+// ledger judges each entry by itself, so an entry that may not fit also makes later ones wait in
+// unsent, until the ledger has answered.
 type ownedRun struct {
 	runner.Context
 
@@ -75,10 +79,12 @@ type ownedRun struct {
 	granted Lease // what the handler gets
 
 	mu          sync.Mutex
-	begun       bool // the handler has appended an entry
-	released    bool // the last entry was appended
-	superseded  bool // this node no longer owns the run
-	journalSize int  // at the hub, in bytes
+	begun       bool  // the handler has appended an entry
+	released    bool  // the last entry was appended
+	superseded  bool  // this node no longer owns the run
+	journalSize int   // an upper bound, in bytes
+	movedSize   int   // the part of journalSize that went to the object store instead
+	refusal     error // why an entry was not appended
 
 	// cancelled is set if the run was cancelled under this lease. The handler may release the run
 	// before it learns of that.
@@ -229,6 +235,15 @@ func (r *ownedRun) park(text string) {
 	r.append(journal.Entry{Release: &journal.Release{Reason: journal.Parked, Text: text}}, func(error) {})
 }
 
+// refuse records that an entry was not appended, so that later ones are refused too.
+func (r *ownedRun) refuse(why error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.refusal == nil {
+		r.refusal = why
+	}
+}
+
 // supersede stops the run here, because this node no longer owns it.
 func (r *ownedRun) supersede() {
 	r.mu.Lock()
@@ -291,6 +306,8 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 	x := pendingEntry{Entry: e, then: then}
 	r.mu.Lock()
 	r.journalSize += runlog.RecordedSize(len(e.Unit))
+	x.mayOverflow = r.journalSize-r.movedSize > runlog.MaxJournal
+	x.usesReserve = x.mayOverflow && (r.cancelled || r.granted.Cancelled || r.granted.Unwind || len(e.Unit) == 0)
 	if release := e.Release; release != nil {
 		r.released = true
 		if release.Summary != nil && (isNested(string(r.id)) || !runlog.Keeps(r.journalSize+len(r.granted.Input))) {
@@ -298,7 +315,7 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 		}
 	}
 
-	if r.storing || x.isLarge() && r.client.node.Ledger.ValueStore() != nil {
+	if r.storing || x.mayOverflow || x.isLarge() && r.client.node.Ledger.ValueStore() != nil {
 		queued := x // a copy, so that x stays on the stack in the common case
 		r.unsent = append(r.unsent, &queued)
 		start := !r.storing
@@ -322,15 +339,23 @@ func (r *ownedRun) send(e *pendingEntry) {
 	c, then := r.client, e.then
 	x := runlog.Entry{Lease: r.lease, Unit: e.Unit, TakenSignals: e.TakenSignals, Summary: e.summary, Stuck: e.StuckStep}
 	r.mu.Lock()
-	superseded := r.superseded
+	superseded, refusal := r.superseded, r.refusal
 	if e.Release != nil {
 		r.encodeRelease(&x, e.Release)
 	}
 	r.mu.Unlock()
 
+	if refusal != nil && !e.onlyParks() {
+		c.callbacks.push(func() { then(refusal) })
+		return
+	}
+
 	err := ledger.ErrLost
 	if !superseded {
 		op := proto.Op{Verb: proto.VerbRunAppend, Val: runlog.AppendEntry(nil, &x)}
+		if e.usesReserve {
+			op.A = c.journalReserve()
+		}
 		releases := e.Release != nil
 		parks := releases && (e.Release.Reason == journal.Parked || e.Release.Reason == journal.Panicked)
 		_, err = c.exec.Object().Start(r.session, &appendAnswer{r, then, releases, parks}, op)
@@ -339,6 +364,7 @@ func (r *ownedRun) send(e *pendingEntry) {
 		return
 	}
 
+	r.refuse(err)
 	c.callbacks.push(func() { then(err) })
 	switch {
 	case errors.Is(err, ledger.ErrTooLarge):
@@ -403,6 +429,7 @@ func (w *appendAnswer) Output(o *proto.Output) bool {
 	case machine.OK:
 	case machine.Refused:
 		err = taskqueue.ErrorFromNumber(o.Aux)
+		c.callbacks.push(func() { r.refuse(err) })
 	default:
 		err = errStale
 	}

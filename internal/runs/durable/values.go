@@ -22,6 +22,8 @@ const (
 	// reference; the hub deletes values that no run refers to. A process that is alone has no
 	// object store and needs none.
 	maxInline = 64 << 10
+	// maxInlineInReserve replaces maxInline for units in a journal's reserve, so that the reserve lasts.
+	maxInlineInReserve = 512
 	// storeTimeout limits the time to store or fetch a large value.
 	storeTimeout = 2 * time.Minute
 	// maxCachedBytes limits the size of the valueCache.
@@ -37,11 +39,24 @@ func (c *Client) MaxResult() int {
 	return broker.MaxObject
 }
 
+// journalReserve returns by how many bytes a run that is being undone may exceed runlog.MaxJournal.
+func (c *Client) journalReserve() uint64 {
+	if c.node.Ledger.Alone() {
+		return runlog.MaxReserve
+	}
+	return runlog.Reserve
+}
+
 // storeIfLarge stores a large value of a run and returns a reference, which is the same for equal
 // values. It returns a small value as it is.
 func (c *Client) storeIfLarge(ctx context.Context, id string, val []byte) ([]byte, error) {
+	return c.storeIfAbove(ctx, id, val, maxInline)
+}
+
+// storeIfAbove is storeIfLarge for values of more than limit bytes.
+func (c *Client) storeIfAbove(ctx context.Context, id string, val []byte, limit int) ([]byte, error) {
 	s := c.node.Ledger.ValueStore()
-	if len(val) <= maxInline || s == nil {
+	if len(val) <= limit || s == nil {
 		return val, nil
 	}
 
@@ -171,17 +186,33 @@ type pendingEntry struct {
 	journal.Entry
 	then    func(error)
 	summary []byte
+
+	mayOverflow bool // the journal may exceed runlog.MaxJournal with this entry
+	usesReserve bool // it is allowed to
+}
+
+// onlyParks reports whether the entry parks the run and records nothing.
+func (e *pendingEntry) onlyParks() bool {
+	return e.Release != nil && e.Release.Reason == journal.Parked && len(e.Unit) == 0 && len(e.TakenSignals) == 0
+}
+
+// unitLimit returns the size in bytes above which the entry's unit goes to the object store.
+func (e *pendingEntry) unitLimit() int {
+	if e.usesReserve {
+		return maxInlineInReserve
+	}
+	return maxInline
 }
 
 func (e *pendingEntry) isLarge() bool {
 	g := e.Release
-	return len(e.Unit) > maxInline || g != nil && (len(g.Report.Payload) > maxInline || len(e.summary) > maxInline)
+	return len(e.Unit) > e.unitLimit() || g != nil && (len(g.Report.Payload) > maxInline || len(e.summary) > maxInline)
 }
 
 // storeLargeValues stores the large values of the entry and replaces them by references.
 func (e *pendingEntry) storeLargeValues(c *Client, id string) error {
-	if len(e.Unit) > maxInline {
-		ref, err := c.storeIfLarge(c.exec.Context(), id, e.Unit)
+	if len(e.Unit) > e.unitLimit() {
+		ref, err := c.storeIfAbove(c.exec.Context(), id, e.Unit, e.unitLimit())
 		if err != nil {
 			return err
 		}
@@ -216,22 +247,48 @@ func (s *storeEntriesTask) Run() {
 		}
 		e := r.unsent[0]
 		r.unsent = r.unsent[1:]
-		superseded := r.superseded
+		stopped := r.superseded || r.refusal != nil
 		r.mu.Unlock()
 
-		if e.isLarge() && !superseded {
+		if e.isLarge() && !stopped && r.client.node.Ledger.ValueStore() != nil {
+			size := len(e.Unit)
 			if err := e.storeLargeValues(r.client, string(r.id)); err != nil {
 				s.fail(e, err)
 				continue
 			}
+			r.mu.Lock()
+			r.movedSize += size - len(e.Unit)
+			r.mu.Unlock()
 		}
-		r.send(e)
+
+		if e.mayOverflow {
+			r.sendAndWait(e)
+		} else {
+			r.send(e)
+		}
+	}
+}
+
+// sendAndWait sends an entry and waits until its result is handled or the node has left.
+func (r *ownedRun) sendAndWait(e *pendingEntry) {
+	then, handled := e.then, make(chan struct{})
+	e.then = func(err error) {
+		defer close(handled)
+		then(err)
+	}
+	r.send(e)
+
+	select {
+	case <-handled:
+	case <-r.client.exec.Context().Done():
+		r.refuse(fault.ErrLeft)
 	}
 }
 
 // fail fails an entry and all that wait behind it, and parks the run.
 func (s *storeEntriesTask) fail(e *pendingEntry, err error) {
 	r := (*ownedRun)(s)
+	r.refuse(err)
 	r.mu.Lock()
 	all := append([]*pendingEntry{e}, r.unsent...)
 	r.unsent = nil
