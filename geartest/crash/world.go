@@ -242,7 +242,7 @@ func (w *world) handleAppend(o *owner, e journal.Entry, then func(error)) {
 	}
 
 	w.describer = describer
-	if err := w.hub.Append(e.Unit, e.TakenSignals); err != nil {
+	if err := w.hub.Append(e.Unit, e.TakenSignals, 0); err != nil {
 		w.errorf("the ledger refuses an entry: %v", err)
 		return
 	}
