@@ -98,9 +98,9 @@ func (b nodeBackend) resolve(ctx context.Context, id record.RunID, step string, 
 
 func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, value json.RawMessage, strict strictness) error {
 	if len(value) == 0 {
-
 		return b.node.SignalRun(ctx, id, name, nil)
 	}
+
 	if strict != refuseNone {
 		if err := b.node.CheckSignal(ctx, id, name, value, strict == refuseUnknown); err != nil {
 			return &inputError{err, b.node.Name()}
@@ -116,13 +116,13 @@ func (b nodeBackend) approve(ctx context.Context, id record.RunID, name string, 
 func (b nodeBackend) fork(ctx context.Context, id record.RunID, from string, in json.RawMessage, as string) (record.RunID, error) {
 	var opts []distgear.RaiseOption
 	if as != "" {
-
 		opts = append(opts, distgear.ID(as))
 	}
-	if len(in) == 0 {
 
+	if len(in) == 0 {
 		return b.node.ForkRun(ctx, id, from, nil, opts...)
 	}
+
 	if rec, err := b.node.FindRun(ctx, id); err == nil {
 		if err := b.checkInput(ctx, rec.Event, in, raiseOptions{}); err != nil {
 			return "", err
@@ -148,13 +148,13 @@ func (b nodeBackend) watchMembers(ctx context.Context) iter.Seq2[cluster.Member,
 }
 
 func (b nodeBackend) tasks(ctx context.Context, name string, f executor.TaskFilter) iter.Seq2[executor.TaskInfo, error] {
-	// The task holds the ledger's encoding of a run; the run's record has the decoded values.
 	return executor.Operate(b.node).Tasks(ctx, name, f)
 }
 
 func (b nodeBackend) task(ctx context.Context, name string, id executor.TaskID) (executor.TaskInfo, error) {
 	t, err := executor.Operate(b.node).Task(ctx, name, id)
-	if err == nil && name == durableEvents { // the task has what the ledger keeps of a run: the run knows what it means
+	// The task holds the ledger's encoding of a run; the run's record has the decoded values.
+	if err == nil && name == durableEvents {
 		if rec, e := b.node.FindRun(ctx, record.RunID(id)); e == nil {
 			t.Input, t.Result, t.Error = rec.Input, rec.Result, rec.Error
 		}
@@ -178,14 +178,13 @@ func (b nodeBackend) operate(ctx context.Context, verb, name string, id executor
 		return o.Pause(ctx, name, reason)
 	}
 	return o.Resume(ctx, name)
-
 }
 
 func (b nodeBackend) submit(ctx context.Context, name string, t executor.Named, durably bool, strict strictness) (pendingTask, error) {
 	t.Input = markTaskInput(t.Input, strict)
 	f, err := executor.Operate(b.node).Submit(ctx, name, t, durably)
 	if err != nil {
-		return nil, err // not f, as above
+		return nil, err // not f: a nil *Future is not a nil pendingTask
 	}
 	return f, nil
 }

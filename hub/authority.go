@@ -209,7 +209,6 @@ func refuseCommand(in *transport.Inbound) { in.Reply(neverRan("a hub does not se
 // neverRan returns the report for a request that the hub refuses.
 func neverRan(why string) wire.Report {
 	return wire.Report{Outcome: wire.NeverRan, Over: true, Error: &wire.Error{Message: why}}
-
 }
 
 // serve hands a request to the loop.

@@ -47,7 +47,7 @@ func NewOnce(n *distgear.Node, name string) *Once {
 	h, lock := host(n), NewMutex(n, lockOfOnce(name))
 	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: onceCounter}
 
-	return &Once{h.Room.Value(id, func() any {
+	return &Once{h.Node.Value(id, func() any {
 		o := &onceState{lock: lock}
 		o.Base = objects.NewBase(h, id, o)
 		return o

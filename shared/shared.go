@@ -76,10 +76,10 @@ type Token uint64
 
 // host returns what the objects of a node need of it.
 func host(n *distgear.Node) objects.Host {
-	room := n.Room()
+	api := n.Room()
 
-	return objects.Host{Room: room, LostError: func(op, name string) error {
-		loss := room.Ledger.Loss()
+	return objects.Host{Node: api, LostError: func(op, name string) error {
+		loss := api.Ledger.Loss()
 		e := &LostError{Op: op, Object: name, Unconfirmed: slices.Clone(loss.Unconfirmed)}
 		if loss.More > 0 {
 			e.Unconfirmed = append(e.Unconfirmed, fmt.Sprintf("and %d more", loss.More))

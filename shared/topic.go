@@ -71,7 +71,7 @@ func (t *Topic[T]) Publish(ctx context.Context, v T) (subscribers int, err error
 	}
 
 	op := proto.Op{Verb: proto.VerbTopicPublish}
-	if t.base.Room.Ledger.Alone() {
+	if t.base.Node.Ledger.Alone() {
 		if v, err = objects.AsSent(t.base, t.codec, v, 0); err != nil {
 			return 0, err
 		}
@@ -136,7 +136,7 @@ func (s *Subscription[T]) Next(ctx context.Context) (m Message[T], err error) {
 	}
 	m.Number, m.Publisher = next.Number, PublisherID(next.From)
 
-	if s.base.Room.Ledger.Alone() {
+	if s.base.Node.Ledger.Alone() {
 		var ok bool
 		if m.Value, ok = next.X.(T); !ok && next.X != nil {
 			return m, fmt.Errorf("%w: message %d of topic %q is a %T", ErrMismatch, next.Number, s.base.Name, next.X)

@@ -48,8 +48,8 @@ type Map[V any] struct {
 	thawing *cellsByHash // cells of the keys that Thaw has read; nil after Thawed
 }
 
-// KeepTTL, added to a time to live, makes it apply only to a new entry: an existing entry keeps its
-// expiry time.
+// KeepTTL is added to a time to live that applies only to a new entry: an existing entry keeps
+// its expiry time.
 const KeepTTL = math.MinInt64
 
 // validTTL reports whether ttl is a valid time to live, with or without KeepTTL.

@@ -29,7 +29,7 @@ const (
 //
 // list locks the mutexes of locks, so it must not be called with mu held.
 type nestedWaits struct {
-	room *nodeapi.Node
+	node *nodeapi.Node
 
 	mu     sync.Mutex
 	waits  map[uint64]*nestedWait // by ID
@@ -52,7 +52,7 @@ type nestedWaitsKey struct{}
 
 func nestedWaitsOf(r *nodeapi.Node) *nestedWaits {
 	return r.Value(nestedWaitsKey{}, func() any {
-		return &nestedWaits{room: r, waits: map[uint64]*nestedWait{}, warned: map[uint64]bool{}}
+		return &nestedWaits{node: r, waits: map[uint64]*nestedWait{}, warned: map[uint64]bool{}}
 	}).(*nestedWaits)
 }
 
@@ -73,7 +73,7 @@ func (l *Lock) reportNestedWait(ctx context.Context, w *lockWaiter) (end func())
 	function, depth := inspectStack()
 	var holds []*lockedContext
 	for c := inner; c != nil && depth > 0; c = c.outer() {
-		if c.lock.Room == l.Room {
+		if c.lock.Node == l.Node {
 			holds = append(holds, c)
 		}
 		depth--
@@ -85,7 +85,7 @@ func (l *Lock) reportNestedWait(ctx context.Context, w *lockWaiter) (end func())
 	wait := &nestedWait{holds: holds, LockWait: ledger.LockWait{
 		Lock: l.Name, Write: w.Mode == lockcache.Write, Func: function, Since: time.Now().UnixMilli(),
 	}}
-	all := nestedWaitsOf(l.Room)
+	all := nestedWaitsOf(l.Node)
 	all.add(wait)
 	return func() { all.remove(wait) }
 }
@@ -164,7 +164,7 @@ func (n *nestedWaits) list() []ledger.CycleWait {
 
 	all := make([]ledger.CycleWait, 0, len(waits))
 	for _, w := range waits {
-		wait := ledger.CycleWait{Node: n.room.Name, LockWait: w.LockWait}
+		wait := ledger.CycleWait{Node: n.node.Name, LockWait: w.LockWait}
 		for _, c := range w.holds {
 			if mode := c.lock.modeOf(c.token); mode != 0 {
 				wait.Holds = append(wait.Holds, ledger.HeldLock{Lock: c.lock.Name, Write: mode == lockcache.Write})
@@ -199,7 +199,7 @@ func (n *nestedWaits) cycles() (cycles []ledger.Cycle) {
 
 // report sends the waits to the hub, or looks for cycles itself if the process is alone. The timer calls it.
 func (n *nestedWaits) report() {
-	if n.room.Ledger.Alone() {
+	if n.node.Ledger.Alone() {
 		n.warn()
 		return
 	}
@@ -222,7 +222,7 @@ func (n *nestedWaits) report() {
 		r.Waits = append(r.Waits, w.LockWait)
 	}
 	var reply ledger.WaitsReply
-	err := n.room.AskHub(ctx, ledger.KindWaits, r, &reply)
+	err := n.node.AskHub(ctx, ledger.KindWaits, r, &reply)
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -246,7 +246,7 @@ func (n *nestedWaits) warn() {
 	defer n.mu.Unlock()
 	for _, c := range cycles {
 		if !n.warned[c[0].ID] {
-			n.room.Logger.Warn("goroutines wait for each other's locks, until a context ends", "cycle", c.String())
+			n.node.Logger.Warn("goroutines wait for each other's locks, until a context ends", "cycle", c.String())
 		}
 		for _, w := range c {
 			n.warned[w.ID] = true

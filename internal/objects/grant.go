@@ -23,7 +23,7 @@ type Granter struct {
 // GetGranter returns the node's object with the given ID, and creates it on first use. invalid is the reason
 // why the object cannot be used, or nil.
 func GetGranter(h Host, id ID, invalid error) *Granter {
-	return h.Room.Value(id, func() any {
+	return h.Node.Value(id, func() any {
 		x := &Granter{held: map[*Grant]struct{}{}}
 		x.Base = NewBase(h, id, x)
 		if x.Err == nil {
@@ -73,7 +73,7 @@ func (x *Granter) Acquire(ctx context.Context, op string, o, release proto.Op) (
 			_ = g.Release(op) // if it was lost, it is free already
 			return nil, false, cause
 		}
-		if !x.Room.Ledger.LeaseValid(request.session) { // L5: the session may have ended during the wait
+		if !x.Node.Ledger.LeaseValid(request.session) { // L5: the session may have ended during the wait
 			_ = g.Release(op)
 			return nil, false, x.userError(op, ledger.ErrLost)
 		}

@@ -79,11 +79,11 @@ func (o *openLocks) closeIdle() {
 func (l *Lock) markOpen() {
 	if !l.isOpen {
 		l.isOpen = true
-		openLocksOf(l.Room).add(l)
+		openLocksOf(l.Node).add(l)
 	}
 
-	if l.Room.Ledger.Alone() && l.state.Grant() == 0 {
-		l.state.BeginAlone(uint64(l.Room.Ledger.NowMillis()) << proto.TokenBits)
+	if l.Node.Ledger.Alone() && l.state.Grant() == 0 {
+		l.state.BeginAlone(uint64(l.Node.Ledger.NowMillis()) << proto.TokenBits)
 	}
 }
 
@@ -100,7 +100,7 @@ func (l *Lock) closeIfIdle(open *openLocks) {
 		return
 	}
 
-	if l.Room.Ledger.Alone() {
+	if l.Node.Ledger.Alone() {
 		l.state.EndAlone()
 	} else if l.state.ReturnIdleGrant(&l.out) {
 		_ = l.flush() // if the session is lost, the lock is free already

@@ -54,7 +54,7 @@ const turnLength = 4
 // GetLock returns the node's lock with the given name, and creates it if there is none.
 func GetLock(h Host, name string, param uint64) *Lock {
 	id := ID{proto.KindLock, name, param}
-	return nodeapi.Shared(h.Room, id, func() *Lock {
+	return nodeapi.Shared(h.Node, id, func() *Lock {
 		l := &Lock{}
 		l.state.TurnLength = turnLength
 		l.Base = NewBase(h, id, l)
@@ -77,7 +77,7 @@ type lockWaiter struct {
 
 // newWaiter returns a waiter, which recycle takes back. A node reuses its own waiters only.
 func (l *Lock) newWaiter() *lockWaiter {
-	if w, ok := l.Room.Waiters.Get().(*lockWaiter); ok {
+	if w, ok := l.Node.Waiters.Get().(*lockWaiter); ok {
 		return w
 	}
 	w := &lockWaiter{notified: make(chan struct{}, 1)}
@@ -87,12 +87,12 @@ func (l *Lock) newWaiter() *lockWaiter {
 
 func (l *Lock) recycle(w *lockWaiter) {
 	w.Reset()
-	l.Room.Waiters.Put(w)
+	l.Node.Waiters.Put(w)
 }
 
 // Acquire acquires the lock at once, or waits for it.
 func (l *Lock) Acquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, error) {
-	if l.Room.HasLeft() {
+	if l.Node.HasLeft() {
 		return 0, fault.ErrLeft
 	}
 	l.mu.Lock()
@@ -108,7 +108,7 @@ func (l *Lock) Acquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, 
 
 // TryAcquire acquires the lock if nobody uses it, and reports whether it did.
 func (l *Lock) TryAcquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, bool, error) {
-	if l.Room.HasLeft() {
+	if l.Node.HasLeft() {
 		return 0, false, fault.ErrLeft
 	}
 	l.mu.Lock()
@@ -177,7 +177,7 @@ func (l *Lock) acquireInSession(ctx context.Context, m lockcache.Mode, try bool)
 
 	switch state {
 	case lockcache.Held:
-		if !l.Room.Ledger.LeaseValid(session) { // L5: the session may have ended during the wait
+		if !l.Node.Ledger.LeaseValid(session) { // L5: the session may have ended during the wait
 			_ = l.Release(token) // it is lost, or will be in a moment
 			return 0, false, errTryAgain
 		}
@@ -374,7 +374,7 @@ func (l *Lock) Destroy(ctx context.Context) error {
 	}
 
 	// In a cluster, the hub notifies the nodes.
-	if l.Room.Ledger.Alone() {
+	if l.Node.Ledger.Alone() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 
@@ -423,7 +423,7 @@ func (l *Lock) WaitCond(ctx context.Context, t lockcache.Token, cond uint32) (no
 	l.recycle(w)
 
 	switch {
-	case state == lockcache.Held && !l.Room.Ledger.LeaseValid(session): // L5: the session may have ended during the wait
+	case state == lockcache.Held && !l.Node.Ledger.LeaseValid(session): // L5: the session may have ended during the wait
 		_ = l.Release(token) // it is lost, or will be in a moment
 	case state == lockcache.Held && notified:
 		return token, true, nil

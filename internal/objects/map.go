@@ -35,7 +35,7 @@ type Map[K comparable, V any] struct {
 func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 	id := ID{Kind: proto.KindMap, Name: name}
 
-	existing := h.Room.Value(id, func() any {
+	existing := h.Node.Value(id, func() any {
 		m := &Map[K, V]{keys: newKeyCodec[K](), values: codec.ForRoundTrip[V](), sharesDecoded: codec.Copies[V]()}
 		m.calls.New = func() any { return &mapCall[K, V]{m: m} }
 		m.Base = NewBase(h, id, m)
@@ -45,7 +45,7 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 		if m.Err == nil {
 			m.Err = CheckType[V](h, id, "the values")
 		}
-		if h.Room.Ledger.Alone() {
+		if h.Node.Ledger.Alone() {
 			m.alone = newAloneMap(m)
 		}
 		return m
@@ -186,7 +186,7 @@ func (c *mapCall[K, V]) encode(op *MapOp[K, V]) (err error) {
 // callAlone performs an operation in a process that is alone. If values are encoded there, the caller gets a
 // copy of its own.
 func (m *Map[K, V]) callAlone(ctx context.Context, what string, op *MapOp[K, V]) (a MapAnswer[V], err error) {
-	if op.HasValue && m.Room.Encoded {
+	if op.HasValue && m.Node.Encoded {
 		key, err := m.keys.append(nil, op.Key)
 		if err != nil {
 			return a, err
@@ -229,7 +229,7 @@ func (m *Map[K, V]) LoadNear(key K) (v V, rev uint64, ok bool, err error) {
 	}
 
 	entry := m.near.load(key)
-	if entry == nil || !m.Room.Ledger.LeaseValid(entry.session) {
+	if entry == nil || !m.Node.Ledger.LeaseValid(entry.session) {
 		return v, 0, false, nil
 	}
 	v, err = m.decodeNear(entry)

@@ -7,7 +7,7 @@
 // goroutines. A process that is alone has no hub. Its locks, maps and queues keep their whole
 // state themselves.
 //
-//	h := objects.Host{Room: n.Room(), LostError: lostError}
+//	h := objects.Host{Node: n.Room(), LostError: lostError}
 //	b := objects.Get(h, objects.ID{Kind: proto.KindCounter, Name: "hits"}, nil)
 //	a, err := b.Do(ctx, "add", proto.Op{Verb: proto.VerbCounterAdd, A: 1}, false)
 //
@@ -58,7 +58,7 @@ const MaxName = 256
 
 // Host is what objects need of their node.
 type Host struct {
-	Room *nodeapi.Node
+	Node *nodeapi.Node
 
 	// LostError returns the error of an operation, on the object with the given name, that was
 	// in progress when the session was lost. It wraps ErrSessionLost.
@@ -99,7 +99,7 @@ type Base struct {
 	obj *ledger.Object // nil before the first use, and after the object was destroyed or closed
 }
 
-// NewBase returns the base of an object. The caller keeps the object in Host.Room, so that the node
+// NewBase returns the base of an object. The caller keeps the object in Host.Node, so that the node
 // has it once. The ledger reports to sink what concerns the object as a whole; sink may be nil.
 func NewBase(h Host, id ID, sink ledger.Sink) *Base {
 	b := &Base{Host: h, ID: id, sink: sink}
@@ -115,7 +115,7 @@ func NewBase(h Host, id ID, sink ledger.Sink) *Base {
 // The node keeps the object until it leaves. To close it when no variable refers to it any more would end
 // waits that are in progress.
 func Get(h Host, id ID, invalid error) *Base {
-	return h.Room.Value(id, func() any {
+	return h.Node.Value(id, func() any {
 		b := NewBase(h, id, nil)
 		if b.Err == nil {
 			b.Err = invalid
@@ -131,7 +131,7 @@ func (b *Base) object() *ledger.Object {
 	defer b.mu.Unlock()
 
 	if b.obj == nil {
-		b.obj = b.Room.Ledger.Object(b.Kind, b.Name, b.Param, b.sink)
+		b.obj = b.Node.Ledger.Object(b.Kind, b.Name, b.Param, b.sink)
 	}
 	return b.obj
 }

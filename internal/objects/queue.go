@@ -30,10 +30,10 @@ type aloneNumbersKey struct{}
 // is the maximum capacity, and the maximum number of items in a queue without a capacity. If the name already
 // has a queue with other items, all operations of the result return ErrMismatch.
 func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
-	numbers := h.Room.Value(aloneNumbersKey{}, func() any { return &aloneNumbers{} }).(*aloneNumbers)
+	numbers := h.Node.Value(aloneNumbersKey{}, func() any { return &aloneNumbers{} }).(*aloneNumbers)
 	id := ID{Kind: proto.KindQueue, Name: name, Param: uint64(capacity)}
 
-	existing := h.Room.Value(id, func() any {
+	existing := h.Node.Value(id, func() any {
 		q := &Queue[T]{items: codec.ForRoundTrip[T](), bound: machine.Bound{Capacity: capacity, Limit: maxItems}}
 		q.Base = NewBase(h, id, q)
 		if capacity < 0 || capacity > maxItems {
@@ -42,7 +42,7 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 		if q.Err == nil {
 			q.Err = CheckType[T](h, id, "the items")
 		}
-		if h.Room.Ledger.Alone() {
+		if h.Node.Ledger.Alone() {
 			q.alone = newAloneQueue(q, numbers)
 		}
 		return q

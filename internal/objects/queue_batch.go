@@ -58,7 +58,7 @@ func (q *Queue[T]) PutSome(ctx context.Context, items []T) (int, error) {
 	select {
 	case <-b.done:
 		return q.putSomeResult(ctx, b.codes[:b.sent()], sendErr)
-	case <-q.Room.Ledger.AnswerTimeout():
+	case <-q.Node.Ledger.AnswerTimeout():
 		n, err := q.putSomeResult(ctx, b.firstAnswers(), sendErr)
 		if err == nil && n < b.sent() {
 			err = q.userError("put", ledger.NoAnswer(ctx))

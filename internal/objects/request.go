@@ -101,7 +101,7 @@ func (r *Request) Next(ctx context.Context) Reply {
 	select {
 	case reply := <-r.replies:
 		return reply
-	case <-r.base.Room.Ledger.AnswerTimeout():
+	case <-r.base.Node.Ledger.AnswerTimeout():
 		return Reply{Silent: true}
 	}
 }

@@ -20,9 +20,9 @@ func CheckType[T any](h Host, id ID, what string) error {
 		return nil
 	}
 
-	if h.Room.Ledger.Alone() && !h.Room.Encoded {
-		h.Room.Value(typeWarningKey(id), func() any {
-			h.Room.Logger.Warn("this works only while the process is alone, for other nodes cannot get "+what, "kind", id.Kind, "name", id.Name, "err", err)
+	if h.Node.Ledger.Alone() && !h.Node.Encoded {
+		h.Node.Value(typeWarningKey(id), func() any {
+			h.Node.Logger.Warn("this works only while the process is alone, for other nodes cannot get "+what, "kind", id.Kind, "name", id.Name, "err", err)
 			return true
 		})
 		return nil
@@ -34,7 +34,7 @@ func CheckType[T any](h Host, id ID, what string) error {
 // (distgear.Config.EncodeAll). Otherwise it returns v itself. keySize is the size of the key that belongs to
 // v, in bytes.
 func AsSent[T any](b *Base, values codec.Of[T], v T, keySize int) (T, error) {
-	if !b.Room.Encoded {
+	if !b.Node.Encoded {
 		return v, nil
 	}
 
