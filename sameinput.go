@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/userjson"
 	"github.com/distgear/distgear/record"
 )
 
@@ -48,6 +49,11 @@ func raisedWithSameInput[In any](ctx context.Context, n *Node, kind string, id r
 	stored, ok := n.finder().DurableInput(ctx, kind, id)
 	if !ok {
 		return false
+	}
+
+	// The stored input may have been typed by hand, in a spelling that only userjson reads.
+	if marked, err := userjson.Input(stored, true); err == nil {
+		stored = marked
 	}
 	was, err := codec.Append(nil, stored)
 	return err == nil && sameEventInput[In](ctx, n, kind, was, in)

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/userjson"
 )
 
 type pair struct {
@@ -99,4 +101,27 @@ func TestRaise_SameInput_Large(t *testing.T) {
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, nodes).Here()) })
 	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, nodes).Here()) })
+}
+
+// An input that only the decoder for typed JSON reads, as the gateway sends it, is compared by value
+// too.
+func TestRaise_SameInput_TypedByHand(t *testing.T) {
+	e := &distgear.Event[time.Time, int]{Name: "at", Durable: true,
+		On: func(_ context.Context, _ *distgear.Run, at time.Time) (int, error) { return at.Day(), nil }}
+	n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{e} }}).Here()
+
+	raw := &distgear.Event[json.RawMessage, int]{Name: e.Name}
+	for _, text := range []string{`"2026-03-04 05:06:07Z"`, `"2026-03-04T05:06:07Z"`} {
+		in, err := userjson.Input([]byte(text), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := raw.Raise(t.Context(), n, in, distgear.ID("once"))
+		if err != nil {
+			t.Fatal(text, err)
+		}
+		if day, err := f.Wait(t.Context()); day != 4 || err != nil {
+			t.Fatal(text, day, err)
+		}
+	}
 }
