@@ -63,6 +63,7 @@ type drive struct {
 	returned      bool // Do has returned: the user may read the Steps
 	nodeLeft      bool // the node left before the plan settled
 	settledOnce   bool // later results no longer change the user's Steps
+	withheld      bool // the context ended before Do: steps are not sent, and wait for Cancelled
 	holdsNode     bool // Host.Hold was called, for work that came after Do had returned
 	computesSoon  bool // durable: Do serves toCompute at once, so flush may wait for it
 	cancelPending bool // a context or timer may still call Cancelled
@@ -405,7 +406,7 @@ func (d *drive) requestInput(i int) {
 // the attempt is journaled first.
 func (d *drive) dispatch(i int) {
 	s, t := d.plan.Steps[i], &d.steps[i]
-	if d.replaying() {
+	if d.replaying() || d.withheld {
 		t.waiting = true
 		return
 	}

@@ -112,6 +112,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	}
 
 	d := newDrive(r, h, p)
+	d.withheld = past == nil && ctx.Err() != nil
 	r.plans = append(r.plans, runPlan{plan: p, drive: d})
 	r.markChanged()
 	if r.durable == nil {
