@@ -317,8 +317,11 @@ func TestTasks_WrongInput(t *testing.T) {
 
 	for name, cfg := range map[string]executor.Config{"fast": {}, "durable": {Durable: true}} {
 		t.Run(name, func(t *testing.T) {
-			ended := make(chan error, 1)
-			go func() { ended <- cfg.New(hub, name).Work(t.Context(), 1, count, ping, half) }()
+			ended := make(chan struct{})
+			go func() {
+				defer close(ended)
+				_ = cfg.New(hub, name).Work(t.Context(), 1, count, ping, half) // a failure shows in the answers
+			}()
 			t.Cleanup(func() { <-ended })
 			submit := func(query, members string) answer {
 				return do(t, h, "POST", "/v1/executors/"+name+"/tasks"+query, fmt.Sprintf(`{"durable":%t,"retries":3,%s}`, cfg.Durable, members))
