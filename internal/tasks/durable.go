@@ -83,6 +83,9 @@ type ledgerQueue struct {
 	idle     chan struct{}            // closed when pending is 0; nil: nobody waits
 	batches  map[*batchWatch]struct{}
 
+	retryArmed bool            // a timer will call retry
+	unwatched  []*durableEntry // entries whose watch was refused with ledger.ErrOverloaded
+
 	workers       []*durableWorker
 	leases        map[uint64]*durableAttempt // the valid leases, by task number
 	offerSent     bool                       // the current offer was sent, or there is none
@@ -192,18 +195,35 @@ func (q *ledgerQueue) flush() {
 	q.flushSubmissions()
 }
 
-// retryIfOverloaded schedules another flush after ledger.ErrOverloaded. Other errors mean that the
+// retryIfOverloaded schedules a retry after ledger.ErrOverloaded. Other errors mean that the
 // session is over, which handleLost deals with.
 func (q *ledgerQueue) retryIfOverloaded(err error) {
-	if errors.Is(err, ledger.ErrOverloaded) {
-		time.AfterFunc(50*time.Millisecond, q.lockAndFlush)
+	if errors.Is(err, ledger.ErrOverloaded) && !q.retryArmed {
+		q.retryArmed = true
+		time.AfterFunc(50*time.Millisecond, q.retry)
 	}
 }
 
-func (q *ledgerQueue) lockAndFlush() {
+// retry sends everything that the session refused because it was overloaded.
+func (q *ledgerQueue) retry() {
 	q.mu.Lock()
+	defer q.unlock()
+
+	unwatched := q.unwatched
+	q.retryArmed, q.unwatched = false, nil
+	if q.exec.Session() != 0 { // otherwise handleOpened sends all watches
+		for _, e := range unwatched {
+			if q.entries[e.id] == e && e.state == entryAccepted {
+				q.sendWatch(e)
+			}
+		}
+		for b := range q.batches {
+			if b.session == 0 {
+				b.send()
+			}
+		}
+	}
 	q.flush()
-	q.unlock()
 }
 
 // handleOpened sends to a new session all that outlives sessions.
@@ -211,6 +231,7 @@ func (q *ledgerQueue) handleOpened() {
 	q.limitsSent = q.limits == Limits{}
 	q.offerSent = len(q.workers) == 0
 
+	q.unwatched = nil
 	for _, e := range q.entries {
 		if e.state == entryAccepted {
 			q.sendWatch(e)

@@ -2,9 +2,11 @@ package tasks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -143,7 +145,13 @@ func (d *DurableQueue) Find(ctx context.Context, j *Job) error {
 // sendWatch asks the ledger to report the end of a task.
 func (q *ledgerQueue) sendWatch(e *durableEntry) {
 	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(e.id)}
-	q.retryIfOverloaded(q.exec.Request(op, func(o *proto.Output) { q.handleWatchAnswer(e, o) }))
+	err := q.exec.Request(op, func(o *proto.Output) { q.handleWatchAnswer(e, o) })
+	if errors.Is(err, ledger.ErrOverloaded) {
+		q.unwatched = append(q.unwatched, e)
+		q.retryIfOverloaded(err)
+		return
+	}
+
 	if e.cancelled {
 		q.sendCancel(e)
 	}
