@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -167,13 +168,20 @@ func (w *place) processes() int {
 	return n
 }
 
-// refused checks that nobody listens on the ports.
+// refused checks that no process of this test binary listens on the ports. Dialling them would not
+// tell: any other program may have been given a port that was just closed.
 func (w *place) refused(addrs ...string) {
 	w.t.Helper()
-	for _, a := range addrs {
-		if c, err := net.Dial("tcp", a); err == nil {
-			c.Close()
-			w.t.Errorf("%s still listens", a)
+	self, _ := os.Readlink("/proc/self/exe")
+	all, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	for _, process := range all {
+		if exe, err := os.Readlink(process + "/exe"); err != nil || exe != self {
+			continue
+		}
+		for _, port := range listeningPorts(w.t, process) {
+			if a := fmt.Sprint("127.0.0.1:", port); slices.Contains(addrs, a) {
+				w.t.Errorf("%s still listens", a)
+			}
 		}
 	}
 }
@@ -202,10 +210,13 @@ func (w *place) ports() int {
 }
 
 // listening counts the sockets of this process that listen, as the kernel tells it.
-func listening(t *testing.T) int {
+func listening(t *testing.T) int { return len(listeningPorts(t, "/proc/self")) }
+
+// listeningPorts returns the ports on which a process, given by its folder in /proc, listens.
+func listeningPorts(t *testing.T, process string) (ports []uint64) {
 	t.Helper()
 	own := map[string]bool{}
-	fds, err := filepath.Glob("/proc/self/fd/*")
+	fds, err := filepath.Glob(process + "/fd/*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -214,7 +225,7 @@ func listening(t *testing.T) int {
 			own[strings.TrimSuffix(strings.TrimPrefix(l, "socket:["), "]")] = true
 		}
 	}
-	n := 0
+
 	for _, f := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		b, err := os.ReadFile(f)
 		if err != nil {
@@ -222,11 +233,16 @@ func listening(t *testing.T) int {
 		}
 		for line := range strings.Lines(string(b)) {
 			if x := strings.Fields(line); len(x) > 9 && x[3] == "0A" && own[x[9]] {
-				n++
+				_, hex, _ := strings.Cut(x[1], ":")
+				port, err := strconv.ParseUint(hex, 16, 16)
+				if err != nil {
+					t.Fatal(err)
+				}
+				ports = append(ports, port)
 			}
 		}
 	}
-	return n
+	return ports
 }
 
 func (w *place) get(ws Workspace, secret string) (int, string) {
