@@ -171,6 +171,10 @@ func TestSnapshot_StoppedWhilePurging(t *testing.T) {
 	}
 	snapshot()
 	eventually(t, "the first snapshot replaces the beginning", func() bool { return a.bounds(t).First > 1 })
+	eventually(t, "its purge has ended", func() (ended bool) {
+		do(func() { ended = !a.purging && a.purgeBefore == 0 })
+		return ended
+	})
 	do(func() { a.purging = true }) // by this test, from now on
 	snapshot()
 	var seqs []uint64
