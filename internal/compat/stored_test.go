@@ -25,8 +25,10 @@ var fillInto = flag.String("fill", "", "fill a hub's directory with the present 
 func TestStored(t *testing.T) {
 	if *fillInto != "" {
 		dir := t.TempDir()
-		fill(t, open(t, dir, true))
-		pack(t, dir, *fillInto)
+		// The hub stops with the subtest, so its files do not change while they are packed.
+		if t.Run("fill", func(t *testing.T) { fill(t, open(t, dir, true)) }) {
+			pack(t, dir, *fillInto)
+		}
 		return
 	}
 	stored, err := filepath.Glob("testdata/*.tgz")
