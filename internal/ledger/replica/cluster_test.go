@@ -83,12 +83,30 @@ func TestCluster_HubIsLost(t *testing.T) {
 		}
 		return false
 	})
-	nodes[next].put(t, "first of the next")
+
+	// Both standbys may take over, one right after the other. The first then drops what it has not
+	// released, and the entry must be submitted to the second.
+	const entry = "first of the next"
+	want := before + 1
+	submitErr := nodes[next].Submit([]byte(entry))
+	eventuallyIn(t, 15*time.Second, "the new writer answers or is replaced", func() bool {
+		return len(nodes[next].told) > 0 || !nodes[next].Writer() && nodes[3-w-next].Writer()
+	})
+	if len(nodes[next].told) > 0 {
+		nodes[next].wantTold(t, entry)
+	} else {
+		t.Logf("the new writer was replaced; its Submit returned %v", submitErr)
+		next = 3 - w - next
+		nodes[next].put(t, "first of the last")
+		if got, _ := nodes[next].state.all(); len(got) > before && got[before] == entry {
+			want++ // stored, though never released
+		}
+	}
 	t.Logf("first answer of another after %v", time.Since(began))
 	<-lost
 	other := nodes[3-w-next]
 	equal(t, nodes[next], other)
-	if got, _ := other.state.all(); len(got) != before+1 {
+	if got, _ := other.state.all(); len(got) != want {
 		t.Fatalf("%d entries", len(got))
 	}
 }
