@@ -1,0 +1,36 @@
+package wire
+
+// The environment variables by which a launcher sets up a woven process. The process removes them
+// before the program can see them. Only home reads the others than EnvLink; it tells the members.
+const (
+	// EnvLink is the number of an inherited stream socket that leads to the hub. Without it the
+	// program runs alone.
+	EnvLink = "DISTGEAR_WOVEN_LINK"
+
+	// EnvMembers is the number of members that home waits for before it runs any code of the
+	// program. A member counts once it is ready for goroutines, or has left.
+	EnvMembers = "DISTGEAR_WOVEN_MEMBERS"
+
+	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace.
+	EnvModes = "DISTGEAR_WOVEN_MODES"
+
+	// EnvHome and EnvSpread list, separated by commas, the goroutines that stay where they are
+	// started, and those that are dealt out to all processes in turn. EnvHome comes first. An
+	// entry is the function that is started or has the go statement, with the literals in it
+	// ("main.worker", "main.(*Pool).run"), a package, a place ("main.go:31"), or "all".
+	EnvHome   = "DISTGEAR_WOVEN_HOME"
+	EnvSpread = "DISTGEAR_WOVEN_SPREAD"
+)
+
+// The modes. What they report goes to home's standard error, in lines that begin with "distgear: ".
+const (
+	ModeExplain = "explain" // say once for each go statement where its goroutines run, and why
+	ModeVerify  = "verify"  // end the program at a change that no write barrier saw
+	ModeRace    = "race"    // end the program at unsynchronised changes in different processes
+)
+
+// Exit codes that are not the program's own.
+const (
+	ExitFatal   = 2  // as after a panic
+	ExitFinding = 66 // ModeVerify or ModeRace has found something; the code of Go's race detector
+)
