@@ -53,6 +53,14 @@ var policy = []importRule{
 	{path: "internal/objects/lockcache", pure: true, may: "internal/machine"},
 	{path: "internal/membership/members", pure: true},
 
+	// ── The protocol of woven programs.
+
+	{path: "internal/program/wire", pure: true},
+	// The hub's side of the protocol.
+	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
+	// Serves a coordinator over local sockets.
+	{path: "internal/program/host", may: "internal/program/coordinator internal/program/wire"},
+
 	// ── NATS, and commands between nodes over it.
 
 	// Frames are binary.

@@ -1,0 +1,39 @@
+package coordinator
+
+import "github.com/distgear/distgear/internal/program/wire"
+
+// Feed applies the next bytes of a process's stream, which may begin and end within a frame. It
+// keeps no reference to data. An unfinished frame is lost with its process.
+func (m *Machine) Feed(from uint32, data []byte) {
+	p := m.find(from)
+	if p == nil {
+		return
+	}
+	continued := len(p.partial) > 0
+	if continued {
+		p.partial = append(p.partial, data...)
+		data = p.partial
+	}
+
+	rest := data
+	for len(rest) >= wire.HeaderSize {
+		size := wire.FrameSize(rest)
+		if size > wire.MaxFrame {
+			m.fail("process %d sent a message of %d bytes; the limit is %d", from, size, wire.MaxFrame)
+			return
+		}
+		if size > int64(len(rest)) {
+			break
+		}
+		m.Receive(from, rest[:size])
+		rest = rest[size:]
+	}
+
+	if continued && len(rest) == len(data) {
+		return
+	}
+	if cap(p.partial) > maxScratch {
+		p.partial = nil
+	}
+	p.partial = append(p.partial[:0], rest...)
+}

@@ -1,0 +1,169 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+// token is the state of a Key that some process has wanted or released.
+type token struct {
+	writer     uint32 // 0 if there is none
+	lastWriter uint32
+	meets      wire.Needs // while there is no writer
+	readers    []reader
+	requests   []request // oldest first; of each process at most one to read and one to write
+
+	// The sum of the Recalls sent to the present writer.
+	recalledNeeds wire.Needs
+	recalledWrite bool
+}
+
+type reader struct {
+	process     uint32
+	invalidated bool // it has been sent an Invalidate
+}
+
+// request is a Want that waits.
+type request struct {
+	process uint32
+	write   bool
+	needs   wire.Needs
+}
+
+// token returns the state of a key, which at first is with the maker of the object.
+func (m *Machine) token(key wire.Key) *token {
+	t := m.tokens[key]
+	if t == nil {
+		t = &token{writer: wire.Maker(key.Object)}
+		if m.find(t.writer) == nil {
+			t.free(wire.Everything)
+		}
+		m.tokens[key] = t
+	}
+	return t
+}
+
+func (m *Machine) want(from uint32, message *wire.Message) {
+	t := m.token(message.Key)
+	isReader := slices.ContainsFunc(t.readers, func(r reader) bool { return r.process == from })
+	if t.writer == from || isReader && !message.Write {
+		return
+	}
+
+	needs := wire.Always
+	if message.Write {
+		needs = message.Needs
+	}
+	if i := slices.IndexFunc(t.requests, func(r request) bool { return r.process == from && r.write == message.Write }); i >= 0 {
+		t.requests[i].needs |= needs
+	} else {
+		t.requests = append(t.requests, request{process: from, write: message.Write, needs: needs})
+	}
+	m.serve(message.Key, t)
+}
+
+func (m *Machine) release(from uint32, release wire.Release) {
+	t := m.token(release.Key)
+	if t.writer == from {
+		t.free(release.Meets)
+		if release.KeepRead {
+			t.readers = append(t.readers, reader{process: from})
+		}
+	} else {
+		t.removeReader(from)
+	}
+	m.serve(release.Key, t)
+}
+
+// freeTokens takes a lost process out of all tokens.
+func (m *Machine) freeTokens(lost uint32) {
+	var wanted []wire.Key
+	for key, t := range m.tokens {
+		if t.writer == lost {
+			t.free(wire.Everything)
+		}
+		t.removeReader(lost)
+		t.removeRequests(lost)
+		if len(t.requests) > 0 {
+			wanted = append(wanted, key)
+		}
+	}
+
+	slices.SortFunc(wanted, compareKeys)
+	for _, key := range wanted {
+		m.serve(key, m.tokens[key])
+	}
+}
+
+// serve grants a token to the oldest requests that it meets, and asks for it back on behalf of the
+// rest. A request that waits for readers holds up those behind it, or readers could starve it.
+func (m *Machine) serve(key wire.Key, t *token) {
+	for t.writer == 0 {
+		i := slices.IndexFunc(t.requests, func(r request) bool { return r.needs&t.meets != 0 })
+		if i < 0 {
+			return
+		}
+
+		next := t.requests[i]
+		if next.write {
+			if m.invalidateReaders(key, t, next.process) {
+				return
+			}
+			t.writer, t.meets, t.readers = next.process, 0, t.readers[:0]
+			t.removeRequests(next.process)
+		} else {
+			t.readers = append(t.readers, reader{process: next.process})
+			t.requests = slices.Delete(t.requests, i, i+1)
+		}
+		m.send(m.find(next.process), &wire.Message{Kind: wire.Grant, Key: key, Write: next.write, Process: t.lastWriter})
+	}
+	m.recall(key, t)
+}
+
+// invalidateReaders asks all readers but the next writer for the token, and reports whether an
+// answer is outstanding. That may be the next writer's own, to an earlier Invalidate.
+func (m *Machine) invalidateReaders(key wire.Key, t *token, nextWriter uint32) (outstanding bool) {
+	for i := range t.readers {
+		r := &t.readers[i]
+		if r.process != nextWriter && !r.invalidated {
+			r.invalidated = true
+			m.send(m.find(r.process), &wire.Message{Kind: wire.Invalidate, Key: key})
+		}
+		outstanding = outstanding || r.invalidated
+	}
+	return outstanding
+}
+
+// recall sends the writer a Recall, unless earlier ones cover all requests.
+func (m *Machine) recall(key wire.Key, t *token) {
+	needs, write := t.recalledNeeds, t.recalledWrite
+	for _, r := range t.requests {
+		needs |= r.needs
+		write = write || r.write
+	}
+	if needs != t.recalledNeeds || write != t.recalledWrite {
+		t.recalledNeeds, t.recalledWrite = needs, write
+		m.send(m.find(t.writer), &wire.Message{Kind: wire.Recall, Key: key, Needs: needs, Write: write})
+	}
+}
+
+// free takes the token from its writer.
+func (t *token) free(meets wire.Needs) {
+	t.writer, t.lastWriter = 0, t.writer
+	t.meets = meets | wire.Always | wire.Unowned
+	t.recalledNeeds, t.recalledWrite = 0, false
+}
+
+func (t *token) removeReader(process uint32) {
+	t.readers = slices.DeleteFunc(t.readers, func(r reader) bool { return r.process == process })
+}
+
+func (t *token) removeRequests(process uint32) {
+	t.requests = slices.DeleteFunc(t.requests, func(r request) bool { return r.process == process })
+}
+
+func compareKeys(a, b wire.Key) int {
+	return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Offset, b.Offset))
+}

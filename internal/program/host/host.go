@@ -1,0 +1,259 @@
+// Package host serves one run of a woven program to processes on this machine.
+//
+//	h := host.New()
+//	defer h.Close()
+//	home, member := h.Attach(conn1), h.Attach(conn2)
+//	<-h.Done()
+//	code, text := h.Result()
+//
+// The host never decides that a process is lost: its launcher does, which knows how the process
+// has exited. A process that does not read holds up those that send to it, until it is lost.
+package host
+
+import (
+	"net"
+	"sync"
+
+	"github.com/distgear/distgear/internal/program/coordinator"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+const (
+	readSize   = 256 << 10 // bytes; about what a socket holds
+	maxBacklog = 4 << 20   // bytes that may wait for one process before its senders are paused
+)
+
+// Host connects a coordinator to the sockets of its processes. It is safe for concurrent use.
+//
+// Each process has a goroutine that reads. Under mu it applies all frames of one read, and then
+// writes the output itself, once for each destination and without blocking: handing the output to
+// another goroutine would add a wake-up to every round trip. Only when a socket is full does a
+// goroutine take over the writing, until the backlog is gone.
+type Host struct {
+	done       chan struct{}
+	goroutines sync.WaitGroup
+
+	mu        sync.Mutex
+	room      sync.Cond // a paused reader may be able to go on
+	machine   *coordinator.Machine
+	processes map[uint32]*Process // those not lost
+	dirty     []*Process          // those with output since the last flush
+	ended     bool                // done is closed
+	closed    bool
+}
+
+// Process is one process of a run, as its launcher sees it.
+type Process struct {
+	host     *Host
+	number   uint32
+	conn     net.Conn
+	tryWrite func([]byte) int
+	drained  chan struct{}
+
+	// Guarded by host.mu.
+	backlog []byte
+	dirty   bool // it is in host.dirty
+	writing bool // writeBacklog runs
+	broken  bool // its output is dropped
+	lost    bool
+}
+
+// New returns the host of a run that has no processes yet.
+func New() *Host {
+	h := &Host{done: make(chan struct{}), processes: map[uint32]*Process{}}
+	h.room.L = &h.mu
+	h.machine = coordinator.New(h.enqueue)
+	return h
+}
+
+// Attach adds the process at the other end of conn, which the host now owns. The first is home.
+func (h *Host) Attach(conn net.Conn) *Process {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	p := &Process{host: h, number: h.machine.Next(), conn: conn, tryWrite: directWriter(conn), drained: make(chan struct{})}
+	h.processes[p.number] = p
+	h.machine.Join()
+	if h.closed {
+		p.disconnect()
+		close(p.drained)
+		return p
+	}
+
+	h.flush()
+	h.goroutines.Go(p.read)
+	return p
+}
+
+// Done is closed when the run has ended. The processes may not have received the End yet.
+func (h *Host) Done() <-chan struct{} { return h.done }
+
+// Result returns the exit code and the text of the first End, once Done is closed.
+func (h *Host) Result() (code int, text string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.machine.Result()
+}
+
+// Close ends the run with wire.ExitFatal unless it has ended, closes all connections, and waits for
+// the host's goroutines. It drops output that no socket has taken.
+func (h *Host) Close() {
+	h.mu.Lock()
+	h.closed = true
+	h.machine.End(wire.ExitFatal, "distgear: the hub was closed while the program ran\n")
+	h.flush()
+	for _, p := range h.processes {
+		p.disconnect()
+	}
+	h.mu.Unlock()
+
+	h.goroutines.Wait()
+}
+
+// enqueue takes a frame from the machine.
+func (h *Host) enqueue(to uint32, frame []byte) {
+	p := h.processes[to]
+	if p.broken {
+		return
+	}
+	p.backlog = append(p.backlog, frame...)
+	if !p.dirty {
+		p.dirty = true
+		h.dirty = append(h.dirty, p)
+	}
+}
+
+// flush sends what the machine has put out, and returns the destinations whose backlog is too long.
+func (h *Host) flush() (congested []*Process) {
+	for _, p := range h.dirty {
+		p.dirty = false
+		if !p.writing {
+			p.write()
+		}
+		if len(p.backlog) > maxBacklog {
+			congested = append(congested, p)
+		}
+	}
+	h.dirty = h.dirty[:0]
+
+	if h.machine.Ended() && !h.ended {
+		h.ended = true
+		close(h.done)
+	}
+	h.room.Broadcast()
+	return congested
+}
+
+// Number returns the number of the process in its run.
+func (p *Process) Number() uint32 { return p.number }
+
+// Drained is closed when the connection has ended and all frames read from it have taken effect.
+// The process does not count as lost before Lost is called.
+func (p *Process) Drained() <-chan struct{} { return p.drained }
+
+// Lost removes the process from the run and closes its connection. Unread frames have no effect.
+func (p *Process) Lost() {
+	p.apply(func(m *coordinator.Machine) {
+		m.Lose(p.number)
+		p.disconnect()
+	})
+}
+
+// Leave asks a member to exit as soon as nothing would be lost with it.
+func (p *Process) Leave() { p.apply(func(m *coordinator.Machine) { m.Leave(p.number) }) }
+
+// End ends the run on behalf of the process, unless the run has ended or the process is lost.
+func (p *Process) End(code int, text string) {
+	p.apply(func(m *coordinator.Machine) { m.End(code, text) })
+}
+
+func (p *Process) apply(change func(*coordinator.Machine)) {
+	h := p.host
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if !p.lost {
+		change(h.machine)
+		h.flush()
+	}
+}
+
+func (p *Process) disconnect() {
+	p.lost, p.broken, p.backlog = true, true, nil
+	delete(p.host.processes, p.number)
+	_ = p.conn.Close()
+}
+
+func (p *Process) read() {
+	defer close(p.drained)
+
+	h := p.host
+	buffer := make([]byte, readSize)
+	for {
+		n, err := p.conn.Read(buffer)
+
+		h.mu.Lock()
+		h.machine.Feed(p.number, buffer[:n])
+		congested := h.flush()
+		for p.mustPause(congested) {
+			h.room.Wait()
+		}
+		h.mu.Unlock()
+
+		if err != nil {
+			return
+		}
+	}
+}
+
+// mustPause reports whether reading more from the process would let the host's memory grow.
+func (p *Process) mustPause(destinations []*Process) bool {
+	if p.lost || p.host.ended {
+		return false
+	}
+	for _, to := range destinations {
+		if len(to.backlog) > maxBacklog {
+			return true
+		}
+	}
+
+	// Held frames wait for a Snapshot, which has to be read from home.
+	return p.number != wire.Home && p.host.machine.Held() > maxBacklog
+}
+
+// write gives the socket what it takes at once, and leaves the rest to a goroutine.
+func (p *Process) write() {
+	n := p.tryWrite(p.backlog)
+	if n == len(p.backlog) {
+		p.backlog = p.backlog[:0]
+		return
+	}
+	p.backlog, p.writing = p.backlog[n:], true
+	p.host.goroutines.Go(p.writeBacklog)
+}
+
+func (p *Process) writeBacklog() {
+	h := p.host
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	for len(p.backlog) > 0 {
+		data := p.backlog
+		p.backlog = nil
+		h.room.Broadcast()
+
+		h.mu.Unlock()
+		_, err := p.conn.Write(data)
+		h.mu.Lock()
+
+		// The connection stays open: the last frames of a process that has exited still count.
+		if err != nil {
+			p.broken, p.backlog = true, nil
+			h.room.Broadcast()
+		}
+	}
+	p.writing = false
+}
+
+// writeNothing is the direct writer of a connection that cannot write without blocking.
+func writeNothing([]byte) int { return 0 }
