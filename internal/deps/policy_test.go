@@ -60,6 +60,8 @@ var policy = []importRule{
 	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/program/coordinator internal/program/wire"},
+	// Starts the processes of a run, by default with a host of their own.
+	{path: "internal/program/launch", may: "internal/program/host internal/program/wire"},
 
 	// ── NATS, and commands between nodes over it.
 

@@ -1,0 +1,82 @@
+// Package launch runs the processes of a woven program on this machine and supervises them.
+//
+//	exit, err := launch.Run(ctx, launch.Options{Binary: "./woven", Processes: 3, Stdout: os.Stdout})
+//
+// # Guarantees
+//
+// No process outlives Run, or the process that called it, however that ends. Home has the standard
+// streams and the caller's process group; members have groups of their own, so that a terminal's
+// signals do not reach them.
+//
+// # Failures
+//
+// A member that is killed by a signal, or is stopped for longer than the lease, is reported to the
+// hub as lost. A member that exits with a code other than 0, as after a panic, ends the program
+// with that code and the last of its standard error.
+package launch
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"time"
+)
+
+// DefaultLease is the lease of a member if Options has none.
+const DefaultLease = 3 * time.Second
+
+// Options describes the part of a run that is on this machine.
+type Options struct {
+	Binary string   // path of the woven executable
+	Name   string   // the program's os.Args[0]; empty means Binary
+	Args   []string // the program's arguments
+	Env    []string // the whole environment; nil means that of this process
+	Dir    string   // working directory; empty means that of this process
+
+	// Processes is the number of processes to start; zero means 1. Unless Env sets GOMAXPROCS,
+	// several divide the machine's processors. A single one without a Hub runs alone, and its
+	// Binary need not be woven.
+	Processes int
+
+	Stdin          io.Reader // nil means no input
+	Stdout, Stderr io.Writer // nil discards
+
+	Modes        []string // see wire.EnvModes
+	Home, Spread []string // see wire.EnvHome
+
+	Hub     Hub           // nil means a hub within this process
+	Members int           // how many members home waits for, besides those that Run starts
+	Lease   time.Duration // how long a member may be stopped; zero means DefaultLease
+
+	// Signals makes Run handle the signals of this process. It passes them to home. If home is
+	// elsewhere, the first signal to terminate asks the members to leave and the second kills them.
+	Signals bool
+
+	// Started, unless nil, is called on Run's goroutine with each process and its number.
+	Started func(process int, p *os.Process)
+}
+
+// A Hub connects processes to one run.
+type Hub interface {
+	// Attach adds the process at the other end of conn to the run. The hub reads and closes conn.
+	Attach(ctx context.Context, conn net.Conn) (Link, error)
+}
+
+// A Link is the hub's side of one process.
+type Link interface {
+	// Number returns the number of the process, which is wire.Home for home.
+	Number() uint32
+
+	// Drained is closed when the hub has read all that the process has sent.
+	Drained() <-chan struct{}
+
+	// Lost reports that the process is gone.
+	Lost()
+
+	// Leave asks the process to exit as soon as nothing would be lost with it.
+	Leave()
+
+	// End ends the program in the name of the process.
+	End(code int, text string)
+}

@@ -1,0 +1,100 @@
+package launch
+
+import (
+	"io"
+	"os"
+	"reflect"
+	"sync"
+)
+
+// maxHeld is the most that a heldOutput holds back, in bytes.
+const maxHeld = 256 << 10
+
+// heldOutput is the real standard error of a member. The program's own output goes through home;
+// what arrives here is from Go's runtime or from a child process. It is held back for a moment,
+// because the trace of a panic must appear at home, behind the member's other output.
+type heldOutput struct {
+	to io.Writer
+
+	mu   sync.Mutex
+	held []byte
+	old  int // how many bytes of held the last passOld has seen
+}
+
+// Write implements io.Writer.
+func (h *heldOutput) Write(b []byte) (int, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.held = append(h.held, b...)
+	h.passLocked(len(h.held) - maxHeld)
+	return len(b), nil
+}
+
+// passOld passes on what was held at its previous call.
+func (h *heldOutput) passOld() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.passLocked(h.old)
+	h.old = len(h.held)
+}
+
+// passAll passes on all that is held.
+func (h *heldOutput) passAll() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.passLocked(len(h.held))
+}
+
+func (h *heldOutput) passLocked(n int) {
+	if n > 0 {
+		_, _ = h.to.Write(h.held[:n])
+		h.held, h.old = h.held[n:], max(h.old-n, 0)
+	}
+}
+
+// take returns what is held instead of passing it on.
+func (h *heldOutput) take() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	text := string(h.held)
+	h.held, h.old = nil, 0
+	return text
+}
+
+// shareOutputs returns writers that several processes can use at once. Files stay files, so that
+// processes inherit them, and equal writers stay equal, so that they get one pipe.
+func shareOutputs(stdout, stderr io.Writer) (sharedOut, sharedErr io.Writer) {
+	mu := new(sync.Mutex)
+	share := func(w io.Writer) io.Writer {
+		switch w.(type) {
+		case nil:
+			return io.Discard
+		case *os.File:
+			return w
+		}
+		return &lockedWriter{mu, w}
+	}
+
+	sharedOut = share(stdout)
+	if reflect.ValueOf(stdout).Comparable() && stdout == stderr {
+		return sharedOut, sharedOut
+	}
+	return sharedOut, share(stderr)
+}
+
+type lockedWriter struct {
+	mu *sync.Mutex
+	w  io.Writer
+}
+
+// Write implements io.Writer.
+func (l *lockedWriter) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.w.Write(b)
+}

@@ -1,0 +1,178 @@
+package launch
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+// outputDelay limits the wait for the output of a process that has exited. A child of the process
+// may keep the pipe open for ever.
+const outputDelay = 2 * time.Second
+
+// firstExtraFile is the descriptor after the standard streams.
+const firstExtraFile = 3
+
+// A process is one running copy of the program.
+type process struct {
+	number int
+	cmd    *exec.Cmd
+	conn   *net.UnixConn // the hub's end of the socket
+	link   Link          // nil if the process runs alone
+	stderr *heldOutput   // nil for home
+
+	failedChecks int // in a row; belongs to the supervisor
+
+	// Set by wait.
+	status syscall.WaitStatus
+	trace  string // the last words of a member that has ended the program
+}
+
+// startProcess attaches a process to the hub, if there is one, and starts it.
+func startProcess(ctx context.Context, o *Options, env []string) (*process, error) {
+	cmd := &exec.Cmd{
+		Path: o.Binary, Args: append([]string{cmp.Or(o.Name, o.Binary)}, o.Args...), Env: env, Dir: o.Dir,
+		Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr,
+		SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL},
+		WaitDelay:   outputDelay,
+	}
+	defer func() {
+		for _, f := range cmd.ExtraFiles {
+			_ = f.Close()
+		}
+	}()
+
+	p := &process{number: wire.Home, cmd: cmd}
+	if o.Hub != nil {
+		if err := p.attach(ctx, o.Hub); err != nil {
+			return nil, err
+		}
+	}
+	if p.number != wire.Home {
+		p.stderr = &heldOutput{to: o.Stderr}
+		cmd.Stdin, cmd.Stderr = nil, p.stderr
+		cmd.SysProcAttr.Setpgid = true
+	}
+
+	if err := cmd.Start(); err != nil {
+		if p.link != nil {
+			p.link.Lost()
+		}
+		return nil, fmt.Errorf("cannot start process %d: %w", p.number, err)
+	}
+	return p, nil
+}
+
+// attach makes a socket, and gives one end to the hub and the other to the command.
+func (p *process) attach(ctx context.Context, hub Hub) error {
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return os.NewSyscallError("socketpair", err)
+	}
+	inherited := inheritedFiles()
+	p.cmd.Env = append(p.cmd.Env, wire.EnvLink+"="+strconv.Itoa(firstExtraFile+len(inherited)))
+	p.cmd.ExtraFiles = append(inherited, os.NewFile(uintptr(pair[0]), "link"))
+
+	ours := os.NewFile(uintptr(pair[1]), "link")
+	conn, err := net.FileConn(ours)
+	_ = ours.Close()
+	if err != nil {
+		return err
+	}
+
+	if p.link, err = hub.Attach(ctx, conn); err != nil {
+		conn.Close()
+		return err
+	}
+	p.conn, p.number = conn.(*net.UnixConn), int(p.link.Number())
+	return nil
+}
+
+// inheritedFiles returns copies of the descriptors 3, 4 and so on, as far as this process has
+// inherited them. They are meant for the program ("3<file"), so the link must not replace them.
+func inheritedFiles() (files []*os.File) {
+	for fd := uintptr(firstExtraFile); ; fd++ {
+		flags, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_GETFD, 0)
+		if errno != 0 || flags&syscall.FD_CLOEXEC != 0 {
+			return files
+		}
+		copied, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_DUPFD_CLOEXEC, 0)
+		if errno != 0 {
+			return files
+		}
+		files = append(files, os.NewFile(copied, "inherited"))
+	}
+}
+
+// wait waits for the process to exit and reports its end to the hub, behind its last message.
+func (p *process) wait() {
+	p.status = syscall.WaitStatus(syscall.SIGKILL) // in case the system does not tell
+	if _ = p.cmd.Wait(); p.cmd.ProcessState != nil {
+		p.status = p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	}
+	if p.link == nil {
+		return
+	}
+
+	// A child of the process may have inherited the socket. What has been sent stays readable.
+	_ = p.conn.CloseRead()
+	<-p.link.Drained()
+
+	switch code := p.exitCode(); {
+	case p.number == wire.Home:
+		p.link.End(code, "")
+	case code == 0 || p.status.Signaled():
+		p.stderr.passAll()
+		p.link.Lost()
+	default:
+		p.trace = cmp.Or(p.stderr.take(), fmt.Sprintf("distgear: process %d exited with code %d\n", p.number, code))
+		p.link.End(code, p.trace)
+	}
+}
+
+// exitCode returns the exit code as a shell reports it.
+func (p *process) exitCode() int {
+	if p.status.Signaled() {
+		return 128 + int(p.status.Signal())
+	}
+	return p.status.ExitStatus()
+}
+
+// signal sends a signal, unless the process has exited.
+func (p *process) signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
+
+// drained reports whether the link has ended.
+func (p *process) drained() bool {
+	select {
+	case <-p.link.Drained():
+		return true
+	default:
+		return false
+	}
+}
+
+// stopped reports whether a signal has stopped the process. A debugger's stop does not count.
+func (p *process) stopped() bool { return readStat(p.cmd.Process.Pid).state == "T" }
+
+// stat holds the first fields of /proc/PID/stat.
+type stat struct{ state, group, session, foregroundGroup string }
+
+// readStat returns the zero value for a process that is gone.
+func readStat(pid int) stat {
+	line, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	fields := strings.Fields(string(line[bytes.LastIndexByte(line, ')')+1:]))
+	if len(fields) < 6 {
+		return stat{}
+	}
+	return stat{state: fields[0], group: fields[2], session: fields[3], foregroundGroup: fields[5]}
+}

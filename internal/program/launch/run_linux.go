@@ -1,0 +1,188 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/host"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+// checksPerLease is how often within one lease the members are looked at.
+const checksPerLease = 6
+
+// A supervisor owns the processes of one call of Run. Only Run's goroutine uses it. Each process
+// has a goroutine that waits for it, reports its end to the hub, and then sends it on exited.
+type supervisor struct {
+	Options
+
+	home    *process   // nil if home is on another machine
+	running []*process // not yet received from exited
+	exited  chan *process
+	leaving bool // the members have been asked to leave
+	paused  bool // the members have been stopped together with this process
+}
+
+// Run starts the processes and waits for the program's end. It returns home's exit code, or 128
+// plus the number of the signal that killed home. If home is on another machine, Run waits for all
+// members and returns the greatest of their codes.
+//
+// An error means that a process could not be started, or that ctx has ended; all processes have
+// then been killed.
+func Run(ctx context.Context, o Options) (exit int, err error) {
+	o.Processes = max(o.Processes, 1)
+	o.Lease = cmp.Or(o.Lease, DefaultLease)
+	if o.Env == nil {
+		o.Env = os.Environ()
+	}
+	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
+	if o.Hub == nil && o.Processes > 1 {
+		local := host.New()
+		defer local.Close()
+		o.Hub = localHub{local}
+	}
+
+	signals := make(chan os.Signal, 16) // room for those that arrive while processes start
+	if o.Signals {
+		signal.Notify(signals, handledSignals()...)
+		defer signal.Stop(signals)
+	}
+
+	// Linux kills the processes when the thread that started them ends, so no other goroutine
+	// may get hold of that thread.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+
+	s := &supervisor{Options: o, exited: make(chan *process, o.Processes)} // each is sent once
+	var waiters sync.WaitGroup
+	defer waiters.Wait()
+	defer s.killAll()
+
+	for i := range o.Processes {
+		if ctx.Err() != nil {
+			return 0, context.Cause(ctx)
+		}
+		p, err := startProcess(ctx, &o, environment(&o, i, runtime.GOMAXPROCS(0)))
+		if err != nil {
+			return 0, err
+		}
+
+		s.running = append(s.running, p)
+		if p.number == wire.Home {
+			s.home = p
+		}
+		waiters.Go(func() {
+			p.wait()
+			s.exited <- p
+		})
+		if o.Started != nil {
+			o.Started(p.number, p.cmd.Process)
+		}
+	}
+	return s.supervise(ctx, signals)
+}
+
+// supervise waits until home has exited, or without home until all members have.
+func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (exit int, err error) {
+	checks := time.NewTicker(s.Lease / checksPerLease)
+	defer checks.Stop()
+
+	for len(s.running) > 0 {
+		select {
+		case <-ctx.Done():
+			return 0, context.Cause(ctx)
+		case received := <-signals:
+			s.handleSignal(received)
+		case <-checks.C:
+			s.checkMembers()
+		case p := <-s.exited:
+			s.running = slices.DeleteFunc(s.running, func(q *process) bool { return q == p })
+			if p == s.home || s.home == nil {
+				s.printCause(p)
+			}
+			if p == s.home {
+				return p.exitCode(), nil
+			}
+			exit = max(exit, p.exitCode())
+		}
+	}
+	return exit, nil
+}
+
+// printCause writes what ended a process: its trace, or a signal that a shell would mention.
+func (s *supervisor) printCause(p *process) {
+	cause := p.trace
+	if by := p.status.Signal(); p.status.Signaled() && by != syscall.SIGINT && by != syscall.SIGPIPE {
+		cause = fmt.Sprintf("signal: %v\n", by)
+	}
+	if cause != "" {
+		_, _ = fmt.Fprint(s.Stderr, cause)
+	}
+}
+
+// checkMembers kills the members that have been stopped or cut off for a lease. It counts checks
+// and not time: while this process or home is stopped too, as after Ctrl-Z, no lease runs out.
+func (s *supervisor) checkMembers() {
+	for _, p := range s.running {
+		if p == s.home {
+			continue
+		}
+		p.stderr.passOld()
+
+		if !p.stopped() && !p.drained() || s.home != nil && s.home.stopped() {
+			p.failedChecks = 0
+		} else if p.failedChecks++; p.failedChecks > checksPerLease {
+			p.signal(syscall.SIGKILL)
+		}
+	}
+}
+
+// killAll kills home first, so that it does not report the loss of members.
+func (s *supervisor) killAll() {
+	for _, p := range s.running {
+		p.signal(syscall.SIGKILL)
+	}
+}
+
+// environment returns the environment of the ith process on a machine with so many processors.
+func environment(o *Options, i, processors int) []string {
+	env := slices.Clone(o.Env)
+	if o.Hub == nil {
+		return env
+	}
+
+	limited := slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "GOMAXPROCS=") && v != "GOMAXPROCS=" })
+	if o.Processes > 1 && !limited {
+		share := processors / o.Processes
+		if i < processors%o.Processes {
+			share++
+		}
+		env = append(env, "GOMAXPROCS="+strconv.Itoa(max(share, 1)))
+	}
+
+	return append(env,
+		wire.EnvMembers+"="+strconv.Itoa(o.Processes-1+o.Members),
+		wire.EnvModes+"="+strings.Join(o.Modes, ","),
+		wire.EnvHome+"="+strings.Join(o.Home, ","),
+		wire.EnvSpread+"="+strings.Join(o.Spread, ","),
+	)
+}
+
+// localHub is a hub within this process.
+type localHub struct{ host *host.Host }
+
+// Attach implements Hub.
+func (h localHub) Attach(_ context.Context, conn net.Conn) (Link, error) {
+	return h.host.Attach(conn), nil
+}

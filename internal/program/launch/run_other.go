@@ -1,0 +1,14 @@
+//go:build !linux
+
+package launch
+
+import (
+	"context"
+	"errors"
+	"runtime"
+)
+
+// Run fails: woven programs need Linux.
+func Run(context.Context, Options) (exit int, err error) {
+	return 0, errors.New("programs run as several processes on Linux only, not on " + runtime.GOOS)
+}

@@ -1,0 +1,78 @@
+package launch
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+)
+
+// handledSignals returns the signals that handleSignal wants. A signal that is ignored, as under
+// nohup, is left alone, so that the program inherits that.
+func handledSignals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
+
+	// The first group of a session has no shell above it that could continue it.
+	if self := readStat(os.Getpid()); self.group != self.session {
+		signals = append(signals, syscall.SIGTSTP, syscall.SIGCONT)
+	}
+	return slices.DeleteFunc(signals, signal.Ignored)
+}
+
+// handleSignal acts on a signal to this process.
+func (s *supervisor) handleSignal(received os.Signal) {
+	switch {
+	case received == syscall.SIGTSTP:
+		s.pause()
+	case received == syscall.SIGCONT:
+		s.resume()
+	case s.home != nil:
+		s.forward(received)
+	case received == syscall.SIGUSR1 || received == syscall.SIGUSR2:
+		// Only home runs the program's handlers.
+	case s.leaving:
+		s.killAll()
+	default:
+		s.leaving = true
+		for _, p := range s.running {
+			p.link.Leave()
+		}
+	}
+}
+
+// forward sends a signal to home, unless the terminal has done so: many programs take a second
+// Ctrl-C as the order to give up at once.
+func (s *supervisor) forward(received os.Signal) {
+	if received == syscall.SIGINT || received == syscall.SIGQUIT || received == syscall.SIGTSTP {
+		if home := readStat(s.home.cmd.Process.Pid); home.group != "" && home.group == home.foregroundGroup {
+			return
+		}
+	}
+	s.home.signal(received)
+}
+
+// pause stops all processes and then this one. The members are not in the terminal's job.
+func (s *supervisor) pause() {
+	for _, p := range s.running {
+		if p == s.home {
+			s.forward(syscall.SIGTSTP)
+		} else {
+			p.signal(syscall.SIGSTOP)
+		}
+	}
+
+	s.paused = true
+	_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+}
+
+// resume continues the processes that pause has stopped.
+func (s *supervisor) resume() {
+	if !s.paused {
+		return
+	}
+
+	s.paused = false
+	for _, p := range s.running {
+		p.signal(syscall.SIGCONT)
+	}
+}
