@@ -120,8 +120,9 @@ type Hub struct {
 	formerNode uint64 // life of the node in this hub's previous process, which has ended; 0 if unknown
 	log        *slog.Logger
 
-	server *broker.Server // nil with Config.URLs
-	conn   *broker.Conn
+	server   *broker.Server // nil with Config.URLs
+	conn     *broker.Conn
+	programs *programServer
 
 	ctx        context.Context // of the hub's goroutines
 	cancel     context.CancelCauseFunc
@@ -183,7 +184,10 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
 	h := &Hub{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
-	if err := h.start(ctx); err != nil {
+	if err = h.start(ctx); err == nil {
+		err = h.servePrograms()
+	}
+	if err != nil {
 		h.release()
 		return nil, fmt.Errorf("hub: %w", err)
 	}

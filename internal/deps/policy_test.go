@@ -58,6 +58,8 @@ var policy = []importRule{
 	{path: "internal/program/wire", pure: true},
 	// The hub's side of the protocol.
 	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
+	// Admits the sessions of a ledger to a coordinator.
+	{path: "internal/machine/program", pure: true, may: "internal/machine internal/program/coordinator internal/program/wire"},
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/program/coordinator internal/program/wire"},
 	// Starts the processes of a run, by default with a host of their own.
@@ -81,11 +83,13 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/program internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
+	// Carries the socket of a woven process over a session.
+	{path: "internal/program/relay", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
 	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.

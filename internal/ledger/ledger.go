@@ -57,6 +57,14 @@ func FrameSubject(prefix string, s machine.Session) string {
 	return prefix + ".session." + strconv.FormatUint(uint64(s), 16)
 }
 
+// ProgramQuerySubject returns the subject on which hubs receive a proto.ProgramQuery.
+func ProgramQuerySubject(prefix string) string { return prefix + ".programs" }
+
+// ProgramAnswerSubject returns the subject of the answer to the query with an ID.
+func ProgramAnswerSubject(prefix string, id uint64) string {
+	return prefix + ".programs." + strconv.FormatUint(id, 16)
+}
+
 // LogName returns the name of the JetStream stream that stores a cluster's
 // ledger. The object store for large values has the same name.
 func LogName(cluster string) string { return "distgear-" + cluster }

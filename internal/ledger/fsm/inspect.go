@@ -226,6 +226,8 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		st.Entries = x.Subscribers()
 	case *executor:
 		st.Entries = x.Len()
+	case *wovenProgram:
+		st.Entries, st.Waiting = x.Count()
 	case *semaphore:
 		st.Entries, st.Waiting = int(x.Size()-x.Free()), x.Semaphore.Waiting()
 	case *barrier:

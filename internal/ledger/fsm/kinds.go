@@ -20,6 +20,7 @@ var constructors = [proto.KindEnd]func(param, floor uint64) stateMachine{
 	proto.KindTopic:     newTopic,
 	proto.KindElection:  newElection,
 	proto.KindExecutor:  newExecutor,
+	proto.KindProgram:   newProgram,
 }
 
 // stateMachine is the interface through which State drives a machine of any kind.

@@ -167,8 +167,11 @@ func (x *snapshot) writeHead() {
 	b := binary.AppendUvarint(x.begin(recHead), uint64(x.now))
 	b = binary.AppendUvarint(b, x.token)
 	b = binary.AppendVarint(b, x.drift)
-	b = binary.AppendUvarint(b, uint64(len(x.floors)))
-	for _, f := range x.floors {
+
+	// Programs have no floor. Without it, hubs that do not know them can read a snapshot that has none.
+	floors := x.floors[:proto.KindProgram]
+	b = binary.AppendUvarint(b, uint64(len(floors)))
+	for _, f := range floors {
 		b = binary.AppendUvarint(b, f)
 	}
 	x.end(machine.AppendBytes(b, x.roster.AppendBinary(nil)))

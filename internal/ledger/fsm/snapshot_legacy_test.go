@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -51,8 +52,8 @@ func (s *State) whole() []byte {
 	b = binary.AppendUvarint(b, uint64(s.now))
 	b = binary.AppendUvarint(b, s.token)
 	b = binary.AppendVarint(b, s.drift)
-	b = binary.AppendUvarint(b, uint64(len(s.floors)))
-	for _, f := range s.floors {
+	b = binary.AppendUvarint(b, uint64(len(s.floors[:proto.KindProgram])))
+	for _, f := range s.floors[:proto.KindProgram] {
 		b = binary.AppendUvarint(b, f)
 	}
 	b = binary.AppendUvarint(b, uint64(len(s.names)))

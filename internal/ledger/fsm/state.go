@@ -29,6 +29,7 @@
 //   - lock.go, election.go, sync.go, collections.go, values.go, executor_adapter.go: its adapters
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
 //   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
+//   - program.go: woven programs
 //   - roster.go: the membership
 //   - inspect.go, read.go: queries and reads that bypass the log
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots

@@ -39,12 +39,13 @@ const (
 	KindTopic
 	KindElection
 	KindExecutor
+	KindProgram
 	KindEnd // one more than the last kind
 )
 
 var kindNames = [KindEnd]string{
 	KindLock: "lock", KindSemaphore: "semaphore", KindBarrier: "barrier", KindLatch: "latch", KindWaitGroup: "wait group", KindCounter: "counter",
-	KindMap: "map", KindQueue: "queue", KindTopic: "topic", KindElection: "election", KindExecutor: "executor",
+	KindMap: "map", KindQueue: "queue", KindTopic: "topic", KindElection: "election", KindExecutor: "executor", KindProgram: "program",
 }
 
 // Known reports whether there is such a kind.

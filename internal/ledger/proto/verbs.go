@@ -128,6 +128,8 @@ var verbNames = map[Verb]string{
 	VerbBatchWait: "watch a batch", VerbWorkerOffer: "work", VerbWorkerWithdraw: "stop working", VerbLeaseReturn: "give back",
 	VerbScheduleSet: "schedule", VerbScheduleRemove: "unschedule", VerbScheduleNext: "next time",
 	VerbRunAppend: "entry", VerbRunSignal: "signal",
+
+	VerbProgramAttach: "attach", VerbProgramWrite: "write", VerbProgramConsumed: "consumed", VerbProgramLeave: "leave", VerbProgramEnd: "end",
 }
 
 // String returns the verb for people, with the kind of object that it is for.

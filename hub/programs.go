@@ -1,0 +1,186 @@
+package hub
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+)
+
+// programServer tells the relays of woven programs where their runs are kept, and keeps those that
+// are not durable. For these it has a ledger's state without a log: sessions work as with the
+// ledger, but each entry is answered at once, and everything ends with this hub.
+//
+// The subjects of that state belong to this life of this hub. With common subjects, two hubs that
+// both believe that they decide would answer one session from two states, and there is no log to
+// refuse one of them.
+//
+// The connection's goroutines call handleEntry and queueQuery. Frames are published with mu held,
+// which keeps them in order.
+type programServer struct {
+	hub     *Hub
+	prefix  string
+	started time.Time
+	queries chan []byte
+
+	mu       sync.Mutex
+	state    *fsm.State
+	sessions map[machine.Session]*liveness
+}
+
+// maxProgramQueries is how many queries may wait. Relays repeat those that are dropped.
+const maxProgramQueries = 256
+
+// servePrograms starts a programServer, which ends with the hub's goroutines and its connection.
+func (h *Hub) servePrograms() error {
+	srv := &programServer{
+		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
+		queries: make(chan []byte, maxProgramQueries), sessions: map[machine.Session]*liveness{},
+	}
+	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame})
+	srv.state.Lead(1)
+
+	if _, err := h.conn.Subscribe(ledger.EntrySubject(srv.prefix), srv.handleEntry); err != nil {
+		return err
+	}
+	if _, err := h.conn.Subscribe(ledger.ProgramQuerySubject(h.prefix), srv.queueQuery); err != nil {
+		return err
+	}
+	h.programs = srv
+	h.wg.Go(srv.answerQueries)
+	h.wg.Go(srv.expireLoop)
+	return nil
+}
+
+func (srv *programServer) queueQuery(query []byte) {
+	select {
+	case srv.queries <- query:
+	default:
+	}
+}
+
+func (srv *programServer) answerQueries() {
+	h := srv.hub
+	for {
+		select {
+		case data := <-srv.queries:
+			var query proto.ProgramQuery
+			if json.Unmarshal(data, &query) != nil {
+				continue
+			}
+			if answer, ok := srv.locate(query); ok {
+				data, _ = json.Marshal(answer)                                            // strings and a number
+				_ = h.conn.Publish(ledger.ProgramAnswerSubject(h.prefix, query.ID), data) // the relay asks again
+			}
+		case <-h.ctx.Done():
+			return
+		}
+	}
+}
+
+// locate answers a query, and reports false if this hub does not decide now.
+func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.ProgramAnswer, ok bool) {
+	h := srv.hub
+	h.mu.Lock()
+	decides, stored := h.authority != nil, h.ledgerServer
+	h.mu.Unlock()
+	if !decides {
+		return answer, false
+	}
+
+	inLedger := false
+	if stored != nil {
+		// A ledger that is too busy to answer does not hold up runs that do without it.
+		ctx, cancel := context.WithTimeout(h.ctx, 250*time.Millisecond)
+		defer cancel()
+		_ = stored.ledger.Do(ctx, func() { inLedger = stored.state.HasProgram(query.Name) })
+	}
+	srv.mu.Lock()
+	inMemory := srv.state.HasProgram(query.Name)
+	srv.mu.Unlock()
+
+	answer.TTL = uint64(h.cfg.TTL.Milliseconds())
+	switch {
+	case !query.Durable && inLedger:
+		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
+	case !query.Durable:
+		answer.Prefix = srv.prefix
+	case inMemory:
+		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
+	case stored == nil || !stored.multiHub && h.cfg.Dir == "":
+		answer.Refusal = "it is to be durable, and nothing outlives this hub; give the hub a directory, peers, or a NATS with JetStream"
+	default:
+		answer.Prefix = h.prefix
+	}
+	return answer, true
+}
+
+func (srv *programServer) handleEntry(entry []byte) {
+	e, err := proto.ParseEntry(entry)
+	if err != nil || e.Type >= proto.EntryMembers { // sessions do not send these types
+		return
+	}
+
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	now := time.Now()
+	switch session := srv.sessions[e.Session]; {
+	case e.Type == proto.EntryExpire:
+		delete(srv.sessions, e.Session)
+	case session != nil:
+		session.lastHeard = now
+	case e.Type == proto.EntryOpen:
+		srv.sessions[e.Session] = &liveness{node: string(e.Name), lastHeard: now, ttl: proto.TTL(e.TTL)}
+	}
+	srv.apply(now, entry)
+}
+
+// apply applies an entry, or a tick for nil, and sends the frames. It is called with mu held.
+func (srv *programServer) apply(now time.Time, entry []byte) {
+	srv.state.Apply(now.Sub(srv.started).Milliseconds(), entry)
+	if frames := srv.state.Cut(); frames != nil {
+		frames.Release()
+	}
+}
+
+func (srv *programServer) sendFrame(to machine.Session, frame []byte) {
+	_ = srv.hub.conn.Publish(ledger.FrameSubject(srv.prefix, to), frame) // the session asks for lost frames
+}
+
+// expireLoop ends the sessions that were silent for their time-to-live, and sends delayed
+// confirmations.
+func (srv *programServer) expireLoop() {
+	ticker := time.NewTicker(50 * time.Millisecond)
+	defer ticker.Stop()
+
+	for last := time.Now(); ; {
+		select {
+		case <-ticker.C:
+		case <-srv.hub.ctx.Done():
+			return
+		}
+
+		srv.mu.Lock()
+		now := time.Now()
+		paused := now.Sub(last) > time.Second // this process stood still, and has not read what was sent meanwhile
+		last = now
+		for id, session := range srv.sessions {
+			if paused {
+				session.lastHeard = now
+			} else if now.Sub(session.lastHeard) > session.ttl {
+				srv.hub.log.Info("a process of a program was silent for its time-to-live", "program", session.node)
+				delete(srv.sessions, id)
+				srv.apply(now, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
+			}
+		}
+		srv.apply(now, nil)
+		srv.mu.Unlock()
+	}
+}

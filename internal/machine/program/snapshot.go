@@ -1,0 +1,58 @@
+package program
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/program/coordinator"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+var errMalformed = errors.New("program: malformed state")
+
+// AppendBinary appends the machine's state to b.
+func (m *Machine) AppendBinary(b []byte) []byte {
+	w := wire.Writer(b)
+	w.Text(m.build)
+	w.Uint(uint64(len(m.links)))
+	for _, l := range m.links {
+		w.Uint(uint64(l.session))
+		w.Byte(byte(l.phase))
+		w.Text(l.build)
+		w.Uint(uint64(l.process))
+		w.Bytes(l.backlog)
+		w.Uint(l.inFlight)
+		w.Uint(l.owed)
+	}
+
+	if m.run == nil {
+		return w
+	}
+	return m.run.AppendBinary(w)
+}
+
+// Restore replaces the state by one that AppendBinary wrote. After an error the machine is unusable.
+func (m *Machine) Restore(state []byte) (err error) {
+	r := wire.Reader{Rest: state}
+	*m = Machine{build: r.Text()}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		l := &link{
+			session: machine.Session(r.Uint()), phase: phase(r.Byte()), build: r.Text(), process: uint32(r.Uint()),
+			backlog: bytes.Clone(r.Bytes()), inFlight: r.Uint(), owed: r.Uint(),
+		}
+		if l.phase > draining {
+			return errMalformed
+		}
+		m.links = append(m.links, l)
+	}
+
+	processes, _ := m.Count()
+	if r.Failed || (processes > 0) != (len(r.Rest) > 0) {
+		return errMalformed
+	}
+	if processes > 0 {
+		m.run, err = coordinator.Restore(r.Rest, m.enqueue)
+	}
+	return err
+}

@@ -1,0 +1,202 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/program"
+)
+
+// Role says which process of a run to be.
+type Role = program.Role
+
+// The roles.
+const (
+	First  = program.First  // home if the name has no run, and otherwise a member
+	Home   = program.Home   // refused if the name has a run
+	Member = program.Member // waits until the name has a run
+)
+
+// ErrRefused is the error of Attach when the hub does not admit the process. The run is unchanged.
+var ErrRefused = errors.New("the hub refuses this process")
+
+const (
+	maxName    = 255 // bytes of a name or a build ID
+	queryEvery = 250 * time.Millisecond
+
+	// The default lease, as a multiple of the hub's time-to-live for nodes.
+	memoryTTLs  = 3
+	durableTTLs = 10
+)
+
+// Config says which run a process attaches to. Hub, Name and Build are required.
+type Config struct {
+	Hub         string // addresses, separated by commas
+	Token       string // empty: the hub has none
+	Credentials string // files for an external NATS, as in hub.Config
+	Cluster     string // empty means "default"
+
+	Name  string // of the run, at most 255 bytes
+	Build string // identifies the binary, at most 255 bytes; the same for all processes of a run
+	Role  Role   // zero is First
+
+	// Durable keeps the run in the ledger, so that it outlives a restart or take-over of the hub.
+	// It is the same for all processes of a run.
+	Durable bool
+
+	// TTL is how long the relay may be silent before its process is lost. A cut link or a restart
+	// of the hub is survived if it is over within two thirds of that. Zero means 3 times the hub's
+	// TTL, and 10 times with Durable: 9 s and 30 s by default.
+	TTL time.Duration
+
+	// ConnectTimeout limits the wait for a hub, but not a Member's wait for home. Zero means 30 s.
+	ConnectTimeout time.Duration
+
+	Logger *slog.Logger // nil means no log
+}
+
+// Attach makes the process at the other end of conn part of a run, and returns when the process has
+// its number. The process need not have started yet. ctx ends only this wait.
+//
+// The relay owns conn, and closes it after an error too. After success the caller must call Close.
+func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
+	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
+	cfg.ConnectTimeout = cmp.Or(cfg.ConnectTimeout, 30*time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+
+	p := newProcess(conn, address.Redact(cfg.Hub))
+	err := cfg.check()
+	if err == nil {
+		err = p.openSession(ctx, &cfg)
+	}
+	if err == nil {
+		err = p.awaitAdmission(ctx, &cfg)
+	}
+	if err != nil {
+		p.Close()
+		return nil, fmt.Errorf("program %q: %w", cfg.Name, err)
+	}
+
+	p.goroutines.Go(p.forwardToHub)
+	p.goroutines.Go(p.forwardToProcess)
+	return p, nil
+}
+
+// check trims the token, and returns all faults of the configuration.
+func (cfg *Config) check() (err error) {
+	cfg.Token, err = address.Token(cfg.Token)
+	faults := []error{err}
+	if cfg.Hub == "" {
+		faults = append(faults, errors.New("the hub's address is missing"))
+	}
+	if cfg.Name == "" || len(cfg.Name) > maxName {
+		faults = append(faults, fmt.Errorf("the name has %d bytes, not 1 to %d", len(cfg.Name), maxName))
+	}
+	if cfg.Build == "" || len(cfg.Build) > maxName {
+		faults = append(faults, fmt.Errorf("the build ID has %d bytes, not 1 to %d", len(cfg.Build), maxName))
+	}
+	if cfg.Role > Member {
+		faults = append(faults, fmt.Errorf("there is no role %d", cfg.Role))
+	}
+	if cfg.TTL < 0 {
+		faults = append(faults, fmt.Errorf("the TTL %v is negative", cfg.TTL))
+	}
+	return errors.Join(faults...)
+}
+
+// openSession connects to the hub and opens the program's object.
+func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
+	defer cancel()
+
+	p.hub, err = broker.Dial(ctx, broker.ConnConfig{
+		URLs: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear program " + cfg.Name, Logger: cfg.Logger,
+		OnUp: func() {
+			if client := p.client.Load(); client != nil {
+				client.Reconnected()
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	place, err := locate(ctx, p.hub, cfg)
+	if err != nil {
+		return err
+	}
+	if place.Refusal != "" {
+		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
+	}
+
+	ttl := memoryTTLs * proto.TTL(place.TTL)
+	if cfg.Durable {
+		ttl = durableTTLs * proto.TTL(place.TTL)
+	}
+	name := proto.ProgramPrefix + cfg.Name
+	client := ledger.New(ledger.Config{Conn: p.hub, Prefix: place.Prefix, Name: name, TTL: cmp.Or(cfg.TTL, ttl), Logger: cfg.Logger})
+	p.client.Store(client)
+	p.object = client.Object(proto.KindProgram, name, 0, (*sink)(p))
+	p.session, err = p.object.Open(ctx)
+	return err
+}
+
+// locate asks where the run is kept, until a hub answers.
+func locate(ctx context.Context, hub *broker.Conn, cfg *Config) (place proto.ProgramAnswer, err error) {
+	prefix, id := "dg."+cfg.Cluster, rand.Uint64()
+	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable})
+	if err != nil {
+		return place, err
+	}
+
+	answers := make(chan []byte, 1) // the first answer counts
+	stop, err := hub.Subscribe(ledger.ProgramAnswerSubject(prefix, id), func(data []byte) {
+		select {
+		case answers <- data:
+		default:
+		}
+	})
+	if err != nil {
+		return place, err
+	}
+	defer stop()
+
+	for {
+		_ = hub.Publish(ledger.ProgramQuerySubject(prefix), query) // it is repeated
+		select {
+		case data := <-answers:
+			err = json.Unmarshal(data, &place)
+			return place, err
+		case <-time.After(queryEvery):
+		case <-ctx.Done():
+			return place, fmt.Errorf("no hub of the cluster %q answers at %s (is it too old to run programs?): %w",
+				cfg.Cluster, address.Redact(cfg.Hub), context.Cause(ctx))
+		}
+	}
+}
+
+func (p *Process) awaitAdmission(ctx context.Context, cfg *Config) error {
+	if err := p.Err(); err != nil {
+		return err
+	}
+	p.send(proto.Op{Verb: proto.VerbProgramAttach, A: uint64(cfg.Role), Key: []byte(cfg.Build)})
+
+	select {
+	case <-p.admitted:
+		return nil
+	case <-p.done:
+		return p.Err() // nil if the process was admitted to a run that has ended since
+	case <-ctx.Done():
+		return fmt.Errorf("waiting for the run to begin: %w", context.Cause(ctx))
+	}
+}

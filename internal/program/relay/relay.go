@@ -1,0 +1,288 @@
+// Package relay attaches a woven process on this machine to a named run on a hub.
+//
+//	p, err := relay.Attach(ctx, relay.Config{Hub: url, Name: "render", Build: id}, conn)
+//	defer p.Close()
+//	<-p.Done()
+//	code, text := p.Result()
+//
+// # Guarantees
+//
+// Frames of any size arrive in order and once, in both directions, also across new connections
+// and, for a durable run, across a change of the hub. Once the hub counts a process as lost,
+// nothing that the process sends has an effect.
+//
+// # Failures
+//
+// Each process is one session with a lease. When the lease ends, because the link is cut, the hub
+// is gone or this process stood still, the relay closes the woven process's socket, and Err returns
+// ErrFenced. The relay renews the lease of a woven process that is stopped: the launcher has to
+// notice that, and call Lost.
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/program"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+// The errors of Process.Err. After each, the run may go on without the process.
+var (
+	ErrFenced = errors.New("lost contact with the hub")
+	ErrClosed = errors.New("the process was taken out of its run")
+)
+
+// closeTimeout limits the wait for the hub to confirm a Close. The lease ends the session otherwise.
+const closeTimeout = time.Second
+
+// Process is one process of a run, as its launcher sees it. It is safe for concurrent use.
+//
+// One goroutine forwards each direction, so the process can read while its writes wait for credit.
+// The ledger's client calls sink, which never blocks: the window bounds the inbox. All operations
+// name the first session, since the client would open another after a loss. mu is a leaf lock.
+type Process struct {
+	conn    net.Conn
+	hubName string // for messages
+
+	// Set before Attach returns.
+	hub     *broker.Conn
+	client  atomic.Pointer[ledger.Client]
+	object  *ledger.Object
+	session machine.Session
+	number  uint32
+
+	admitted   chan struct{}
+	drained    chan struct{}
+	done       chan struct{}
+	closeOnce  sync.Once
+	goroutines sync.WaitGroup
+
+	mu           sync.Mutex
+	changed      sync.Cond // of inbox, credit or disconnected
+	inbox        []byte    // for the process
+	credit       int       // bytes that may be sent to the hub
+	disconnected bool
+	finished     bool // done is closed
+	code         int
+	text         string
+	err          error
+}
+
+func newProcess(conn net.Conn, hubName string) *Process {
+	p := &Process{
+		conn: conn, hubName: hubName, credit: program.Window,
+		admitted: make(chan struct{}), drained: make(chan struct{}), done: make(chan struct{}),
+	}
+	p.changed.L = &p.mu
+	return p
+}
+
+// Number returns the number of the process in its run.
+func (p *Process) Number() uint32 { return p.number }
+
+// Drained is closed when the socket has ended and the hub has applied all frames read from it, or
+// when the process is out of the run. The end of the socket alone does not make the process lost.
+func (p *Process) Drained() <-chan struct{} { return p.drained }
+
+// Done is closed when the run has ended, or the process is out of it: see Err. The process may not
+// have received the End yet.
+func (p *Process) Done() <-chan struct{} { return p.done }
+
+// Result returns the run's exit code and text, once Done is closed. If Err is not nil, they are
+// wire.ExitFatal and a line about the error, which the process has not received.
+func (p *Process) Result() (code int, text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.code, p.text
+}
+
+// Err returns why the process dropped out before the end of its run, or nil if it has not.
+func (p *Process) Err() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err
+}
+
+// Leave asks a member to exit as soon as nothing would be lost with it.
+func (p *Process) Leave() { p.send(proto.Op{Verb: proto.VerbProgramLeave}) }
+
+// End ends the run on behalf of the process, unless the run has ended or the process is lost. It
+// waits for Done, which without a hub takes until the lease ends. The text is cut at 128 KiB.
+func (p *Process) End(code int, text string) {
+	p.send(proto.Op{Verb: proto.VerbProgramEnd, A: uint64(code), Val: []byte(text[:min(len(text), program.MaxChunk)])})
+	<-p.done
+}
+
+// Lost removes the process from the run. It is Close under the name that package host has.
+func (p *Process) Lost() { p.Close() }
+
+// Close closes the socket, ends the session and waits for the relay's goroutines. If the run goes
+// on, the process is lost.
+func (p *Process) Close() {
+	p.closeOnce.Do(func() {
+		p.disconnect(ErrClosed)
+
+		if client := p.client.Load(); client != nil {
+			ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+			defer cancel()
+			if p.session != 0 {
+				p.sendAndWait(ctx, proto.Op{Verb: proto.VerbClose})
+			}
+			client.Close()
+			if p.hub.Up() {
+				_ = p.hub.Flush(ctx)
+			}
+		}
+		if p.hub != nil {
+			p.hub.Close()
+		}
+		p.goroutines.Wait()
+	})
+}
+
+func (p *Process) forwardToHub() {
+	defer close(p.drained)
+
+	buffer := make([]byte, program.MaxChunk)
+	for {
+		n, err := p.conn.Read(buffer)
+		if !p.takeCredit(n) {
+			return
+		}
+		op := proto.Op{Verb: proto.VerbProgramWrite, Val: buffer[:n]}
+		if err != nil {
+			p.sendAndWait(context.Background(), op)
+			return
+		}
+		p.send(op)
+	}
+}
+
+// takeCredit waits until size bytes may be sent, and reports false if they never may.
+func (p *Process) takeCredit(size int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.credit < size && !p.disconnected {
+		p.changed.Wait()
+	}
+	p.credit -= size
+	return !p.disconnected
+}
+
+func (p *Process) forwardToProcess() {
+	var data []byte
+	consumed := 0
+	for {
+		if data = p.takeInbox(data[:0]); data == nil {
+			return
+		}
+		_, _ = p.conn.Write(data) // output for a process that has exited is dropped, and holds up nobody
+
+		if consumed += len(data); consumed >= program.CreditStep {
+			p.send(proto.Op{Verb: proto.VerbProgramConsumed, A: uint64(consumed)})
+			consumed = 0
+		}
+	}
+}
+
+// takeInbox waits for output and exchanges it for an empty buffer. It returns nil after disconnect.
+func (p *Process) takeInbox(empty []byte) (data []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.inbox) == 0 && !p.disconnected {
+		p.changed.Wait()
+	}
+	if p.disconnected {
+		return nil
+	}
+	data, p.inbox = p.inbox, empty
+	return data
+}
+
+// send starts an operation. That fails only if the session is over, of which sink is notified.
+func (p *Process) send(op proto.Op) { _, _ = p.object.Start(p.session, nil, op) }
+
+// sendAndWait returns when the hub has applied an operation, the session is over, or ctx ends.
+func (p *Process) sendAndWait(ctx context.Context, op proto.Op) {
+	answered := make(receipt)
+	if _, err := p.object.Start(p.session, answered, op); err != nil {
+		return
+	}
+	select {
+	case <-answered:
+	case <-ctx.Done():
+	}
+}
+
+// disconnect closes the socket, upon which a woven process exits.
+func (p *Process) disconnect(cause error) {
+	p.finish(wire.ExitFatal, "distgear: "+cause.Error()+"\n", cause)
+	p.update(func() { p.disconnected = true })
+	_ = p.conn.Close()
+}
+
+// finish records the first result.
+func (p *Process) finish(code int, text string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.finished {
+		p.finished, p.code, p.text, p.err = true, code, text, err
+		close(p.done)
+	}
+}
+
+// update makes a change that a forwarding goroutine may wait for.
+func (p *Process) update(change func()) {
+	p.mu.Lock()
+	change()
+	p.mu.Unlock()
+	p.changed.Broadcast()
+}
+
+// sink is a Process as a ledger.Sink.
+type sink Process
+
+// Event implements ledger.Sink.
+func (s *sink) Event(o *proto.Output) {
+	p := (*Process)(s)
+	switch o.Code {
+	case program.Stream:
+		p.update(func() { p.inbox = append(p.inbox, o.Val...) })
+	case program.Credit:
+		p.update(func() { p.credit += int(o.Num) })
+	case program.Admitted:
+		p.number = uint32(o.Num)
+		close(p.admitted)
+	case program.Rejected:
+		p.disconnect(fmt.Errorf("%w: %s", ErrRefused, o.Val))
+	case program.Ended:
+		p.finish(int(o.Num), string(o.Val), nil)
+	case machine.Gone:
+		p.disconnect(fmt.Errorf("%w, which was destroyed at the hub", ErrClosed))
+	default: // a newer hub may have more to say
+	}
+}
+
+// Lost implements ledger.Sink.
+func (s *sink) Lost() {
+	(*Process)(s).disconnect(fmt.Errorf("%w at %s: the hub has ended, the link was cut, or this process stood still for too long", ErrFenced, s.hubName))
+}
+
+// receipt is a ledger.Receiver that is closed by the answer, or by the end of the session.
+type receipt chan struct{}
+
+// Output implements ledger.Receiver.
+func (r receipt) Output(*proto.Output) bool { close(r); return true }
+
+// Lost implements ledger.Receiver.
+func (r receipt) Lost() { close(r) }
