@@ -138,6 +138,8 @@ var policy = []importRule{
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
+	// Ordinary programs, which know nothing of DistGear.
+	{path: "examples/unchanged/..."},
 	// Use only what users can import.
 	{path: "examples/...", may: ". schedule shared executor cluster record gateway examples/..."},
 
