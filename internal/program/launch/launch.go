@@ -60,6 +60,7 @@ type Options struct {
 // A Hub connects processes to one run.
 type Hub interface {
 	// Attach adds the process at the other end of conn to the run. The hub reads and closes conn.
+	// Attach may wait until ctx ends. Calls do not overlap.
 	Attach(ctx context.Context, conn net.Conn) (Link, error)
 }
 

@@ -23,6 +23,9 @@ const outputDelay = 2 * time.Second
 // firstExtraFile is the descriptor after the standard streams.
 const firstExtraFile = 3
 
+// exitBySignal plus the number of a signal is the exit code of a process that it has killed.
+const exitBySignal = 128
+
 // A process is one running copy of the program.
 type process struct {
 	number int
@@ -38,23 +41,19 @@ type process struct {
 	trace  string // the last words of a member that has ended the program
 }
 
-// startProcess attaches a process to the hub, if there is one, and starts it.
-func startProcess(ctx context.Context, o *Options, env []string) (*process, error) {
+// prepareProcess returns a process that is attached to the hub, if there is one, but not started.
+func prepareProcess(ctx context.Context, o *Options, env []string) (*process, error) {
 	cmd := &exec.Cmd{
 		Path: o.Binary, Args: append([]string{cmp.Or(o.Name, o.Binary)}, o.Args...), Env: env, Dir: o.Dir,
 		Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr,
 		SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL},
 		WaitDelay:   outputDelay,
 	}
-	defer func() {
-		for _, f := range cmd.ExtraFiles {
-			_ = f.Close()
-		}
-	}()
 
 	p := &process{number: wire.Home, cmd: cmd}
 	if o.Hub != nil {
 		if err := p.attach(ctx, o.Hub); err != nil {
+			p.closeFiles()
 			return nil, err
 		}
 	}
@@ -63,14 +62,22 @@ func startProcess(ctx context.Context, o *Options, env []string) (*process, erro
 		cmd.Stdin, cmd.Stderr = nil, p.stderr
 		cmd.SysProcAttr.Setpgid = true
 	}
-
-	if err := cmd.Start(); err != nil {
-		if p.link != nil {
-			p.link.Lost()
-		}
-		return nil, fmt.Errorf("cannot start process %d: %w", p.number, err)
-	}
 	return p, nil
+}
+
+// closeFiles closes our copies of the files that the process inherits.
+func (p *process) closeFiles() {
+	for _, f := range p.cmd.ExtraFiles {
+		_ = f.Close()
+	}
+}
+
+// abandon gives up a process that has not started.
+func (p *process) abandon() {
+	p.closeFiles()
+	if p.link != nil {
+		p.link.Lost()
+	}
 }
 
 // attach makes a socket, and gives one end to the hub and the other to the command.
@@ -143,7 +150,7 @@ func (p *process) wait() {
 // exitCode returns the exit code as a shell reports it.
 func (p *process) exitCode() int {
 	if p.status.Signaled() {
-		return 128 + int(p.status.Signal())
+		return exitBySignal + int(p.status.Signal())
 	}
 	return p.status.ExitStatus()
 }

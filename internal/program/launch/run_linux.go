@@ -22,16 +22,29 @@ import (
 // checksPerLease is how often within one lease the members are looked at.
 const checksPerLease = 6
 
-// A supervisor owns the processes of one call of Run. Only Run's goroutine uses it. Each process
-// has a goroutine that waits for it, reports its end to the hub, and then sends it on exited.
+// A supervisor owns the processes of one call of Run. Only Run's goroutine uses it.
+//
+// Another goroutine attaches the processes, because a hub may let them wait, while signals arrive
+// or the run ends. Each process has a goroutine that waits for it, reports its end to the hub, and
+// then sends it on exited.
 type supervisor struct {
 	Options
 
+	goroutines sync.WaitGroup
+	prepared   chan preparation
+	exited     chan *process
+
 	home    *process   // nil if home is on another machine
 	running []*process // not yet received from exited
-	exited  chan *process
-	leaving bool // the members have been asked to leave
+	started int
+	leaving bool // a signal has asked the members to leave
 	paused  bool // the members have been stopped together with this process
+}
+
+// A preparation is a process that is attached and can start, or the reason why there is none.
+type preparation struct {
+	process *process
+	err     error
 }
 
 // Run starts the processes and waits for the program's end. It returns home's exit code, or 128
@@ -42,7 +55,7 @@ type supervisor struct {
 // then been killed.
 func Run(ctx context.Context, o Options) (exit int, err error) {
 	o.Processes = max(o.Processes, 1)
-	o.Lease = cmp.Or(o.Lease, DefaultLease)
+	o.Lease = max(cmp.Or(o.Lease, DefaultLease), time.Millisecond)
 	if o.Env == nil {
 		o.Env = os.Environ()
 	}
@@ -64,33 +77,59 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	s := &supervisor{Options: o, exited: make(chan *process, o.Processes)} // each is sent once
-	var waiters sync.WaitGroup
-	defer waiters.Wait()
+	s := &supervisor{Options: o, prepared: make(chan preparation), exited: make(chan *process, o.Processes)} // each exits once
+	ctx, cancel := context.WithCancel(ctx)
+	defer s.goroutines.Wait()
+	defer cancel()
 	defer s.killAll()
 
-	for i := range o.Processes {
-		if ctx.Err() != nil {
-			return 0, context.Cause(ctx)
-		}
-		p, err := startProcess(ctx, &o, environment(&o, i, runtime.GOMAXPROCS(0)))
-		if err != nil {
-			return 0, err
-		}
+	s.goroutines.Go(func() { prepareAll(ctx, &o, s.prepared) })
+	return s.supervise(ctx, signals)
+}
 
-		s.running = append(s.running, p)
-		if p.number == wire.Home {
-			s.home = p
+// prepareAll prepares one process after the other, until one fails or ctx ends.
+func prepareAll(ctx context.Context, o *Options, prepared chan<- preparation) {
+	for i := range o.Processes {
+		p, err := prepareProcess(ctx, o, environment(o, i, runtime.GOMAXPROCS(0)))
+		select {
+		case prepared <- preparation{p, err}:
+		case <-ctx.Done():
+			if err == nil {
+				p.abandon()
+			}
 		}
-		waiters.Go(func() {
-			p.wait()
-			s.exited <- p
-		})
-		if o.Started != nil {
-			o.Started(p.number, p.cmd.Process)
+		if err != nil || ctx.Err() != nil {
+			return
 		}
 	}
-	return s.supervise(ctx, signals)
+}
+
+// start starts a prepared process, unless the members are leaving.
+func (s *supervisor) start(p *process) error {
+	if s.leaving {
+		p.abandon()
+		return nil
+	}
+	if err := p.cmd.Start(); err != nil {
+		p.abandon()
+		return fmt.Errorf("cannot start process %d: %w", p.number, err)
+	}
+	p.closeFiles()
+
+	s.started++
+	s.running = append(s.running, p)
+	if p.number == wire.Home {
+		s.home = p
+	}
+	s.goroutines.Go(func() {
+		p.wait()
+		s.exited <- p
+	})
+
+	if s.Started != nil {
+		s.Started(p.number, p.cmd.Process)
+	}
+	return nil
 }
 
 // supervise waits until home has exited, or without home until all members have.
@@ -98,12 +137,22 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 	checks := time.NewTicker(s.Lease / checksPerLease)
 	defer checks.Stop()
 
-	for len(s.running) > 0 {
+	for s.started == 0 || len(s.running) > 0 {
 		select {
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		case received := <-signals:
 			s.handleSignal(received)
+			if s.leaving && s.started == 0 {
+				return exitBySignal + int(received.(syscall.Signal)), nil
+			}
+		case next := <-s.prepared:
+			if next.err != nil {
+				return 0, next.err
+			}
+			if err := s.start(next.process); err != nil {
+				return 0, err
+			}
 		case <-checks.C:
 			s.checkMembers()
 		case p := <-s.exited:

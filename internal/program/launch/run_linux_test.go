@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -17,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/wire"
 )
 
@@ -161,6 +163,31 @@ func TestRun_Cancelled(t *testing.T) {
 	}
 	if _, err := Run(ctx, o); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// fullHub admits one process and lets all others wait, as a real hub does once the run has ended.
+type fullHub struct {
+	localHub
+	full bool
+}
+
+func (h *fullHub) Attach(ctx context.Context, conn net.Conn) (Link, error) {
+	if h.full {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	h.full = true
+	return h.localHub.Attach(ctx, conn)
+}
+
+func TestRun_EndsWhileMemberWaits(t *testing.T) {
+	local := host.New()
+	defer local.Close()
+	o := options("echo")
+	o.Hub = &fullHub{localHub: localHub{local}}
+	if exit, err := Run(t.Context(), o); exit != 7 || err != nil {
+		t.Errorf("got %d, %v", exit, err)
 	}
 }
 
