@@ -161,12 +161,16 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 		switch to := f.stringField(name); {
 		case name == "labels":
 			f.Labels, err = readLabels(value)
+		case name == "home":
+			f.Home, err = readList(value)
+		case name == "spread":
+			f.Spread, err = readList(value)
 		case to == nil:
-			hint := suggestSetting(name)
+			hint := suggestSetting(name, fileKeys)
 			if hint != "" {
 				hint = "; is " + hint + " meant?"
 			}
-			fault("field %s is none of %s%s", key.Value, strings.Join(settingNames, ", "), hint)
+			fault("field %s is none of %s%s", key.Value, strings.Join(fileKeys, ", "), hint)
 			continue
 		default:
 			*to, err = readValue(value, name == "hub" || name == "peers")
@@ -198,6 +202,12 @@ func readValue(n *yaml.Node, list bool) (string, error) {
 		all = append(all, item.Value)
 	}
 	return strings.Join(all, ","), nil
+}
+
+// readList reads names from a sequence, or from one string that SplitList splits.
+func readList(n *yaml.Node) ([]string, error) {
+	s, err := readValue(n, true)
+	return SplitList(s), err
 }
 
 // readLabels reads labels from a mapping, a string in the format of DISTGEAR_LABELS, or a list of

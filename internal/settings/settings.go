@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/membership"
@@ -24,6 +25,10 @@ type Settings struct {
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
 
+	// Home and Spread place the goroutines of a woven program. They have no variables, because
+	// DISTGEAR_HOME reads like the name of a directory.
+	Home, Spread []string
+
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
@@ -32,11 +37,15 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              string
+	Home, Spread                                                     []string
 }
 
-// settingNames are the keys of the file. In the environment they are in upper case, after
+// settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl"}
+
+// fileKeys are the keys of the file.
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread"})
 
 const envPrefix = "DISTGEAR_"
 
@@ -125,6 +134,11 @@ func parseLabels(s string) (map[string]string, error) {
 	return labels, err
 }
 
+// SplitList splits a list of names at commas, semicolons and white space.
+func SplitList(s string) []string {
+	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
+}
+
 // merge sets the zero fields of s from f. from names the source in errors.
 func (s *Settings) merge(f *rawSettings, from string) error {
 	for _, x := range []struct {
@@ -144,6 +158,12 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	}
 	if s.Labels == nil {
 		s.Labels = maps.Clone(f.Labels)
+	}
+	if s.Home == nil {
+		s.Home = f.Home
+	}
+	if s.Spread == nil {
+		s.Spread = f.Spread
 	}
 	if s.TTL == 0 && f.TTL != "" {
 		d, err := span.Parse(f.TTL)
@@ -179,7 +199,7 @@ func (s *Settings) warnMisspelled(file string) {
 		if !ok || slices.Contains(settingNames, strings.ToLower(short)) && name == strings.ToUpper(name) {
 			continue
 		}
-		if f := suggestSetting(strings.ToLower(short)); f != "" {
+		if f := suggestSetting(strings.ToLower(short), settingNames); f != "" {
 			s.warn("the variable %s is not read: is %s%s meant?", name, envPrefix, strings.ToUpper(f))
 		}
 	}
@@ -236,12 +256,12 @@ func sharesPort(serve, hub string) bool {
 }
 
 // suggestSetting returns the setting that name is probably a misspelling of, or "".
-func suggestSetting(name string) string {
-	i := slices.IndexFunc(settingNames, func(f string) bool { return withinOneEdit(name, f) })
+func suggestSetting(name string, among []string) string {
+	i := slices.IndexFunc(among, func(f string) bool { return withinOneEdit(name, f) })
 	if i < 0 {
 		return ""
 	}
-	return settingNames[i]
+	return among[i]
 }
 
 // withinOneEdit reports whether two names differ by at most one letter, or by a swap of adjacent

@@ -28,12 +28,30 @@ func TestFill_WhatCountsFirst(t *testing.T) {
 	}
 }
 
+func TestFill_Placement(t *testing.T) {
+	t.Setenv("DISTGEAR_HOME", "/opt/distgear")
+	for _, text := range []string{
+		"home: main.(*Pool).run, main.go:31\nspread: all\n",
+		"Home: main.(*Pool).run main.go:31\nspread: all\n",
+		"home: [main.(*Pool).run, main.go:31]\nspread: [all]\n",
+		"home:\n  - main.(*Pool).run\n  - main.go:31\nspread:\n- all\n",
+	} {
+		s := Settings{Spread: []string{"main.worker"}}
+		err := s.Fill(write(t, text))
+		if err != nil || !slices.Equal(s.Home, []string{"main.(*Pool).run", "main.go:31"}) || s.Spread[0] != "main.worker" || s.Warnings != nil {
+			t.Errorf("%q: filled %+v, %v", text, s, err)
+		}
+	}
+}
+
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
 		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is no duration`},
 		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
 		{"DISTGEAR_LABELS", "a=1, a=2", "", "twice"},
 		{"", "", "hub: x\nhubb: y\n", "line 2: field hubb is none of cluster, name, hub, serve"},
+		{"", "", "spred: all\n", "is spread meant?"},
+		{"", "", "home:\n- main.go: 31\n", "line 1: home: want a list of values"},
 		{"", "", "hbu: x\n", "is hub meant?"},
 		{"", "", "hub: x\nttl: 1s\nHub: y\n", "line 3: hub is set in line 1 already"},
 		{"", "", "hub: [1,2\n", "distgear.yaml"},
