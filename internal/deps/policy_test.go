@@ -62,6 +62,8 @@ var policy = []importRule{
 	{path: "internal/machine/program", pure: true, may: "internal/machine internal/program/coordinator internal/program/wire"},
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/program/coordinator internal/program/wire"},
+	// Reads source with go/types; its caller supplies the go command.
+	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.
 	{path: "internal/program/launch", may: "internal/program/host internal/program/wire"},
 

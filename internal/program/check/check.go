@@ -1,0 +1,138 @@
+// Package check reports, without running a program, how it will behave on several processes: where
+// its goroutines may run, what is refused, what differs between processes, and what is right only
+// by luck of scheduling.
+//
+//	findings, err := check.Run(ctx, check.Options{Go: tools.Plain, Packages: []string{"./..."}})
+//
+// # What is promised
+//
+// Findings are about the named packages, and about what they import from the main modules. Of other
+// packages only cgo and plugins are reported. Test files are not read, and nothing is compiled.
+//
+// The package judges by types and assignments, the running program by values: a goroutine whose
+// *os.File is nil travels after all. The rules about scheduling are silent when in doubt, so a
+// program without findings may still have races.
+//
+// # Files
+//
+//   - load.go: listing, parsing and type-checking
+//   - index.go, effects.go: what the rules ask about the source
+//   - placement.go, resources.go: go statements, and what keeps a goroutine at home
+//   - processes.go: what is refused, and what differs between processes
+//   - ordering.go, races.go: what is right only by luck
+package check
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"go/ast"
+	"os/exec"
+	"slices"
+)
+
+// Options says what to check.
+type Options struct {
+	Go         func(ctx context.Context, args ...string) *exec.Cmd // makes a go command; required
+	Dir        string                                              // where it runs; empty means as Go has set it
+	BuildFlags []string                                            // Go's own, each as -name or -name=value
+	Packages   []string                                            // patterns or files; none means "."
+
+	Home, Spread []string // entries as in wire.EnvHome and wire.EnvSpread
+}
+
+// Kind classifies a Finding.
+type Kind string
+
+// The kinds of findings. Each go statement has one of the first two.
+const (
+	Travels Kind = "travels" // the goroutines may run in other processes
+	Home    Kind = "home"    // the goroutines stay in the process that starts them
+	Differs Kind = "differs" // each process has its own value
+	Luck    Kind = "luck"    // right only by luck of scheduling
+	Refused Kind = "refused" // the program is not built, or ends there
+)
+
+// Finding is one remark on a place in the source.
+type Finding struct {
+	File   string `json:"file"`
+	Line   int    `json:"line"`
+	Column int    `json:"column"`
+	Kind   Kind   `json:"kind"`
+	Code   string `json:"code"` // names the rule, for programs that filter
+	What   string `json:"what"`
+	Do     string `json:"do,omitempty"` // the remedy
+}
+
+// Run checks packages and returns the findings in the order of their places. An error means that
+// nothing was checked; for a program that does not compile it lists the faults with their lines.
+func Run(ctx context.Context, o Options) ([]Finding, error) {
+	loaded, err := load(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+
+	c := &checker{index: newIndex(loaded)}
+	for _, pkg := range c.packages {
+		for _, file := range pkg.files {
+			c.checkImports(pkg, file)
+			if pkg.isOwn() {
+				c.checkFile(file)
+			}
+		}
+	}
+	for _, s := range c.starts {
+		c.checkPlacement(s, o.Home, o.Spread)
+		if s.body != nil {
+			c.checkAddInside(s)
+			c.checkAwaited(s)
+			c.checkUnlockedWrites(s)
+		}
+	}
+
+	// Several go statements may lead a rule to the same place.
+	compare := func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column, cmp.Compare(a.Code, b.Code))
+	}
+	slices.SortStableFunc(c.findings, compare)
+	return slices.CompactFunc(c.findings, func(a, b Finding) bool { return compare(a, b) == 0 }), nil
+}
+
+// checker applies the rules to one program and collects their findings.
+type checker struct {
+	*index
+	findings []Finding
+}
+
+// rule is what the findings of one sort have in common.
+type rule struct {
+	kind     Kind
+	code, do string
+}
+
+func (c *checker) report(at ast.Node, r rule, format string, args ...any) {
+	place := c.fset.Position(at.Pos())
+	c.findings = append(c.findings, Finding{
+		File: place.Filename, Line: place.Line, Column: place.Column,
+		Kind: r.kind, Code: r.code, What: fmt.Sprintf(format, args...), Do: r.do,
+	})
+}
+
+// checkFile applies the rules that do not begin at a go statement.
+func (c *checker) checkFile(file *ast.File) {
+	for node := range ast.Preorder(file) {
+		switch node := node.(type) {
+		case *ast.CallExpr:
+			c.checkProcessQuery(node)
+			c.checkKeptAddress(node)
+			c.checkCondWait(node)
+			c.checkEarlyDone(node)
+		case *ast.AssignStmt:
+			c.checkProcessState(node)
+		case *ast.SendStmt:
+			c.checkSentTimer(node)
+		case *ast.ForStmt:
+			c.checkSpinning(node)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package check
+
+import (
+	"fmt"
+	"go/ast"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// checkPlacement reports where the goroutines of one go statement may run.
+func (c *checker) checkPlacement(s start, home, spread []string) {
+	name := c.startedName(s)
+	if entry, ok := c.matchingEntry(s, home); ok {
+		c.report(s.node, rule{kind: Home, code: "setting"}, "%s stays at home: the setting home lists %s", name, entry)
+		return
+	}
+
+	search := c.newSearch()
+	if found := search.inExprs(append([]ast.Expr{s.function}, s.args...)); found != nil {
+		c.report(s.node, rule{kind: Home, code: "resource"}, "%s stays at home: it uses %s", name, found)
+		return
+	}
+
+	verdict := "may run in other processes"
+	if entry, ok := c.matchingEntry(s, spread); ok {
+		verdict = "is dealt out to all processes (the setting spread lists " + entry + ")"
+	}
+	if search.opaque != "" {
+		c.report(s.node, rule{kind: Travels, code: "by-value"}, "%s %s, unless %s holds a file, socket or timer", name, verdict, search.opaque)
+		return
+	}
+	c.report(s.node, rule{kind: Travels, code: "free"}, "%s %s", name, verdict)
+}
+
+func (c *checker) startedName(s start) string {
+	if is[*ast.FuncLit](ast.Unparen(s.function)) {
+		return "the function literal in " + fullName(c.declaration(s.node))
+	}
+	if name := fullName(c.object(s.function)); name != "" {
+		return name
+	}
+	return types.ExprString(s.function)
+}
+
+// matchingEntry returns the first entry of the setting home or spread that covers a go statement.
+func (c *checker) matchingEntry(s start, entries []string) (string, bool) {
+	names := []string{"all"}
+	for _, object := range []types.Object{c.declaration(s.node), c.object(s.function)} {
+		if fullName(object) != "" && object.Pkg() != nil {
+			names = append(names, fullName(object), packageName(object.Pkg()))
+		}
+	}
+	position := c.fset.Position(s.node.Pos())
+	place := fmt.Sprintf("/%s:%d", filepath.ToSlash(position.Filename), position.Line)
+
+	for _, entry := range entries {
+		if slices.Contains(names, entry) || strings.HasSuffix(place, "/"+entry) {
+			return entry, true
+		}
+	}
+	return "", false
+}

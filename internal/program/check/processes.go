@@ -1,0 +1,143 @@
+package check
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// checkImports reports cgo and plugins.
+func (c *checker) checkImports(pkg *sourcePackage, file *ast.File) {
+	for _, spec := range file.Imports {
+		switch strings.Trim(spec.Path.Value, "`\"") {
+		case "C":
+			c.report(spec, rule{Refused, "cgo", "use a package in pure Go, or set CGO_ENABLED=0 if this one has such a variant"},
+				"package %s uses cgo, and the memory of C cannot be shared", pkg.ImportPath)
+		case "plugin":
+			c.report(spec, rule{Refused, "plugin", "link the plugin's packages into the program"},
+				"package %s loads plugins, whose code the other processes would lack", pkg.ImportPath)
+		}
+	}
+}
+
+// checkSentTimer reports a timer or ticker that is sent over a channel.
+func (c *checker) checkSentTimer(send *ast.SendStmt) {
+	search := c.newSearch()
+	search.timersOnly = true
+	if found := search.inExpr(send.Value); found != nil {
+		c.report(send, rule{Refused, "timer-sent", "send the duration or the deadline, and let the receiver make the timer"},
+			"%s is sent over a channel: the program ends if another process uses it", found)
+	}
+}
+
+// checkProcessQuery reports a call whose result depends on the calling process.
+func (c *checker) checkProcessQuery(call *ast.CallExpr) {
+	const askOnce = "if all goroutines need the same value, ask once in main and pass it on"
+
+	switch name := c.calleeName(call); name {
+	case "os.Getpid", "os.Getppid", "syscall.Getpid", "syscall.Getppid":
+		if !c.runsOnlyAtHome(call, 0) {
+			c.report(call, rule{Differs, "process-id", askOnce}, "%s differs between processes", name)
+		}
+	case "os.Hostname":
+		if !c.runsOnlyAtHome(call, 0) {
+			c.report(call, rule{Differs, "hostname", askOnce}, "%s differs between machines", name)
+		}
+	case "runtime.NumGoroutine":
+		c.report(call, rule{Differs, "goroutine-count", "count with a sync.WaitGroup or an atomic variable"},
+			"%s counts the goroutines of one process only", name)
+	}
+}
+
+// runsOnlyAtHome reports whether node is in main, in the initialisation of a package, or in a function
+// that only these call. depth counts the calls that have been followed.
+func (c *checker) runsOnlyAtHome(node ast.Node, depth int) bool {
+	const maxDepth = 4 // bounds the search
+
+	owner := c.parents[c.enclosingBody(node)]
+	if is[*ast.GoStmt](c.parents[node]) || is[*ast.FuncLit](owner) {
+		return false
+	}
+	function := c.declaration(node)
+	if owner == nil || fullName(function) == "main.main" || fullName(function) == packageName(function.Pkg())+".init" {
+		return true
+	}
+
+	calls := c.calls[function]
+	return len(calls) > 0 && depth < maxDepth && !slices.ContainsFunc(calls, func(call *ast.CallExpr) bool {
+		return !c.runsOnlyAtHome(call, depth+1)
+	})
+}
+
+// checkProcessState reports a change of a variable of which each process has its own.
+func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
+	for _, target := range c.targets(assignment) {
+		root := c.rootVariable(target)
+		if values := c.values[root]; len(values) == 1 && root != c.variable(target) && is[*types.Pointer](root.Type()) {
+			root = c.rootVariable(values[0]) // t := http.DefaultTransport.(*http.Transport)
+		}
+		if root == nil {
+			continue
+		}
+
+		switch fullName(root) {
+		case "net/http.DefaultTransport", "net.DefaultResolver":
+			c.report(target, rule{Differs, "process-state", "make a value of your own in the goroutines that need it"},
+				"each process has its own %s.%s: the others do not see this change", root.Pkg().Name(), root.Name())
+		}
+	}
+}
+
+// checkKeptAddress reports a pointer that is stored as a number where other goroutines can get it.
+func (c *checker) checkKeptAddress(call *ast.CallExpr) {
+	converts := c.info.Types[call.Fun].IsType() && len(call.Args) == 1 &&
+		c.typeOf(call).Underlying() == types.Typ[types.Uintptr] && c.typeOf(call.Args[0]).Underlying() == types.Typ[types.UnsafePointer]
+	if !converts && !c.isCall(call, "reflect.Value.Pointer", "reflect.Value.UnsafeAddr") {
+		return
+	}
+
+	if c.isKept(call) {
+		c.report(call, rule{Differs, "uintptr", "keep the pointer itself"},
+			"a pointer is kept as a uintptr, but its object has another address in each process")
+	}
+}
+
+// isKept reports whether the value of e is stored beyond the local variables of its function.
+func (c *checker) isKept(e ast.Node) bool {
+	var target ast.Expr
+	switch parent := c.parents[e].(type) {
+	case *ast.SendStmt, *ast.CompositeLit, *ast.KeyValueExpr:
+		return true
+	case *ast.CallExpr:
+		return is[*ast.GoStmt](c.parents[parent]) || c.isCall(parent, "append") || hasPrefix(c.calleeName(parent), "sync/atomic.")
+	case *ast.AssignStmt:
+		target = counterpart(e, parent.Rhs, parent.Lhs)
+	case *ast.ValueSpec:
+		target = counterpart(e, parent.Values, parent.Names)
+	}
+	if target == nil {
+		return false
+	}
+
+	v, body := c.variable(target), c.enclosingBody(e)
+	if !is[*ast.Ident](target) || v != nil && v.Kind() == types.PackageVar {
+		return true
+	}
+	for use := range ast.Preorder(body) {
+		if v != nil && use.Pos() > e.End() && c.variable(use) == v && (c.enclosingBody(use) != body || c.isKept(use)) {
+			return true
+		}
+	}
+	return false
+}
+
+// counterpart returns the target that value is assigned to, or nil.
+func counterpart[T ast.Expr](value ast.Node, values []ast.Expr, targets []T) ast.Expr {
+	for i := range min(len(values), len(targets)) {
+		if values[i] == value {
+			return targets[i]
+		}
+	}
+	return nil
+}
