@@ -25,8 +25,10 @@ var fillInto = flag.String("fill", "", "fill a hub's directory with the present 
 func TestStored(t *testing.T) {
 	if *fillInto != "" {
 		dir := t.TempDir()
+		fillProgram(t, dir, "in the snapshot")
 		// The hub stops with the subtest, so its files do not change while they are packed.
 		if t.Run("fill", func(t *testing.T) { fill(t, open(t, dir, true)) }) {
+			fillProgram(t, dir, "in the log")
 			pack(t, dir, *fillInto)
 		}
 		return
@@ -39,6 +41,9 @@ func TestStored(t *testing.T) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".tgz"), func(t *testing.T) {
 			dir := t.TempDir()
 			unpack(t, file, dir)
+			if !slices.Contains([]string{"format-1.tgz", "format-2.tgz"}, filepath.Base(file)) { // these have no programs
+				checkPrograms(t, dir, "in the snapshot", "in the log")
+			}
 			check(t, open(t, dir, false))
 		})
 	}

@@ -56,6 +56,7 @@ var policy = []importRule{
 	// ── The protocol of woven programs.
 
 	{path: "internal/program/wire", pure: true},
+	{path: "internal/program/wiretest", may: "internal/program/wire"}, // for tests
 	// The hub's side of the protocol.
 	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
 	// Admits the sessions of a ledger to a coordinator.
@@ -90,10 +91,10 @@ var policy = []importRule{
 	{path: "internal/ledger/replica", may: "internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
-	// Carries the socket of a woven process over a session.
-	{path: "internal/program/relay", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
 	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	// Carries the socket of a woven process over a session.
+	{path: "internal/program/relay", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
@@ -158,12 +159,12 @@ var policy = []importRule{
 	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	{path: "internal/deps"},
-	// Uses the public API as a program of the first release did.
-	{path: "internal/compat", may: ". executor record schedule shared"},
+	// Uses the public API as a program of the first release did, and stores woven programs.
+	{path: "internal/compat", may: ". executor hub record schedule shared internal/program/relay"},
 }
 
 // instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.
-const instruments = "cluster record internal/machine/transcript internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
+const instruments = "cluster record internal/machine/transcript internal/program/wire internal/program/wiretest internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
 var pureStd = strings.Fields("bytes cmp encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +

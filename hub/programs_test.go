@@ -1,0 +1,305 @@
+package hub_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/testlength"
+)
+
+// programHub is a hub with a token and a directory, and the configuration of a run on it.
+type programHub struct {
+	*hub.Hub
+	cfg hub.Config
+	run relay.Config
+}
+
+func newProgramHub(t testing.TB, durable bool) *programHub {
+	h := &programHub{cfg: hub.Config{Listen: geartest.FreeAddrs(t, 1)[0], Token: "secret", Dir: t.TempDir(), Logger: quiet()}}
+	h.start(t)
+	t.Cleanup(func() { h.Close() })
+	h.run = relay.Config{Hub: h.cfg.Listen, Token: "secret", Name: "render", Build: "one", Durable: durable, TTL: time.Minute}
+	return h
+}
+
+func (h *programHub) start(t testing.TB) {
+	started, err := hub.Start(t.Context(), h.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.Hub = started
+}
+
+func inMemoryAndDurable(t *testing.T, test func(*testing.T, *programHub)) {
+	for name, durable := range map[string]bool{"memory": false, "durable": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, newProgramHub(t, durable))
+		})
+	}
+}
+
+type relayed struct {
+	*wiretest.Peer
+	*relay.Process
+}
+
+func attachProcess(t testing.TB, cfg relay.Config) relayed {
+	t.Helper()
+	peer, conn := wiretest.Pipe(t)
+	p, err := relay.Attach(t.Context(), cfg, conn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	return relayed{peer, p}
+}
+
+func attachPair(t testing.TB, homeConfig, memberConfig relay.Config) (home, member relayed) {
+	t.Helper()
+	home, member = attachProcess(t, homeConfig), attachProcess(t, memberConfig)
+	home.Expect(wire.Welcome)
+	home.Admit(member.Peer)
+	return home, member
+}
+
+func (p relayed) expectResult(t *testing.T, wantCode int, part string, wantErr error) {
+	t.Helper()
+	<-p.Done()
+	if code, text := p.Result(); code != wantCode || !strings.Contains(text, part) || !errors.Is(p.Err(), wantErr) {
+		t.Errorf("the result is %d, %q, %v; want %d, %q, %v", code, text, p.Err(), wantCode, part, wantErr)
+	}
+}
+
+// exchangeCommits sends commits both ways, and calls disturb at random moments while they travel.
+func exchangeCommits(t *testing.T, home, member relayed, disturbances int, disturb func()) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+
+	const perRound = 100
+	body := func(i int) []byte { return bytes.Repeat([]byte{byte(i), byte(i >> 8), 0}, 1<<(i%17)) }
+	var senders sync.WaitGroup
+	defer senders.Wait()
+	for round := range disturbances + 1 {
+		for _, p := range []relayed{home, member} {
+			senders.Go(func() {
+				for i := range perRound {
+					p.Send(wire.Message{Kind: wire.Commit, Body: body(round*perRound + i)})
+				}
+			})
+		}
+
+		moment := random.IntN(perRound / 2)
+		for i := range perRound {
+			if i == moment && round < disturbances {
+				disturb()
+			}
+			for _, p := range []relayed{home, member} {
+				if !bytes.Equal(p.Expect(wire.Commit).Body, body(round*perRound+i)) {
+					t.Fatalf("process %d: commit %d of round %d is wrong", p.Number(), i, round)
+				}
+			}
+		}
+		senders.Wait()
+	}
+	home.Sync()
+	member.Sync()
+}
+
+func TestPrograms_NameIsUsedAgain(t *testing.T) {
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		var all []relayed
+		for _, h.run.Build = range []string{"one", "two"} {
+			home, member := attachPair(t, h.run, h.run)
+			all = append(all, home, member)
+			member.Leave()
+			member.Expect(wire.Leave)
+			member.Send(wire.Message{Kind: wire.Commit, Body: []byte("last")})
+			member.Conn.Close()
+			<-member.Drained()
+
+			member.End(-1, "over")
+			home.Expect(wire.Commit)
+			home.Expect(wire.End)
+			home.expectResult(t, -1, "over", nil)
+		}
+
+		for _, p := range all {
+			p.Close()
+		}
+		awaitNoPrograms(t, h)
+	})
+}
+
+func awaitNoPrograms(t *testing.T, h *programHub) {
+	t.Helper()
+	for late, tick := time.After(20*time.Second), time.Tick(5*time.Millisecond); h.ProgramsInMemory() > 0; {
+		select {
+		case <-tick:
+		case <-late:
+			t.Fatalf("the hub keeps %d sessions and objects", h.ProgramsInMemory())
+		}
+	}
+}
+
+func TestPrograms_Refusals(t *testing.T) {
+	forgetful, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", Token: "secret", Logger: quiet()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(forgetful.Close)
+
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		home := attachProcess(t, h.run)
+		home.Expect(wire.Welcome)
+		for want, change := range map[string]func(*relay.Config){
+			`build "one", and this is build "two"`: func(c *relay.Config) { c.Build = "two" },
+			"running already":                      func(c *relay.Config) { c.Role = relay.Home },
+			"start all of them alike":              func(c *relay.Config) { c.Durable = !c.Durable },
+			"nothing outlives this hub":            func(c *relay.Config) { c.Hub, c.Durable = forgetful.URL(), true },
+			"token":                                func(c *relay.Config) { c.Token = "wrong" },
+			"the name has 0 bytes":                 func(c *relay.Config) { c.Name = "" },
+			`no hub of the cluster "other"`:        func(c *relay.Config) { c.Cluster, c.ConnectTimeout = "other", time.Second },
+		} {
+			cfg := h.run
+			change(&cfg)
+			peer, conn := wiretest.Pipe(t)
+			if _, err := relay.Attach(t.Context(), cfg, conn); err == nil || !strings.Contains(err.Error(), want) {
+				t.Fatalf("got %v, want %q", err, want)
+			}
+			peer.ExpectEOF()
+		}
+		home.Sync()
+	})
+}
+
+func TestPrograms_MemberWaitsForHome(t *testing.T) {
+	h := newProgramHub(t, false)
+	early := h.run
+	early.Role = relay.Member
+	results := make(chan error)
+	wait := func(ctx context.Context) {
+		_, conn := wiretest.Pipe(t)
+		p, err := relay.Attach(ctx, early, conn)
+		if err == nil {
+			p.Lost()
+		}
+		results <- err
+	}
+
+	go wait(t.Context())
+	impatient, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	go wait(impatient)
+	if err := <-results; err == nil {
+		t.Fatal("a member was admitted without a home")
+	}
+
+	home := attachProcess(t, h.run)
+	if err := <-results; err != nil || home.Number() != wire.Home {
+		t.Fatalf("home is process %d; the member: %v", home.Number(), err)
+	}
+	home.Expect(wire.Welcome)
+	home.Expect(wire.Joined)
+	home.Expect(wire.Left)
+	home.Sync()
+}
+
+// At full length the frame is larger than a session's outbox, and spans a snapshot of the ledger.
+func TestPrograms_LargeFrame(t *testing.T) {
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		home, member := attachPair(t, h.run, h.run)
+		body := make([]byte, testlength.Of(9, 80)<<20)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(body)
+		home.Send(wire.Message{Kind: wire.Commit, Body: body})
+		if h.run.Durable {
+			h.Close()
+			h.start(t)
+		}
+		if !bytes.Equal(member.Expect(wire.Commit).Body, body) {
+			t.Error("the frame has changed")
+		}
+	})
+}
+
+func TestPrograms_OnceAndInOrderAcrossReconnects(t *testing.T) {
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		link := newProxy(t, h.cfg.Listen)
+		h.run.Hub = link.addr()
+		home, member := attachPair(t, h.run, h.run)
+		exchangeCommits(t, home, member, testlength.Of(3, 30), func() { link.cut(); link.heal() })
+	})
+}
+
+func TestPrograms_CutMemberIsLostAndFenced(t *testing.T) {
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		link, remote := newProxy(t, h.cfg.Listen), h.run
+		remote.Hub, remote.TTL = link.addr(), 2*time.Second
+		home, member := attachPair(t, h.run, remote)
+		home.Send(wire.Message{Kind: wire.Commit, Starts: []wire.Goroutine{{ID: 1, To: 2}}})
+		member.Expect(wire.Start)
+
+		link.cut()
+		member.Send(wire.Message{Kind: wire.Commit, Body: []byte("never seen")})
+		member.ExpectEOF()
+		member.expectResult(t, wire.ExitFatal, "lost contact with the hub", relay.ErrFenced)
+		<-member.Drained()
+		home.Expect(wire.Left)
+		home.Expect(wire.Start)
+
+		link.heal()
+		member.End(1, "never seen")
+		home.Sync()
+	})
+}
+
+func TestPrograms_RunInMemoryEndsWithItsHub(t *testing.T) {
+	h := newProgramHub(t, false)
+	h.run.TTL = 2 * time.Second
+	home, member := attachPair(t, h.run, h.run)
+	h.Close()
+	h.start(t)
+	for _, p := range []relayed{home, member} {
+		p.ExpectEOF()
+		p.expectResult(t, wire.ExitFatal, "the hub has ended", relay.ErrFenced)
+	}
+}
+
+func TestPrograms_DurableRunOutlivesRestarts(t *testing.T) {
+	h := newProgramHub(t, true)
+	home, member := attachPair(t, h.run, h.run)
+	exchangeCommits(t, home, member, testlength.Of(2, 16), func() { h.Close(); h.start(t) })
+}
+
+func TestPrograms_DurableRunOutlivesATakeOver(t *testing.T) {
+	hubs := threeHubs(t)
+	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: time.Minute}
+	home, member := attachPair(t, run, run)
+	exchangeCommits(t, home, member, 1, func() { hubs[max(slices.IndexFunc(hubs, (*hub.Hub).Writer), 0)].Close() })
+	home.Admit(attachProcess(t, run).Peer)
+}
+
+func BenchmarkPrograms_RoundTrip(b *testing.B) {
+	for _, name := range []string{"memory", "durable"} {
+		b.Run(name, func(b *testing.B) {
+			home := attachProcess(b, newProgramHub(b, name == "durable").run)
+			home.Expect(wire.Welcome)
+			for b.Loop() {
+				home.Sync()
+			}
+		})
+	}
+}

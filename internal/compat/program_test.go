@@ -1,0 +1,59 @@
+package compat
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/program/wiretest"
+)
+
+func startHub(t *testing.T, dir string) *hub.Hub {
+	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func attach(t *testing.T, h *hub.Hub, name string) (*wiretest.Peer, *relay.Process) {
+	peer, conn := wiretest.Pipe(t)
+	p, err := relay.Attach(t.Context(), relay.Config{Hub: h.URL(), Name: name, Build: "build", Durable: true, TTL: time.Hour}, conn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	return peer, p
+}
+
+// fillProgram stores a woven program with two processes, a goroutine and a wanted token. The hub
+// stops before the processes do.
+func fillProgram(t *testing.T, dir, name string) {
+	h := startHub(t, dir)
+	defer h.Close()
+	home, _ := attach(t, h, name)
+	member, _ := attach(t, h, name)
+	home.Expect(wire.Welcome)
+	home.Admit(member)
+
+	home.Send(wire.Message{Kind: wire.Commit, Starts: []wire.Goroutine{{ID: 1, To: 2, Name: "main.worker", Body: []byte("closure")}}})
+	member.Expect(wire.Start)
+	member.Send(wire.Message{Kind: wire.Want, Key: wire.Key{Object: wire.ID(wire.Home, 1)}})
+	home.Expect(wire.Recall)
+}
+
+// checkPrograms joins the programs that fillProgram has stored.
+func checkPrograms(t *testing.T, dir string, names ...string) {
+	h := startHub(t, dir)
+	defer h.Close()
+	for _, name := range names {
+		_, p := attach(t, h, name)
+		if p.Number() != 3 {
+			t.Errorf("the third process of the program %q has the number %d", name, p.Number())
+		}
+		p.Close()
+	}
+}

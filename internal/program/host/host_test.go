@@ -1,0 +1,165 @@
+package host
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"go.uber.org/goleak"
+
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/program/wiretest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// socket is wiretest.Pipe with a real socket, to which the host writes directly.
+func socket(t testing.TB) (*wiretest.Peer, net.Conn) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ours, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	theirs, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return wiretest.New(t, ours), theirs
+}
+
+type attached struct {
+	*wiretest.Peer
+	*Process
+}
+
+func startPair(t testing.TB, link func(testing.TB) (*wiretest.Peer, net.Conn)) (h *Host, home, member attached) {
+	h = New()
+	t.Cleanup(h.Close)
+	attach := func() attached {
+		peer, conn := link(t)
+		return attached{peer, h.Attach(conn)}
+	}
+	home, member = attach(), attach()
+	home.Expect(wire.Welcome)
+	home.Admit(member.Peer)
+	return h, home, member
+}
+
+func TestHost_FramesOfAllSizesKeepTheirOrder(t *testing.T) {
+	_, home, member := startPair(t, socket)
+	data := make([]byte, 1<<24)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	body := func(i int) []byte { return data[i:][:1<<(i*7%24)] }
+
+	var sender sync.WaitGroup
+	defer sender.Wait()
+	sender.Go(func() {
+		for i := range 48 {
+			home.Send(wire.Message{Kind: wire.Commit, Body: body(i)})
+		}
+	})
+	for i := range 48 {
+		if !bytes.Equal(member.Expect(wire.Commit).Body, body(i)) {
+			t.Errorf("commit %d has changed", i)
+		}
+	}
+}
+
+func TestHost_DrainedIsNotLost(t *testing.T) {
+	h, home, member := startPair(t, socket)
+	member.Send(wire.Message{Kind: wire.Commit, Body: []byte("last"), Seen: []wire.Goroutine{{ID: 1}}})
+	member.Conn.Close()
+	<-member.Drained()
+	home.Expect(wire.Commit)
+	home.Sync()
+
+	member.End(3, "panic")
+	<-h.Done()
+	if code, text := h.Result(); code != 3 || text != "panic" || home.Expect(wire.End).Count != 3 {
+		t.Errorf("the result is %d, %q", code, text)
+	}
+}
+
+func TestHost_LostProcessIsFenced(t *testing.T) {
+	h, home, member := startPair(t, socket)
+	member.Leave()
+	member.Expect(wire.Leave)
+	member.Lost()
+	member.End(3, "too late")
+	member.ExpectEOF()
+	home.Expect(wire.Left)
+	home.Sync()
+
+	h.Close()
+	late, conn := wiretest.Pipe(t)
+	<-h.Attach(conn).Drained()
+	late.ExpectEOF()
+}
+
+func TestHost_SenderIsPaused(t *testing.T) {
+	const commits = 20 // of 1 MiB
+	for name, relieve := range map[string]func(attached){
+		"until the receiver is lost": attached.Lost,
+		"until the receiver exits":   func(p attached) { p.Conn.Close() },
+		"until the run ends":         func(p attached) { p.End(0, "") },
+		"until the receiver reads": func(p attached) {
+			for range commits {
+				p.Expect(wire.Commit)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, home, member := startPair(t, wiretest.Pipe)
+				var sent atomic.Int32
+				go func() {
+					for range commits {
+						home.Send(wire.Message{Kind: wire.Commit, Body: make([]byte, 1<<20)})
+						sent.Add(1)
+					}
+				}()
+				if synctest.Wait(); sent.Load() > 2*maxBacklog>>20 {
+					t.Errorf("the host has taken %d MiB", sent.Load())
+				}
+
+				relieve(member)
+				if synctest.Wait(); sent.Load() != commits {
+					t.Errorf("the sender is still paused after %d commits", sent.Load())
+				}
+			})
+		})
+	}
+}
+
+// BenchmarkRoundTrip compares a Sync with an echo over the same kind of socket.
+func BenchmarkRoundTrip(b *testing.B) {
+	measure := func(b *testing.B, peer *wiretest.Peer) {
+		for b.Loop() {
+			peer.Send(wire.Message{Kind: wire.Sync})
+			peer.Expect(wire.Sync)
+		}
+	}
+	b.Run("host", func(b *testing.B) {
+		_, home, _ := startPair(b, socket)
+		measure(b, home.Peer)
+	})
+	b.Run("echo", func(b *testing.B) {
+		peer, conn := socket(b)
+		defer conn.Close()
+		go func() {
+			buffer := make([]byte, 64)
+			for n, err := conn.Read(buffer); err == nil; n, err = conn.Read(buffer) {
+				_, _ = conn.Write(buffer[:n])
+			}
+		}()
+		measure(b, peer)
+	})
+}
