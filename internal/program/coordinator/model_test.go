@@ -35,7 +35,8 @@ func TestModel(t *testing.T) {
 		{programs: []string{"sr", "srl"}, maker: 2, deaths: 1},
 		{programs: []string{"l", "s", "r"}, maker: 2, deaths: 2},
 		{programs: []string{"s", "r", "l"}, maker: 1, late: 2, deaths: 1},
-		{programs: []string{"", "ls", "ls"}, maker: 1},
+		{programs: []string{"", "ls", "ls"}, maker: 1, deaths: 1},
+		{programs: []string{"r", "s", "l"}, maker: 2, late: 1, deaths: 1, unasked: 1},
 		{programs: []string{"s", "rr"}, maker: 1, late: 1, deaths: 1, stuck: true},
 	}
 	if testlength.Whole() {
