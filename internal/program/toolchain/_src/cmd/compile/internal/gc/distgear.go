@@ -1,0 +1,8 @@
+package gc
+
+import "cmd/compile/internal/distgear"
+
+func dumpdata() {
+	dumpdataNative()
+	distgear.WriteTable()
+}

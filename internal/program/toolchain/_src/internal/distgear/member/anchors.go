@@ -1,0 +1,162 @@
+package member
+
+// This file finds what keeps a goroutine in its process: a file, a ticker or the like that its
+// closure leads to, or a variable that its code names. The search may miss something. A file then
+// works by calls to its process, and for the rest see misplaced.
+
+import (
+	"internal/abi"
+	"internal/runtime/maps"
+	"runtime"
+	"unsafe"
+)
+
+// An anchorSearch remembers what it has found harmless, for the next goroutine.
+type anchorSearch struct {
+	visited  map[unsafe.Pointer]bool
+	pending  []lead
+	thorough bool
+	through  string // the variable that has led to the object at hand
+	anchor   string
+}
+
+type lead struct {
+	pointer unsafe.Pointer
+	through string
+}
+
+// find returns what anchors a goroutine, or "". Only a thorough search follows code, variables and
+// shared objects; the other costs no more than sharing the closure does.
+func (s *anchorSearch) find(run func(), thorough bool) string {
+	if s.visited == nil {
+		s.visited = map[unsafe.Pointer]bool{}
+	}
+	s.thorough, s.through = thorough, ""
+	s.follow(closureOf(run))
+
+	for len(s.pending) > 0 && s.anchor == "" {
+		next := s.pending[len(s.pending)-1]
+		s.pending, s.through = s.pending[:len(s.pending)-1], next.through
+		if runtime.DGInImage(next.pointer) {
+			s.visitImage(next.pointer)
+		} else {
+			s.visitHeap(next.pointer)
+		}
+	}
+
+	if s.anchor != "" && s.through != "" {
+		return s.anchor + ", through the variable " + s.through
+	}
+	return s.anchor
+}
+
+func (s *anchorSearch) follow(p unsafe.Pointer) {
+	if p != nil && (s.thorough || !runtime.DGInImage(p)) {
+		s.pending = append(s.pending, lead{p, s.through})
+	}
+}
+
+func (s *anchorSearch) followCode(entry uintptr) {
+	if _, ofProgram := referencesOf(entry); ofProgram {
+		s.follow(fromImage(uint64(entry)))
+	}
+}
+
+func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
+	before := len(s.visited)
+	s.visited[p] = true
+	return len(s.visited) > before
+}
+
+func (s *anchorSearch) visitImage(p unsafe.Pointer) {
+	if v := variableAt(p); v != nil {
+		if v.hasName() {
+			s.through = v.Name
+		}
+		if s.firstVisit(v.Address) {
+			s.visitMemory(layoutOf(v.Type), v.Address, v.Size)
+		}
+		return
+	}
+	if !s.firstVisit(p) {
+		return
+	}
+
+	references, isFunction := referencesOf(uintptr(p))
+	for _, r := range references {
+		s.follow(r.Address)
+	}
+	if !isFunction && uintptr(p)%wordSize == 0 && runtime.DGImageRest(p) > wordSize {
+		s.followCode(*(*uintptr)(p)) // if p is a function value
+	}
+}
+
+func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
+	found := runtime.DGFind(p)
+	if _, own := image.ownByObject[found.Start]; own || found.Start != nil && !s.firstVisit(found.Start) {
+		return
+	}
+	o := knownObject(p, found)
+	private := o == nil
+	if private {
+		described := describePrivate(p, found)
+		o = &described
+	}
+
+	switch {
+	case o.kind == immovableObject:
+		// A timer without a channel, as contexts have, can be stopped from anywhere.
+		if what := o.detail.(string); !isStandIn(uintptr(p)) && (what != timerAnchor || *(*unsafe.Pointer)(found.Start) != nil) {
+			s.anchor = what
+		}
+	case !private && !s.thorough:
+	case o.kind == mapObject && private:
+		s.visitMap(settledMapType(o.address), o.address)
+	case o.kind == mapObject:
+		s.visitMap(o.detail.(*sharedMap).typ, o.address)
+	case o.kind == memoryObject:
+		s.visitMemory(o.layout, o.address, o.size)
+		if s.anchor == "" && private && runtime.DGHasFinalizer(o.address) && qualifiedName(o.layout.typ) != "os.File" {
+			s.anchor = "an object with a finalizer or cleanup"
+		}
+	}
+}
+
+func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
+	if t == nil || !t.Key.Pointers() && !t.Elem.Pointers() {
+		return
+	}
+	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)
+	eachEntry(t, (*maps.Map)(m), func(key, element unsafe.Pointer) {
+		s.visitMemory(keys, key, keys.size)
+		s.visitMemory(elements, element, elements.size)
+	})
+}
+
+func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr) {
+	if l.anchor != "" {
+		s.anchor = l.anchor
+		return
+	}
+	if l.isClosure {
+		s.followCode(*(*uintptr)(start))
+	}
+	if l.plain {
+		return
+	}
+
+	l.eachLeaf(0, 0, size, func(leaf *layout, offset, _ uintptr) {
+		switch p := unsafe.Add(start, offset); leaf.kind {
+		case kindPointer:
+			s.follow(*(*unsafe.Pointer)(p))
+		case kindWeak:
+			s.anchor = weakAnchor
+		case kindMethods:
+			if table := *(**abi.ITab)(p); table != nil && s.thorough {
+				for _, method := range unsafe.Slice(&table.Fun[0], len(table.Inter.Methods)) {
+					s.followCode(method)
+				}
+			}
+		}
+	})
+}

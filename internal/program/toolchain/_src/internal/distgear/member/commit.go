@@ -1,0 +1,240 @@
+package member
+
+// This file makes and applies commits. The body of one is the sender's clock and a list of records.
+
+import (
+	"internal/distgear/wire"
+	"runtime"
+	"unsafe"
+)
+
+// The kinds of records.
+const (
+	recordOutput byte = iota + 1
+	recordNote
+	recordDirectory
+	recordObject
+	recordWrite
+	recordMemory
+	recordMap
+	recordBuffer
+	recordOffer
+	recordAnswer
+	recordWaiters
+)
+
+// draft is the next commit. Its sections are applied in this order: output comes before anything
+// can go on, objects before the pointers to them, memory before maps hash their keys, and all of
+// them before channels wake goroutines.
+var draft struct {
+	output, objects, memory, maps, channels wire.Writer
+
+	message  wire.Message // without its Body
+	unfilled []*object    // declared, and without content so far
+
+	// again is set when an object becomes shared that may have released goroutines while it was
+	// private. What they wrote before may lie on cards that were compared already.
+	again bool
+}
+
+// coolDownAfter is the number of comparisons that are worth as much as stopping the world.
+const coolDownAfter = 4096
+
+var comparisons int // since the last cool-down
+
+// share makes a private object shared, as of the next commit, which must follow at once.
+func share(private object) *object {
+	o := &private
+	if o.kind == mapObject {
+		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
+	}
+	o.sharedAt = fences
+	register(self, o)
+	o.declare(&draft.objects)
+	draft.unfilled = append(draft.unfilled, o)
+	return o
+}
+
+// shareVariables precedes the first goroutine that travels.
+func shareVariables() {
+	if image.shared {
+		return
+	}
+	image.shared = true
+	for _, v := range image.variables {
+		share(v.describe())
+	}
+}
+
+// commit sends all that has changed.
+func commit() {
+	encodeDepartures()
+	for {
+		fillNewObjects()
+		if draft.again {
+			draft.again = false
+			fence()
+		}
+		compareHotCards()
+		encodeChangedMaps()
+		if fillNewObjects(); !draft.again {
+			break
+		}
+	}
+	if settings.verify {
+		verifyBarriers()
+	}
+	if settings.race {
+		encodeWrites()
+	}
+
+	// Last, because a goroutine is marked before it writes: the commit holds no write of another.
+	listSeenFamilies()
+
+	m := &draft.message
+	m.Kind, m.Body = wire.Commit, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels)
+	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 {
+		send(m)
+	}
+	if len(m.Body) > 0 {
+		countCommit(self)
+	}
+	*m = wire.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
+	schedule.commitAt, schedule.commitWhenIdle = 0, false
+}
+
+// commitOutputOnly is the last commit of a member that ends the program. Should the member be killed
+// before the end is known, what it has printed must not be printed again.
+func commitOutputOnly() {
+	listSeenFamilies()
+	last := wire.Goroutine{ID: nextGoroutineID(), Name: "a goroutine that was ending the program"}
+	send(&wire.Message{Kind: wire.Commit, Body: takeBody(&draft.output), Seen: append(draft.message.Seen, last)})
+}
+
+var bodyBuffer wire.Writer
+
+// takeBody empties sections into a body, which is valid until the next call.
+func takeBody(sections ...*wire.Writer) []byte {
+	body := bodyBuffer
+	body.Uint(uint64(readClock()))
+	empty := len(body)
+	for _, section := range sections {
+		body = append(body, *section...)
+		*section = emptied(*section)
+	}
+
+	if bodyBuffer = emptied(body); len(body) == empty {
+		return nil
+	}
+	return body
+}
+
+// fillNewObjects encodes the content of new objects and changed channels, and of all they lead to.
+func fillNewObjects() {
+	for encodeChangedChannels(); len(draft.unfilled) > 0; encodeChangedChannels() {
+		last := len(draft.unfilled) - 1
+		o := draft.unfilled[last]
+		draft.unfilled = draft.unfilled[:last]
+
+		if o.twin != nil {
+			o.copyToTwin()
+			draft.again = draft.again || o.layout.hasCounter
+		}
+		o.encodeContent()
+	}
+}
+
+func (o *object) copyToTwin() {
+	runtime.DGCopy(o.layout.typ, o.twin, o.address, int(o.size/o.layout.size))
+}
+
+// encodeContent encodes memory or a map as the last commit has left it.
+func (o *object) encodeContent() {
+	if o.twin != nil {
+		draft.memory.Byte(recordMemory)
+		writeObject(&draft.memory, o)
+		encodeValue(&draft.memory, o.layout, o.twin, o.size)
+	} else if m, ok := o.detail.(*sharedMap); ok {
+		m.encodeAll()
+	}
+}
+
+func compareHotCards() {
+	cards := runtime.DGHotCards()
+	if settings.verify || comparisons+len(cards) > coolDownAfter+runtime.DGCoolDownCost() {
+		cards, comparisons = runtime.DGCoolDown(), -len(cards)
+	}
+
+	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
+	firstNew := wire.ID(self, uint64(len(objectsByID[self])))
+	for _, card := range cards {
+		for p := *partsOn(card); p != nil; p = p.next {
+			if !p.object.madeHere() || p.object.id < firstNew {
+				comparisons++
+				p.compare()
+			}
+		}
+	}
+}
+
+func (p *part) compare() {
+	o := p.object
+	high := min(p.end()+runtime.DGSmallWrite, o.size)
+	if equal(unsafe.Add(o.address, p.offset), unsafe.Add(o.twin, p.offset), high-p.offset) {
+		return
+	}
+
+	w := &draft.memory
+	before := len(*w)
+	w.Byte(recordMemory)
+	writeObject(w, o)
+	empty := len(*w)
+	if o.encodeChanges(w, p.offset, high); len(*w) == empty {
+		*w = (*w)[:before] // only padding differs, or what each process has for itself
+	} else {
+		w.Byte(changeEnd)
+	}
+}
+
+func applyCommit(from uint32, body []byte) {
+	countCommit(from)
+	r := wire.Reader{Rest: body}
+	advanceClock(int64(r.Uint()))
+	applyRecords(from, &r)
+}
+
+func applyRecords(from uint32, r *wire.Reader) {
+	for len(r.Rest) > 0 {
+		switch r.Byte() {
+		case recordOutput:
+			applyOutput(r)
+		case recordNote:
+			applyNote(r)
+		case recordDirectory:
+			runtime.DGSetDirectory(r.Bytes())
+		case recordObject:
+			applyObject(r)
+		case recordWrite:
+			applyWrite(from, r)
+		case recordMemory:
+			o := readObject(r)
+			decodeChanges(r, o.address, o.twin)
+		case recordMap:
+			readObject(r).detail.(*sharedMap).apply(r)
+		case recordBuffer:
+			readChannel(r).applyBuffer(r)
+		case recordOffer:
+			readChannel(r).applyOffer(from, r)
+		case recordAnswer:
+			readChannel(r).applyAnswer(from, r)
+		case recordWaiters:
+			readChannel(r).applyWaiters(r)
+		default:
+			r.Rest, r.Failed = nil, true
+		}
+	}
+	if r.Failed {
+		fail("process " + decimal(int(from)) + " has sent a malformed commit")
+	}
+	wakeGroupsAndConditions()
+}

@@ -1,0 +1,124 @@
+package member
+
+// This file tells the hub what would be lost with a member.
+//
+// A family is a goroutine that came from another process, with those that it has started here.
+// Until a commit holds an effect of the family, its first goroutine can start again elsewhere as
+// if it had never run. Home keeps no families: the program does not outlive it.
+
+import (
+	"internal/distgear/wire"
+	"internal/runtime/atomic"
+	"runtime"
+)
+
+type family struct {
+	id   uint64
+	name string
+	live int
+
+	seen      atomic.Bool
+	reported  bool // as seen, to the hub
+	confirmed bool // the hub has that report
+}
+
+var (
+	unreported    []*family
+	indispensable int // the live families that were reported
+	goroutineIDs  uint64
+
+	timers *family // stands for the functions of time.AfterFunc that have yet to run
+)
+
+func nextGoroutineID() uint64 {
+	goroutineIDs++
+	return wire.ID(self, goroutineIDs)
+}
+
+func newFamily(id uint64, name string) *family {
+	f := &family{id: id, name: name}
+	unreported = append(unreported, f)
+	return f
+}
+
+// newSeenFamily returns a family that has arisen here, and so cannot start again.
+func newSeenFamily(name string) *family {
+	f := newFamily(nextGoroutineID(), name)
+	f.seen.Store(true)
+	return f
+}
+
+// leave notes that a goroutine of the family has ended, or has gone to another process.
+func (f *family) leave() {
+	if f.live--; f.live > 0 {
+		return
+	}
+	if f.reported {
+		indispensable--
+	}
+	finish(f.id)
+}
+
+func finish(id uint64) {
+	draft.message.Finished = append(draft.message.Finished, id)
+	commitWhenIdle(eventually)
+}
+
+func (f *family) report() wire.Goroutine {
+	f.reported = true
+	indispensable++
+	return wire.Goroutine{ID: f.id, Name: f.name}
+}
+
+func listSeenFamilies() {
+	unreported = filter(unreported, func(f *family) bool {
+		if f.live > 0 && !f.reported && f.seen.Load() {
+			draft.message.Seen = append(draft.message.Seen, f.report())
+		}
+		return f.live > 0 && !f.reported
+	})
+}
+
+// Tracked reports whether the goroutine belongs to a family.
+func Tracked() bool { return runtime.DGInMember() && currentTask() != nil }
+
+// Effect precedes what a goroutine does to the world outside the program. It returns once the hub
+// knows that the goroutine must not run a second time.
+func Effect() {
+	if !runtime.DGInMember() {
+		return
+	}
+	t := currentTask()
+	if t == nil {
+		return
+	}
+
+	lock()
+	if f := t.family; !f.confirmed {
+		f.seen.Store(true)
+		if !f.reported {
+			send(&wire.Message{Kind: wire.Commit, Seen: []wire.Goroutine{f.report()}})
+		}
+		awaitHub()
+		f.confirmed = true
+	}
+	unlock()
+}
+
+// AddTimers adds 1 or -1 to the number of functions that timers of a member have yet to run.
+func AddTimers(delta int) {
+	if delta > 0 {
+		Effect() // nobody watches what the function does
+	}
+
+	lock()
+	if timers == nil || timers.live == 0 {
+		timers = newSeenFamily("a timer of " + describeCode(callerInProgram()))
+	}
+	if delta > 0 {
+		timers.live++
+	} else {
+		timers.leave()
+	}
+	unlock()
+}

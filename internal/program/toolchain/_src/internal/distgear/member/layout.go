@@ -1,0 +1,202 @@
+package member
+
+// This file describes types as commits need them: as leaves that each travel by themselves. The
+// words of a slice or an interface are separate leaves, so a commit may catch one half written.
+
+import (
+	"internal/abi"
+	"internal/stringslite"
+	"runtime"
+)
+
+type layoutKind uint8
+
+const (
+	kindNumbers layoutKind = iota // one or more numbers of the same size
+	kindPointer                   // also a map, a channel, a function, or the type in an interface
+	kindWeak                      // the handle in a weak pointer, which holds an address as a number
+	kindString
+	kindMethods // the method table in an interface
+	kindCounter
+	kindTickets
+	kindStruct
+	kindArray
+)
+
+const wordSize = 8
+
+type layout struct {
+	typ     *abi.Type
+	kind    layoutKind
+	size    uintptr
+	unit    uintptr // of numbers
+	fields  []field
+	element *layout
+
+	plain      bool // nothing but numbers
+	hasCounter bool
+	isClosure  bool // its first word is the address of code
+
+	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
+	// immovable object is not even copied to others.
+	anchor    string
+	immovable bool
+}
+
+type field struct {
+	offset uintptr
+	*layout
+}
+
+var (
+	layouts = map[*abi.Type]*layout{}
+
+	pointerLayout = &layout{kind: kindPointer, size: wordSize}
+	methodsLayout = &layout{kind: kindMethods, size: wordSize}
+	lengthsLayout = &layout{kind: kindNumbers, size: 2 * wordSize, unit: wordSize, plain: true}
+)
+
+// layoutOf returns the layout of a type, and for nil that of a byte.
+func layoutOf(t *abi.Type) *layout {
+	if t == nil {
+		t = abi.TypeOf(byte(0))
+	}
+	l := layouts[t]
+	if l == nil {
+		l = newLayout(t)
+		layouts[t] = l
+	}
+	return l
+}
+
+func newLayout(t *abi.Type) *layout {
+	l := &layout{typ: t, size: t.Size()}
+	name := qualifiedName(t)
+
+	switch kind := t.Kind(); {
+	case name == "runtime.DGCounter":
+		l.kind, l.hasCounter = kindCounter, true
+	case name == "runtime.DGTickets":
+		l.kind = kindTickets
+	case name == "weak.Pointer":
+		l.kind = kindWeak
+	case kind <= abi.Complex128:
+		l.kind, l.unit, l.plain = kindNumbers, uintptr(t.Align()), true
+	case kind == abi.String:
+		l.kind = kindString
+	case kind == abi.Slice:
+		l.kind, l.fields = kindStruct, []field{{0, pointerLayout}, {wordSize, lengthsLayout}}
+	case kind == abi.Interface && t.NumMethod() == 0:
+		l.kind, l.fields = kindStruct, []field{{0, pointerLayout}, {wordSize, pointerLayout}}
+	case kind == abi.Interface:
+		l.kind, l.fields = kindStruct, []field{{0, methodsLayout}, {wordSize, pointerLayout}}
+	case kind == abi.Array:
+		l.kind, l.element, l.plain = kindArray, layoutOf(t.Elem()), true
+		l.inherit(l.element)
+	case kind == abi.Struct:
+		l.addFields(name)
+	default:
+		l.kind = kindPointer
+	}
+
+	if anchor, immovable := anchorOfType(name); anchor != "" {
+		l.anchor, l.immovable = anchor, immovable
+	}
+	return l
+}
+
+func (l *layout) addFields(typeName string) {
+	l.kind, l.plain = kindStruct, true
+	for i, f := range l.typ.StructType().Fields {
+		switch {
+		case f.Typ.Size() == 0:
+		case isOwnField(typeName, f.Name.Name()):
+			l.plain = false
+		default:
+			l.fields = append(l.fields, field{f.Offset, layoutOf(f.Typ)})
+			l.inherit(layoutOf(f.Typ))
+		}
+		if i == 0 && typeName == "" && f.Name.Name() == "F" && f.Typ.Kind() == abi.Uintptr {
+			l.isClosure = true
+		}
+	}
+}
+
+func (l *layout) inherit(part *layout) {
+	l.plain = l.plain && part.plain
+	l.hasCounter = l.hasCounter || part.hasCounter
+	if l.anchor == "" {
+		l.anchor = part.anchor
+	}
+}
+
+// qualifiedName returns the package's path and the name of a type, without type arguments.
+func qualifiedName(t *abi.Type) string {
+	text, pkg := runtime.DGTypeName(t)
+	if pkg == "" {
+		return ""
+	}
+	text, _, _ = stringslite.Cut(text, "[")
+	_, name, _ := stringslite.Cut(text, ".")
+	return pkg + "." + name
+}
+
+// isOwnField reports whether each process has a field for itself.
+func isOwnField(typeName, name string) bool {
+	switch typeName {
+	case "sync.Pool":
+		return name != "New"
+	case "internal/poll.FD":
+		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF"
+	}
+	return false
+}
+
+func anchorOfType(name string) (anchor string, immovable bool) {
+	switch name {
+	case "internal/poll.FD":
+		return "a file or socket", false
+	case "net/http.Transport":
+		return "an http.Transport, which keeps sockets", false
+	case "database/sql.DB":
+		return "an sql.DB, which keeps connections", false
+	case "runtime.timeTimer":
+		return timerAnchor, true
+	case "runtime.coro":
+		return "an iterator of iter.Pull", true
+	case "os.Process":
+		return "a child process", true
+	case "os.root":
+		return "an os.Root", true
+	case "runtime.g", "runtime.m", "runtime.synctestBubble", "runtime.pinner":
+		return "a part of Go's runtime", true
+	}
+	return "", false
+}
+
+// eachLeaf calls visit for the leaves that touch the range from low to high, in a row of elements
+// that begins at start. A row of numbers is one leaf, cut to the range.
+func (l *layout) eachLeaf(start, low, high uintptr, visit func(leaf *layout, offset, size uintptr)) {
+	switch l.kind {
+	case kindNumbers:
+		visit(l, low, high-low)
+		return
+	case kindArray:
+		l.element.eachLeaf(start, low, high, visit)
+		return
+	}
+
+	if low > start {
+		start += (low - start) / l.size * l.size
+	}
+	for ; start < high; start += l.size {
+		if l.kind != kindStruct {
+			visit(l, start, l.size)
+		}
+		for _, f := range l.fields {
+			if at := start + f.offset; at < high && at+f.size > low {
+				f.eachLeaf(at, max(low, at), min(high, at+f.size), visit)
+			}
+		}
+	}
+}

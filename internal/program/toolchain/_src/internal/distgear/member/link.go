@@ -1,0 +1,195 @@
+package member
+
+// This file is the link to the hub, and the goroutine that serves it.
+
+import (
+	"internal/distgear/wire"
+	"runtime"
+)
+
+const (
+	readSize   = 64 << 10
+	keptBuffer = 1 << 20 // a larger buffer is not used again
+
+	// stuckAfter is how long nothing must have happened before the process looks for a deadlock.
+	stuckAfter = 100 * millisecond
+)
+
+var link struct {
+	fd     int32
+	inbox  []byte // read, and not handled yet
+	outbox []byte
+	broken bool
+
+	received uint64    // the number of messages
+	stuckAt  uint64    // received, when the hub was last told of being stuck
+	syncing  []*uint32 // semaphores of the goroutines that wait for a Sync, in order
+}
+
+func serveLink() {
+	lock()
+	runtime.DGOpenLink(link.fd)
+
+	for checkAt := int64(0); ; {
+		before := link.received
+		receive()
+
+		now := runtime.DGNow()
+		if link.received != before {
+			checkAt = now + stuckAfter
+		}
+		if schedule.deadline != 0 && schedule.deadline <= now {
+			schedule.deadline = 0
+			runtime.DGWakeLinkAt(0)
+			if now >= checkAt {
+				checkAt = now + stuckAfter
+				reportIfStuck()
+			}
+		}
+		service(true)
+		wakeAt(max(checkAt, now+millisecond))
+
+		release()
+		runtime.DGAwaitLink()
+		lock()
+	}
+}
+
+func reportIfStuck() {
+	if !joined || link.stuckAt == link.received {
+		return
+	}
+
+	// A goroutine that waits for the lock must not be taken for a blocked one.
+	runtime.DGUnlock(&mutex.word)
+	blocked := runtime.DGAllBlocked()
+	lock()
+
+	if blocked && !hasWork() {
+		link.stuckAt = link.received
+		send(&wire.Message{Kind: wire.Stuck, Count: link.received})
+	}
+}
+
+// receive handles the messages that have arrived.
+func receive() {
+	if !read() {
+		wakeAt(runtime.DGNow()) // the poller does not report twice what is left
+	}
+
+	// Handling a message may write, and writing may append to the inbox.
+	handled := 0
+	for len(link.inbox)-handled >= wire.HeaderSize {
+		end := handled + int(wire.FrameSize(link.inbox[handled:]))
+		if end > len(link.inbox) {
+			break
+		}
+		var m wire.Message
+		if !m.Parse(link.inbox[handled:end]) {
+			die("the hub has sent a malformed message")
+		}
+		handled = end
+		link.received++
+		handle(&m)
+	}
+
+	if handled > 0 {
+		link.inbox = append(emptied(link.inbox), link.inbox[handled:]...)
+	}
+	if link.broken {
+		die("the connection to the hub is lost")
+	}
+}
+
+func emptied(buffer []byte) []byte {
+	if cap(buffer) > keptBuffer {
+		return nil
+	}
+	return buffer[:0]
+}
+
+// read appends to the inbox, and reports whether that was all that had arrived.
+func read() bool {
+	for total := 0; total < 4*keptBuffer; {
+		if cap(link.inbox)-len(link.inbox) < readSize/2 {
+			link.inbox = append(make([]byte, 0, 2*len(link.inbox)+readSize), link.inbox...)
+		}
+		room := link.inbox[len(link.inbox):cap(link.inbox)]
+		n, ok := runtime.DGReadLink(room)
+		link.inbox, link.broken = link.inbox[:len(link.inbox)+n], link.broken || !ok
+		if total += n; n < len(room) {
+			return true
+		}
+	}
+	return false
+}
+
+func handle(m *wire.Message) {
+	switch m.Kind {
+	case wire.Welcome:
+		welcome(m.Process)
+	case wire.Joined:
+		if isHome() {
+			sendSnapshot(m.Process)
+		}
+	case wire.Snapshot:
+		applySnapshot(m.Body)
+	case wire.Commit:
+		applyCommit(m.Process, m.Body)
+	case wire.Grant:
+		tokenByKey(m.Key).granted(m.Write, m.Process)
+	case wire.Recall:
+		tokenByKey(m.Key).recalled(m.Write, m.Needs)
+	case wire.Invalidate:
+		tokenByKey(m.Key).invalidated()
+	case wire.Start:
+		for i := range m.Starts {
+			admit(&m.Starts[i])
+		}
+	case wire.Idle:
+		noteIdle(m.Process, int(m.Count))
+	case wire.Left:
+		noteLeft(m.Process)
+	case wire.Sync:
+		runtime.DGUnpark(link.syncing[0])
+		link.syncing = link.syncing[1:]
+	case wire.Leave:
+		leaving = !isHome()
+	case wire.End:
+		exit(int(m.Count), m.Body)
+	}
+}
+
+// send queues a message for the next write.
+func send(m *wire.Message) {
+	before := len(link.outbox)
+	if link.outbox = m.Append(link.outbox); len(link.outbox)-before > wire.MaxFrame {
+		link.outbox = link.outbox[:before]
+		fail("more than 2 GiB of shared memory would have to travel at once")
+	}
+}
+
+// write sends the queued messages. It goes on reading while it waits, because the hub may not take
+// more until this process has.
+func write() {
+	for rest := link.outbox; len(rest) > 0 && !link.broken; {
+		n, ok := runtime.DGWriteLink(rest)
+		if rest = rest[n:]; len(rest) == 0 {
+			break
+		}
+		runtime.DGPoll(link.fd, runtime.DGReadable|runtime.DGWritable)
+		read()
+		link.broken = link.broken || !ok
+		wakeAt(runtime.DGNow())
+	}
+	link.outbox = emptied(link.outbox)
+}
+
+// awaitHub waits until the hub has all that was sent.
+func awaitHub() {
+	done := new(uint32)
+	link.syncing = append(link.syncing, done)
+	send(&wire.Message{Kind: wire.Sync})
+	write()
+	park(done)
+}

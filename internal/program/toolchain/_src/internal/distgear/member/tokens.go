@@ -1,0 +1,317 @@
+package member
+
+// This file is a process's side of tokens. A token stays where it was last used until another
+// process wants it, so a lock or a channel that one process uses costs no message.
+
+import (
+	"internal/distgear/wire"
+	"internal/runtime/atomic"
+	"runtime"
+	"unsafe"
+)
+
+type right uint8
+
+const (
+	noRight right = iota
+	mayRead
+	mayWrite
+)
+
+const (
+	// A token that is used in quick succession stays for tenure although another process wants
+	// it: moving it costs as much as a thousand uses.
+	tenure    = 500 * microsecond
+	quickGap  = 20 * microsecond
+	quickUses = 3
+
+	// cacheAfter is the number of undisturbed uses after which a word gets the fast path. Taking
+	// that away again stops the world.
+	cacheAfter = 32
+)
+
+type token struct {
+	object  *object
+	word    unsafe.Pointer
+	channel *channel // nil for a word
+	held    right
+
+	// What this process wants, and what of it the hub knows.
+	waiters    []*tokenWaiter
+	needs      wire.Needs
+	askedNeeds wire.Needs
+	wantsRead  bool
+	askedRead  bool
+
+	// What other processes want.
+	recall      wire.Needs
+	recallWrite bool
+
+	promised  bool // to a goroutine that has been woken and has not used it yet
+	passing   bool // it came from another process, and is likely to be wanted there again
+	cached    bool
+	uses      int // since the grant
+	streak    int // uses in quick succession
+	grantedAt int64
+	usedAt    int64
+
+	inWanted, inRecalled bool
+}
+
+type tokenWaiter struct {
+	right     right
+	semaphore uint32
+}
+
+var (
+	wordTokens = map[unsafe.Pointer]*token{}
+
+	// The tokens that service has to look at.
+	wantedTokens, recalledTokens []*token
+
+	// timedToken is the contended token that the holder of the lock has used.
+	timedToken *token
+)
+
+func newToken(o *object, word unsafe.Pointer) *token {
+	t := &token{object: o, word: word}
+	if o.madeHere() {
+		t.held = mayWrite
+	}
+	return t
+}
+
+func tokenOfWord(word unsafe.Pointer) *token {
+	t := wordTokens[word]
+	if t == nil {
+		t = newToken(objectAt(word), word)
+		wordTokens[word] = t
+	}
+	return t
+}
+
+func tokenByKey(key wire.Key) *token {
+	o := objectByID(key.Object)
+	if c, ok := o.detail.(*channel); ok {
+		return c.token
+	}
+	return tokenOfWord(unsafe.Add(o.address, key.Offset))
+}
+
+func (t *token) key() wire.Key {
+	return wire.Key{Object: t.object.id, Offset: t.object.offsetOf(t.word)}
+}
+
+// meets returns the conditions that this process's copy meets.
+func (t *token) meets() wire.Needs {
+	switch {
+	case t.channel != nil:
+		return wire.Always | t.channel.meets()
+	case atomic.Load((*uint32)(t.word)) == 0:
+		return wire.Always | wire.Unlocked
+	}
+	return wire.Always
+}
+
+func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
+	lock()
+	t := tokenOfWord(word)
+	t.noteAttempt()
+	switch access {
+	case runtime.DGRead:
+		t.acquire(mayRead, 0)
+	case runtime.DGWrite:
+		t.acquire(mayWrite, wire.Always)
+	case runtime.DGTake:
+		t.acquire(mayWrite, wire.Unlocked)
+	}
+	t.noteUse()
+	advanceHorizon()
+
+	// Even a load may lead to objects that this process has not shared yet, and no barrier would
+	// see the goroutine change those.
+	if t.held == mayWrite {
+		runtime.DGMarkSeen()
+	}
+	if t.uses >= cacheAfter && t.recall == 0 && !settings.race {
+		t.cached = true
+		runtime.DGCacheToken(word, t.held == mayWrite)
+	}
+}
+
+// acquire waits until the process has a right, and reports whether it had to release the lock.
+// The caller must call noteUse.
+func (t *token) acquire(r right, needs wire.Needs) (waited bool) {
+	for t.held < r {
+		w := &tokenWaiter{right: r}
+		t.waiters = append(t.waiters, w)
+		t.needs, t.wantsRead = t.needs|needs, t.wantsRead || r == mayRead
+		t.want()
+		park(&w.semaphore)
+		t.promised, waited, timedToken = false, true, t
+	}
+	return waited
+}
+
+// want has service tell the hub what the waiters need.
+func (t *token) want() {
+	if !t.inWanted {
+		t.inWanted = true
+		wantedTokens = append(wantedTokens, t)
+	}
+	serviceNow()
+}
+
+// requestTokens follows the commit that may have released the same tokens.
+func requestTokens() {
+	for _, t := range wantedTokens {
+		t.inWanted = false
+		needs := t.needs
+		if t.channel != nil {
+			needs |= t.channel.needs()
+		}
+
+		// What the hub knows of a free token is outdated if the program has overwritten the lock.
+		if needs&t.meets() != 0 {
+			needs |= wire.Unowned
+		}
+		if t.held < mayWrite && needs&^t.askedNeeds != 0 {
+			t.askedNeeds |= needs
+			send(&wire.Message{Kind: wire.Want, Key: t.key(), Write: true, Needs: needs})
+		}
+		if t.held < mayRead && t.wantsRead && !t.askedRead {
+			t.askedRead = true
+			send(&wire.Message{Kind: wire.Want, Key: t.key(), Needs: wire.Always})
+		}
+	}
+	wantedTokens = wantedTokens[:0]
+}
+
+func (t *token) granted(write bool, lastWriter uint32) {
+	t.held, t.wantsRead, t.askedRead = mayRead, false, false
+	if write {
+		t.held, t.needs, t.askedNeeds = mayWrite, 0, 0
+	}
+	if t.cached {
+		runtime.DGUncacheToken(t.word) // it is cached for reading only
+	}
+	t.uses, t.grantedAt = 0, runtime.DGNow()
+	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
+
+	t.streak = max(t.streak, len(t.waiters)-1)
+	t.waiters = filter(t.waiters, func(w *tokenWaiter) bool {
+		if w.right <= t.held {
+			t.promised = true
+			runtime.DGUnpark(&w.semaphore)
+		}
+		return w.right > t.held
+	})
+	if t.channel != nil {
+		t.channel.serveWaiters()
+	}
+	t.review()
+}
+
+func (t *token) recalled(write bool, needs wire.Needs) {
+	if t.held == mayWrite {
+		t.recall, t.recallWrite = t.recall|needs&^wire.Unowned, t.recallWrite || write
+		t.review()
+	}
+}
+
+func (t *token) invalidated() {
+	t.recall, t.recallWrite = wire.Always, true
+	t.review()
+}
+
+// review has service decide whether to release the token.
+func (t *token) review() {
+	if !t.inRecalled {
+		t.inRecalled = true
+		recalledTokens = append(recalledTokens, t)
+	}
+}
+
+// noteAttempt begins an operation. The clock is read only while the token is contended.
+func (t *token) noteAttempt() {
+	if t.usedAt != 0 {
+		if t.streak++; runtime.DGNow()-t.usedAt > quickGap {
+			t.streak = 0
+		}
+		t.usedAt = 0
+	}
+}
+
+// noteUse precedes the release of the lock after an operation.
+func (t *token) noteUse() {
+	if t.uses++; t.recall == 0 && !t.passing {
+		return
+	}
+
+	// While the token lingers, service has a deadline and need not run for every use.
+	if t.inRecalled && t.streak >= quickUses && t.uses%64 != 0 {
+		return
+	}
+	timedToken = t
+	t.review()
+	serviceNow()
+}
+
+// noteEndOfUse is called when all that an operation had to send is sent.
+func noteEndOfUse() {
+	if timedToken != nil {
+		timedToken.usedAt, timedToken = runtime.DGNow(), nil
+	}
+}
+
+// releaseTokens puts the tokens that are due into the next commit.
+func releaseTokens(m moment) {
+	recalledTokens = filter(recalledTokens, func(t *token) bool {
+		t.inRecalled = t.releaseIfDue(m)
+		return t.inRecalled
+	})
+}
+
+// releaseIfDue reports whether the token lingers. Any other that stays is reviewed at its next use.
+func (t *token) releaseIfDue(m moment) (lingers bool) {
+	if t.promised || t.held == noRight {
+		return false
+	}
+
+	// A channel that processes take turns with goes back unasked, which saves the next one the recall.
+	busy := t.streak >= quickUses
+	unasked := t.passing && !busy && t.channel.needs() == 0
+	if t.passing = false; t.recall == 0 && !unasked {
+		return false
+	}
+	if end := t.grantedAt + tenure; busy && m.now < end && !m.allIdle {
+		wakeAt(end)
+		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
+		return true
+	}
+
+	if t.channel == nil && (t.cached || t.object.sharedAt == fences) {
+		t.cached = false
+		runtime.DGUncacheToken(t.word)
+		fence()
+	}
+	if t.recall&t.meets() != 0 || unasked {
+		t.release(!t.recallWrite && !unasked)
+	}
+	return false
+}
+
+func (t *token) release(keepRead bool) {
+	draft.message.Releases = append(draft.message.Releases, wire.Release{Key: t.key(), KeepRead: keepRead, Meets: t.meets() | wire.Unowned})
+	commitNow()
+
+	t.held, t.recall, t.recallWrite, t.uses = noRight, 0, false, 0
+	if keepRead {
+		t.held = mayRead
+	}
+	if t.channel != nil {
+		t.want()
+	} else {
+		runtime.DGTokenLeft(t.word)
+	}
+}

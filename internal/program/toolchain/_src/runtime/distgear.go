@@ -1,0 +1,254 @@
+package runtime
+
+// The files distgear*.go are the lower half of a woven program's runtime: barriers and fast paths,
+// and access to what only package runtime can see. The upper half, which knows the other
+// processes, is internal/distgear/member; names that begin with DG are exported for it and for the
+// standard library.
+//
+// This file has the contract between the halves, and the start and end of a process.
+
+import (
+	"internal/runtime/maps"
+	"internal/stringslite"
+	"unsafe"
+)
+
+// DGUpperHalf is what the runtime calls in package member. It does so only where dgCanBlock.
+// Pointers may point into the caller's stack and must not be kept.
+type DGUpperHalf interface {
+	// Join connects to the hub. It returns only at home.
+	Join(link int32, packages []*DGPackage)
+	Exit(code int)
+	Crash()
+	Fault(address uintptr)
+	Output(fd int, text []byte)
+
+	// Go reports whether it has taken over the go statement at pc.
+	Go(fn func(), pc uintptr) bool
+	Finished(task *DGTask)
+
+	Lock()
+	Unlock()
+
+	// AcquireWord returns with the lock held and the word's token in this process.
+	AcquireWord(word unsafe.Pointer, access DGAccess)
+	AddToCounter(counter *DGCounter, delta int32) int32
+	Signalled()
+	Synchronised()
+	Wrote(address unsafe.Pointer, size uintptr)
+
+	Select(cases []DGCase, sends int, block bool) (chosen int, received, closed bool)
+	Close(channel unsafe.Pointer) (wasOpen bool)
+	Len(channel unsafe.Pointer) int
+
+	// These are called with the lock held, and EndMapChange releases it.
+	Assigning(t *DGMapType, m *maps.Map, key, element unsafe.Pointer)
+	Deleting(t *DGMapType, m *maps.Map, key unsafe.Pointer)
+	Clearing(t *DGMapType, m *maps.Map)
+	EndMapChange()
+}
+
+var (
+	// DGUpper is set by package member, which package sync imports.
+	DGUpper DGUpperHalf
+
+	// DGProcess is the number of this process: 1 at home, and 0 until it has joined.
+	DGProcess uint32
+
+	dgSettings []string // the launcher's environment variables
+)
+
+// dgGoroutine is a part of g. The compiler knows where its first two fields are.
+type dgGoroutine struct {
+	card  uint32 // the card of the store that the goroutine may be about to make
+	level uint8  // the barrier takes its slow path for cards in a state above this
+
+	inside      bool // it runs the upper half, for which hooks do nothing
+	foundClosed bool // a native channel operation returned where it would have panicked
+	printed     bool // it has text in dgPrinted
+	sharedMap   bool // it is changing a shared map, and holds the lock
+
+	privateMap *maps.Map // the private map that it is changing
+	parked     *uint32   // set to 1 once its native select waits
+	task       *DGTask
+	probe      *DGTask // task, while that is being measured
+}
+
+var _ [56]byte = [unsafe.Offsetof(g{}.dg)]byte{}
+
+// dgCanBlock reports whether a hook may call the upper half.
+//
+//go:nosplit
+func dgCanBlock() bool {
+	gp := getg()
+	mp := gp.m
+	return DGProcess != 0 && !gp.dg.inside && mp.curg == gp && mp.locks == 0 && mp.mallocing == 0 && mp.preemptoff == ""
+}
+
+// DGInMember reports whether the caller is code of the program in another process than home.
+func DGInMember() bool { return DGProcess > 1 && dgCanBlock() }
+
+// DGSetInside marks the goroutine as running the upper half, or the program again.
+func DGSetInside(inside bool) { getg().dg.inside = inside }
+
+// DGSetting returns the value of one of the launcher's environment variables.
+func DGSetting(name string) string {
+	for _, entry := range dgSettings {
+		if key, value, _ := stringslite.Cut(entry, "="); key == name {
+			return value
+		}
+	}
+	return ""
+}
+
+// DGNumberSetting is DGSetting for a number. It returns 0 if there is none.
+func DGNumberSetting(name string) (n int) {
+	for _, digit := range DGSetting(name) {
+		n = 10*n + int(digit-'0')
+	}
+	return n
+}
+
+// dgInit initialises the standard library, joins the other processes, and at home initialises the
+// packages of the program.
+func dgInit(tasks []*initTask) {
+	if unsafe.SliceData(tasks) == unsafe.SliceData(runtime_inittasks) {
+		doInit(tasks)
+		return
+	}
+
+	kept := envs[:0]
+	for _, entry := range envs {
+		if stringslite.HasPrefix(entry, "DISTGEAR_WOVEN_") {
+			dgSettings = append(dgSettings, entry)
+		} else {
+			kept = append(kept, entry)
+		}
+	}
+	envs = kept
+
+	var packages []*DGPackage
+	for _, task := range tasks {
+		table := dgTakeTable(task)
+		if table != nil {
+			packages = append(packages, table)
+		}
+		if table == nil || table.ofProgram == 0 {
+			doInit1(task)
+		}
+	}
+
+	if link := int32(DGNumberSetting("DISTGEAR_WOVEN_LINK")); link != 0 {
+		if DGUpper != nil {
+			dgSendPrinted = dgOutputPrinted
+			DGUpper.Join(link, packages)
+		} else {
+			dgRunAtHomeOnly(link)
+		}
+	}
+	doInit(tasks)
+}
+
+// dgRunAtHomeOnly ends the members of a program that has no upper half, because it imports next to
+// nothing. The sixth byte from the hub is the number of the process.
+func dgRunAtHomeOnly(link int32) {
+	var process byte
+	for range 6 {
+		DGPoll(link, DGReadable)
+		read(link, noescape(unsafe.Pointer(&process)), 1)
+	}
+	if process != 1 {
+		exit(0)
+	}
+}
+
+// dgHashKey is not 0 while the runtime draws the key of its hash function. All processes get the
+// same key, so that a shared maphash.Seed means the same in each. Seeds stay random.
+var dgHashKey uint64
+
+func bootstrapRand() uint64 {
+	if dgHashKey == 0 {
+		return bootstrapRandNative()
+	}
+	dgHashKey = dgHashKey*6364136223846793005 + 1442695040888963407
+	return dgHashKey ^ dgHashKey>>29
+}
+
+func dgExit(code int) {
+	if DGInMember() {
+		DGUpper.Exit(code)
+	}
+}
+
+// DGExit ends this process.
+func DGExit(code int) { exit(int32(code)) }
+
+// DGFatal ends this process as the runtime does for a misused lock.
+func DGFatal(text string) {
+	dgCrash()
+	fatal(text)
+}
+
+func dgCrash() {
+	if DGInMember() {
+		DGUpper.Crash()
+	}
+}
+
+func dgFault() {
+	if gp := getg(); gp.sig == _SIGSEGV && dgCanBlock() {
+		address := gp.sigcode1
+		dgEndMapChange()
+		DGUpper.Fault(address)
+	}
+}
+
+// DGPanicking reports whether this goroutine, and whether any, runs deferred calls for a panic.
+func DGPanicking() (this, any bool) {
+	p := getg()._panic
+	return p != nil && !p.recovered && !p.goexit, runningPanicDefers.Load() != 0
+}
+
+// dgPrinted collects what print and println write in a member. debuglock guards it.
+var dgPrinted struct {
+	text   [1 << 20]byte
+	length int
+}
+
+func dgPrint(b []byte) bool {
+	gp := getg()
+	if DGProcess < 2 || gp == nil || gp.dg.task == nil || gp.dg.inside || gp.writebuf != nil || gp.m.dying > 0 ||
+		len(b) > len(dgPrinted.text)-dgPrinted.length {
+		return false
+	}
+	dgPrinted.length += copy(dgPrinted.text[dgPrinted.length:], b)
+	gp.dg.printed = true
+	return true
+}
+
+// dgSendPrinted is a variable because printunlock is also called where allocating is forbidden.
+var dgSendPrinted func()
+
+func dgOutputPrinted() {
+	for sent := false; !sent; {
+		text := make([]byte, dgPrinted.length)
+		lock(&debuglock)
+		if sent = len(text) == dgPrinted.length; sent {
+			copy(text, dgPrinted.text[:])
+			dgPrinted.length = 0
+		}
+		unlock(&debuglock)
+
+		if sent {
+			DGUpper.Output(2, text)
+		}
+	}
+}
+
+func printunlock() {
+	printunlockNative()
+	if gp := getg(); gp.dg.printed && dgCanBlock() {
+		gp.dg.printed = false
+		dgSendPrinted()
+	}
+}

@@ -1,0 +1,234 @@
+package runtime
+
+// This file has the atomic operations. One on a shared word needs the word's token in this
+// process; the value travels with commits, like all memory.
+
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
+
+// DGAccess says what a goroutine needs a word's token for.
+type DGAccess uint8
+
+// The kinds of access.
+const (
+	DGRead  DGAccess = iota
+	DGWrite          // whatever the value is
+	DGTake           // to lock a mutex: the token is of no use while another process has it locked
+)
+
+// DGOp is an operation that changes a word.
+type DGOp uint8
+
+// The operations. DGAdd returns the new value, DGCompareAndSwap 1 or 0, the others the old value.
+const (
+	DGAdd DGOp = iota
+	DGSwap
+	DGCompareAndSwap
+	DGAnd
+	DGOr
+)
+
+// dgTokens caches the addresses of words whose tokens are here and wanted nowhere else. The lowest
+// bit is set if the token allows reading only.
+var dgTokens [1 << 16]uintptr
+
+//go:nosplit
+func dgTokenEntry(p unsafe.Pointer) *uintptr { return &dgTokens[uint16(uintptr(p)>>2^uintptr(p)>>18)] }
+
+// DGCacheToken lets operations on a word take the fast path.
+func DGCacheToken(p unsafe.Pointer, write bool) {
+	atomic.Storeuintptr(dgTokenEntry(p), uintptr(p)|uintptr(bool2int(!write)))
+}
+
+// DGUncacheToken undoes DGCacheToken, as of the next DGFence.
+func DGUncacheToken(p unsafe.Pointer) { atomic.Storeuintptr(dgTokenEntry(p), 0) }
+
+// dgMayChange reports whether a word may be changed at once, before any call.
+//
+//go:nosplit
+func dgMayChange(p unsafe.Pointer) bool {
+	state := dgCards[DGCard(p)]
+	return state == dgPrivate || state <= getg().dg.level && *dgTokenEntry(p) == uintptr(p)
+}
+
+// dgMayLoad reports whether a word may be loaded at once, before any call.
+//
+//go:nosplit
+func dgMayLoad(p unsafe.Pointer) bool {
+	return dgCards[DGCard(p)] == dgPrivate || *dgTokenEntry(p)|uintptr(getg().dg.level) == uintptr(p)|1
+}
+
+// dgHold is what keeps a word from leaving during one operation.
+type dgHold uint8
+
+const (
+	dgNotHeld dgHold = iota // the fast path
+	dgPinned                // the goroutine cannot be preempted, so DGFence waits
+	dgLocked                // the goroutine holds the lock of the upper half
+)
+
+// dgAcquire is the slow path of an atomic operation.
+func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
+	atomic.Load8((*byte)(p)) // a bad address must panic before anything is held
+
+	// Of the code that cannot block, only sync.Pool uses shared objects, and in them only
+	// fields that each process has for itself.
+	canBlock := dgCanBlock()
+	mp := acquirem()
+	if !canBlock || !DGIsShared(p) {
+		return dgPinned
+	}
+
+	hold := dgPinned
+	if *dgTokenEntry(p) == uintptr(p) {
+		DGMarkSeen()
+	} else {
+		releasem(mp)
+		DGUpper.AcquireWord(noescape(p), access)
+		hold = dgLocked
+	}
+	if access != DGRead {
+		DGHeat(DGCard(p))
+	}
+	return hold
+}
+
+func (hold dgHold) release() {
+	if hold != dgNotHeld {
+		hold.releaseHeld()
+	}
+}
+
+//go:noinline
+func (hold dgHold) releaseHeld() {
+	if hold == dgPinned {
+		releasem(getg().m)
+	} else {
+		DGUpper.Unlock()
+	}
+}
+
+// DGLoad32 loads a word. Like the following functions it must stay code of package runtime, which
+// signals do not preempt.
+//
+//go:noinline
+func DGLoad32(p unsafe.Pointer) uint32 {
+	hold := dgNotHeld
+	if !dgMayLoad(p) {
+		hold = dgAcquire(p, DGRead)
+	}
+	v := atomic.Load((*uint32)(p))
+	hold.release()
+	return v
+}
+
+// DGLoad64 loads a word.
+//
+//go:noinline
+func DGLoad64(p unsafe.Pointer) uint64 {
+	hold := dgNotHeld
+	if !dgMayLoad(p) {
+		hold = dgAcquire(p, DGRead)
+	}
+	v := atomic.Load64((*uint64)(p))
+	hold.release()
+	return v
+}
+
+// DGLoadPointer loads a pointer.
+//
+//go:noinline
+func DGLoadPointer(p unsafe.Pointer) unsafe.Pointer {
+	hold := dgNotHeld
+	if !dgMayLoad(p) {
+		hold = dgAcquire(p, DGRead)
+	}
+	v := atomic.Loadp(p)
+	hold.release()
+	return v
+}
+
+// DGChange32 changes a word. Only DGCompareAndSwap uses old.
+//
+//go:noinline
+func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
+	dgCountSync(dgLightSync)
+	hold := dgNotHeld
+	if !dgMayChange(p) {
+		hold = dgAcquire(p, DGWrite)
+	}
+
+	switch word := (*uint32)(p); op {
+	case DGAdd:
+		v = atomic.Xadd(word, int32(v))
+	case DGSwap:
+		v = atomic.Xchg(word, v)
+	case DGCompareAndSwap:
+		v = uint32(bool2int(atomic.Cas(word, old, v)))
+	case DGAnd:
+		v = atomic.And32(word, v)
+	case DGOr:
+		v = atomic.Or32(word, v)
+	}
+	hold.release()
+	return v
+}
+
+// DGChange64 changes a word. Only DGCompareAndSwap uses old.
+//
+//go:noinline
+func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
+	dgCountSync(dgLightSync)
+	hold := dgNotHeld
+	if !dgMayChange(p) {
+		hold = dgAcquire(p, DGWrite)
+	}
+
+	switch word := (*uint64)(p); op {
+	case DGAdd:
+		v = atomic.Xadd64(word, int64(v))
+	case DGSwap:
+		v = atomic.Xchg64(word, v)
+	case DGCompareAndSwap:
+		v = uint64(bool2int(atomic.Cas64(word, old, v)))
+	case DGAnd:
+		v = atomic.And64(word, v)
+	case DGOr:
+		v = atomic.Or64(word, v)
+	}
+	hold.release()
+	return v
+}
+
+// DGCompareAndSwapPointer changes a pointer.
+//
+//go:noinline
+func DGCompareAndSwapPointer(p *unsafe.Pointer, old, v unsafe.Pointer) bool {
+	dgCountSync(dgLightSync)
+	hold := dgNotHeld
+	if !dgMayChange(unsafe.Pointer(p)) {
+		hold = dgAcquire(unsafe.Pointer(p), DGWrite)
+	}
+	swapped := atomic_casPointer(p, old, v)
+	hold.release()
+	return swapped
+}
+
+// DGSwapPointer changes a pointer.
+//
+//go:noinline
+func DGSwapPointer(p *unsafe.Pointer, v unsafe.Pointer) unsafe.Pointer {
+	dgCountSync(dgLightSync)
+	hold := dgNotHeld
+	if !dgMayChange(unsafe.Pointer(p)) {
+		hold = dgAcquire(unsafe.Pointer(p), DGWrite)
+	}
+	old := atomic.Loadp(unsafe.Pointer(p))
+	for !atomic_casPointer(p, old, v) {
+		old = atomic.Loadp(unsafe.Pointer(p))
+	}
+	hold.release()
+	return old
+}

@@ -1,0 +1,225 @@
+package runtime
+
+// This file passes operations on shared channels to the upper half. When a channel becomes shared,
+// the native one is closed: every native operation that waits or is under way then ends, sees that
+// the channel is shared, and starts again.
+
+import (
+	"internal/abi"
+	"internal/runtime/atomic"
+	"unsafe"
+)
+
+// DGCase is a case of a select statement, laid out like scase.
+type DGCase struct{ Channel, Element unsafe.Pointer }
+
+var _ [unsafe.Sizeof(scase{})]byte = [unsafe.Sizeof(DGCase{})]byte{}
+
+func makechan(t *chantype, size int) *hchan {
+	c := makechanNative(t, size)
+	*dgTagAt(uintptr(unsafe.Pointer(c))) = dgTagFor(DGChannelType())
+	return c
+}
+
+// DGChannelType returns the type that DGFind reports for every channel.
+func DGChannelType() *abi.Type { return abi.TypeFor[hchan]() }
+
+// DGChannelIndex returns the index of a shared channel, and 0 for a private one or nil.
+func DGChannelIndex(channel unsafe.Pointer) uint32 {
+	if channel == nil {
+		return 0
+	}
+	return atomic.Load(&(*hchan)(channel).dgShared)
+}
+
+func (c *hchan) dgIsShared() bool { return DGChannelIndex(unsafe.Pointer(c)) != 0 }
+
+// DGDescribeChannel returns what never changes about a channel.
+func DGDescribeChannel(channel unsafe.Pointer) (element *abi.Type, capacity int, ofTimer, inBubble bool) {
+	c := (*hchan)(channel)
+	return c.elemtype, int(c.dataqsiz), c.timer != nil, c.bubble != nil
+}
+
+// DGNewChannel returns a channel without a buffer of its own, for DGTakeChannel.
+func DGNewChannel(element *abi.Type, capacity int) unsafe.Pointer {
+	c := new(hchan)
+	c.elemtype, c.dataqsiz = element, uint(capacity)
+	return unsafe.Pointer(c)
+}
+
+// DGTakeChannel makes a channel shared, and returns the n values that it held.
+func DGTakeChannel(channel unsafe.Pointer, index uint32) (values unsafe.Pointer, n int, closed bool) {
+	c := (*hchan)(channel)
+	lock(&c.lock)
+	n, closed = int(c.qcount), c.closed != 0
+	atomic.Store(&c.dgShared, index)
+	atomic.Store(&c.closed, 1)
+	c.qcount = 0
+
+	var waiting gQueue
+	var blank sudog
+	for _, queue := range [...]*waitq{&c.recvq, &c.sendq} {
+		for sg := queue.dequeue(); sg != nil; sg = queue.dequeue() {
+			sg.elem, sg.success = blank.elem, false
+			sg.g.param = unsafe.Pointer(sg)
+			waiting.pushBack(sg.g)
+		}
+	}
+	unlock(&c.lock)
+	for !waiting.empty() {
+		goready(waiting.pop(), 2)
+	}
+
+	values = newarray(c.elemtype, n)
+	for i := range uint(n) {
+		typedmemmove(c.elemtype, add(values, uintptr(i)*c.elemtype.Size_), chanbuf(c, (c.recvx+i)%c.dataqsiz))
+	}
+	return values, n, closed
+}
+
+func dgFoundClosed() { getg().dg.foundClosed = true }
+
+// dgWouldHavePanicked reports whether the last native operation has called dgFoundClosed.
+func dgWouldHavePanicked() (closed bool) {
+	gp := getg()
+	closed, gp.dg.foundClosed = gp.dg.foundClosed, false
+	return closed
+}
+
+func dgPanicSendClosed() { panic(plainError("send on closed channel")) }
+
+func dgSelectShared(cases *scase, n, sends int, block bool) (chosen int, received bool) {
+	chosen, received, closed := DGUpper.Select(unsafe.Slice((*DGCase)(noescape(unsafe.Pointer(cases))), n), sends, block)
+	if closed {
+		dgPanicSendClosed()
+	}
+	return chosen, received
+}
+
+func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent bool) {
+	if c.dgIsShared() {
+		chosen, _ := dgSelectShared(&scase{c, ep}, 1, 1, block)
+		sent = chosen == 0
+	} else if sent = chansendNative(c, ep, block, callerpc); !sent {
+		closed := dgWouldHavePanicked()
+		if c.dgIsShared() {
+			return chansend(c, ep, block, callerpc)
+		}
+		if closed {
+			dgPanicSendClosed()
+		}
+	}
+
+	if sent {
+		dgCountSync(DGFullSync)
+	}
+	return sent
+}
+
+func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {
+	// The value may go straight into a shared variable. It gets there after the operation, and
+	// behind a barrier.
+	if c != nil && ep != nil && DGIsShared(ep) {
+		value := newobject(c.elemtype)
+		if selected, received = chanrecv(c, value, block); selected {
+			reflect_typedmemmove(c.elemtype, ep, value)
+		}
+		return selected, received
+	}
+
+	if c.dgIsShared() {
+		var chosen int
+		chosen, received = dgSelectShared(&scase{c, ep}, 1, 0, block)
+		selected = chosen == 0
+	} else if selected, received = chanrecvNative(c, ep, block); !received && c.dgIsShared() {
+		return chanrecv(c, ep, block)
+	}
+
+	if selected && ep != nil {
+		DGAfterRange(ep, c.elemtype.Size_) // it may have become shared meanwhile
+	}
+	if received {
+		dgCountSync(DGFullSync)
+	}
+	return selected, received
+}
+
+func closechan(c *hchan) {
+	if c == nil {
+		panic(plainError("close of nil channel"))
+	}
+	if !c.dgIsShared() {
+		if closechanNative(c); !dgWouldHavePanicked() {
+			return
+		}
+	}
+	if !c.dgIsShared() || !DGUpper.Close(unsafe.Pointer(c)) {
+		panic(plainError("close of closed channel"))
+	}
+}
+
+func chanlen(c *hchan) int {
+	if n := chanlenNative(c); !c.dgIsShared() {
+		return n
+	}
+	return DGUpper.Len(unsafe.Pointer(c))
+}
+
+func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, block bool) (chosen int, received bool) {
+	cases := unsafe.Slice(cas0, nsends+nrecvs)
+	shared := dgAnyShared(cases)
+	if !shared {
+		chosen, received = selectgoNative(cas0, order0, pc0, nsends, nrecvs, block)
+		closed := dgWouldHavePanicked()
+		shared = (chosen < 0 || chosen >= nsends && !received) && dgAnyShared(cases)
+		if closed && !shared {
+			dgPanicSendClosed()
+		}
+	}
+	if shared {
+		chosen, received = dgSelectShared(cas0, len(cases), nsends, block)
+	}
+
+	if chosen >= 0 {
+		dgCountSync(DGFullSync)
+	}
+	return chosen, received
+}
+
+// dgAnyShared looks at every channel, so that one of another process faults before a lock is held.
+func dgAnyShared(cases []scase) (shared bool) {
+	for i := range cases {
+		shared = cases[i].c.dgIsShared() || shared
+	}
+	return shared
+}
+
+// DGTryPrivate tries one case with a private channel. closed means that a send would panic.
+func DGTryPrivate(c DGCase, send bool) (done, received, closed bool) {
+	channel, element := (*hchan)(noescape(c.Channel)), noescape(c.Element)
+	if !send {
+		done, received = chanrecvNative(channel, element, false)
+		return done, received, false
+	}
+	done = chansendNative(channel, element, false, 0)
+	closed = dgWouldHavePanicked()
+	return done || closed, false, closed
+}
+
+// DGSelectPrivate waits for one of the cases, and returns -1 for a send that would panic. It sets
+// *parked once another goroutine can tell by DGTryPrivate whether this one is still waiting.
+func DGSelectPrivate(cases []DGCase, sends int, parked *uint32) (chosen int, received bool) {
+	gp := getg()
+	gp.dg.parked = parked
+	order := make([]uint16, 2*len(cases))
+	chosen, received = selectgoNative((*scase)(unsafe.Pointer(&cases[0])), &order[0], nil, sends, len(cases)-sends, true)
+	dgSelectParks(gp)
+	gp.dg.parked, gp.dg.foundClosed = nil, false
+	return chosen, received
+}
+
+func dgSelectParks(gp *g) {
+	if gp.dg.parked != nil {
+		atomic.Store(gp.dg.parked, 1)
+	}
+}

@@ -1,0 +1,187 @@
+package runtime
+
+// This file passes go statements to the upper half, and observes goroutines for it: whether they
+// have had an effect, how much they work between synchronisations, and whether all are blocked.
+
+import (
+	"internal/runtime/atomic"
+	"internal/runtime/sys"
+	"unsafe"
+)
+
+// The weights of synchronisations. Locks and atomic operations count less than what always has a
+// partner, because many of them concern one process only.
+const (
+	dgLightSync = 1
+	DGFullSync  = 16
+
+	dgEnoughSyncs = 1000 * DGFullSync // measuring ends here
+)
+
+// DGTask is the runtime's part of what the upper half knows of a goroutine.
+type DGTask struct {
+	// Seen is set before the goroutine's first effect, unless it is nil.
+	Seen *atomic.Bool
+
+	// The goroutine updates these without a lock: they only guide placement.
+	Syncs        int64
+	Worked       int64 // nanoseconds in which it did not wait for another goroutine
+	WorkingSince int64 // 0 while it waits
+
+	falseAlarms   uint8
+	falseAlarmsAt int64
+}
+
+// watchingIsCostly counts a write to a private object that lies on a card with shared ones, and
+// reports whether such writes come so fast that the goroutine had better count as seen.
+func (t *DGTask) watchingIsCostly() bool {
+	if t.falseAlarms++; t.falseAlarms != 0 {
+		return false
+	}
+	last := t.falseAlarmsAt
+	t.falseAlarmsAt = nanotime()
+	return t.falseAlarmsAt-last < 20e3
+}
+
+// DGMarkSeen notes that the goroutine is about to have an effect that a commit may carry.
+func DGMarkSeen() {
+	gp := getg()
+	if gp.dg.level != dgWatched {
+		return
+	}
+	if task := gp.dg.task; task != nil && task.Seen != nil {
+		task.Seen.Store(true)
+	}
+	if DGProcess != 0 && !DGReportWrites {
+		gp.dg.level = dgUnwatched
+	}
+}
+
+// dg_newproc is a go statement outside the runtime.
+func dg_newproc(fn *funcval) {
+	pc := sys.GetCallerPC()
+	f := *(*func())(unsafe.Pointer(&fn))
+	if fn == nil || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc) {
+		DGMarkSeen()
+		DGGo(f, pc)
+	}
+}
+
+// DGGo starts a goroutine in this process, as the go statement at pc would.
+func DGGo(f func(), pc uintptr) {
+	gp := getg()
+	systemstack(func() {
+		started := newproc1(*(**funcval)(unsafe.Pointer(&f)), gp, pc, false, waitReasonZero)
+		runqput(getg().m.p.ptr(), started, true)
+		wakep()
+	})
+}
+
+// DGBegin ties the goroutine to a task.
+func DGBegin(task *DGTask, measure bool) {
+	gp := getg()
+	gp.dg.task = task
+	if measure {
+		gp.dg.probe, task.WorkingSince = task, nanotime()
+	}
+}
+
+// DGCurrentTask returns the task of the goroutine, or nil.
+func DGCurrentTask() *DGTask { return getg().dg.task }
+
+func dgGoexit() {
+	gp := getg()
+	if probe := gp.dg.probe; probe != nil {
+		probe.Syncs += DGFullSync
+		probe.pause()
+		gp.dg.probe = nil
+	}
+	if gp.dg.task != nil {
+		DGUpper.Finished(gp.dg.task)
+	}
+}
+
+//go:nosplit
+func dgCountSync(weight int64) {
+	if gp := getg(); gp.dg.probe != nil && !gp.dg.inside && gp.m.locks == 0 {
+		gp.dg.probe.Syncs += weight
+	}
+}
+
+func (t *DGTask) pause() {
+	since := t.WorkingSince
+	t.WorkingSince = 0
+	t.Worked += nanotime() - since
+}
+
+func gopark(unlockf func(*g, unsafe.Pointer) bool, lock unsafe.Pointer, reason waitReason, traceReason traceBlockReason, traceskip int) {
+	gp := getg()
+	probe := gp.dg.probe
+	if probe == nil || !dgWaitsForGoroutine(reason) {
+		goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
+		return
+	}
+
+	probe.pause()
+	goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
+	if probe.Syncs < dgEnoughSyncs {
+		probe.WorkingSince = nanotime()
+	} else {
+		*(*uintptr)(unsafe.Pointer(&gp.dg.probe)) = 0 // no write barrier is allowed here; dg.task keeps it
+	}
+}
+
+// dgWaitsForGoroutine reports whether only another goroutine, or a timer, can end a wait.
+func dgWaitsForGoroutine(reason waitReason) bool {
+	switch reason {
+	case waitReasonChanReceive, waitReasonChanSend, waitReasonSelect,
+		waitReasonChanReceiveNilChan, waitReasonChanSendNilChan, waitReasonSelectNoCases, waitReasonCoroutine,
+		waitReasonSyncMutexLock, waitReasonSyncRWMutexLock, waitReasonSyncCondWait, waitReasonSyncWaitGroupWait:
+		return true
+	}
+	return false
+}
+
+// DGAllBlocked reports whether no goroutine but the caller can ever run, unless the caller acts.
+func DGAllBlocked() bool {
+	if _, all := DGIdle(); !all || netpollAnyWaiters() {
+		return false
+	}
+
+	world := stopTheWorld(stwUnknown)
+	blocked := gcphase == _GCoff
+	for _, pp := range allp {
+		blocked = blocked && int32(pp.timers.len.Load()) <= pp.timers.zombies.Load()
+	}
+	self := getg()
+	forEachGRace(func(gp *g) {
+		if !blocked || gp == self {
+			return
+		}
+		switch readgstatus(gp) &^ _Gscan {
+		case _Grunnable, _Grunning, _Gsyscall, _Gpreempted:
+			blocked = false
+		case _Gwaiting:
+			blocked = dgWaitsForGoroutine(gp.waitreason) || isSystemGoroutine(gp, false)
+		}
+	})
+	startTheWorld(world)
+	return blocked
+}
+
+// DGIdle reports whether some processor, and whether all, would be idle without the caller.
+func DGIdle() (some, all bool) {
+	mp := acquirem()
+	nothingQueued := runqempty(mp.p.ptr()) && sched.runq.empty()
+	releasem(mp)
+	return nothingQueued, nothingQueued && sched.npidle.Load()+sched.nmspinning.Load() >= gomaxprocs-1
+}
+
+// DGProcessors returns GOMAXPROCS.
+func DGProcessors() int { return int(gomaxprocs) }
+
+// DGNow returns the monotonic time in nanoseconds.
+func DGNow() int64 { return nanotime() }
+
+// DGRandom returns a number below n.
+func DGRandom(n int) int { return int(cheaprandn(uint32(n))) }

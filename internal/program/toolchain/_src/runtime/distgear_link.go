@@ -1,0 +1,237 @@
+package runtime
+
+// This file schedules the one goroutine that serves the link to the hub. Other processes wait for
+// its answers, and Go would let it wait for many milliseconds while the processors compute. So a
+// thread watches the link and takes a processor away for it. The goroutine can also ask to run
+// when a processor has nothing else to do.
+
+import (
+	"internal/goarch"
+	"internal/runtime/atomic"
+	"internal/runtime/syscall/linux"
+	"unsafe"
+)
+
+// DGIdleness says how idle the process must be for the link's goroutine to run.
+type DGIdleness = uint32
+
+// The degrees of idleness, each met more often than the one before.
+const (
+	DGNever DGIdleness = iota
+	DGAllIdle
+	DGSomeIdle
+)
+
+// Events for DGPoll.
+const (
+	DGReadable = 1
+	DGWritable = 4
+)
+
+var dgLink struct {
+	fd   int32
+	poll *pollDesc
+	g    *g
+
+	deadline atomic.Int64 // 0: none
+	whenIdle atomic.Uint32
+	urgent   atomic.Bool
+	rounds   atomic.Uint32 // how often the goroutine has woken
+}
+
+// The numbers of system calls that the runtime does not make itself.
+const (
+	dgSysPpoll  = 271*goarch.IsAmd64 + 73*goarch.IsArm64
+	dgSysGetcwd = 79*goarch.IsAmd64 + 17*goarch.IsArm64
+	dgSysChdir  = 80*goarch.IsAmd64 + 49*goarch.IsArm64
+)
+
+// DGOpenLink makes the caller the goroutine that serves the link.
+func DGOpenLink(fd int32) {
+	const setFlags, closeOnExec, setStatus = 2, 1, 4
+	fcntl(fd, setFlags, closeOnExec)
+	fcntl(fd, setStatus, _O_NONBLOCK)
+
+	netpollGenericInit()
+	poll, errno := poll_runtime_pollOpen(uintptr(fd))
+	if errno != 0 {
+		fatal("distgear: DISTGEAR_WOVEN_LINK is not a socket")
+	}
+	dgLink.fd, dgLink.poll, dgLink.g = fd, poll, getg()
+	systemstack(func() { newm(dgWatchLink, nil, -1) })
+}
+
+// DGAwaitLink waits until the link is readable, or for what DGWakeLinkAt or DGWakeLinkWhen named.
+func DGAwaitLink() {
+	poll_runtime_pollWait(dgLink.poll, 'r')
+	dgLink.rounds.Add(1)
+	dgLink.urgent.Store(false)
+	dgLink.whenIdle.Store(DGNever)
+}
+
+// DGWakeLinkAt sets the deadline of DGAwaitLink, or with 0 removes it.
+func DGWakeLinkAt(deadline int64) {
+	dgLink.deadline.Store(deadline)
+	if deadline != 0 {
+		deadline = max(deadline-nanotime(), 1)
+	}
+	poll_runtime_pollSetDeadline(dgLink.poll, deadline, 'r')
+}
+
+// DGWakeLinkWhen ends DGAwaitLink once the process is idle.
+func DGWakeLinkWhen(idle DGIdleness) {
+	if idle <= dgLink.whenIdle.Load() {
+		return
+	}
+	dgLink.whenIdle.Store(idle)
+	if idle == DGSomeIdle && getg() != dgLink.g {
+		systemstack(wakep)
+	}
+}
+
+// dgUnblockLink ends DGAwaitLink, and returns the goroutine if the caller must make it run.
+func dgUnblockLink() *g {
+	var delta int32
+	gp := netpollunblock(dgLink.poll, 'r', true, &delta)
+	netpollAdjustWaiters(delta)
+	return gp
+}
+
+func beforeIdle(now, pollUntil int64) (*g, bool) {
+	wanted := dgLink.whenIdle.Load()
+	others := sched.npidle.Load() + sched.nmspinning.Load() - int32(bool2int(getg().m.spinning))
+	if (wanted == DGSomeIdle || wanted == DGAllIdle && others >= gomaxprocs-1) && dgLink.whenIdle.CompareAndSwap(wanted, DGNever) {
+		return dgUnblockLink(), false
+	}
+	return beforeIdleNative(now, pollUntil)
+}
+
+func dgReadyLinkIfUrgent() {
+	if dgLink.urgent.Load() {
+		dgLink.urgent.Store(false)
+		if gp := dgUnblockLink(); gp != nil {
+			ready(gp, 0, true)
+		}
+	}
+}
+
+// dgWatchLink is a thread without a processor, like sysmon.
+//
+//go:nowritebarrierrec
+func dgWatchLink() {
+	const (
+		busyPeriod, idlePeriod = 2e6, 20e6 // nanoseconds until a new deadline is noticed
+		leastPause, mostPause  = 50, 1600  // microseconds
+	)
+	lock(&sched.lock)
+	sched.nmsys++
+	unlock(&sched.lock)
+
+	for pause, turn := uint32(leastPause), 0; ; turn++ {
+		timeout := int64(busyPeriod)
+		if sched.npidle.Load() > 0 {
+			timeout = idlePeriod
+		}
+		if deadline := dgLink.deadline.Load(); deadline != 0 {
+			timeout = max(min(timeout, deadline-nanotime()), 0)
+		}
+		if readgstatus(dgLink.g) == _Grunnable {
+			timeout = 0
+		}
+
+		var limit timespec
+		limit.setNsec(timeout)
+		readable := dgPoll(dgLink.fd, DGReadable, &limit)
+		deadline, status := dgLink.deadline.Load(), readgstatus(dgLink.g)
+		if !readable && (deadline == 0 || nanotime() < deadline) && status != _Grunnable {
+			continue
+		}
+
+		rounds := dgLink.rounds.Load()
+		if sched.npidle.Load() == 0 && (status == _Gwaiting || status == _Grunnable) {
+			dgLink.urgent.Store(true)
+			lock(&allpLock)
+			if pp := allp[turn%len(allp)]; pp != nil {
+				preemptone(pp)
+			}
+			unlock(&allpLock)
+		}
+
+		// A goroutine that runs often without help needs less watching.
+		usleep(pause)
+		if dgLink.rounds.Load()-rounds > 1+pause/100 || status == _Gsyscall {
+			pause = min(2*pause, mostPause)
+		} else {
+			pause = leastPause
+		}
+	}
+}
+
+//go:nosplit
+func dgPoll(fd int32, events int16, limit *timespec) bool {
+	request := struct {
+		fd               int32
+		events, occurred int16
+	}{fd: fd, events: events}
+	linux.Syscall6(dgSysPpoll, uintptr(unsafe.Pointer(&request)), 1, uintptr(unsafe.Pointer(limit)), 0, 0, 0)
+	return request.occurred != 0
+}
+
+// DGPoll waits for events of a file descriptor.
+func DGPoll(fd int32, events int16) {
+	entersyscallblock()
+	for !dgPoll(fd, events, nil) {
+	}
+	exitsyscall()
+}
+
+// DGReadLink reads what has arrived, which may be nothing.
+func DGReadLink(b []byte) (n int, ok bool) {
+	return dgTransferred(read(dgLink.fd, unsafe.Pointer(&b[0]), int32(min(len(b), 1<<30))))
+}
+
+// DGWriteLink writes what fits, which may be nothing.
+func DGWriteLink(b []byte) (n int, ok bool) {
+	return dgTransferred(write1(uintptr(dgLink.fd), unsafe.Pointer(&b[0]), int32(min(len(b), 1<<30))))
+}
+
+func dgTransferred(result int32) (n int, ok bool) {
+	return int(max(result, 0)), result > 0 || result == -_EAGAIN || result == -_EINTR
+}
+
+// DGWriteOutput writes to standard output or error, and like package os dies of a broken pipe.
+func DGWriteOutput(fd int, b []byte) {
+	const brokenPipe = 32
+	for len(b) > 0 {
+		entersyscall()
+		result := write1(uintptr(fd), unsafe.Pointer(&b[0]), int32(min(len(b), 1<<30)))
+		exitsyscall()
+		if result == -brokenPipe {
+			systemstack(sigpipe)
+		}
+
+		n, ok := dgTransferred(result)
+		if !ok {
+			return
+		}
+		if b = b[n:]; n == 0 {
+			DGPoll(int32(fd), DGWritable)
+		}
+	}
+}
+
+// DGDirectory returns the working directory with a final zero byte, or nothing.
+func DGDirectory() []byte {
+	path := rawbyteslice(4096)
+	n, _, errno := linux.Syscall6(dgSysGetcwd, uintptr(unsafe.Pointer(&path[0])), uintptr(len(path)), 0, 0, 0, 0)
+	if errno != 0 {
+		return nil
+	}
+	return path[:n]
+}
+
+// DGSetDirectory changes to what DGDirectory returned, if this machine has it.
+func DGSetDirectory(path []byte) {
+	linux.Syscall6(dgSysChdir, uintptr(unsafe.Pointer(unsafe.SliceData(path))), 0, 0, 0, 0, 0)
+	KeepAlive(path)
+}

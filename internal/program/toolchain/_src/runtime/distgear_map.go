@@ -1,0 +1,159 @@
+package runtime
+
+// This file brackets each change of a map. A shared map changes under the lock of the upper half,
+// which logs the change. A private one is marked while it changes, because the upper half may come
+// to share it at any time, and must not read it then.
+
+import (
+	"internal/abi"
+	"internal/runtime/atomic"
+	"internal/runtime/maps"
+	"unsafe"
+)
+
+// DGMapType is the type of a map.
+type DGMapType = abi.MapType
+
+// DGMapsFrozen is set by the holder of the lock. After a DGFence no change of any map begins.
+var DGMapsFrozen atomic.Bool
+
+// dgBeginMapChange reports whether the map is shared. dgEndMapChange must follow.
+func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
+	gp := getg()
+	address := uintptr(unsafe.Pointer(m))
+	if m == nil || gp.stack.lo <= address && address < gp.stack.hi {
+		return false
+	}
+
+	for (DGMapsFrozen.Load() || m.DG.Shared) && dgCanBlock() {
+		atomic.Load8(&m.DG.Changing) // a bad address must fault before the lock is held
+		DGUpper.Lock()
+		if m.DG.Shared {
+			gp.dg.sharedMap = true
+			return true
+		}
+		DGUpper.Unlock()
+	}
+
+	m.DG.Changing = 1
+	gp.dg.privateMap = m
+	if !m.DG.Tagged {
+		dgTagMapType(t, m)
+	}
+	return false
+}
+
+func dgEndMapChange() {
+	gp := getg()
+	if m := gp.dg.privateMap; m != nil {
+		if GOARCH != "amd64" {
+			publicationBarrier()
+		}
+		m.DG.Changing = 0
+		gp.dg.privateMap = nil
+	} else if gp.dg.sharedMap {
+		gp.dg.sharedMap = false
+		DGUpper.EndMapChange()
+	}
+}
+
+// dgTagMapType records the type of a map, which is not known where a small map is made.
+func dgTagMapType(t *DGMapType, m *maps.Map) {
+	m.DG.Tagged = true
+	*dgTagAt(uintptr(unsafe.Pointer(m))) = dgTagMap | dgTagFor(&t.Type)
+}
+
+func mapclone(m any) any {
+	clone := mapcloneNative(m)
+	e := efaceOf(&clone)
+	(*maps.Map)(e.data).DG = maps.DGFlags{}
+	dgTagMapType((*DGMapType)(unsafe.Pointer(e._type)), (*maps.Map)(e.data))
+	return clone
+}
+
+func reflect_mapassign(t *DGMapType, m *maps.Map, key, elem unsafe.Pointer) {
+	typedmemmove(t.Elem, dg_mapassign(t, m, key), elem)
+	dgEndMapChange()
+}
+
+func reflect_mapassign_faststr(t *DGMapType, m *maps.Map, key string, elem unsafe.Pointer) {
+	typedmemmove(t.Elem, dg_mapassign_faststr(t, m, key), elem)
+	dgEndMapChange()
+}
+
+// DGMapAssign returns the place of a key's element, and tells the upper half nothing.
+func DGMapAssign(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	return mapassign(t, m, key)
+}
+
+func dgAssignShared(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	element := mapassign(t, m, noescape(key))
+	DGUpper.Assigning(t, m, noescape(key), element)
+	return element
+}
+
+// Compiled code calls the following in place of the functions without the prefix, and calls
+// dgEndMapChange when it has stored an element.
+
+func dg_mapassign(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	if dgBeginMapChange(t, m) {
+		return dgAssignShared(t, m, key)
+	}
+	return mapassign(t, m, key)
+}
+
+func dg_mapassign_fast32(t *DGMapType, m *maps.Map, key uint32) unsafe.Pointer {
+	if dgBeginMapChange(t, m) {
+		return dgAssignShared(t, m, unsafe.Pointer(&key))
+	}
+	return mapassign_fast32(t, m, key)
+}
+
+func dg_mapassign_fast64(t *DGMapType, m *maps.Map, key uint64) unsafe.Pointer {
+	if dgBeginMapChange(t, m) {
+		return dgAssignShared(t, m, unsafe.Pointer(&key))
+	}
+	return mapassign_fast64(t, m, key)
+}
+
+func dg_mapassign_fast64ptr(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	if dgBeginMapChange(t, m) {
+		return dgAssignShared(t, m, unsafe.Pointer(&key))
+	}
+	return mapassign_fast64ptr(t, m, key)
+}
+
+func dg_mapassign_faststr(t *DGMapType, m *maps.Map, key string) unsafe.Pointer {
+	if dgBeginMapChange(t, m) {
+		return dgAssignShared(t, m, unsafe.Pointer(&key))
+	}
+	return mapassign_faststr(t, m, key)
+}
+
+func dg_mapdelete(t *DGMapType, m *maps.Map, key unsafe.Pointer) {
+	if dgBeginMapChange(t, m) {
+		DGUpper.Deleting(t, m, noescape(key))
+	}
+	mapdelete(t, m, noescape(key))
+	dgEndMapChange()
+}
+
+func dg_mapdelete_fast32(t *DGMapType, m *maps.Map, key uint32) {
+	dg_mapdelete(t, m, unsafe.Pointer(&key))
+}
+
+func dg_mapdelete_fast64(t *DGMapType, m *maps.Map, key uint64) {
+	dg_mapdelete(t, m, unsafe.Pointer(&key))
+}
+
+func dg_mapdelete_faststr(t *DGMapType, m *maps.Map, key string) {
+	dg_mapdelete(t, m, unsafe.Pointer(&key))
+}
+
+func dg_mapclear(t *DGMapType, m *maps.Map) {
+	if dgBeginMapChange(t, m) {
+		DGUpper.Clearing(t, m)
+	}
+	mapclear(t, m)
+	dgEndMapChange()
+}

@@ -1,0 +1,190 @@
+package runtime
+
+// This file has what package sync is built on. A lock works alike before and after it has become
+// shared, so it may become shared while it is held or waited for.
+
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
+
+// dgStarving is how long a goroutine waits for a mutex before its holder gives way, in nanoseconds.
+const dgStarving = 1e6
+
+var (
+	// dgDepartures counts the tokens that have left this process.
+	dgDepartures atomic.Uint32
+
+	// dgArrivals numbers the goroutines that have had to wait for a mutex.
+	dgArrivals atomic.Uint32
+)
+
+// DGTokenLeft wakes one sleeper at a word whose token has left, because no change made elsewhere
+// would. That goroutine waits for the token on behalf of the others.
+func DGTokenLeft(word unsafe.Pointer) {
+	dgDepartures.Add(1)
+	dgWakeOne(word)
+}
+
+// DGLock locks a mutex, which is 1 while it is locked.
+//
+//go:noinline
+func DGLock(mutex *uint32) {
+	dgCountSync(dgLightSync)
+	if !dgMayChange(unsafe.Pointer(mutex)) || !atomic.Cas(mutex, 0, 1) {
+		dgLockSlow(mutex)
+	}
+}
+
+func dgLockSlow(mutex *uint32) {
+	var sleeper dgSleeper
+	for spins := 0; ; spins++ {
+		departures := dgDepartures.Load()
+		hold := dgAcquire(unsafe.Pointer(mutex), DGTake)
+		locked := atomic.Cas(mutex, 0, 1)
+		hold.release()
+		if locked {
+			return
+		}
+
+		if hold == dgPinned && sync_runtime_canSpin(spins) {
+			sync_runtime_doSpin()
+			continue
+		}
+		if sleeper.since == 0 {
+			sleeper = dgSleeper{since: nanotime(), order: dgArrivals.Add(1)}
+		}
+		dgSleep(unsafe.Pointer(mutex), sleeper, waitReasonSyncMutexLock, func() bool {
+			return atomic.Load(mutex) != 0 && dgDepartures.Load() == departures
+		})
+	}
+}
+
+// DGUnlock unlocks a mutex.
+//
+//go:noinline
+func DGUnlock(mutex *uint32) {
+	p := unsafe.Pointer(mutex)
+	hold := dgNotHeld
+	if !dgMayChange(p) {
+		hold = dgAcquire(p, DGWrite)
+	}
+	was := atomic.Xchg(mutex, 0)
+	hold.release()
+
+	if was == 0 {
+		DGFatal("sync: unlock of unlocked mutex")
+	}
+	if dgBucketOf(p).sleepers.Load() != 0 {
+		if since := dgWakeOne(p); since != 0 && nanotime()-since > dgStarving && getg().m.locks == 0 {
+			goyield() // the woken goroutine runs next
+		}
+	}
+}
+
+// DGAwaitChange waits until a word is not old. One goroutine at a time may wait, and the goroutine
+// that changes the word calls DGWakeAll.
+func DGAwaitChange(word *uint32, old uint32) {
+	for {
+		departures := dgDepartures.Load()
+		if DGLoad32(unsafe.Pointer(word)) != old {
+			return
+		}
+		dgSleep(unsafe.Pointer(word), dgSleeper{}, waitReasonSyncRWMutexLock, func() bool {
+			return atomic.Load(word) == old && dgDepartures.Load() == departures
+		})
+	}
+}
+
+// DGCounter is the count of a sync.WaitGroup. It needs no token, because additions commute: a
+// commit carries the sum of those that its process has made.
+type DGCounter int32
+
+// Add adds to the counter and returns the result.
+func (c *DGCounter) Add(delta int32) (count int32) {
+	p := unsafe.Pointer(c)
+	atomic.Load8((*byte)(p)) // a bad address must panic before anything is held
+
+	mp := acquirem()
+	shared := DGIsShared(p)
+	if !shared {
+		count = atomic.Xaddint32((*int32)(c), delta)
+	}
+	releasem(mp)
+	if shared {
+		count = DGUpper.AddToCounter(c, delta)
+	}
+
+	if count == 0 {
+		c.Wake()
+	}
+	return count
+}
+
+// Wake wakes the goroutines that wait for the counter, unless it is in use again.
+func (c *DGCounter) Wake() {
+	dgWake(unsafe.Pointer(c), func(*dgSleeper) bool { return atomic.Loadint32((*int32)(c)) == 0 })
+}
+
+// Wait waits until the counter is zero.
+func (c *DGCounter) Wait() {
+	if positive := func() bool { return atomic.Loadint32((*int32)(c)) != 0 }; positive() {
+		reason := waitReasonSyncWaitGroupWait
+		if getg().bubble != nil {
+			reason = waitReasonSynctestWaitGroupWait
+		}
+		dgSleep(unsafe.Pointer(c), dgSleeper{}, reason, positive)
+	}
+	if DGIsShared(unsafe.Pointer(c)) {
+		DGUpper.Synchronised()
+	}
+}
+
+// DGTickets is the state of a sync.Cond: in its upper half the number of tickets that waiters have
+// drawn, in its lower half the number of those that were called.
+type DGTickets uint64
+
+// Draw returns the next ticket.
+func (t *DGTickets) Draw() uint32 {
+	return uint32(DGChange64(DGAdd, unsafe.Pointer(t), 0, 1<<32)>>32) - 1
+}
+
+// Wait waits until a ticket is called. It needs no token: a commit that changes t calls Wake.
+func (t *DGTickets) Wait(ticket uint32) {
+	for waiting := func() bool { return !t.called(ticket) }; waiting(); {
+		dgSleep(unsafe.Pointer(t), dgSleeper{order: ticket}, waitReasonSyncCondWait, waiting)
+	}
+	dgCountSync(DGFullSync)
+}
+
+// Call calls the next ticket, or all that were drawn.
+func (t *DGTickets) Call(all bool) {
+	p := unsafe.Pointer(t)
+	for {
+		old := DGLoad64(p)
+		drawn, called := uint32(old>>32), uint32(old)
+		if called == drawn {
+			return
+		}
+		if called++; all {
+			called = drawn
+		}
+		if DGChange64(DGCompareAndSwap, p, old, uint64(drawn)<<32|uint64(called)) != 0 {
+			break
+		}
+	}
+
+	t.Wake()
+	if DGIsShared(p) {
+		DGUpper.Signalled()
+	}
+}
+
+// Wake wakes the goroutines of this process whose tickets were called.
+func (t *DGTickets) Wake() {
+	dgWake(unsafe.Pointer(t), func(s *dgSleeper) bool { return t.called(s.order) })
+}
+
+func (t *DGTickets) called(ticket uint32) bool {
+	return dgPrecedes(ticket, uint32(atomic.Load64((*uint64)(t))))
+}

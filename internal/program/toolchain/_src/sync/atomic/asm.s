@@ -1,0 +1,1 @@
+// The functions that Go has in this file are in distgear.go.

@@ -1,0 +1,21 @@
+package toolchain
+
+import "github.com/distgear/distgear/internal/program/patch"
+
+// compilerEdits lists, by package, where Go's compiler calls what _src/cmd adds to it.
+func compilerEdits() map[string][]patch.Edit {
+	return map[string][]patch.Edit{
+		"cmd/compile/internal/ssagen": {
+			patch.AtStart("state.storeType", "$0.dgBeforeStore($1, $2)"),
+			patch.Redirect("state.append", "store", "dgStore"),
+			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call"),
+			patch.AtStart("findIntrinsic", "if dgIsAtomic($1) { return nil }"),
+
+			// Every allocation must pass runtime.mallocgc, which records its type.
+			patch.Optional(patch.AtStart("state.sizeSpecializedMallocEnabled", "return false")),
+		},
+		"cmd/compile/internal/walk":    {patch.Wrap("walkStmt")},
+		"cmd/compile/internal/pkginit": {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
+		"cmd/compile/internal/gc":      {patch.Wrap("dumpdata")},
+	}
+}

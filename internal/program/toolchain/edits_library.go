@@ -1,0 +1,139 @@
+package toolchain
+
+import "github.com/distgear/distgear/internal/program/patch"
+
+// libraryEdits lists, by package, where the standard library calls what _src adds to it.
+func libraryEdits() map[string][]patch.Edit {
+	return map[string][]patch.Edit{
+		"runtime": runtimeEdits(),
+
+		// The flags lie in padding: the compiler knows the size of a map.
+		"internal/runtime/maps": {patch.AddField("Map", "writing", "DG DGFlags")},
+
+		"sync": {
+			patch.ReplaceMethods("Mutex"),
+			patch.ReplaceMethods("RWMutex", "RLocker"),
+			patch.ReplaceMethods("WaitGroup", "Done", "Go"),
+			patch.AddField("WaitGroup", "", "dg dgGroup"),
+			patch.ReplaceMethods("Cond"),
+			patch.AddField("Cond", "", "dg dgTickets"),
+			patch.ReplaceMethods("Map"),
+			patch.AddField("Map", "", "dg dgMap"),
+		},
+		"sync/atomic": {
+			patch.ReplaceFileOf("AddInt32"),
+			patch.ReplaceFileOf("AddInt64"),
+			patch.Redirect("Value.Store", "runtime_procPin|runtime_procUnpin", "dgStayUnpinned"),
+			patch.Redirect("Value.Swap", "runtime_procPin|runtime_procUnpin", "dgStayUnpinned"),
+			patch.Redirect("Value.CompareAndSwap", "runtime_procPin|runtime_procUnpin", "dgStayUnpinned"),
+		},
+		"syscall": {
+			patch.AtStart("Write", "if dgOutput($1, $2) { return len($2), nil }"),
+			patch.AfterCall("Syscall", "runtime_exitsyscall", "dgAfterSyscall($1, $2, $3, $4, 0, 0, 0)"),
+			patch.AfterCall("Syscall6", "runtime_exitsyscall", "dgAfterSyscall($1, $2, $3, $4, $5, $6, $7)"),
+			patch.AtStart("recvmsgRaw", "defer dgFilled($2, $3)"),
+			patch.AtStart("BytePtrFromString", "dgEffect()"), // every system call that takes a path
+			patch.AtStart("Socket", "dgEffect()"),
+			patch.AtStart("Kill", "dgEffect()"),
+			patch.AtStart("Chdir", "defer dgDirectoryChanged()"),
+			patch.AtStart("Fchdir", "defer dgDirectoryChanged()"),
+		},
+		"internal/poll": {
+			patch.Forward("FD", "$0.dgOwner()", "dgCall", "Init", "Write"),
+			patch.Wrap("FD.Write"),
+
+			// These report that they have not handled the copy, and the caller reads and writes.
+			patch.AtStart("SendFile", "if $1.dgOwner() != 0 { return }"),
+			patch.AtStart("Splice", "if $1.dgOwner() != 0 || $2.dgOwner() != 0 { return }"),
+			patch.AtStart("CopyFileRange", "if $1.dgOwner() != 0 || $2.dgOwner() != 0 { return }"),
+		},
+		"time": {
+			patch.AddField("Timer", "initTimer", "dgHolds bool"), // in padding of the runtime's timer
+			patch.Wrap("AfterFunc", "Timer.Stop", "Timer.Reset", "initLocal"),
+			patch.Forward("Ticker", "$0.dgOwner()", "dgCall"),
+		},
+		"os":        {patch.AtStart("File.Fd", "$0.dgRequireHere()")},
+		"os/signal": {patch.Wrap("Notify", "Stop", "Ignore", "Reset")},
+		"unique":    {patch.Wrap("Make")},
+		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
+	}
+}
+
+func runtimeEdits() []patch.Edit {
+	return []patch.Edit{
+		// Start and end.
+		patch.BeforeCall("schedinit", "alginit|AlgInit", "dgHashKey = 1"),
+		patch.AfterCall("schedinit", "alginit|AlgInit", "dgHashKey = 0"),
+		patch.Wrap("bootstrapRand"),
+		patch.Redirect("main", "doInit", "dgInit"),
+		patch.AtStart("syscall_Exit", "dgExit($1)"),
+		patch.BeforeCall("gopanic", "preprintpanics", "dgCrash()"),
+		patch.AtStart("sigpanic", "dgFault()"),
+		patch.AtStart("gwrite", "if dgPrint($1) { return }"),
+		patch.Wrap("printunlock"),
+
+		// Goroutines and the scheduler.
+		patch.AddField("g", "m", "dg dgGoroutine"),
+		patch.AtStart("goexit1", "dgGoexit()"),
+		patch.AtStart("gdestroy", "$1.dg = dgGoroutine{}"),
+		patch.AtStart("newcoro", "DGMarkSeen()"),
+		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
+		patch.Wrap("gopark", "beforeIdle"),
+
+		// The type of each object.
+		patch.AddField("heapArena", "", "dgTags dgArenaTags"),
+		patch.Wrap("mallocgc", "growslice", "makechan", "mapclone"),
+
+		// Channels.
+		patch.AddField("hchan", "", "dgShared uint32"),
+		patch.Wrap("chansend", "chanrecv", "closechan", "chanlen", "selectgo"),
+		patch.BeforeCall("chansend", "panic", "dgFoundClosed(); return false"),
+		patch.BeforeCall("closechan", "panic", "dgFoundClosed(); return"),
+		patch.BeforeCall("selectgo", "panic", "dgFoundClosed(); return -1, false"),
+		patch.AtStart("selparkcommit", "dgSelectParks($1)"),
+
+		// Maps. The compiler redirects the program's own changes.
+		patch.Wrap("reflect_mapassign", "reflect_mapassign_faststr"),
+		patch.Redirect("reflect_mapdelete", "mapdelete", "dg_mapdelete"),
+		patch.Redirect("reflect_mapdelete_faststr", "mapdelete_faststr", "dg_mapdelete_faststr"),
+		patch.Redirect("reflect_mapclear", "mapclear", "dg_mapclear"),
+		patch.AtStart("gopanic", "dgEndMapChange()"),
+
+		// Package sync/atomic declares these itself.
+		patch.Delete("sync_atomic_StorePointer", "sync_atomic_SwapPointer", "sync_atomic_CompareAndSwapPointer"),
+
+		// Where the runtime, which has no barriers, writes the program's memory.
+		writes("reflect_typedmemmove", "$2, $1.Size_"),
+		writes("reflect_typedmemclr", "$2, $1.Size_"),
+		writes("reflect_typedmemclrpartial", "$2, $4"),
+		writes("reflect_typedarrayclear", "$2, $1.Size_*uintptr($3)"),
+		writes("reflect_typedslicecopy", "$2.array, $1.Size_*uintptr(min($2.len, $3.len))"),
+		writes("reflect_memmove", "$1, $3"),
+		writes("reflect_ifaceE2I", "dgExtent($3)"),
+		writes("reflectlite_ifaceE2I", "dgExtent($3)"),
+		writes("ReadMemStats", "dgExtent($1)"),
+		writes("Callers", "dgSliceExtent($2)"),
+		writes("Stack", "dgSliceExtent($1)"),
+		writes("vgetrandom", "dgSliceExtent($1)"),
+	}
+}
+
+// writes puts barriers around a function that writes the memory at extent: an address and a size.
+func writes(function, extent string) patch.Edit {
+	return patch.AtStart(function, "dgBeforeRange("+extent+"); defer DGAfterRange("+extent+")")
+}
+
+// A renaming is a name that the added files use, and that was another before some release.
+type renaming struct{ since, now, before string }
+
+func renamings() []renaming {
+	return []renaming{
+		{"go1.26", "abi.MapType", "abi.SwissMapType"},
+		{"go1.26", `"internal/runtime/syscall/linux"`, `linux "internal/runtime/syscall"`},
+	}
+}
+
+// formerExperiments lists the build tags behind which an earlier release has what is now the rule.
+func formerExperiments() []string {
+	return []string{"goexperiment.swissmap", "goexperiment.synchashtriemap"}
+}
