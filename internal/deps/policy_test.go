@@ -56,6 +56,9 @@ var policy = []importRule{
 	// ── The protocol of woven programs.
 
 	{path: "internal/program/wire", pure: true},
+	{path: "internal/program/patch"},
+	// Edits Go's source, and copies the messages into the standard library.
+	{path: "internal/program/toolchain", may: "internal/program/patch internal/program/wire"},
 	{path: "internal/program/wiretest", may: "internal/program/wire"}, // for tests
 	// The hub's side of the protocol.
 	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
@@ -158,6 +161,8 @@ var policy = []importRule{
 	{path: "geartest/crash", may: ". cluster record internal/codec internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner internal/runs internal/runs/durable internal/runs/journal internal/transport/wire"},
 	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
+	// Builds ordinary programs, runs them as several processes, and cuts their links.
+	{path: "internal/program/conformance", may: "internal/program/host internal/program/launch internal/program/toolchain internal/program/wire"},
 	{path: "internal/deps"},
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared internal/program/relay"},

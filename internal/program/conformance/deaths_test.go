@@ -1,0 +1,185 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/testlength"
+)
+
+// A mishap is what happens to a member.
+type mishap string
+
+const (
+	killed  mishap = "killed"
+	stopped mishap = "stopped" // for longer than its lease
+	cut     mishap = "cut"     // alive, but without its link and given up by the hub
+	paused  mishap = "paused"  // stopped, and continued within its lease
+)
+
+// Whenever members die, the program either gives the right output, or ends as after a panic with
+// nothing wrong printed and names what was lost. A pause loses nothing.
+func TestDeaths(t *testing.T) {
+	names := []string{"death", "waves"}
+	binaries := build(t, woven, corpus, names...)
+	for _, name := range names {
+		for _, what := range []mishap{killed, stopped, cut, paused} {
+			t.Run(name+"/"+string(what), func(t *testing.T) {
+				t.Parallel()
+				testMishap(t, filepath.Join(binaries, name), loadProgram(t, name).stdout, what)
+			})
+		}
+	}
+}
+
+func testMishap(t *testing.T, binary, want string, what mishap) {
+	var missed, survived, ended int
+	repeat(t, binary, testlength.Of(2, 12), func(r *run) {
+		// An undisturbed run with the same settings measures the time within which to strike.
+		calm := drawRun(t, binary, r.seed)
+		var began time.Time
+		calm.Stdout = onWrite(sync.OnceFunc(func() { began = time.Now() }))
+		calm.execute()
+		calm.wantStdout(want)
+		length := time.Since(began)
+
+		delays := map[int]time.Duration{}
+		for range pick(r.random, 1, 1, 2) {
+			delays[r.drawMember()] = time.Duration(r.random.Float64() * float64(length))
+		}
+		r.Modes = nil // explanations name goroutines too
+		struck := r.executeWith(what, delays)
+
+		if r.exit == wire.ExitFatal && struck && what != paused {
+			ended++
+			r.wantStderr(`lost`, `main\.\S+ .*main\.go:\d+`)
+			r.wantStdout(want[:min(len(want), r.stdout.Len())])
+			return
+		}
+
+		r.wantExit(0)
+		r.wantStdout(want)
+		if struck {
+			survived++
+		} else {
+			missed++
+		}
+	})
+	t.Logf("%d runs survived, %d named their loss, %d were over before the mishap", survived, ended, missed)
+}
+
+// Goroutines that have only computed start again elsewhere. The program is given the id of the
+// victim, in which its goroutines never finish.
+func TestRestart(t *testing.T) {
+	binary := filepath.Join(build(t, woven, corpus, "death"), "death")
+	for _, what := range []mishap{killed, stopped, cut} {
+		t.Run(string(what), func(t *testing.T) {
+			want := loadProgram(t, "death").stdout
+			repeat(t, binary, testlength.Of(1, 5), func(r *run) {
+				stdin, input, err := os.Pipe()
+				must(t, err)
+				defer stdin.Close()
+				defer input.Close()
+
+				victim := r.drawMember()
+				r.spreadAll()
+				r.Stdin = stdin
+				r.Started = func(number int, p *os.Process) {
+					if number == victim {
+						fmt.Fprintln(input, p.Pid)
+					}
+				}
+
+				struck := r.executeWith(what, map[int]time.Duration{victim: time.Duration(r.random.IntN(300)) * time.Millisecond})
+				r.wantExit(0)
+				r.wantStdout(want)
+				if !struck {
+					r.fatalf("process %d never had a goroutine", victim)
+				}
+			})
+		})
+	}
+}
+
+func (r *run) drawMember() int { return wire.Home + 1 + r.random.IntN(r.Processes-1) }
+
+// executeWith executes the run, and strikes each member in delays that long after the program's
+// first output. It reports whether any of them was still there to be struck.
+func (r *run) executeWith(what mishap, delays map[int]time.Duration) bool {
+	r.Lease = 300 * time.Millisecond
+	if what == paused {
+		r.Lease = *hang
+	}
+
+	var strikers sync.WaitGroup
+	ctx, cancel := context.WithCancel(r.t.Context())
+	defer cancel()
+	printed, notePrinted := context.WithCancel(ctx)
+	r.Stdout = onWrite(notePrinted)
+
+	hits := make(chan struct{}, len(delays)) // at most one for each victim
+	started := r.Started
+	r.Started = func(number int, p *os.Process) {
+		started(number, p)
+		if delay, victim := delays[number]; victim {
+			l := r.links[number]
+			strikers.Go(func() {
+				<-printed.Done()
+				if elapses(ctx, delay) && what.strike(ctx, p, l) {
+					hits <- struct{}{}
+				}
+			})
+		}
+	}
+
+	r.execute()
+	cancel()
+	strikers.Wait()
+	return len(hits) > 0
+}
+
+// strike makes the mishap happen to p, and reports whether p was still running.
+func (m mishap) strike(ctx context.Context, p *os.Process, l link) bool {
+	switch m {
+	case killed:
+		return p.Kill() == nil
+	case cut:
+		running := p.Signal(syscall.Signal(0)) == nil
+		l.Lost()
+		l.conn.Close()
+		return running
+	}
+
+	err := p.Signal(syscall.SIGSTOP)
+	if m == paused && elapses(ctx, 100*time.Millisecond) {
+		_ = p.Signal(syscall.SIGCONT) // the program may have ended without p
+	}
+	return err == nil
+}
+
+// elapses waits for d, and reports whether it passed before ctx ended.
+func elapses(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// onWrite is a writer that calls itself and discards the bytes.
+type onWrite func()
+
+func (f onWrite) Write(p []byte) (int, error) {
+	f()
+	return len(p), nil
+}

@@ -1,0 +1,24 @@
+// Package conformance tests that a program on several processes does what it does alone. It has only tests.
+//
+//	go test ./internal/program/conformance                                # a sample
+//	go test ./internal/program/conformance -run TestPrograms/dekker       # one program
+//	go test ./internal/program/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
+//
+// Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from its seed. A
+// failure prints the command that draws them again; the order of goroutines is not replayed.
+//
+// # Adding a program
+//
+// A program is a folder in testdata/programs. It is deterministic and free of data races, takes
+// well under 0.2 s alone, and runs in an empty working directory. Beside main.go it has:
+//
+//	expected.txt  its standard output, which TestPlain checks against the ordinary toolchain
+//	stdin         its standard input (optional, like all that follow)
+//	args          its arguments, separated by spaces
+//	exit          its exit code, if not 0
+//	stderr        regular expressions, one a line, that standard error matches; otherwise it is empty
+//	explain       the same for what is explained when all goroutines are spread; otherwise some
+//	              goroutine runs in another process and none stays at home
+//
+// The programs in testdata/programs/faulty are wrong on purpose, for the modes that find faults.
+package conformance

@@ -1,0 +1,52 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/testlength"
+)
+
+// The examples print the same as four processes as they do alone, under either placement.
+func TestExamples(t *testing.T) {
+	const source = "../../../examples/unchanged"
+	for _, example := range []struct {
+		name, excerpt string
+		computes      bool // the default placement must spread it
+	}{
+		{"masterworker", "41538 primes below 500000\n", true},
+		{"mandelbrot", strings.Repeat("@", 60), true},
+		{"crawler", "/22: 404 Not Found, linked from [/30 /5 /55 /80]\n", false},
+		{"simulation", "step 15  radius 0.", true},
+	} {
+		t.Run(example.name, func(t *testing.T) {
+			binary := func(kind buildKind) string { return filepath.Join(build(t, kind, source, example.name), example.name) }
+
+			reference := drawRun(t, binary(plain), *seed)
+			alone(reference)
+			reference.Env = nil
+			reference.execute()
+			reference.wantExit(0)
+			if !strings.Contains(reference.stdout.String(), example.excerpt) {
+				reference.fatalf("the output lacks %q", example.excerpt)
+			}
+
+			repeat(t, binary(woven), testlength.Of(2, 4), func(r *run) {
+				r.Processes, r.Env, r.Spread = 4, []string{"GOMAXPROCS=1"}, nil
+				if r.seed%2 == 1 {
+					r.spreadAll()
+				}
+
+				r.execute()
+				r.wantExit(0)
+				r.wantStdout(reference.stdout.String())
+				if example.computes || r.Spread != nil {
+					r.wantStderr(ranElsewhere)
+				}
+			})
+		})
+	}
+}

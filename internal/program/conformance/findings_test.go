@@ -1,0 +1,43 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+const faulty = corpus + "/faulty"
+
+func TestFinding_RaceNamesBothLines(t *testing.T) {
+	source, err := os.ReadFile(faulty + "/racy/main.go")
+	must(t, err)
+	var places []string
+	for i, line := range strings.Split(string(source), "\n") {
+		if strings.HasSuffix(line, "// racing write") {
+			places = append(places, fmt.Sprintf(`main\.go:%d\b`, i+1))
+		}
+	}
+
+	repeat(t, filepath.Join(build(t, woven, faulty, "racy"), "racy"), 1, func(r *run) {
+		inMode(wire.ModeRace)(r)
+		r.Home = []string{"main.withdraw"}
+		r.execute()
+		r.wantExit(wire.ExitFinding)
+		r.wantStderr(places[0], places[1])
+	})
+}
+
+func TestFinding_VerifyNamesTypeAndField(t *testing.T) {
+	repeat(t, filepath.Join(build(t, woven, faulty, "unseen"), "unseen"), 1, func(r *run) {
+		inMode(wire.ModeVerify)(r)
+		r.execute()
+		r.wantExit(wire.ExitFinding)
+		r.wantStderr(`main\.gauge\b`, `\breading\b`)
+	})
+}

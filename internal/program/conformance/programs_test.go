@@ -1,0 +1,152 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/testlength"
+)
+
+const (
+	corpus = "testdata/programs"
+
+	// What ModeExplain says of a go statement.
+	ranElsewhere = "runs in other processes"
+	stayedHome   = "stays at home"
+)
+
+// explanation matches a line of ModeExplain.
+var explanation = regexp.MustCompile(`(?m)^distgear: .*(` + ranElsewhere + `|` + stayedHome + `).*\n`)
+
+// Every program does on several processes what it does alone.
+func TestPrograms(t *testing.T) {
+	sample := "atomics condqueue contexts deadlock errgroup filehome panics selects sharedlate words writeslices zoo"
+	testCorpus(t, woven, sample, placementCycle, func(*run) {})
+}
+
+// The write barriers see every change that the programs make.
+func TestVerify(t *testing.T) {
+	testCorpus(t, woven, "writeslices zoo", 1, inMode(wire.ModeVerify))
+}
+
+// No race is reported in programs that have none.
+func TestRace(t *testing.T) {
+	testCorpus(t, woven, "neighbours zoo", 1, inMode(wire.ModeRace))
+}
+
+// What the corpus expects is what the ordinary toolchain gives.
+func TestPlain(t *testing.T) {
+	testCorpus(t, plain, "panics words", 1, alone)
+}
+
+func alone(r *run) { r.Processes, r.Spread, r.Modes = 1, nil, nil }
+
+func inMode(mode string) func(*run) {
+	return func(r *run) {
+		r.spreadAll()
+		r.Modes = append(r.Modes, mode)
+	}
+}
+
+// testCorpus has a subtest for each program, which checks count runs after adjust has changed them.
+func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust func(*run)) {
+	// Parallel subtests pause until this function returns: only those that -run selects are built.
+	var selected []string
+	var binaries string
+	for _, name := range programNames(t, sample) {
+		t.Run(name, func(t *testing.T) {
+			selected = append(selected, name)
+			t.Parallel()
+			if binaries == "" {
+				t.Fatal("the build failed")
+			}
+
+			p := loadProgram(t, name)
+			repeat(t, filepath.Join(binaries, name), count, func(r *run) {
+				r.Args, r.Stdin = p.args, strings.NewReader(p.stdin)
+				adjust(r)
+				r.execute()
+				p.check(r)
+			})
+		})
+	}
+
+	if len(selected) > 0 {
+		binaries = build(t, kind, corpus, selected...)
+	}
+}
+
+// programNames returns all programs at whole length, with -runs, or if -run names subtests, and
+// otherwise the sample.
+func programNames(t *testing.T, sample string) []string {
+	if !testlength.Whole() && *runs == 0 && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		return strings.Fields(sample)
+	}
+
+	names, err := fs.Glob(os.DirFS(corpus), "*/main.go")
+	must(t, err)
+	for i, name := range names {
+		names[i] = filepath.Dir(name)
+	}
+	return names
+}
+
+// A program holds the files of one folder of the corpus; see the package comment.
+type program struct {
+	stdin, stdout         string
+	args, stderr, explain []string
+	exit                  int
+}
+
+func loadProgram(t *testing.T, name string) program {
+	read := func(file string) string {
+		text, err := os.ReadFile(filepath.Join(corpus, name, file))
+		if !errors.Is(err, fs.ErrNotExist) {
+			must(t, err)
+		}
+		return string(text)
+	}
+	isNewline := func(r rune) bool { return r == '\n' }
+
+	exit, err := strconv.Atoi(cmp.Or(strings.TrimSpace(read("exit")), "0"))
+	must(t, err)
+	return program{
+		stdin:   read("stdin"),
+		stdout:  read("expected.txt"),
+		args:    strings.Fields(read("args")),
+		stderr:  strings.FieldsFunc(read("stderr"), isNewline),
+		explain: strings.FieldsFunc(read("explain"), isNewline),
+		exit:    exit,
+	}
+}
+
+func (p program) check(r *run) {
+	r.wantExit(p.exit)
+	r.wantStdout(p.stdout)
+	r.wantStderr(p.stderr...)
+	if len(p.stderr) == 0 && explanation.ReplaceAllString(r.stderr.String(), "") != "" {
+		r.fatalf("unexpected text on standard error")
+	}
+
+	// A runtime that kept every goroutine at home would pass all of the above.
+	switch {
+	case r.Spread == nil: // the default placement depends on timing
+	case len(p.explain) > 0:
+		r.wantStderr(p.explain...)
+	case strings.Contains(r.stderr.String(), stayedHome):
+		r.fatalf("a goroutine stayed at home, and the program has no file explain that expects it")
+	default:
+		r.wantStderr(ranElsewhere)
+	}
+}
