@@ -6,7 +6,8 @@
 // # Guarantees
 //
 // Results go to standard output, everything else to standard error. With --json, every line of
-// standard output is a JSON value. The exit codes are the constants of type Exit.
+// standard output is a JSON value. The exit codes are the constants of type Exit. The commands run,
+// build and test instead have the output and exit code of the program or of the go command.
 //
 // # Files
 //
@@ -16,6 +17,7 @@
 //   - output.go, escape.go: printing; escaping of users' text
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
 //   - durable.go: the subcommands of runs that apply only to durable runs
+//   - programs.go, programs_hub.go, goflags.go: the commands run, build and test
 //
 // Every other file has the command that it is named for.
 package cli
@@ -123,6 +125,7 @@ func newRoot(a *app) *cobra.Command {
 	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
 
 	root.AddCommand(
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.testBinaryCmd(), a.agentCmd(),
 		a.hubCmd(), a.nodesCmd(), a.doctorCmd(), a.backupCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(),

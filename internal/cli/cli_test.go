@@ -24,7 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "demo-worker" { // a demo of this process starts it again
+	if len(os.Args) > 1 && (os.Args[1] == "demo-worker" || os.Args[1] == "program-test") { // the command starts itself again
 		os.Exit(int(Main(os.Args[1:])))
 	}
 	testlength.SetParallel(4)

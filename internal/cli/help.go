@@ -32,6 +32,47 @@ Exit codes:
 Results are written to standard output, everything else to standard error. Colours are for terminals only; NO_COLOR=1 turns them off, CLICOLOR_FORCE=1 turns them on in pipes, too.`,
 	},
 
+	"run": {
+		short: "Run an unchanged Go program as several processes",
+		long: `Builds and runs a program as "go run" does, and spreads its goroutines over several processes, which share its variables, channels and locks. The first process, home, runs main; the others are members. Standard input, output, signals and the exit code are the program's.
+
+Flags take one dash or two and come before the package. Go's build flags are passed on, except -n and -race, which have the meanings below. Unless GOMAXPROCS is set, the processes divide the machine's processors.
+
+-home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all".
+
+With -hub, other machines can join with the same program from "distgear build". Without it, -n 1 runs the plain program, and so does a program that starts no goroutine.
+
+The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only, on amd64 and arm64.`,
+		example: `  distgear run -n 4 ./cmd/render -size 2000
+  distgear run -n 3 -explain -spread main.worker main.go
+  distgear run -n 1 -hub nats://h1.example:4222 -members 8 .`,
+	},
+	"build": {
+		short: "Build a program that runs alone or on several machines",
+		long: `Builds a program as "go build" does, with the same flags. Alone, the file is the plain program. With DISTGEAR_HUB set, it is one process of a run at that hub: the first one to start is home and runs main, the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
+
+Besides DISTGEAR_TOKEN and DISTGEAR_CLUSTER, the file reads:
+
+  DISTGEAR_RUN      name of the run; by default the program's name
+  DISTGEAR_ROLE     home, member (waits for home), or by default auto
+  DISTGEAR_MEMBERS  number of members that home waits for
+  DISTGEAR_DURABLE  true keeps the run in the ledger
+  DISTGEAR_MODES    explain, verify, race; by default as built
+
+All processes of a run need the same build. Do not strip or compress the file. A file for another GOARCH needs distgear on the PATH of its machine to take part in a run.`,
+		example: `  distgear build -o render ./cmd/render
+  DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
+  DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,
+	},
+	"test": {
+		short: "Run Go tests as several processes",
+		long: `Runs "go test", with its flags, output and exit code. The tests of each package run as several processes on this machine. Results are not cached.
+
+Short goroutines usually stay at home; -spread all sends them to other processes too. Go's flags -c, -o, -exec and -fuzz are refused. If a test has a flag with one of the names below, give it after -args.`,
+		example: `  distgear test -n 3 ./...
+  distgear test -n 3 -spread all -run TestQueue -v ./queue`,
+	},
+
 	"demo": {
 		short: "Show a deploy, a rollback and a killed process on this machine",
 		long: `Starts a hub and three worker processes on this machine, for 15 seconds. Shows a deploy that works, one that is rolled back, and what happens to plans when a process is killed.
@@ -192,6 +233,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
+	{"Programs", "run build test"},
 	{"Cluster", "hub nodes doctor backup"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks"},

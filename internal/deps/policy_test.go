@@ -138,8 +138,11 @@ var policy = []importRule{
 	{path: "internal/schedules", may: ". executor schedule"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
 	{path: "gateway", may: ". audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
-	// A client of the gateway, which also starts hubs and backs them up.
-	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/program/bundle"},
+	// Calls both go commands, and joins their outputs.
+	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
+	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
+	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/program/build internal/program/bundle internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.

@@ -1,0 +1,257 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/program/build"
+	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/settings"
+)
+
+// The number of processes on one machine. The limit keeps a slip of the finger from filling it.
+const (
+	defaultProcesses = 2
+	maxProcesses     = 1024
+)
+
+// A programCall is one call of the command run, build or test.
+type programCall struct {
+	goArgs
+
+	processes             int
+	explain, verify, race bool
+	settings              settings.Settings
+}
+
+func (p *programCall) modes() (modes []string) {
+	if p.explain {
+		modes = append(modes, wire.ModeExplain)
+	}
+	if p.verify {
+		modes = append(modes, wire.ModeVerify)
+	}
+	if p.race {
+		modes = append(modes, wire.ModeRace)
+	}
+	return modes
+}
+
+// listFlag is a flag that collects names. Given empty, it still overrides distgear.yaml.
+type listFlag []string
+
+// Set implements pflag.Value.
+func (l *listFlag) Set(text string) error {
+	if *l == nil {
+		*l = listFlag{}
+	}
+	*l = append(*l, settings.SplitList(text)...)
+	return nil
+}
+
+// String implements pflag.Value.
+func (l *listFlag) String() string { return strings.Join(*l, ",") }
+
+// Type implements pflag.Value.
+func (l *listFlag) Type() string { return "list" }
+
+// programCmd returns a command that takes Go's flags. It fills p before it calls do.
+func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *build.Builder) error) *cobra.Command {
+	c := &cobra.Command{
+		Use: use, DisableFlagParsing: true, DisableFlagsInUseLine: true,
+		PersistentPreRun: func(*cobra.Command, []string) {}, // a program's arguments may be empty
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if p.goArgs, err = parseGoArgs(c, args); err != nil {
+				return err
+			}
+			if c.Flags().Changed("help") {
+				return c.Help()
+			}
+			if c.Flags().Changed("processes") && (p.processes < 1 || p.processes > maxProcesses) {
+				return usageErrorf(c, "-n is %d: want 1 to %d processes", p.processes, maxProcesses)
+			}
+			if err := a.fillSettings(&p.settings, p.dir); err != nil {
+				return err
+			}
+
+			builder, err := build.New(c.Context(), build.Config{Dir: p.dir, Flags: p.flags, Stdout: a.out, Stderr: a.errs})
+			if err == nil {
+				defer builder.Close()
+				err = do(c, builder)
+			}
+			return programError(c.Context(), err)
+		},
+	}
+
+	f := c.Flags()
+	f.BoolVar(&p.explain, "explain", false, "say for each go statement where its goroutines run, and why")
+	f.BoolVar(&p.verify, "verify", false, "end the program at a change of shared memory that DistGear has missed")
+	f.BoolVar(&p.race, "race", false, "end the program at unsynchronised changes in different processes")
+	addPlacementFlags(c, &p.settings)
+	return c
+}
+
+func addPlacementFlags(c *cobra.Command, s *settings.Settings) {
+	f := c.Flags()
+	f.Var((*listFlag)(&s.Home), "home", "goroutines that stay where they are started (default home in distgear.yaml)")
+	f.Var((*listFlag)(&s.Spread), "spread", "goroutines that go to all processes in turn (default spread in distgear.yaml)")
+}
+
+// fillSettings completes s from the environment and from the file in dir, and prints the warnings.
+func (a *app) fillSettings(s *settings.Settings, dir string) error {
+	s.Token = a.token
+	if err := s.Fill(filepath.Join(dir, distgear.ConfigFile)); err != nil {
+		return exitErrorf(NeverRan, "%w", err)
+	}
+	for _, warning := range s.Warnings {
+		_, _ = fmt.Fprintln(a.errs, "distgear:", warning)
+	}
+	return nil
+}
+
+// programError gives an error its exit code, unless it has one.
+func programError(ctx context.Context, err error) error {
+	if _, hasCode := errors.AsType[*exitError](err); hasCode || err == nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return exitErrorf(Failed, "%w", context.Cause(ctx))
+	}
+	if code, ok := errors.AsType[build.ExitError](err); ok {
+		return exitErrorf(Exit(code), "")
+	}
+	return exitErrorf(NeverRan, "%w", err)
+}
+
+func (a *app) runProgramCmd() *cobra.Command {
+	var p programCall
+	var run hubRun
+	c := a.programCmd("run [flags] PACKAGE|FILES [ARGUMENTS]", &p, func(c *cobra.Command, builder *build.Builder) error {
+		return a.runProgram(c, builder, &p, run)
+	})
+
+	f := c.Flags()
+	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine")
+	f.StringVar(&p.settings.Hub, "hub", "", "`URLs` of a hub, so that other machines can join (default $DISTGEAR_HUB, or no hub)")
+	f.StringVar(&p.settings.Cluster, "cluster", "", "with a hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
+	f.StringVar(&run.name, "name", "", "with a hub: `name` of the run (default $DISTGEAR_RUN, or the program's name)")
+	f.StringVar(&run.role, "role", "", "with a hub: the `role` home, member or auto (default $DISTGEAR_ROLE or home)")
+	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
+	f.Bool("durable", false, "with a hub: keep the run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
+	return c
+}
+
+func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun) error {
+	ctx := c.Context()
+	targets, args := splitProgram(p.rest)
+	if len(targets) == 0 || targets[0] == "" {
+		return usageErrorf(c, "give a package or Go files, such as `distgear run -n 3 .`")
+	}
+	options := launch.Options{
+		Args: args, Dir: p.dir, Processes: p.processes, Lease: p.settings.TTL,
+		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
+	}
+
+	if p.settings.Hub != "" {
+		if durable := c.Flag("durable"); durable.Changed {
+			run.durable = durable.Value.String()
+		}
+		remote, err := newRemoteHub(&p.settings, run, "home")
+		if err != nil {
+			return err
+		}
+		if options.Binary, err = builder.Executable(ctx, build.Woven, targets); err != nil {
+			return err
+		}
+		return a.launchAtHub(ctx, remote, filepath.Base(options.Binary), options)
+	}
+
+	for _, name := range []string{"cluster", "name", "role", "members", "durable"} {
+		if c.Flags().Changed(name) {
+			return usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
+		}
+	}
+
+	kind := build.Woven
+	if p.processes == 1 || !builder.StartsGoroutines(ctx, targets) {
+		kind, options.Processes = build.Plain, 1
+	}
+	var err error
+	if options.Binary, err = builder.Executable(ctx, kind, targets); err != nil {
+		return err
+	}
+	if p.explain && options.Processes < p.processes {
+		_, _ = fmt.Fprintln(a.errs, "distgear: the program starts no goroutine of its own, so it runs as one process")
+	}
+	return a.launchProgram(ctx, options)
+}
+
+// launchProgram runs a program with the command's streams and signals. The error has its exit code.
+func (a *app) launchProgram(ctx context.Context, options launch.Options) error {
+	if ctx.Err() != nil {
+		return programError(ctx, ctx.Err())
+	}
+
+	// From here on the program decides what an interrupt means.
+	options.Stdin, options.Stdout, options.Stderr, options.Signals = a.in, a.out, a.errs, true
+	exit, err := launch.Run(context.WithoutCancel(ctx), options)
+	switch {
+	case err != nil:
+		return exitErrorf(NeverRan, "%w", err)
+	case exit != 0:
+		return exitErrorf(Exit(exit), "")
+	}
+	return nil
+}
+
+func (a *app) buildProgramCmd() *cobra.Command {
+	var p programCall
+	var output string
+	c := a.programCmd("build [flags] [PACKAGES|FILES]", &p, func(c *cobra.Command, builder *build.Builder) error {
+		config := bundle.Config{Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread}
+		return builder.Bundle(c.Context(), p.rest, output, config)
+	})
+
+	c.Flags().StringVarP(&output, "output", "o", "", "the `file` or directory to write (default the program's name)")
+	return c
+}
+
+func (a *app) testProgramCmd() *cobra.Command {
+	var p programCall
+	c := a.programCmd("test [flags] [PACKAGES] [flags]", &p, func(c *cobra.Command, builder *build.Builder) error {
+		kind := build.Woven
+		if p.processes == 1 {
+			kind = build.Plain
+		}
+		plan := build.TestPlan{Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread}
+		return builder.Test(c.Context(), kind, plan, p.rest)
+	})
+
+	c.Flags().IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes for each package")
+	return c
+}
+
+// testBinaryCmd returns the hidden command with which `go test` runs each test binary.
+func (a *app) testBinaryCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: build.TestCommand, Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			plan, env, err := build.EnterTest()
+			if err != nil {
+				return exitErrorf(Usage, "%w", err)
+			}
+			return a.launchProgram(c.Context(), launch.Options{
+				Binary: args[0], Args: args[1:], Env: env,
+				Processes: plan.Processes, Modes: plan.Modes, Home: plan.Home, Spread: plan.Spread,
+			})
+		},
+	}
+}

@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/settings"
+)
+
+// hubRun holds the flags of a run at a hub, as typed. An empty one is taken from the environment.
+type hubRun struct{ name, role, members, durable string }
+
+// remoteHub attaches processes to a run at a real hub.
+type remoteHub struct {
+	config   relay.Config
+	members  int // elsewhere, to wait for
+	attached []*relay.Process
+}
+
+// newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
+func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remoteHub, error) {
+	var faults []error
+	setting := func(flag, variable, fallback string) string {
+		return cmp.Or(flag, strings.TrimSpace(os.Getenv(variable)), fallback)
+	}
+	h := &remoteHub{config: relay.Config{
+		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
+	}}
+
+	switch role := setting(run.role, "DISTGEAR_ROLE", defaultRole); strings.ToLower(role) {
+	case "auto":
+		h.config.Role = relay.First
+	case "home":
+		h.config.Role = relay.Home
+	case "member":
+		h.config.Role = relay.Member
+	default:
+		faults = append(faults, fmt.Errorf("the role (DISTGEAR_ROLE) is %q: want home, member or auto", role))
+	}
+
+	var err error
+	members := setting(run.members, "DISTGEAR_MEMBERS", "0")
+	if h.members, err = strconv.Atoi(members); err != nil || h.members < 0 {
+		faults = append(faults, fmt.Errorf("the number of members (DISTGEAR_MEMBERS) is %q: want 0 or more", members))
+	}
+	durable := setting(run.durable, "DISTGEAR_DURABLE", "false")
+	if h.config.Durable, err = strconv.ParseBool(durable); err != nil {
+		faults = append(faults, fmt.Errorf("DISTGEAR_DURABLE is %q: want true or false", durable))
+	}
+
+	if len(faults) > 0 {
+		return nil, exitErrorf(Usage, "%w", errors.Join(faults...))
+	}
+	return h, nil
+}
+
+// Attach implements launch.Hub.
+func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
+	p, err := relay.Attach(ctx, h.config, conn)
+	if err != nil {
+		return nil, err
+	}
+
+	h.attached = append(h.attached, p)
+	h.config.Role = relay.Member // only the first process of a machine may begin a run
+	return p, nil
+}
+
+// close ends all sessions. It returns an error if one of them has lost the hub.
+func (h *remoteHub) close() (fenced error) {
+	for _, p := range h.attached {
+		if errors.Is(p.Err(), relay.ErrFenced) {
+			fenced = p.Err()
+		}
+		p.Close()
+	}
+	return fenced
+}
+
+// launchAtHub is launchProgram for a run at a real hub. options.Env adds to the environment.
+func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, options launch.Options) error {
+	binary, err := os.ReadFile(options.Binary)
+	if err != nil {
+		return exitErrorf(NeverRan, "%w", err)
+	}
+	h.config.Build = fmt.Sprintf("%.12x", sha256.Sum256(binary))
+	h.config.Name = cmp.Or(h.config.Name, program)
+
+	// A child process that executes the program again must not join, and the program's
+	// environment is shared through the hub, where the secret does not belong.
+	options.Env = slices.DeleteFunc(append(os.Environ(), options.Env...), func(variable string) bool {
+		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=")
+	})
+	options.Hub, options.Members = h, h.members
+
+	err = a.launchProgram(ctx, options)
+	if fenced := h.close(); fenced != nil && err != nil {
+		_, _ = fmt.Fprintln(a.errs, "distgear:", fenced)
+	}
+	return err
+}
+
+// agentCmd returns the hidden command that a built program turns into if DISTGEAR_HUB is set.
+func (a *app) agentCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: bundle.AgentCommand, Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(2),
+		RunE: func(c *cobra.Command, args []string) error {
+			fd, err := strconv.Atoi(args[0])
+			if err != nil {
+				return exitErrorf(Usage, "%s is called by programs from `distgear build` only", bundle.AgentCommand)
+			}
+			program, err := bundle.Unpack(fd)
+			if err != nil {
+				return exitErrorf(NeverRan, "%w", err)
+			}
+			defer program.Woven.Close() //nolint:errcheck // it is in memory
+
+			return a.runBundle(c.Context(), program, args[1:])
+		},
+	}
+}
+
+// runBundle runs a built program as one process of a run. args begins with the program's name.
+func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []string) error {
+	if program.Version != distgear.Version {
+		return exitErrorf(NeverRan, "%s was built by distgear %s, but the one on PATH is %s: use the same version", args[0], program.Version, distgear.Version)
+	}
+
+	var s settings.Settings
+	if err := a.fillSettings(&s, ""); err != nil {
+		return err
+	}
+	remote, err := newRemoteHub(&s, hubRun{}, "auto")
+	if err != nil {
+		return err
+	}
+	if s.Home == nil {
+		s.Home = program.Home
+	}
+	if s.Spread == nil {
+		s.Spread = program.Spread
+	}
+
+	modes := program.Modes
+	if text, set := os.LookupEnv("DISTGEAR_MODES"); set {
+		modes = settings.SplitList(strings.ToLower(text))
+	}
+	for _, mode := range modes {
+		if mode != wire.ModeExplain && mode != wire.ModeVerify && mode != wire.ModeRace {
+			return exitErrorf(Usage, "DISTGEAR_MODES has %q: want explain, verify or race", mode)
+		}
+	}
+
+	return a.launchAtHub(ctx, remote, program.Name, launch.Options{
+		Binary: program.Woven.Name(), Name: args[0], Args: args[1:], Lease: s.TTL,
+		Env:   []string{"DISTGEAR_WOVEN_EXECUTABLE=" + program.Origin},
+		Modes: modes, Home: s.Home, Spread: s.Spread,
+	})
+}

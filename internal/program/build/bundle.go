@@ -1,0 +1,190 @@
+package build
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"debug/elf"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/distgear/distgear/internal/program/bundle"
+)
+
+// Bundle builds each program among targets plain and woven, and writes it as a bundle whose agent
+// is this executable. The output is a file or a directory, as for `go build -o`; empty means a
+// file in the working directory with the program's name.
+func (b *Builder) Bundle(ctx context.Context, targets []string, output string, config bundle.Config) error {
+	if err := b.buildBoth(ctx, targets); err != nil {
+		return err
+	}
+	names, err := b.built(Plain, targets)
+	if err != nil || output == os.DevNull {
+		return err
+	}
+
+	info, err := os.Stat(b.resolve(output))
+	intoDir := strings.HasSuffix(output, "/") || output != "" && err == nil && info.IsDir()
+	if len(names) > 1 && !intoDir {
+		return fmt.Errorf("there are several programs (%s): give -o a directory, such as bin/", strings.Join(names, ", "))
+	}
+
+	for _, name := range names {
+		path := output
+		if intoDir || output == "" {
+			path = filepath.Join(output, name)
+		}
+		config.Name = name
+		if err := b.writeBundle(b.resolve(path), config); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buildBoth runs the plain and the woven build side by side. Both would report the program's
+// errors, so the messages of the woven one are shown only if it alone fails.
+func (b *Builder) buildBoth(ctx context.Context, targets []string) error {
+	overlay, err := b.writeOverlay()
+	if err != nil {
+		return err
+	}
+	if err := b.prepare(ctx, Woven); err != nil {
+		return err
+	}
+
+	plain := b.buildCommand(ctx, Plain, append(slices.Clone(b.config.Flags), "-overlay="+overlay), targets)
+	plain.Stdout, plain.Stderr = b.config.Stdout, b.config.Stderr
+	var wovenMessages bytes.Buffer
+	woven := b.buildCommand(ctx, Woven, b.flagsWithoutDebugInfo(), targets)
+	woven.Stdout, woven.Stderr = &wovenMessages, &wovenMessages
+
+	var plainErr, wovenErr error
+	var builds sync.WaitGroup
+	builds.Go(func() { plainErr = runGo(plain) })
+	builds.Go(func() { wovenErr = runGo(woven) })
+	builds.Wait()
+
+	if plainErr != nil {
+		return plainErr
+	}
+	if wovenErr != nil {
+		_, _ = wovenMessages.WriteTo(b.config.Stderr)
+	}
+	return wovenErr
+}
+
+// writeOverlay writes the file for -overlay that adds the stub to the user's own overlay, if any.
+func (b *Builder) writeOverlay() (string, error) {
+	var overlay struct{ Replace map[string]string }
+	if name := b.flag("overlay"); name != "" {
+		data, err := os.ReadFile(b.resolve(name))
+		if err == nil {
+			err = json.Unmarshal(data, &overlay)
+		}
+		if err != nil {
+			return "", fmt.Errorf("-overlay: %w", err)
+		}
+	}
+	if overlay.Replace == nil {
+		overlay.Replace = map[string]string{}
+	}
+
+	stubFile, overlayFile := filepath.Join(b.work.Name(), "stub.go"), filepath.Join(b.work.Name(), "overlay.json")
+	path, source := bundle.Stub(b.toolchain.PlainRoot)
+	overlay.Replace[path] = stubFile
+	data, _ := json.Marshal(overlay) // strings cannot fail
+	return overlayFile, errors.Join(os.WriteFile(stubFile, source, 0o600), os.WriteFile(overlayFile, data, 0o600))
+}
+
+// writeBundle replaces the file at path in one step, even while it is running.
+func (b *Builder) writeBundle(path string, config bundle.Config) error {
+	if err := checkReplaceable(path); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return err
+	}
+
+	partial := filepath.Join(filepath.Dir(path), ".distgear-"+rand.Text())
+	file, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o777)
+	if err != nil {
+		return fmt.Errorf("cannot write %s: %w", path, errors.Unwrap(err))
+	}
+	defer os.Remove(partial) //nolint:errcheck // it is gone unless a step has failed
+
+	if err := errors.Join(b.writeParts(file, config), file.Close()); err != nil {
+		return err
+	}
+	return os.Rename(partial, path)
+}
+
+//nolint:errcheck // the files are only read
+func (b *Builder) writeParts(w io.Writer, config bundle.Config) error {
+	agentPath := "/proc/self/exe"
+	if b.toolchain.Arch != runtime.GOARCH {
+		agentPath = os.DevNull
+	}
+
+	plain, plainErr := os.Open(filepath.Join(b.outputDir(Plain), config.Name))
+	defer plain.Close()
+	woven, wovenErr := os.Open(filepath.Join(b.outputDir(Woven), config.Name))
+	defer woven.Close()
+	agent, agentErr := os.Open(agentPath)
+	defer agent.Close()
+	if err := errors.Join(plainErr, wovenErr, agentErr); err != nil {
+		return err
+	}
+	return bundle.Write(w, plain, woven, loadedPart(agent), config)
+}
+
+// loadedPart returns an executable without the symbols and debug information at its end.
+func loadedPart(file *os.File) io.Reader {
+	executable, err := elf.NewFile(file)
+	if err != nil {
+		return file
+	}
+
+	var end uint64
+	for _, segment := range executable.Progs {
+		end = max(end, segment.Off+segment.Filesz)
+	}
+	return io.LimitReader(file, int64(end))
+}
+
+// checkReplaceable refuses to replace anything but an executable or an empty file, so that
+// `-o main.go` does no harm.
+func checkReplaceable(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case info.IsDir():
+		return fmt.Errorf("the output %s is a directory: give another name with -o", path)
+	case !info.Mode().IsRegular() || info.Size() > 0 && !isELF(path):
+		return fmt.Errorf("the output %s exists and is not a compiled program: give another name with -o", path)
+	}
+	return nil
+}
+
+func isELF(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close() //nolint:errcheck // only read
+
+	var start [4]byte
+	_, err = io.ReadFull(file, start[:])
+	return err == nil && string(start[:]) == "\x7fELF"
+}

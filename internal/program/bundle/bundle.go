@@ -1,0 +1,94 @@
+// Package bundle defines the file that `distgear build` writes. Its parts, in this order:
+//
+//	plain    the ordinary executable, with a stub in package runtime
+//	woven    the woven executable
+//	agent    the distgear command; empty if that is for another architecture
+//	config   a Config, as JSON
+//	trailer  the offsets of woven, agent and config, and a magic string: 8 bytes each
+//
+// Linux loads the first part only, so alone the file is the plain program. If DISTGEAR_HUB is set,
+// the stub replaces the process with the agent before any package of the program is initialised:
+//
+//	distgear program-agent DESCRIPTOR-OF-THE-FILE ARG0 ARGS...
+//
+// The agent connects to the hub and starts the woven part. Linking the agent into the program
+// would not do: its modules would have to agree with the user's, and its init functions would run.
+package bundle
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+)
+
+// AgentCommand is the hidden command that the stub calls.
+const AgentCommand = "program-agent"
+
+const (
+	magic       = "distgear"
+	trailerSize = 32
+)
+
+// ErrDamaged means that a file does not end as a bundle does.
+var ErrDamaged = errors.New("the file is not as `distgear build` wrote it: do not strip or compress it")
+
+// Config is what a build has fixed.
+type Config struct {
+	Version             string // of DistGear
+	Name                string // of the program
+	Modes, Home, Spread []string
+}
+
+// Unpacked is a bundle that is ready to run.
+type Unpacked struct {
+	Config
+
+	Origin string   // the path of the bundle
+	Woven  *os.File // can be executed by its Name until it is closed
+}
+
+// Write writes a bundle to w.
+func Write(w io.Writer, plain, woven, agent io.Reader, config Config) error {
+	var trailer []byte
+	var offset int64
+	for _, part := range []io.Reader{plain, woven, agent} {
+		n, err := io.Copy(w, part)
+		if err != nil {
+			return err
+		}
+		offset += n
+		trailer = binary.LittleEndian.AppendUint64(trailer, uint64(offset))
+	}
+
+	if err := json.NewEncoder(w).Encode(config); err != nil {
+		return err
+	}
+	_, err := w.Write(append(trailer, magic...))
+	return err
+}
+
+// Read returns the woven part and the configuration of a bundle that has size bytes.
+func Read(file io.ReaderAt, size int64) (woven io.Reader, config Config, err error) {
+	end := size - trailerSize
+	if end < 0 {
+		return nil, config, ErrDamaged
+	}
+	var trailer [trailerSize]byte
+	if _, err := file.ReadAt(trailer[:], end); err != nil {
+		return nil, config, err
+	}
+
+	offset := func(i int) int64 { return int64(binary.LittleEndian.Uint64(trailer[8*i:])) }
+	wovenAt, agentAt, configAt := offset(0), offset(1), offset(2)
+	ordered := 0 <= wovenAt && wovenAt <= agentAt && agentAt <= configAt && configAt <= end
+	if string(trailer[trailerSize-len(magic):]) != magic || !ordered {
+		return nil, config, ErrDamaged
+	}
+
+	if json.NewDecoder(io.NewSectionReader(file, configAt, end-configAt)).Decode(&config) != nil {
+		return nil, config, ErrDamaged
+	}
+	return io.NewSectionReader(file, wovenAt, agentAt-wovenAt), config, nil
+}

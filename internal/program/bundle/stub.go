@@ -1,0 +1,22 @@
+package bundle
+
+import (
+	_ "embed" // for the stub
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+//go:embed _runtime/stub.go
+var stub string
+
+// Stub returns the file to add to the standard library in goroot for the plain part.
+func Stub(goroot string) (path string, source []byte) {
+	const syscalls, syscallsBefore126 = "internal/runtime/syscall/linux", "internal/runtime/syscall"
+
+	text := stub
+	if _, err := os.Stat(filepath.Join(goroot, "src", syscalls)); err != nil {
+		text = strings.Replace(text, syscalls, syscallsBefore126, 1)
+	}
+	return filepath.Join(goroot, "src", "runtime", "zdistgear.go"), []byte(text)
+}
