@@ -52,7 +52,7 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.Wrap("AfterFunc", "Timer.Stop", "Timer.Reset", "initLocal"),
 			patch.Forward("Ticker", "$0.dgOwner()", "dgCall"),
 		},
-		"os":        {patch.AtStart("File.Fd", "$0.dgRequireHere()")},
+		"os":        {patch.AtStart("File.Fd", "$0.dgRequireHere()"), patch.Wrap("Executable")},
 		"os/signal": {patch.Wrap("Notify", "Stop", "Ignore", "Reset")},
 		"unique":    {patch.Wrap("Make")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
@@ -78,7 +78,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("gdestroy", "$1.dg = dgGoroutine{}"),
 		patch.AtStart("newcoro", "DGMarkSeen()"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
-		patch.Wrap("gopark", "beforeIdle"),
+		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),
 
 		// The type of each object.
 		patch.AddField("heapArena", "", "dgTags dgArenaTags"),

@@ -2,6 +2,7 @@ package os
 
 import (
 	"internal/distgear/member"
+	"runtime"
 	"unsafe"
 )
 
@@ -18,4 +19,12 @@ func (f *File) dgRequireHere() {
 	if f != nil && f.pfd.Sysfd > 2 {
 		member.RequireHere(unsafe.Pointer(f.file), "the descriptor of a file")
 	}
+}
+
+// Executable returns the file of a built program, whose woven half runs from memory.
+func Executable() (string, error) {
+	if path := runtime.DGSetting("DISTGEAR_WOVEN_EXECUTABLE"); path != "" {
+		return path, nil
+	}
+	return ExecutableNative()
 }

@@ -26,6 +26,7 @@ type DGUpperHalf interface {
 	// Go reports whether it has taken over the go statement at pc.
 	Go(fn func(), pc uintptr) bool
 	Finished(task *DGTask)
+	Processors(caller uintptr) (processors, cpus int) // 0 unless the caller is of the program
 
 	Lock()
 	Unlock()

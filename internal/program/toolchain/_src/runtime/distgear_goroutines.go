@@ -177,7 +177,34 @@ func DGIdle() (some, all bool) {
 	return nothingQueued, nothingQueued && sched.npidle.Load()+sched.nmspinning.Load() >= gomaxprocs-1
 }
 
-// DGProcessors returns GOMAXPROCS.
+// dgProcessorsChosen is set once GOMAXPROCS has been called to change the number.
+var dgProcessorsChosen bool
+
+//go:noinline
+func GOMAXPROCS(n int) int {
+	own := GOMAXPROCSNative(n)
+	if n > 0 && n != own {
+		dgProcessorsChosen = true
+	}
+	if n <= 0 && !dgProcessorsChosen && dgCanBlock() {
+		if all, _ := DGUpper.Processors(sys.GetCallerPC()); all != 0 {
+			return all
+		}
+	}
+	return own
+}
+
+//go:noinline
+func NumCPU() int {
+	if dgCanBlock() {
+		if _, all := DGUpper.Processors(sys.GetCallerPC()); all != 0 {
+			return all
+		}
+	}
+	return NumCPUNative()
+}
+
+// DGProcessors returns GOMAXPROCS of this process.
 func DGProcessors() int { return int(gomaxprocs) }
 
 // DGNow returns the monotonic time in nanoseconds.

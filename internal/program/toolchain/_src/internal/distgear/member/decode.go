@@ -51,6 +51,8 @@ func storeBoth[T any](p, q unsafe.Pointer, v T) { *(*T)(p), *(*T)(q) = v, v }
 func decodePointer(r *wire.Reader) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch r.Byte() {
+	case toImage:
+		return fromImage(r.Uint())
 	case toObject:
 		start = readObject(r).address
 	case toOwn:

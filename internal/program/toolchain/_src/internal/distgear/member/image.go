@@ -139,5 +139,6 @@ var libraryFolder = func() string {
 	return file // built with -trimpath
 }()
 
-// fromImage turns an address in the image back into a pointer.
-func fromImage(address uint64) unsafe.Pointer { return unsafe.Add(nil, address) }
+// fromImage turns an address in the image, or 0, back into a pointer. The compiler would take the
+// result of unsafe.Add for never nil.
+func fromImage(address uint64) unsafe.Pointer { return *(*unsafe.Pointer)(unsafe.Pointer(&address)) }

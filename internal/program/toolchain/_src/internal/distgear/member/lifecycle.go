@@ -14,6 +14,10 @@ var (
 	// Home waits for some members before it runs the program.
 	awaitedMembers int
 	mayBegin       uint32 // a semaphore
+
+	// allProcessors is the sum over the processes with which the program began. It stays the same,
+	// because programs ask twice and expect one answer.
+	allProcessors, allCPUs int
 )
 
 // settings are those of home's launcher.
@@ -53,9 +57,25 @@ func welcome(process uint32) {
 }
 
 func countArrival() {
-	if awaitedMembers--; awaitedMembers == 0 {
-		runtime.DGUnpark(&mayBegin)
+	if awaitedMembers--; awaitedMembers != 0 {
+		return
 	}
+	allProcessors = runtime.DGProcessors()
+	for _, idle := range idleProcesses {
+		allProcessors += idle.processors
+	}
+	allCPUs = max(runtime.NumCPU(), allProcessors)
+	runtime.DGUnpark(&mayBegin)
+}
+
+// Processors lets a program that starts a worker for each processor use the other processes too.
+func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
+	lock()
+	defer unlock()
+	if isOfProgram(caller) {
+		return allProcessors, allCPUs
+	}
+	return 0, 0
 }
 
 func noteReady(process uint32) {

@@ -61,7 +61,9 @@ func (t *task) deal() {
 		t.start()
 		return
 	}
-	t.sendTo(others[turn], new(anchorSearch))
+	if t.sendTo(others[turn], new(anchorSearch)); t.site.atHome {
+		nextTurn--
+	}
 	serviceNow()
 }
 
@@ -151,11 +153,11 @@ func (s *site) give(process uint32, n int) {
 }
 
 func noteIdle(process uint32, processors int) {
-	noteReady(process)
 	idleProcesses = filter(idleProcesses, func(idle idleProcess) bool { return idle.number != process })
 	if processors > 0 {
 		idleProcesses = append(idleProcesses, idleProcess{process, processors})
 	}
+	noteReady(process)
 }
 
 // announceIdleness asks for goroutines when a processor has nothing to do.

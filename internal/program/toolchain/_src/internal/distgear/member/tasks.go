@@ -121,6 +121,8 @@ func encodeDepartures() {
 		w.Uint(uint64(t.site.pc))
 		w.Uint(uint64(t.site.code))
 		w.Bool(t.site.atHome)
+		w.Uint(uint64(allProcessors))
+		w.Uint(uint64(allCPUs))
 		encodePointer(&w, closureOf(t.run))
 
 		g := wire.Goroutine{ID: nextGoroutineID(), To: t.to, Name: t.site.name, Body: w}
@@ -138,6 +140,7 @@ func admit(g *wire.Goroutine) {
 	t := &task{site: siteAt(uintptr(r.Uint()), uintptr(r.Uint())), guest: true}
 	t.site.atHome = r.Bool() || t.site.atHome
 	t.site.searched = true
+	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
 	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)
 
 	if isHome() {
