@@ -125,7 +125,7 @@ func newRoot(a *app) *cobra.Command {
 	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
 
 	root.AddCommand(
-		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.testBinaryCmd(), a.agentCmd(),
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.testBinaryCmd(), a.agentCmd(),
 		a.hubCmd(), a.nodesCmd(), a.doctorCmd(), a.backupCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(),

@@ -48,7 +48,7 @@ func parseGoArgs(c *cobra.Command, args []string) (parsed goArgs, err error) {
 		own := c.Flag(name)
 		if len(name) == 1 {
 			own = c.Flags().ShorthandLookup(name)
-		} else if name == "json" {
+		} else if name == "json" && c.Name() != "check" {
 			own = nil // Go's flag of that name
 		}
 

@@ -72,6 +72,22 @@ Short goroutines usually stay at home; -spread all sends them to other processes
 		example: `  distgear test -n 3 ./...
   distgear test -n 3 -spread all -run TestQueue -v ./queue`,
 	},
+	"check": {
+		short: "Tell how a Go program will behave as several processes",
+		long: `Reads packages, and what they import from their module, without running them. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
+
+  travels  goroutines that may run in other processes
+  home     goroutines that stay where they are started, and why
+  differs  what each process has for itself, such as os.Getpid
+  luck     what is right only by luck of scheduling
+  refused  cgo, plugins, timers that are sent over channels
+
+The command judges by types, and is silent when in doubt. "distgear run" with -explain or -race shows what happens in a run.
+
+The exit code is 1 after a finding of the last two kinds, and 3 if the packages cannot be read or have type errors.`,
+		example: `  distgear check ./...
+  distgear check -json -tags postgres ./cmd/render`,
+	},
 
 	"demo": {
 		short: "Show a deploy, a rollback and a killed process on this machine",
@@ -233,7 +249,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test"},
+	{"Programs", "run build test check"},
 	{"Cluster", "hub nodes doctor backup"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks"},

@@ -13,13 +13,14 @@ import (
 	"github.com/distgear/distgear/internal/testlength"
 )
 
-// TestPrograms runs the scripts for run, build and test. Those that need a woven toolchain, which
+// TestPrograms runs the scripts for run, build, test and check. Those that need a woven toolchain, which
 // takes minutes to prepare, are part of the whole length.
 func TestPrograms(t *testing.T) {
 	scripts, err := filepath.Glob(filepath.Join("testdata", "programs", testlength.Of("plain", "*")+".txtar"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"))
 	_, hub := serve(t)
 
 	testscript.Run(t, testscript.Params{

@@ -142,7 +142,7 @@ var policy = []importRule{
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/program/build internal/program/bundle internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.

@@ -94,6 +94,7 @@ func main() {
 		{"", "", "free free free"},
 		{"main.worker", "", "free home free"},
 		{"main.(*Pool).run", "all", "home spread home"},
+		{"main.(*Pool).run.func1 ./main.go:6", "main.(*Pool)", "home home spread"},
 		{"main.main", "", "free home home"},
 		{"main", "main", "home home home"},
 		{"ain.go:6 main.work", "main.go:7", "free free spread"},

@@ -20,7 +20,7 @@ type index struct {
 	values    map[*types.Var][]ast.Expr // what is assigned to a variable or field, or passed for it
 	writes    map[*types.Var][]ast.Node // the statements that change it
 	calls     map[types.Object][]*ast.CallExpr
-	finalized map[*types.Var]bool // passed to runtime.SetFinalizer
+	finalized map[*types.Var]bool // passed to runtime.SetFinalizer or AddCleanup
 	starts    []start
 }
 
@@ -122,7 +122,7 @@ func (x *index) recordCall(call *ast.CallExpr) {
 			x.recordValue(params.At(i), call.Args[i])
 		}
 	}
-	if x.isCall(call, "runtime.SetFinalizer") && len(call.Args) == 2 && !x.info.Types[call.Args[1]].IsNil() {
+	if x.isCall(call, "runtime.SetFinalizer", "runtime.AddCleanup") && len(call.Args) >= 2 && !x.info.Types[call.Args[1]].IsNil() {
 		x.finalized[x.changedVariable(call.Args[0])] = true
 	}
 }

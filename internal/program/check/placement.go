@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/types"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -48,17 +49,38 @@ func (c *checker) startedName(s start) string {
 func (c *checker) matchingEntry(s start, entries []string) (string, bool) {
 	names := []string{"all"}
 	for _, object := range []types.Object{c.declaration(s.node), c.object(s.function)} {
-		if fullName(object) != "" && object.Pkg() != nil {
-			names = append(names, fullName(object), packageName(object.Pkg()))
+		if name := fullName(object); name != "" {
+			names = append(names, name, path.Base(name))
 		}
+	}
+	if literal, ok := ast.Unparen(s.function).(*ast.FuncLit); ok {
+		name := c.literalName(literal)
+		names = append(names, name, path.Base(name))
 	}
 	position := c.fset.Position(s.node.Pos())
 	place := fmt.Sprintf("/%s:%d", filepath.ToSlash(position.Filename), position.Line)
 
 	for _, entry := range entries {
-		if slices.Contains(names, entry) || strings.HasSuffix(place, "/"+entry) {
+		covers := func(name string) bool { return strings.HasPrefix(name+".", entry+".") }
+		if slices.ContainsFunc(names, covers) || strings.HasSuffix(place, "/"+strings.TrimPrefix(entry, "./")) {
 			return entry, true
 		}
 	}
 	return "", false
+}
+
+// literalName returns the name that the compiler gives a literal unless it inlines the function
+// around it: main.main.func2, and main.main.func2.1 within that.
+func (c *checker) literalName(literal *ast.FuncLit) string {
+	body, number := c.enclosingBody(literal), 0
+	for _, node := range direct(body) {
+		if is[*ast.FuncLit](node) && node.Pos() <= literal.Pos() {
+			number++
+		}
+	}
+
+	if outer, ok := c.parents[body].(*ast.FuncLit); ok {
+		return fmt.Sprintf("%s.%d", c.literalName(outer), number)
+	}
+	return fmt.Sprintf("%s.func%d", fullName(c.declaration(literal)), number)
 }

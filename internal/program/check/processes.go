@@ -70,11 +70,15 @@ func (c *checker) runsOnlyAtHome(node ast.Node, depth int) bool {
 	})
 }
 
-// checkProcessState reports a change of a variable of which each process has its own.
+// checkProcessState reports a change inside an object of which each process has its own. A variable
+// of the standard library that the program assigns as a whole is shared.
 func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
 	for _, target := range c.targets(assignment) {
 		root := c.rootVariable(target)
-		if values := c.values[root]; len(values) == 1 && root != c.variable(target) && is[*types.Pointer](root.Type()) {
+		if root == c.variable(target) {
+			continue
+		}
+		if values := c.values[root]; len(values) == 1 && is[*types.Pointer](root.Type()) {
 			root = c.rootVariable(values[0]) // t := http.DefaultTransport.(*http.Transport)
 		}
 		if root == nil {

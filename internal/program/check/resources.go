@@ -20,6 +20,10 @@ func resourceOfType(name string) string {
 	case "net.Conn", "net.PacketConn", "net.Listener", "net.TCPConn", "net.UDPConn", "net.UnixConn", "net.IPConn",
 		"net.TCPListener", "net.UnixListener", "crypto/tls.Conn", "net/http.ResponseWriter", "net/http/httptest.Server":
 		return "a socket"
+	case "net/http.Transport", "database/sql.DB":
+		return "a pool of connections"
+	case "os.Process":
+		return "a child process"
 	case "time.Timer":
 		return aTimer
 	case "time.Ticker":
@@ -139,7 +143,7 @@ func (s *search) isPortable(e ast.Expr) bool {
 
 func (s *search) inVariable(v *types.Var, path string) *resource {
 	if s.finalized[v] && !s.timersOnly {
-		return s.found("an object with a finalizer", path)
+		return s.found("an object with a finalizer or cleanup", path)
 	}
 	t, values := v.Type().Underlying(), s.values[v.Origin()]
 	if is[*types.Basic](t) || isPlainInterface(v.Type()) || !s.firstVisit(v) {

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear/internal/cli/show"
+	"github.com/distgear/distgear/internal/program/check"
+	"github.com/distgear/distgear/internal/program/toolchain"
+	"github.com/distgear/distgear/internal/settings"
+)
+
+func (a *app) checkCmd() *cobra.Command {
+	var s settings.Settings
+	c := &cobra.Command{
+		Use: "check [flags] [PACKAGES|FILES]", DisableFlagParsing: true, DisableFlagsInUseLine: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			parsed, err := parseGoArgs(c, args)
+			if err != nil {
+				return err
+			}
+			if c.Flags().Changed("help") {
+				return c.Help()
+			}
+			for _, word := range parsed.rest {
+				if strings.HasPrefix(word, "-") {
+					return usageErrorf(c, "give the flag %s before the packages", word)
+				}
+			}
+			if err := a.fillSettings(&s, parsed.dir); err != nil {
+				return err
+			}
+
+			tools, err := toolchain.Find(c.Context(), parsed.dir)
+			if err != nil {
+				return programError(c.Context(), err)
+			}
+			findings, err := check.Run(c.Context(), check.Options{
+				Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest, Home: s.Home, Spread: s.Spread,
+			})
+			if err != nil {
+				return programError(c.Context(), err)
+			}
+			return a.printFindings(findings)
+		},
+	}
+
+	addPlacementFlags(c, &s)
+	return c
+}
+
+// printFindings prints the findings and their numbers. It returns an error if one is a fault.
+func (a *app) printFindings(findings []check.Finding) error {
+	counts := map[check.Kind]int{}
+	for _, f := range findings {
+		counts[f.Kind]++
+
+		text := describeFinding(f)
+		if a.json {
+			encoded, _ := json.Marshal(f) // strings and numbers cannot fail
+			text = string(encoded)
+		}
+		if err := a.printResult(text); err != nil {
+			return err
+		}
+	}
+
+	if !a.json {
+		a.printNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
+	}
+	if counts[check.Refused]+counts[check.Luck] > 0 {
+		return exitErrorf(Failed, "refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck])
+	}
+	return nil
+}
+
+// describeFinding formats a finding as compilers do, so that editors can go to its place.
+func describeFinding(f check.Finding) string {
+	if dir, err := filepath.Abs("."); err == nil {
+		f.File = strings.TrimPrefix(f.File, strings.TrimSuffix(dir, string(filepath.Separator))+string(filepath.Separator))
+	}
+
+	text := show.OneLine(fmt.Sprintf("%s:%d:%d: %s: %s", f.File, f.Line, f.Column, f.Kind, f.What))
+	if f.Do != "" {
+		text += "\n\tdo: " + f.Do
+	}
+	return text
+}
