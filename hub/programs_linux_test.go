@@ -1,0 +1,210 @@
+//go:build amd64 || arm64
+
+package hub_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/program/toolchain"
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/testlength"
+)
+
+// TestWoven runs testdata/rounds as real processes, each with a launcher of its own.
+func TestWoven(t *testing.T) {
+	tools, err := toolchain.Find(t.Context(), ".")
+	if err == nil {
+		err = tools.Prepare(t.Context(), io.Discard)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	binary := filepath.Join(t.TempDir(), "rounds")
+	if out, err := tools.Woven(t.Context(), "build", "-o", binary, "./testdata/rounds/main.go").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+
+	for name, test := range map[string]func(*testing.T, *programHub, string){
+		"late joiners": wovenLateJoiners, "short cuts": wovenShortCuts, "lasting cut": wovenLastingCut, "restart": wovenRestart,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMemoryAndDurable(t, func(t *testing.T, h *programHub) { test(t, h, binary) })
+		})
+	}
+}
+
+func wovenLateJoiners(t *testing.T, h *programHub, binary string) {
+	home := startWoven(t, binary, h.run, 0)
+	all := []*wovenProcess{home}
+	for len(all) < 4 {
+		home.roundsDuring(func() { all = append(all, startWoven(t, binary, h.run, 0)) })
+		for processes := 1; processes < len(all); {
+			if processes = home.round(); processes == 0 {
+				t.Fatal("the program has ended")
+			}
+		}
+	}
+	expectExits(t, 0, all...)
+}
+
+func wovenShortCuts(t *testing.T, h *programHub, binary string) {
+	link := newProxy(t, h.cfg.Listen)
+	h.run.Hub = link.addr()
+	home, a, b := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
+	for range testlength.Of(3, 20) {
+		home.roundsDuring(func() { link.cut(); link.heal() })
+	}
+	if processes := home.round(); processes != 3 {
+		t.Errorf("%d processes are left", processes)
+	}
+	expectExits(t, 0, home, a, b)
+}
+
+func wovenLastingCut(t *testing.T, h *programHub, binary string) {
+	link, remote := newProxy(t, h.cfg.Listen), h.run
+	remote.Hub, remote.TTL = link.addr(), 2*time.Second
+	home, near, far := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, remote, 0)
+	home.round()
+	home.roundsDuring(link.cut)
+	expectExits(t, wire.ExitFatal, far)
+
+	if home.round() > 0 {
+		t.Log("the program has outlived the member")
+		expectExits(t, 0, home, near)
+		return
+	}
+	expectExits(t, wire.ExitFatal, home)
+	if text := home.stderr.String(); !strings.Contains(text, "process 3 was lost") || !strings.Contains(text, "main.worker (main.go:") {
+		t.Errorf("the program does not say what was lost: %q", text)
+	}
+}
+
+func wovenRestart(t *testing.T, h *programHub, binary string) {
+	restarts, processes, exit := testlength.Of(2, 10), 3, 0
+	if !h.run.Durable {
+		h.run.TTL = 2 * time.Second
+		restarts, processes, exit = 1, 0, wire.ExitFatal
+	}
+	home, a, b := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
+	for range restarts {
+		home.roundsDuring(func() { h.Close(); h.start(t) })
+	}
+	if got := home.round(); got != processes {
+		t.Errorf("%d processes are left, want %d", got, processes)
+	}
+	expectExits(t, exit, home, a, b)
+}
+
+// wovenProcess is one launched process of testdata/rounds.
+type wovenProcess struct {
+	t             *testing.T
+	run           relay.Config
+	relay         *relay.Process
+	stdin, stdout *os.File
+
+	exited chan struct{} // closed when the fields below are final
+	exit   int
+	err    error
+	stderr bytes.Buffer
+}
+
+// startWoven starts a process that, if it is home, waits for so many members.
+func startWoven(t *testing.T, binary string, run relay.Config, members int) *wovenProcess {
+	p := &wovenProcess{t: t, run: run, exited: make(chan struct{})}
+	var input, output *os.File
+	input, p.stdin = filePipe(t)
+	p.stdout, output = filePipe(t)
+
+	started := make(chan struct{})
+	go func() {
+		defer close(p.exited)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		p.exit, p.err = launch.Run(ctx, launch.Options{
+			Binary: binary, Hub: p, Members: members, Spread: []string{"all"},
+			Stdin: input, Stdout: output, Stderr: &p.stderr, Started: func(int, *os.Process) { close(started) },
+		})
+		output.Close()
+		if p.relay != nil {
+			p.relay.Close()
+		}
+	}()
+	t.Cleanup(func() {
+		if <-p.exited; t.Failed() {
+			t.Logf("a process ended with %d, %v\n%s", p.exit, p.err, &p.stderr)
+		}
+	})
+
+	select {
+	case <-started:
+	case <-p.exited:
+		t.Fatal("a process did not start")
+	}
+	return p
+}
+
+// Attach implements launch.Hub.
+func (p *wovenProcess) Attach(ctx context.Context, conn net.Conn) (_ launch.Link, err error) {
+	p.relay, err = relay.Attach(ctx, p.run, conn)
+	return p.relay, err
+}
+
+// round checks the sum of one round and returns its number of processes, or 0 if the program ends.
+func (p *wovenProcess) round() (processes int) {
+	var sum int
+	fmt.Fprintln(p.stdin)
+	if _, err := fmt.Fscanln(p.stdout, &sum, &processes); err == nil && sum != 338350 {
+		p.t.Errorf("the sum is %d", sum)
+	}
+	return processes
+}
+
+// roundsDuring keeps the program busy, and calls disturb at a random moment.
+func (p *wovenProcess) roundsDuring(disturb func()) {
+	ctx, stop := context.WithCancel(p.t.Context())
+	stopped := make(chan struct{})
+	defer func() { stop(); <-stopped }()
+	go func() {
+		defer close(stopped)
+		for ctx.Err() == nil {
+			if p.round() == 0 {
+				return
+			}
+		}
+	}()
+
+	<-time.After(rand.N(50 * time.Millisecond))
+	disturb()
+}
+
+// expectExits ends the input of each process and waits for its exit.
+func expectExits(t *testing.T, want int, processes ...*wovenProcess) {
+	t.Helper()
+	for _, p := range processes {
+		p.stdin.Close()
+		if <-p.exited; p.exit != want || p.err != nil {
+			t.Errorf("process %d ended with %d, %v; want %d", p.relay.Number(), p.exit, p.err, want)
+		}
+	}
+}
+
+func filePipe(t *testing.T) (r, w *os.File) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close(); w.Close() })
+	return r, w
+}
