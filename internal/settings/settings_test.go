@@ -50,7 +50,7 @@ func TestFill_Bad(t *testing.T) {
 		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
 		{"DISTGEAR_LABELS", "a=1, a=2", "", "twice"},
 		{"", "", "hub: x\nhubb: y\n", "line 2: field hubb is none of cluster, name, hub, serve"},
-		{"", "", "spred: all\n", "is spread meant?"},
+		{"", "", "spreads: all\n", "is spread meant?"},
 		{"", "", "home:\n- main.go: 31\n", "line 1: home: want a list of values"},
 		{"", "", "hbu: x\n", "is hub meant?"},
 		{"", "", "hub: x\nttl: 1s\nHub: y\n", "line 3: hub is set in line 1 already"},

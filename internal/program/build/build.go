@@ -172,7 +172,7 @@ func (b *Builder) flagsWithoutDebugInfo() []string {
 	if b.flag("ldflags") != "" {
 		return b.config.Flags
 	}
-	return append([]string{"-ldflags=-w"}, b.config.Flags...)
+	return append([]string{"-ldflags=-s -w"}, b.config.Flags...)
 }
 
 func (b *Builder) outputDir(kind Kind) string { return filepath.Join(b.work.Name(), string(kind)) }

@@ -134,15 +134,24 @@ func (b *Builder) writeParts(w io.Writer, config bundle.Config) error {
 		agentPath = os.DevNull
 	}
 
-	plain, plainErr := os.Open(filepath.Join(b.outputDir(Plain), config.Name))
-	defer plain.Close()
-	woven, wovenErr := os.Open(filepath.Join(b.outputDir(Woven), config.Name))
-	defer woven.Close()
-	agent, agentErr := os.Open(agentPath)
-	defer agent.Close()
-	if err := errors.Join(plainErr, wovenErr, agentErr); err != nil {
+	plain, err := os.Open(filepath.Join(b.outputDir(Plain), config.Name))
+	if err != nil {
 		return err
 	}
+	defer plain.Close()
+
+	woven, err := os.Open(filepath.Join(b.outputDir(Woven), config.Name))
+	if err != nil {
+		return err
+	}
+	defer woven.Close()
+
+	agent, err := os.Open(agentPath)
+	if err != nil {
+		return err
+	}
+	defer agent.Close()
+
 	return bundle.Write(w, plain, woven, loadedPart(agent), config)
 }
 
