@@ -77,6 +77,8 @@ func TestBar(t *testing.T) {
 		{bar{limit: 4, of: "nats"}, 799, 200, false, true, "≥ 4 × nats"},
 		{bar{limit: 1.25, atMost: true, of: "nats"}, 90, 70, false, true, "≤ 1.25 × nats"},
 		{bar{limit: 60e3}, 60e3, 1, true, true, "≥ 60 000"},
+		{bar{limit: 1, atMost: true, of: "nats", added: true}, 1.4, 0.5, true, true, "≤ nats + 1"},
+		{bar{limit: 1, atMost: true, of: "nats", added: true}, 1.6, 0.5, false, true, "≤ nats + 1"},
 		{bar{}, 1, 1, false, false, "–"},
 	} {
 		ok, known := c.b.met(map[string]float64{"distgear": c.gear, "nats": c.riv})

@@ -22,8 +22,8 @@
 //
 // # Files
 //
-//   - rows.go, sharedrows.go, execrows.go: the rows, with their sizes and targets
-//   - trials.go, sharedtrials.go, exectrials.go: the trials of those rows
+//   - rows.go, sharedrows.go, execrows.go, programrows.go: the rows, with their sizes and targets
+//   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
 //   - takeover.go, foreign.go: trials that kill a hub, on embedded and on external NATS servers
 //   - programs.go: building and starting the programs of the sides
 //   - report.go: the description of the machine, and the tables

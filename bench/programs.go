@@ -17,6 +17,8 @@ import (
 type programs struct {
 	dir   string // empty until something is built
 	paths programPaths
+
+	taskSteps int // the steps of ordinary/ that take 1 ms; zero until measured
 }
 
 // programPaths maps a side to the program given with -program. It implements flag.Value.

@@ -160,7 +160,7 @@ func (r report) markdown(w io.Writer) error {
 
 // tables maps a prefix of row names to the rivals in the table of those rows.
 var tables = map[string][]string{
-	"": {"nats", "grpc"}, "shared-": {"etcd", "redsync", "go"},
+	"": {"nats", "grpc"}, "shared-": {"etcd", "redsync", "go"}, "program-": {"go"},
 	"exec-alone-": {"pond", "ants"}, "exec-fast": {"asynq", "asynq-memory", "river"}, "exec-durable": {"asynq", "asynq-memory", "river"}, "durable-": {"dbos", "goworkflows", "temporal"},
 }
 

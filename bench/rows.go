@@ -41,6 +41,7 @@ type bar struct {
 	limit  float64
 	atMost bool   // limit is an upper bound; otherwise a lower one
 	of     string // the rival that limit multiplies; empty means limit is in the line's unit
+	added  bool   // limit is added to the rival's figure instead
 }
 
 func (b bar) String() string {
@@ -51,6 +52,9 @@ func (b bar) String() string {
 	sign := "≥"
 	if b.atMost {
 		sign = "≤"
+	}
+	if b.added {
+		return fmt.Sprintf("%s %s + %g", sign, b.of, b.limit)
 	}
 	if b.of != "" {
 		return fmt.Sprintf("%s %g × %s", sign, b.limit, b.of)
@@ -66,6 +70,9 @@ func (b bar) met(medians map[string]float64) (ok, known bool) {
 	if b.of != "" {
 		r, haveRival := medians[b.of]
 		limit, have = limit*r, have && haveRival
+		if b.added {
+			limit = r + b.limit
+		}
 	}
 	if b.limit == 0 || !have {
 		return false, false
@@ -225,7 +232,7 @@ func rows() []row {
 			trial: startupTrial,
 			lines: started(150),
 		},
-	}, slices.Concat(sharedRows(), execRows(), durableRows())...)
+	}, slices.Concat(sharedRows(), execRows(), durableRows(), programRows())...)
 }
 
 // rowResult holds the results of all rounds of a row.
