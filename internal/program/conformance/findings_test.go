@@ -41,3 +41,12 @@ func TestFinding_VerifyNamesTypeAndField(t *testing.T) {
 		r.wantStderr(`main\.gauge\b`, `\breading\b`)
 	})
 }
+
+func TestFinding_WhatCannotTravelNamesTheLine(t *testing.T) {
+	repeat(t, filepath.Join(build(t, woven, faulty, "madetype"), "madetype"), 1, func(r *run) {
+		inMode(wire.ModeExplain)(r)
+		r.execute()
+		r.wantExit(wire.ExitFatal)
+		r.wantStderr(`main\.go:14\) uses a type that package reflect has made`)
+	})
+}

@@ -1,4 +1,4 @@
-// Types and functions that reflect makes at run time are used by other goroutines.
+// A function that reflect makes travels. A type that it makes keeps its goroutine at home.
 package main
 
 import (
@@ -12,15 +12,18 @@ func main() {
 	makeType := func() reflect.Type {
 		return reflect.StructOf([]reflect.StructField{{Name: "Name", Type: reflect.TypeFor[string]()}})
 	}
-
-	var value any
+	value := reflect.New(makeType()).Interface()
 
 	var same func(string) string
 	steps.InTurn(func() {
-		value = reflect.New(makeType()).Interface()
 		same = reflect.MakeFunc(reflect.TypeOf(same), func(in []reflect.Value) []reflect.Value { return in }).Interface().(func(string) string)
-	}, func() {
-		reflect.ValueOf(value).Elem().Field(0).SetString(same("made"))
 	})
+
+	done := make(chan bool)
+	go func() {
+		reflect.ValueOf(value).Elem().Field(0).SetString(same("made"))
+		done <- true
+	}()
+	<-done
 	fmt.Printf("%+v %v\n", value, reflect.TypeOf(value).Elem() == makeType())
 }
