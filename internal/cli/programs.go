@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -231,8 +230,6 @@ func (a *app) testProgramCmd() *cobra.Command {
 		kind := build.Woven
 		if p.processes == 1 {
 			kind = build.Plain
-		} else if slices.ContainsFunc(p.flags, func(flag string) bool { return strings.HasPrefix(strings.TrimLeft(flag, "-"), "cover") }) {
-			a.printNote("distgear: coverage counts only the code that runs at home; use -n 1 for all of it")
 		}
 
 		plan := build.TestPlan{Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread}

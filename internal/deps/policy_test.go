@@ -175,7 +175,7 @@ var policy = []importRule{
 const instruments = "cluster record internal/machine/transcript internal/program/launch internal/program/toolchain internal/program/wire internal/program/wiretest internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
-var pureStd = strings.Fields("bytes cmp encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
+var pureStd = strings.Fields("bytes cmp embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
 	"reflect slices sort strconv strings time unicode unicode/utf8")
 
 // impure are functions of pureStd that look at the world.

@@ -36,7 +36,7 @@ type DGUpperHalf interface {
 	AddToCounter(counter *DGCounter, delta int32) int32
 	Signalled()
 	Synchronised()
-	Wrote(address unsafe.Pointer, size uintptr)
+	Wrote(address unsafe.Pointer, size, pc uintptr)
 
 	Select(cases []DGCase, sends int, block bool) (chosen int, received, closed bool)
 	Close(channel unsafe.Pointer) (wasOpen bool)

@@ -13,6 +13,7 @@ package runtime
 
 import (
 	"internal/runtime/atomic"
+	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -48,6 +49,9 @@ var (
 	dgHotLock  mutex
 	dgHotCards [DGCardCount]uint32
 	dgHotCount int
+
+	// dgCooledCards is the result of DGCoolDown, which must not allocate while the world is stopped.
+	dgCooledCards [DGCardCount]uint32
 
 	// dgHotObjects holds objects that are hot as a whole, by their first card.
 	dgHotObjects [61]uintptr
@@ -96,7 +100,7 @@ func DGHotCards() []uint32 {
 // DGCoolDown arms the hot cards and returns them, to be compared one last time. It is a DGFence.
 func DGCoolDown() []uint32 {
 	world := stopTheWorld(stwUnknown)
-	cards := append([]uint32(nil), dgHotCards[:dgHotCount]...)
+	cards := dgCooledCards[:copy(dgCooledCards[:], dgHotCards[:dgHotCount])]
 	for _, card := range cards {
 		dgCards[card] = dgArmed
 	}
@@ -127,7 +131,7 @@ func DGFence() {
 func dgBeforeStore(p unsafe.Pointer, size uintptr) {
 	gp := getg()
 	if gp.dg.level == dgWatched {
-		dgWatchWrite(p, size)
+		dgWatchWrite(p, size, sys.GetCallerPC())
 	}
 	gp.dg.card = DGCard(p)
 	DGHeat(DGCard(p))
@@ -136,7 +140,7 @@ func dgBeforeStore(p unsafe.Pointer, size uintptr) {
 // dgBeforeRange precedes a write of any size, which DGAfterRange must follow.
 func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 	if dgCards[uint32(uintptr(p))>>dgCardShift] != dgPrivate {
-		dgWatchWrite(p, size)
+		dgWatchWrite(p, size, 0)
 	}
 }
 
@@ -192,8 +196,9 @@ func DGMayHaveWritten(argument, size uintptr) {
 	releasem(mp)
 }
 
-// dgWatchWrite looks at a write to a card with shared memory, if the goroutine is watched.
-func dgWatchWrite(p unsafe.Pointer, size uintptr) {
+// dgWatchWrite looks at a write to a card with shared memory, if the goroutine is watched. pc is
+// that of a single store, or 0.
+func dgWatchWrite(p unsafe.Pointer, size, pc uintptr) {
 	gp := getg()
 	switch task := gp.dg.task; {
 	case gp.dg.level != dgWatched || size == 0:
@@ -201,7 +206,7 @@ func dgWatchWrite(p unsafe.Pointer, size uintptr) {
 		if DGIsShared(p) {
 			DGMarkSeen()
 			if dgCanBlock() && gp.dg.privateMap == nil {
-				DGUpper.Wrote(noescape(p), size)
+				DGUpper.Wrote(noescape(p), size, pc)
 			}
 		}
 	case task == nil || task.Seen == nil || DGIsShared(p) || task.watchingIsCostly():

@@ -61,7 +61,7 @@ func wakeGroupsAndConditions() {
 	for _, d := range decrements {
 		if count := atomic.Xaddint32((*int32)(d.counter), d.delta); count == 0 {
 			d.counter.Wake()
-		} else if count < 0 {
+		} else if count < 0 && count > d.delta { // it has skipped zero, and waiters would hang
 			fail("sync: negative WaitGroup counter")
 		}
 	}

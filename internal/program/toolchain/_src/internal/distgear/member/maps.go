@@ -63,7 +63,7 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 		changedMaps = append(changedMaps, m)
 	}
 	if settings.race {
-		noteWrite(m.object, 0, 1)
+		noteWrite(extent{m.object, 0, 1}, 0)
 	}
 	return m
 }

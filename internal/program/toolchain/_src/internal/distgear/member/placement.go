@@ -54,16 +54,17 @@ func (t *task) place() {
 	}
 }
 
-// deal gives the task to the next process in turn.
+// deal gives the task to the next process in turn. The first of a go statement goes to another.
 func (t *task) deal() {
 	turn := nextTurn % (len(others) + 1)
-	if nextTurn++; turn == len(others) {
+	if turn == len(others) && !t.site.searched {
+		turn = 0
+	}
+	if nextTurn = turn + 1; turn == len(others) {
 		t.start()
 		return
 	}
-	if t.sendTo(others[turn], new(anchorSearch)); t.site.atHome {
-		nextTurn--
-	}
+	t.sendTo(others[turn], new(anchorSearch))
 	serviceNow()
 }
 

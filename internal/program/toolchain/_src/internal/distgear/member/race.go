@@ -9,6 +9,7 @@ package member
 
 import (
 	"internal/distgear/wire"
+	"internal/stringslite"
 	"unsafe"
 )
 
@@ -16,6 +17,7 @@ import (
 type counts []uint64
 
 type access struct {
+	extent
 	process uint32
 	commit  uint64
 	pc      uintptr
@@ -30,8 +32,9 @@ type extent struct {
 var (
 	commitCounts, horizon counts
 
-	// unsentWrites holds a member's first write to each extent since the last commit.
-	unsentWrites = map[extent]*access{}
+	// unsentWrites holds the first write to each extent since the last commit.
+	unsentWrites  = map[extent]*access{}
+	latestByStore = map[uintptr]*access{}
 
 	// lastWrites holds, at home, the last write to each byte, by aligned words.
 	lastWrites = map[uintptr]*[wordSize]*access{}
@@ -73,20 +76,31 @@ func advanceHorizon() {
 	}
 }
 
-func (upperHalf) Wrote(p unsafe.Pointer, size uintptr) {
+func (upperHalf) Wrote(p unsafe.Pointer, size, pc uintptr) {
 	lock()
 	o := objectAt(p)
-	noteWrite(o, uintptr(o.offsetOf(p)), size)
+	if v := variableAt(p); v == nil || stringslite.Index(v.Name, ".goCover_") < 0 {
+		noteWrite(extent{o, uintptr(o.offsetOf(p)), size}, pc)
+	}
 	unlock()
 }
 
-func noteWrite(o *object, offset, size uintptr) {
-	e := extent{o, offset, size}
-	if unsentWrites[e] != nil {
+// noteWrite records a write. store is the address of its instruction, or 0.
+func noteWrite(e extent, store uintptr) {
+	// A loop that fills an array makes one record.
+	a := latestByStore[store]
+	if a != nil && a.object == e.object && unsafe.SliceData(a.horizon) == unsafe.SliceData(horizon) && e.offset-a.offset <= a.size {
+		a.size = max(a.size, e.offset+e.size-a.offset)
+	} else if unsentWrites[e] != nil {
 		return
+	} else {
+		a = &access{extent: e, process: self, commit: commitCounts.of(self) + 1, pc: callerInProgram(), horizon: horizon}
+		unsentWrites[e] = a
+		if store != 0 {
+			latestByStore[store] = a
+		}
 	}
-	a := &access{process: self, commit: commitCounts.of(self) + 1, pc: callerInProgram(), horizon: horizon}
-	unsentWrites[e] = a
+
 	if isHome() {
 		a.check(e)
 	}
@@ -95,15 +109,15 @@ func noteWrite(o *object, offset, size uintptr) {
 // encodeWrites runs at home too: a write counts as part of the next commit, which must not be empty.
 func encodeWrites() {
 	w := &draft.objects
-	for e, a := range unsentWrites {
+	for _, a := range unsentWrites {
 		w.Byte(recordWrite)
-		writeObject(w, e.object)
-		w.Uint(uint64(e.offset))
-		w.Uint(uint64(e.size))
+		writeObject(w, a.object)
+		w.Uint(uint64(a.offset))
+		w.Uint(uint64(a.size))
 		w.Uint(uint64(a.pc))
 		a.horizon.encode(w)
 	}
-	unsentWrites = map[extent]*access{}
+	unsentWrites, latestByStore = map[extent]*access{}, map[uintptr]*access{}
 }
 
 func applyWrite(from uint32, r *wire.Reader) {

@@ -1,8 +1,8 @@
 package gc
 
-import "cmd/compile/internal/distgear"
+import "cmd/compile/internal/reflectdata"
 
 func dumpdata() {
 	dumpdataNative()
-	distgear.WriteTable()
+	reflectdata.DGWriteTable()
 }

@@ -1,14 +1,14 @@
 package pkginit
 
 import (
-	"cmd/compile/internal/distgear"
+	"cmd/compile/internal/reflectdata"
 	"cmd/internal/obj"
 )
 
 // dgTable returns what precedes the package's init functions: its table, which the runtime finds
 // there because the linker collects these lists.
 func dgTable() []*obj.LSym {
-	if table := distgear.Table(); table != nil {
+	if table := reflectdata.DGTable(); table != nil {
 		return []*obj.LSym{table}
 	}
 	return nil

@@ -5,8 +5,8 @@ package ssagen
 
 import (
 	"cmd/compile/internal/base"
-	"cmd/compile/internal/distgear"
 	"cmd/compile/internal/ir"
+	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/ssa"
 	"cmd/compile/internal/types"
 	"cmd/internal/obj"
@@ -25,7 +25,7 @@ func dgRuntimeFunc(name string) *obj.LSym { return base.PkgLinksym("runtime", na
 // dgHasBarriers reports whether the function gets barriers. Those of the standard library that
 // must not grow the stack, as between fork and exec, get none.
 func (s *state) dgHasBarriers() bool {
-	return distgear.Barriers() && !s.curfn.ABIWrapper() && !(base.Flag.Std && s.curfn.Pragma&(ir.Nosplit|ir.Norace) != 0)
+	return reflectdata.DGBarriers() && !s.curfn.ABIWrapper() && !(base.Flag.Std && s.curfn.Pragma&(ir.Nosplit|ir.Norace) != 0)
 }
 
 func (s *state) dgNeedsBarrier(t *types.Type, address *ssa.Value) bool {

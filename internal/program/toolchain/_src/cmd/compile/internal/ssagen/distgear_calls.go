@@ -5,8 +5,8 @@ package ssagen
 import (
 	"strings"
 
-	"cmd/compile/internal/distgear"
 	"cmd/compile/internal/ir"
+	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/ssa"
 	"cmd/compile/internal/types"
 	"cmd/internal/obj"
@@ -18,7 +18,7 @@ func dgIsAtomic(sym *types.Sym) bool {
 }
 
 func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExtra ir.Expr) *ssa.Value {
-	if !distgear.Barriers() {
+	if !reflectdata.DGBarriers() {
 		return s.callNative(n, k, returnResultAddr, deferExtra)
 	}
 

@@ -1,8 +1,8 @@
 package walk
 
 import (
-	"cmd/compile/internal/distgear"
 	"cmd/compile/internal/ir"
+	"cmd/compile/internal/reflectdata"
 )
 
 // walkStmt tells the runtime when an assignment to a map is complete. The runtime cannot know: it
@@ -15,12 +15,12 @@ func walkStmt(n ir.Node) ir.Node {
 	case *ir.AssignOpStmt:
 		target = n.X
 	}
-	if target == nil || !distgear.Barriers() {
+	if target == nil || !reflectdata.DGBarriers() {
 		return walkStmtNative(n)
 	}
 
 	if target.Op() != ir.OINDEXMAP {
-		distgear.NoteAssignment(target)
+		reflectdata.DGNoteAssignment(target)
 		return walkStmtNative(n)
 	}
 

@@ -1,4 +1,6 @@
-package distgear
+package reflectdata
+
+// This file writes the table that describes a package to the runtime.
 
 import (
 	"slices"
@@ -7,7 +9,6 @@ import (
 	"cmd/compile/internal/base"
 	"cmd/compile/internal/ir"
 	"cmd/compile/internal/objw"
-	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
 	"cmd/compile/internal/types"
@@ -36,29 +37,29 @@ type reference struct {
 // assigned holds the variables of other packages that this one assigns to.
 var assigned []variable
 
-// Table returns the symbol of the package's runtime.DGPackage, or nil if it needs none.
-func Table() *obj.LSym {
+// DGTable returns the symbol of the package's runtime.DGPackage, or nil if it needs none.
+func DGTable() *obj.LSym {
 	if _, listed := sharedInLibrary[base.Ctxt.Pkgpath]; !listed && !ofProgram() {
 		return nil
 	}
 	return typecheck.Lookup(".distgear").Linksym()
 }
 
-// NoteAssignment records that the package assigns to target.
-func NoteAssignment(target ir.Node) {
+// DGNoteAssignment records that the package assigns to target.
+func DGNoteAssignment(target ir.Node) {
 	if !ofProgram() || ir.IsBlank(target) {
 		return
 	}
 	name, ok := ir.OuterValue(target).(*ir.Name)
 	if ok && name.Class == ir.PEXTERN && name.Sym().Pkg != types.LocalPkg && name.Sym().Pkg.Path != "runtime" && types.IsExported(name.Sym().Name) {
-		assigned = append(assigned, variable{name.Linksym(), reflectdata.TypeLinksym(name.Type()), name.Type().Size()})
+		assigned = append(assigned, variable{name.Linksym(), TypeLinksym(name.Type()), name.Type().Size()})
 	}
 }
 
-// WriteTable fills the symbol that Table returns. Its addresses are weak, so that the linker still
+// DGWriteTable fills the symbol that DGTable returns. Its addresses are weak, so that the linker still
 // drops what the program does not use.
-func WriteTable() {
-	table := Table()
+func DGWriteTable() {
+	table := DGTable()
 	if table == nil {
 		return
 	}
@@ -67,7 +68,7 @@ func WriteTable() {
 	var references []reference
 	var program uint64
 	if ofProgram() {
-		refuseCgo()
+		refuseImports()
 		program, references = 1, codeReferences()
 	}
 
@@ -92,10 +93,16 @@ func WriteTable() {
 	objw.Global(table, int32(at), obj.RODATA|obj.NOPTR)
 }
 
-func refuseCgo() {
-	if slices.ContainsFunc(typecheck.Target.Imports, func(p *types.Pkg) bool { return p.Path == "runtime/cgo" }) {
-		base.ErrorfAt(src.NoXPos, 0, "distgear: package %s uses cgo, and the memory of C cannot be shared between processes; CGO_ENABLED=0 may select a variant without it", base.Ctxt.Pkgpath)
-		base.ErrorExit()
+func refuseImports() {
+	reasons := map[string]string{
+		"runtime/cgo": "uses cgo, and the memory of C cannot be shared between processes; CGO_ENABLED=0 may select a variant without it",
+		"plugin":      "imports plugin, and code that one process loads does not exist in the others",
+	}
+	for _, imported := range typecheck.Target.Imports {
+		if reason, refused := reasons[imported.Path]; refused {
+			base.ErrorfAt(src.NoXPos, 0, "distgear: package %s %s", base.Ctxt.Pkgpath, reason)
+			base.ErrorExit()
+		}
 	}
 }
 
@@ -136,7 +143,7 @@ func withInitialValues(names []string) (symbols []*obj.LSym) {
 
 func isVariable(s *obj.LSym) bool {
 	switch s.Type {
-	case objabi.SDATA, objabi.SNOPTRDATA, objabi.SBSS, objabi.SNOPTRBSS:
+	case objabi.SDATA, objabi.SNOPTRDATA, objabi.SBSS, objabi.SNOPTRBSS, objabi.SCOVERAGE_COUNTER:
 	default:
 		return false
 	}

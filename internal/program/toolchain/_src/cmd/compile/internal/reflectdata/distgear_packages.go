@@ -1,6 +1,6 @@
-// Package distgear decides how the compiler treats a package of a woven program, and writes the
-// table that describes the package to the runtime.
-package distgear
+package reflectdata
+
+// This file decides how the compiler treats a package of a woven program.
 
 import (
 	"strings"
@@ -8,8 +8,8 @@ import (
 	"cmd/compile/internal/base"
 )
 
-// Barriers reports whether the package that is being compiled reports its writes to the runtime.
-func Barriers() bool {
+// DGBarriers reports whether the package that is being compiled reports its writes to the runtime.
+func DGBarriers() bool {
 	switch base.Ctxt.Pkgpath {
 	case "internal/byteorder", "internal/chacha8rand", "internal/strconv":
 		return true // parts of the runtime that also write the memory of programs
