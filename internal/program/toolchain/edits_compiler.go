@@ -14,7 +14,7 @@ func compilerEdits() map[string][]patch.Edit {
 			// Every allocation must pass runtime.mallocgc, which records its type.
 			patch.Optional(patch.AtStart("state.sizeSpecializedMallocEnabled", "return false")),
 		},
-		"cmd/compile/internal/walk":    {patch.Wrap("walkStmt")},
+		"cmd/compile/internal/walk":    {patch.Wrap("walkAssign")},
 		"cmd/compile/internal/pkginit": {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
 		"cmd/compile/internal/gc":      {patch.Wrap("dumpdata")},
 	}

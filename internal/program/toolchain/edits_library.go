@@ -55,6 +55,7 @@ func libraryEdits() map[string][]patch.Edit {
 		"os":        {patch.AtStart("File.Fd", "$0.dgRequireHere()"), patch.Wrap("Executable")},
 		"os/signal": {patch.Wrap("Notify", "Stop", "Ignore", "Reset")},
 		"unique":    {patch.Wrap("Make")},
+		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
 	}
 }
@@ -76,7 +77,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AddField("g", "m", "dg dgGoroutine"),
 		patch.AtStart("goexit1", "dgGoexit()"),
 		patch.AtStart("gdestroy", "$1.dg = dgGoroutine{}"),
-		patch.AtStart("newcoro", "DGMarkSeen()"),
+		patch.AtStart("newcoro", "dgEffect()"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),
 
@@ -85,7 +86,8 @@ func runtimeEdits() []patch.Edit {
 		patch.Wrap("mallocgc", "growslice", "makechan", "mapclone"),
 
 		// Channels.
-		patch.AddField("hchan", "", "dgShared uint32"),
+		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool"),
+		patch.AtStart("newTimer", "dgNoteTimer($4)"),
 		patch.Wrap("chansend", "chanrecv", "closechan", "chanlen", "selectgo"),
 		patch.BeforeCall("chansend", "panic", "dgFoundClosed(); return false"),
 		patch.BeforeCall("closechan", "panic", "dgFoundClosed(); return"),

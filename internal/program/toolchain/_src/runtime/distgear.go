@@ -20,6 +20,7 @@ type DGUpperHalf interface {
 	Join(link int32, packages []*DGPackage)
 	Exit(code int)
 	Crash()
+	Effect()
 	Fault(address uintptr)
 	Output(fd int, text []byte)
 
@@ -193,6 +194,13 @@ func DGFatal(text string) {
 func dgCrash() {
 	if DGInMember() {
 		DGUpper.Crash()
+	}
+}
+
+// dgEffect precedes what may have effects that nothing watches.
+func dgEffect() {
+	if DGInMember() {
+		DGUpper.Effect()
 	}
 }
 

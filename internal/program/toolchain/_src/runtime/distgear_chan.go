@@ -37,7 +37,14 @@ func (c *hchan) dgIsShared() bool { return DGChannelIndex(unsafe.Pointer(c)) != 
 // DGDescribeChannel returns what never changes about a channel.
 func DGDescribeChannel(channel unsafe.Pointer) (element *abi.Type, capacity int, ofTimer, inBubble bool) {
 	c := (*hchan)(channel)
-	return c.elemtype, int(c.dataqsiz), c.timer != nil, c.bubble != nil
+	return c.elemtype, int(c.dataqsiz), c.dgOfTimer, c.bubble != nil
+}
+
+// dgNoteTimer marks the channel of a timer, which Go does not for modules older than 1.23.
+func dgNoteTimer(argument any) {
+	if e := efaceOf(&argument); e._type != nil && e._type.Kind() == abi.Chan {
+		(*hchan)(e.data).dgOfTimer = true
+	}
 }
 
 // DGNewChannel returns a channel without a buffer of its own, for DGTakeChannel.

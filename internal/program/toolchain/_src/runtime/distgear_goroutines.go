@@ -28,8 +28,14 @@ type DGTask struct {
 	Worked       int64 // nanoseconds in which it did not wait for another goroutine
 	WorkingSince int64 // 0 while it waits
 
+	g             *g
 	falseAlarms   uint8
 	falseAlarmsAt int64
+}
+
+// Sleeps reports whether the goroutine has begun and needs no processor now.
+func (t *DGTask) Sleeps() bool {
+	return t.g != nil && (readgstatus(t.g) == _Gwaiting || readgstatus(t.g) == _Gsyscall)
 }
 
 // watchingIsCostly counts a write to a private object that lies on a card with shared ones, and
@@ -80,7 +86,7 @@ func DGGo(f func(), pc uintptr) {
 // DGBegin ties the goroutine to a task.
 func DGBegin(task *DGTask, measure bool) {
 	gp := getg()
-	gp.dg.task = task
+	gp.dg.task, task.g = task, gp
 	if measure {
 		gp.dg.probe, task.WorkingSince = task, nanotime()
 	}

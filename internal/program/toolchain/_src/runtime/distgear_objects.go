@@ -151,6 +151,9 @@ func DGHasFinalizer(start unsafe.Pointer) (found bool) {
 // DGNew allocates size bytes for elements of a type.
 func DGNew(t *abi.Type, size uintptr) unsafe.Pointer { return mallocgc(size, t, true) }
 
+// DGNewForever allocates zeroed memory outside the heap.
+func DGNewForever(size uintptr) unsafe.Pointer { return persistentalloc(size, 8, &memstats.other_sys) }
+
 // DGCopy copies n elements.
 func DGCopy(t *abi.Type, to, from unsafe.Pointer, n int) {
 	if t.Pointers() {

@@ -122,7 +122,13 @@ func dgWakeOne(address unsafe.Pointer) (since int64) {
 }
 
 // DGPark waits for one DGUnpark of the semaphore.
-func DGPark(semaphore *uint32) { semacquire1(semaphore, false, 0, 0, waitReasonSyncCondWait) }
+func DGPark(semaphore *uint32) {
+	reason := waitReasonSyncCondWait
+	if getg().bubble != nil {
+		reason = waitReasonSyncMutexLock // testing/synctest must not take this wait for a lasting one
+	}
+	semacquire1(semaphore, false, 0, 0, reason)
+}
 
 // DGUnpark ends one DGPark, or the next.
 func DGUnpark(semaphore *uint32) { semrelease(semaphore) }

@@ -83,17 +83,16 @@ func (m *Map) CompareAndDelete(key, old any) (deleted bool) {
 }
 
 func (m *Map) Range(f func(key, value any) bool) {
-	// A copy, because f may change the map, and no key may be visited twice.
+	// f runs without the lock. A key that is deleted and stored meanwhile may come up again.
+	visited := map[any]bool{}
 	m.dg.mu.RLock()
-	entries := make([][2]any, 0, len(m.dg.entries))
 	for key, value := range m.dg.entries {
-		entries = append(entries, [2]any{key, value})
-	}
-	m.dg.mu.RUnlock()
-
-	for _, entry := range entries {
-		if !f(entry[0], entry[1]) {
+		m.dg.mu.RUnlock()
+		if !visited[key] && !f(key, value) {
 			return
 		}
+		visited[key] = true
+		m.dg.mu.RLock()
 	}
+	m.dg.mu.RUnlock()
 }

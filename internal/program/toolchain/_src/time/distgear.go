@@ -23,8 +23,8 @@ func AfterFunc(d Duration, f func()) *Timer {
 
 	member.AddTimers(1)
 	t := AfterFuncNative(d, func() {
+		member.BeginTimer()
 		f()
-		member.AddTimers(-1)
 	})
 	t.dgHolds = true
 	return t
@@ -33,7 +33,9 @@ func AfterFunc(d Duration, f func()) *Timer {
 func (t *Timer) Stop() bool {
 	if owner := member.OwnerIfElsewhere(unsafe.Pointer(t)); owner != 0 {
 		var pending bool
-		dgCall(owner, func() { pending = t.Stop() })
+		if !member.HasLeft(owner) {
+			dgCall(owner, func() { pending = t.Stop() })
+		}
 		return pending
 	}
 

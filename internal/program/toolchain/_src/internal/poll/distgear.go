@@ -31,3 +31,12 @@ func (fd *FD) Write(p []byte) (int, error) {
 	dgCall(owner, func() { n, err = fd.WriteNative(data) })
 	return n, err
 }
+
+// DGAtOwner runs f in the process that has the descriptor open.
+func (fd *FD) DGAtOwner(f func()) {
+	if owner := fd.dgOwner(); owner != 0 {
+		dgCall(owner, f)
+	} else {
+		f()
+	}
+}

@@ -145,7 +145,17 @@ func fillNewObjects() {
 }
 
 func (o *object) copyToTwin() {
-	runtime.DGCopy(o.layout.typ, o.twin, o.address, int(o.size/o.layout.size))
+	if !o.layout.plain {
+		runtime.DGCopy(o.layout.typ, o.twin, o.address, int(o.size/o.layout.size))
+		return
+	}
+
+	// Pages of zeroes take no memory for as long as nobody writes them.
+	for offset := uintptr(0); offset < o.size; offset += zeroRun {
+		if p, n := unsafe.Add(o.address, offset), min(zeroRun, o.size-offset); !isZero(p, n) {
+			copy(bytesAt(unsafe.Add(o.twin, offset), n), bytesAt(p, n))
+		}
+	}
 }
 
 // encodeContent encodes memory or a map as the last commit has left it.

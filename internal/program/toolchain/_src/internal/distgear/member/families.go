@@ -105,6 +105,25 @@ func Effect() {
 	unlock()
 }
 
+func (upperHalf) Effect() { Effect() }
+
+// BeginTimer lets the calling goroutine take the place of its timer among the timers' family.
+func BeginTimer() {
+	lock()
+	t := &task{site: siteAt(0, 0), family: timers}
+	t.Seen = &timers.seen
+	t.site.live++
+	runtime.DGBegin(&t.DGTask, false)
+	unlock()
+}
+
+// HasLeft reports whether another process is gone.
+func HasLeft(process uint32) bool {
+	lock()
+	defer unlock()
+	return !contains(others, process)
+}
+
 // AddTimers adds 1 or -1 to the number of functions that timers of a member have yet to run.
 func AddTimers(delta int) {
 	if delta > 0 {

@@ -29,6 +29,8 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 		commitWhenIdle(millisecond)
 	} else if delta < 0 {
 		commitWhenIdle(eventually)
+	} else {
+		commitWithin(eventually)
 	}
 	unlock()
 	return count

@@ -56,7 +56,7 @@ func serveLink() {
 }
 
 func reportIfStuck() {
-	if !joined || link.stuckAt == link.received {
+	if !joined || awaitedMembers > 0 || link.stuckAt == link.received {
 		return
 	}
 
@@ -112,7 +112,11 @@ func emptied(buffer []byte) []byte {
 func read() bool {
 	for total := 0; total < 4*keptBuffer; {
 		if cap(link.inbox)-len(link.inbox) < readSize/2 {
-			link.inbox = append(make([]byte, 0, 2*len(link.inbox)+readSize), link.inbox...)
+			size := 2 * len(link.inbox)
+			if len(link.inbox) >= wire.HeaderSize {
+				size = max(size, int(wire.FrameSize(link.inbox)))
+			}
+			link.inbox = append(make([]byte, 0, size+readSize), link.inbox...)
 		}
 		room := link.inbox[len(link.inbox):cap(link.inbox)]
 		n, ok := runtime.DGReadLink(room)

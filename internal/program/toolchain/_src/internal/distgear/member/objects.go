@@ -113,9 +113,18 @@ func register(maker uint32, o *object) {
 		variableAt(o.address).object = o
 		fallthrough
 	default:
-		o.twin = runtime.DGNew(o.layout.typ, o.size)
+		o.twin = newTwin(o.layout.typ, o.size)
 		o.putOnCards()
 	}
+}
+
+// newTwin keeps twins without pointers apart from the program's objects. Between the rows of a
+// matrix they would double the pages that a loop touches.
+func newTwin(t *abi.Type, size uintptr) unsafe.Pointer {
+	if t.Pointers() {
+		return runtime.DGNew(t, size)
+	}
+	return runtime.DGNewForever(size)
 }
 
 func (o *object) putOnCards() {
@@ -213,7 +222,11 @@ func (o *object) clear() {
 		if leaf.kind == kindPointer || leaf.kind == kindWeak || leaf.kind == kindString {
 			*(*unsafe.Pointer)(p) = nil // the collector must see this store
 		}
-		clear(bytesAt(p, size))
+		for done := uintptr(0); done < size; done += zeroRun {
+			if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
+				clear(bytesAt(at, n))
+			}
+		}
 	})
 }
 

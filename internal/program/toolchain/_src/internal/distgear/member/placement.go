@@ -121,14 +121,28 @@ func (s *site) placeWaiting(m *moment) {
 		s.shareWithIdle()
 	}
 
-	surplus := int64(max(s.live/runtime.DGProcessors(), 1))
-	patience := min(surplus*surplus*timeSlice, longestWait)
-	if len(s.waiting) > 0 && (m.someIdle || m.now >= s.startedAt+patience) {
+	if len(s.waiting) > 0 && m.someIdle {
 		startNext()
 	}
-	if len(s.waiting) > 0 {
-		wakeAt(s.startedAt + patience)
+	if s.startOverdue(m.now); len(s.waiting) > 0 {
+		wakeAt(m.now + timeSlice)
 		runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
+	}
+}
+
+// startOverdue starts goroutines although no processor is idle: ever more of those that turn out
+// not to need one, and ever fewer of the others.
+func (s *site) startOverdue(now int64) {
+	surplus := int64(max(s.live/runtime.DGProcessors(), 1))
+	patience, batch := min(surplus*surplus*timeSlice, longestWait), 1
+	if last := s.lastStarted; last != nil && !last.done && last.Sleeps() {
+		patience, batch = timeSlice, s.live
+	}
+
+	if now >= s.startedAt+patience {
+		for range min(batch, len(s.waiting)) {
+			s.next().start()
+		}
 	}
 }
 

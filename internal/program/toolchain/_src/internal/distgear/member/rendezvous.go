@@ -26,6 +26,8 @@ type rendezvous struct {
 	offers     []offer // not answered yet; at most one to each process
 	offerAfter int64
 	inOffering bool
+
+	turnOfOthersAt int64
 }
 
 type offer struct {
@@ -45,6 +47,19 @@ func (c *channel) noteWaiter(send bool) {
 		c.noteChange()
 		commitNow()
 	}
+}
+
+// isTurnOfOthers reports whether to prefer a partner in another process to one that waits here.
+func (c *channel) isTurnOfOthers(send bool) bool {
+	here, elsewhere := &c.senders, c.remoteSenders
+	if send {
+		here, elsewhere = &c.receivers, c.remoteReceivers
+	}
+	if len(elsewhere) == 0 || here.empty() || runtime.DGNow() < c.turnOfOthersAt {
+		return false
+	}
+	c.turnOfOthersAt = runtime.DGNow() + tenure
+	return true
 }
 
 func (c *channel) considerOffers() {

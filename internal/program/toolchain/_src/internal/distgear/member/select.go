@@ -49,10 +49,23 @@ func (s *selection) run() {
 	ask := len(order) > 1 || !s.block
 	for {
 		s.waited = false
-		if s.tryAll(order, ask) || s.waited && s.tryAll(order, false) || !s.block || s.wait(order, false) {
+		if s.tryAll(order, ask) || s.waited && s.tryAll(order, false) {
+			return
+		}
+		if s.block && s.wait(order, false) || !s.block && !s.seemsReady(order) {
 			return
 		}
 	}
+}
+
+// seemsReady reports whether a case has become ready elsewhere while the others were tried.
+func (s *selection) seemsReady(order []int) bool {
+	for _, i := range order {
+		if c := channelAt(s.cases[i].Channel); c != nil && c.meets()&s.need(i) != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // tryAll reports whether a case was chosen. With ask it may wait for answers of other processes.
@@ -67,6 +80,9 @@ func (s *selection) tryAll(order []int, ask bool) bool {
 		}
 
 		c.token.noteAttempt()
+		if !s.waited && c.isTurnOfOthers(i < s.sends) && s.tryElsewhere(i, c) {
+			return true
+		}
 		if s.tryHere(i, c) || ask && s.tryElsewhere(i, c) {
 			return true
 		}
@@ -124,6 +140,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		} else {
 			c.take(value)
 		}
+		c.token.yieldToRivals()
 		c.serveWaiters()
 		c.token.noteUse()
 	}

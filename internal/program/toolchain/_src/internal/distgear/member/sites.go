@@ -43,6 +43,7 @@ type site struct {
 	waiting      []*task // not begun, the oldest first
 	waitingSince int64
 	startedAt    int64
+	lastStarted  *task
 	inWaiting    bool
 
 	probes  [4]*task

@@ -59,6 +59,7 @@ func (t *task) canStartAgain() bool { return t.first && t.family.live == 1 && !t
 // start runs the task in this process.
 func (t *task) start() {
 	t.site.live++
+	t.site.lastStarted = t
 	measure := t.site.adoptProbe(t)
 	runtime.DGGo(func() {
 		runtime.DGBegin(&t.DGTask, measure)

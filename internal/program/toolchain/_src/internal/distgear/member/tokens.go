@@ -264,6 +264,14 @@ func noteEndOfUse() {
 	}
 }
 
+// yieldToRivals releases a channel before the waiters of this process take what those of another
+// have been waiting for, which they might otherwise do for ever.
+func (t *token) yieldToRivals() {
+	if t.recall != 0 && t.recall&t.channel.needs()&t.meets() != 0 && !t.promised && runtime.DGNow() > t.grantedAt+tenure {
+		t.release(false)
+	}
+}
+
 // releaseTokens puts the tokens that are due into the next commit.
 func releaseTokens(m moment) {
 	recalledTokens = filter(recalledTokens, func(t *token) bool {

@@ -5,6 +5,7 @@ package ssagen
 import (
 	"strings"
 
+	"cmd/compile/internal/base"
 	"cmd/compile/internal/ir"
 	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/ssa"
@@ -23,8 +24,11 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 	}
 
 	var extents [][]*ssa.Value
-	if k == callNormal && s.dgHasBarriers() && dgCallsAssembly(n) {
-		extents = s.dgExtents(n.Args)
+	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC && k == callNormal && s.dgHasBarriers() {
+		if !base.Flag.Std && dgIsSystemCall(callee.Sym(), "Syscall") {
+			s.dgCall("dgEffect")
+		}
+		extents = s.dgExtents(dgWrittenArguments(callee, n))
 	}
 	for _, extent := range extents {
 		s.dgCall("DGMayWrite", extent...)
@@ -73,9 +77,30 @@ func (s *state) dgRedirect(callee *obj.LSym) *obj.LSym {
 	return callee
 }
 
-func dgCallsAssembly(n *ir.CallExpr) bool {
-	name, ok := n.Fun.(*ir.Name)
-	return ok && name.Class == ir.PFUNC && name.Func != nil && name.Func.ABI == obj.ABI0
+func dgIsSystemCall(sym *types.Sym, kind string) bool {
+	return (sym.Pkg.Path == "syscall" || sym.Pkg.Path == "golang.org/x/sys/unix") && strings.Contains(sym.Name, kind)
+}
+
+// dgWrittenArguments returns the arguments of a call that may be written through without a barrier.
+func dgWrittenArguments(callee *ir.Name, n *ir.CallExpr) (written []ir.Node) {
+	sym := callee.Sym()
+	switch pkg := sym.Pkg.Path; {
+	case dgIsSystemCall(sym, "RawSyscall"): // the others have a barrier inside
+		for _, pointer := range n.KeepAlive {
+			written = append(written, pointer)
+		}
+	case pkg == "internal/chacha8rand" && sym.Name == "block":
+		return n.Args
+	case callee.Func != nil && callee.Func.ABI == obj.ABI0 && pkg != "internal/bytealg":
+		// The standard library's hashes and ciphers name their input alike.
+		hashes := strings.HasPrefix(pkg, "crypto/") || strings.HasPrefix(pkg, "hash/")
+		for i, arg := range n.Args {
+			if name := callee.Type().Param(i).Sym; !hashes || !arg.Type().IsSlice() || name == nil || name.Name != "p" && name.Name != "src" {
+				written = append(written, arg)
+			}
+		}
+	}
+	return written
 }
 
 // dgExtents returns an address and a size for each argument that assembly may write through. A

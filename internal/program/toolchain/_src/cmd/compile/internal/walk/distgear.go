@@ -5,9 +5,9 @@ import (
 	"cmd/compile/internal/reflectdata"
 )
 
-// walkStmt tells the runtime when an assignment to a map is complete. The runtime cannot know: it
+// walkAssign tells the runtime when an assignment to a map is complete. The runtime cannot know: it
 // returns the address of the element, and compiled code stores the value.
-func walkStmt(n ir.Node) ir.Node {
+func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 	var target ir.Node
 	switch n := n.(type) {
 	case *ir.AssignStmt:
@@ -15,16 +15,15 @@ func walkStmt(n ir.Node) ir.Node {
 	case *ir.AssignOpStmt:
 		target = n.X
 	}
-	if target == nil || !reflectdata.DGBarriers() {
-		return walkStmtNative(n)
+	if target.Op() != ir.OINDEXMAP || !reflectdata.DGBarriers() {
+		reflectdata.DGNoteAssignment(target)
+		return walkAssignNative(init, n)
 	}
 
-	if target.Op() != ir.OINDEXMAP {
-		reflectdata.DGNoteAssignment(target)
-		return walkStmtNative(n)
-	}
+	assignment := walkAssignNative(init, n)
+	init.Append(assignment)
 
 	// Only the compiler's list of runtime functions can be called from here. This one has the
 	// right signature and no other use in a woven program; ssagen redirects the call.
-	return ir.NewBlockStmt(n.Pos(), []ir.Node{walkStmtNative(n), mkcallstmt("racefuncexit")})
+	return mkcall("racefuncexit", nil, init)
 }

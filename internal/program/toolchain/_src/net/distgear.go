@@ -1,0 +1,15 @@
+package net
+
+// What yields a new descriptor runs in the process that has the socket, and the result stays there.
+
+import "os"
+
+func (fd *netFD) accept() (accepted *netFD, err error) {
+	fd.pfd.DGAtOwner(func() { accepted, err = fd.acceptNative() })
+	return accepted, err
+}
+
+func (fd *netFD) dup() (file *os.File, err error) {
+	fd.pfd.DGAtOwner(func() { file, err = fd.dupNative() })
+	return file, err
+}
