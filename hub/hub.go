@@ -5,6 +5,8 @@
 //	fmt.Println(h.URL()) // what nodes are given as Config.Hub
 //	h.Close()
 //
+// A hub also connects the processes of programs that `distgear run` and `distgear build` spread.
+//
 // A hub runs no user code. When a node joins or is lost, the hub sends a command of the kind
 // node.join (the init event) or node.lost to a member that handles it. The input is the member,
 // encoded as JSON.

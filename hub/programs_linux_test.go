@@ -62,7 +62,14 @@ func wovenLateJoiners(t *testing.T, h *programHub, binary string) {
 func wovenShortCuts(t *testing.T, h *programHub, binary string) {
 	link := newProxy(t, h.cfg.Listen)
 	h.run.Hub = link.addr()
-	home, a, b := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
+	home := startWoven(t, binary, h.run, 2)
+	select {
+	case <-home.exited:
+		t.Fatal("home did not wait for its members")
+	case <-time.After(500 * time.Millisecond): // long enough to be mistaken for a deadlock
+	}
+
+	a, b := startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
 	for range testlength.Of(3, 20) {
 		home.roundsDuring(func() { link.cut(); link.heal() })
 	}
