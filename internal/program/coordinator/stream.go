@@ -11,6 +11,10 @@ func (m *Machine) Feed(from uint32, data []byte) {
 	}
 	continued := len(p.partial) > 0
 	if continued {
+		// append grows a large slice by a quarter, and so touches five times the memory.
+		if size := len(p.partial) + len(data); size > cap(p.partial) {
+			p.partial = append(make([]byte, 0, 4*size), p.partial...)
+		}
 		p.partial = append(p.partial, data...)
 		data = p.partial
 	}

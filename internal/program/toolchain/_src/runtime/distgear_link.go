@@ -37,6 +37,9 @@ var dgLink struct {
 	whenIdle atomic.Uint32
 	urgent   atomic.Bool
 	rounds   atomic.Uint32 // how often the goroutine has woken
+
+	watcher        muintptr
+	watcherWakesAt atomic.Int64 // 0 unless it waits for the link
 }
 
 // The numbers of system calls that the runtime does not make itself.
@@ -72,6 +75,9 @@ func DGAwaitLink() {
 // DGWakeLinkAt sets the deadline of DGAwaitLink, or with 0 removes it.
 func DGWakeLinkAt(deadline int64) {
 	dgLink.deadline.Store(deadline)
+	if deadline != 0 && deadline < dgLink.watcherWakesAt.Load() && dgLink.watcherWakesAt.Swap(0) != 0 {
+		signalM(dgLink.watcher.ptr(), sigPreempt)
+	}
 	if deadline != 0 {
 		deadline = max(deadline-nanotime(), 1)
 	}
@@ -120,18 +126,16 @@ func dgReadyLinkIfUrgent() {
 //go:nowritebarrierrec
 func dgWatchLink() {
 	const (
-		busyPeriod, idlePeriod = 2e6, 20e6 // nanoseconds until a new deadline is noticed
-		leastPause, mostPause  = 50, 1600  // microseconds
+		period                = 20e6     // nanoseconds; in case a signal came just before the wait
+		leastPause, mostPause = 50, 1600 // microseconds
 	)
 	lock(&sched.lock)
 	sched.nmsys++
 	unlock(&sched.lock)
+	dgLink.watcher.set(getg().m)
 
 	for pause, turn := uint32(leastPause), 0; ; turn++ {
-		timeout := int64(busyPeriod)
-		if sched.npidle.Load() > 0 {
-			timeout = idlePeriod
-		}
+		timeout := int64(period)
 		if deadline := dgLink.deadline.Load(); deadline != 0 {
 			timeout = max(min(timeout, deadline-nanotime()), 0)
 		}
@@ -141,7 +145,9 @@ func dgWatchLink() {
 
 		var limit timespec
 		limit.setNsec(timeout)
+		dgLink.watcherWakesAt.Store(nanotime() + timeout)
 		readable := dgPoll(dgLink.fd, DGReadable, &limit)
+		dgLink.watcherWakesAt.Store(0)
 		deadline, status := dgLink.deadline.Load(), readgstatus(dgLink.g)
 		if !readable && (deadline == 0 || nanotime() < deadline) && status != _Grunnable {
 			continue

@@ -115,7 +115,15 @@ var bodyBuffer wire.Writer
 
 // takeBody empties sections into a body, which is valid until the next call.
 func takeBody(sections ...*wire.Writer) []byte {
+	size := 2 * wordSize
+	for _, section := range sections {
+		size += len(*section)
+	}
 	body := bodyBuffer
+	if size > cap(body) {
+		body = make([]byte, 0, 2*size)
+	}
+
 	body.Uint(uint64(readClock()))
 	empty := len(body)
 	for _, section := range sections {
