@@ -24,8 +24,8 @@ type DGUpperHalf interface {
 	Fault(address uintptr)
 	Output(fd int, text []byte)
 
-	// Go reports whether it has taken over the go statement at pc.
-	Go(fn func(), pc uintptr) bool
+	// Go reports whether it has taken over the go statement at pc, in a function called from caller.
+	Go(fn func(), pc, caller uintptr) bool
 	Finished(task *DGTask)
 	Processors(caller uintptr) (processors, cpus int) // 0 unless the caller is of the program
 

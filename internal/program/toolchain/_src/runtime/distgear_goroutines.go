@@ -67,10 +67,23 @@ func DGMarkSeen() {
 func dg_newproc(fn *funcval) {
 	pc := sys.GetCallerPC()
 	f := *(*func())(unsafe.Pointer(&fn))
-	if fn == nil || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc) {
+	if fn == nil || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc, dgCallersCaller()) {
 		DGMarkSeen()
 		DGGo(f, pc)
 	}
+}
+
+// dgCallersCaller returns the return address of the function that has called the caller.
+//
+//go:noinline
+//go:nosplit
+func dgCallersCaller() uintptr {
+	type frame struct {
+		outer *frame
+		pc    uintptr
+	}
+	own := getfp()
+	return (*(**frame)(unsafe.Pointer(&own))).outer.outer.pc
 }
 
 // DGGo starts a goroutine in this process, as the go statement at pc would.

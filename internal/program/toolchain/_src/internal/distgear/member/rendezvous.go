@@ -28,6 +28,7 @@ type rendezvous struct {
 	inOffering bool
 
 	turnOfOthersAt int64
+	metAt          int64 // the last meeting within this process, while others have receivers too
 }
 
 type offer struct {
@@ -49,6 +50,24 @@ func (c *channel) noteWaiter(send bool) {
 	}
 }
 
+func (c *channel) noteMeeting() {
+	if len(c.remoteReceivers) > 0 {
+		c.metAt = runtime.DGNow()
+	}
+}
+
+// receiverIsNear reports whether a receiver of this process has just taken a value, and so may be
+// back before an offer is answered.
+func (c *channel) receiverIsNear(now int64) bool {
+	return now < c.metAt+quickGap && c.senders.visitors == 0
+}
+
+// worthOffering reports whether a sender that could also wait should ask another process first.
+func (c *channel) worthOffering() bool {
+	now := runtime.DGNow()
+	return c.offerAfter <= now && (!c.receivers.empty() || !c.receiverIsNear(now))
+}
+
 // isTurnOfOthers reports whether to prefer a partner in another process to one that waits here.
 func (c *channel) isTurnOfOthers(send bool) bool {
 	here, elsewhere := &c.senders, c.remoteSenders
@@ -58,7 +77,7 @@ func (c *channel) isTurnOfOthers(send bool) bool {
 	if len(elsewhere) == 0 || here.empty() || runtime.DGNow() < c.turnOfOthersAt {
 		return false
 	}
-	c.turnOfOthersAt = runtime.DGNow() + tenure
+	c.turnOfOthersAt = runtime.DGNow() + soon
 	return true
 }
 
@@ -76,6 +95,12 @@ func makeOffers(m moment) {
 		// The running goroutine cannot be claimed before it waits in its native select.
 		if m.now < c.offerAfter || aboutToSelect {
 			wakeAt(max(c.offerAfter, m.now))
+			return true
+		}
+
+		if c.receiverIsNear(m.now) && !m.allIdle {
+			wakeAt(m.now + workPerSync)
+			runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 			return true
 		}
 

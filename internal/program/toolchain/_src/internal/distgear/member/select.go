@@ -122,6 +122,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		}
 		c.copyValue(receiver.value, value)
 		receiver.complete(transferred)
+		c.noteMeeting()
 
 	case c.capacity == 0:
 		sender := c.senders.claimIf(true)
@@ -130,6 +131,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		}
 		c.copyValue(value, sender.value)
 		sender.complete(transferred)
+		c.noteMeeting()
 
 	case c.token.held < mayWrite || c.meets()&s.need(i) == 0:
 		return false
@@ -163,7 +165,7 @@ func (s *selection) tryElsewhere(i int, c *channel) bool {
 	if i < s.sends {
 		partners = &c.remoteReceivers
 	}
-	for len(*partners) > 0 && (!s.block || i >= s.sends || c.offerAfter <= runtime.DGNow()) {
+	for len(*partners) > 0 && (!s.block || i >= s.sends || c.worthOffering()) {
 		if s.wait([]int{i}, true) || s.tryHere(i, c) {
 			return true
 		}

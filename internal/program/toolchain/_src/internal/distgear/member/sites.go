@@ -46,16 +46,19 @@ type site struct {
 	lastStarted  *task
 	inWaiting    bool
 
-	probes  [4]*task
-	started int
-	verdict verdict
+	probes           [4]*task
+	arrived, started int
+	verdict          verdict
 }
 
 var sites = map[siteKey]*site{}
 
 // siteOfCaller returns the site of the go statement that the goroutine is executing.
-func siteOfCaller(pc, code uintptr) *site {
+func siteOfCaller(pc, caller, code uintptr) *site {
 	s := siteAt(pc, code)
+	if s.forCaller {
+		s = siteAt(caller, code)
+	}
 	if !s.forCaller {
 		return s
 	}
@@ -132,6 +135,12 @@ func isWithin(function, outer string) bool {
 func (s *site) keepAtHome(reason string) {
 	s.atHome = true
 	explain(s.name + " stays at home: " + reason)
+}
+
+// skipsWatching reports whether a goroutine is one of a flood of short ones, of which a sample will do.
+func (s *site) skipsWatching() bool {
+	s.arrived++
+	return s.verdict == chatty && s.started > 64 && s.arrived%16 != 0
 }
 
 // adoptProbe reports whether a task that starts here is to be measured.

@@ -30,12 +30,12 @@ func currentTask() *task { return (*task)(unsafe.Pointer(runtime.DGCurrentTask()
 
 func closureOf(f func()) unsafe.Pointer { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
 
-func (upperHalf) Go(f func(), pc uintptr) bool {
+func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
 
-	s := siteOfCaller(pc, *(*uintptr)(closureOf(f)))
-	if s.housekeeping || isHome() && s.atHome {
+	s := siteOfCaller(pc, caller, *(*uintptr)(closureOf(f)))
+	if s.housekeeping || isHome() && (s.atHome || s.skipsWatching()) {
 		return false
 	}
 

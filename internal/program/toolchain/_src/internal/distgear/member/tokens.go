@@ -25,6 +25,11 @@ const (
 	quickGap  = 20 * microsecond
 	quickUses = 3
 
+	// A loop may need several tokens, as that around an RWMutex does, and then never uses one of
+	// them twice without waiting for another. So all stay once the process does little else.
+	quickUsesOfAny = 24
+	longestTenure  = 8 * tenure
+
 	// cacheAfter is the number of undisturbed uses after which a word gets the fast path. Taking
 	// that away again stops the world.
 	cacheAfter = 32
@@ -47,15 +52,29 @@ type token struct {
 	recall      wire.Needs
 	recallWrite bool
 
-	promised  bool // to a goroutine that has been woken and has not used it yet
-	passing   bool // it came from another process, and is likely to be wanted there again
-	cached    bool
-	uses      int // since the grant
-	streak    int // uses in quick succession
-	grantedAt int64
-	usedAt    int64
+	promised bool // to a goroutine that has been woken and has not used it yet
+	passing  bool // it came from another process, and is likely to be wanted there again
+	cached   bool
+	uses     int // since the grant
+	pace
 
 	inWanted, inRecalled bool
+}
+
+// A pace tells how closely uses follow each other. The clock is read only under contention.
+type pace struct {
+	streak    int // uses in quick succession
+	usedAt    int64
+	grantedAt int64
+}
+
+func (p *pace) noteAttempt() {
+	if p.usedAt != 0 {
+		if p.streak++; runtime.DGNow()-p.usedAt > quickGap {
+			p.streak = 0
+		}
+		p.usedAt = 0
+	}
 }
 
 type tokenWaiter struct {
@@ -71,6 +90,8 @@ var (
 
 	// timedToken is the contended token that the holder of the lock has used.
 	timedToken *token
+
+	anyToken pace // of all tokens together
 )
 
 func newToken(o *object, word unsafe.Pointer) *token {
@@ -196,6 +217,7 @@ func (t *token) granted(write bool, lastWriter uint32) {
 		runtime.DGUncacheToken(t.word) // it is cached for reading only
 	}
 	t.uses, t.grantedAt = 0, runtime.DGNow()
+	anyToken.grantedAt = t.grantedAt
 	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
 
 	t.streak = max(t.streak, len(t.waiters)-1)
@@ -232,15 +254,13 @@ func (t *token) review() {
 	}
 }
 
-// noteAttempt begins an operation. The clock is read only while the token is contended.
+// noteAttempt begins an operation.
 func (t *token) noteAttempt() {
-	if t.usedAt != 0 {
-		if t.streak++; runtime.DGNow()-t.usedAt > quickGap {
-			t.streak = 0
-		}
-		t.usedAt = 0
-	}
+	t.pace.noteAttempt()
+	anyToken.noteAttempt()
 }
+
+func (t *token) busy() bool { return t.streak >= quickUses || anyToken.streak >= quickUsesOfAny }
 
 // noteUse precedes the release of the lock after an operation.
 func (t *token) noteUse() {
@@ -249,7 +269,7 @@ func (t *token) noteUse() {
 	}
 
 	// While the token lingers, service has a deadline and need not run for every use.
-	if t.inRecalled && t.streak >= quickUses && t.uses%64 != 0 {
+	if t.inRecalled && t.busy() && t.uses%64 != 0 {
 		return
 	}
 	timedToken = t
@@ -260,7 +280,8 @@ func (t *token) noteUse() {
 // noteEndOfUse is called when all that an operation had to send is sent.
 func noteEndOfUse() {
 	if timedToken != nil {
-		timedToken.usedAt, timedToken = runtime.DGNow(), nil
+		anyToken.usedAt = runtime.DGNow()
+		timedToken.usedAt, timedToken = anyToken.usedAt, nil
 	}
 }
 
@@ -287,12 +308,12 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	}
 
 	// A channel that processes take turns with goes back unasked, which saves the next one the recall.
-	busy := t.streak >= quickUses
+	busy := t.busy()
 	unasked := t.passing && !busy && t.channel.needs() == 0
 	if t.passing = false; t.recall == 0 && !unasked {
 		return false
 	}
-	if end := t.grantedAt + tenure; busy && m.now < end && !m.allIdle {
+	if end := min(anyToken.grantedAt+tenure, t.grantedAt+longestTenure); busy && m.now < end && !m.allIdle {
 		wakeAt(end)
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 		return true
