@@ -5,6 +5,7 @@ package conformance
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,6 +22,20 @@ const (
 	plain buildKind = "plain"
 	woven buildKind = "woven"
 )
+
+// selectRelease makes all later go commands of this process those of a release, if one is given.
+func selectRelease(nameOrRoot string) error {
+	if nameOrRoot == "" {
+		return nil
+	}
+	if !filepath.IsAbs(nameOrRoot) {
+		return os.Setenv("GOTOOLCHAIN", nameOrRoot)
+	}
+
+	bin := filepath.Join(nameOrRoot, "bin")
+	_, err := exec.LookPath(filepath.Join(bin, "go"))
+	return errors.Join(err, os.Setenv("GOTOOLCHAIN", "local"), os.Setenv("GOROOT", nameOrRoot), os.Setenv("PATH", bin+":"+os.Getenv("PATH")))
+}
 
 // build builds the named folders of source with one go command, and returns a folder that has a
 // binary for each. The binaries are kept in the toolchain's cache, so that unchanged ones are not
@@ -55,6 +70,8 @@ func build(t *testing.T, kind buildKind, source string, names ...string) string 
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s build: %v\n%s", kind, err, output)
 	}
+
+	t.Logf("%s build with %s", kind, tools.Version)
 
 	own := t.TempDir()
 	for _, name := range names {

@@ -24,15 +24,16 @@ const (
 	stopped mishap = "stopped" // for longer than its lease
 	cut     mishap = "cut"     // alive, but without its link and given up by the hub
 	paused  mishap = "paused"  // stopped, and continued within its lease
+	left    mishap = "left"    // asked to leave
 )
 
 // Whenever members die, the program either gives the right output, or ends as after a panic with
-// nothing wrong printed and names what was lost. A pause loses nothing.
+// nothing wrong printed and names what was lost. A member that pauses or leaves loses nothing.
 func TestDeaths(t *testing.T) {
 	names := []string{"death", "waves"}
 	binaries := build(t, woven, corpus, names...)
 	for _, name := range names {
-		for _, what := range []mishap{killed, stopped, cut, paused} {
+		for _, what := range []mishap{killed, stopped, cut, paused, left} {
 			t.Run(name+"/"+string(what), func(t *testing.T) {
 				t.Parallel()
 				testMishap(t, filepath.Join(binaries, name), loadProgram(t, name).stdout, what)
@@ -59,7 +60,7 @@ func testMishap(t *testing.T, binary, want string, what mishap) {
 		r.Modes = nil // explanations name goroutines too
 		struck := r.executeWith(what, delays)
 
-		if r.exit == wire.ExitFatal && struck && what != paused {
+		if r.exit == wire.ExitFatal && struck && what != paused && what != left {
 			ended++
 			r.wantStderr(`lost`, `main\.\S+ .*main\.go:\d+`)
 			r.wantStdout(want[:min(len(want), r.stdout.Len())])
@@ -81,7 +82,7 @@ func testMishap(t *testing.T, binary, want string, what mishap) {
 // victim, in which its goroutines never finish.
 func TestRestart(t *testing.T) {
 	binary := filepath.Join(build(t, woven, corpus, "death"), "death")
-	for _, what := range []mishap{killed, stopped, cut} {
+	for _, what := range []mishap{killed, stopped, cut, left} {
 		t.Run(string(what), func(t *testing.T) {
 			want := loadProgram(t, "death").stdout
 			repeat(t, binary, testlength.Of(1, 5), func(r *run) {
@@ -105,6 +106,23 @@ func TestRestart(t *testing.T) {
 				if !struck {
 					r.fatalf("process %d never had a goroutine", victim)
 				}
+			})
+		})
+	}
+}
+
+// What a lost member has done in an iterator, or has left to a timer, ends the program.
+func TestIndirectEffects(t *testing.T) {
+	binary := filepath.Join(build(t, woven, probes, "effects"), "effects")
+	for _, effect := range []string{"iterator", "timer"} {
+		t.Run(effect, func(t *testing.T) {
+			repeat(t, binary, testlength.Of(1, 5), func(r *run) {
+				r.spreadAll()
+				r.Args, r.Modes = []string{effect}, nil
+				r.execute()
+				r.wantExit(wire.ExitFatal)
+				r.wantStdout("")
+				r.wantStderr(`process \d was lost`, `main\.go:\d+`)
 			})
 		})
 	}
@@ -152,6 +170,10 @@ func (m mishap) strike(ctx context.Context, p *os.Process, l link) bool {
 	switch m {
 	case killed:
 		return p.Kill() == nil
+	case left:
+		running := p.Signal(syscall.Signal(0)) == nil
+		l.Leave()
+		return running
 	case cut:
 		running := p.Signal(syscall.Signal(0)) == nil
 		l.Lost()

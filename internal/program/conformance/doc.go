@@ -3,6 +3,7 @@
 //	go test ./internal/program/conformance                                # a sample
 //	go test ./internal/program/conformance -run TestPrograms/dekker       # one program
 //	go test ./internal/program/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
+//	go test ./internal/program/conformance -release go1.27.3              # with another Go
 //
 // Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from its seed. A
 // failure prints the command that draws them again; the order of goroutines is not replayed.
@@ -21,4 +22,5 @@
 //	              goroutine runs in another process and none stays at home
 //
 // The programs in testdata/programs/faulty are wrong on purpose, for the modes that find faults.
+// Those in testdata/programs/probes look at the processes that they run in.
 package conformance

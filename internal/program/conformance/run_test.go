@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"log"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -30,6 +31,8 @@ var (
 	seed = flag.Uint64("seed", rand.Uint64N(1e9)*placementCycle, "seed of the first run; later runs count up from it")
 	busy = flag.Int("busy", 0, "threads that spin while the tests run")
 	hang = flag.Duration("hang", time.Minute, "time after which a run counts as hung")
+
+	release = flag.String("release", "", "the Go that builds the programs: a name for GOTOOLCHAIN, or the absolute path of a GOROOT")
 )
 
 // placementCycle is the number of consecutive seeds of which the last has the default placement.
@@ -38,6 +41,9 @@ const placementCycle = 4
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if err := selectRelease(*release); err != nil {
+		log.Fatal(err)
+	}
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + *busy)
 
 	ctx, stop := context.WithCancel(context.Background())
