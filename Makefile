@@ -1,9 +1,10 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check test lint soak bench fuzz api pages
+.PHONY: check test lint soak corpus bench fuzz api pages
 
 STEPS ?=
 SOAK  ?= 10m
 FUZZ  ?= 60s
+RUNS  ?= 100
 BENCHTIME ?= 2s
 
 check:
@@ -25,6 +26,10 @@ soak:
 		&& go test -count=1 -timeout 20m -run TestChaos ./internal/tasks -soak 60s \
 		&& go test -race -count=1 -timeout 20m -run TestDurable_Chaos . -chaos 60s \
 		&& go test -race -count=1 -timeout 20m -run TestConformance ./shared -soak 20s || exit 1; done
+
+# Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
+corpus:
+	go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
 
 bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
