@@ -149,10 +149,10 @@ func (r *run) executeWith(what mishap, delays map[int]time.Duration) bool {
 	r.Started = func(number int, p *os.Process) {
 		started(number, p)
 		if delay, victim := delays[number]; victim {
-			l := r.links[number]
+			l, _ := r.links.Load(number)
 			strikers.Go(func() {
 				<-printed.Done()
-				if elapses(ctx, delay) && what.strike(ctx, p, l) {
+				if elapses(ctx, delay) && what.strike(ctx, p, l.(link)) {
 					hits <- struct{}{}
 				}
 			})

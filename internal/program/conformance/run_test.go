@@ -71,7 +71,7 @@ type run struct {
 
 	deadline time.Time // after which the run counts as hung
 	host     *host.Host
-	links    map[int]link // by number of the process
+	links    sync.Map // of link, by number of the process; Attach adds while others start
 
 	exit           int
 	stdout, stderr strings.Builder
@@ -119,7 +119,7 @@ func (r *run) execute() {
 	options.Env = append(os.Environ(), r.Env...)
 	options.Stdout, options.Stderr = io.MultiWriter(&r.stdout, r.Stdout), &r.stderr
 	if r.Processes > 1 {
-		r.host, r.links, options.Hub = host.New(), map[int]link{}, r
+		r.host, options.Hub = host.New(), r
 		defer r.host.Close()
 	}
 
@@ -150,7 +150,7 @@ func (r *run) execute() {
 // Attach implements launch.Hub.
 func (r *run) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
 	l := link{Link: r.host.Attach(conn), conn: conn, run: r}
-	r.links[int(l.Number())] = l
+	r.links.Store(int(l.Number()), l)
 	return l, nil
 }
 
