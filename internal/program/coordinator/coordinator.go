@@ -111,6 +111,8 @@ func (m *Machine) Receive(from uint32, frame []byte) {
 		m.commit(p, &message)
 	case wire.Want:
 		m.want(from, &message)
+	case wire.Forget:
+		m.forget(message.Finished)
 	case wire.Snapshot:
 		m.forwardSnapshot(from, message.Process, frame)
 	case wire.Idle:

@@ -214,3 +214,15 @@ func FuzzMachine(f *testing.F) {
 		}
 	})
 }
+
+func TestForget(t *testing.T) {
+	f, kept := newFixture(t, 2), wire.Key{Object: wire.ID(1, 2)}
+	for _, key := range []wire.Key{{Object: wire.ID(1, 1)}, {Object: wire.ID(1, 1), Offset: 8}, kept} {
+		f.from(2, wire.Message{Kind: wire.Want, Key: key, Write: true, Needs: wire.Always})
+	}
+
+	f.from(1, wire.Message{Kind: wire.Forget, Finished: []uint64{wire.ID(2, 7), wire.ID(1, 1)}})
+	if len(f.tokens) != 1 || f.tokens[kept] == nil {
+		t.Fatalf("the tokens are %v, want only %v", f.tokens, kept)
+	}
+}

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/distgear/distgear/internal/program/wire"
@@ -166,4 +167,13 @@ func (t *token) removeRequests(process uint32) {
 
 func compareKeys(a, b wire.Key) int {
 	return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Offset, b.Offset))
+}
+
+// forget drops the tokens of objects that were freed.
+func (m *Machine) forget(objects []uint64) {
+	slices.Sort(objects)
+	maps.DeleteFunc(m.tokens, func(key wire.Key, _ *token) bool {
+		_, freed := slices.BinarySearch(objects, key.Object)
+		return freed
+	})
 }

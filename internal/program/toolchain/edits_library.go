@@ -85,6 +85,10 @@ func runtimeEdits() []patch.Edit {
 		patch.AddField("heapArena", "", "dgTags dgArenaTags"),
 		patch.Wrap("mallocgc", "growslice", "makechan", "mapclone"),
 
+		// The collection of shared objects.
+		patch.BeforeCall("gcMarkDone", "wbBufFlush1", "dgBeforeMarkingEnds()"),
+		patch.AtStart("GC", "dgCollectionRequested()"),
+
 		// Channels.
 		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool"),
 		patch.AtStart("newTimer", "dgNoteTimer($4)"),

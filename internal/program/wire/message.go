@@ -76,6 +76,9 @@ const (
 	// End ends the program with the exit code Count. Any process may send it; the hub sends the
 	// first one to all. Home writes Body to its standard error, and each process exits.
 	End
+
+	// Forget tells the hub that no process will name the objects with the IDs in Finished again.
+	Forget
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.

@@ -29,6 +29,8 @@ type DGUpperHalf interface {
 	Finished(task *DGTask)
 	Processors(caller uintptr) (processors, cpus int) // 0 unless the caller is of the program
 
+	Collect()
+
 	Lock()
 	Unlock()
 

@@ -86,6 +86,15 @@ func DGArm(card uint32) {
 	}
 }
 
+// DGDisarm notes that a card holds no shared memory any more. It leaves a hot one as it is.
+func DGDisarm(card uint32) {
+	lock(&dgHotLock)
+	if dgCards[card] == dgArmed {
+		dgCards[card] = dgPrivate
+	}
+	unlock(&dgHotLock)
+}
+
 // DGIsHot reports whether a card is hot.
 func DGIsHot(card uint32) bool { return atomic.Load8(&dgCards[card]) == dgHot }
 

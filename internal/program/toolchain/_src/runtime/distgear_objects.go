@@ -129,6 +129,12 @@ func DGShare(start unsafe.Pointer, size uintptr, index uint32) {
 	}
 }
 
+// DGUnshare makes an object on the heap private again.
+func DGUnshare(start unsafe.Pointer, t *abi.Type) {
+	atomic.Store(dgTagAt(uintptr(start)), dgTagFor(t))
+	atomic.Storeuintptr(&dgHotObjects[DGCard(start)%uint32(len(dgHotObjects))], 0)
+}
+
 // DGHasFinalizer reports whether a finalizer or a cleanup waits for an object.
 func DGHasFinalizer(start unsafe.Pointer) (found bool) {
 	span := spanOfHeap(uintptr(start))

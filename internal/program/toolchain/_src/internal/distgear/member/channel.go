@@ -30,14 +30,14 @@ type channel struct {
 var changedChannels []*channel
 
 // takeChannel moves the state of a native channel into a shared one.
-func takeChannel(o *object, index uint32) *channel {
+func takeChannel(o *object) *channel {
 	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
 	c.token.channel = c
 	if c.capacity == 0 {
-		unbufferedChannels = append(unbufferedChannels, c)
+		table.unbuffered = append(table.unbuffered, c)
 	}
 
-	values, n, closed := runtime.DGTakeChannel(o.address, index)
+	values, n, closed := runtime.DGTakeChannel(o.address, o.index)
 	c.buffer, c.closed = ring{layout: o.layout, values: values, room: n, length: n}, closed
 	if n > 0 || closed {
 		c.noteBufferChange()
@@ -49,7 +49,7 @@ func takeChannel(o *object, index uint32) *channel {
 // channelAt returns nil for a private channel.
 func channelAt(p unsafe.Pointer) *channel {
 	if index := runtime.DGChannelIndex(p); index != 0 {
-		return objects[index].detail.(*channel)
+		return table.byIndex[index].detail.(*channel)
 	}
 	return nil
 }

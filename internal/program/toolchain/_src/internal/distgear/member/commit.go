@@ -21,13 +21,14 @@ const (
 	recordOffer
 	recordAnswer
 	recordWaiters
+	recordCollection
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
 // can go on, objects before the pointers to them, memory before maps hash their keys, and all of
 // them before channels wake goroutines.
 var draft struct {
-	output, objects, memory, maps, channels wire.Writer
+	output, objects, memory, maps, channels, collection wire.Writer
 
 	message  wire.Message // without its Body
 	unfilled []*object    // declared, and without content so far
@@ -48,8 +49,9 @@ func share(private object) *object {
 	if o.kind == mapObject {
 		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
 	}
-	o.sharedAt = fences
-	register(self, o)
+	o.id, o.sharedAt = wire.ID(self, objectsMade), fences
+	objectsMade++
+	register(o)
 	o.declare(&draft.objects)
 	draft.unfilled = append(draft.unfilled, o)
 	return o
@@ -92,7 +94,7 @@ func commit() {
 	listSeenFamilies()
 
 	m := &draft.message
-	m.Kind, m.Body = wire.Commit, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels)
+	m.Kind, m.Body = wire.Commit, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels, &draft.collection)
 	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 {
 		send(m)
 	}
@@ -184,9 +186,13 @@ func compareHotCards() {
 	}
 
 	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
-	firstNew := wire.ID(self, uint64(len(objectsByID[self])))
+	firstNew := wire.ID(self, objectsMade)
 	for _, card := range cards {
-		for p := *partsOn(card); p != nil; p = p.next {
+		if *table.partsOn(card) == nil {
+			comparisons++
+			runtime.DGDisarm(card)
+		}
+		for p := *table.partsOn(card); p != nil; p = p.next {
 			if !p.object.madeHere() || p.object.id < firstNew {
 				comparisons++
 				p.compare()
@@ -247,6 +253,8 @@ func applyRecords(from uint32, r *wire.Reader) {
 			readChannel(r).applyAnswer(from, r)
 		case recordWaiters:
 			readChannel(r).applyWaiters(r)
+		case recordCollection:
+			applyCollection(from, r)
 		default:
 			r.Rest, r.Failed = nil, true
 		}

@@ -63,4 +63,6 @@ func decodePointer(r *wire.Reader) unsafe.Pointer {
 	return unsafe.Add(start, r.Uint())
 }
 
-func readObject(r *wire.Reader) *object { return objectByID(wire.ID(uint32(r.Uint()), r.Uint())) }
+func readID(r *wire.Reader) uint64 { return wire.ID(uint32(r.Uint()), r.Uint()) }
+
+func readObject(r *wire.Reader) *object { return table.find(readID(r)) }

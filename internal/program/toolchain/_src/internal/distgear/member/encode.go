@@ -214,7 +214,7 @@ func encodePointer(w *wire.Writer, p unsafe.Pointer) {
 func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 	switch {
 	case found.Index != 0:
-		return objects[found.Index]
+		return table.byIndex[found.Index]
 	case isStandIn(uintptr(p)):
 		return standInAt(uintptr(p))
 	}

@@ -16,6 +16,7 @@ type family struct {
 	id   uint64
 	name string
 	live int
+	run  func() // of its first goroutine, for as long as that may start again
 
 	seen      atomic.Bool
 	reported  bool // as seen, to the hub
@@ -56,6 +57,7 @@ func (f *family) leave() {
 	if f.reported {
 		indispensable--
 	}
+	f.run = nil
 	finish(f.id)
 }
 
@@ -65,7 +67,7 @@ func finish(id uint64) {
 }
 
 func (f *family) report() wire.Goroutine {
-	f.reported = true
+	f.reported, f.run = true, nil
 	indispensable++
 	return wire.Goroutine{ID: f.id, Name: f.name}
 }

@@ -94,6 +94,7 @@ func misplaced(owner uint32, what string) {
 	if t != nil && t.canStartAgain() {
 		t.site.keepAtHome("it uses " + what)
 		t.site.live--
+		t.run = t.family.run
 		t.departTo(owner)
 		park(new(uint32))
 	}

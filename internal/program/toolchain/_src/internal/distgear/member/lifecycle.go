@@ -43,6 +43,7 @@ func configure(modes, home, spread string) {
 func (upperHalf) Join(fd int32, packages []*runtime.DGPackage) {
 	link.fd = fd
 	readImage(packages)
+	table = newTable()
 	go serveLink()
 	runtime.DGPark(&mayBegin)
 }
@@ -88,7 +89,7 @@ func noteReady(process uint32) {
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	others = without(others, process)
-	for _, c := range unbufferedChannels {
+	for _, c := range table.unbuffered {
 		c.forget(process)
 	}
 }

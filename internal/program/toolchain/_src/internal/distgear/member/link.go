@@ -133,6 +133,7 @@ func handle(m *wire.Message) {
 	case wire.Welcome:
 		welcome(m.Process)
 	case wire.Joined:
+		noteMembership(m.Process, true)
 		if isHome() {
 			sendSnapshot(m.Process)
 		}
@@ -140,12 +141,8 @@ func handle(m *wire.Message) {
 		applySnapshot(m.Body)
 	case wire.Commit:
 		applyCommit(m.Process, m.Body)
-	case wire.Grant:
-		tokenByKey(m.Key).granted(m.Write, m.Process)
-	case wire.Recall:
-		tokenByKey(m.Key).recalled(m.Write, m.Needs)
-	case wire.Invalidate:
-		tokenByKey(m.Key).invalidated()
+	case wire.Grant, wire.Recall, wire.Invalidate:
+		handleTokenMessage(m)
 	case wire.Start:
 		for i := range m.Starts {
 			admit(&m.Starts[i])
@@ -153,6 +150,7 @@ func handle(m *wire.Message) {
 	case wire.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case wire.Left:
+		noteMembership(m.Process, false)
 		noteLeft(m.Process)
 	case wire.Sync:
 		runtime.DGUnpark(link.syncing[0])

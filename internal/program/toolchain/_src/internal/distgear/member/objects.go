@@ -1,6 +1,6 @@
 package member
 
-// This file is the table of shared objects. It keeps each for as long as the program runs.
+// This file makes objects shared, and makes copies of those that other processes have shared.
 
 import (
 	"internal/abi"
@@ -34,23 +34,13 @@ type object struct {
 
 	kind     objectKind
 	sharedAt uint32 // the value of fences when this process shared it
+	index    uint32 // in the table; 0 once it is freed
+	votes    uint32 // at home: the processes that have reported it in this round of collection
 }
-
-// A part is the piece of an object that lies on one card.
-type part struct {
-	object *object
-	offset uintptr
-	next   *part
-}
-
-const cardsPerBlock = 1 << 10
 
 var (
-	objects     = []*object{nil} // by the index in their tags
-	objectsByID = map[uint32][]*object{}
-	cardBlocks  [runtime.DGCardCount / cardsPerBlock]*[cardsPerBlock]*part
-
-	fences uint32 = 1
+	objectsMade uint64
+	fences      uint32 = 1
 )
 
 // fence waits for the operations that began before an object was shared or a token was uncached.
@@ -59,15 +49,10 @@ func fence() {
 	fences++
 }
 
-func objectByID(id uint64) *object {
-	maker := wire.Maker(id)
-	return objectsByID[maker][id-wire.ID(maker, 0)]
-}
-
 // objectAt returns the shared object that p points into, or nil.
 func objectAt(p unsafe.Pointer) *object {
 	if !runtime.DGInImage(p) {
-		return objects[runtime.DGFind(p).Index]
+		return table.byIndex[runtime.DGFind(p).Index]
 	}
 	if v := variableAt(p); v != nil {
 		return v.object
@@ -79,65 +64,27 @@ func (o *object) offsetOf(p unsafe.Pointer) uint64 { return uint64(uintptr(p) - 
 
 func (o *object) madeHere() bool { return wire.Maker(o.id) == self }
 
-func partsOn(card uint32) **part {
-	block := &cardBlocks[card/cardsPerBlock]
-	if *block == nil {
-		*block = new([cardsPerBlock]*part)
-	}
-	return &(*block)[card%cardsPerBlock]
-}
-
-// end returns the offset at which the part's card ends.
-func (p *part) end() uintptr {
-	return p.offset + runtime.DGCardSize - (uintptr(p.object.address)+p.offset)%runtime.DGCardSize
-}
-
-// register enters the next object of a process into the table, and tells the runtime.
-func register(maker uint32, o *object) {
-	o.id = wire.ID(maker, uint64(len(objectsByID[maker])))
-	objectsByID[maker] = append(objectsByID[maker], o)
-	index := uint32(len(objects))
-	objects = append(objects, o)
+// register enters an object into the table, and tells the runtime.
+func register(o *object) {
+	table.add(o)
+	noteGrowth(o.size)
 	if o.kind == immovableObject {
 		registerImmovable(o)
 		return
 	}
 
-	runtime.DGShare(o.address, o.size, index)
+	runtime.DGShare(o.address, o.size, o.index)
 	switch o.kind {
 	case mapObject:
 		(*maps.Map)(o.address).DG.Shared = true
 	case channelObject:
-		o.detail = takeChannel(o, index)
+		o.detail = takeChannel(o)
 	case variableObject:
 		variableAt(o.address).object = o
 		fallthrough
 	default:
-		o.twin = newTwin(o.layout.typ, o.size)
-		o.putOnCards()
-	}
-}
-
-// newTwin keeps twins without pointers apart from the program's objects. Between the rows of a
-// matrix they would double the pages that a loop touches.
-func newTwin(t *abi.Type, size uintptr) unsafe.Pointer {
-	if t.Pointers() {
-		return runtime.DGNew(t, size)
-	}
-	return runtime.DGNewForever(size)
-}
-
-func (o *object) putOnCards() {
-	for offset := uintptr(0); offset < o.size; {
-		card := runtime.DGCard(unsafe.Add(o.address, offset))
-		p := &part{object: o, offset: offset, next: *partsOn(card)}
-		*partsOn(card), offset = p, p.end()
-
-		// Other goroutines may be writing to an object while it becomes shared.
-		runtime.DGArm(card)
-		if o.madeHere() {
-			runtime.DGHeat(card)
-		}
+		o.makeTwin()
+		table.putOnCards(o)
 	}
 }
 
@@ -177,7 +124,7 @@ func describeChannel(p unsafe.Pointer) object {
 // declare writes what another process needs to make an empty copy of the object.
 func (o *object) declare(w *wire.Writer) {
 	w.Byte(recordObject)
-	w.Uint(uint64(wire.Maker(o.id)))
+	writeObject(w, o)
 	w.Byte(o.kind)
 	switch o.kind {
 	case memoryObject, channelObject:
@@ -191,7 +138,7 @@ func (o *object) declare(w *wire.Writer) {
 }
 
 func applyObject(r *wire.Reader) {
-	maker, o := uint32(r.Uint()), &object{kind: r.Byte()}
+	id, o := readID(r), &object{kind: r.Byte()}
 	switch o.kind {
 	case memoryObject:
 		o.layout, o.size = layoutOf(readType(r)), uintptr(r.Uint())
@@ -208,7 +155,8 @@ func applyObject(r *wire.Reader) {
 	case immovableObject:
 		o.detail = r.Text()
 	}
-	register(maker, o)
+	o.id = id
+	register(o)
 }
 
 func (v *variable) describe() object {

@@ -37,7 +37,7 @@ type offer struct {
 	sent   bool
 }
 
-var unbufferedChannels, offeringChannels []*channel
+var offeringChannels []*channel
 
 func (c *channel) noteWaiter(send bool) {
 	if send {

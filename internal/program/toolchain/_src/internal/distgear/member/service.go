@@ -75,6 +75,11 @@ func service(onLink bool) {
 		return
 	}
 	schedule.heldUntil = 0
+	if advanceCollection(onLink) {
+		thawMaps()
+		write()
+		return
+	}
 
 	if onLink {
 		m.someIdle, m.allIdle = runtime.DGIdle()

@@ -16,21 +16,18 @@ func sendSnapshot(to uint32) {
 	for _, text := range settings.text {
 		w.Text(text)
 	}
-	w.Uint(uint64(len(others)))
-	for _, process := range others {
-		w.Uint(uint64(process))
-	}
+	encodeProcesses(&w, others)
 	commitCounts.encode(&w)
 
 	encodeDirectory()
-	for _, o := range objects[1:] {
+	table.each(func(o *object) {
 		o.declare(&draft.objects)
 		o.encodeContent()
 		if c, ok := o.detail.(*channel); ok {
 			c.encodeBuffer(0)
 			c.encodeAllWaiters()
 		}
-	}
+	})
 	w = append(w, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels)...)
 	send(&wire.Message{Kind: wire.Snapshot, Process: to, Body: w})
 }
@@ -39,11 +36,25 @@ func applySnapshot(body []byte) {
 	r := wire.Reader{Rest: body}
 	configure(r.Text(), r.Text(), r.Text())
 	noteReady(wire.Home)
-	for range r.Uint() {
-		noteReady(uint32(r.Uint()))
+	for _, process := range decodeProcesses(&r) {
+		noteReady(process)
 	}
 	commitCounts = decodeCounts(&r)
 
 	*clockStart = runtime.DGNow() - int64(r.Uint())
 	applyRecords(wire.Home, &r)
+}
+
+func encodeProcesses(w *wire.Writer, processes []uint32) {
+	w.Uint(uint64(len(processes)))
+	for _, process := range processes {
+		w.Uint(uint64(process))
+	}
+}
+
+func decodeProcesses(r *wire.Reader) (processes []uint32) {
+	for range r.Uint() {
+		processes = append(processes, uint32(r.Uint()))
+	}
+	return processes
 }

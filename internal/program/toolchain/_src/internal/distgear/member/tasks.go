@@ -64,9 +64,7 @@ func (t *task) start() {
 	runtime.DGGo(func() {
 		runtime.DGBegin(&t.DGTask, measure)
 		run := t.run
-		if !t.first {
-			t.run = nil // the site may keep the task, and must not keep the program's objects
-		}
+		t.run = nil // the site may keep the task, and must not keep the program's objects
 		run()
 	}, t.site.pc)
 }
@@ -148,7 +146,7 @@ func admit(g *wire.Goroutine) {
 		finish(g.ID)
 	} else {
 		t.joinFamily(newFamily(g.ID, g.Name))
-		t.first = true
+		t.first, t.family.run = true, t.run
 		t.Seen.Store(g.Pinned)
 	}
 	saidIdle = false

@@ -83,8 +83,6 @@ type tokenWaiter struct {
 }
 
 var (
-	wordTokens = map[unsafe.Pointer]*token{}
-
 	// The tokens that service has to look at.
 	wantedTokens, recalledTokens []*token
 
@@ -103,20 +101,34 @@ func newToken(o *object, word unsafe.Pointer) *token {
 }
 
 func tokenOfWord(word unsafe.Pointer) *token {
-	t := wordTokens[word]
+	t := table.wordTokens[word]
 	if t == nil {
 		t = newToken(objectAt(word), word)
-		wordTokens[word] = t
+		table.wordTokens[word] = t
 	}
 	return t
 }
 
-func tokenByKey(key wire.Key) *token {
-	o := objectByID(key.Object)
-	if c, ok := o.detail.(*channel); ok {
-		return c.token
+func handleTokenMessage(m *wire.Message) {
+	o := table.find(m.Key.Object)
+	if o == nil {
+		return // a want has outlived its goroutine, and the object
 	}
-	return tokenOfWord(unsafe.Add(o.address, key.Offset))
+	var t *token
+	if c, ok := o.detail.(*channel); ok {
+		t = c.token
+	} else {
+		t = tokenOfWord(unsafe.Add(o.address, m.Key.Offset))
+	}
+
+	switch m.Kind {
+	case wire.Grant:
+		t.granted(m.Write, m.Process)
+	case wire.Recall:
+		t.recalled(m.Write, m.Needs)
+	case wire.Invalidate:
+		t.invalidated()
+	}
 }
 
 func (t *token) key() wire.Key {
@@ -303,7 +315,7 @@ func releaseTokens(m moment) {
 
 // releaseIfDue reports whether the token lingers. Any other that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
-	if t.promised || t.held == noRight {
+	if t.promised || t.held == noRight || t.object.index == 0 {
 		return false
 	}
 

@@ -14,8 +14,8 @@ import (
 const barrierPatience = 1000 * millisecond
 
 func verifyBarriers() {
-	for _, o := range objects[1:] {
-		if o.twin == nil || equal(o.address, o.twin, o.size) {
+	for _, o := range table.byIndex {
+		if o == nil || o.twin == nil || equal(o.address, o.twin, o.size) {
 			continue
 		}
 		o.layout.eachLeaf(0, 0, o.size, func(_ *layout, offset, size uintptr) {
