@@ -78,6 +78,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("goexit1", "dgGoexit()"),
 		patch.AtStart("gdestroy", "$1.dg = dgGoroutine{}"),
 		patch.AtStart("newcoro", "dgEffect()"),
+		patch.AtStart("isSystemGoroutine", "if $1 == dgLink.g { return true }"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),
 

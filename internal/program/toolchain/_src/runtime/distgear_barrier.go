@@ -193,6 +193,21 @@ func DGMayWrite(p unsafe.Pointer, size uintptr) {
 	releasem(mp)
 }
 
+// dgMayWriteThrough is DGMayWrite for a value and for the objects that it points to.
+func dgMayWriteThrough(p unsafe.Pointer, t *_type) {
+	if p == nil {
+		return
+	}
+	DGMayWrite(p, t.Size_)
+
+	pointers := bitvector{bytedata: getGCMask(t)}
+	for i := range t.PtrBytes / 8 {
+		if pointers.ptrbit(i) != 0 {
+			DGMayWrite(*(*unsafe.Pointer)(add(p, 8*i)), DGWholeObject)
+		}
+	}
+}
+
 // DGMayHaveWritten is DGMayWrite for an argument of a system call, which need not be an address.
 func DGMayHaveWritten(argument, size uintptr) {
 	if dgCards[uint32(argument)>>dgCardShift] == dgPrivate {

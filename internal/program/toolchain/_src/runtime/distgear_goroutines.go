@@ -196,21 +196,28 @@ func DGIdle() (some, all bool) {
 	return nothingQueued, nothingQueued && sched.npidle.Load()+sched.nmspinning.Load() >= gomaxprocs-1
 }
 
-// dgProcessorsChosen is set once GOMAXPROCS has been called to change the number.
-var dgProcessorsChosen bool
+// dgOwnShare is what GOMAXPROCS was before the program chose another number, or 0.
+var dgOwnShare atomic.Int32
 
+// GOMAXPROCS shows the program the processors of all processes. Another number holds for the
+// calling process, until the first is set again.
+//
 //go:noinline
 func GOMAXPROCS(n int) int {
-	own := GOMAXPROCSNative(n)
-	if n > 0 && n != own {
-		dgProcessorsChosen = true
+	all := 0
+	if dgCanBlock() {
+		all, _ = DGUpper.Processors(sys.GetCallerPC())
 	}
-	if n <= 0 && !dgProcessorsChosen && dgCanBlock() {
-		if all, _ := DGUpper.Processors(sys.GetCallerPC()); all != 0 {
-			return all
-		}
+
+	switch chosen := dgOwnShare.Load() != 0; {
+	case all == 0, chosen && n != all:
+		return GOMAXPROCSNative(n)
+	case chosen:
+		return GOMAXPROCSNative(int(dgOwnShare.Swap(0)))
+	case n > 0 && n != all:
+		dgOwnShare.Store(int32(GOMAXPROCSNative(n)))
 	}
-	return own
+	return all
 }
 
 //go:noinline

@@ -14,7 +14,8 @@ import (
 // DGMapType is the type of a map.
 type DGMapType = abi.MapType
 
-// DGMapsFrozen is set by the holder of the lock. After a DGFence no change of any map begins.
+// DGMapsFrozen is set by the holder of the lock. After a DGFence no change of any map begins,
+// until it is cleared and its sleepers are woken.
 var DGMapsFrozen atomic.Bool
 
 // dgBeginMapChange reports whether the map is shared. dgEndMapChange must follow.
@@ -26,13 +27,12 @@ func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 	}
 
 	for (DGMapsFrozen.Load() || m.DG.Shared) && dgCanBlock() {
-		atomic.Load8(&m.DG.Changing) // a bad address must fault before the lock is held
-		DGUpper.Lock()
 		if m.DG.Shared {
+			DGUpper.Lock()
 			gp.dg.sharedMap = true
 			return true
 		}
-		DGUpper.Unlock()
+		dgSleep(unsafe.Pointer(&DGMapsFrozen), dgSleeper{}, waitReasonSyncMutexLock, func() bool { return DGMapsFrozen.Load() })
 	}
 
 	m.DG.Changing = 1

@@ -36,8 +36,22 @@ func dgTagFor(t *_type) uint32 {
 	if offset := uintptr(unsafe.Pointer(t)) - firstmoduledata.types; offset < firstmoduledata.etypes-firstmoduledata.types {
 		return dgTagType + uint32(offset)
 	}
+	return dgTagForOther(t)
+}
+
+func dgTagForOther(t *_type) uint32 {
 	if t == nil || !t.Pointers() {
 		return dgTagBytes
+	}
+
+	// Another type with the same layout will do.
+	switch t.Kind() {
+	case abi.Array:
+		return dgTagFor(t.Elem())
+	case abi.Slice:
+		return dgTagFor(abi.TypeFor[[]byte]())
+	case abi.Pointer:
+		return dgTagFor(abi.TypeFor[*byte]())
 	}
 	return dgTagUnknown
 }

@@ -93,7 +93,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 
 func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	found := runtime.DGFind(p)
-	if _, own := image.ownByObject[found.Start]; own || found.Start != nil && !s.firstVisit(found.Start) {
+	if _, own := image.ownByObject[found.Start]; own || derivedTypeAt(found) != nil || found.Start != nil && !s.firstVisit(found.Start) {
 		return
 	}
 	o := knownObject(p, found)

@@ -72,8 +72,7 @@ func (upperHalf) Collect() {
 func noteGrowth(bytes uintptr) { collection.growth += int64(bytes) + overhead }
 
 func collectionIsDue() bool {
-	// The race mode remembers writes by their addresses, which must not be used again.
-	if !isHome() || !image.shared || settings.race || collection.phase != notCollecting {
+	if !isHome() || !image.shared || collection.phase != notCollecting {
 		return false
 	}
 
@@ -96,7 +95,7 @@ func advanceCollection(onLink bool) bool {
 	c := &collection
 	if collectionIsDue() {
 		c.round++
-		c.phase, c.awaited = mustFallQuiet, append([]uint32(nil), c.members...)
+		c.phase, c.awaited = mustFallQuiet, append([]uint32{self}, c.members...)
 		c.requested, c.growth, c.reports = false, 0, 0
 		table.each(func(o *object) { o.votes = 0 })
 	}
@@ -109,6 +108,10 @@ func advanceCollection(onLink bool) bool {
 			beginStep(stepQuiet)
 		}
 		send(&wire.Message{Kind: wire.Commit, Body: takeBody(&draft.collection)})
+		if isHome() {
+			send(&wire.Message{Kind: wire.Sync, Count: c.round})
+		}
+		countCommit(self)
 		c.phase = quiet
 		thawMaps()
 		write()
@@ -122,6 +125,14 @@ func advanceCollection(onLink bool) bool {
 		}
 	}
 	return c.phase == quiet
+}
+
+// noteHomeQuiet is called when the hub has answered home's Sync. Before that, goroutines that home
+// has sent to a dead member may be on their way back.
+func noteHomeQuiet(round uint64) {
+	if round == collection.round {
+		collection.awaited = without(collection.awaited, self)
+	}
 }
 
 // survey returns the objects that this process does not reach.

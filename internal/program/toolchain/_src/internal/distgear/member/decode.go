@@ -55,6 +55,8 @@ func decodePointer(r *wire.Reader) unsafe.Pointer {
 		return fromImage(r.Uint())
 	case toObject:
 		start = readObject(r).address
+	case toType:
+		start = unsafe.Pointer(readType(r))
 	case toOwn:
 		if start = image.ownByVariable[uintptr(r.Uint())]; start == nil {
 			fail("the standard library was initialised differently in two processes")

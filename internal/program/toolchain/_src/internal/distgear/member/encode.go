@@ -28,6 +28,7 @@ const (
 	toImage  byte = iota // or nil
 	toObject             // an ID and an offset
 	toOwn                // a variable of the standard library and an offset
+	toType               // a derived type and an offset
 )
 
 const (
@@ -201,6 +202,12 @@ func encodePointer(w *wire.Writer, p unsafe.Pointer) {
 		if variable, own := image.ownByObject[found.Start]; own {
 			w.Byte(toOwn)
 			w.Uint(uint64(variable))
+			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
+			return
+		}
+		if t := derivedTypeAt(found); t != nil {
+			w.Byte(toType)
+			writeType(w, t)
 			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
 			return
 		}

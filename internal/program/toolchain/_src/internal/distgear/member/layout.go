@@ -36,6 +36,7 @@ type layout struct {
 	plain      bool // nothing but numbers
 	hasCounter bool
 	isClosure  bool // its first word is the address of code
+	isType     bool // it begins with the description of a type
 
 	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
 	// immovable object is not even copied to others.
@@ -99,6 +100,9 @@ func newLayout(t *abi.Type) *layout {
 		l.kind = kindPointer
 	}
 
+	if l.isType = name == "internal/abi.Type" || len(l.fields) > 0 && l.fields[0].isType; l.isType {
+		l.anchor, l.immovable = reflectAnchor, true
+	}
 	if anchor, immovable := anchorOfType(name); anchor != "" {
 		l.anchor, l.immovable = anchor, immovable
 	}

@@ -60,6 +60,8 @@ func reportIfStuck() {
 		return
 	}
 
+	thawMaps()
+
 	// A goroutine that waits for the lock must not be taken for a blocked one.
 	runtime.DGUnlock(&mutex.word)
 	blocked := runtime.DGAllBlocked()
@@ -153,6 +155,10 @@ func handle(m *wire.Message) {
 		noteMembership(m.Process, false)
 		noteLeft(m.Process)
 	case wire.Sync:
+		if m.Count != 0 {
+			noteHomeQuiet(m.Count)
+			break
+		}
 		runtime.DGUnpark(link.syncing[0])
 		link.syncing = link.syncing[1:]
 	case wire.Leave:

@@ -52,6 +52,7 @@ func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
 func thawMaps() {
 	if runtime.DGMapsFrozen.Load() {
 		runtime.DGMapsFrozen.Store(false)
+		runtime.DGWakeAll(unsafe.Pointer(&runtime.DGMapsFrozen))
 	}
 }
 

@@ -73,6 +73,7 @@ func release() {
 		service(false)
 	}
 	noteEndOfUse()
+	thawMaps()
 	runtime.DGUnlock(&mutex.word)
 }
 

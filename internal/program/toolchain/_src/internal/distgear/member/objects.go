@@ -115,7 +115,7 @@ func describeChannel(p unsafe.Pointer) object {
 		return immovable(p, "the channel of a timer or ticker")
 	case inBubble:
 		return immovable(p, "a channel of testing/synctest")
-	case !runtime.DGInImage(unsafe.Pointer(element)):
+	case !canTravel(element):
 		return immovable(p, reflectAnchor)
 	}
 	return object{kind: channelObject, address: p, size: uintptr(capacity), layout: layoutOf(element)}
@@ -177,15 +177,5 @@ func (o *object) clear() {
 		}
 	})
 }
-
-func writeType(w *wire.Writer, t *abi.Type) {
-	if t != nil && !runtime.DGInImage(unsafe.Pointer(t)) {
-		name, _ := runtime.DGTypeName(t)
-		fail("a value of the type " + name + ", which package reflect has made, cannot be shared between processes")
-	}
-	w.Uint(uint64(uintptr(unsafe.Pointer(t))))
-}
-
-func readType(r *wire.Reader) *abi.Type { return (*abi.Type)(fromImage(r.Uint())) }
 
 func bytesAt(p unsafe.Pointer, size uintptr) []byte { return unsafe.Slice((*byte)(p), size) }

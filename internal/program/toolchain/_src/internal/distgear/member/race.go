@@ -35,9 +35,6 @@ var (
 	// unsentWrites holds the first write to each extent since the last commit.
 	unsentWrites  = map[extent]*access{}
 	latestByStore = map[uintptr]*access{}
-
-	// lastWrites holds, at home, the last write to each byte, by aligned words.
-	lastWrites = map[uintptr]*[wordSize]*access{}
 )
 
 func (c counts) of(process uint32) uint64 {
@@ -133,9 +130,9 @@ func (a *access) check(e extent) {
 	for offset := e.offset; offset < e.offset+e.size; offset++ {
 		address := uintptr(e.object.address) + offset
 		if word == nil || address%wordSize == 0 {
-			if word = lastWrites[address/wordSize]; word == nil {
+			if word = table.lastWrites[address/wordSize]; word == nil {
 				word = new([wordSize]*access)
-				lastWrites[address/wordSize] = word
+				table.lastWrites[address/wordSize] = word
 			}
 		}
 
@@ -143,6 +140,15 @@ func (a *access) check(e extent) {
 			end(wire.ExitFinding, "distgear: data race: "+e.object.describe(offset)+" is changed without synchronisation\n"+last.describe()+a.describe())
 		}
 		word[address%wordSize] = a
+	}
+}
+
+// forgetWrites lets the addresses of freed objects be used again.
+func forgetWrites(garbage []*object) {
+	for _, o := range garbage {
+		for offset := uintptr(0); len(table.lastWrites) > 0 && o.kind != channelObject && offset < max(o.size, 1); offset += wordSize {
+			delete(table.lastWrites, (uintptr(o.address)+offset)/wordSize)
+		}
 	}
 }
 

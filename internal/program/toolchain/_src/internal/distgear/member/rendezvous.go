@@ -77,7 +77,13 @@ func (c *channel) isTurnOfOthers(send bool) bool {
 	if len(elsewhere) == 0 || here.empty() || runtime.DGNow() < c.turnOfOthersAt {
 		return false
 	}
-	c.turnOfOthersAt = runtime.DGNow() + soon
+
+	// The time begins with a turn of those here, or rare operations would always pass them over.
+	if c.turnOfOthersAt == 0 {
+		c.turnOfOthersAt = runtime.DGNow() + soon
+		return false
+	}
+	c.turnOfOthersAt = 0
 	return true
 }
 

@@ -76,7 +76,6 @@ func service(onLink bool) {
 	}
 	schedule.heldUntil = 0
 	if advanceCollection(onLink) {
-		thawMaps()
 		write()
 		return
 	}
@@ -95,7 +94,6 @@ func service(onLink bool) {
 		announceIdleness(m)
 		leaveIfPossible()
 	}
-	thawMaps()
 	schedule.now = false
 	write()
 

@@ -18,6 +18,7 @@ type objectTable struct {
 
 	wordTokens map[unsafe.Pointer]*token
 	unbuffered []*channel
+	lastWrites map[uintptr]*[wordSize]*access // in the race mode, at home: to each byte, by words
 }
 
 // A part is the piece of an object that lies on one card.
@@ -41,7 +42,7 @@ var (
 )
 
 func newTable() *objectTable {
-	return &objectTable{byIndex: []*object{nil}, wordTokens: map[unsafe.Pointer]*token{}}
+	return &objectTable{byIndex: []*object{nil}, wordTokens: map[unsafe.Pointer]*token{}, lastWrites: map[uintptr]*[wordSize]*access{}}
 }
 
 // add enters the latest object of its maker, and sets its index.
@@ -94,6 +95,7 @@ func (t *objectTable) each(visit func(*object)) {
 
 // free makes objects private that no process reaches.
 func (t *objectTable) free(garbage []*object) {
+	forgetWrites(garbage)
 	for _, o := range garbage {
 		t.byIndex[o.index], t.freeIndices = nil, append(t.freeIndices, o.index)
 		o.index = 0

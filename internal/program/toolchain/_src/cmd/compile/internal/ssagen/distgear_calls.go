@@ -30,9 +30,7 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		}
 		extents = s.dgExtents(dgWrittenArguments(callee, n))
 	}
-	for _, extent := range extents {
-		s.dgCall("DGMayWrite", extent...)
-	}
+	s.dgMayWrite(extents)
 
 	result := s.callNative(n, k, returnResultAddr, deferExtra)
 	if k == callNormal || k == callGo {
@@ -47,10 +45,18 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 			return result
 		}
 	}
-	for _, extent := range extents {
-		s.dgCall("DGMayWrite", extent...)
-	}
+	s.dgMayWrite(extents)
 	return result
+}
+
+func (s *state) dgMayWrite(extents [][]*ssa.Value) {
+	for _, extent := range extents {
+		if extent[1].Type.IsPtr() {
+			s.dgCall("dgMayWriteThrough", extent...)
+		} else {
+			s.dgCall("DGMayWrite", extent...)
+		}
+	}
 }
 
 // dgRedirect returns the function to call in place of callee. A variant that a later release adds
@@ -78,7 +84,8 @@ func (s *state) dgRedirect(callee *obj.LSym) *obj.LSym {
 }
 
 func dgIsSystemCall(sym *types.Sym, kind string) bool {
-	return (sym.Pkg.Path == "syscall" || sym.Pkg.Path == "golang.org/x/sys/unix") && strings.Contains(sym.Name, kind)
+	return (sym.Pkg.Path == "syscall" || sym.Pkg.Path == "golang.org/x/sys/unix") && strings.Contains(sym.Name, kind) &&
+		!strings.HasSuffix(sym.Name, "NoError") // those only ask, as for the number of the process
 }
 
 // dgWrittenArguments returns the arguments of a call that may be written through without a barrier.
@@ -115,6 +122,8 @@ func (s *state) dgExtents(args []ir.Node) (extents [][]*ssa.Value) {
 			length := s.newValue1(ssa.OpSliceLen, types.Types[types.TINT], slice)
 			start := s.newValue1(ssa.OpSlicePtr, s.f.Config.Types.BytePtr, slice)
 			extents = append(extents, []*ssa.Value{start, s.newValue2(ssa.OpMul64, word, length, s.dgSize(t.Elem()))})
+		case t.IsPtr() && t.Elem().HasPointers(): // with its type in place of the size
+			extents = append(extents, []*ssa.Value{s.expr(arg), s.reflectType(t.Elem())})
 		case t.IsPtr() && (t.Elem().IsStruct() || t.Elem().IsArray()):
 			extents = append(extents, []*ssa.Value{s.expr(arg), s.dgSize(t.Elem())})
 		case t.IsPtr() || t.IsUnsafePtr():
