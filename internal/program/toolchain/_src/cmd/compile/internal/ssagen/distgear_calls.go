@@ -33,7 +33,7 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 	s.dgMayWrite(extents)
 
 	result := s.callNative(n, k, returnResultAddr, deferExtra)
-	if k == callNormal || k == callGo {
+	if (k == callNormal || k == callGo) && s.prevCall != nil { // nil after a call that ends its block
 		if aux := s.prevCall.Aux.(*ssa.AuxCall); aux.Fn != nil {
 			aux.Fn = s.dgRedirect(aux.Fn)
 		}
