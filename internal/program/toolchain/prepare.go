@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // oldestRelease is the first release of Go that the edits fit.
@@ -23,11 +24,14 @@ const oldestRelease = "go1.25"
 const readyFile = "READY"
 
 // Prepare makes the woven Go unless it is there, and says so on progress, because that takes
-// minutes. If the release lacks something that DistGear needs, the error names it.
+// minutes. If the release lacks something that DistGear needs, the error names it. Prepare also
+// removes the woven toolchains that nobody has used for 30 days.
 func (t *Toolchain) Prepare(ctx context.Context, progress io.Writer) error {
 	if err := t.supported(); err != nil {
 		return err
 	}
+	t.trimCache(ctx, time.Now())
+
 	ready := filepath.Join(t.WovenRoot(), readyFile)
 	if exists(ready) {
 		return nil
