@@ -84,7 +84,11 @@ func describeFinding(f check.Finding) string {
 		f.File = strings.TrimPrefix(f.File, strings.TrimSuffix(dir, string(filepath.Separator))+string(filepath.Separator))
 	}
 
-	text := show.OneLine(fmt.Sprintf("%s:%d:%d: %s: %s", f.File, f.Line, f.Column, f.Kind, f.What))
+	place := ""
+	if f.File != "" {
+		place = fmt.Sprintf("%s:%d:%d: ", f.File, f.Line, f.Column)
+	}
+	text := show.OneLine(fmt.Sprintf("%s%s: %s", place, f.Kind, f.What))
 	if f.Do != "" {
 		text += "\n\tdo: " + f.Do
 	}

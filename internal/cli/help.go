@@ -79,6 +79,7 @@ Short goroutines usually stay at home; -spread all sends them to other processes
   travels  goroutines that may run in other processes
   home     goroutines that stay where they are started, and why
   differs  what each process has for itself, such as os.Getpid
+  unused   an entry of home or spread that matches no go statement
   luck     what is right only by luck of scheduling
   refused  cgo, plugins, timers that are sent over channels
 

@@ -51,9 +51,10 @@ const (
 	Differs Kind = "differs" // each process has its own value
 	Luck    Kind = "luck"    // right only by luck of scheduling
 	Refused Kind = "refused" // the program is not built, or ends there
+	Unused  Kind = "unused"  // an entry of Home or Spread covers no go statement; it has no place
 )
 
-// Finding is one remark on a place in the source.
+// Finding is one remark on a place in the source, or on a setting.
 type Finding struct {
 	File   string `json:"file"`
 	Line   int    `json:"line"`
@@ -95,7 +96,8 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 		return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column, cmp.Compare(a.Code, b.Code))
 	}
 	slices.SortStableFunc(c.findings, compare)
-	return slices.CompactFunc(c.findings, func(a, b Finding) bool { return compare(a, b) == 0 }), nil
+	placed := slices.CompactFunc(c.findings, func(a, b Finding) bool { return compare(a, b) == 0 })
+	return slices.Concat(c.unusedEntries("home", o.Home), c.unusedEntries("spread", o.Spread), placed), nil
 }
 
 // checker applies the rules to one program and collects their findings.
@@ -129,6 +131,7 @@ func (c *checker) checkFile(file *ast.File) {
 			c.checkEarlyDone(node)
 		case *ast.AssignStmt:
 			c.checkProcessState(node)
+			c.checkChildStreams(node)
 		case *ast.SendStmt:
 			c.checkSentTimer(node)
 		case *ast.ForStmt:

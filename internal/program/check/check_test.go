@@ -97,7 +97,7 @@ func main() {
 		{"main.(*Pool).run.func1 ./main.go:6", "main.(*Pool)", "home home spread"},
 		{"main.main", "", "free home home"},
 		{"main", "main", "home home home"},
-		{"ain.go:6 main.work", "main.go:7", "free free spread"},
+		{"ain.go:6 main.work", "main.go:7", "unused-entry unused-entry free free spread"},
 	} {
 		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Home: strings.Fields(c.home), Spread: strings.Fields(c.spread)})
 		var got []string

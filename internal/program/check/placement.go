@@ -69,6 +69,24 @@ func (c *checker) matchingEntry(s start, entries []string) (string, bool) {
 	return "", false
 }
 
+// unusedEntries returns a finding for each entry of a setting that covers no go statement.
+func (c *checker) unusedEntries(setting string, entries []string) (findings []Finding) {
+	for _, entry := range entries {
+		used := slices.ContainsFunc(c.starts, func(s start) bool {
+			_, ok := c.matchingEntry(s, []string{entry})
+			return ok
+		})
+		if !used && entry != "all" {
+			findings = append(findings, Finding{
+				Kind: Unused, Code: "unused-entry",
+				What: fmt.Sprintf("the setting %s lists %s, which matches no go statement of the checked packages", setting, entry),
+				Do:   "unless it is meant for other packages, name a function (main.worker), a package, or a go statement (main.go:31)",
+			})
+		}
+	}
+	return findings
+}
+
 // literalName returns the name that the compiler gives a literal unless it inlines the function
 // around it: main.main.func2, and main.main.func2.1 within that.
 func (c *checker) literalName(literal *ast.FuncLit) string {

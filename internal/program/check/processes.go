@@ -50,6 +50,17 @@ func (c *checker) checkProcessQuery(call *ast.CallExpr) {
 	}
 }
 
+// checkChildStreams reports a standard stream that a goroutine gives to an exec.Cmd.
+func (c *checker) checkChildStreams(assignment *ast.AssignStmt) {
+	for i, value := range assignment.Rhs {
+		field, ok := c.object(assignment.Lhs[i]).(*types.Var)
+		if ok && field.IsField() && field.Pkg().Path() == "os/exec" && c.isStandardStream(value) && !c.runsOnlyAtHome(assignment, 0) {
+			c.report(assignment, rule{Differs, "child-streams", "keep the goroutine at home, or use Output and print the result"},
+				"a child process gets the standard streams of the process that starts it, which in a member need not be home's")
+		}
+	}
+}
+
 // runsOnlyAtHome reports whether node is in main, in the initialisation of a package, or in a function
 // that only these call. depth counts the calls that have been followed.
 func (c *checker) runsOnlyAtHome(node ast.Node, depth int) bool {

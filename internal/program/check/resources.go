@@ -43,6 +43,8 @@ func resourceOfCall(name string) string {
 		return aTicker
 	case "iter.Pull", "iter.Pull2":
 		return "an iterator of iter.Pull"
+	case "reflect.StructOf", "reflect.MapOf", "reflect.FuncOf", "reflect.ChanOf": // pointer, slice and array types travel
+		return "a type that package reflect has made"
 	case "syscall.Mmap", "golang.org/x/sys/unix.Mmap":
 		return "mapped memory"
 	case "os/exec.(*Cmd).StdinPipe", "os/exec.(*Cmd).StdoutPipe", "os/exec.(*Cmd).StderrPipe":
