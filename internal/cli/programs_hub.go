@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
@@ -81,15 +82,34 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 	return p, nil
 }
 
-// close ends all sessions. It returns an error if one of them has lost the hub.
-func (h *remoteHub) close() (fenced error) {
+// close ends all sessions. It reports whether one of them has lost the hub.
+func (h *remoteHub) close() (fenced bool) {
 	for _, p := range h.attached {
 		if errors.Is(p.Err(), relay.ErrFenced) {
-			fenced = p.Err()
+			fenced = true
 		}
 		p.Close()
 	}
 	return fenced
+}
+
+// failureElsewhere returns an error with the run's exit code if home is on another machine and the
+// run has failed. The members themselves exit with 0 however the run ends. Call it after close.
+func (h *remoteHub) failureElsewhere() error {
+	for _, p := range h.attached {
+		if p.Number() == wire.Home {
+			return nil
+		}
+		code, text := p.Result()
+		if code == 0 || p.Err() != nil { // with an error, the member left before the end
+			continue
+		}
+
+		cause, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(text), "distgear: "), "\n")
+		cause = cmp.Or(strings.TrimSuffix(cause, ":"), "see the output of home")
+		return exitErrorf(Exit(code), "the run %q has ended with exit code %d: %s", h.config.Name, code, cause)
+	}
+	return nil
 }
 
 // launchAtHub is launchProgram for a run at a real hub. options.Env adds to the environment.
@@ -100,6 +120,9 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 	}
 	h.config.Build = fmt.Sprintf("%.12x", sha256.Sum256(binary))
 	h.config.Name = cmp.Or(h.config.Name, program)
+	if h.config.Role == relay.Member { // under a wrong name it would wait for ever
+		_, _ = fmt.Fprintf(a.errs, "distgear: joining the run %q at %s as soon as it has begun\n", h.config.Name, address.Redact(h.config.Hub))
+	}
 
 	// A child process that executes the program again must not join, and the program's
 	// environment is shared through the hub, where the secret does not belong.
@@ -109,8 +132,12 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 	options.Hub, options.Members = h, h.members
 
 	err = a.launchProgram(ctx, options)
-	if fenced := h.close(); fenced != nil && err != nil {
-		_, _ = fmt.Fprintln(a.errs, "distgear:", fenced)
+	fenced := h.close()
+	if err == nil {
+		return h.failureElsewhere()
+	}
+	if fenced { // the process has reported the loss, but knows neither the address nor the causes
+		_, _ = fmt.Fprintf(a.errs, "\tthe hub at %s has ended, the link was cut, or this process stood still for too long\n", address.Redact(h.config.Hub))
 	}
 	return err
 }

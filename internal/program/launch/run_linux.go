@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/signal"
@@ -39,6 +40,8 @@ type supervisor struct {
 	started int
 	leaving bool // a signal has asked the members to leave
 	paused  bool // the members have been stopped together with this process
+
+	lastCause string // printed once, although a lost hub ends all members alike
 }
 
 // A preparation is a process that is attached and can start, or the reason why there is none.
@@ -110,6 +113,9 @@ func (s *supervisor) start(p *process) error {
 		p.abandon()
 		return nil
 	}
+	if s.home != nil {
+		p.cmd.Stdin = memberInput(s.Stdin)
+	}
 	if err := p.cmd.Start(); err != nil {
 		p.abandon()
 		return fmt.Errorf("cannot start process %d: %w", p.number, err)
@@ -128,6 +134,18 @@ func (s *supervisor) start(p *process) error {
 
 	if s.Started != nil {
 		s.Started(p.number, p.cmd.Process)
+	}
+	return nil
+}
+
+// memberInput returns the real standard input of a member on home's machine. The program reads
+// os.Stdin through home, but /dev/stdin and child processes do not. A terminal is withheld: it
+// would stop a reader that is not in its foreground group.
+func memberInput(stdin io.Reader) io.Reader {
+	if file, ok := stdin.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode()&os.ModeCharDevice == 0 {
+			return file
+		}
 	}
 	return nil
 }
@@ -175,7 +193,8 @@ func (s *supervisor) printCause(p *process) {
 	if by := p.status.Signal(); p.status.Signaled() && by != syscall.SIGINT && by != syscall.SIGPIPE {
 		cause = fmt.Sprintf("signal: %v\n", by)
 	}
-	if cause != "" {
+	if cause != "" && cause != s.lastCause {
+		s.lastCause = cause
 		_, _ = fmt.Fprint(s.Stderr, cause)
 	}
 }

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		os.Exit(actAsProgram(os.Args[2]))
 	case len(os.Args) == 3 && os.Args[1] == "launcher":
 		o := options(os.Args[2])
-		o.Stdout, o.Stderr, o.Signals = os.Stdout, os.Stderr, true
+		o.Stdin, o.Stdout, o.Stderr, o.Signals = os.Stdin, os.Stdout, os.Stderr, true
 		o.Started = func(_ int, p *os.Process) { fmt.Fprintln(os.Stderr, p.Pid) }
 		exit, _ := Run(context.Background(), o)
 		os.Exit(exit)
@@ -92,6 +92,9 @@ func actAsMember(script string, link *os.File) int {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 	case "member is cut off":
 		link.Close()
+	case "member reads":
+		_, _ = io.Copy(os.Stdout, os.Stdin)
+		return 0
 	case "member leaves":
 		return 0
 	case "member panics":
@@ -209,6 +212,14 @@ func TestRun_InheritedDescriptor(t *testing.T) {
 	launcher := exec.Command(os.Args[0], "launcher", "descriptor")
 	launcher.ExtraFiles = []*os.File{r}
 	if output, err := launcher.Output(); err != nil || string(output) != "three" {
+		t.Errorf("got %q, %v", output, err)
+	}
+}
+
+func TestRun_MemberInheritsInput(t *testing.T) {
+	launcher := exec.Command(os.Args[0], "launcher", "member reads")
+	launcher.Stdin = strings.NewReader("input\n")
+	if output, err := launcher.Output(); err != nil || string(output) != "input\nleft 2\n" {
 		t.Errorf("got %q, %v", output, err)
 	}
 }
