@@ -89,9 +89,12 @@ func runtimeEdits() []patch.Edit {
 		// The collection of shared objects.
 		patch.BeforeCall("gcMarkDone", "wbBufFlush1", "dgBeforeMarkingEnds()"),
 		patch.AtStart("GC", "dgCollectionRequested()"),
+		patch.AtStart("SetFinalizer", "if dgCanBlock() && DGUpper.SetFinalizerElsewhere(efaceOf(&$1).data, $1, $2) { return }"),
+		patch.AddField("Cleanup", "", "dgProcess uint32"),
+		patch.Wrap("AddCleanup", "Cleanup.Stop"),
 
 		// Channels.
-		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool"),
+		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool; dgBuffer unsafe.Pointer"),
 		patch.AtStart("newTimer", "dgNoteTimer($4)"),
 		patch.Wrap("chansend", "chanrecv", "closechan", "chanlen", "selectgo"),
 		patch.BeforeCall("chansend", "panic", "dgFoundClosed(); return false"),

@@ -30,6 +30,8 @@ type DGUpperHalf interface {
 	Processors(caller uintptr) (processors, cpus int) // 0 unless the caller is of the program
 
 	Collect()
+	SetFinalizerElsewhere(address unsafe.Pointer, object, finalizer any) bool
+	StopCleanup(process uint32, cleanup Cleanup)
 
 	Lock()
 	Unlock()

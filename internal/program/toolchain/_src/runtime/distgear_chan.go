@@ -79,10 +79,17 @@ func DGTakeChannel(channel unsafe.Pointer, index uint32) (values unsafe.Pointer,
 
 	values = newarray(c.elemtype, n)
 	for i := range uint(n) {
-		typedmemmove(c.elemtype, add(values, uintptr(i)*c.elemtype.Size_), chanbuf(c, (c.recvx+i)%c.dataqsiz))
+		place := chanbuf(c, (c.recvx+i)%c.dataqsiz)
+		typedmemmove(c.elemtype, add(values, uintptr(i)*c.elemtype.Size_), place)
+		typedmemclr(c.elemtype, place)
 	}
+	c.dgBuffer = values
 	return values, n, closed
 }
+
+// DGKeepBuffer lets a survey find the values of a shared channel. The collector skips this pointer
+// in a channel whose values have none.
+func DGKeepBuffer(channel, values unsafe.Pointer) { (*hchan)(channel).dgBuffer = values }
 
 func dgFoundClosed() { getg().dg.foundClosed = true }
 

@@ -154,6 +154,11 @@ func dgWatchLink() {
 			continue
 		}
 
+		if dgSurvey.table != 0 { // the goroutine waits for the collector
+			usleep(mostPause)
+			continue
+		}
+
 		rounds := dgLink.rounds.Load()
 		if sched.npidle.Load() == 0 && (status == _Gwaiting || status == _Grunnable) {
 			dgLink.urgent.Store(true)

@@ -61,6 +61,15 @@ func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {
 		return unsafe.Pointer(&zerobase)
 	}
 	p := mallocgcNative(max(size, dgGranule), typ, needzero)
+
+	// A shared object has as many elements as fit into its slot, of which Go clears only the part
+	// that was asked for.
+	if typ != nil && typ.Pointers() && (size > typ.Size_ || typ.Kind() == abi.Array) {
+		if rest := roundupsize(size, false) - size; rest > 0 {
+			memclrNoHeapPointers(add(p, size), rest)
+		}
+	}
+
 	*dgTagAt(uintptr(p)) = dgTagFor(typ)
 	if GOARCH != "amd64" {
 		publicationBarrier()

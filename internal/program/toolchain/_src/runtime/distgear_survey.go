@@ -10,24 +10,20 @@ import "unsafe"
 type DGSurveyed struct {
 	Address    uintptr
 	Twin, Size uintptr // 0 for a map or a channel
-	Buffer     uintptr // reached whenever the object is, or 0
 	Reached    bool
 }
-
-// dgMostSurveySteps bounds how often marking resumes for channels within channels.
-const dgMostSurveySteps = 8
 
 var dgSurvey struct {
 	table   uintptr // 0: nothing is hidden
 	objects []DGSurveyed
 	cycle   uint32 // the first that has begun without the table
-	steps   int
+	done    bool
 }
 
 // DGSurvey sets Reached of the objects that anything but *table leads to.
 func DGSurvey(table *unsafe.Pointer, objects []DGSurveyed) {
 	mp := acquirem() // no cycle begins or ends meanwhile
-	dgSurvey.objects, dgSurvey.cycle, dgSurvey.steps = objects, work.cycles.Load()+1, 0
+	dgSurvey.objects, dgSurvey.cycle, dgSurvey.done = objects, work.cycles.Load()+1, false
 	dgSurvey.table, *table = uintptr(*table), nil
 	releasem(mp)
 
@@ -44,33 +40,24 @@ func dgBeforeMarkingEnds() {
 	if dgSurvey.table == 0 || !sched.gcwaiting.Load() {
 		return
 	}
-	for work.cycles.Load() == dgSurvey.cycle && dgSurvey.steps >= 0 {
+	for work.cycles.Load() == dgSurvey.cycle && !dgSurvey.done {
 		for _, pp := range allp {
 			if wbBufFlush1(pp); !pp.gcw.empty() {
 				return
 			}
 		}
-		if dgSurvey.steps++; !dgSurveyStep() {
-			dgSurvey.steps = -1
-		}
+		dgSurvey.done = !dgSurveyStep()
 	}
 	shade(dgSurvey.table)
 }
 
 // dgSurveyStep reports whether it has marked anything.
 func dgSurveyStep() (marked bool) {
-	mark := func(address uintptr) {
-		if !dgIsMarked(address) {
-			shade(address)
-			marked = true
-		}
-	}
 	for i := range dgSurvey.objects {
 		o := &dgSurvey.objects[i]
-		if !o.Reached && (dgIsMarked(o.Address) || o.mustStay() || o.Buffer != 0 && dgSurvey.steps >= dgMostSurveySteps) {
-			o.Reached = true
-			mark(o.Address)
-			mark(o.Buffer)
+		if o.Reached = o.Reached || dgIsMarked(o.Address); !o.Reached && o.mustStay() {
+			shade(o.Address)
+			o.Reached, marked = true, true
 		}
 	}
 	return marked
@@ -102,11 +89,29 @@ func (o *DGSurveyed) mustStay() bool {
 
 // DGCollectorState returns the size of the live heap, and GOGC, which is negative for off.
 func DGCollectorState() (liveBytes int64, percent int64) {
-	return int64(gcController.heapMarked), int64(gcController.gcPercent.Load())
+	percent = int64(gcController.gcPercent.Load())
+	if percent < 0 && gcController.memoryLimit.Load() < 1<<63-1 {
+		percent = 100
+	}
+	return int64(gcController.heapMarked), percent
 }
 
 func dgCollectionRequested() {
 	if dgCanBlock() {
 		DGUpper.Collect()
+	}
+}
+
+func AddCleanup[T, S any](ptr *T, cleanup func(S), arg S) Cleanup {
+	c := AddCleanupNative(ptr, cleanup, arg)
+	c.dgProcess = DGProcess
+	return c
+}
+
+func (c Cleanup) Stop() {
+	if c.dgProcess == 0 || c.dgProcess == DGProcess {
+		c.StopNative()
+	} else {
+		DGUpper.StopCleanup(c.dgProcess, c)
 	}
 }

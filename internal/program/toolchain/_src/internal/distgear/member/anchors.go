@@ -105,9 +105,8 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 
 	switch {
 	case o.kind == immovableObject:
-		// A timer without a channel, as contexts have, can be stopped from anywhere.
-		if what := o.detail.(string); !isStandIn(uintptr(p)) && (what != timerAnchor || *(*unsafe.Pointer)(found.Start) != nil) {
-			s.anchor = what
+		if !isStandIn(uintptr(p)) {
+			s.anchor = o.detail.(string)
 		}
 	case !private && !s.thorough:
 	case o.kind == mapObject && private:

@@ -87,8 +87,19 @@ func (c *channel) copyValue(to, from unsafe.Pointer) {
 
 func (c *channel) newValue() unsafe.Pointer { return runtime.DGNew(c.layout.typ, c.layout.size) }
 
+// push returns the place of a new last value.
+func (c *channel) push() unsafe.Pointer {
+	if c.buffer.length == c.buffer.room {
+		c.buffer.grow()
+		runtime.DGKeepBuffer(c.address, c.buffer.values)
+		noteGrowth(uintptr(c.buffer.room) * c.layout.size)
+	}
+	c.buffer.length++
+	return c.buffer.at(c.buffer.length - 1)
+}
+
 func (c *channel) put(value unsafe.Pointer) {
-	c.copyValue(c.buffer.push(), value)
+	c.copyValue(c.push(), value)
 	c.noteBufferChange()
 }
 
@@ -203,7 +214,7 @@ func (c *channel) applyBuffer(r *wire.Reader) {
 		c.buffer.pop()
 	}
 	for range r.Uint() {
-		decodeValue(r, c.buffer.push())
+		decodeValue(r, c.push())
 	}
 	c.committed = c.buffer.length
 	c.serveWaiters()
@@ -223,18 +234,13 @@ func (r *ring) at(i int) unsafe.Pointer {
 	return unsafe.Add(r.values, uintptr(i)*r.layout.size)
 }
 
-// push returns the place of a new last value.
-func (r *ring) push() unsafe.Pointer {
-	if r.length == r.room {
-		grown := ring{layout: r.layout, room: 2*r.room + 1, length: r.length}
-		grown.values = runtime.DGNew(r.layout.typ, uintptr(grown.room)*r.layout.size)
-		for i := range r.length {
-			runtime.DGCopy(r.layout.typ, grown.at(i), r.at(i), 1)
-		}
-		*r = grown
+func (r *ring) grow() {
+	grown := ring{layout: r.layout, room: 2*r.room + 1, length: r.length}
+	grown.values = runtime.DGNew(r.layout.typ, uintptr(grown.room)*r.layout.size)
+	for i := range r.length {
+		runtime.DGCopy(r.layout.typ, grown.at(i), r.at(i), 1)
 	}
-	r.length++
-	return r.at(r.length - 1)
+	*r = grown
 }
 
 func (r *ring) pop() {

@@ -52,6 +52,8 @@ var collection struct {
 	members   []uint32
 	reports   int
 	requested bool
+	beganAt   int64
+	restUntil int64    // for requested rounds, which would otherwise follow each other without a pause
 	growth    int64    // bytes shared since the last round began
 	lastFreed []uint64 // of these, the hub may still get messages until the next round has ended
 }
@@ -78,8 +80,16 @@ func collectionIsDue() bool {
 
 	// The least growth falls steeply with GOGC, so that a small one tries the collection hard.
 	live, percent := runtime.DGCollectorState()
-	needed := max(live/2, leastGrowth) * percent / 100 * min(percent, 100) / 100
-	return collection.requested || percent >= 0 && collection.growth > needed
+	needed := max(live/2-collection.growth, leastGrowth) * percent / 100 * min(percent, 100) / 100
+	if percent >= 0 && collection.growth > needed {
+		return true
+	}
+
+	if collection.requested && runtime.DGNow() < collection.restUntil {
+		wakeAt(collection.restUntil)
+		return false
+	}
+	return collection.requested
 }
 
 func beginStep(step byte) *wire.Writer {
@@ -96,12 +106,13 @@ func advanceCollection(onLink bool) bool {
 	if collectionIsDue() {
 		c.round++
 		c.phase, c.awaited = mustFallQuiet, append([]uint32{self}, c.members...)
-		c.requested, c.growth, c.reports = false, 0, 0
+		c.requested, c.growth, c.reports, c.beganAt = false, 0, 0, runtime.DGNow()
 		table.each(func(o *object) { o.votes = 0 })
 	}
 
 	if c.phase == mustFallQuiet {
-		commit() // by itself, because the hub sends the goroutines of a commit behind its body
+		comparisons = 1 << 40 // cool down: an object on a hot card may have to stay
+		commit()              // by itself, because the hub sends the goroutines of a commit behind its body
 		if isHome() {
 			encodeProcesses(beginStep(stepBegin), c.members)
 		} else {
@@ -162,9 +173,6 @@ func listForSurvey() []runtime.DGSurveyed {
 	table.each(func(o *object) {
 		entry := runtime.DGSurveyed{Address: uintptr(o.address), Twin: uintptr(o.twin), Size: o.size}
 		entry.Reached = o.kind == variableObject || o.kind == immovableObject
-		if c, ok := o.detail.(*channel); ok {
-			entry.Buffer = uintptr(c.buffer.values)
-		}
 		list = append(list, entry)
 	})
 	return list
@@ -202,6 +210,8 @@ func countReport(unreached []*object) {
 	}
 	encodeObjects(beginStep(stepFree), garbage)
 	table.free(garbage)
+	now := runtime.DGNow()
+	c.restUntil = now + 3*(now-c.beganAt)
 	commitNow()
 }
 

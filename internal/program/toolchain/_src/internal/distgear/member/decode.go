@@ -26,6 +26,7 @@ func decodeChanges(r *wire.Reader, object, twin unsafe.Pointer) {
 			storeBoth(p, q, decodePointer(r))
 		case changeText:
 			storeBoth(p, q, r.Text())
+			collection.growth += int64(len(*(*string)(q)))
 		case changeString:
 			storeBoth(p, q, stringHeader{decodePointer(r), uintptr(r.Uint())})
 		case changeMethods:

@@ -184,6 +184,7 @@ func encodeString(w *wire.Writer, s stringHeader, offset uintptr) {
 	if onHeap {
 		s.length = min(s.length, uintptr(found.Start)+found.Size-uintptr(s.data))
 	}
+	collection.growth += int64(s.length)
 	beginChange(w, changeText, offset)
 	w.Bytes(bytesAt(s.data, s.length))
 }

@@ -10,7 +10,6 @@ import (
 )
 
 const (
-	timerAnchor   = "a timer or ticker"
 	reflectAnchor = "a type that package reflect has made"
 	weakAnchor    = "a weak pointer"
 

@@ -148,6 +148,8 @@ func qualifiedName(t *abi.Type) string {
 // isOwnField reports whether each process has a field for itself.
 func isOwnField(typeName, name string) bool {
 	switch typeName {
+	case "runtime.timeTimer":
+		return name != "c"
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":
@@ -164,8 +166,6 @@ func anchorOfType(name string) (anchor string, immovable bool) {
 		return "an http.Transport, which keeps sockets", false
 	case "database/sql.DB":
 		return "an sql.DB, which keeps connections", false
-	case "runtime.timeTimer":
-		return timerAnchor, true
 	case "runtime.coro":
 		return "an iterator of iter.Pull", true
 	case "os.Process":

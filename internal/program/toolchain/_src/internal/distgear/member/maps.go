@@ -139,7 +139,7 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 	eachEntry(m.typ, assigned, func(key, element unsafe.Pointer) {
 		encodeValue(w, keys, key, keys.size)
 		encodeValue(w, elements, element, elements.size)
-		noteGrowth(elements.size)
+		noteGrowth(keys.size + elements.size)
 	})
 }
 
@@ -163,6 +163,6 @@ func (m *sharedMap) apply(r *wire.Reader) {
 		element := runtime.DGMapAssign(t, native, nextKey())
 		runtime.DGZero(t.Elem, element)
 		decodeValue(r, element)
-		noteGrowth(t.Elem.Size())
+		noteGrowth(t.Key.Size() + t.Elem.Size())
 	}
 }

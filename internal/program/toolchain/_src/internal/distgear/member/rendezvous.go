@@ -16,6 +16,9 @@ import (
 // the other would claim themselves and refuse the other for ever.
 const mostBackOff = millisecond
 
+// mostRefusals is how often a process may lose against others before they give way.
+const mostRefusals = 8
+
 type rendezvous struct {
 	remoteReceivers, remoteSenders []uint32
 
@@ -26,6 +29,7 @@ type rendezvous struct {
 	offers     []offer // not answered yet; at most one to each process
 	offerAfter int64
 	inOffering bool
+	refusals   map[uint32]int // of each process's offers, in a row
 
 	turnOfOthersAt int64
 	metAt          int64 // the last meeting within this process, while others have receivers too
@@ -176,6 +180,7 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 	c.remoteReceivers, c.remoteSenders = without(c.remoteReceivers, process), without(c.remoteSenders, process)
 	if receivers {
 		c.remoteReceivers = append(c.remoteReceivers, process)
+		c.giveHeadStart()
 	}
 	if senders {
 		c.remoteSenders = append(c.remoteSenders, process)
@@ -214,8 +219,27 @@ func (c *channel) applyOffer(from uint32, r *wire.Reader) {
 }
 
 func (c *channel) applyAnswer(from uint32, r *wire.Reader) {
-	if to, accepted := uint32(r.Uint()), r.Bool(); to == self {
+	to, accepted := uint32(r.Uint()), r.Bool()
+	if accepted {
+		delete(c.refusals, to)
+	} else if c.refusals == nil {
+		c.refusals = map[uint32]int{to: 1}
+	} else {
+		c.refusals[to]++
+	}
+
+	if to == self {
 		c.settleOffer(from, accepted)
+	}
+}
+
+// giveHeadStart delays the next offer for a process that keeps losing the race for receivers, as
+// one that is farther from the hub would for ever.
+func (c *channel) giveHeadStart() {
+	for _, rival := range c.remoteSenders {
+		if lost := c.refusals[rival] - c.refusals[self]; lost > mostRefusals {
+			c.offerAfter = max(c.offerAfter, runtime.DGNow()+min(int64(lost)*quickGap, eventually))
+		}
 	}
 }
 

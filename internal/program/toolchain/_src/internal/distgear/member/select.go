@@ -16,9 +16,10 @@ type selection struct {
 	sends int
 	block bool
 
-	waited bool // the lock was released since the cases were last tried
-	chosen int
-	closed bool
+	waited  bool // the lock was released since the cases were last tried
+	refused bool // it was first in a queue, and its offer came too late
+	chosen  int
+	closed  bool
 }
 
 // aboutToSelect is set while the holder of the lock is queued and not yet in its native select.
@@ -202,6 +203,7 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	i, c := w.chosen.index, w.chosen.channel
 	switch w.outcome {
 	case tryAgain:
+		s.refused = s.refused || !visiting
 		return false
 	case foundClosed:
 		return s.tryHere(i, c)
@@ -217,9 +219,9 @@ func (s *selection) enqueue(w *waitingCase) {
 	c, send := w.channel, w.index < s.sends
 	if send {
 		c.copyValue(w.value, s.cases[w.index].Element)
-		c.senders.add(w)
+		c.senders.add(w, s.refused)
 	} else {
-		c.receivers.add(w)
+		c.receivers.add(w, false)
 	}
 
 	if c.capacity == 0 {

@@ -107,6 +107,6 @@ func service(onLink bool) {
 
 // hasWork reports whether the process is going to act although its goroutines are blocked.
 func hasWork() bool {
-	return schedule.now || schedule.commitAt != 0 || len(link.inbox) > 0 ||
+	return schedule.now || schedule.commitAt != 0 || len(link.inbox) > 0 || isHome() && image.shared && collection.requested ||
 		len(recalledTokens)+len(wantedTokens)+len(offeringChannels)+len(waitingSites) > 0
 }

@@ -96,6 +96,7 @@ func (t *objectTable) each(visit func(*object)) {
 // free makes objects private that no process reaches.
 func (t *objectTable) free(garbage []*object) {
 	forgetWrites(garbage)
+	runFinalizers(garbage)
 	for _, o := range garbage {
 		t.byIndex[o.index], t.freeIndices = nil, append(t.freeIndices, o.index)
 		o.index = 0

@@ -52,14 +52,17 @@ type waitQueue struct {
 
 func (q *waitQueue) empty() bool { return q.first == nil }
 
-func (q *waitQueue) add(w *waitingCase) {
-	w.queue, w.prev = q, q.last
-	if q.last == nil {
-		q.first = w
-	} else {
-		q.last.next = w
+// add puts a case at the end of the queue, or back at its front.
+func (q *waitQueue) add(w *waitingCase, front bool) {
+	w.queue = q
+	switch {
+	case q.empty():
+		q.first, q.last = w, w
+	case front:
+		w.next, q.first.prev, q.first = q.first, w, w
+	default:
+		w.prev, q.last.next, q.last = q.last, w, w
 	}
-	q.last = w
 	if w.waiter.visiting {
 		q.visitors++
 	}
