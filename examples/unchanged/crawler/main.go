@@ -2,7 +2,9 @@
 // page, and reports the broken ones. The goroutines share a map under a mutex.
 //
 //	go run ./examples/unchanged/crawler
-//	distgear run -n 4 ./examples/unchanged/crawler
+//	distgear run -n 4 -spread all ./examples/unchanged/crawler
+//
+// Without -spread most goroutines stay at home, because they compute so little.
 package main
 
 import (
