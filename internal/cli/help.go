@@ -42,7 +42,7 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 With -hub, other machines can join with the same program from "distgear build". Without it, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
-The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only, on amd64 and arm64.`,
+The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is untested.`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
   distgear run -n 1 -hub nats://h1.example:4222 -members 8 .`,

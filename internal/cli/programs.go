@@ -92,7 +92,7 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 	}
 
 	f := c.Flags()
-	f.BoolVar(&p.explain, "explain", false, "say for each go statement where its goroutines run, and why")
+	f.BoolVar(&p.explain, "explain", false, "say which goroutines travel, and what keeps others from it")
 	f.BoolVar(&p.verify, "verify", false, "end the program at a change of shared memory that DistGear has missed")
 	f.BoolVar(&p.race, "race", false, "end the program at unsynchronised changes in different processes")
 	addPlacementFlags(c, &p.settings)

@@ -16,7 +16,7 @@ const (
 func (c *checker) checkAwaited(s start) {
 	const wait = "wait for the goroutine with a sync.WaitGroup or a channel"
 
-	if c.executes(s.body, isEndless) { // works in the background: nobody expects it to finish
+	if c.executes(s.body, isEndless) { // works in the background: the program does not wait for it
 		return
 	}
 	if loop := c.enclosingLoop(s.node); loop != nil && c.executes(loop, c.waits) {

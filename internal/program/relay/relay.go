@@ -186,7 +186,7 @@ func (p *Process) forwardToProcess() {
 		if data = p.takeInbox(data[:0]); data == nil {
 			return
 		}
-		_, _ = p.conn.Write(data) // output for a process that has exited is dropped, and holds up nobody
+		_, _ = p.conn.Write(data) // output for a process that has exited is dropped, so that it delays no other
 
 		if consumed += len(data); consumed >= program.CreditStep {
 			p.send(proto.Op{Verb: proto.VerbProgramConsumed, A: uint64(consumed)})

@@ -25,7 +25,7 @@ const readyFile = "READY"
 
 // Prepare makes the woven Go unless it is there, and says so on progress, because that takes
 // minutes. If the release lacks something that DistGear needs, the error names it. Prepare also
-// removes the woven toolchains that nobody has used for 30 days.
+// removes the woven toolchains that have been unused for 30 days.
 func (t *Toolchain) Prepare(ctx context.Context, progress io.Writer) error {
 	if err := t.supported(); err != nil {
 		return err

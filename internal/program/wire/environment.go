@@ -1,7 +1,7 @@
 package wire
 
 // The environment variables by which a launcher sets up a woven process. The process removes them
-// before the program can see them. Only home reads the others than EnvLink; it tells the members.
+// before the program can see them. Members read only EnvLink, and get the rest from home.
 const (
 	// EnvLink is the number of an inherited stream socket that leads to the hub. Without it the
 	// program runs alone.
@@ -24,7 +24,7 @@ const (
 
 // The modes. What they report goes to home's standard error, in lines that begin with "distgear: ".
 const (
-	ModeExplain = "explain" // say once for each go statement where its goroutines run, and why
+	ModeExplain = "explain" // say which goroutines travel, and what keeps others from it
 	ModeVerify  = "verify"  // end the program at a change that no write barrier saw
 	ModeRace    = "race"    // end the program at unsynchronised changes in different processes
 )

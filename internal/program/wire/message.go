@@ -3,8 +3,8 @@
 // A process has one ordered, reliable stream to the hub. The hub puts the messages of all
 // processes into one order and never looks into a Body: only processes know what memory means.
 //
-// The package imports nothing, because it is also compiled into the standard library of woven
-// programs, below package sync.
+// The files in Source import nothing, because they are also compiled into the standard library of
+// woven programs, below package sync.
 package wire
 
 // Home is the number of the process that runs the program's init functions and main. The other

@@ -27,9 +27,8 @@ type DGReference struct {
 
 // The kinds of references.
 const (
-	DGReferenceFrom    = iota
-	DGReferenceTo      // a function or a variable
-	DGReferenceToValue // a word that holds the address of a function
+	DGReferenceFrom = iota
+	DGReferenceTo   // a function, a function value or a variable
 )
 
 // Variables returns the shared variables of the package.

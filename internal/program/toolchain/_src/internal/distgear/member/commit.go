@@ -160,7 +160,7 @@ func (o *object) copyToTwin() {
 		return
 	}
 
-	// Pages of zeroes take no memory for as long as nobody writes them.
+	// Pages of zeroes take no memory until they are written.
 	for offset := uintptr(0); offset < o.size; offset += zeroRun {
 		if p, n := unsafe.Add(o.address, offset), min(zeroRun, o.size-offset); !isZero(p, n) {
 			copy(bytesAt(unsafe.Add(o.twin, offset), n), bytesAt(p, n))

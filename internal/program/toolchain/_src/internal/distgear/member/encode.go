@@ -46,7 +46,8 @@ type stringHeader struct {
 	length uintptr
 }
 
-// encodeValue writes the changes that turn zeroes into size bytes that nobody is writing.
+// encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
+// meanwhile.
 func encodeValue(w *wire.Writer, l *layout, p unsafe.Pointer, size uintptr) {
 	if l.plain {
 		encodeNonZero(w, p, 0, size)

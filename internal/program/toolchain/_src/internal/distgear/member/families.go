@@ -129,7 +129,7 @@ func HasLeft(process uint32) bool {
 // AddTimers adds 1 or -1 to the number of functions that timers of a member have yet to run.
 func AddTimers(delta int) {
 	if delta > 0 {
-		Effect() // nobody watches what the function does
+		Effect() // a restarted goroutine would set the timer a second time
 	}
 
 	lock()

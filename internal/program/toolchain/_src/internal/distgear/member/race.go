@@ -76,6 +76,8 @@ func advanceHorizon() {
 func (upperHalf) Wrote(p unsafe.Pointer, size, pc uintptr) {
 	lock()
 	o := objectAt(p)
+
+	// The counters of "go test -cover" race by design.
 	if v := variableAt(p); v == nil || stringslite.Index(v.Name, ".goCover_") < 0 {
 		noteWrite(extent{o, uintptr(o.offsetOf(p)), size}, pc)
 	}

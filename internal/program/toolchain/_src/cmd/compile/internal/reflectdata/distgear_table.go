@@ -21,7 +21,6 @@ import (
 const (
 	referenceFrom = iota
 	referenceTo
-	referenceToValue
 )
 
 type variable struct {
@@ -167,12 +166,7 @@ func codeReferences() (references []reference) {
 				continue
 			}
 			listed[r.Sym] = true
-
-			if strings.HasSuffix(r.Sym.Name, "·f") {
-				references = append(references, reference{referenceToValue, r.Sym})
-			} else {
-				references = append(references, reference{referenceTo, r.Sym})
-			}
+			references = append(references, reference{referenceTo, r.Sym})
 		}
 	}
 	return references
