@@ -20,6 +20,15 @@ const (
 	// ("main.worker", "main.(*Pool).run"), a package, a place ("main.go:31"), or "all".
 	EnvHome   = "DISTGEAR_WOVEN_HOME"
 	EnvSpread = "DISTGEAR_WOVEN_SPREAD"
+
+	// EnvPaged lists, separated by commas, the maps that are paged however much memory there is:
+	// a package-level variable ("main.customers"), or the type that values point to ("main.Customer").
+	EnvPaged = "DISTGEAR_WOVEN_PAGED"
+
+	// EnvMemory is the number of bytes that the user allows a process, if any. EnvMachineMemory is
+	// what home's machine or container has.
+	EnvMemory        = "DISTGEAR_WOVEN_MEMORY"
+	EnvMachineMemory = "DISTGEAR_WOVEN_MACHINE_MEMORY"
 )
 
 // The modes. What they report goes to home's standard error, in lines that begin with "distgear: ".

@@ -79,6 +79,13 @@ const (
 
 	// Forget tells the hub that no process will name the objects with the IDs in Finished again.
 	Forget
+
+	// Store is a request of home to the run's store, or the answer with the same Count; see
+	// store.go. Answers are outside the one order, and Stuck does not count them.
+	Store
+
+	// Report carries home's Usage, about once a second while that changes.
+	Report
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.
