@@ -34,6 +34,8 @@ var policy = []importRule{
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
 	// The only package that parses cron texts.
 	{path: "internal/cron", may: "github.com/netresearch/go-cron"},
+	// The only package that knows the storage engine.
+	{path: "internal/disk", may: "go.etcd.io/bbolt"},
 	{path: "cluster", pure: true},
 	// Records name nodes.
 	{path: "record", pure: true, may: "cluster"},

@@ -1,0 +1,92 @@
+package disk
+
+import (
+	"bytes"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// residentLimit is the number of mapped bytes at which a DB gives them all up. They stay in the
+// kernel's cache, which is free for the asking.
+const residentLimit = 32 << 20
+
+// residency bounds the mapped pages that count as the process's memory. It asks the kernel how many
+// there are, because one access may map anything from nothing to megabytes.
+type residency struct {
+	statm    *os.File // nil without /proc
+	accesses atomic.Uint32
+	floor    atomic.Int64 // the least of fileBytes since the last trim
+}
+
+func (r *residency) open() {
+	r.statm, _ = os.Open("/proc/self/statm")
+	r.floor.Store(r.fileBytes())
+}
+
+func (r *residency) close() { _ = r.statm.Close() }
+
+// due counts an access, and reports whether it is time for trim.
+func (r *residency) due() bool { return r.accesses.Add(1)%64 == 0 }
+
+// fileBytes returns the resident bytes of all files that the process maps, or zero if unknown.
+func (r *residency) fileBytes() int64 {
+	var line [128]byte
+	n, _ := r.statm.ReadAt(line[:], 0)
+	fields := bytes.Fields(line[:n])
+	if len(fields) < 3 {
+		return 0
+	}
+
+	pages, _ := strconv.ParseInt(string(fields[2]), 10, 64)
+	return pages * int64(os.Getpagesize())
+}
+
+// trim gives up the pages of a mapping if they are too many. The mapping must not move meanwhile.
+func (r *residency) trim(address uintptr, size int64) {
+	if size <= residentLimit {
+		return
+	}
+	if now, floor := r.fileBytes(), r.floor.Load(); now != 0 && now < floor+residentLimit {
+		r.floor.CompareAndSwap(floor, min(floor, now))
+		return
+	}
+
+	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, address, uintptr(size), syscall.MADV_DONTNEED)
+	r.floor.Store(r.fileBytes())
+}
+
+// watch trims a mapping in the background until stop is called.
+func (r *residency) watch(address uintptr, size int64) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		ticker := time.NewTicker(time.Millisecond)
+		defer ticker.Stop()
+
+		for {
+			select {
+			case <-ticker.C:
+				r.trim(address, size)
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
+}
+
+// reserve has the file system set blocks aside for a part of file.
+func reserve(file *os.File, offset, length int64) error {
+	const keepSize = 1
+	return syscall.Fallocate(int(file.Fd()), keepSize, offset, length)
+}
+
+// writableDisk reports whether files can be made in dir, and would not be held in memory.
+func writableDisk(dir string) bool {
+	const tmpfs, writable = 0x01021994, 2
+
+	var fs syscall.Statfs_t
+	return syscall.Statfs(dir, &fs) == nil && fs.Type != tmpfs && syscall.Access(dir, writable) == nil
+}
