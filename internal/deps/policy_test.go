@@ -62,12 +62,16 @@ var policy = []importRule{
 	// Edits Go's source, and copies the messages into the standard library.
 	{path: "internal/program/toolchain", may: "internal/program/patch internal/program/wire"},
 	{path: "internal/program/wiretest", may: "internal/program/wire"}, // for tests
+	// Interprets the requests to a run's store.
+	{path: "internal/program/pages", pure: true, may: "internal/program/wire"},
+	// Serves those requests, from a file or through a hub.
+	{path: "internal/program/store", may: "internal/disk internal/program/pages internal/program/wire"},
 	// The hub's side of the protocol.
 	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
 	// Admits the sessions of a ledger to a coordinator.
 	{path: "internal/machine/program", pure: true, may: "internal/machine internal/program/coordinator internal/program/wire"},
 	// Serves a coordinator over local sockets.
-	{path: "internal/program/host", may: "internal/program/coordinator internal/program/wire"},
+	{path: "internal/program/host", may: "internal/program/coordinator internal/program/store internal/program/wire"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.

@@ -11,10 +11,12 @@
 package host
 
 import (
+	"io"
 	"net"
 	"sync"
 
 	"github.com/distgear/distgear/internal/program/coordinator"
+	"github.com/distgear/distgear/internal/program/store"
 	"github.com/distgear/distgear/internal/program/wire"
 )
 
@@ -32,6 +34,7 @@ const (
 type Host struct {
 	done       chan struct{}
 	goroutines sync.WaitGroup
+	file       *store.File
 
 	mu        sync.Mutex
 	room      sync.Cond // a paused reader may be able to go on
@@ -40,6 +43,7 @@ type Host struct {
 	dirty     []*Process          // those with output since the last flush
 	ended     bool                // done is closed
 	closed    bool
+	usage     wire.Usage
 }
 
 // Process is one process of a run, as its launcher sees it.
@@ -60,7 +64,7 @@ type Process struct {
 
 // New returns the host of a run that has no processes yet.
 func New() *Host {
-	h := &Host{done: make(chan struct{}), processes: map[uint32]*Process{}}
+	h := &Host{done: make(chan struct{}), file: store.NewFile(""), processes: map[uint32]*Process{}}
 	h.room.L = &h.mu
 	h.machine = coordinator.New(h.enqueue)
 	return h
@@ -95,6 +99,22 @@ func (h *Host) Result() (code int, text string) {
 	return h.machine.Result()
 }
 
+// Usage returns the last Report of home.
+func (h *Host) Usage() wire.Usage {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.usage
+}
+
+func (h *Host) recordUsage(report []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.usage.Parse(report)
+}
+
+// SetQuota makes the disk of the run's store count as full at so many bytes. Zero means no quota.
+func (h *Host) SetQuota(bytes int64) { h.file.SetQuota(bytes) }
+
 // Close ends the run with wire.ExitFatal unless it has ended, closes all connections, and waits for
 // the host's goroutines. It drops output that no socket has taken.
 func (h *Host) Close() {
@@ -107,6 +127,7 @@ func (h *Host) Close() {
 	}
 	h.mu.Unlock()
 
+	h.file.Close()
 	h.goroutines.Wait()
 }
 
@@ -181,16 +202,23 @@ func (p *Process) apply(change func(*coordinator.Machine)) {
 func (p *Process) disconnect() {
 	p.lost, p.broken, p.backlog = true, true, nil
 	delete(p.host.processes, p.number)
+	p.host.room.Broadcast()
 	_ = p.conn.Close()
 }
 
 func (p *Process) read() {
+	h := p.host
+	var stream io.Reader = p.conn
+	if p.number == wire.Home {
+		server := store.NewServer(p.conn, store.Config{Backend: h.file.Answer, Local: true, Send: p.sendAnswers, Report: h.recordUsage})
+		defer server.Wait()
+		stream = server
+	}
 	defer close(p.drained)
 
-	h := p.host
 	buffer := make([]byte, readSize)
 	for {
-		n, err := p.conn.Read(buffer)
+		n, err := stream.Read(buffer)
 
 		h.mu.Lock()
 		h.machine.Feed(p.number, buffer[:n])
@@ -203,6 +231,30 @@ func (p *Process) read() {
 		if err != nil {
 			return
 		}
+	}
+}
+
+// sendAnswers sends frames of the store. A large one becomes the backlog, so that it is not copied.
+func (p *Process) sendAnswers(frames []byte) {
+	h := p.host
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	large := len(frames) > store.Large
+	for len(p.backlog) > maxBacklog || large && len(p.backlog) > 0 {
+		h.room.Wait()
+	}
+	if p.broken {
+		return
+	}
+
+	if large {
+		p.backlog, frames = frames, nil
+	}
+	h.enqueue(p.number, frames)
+	h.flush()
+	for large && p.writing {
+		h.room.Wait()
 	}
 }
 
@@ -253,6 +305,7 @@ func (p *Process) writeBacklog() {
 		}
 	}
 	p.writing = false
+	h.room.Broadcast()
 }
 
 // writeNothing is the direct writer of a connection that cannot write without blocking.

@@ -35,8 +35,8 @@ type Options struct {
 	Dir    string   // working directory; empty means that of this process
 
 	// Processes is the number of processes to start; zero means 1. Unless Env sets GOMAXPROCS,
-	// several divide the machine's processors. A single one without a Hub runs alone, and its
-	// Binary need not be woven.
+	// several divide the machine's processors. A single one without Hub, Paged and Memory runs
+	// alone, and its Binary need not be woven.
 	Processes int
 
 	Stdin          io.Reader // nil means no input
@@ -44,6 +44,8 @@ type Options struct {
 
 	Modes        []string // see wire.EnvModes
 	Home, Spread []string // see wire.EnvHome
+	Paged        []string // see wire.EnvPaged
+	Memory       int64    // bytes that a process may use; zero means what the machine has
 
 	Hub     Hub           // nil means a hub within this process
 	Members int           // how many members home waits for, besides those that Run starts

@@ -63,7 +63,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 		o.Env = os.Environ()
 	}
 	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
-	if o.Hub == nil && o.Processes > 1 {
+	if o.Hub == nil && (o.Processes > 1 || len(o.Paged) > 0 || o.Memory > 0) {
 		local := host.New()
 		defer local.Close()
 		o.Hub = localHub{local}
@@ -244,6 +244,9 @@ func environment(o *Options, i, processors int) []string {
 		wire.EnvModes+"="+strings.Join(o.Modes, ","),
 		wire.EnvHome+"="+strings.Join(o.Home, ","),
 		wire.EnvSpread+"="+strings.Join(o.Spread, ","),
+		wire.EnvPaged+"="+strings.Join(o.Paged, ","),
+		wire.EnvMemory+"="+strconv.FormatInt(o.Memory, 10),
+		wire.EnvMachineMemory+"="+strconv.FormatInt(machineMemory(os.DirFS("/")), 10),
 	)
 }
 
