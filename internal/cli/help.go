@@ -38,9 +38,9 @@ Results are written to standard output, everything else to standard error. Colou
 
 Flags take one dash or two and come before the package. Go's build flags are passed on, except -n and -race, which have the meanings below. Unless GOMAXPROCS is set, the processes divide the machine's processors.
 
--home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all".
+-home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all". -paged takes a list of package-level maps (main.customers), or of the types that their values point to (main.Customer).
 
-With -hub, other machines can join with the same program from "distgear build". Without it, -n 1 runs the plain program, and so does a program that starts no goroutine.
+With -hub, other machines can join with the same program from "distgear build". Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
 The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is untested.`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
@@ -49,7 +49,7 @@ The first use of a Go release prepares a toolchain in DistGear's cache, which ta
 	},
 	"build": {
 		short: "Build a program that runs alone or on several machines",
-		long: `Builds a program as "go build" does, with the same flags. Alone, the file is the plain program. With DISTGEAR_HUB set, it is one process of a run at that hub: the first one to start is home and runs main, the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
+		long: `Builds a program as "go build" does, with the same flags. Alone, the file is the plain program, unless paged or memory is set. With DISTGEAR_HUB set, it is one process of a run at that hub: the first one to start is home and runs main, the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
 
 Besides DISTGEAR_TOKEN and DISTGEAR_CLUSTER, the file reads:
 
@@ -58,6 +58,8 @@ Besides DISTGEAR_TOKEN and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_MEMBERS  number of members that home waits for
   DISTGEAR_DURABLE  true keeps the run in the ledger
   DISTGEAR_MODES    explain, verify, race; by default as built
+  DISTGEAR_PAGED    maps that are kept on disk; by default as built
+  DISTGEAR_MEMORY   memory of a process, or off; by default as built
 
 All processes of a run need the same build. Do not strip or compress the file. A file for another GOARCH needs distgear on the PATH of its machine to take part in a run.`,
 		example: `  distgear build -o render ./cmd/render

@@ -30,6 +30,7 @@ type programCall struct {
 	processes             int
 	explain, verify, race bool
 	settings              settings.Settings
+	memory                int64 // settings.Memory, in bytes
 }
 
 func (p *programCall) modes() (modes []string) {
@@ -81,6 +82,9 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 			if err := a.fillSettings(&p.settings, p.dir); err != nil {
 				return err
 			}
+			if p.memory, err = parseMemory(p.settings.Memory); err != nil {
+				return err
+			}
 
 			builder, err := build.New(c.Context(), build.Config{Dir: p.dir, Flags: p.flags, Stdout: a.out, Stderr: a.errs})
 			if err == nil {
@@ -95,6 +99,8 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 	f.BoolVar(&p.explain, "explain", false, "say which goroutines travel, and what keeps others from it")
 	f.BoolVar(&p.verify, "verify", false, "end the program at a change of shared memory that DistGear has missed")
 	f.BoolVar(&p.race, "race", false, "end the program at unsynchronised changes in different processes")
+	f.Var((*listFlag)(&p.settings.Paged), "paged", "maps whose entries are kept on disk (default $DISTGEAR_PAGED, or paged in distgear.yaml)")
+	f.StringVar(&p.settings.Memory, "memory", "", "`size` within which a process keeps by paging maps, such as 256MiB (default $DISTGEAR_MEMORY, or memory in distgear.yaml)")
 	addPlacementFlags(c, &p.settings)
 	return c
 }
@@ -157,7 +163,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	}
 	options := launch.Options{
 		Args: args, Dir: p.dir, Processes: p.processes, Lease: p.settings.TTL,
-		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
+		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
 	}
 
 	if p.settings.Hub != "" {
@@ -180,9 +186,12 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		}
 	}
 
+	if p.processes > 1 && !builder.StartsGoroutines(ctx, targets) {
+		options.Processes = 1
+	}
 	kind := build.Woven
-	if p.processes == 1 || !builder.StartsGoroutines(ctx, targets) {
-		kind, options.Processes = build.Plain, 1
+	if options.Processes == 1 && !p.pages() {
+		kind = build.Plain
 	}
 	var err error
 	if options.Binary, err = builder.Executable(ctx, kind, targets); err != nil {
@@ -216,7 +225,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 	var p programCall
 	var output string
 	c := a.programCmd("build [flags] [PACKAGES|FILES]", &p, func(c *cobra.Command, builder *build.Builder) error {
-		config := bundle.Config{Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread}
+		config := bundle.Config{Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory}
 		return builder.Bundle(c.Context(), p.rest, output, config)
 	})
 
@@ -228,11 +237,11 @@ func (a *app) testProgramCmd() *cobra.Command {
 	var p programCall
 	c := a.programCmd("test [flags] [PACKAGES] [flags]", &p, func(c *cobra.Command, builder *build.Builder) error {
 		kind := build.Woven
-		if p.processes == 1 {
+		if p.processes == 1 && !p.pages() {
 			kind = build.Plain
 		}
 
-		plan := build.TestPlan{Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread}
+		plan := build.TestPlan{Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory}
 		return builder.Test(c.Context(), kind, plan, p.rest)
 	})
 
@@ -251,7 +260,7 @@ func (a *app) testBinaryCmd() *cobra.Command {
 			}
 			return a.launchProgram(c.Context(), launch.Options{
 				Binary: args[0], Args: args[1:], Env: env,
-				Processes: plan.Processes, Modes: plan.Modes, Home: plan.Home, Spread: plan.Spread,
+				Processes: plan.Processes, Modes: plan.Modes, Home: plan.Home, Spread: plan.Spread, Paged: plan.Paged, Memory: plan.Memory,
 			})
 		},
 	}

@@ -142,7 +142,7 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 	return err
 }
 
-// agentCmd returns the hidden command that a built program turns into if DISTGEAR_HUB is set.
+// agentCmd returns the hidden command that a built program turns into if it has a hub or pages.
 func (a *app) agentCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: bundle.AgentCommand, Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(2),
@@ -172,9 +172,12 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if err := a.fillSettings(&s, ""); err != nil {
 		return err
 	}
-	remote, err := newRemoteHub(&s, hubRun{}, "auto")
+	memory, err := parseMemory(cmp.Or(s.Memory, strconv.FormatInt(program.Memory, 10)))
 	if err != nil {
 		return err
+	}
+	if s.Paged == nil {
+		s.Paged = program.Paged
 	}
 	if s.Home == nil {
 		s.Home = program.Home
@@ -193,9 +196,19 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		}
 	}
 
-	return a.launchAtHub(ctx, remote, program.Name, launch.Options{
+	options := launch.Options{
 		Binary: program.Woven.Name(), Name: args[0], Args: args[1:], Lease: s.TTL,
 		Env:   []string{"DISTGEAR_WOVEN_EXECUTABLE=" + program.Origin},
-		Modes: modes, Home: s.Home, Spread: s.Spread,
-	})
+		Modes: modes, Home: s.Home, Spread: s.Spread, Paged: s.Paged, Memory: memory,
+	}
+	if os.Getenv("DISTGEAR_HUB") == "" {
+		options.Env = append(os.Environ(), options.Env...)
+		return a.launchProgram(ctx, options)
+	}
+
+	remote, err := newRemoteHub(&s, hubRun{}, "auto")
+	if err != nil {
+		return err
+	}
+	return a.launchAtHub(ctx, remote, program.Name, options)
 }

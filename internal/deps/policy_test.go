@@ -26,6 +26,7 @@ var policy = []importRule{
 	// ── Values and texts.
 
 	{path: "internal/span", pure: true},
+	{path: "internal/bytesize", pure: true},
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/address"},
@@ -75,7 +76,7 @@ var policy = []importRule{
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.
-	{path: "internal/program/launch", may: "internal/program/host internal/program/wire"},
+	{path: "internal/program/launch", may: "internal/bytesize internal/program/host internal/program/wire"},
 
 	// ── NATS, and commands between nodes over it.
 
@@ -148,7 +149,7 @@ var policy = []importRule{
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.

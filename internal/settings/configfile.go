@@ -165,6 +165,8 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			f.Home, err = readList(value)
 		case name == "spread":
 			f.Spread, err = readList(value)
+		case name == "paged":
+			f.Paged, err = readList(value)
 		case to == nil:
 			hint := suggestSetting(name, fileKeys)
 			if hint != "" {

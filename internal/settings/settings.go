@@ -29,6 +29,11 @@ type Settings struct {
 	// DISTGEAR_HOME reads like the name of a directory.
 	Home, Spread []string
 
+	// Paged and Memory say which maps of a woven program are paged, and how much memory it has.
+	// Memory is as the user wrote it.
+	Paged  []string
+	Memory string
+
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
@@ -37,7 +42,8 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              string
-	Home, Spread                                                     []string
+	Memory                                                           string
+	Home, Spread, Paged                                              []string
 }
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
@@ -45,7 +51,7 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread"})
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
 
 const envPrefix = "DISTGEAR_"
 
@@ -71,6 +77,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.Token
 	case "credentials":
 		return &f.Credentials
+	case "memory":
+		return &f.Memory
 	case "ttl":
 		return &f.TTL
 	}
@@ -102,7 +110,11 @@ func (s *Settings) Fill(file string) error {
 
 // readEnvironment reads the DISTGEAR_ variables.
 func readEnvironment() (*rawSettings, error) {
-	env := &rawSettings{}
+	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY")}
+	if paged := os.Getenv(envPrefix + "PAGED"); paged != "" {
+		env.Paged = SplitList(paged)
+	}
+
 	for _, name := range settingNames {
 		v := os.Getenv(envPrefix + strings.ToUpper(name))
 		if to := env.stringField(name); to != nil {
@@ -146,7 +158,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		v  string
 	}{
 		{&s.Cluster, f.Cluster}, {&s.Name, f.Name}, {&s.Dir, f.Dir}, {&s.Token, f.Token}, {&s.Credentials, f.Credentials},
-		{&s.Route, strings.TrimSpace(f.Route)}, {&s.Peers, strings.TrimSpace(f.Peers)},
+		{&s.Route, strings.TrimSpace(f.Route)}, {&s.Peers, strings.TrimSpace(f.Peers)}, {&s.Memory, strings.TrimSpace(f.Memory)},
 	} {
 		if *x.to == "" {
 			*x.to = x.v
@@ -161,6 +173,9 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	}
 	if s.Home == nil {
 		s.Home = f.Home
+	}
+	if s.Paged == nil {
+		s.Paged = f.Paged
 	}
 	if s.Spread == nil {
 		s.Spread = f.Spread

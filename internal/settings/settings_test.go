@@ -44,6 +44,22 @@ func TestFill_Placement(t *testing.T) {
 	}
 }
 
+func TestFill_Paging(t *testing.T) {
+	file := write(t, "paged: [main.a, main.B]\nmemory: 1 GB\n")
+	expect := func(s Settings, memory string, paged ...string) {
+		t.Helper()
+		if err := s.Fill(file); err != nil || s.Memory != memory || !slices.Equal(s.Paged, paged) || s.Warnings != nil {
+			t.Errorf("filled %+v, %v; want %s, %v", s, err, memory, paged)
+		}
+	}
+	expect(Settings{}, "1 GB", "main.a", "main.B")
+
+	t.Setenv("DISTGEAR_PAGED", "main.c, main.d")
+	t.Setenv("DISTGEAR_MEMORY", "2G")
+	expect(Settings{}, "2G", "main.c", "main.d")
+	expect(Settings{Memory: "off", Paged: []string{}}, "off")
+}
+
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
 		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is no duration`},

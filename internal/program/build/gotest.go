@@ -19,6 +19,8 @@ const envTestPlan = "DISTGEAR_WOVEN_TEST"
 type TestPlan struct {
 	Processes           int
 	Modes, Home, Spread []string
+	Paged               []string
+	Memory              int64 // bytes
 
 	// Restore is set by Test. It has the user's values of the variables that select our toolchain,
 	// empty if they were unset: tests that call the go command must get the ordinary one.

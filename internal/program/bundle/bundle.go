@@ -7,7 +7,8 @@
 //	trailer  the offsets of woven, agent and config, and a magic string: 8 bytes each
 //
 // Linux loads the first part only, so alone the file is the plain program. If DISTGEAR_HUB is set,
-// the stub replaces the process with the agent before any package of the program is initialised:
+// or the build or the environment asks for paging, the stub replaces the process with the agent
+// before any package of the program is initialised:
 //
 //	distgear program-agent DESCRIPTOR-OF-THE-FILE ARG0 ARGS...
 //
@@ -28,6 +29,7 @@ const AgentCommand = "program-agent"
 
 const (
 	magic       = "distgear"
+	magicPaged  = "distpage" // tells the stub that Config has Paged or Memory
 	trailerSize = 32
 )
 
@@ -39,6 +41,8 @@ type Config struct {
 	Version             string // of DistGear
 	Name                string // of the program
 	Modes, Home, Spread []string
+	Paged               []string
+	Memory              int64 // bytes
 }
 
 // Unpacked is a bundle that is ready to run.
@@ -65,7 +69,11 @@ func Write(w io.Writer, plain, woven, agent io.Reader, config Config) error {
 	if err := json.NewEncoder(w).Encode(config); err != nil {
 		return err
 	}
-	_, err := w.Write(append(trailer, magic...))
+	ending := magic
+	if len(config.Paged) > 0 || config.Memory > 0 {
+		ending = magicPaged
+	}
+	_, err := w.Write(append(trailer, ending...))
 	return err
 }
 
@@ -83,7 +91,7 @@ func Read(file io.ReaderAt, size int64) (woven io.Reader, config Config, err err
 	offset := func(i int) int64 { return int64(binary.LittleEndian.Uint64(trailer[8*i:])) }
 	wovenAt, agentAt, configAt := offset(0), offset(1), offset(2)
 	ordered := 0 <= wovenAt && wovenAt <= agentAt && agentAt <= configAt && configAt <= end
-	if string(trailer[trailerSize-len(magic):]) != magic || !ordered {
+	if ending := string(trailer[trailerSize-len(magic):]); ending != magic && ending != magicPaged || !ordered {
 		return nil, config, ErrDamaged
 	}
 

@@ -26,6 +26,9 @@ import (
 // DefaultLease is the lease of a member if Options has none.
 const DefaultLease = 3 * time.Second
 
+// MinMemory is the least number of bytes within which a woven process can page.
+const MinMemory = 32 << 20
+
 // Options describes the part of a run that is on this machine.
 type Options struct {
 	Binary string   // path of the woven executable
@@ -45,7 +48,7 @@ type Options struct {
 	Modes        []string // see wire.EnvModes
 	Home, Spread []string // see wire.EnvHome
 	Paged        []string // see wire.EnvPaged
-	Memory       int64    // bytes that a process may use; zero means what the machine has
+	Memory       int64    // bytes that a process may use; zero means GOMEMLIMIT, or what the machine has
 
 	Hub     Hub           // nil means a hub within this process
 	Members int           // how many members home waits for, besides those that Run starts

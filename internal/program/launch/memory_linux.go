@@ -6,7 +6,24 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/distgear/distgear/internal/bytesize"
 )
+
+// goMemoryLimit returns the GOMEMLIMIT in env, or zero. Go accepts any limit, so one below MinMemory
+// is raised rather than refused.
+func goMemoryLimit(env []string) int64 {
+	for _, variable := range slices.Backward(env) {
+		if text, ok := strings.CutPrefix(variable, "GOMEMLIMIT="); ok {
+			limit, err := bytesize.Parse(text)
+			if err != nil {
+				return 0
+			}
+			return max(limit, MinMemory)
+		}
+	}
+	return 0
+}
 
 // machineMemory returns the least of the machine's memory and the limits of this process's control
 // group and its ancestors, in bytes. Zero means unknown. root is the root of the file system.

@@ -245,7 +245,7 @@ func environment(o *Options, i, processors int) []string {
 		wire.EnvHome+"="+strings.Join(o.Home, ","),
 		wire.EnvSpread+"="+strings.Join(o.Spread, ","),
 		wire.EnvPaged+"="+strings.Join(o.Paged, ","),
-		wire.EnvMemory+"="+strconv.FormatInt(o.Memory, 10),
+		wire.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
 		wire.EnvMachineMemory+"="+strconv.FormatInt(machineMemory(os.DirFS("/")), 10),
 	)
 }

@@ -25,18 +25,24 @@ var distgearTrailer struct {
 // init replaces the process with the agent if it is to take part in a run. The garbage collector
 // has not been started yet, so pointers to the heap may be kept as numbers.
 func init() {
-	if gogetenv("DISTGEAR_HUB") == "" || isSecureMode() {
+	if isSecureMode() {
 		return
 	}
 
 	self := open(distgearText("/proc/self/exe"), _O_RDONLY, 0) // the agent inherits it
-	if self < 0 {
-		distgearFail("cannot read /proc/self/exe")
-	}
 	const size, fromEnd = unsafe.Sizeof(distgearTrailer), 2
 	linux.Syscall6(distgearLseek, uintptr(self), ^(size - 1), fromEnd, 0, 0, 0)
 	read(self, unsafe.Pointer(&distgearTrailer), int32(size))
-	if string(distgearTrailer.magic[:]) != "distgear" {
+
+	asked := gogetenv("DISTGEAR_HUB") != "" || gogetenv("DISTGEAR_PAGED") != "" || gogetenv("DISTGEAR_MEMORY") != ""
+	switch magic := string(distgearTrailer.magic[:]); {
+	case magic == "distpage":
+	case !asked:
+		closefd(self)
+		return
+	case self < 0:
+		distgearFail("cannot read /proc/self/exe")
+	case magic != "distgear":
 		distgearFail("the file is not as `distgear build` wrote it: do not strip or compress it")
 	}
 
@@ -106,6 +112,10 @@ func distgearTexts(list []string) **byte {
 
 // distgearFail exits with the command's code for "never ran".
 func distgearFail(why string) {
-	print("distgear: DISTGEAR_HUB is set, but ", why, "\n")
+	cause := "DISTGEAR_HUB"
+	if gogetenv(cause) == "" {
+		cause = "paged or memory"
+	}
+	print("distgear: ", cause, " is set, but ", why, "\n")
 	exit(3)
 }
