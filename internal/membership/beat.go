@@ -80,11 +80,18 @@ func (s *Session) beatLoop() {
 		case <-timer.C:
 		}
 
-		if s.currentStatus().left {
+		if b.hasEnded() {
 			continue
 		}
 		timer.Reset(b.sendNext())
 	}
+}
+
+// hasEnded reports whether the node has left, or was refused before it was ever admitted. Open is
+// about to fail then, and another join would leave a session at the hub that contends for the name.
+func (b *beater) hasEnded() bool {
+	st := b.session.currentStatus()
+	return st.left || st.refused != nil && !st.admitted
 }
 
 // sendNext sends a beat or a join, and returns the delay until the next one.

@@ -140,6 +140,18 @@ func TestBeat_TheDeposedAreNotHeard(t *testing.T) {
 	}
 }
 
+func TestBeat_OnlyAFormerMemberAsksAgainAfterARefusal(t *testing.T) {
+	for _, admitted := range []bool{false, true} {
+		s := newSession(Config{})
+		s.updateStatus(func(st *status) { st.admitted = admitted })
+		b := &beater{session: s}
+		if b.recordRefusal("the name is taken"); b.hasEnded() == admitted {
+			t.Errorf("admitted before: %v; asks again: %v", admitted, !b.hasEnded())
+		}
+		s.cancel()
+	}
+}
+
 // A hub that goes on with the ledger of another may have another time-to-live.
 func TestBeat_TheHubSaysItsTTL(t *testing.T) {
 	var told []time.Duration
