@@ -18,7 +18,8 @@ import (
 // changes that the disk refused and that may never be stored. So the hub loads a second state from
 // its log at the first read, and drops it when reads stop. Meanwhile it needs about twice the
 // memory. Before answering it catches up with the log, so an answer reflects every change that was
-// confirmed before the read.
+// confirmed before the read. A state that is partly on disk cannot be loaded twice; it remembers
+// what its latest rounds have replaced instead (fsm.State.ReadBefore).
 //
 // With several hubs none of this happens: the others go on when one disk is full.
 
@@ -123,6 +124,10 @@ func (srv *ledgerServer) answerReads() {
 			asked = append(asked, <-srv.reads)
 		}
 
+		if srv.usesFile.Load() && srv.answerFromOwnState(ctx, asked) {
+			state, log = nil, nil
+			continue
+		}
 		if state == nil {
 			state = fsm.New(fsm.Config{})
 			log = srv.ledger.Reader(follower{state})
@@ -136,14 +141,29 @@ func (srv *ledgerServer) answerReads() {
 		}
 
 		for _, entry := range asked {
-			srv.answerRead(state, entry)
+			srv.answerRead(state.Read, entry)
 		}
 		unused.Reset(keepState)
 	}
 }
 
-// answerRead answers an EntryRead from a state.
-func (srv *ledgerServer) answerRead(state *fsm.State, entry []byte) {
+// answerFromOwnState answers reads as of the last stored round. It reports false if the server's
+// state does not remember that round.
+func (srv *ledgerServer) answerFromOwnState(ctx context.Context, asked [][]byte) (done bool) {
+	err := srv.ledger.Do(ctx, func() {
+		ahead := srv.ledger.Unstored()
+		if done = srv.state.Remembers(ahead); !done {
+			return
+		}
+		for _, entry := range asked {
+			srv.answerRead(func(open, op proto.Op) []byte { return srv.state.ReadBefore(ahead, open, op) }, entry)
+		}
+	})
+	return done || err != nil // the server is closing
+}
+
+// answerRead answers an EntryRead. If read has no outputs, the node asks until there is room.
+func (srv *ledgerServer) answerRead(read func(open, op proto.Op) []byte, entry []byte) {
 	e, err := proto.ParseEntry(entry)
 	var open, op proto.Op
 	if err != nil || !e.Next(&open) || !e.Next(&op) {
@@ -151,10 +171,12 @@ func (srv *ledgerServer) answerRead(state *fsm.State, entry []byte) {
 	}
 
 	frame := proto.AppendFrame(nil, &proto.Frame{Type: proto.FrameAnswer, Stamp: e.Stamp, First: 1})
-	outputs := state.Read(open, op)
+	outputs := read(open, op)
 	for op.Verb == proto.VerbMapRange && op.B > 1 && len(frame)+len(outputs) > srv.conn.MaxPayload() { // a page may have fewer entries
 		op.B /= 2
-		outputs = state.Read(open, op)
+		outputs = read(open, op)
 	}
-	srv.sendFrame(e.Session, append(frame, outputs...))
+	if outputs != nil {
+		srv.sendFrame(e.Session, append(frame, outputs...))
+	}
 }

@@ -112,6 +112,10 @@ type Config struct {
 	// creds file or an nkey seed and, as PEM, the CA certificates of its servers and a client
 	// certificate with its private key. A password goes in the URLs: nats://user:password@host.
 	Credentials string
+
+	// MapMemory is how many bytes of keys and values all shared maps together keep in this hub's
+	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means 64 MiB.
+	MapMemory int64
 }
 
 // Hub is a running hub. It is safe for concurrent use.
@@ -274,7 +278,7 @@ func (h *Hub) start(ctx context.Context) (err error) {
 // openLedger opens the ledger. The hub that is its writer becomes the authority.
 func (h *Hub) openLedger(ctx context.Context, cfg replica.Config) error {
 	failed := func() bool { return h.server != nil && h.server.StoreFailed() }
-	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, failed, h.lead)
+	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, h.cfg.stateConfig(), failed, h.lead)
 	if err == nil {
 		h.mu.Lock()
 		h.ledgerServer = srv
@@ -414,6 +418,9 @@ func (cfg *Config) check() error {
 	var faults []error
 	if cfg.TTL < 50*time.Millisecond {
 		faults = append(faults, fmt.Errorf("TTL %v is shorter than 50ms", cfg.TTL))
+	}
+	if cfg.MapMemory < 0 {
+		faults = append(faults, fmt.Errorf("MapMemory %d is negative", cfg.MapMemory))
 	}
 
 	switch {

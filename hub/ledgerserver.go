@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
@@ -21,8 +22,8 @@ import (
 //
 // Goroutines:
 //
-//   - The replica's state goroutine calls replicaState. Only it may use state, lastCut, clockZero
-//     and rosterVersion; others go through ledger.Do.
+//   - The replica's state goroutine calls replicaState. Only it may use state, lastCut, clockZero,
+//     fileTended and rosterVersion; others go through ledger.Do.
 //   - roleLoop starts and stops serving when the hub becomes the writer or a standby.
 //   - The connection's goroutine calls handleEntry.
 //   - expireLoop checks the sessions and the disk.
@@ -40,12 +41,14 @@ type ledgerServer struct {
 	lastCut   time.Time // when the last round was cut
 	clockZero int64     // the wall clock in ms at ledger time 0; see Hub.inspectLedger
 
-	rosterVersion uint64 // at the last cut
-	multiHub      bool   // other hubs may become the writer
+	fileTended    time.Time // see tendStateFile
+	rosterVersion uint64    // at the last cut
+	multiHub      bool      // other hubs may become the writer
 	authority     authorityRef
 
 	lead        func(t *term) error
 	storeFailed func() bool   // reports whether the store could not be written
+	usesFile    atomic.Bool   // the state has put something on disk
 	reads       chan []byte   // entries for answerReads
 	ready       chan struct{} // closed when ledger is set
 	roles       chan *term    // size 1: the latest role; a term as the writer, or nil as a standby
@@ -81,12 +84,17 @@ const clockEvery = time.Minute
 // openLedgerServer opens the ledger. One goroutine calls lead: with a term when this hub becomes
 // the writer, and with nil when that ends. failed reports whether the log's store could not be
 // written.
-func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg replica.Config, failed func() bool, lead func(t *term) error) (*ledgerServer, error) {
+func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg replica.Config, state fsm.Config, failed func() bool, lead func(t *term) error) (*ledgerServer, error) {
 	srv := &ledgerServer{
 		conn: conn, prefix: prefix, log: cfg.Logger.With("room", "ledger"), multiHub: !cfg.Eager,
 		reads: make(chan []byte, maxReads), ready: make(chan struct{}), roles: make(chan *term, 1), quit: make(chan struct{}),
 	}
-	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame, WorkerChanged: srv.setWorker})
+	state.Send, state.WorkerChanged = srv.sendFrame, srv.setWorker
+	if !srv.multiHub {
+		state.UndoRounds = ledgerWindow
+	}
+	srv.state = fsm.New(state)
+	cfg.Window, cfg.Room = ledgerWindow, srv.tendStateFile
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)
@@ -98,6 +106,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	if err != nil {
 		close(srv.quit)
 		srv.wg.Wait()
+		srv.dropState()
 		return nil, err
 	}
 
@@ -114,6 +123,7 @@ func (srv *ledgerServer) close() {
 	srv.ledger.Leave(ctx)
 	close(srv.quit)
 	srv.wg.Wait()
+	srv.dropState()
 }
 
 // replicaState adapts fsm.State to replica.State, and notifies the server of rounds and roles.

@@ -61,6 +61,11 @@ type ObjectInfo struct {
 	Entries int                `json:"entries"`         // number of entries, items, subscribers, holders or permits in use
 	Waiting int                `json:"waiting"`         // number of callers that wait
 	Value   int64              `json:"value,omitempty"` // of a counter, latch or wait group; 1 for a Once that is done
+
+	// Where the hub that answers keeps the keys and values of a map, or of a program's store.
+	InMemory  int64  `json:"in_memory,omitempty"`  // bytes
+	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
+	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
 }
 
 // A QueueInfo describes a Queue as the hub knows it.
@@ -165,7 +170,7 @@ func Objects(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Obj
 				}
 
 				if strings.HasPrefix(name, prefix) {
-					all = append(all, ObjectInfo{name, o.Kind, o.Param, o.Open, nodeNames(n, o.Nodes), o.Entries, o.Waiting, o.Value})
+					all = append(all, ObjectInfo{name, o.Kind, o.Param, o.Open, nodeNames(n, o.Nodes), o.Entries, o.Waiting, o.Value, o.InMemory, o.OnDisk, o.DiskReads})
 				}
 			}
 			return all

@@ -31,8 +31,11 @@ import (
 //     message takes.
 //   - Load never returns an older value than it returned before.
 //
-// A node keeps up to 65,536 entries and 32 MiB of each map in memory. Load of a key that
-// is not in the map always asks the hub.
+// A node keeps up to 65,536 entries and 32 MiB of each map in memory; see
+// SetCacheSize. Load of a key that is not in the map always asks the hub.
+//
+// A map may be larger than the memory of a hub that has a directory: beyond
+// distgear.Config.MapMemory, that hub keeps the entries of the largest maps on disk.
 //
 // If a method that changes the map fails with ErrSessionLost or the cause of its context,
 // the change may have been made or not. After any other error it was not made.
@@ -137,6 +140,12 @@ func (m *Map[K, V]) badTTL() error {
 func NewMap[K comparable, V any](n *distgear.Node, name string) *Map[K, V] {
 	return &Map[K, V]{n, objects.GetMap[K, V](host(n), name)}
 }
+
+// SetCacheSize sets how many bytes of the map this node keeps in memory, for all its users
+// of the name. It replaces both default limits; with 0, every Load asks the hub. An entry
+// counts with its encoded value, twice its key, and 200 bytes. In a process that is alone,
+// the whole map stays in memory.
+func (m *Map[K, V]) SetCacheSize(bytes int) { m.impl.SetNearBytes(bytes) }
 
 // Load returns the value of a key, and reports whether there is one. It may miss changes
 // that other nodes have just made; see Map.

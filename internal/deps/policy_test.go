@@ -45,8 +45,10 @@ var policy = []importRule{
 
 	// ── The pure state machines of what is shared.
 
+	// What machines keep on disk. The engine that does the I/O is handed in.
+	{path: "internal/machine/space", pure: true, may: "internal/binenc"},
 	// Machines write and read their own snapshots.
-	{path: "internal/machine", pure: true, may: "internal/binenc"},
+	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/space"},
 	{path: "internal/machine/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
 	{path: "internal/machine/taskqueue", pure: true, may: "internal/binenc internal/machine"},
@@ -96,13 +98,15 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/program internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/program internal/machine/space internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
+	// The engine of the machines' spaces.
+	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/space"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.

@@ -26,6 +26,8 @@
 //	lock_op.go     lock operations as values
 //	lock_info.go   the description of a lock for inspection
 //	map_slots.go   storage of a map's entries
+//	map_disk.go    keys and values on disk
+//	map_undo.go    reading a map as it was before its latest changes
 //	map_index.go   the hash index from keys to slots
 //	map_expiry.go  times to live
 //	map_watch.go   watchers, and the sessions that cache an entry

@@ -44,6 +44,7 @@ type Map[V any] struct {
 	keyWatchers    map[string][]Who // watchers of one key, in order
 	prefixWatchers []prefixWatcher  // watchers of a prefix, in order
 	frozen         *FrozenMap[V]    // the snapshot in progress, or nil
+	undo           *MapUndo[V]      // see RecordInto
 
 	thawing *cellsByHash // cells of the keys that Thaw has read; nil after Thawed
 }
@@ -80,7 +81,7 @@ func (m *Map[V]) Load(out *Out[V], who Who, key string, cache bool) {
 	if cache && m.cachers.add(slot, who.Session) {
 		mayCache = 1
 	}
-	out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Aux: mayCache, Val: e.v})
+	out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Aux: mayCache, Val: m.slots.content(slot).v})
 }
 
 // Store sets the entry of key to v. It expires at now+ttl, in ms, or never if ttl is 0. This
@@ -124,7 +125,7 @@ func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int
 
 	if slot, ok := m.slot(key); ok {
 		e := m.slots.at(slot)
-		out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Aux: 1, Val: e.v})
+		out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Aux: 1, Val: m.slots.content(slot).v})
 		return
 	}
 
@@ -193,7 +194,8 @@ func (m *Map[V]) Clear(out *Out[V], who Who) {
 			out.Add(Effect[V]{To: to, Code: Changed, Num: m.rev, Aux: Cleared})
 		}
 	})
-	*m = Map[V]{rev: m.rev, keyWatchers: m.keyWatchers, prefixWatchers: m.prefixWatchers}
+	m.undo.lose()
+	*m = Map[V]{rev: m.rev, slots: m.dropSlots(), keyWatchers: m.keyWatchers, prefixWatchers: m.prefixWatchers}
 }
 
 // TTL reads the remaining time to live of the entry of key.
@@ -242,7 +244,8 @@ func (m *Map[V]) Range(out *Out[V], who Who, cursor uint64, limit int) {
 	slot := cursor
 	for end := uint64(m.slots.n); slot < end && limit > 0 && slot-cursor < maxSkippedSlots+uint64(len(out.Effects)-first); slot++ {
 		if e := m.slots.at(uint32(slot)); e.rev != 0 {
-			out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Key: e.key, Val: e.v})
+			c := m.slots.content(uint32(slot))
+			out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Key: c.key, Val: c.v})
 			limit--
 		}
 	}
@@ -275,7 +278,8 @@ func (m *Map[V]) Expire(_ *Out[V], s Session) {
 // every caching session and watcher, in the order of Clear.
 func (m *Map[V]) Destroy(out *Out[V]) {
 	m.eachRecipient(func(to Who) { out.Emit(to, Gone, m.rev) })
-	*m = Map[V]{rev: m.rev}
+	m.undo.lose()
+	*m = Map[V]{rev: m.rev, slots: m.dropSlots()}
 }
 
 // Idle reports whether the map has no entries and no watchers. It may then be dropped; pass its
@@ -302,7 +306,7 @@ func (m *Map[V]) refuseMismatch(out *Out[V], who Who, key string, rev uint64) bo
 
 	e := m.slots.at(slot)
 	if e.rev != rev {
-		out.Add(Effect[V]{To: who, Code: Refused, Num: e.rev, Val: e.v})
+		out.Add(Effect[V]{To: who, Code: Refused, Num: e.rev, Val: m.slots.content(slot).v})
 	}
 	return e.rev != rev
 }
@@ -313,18 +317,20 @@ func (m *Map[V]) set(out *Out[V], s Session, key string, v V, now, ttl int64) {
 	slot, ok := m.slot(key)
 	if !ok {
 		m.index.init()
-		m.frozen.saveSlot(m.slots.nextFree())
+		m.beforeChange(m.slots.nextFree(), key)
 		slot = m.slots.alloc()
 		m.index.add(m.index.hash(key), slot)
-		m.slots.at(slot).key = key
+		m.slots.putContent(slot, content[V]{key, v})
+	} else {
+		m.beforeChange(slot, "")
+		m.slots.setValue(slot, v)
 	}
 
-	m.frozen.saveSlot(slot)
 	e := m.slots.at(slot)
 	if e.at != 0 {
 		m.expiring--
 	}
-	e.v, e.rev, e.at = v, m.rev, expiryTime(now, ttl, ok, e.at)
+	e.rev, e.at = m.rev, expiryTime(now, ttl, ok, e.at)
 	if e.at != 0 {
 		m.expiring++
 		m.pushDeadline(deadline{e.at, e.rev, slot})
@@ -356,18 +362,19 @@ func expiryTime(now, ttl int64, existed bool, old int64) int64 {
 // remove deletes an entry on behalf of session s, and notifies cachers and watchers.
 func (m *Map[V]) remove(out *Out[V], s Session, slot uint32, why uint64) {
 	m.rev++
-	m.frozen.saveSlot(slot)
+	m.beforeChange(slot, "")
 	m.notifyChanged(out, s, slot, why)
 
 	e := m.slots.at(slot)
 	if e.at != 0 {
 		m.expiring--
 	}
-	m.index.remove(m.index.hash(e.key), slot)
+	m.index.remove(m.index.hash(m.slots.content(slot).key), slot)
+	m.slots.deleteContent(slot)
 	m.slots.free(slot)
 
 	if m.index.n == 0 && m.slots.n > chunkSize { // the index and the slots never shrink by themselves
-		m.index, m.slots, m.cachers, m.frozen = index{}, slots[V]{}, cacherTable{}, nil
+		m.index, m.slots, m.cachers, m.frozen = index{}, m.dropSlots(), cacherTable{}, nil
 	}
 	m.pruneDeadlines()
 }

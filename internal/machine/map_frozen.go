@@ -12,7 +12,8 @@ import (
 // calls saveSlot before it changes an entry or the free list, and saveCachers before it changes
 // which sessions cache an entry. Newer entries are therefore in slots that are already written or
 // beyond slots.n. When the map drops all its slots at once (Clear, Destroy), it detaches the
-// FrozenMap, which continues with the old slots: nothing changes them any more.
+// FrozenMap, which continues with the old slots: nothing changes them any more. If they may be on
+// disk, the caller must pin the pool.
 type FrozenMap[V any] struct {
 	sink        Sink
 	appendValue func([]byte, V) []byte
@@ -116,8 +117,9 @@ func (f *FrozenMap[V]) appendSlot(b []byte, slot uint32) []byte {
 	}
 
 	b = binary.AppendUvarint(append(b, slotEntry), uint64(slot))
-	b = binenc.AppendBytes(b, e.key)
-	f.scratch = f.appendValue(f.scratch[:0], e.v)
+	c := f.slots.content(slot)
+	b = binenc.AppendBytes(b, c.key)
+	f.scratch = f.appendValue(f.scratch[:0], c.v)
 	b = binenc.AppendBytes(b, f.scratch)
 	b = binary.AppendUvarint(b, e.rev)
 	return binary.AppendUvarint(b, uint64(e.at))

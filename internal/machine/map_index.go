@@ -59,7 +59,7 @@ func (m *Map[V]) slot(key string) (slot uint32, ok bool) {
 func (m *Map[V]) find(hash uint32, key string) (slot uint32, ok bool) {
 	b := m.index.buckets[m.index.bucketOf(hash)]
 	for i := b.home(hash); b.cells[i] != 0; i = b.after(i) {
-		if c := b.cells[i]; c.hash() == hash && m.slots.at(c.slot()).key == key {
+		if c := b.cells[i]; c.hash() == hash && m.slots.content(c.slot()).key == key {
 			return c.slot(), true
 		}
 	}

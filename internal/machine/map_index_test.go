@@ -31,7 +31,7 @@ func TestIndex_Random(t *testing.T) {
 	for i := range 20_000 {
 		key := fmt.Sprint(i)
 		slot, ok := m.slot(key)
-		if v, there := model[key]; ok != there || ok && m.slots.at(slot).v != v {
+		if v, there := model[key]; ok != there || ok && m.slots.content(slot).v != v {
 			t.Fatalf("seed %d: key %s: %v, not %v", seed, key, ok, there)
 		}
 	}
@@ -44,7 +44,7 @@ func TestIndex_EqualHashes(t *testing.T) {
 	const many = 3000
 	for i := range uint32(many) {
 		slot := m.slots.grow()
-		m.slots.at(slot).key = fmt.Sprint(i)
+		m.slots.content(slot).key = fmt.Sprint(i)
 		m.index.add(i/2<<10, slot) // two with each hash, all at home in one cell
 	}
 	for i := range uint32(many) {

@@ -30,8 +30,9 @@ func (m *Map[V]) AppendBinary(b []byte, appendValue func([]byte, V) []byte) []by
 		if e.rev == 0 {
 			continue
 		}
-		scratch = appendValue(scratch[:0], e.v)
-		b = binenc.AppendBytes(binenc.AppendBytes(b, e.key), scratch)
+		c := m.slots.content(i)
+		scratch = appendValue(scratch[:0], c.v)
+		b = binenc.AppendBytes(binenc.AppendBytes(b, c.key), scratch)
 		b = binary.AppendUvarint(b, e.rev)
 		b = binary.AppendUvarint(b, uint64(e.at))
 
@@ -67,6 +68,7 @@ func (m *Map[V]) Restore(b []byte, parse func([]byte) (V, error)) error {
 	}
 
 	n := Map[V]{rev: r.Uvarint()}
+	n.SetCodec(m.slots.codec)
 	var unused []uint32 // in reverse order of reuse
 	free := map[uint32]bool{}
 	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
@@ -89,6 +91,7 @@ func (m *Map[V]) Restore(b []byte, parse func([]byte) (V, error)) error {
 		return ErrMalformed
 	}
 
+	m.DropTable()
 	*m = n
 	return nil
 }
@@ -143,7 +146,8 @@ func (m *Map[V]) restoreEntries(r *binenc.Reader, free map[uint32]bool, parse fu
 			return ErrMalformed
 		}
 
-		*m.slots.at(i) = entry[V]{key, v, rev, at}
+		*m.slots.at(i) = entry{rev, at}
+		m.slots.putContent(i, content[V]{key, v})
 		m.index.add(m.index.hash(key), i)
 		if at != 0 {
 			m.expiring++

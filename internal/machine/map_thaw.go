@@ -41,7 +41,8 @@ func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
 				return ErrMalformed
 			}
 
-			*e = entry[V]{key, v, rev, at}
+			*e = entry{rev, at}
+			m.slots.putContent(slot, content[V]{key, v})
 			m.thawing.add(newCell(m.index.hash(key), slot))
 			if at != 0 {
 				m.expiring++
@@ -67,7 +68,7 @@ func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
 }
 
 func (m *Map[V]) thawHead(r *binenc.Reader) error {
-	*m = Map[V]{rev: r.Uvarint()}
+	*m = Map[V]{rev: r.Uvarint(), slots: m.dropSlots()}
 	n, head, entries := r.Uint(maxSlots), r.Uint(maxSlots), r.Uvarint()
 	m.restoreWatchers(r)
 	if !r.End() || entries > n || head > n {
@@ -78,7 +79,7 @@ func (m *Map[V]) thawHead(r *binenc.Reader) error {
 		m.index.init()
 		m.thawing = new(cellsByHash)
 	}
-	m.slots = slots[V]{chunks: make([][]entry[V], (n+chunkSize-1)/chunkSize), n: uint32(n), freeHead: uint32(head)}
+	m.slots.chunks, m.slots.n, m.slots.freeHead = make([]chunk[V], (n+chunkSize-1)/chunkSize), uint32(n), uint32(head)
 	return nil
 }
 
@@ -121,7 +122,7 @@ func (m *Map[V]) buildIndex() error {
 func (m *Map[V]) hasKeyOf(c cell) bool {
 	b := m.index.buckets[m.index.bucketOf(c.hash())]
 	for i := b.home(c.hash()); b.cells[i] != 0; i = b.after(i) {
-		if other := b.cells[i]; other.hash() == c.hash() && m.slots.at(other.slot()).key == m.slots.at(c.slot()).key {
+		if other := b.cells[i]; other.hash() == c.hash() && m.slots.content(other.slot()).key == m.slots.content(c.slot()).key {
 			return true
 		}
 	}

@@ -96,8 +96,11 @@ func (m *Map[V]) notifyChanged(out *Out[V], s Session, slot uint32, why uint64) 
 	}
 
 	m.frozen.saveCachers(slot)
-	e := m.slots.at(slot)
+	e := m.slots.content(slot)
 	effect := Effect[V]{Code: Changed, Num: m.rev, Aux: why, Key: e.key}
+	if m.slots.table != nil {
+		effect.Key = strings.Clone(e.key) // or the effects of a Tick would retain all expired values
+	}
 	m.cachers.filter(slot, func(k Session) bool {
 		if k == s {
 			return why == Stored

@@ -287,6 +287,9 @@ func (m *Map[K, V]) Destroy(ctx context.Context) error {
 // SetNearLimit sets how many entries the near cache keeps. Tests call it before the map is used.
 func (m *Map[K, V]) SetNearLimit(entries int) { m.near.limit = entries }
 
+// SetNearBytes sets how many bytes the near cache keeps, and evicts the excess.
+func (m *Map[K, V]) SetNearBytes(bytes int) { m.near.resize(m, bytes) }
+
 // NearLen returns how many entries the near cache has.
 func (m *Map[K, V]) NearLen() int { return m.near.len() }
 

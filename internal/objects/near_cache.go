@@ -28,13 +28,14 @@ const (
 // load takes no lock. Everything else holds mu.
 type nearCache[K comparable, V any] struct {
 	byKey sync.Map // K → *nearEntry[K, V]
-	limit int      // of entries; 0 means nearEntries
 
 	mu       sync.Mutex
 	entries  map[string]*nearEntry[K, V] // by encoded key
 	ring     []*nearEntry[K, V]          // the same entries, for evict
 	hand     int                         // index in ring where evict goes on
 	bytes    int
+	limit    int    // of entries; 0 means nearEntries
+	maxBytes int    // 0 means nearBytes
 	lastDrop uint64 // number of the last VerbMapDrop; see update
 }
 
@@ -90,6 +91,7 @@ func (n *nearCache[K, V]) update(c *mapCall[K, V], session machine.Session, numb
 		n.mu.Lock()
 		if e := n.entries[string(c.sentKey)]; e != nil { // the hub still notes that the node keeps the entry
 			n.setValue(e, &nearValue[V]{session: session, rev: c.num, encoded: bytes.Clone(c.sentValue)})
+			n.evict(c.m.object(), session)
 		}
 		n.mu.Unlock()
 	case proto.VerbMapDelete:
@@ -110,6 +112,7 @@ func (n *nearCache[K, V]) add(c *mapCall[K, V], number uint64) {
 	}
 	if e := n.entries[string(c.sentKey)]; e != nil {
 		n.setValue(e, c.entry)
+		n.evict(c.m.object(), c.entry.session)
 		return
 	}
 
@@ -121,10 +124,7 @@ func (n *nearCache[K, V]) add(c *mapCall[K, V], number uint64) {
 	n.ring = append(n.ring, e)
 	n.setValue(e, c.entry)
 	n.byKey.Store(e.key, e)
-
-	if len(n.ring) > cmp.Or(n.limit, nearEntries) || n.bytes > nearBytes {
-		n.evict(c.m.object(), c.entry.session)
-	}
+	n.evict(c.m.object(), c.entry.session)
 }
 
 func (n *nearCache[K, V]) setValue(e *nearEntry[K, V], v *nearValue[V]) {
@@ -157,12 +157,16 @@ func (n *nearCache[K, V]) sendDrop(obj *ledger.Object, session machine.Session, 
 	}
 }
 
-// evict removes entries that were not read lately, until an eighth of the room is free. So it is called
-// seldom. It goes round the ring, and spares an entry once if it was read since the last time (the clock
-// algorithm).
+// evict does nothing unless the cache is too large. Then it removes entries that were not read lately, until
+// an eighth of the room is free. It goes round the ring, and spares an entry once if it was read since the
+// last time (the clock algorithm).
 func (n *nearCache[K, V]) evict(obj *ledger.Object, session machine.Session) {
-	limit := cmp.Or(n.limit, nearEntries)
-	for len(n.ring) > 0 && (len(n.ring) > limit*7/8 || n.bytes > nearBytes*7/8) {
+	limit, maxBytes := cmp.Or(n.limit, nearEntries), cmp.Or(n.maxBytes, nearBytes)
+	if len(n.ring) <= limit && n.bytes <= maxBytes {
+		return
+	}
+
+	for len(n.ring) > 0 && (len(n.ring) > limit*7/8 || n.bytes > maxBytes/8*7) {
 		n.hand %= len(n.ring)
 		e := n.ring[n.hand]
 		if e.used.Swap(false) {
@@ -172,6 +176,17 @@ func (n *nearCache[K, V]) evict(obj *ledger.Object, session machine.Session) {
 
 		n.removeEntry(e)
 		n.sendDrop(obj, session, []byte(e.encodedKey))
+	}
+}
+
+// resize replaces both limits by one of bytes.
+func (n *nearCache[K, V]) resize(m *Map[K, V], bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.limit, n.maxBytes = machine.MaxCachers, max(bytes, 1)
+	if len(n.ring) > 0 {
+		n.evict(m.object(), n.ring[0].value.Load().session)
 	}
 }
 

@@ -8,9 +8,19 @@ import (
 // sharedMap adapts machine.Map to stateMachine.
 type sharedMap struct {
 	machine.Map[Value]
+	counted int64 // its share of State.mapMemory
 }
 
-func newMap(_, floor uint64) stateMachine { return &sharedMap{*machine.NewMap[Value](floor)} }
+func newMap(_, floor uint64) stateMachine {
+	x := &sharedMap{Map: *machine.NewMap[Value](floor)}
+	x.SetCodec(&valueCodec)
+	return x
+}
+
+var valueCodec = machine.Codec[Value]{
+	Encode: func(v Value) string { return v.S },
+	Decode: func(s string) Value { return Value{S: s} },
+}
 
 func (x *sharedMap) apply(c *call) {
 	o, who := &c.op, c.who()
@@ -30,7 +40,7 @@ func (x *sharedMap) apply(c *call) {
 	case proto.VerbMapLen:
 		x.Len(&c.valueEffects, who)
 	case proto.VerbMapRange:
-		x.rangePage(&c.valueEffects, who, o.A, int(min(o.B, 10_000)))
+		c.rangePage(x.Range)
 	case proto.VerbMapWatch:
 		x.Watch(&c.valueEffects, who, string(o.Key), o.A != 0)
 	case proto.VerbMapUnwatch:
@@ -43,6 +53,7 @@ func (x *sharedMap) apply(c *call) {
 	default:
 		c.invalid()
 	}
+	c.boundMemory(x)
 }
 
 // An answer with several values ends once it has pageSize bytes, so that it fits in an outbox. The
@@ -52,17 +63,18 @@ const (
 	pageStep = 8 // a value has a bit less than 1 MiB at most
 )
 
-// rangePage is Range, limited to about pageSize bytes.
-func (x *sharedMap) rangePage(out *machine.Out[Value], who machine.Who, cursor uint64, most int) {
-	if most <= 0 {
-		x.Range(out, who, cursor, most)
+// rangePage answers a VerbMapRange by calls of Map.Range, limited to about pageSize bytes.
+func (c *call) rangePage(read func(out *machine.Out[Value], who machine.Who, cursor uint64, limit int)) {
+	out, who, cursor, most := &c.valueEffects, c.who(), c.op.A, int(min(c.op.B, 10_000))
+	if most == 0 {
+		out.Emit(who, machine.Invalid, 0)
 		return
 	}
 
 	first, size := len(out.Effects), 0
 	for {
 		n := len(out.Effects)
-		x.Range(out, who, cursor, min(most, pageStep))
+		read(out, who, cursor, min(most, pageStep))
 		last := len(out.Effects) - 1
 		cursor = out.Effects[last].Num
 		out.Effects = out.Effects[:last]
@@ -95,6 +107,7 @@ func (x *sharedMap) tick(c *call) {
 	for d := x.Due(); d != 0 && d <= c.now; d = x.Due() {
 		x.Tick(&c.valueEffects, c.now)
 	}
+	c.boundMemory(x)
 }
 
 // AppendBinary implements stateMachine.

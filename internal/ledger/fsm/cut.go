@@ -31,6 +31,8 @@ const confirmWithin = 50
 
 // Cut returns the frames for the entries since the last Cut, or nil if there are none.
 func (s *State) Cut() *Release {
+	s.beginUndoRound()
+
 	late := 0
 	for late < len(s.unconfirmed) && (s.unconfirmed[late].owedSince == 0 || s.unconfirmed[late].owedSince+confirmWithin <= s.now) {
 		late++

@@ -213,6 +213,12 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		slices.Sort(st.Nodes)
 	}
 
+	if sp := s.spaces[o]; sp != nil && s.cfg.Engine != nil {
+		st.OnDisk, st.DiskReads = sp.Bytes(), sp.Reads()
+	} else if sp != nil {
+		st.InMemory = sp.Bytes()
+	}
+
 	switch x := o.stateMachine.(type) {
 	case *lock:
 		in := x.Info()
@@ -221,7 +227,8 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		t, w := x.Queue.Waiting()
 		st.Entries, st.Waiting = x.Length(), t+w
 	case *sharedMap:
-		st.Entries = x.Entries()
+		u := x.Usage()
+		st.Entries, st.InMemory, st.OnDisk, st.DiskReads = x.Entries(), u.InMemory, u.OnDisk, u.DiskReads
 	case *topic:
 		st.Entries = x.Subscribers()
 	case *executor:

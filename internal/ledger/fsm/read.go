@@ -9,13 +9,7 @@ import (
 // session needs to have the object open: open is the VerbOpen that would open it. If the object has
 // another kind or parameter, the answer is the one that VerbOpen would get.
 func (s *State) Read(open, op proto.Op) (outputs []byte) {
-	ses := &session{id: proto.NoSession}
-	c := call{State: s, ses: ses, op: op}
-	c.op.Req = 1
-	if op.Verb == proto.VerbMapLoad {
-		c.op.A = 0 // no watch: the hub could not notify the node of later changes
-	}
-
+	c := s.readCall(op)
 	kind := proto.Kind(open.A)
 	o := s.names[string(open.Key)]
 	switch {
@@ -23,16 +17,29 @@ func (s *State) Read(open, op proto.Op) (outputs []byte) {
 		c.invalid()
 	case o == nil: // read from an empty object, as VerbOpen would create
 		c.obj = &object{name: string(open.Key), kind: kind, param: open.B, stateMachine: constructors[kind](open.B, s.floors[kind])}
-		c.obj.apply(&c)
-		c.flushEffects()
+		c.obj.apply(c)
 	case o.kind != kind || o.param != open.B:
 		c.answer(machine.Invalid, uint64(o.kind), o.param)
 	default:
 		c.obj = o
-		c.obj.apply(&c)
-		c.flushEffects()
+		c.obj.apply(c)
 	}
+	return c.readOutputs()
+}
 
+// readCall returns the call of a read, in a session of its own.
+func (s *State) readCall(op proto.Op) *call {
+	op.Req = 1
+	if op.Verb == proto.VerbMapLoad {
+		op.A = 0 // no watch: the hub could not notify the node of later changes
+	}
+	return &call{State: s, ses: &session{id: proto.NoSession, dirty: true}, op: op} // dirty, so that it is not queued for Cut
+}
+
+// readOutputs returns the encoded outputs of a readCall.
+func (c *call) readOutputs() (outputs []byte) {
+	c.flushEffects()
+	ses := c.ses
 	ses.out.seal()
 	for i := range ses.out.chunks {
 		outputs = append(outputs, ses.out.chunks[i].bytes...)

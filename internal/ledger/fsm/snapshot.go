@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/space"
 )
 
 // snapshotVersion is the format that is written: a byte with this number, followed by records.
@@ -28,6 +29,7 @@ const (
 	recLarge              // an object whose state follows in parts
 	recPart               // one such part; the objects of recLarge are numbered from 0
 	recEnd                // how many sessions and objects there were
+	recSpace              // the name of an earlier object, and a part of its space
 )
 
 const recHeadLen = 5
@@ -62,8 +64,9 @@ type frozen interface {
 // Everything is appended to out, from which the replica takes its pieces.
 type snapshot struct {
 	*State
-	out   []byte
-	taken int // bytes of out that next has returned
+	out     []byte
+	taken   int     // bytes of out that next has returned
+	backlog backlog // precedes the rest of out
 
 	sessions    uint64
 	outboxes    []heldOutbox
@@ -92,6 +95,7 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 	x := &snapshot{State: s, out: []byte{snapshotVersion}}
 	x.nextObject, x.stopObjects = iter.Pull(maps.Values(s.names)) // a map may change while it is walked
 	s.activeSnapshot = x
+	s.pool.Pin()
 
 	x.writeHead()
 	for _, ses := range s.sessions {
@@ -104,14 +108,33 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 // written already or was created later.
 const maxStepsPerPart = 10_000
 
+// spaceSteps is how many steps a part of a space counts for: it may read much and write nothing.
+const spaceSteps = maxStepsPerPart / 16
+
 // next returns the next part; see replica.State.
 func (x *snapshot) next(size int) (part []byte, last bool) {
-	x.out = append(x.out[:0], x.out[x.taken:]...)
-	for i := 0; len(x.out) < size && !x.ended && i < maxStepsPerPart; i++ {
+	x.out, x.taken = append(x.out[:0], x.out[x.taken:]...), 0
+	for i := 0; len(x.out) < size && x.backlog.empty() && !x.ended && i < maxStepsPerPart; i++ {
+		if x.writesSpace() {
+			i += spaceSteps
+		}
 		x.writeNext(size - len(x.out))
 	}
+	if !x.backlog.empty() {
+		return x.backlog.pop(), false
+	}
+
 	x.taken = min(size, len(x.out))
 	return x.out[:x.taken], x.ended && x.taken == len(x.out)
+}
+
+// writesSpace reports whether the frozen object whose turn it is is a space.
+func (x *snapshot) writesSpace() bool {
+	if len(x.frozen) == 0 {
+		return false
+	}
+	_, ok := x.frozen[len(x.frozen)-1].(*space.Frozen)
+	return ok
 }
 
 // writeNext takes one step: it writes a chunk of outputs, a part of a frozen object, an object, or
@@ -128,7 +151,7 @@ func (x *snapshot) writeNext(size int) {
 	default:
 		o, ok := x.nextObject()
 		if ok {
-			x.beforeChange(o)
+			x.saveForSnapshot(o)
 			return
 		}
 
@@ -151,6 +174,8 @@ func (x *snapshot) stop() {
 	x.ended, x.out, x.taken, x.frozen, x.outboxes = true, nil, 0, nil, nil
 	if x.activeSnapshot == x {
 		x.activeSnapshot = nil
+		x.backlog.drop()
+		x.pool.Unpin()
 	}
 }
 
@@ -161,6 +186,11 @@ func (x *snapshot) end(b []byte) {
 	at := len(x.out)
 	binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	x.out = b
+
+	if len(b)-x.taken > maxUntaken && x.pool.UsesEngine() {
+		x.backlog.push(x.pool, b[x.taken:])
+		x.out = b[:x.taken]
+	}
 }
 
 func (x *snapshot) writeHead() {
@@ -219,9 +249,17 @@ func (x *snapshot) writeOutputs() {
 	}
 }
 
-// beforeChange writes an object to the running snapshot, if there is one that still needs it. It
-// must be called before the object changes.
+// beforeChange saves an object for the running snapshot and for ReadBefore. It must be called before
+// the object changes; saveForSnapshot is enough if no read can see the change.
 func (s *State) beforeChange(o *object) {
+	if s.undo != nil {
+		s.remember(o)
+	}
+	s.saveForSnapshot(o)
+}
+
+// saveForSnapshot writes an object to the running snapshot, if there is one that still needs it.
+func (s *State) saveForSnapshot(o *object) {
 	if s.activeSnapshot == nil || o.gen == s.gen || o.gone {
 		return
 	}
@@ -230,14 +268,14 @@ func (s *State) beforeChange(o *object) {
 	s.activeSnapshot.writeObject(o)
 	if o.kind == proto.KindExecutor { // an executor also changes its lifecycle topic
 		if topic := s.names[o.name+proto.LifecycleSuffix]; topic != nil {
-			s.beforeChange(topic)
+			s.saveForSnapshot(topic)
 		}
 	}
 }
 
 // beforeExecutorsChange calls beforeChange for the executors that a session has open.
 func (s *State) beforeExecutorsChange(ses *session) {
-	if s.activeSnapshot == nil {
+	if s.activeSnapshot == nil && s.undo == nil {
 		return
 	}
 	for _, o := range ses.handles {
@@ -249,6 +287,10 @@ func (s *State) beforeExecutorsChange(ses *session) {
 
 func (x *snapshot) writeObject(o *object) {
 	x.objects++
+	if sp := x.spaces[o]; sp != nil && sp.Len() > 0 {
+		x.frozen = append(x.frozen, sp.Freeze(&spaceSink{x, o.name}))
+	}
+
 	l, big := o.stateMachine.(freezable)
 	rec := byte(recObject)
 	if big = big && l.elements() > maxWhole; big {
@@ -285,6 +327,18 @@ func (p *partSink) Begin() []byte { return binary.AppendUvarint(p.begin(recPart)
 
 // End implements machine.Sink.
 func (p *partSink) End(b []byte) { p.end(b) }
+
+// spaceSink is the sink of one frozen space.
+type spaceSink struct {
+	*snapshot
+	name string
+}
+
+// Begin implements space.Sink.
+func (p *spaceSink) Begin() []byte { return machine.AppendBytes(p.begin(recSpace), p.name) }
+
+// End implements space.Sink.
+func (p *spaceSink) End(b []byte) { p.end(b) }
 
 // Restore replaces the state by a snapshot or, if parts is nil, by the state of a new log; see
 // replica.State. After an error the state is empty.
@@ -390,6 +444,7 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
 		x.scheduleTick(o)
+		x.boundMemory(o.stateMachine)
 		return nil
 	case recLarge:
 		o := x.readObject(&r)
@@ -404,6 +459,13 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 		}
 		if err := o.stateMachine.(freezable).thaw(r.Rest()); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
+		}
+		x.boundMemory(o.stateMachine)
+		return nil
+	case recSpace:
+		c := call{State: x.State, obj: x.names[r.Text()]}
+		if c.obj == nil || !c.space().Thaw(r.Rest()) {
+			return errSnapshot
 		}
 		return nil
 	case recEnd:

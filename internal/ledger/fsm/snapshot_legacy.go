@@ -57,6 +57,7 @@ func (s *State) restoreLegacy(r *machine.Reader) error {
 		s.names[o.name] = o
 		all = append(all, o)
 		s.scheduleTick(o)
+		s.boundMemory(o.stateMachine)
 	}
 
 	for range r.Count(1) {

@@ -30,8 +30,9 @@
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
 //   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
 //   - program.go: woven programs
+//   - disk.go: entries of maps on disk, and a key-value space for any object
 //   - roster.go: the membership
-//   - inspect.go, read.go: queries and reads that bypass the log
+//   - inspect.go, read.go, undo.go: queries and reads that bypass the log
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
 package fsm
 
@@ -41,10 +42,11 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/space"
 	"github.com/distgear/distgear/internal/membership/members"
 )
 
-// Config has the callbacks of a State.
+// Config configures a State.
 type Config struct {
 	// Send publishes a frame for a session. Only Release calls it. It must not retain the frame.
 	Send func(to machine.Session, frame []byte)
@@ -56,6 +58,14 @@ type Config struct {
 	// WorkerChanged is called at the writer when a session starts or stops working for executors.
 	// A new writer gets the current set from Workers. It may be nil.
 	WorkerChanged func(of machine.Session, works bool)
+
+	// Engine stores the spaces of objects, and the entries of maps beyond MapMemory bytes. If it is
+	// nil, everything is in memory. Replicas may differ in both.
+	Engine    space.Engine
+	MapMemory int64
+
+	// UndoRounds is how many rounds ReadBefore can look back at a writer that uses its Engine.
+	UndoRounds int
 }
 
 // State is the state of a ledger. It has no goroutines or locks, and is not safe for concurrent use.
@@ -88,6 +98,8 @@ type State struct {
 	roster         members.Roster
 	activeSnapshot *snapshot // the snapshot being written, or nil
 	gen            uint32    // generation of the last snapshot
+	diskState
+	undoState
 
 	aloneSession *session                  // see Do
 	aloneCall    call                      // reused by Do, so that it does not allocate
@@ -154,6 +166,7 @@ func (s *State) reset() {
 	}
 	*s = State{cfg: s.cfg, epoch: s.epoch,
 		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
+	s.pool, s.spaces = space.NewPool(s.cfg.Engine), map[*object]*space.Space{}
 }
 
 // nextToken returns a new token. Tokens grow with every call and with the ledger's time, so they
@@ -289,7 +302,9 @@ func (c *call) apply() {
 	}
 
 	c.obj = c.ses.object(c.op.Handle)
-	if c.obj != nil {
+	if c.obj != nil && c.undo != nil && c.op.ReadOnly() {
+		c.saveForSnapshot(c.obj) // a read may add a cacher
+	} else if c.obj != nil {
 		c.beforeChange(c.obj)
 	}
 
@@ -344,7 +359,7 @@ func (c *call) open() {
 		return
 	}
 
-	c.beforeChange(o)
+	c.saveForSnapshot(o)
 	for uint64(len(c.ses.handles)) < h {
 		c.ses.handles = append(c.ses.handles, nil)
 	}
@@ -419,6 +434,7 @@ func (s *State) removeObject(o *object) {
 	delete(s.names, o.name)
 	delete(s.timed, o)
 	s.floors[o.kind] = max(s.floors[o.kind], o.floor())
+	s.freeDisk(o)
 }
 
 // endSession ends a session and frees what it held.
@@ -609,6 +625,7 @@ func (s *State) Due() int64 {
 // Lead makes this the writer's state. The next Cut resends every session's unacknowledged outputs.
 func (s *State) Lead(epoch uint64) {
 	s.epoch = epoch
+	s.beginUndoRound()
 	for _, ses := range s.sessions {
 		ses.out.rewind()
 		ses.confirmNow = true
@@ -619,6 +636,7 @@ func (s *State) Lead(epoch uint64) {
 // Follow makes this a standby's state. It drops what was queued for Cut, and keeps the outboxes.
 func (s *State) Follow() {
 	s.epoch = 0
+	s.beginUndoRound()
 	for _, ses := range s.unconfirmed {
 		ses.owedSince, ses.queued = 0, false
 	}

@@ -87,6 +87,11 @@ type ObjectState struct {
 	Entries int      `json:"entries"`         // what it contains: entries, items, subscribers, permits in use
 	Waiting int      `json:"waiting,omitempty"`
 	Value   int64    `json:"value,omitempty"` // of a counter, a latch, a wait group
+
+	// Where the hub that answers keeps the keys and values of a map, or of a program's store.
+	InMemory  int64  `json:"in_memory,omitempty"`  // bytes
+	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
+	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
 }
 
 // QueueState describes a queue.

@@ -31,6 +31,7 @@
 //   - write.go: taking over, sending rounds, and recovering from an unknown append
 //   - snapshot.go: writing and restoring snapshots, and purging the log
 //   - record.go: the format of records, and which of them count
+//   - room.go: waiting for a State whose disk is full
 //   - beat.go: heartbeats between replicas
 //   - reader.go: a second State that has only what is stored
 package replica
@@ -132,6 +133,12 @@ type Config struct {
 	// Window is how many rounds may be in flight. Zero: 4; a larger window gives smaller rounds
 	// and no more entries per second.
 	Window int
+
+	// Room is called like a method of the State: between rounds, between the parts of Restore, and at
+	// every tick. An error says that the State has no room to grow. Until that ends, a standby stops
+	// following, an Eager writer refuses entries with ErrStorage, and another writer steps down.
+	// Nil means that there is always room.
+	Room func() error
 
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
 	purgeStep int           // zero: the constant

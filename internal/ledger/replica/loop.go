@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type loopState struct {
 	snapshotAt  time.Time    // when it was complete; under mu
 	purgePoints purgePoints  // of the next purge
 	ticks       uint64       // of the loop
+	noRoom      bool         // the last call of Config.Room has failed
 
 	// Used by a standby.
 	silentTicks     int // since the last sign of the writer
@@ -210,6 +212,12 @@ func (l *Ledger) read(ctx context.Context, tries int, f func(r *record) error) e
 			return l.damageError(seq, err)
 		}
 
+		if !l.leading.Load() { // the writer reads only what it has applied
+			if err := l.awaitRoom(ctx); err != nil {
+				return err
+			}
+		}
+
 		if c := l.chain; c.accept(&r) {
 			if err := f(&r); err != nil {
 				return err
@@ -336,7 +344,7 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 			drop()
 		}
 		if first {
-			restore = l.startRestore()
+			restore = l.startRestore(ctx)
 			buffered.begin(l.pieces.head.at + 1)
 		}
 		if ok {
@@ -366,12 +374,12 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 		l.pieces = pieceTracker{}
 		err := restore.end()
 		if restore = nil; err != nil {
-			return l.restoreError(err)
+			return l.restoreError(cmp.Or(context.Cause(ctx), err))
 		}
 		l.chain = chain{last.epoch, last.nonce, h.index, last.now}
 		l.base, l.next, l.snapSize = h.base, h.at+1, size
 		l.snapshotDone(0)
-		if err := l.replayTail(&buffered); err != nil {
+		if err := l.replayTail(ctx, &buffered); err != nil {
 			return err
 		}
 	}
@@ -380,8 +388,12 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 }
 
 // replayTail applies the records after the snapshot's position that were read among its pieces.
-func (l *Ledger) replayTail(t *tail) error {
+func (l *Ledger) replayTail(ctx context.Context, t *tail) error {
 	for i := range t.records {
+		if err := l.awaitRoom(ctx); err != nil {
+			return err
+		}
+
 		r := &t.records[i]
 		if l.chain.accept(r) {
 			if err := l.replay(r); err != nil {
@@ -426,6 +438,9 @@ func (l *Ledger) stepStandby(ticked bool) error {
 	l.mu.Unlock()
 	if leaving {
 		return errLeft
+	}
+	if err := l.awaitRoom(l.ctx); err != nil {
+		return err
 	}
 
 	if ticked {

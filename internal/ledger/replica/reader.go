@@ -14,7 +14,7 @@ type Reader struct{ l *Ledger }
 // Reader returns a Reader that has read nothing yet. It calls only Apply and Restore of s.
 func (l *Ledger) Reader(s State) *Reader {
 	cfg := l.cfg
-	cfg.State = s
+	cfg.State, cfg.Room = s, nil
 	return &Reader{&Ledger{cfg: cfg, log: l.log, logger: l.logger}}
 }
 

@@ -200,13 +200,13 @@ type snapshotReader struct {
 // piecesAhead is how many pieces may wait for the State.
 const piecesAhead = 8
 
-func (l *Ledger) startRestore() *snapshotReader {
+func (l *Ledger) startRestore(ctx context.Context) *snapshotReader {
 	r := &snapshotReader{parts: make(chan []byte, piecesAhead), done: make(chan struct{})}
 	go func() { // end waits for it
 		defer close(r.done)
 		r.err = l.cfg.State.Restore(func(yield func([]byte) bool) {
 			for part := range r.parts {
-				if !yield(part) {
+				if l.awaitRoom(ctx) != nil || !yield(part) {
 					return
 				}
 			}

@@ -180,6 +180,8 @@ func (l *Ledger) stepWriter(ticked bool) error {
 	acks, other, leaving := l.acks, l.writer.epoch, l.leaving
 	l.acks = nil
 	l.mu.Unlock()
+
+	l.refuseWithoutRoom()
 	if leaving {
 		l.setRefusal(ErrClosed)
 		l.dropSnapshot() // the next writer takes one
@@ -190,7 +192,7 @@ func (l *Ledger) stepWriter(ticked bool) error {
 		unknown = fmt.Errorf("log %s: %w", l.cfg.Name, broker.ErrUnavailable)
 	}
 	if ticked {
-		l.stalled.Store(len(l.inFlight) > 0 && l.ticks-l.inFlight[0].sent >= stalledTicks)
+		l.stalled.Store(l.noRoom || len(l.inFlight) > 0 && l.ticks-l.inFlight[0].sent >= stalledTicks)
 	}
 	if unknown == nil && ticked && len(l.inFlight) > 0 && !l.cfg.Conn.Up() {
 		unknown = fmt.Errorf("log %s: %w: the connection is down", l.cfg.Name, broker.ErrUnavailable)
@@ -199,7 +201,7 @@ func (l *Ledger) stepWriter(ticked bool) error {
 		unknown = errors.New("another writer was heard")
 	}
 
-	for unknown == nil && l.sendErr == nil && l.canSend() && l.sendNext() {
+	for unknown == nil && l.sendErr == nil && !l.noRoom && l.canSend() && l.sendNext() {
 	}
 	if unknown == nil {
 		unknown = l.sendErr
@@ -210,6 +212,9 @@ func (l *Ledger) stepWriter(ticked bool) error {
 
 	if ticked {
 		l.purge()
+	}
+	if l.noRoom {
+		return l.yieldToStandby()
 	}
 	l.scheduleTick()
 	if leaving && len(l.inFlight) == 0 && l.unreleased.Load() == 0 && l.nothingPending() {
@@ -461,10 +466,22 @@ func (l *Ledger) recoverLog(why error) error {
 			}
 		}
 
+		if !l.pause(time.Duration(min(50+10*try, 200)) * time.Millisecond) {
+			return nil
+		}
+	}
+}
+
+// pause waits, and runs the functions of Do meanwhile. It reports false if the ledger has ended.
+func (l *Ledger) pause(d time.Duration) bool {
+	for over := time.After(d); ; {
 		select {
 		case <-l.ctx.Done():
-			return nil
-		case <-time.After(time.Duration(min(50+10*try, 200)) * time.Millisecond):
+			return false
+		case <-l.wakeup:
+			l.runFuncs()
+		case <-over:
+			return true
 		}
 	}
 }

@@ -1,0 +1,139 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/distgear/distgear/internal/machine/space"
+)
+
+// diskState is the part of a State that concerns the disk (docs/adr/state-on-disk.md). Only the
+// contents of spaces are replicated.
+type diskState struct {
+	pool      *space.Pool
+	spaces    map[*object]*space.Space
+	mapMemory int64        // the sum of sharedMap.counted
+	victims   []*sharedMap // the maps to evict from, largest first
+}
+
+// Pool returns the pool that holds what the state has on disk. Restore replaces it. While it has an
+// error, the caller should apply no further round, because the changes pile up in memory.
+func (s *State) Pool() *space.Pool { return s.pool }
+
+// space returns the key-value space of c.obj. It is part of the replicated state and of snapshots,
+// and ends with the object. It does not keep an idle object from being dropped.
+func (c *call) space() *space.Space {
+	if c.spaces[c.obj] == nil {
+		c.spaces[c.obj] = c.pool.NewSpace()
+	}
+	return c.spaces[c.obj]
+}
+
+// dropSpace empties the space of an object in constant time.
+func (s *State) dropSpace(o *object) {
+	if sp := s.spaces[o]; sp != nil {
+		sp.Drop()
+		delete(s.spaces, o)
+	}
+}
+
+// freeDisk frees what an object that is removed has on disk.
+func (s *State) freeDisk(o *object) {
+	s.dropSpace(o)
+	if x, ok := o.stateMachine.(*sharedMap); ok {
+		x.DropTable()
+		s.recount(x)
+	}
+}
+
+// boundMemory accounts for a change of a machine, if it is a map, and evicts entries until all maps
+// fit into Config.MapMemory.
+func (s *State) boundMemory(changed stateMachine) {
+	x, ok := changed.(*sharedMap)
+	if !ok || s.cfg.Engine == nil {
+		return
+	}
+
+	s.recount(x)
+	if s.mapMemory < s.cfg.MapMemory/2 {
+		s.victims = nil // others may be the largest when memory is short again
+	}
+	for s.mapMemory > s.cfg.MapMemory && s.pool.Err() == nil {
+		if len(s.victims) == 0 {
+			s.chooseVictims()
+		}
+		if victim := s.victims[0]; victim.Evict(s.pool) {
+			s.recount(victim)
+		} else {
+			s.victims = s.victims[1:]
+		}
+	}
+}
+
+func (s *State) recount(x *sharedMap) {
+	now := x.Evictable()
+	s.mapMemory += now - x.counted
+	x.counted = now
+}
+
+// chooseVictims selects the maps that take the most memory, so that small ones stay there. It visits
+// all objects, and therefore selects enough for a while: a quarter of the memory.
+func (s *State) chooseVictims() {
+	var all []*sharedMap
+	for _, o := range s.names {
+		if x, ok := o.stateMachine.(*sharedMap); ok && x.counted > 0 {
+			all = append(all, x)
+		}
+	}
+	slices.SortFunc(all, func(a, b *sharedMap) int { return cmp.Compare(b.counted, a.counted) })
+
+	missing := s.mapMemory / 4
+	for _, x := range all {
+		s.victims = append(s.victims, x)
+		if missing -= x.counted; missing <= 0 {
+			return
+		}
+	}
+}
+
+// backlog is a queue on disk for the bytes of a snapshot that the replica has not taken yet. Entries
+// are written before they change, and they may change much faster than the log takes pieces.
+type backlog struct {
+	table      *space.Table // nil before the first push
+	first, end uint64
+}
+
+const (
+	maxUntaken   = 4 << 20   // bytes of a snapshot that wait in memory
+	backlogBlock = 256 << 10 // bytes of an element of a backlog
+)
+
+func (b *backlog) empty() bool { return b.first == b.end }
+
+func (b *backlog) push(pool *space.Pool, data []byte) {
+	if b.table == nil {
+		b.table = pool.NewTable()
+	}
+	for block := range slices.Chunk(data, backlogBlock) {
+		b.table.Put(space.NumberKey(b.end), string(block))
+		b.end++
+	}
+}
+
+func (b *backlog) pop() []byte {
+	key := space.NumberKey(b.first)
+	b.first++
+	block, ok := b.table.Get(key)
+	if !ok {
+		panic("a part of a snapshot is missing on the hub's disk: check the disk and start the hub again")
+	}
+	b.table.Delete(key)
+	return []byte(block)
+}
+
+func (b *backlog) drop() {
+	if b.table != nil {
+		b.table.Drop()
+	}
+	*b = backlog{}
+}

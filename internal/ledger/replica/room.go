@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// checkRoom calls Config.Room, and logs when its result changes.
+func (l *Ledger) checkRoom() error {
+	if l.cfg.Room == nil {
+		return nil
+	}
+
+	err := l.cfg.Room()
+	switch {
+	case err != nil && !l.noRoom:
+		l.logger.Error("the state cannot be stored here (is the disk full?): this hub applies nothing until there is room", "err", err)
+	case err == nil && l.noRoom:
+		l.logger.Info("there is room for the state again")
+	}
+	l.noRoom = err != nil
+	return err
+}
+
+// awaitRoom waits until the State has room. The writer must not call it.
+func (l *Ledger) awaitRoom(ctx context.Context) error {
+	for {
+		err := l.checkRoom()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(context.Cause(ctx), err)
+		case <-time.After(tickEvery):
+		}
+	}
+}
+
+// refuseWithoutRoom makes the writer refuse entries while the State has no room.
+func (l *Ledger) refuseWithoutRoom() {
+	refused := l.noRoom
+	if err := l.checkRoom(); err != nil {
+		l.setRefusal(ErrStorage)
+		l.setTrouble(err)
+		l.stalled.Store(true)
+	} else if refused {
+		l.setRefusal(nil)
+		l.setTrouble(nil)
+	}
+}
+
+// yieldToStandby lets a replica that has room become the writer. It waits for the rounds in flight,
+// so that the State need not be loaded again.
+func (l *Ledger) yieldToStandby() error {
+	if l.cfg.Eager || len(l.inFlight) > 0 {
+		return nil
+	}
+
+	err := l.stepDown()
+	l.sendBeat(true, beatLeaving)
+	return err
+}
+
+// Unstored returns the number of rounds that the State has and the log may not have: at most
+// Config.Window. Only a function that Do runs may call it.
+func (l *Ledger) Unstored() (rounds int) {
+	for _, f := range l.inFlight {
+		if f.kind == kindRound {
+			rounds++
+		}
+	}
+	return rounds
+}
