@@ -13,6 +13,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -35,6 +36,10 @@ const (
 
 	// headroom is the number of bytes that stay reserved for deletions, which write pages too.
 	headroom = 4 << 20
+
+	// residentLimit is the number of mapped bytes at which a DB gives them all up. They stay in
+	// the kernel's cache.
+	residentLimit = 32 << 20
 )
 
 // A DB is an open file. Its methods may be called concurrently.
@@ -44,6 +49,9 @@ type DB struct {
 	leftover string // the name of a temporary file that could not be removed while open
 	mapped   int    // bytes of address space; the mapping does not move while the file is smaller
 	resident residency
+
+	maxMapped int64 // bytes of the largest file that is read through the mapping
+	pages     *sync.Pool
 
 	quota, size atomic.Int64
 
@@ -77,7 +85,7 @@ func OpenTemp(dir string) (*DB, error) {
 }
 
 func open(path string, temporary bool) (*DB, error) {
-	db := &DB{}
+	db := &DB{maxMapped: residentLimit, pages: newPagePool()}
 	options := &bbolt.Options{
 		Timeout:        time.Second,
 		PageSize:       pageSize,
@@ -134,7 +142,7 @@ func (db *DB) createBucket() error {
 	return tx.Commit()
 }
 
-// Close waits for all transactions, snapshots included, and closes the file.
+// Close waits for all transactions, and closes the file.
 func (db *DB) Close() error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -156,19 +164,17 @@ func (db *DB) Size() int64 { return db.size.Load() }
 // Used returns the bytes of the file that are not free.
 func (db *DB) Used() int64 { return max(0, db.Size()-int64(db.bolt.Stats().FreeAlloc)) }
 
-// Snapshot returns a transaction that reads the present state until its Close. Updates go on
-// meanwhile, but do not reuse pages. On Windows, one that enlarges the file may wait for Close.
-func (db *DB) Snapshot() (*Tx, error) { return db.begin(false) }
-
-// View calls read with a snapshot.
+// View calls read with a snapshot. Updates go on meanwhile, but do not reuse pages. After an error,
+// read may have missed entries.
 func (db *DB) View(read func(*Tx) error) error {
 	tx, err := db.begin(false)
 	if err != nil {
 		return err
 	}
-	defer tx.Close()
+	defer tx.close()
 
-	return read(tx)
+	err = read(tx)
+	return cmp.Or(tx.err, err)
 }
 
 // Update calls change, whose changes take effect together if Update returns nil, and else not at all.
@@ -180,10 +186,10 @@ func (db *DB) Update(change func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	defer tx.Close()
+	defer tx.close()
 
-	if err := change(tx); err != nil {
-		return err
+	if err := change(tx); err != nil || tx.err != nil {
+		return cmp.Or(tx.err, err)
 	}
 	if err := db.makeRoom(tx); err != nil {
 		return err

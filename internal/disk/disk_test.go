@@ -29,10 +29,13 @@ func temporary(t testing.TB) *DB {
 
 func expect(t *testing.T, db *DB, want map[string]string) {
 	t.Helper()
-	tx, err := db.Snapshot()
-	check(t, err)
-	defer tx.Close()
+	for _, db.maxMapped = range []int64{residentLimit, 0} {
+		check(t, db.View(func(tx *Tx) error { expectIn(t, tx, want); return nil }))
+	}
+}
 
+func expectIn(t *testing.T, tx *Tx, want map[string]string) {
+	t.Helper()
 	got := map[string]string{}
 	var order []string
 	for key, value := range tx.Range(nil, nil) {
@@ -40,6 +43,15 @@ func expect(t *testing.T, db *DB, want map[string]string) {
 		order = append(order, string(key[:min(len(key), OrderedPrefix)]))
 		if again, ok := tx.Get(key); !ok || !bytes.Equal(again, value) {
 			t.Fatalf("Get and Range differ for %.20q", key)
+		}
+		if _, ok := tx.Get([]byte(string(key) + "!")); ok {
+			t.Fatalf("Get finds a key behind %.20q", key)
+		}
+		for first := range tx.Range(key, nil) {
+			if !bytes.Equal(first, key) {
+				t.Fatalf("Range from %.20q begins at %.20q", key, first)
+			}
+			break
 		}
 	}
 	if !maps.Equal(got, want) || !slices.IsSorted(order) {
@@ -55,7 +67,7 @@ func TestBehavesLikeAMap(t *testing.T) {
 		return strings.Repeat(fmt.Sprint(random.IntN(3)), lengths[random.IntN(len(lengths))]) + "xy"[:random.IntN(3)]
 	}
 
-	for range 300 {
+	for range 120 {
 		key, value := text(), text()
 		switch n := random.IntN(40); {
 		case n == 0:

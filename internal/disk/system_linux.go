@@ -9,10 +9,6 @@ import (
 	"time"
 )
 
-// residentLimit is the number of mapped bytes at which a DB gives them all up. They stay in the
-// kernel's cache, which is free for the asking.
-const residentLimit = 32 << 20
-
 // residency bounds the mapped pages that count as the process's memory. It asks the kernel how many
 // there are, because one access may map anything from nothing to megabytes.
 type residency struct {
@@ -81,6 +77,13 @@ func (r *residency) watch(address uintptr, size int64) (stop func()) {
 func reserve(file *os.File, offset, length int64) error {
 	const keepSize = 1
 	return syscall.Fallocate(int(file.Fd()), keepSize, offset, length)
+}
+
+// readAhead begins to read a part of file into the kernel's cache.
+func readAhead(file *os.File, offset, length int64) {
+	if strconv.IntSize == 64 { // elsewhere the offset takes two arguments
+		_, _, _ = syscall.Syscall(syscall.SYS_READAHEAD, file.Fd(), uintptr(offset), uintptr(length))
+	}
 }
 
 // writableDisk reports whether files can be made in dir, and would not be held in memory.

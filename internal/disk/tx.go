@@ -36,6 +36,8 @@ type Tx struct {
 	bucket *bbolt.Bucket
 
 	puts, putBytes int64
+	changed        bool
+	err            error // of a read
 }
 
 func (db *DB) begin(writable bool) (*Tx, error) {
@@ -46,8 +48,7 @@ func (db *DB) begin(writable bool) (*Tx, error) {
 	return &Tx{db: db, bolt: tx, bucket: tx.Bucket([]byte(bucketName))}, nil
 }
 
-// Close ends a snapshot.
-func (tx *Tx) Close() { _ = tx.bolt.Rollback() }
+func (tx *Tx) close() { _ = tx.bolt.Rollback() }
 
 func (tx *Tx) changedNodes() int64 {
 	stats := tx.bolt.Stats()
@@ -98,12 +99,11 @@ func (tx *Tx) decode(stored, record []byte) (key, value []byte) {
 		id, length := parsePair(record)
 		value = make([]byte, 0, length)
 		for offset := uint64(0); offset < length; offset += chunkSize {
-			tx.touch()
-			value = append(value, tx.bucket.Get(appendPair(chunkSpace, id, offset))...)
+			value = append(value, tx.lookUp(appendPair(chunkSpace, id, offset))...)
 		}
 	}
 
-	if len(key) > OrderedPrefix {
+	if len(key) > OrderedPrefix && tx.err == nil {
 		end := 8 + binary.BigEndian.Uint64(value)
 		return slices.Concat(key[:OrderedPrefix], value[8:end]), value[end:]
 	}
@@ -112,31 +112,28 @@ func (tx *Tx) decode(stored, record []byte) (key, value []byte) {
 
 // Get returns the value of key, and reports whether there is one.
 func (tx *Tx) Get(key []byte) ([]byte, bool) {
-	tx.touch()
 	stored := entryKey(key)
-	record := tx.bucket.Get(stored)
+	record := tx.lookUp(stored)
 	if record == nil {
 		return nil, false
 	}
 
 	_, value := tx.decode(stored, record)
-	return value, true
+	return value, tx.err == nil
 }
 
 // Range yields the entries from the key from on, and before the key to. A nil to means no end.
-// The loop must not change the transaction.
+// The loop must not change the transaction, nor keep the slices beyond one iteration.
 func (tx *Tx) Range(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		end := entryKey(to)
-		cursor := tx.bucket.Cursor()
-		tx.touch()
-
-		for stored, record := cursor.Seek(entryKey(from)); stored != nil; stored, record = cursor.Next() {
-			if to != nil && bytes.Compare(stored, end) >= 0 || !yield(tx.decode(stored, record)) {
-				return
+		tx.each(entryKey(from), func(stored, record []byte) bool {
+			if to != nil && bytes.Compare(stored, end) >= 0 {
+				return false
 			}
-			tx.touch()
-		}
+			key, value := tx.decode(stored, record)
+			return tx.err == nil && yield(key, value)
+		})
 	}
 }
 
@@ -170,6 +167,7 @@ func (tx *Tx) Put(key, value []byte) error {
 func (tx *Tx) put(stored, record []byte) error {
 	const header = 16
 
+	tx.changed = true
 	tx.puts++
 	tx.putBytes += int64(header + len(stored) + len(record))
 	return tx.bucket.Put(stored, record)
@@ -182,6 +180,7 @@ func (tx *Tx) delete(stored []byte) error {
 	if err := tx.deleteChunks(stored); err != nil {
 		return err
 	}
+	tx.changed = true
 	return tx.bucket.Delete(stored)
 }
 
@@ -210,11 +209,13 @@ func (tx *Tx) deleteChunks(stored []byte) error {
 func (tx *Tx) DeletePrefix(prefix []byte, limit int) (int, error) {
 	prefix = entryKey(prefix)
 	var keys [][]byte
-	cursor := tx.bucket.Cursor()
-	for stored, _ := cursor.Seek(prefix); len(keys) < limit && bytes.HasPrefix(stored, prefix); stored, _ = cursor.Next() {
-		tx.touch()
-		keys = append(keys, stored)
-	}
+	tx.each(prefix, func(stored, _ []byte) bool {
+		if len(keys) >= limit || !bytes.HasPrefix(stored, prefix) {
+			return false
+		}
+		keys = append(keys, bytes.Clone(stored))
+		return true
+	})
 
 	for _, stored := range slices.Backward(keys) {
 		if err := tx.delete(stored); err != nil {
