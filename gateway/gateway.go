@@ -170,6 +170,7 @@ func (h *handler) routes() []route {
 		{"DELETE", "/v1/executors/{name}/schedules/{schedule}", h.changeSchedule(schedules.Remove)},
 		{"POST", "/v1/tickets", h.createTicket},
 		{"GET", "/v1/openapi.json", h.openAPI},
+		{"GET", "/metrics", h.metrics},
 		{"GET", "/healthz", h.health},
 	}
 }

@@ -100,8 +100,8 @@ func documented(t testing.TB, r *http.Request, a answer) {
 			}
 		}
 	}
-	if kind == "text/event-stream" {
-		return // its test looks at the events
+	if strings.HasPrefix(kind, "text/") {
+		return // its test looks at the events or metrics
 	}
 	var v any
 	if err := json.Unmarshal([]byte(a.body), &v); err != nil {

@@ -190,6 +190,7 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
 	h := &Hub{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
+	h.programs = newProgramServer(h)
 	if err = h.start(ctx); err == nil {
 		err = h.servePrograms()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
@@ -108,6 +109,9 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 	time.AfterFunc(9*took, func() { <-h.inspecting })
 	if !ok {
 		return ledger.Inspection{Error: "there are no " + q.What}
+	}
+	if q.What == proto.QueryObjects {
+		h.programs.addPrograms(&r.Page, q)
 	}
 	return r
 }

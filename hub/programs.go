@@ -3,6 +3,7 @@ package hub
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -33,27 +34,40 @@ type programServer struct {
 	mu       sync.Mutex
 	state    *fsm.State
 	sessions map[machine.Session]*liveness
+	stores   map[machine.Session]*runStore // by home
+	reports  map[string]usageReport        // by program
 }
 
 // maxProgramQueries is how many queries may wait. Relays repeat those that are dropped.
 const maxProgramQueries = 256
 
-// servePrograms starts a programServer, which ends with the hub's goroutines and its connection.
-func (h *Hub) servePrograms() error {
+func newProgramServer(h *Hub) *programServer {
 	srv := &programServer{
 		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
 		queries: make(chan []byte, maxProgramQueries), sessions: map[machine.Session]*liveness{},
+		stores: map[machine.Session]*runStore{}, reports: map[string]usageReport{},
 	}
 	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame})
 	srv.state.Lead(1)
+	return srv
+}
 
+// servePrograms starts the programServer, which ends with the hub's goroutines and its connection.
+func (h *Hub) servePrograms() error {
+	srv := h.programs
+	if err := errors.Join(srv.serveStores(srv.prefix, srv.answerFromFile), srv.serveStores(h.prefix, srv.answerFromLedger)); err != nil {
+		return err
+	}
+	if _, err := h.conn.Subscribe(ledger.ProgramReportSubject(h.prefix), srv.handleReport); err != nil {
+		return err
+	}
 	if _, err := h.conn.Subscribe(ledger.EntrySubject(srv.prefix), srv.handleEntry); err != nil {
 		return err
 	}
 	if _, err := h.conn.Subscribe(ledger.ProgramQuerySubject(h.prefix), srv.queueQuery); err != nil {
 		return err
 	}
-	h.programs = srv
+
 	h.wg.Go(srv.answerQueries)
 	h.wg.Go(srv.expireLoop)
 	return nil
@@ -106,7 +120,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	inMemory := srv.state.HasProgram(query.Name)
 	srv.mu.Unlock()
 
-	answer.TTL = uint64(h.cfg.TTL.Milliseconds())
+	answer.TTL, answer.Store = uint64(h.cfg.TTL.Milliseconds()), true
 	switch {
 	case !query.Durable && inLedger:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
@@ -154,11 +168,12 @@ func (srv *programServer) sendFrame(to machine.Session, frame []byte) {
 	_ = srv.hub.conn.Publish(ledger.FrameSubject(srv.prefix, to), frame) // the session asks for lost frames
 }
 
-// expireLoop ends the sessions that were silent for their time-to-live, and sends delayed
-// confirmations.
+// expireLoop ends the sessions that were silent for their time-to-live, sends delayed
+// confirmations, and removes what runs have left behind.
 func (srv *programServer) expireLoop() {
 	ticker := time.NewTicker(50 * time.Millisecond)
 	defer ticker.Stop()
+	defer srv.closeStores()
 
 	for last := time.Now(); ; {
 		select {
@@ -180,7 +195,10 @@ func (srv *programServer) expireLoop() {
 				srv.apply(now, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
 			}
 		}
+		srv.forgetReports(now)
 		srv.apply(now, nil)
 		srv.mu.Unlock()
+
+		srv.closeStores()
 	}
 }

@@ -288,7 +288,9 @@ func TestPrograms_DurableRunOutlivesATakeOver(t *testing.T) {
 	hubs := threeHubs(t)
 	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: time.Minute}
 	home, member := attachPair(t, run, run)
-	exchangeCommits(t, home, member, 1, func() { hubs[max(slices.IndexFunc(hubs, (*hub.Hub).Writer), 0)].Close() })
+	exerciseStore(home, 1, func() {
+		exchangeCommits(t, home, member, 1, func() { hubs[max(slices.IndexFunc(hubs, (*hub.Hub).Writer), 0)].Close() })
+	})
 	home.Admit(attachProcess(t, run).Peer)
 }
 

@@ -66,6 +66,23 @@ type ObjectInfo struct {
 	InMemory  int64  `json:"in_memory,omitempty"`  // bytes
 	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
 	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
+
+	Program *ProgramInfo `json:"program,omitempty"` // nil unless the object is a running program
+}
+
+// A ProgramInfo says how much of the memory of a program from `distgear run` or `distgear build` is
+// where. The figures may be a few seconds old.
+type ProgramInfo struct {
+	Objects         uint64        `json:"objects"`           // shared objects, which are in every process
+	Bytes           uint64        `json:"bytes"`             // size of the shared objects
+	PagedMaps       uint64        `json:"paged_maps"`        // maps that are paged
+	Resident        uint64        `json:"resident"`          // entries of paged maps in home's memory
+	Evicted         uint64        `json:"evicted"`           // entries of paged maps that are only in the store
+	Faults          uint64        `json:"faults"`            // entries and objects that have come from the store so far
+	FaultsPerSecond float64       `json:"faults_per_second"` // over the last five seconds
+	Collections     uint64        `json:"collections"`       // collections of shared objects so far
+	LastCollection  time.Duration `json:"last_collection"`   // nanoseconds that the last collection took
+	LastFreed       uint64        `json:"last_freed"`        // objects that the last collection freed
 }
 
 // A QueueInfo describes a Queue as the hub knows it.
@@ -170,7 +187,7 @@ func Objects(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Obj
 				}
 
 				if strings.HasPrefix(name, prefix) {
-					all = append(all, ObjectInfo{name, o.Kind, o.Param, o.Open, nodeNames(n, o.Nodes), o.Entries, o.Waiting, o.Value, o.InMemory, o.OnDisk, o.DiskReads})
+					all = append(all, ObjectInfo{name, o.Kind, o.Param, o.Open, nodeNames(n, o.Nodes), o.Entries, o.Waiting, o.Value, o.InMemory, o.OnDisk, o.DiskReads, (*ProgramInfo)(o.Program)})
 				}
 			}
 			return all

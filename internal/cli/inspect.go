@@ -91,7 +91,7 @@ func (a *app) objectsCmd() *cobra.Command {
 
 			rows = append(rows, []string{o.Name, o.Kind, size, strconv.Itoa(o.Entries), value, strconv.Itoa(o.Waiting), cmp.Or(joinFirstFew(nodes, o.Open), "-")})
 		}
-		return rows
+		return append(rows, memoryRows(f.Objects)...)
 	})
 }
 

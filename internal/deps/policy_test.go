@@ -98,7 +98,7 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/ledger/proto internal/machine internal/machine/program internal/machine/space internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/program/pages internal/program/wire internal/ledger/proto internal/machine internal/machine/program internal/machine/space internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/space"},
 	// Keeps a log without knowing the state that it feeds.
@@ -106,9 +106,9 @@ var policy = []importRule{
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
-	{path: "internal/program/relay", may: "internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
+	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 

@@ -15,11 +15,12 @@ func TempDir() string {
 		return dir
 	}
 
-	if cache, err := os.UserCacheDir(); err == nil {
-		dir := filepath.Join(cache, "distgear")
-		if os.MkdirAll(dir, 0o700) == nil && writableDisk(dir) {
-			return dir
-		}
+	dir := os.Getenv("DISTGEAR_CACHE")
+	if cache, err := os.UserCacheDir(); err == nil && dir == "" {
+		dir = filepath.Join(cache, "distgear")
+	}
+	if os.MkdirAll(dir, 0o700) == nil && writableDisk(dir) {
+		return dir
 	}
 	if writableDisk("/var/tmp") {
 		return "/var/tmp"

@@ -60,7 +60,14 @@ func FrameSubject(prefix string, s machine.Session) string {
 // ProgramQuerySubject returns the subject on which hubs receive a proto.ProgramQuery.
 func ProgramQuerySubject(prefix string) string { return prefix + ".programs" }
 
-// ProgramAnswerSubject returns the subject of the answer to the query with an ID.
+// ProgramStoreSubject returns the subject on which hubs receive requests to the stores of runs.
+func ProgramStoreSubject(prefix string) string { return prefix + ".programs.store" }
+
+// ProgramReportSubject returns the subject on which hubs receive a proto.ProgramReport.
+func ProgramReportSubject(prefix string) string { return prefix + ".programs.report" }
+
+// ProgramAnswerSubject returns the subject of the answer to the query with an ID, or of the store's
+// answers to the session with that ID.
 func ProgramAnswerSubject(prefix string, id uint64) string {
 	return prefix + ".programs." + strconv.FormatUint(id, 16)
 }

@@ -10,6 +10,8 @@ import (
 type wovenProgram struct {
 	defaults
 	program.Machine
+
+	writes uint64 // a copy of what the space has under writesKey; zero if not read yet
 }
 
 func newProgram(uint64, uint64) stateMachine { return &wovenProgram{} }
@@ -30,6 +32,9 @@ func (x *wovenProgram) apply(c *call) {
 		x.Leave(c.ses.id)
 	case proto.VerbProgramEnd:
 		x.End(c.ses.id, int(c.op.A), string(c.op.Val))
+	case proto.VerbProgramStore:
+		x.writeStore(c)
+		return
 	default:
 		c.invalid()
 		return
@@ -49,14 +54,34 @@ func (x *wovenProgram) emitOutputs(c *call) {
 		c.emit(machine.Who{Session: o.To}, &c.output, "")
 	})
 	c.output.Val = nil // it may be part of a large backlog
+
+	if !x.Running() {
+		x.writes = 0
+		c.dropSpace(c.obj)
+	}
 }
 
 // HasProgram reports whether a program of this name runs, or has members that wait for its home.
 func (s *State) HasProgram(name string) bool {
-	o := s.names[proto.ProgramPrefix+name]
-	if o == nil || o.kind != proto.KindProgram {
+	_, x := s.program(name)
+	if x == nil {
 		return false
 	}
-	processes, early := o.stateMachine.(*wovenProgram).Count()
+	processes, early := x.Count()
 	return processes+early > 0
+}
+
+// IsProgramHome reports whether a program of this name runs, with the session as its home.
+func (s *State) IsProgramHome(name string, session machine.Session) bool {
+	_, x := s.program(name)
+	return x != nil && x.IsHome(session)
+}
+
+// program returns the object and the machine of a program, or nil.
+func (s *State) program(name string) (*object, *wovenProgram) {
+	o := s.names[proto.ProgramPrefix+name]
+	if o == nil || o.kind != proto.KindProgram {
+		return nil, nil
+	}
+	return o, o.stateMachine.(*wovenProgram)
 }

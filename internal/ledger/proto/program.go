@@ -1,5 +1,7 @@
 package proto
 
+import "time"
+
 // The verbs of a woven program. Each is answered OK; all else that the session learns comes in the
 // outputs of package machine/program, which answer no request.
 const (
@@ -8,6 +10,10 @@ const (
 	VerbProgramConsumed                                    // A: further bytes that were passed to the process
 	VerbProgramLeave
 	VerbProgramEnd // A: the exit code, as two's complement; Val: the text
+
+	// VerbProgramStore changes the run's store. A: the number of the write; Val: changes, as in a
+	// wire.StoreWrite. The answer's Num is the number of their bytes that are done with.
+	VerbProgramStore
 )
 
 // ProgramPrefix begins the name of a program's object. The name of the program follows.
@@ -25,4 +31,25 @@ type ProgramAnswer struct {
 	Prefix  string `json:"prefix"`            // of the subjects on which to open a session
 	TTL     uint64 `json:"ttl"`               // the hub's time-to-live for nodes, ms
 	Refusal string `json:"refusal,omitempty"` // why the program cannot run as asked
+	Store   bool   `json:"store,omitempty"`   // the hub keeps stores and takes reports
+}
+
+// ProgramReport tells all hubs the usage of a running program. It travels as JSON.
+type ProgramReport struct {
+	Name  string       `json:"name"`
+	Usage ProgramUsage `json:"usage"`
+}
+
+// ProgramUsage says how much of a program's memory is where; shared.ProgramInfo explains the fields.
+type ProgramUsage struct {
+	Objects         uint64        `json:"objects"`
+	Bytes           uint64        `json:"bytes"`
+	PagedMaps       uint64        `json:"paged_maps"`
+	Resident        uint64        `json:"resident"`
+	Evicted         uint64        `json:"evicted"`
+	Faults          uint64        `json:"faults"`
+	FaultsPerSecond float64       `json:"faults_per_second"`
+	Collections     uint64        `json:"collections"`
+	LastCollection  time.Duration `json:"last_collection"`
+	LastFreed       uint64        `json:"last_freed"`
 }

@@ -92,6 +92,8 @@ type ObjectState struct {
 	InMemory  int64  `json:"in_memory,omitempty"`  // bytes
 	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
 	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
+
+	Program *ProgramUsage `json:"program,omitempty"` // set by the hub; not part of the ledger
 }
 
 // QueueState describes a queue.

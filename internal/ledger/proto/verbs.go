@@ -129,7 +129,7 @@ var verbNames = map[Verb]string{
 	VerbScheduleSet: "schedule", VerbScheduleRemove: "unschedule", VerbScheduleNext: "next time",
 	VerbRunAppend: "entry", VerbRunSignal: "signal",
 
-	VerbProgramAttach: "attach", VerbProgramWrite: "write", VerbProgramConsumed: "consumed", VerbProgramLeave: "leave", VerbProgramEnd: "end",
+	VerbProgramAttach: "attach", VerbProgramWrite: "write", VerbProgramConsumed: "consumed", VerbProgramLeave: "leave", VerbProgramEnd: "end", VerbProgramStore: "store",
 }
 
 // String returns the verb for people, with the kind of object that it is for.

@@ -240,6 +240,15 @@ func (m *Machine) Count() (processes, early int) {
 	return processes, early
 }
 
+// Running reports whether the name has a run.
+func (m *Machine) Running() bool { return m.run != nil }
+
+// IsHome reports whether a session is the home of the present run.
+func (m *Machine) IsHome(session machine.Session) bool {
+	l := m.find(session)
+	return l != nil && l.phase == running && l.process == wire.Home
+}
+
 // Idle reports whether the machine is like a new one.
 func (m *Machine) Idle() bool { return len(m.links) == 0 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
+	"github.com/distgear/distgear/internal/program/wire"
 )
 
 // Role says which process of a run to be.
@@ -76,9 +77,13 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
+	client := &storeClient{process: p, config: &cfg}
 	err := cfg.check()
 	if err == nil {
 		err = p.openSession(ctx, &cfg)
+	}
+	if err == nil {
+		_, err = p.hub.Subscribe(ledger.ProgramAnswerSubject(p.place.Prefix, uint64(p.session)), client.handleAnswer)
 	}
 	if err == nil {
 		err = p.awaitAdmission(ctx, &cfg)
@@ -88,7 +93,11 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 		return nil, fmt.Errorf("program %q: %w", cfg.Name, err)
 	}
 
-	p.goroutines.Go(p.forwardToHub)
+	if p.number == wire.Home {
+		p.goroutines.Go(client.forwardHome)
+	} else {
+		p.goroutines.Go(func() { p.forwardToHub(conn) })
+	}
 	p.goroutines.Go(p.forwardToProcess)
 	return p, nil
 }
@@ -138,6 +147,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	if place.Refusal != "" {
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
 	}
+	p.place = place
 
 	ttl := memoryTTLs * proto.TTL(place.TTL)
 	if cfg.Durable {

@@ -23,6 +23,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -60,6 +61,9 @@ type Process struct {
 	object  *ledger.Object
 	session machine.Session
 	number  uint32
+	place   proto.ProgramAnswer
+
+	writing sync.Mutex // held while a frame is written to conn
 
 	admitted   chan struct{}
 	drained    chan struct{}
@@ -150,12 +154,12 @@ func (p *Process) Close() {
 	})
 }
 
-func (p *Process) forwardToHub() {
+func (p *Process) forwardToHub(stream io.Reader) {
 	defer close(p.drained)
 
 	buffer := make([]byte, program.MaxChunk)
 	for {
-		n, err := p.conn.Read(buffer)
+		n, err := stream.Read(buffer)
 		if !p.takeCredit(n) {
 			return
 		}
@@ -180,13 +184,16 @@ func (p *Process) takeCredit(size int) bool {
 }
 
 func (p *Process) forwardToProcess() {
+	writer := frameWriter{to: p.conn, lock: &p.writing}
+	defer writer.unlock()
+
 	var data []byte
 	consumed := 0
 	for {
 		if data = p.takeInbox(data[:0]); data == nil {
 			return
 		}
-		_, _ = p.conn.Write(data) // output for a process that has exited is dropped, so that it delays no other
+		writer.write(data)
 
 		if consumed += len(data); consumed >= program.CreditStep {
 			p.send(proto.Op{Verb: proto.VerbProgramConsumed, A: uint64(consumed)})

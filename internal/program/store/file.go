@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -95,7 +94,10 @@ func (f *File) Answer(request []byte) (answer []byte) {
 		return answer
 	}
 
-	text := fmt.Sprintf("the store in %s: %v (%s chooses the folder)", cmp.Or(f.dir, disk.TempDir()), err, disk.EnvTempDir)
+	text := fmt.Sprintf("the store in %s: %v", f.dir, err)
+	if f.dir == "" {
+		text = fmt.Sprintf("the store in %s: %v; %s chooses another folder", disk.TempDir(), err, disk.EnvTempDir)
+	}
 	if errors.Is(err, disk.ErrFull) {
 		return pages.Full(text)
 	}

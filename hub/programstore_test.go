@@ -1,0 +1,139 @@
+package hub_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/shared"
+)
+
+func attachHome(t testing.TB, cfg relay.Config) relayed {
+	t.Helper()
+	home := attachProcess(t, cfg)
+	home.Expect(wire.Welcome)
+	return home
+}
+
+// exerciseStore changes the store, and checks it before and after each call of disturb.
+func exerciseStore(home relayed, disturbances int, disturb func()) {
+	model, random := map[string]string{}, rand.New(rand.NewPCG(1, 2))
+	for round := range disturbances + 1 {
+		if round > 0 {
+			disturb()
+		}
+		home.ExpectStore(model)
+		home.ChangeStore(model, random, testlength.Of(50, 400))
+		home.ExpectStore(model)
+	}
+}
+
+func TestProgramStore_EndsWithItsRun(t *testing.T) {
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		first := attachHome(t, h.run)
+		exerciseStore(first, 1, first.Sync)
+		first.End(0, "")
+
+		second := attachHome(t, h.run)
+		second.ExpectStore(nil)
+		wiretest.Load{Records: 5000, Size: 10}.Write(second.Peer)
+		second.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StoreDrop}, "map:"), wire.StoreDone)
+		second.ExpectStore(nil)
+
+		first.Close()
+		second.Close()
+		awaitNoPrograms(t, h)
+	})
+}
+
+func TestProgramStore_OutlivesReconnects(t *testing.T) {
+	t.Parallel()
+	h := newProgramHub(t, false)
+	link := newProxy(t, h.cfg.Listen)
+	h.run.Hub = link.addr()
+	exerciseStore(attachHome(t, h.run), testlength.Of(1, 3), func() { link.cut(); link.heal() })
+}
+
+// At full length the store spans a snapshot of the ledger.
+func TestProgramStore_DurableOutlivesRestarts(t *testing.T) {
+	t.Parallel()
+	h := newProgramHub(t, true)
+	exerciseStore(attachHome(t, h.run), testlength.Of(1, 4), func() { h.Close(); h.start(t) })
+}
+
+func TestProgramStore_AtAnOlderHub(t *testing.T) {
+	t.Setenv("DISTGEAR_PAGE_DIR", t.TempDir())
+	h := newProgramHub(t, false)
+	conn, err := broker.Dial(t.Context(), broker.ConnConfig{URLs: h.cfg.Listen, Token: h.cfg.Token, Logger: quiet()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	// The answer of an older hub. As there, a Store or Report in the session would end the run.
+	h.run.Cluster = "older"
+	_, err = conn.Subscribe(ledger.ProgramQuerySubject(hub.Prefix("older")), func(data []byte) {
+		var query proto.ProgramQuery
+		_ = json.Unmarshal(data, &query)
+		_ = conn.Publish(ledger.ProgramAnswerSubject(hub.Prefix("older"), query.ID), []byte(`{"prefix":"dg.default","ttl":3000}`))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	home := attachHome(t, h.run)
+	home.Send(wire.Message{Kind: wire.Report, Body: new(wire.Usage).Append(nil)})
+	exerciseStore(home, 1, home.Sync)
+}
+
+func TestPrograms_AreListedWithTheirUsage(t *testing.T) {
+	t.Parallel()
+	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
+		home := attachHome(t, h.run)
+		home.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StorePut}, "k", strings.Repeat("v", 1<<20)), wire.StoreDone)
+		node, err := distgear.Join(t.Context(), distgear.Config{Hub: h.URL(), Token: h.cfg.Token, Logger: quiet()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Leave(t.Context()) //nolint:errcheck // the hub ends too
+
+		usage := wire.Usage{Evicted: 7}
+		var listed shared.ObjectInfo
+		for late, tick := time.After(time.Minute), time.Tick(50*time.Millisecond); listed.Program == nil || listed.Program.FaultsPerSecond == 0; {
+			usage.Faults++
+			home.Send(wire.Message{Kind: wire.Report, Body: usage.Append(nil)})
+			for listed, err = range shared.Objects(t.Context(), node, "distgear.program/render") {
+				break
+			}
+			select {
+			case <-tick:
+			case <-late:
+				t.Fatalf("listed %+v, %v", listed, err)
+			}
+		}
+		if listed.Program.Evicted != 7 || listed.OnDisk < 1<<20 || listed.Entries != 1 {
+			t.Errorf("listed %+v with %+v", listed, listed.Program)
+		}
+	})
+}
+
+func BenchmarkProgramStore(b *testing.B) {
+	for _, durable := range []bool{false, true} {
+		b.Run(fmt.Sprint("durable=", durable), func(b *testing.B) {
+			home := attachHome(b, newProgramHub(b, durable).run)
+			wiretest.Load{Records: 500_000, Size: 1000}.Measure(b, home.Peer, nil)
+		})
+	}
+}

@@ -1,0 +1,98 @@
+package fsm
+
+import (
+	"iter"
+	"strconv"
+
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/program/pages"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+const (
+	// writesKey holds the number of the last write to a run's store. No key of a relay begins so.
+	writesKey = "#"
+
+	// maxDropped is the number of keys that one operation drops, while the whole ledger waits.
+	maxDropped = 1024
+)
+
+// writeStore applies a VerbProgramStore to the object's space.
+func (x *wovenProgram) writeStore(c *call) {
+	if !x.IsHome(c.ses.id) {
+		c.invalid()
+		return
+	}
+
+	sp, applied := c.space(), 0
+	for r, budget := (wire.Reader{Rest: c.op.Val}), maxDropped; len(r.Rest) > 0 && budget > 0; {
+		change, ok := pages.ReadChange(&r)
+		if !ok || len(change.Key) > space.MaxKey {
+			c.invalid()
+			return
+		}
+
+		switch key, before := string(change.Key), sp.Len(); change.Kind {
+		case wire.StorePut:
+			sp.Put(key, string(change.Value))
+		case wire.StoreDelete:
+			sp.Delete(key)
+		default:
+			sp.DeletePrefix(key, budget)
+			budget -= before - sp.Len()
+		}
+		if budget > 0 {
+			applied = len(c.op.Val) - len(r.Rest)
+		}
+	}
+
+	x.writes = c.op.A
+	sp.Put(writesKey, strconv.FormatUint(x.writes, 10))
+	c.answer(machine.OK, uint64(applied), 0)
+}
+
+// ReadProgramStore answers a read of a durable run's store. It returns nil if the sender is not the
+// run's home, or if this state lacks a write that the sender has seen confirmed: a hub that has
+// been replaced as the writer may not know that yet.
+func (s *State) ReadProgramStore(e pages.Envelope) []byte {
+	o, x := s.program(e.Program)
+	if x == nil || !x.IsHome(machine.Session(e.Session)) {
+		return nil
+	}
+
+	var table pages.Table = pages.Empty{}
+	if sp := s.spaces[o]; sp != nil {
+		table = spaceTable{sp}
+		if x.writes == 0 {
+			text, _ := sp.Get(writesKey)
+			x.writes, _ = strconv.ParseUint(text, 10, 64)
+		}
+	}
+	if x.writes < e.Writes {
+		return nil
+	}
+	return pages.Read(table, e.Body)
+}
+
+// spaceTable is a space as a pages.Table.
+type spaceTable struct{ space *space.Space }
+
+// Get implements pages.Table.
+func (t spaceTable) Get(key []byte) ([]byte, bool) {
+	value, ok := t.space.Get(string(key))
+	return []byte(value), ok
+}
+
+// Range implements pages.Table.
+func (t spaceTable) Range(from, to []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		var entry []byte
+		for key, value := range t.space.From(string(from)) {
+			entry = append(append(entry[:0], key...), value...)
+			if key >= string(to) || !yield(entry[:len(key)], entry[len(key):]) {
+				return
+			}
+		}
+	}
+}
