@@ -1,4 +1,4 @@
-// Package disk is an ordered map from keys to values in one file, for what does not fit into memory.
+// Package disk is an ordered map from keys to values in temporary files, for what exceeds memory.
 //
 //	db, err := disk.OpenTemp(dir)
 //	err = db.Update(func(tx *disk.Tx) error { return tx.Put(key, value) })
@@ -8,12 +8,15 @@
 // Linux, the mapped pages of the file that count as the process's memory are bounded. And a full
 // disk is ErrFull: the update has no effect, and reads and deletions go on.
 //
+// bbolt holds the keys and the small values. Larger ones are in a second file; slabs says why.
+//
 // One update runs at a time, beside any number of readers. An update stays in memory until it
 // ends, with every page that it changes, so callers keep it to a few thousand keys.
 package disk
 
 import (
 	"cmp"
+	"container/list"
 	"errors"
 	"fmt"
 	"math"
@@ -22,7 +25,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"go.etcd.io/bbolt"
 )
@@ -42,59 +44,66 @@ const (
 	residentLimit = 32 << 20
 )
 
-// A DB is an open file. Its methods may be called concurrently.
+// A DB is an open pair of files. Its methods may be called concurrently.
 type DB struct {
-	bolt     *bbolt.DB
-	file     *os.File
-	leftover string // the name of a temporary file that could not be removed while open
-	mapped   int    // bytes of address space; the mapping does not move while the file is smaller
-	resident residency
+	bolt      *bbolt.DB
+	file      *os.File // of the tree
+	leftovers []string // the files that could not be removed while open
+	mapped    int      // bytes of address space; the mapping does not move while the tree is smaller
+	resident  residency
 
-	maxMapped int64 // bytes of the largest file that is read through the mapping
+	maxMapped int64 // bytes of the largest tree in which lookups use the mapping
 	pages     *sync.Pool
+	branches  [2039]atomic.Pointer[cachedBranch] // a prime, since branches lie at regular distances
 
-	quota, size atomic.Int64
+	generations     generations
+	quota, treeSize atomic.Int64
 
-	mu       sync.Mutex // held by Update and Close
-	reserved int64      // bytes that the file system has promised
+	mu          sync.Mutex // held by Update and Close
+	values      slabs
+	reserved    int64 // bytes that the file system has promised for the tree
+	writeBuffer []byte
 }
 
-// Open opens or creates a file whose updates survive a crash of the machine once they have returned.
-func Open(path string) (*DB, error) { return open(path, false) }
-
-// OpenTemp creates a file in dir that is never synced, and is gone after Close. Except on Windows
-// the file has no name, so it is also gone if the process is killed. An empty dir means TempDir.
+// OpenTemp creates files in dir that are never synced, and are gone after Close. Except on Windows
+// they have no names, so they are also gone if the process is killed. An empty dir means TempDir.
 func OpenTemp(dir string) (*DB, error) {
 	if dir == "" {
 		dir = TempDir()
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, classify(err)
+	db := &DB{
+		maxMapped: residentLimit, pages: newPagePool(),
+		generations: generations{list: []*generation{{}}}, values: slabs{withRoom: map[int]*list.List{}},
 	}
-	file, err := os.CreateTemp(dir, "distgear-*.db")
-	if err != nil {
-		return nil, classify(err)
-	}
-	_ = file.Close()
+	db.resident.open()
 
-	db, err := open(file.Name(), true)
-	if os.Remove(file.Name()) != nil && db != nil {
-		db.leftover = file.Name()
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		db.values.file, err = db.createFile(dir)
 	}
-	return db, err
+	if err == nil {
+		err = db.createTree(dir)
+	}
+	if err != nil {
+		_ = db.Close() // err says why parts are missing
+		return nil, classify(err)
+	}
+	return db, nil
 }
 
-func open(path string, temporary bool) (*DB, error) {
-	db := &DB{maxMapped: residentLimit, pages: newPagePool()}
+func (db *DB) createFile(dir string) (*os.File, error) {
+	file, err := os.CreateTemp(dir, "distgear-*.db")
+	if err == nil && os.Remove(file.Name()) != nil {
+		db.leftovers = append(db.leftovers, file.Name())
+	}
+	return file, err
+}
+
+func (db *DB) createTree(dir string) error {
 	options := &bbolt.Options{
-		Timeout:        time.Second,
-		PageSize:       pageSize,
-		FreelistType:   bbolt.FreelistMapType,
-		NoGrowSync:     true,
-		NoSync:         temporary,
-		NoFreelistSync: temporary,
-		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-			db.file, err = os.OpenFile(name, flag, mode)
+		PageSize: pageSize, FreelistType: bbolt.FreelistMapType, NoSync: true, NoGrowSync: true, NoFreelistSync: true,
+		OpenFile: func(string, int, os.FileMode) (_ *os.File, err error) {
+			db.file, err = db.createFile(dir)
 			return db.file, err
 		},
 	}
@@ -102,55 +111,39 @@ func open(path string, temporary bool) (*DB, error) {
 	// To enlarge the mapping, an update waits for all readers, so it begins large. Windows would
 	// make the file as large.
 	if runtime.GOOS != "windows" {
-		options.InitialMmapSize = min(1<<39, math.MaxInt/8)
+		options.InitialMmapSize = min(1<<37, math.MaxInt/8)
 	}
 	var err error
 	for {
-		db.bolt, err = bbolt.Open(path, 0o600, options)
+		db.bolt, err = bbolt.Open(dir, 0o600, options)
 		if !errors.Is(err, syscall.ENOMEM) || options.InitialMmapSize == 0 {
 			break
 		}
 		options.InitialMmapSize /= 8
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening %s: %w", path, classify(err))
+		return err
 	}
+
 	db.mapped = options.InitialMmapSize
-	db.resident.open()
-
-	if err := db.createBucket(); err != nil {
-		return nil, errors.Join(classify(err), db.Close())
-	}
-	return db, nil
+	return db.bolt.Update(func(tx *bbolt.Tx) error {
+		_, err := tx.CreateBucket([]byte(bucketName))
+		return err
+	})
 }
 
-// createBucket writes only to a new file, so that an old one opens on a full disk.
-func (db *DB) createBucket() error {
-	tx, err := db.bolt.Begin(true)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }()
-
-	db.size.Store(tx.Size())
-	if tx.Bucket([]byte(bucketName)) != nil {
-		return nil
-	}
-	if _, err := tx.CreateBucket([]byte(bucketName)); err != nil {
-		return err
-	}
-	return tx.Commit()
-}
-
-// Close waits for all transactions, and closes the file.
-func (db *DB) Close() error {
+// Close waits for all transactions, and removes the files.
+func (db *DB) Close() (err error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 
-	err := db.bolt.Close()
+	if db.bolt != nil {
+		err = db.bolt.Close()
+	}
+	err = errors.Join(err, db.values.file.Close())
 	db.resident.close()
-	if db.leftover != "" {
-		err = errors.Join(err, os.Remove(db.leftover))
+	for _, name := range db.leftovers {
+		err = errors.Join(err, os.Remove(name))
 	}
 	return err
 }
@@ -158,15 +151,17 @@ func (db *DB) Close() error {
 // SetQuota makes updates fail with ErrFull if Used and what they put exceed bytes. Zero means no quota.
 func (db *DB) SetQuota(bytes int64) { db.quota.Store(bytes) }
 
-// Size returns the bytes of the file. It never shrinks: freed pages are used again.
-func (db *DB) Size() int64 { return db.size.Load() }
+// Used returns the bytes of the files that are not free. Freed space is used again.
+func (db *DB) Used() int64 { return db.treeUsed() + db.values.used.Load() }
 
-// Used returns the bytes of the file that are not free.
-func (db *DB) Used() int64 { return max(0, db.Size()-int64(db.bolt.Stats().FreeAlloc)) }
+func (db *DB) treeUsed() int64 { return max(0, db.treeSize.Load()-int64(db.bolt.Stats().FreeAlloc)) }
 
 // View calls read with a snapshot. Updates go on meanwhile, but do not reuse pages. After an error,
 // read may have missed entries.
 func (db *DB) View(read func(*Tx) error) error {
+	generation := db.generations.enter()
+	defer generation.readers.Add(-1)
+
 	tx, err := db.begin(false)
 	if err != nil {
 		return err
@@ -187,6 +182,8 @@ func (db *DB) Update(change func(*Tx) error) error {
 		return err
 	}
 	defer tx.close()
+	defer func() { db.values.free(tx.allocated) }()
+	db.values.free(db.generations.advance(nil))
 
 	if err := change(tx); err != nil || tx.err != nil {
 		return cmp.Or(tx.err, err)
@@ -195,16 +192,18 @@ func (db *DB) Update(change func(*Tx) error) error {
 		return err
 	}
 	if err := tx.commit(); err != nil {
-		return classify(err)
+		return err
 	}
+	tx.allocated = nil
+	db.values.free(db.generations.advance(tx.freed))
 
 	return db.bolt.View(func(tx *bbolt.Tx) error {
-		db.size.Store(tx.Size())
+		db.treeSize.Store(tx.Size())
 		return nil
 	})
 }
 
-// makeRoom reserves what the commit of tx is likely to need. A commit that runs into a full disk
+// makeRoom reserves what the tree is likely to need for tx. A commit that runs into a full disk
 // does no harm, but bbolt may then read the whole file to find its free pages again.
 func (db *DB) makeRoom(tx *Tx) error {
 	if tx.putBytes == 0 {
@@ -215,16 +214,16 @@ func (db *DB) makeRoom(tx *Tx) error {
 	}
 
 	size := tx.bolt.Size()
-	need := 2*(tx.putBytes+tx.changedNodes()*pageSize) + headroom
-	if size+need <= db.reserved {
+	need := 2 * (tx.putBytes + tx.changedNodes()*pageSize)
+	if size+need+headroom <= db.reserved {
 		return nil
 	}
 
-	err := classify(reserve(db.file, size, need))
+	err := classify(reserve(db.file, size, need+headroom))
 	switch {
 	case !errors.Is(err, ErrFull): // also where the file system cannot reserve
-		db.reserved = size + need
-	case max(size, db.reserved)-db.Used() < need:
+		db.reserved = size + need + headroom
+	case max(size, db.reserved)-db.treeUsed() < need+headroom/2:
 		return err
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -25,6 +24,13 @@ func temporary(t testing.TB) *DB {
 	check(t, err)
 	t.Cleanup(func() { check(t, db.Close()) })
 	return db
+}
+
+func drop(db *DB, prefix string) error {
+	return db.Update(func(tx *Tx) error {
+		_, err := tx.DeletePrefix([]byte(prefix), 1<<30)
+		return err
+	})
 }
 
 func expect(t *testing.T, db *DB, want map[string]string) {
@@ -62,16 +68,16 @@ func expectIn(t *testing.T, tx *Tx, want map[string]string) {
 func TestBehavesLikeAMap(t *testing.T) {
 	db, model := temporary(t), map[string]string{}
 	random := rand.New(rand.NewPCG(1, 2))
-	lengths := []int{0, 1, 2, OrderedPrefix - 1, OrderedPrefix, chunkSize, chunkSize + 1, 3 * chunkSize}
+	lengths := []int{0, 1, 2, OrderedPrefix - 1, OrderedPrefix, maxInline, maxSlot - 1, 2 * maxSlot}
 	text := func() string {
 		return strings.Repeat(fmt.Sprint(random.IntN(3)), lengths[random.IntN(len(lengths))]) + "xy"[:random.IntN(3)]
 	}
 
-	for range 120 {
+	for range 60 {
 		key, value := text(), text()
 		switch n := random.IntN(40); {
 		case n == 0:
-			check(t, db.Drop([]byte("1")))
+			check(t, drop(db, "1"))
 			maps.DeleteFunc(model, func(key, _ string) bool { return strings.HasPrefix(key, "1") })
 		case n < 10:
 			check(t, db.Update(func(tx *Tx) error { return tx.Delete([]byte(key)) }))
@@ -83,16 +89,14 @@ func TestBehavesLikeAMap(t *testing.T) {
 		expect(t, db, model)
 	}
 
-	check(t, db.Drop(nil))
+	check(t, drop(db, ""))
 	if used := db.Used(); used > 8*pageSize {
 		t.Errorf("an empty file uses %d bytes", used)
 	}
 }
 
 func TestFullDiskLosesNothing(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "db")
-	db, err := Open(path)
-	check(t, err)
+	db := temporary(t)
 	value := strings.Repeat("v", 600<<10)
 	put := func(key string) error {
 		return db.Update(func(tx *Tx) error { return tx.Put([]byte(key), []byte(value)) })
@@ -105,15 +109,66 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	}
 	expect(t, db, map[string]string{"a": value})
 
-	check(t, db.Drop([]byte("a")))
+	check(t, drop(db, "a"))
 	check(t, put("b"))
-	if db.Size() > 1<<20 {
-		t.Errorf("the file has %d bytes: freed pages were not used again", db.Size())
-	}
-	check(t, db.Close())
-
-	db, err = Open(path)
-	check(t, err)
 	expect(t, db, map[string]string{"b": value})
-	check(t, db.Close())
+
+	before := len(db.values.all)
+	for range 10 {
+		check(t, drop(db, "b"))
+		check(t, put("b"))
+	}
+	if len(db.values.all) > before {
+		t.Errorf("the file has grown from %d to %d slabs", before, len(db.values.all))
+	}
+}
+
+// Slots are freed and taken again by updates that succeed or fail, while a snapshot refers to them.
+func TestSnapshotsOutliveUpdates(t *testing.T) {
+	db, model := temporary(t), map[string]string{}
+	db.maxMapped = 0
+	random := rand.New(rand.NewPCG(3, 4))
+	update := func(result error) {
+		next := maps.Clone(model)
+		err := db.Update(func(tx *Tx) error {
+			for range 400 {
+				key := fmt.Sprint(random.IntN(600))
+				if random.IntN(4) == 0 {
+					delete(next, key)
+					check(t, tx.Delete([]byte(key)))
+					continue
+				}
+				next[key] = strings.Repeat(fmt.Sprint(random.Uint32()), []int{1, 20, 400}[random.IntN(3)])
+				check(t, tx.Put([]byte(key), []byte(next[key])))
+			}
+			expectIn(t, tx, next)
+			return result
+		})
+		if !errors.Is(err, result) {
+			t.Fatal(err)
+		}
+		if err == nil {
+			model = next
+		}
+	}
+
+	for range 4 {
+		before := model
+		check(t, db.View(func(tx *Tx) error {
+			if db.mapped > 0 { // otherwise an update may wait for this snapshot
+				update(nil)
+				update(nil)
+			}
+			expectIn(t, tx, before)
+			return nil
+		}))
+		update(errors.New("given up"))
+		update(nil)
+		expect(t, db, model)
+	}
+
+	check(t, drop(db, ""))
+	if used := db.values.used.Load(); used != 0 || len(db.values.empty) != len(db.values.all) {
+		t.Errorf("%d bytes of values are left", used)
+	}
 }

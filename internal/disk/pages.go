@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"os"
 	"slices"
 	"sort"
 	"sync"
@@ -81,26 +82,41 @@ func (tx *Tx) read(p *page, id int64) bool {
 	return err == nil
 }
 
-// unmappedRoot returns the root of the tree as last committed, or zero if the mapping serves better.
-// A bucket that is too small for a page of its own has the root zero too.
-func (tx *Tx) unmappedRoot() int64 {
-	if tx.bolt.Size() <= tx.db.maxMapped {
-		return 0
+// A cachedBranch is a branch as one version of the tree has it.
+type cachedBranch struct {
+	page
+	version int
+	id      int64
+}
+
+// readCached is read, except that it may return a shared copy of a branch in place of p.
+func (tx *Tx) readCached(p *page, id int64) (_ *page, ok bool) {
+	cached := &tx.db.branches[id%int64(len(tx.db.branches))]
+	if b := cached.Load(); b != nil && b.id == id && b.version == tx.bolt.ID() {
+		return &b.page, true
 	}
-	return int64(tx.bucket.Root())
+
+	if ok = tx.read(p, id); ok && p.flags() == branchFlag {
+		cached.Store(&cachedBranch{page{bytes.Clone(p.data)}, tx.bolt.ID(), id})
+	}
+	return p, ok
 }
 
 // lookUp returns the record of a stored key, or nil.
 func (tx *Tx) lookUp(stored []byte) []byte {
-	id := tx.unmappedRoot()
-	if id == 0 || tx.bolt.Writable() {
+	id := int64(tx.bucket.Root()) // zero while the tree is too small for a page of its own
+	if id == 0 || tx.bolt.Writable() || tx.bolt.Size() <= tx.db.maxMapped {
 		tx.touch()
 		return tx.bucket.Get(stored)
 	}
 
-	p := tx.db.pages.Get().(*page)
-	defer tx.db.pages.Put(p)
-	for tx.read(p, id) {
+	buffer := tx.db.pages.Get().(*page)
+	defer tx.db.pages.Put(buffer)
+	for {
+		p, ok := tx.readCached(buffer, id)
+		if !ok {
+			return nil
+		}
 		if p.flags() == branchFlag {
 			_, id = p.branch(p.childFor(stored))
 			continue
@@ -108,17 +124,16 @@ func (tx *Tx) lookUp(stored []byte) []byte {
 
 		i, found := p.seek(stored)
 		if !found {
-			break
+			return nil
 		}
 		_, record := p.leaf(i)
 		return bytes.Clone(record)
 	}
-	return nil
 }
 
 // each yields the stored keys from one on, with their records.
 func (tx *Tx) each(from []byte, yield func(stored, record []byte) bool) {
-	if root := tx.unmappedRoot(); root != 0 && !tx.changed {
+	if root := int64(tx.bucket.Root()); root != 0 && !tx.changed {
 		tx.walk(root, from, func(int) {}, yield)
 		return
 	}
@@ -145,9 +160,14 @@ func (tx *Tx) walk(id int64, from []byte, waited func(size int), yield func(stor
 	}
 
 	if p.flags() == leafFlag {
+		asked := false
 		for i, _ := p.seek(from); i < p.count(); i++ {
 			if !yield(p.leaf(i)) {
 				return false
+			}
+			if tx.valueWaited && !asked {
+				asked = true
+				tx.readValuesAhead(p, i+1)
 			}
 		}
 		return true
@@ -176,14 +196,18 @@ func (tx *Tx) readChildrenAhead(p *page, i int, size int64) {
 		_, child := p.branch(i)
 		offsets = append(offsets, child*pageSize)
 	}
-	slices.Sort(offsets)
+	readAllAhead(tx.db.file, offsets, size)
+}
 
+// readAllAhead asks for size bytes at each offset, with one call for those that are close together.
+func readAllAhead(file *os.File, offsets []int64, size int64) {
+	slices.Sort(offsets)
 	for len(offsets) > 0 {
 		n := 1
-		for n < len(offsets) && offsets[n]-offsets[n-1] <= 4*size {
+		for n < len(offsets) && offsets[n]-offsets[n-1] <= 2*size {
 			n++
 		}
-		readAhead(tx.db.file, offsets[0], offsets[n-1]-offsets[0]+size)
+		readAhead(file, offsets[0], offsets[n-1]-offsets[0]+size)
 		offsets = offsets[n:]
 	}
 }

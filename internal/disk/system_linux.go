@@ -79,6 +79,12 @@ func reserve(file *os.File, offset, length int64) error {
 	return syscall.Fallocate(int(file.Fd()), keepSize, offset, length)
 }
 
+// release gives the blocks of a part of file back to the file system, if that can take them.
+func release(file *os.File, offset, length int64) {
+	const keepSize, punchHole = 1, 2
+	_ = syscall.Fallocate(int(file.Fd()), keepSize|punchHole, offset, length)
+}
+
 // readAhead begins to read a part of file into the kernel's cache.
 func readAhead(file *os.File, offset, length int64) {
 	if strconv.IntSize == 64 { // elsewhere the offset takes two arguments

@@ -18,6 +18,8 @@ func (*residency) watch(uintptr, int64) (stop func()) { return func() {} }
 
 func reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
+func release(*os.File, int64, int64) {}
+
 func readAhead(*os.File, int64, int64) {}
 
 func writableDisk(dir string) bool {

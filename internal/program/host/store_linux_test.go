@@ -55,7 +55,7 @@ func chill(b *testing.B, dir string) {
 }
 
 func BenchmarkStore(b *testing.B) {
-	for _, size := range []int{100, 1000, 4000} {
+	for _, size := range []int{100, 200, 1000, 4000} {
 		for _, scattered := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%dB/scattered=%t", size, scattered), func(b *testing.B) {
 				dir := b.TempDir()
