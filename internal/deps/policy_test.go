@@ -61,9 +61,11 @@ var policy = []importRule{
 	// ── The protocol of woven programs.
 
 	{path: "internal/program/wire", pure: true},
+	// Compiled into woven programs, below package sync.
+	{path: "internal/program/rounds", pure: true},
 	{path: "internal/program/patch"},
 	// Edits Go's source, and copies the messages into the standard library.
-	{path: "internal/program/toolchain", may: "internal/program/patch internal/program/wire"},
+	{path: "internal/program/toolchain", may: "internal/program/patch internal/program/rounds internal/program/wire"},
 	{path: "internal/program/wiretest", may: "internal/program/wire"}, // for tests
 	// Interprets the requests to a run's store.
 	{path: "internal/program/pages", pure: true, may: "internal/program/wire"},

@@ -29,9 +29,11 @@ func libraryEdits() map[string][]patch.Edit {
 		},
 		"syscall": {
 			patch.AtStart("Write", "if dgOutput($1, $2) { return len($2), nil }"),
-			patch.AfterCall("Syscall", "runtime_exitsyscall", "dgAfterSyscall($1, $2, $3, $4, 0, 0, 0)"),
-			patch.AfterCall("Syscall6", "runtime_exitsyscall", "dgAfterSyscall($1, $2, $3, $4, $5, $6, $7)"),
-			patch.AtStart("recvmsgRaw", "defer dgFilled($2, $3)"),
+			patch.AtStart("Syscall", "dgAnnounced := dgBeforeSyscall($1, $2, $3, $4, 0, 0, 0)"),
+			patch.AfterCall("Syscall", "runtime_exitsyscall", "dgAfterSyscall(dgAnnounced)"),
+			patch.AtStart("Syscall6", "dgAnnounced := dgBeforeSyscall($1, $2, $3, $4, $5, $6, $7)"),
+			patch.AfterCall("Syscall6", "runtime_exitsyscall", "dgAfterSyscall(dgAnnounced)"),
+			patch.AtStart("recvmsgRaw", "dgMayFill($2, $3); defer dgMayFill($2, $3)"),
 			patch.AtStart("BytePtrFromString", "dgEffect()"), // every system call that takes a path
 			patch.AtStart("Socket", "dgEffect()"),
 			patch.AtStart("Kill", "dgEffect()"),
@@ -75,18 +77,21 @@ func runtimeEdits() []patch.Edit {
 
 		// Goroutines and the scheduler.
 		patch.AddField("g", "m", "dg dgGoroutine"),
+		patch.AddField("g", "", "dgArguments dgArguments"),
 		patch.AtStart("goexit1", "dgGoexit()"),
-		patch.AtStart("gdestroy", "$1.dg = dgGoroutine{}"),
+		patch.AtStart("gdestroy", "$1.dg, $1.dgArguments = dgGoroutine{}, dgArguments{}"),
 		patch.AtStart("newcoro", "dgEffect()"),
 		patch.AtStart("isSystemGoroutine", "if $1 == dgLink.g { return true }"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),
 
 		// The type of each object.
-		patch.AddField("heapArena", "", "dgTags dgArenaTags"),
+		patch.AddField("mspan", "startAddr", "dgTags dgSpanTags"),
+		patch.AtStart("mheap.initSpan", "if !$2.manual() { dgInitTags($1, $3, $5) }"),
 		patch.Wrap("mallocgc", "growslice", "makechan", "mapclone"),
 
 		// The collection of shared objects.
+		patch.AtStart("markroot", "if $2 == fixedRootFinalizers { dgMarkTwins($1) }"),
 		patch.BeforeCall("gcMarkDone", "wbBufFlush1", "dgBeforeMarkingEnds()"),
 		patch.AtStart("GC", "dgCollectionRequested()"),
 		patch.AtStart("SetFinalizer", "if dgCanBlock() && DGUpper.SetFinalizerElsewhere(efaceOf(&$1).data, $1, $2) { return }"),

@@ -18,6 +18,7 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/program/patch"
+	"github.com/distgear/distgear/internal/program/rounds"
 	"github.com/distgear/distgear/internal/program/wire"
 )
 
@@ -44,6 +45,7 @@ func libraryFiles() files {
 	all := embedded(added, "_src", "")
 	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.HasPrefix(name, "cmd/") })
 	maps.Copy(all, embedded(wire.Source, ".", "internal/distgear/wire"))
+	maps.Copy(all, embedded(rounds.Source, ".", "internal/distgear/rounds"))
 	return all
 }
 

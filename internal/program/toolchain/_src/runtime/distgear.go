@@ -78,6 +78,8 @@ type dgGoroutine struct {
 	parked     *uint32   // set to 1 once its native select waits
 	task       *DGTask
 	probe      *DGTask // task, while that is being measured
+
+	copying dgWrite // announced by dgBeforeRange
 }
 
 var _ [56]byte = [unsafe.Offsetof(g{}.dg)]byte{}

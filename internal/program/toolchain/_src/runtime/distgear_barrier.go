@@ -4,12 +4,12 @@ package runtime
 // half must look for changes.
 //
 // Memory is divided into cards. A card that holds shared memory is armed or hot. The first write
-// to an armed card makes it hot and lists it; further writes cost no more than those to private
-// memory. Every commit compares the hot cards with their twins.
+// to an armed card gives it a twin, makes it hot and lists it; further writes cost no more than
+// those to private memory. Every commit compares the hot cards with their twins.
 //
 // Now and then the hot cards are armed again, with the world stopped. A goroutine may then stand
 // between its barrier and its store, so the barrier notes the card in the goroutine, and such
-// cards stay hot. A write of more than DGSmallWrite bytes has a second barrier behind it instead.
+// cards stay hot. For writes of more than DGSmallWrite bytes see distgear_ranges.go.
 
 import (
 	"internal/runtime/atomic"
@@ -53,9 +53,6 @@ var (
 	// dgCooledCards is the result of DGCoolDown, which must not allocate while the world is stopped.
 	dgCooledCards [DGCardCount]uint32
 
-	// dgHotObjects holds objects that are hot as a whole, by their first card.
-	dgHotObjects [61]uintptr
-
 	// DGReportWrites makes the barrier pass each write to shared memory to the upper half.
 	DGReportWrites bool
 )
@@ -72,27 +69,20 @@ func DGHeat(card uint32) {
 	}
 	lock(&dgHotLock)
 	if dgCards[card] == dgArmed {
-		dgHotCards[dgHotCount] = card
-		dgHotCount++
-		atomic.Store8(&dgCards[card], dgHot)
+		dgHeatLocked(card)
 	}
 	unlock(&dgHotLock)
 }
 
-// DGArm notes that a card holds shared memory.
-func DGArm(card uint32) {
-	if dgCards[card] == dgPrivate {
-		atomic.Store8(&dgCards[card], dgArmed)
-	}
-}
-
-// DGDisarm notes that a card holds no shared memory any more. It leaves a hot one as it is.
-func DGDisarm(card uint32) {
-	lock(&dgHotLock)
-	if dgCards[card] == dgArmed {
-		dgCards[card] = dgPrivate
-	}
-	unlock(&dgHotLock)
+func dgHeatLocked(card uint32) {
+	DGEachAddress(card, func(address uintptr) {
+		if dgUseTwin(address); dgHoldsShared(address + DGCardSize) {
+			dgUseTwin(address + DGCardSize)
+		}
+	})
+	dgHotCards[dgHotCount] = card
+	dgHotCount++
+	atomic.Store8(&dgCards[card], dgHot)
 }
 
 // DGIsHot reports whether a card is hot.
@@ -111,7 +101,7 @@ func DGCoolDown() []uint32 {
 	world := stopTheWorld(stwUnknown)
 	cards := dgCooledCards[:copy(dgCooledCards[:], dgHotCards[:dgHotCount])]
 	for _, card := range cards {
-		dgCards[card] = dgArmed
+		dgCards[card] = dgCoolState(card)
 	}
 	dgHotCount = 0
 	clear(dgHotObjects[:])
@@ -146,80 +136,6 @@ func dgBeforeStore(p unsafe.Pointer, size uintptr) {
 	DGHeat(DGCard(p))
 }
 
-// dgBeforeRange precedes a write of any size, which DGAfterRange must follow.
-func dgBeforeRange(p unsafe.Pointer, size uintptr) {
-	if dgCards[uint32(uintptr(p))>>dgCardShift] != dgPrivate {
-		dgWatchWrite(p, size, 0)
-	}
-}
-
-// DGAfterRange follows a write of any size within one object.
-func DGAfterRange(p unsafe.Pointer, size uintptr) {
-	// An object that is just being shared gets all its cards hot anyway.
-	if dgCards[uint32(uintptr(p))>>dgCardShift] != dgPrivate {
-		dgHeatRange(uintptr(p), size)
-	}
-}
-
-func dgHeatRange(start, size uintptr) {
-	for address := start &^ (DGCardSize - 1); address < start+size; address += DGCardSize {
-		DGHeat(uint32(address) >> dgCardShift)
-	}
-}
-
-// DGWholeObject is the size of a write that may be anywhere in its object.
-const DGWholeObject = ^uintptr(0)
-
-// DGMayWrite precedes and follows assembly that is given p, and follows such a system call.
-func DGMayWrite(p unsafe.Pointer, size uintptr) {
-	if !DGIsShared(p) {
-		return
-	}
-	DGMarkSeen()
-	if size != DGWholeObject {
-		dgHeatRange(uintptr(p), size)
-		return
-	}
-
-	mp := acquirem()
-	if object := DGFind(p); object.Start == nil {
-		for ; DGInImage(p) && DGIsShared(p); p = add(p, DGCardSize-uintptr(p)%DGCardSize) {
-			DGHeat(DGCard(p))
-		}
-	} else if known := &dgHotObjects[DGCard(object.Start)%uint32(len(dgHotObjects))]; atomic.Loaduintptr(known) != uintptr(object.Start) {
-		dgHeatRange(uintptr(object.Start), object.Size)
-		atomic.Storeuintptr(known, uintptr(object.Start))
-	}
-	releasem(mp)
-}
-
-// dgMayWriteThrough is DGMayWrite for a value and for the objects that it points to.
-func dgMayWriteThrough(p unsafe.Pointer, t *_type) {
-	if p == nil {
-		return
-	}
-	DGMayWrite(p, t.Size_)
-
-	pointers := bitvector{bytedata: getGCMask(t)}
-	for i := range t.PtrBytes / 8 {
-		if pointers.ptrbit(i) != 0 {
-			DGMayWrite(*(*unsafe.Pointer)(add(p, 8*i)), DGWholeObject)
-		}
-	}
-}
-
-// DGMayHaveWritten is DGMayWrite for an argument of a system call, which need not be an address.
-func DGMayHaveWritten(argument, size uintptr) {
-	if dgCards[uint32(argument)>>dgCardShift] == dgPrivate {
-		return
-	}
-	mp := acquirem()
-	if argument >= firstmoduledata.text && argument < firstmoduledata.end || spanOfHeap(argument) != nil {
-		DGMayWrite(add(nil, argument), size)
-	}
-	releasem(mp)
-}
-
 // dgWatchWrite looks at a write to a card with shared memory, if the goroutine is watched. pc is
 // that of a single store, or 0.
 func dgWatchWrite(p unsafe.Pointer, size, pc uintptr) {
@@ -236,38 +152,4 @@ func dgWatchWrite(p unsafe.Pointer, size, pc uintptr) {
 	case task == nil || task.Seen == nil || DGIsShared(p) || task.watchingIsCostly():
 		DGMarkSeen()
 	}
-}
-
-func dgExtent[T any](p *T) (unsafe.Pointer, uintptr) { return unsafe.Pointer(p), unsafe.Sizeof(*p) }
-
-func dgSliceExtent[T any](s []T) (unsafe.Pointer, uintptr) {
-	return unsafe.Pointer(unsafe.SliceData(s)), uintptr(len(s)) * unsafe.Sizeof(s[0])
-}
-
-// Compiled code calls the following in place of the functions without the prefix.
-
-func dg_memmove(to, from unsafe.Pointer, size uintptr) {
-	dgBeforeRange(to, size)
-	memmove(to, from, size)
-	DGAfterRange(to, size)
-}
-
-func dg_memclrNoHeapPointers(p unsafe.Pointer, size uintptr) {
-	dgBeforeRange(p, size)
-	memclrNoHeapPointers(p, size)
-	DGAfterRange(p, size)
-}
-
-func dg_memclrHasPointers(p unsafe.Pointer, size uintptr) {
-	dgBeforeRange(p, size)
-	memclrHasPointers(p, size)
-	DGAfterRange(p, size)
-}
-
-func dg_typedslicecopy(t *_type, to unsafe.Pointer, toLen int, from unsafe.Pointer, fromLen int) int {
-	size := t.Size_ * uintptr(min(toLen, fromLen))
-	dgBeforeRange(to, size)
-	n := typedslicecopy(t, to, toLen, from, fromLen)
-	DGAfterRange(to, size)
-	return n
 }

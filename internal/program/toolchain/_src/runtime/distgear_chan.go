@@ -133,7 +133,12 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {
 	// The value may go straight into a shared variable. It gets there after the operation, and
 	// behind a barrier.
-	if c != nil && ep != nil && DGIsShared(ep) {
+	gp := getg()
+	mayBeShared := c != nil && ep != nil && (uintptr(ep) < gp.stack.lo || uintptr(ep) >= gp.stack.hi)
+	if mayBeShared {
+		gp.dg.copying = dgWrite{uintptr(ep), c.elemtype.Size_}
+	}
+	if mayBeShared && DGIsShared(ep) {
 		value := newobject(c.elemtype)
 		if selected, received = chanrecv(c, value, block); selected {
 			reflect_typedmemmove(c.elemtype, ep, value)
@@ -149,7 +154,7 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 		return chanrecv(c, ep, block)
 	}
 
-	if selected && ep != nil {
+	if mayBeShared {
 		DGAfterRange(ep, c.elemtype.Size_) // it may have become shared meanwhile
 	}
 	if received {

@@ -7,6 +7,8 @@ import (
 	"internal/abi"
 	"internal/runtime/atomic"
 	"internal/runtime/gc"
+	"internal/runtime/maps"
+	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -14,7 +16,18 @@ import (
 // into one, and gives each object a tag of its own.
 const dgGranule = 16
 
-type dgArenaTags [heapArenaBytes / dgGranule]uint32
+// dgSpanTags is a part of mspan, and stays with it when the span is freed. No tag of a free slot
+// says shared.
+type dgSpanTags struct {
+	first uintptr // the address of the first tag
+	order uint8   // there is room for 1<<order tags
+}
+
+// dgSpareTags has a list of unused arrays of tags for each order, linked by their first words.
+var dgSpareTags struct {
+	lock  mutex
+	lists [16]uintptr
+}
 
 const (
 	dgTagBytes   = 0       // no pointers, and no known type
@@ -22,14 +35,62 @@ const (
 	dgTagType    = 2       // plus the offset of the type in the image
 	dgTagMap     = 1 << 30 // with a type: the object is the header of a map of this type
 	dgTagShared  = 1 << 31 // with an index
+	dgTagNoCards = 1 << 30 // with an index: the object is a map or a channel
 )
 
 // dgSharedStatics has a bit for each byte of the image, which is set within shared variables.
 var dgSharedStatics unsafe.Pointer
 
-func dgTagAt(object uintptr) *uint32 {
-	arena := arenaIndex(object)
-	return &mheap_.arenas[arena.l1()][arena.l2()].dgTags[object%heapArenaBytes/dgGranule]
+// dgInitTags gives a new span a tag for each of its objects.
+func dgInitTags(span *mspan, class spanClass, pages uintptr) {
+	order := uint8(1)
+	if size := uintptr(gc.SizeClassToSize[class.sizeclass()]); size != 0 {
+		order = max(order, uint8(sys.Len64(uint64(pages*pageSize/size-1))))
+	}
+	tags, spare := &span.dgTags, &dgSpareTags
+	if tags.order == order {
+		return
+	}
+
+	lock(&spare.lock)
+	if tags.first != 0 {
+		*(*uintptr)(add(nil, tags.first)), spare.lists[tags.order] = spare.lists[tags.order], tags.first
+	}
+	first := spare.lists[order]
+	if first != 0 {
+		link := (*uintptr)(add(nil, first))
+		spare.lists[order], *link = *link, 0
+	}
+	unlock(&spare.lock)
+
+	if first == 0 {
+		first = uintptr(persistentalloc(4<<order, 8, &memstats.other_sys))
+	}
+	*tags = dgSpanTags{first, order}
+}
+
+func (span *mspan) dgTagAt(address uintptr) *uint32 {
+	return (*uint32)(unsafe.Pointer(span.dgTags.first + 4*span.objIndex(address)))
+}
+
+func dgTagAt(object uintptr) *uint32 { return spanOfUnchecked(object).dgTagAt(object) }
+
+// DGTagsOnCard returns the tags of the slots on a card with shared memory, and none in the image.
+func DGTagsOnCard(address uintptr) []uint32 {
+	span := spanOfHeap(address)
+	if span == nil {
+		return nil
+	}
+	last := min(address+DGCardSize, span.limit) - 1
+	return unsafe.Slice(span.dgTagAt(address), span.objIndex(last)-span.objIndex(address)+1)
+}
+
+// DGIndexOnCards returns the index in the tag of a shared object with cards, and otherwise 0.
+func DGIndexOnCards(tag uint32) uint32 {
+	if tag&(dgTagShared|dgTagNoCards) != dgTagShared {
+		return 0
+	}
+	return tag &^ dgTagShared
 }
 
 func dgTagFor(t *_type) uint32 {
@@ -70,7 +131,7 @@ func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {
 		}
 	}
 
-	*dgTagAt(uintptr(p)) = dgTagFor(typ)
+	*spanOfUnchecked(uintptr(p)).dgTagAt(uintptr(p)) = dgTagFor(typ)
 	if GOARCH != "amd64" {
 		publicationBarrier()
 	}
@@ -109,9 +170,9 @@ func DGFind(p unsafe.Pointer) (object DGObject) {
 		object.Start, object.Size = add(object.Start, gc.MallocHeaderSize), object.Size-gc.MallocHeaderSize
 	}
 
-	tag := atomic.Load(dgTagAt(start))
+	tag := atomic.Load(span.dgTagAt(start))
 	if tag&dgTagShared != 0 {
-		object.Index = tag &^ dgTagShared
+		object.Index = tag &^ (dgTagShared | dgTagNoCards)
 		return object
 	}
 	object.IsMap, tag = tag&dgTagMap != 0, tag&^dgTagMap
@@ -124,21 +185,28 @@ func DGFind(p unsafe.Pointer) (object DGObject) {
 
 // DGIsShared reports whether p points into a shared variable or a shared object with cards.
 func DGIsShared(p unsafe.Pointer) bool {
-	address := uintptr(p)
-	if dgCards[DGCard(p)] == dgPrivate {
+	return dgCards[DGCard(p)] != dgPrivate && dgIsSharedAddress(uintptr(p))
+}
+
+// dgIsSharedAddress is DGIsShared for any number.
+func dgIsSharedAddress(address uintptr) bool {
+	if !dgHoldsShared(address) {
 		return false
 	}
 	if address < firstmoduledata.end {
 		return *(*byte)(add(dgSharedStatics, address/8))>>(address%8)&1 != 0
 	}
 	span := spanOfHeap(address)
-	return span != nil && *dgTagAt(span.base() + span.objIndex(address)*span.elemsize)&dgTagShared != 0
+	return span != nil && DGIndexOnCards(*span.dgTagAt(address)) != 0
 }
 
-// DGShare marks an object or a variable as shared.
+// DGShare marks an object or a variable as shared. The size of a map or a channel is 0.
 func DGShare(start unsafe.Pointer, size uintptr, index uint32) {
 	if dgSharedStatics == nil {
 		dgSharedStatics = persistentalloc(firstmoduledata.end/8+1, 8, &memstats.other_sys)
+	}
+	if size == 0 {
+		index |= dgTagNoCards
 	}
 	if !DGInImage(start) {
 		atomic.Store(dgTagAt(uintptr(start)), dgTagShared|index)
@@ -153,9 +221,14 @@ func DGShare(start unsafe.Pointer, size uintptr, index uint32) {
 }
 
 // DGUnshare makes an object on the heap private again.
-func DGUnshare(start unsafe.Pointer, t *abi.Type) {
-	atomic.Store(dgTagAt(uintptr(start)), dgTagFor(t))
-	atomic.Storeuintptr(&dgHotObjects[DGCard(start)%uint32(len(dgHotObjects))], 0)
+func DGUnshare(start unsafe.Pointer, t *abi.Type) { *dgTagAt(uintptr(start)) = dgTagFor(t) }
+
+// DGUnshareMap makes a map private again. t is nil if nothing was ever assigned.
+func DGUnshareMap(t *DGMapType, m *maps.Map) {
+	m.DG.Shared, m.DG.Tagged = false, false
+	if DGUnshare(unsafe.Pointer(m), abi.TypeFor[maps.Map]()); t != nil {
+		dgTagMapType(t, m)
+	}
 }
 
 // DGHasFinalizer reports whether a finalizer or a cleanup waits for an object.
@@ -179,9 +252,6 @@ func DGHasFinalizer(start unsafe.Pointer) (found bool) {
 
 // DGNew allocates size bytes for elements of a type.
 func DGNew(t *abi.Type, size uintptr) unsafe.Pointer { return mallocgc(size, t, true) }
-
-// DGNewForever allocates zeroed memory outside the heap.
-func DGNewForever(size uintptr) unsafe.Pointer { return persistentalloc(size, 8, &memstats.other_sys) }
 
 // DGCopy copies n elements.
 func DGCopy(t *abi.Type, to, from unsafe.Pointer, n int) {

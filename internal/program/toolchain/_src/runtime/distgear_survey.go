@@ -4,26 +4,29 @@ package runtime
 // another process may. For one garbage collection the upper half's table is hidden. When marking
 // has run out of work, what is unmarked is unreachable; then the table is marked after all.
 
-import "unsafe"
+import (
+	"internal/goarch"
+	"internal/runtime/syscall/linux"
+	"unsafe"
+)
 
-// DGSurveyed is a shared object. Its addresses are numbers, so that the collector does not see them.
-type DGSurveyed struct {
-	Address    uintptr
-	Twin, Size uintptr // 0 for a map or a channel
-	Reached    bool
-}
+// DGAddressInRecord is the offset at which the upper half's record of an object has its address.
+const DGAddressInRecord = 8
 
 var dgSurvey struct {
 	table   uintptr // 0: nothing is hidden
-	objects []DGSurveyed
+	records uintptr
+	reached []bool
 	cycle   uint32 // the first that has begun without the table
 	done    bool
 }
 
-// DGSurvey sets Reached of the objects that anything but *table leads to.
-func DGSurvey(table *unsafe.Pointer, objects []DGSurveyed) {
+// DGSurvey sets reached for the objects that anything but *table leads to. records is the address of
+// an array in the table, which points to a record wherever reached is not set yet.
+func DGSurvey(table *unsafe.Pointer, records uintptr, reached []bool) {
 	mp := acquirem() // no cycle begins or ends meanwhile
-	dgSurvey.objects, dgSurvey.cycle, dgSurvey.done = objects, work.cycles.Load()+1, false
+	dgSurvey.records, dgSurvey.reached = records, reached
+	dgSurvey.cycle, dgSurvey.done = work.cycles.Load()+1, false
 	dgSurvey.table, *table = uintptr(*table), nil
 	releasem(mp)
 
@@ -31,7 +34,7 @@ func DGSurvey(table *unsafe.Pointer, objects []DGSurveyed) {
 
 	mp = acquirem()
 	*table = *(*unsafe.Pointer)(unsafe.Pointer(&dgSurvey.table))
-	dgSurvey.table, dgSurvey.objects = 0, nil
+	dgSurvey.table, dgSurvey.reached = 0, nil
 	releasem(mp)
 }
 
@@ -53,11 +56,16 @@ func dgBeforeMarkingEnds() {
 
 // dgSurveyStep reports whether it has marked anything.
 func dgSurveyStep() (marked bool) {
-	for i := range dgSurvey.objects {
-		o := &dgSurvey.objects[i]
-		if o.Reached = o.Reached || dgIsMarked(o.Address); !o.Reached && o.mustStay() {
-			shade(o.Address)
-			o.Reached, marked = true, true
+	for i, reached := range dgSurvey.reached {
+		if reached {
+			continue
+		}
+		record := *(*uintptr)(add(nil, dgSurvey.records+8*uintptr(i)))
+		if address := *(*uintptr)(add(nil, record+DGAddressInRecord)); dgIsMarked(address) {
+			dgSurvey.reached[i] = true
+		} else if dgMustStay(address) {
+			shade(address)
+			dgSurvey.reached[i], marked = true, true
 		}
 	}
 	return marked
@@ -69,23 +77,32 @@ func dgIsMarked(address uintptr) bool {
 	return span == nil || span.markBitsForIndex(span.objIndex(address)).isMarked()
 }
 
-// mustStay reports whether an unreachable object has changes that other processes have yet to get,
+// dgMustStay reports whether an unreachable object has changes that other processes have yet to get,
 // or a weak pointer that could bring it back.
-func (o *DGSurveyed) mustStay() bool {
-	span := spanOfHeap(o.Address)
+func dgMustStay(address uintptr) bool {
+	span := spanOfHeap(address)
 	for s := span.specials; s != nil; s = s.next {
-		if s.kind == _KindSpecialWeakHandle && uintptr(s.offset)/span.elemsize == span.objIndex(o.Address) {
+		if s.kind == _KindSpecialWeakHandle && uintptr(s.offset)/span.elemsize == span.objIndex(address) {
 			return true
 		}
 	}
 
-	for address := o.Address &^ (DGCardSize - 1); o.Twin != 0 && address < o.Address+o.Size; address += DGCardSize {
-		if dgCards[uint32(address)>>dgCardShift] == dgHot {
-			return !memequal(add(nil, o.Address), add(nil, o.Twin), o.Size)
-		}
-	}
-	return false
+	return DGIndexOnCards(*span.dgTagAt(address)) != 0 && dgHasChanged(dgSlotOf(add(nil, address), 0))
 }
+
+// DGCycles returns the number of garbage collections that have begun.
+func DGCycles() uint32 { return work.cycles.Load() }
+
+// DGProcessorTime returns the nanoseconds that all threads of the process have run.
+func DGProcessorTime() int64 {
+	const sysClockGettime, ofProcess = 228*goarch.IsAmd64 + 113*goarch.IsArm64, 2
+	var t timespec
+	linux.Syscall6(sysClockGettime, ofProcess, uintptr(unsafe.Pointer(&t)), 0, 0, 0, 0)
+	return t.tv_sec*1e9 + t.tv_nsec
+}
+
+// DGTracesCollector reports whether GODEBUG has gctrace.
+func DGTracesCollector() bool { return debug.gctrace > 0 }
 
 // DGCollectorState returns the size of the live heap, and GOGC, which is negative for off.
 func DGCollectorState() (liveBytes int64, percent int64) {

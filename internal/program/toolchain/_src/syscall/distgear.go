@@ -15,23 +15,31 @@ func dgOutput(fd int, p []byte) bool {
 	return true
 }
 
-// dgAfterSyscall is the barrier for what the kernel has written.
+// dgBeforeSyscall announces what the kernel may write, and returns the argument of dgAfterSyscall.
 //
+//go:nosplit
 //go:noinline
-func dgAfterSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) {
+func dgBeforeSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (announced int) {
 	switch trap {
 	case SYS_WRITE, SYS_PWRITE64, SYS_SENDTO:
+		return 0
 	case SYS_READ, SYS_PREAD64:
-		runtime.DGMayHaveWritten(a2, a3)
-	default:
-		for _, argument := range [...]uintptr{a1, a2, a3, a4, a5, a6} {
-			runtime.DGMayHaveWritten(argument, runtime.DGWholeObject)
-		}
+		runtime.DGBeforeSyscall(a2, a3)
+		return 1
 	}
+
+	arguments := [...]uintptr{a1, a2, a3, a4, a5, a6}
+	for _, argument := range &arguments {
+		runtime.DGBeforeSyscall(argument, runtime.DGWholeObject)
+	}
+	return len(arguments)
 }
 
-// dgFilled is the barrier for buffers that the kernel finds through a struct.
-func dgFilled(buffers ...[]byte) {
+//go:noinline
+func dgAfterSyscall(announced int) { runtime.DGAfterSyscall(announced) }
+
+// dgMayFill precedes and follows a system call with buffers that the kernel finds through a struct.
+func dgMayFill(buffers ...[]byte) {
 	for _, b := range buffers {
 		runtime.DGMayWrite(unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b)))
 	}

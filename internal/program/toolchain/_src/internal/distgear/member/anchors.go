@@ -105,7 +105,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 
 	switch {
 	case o.kind == immovableObject:
-		if !isStandIn(uintptr(p)) {
+		if private || o.madeHere() {
 			s.anchor = o.detail.(string)
 		}
 	case !private && !s.thorough:

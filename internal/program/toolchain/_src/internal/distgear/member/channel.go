@@ -30,14 +30,14 @@ type channel struct {
 var changedChannels []*channel
 
 // takeChannel moves the state of a native channel into a shared one.
-func takeChannel(o *object) *channel {
+func takeChannel(o *object, index uint32) *channel {
 	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
 	c.token.channel = c
 	if c.capacity == 0 {
 		table.unbuffered = append(table.unbuffered, c)
 	}
 
-	values, n, closed := runtime.DGTakeChannel(o.address, o.index)
+	values, n, closed := runtime.DGTakeChannel(o.address, index)
 	c.buffer, c.closed = ring{layout: o.layout, values: values, room: n, length: n}, closed
 	if n > 0 || closed {
 		c.noteBufferChange()
@@ -154,6 +154,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 func (upperHalf) Len(p unsafe.Pointer) int {
 	lock()
 	defer unlock()
+	refuseStandIn(p)
 	c := channelAt(p)
 	if c.capacity > 0 {
 		c.token.acquire(mayRead, 0)

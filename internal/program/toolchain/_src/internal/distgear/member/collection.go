@@ -1,38 +1,14 @@
 package member
 
-// This file frees the shared objects that no process reaches. Home leads a round of three steps:
-//
-//  1. Every process commits, says that it is quiet, and sends no further commit. Its goroutines go on.
-//  2. When a process has heard that from all, no pointer is on its way. It surveys its heap, reports
-//     the objects that it does not reach, and commits as usual again.
-//  3. Home frees what all have reported. Nothing can lead to such an object again.
-//
-// A freed object becomes private, and Go's collector does the rest, finalizers included. Home calls
-// a round off when a process joins or leaves.
+// This file frees the shared objects that no process reaches. Package rounds has the protocol; here
+// is when a round begins, and what its steps do to the process. A freed object becomes private, and
+// Go's collector does the rest, finalizers included.
 
 import (
+	"internal/distgear/rounds"
 	"internal/distgear/wire"
 	"runtime"
 	"unsafe"
-)
-
-// The steps, as they follow recordCollection.
-const (
-	stepRequest byte = iota
-	stepBegin        // with the processes that take part; home is quiet
-	stepQuiet
-	stepReport
-	stepFree
-	stepCallOff
-)
-
-type phase uint8
-
-const (
-	notCollecting phase = iota
-	mustFallQuiet
-	quiet
-	awaitingReports // at home only
 )
 
 const (
@@ -41,31 +17,42 @@ const (
 
 	// overhead is roughly what an object or an entry of a map takes beside its content, in bytes.
 	overhead = 128
+
+	// Home rests for so many times the length of a round: before one that the program has requested,
+	// and before one that only follows a garbage collection.
+	shortRest, longRest = 3, 40
 )
 
 var collection struct {
-	phase   phase
-	round   uint64
-	awaited []uint32 // the processes that are not known to be quiet
+	rounds.State
 
 	// At home only.
-	members   []uint32
-	reports   int
-	requested bool
-	beganAt   int64
-	restUntil int64    // for requested rounds, which would otherwise follow each other without a pause
-	growth    int64    // bytes shared since the last round began
-	lastFreed []uint64 // of these, the hub may still get messages until the next round has ended
+	growth, earlierGrowth int64 // bytes shared since the latest round began, and before
+	beganAt               int64
+	completed             uint64
+
+	// Of the last completed round.
+	endedAt, took int64
+	cycles        uint32   // of Go's collector, at its end
+	lastFreed     []uint64 // of these, the hub may still get messages until the next round has ended
+}
+
+// collectionUsage fills in what home knows of shared objects and their collection. Bytes leaves out
+// the content of maps and channels, and short strings.
+func collectionUsage(u *wire.Usage) {
+	c := &collection
+	u.Objects, u.Bytes = uint64(table.count()), table.bytes
+	u.Collections, u.LastCollection, u.LastFreed = c.completed, uint64(c.took), uint64(len(c.lastFreed))
 }
 
 // Collect is called by runtime.GC.
 func (upperHalf) Collect() {
 	lock()
 	if isHome() {
-		collection.requested = true
+		collection.Requested = true
 		wakeAt(runtime.DGNow())
 	} else {
-		beginStep(stepRequest)
+		encodeStep(rounds.Step{Kind: rounds.Request})
 		commitWhenIdle(soon)
 	}
 	unlock()
@@ -74,76 +61,118 @@ func (upperHalf) Collect() {
 func noteGrowth(bytes uintptr) { collection.growth += int64(bytes) + overhead }
 
 func collectionIsDue() bool {
-	if !isHome() || !image.shared || collection.phase != notCollecting {
+	c := &collection
+	if !isHome() || !image.shared || !c.Resting() {
 		return false
 	}
 
 	// The least growth falls steeply with GOGC, so that a small one tries the collection hard.
 	live, percent := runtime.DGCollectorState()
-	needed := max(live/2-collection.growth, leastGrowth) * percent / 100 * min(percent, 100) / 100
-	if percent >= 0 && collection.growth > needed {
+	needed := max(live/2-c.growth, leastGrowth) * percent / 100 * min(percent, 100) / 100
+	if percent >= 0 && c.growth > needed {
 		return true
 	}
 
-	if collection.requested && runtime.DGNow() < collection.restUntil {
-		wakeAt(collection.restUntil)
+	if c.Requested {
+		restUntil := c.endedAt + shortRest*c.took
+		if runtime.DGNow() >= restUntil {
+			return true
+		}
+		wakeAt(restUntil)
 		return false
 	}
-	return collection.requested
-}
 
-func beginStep(step byte) *wire.Writer {
-	w := &draft.collection
-	w.Byte(recordCollection)
-	w.Byte(step)
-	w.Uint(collection.round)
-	return w
+	// A program may drop much and share nothing new.
+	return min(live, c.earlierGrowth+c.growth) > leastGrowth && runtime.DGCycles() != c.cycles && runtime.DGNow() > c.endedAt+longRest*c.took
 }
 
 // advanceCollection does this process's next step, and reports whether it must stay quiet.
 func advanceCollection(onLink bool) bool {
 	c := &collection
 	if collectionIsDue() {
-		c.round++
-		c.phase, c.awaited = mustFallQuiet, append([]uint32{self}, c.members...)
-		c.requested, c.growth, c.reports, c.beganAt = false, 0, 0, runtime.DGNow()
-		table.each(func(o *object) { o.votes = 0 })
+		c.Begin()
+		c.earlierGrowth, c.growth, c.beganAt = c.earlierGrowth+c.growth, 0, runtime.DGNow()
 	}
+	c.FallQuiet(collector{})
 
-	if c.phase == mustFallQuiet {
-		comparisons = 1 << 40 // cool down: an object on a hot card may have to stay
-		commit()              // by itself, because the hub sends the goroutines of a commit behind its body
-		if isHome() {
-			encodeProcesses(beginStep(stepBegin), c.members)
-		} else {
-			beginStep(stepQuiet)
-		}
-		send(&wire.Message{Kind: wire.Commit, Body: takeBody(&draft.collection)})
-		if isHome() {
-			send(&wire.Message{Kind: wire.Sync, Count: c.round})
-		}
-		countCommit(self)
-		c.phase = quiet
-		thawMaps()
-		write()
+	if c.MayReport() && onLink {
+		c.Report(collector{})
+	} else if c.MayReport() {
+		wakeAt(runtime.DGNow())
 	}
-
-	if c.phase == quiet && len(c.awaited) == 0 {
-		if onLink {
-			report(survey())
-		} else {
-			wakeAt(runtime.DGNow())
-		}
-	}
-	return c.phase == quiet
+	return c.Quiet()
 }
 
-// noteHomeQuiet is called when the hub has answered home's Sync. Before that, goroutines that home
-// has sent to a dead member may be on their way back.
-func noteHomeQuiet(round uint64) {
-	if round == collection.round {
-		collection.awaited = without(collection.awaited, self)
+// noteMembership is called when a process has joined or left.
+func noteMembership(process uint32, present bool) {
+	collection.SetMember(collector{}, process, present)
+}
+
+// collector implements rounds.Process.
+type collector struct{}
+
+func (collector) Commit() {
+	comparisons = 1 << 40 // cool down: an object on a hot card may have to stay
+	commit()
+	thawMaps()
+}
+
+func (collector) Send(step rounds.Step) {
+	encodeStep(step)
+	send(&wire.Message{Kind: wire.Commit, Body: takeBody(&draft.collection)})
+	countCommit(self)
+	write()
+}
+
+func (collector) Queue(step rounds.Step) {
+	encodeStep(step)
+	commitNow()
+}
+
+func (collector) Sync(round uint64) { send(&wire.Message{Kind: wire.Sync, Count: round}) }
+
+func (collector) Survey() []uint64 {
+	defer traceCollection("surveyed", table.count(), runtime.DGProcessorTime())
+	commitNow()
+
+	unreached := survey()
+	ids := make([]uint64, len(unreached))
+	for i, o := range unreached {
+		ids[i] = o.id
 	}
+	return ids
+}
+
+func (collector) Free(ids []uint64) {
+	defer traceCollection("freed", len(ids), runtime.DGProcessorTime())
+	if table.free(ids); !isHome() {
+		return
+	}
+
+	c := &collection
+	if len(c.lastFreed) > 0 {
+		send(&wire.Message{Kind: wire.Forget, Finished: c.lastFreed})
+	}
+	c.completed++
+	c.lastFreed, c.cycles, c.endedAt = ids, runtime.DGCycles(), runtime.DGNow()
+	c.took = c.endedAt - c.beganAt
+}
+
+// traceCollection adds a line to those of GODEBUG=gctrace=1, on home's standard error.
+func traceCollection(verb string, objects int, since int64) {
+	if !runtime.DGTracesCollector() {
+		return
+	}
+	took := int(runtime.DGProcessorTime()-since) / microsecond
+	line := "distgear: process " + decimal(int(self)) + " " + verb + " " + decimal(objects) + " shared objects in " + decimal(took) + " us cpu\n"
+
+	if isHome() {
+		runtime.DGWriteOutput(2, []byte(line))
+		return
+	}
+	draft.output.Byte(recordOutput)
+	draft.output.Byte(2)
+	draft.output.Text(line)
 }
 
 // survey returns the objects that this process does not reach.
@@ -155,120 +184,61 @@ func survey() (unreached []*object) {
 	clear(changedChannels[len(changedChannels):cap(changedChannels)])
 	clear(wantedTokens[len(wantedTokens):cap(wantedTokens)])
 
-	surveyed := listForSurvey()
-	runtime.DGSurvey((*unsafe.Pointer)(unsafe.Pointer(&table)), surveyed)
+	records, reached := listForSurvey()
+	runtime.DGSurvey((*unsafe.Pointer)(unsafe.Pointer(&table)), records, reached)
 
-	table.each(func(o *object) {
-		if !surveyed[0].Reached {
-			unreached = append(unreached, o)
+	count := 0
+	for _, isReached := range reached {
+		if !isReached {
+			count++
 		}
-		surveyed = surveyed[1:]
-	})
+	}
+	unreached = make([]*object, 0, count)
+	for _, list := range table.byMaker {
+		for _, index := range list {
+			if !reached[index] {
+				unreached = append(unreached, table.byIndex[index])
+			}
+		}
+	}
 	return unreached
 }
 
+var _ [runtime.DGAddressInRecord]byte = [unsafe.Offsetof(object{}.address)]byte{}
+
+// listForSurvey leaves no pointer into the table on the caller's stack.
+//
 //go:noinline
-func listForSurvey() []runtime.DGSurveyed {
-	list := make([]runtime.DGSurveyed, 0, len(table.byIndex)-len(table.freeIndices))
-	table.each(func(o *object) {
-		entry := runtime.DGSurveyed{Address: uintptr(o.address), Twin: uintptr(o.twin), Size: o.size}
-		entry.Reached = o.kind == variableObject || o.kind == immovableObject
-		list = append(list, entry)
-	})
-	return list
+func listForSurvey() (records uintptr, reached []bool) {
+	reached = make([]bool, len(table.byIndex))
+	for i, o := range table.byIndex {
+		reached[i] = o == nil || o.kind == variableObject || o.kind == immovableObject && !o.isTimerChannel()
+	}
+	return uintptr(unsafe.Pointer(&table.byIndex[0])), reached
 }
 
-// report travels in a commit, so that home frees nothing before it has the changes that were made
-// while this process was quiet.
-func report(unreached []*object) {
-	commitNow()
-	if !isHome() {
-		collection.phase = notCollecting
-		encodeObjects(beginStep(stepReport), unreached)
-		return
-	}
-	collection.phase = awaitingReports
-	countReport(unreached)
-}
+func encodeStep(step rounds.Step) {
+	w := &draft.collection
+	w.Byte(recordCollection)
+	w.Byte(byte(step.Kind))
+	w.Uint(step.Round)
+	w.Uint(uint64(len(step.List)))
 
-func countReport(unreached []*object) {
-	c := &collection
-	for _, o := range unreached {
-		o.votes++
-	}
-	if c.reports++; c.reports <= len(c.members) {
-		return
-	}
-
-	garbage := filter(unreached, func(o *object) bool { return int(o.votes) == c.reports })
-	if len(c.lastFreed) > 0 {
-		send(&wire.Message{Kind: wire.Forget, Finished: c.lastFreed})
-	}
-	c.phase, c.lastFreed = notCollecting, nil
-	for _, o := range garbage {
-		c.lastFreed = append(c.lastFreed, o.id)
-	}
-	encodeObjects(beginStep(stepFree), garbage)
-	table.free(garbage)
-	now := runtime.DGNow()
-	c.restUntil = now + 3*(now-c.beganAt)
-	commitNow()
-}
-
-// noteMembership is called when a process has joined or left.
-func noteMembership(process uint32, present bool) {
-	c := &collection
-	if c.members = without(c.members, process); present {
-		c.members = append(c.members, process)
-	}
-	if isHome() && c.phase != notCollecting {
-		c.phase, c.requested = notCollecting, true
-		beginStep(stepCallOff)
-		commitNow()
+	var last uint64
+	for _, n := range step.List {
+		w.Uint(n - last)
+		last = n
 	}
 }
 
 func applyCollection(from uint32, r *wire.Reader) {
-	c := &collection
-	step, round := r.Byte(), r.Uint()
-	current := round == c.round && c.phase != notCollecting
+	step := rounds.Step{Kind: rounds.Kind(r.Byte()), Round: r.Uint()}
+	step.List = make([]uint64, r.Uint())
 
-	switch step {
-	case stepRequest:
-		c.requested = true
-	case stepBegin:
-		c.phase, c.round, c.awaited = mustFallQuiet, round, without(decodeProcesses(r), self)
-	case stepQuiet:
-		if current {
-			c.awaited = without(c.awaited, from)
-		}
-	case stepReport:
-		if list := r.Bytes(); current && isHome() {
-			countReport(decodeObjects(list))
-		}
-	case stepFree:
-		table.free(decodeObjects(r.Bytes()))
-	case stepCallOff:
-		c.phase = notCollecting
-	}
-}
-
-// encodeObjects writes objects, which are in the order of their IDs.
-func encodeObjects(w *wire.Writer, list []*object) {
-	var steps wire.Writer
 	var last uint64
-	for _, o := range list {
-		steps.Uint(o.id - last)
-		last = o.id
+	for i := range step.List {
+		last += r.Uint()
+		step.List[i] = last
 	}
-	w.Bytes(steps)
-}
-
-func decodeObjects(steps []byte) (list []*object) {
-	r := wire.Reader{Rest: steps}
-	for id := uint64(0); len(r.Rest) > 0; {
-		id += r.Uint()
-		list = append(list, table.find(id))
-	}
-	return list
+	collection.Receive(collector{}, from, step)
 }

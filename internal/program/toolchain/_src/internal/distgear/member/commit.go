@@ -5,7 +5,6 @@ package member
 import (
 	"internal/distgear/wire"
 	"runtime"
-	"unsafe"
 )
 
 // The kinds of records.
@@ -38,18 +37,13 @@ var draft struct {
 	again bool
 }
 
-// coolDownAfter is the number of comparisons that are worth as much as stopping the world.
-const coolDownAfter = 4096
-
-var comparisons int // since the last cool-down
-
 // share makes a private object shared, as of the next commit, which must follow at once.
 func share(private object) *object {
 	o := &private
 	if o.kind == mapObject {
 		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
 	}
-	o.id, o.sharedAt = wire.ID(self, objectsMade), fences
+	o.id = wire.ID(self, objectsMade)
 	objectsMade++
 	register(o)
 	o.declare(&draft.objects)
@@ -70,6 +64,7 @@ func shareVariables() {
 
 // commit sends all that has changed.
 func commit() {
+	before := table.bytes
 	encodeDepartures()
 	for {
 		fillNewObjects()
@@ -85,6 +80,9 @@ func commit() {
 	}
 	if settings.verify {
 		verifyBarriers()
+	} else if isFrugal() {
+		runtime.DGDropTwins()
+		runtime.DGDropTwins() // the first has found them used
 	}
 	if settings.race {
 		encodeWrites()
@@ -103,6 +101,11 @@ func commit() {
 	}
 	*m = wire.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
+
+	// New objects are hot, and keep their twins until a commit cools them down.
+	if table.bytes > before && len(runtime.DGHotCards()) > coolDownAfter {
+		commitWithin(eventually)
+	}
 }
 
 // commitOutputOnly is the last commit of a member that ends the program. Should the member be killed
@@ -146,77 +149,19 @@ func fillNewObjects() {
 		o := draft.unfilled[last]
 		draft.unfilled = draft.unfilled[:last]
 
-		if o.twin != nil {
-			o.copyToTwin()
-			draft.again = draft.again || o.layout.hasCounter
-		}
+		draft.again = draft.again || o.bytesOnCards() > 0 && o.layout.hasCounter
 		o.encodeContent()
-	}
-}
-
-func (o *object) copyToTwin() {
-	if !o.layout.plain {
-		runtime.DGCopy(o.layout.typ, o.twin, o.address, int(o.size/o.layout.size))
-		return
-	}
-
-	// Pages of zeroes take no memory until they are written.
-	for offset := uintptr(0); offset < o.size; offset += zeroRun {
-		if p, n := unsafe.Add(o.address, offset), min(zeroRun, o.size-offset); !isZero(p, n) {
-			copy(bytesAt(unsafe.Add(o.twin, offset), n), bytesAt(p, n))
-		}
 	}
 }
 
 // encodeContent encodes memory or a map as the last commit has left it.
 func (o *object) encodeContent() {
-	if o.twin != nil {
+	if o.bytesOnCards() > 0 {
 		draft.memory.Byte(recordMemory)
 		writeObject(&draft.memory, o)
-		encodeValue(&draft.memory, o.layout, o.twin, o.size)
+		o.encodeCommitted(&draft.memory)
 	} else if m, ok := o.detail.(*sharedMap); ok {
 		m.encodeAll()
-	}
-}
-
-func compareHotCards() {
-	cards := runtime.DGHotCards()
-	if settings.verify || comparisons+len(cards) > coolDownAfter+runtime.DGCoolDownCost() {
-		cards, comparisons = runtime.DGCoolDown(), -len(cards)
-	}
-
-	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
-	firstNew := wire.ID(self, objectsMade)
-	for _, card := range cards {
-		if *table.partsOn(card) == nil {
-			comparisons++
-			runtime.DGDisarm(card)
-		}
-		for p := *table.partsOn(card); p != nil; p = p.next {
-			if !p.object.madeHere() || p.object.id < firstNew {
-				comparisons++
-				p.compare()
-			}
-		}
-	}
-}
-
-func (p *part) compare() {
-	o := p.object
-	high := min(p.end()+runtime.DGSmallWrite, o.size)
-	if equal(unsafe.Add(o.address, p.offset), unsafe.Add(o.twin, p.offset), high-p.offset) {
-		return
-	}
-
-	w := &draft.memory
-	before := len(*w)
-	w.Byte(recordMemory)
-	writeObject(w, o)
-	empty := len(*w)
-	if o.encodeChanges(w, p.offset, high); len(*w) == empty {
-		*w = (*w)[:before] // only padding differs, or what each process has for itself
-	} else {
-		w.Byte(changeEnd)
 	}
 }
 
@@ -241,8 +186,7 @@ func applyRecords(from uint32, r *wire.Reader) {
 		case recordWrite:
 			applyWrite(from, r)
 		case recordMemory:
-			o := readObject(r)
-			decodeChanges(r, o.address, o.twin)
+			decodeChanges(r, readObject(r).address, true)
 		case recordMap:
 			readObject(r).detail.(*sharedMap).apply(r)
 		case recordBuffer:

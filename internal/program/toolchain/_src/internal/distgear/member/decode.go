@@ -9,45 +9,52 @@ import (
 )
 
 // decodeValue fills zeroed memory that no goroutine can see yet.
-func decodeValue(r *wire.Reader, p unsafe.Pointer) { decodeChanges(r, p, p) }
+func decodeValue(r *wire.Reader, p unsafe.Pointer) { decodeChanges(r, p, false) }
 
-// decodeChanges applies a list of changes to an object and to its twin.
-func decodeChanges(r *wire.Reader, object, twin unsafe.Pointer) {
+// decodeChanges applies a list of changes to memory, and if that is shared to its twins.
+func decodeChanges(r *wire.Reader, start unsafe.Pointer, shared bool) {
 	for code := r.Byte(); code != changeEnd; code = r.Byte() {
-		offset := r.Uint()
-		p, q := unsafe.Add(object, offset), unsafe.Add(twin, offset)
+		p := unsafe.Add(start, r.Uint())
 
 		switch code {
 		case changeBytes:
 			b := r.Bytes()
-			copy(bytesAt(p, uintptr(len(b))), b)
-			copy(bytesAt(q, uintptr(len(b))), b)
+			if copy(bytesAt(p, uintptr(len(b))), b); shared {
+				runtime.DGUpdateTwins(p, unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b)))
+			}
 		case changePointer:
-			storeBoth(p, q, decodePointer(r))
+			storeLeaf(p, decodePointer(r), shared)
 		case changeText:
-			storeBoth(p, q, r.Text())
-			collection.growth += int64(len(*(*string)(q)))
+			text := r.Text()
+			storeLeaf(p, text, shared)
+			collection.growth += int64(len(text))
 		case changeString:
-			storeBoth(p, q, stringHeader{decodePointer(r), uintptr(r.Uint())})
+			storeLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
 		case changeMethods:
 			var table uintptr
 			if t := readType(r); t != nil {
 				table = uintptr(unsafe.Pointer(runtime.DGItab(readType(r).InterfaceType(), t)))
 			}
-			storeBoth(p, q, table)
+			storeLeaf(p, table, shared)
 		case changeCounter:
-			delta := int32(r.Uint())
-			if *(*int32)(q) += delta; p != q {
+			if delta := int32(r.Uint()); shared {
+				*(*int32)(runtime.DGTwin(p)) += delta
 				counterChanged((*runtime.DGCounter)(p), delta)
+			} else {
+				*(*int32)(p) += delta
 			}
 		case changeTickets:
-			storeBoth(p, q, r.Uint())
+			storeLeaf(p, r.Uint(), shared)
 			ticketsChanged((*runtime.DGTickets)(p))
 		}
 	}
 }
 
-func storeBoth[T any](p, q unsafe.Pointer, v T) { *(*T)(p), *(*T)(q) = v, v }
+func storeLeaf[T any](p unsafe.Pointer, v T, shared bool) {
+	if *(*T)(p) = v; shared {
+		runtime.DGUpdateTwins(p, unsafe.Pointer(&v), unsafe.Sizeof(v))
+	}
+}
 
 func decodePointer(r *wire.Reader) unsafe.Pointer {
 	var start unsafe.Pointer

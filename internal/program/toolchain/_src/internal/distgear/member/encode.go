@@ -49,16 +49,39 @@ type stringHeader struct {
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.
 func encodeValue(w *wire.Writer, l *layout, p unsafe.Pointer, size uintptr) {
+	encodePiece(w, l, p, 0, size)
+	w.Byte(changeEnd)
+}
+
+// encodePiece encodes the leaves that begin in a range of a value. p holds the value from low on.
+func encodePiece(w *wire.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
 	if l.plain {
-		encodeNonZero(w, p, 0, size)
-	} else {
-		l.eachLeaf(0, 0, size, func(leaf *layout, offset, size uintptr) {
-			if leaf.kind == kindNumbers {
-				encodeNonZero(w, p, offset, size)
-			} else if at := unsafe.Add(p, offset); !isZero(at, size) {
-				encodeLeaf(w, leaf, at, offset)
-			}
-		})
+		encodeNonZero(w, p, low, high-low)
+		return
+	}
+	l.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
+		if offset < low {
+			return
+		}
+		if at := unsafe.Add(p, offset-low); leaf.kind == kindNumbers {
+			encodeNonZero(w, at, offset, size)
+		} else if !isZero(at, size) {
+			encodeLeaf(w, leaf, at, offset)
+		}
+	})
+}
+
+const pieceSize = 8 * zeroRun
+
+// committedPiece has one more word, for a string that begins in the last.
+var committedPiece [pieceSize/wordSize + 1]uint64
+
+// encodeCommitted is encodeValue for shared memory, without the changes that are yet to be compared.
+func (o *object) encodeCommitted(w *wire.Writer) {
+	piece := unsafe.Pointer(&committedPiece)
+	for low := uintptr(0); low < o.size; low += pieceSize {
+		runtime.DGReadCommitted(piece, unsafe.Add(o.address, low), min(pieceSize+wordSize, o.size-low))
+		encodePiece(w, o.layout, piece, low, min(low+pieceSize, o.size))
 	}
 	w.Byte(changeEnd)
 }
@@ -69,10 +92,11 @@ func equal(a, b unsafe.Pointer, size uintptr) bool {
 	return string(bytesAt(a, size)) == string(bytesAt(b, size))
 }
 
+// encodeNonZero encodes the numbers at p, which belong at an offset.
 func encodeNonZero(w *wire.Writer, p unsafe.Pointer, offset, size uintptr) {
-	for end := offset + size; offset < end; offset += zeroRun {
-		if at, n := unsafe.Add(p, offset), min(zeroRun, end-offset); !isZero(at, n) {
-			beginChange(w, changeBytes, offset)
+	for done := uintptr(0); done < size; done += zeroRun {
+		if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
+			beginChange(w, changeBytes, offset+done)
 			w.Bytes(bytesAt(at, n))
 		}
 	}
@@ -87,11 +111,16 @@ func beginChange(w *wire.Writer, code byte, offset uintptr) {
 	w.Uint(uint64(offset))
 }
 
-// encodeChanges writes how a range of the object differs from its twin, and updates the twin. It
+// encodeChanges writes how a range on one card differs from its twin, and updates the twin. It
 // never writes a number that is unchanged: another process may be changing that one.
-func (o *object) encodeChanges(w *wire.Writer, low, high uintptr) {
+func (o *object) encodeChanges(w *wire.Writer, twinOfLow unsafe.Pointer, low, high uintptr) {
 	o.layout.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
-		now, twin := unsafe.Add(o.address, offset), unsafe.Add(o.twin, offset)
+		now := unsafe.Add(o.address, offset)
+		if leaf.kind == kindString {
+			encodeChangedString(w, (*stringHeader)(now), offset)
+			return
+		}
+		twin := unsafe.Add(twinOfLow, offset-low)
 		if equal(now, twin, size) {
 			return
 		}
@@ -115,15 +144,24 @@ func (o *object) encodeChanges(w *wire.Writer, low, high uintptr) {
 			beginChange(w, changeCounter, offset)
 			w.Uint(uint64(delta))
 			return
-		case kindString:
-			*(*stringHeader)(twin) = stringHeader{(*stringHeader)(now).data, (*stringHeader)(now).length}
 		case kindTickets, kindMethods:
 			*(*uint64)(twin) = *(*uint64)(now)
 		default:
-			*(*unsafe.Pointer)(twin) = *(*unsafe.Pointer)(now)
+			p := *(*unsafe.Pointer)(now)
+			*(*uintptr)(twin) = uintptr(p)
+			runtime.KeepAlive(p)
 		}
 		encodeLeaf(w, leaf, twin, offset)
 	})
+}
+
+// encodeChangedString compares a string, which is the only leaf that can lie on two cards.
+func encodeChangedString(w *wire.Writer, now *stringHeader, offset uintptr) {
+	data, length := (*uintptr)(runtime.DGTwin(unsafe.Pointer(&now.data))), (*uintptr)(runtime.DGTwin(unsafe.Pointer(&now.length)))
+	if s := (stringHeader{now.data, now.length}); uintptr(s.data) != *data || s.length != *length {
+		*data, *length = uintptr(s.data), s.length
+		encodeString(w, s, offset)
+	}
 }
 
 func encodeRuns[T uint8 | uint16 | uint32 | uint64](w *wire.Writer, nowAt, twinAt unsafe.Pointer, offset, size uintptr) {

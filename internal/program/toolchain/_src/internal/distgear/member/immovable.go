@@ -1,7 +1,11 @@
 package member
 
 // This file handles objects that cannot be copied. In other processes a pointer to one is a stand-in:
-// an address that can be stored, compared and sent back, and at which every access faults.
+// an address that can be stored, compared and sent back, and at which every access faults. Such
+// objects are never freed, because Go's collector does not follow these addresses.
+//
+// Programs make timers all day, so the stand-in for the channel of one is a channel on the heap,
+// which is collected like any other. refuseStandIn notices its use.
 
 import (
 	"internal/distgear/wire"
@@ -22,13 +26,32 @@ var (
 
 	standInStart unsafe.Pointer
 	standIns     []*object
+
+	hasChannelStandIns bool
 )
 
 func immovable(p unsafe.Pointer, what string) object {
-	return object{kind: immovableObject, address: p, detail: what}
+	return object{address: p, shape: &shape{kind: immovableObject, detail: what}}
 }
 
-func registerImmovable(o *object) {
+func timerChannel(p unsafe.Pointer, element *layout, capacity uintptr) object {
+	o := immovable(p, "the channel of a timer or ticker")
+	o.layout, o.size = element, capacity
+	return o
+}
+
+func (s *shape) isTimerChannel() bool { return s.kind == immovableObject && s.layout != nil }
+
+func registerImmovable(o *object, index uint32) {
+	if o.isTimerChannel() {
+		if !o.madeHere() {
+			o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
+			runtime.DGTakeChannel(o.address, index)
+			hasChannelStandIns = true
+		}
+		runtime.DGShare(o.address, 0, index)
+		return
+	}
 	if o.madeHere() {
 		immovables[o.address] = o
 		return
@@ -82,6 +105,13 @@ func (upperHalf) Fault(address uintptr) {
 	if isStandIn(address) {
 		lock()
 		o := standInAt(address)
+		misplaced(wire.Maker(o.id), o.detail.(string))
+	}
+}
+
+// refuseStandIn returns unless the channel stands in for that of a timer in another process.
+func refuseStandIn(channel unsafe.Pointer) {
+	if o := table.byIndex[runtime.DGChannelIndex(channel)]; o != nil && o.isTimerChannel() {
 		misplaced(wire.Maker(o.id), o.detail.(string))
 	}
 }

@@ -32,6 +32,7 @@ type layout struct {
 	unit    uintptr // of numbers
 	fields  []field
 	element *layout
+	shapes  []*shape // of the small memory objects with such elements
 
 	plain      bool // nothing but numbers
 	hasCounter bool

@@ -36,7 +36,8 @@ func configure(modes, home, spread string) {
 	settings.home, settings.spread = splitList(home), splitList(spread)
 
 	runtime.DGReportWrites = settings.race
-	runtime.DGProcess = self
+	runtime.DGTwinAll = settings.verify
+	runtime.DGProcess, collection.Self = self, self
 	joined = true
 }
 

@@ -156,7 +156,7 @@ func handle(m *wire.Message) {
 		noteLeft(m.Process)
 	case wire.Sync:
 		if m.Count != 0 {
-			noteHomeQuiet(m.Count)
+			collection.Synced(m.Count)
 			break
 		}
 		runtime.DGUnpark(link.syncing[0])

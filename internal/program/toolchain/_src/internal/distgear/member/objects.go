@@ -20,34 +20,63 @@ const (
 	immovableObject // only its maker has it; see immovable.go
 )
 
+// An object is the record of a shared object. Every process has one for each, so it is small.
 type object struct {
 	id      uint64
 	address unsafe.Pointer
-	size    uintptr
-	layout  *layout // of its elements
+	*shape
+}
 
-	// twin is the content as the other processes know it.
-	twin unsafe.Pointer
+// A shape is the rest of the record. Memory objects of one type and size have the same shape, which
+// must not be changed; every other object has its own.
+type shape struct {
+	kind   objectKind
+	size   uintptr // in bytes; of a channel, the capacity
+	layout *layout // of its elements
 
 	// detail is a *sharedMap, a *channel, or what an immovable object is, as a string.
 	detail any
+}
 
-	kind     objectKind
-	sharedAt uint32 // the value of fences when this process shared it
-	index    uint32 // in the table; 0 once it is freed
-	votes    uint32 // at home: the processes that have reported it in this round of collection
+// largestClass is the size up to which Go's allocator has only a few sizes.
+const largestClass = 32 << 10
+
+func memoryShape(l *layout, size uintptr) *shape {
+	for _, s := range l.shapes {
+		if s.size == size {
+			return s
+		}
+	}
+
+	s := &shape{kind: memoryObject, size: size, layout: l}
+	if size <= largestClass {
+		l.shapes = append(l.shapes, s)
+	}
+	return s
+}
+
+// bytesOnCards returns the size of a memory object or variable, and 0 for any other object.
+func (s *shape) bytesOnCards() uintptr {
+	if s.kind == memoryObject || s.kind == variableObject {
+		return s.size
+	}
+	return 0
 }
 
 var (
-	objectsMade uint64
-	fences      uint32 = 1
+	objectsMade   uint64
+	objectsFenced uint64 // objectsMade at the last fence
 )
 
 // fence waits for the operations that began before an object was shared or a token was uncached.
 func fence() {
 	runtime.DGFence()
-	fences++
+	objectsFenced = objectsMade
 }
+
+func (o *object) sharedSinceFence() bool { return o.madeHere() && o.id >= wire.ID(self, objectsFenced) }
+
+func (o *object) isFreed() bool { return table.find(o.id) == nil }
 
 // objectAt returns the shared object that p points into, or nil.
 func objectAt(p unsafe.Pointer) *object {
@@ -66,25 +95,37 @@ func (o *object) madeHere() bool { return wire.Maker(o.id) == self }
 
 // register enters an object into the table, and tells the runtime.
 func register(o *object) {
-	table.add(o)
+	index := table.add(o)
 	noteGrowth(o.size)
 	if o.kind == immovableObject {
-		registerImmovable(o)
+		registerImmovable(o, index)
 		return
 	}
 
-	runtime.DGShare(o.address, o.size, o.index)
+	runtime.DGShare(o.address, o.bytesOnCards(), index)
 	switch o.kind {
 	case mapObject:
 		(*maps.Map)(o.address).DG.Shared = true
 	case channelObject:
-		o.detail = takeChannel(o)
+		o.detail = takeChannel(o, index)
 	case variableObject:
 		variableAt(o.address).object = o
 		fallthrough
 	default:
-		o.makeTwin()
-		table.putOnCards(o)
+		runtime.DGWatch(o.address, o.size, o.madeHere())
+	}
+}
+
+// unshare makes memory or a map an ordinary private object. A channel cannot be used again.
+func (o *object) unshare() {
+	switch o.kind {
+	case memoryObject:
+		runtime.DGUnwatch(o.address)
+		runtime.DGUnshare(o.address, o.layout.typ)
+	case mapObject:
+		runtime.DGUnshareMap(o.detail.(*sharedMap).typ, (*maps.Map)(o.address))
+	default:
+		runtime.DGUnshare(o.address, runtime.DGChannelType())
 	}
 }
 
@@ -96,7 +137,7 @@ func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 	case found.Unknown:
 		return immovable(p, reflectAnchor)
 	case found.IsMap || found.Type == abi.TypeOf((*maps.Map)(nil)).Elem():
-		return object{kind: mapObject, address: found.Start}
+		return object{address: found.Start, shape: &shape{kind: mapObject}}
 	case found.Type == runtime.DGChannelType():
 		return describeChannel(found.Start)
 	}
@@ -105,20 +146,20 @@ func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 	if l.immovable {
 		return immovable(p, l.anchor)
 	}
-	return object{kind: memoryObject, address: found.Start, size: found.Size / l.size * l.size, layout: l}
+	return object{address: found.Start, shape: memoryShape(l, found.Size/l.size*l.size)}
 }
 
 func describeChannel(p unsafe.Pointer) object {
 	element, capacity, ofTimer, inBubble := runtime.DGDescribeChannel(p)
 	switch {
 	case ofTimer:
-		return immovable(p, "the channel of a timer or ticker")
+		return timerChannel(p, layoutOf(element), uintptr(cap(*(*chan struct{})(unsafe.Pointer(&p)))))
 	case inBubble:
 		return immovable(p, "a channel of testing/synctest")
 	case !canTravel(element):
 		return immovable(p, reflectAnchor)
 	}
-	return object{kind: channelObject, address: p, size: uintptr(capacity), layout: layoutOf(element)}
+	return object{address: p, shape: &shape{kind: channelObject, size: uintptr(capacity), layout: layoutOf(element)}}
 }
 
 // declare writes what another process needs to make an empty copy of the object.
@@ -133,34 +174,43 @@ func (o *object) declare(w *wire.Writer) {
 	case variableObject:
 		w.Uint(uint64(uintptr(o.address)))
 	case immovableObject:
-		w.Text(o.detail.(string))
+		if w.Bool(o.isTimerChannel()); o.isTimerChannel() {
+			writeType(w, o.layout.typ)
+			w.Uint(uint64(o.size))
+		} else {
+			w.Text(o.detail.(string))
+		}
 	}
 }
 
 func applyObject(r *wire.Reader) {
-	id, o := readID(r), &object{kind: r.Byte()}
-	switch o.kind {
+	id, o := readID(r), new(object)
+	switch kind := r.Byte(); kind {
 	case memoryObject:
-		o.layout, o.size = layoutOf(readType(r)), uintptr(r.Uint())
+		o.shape = memoryShape(layoutOf(readType(r)), uintptr(r.Uint()))
 		o.address = runtime.DGNew(o.layout.typ, o.size)
 	case variableObject:
 		*o = variableAt(fromImage(r.Uint())).describe()
 		o.clear()
 		image.shared = true
 	case mapObject:
-		o.address, o.detail = unsafe.Pointer(maps.NewEmptyMap()), &sharedMap{object: o}
+		o.address, o.shape = unsafe.Pointer(maps.NewEmptyMap()), &shape{kind: kind, detail: &sharedMap{object: o}}
 	case channelObject:
-		o.layout, o.size = layoutOf(readType(r)), uintptr(r.Uint())
+		o.shape = &shape{kind: kind, layout: layoutOf(readType(r)), size: uintptr(r.Uint())}
 		o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
 	case immovableObject:
-		o.detail = r.Text()
+		if r.Bool() {
+			*o = timerChannel(nil, layoutOf(readType(r)), uintptr(r.Uint()))
+		} else {
+			*o = immovable(nil, r.Text())
+		}
 	}
 	o.id = id
 	register(o)
 }
 
 func (v *variable) describe() object {
-	return object{kind: variableObject, address: v.Address, size: v.Size, layout: layoutOf(v.Type)}
+	return object{address: v.Address, shape: &shape{kind: variableObject, size: v.Size, layout: layoutOf(v.Type)}}
 }
 
 // clear zeroes a variable, but for the fields that each process has for itself.

@@ -28,6 +28,9 @@ var aboutToSelect bool
 func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen int, received, closed bool) {
 	s := selection{cases: cases, sends: sends, block: block, chosen: -1}
 	lock()
+	for i := 0; hasChannelStandIns && i < len(cases); i++ {
+		refuseStandIn(cases[i].Channel)
+	}
 	s.run()
 	advanceHorizon()
 	unlock()

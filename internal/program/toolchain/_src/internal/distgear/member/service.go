@@ -92,6 +92,7 @@ func service(onLink bool) {
 	requestTokens()
 	if onLink {
 		announceIdleness(m)
+		dropUnusedTwins(m.now)
 		leaveIfPossible()
 	}
 	schedule.now = false
@@ -107,6 +108,6 @@ func service(onLink bool) {
 
 // hasWork reports whether the process is going to act although its goroutines are blocked.
 func hasWork() bool {
-	return schedule.now || schedule.commitAt != 0 || len(link.inbox) > 0 || isHome() && image.shared && collection.requested ||
+	return schedule.now || schedule.commitAt != 0 || len(link.inbox) > 0 || isHome() && image.shared && collection.Requested ||
 		len(recalledTokens)+len(wantedTokens)+len(offeringChannels)+len(waitingSites) > 0
 }

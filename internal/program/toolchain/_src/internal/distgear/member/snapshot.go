@@ -7,8 +7,8 @@ import (
 	"runtime"
 )
 
-// sendSnapshot sends the shared memory as it is after a commit: the twins, and the maps and
-// channels, which change only under the lock.
+// sendSnapshot sends the shared memory as it is after a commit: later writes have left twins, and
+// maps and channels change only under the lock.
 func sendSnapshot(to uint32) {
 	commit()
 

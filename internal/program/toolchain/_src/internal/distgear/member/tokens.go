@@ -315,7 +315,7 @@ func releaseTokens(m moment) {
 
 // releaseIfDue reports whether the token lingers. Any other that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
-	if t.promised || t.held == noRight || t.object.index == 0 {
+	if t.promised || t.held == noRight || t.object.isFreed() {
 		return false
 	}
 
@@ -331,7 +331,7 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 		return true
 	}
 
-	if t.channel == nil && (t.cached || t.object.sharedAt == fences) {
+	if t.channel == nil && (t.cached || t.object.sharedSinceFence()) {
 		t.cached = false
 		runtime.DGUncacheToken(t.word)
 		fence()

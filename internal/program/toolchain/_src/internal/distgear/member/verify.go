@@ -1,7 +1,7 @@
 package member
 
 // This file is the mode that looks for changes which no barrier has seen. In it, every commit arms
-// all cards and then compares all shared memory with its twins.
+// all cards and then compares all shared memory with its twins, which are never dropped.
 
 import (
 	"internal/abi"
@@ -14,19 +14,25 @@ import (
 const barrierPatience = 1000 * millisecond
 
 func verifyBarriers() {
-	for _, o := range table.byIndex {
-		if o == nil || o.twin == nil || equal(o.address, o.twin, o.size) {
-			continue
-		}
-		o.layout.eachLeaf(0, 0, o.size, func(_ *layout, offset, size uintptr) {
-			now, twin := bytesAt(unsafe.Add(o.address, offset), size), bytesAt(unsafe.Add(o.twin, offset), size)
-			for i := range now {
-				if now[i] != twin[i] {
-					o.requireBarrier(offset + uintptr(i))
-				}
+	table.each(func(o *object) {
+		for low := uintptr(0); low < o.bytesOnCards(); {
+			high := min(low+runtime.DGCardSize-(uintptr(o.address)+low)%runtime.DGCardSize, o.size)
+			if p := unsafe.Add(o.address, low); !equal(p, runtime.DGTwin(p), high-low) {
+				o.verifyRange(low, high)
 			}
-		})
-	}
+			low = high
+		}
+	})
+}
+
+func (o *object) verifyRange(low, high uintptr) {
+	o.layout.eachLeaf(0, low, high, func(_ *layout, offset, size uintptr) {
+		for end := offset + size; offset < end; offset++ {
+			if p := unsafe.Add(o.address, offset); *(*byte)(p) != *(*byte)(runtime.DGTwin(p)) {
+				o.requireBarrier(offset)
+			}
+		}
+	})
 }
 
 func (o *object) requireBarrier(offset uintptr) {

@@ -1,0 +1,363 @@
+package runtime
+
+// This file keeps twins. The twin of a card is a copy in which the shared objects are as the other
+// processes know them. What it has in place of private objects means nothing.
+//
+// Shared memory without a twin is as the others know it, and no goroutine is writing to it:
+//   - A card gets a twin before it becomes hot. So does the next, into which a small write may reach.
+//   - A twin stays while either is hot, or while a goroutine has announced a write to it.
+//
+// Any goroutine may add a twin, under dgHotLock. Only the holder of the upper half's lock changes,
+// moves and drops twins. They lie outside the heap, because a barrier must not allocate.
+
+import (
+	"internal/runtime/atomic"
+	"internal/runtime/sys"
+	"unsafe"
+)
+
+// A dgWindow describes 4 GiB of addresses, in which each card occurs once.
+type dgWindow struct {
+	_       sys.NotInHeap
+	objects [DGCardCount]uint8                    // how many shared ones lie on the card; in the image at most 1
+	twins   [DGCardCount]uint32                   // the number of the card's twin, or 0
+	inBlock [DGCardCount / dgCardsPerBlock]uint16 // how many of these numbers are not 0
+	start   uintptr
+	next    *dgWindow
+}
+
+const (
+	dgCardsPerBlock = 1024 // the numbers of their twins fill a page
+	dgTwinsPerChunk = 2048
+)
+
+type dgTwinChunk struct {
+	_       sys.NotInHeap
+	content [dgTwinsPerChunk][DGCardSize]byte
+	headers [dgTwinsPerChunk]dgTwinHeader
+}
+
+type dgTwinHeader struct {
+	address uintptr // of the card
+	used    bool    // since the last DGDropTwins
+}
+
+var (
+	dgWindows     [1 << (heapAddrBits - 32)]*dgWindow
+	dgFirstWindow *dgWindow
+
+	// The twins have the numbers from 1 to dgTwinCount.
+	dgTwinChunks [1 << 32 / dgTwinsPerChunk]*dgTwinChunk
+	dgTwinCount  uint32
+
+	// DGTwinAll gives all shared memory a twin from the start.
+	DGTwinAll bool
+)
+
+func dgCardAt(address uintptr) uint32 { return uint32(address) >> dgCardShift }
+
+// dgOnCard returns how many bytes of a range lie on its first card.
+func dgOnCard(address, end uintptr) uintptr { return min(end-address, DGCardSize-address%DGCardSize) }
+
+// dgHoldsShared reports whether the card at an address, which may be any number, has shared memory.
+func dgHoldsShared(address uintptr) bool {
+	i := address >> 32
+	return i < uintptr(len(dgWindows)) && dgWindows[i] != nil && dgWindows[i].objects[dgCardAt(address)] != 0
+}
+
+// DGEachAddress calls visit with each address at which a card has shared memory.
+func DGEachAddress(card uint32, visit func(address uintptr)) {
+	for w := dgFirstWindow; w != nil; w = w.next {
+		if w.objects[card] != 0 {
+			visit(w.start + uintptr(card)*DGCardSize)
+		}
+	}
+}
+
+// dgCoolState returns the state of a card that is not hot.
+func dgCoolState(card uint32) (state uint8) {
+	DGEachAddress(card, func(uintptr) { state = dgArmed })
+	return state
+}
+
+// dgIsWritable reports whether the barrier's fast path lets writes reach an address.
+func dgIsWritable(address uintptr) bool {
+	return dgCards[dgCardAt(address)] == dgHot || dgCards[dgCardAt(address-DGCardSize)] == dgHot
+}
+
+func dgTwinNumber(address uintptr) *uint32 { return &dgWindows[address>>32].twins[dgCardAt(address)] }
+
+func dgHeaderOf(twin uint32) *dgTwinHeader {
+	return &dgTwinChunks[twin/dgTwinsPerChunk].headers[twin%dgTwinsPerChunk]
+}
+
+func dgInTwin(twin uint32, address uintptr) unsafe.Pointer {
+	return unsafe.Pointer(&dgTwinChunks[twin/dgTwinsPerChunk].content[twin%dgTwinsPerChunk][address%DGCardSize])
+}
+
+func dgMustHave(memory unsafe.Pointer) unsafe.Pointer {
+	if memory == nil {
+		throw("out of memory")
+	}
+	return memory
+}
+
+// dgUseTwin makes a twin for the card at an address, unless it has one. dgHotLock must be held.
+func dgUseTwin(address uintptr) {
+	number := dgTwinNumber(address)
+	if *number != 0 {
+		dgHeaderOf(*number).used = true
+		return
+	}
+
+	twin := dgTwinCount + 1
+	if chunk := &dgTwinChunks[twin/dgTwinsPerChunk]; *chunk == nil {
+		*chunk = (*dgTwinChunk)(dgMustHave(sysAlloc(unsafe.Sizeof(**chunk), &memstats.other_sys, "distgear")))
+	}
+	address &^= DGCardSize - 1
+	*dgHeaderOf(twin) = dgTwinHeader{address, true}
+	dgCopyCard(dgInTwin(twin, 0), address)
+	dgTwinCount = twin
+	dgWindows[address>>32].inBlock[dgCardAt(address)/dgCardsPerBlock]++
+	atomic.Store(number, twin)
+}
+
+// dgEqual compares memory that may begin with a free slot, to which no stack may hold a pointer
+// when the collector looks at it.
+//
+//go:nosplit
+//go:noinline
+func dgEqual(address uintptr, p unsafe.Pointer, size uintptr) bool {
+	return memequal(add(nil, address), p, size)
+}
+
+// dgCopyCard leaves pages of zeroes untouched, so that they take no memory.
+func dgCopyCard(to unsafe.Pointer, from uintptr) {
+	if zero := unsafe.Pointer(&zeroVal); !dgEqual(from, zero, DGCardSize) || !memequal(to, zero, DGCardSize) {
+		memmove(to, add(nil, from), DGCardSize)
+	}
+}
+
+// dgSlotOf returns the range of a variable, or all that the allocator has given to an object.
+func dgSlotOf(p unsafe.Pointer, size uintptr) (start, end uintptr) {
+	span := spanOfHeap(uintptr(p))
+	if span == nil {
+		return uintptr(p), uintptr(p) + size
+	}
+	start = span.base() + span.objIndex(uintptr(p))*span.elemsize
+	return start, min(start+span.elemsize, span.limit)
+}
+
+// DGWatch puts an object on its cards, and takes its present content for what the others know.
+// inUse says that goroutines may be writing to it, past a barrier that found it private.
+func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
+	for address, end := dgSlotOf(p, size); address < end; address += dgOnCard(address, end) {
+		lock(&dgHotLock)
+		w, card := dgWindows[address>>32], dgCardAt(address)
+		if w == nil {
+			w = (*dgWindow)(dgMustHave(sysAllocOS(unsafe.Sizeof(*w), "distgear")))
+			w.start, w.next = address>>32<<32, dgFirstWindow
+			dgWindows[address>>32], dgFirstWindow = w, w
+		}
+		if address >= firstmoduledata.end || w.objects[card] == 0 {
+			w.objects[card]++
+		}
+
+		if twin := w.twins[card]; twin != 0 {
+			memmove(dgInTwin(twin, address), add(nil, address), dgOnCard(address, end))
+		} else if DGTwinAll || dgIsWritable(address) {
+			dgUseTwin(address)
+		}
+		if inUse && dgCards[card] != dgHot {
+			dgHeatLocked(card)
+		} else if dgCards[card] == dgPrivate {
+			atomic.Store8(&dgCards[card], dgArmed)
+		}
+		unlock(&dgHotLock)
+	}
+}
+
+// DGUnwatch takes an object on the heap off its cards.
+func DGUnwatch(p unsafe.Pointer) {
+	lock(&dgHotLock)
+	for address, end := dgSlotOf(p, 0); address < end; address += dgOnCard(address, end) {
+		w, card := dgWindows[address>>32], dgCardAt(address)
+		if w.objects[card]--; w.objects[card] == 0 && dgCards[card] == dgArmed {
+			dgCards[card] = dgCoolState(card)
+		}
+	}
+	unlock(&dgHotLock)
+
+	if known := dgHotObjectEntry(uintptr(p)); atomic.Loaduintptr(known) == uintptr(p) {
+		atomic.Storeuintptr(known, 0)
+	}
+}
+
+// DGTwin returns the place of shared memory in the twin of its card, which it makes if need be.
+// Pointers must be stored there as numbers.
+func DGTwin(p unsafe.Pointer) unsafe.Pointer {
+	number := dgTwinNumber(uintptr(p))
+	if atomic.Load(number) == 0 {
+		lock(&dgHotLock)
+		dgUseTwin(uintptr(p))
+		unlock(&dgHotLock)
+	}
+	return dgInTwin(*number, uintptr(p))
+}
+
+// DGUpdateTwins follows a write to shared memory that the others know of, and repeats it in the
+// twins that exist.
+func DGUpdateTwins(p, value unsafe.Pointer, size uintptr) {
+	for address, end := uintptr(p), uintptr(p)+size; address < end; address += dgOnCard(address, end) {
+		twin := atomic.Load(dgTwinNumber(address))
+		if twin == 0 {
+			lock(&dgHotLock) // a barrier may be copying what was there before
+			twin = *dgTwinNumber(address)
+			unlock(&dgHotLock)
+		}
+		if twin != 0 {
+			memmove(dgInTwin(twin, address), add(value, address-uintptr(p)), dgOnCard(address, end))
+		}
+	}
+}
+
+// DGReadCommitted copies shared memory as the others know it. The pointers in the copy stay valid
+// until a twin is changed.
+func DGReadCommitted(to, p unsafe.Pointer, size uintptr) {
+	lock(&dgHotLock)
+	for address, end := uintptr(p), uintptr(p)+size; address < end; address += dgOnCard(address, end) {
+		from := add(nil, address)
+		if twin := *dgTwinNumber(address); twin != 0 {
+			from = dgInTwin(twin, address)
+		}
+		memmove(add(to, address-uintptr(p)), from, dgOnCard(address, end))
+	}
+	unlock(&dgHotLock)
+}
+
+// DGCardDiffers reports whether anything differs from its twin where the writes to a card reach.
+// The card is hot, or one of the last DGCoolDown.
+func DGCardDiffers(address uintptr) bool {
+	differs := func(address, size uintptr) bool {
+		twin := atomic.Load(dgTwinNumber(address))
+		return twin != 0 && !dgEqual(address, dgInTwin(twin, 0), size)
+	}
+	return differs(address, DGCardSize) || dgHoldsShared(address+DGCardSize) && differs(address+DGCardSize, DGSmallWrite)
+}
+
+// dgHasChanged reports whether the next commit may find changes in a range. The world is stopped.
+func dgHasChanged(address, end uintptr) bool {
+	for ; address < end; address += dgOnCard(address, end) {
+		if dgIsWritable(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
+			return true
+		}
+	}
+	return false
+}
+
+// DGCoolTwins returns roughly the number of twins whose cards are not hot.
+func DGCoolTwins() int { return int(atomic.Load(&dgTwinCount)) - len(DGHotCards()) }
+
+// DGDropTwins drops the twins that were not used since its last call. The cards of the last
+// DGCoolDown must have been compared.
+func DGDropTwins() {
+	world := stopTheWorld(stwUnknown)
+	systemstack(func() {
+		forEachGRace(func(gp *g) { dgEachAnnounced(gp, dgKeepTwins) })
+	})
+	before := dgTwinCount
+	startTheWorld(world)
+
+	for twin := before; twin > 0; twin-- {
+		lock(&dgHotLock)
+		if header := dgHeaderOf(twin); header.used || dgIsWritable(header.address) {
+			header.used = false
+		} else {
+			dgDropTwin(twin)
+		}
+		unlock(&dgHotLock)
+	}
+
+	if before > dgTwinsPerChunk {
+		lock(&dgHotLock)
+		dgReleasePages(dgHotCards[dgHotCount:])
+		unlock(&dgHotLock)
+		dgReleasePages(dgCooledCards[:])
+	}
+}
+
+func dgKeepTwins(write dgWrite) {
+	if !dgIsSharedAddress(write.start) {
+		return
+	}
+	write = write.resolved()
+	for address := write.start &^ (DGCardSize - 1); address < write.start+write.size && dgHoldsShared(address); address += DGCardSize {
+		if twin := *dgTwinNumber(address); twin != 0 {
+			dgHeaderOf(twin).used = true
+		}
+	}
+}
+
+// dgDropTwin moves the last twin into the place of another.
+func dgDropTwin(twin uint32) {
+	header, last := dgHeaderOf(twin), dgTwinCount
+	*dgTwinNumber(header.address) = 0
+	w, block := dgWindows[header.address>>32], dgCardAt(header.address)/dgCardsPerBlock
+	if w.inBlock[block]--; w.inBlock[block] == 0 {
+		dgReleasePages(w.twins[block*dgCardsPerBlock:][:dgCardsPerBlock])
+	}
+
+	if twin != last {
+		*header = *dgHeaderOf(last)
+		*dgTwinNumber(header.address) = twin
+		dgCopyCard(dgInTwin(twin, 0), uintptr(dgInTwin(last, 0)))
+	}
+
+	if dgTwinCount--; last%dgTwinsPerChunk == 0 {
+		chunk := &dgTwinChunks[last/dgTwinsPerChunk]
+		sysFree(unsafe.Pointer(*chunk), unsafe.Sizeof(**chunk), &memstats.other_sys)
+		*chunk = nil
+	}
+}
+
+func dgReleasePages(unused []uint32) {
+	p, size := dgSliceExtent(unused)
+	if start, end := alignUp(uintptr(p), physPageSize), alignDown(uintptr(p)+size, physPageSize); start < end {
+		madvise(add(nil, start), end-start, _MADV_DONTNEED)
+	}
+}
+
+// dgMarkTwins makes roots of the pointers that were overwritten since the last commit. A snapshot
+// needs them, and a new string at the address of the old one would pass for no change. Go's own
+// barrier marks those that are overwritten later in the cycle.
+func dgMarkTwins(gcw *gcWork) {
+	// Downwards, because that is how twins move.
+	for twin := atomic.Load(&dgTwinCount); twin > 0; twin-- {
+		var words [DGCardSize / 8]uintptr
+		lock(&dgHotLock)
+		n := dgOverwrittenWords(twin, &words)
+		unlock(&dgHotLock)
+		if n > 0 {
+			scanConservative(uintptr(unsafe.Pointer(&words)), 8*n, nil, gcw, nil)
+		}
+	}
+}
+
+func dgOverwrittenWords(twin uint32, words *[DGCardSize / 8]uintptr) (n uintptr) {
+	if twin > dgTwinCount {
+		return 0
+	}
+	start := dgHeaderOf(twin).address
+	span := spanOfHeap(start)
+	if !dgHoldsShared(start) || span != nil && span.spanclass.noscan() || memequal(add(nil, start), dgInTwin(twin, 0), DGCardSize) {
+		return 0
+	}
+
+	for address := start; address < start+DGCardSize; address += 8 {
+		if old := *(*uintptr)(dgInTwin(twin, address)); old != 0 && old != *(*uintptr)(add(nil, address)) && dgIsSharedAddress(address) {
+			words[n] = old
+			n++
+		}
+	}
+	return n
+}
