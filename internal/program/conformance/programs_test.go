@@ -31,7 +31,7 @@ var explanation = regexp.MustCompile(`(?m)^distgear: .*(` + ranElsewhere + `|` +
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
-	sample := "atomics condqueue contexts deadlock errgroup filehome panics selects sharedlate words writeslices zoo"
+	sample := "atomics cleanups condqueue contexts deadlock errgroup filehome panics selects sharedlate twins words writeslices zoo"
 	if *release != "" { // more of what depends on the compiler and the library
 		sample += " accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators" +
 			" kernelwrites mapclone mapgrowth maptuples oldtimers rwmutex signals syncmap uniques writeloops writereflect"

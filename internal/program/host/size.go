@@ -1,0 +1,8 @@
+package host
+
+// StateSize returns the bytes of the run's encoded state: its processes, tokens and goroutines.
+func (h *Host) StateSize() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.machine.AppendBinary(nil))
+}
