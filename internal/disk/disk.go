@@ -168,6 +168,7 @@ func (db *DB) View(read func(*Tx) error) error {
 	}
 	defer tx.close()
 
+	tx.concurrent = generation.readers.Load() > 1
 	err = read(tx)
 	return cmp.Or(tx.err, err)
 }

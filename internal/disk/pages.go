@@ -64,10 +64,17 @@ func (p *page) seek(key []byte) (i int, found bool) {
 	})
 }
 
+func (tx *Tx) readAt(file *os.File, p []byte, offset int64) (int, error) {
+	if tx.concurrent && readOrYield(file, p, offset) {
+		return len(p), nil
+	}
+	return file.ReadAt(p, offset)
+}
+
 // read fills p with a page and its overflow. If that fails, it sets tx.err and reports false.
 func (tx *Tx) read(p *page, id int64) bool {
 	p.data = p.data[:pageSize]
-	_, err := tx.db.file.ReadAt(p.data, id*pageSize)
+	_, err := tx.readAt(tx.db.file, p.data, id*pageSize)
 	if err == nil && (int64(binary.NativeEndian.Uint64(p.data)) != id || p.flags() != branchFlag && p.flags() != leafFlag) {
 		err = fmt.Errorf("page %d of %s is damaged", id, tx.db.file.Name())
 	}

@@ -3,10 +3,12 @@ package disk
 import (
 	"bytes"
 	"os"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unsafe"
 )
 
 // residency bounds the mapped pages that count as the process's memory. It asks the kernel how many
@@ -83,6 +85,30 @@ func reserve(file *os.File, offset, length int64) error {
 func release(file *os.File, offset, length int64) {
 	const keepSize, punchHole = 1, 2
 	_ = syscall.Fallocate(int(file.Fd()), keepSize|punchHole, offset, length)
+}
+
+// readOrYield fills p from the kernel's cache and reports true, or else lets other goroutines run
+// while the kernel fetches the data. A plain read is over before Go gives its processor to another
+// goroutine, so few of those overlap.
+func readOrYield(file *os.File, p []byte, offset int64) bool {
+	var preadv2 uintptr
+	switch runtime.GOARCH {
+	case "amd64":
+		preadv2 = 327
+	case "arm64":
+		preadv2 = 286
+	default:
+		return false
+	}
+
+	const noWait = 8
+	vector := syscall.Iovec{Base: &p[0]}
+	vector.SetLen(len(p))
+	n, _, errno := syscall.Syscall6(preadv2, file.Fd(), uintptr(unsafe.Pointer(&vector)), 1, uintptr(offset), 0, noWait)
+	if errno == syscall.EAGAIN {
+		runtime.Gosched()
+	}
+	return errno == 0 && int(n) == len(p)
 }
 
 // readAhead begins to read a part of file into the kernel's cache.

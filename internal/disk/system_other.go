@@ -20,6 +20,8 @@ func reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 func release(*os.File, int64, int64) {}
 
+func readOrYield(*os.File, []byte, int64) bool { return false }
+
 func readAhead(*os.File, int64, int64) {}
 
 func writableDisk(dir string) bool {

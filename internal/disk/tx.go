@@ -23,6 +23,7 @@ type Tx struct {
 
 	err         error // of a read
 	valueWaited bool  // the last value came from the disk
+	concurrent  bool  // it began beside other readers
 
 	// Of an update.
 	changed          bool

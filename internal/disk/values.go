@@ -122,7 +122,7 @@ func (r *valueReader) readSlot(offset int64, length int) []byte {
 	r.window = slices.Grow(r.window[:0], size)
 
 	began := time.Now()
-	n, err := r.tx.db.values.file.ReadAt(r.window[:size], offset)
+	n, err := r.tx.readAt(r.tx.db.values.file, r.window[:size], offset)
 	if n < length {
 		r.tx.err = err
 	}
