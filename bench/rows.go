@@ -232,7 +232,7 @@ func rows() []row {
 			trial: startupTrial,
 			lines: started(150),
 		},
-	}, slices.Concat(sharedRows(), execRows(), durableRows(), programRows(), objectRows())...)
+	}, slices.Concat(sharedRows(), execRows(), durableRows(), programRows(), objectRows(), pagedRows())...)
 }
 
 // rowResult holds the results of all rounds of a row.

@@ -16,6 +16,7 @@
 //	expected.txt  its standard output, which TestPlain checks against the ordinary toolchain
 //	stdin         its standard input (optional, like all that follow)
 //	args          its arguments, separated by spaces
+//	paged         the maps that are paged, separated by spaces; runtime.GC evicts their entries
 //	exit          its exit code, if not 0
 //	stderr        regular expressions, one a line, that standard error matches; otherwise it is empty
 //	explain       the same for what is explained when all goroutines are spread; otherwise some

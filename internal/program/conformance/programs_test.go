@@ -24,17 +24,20 @@ const (
 	// What ModeExplain says of a go statement.
 	ranElsewhere = "runs in other processes"
 	stayedHome   = "stays at home"
+
+	// What it says of a map.
+	isPaged = "is paged"
 )
 
 // explanation matches a line of ModeExplain.
-var explanation = regexp.MustCompile(`(?m)^distgear: .*(` + ranElsewhere + `|` + stayedHome + `).*\n`)
+var explanation = regexp.MustCompile(`(?m)^distgear: .*(` + ranElsewhere + `|` + stayedHome + `|` + isPaged + `).*\n`)
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
-	sample := "atomics cleanups condqueue contexts deadlock errgroup filehome panics selects sharedlate twins words writeslices zoo"
+	sample := "atomics cleanups condqueue contexts deadlock errgroup filehome pagedmodel panics selects sharedlate twins words writeslices zoo"
 	if *release != "" { // more of what depends on the compiler and the library
 		sample += " accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators" +
-			" kernelwrites mapclone mapgrowth maptuples oldtimers rwmutex signals syncmap uniques writeloops writereflect"
+			" kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedparts rwmutex signals syncmap uniques writeloops writereflect"
 	}
 	testCorpus(t, woven, sample, placementCycle, func(*run) {})
 }
@@ -54,7 +57,7 @@ func TestPlain(t *testing.T) {
 	testCorpus(t, plain, "panics words", 1, alone)
 }
 
-func alone(r *run) { r.Processes, r.Spread, r.Modes = 1, nil, nil }
+func alone(r *run) { r.Processes, r.Spread, r.Modes, r.Paged = 1, nil, nil, nil }
 
 func inMode(mode string) func(*run) {
 	return func(r *run) {
@@ -78,7 +81,7 @@ func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust f
 
 			p := loadProgram(t, name)
 			repeat(t, filepath.Join(binaries, name), count, func(r *run) {
-				r.Args, r.Stdin = p.args, strings.NewReader(p.stdin)
+				r.Args, r.Paged, r.Stdin = p.args, p.paged, strings.NewReader(p.stdin)
 				adjust(r)
 				r.execute()
 				p.check(r)
@@ -110,6 +113,7 @@ func programNames(t *testing.T, sample string) []string {
 type program struct {
 	stdin, stdout         string
 	args, stderr, explain []string
+	paged                 []string
 	exit                  int
 }
 
@@ -131,6 +135,7 @@ func loadProgram(t *testing.T, name string) program {
 		args:    strings.Fields(read("args")),
 		stderr:  strings.FieldsFunc(read("stderr"), isNewline),
 		explain: strings.FieldsFunc(read("explain"), isNewline),
+		paged:   strings.Fields(read("paged")),
 		exit:    exit,
 	}
 }
@@ -141,6 +146,10 @@ func (p program) check(r *run) {
 	r.wantStderr(p.stderr...)
 	if len(p.stderr) == 0 && explanation.ReplaceAllString(r.stderr.String(), "") != "" {
 		r.fatalf("unexpected text on standard error")
+	}
+
+	if len(r.Paged) > 0 {
+		r.wantStderr(isPaged)
 	}
 
 	// A runtime that kept every goroutine at home would pass all of the above.

@@ -69,8 +69,10 @@ type run struct {
 	seed   uint64
 	random *rand.Rand
 
+	patience time.Duration
 	deadline time.Time // after which the run counts as hung
 	host     *host.Host
+	quota    int64    // bytes at which its disk is full
 	links    sync.Map // of link, by number of the process; Attach adds while others start
 
 	exit           int
@@ -88,12 +90,13 @@ func repeat(t *testing.T, binary string, count int, body func(*run)) {
 
 func drawRun(t *testing.T, binary string, seed uint64) *run {
 	random := rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
-	r := &run{t: t, seed: seed, random: random, Options: launch.Options{
+	r := &run{t: t, seed: seed, random: random, patience: *hang, Options: launch.Options{
 		Binary:    binary,
 		Processes: 2 + random.IntN(3),
 		Env:       []string{"GOMAXPROCS=" + pick(random, "1", "2", "4"), "GOGC=" + pick(random, "1", "10", "100", "100")},
 		Modes:     []string{wire.ModeExplain},
 		Stdout:    io.Discard,
+		Stderr:    io.Discard,
 		Started:   func(int, *os.Process) {},
 	}}
 	if seed%placementCycle != placementCycle-1 {
@@ -110,20 +113,21 @@ func (r *run) spreadAll() { r.Spread = []string{"all"} }
 func (r *run) execute() {
 	r.t.Helper()
 	const timeForStacks = 3 * time.Second
-	ctx, cancel := context.WithTimeout(r.t.Context(), *hang+2*timeForStacks)
+	ctx, cancel := context.WithTimeout(r.t.Context(), r.patience+2*timeForStacks)
 	defer cancel()
 
 	var alarms []*time.Timer
 	options := r.Options
 	options.Dir = r.t.TempDir()
 	options.Env = append(os.Environ(), r.Env...)
-	options.Stdout, options.Stderr = io.MultiWriter(&r.stdout, r.Stdout), &r.stderr
+	options.Stdout, options.Stderr = io.MultiWriter(&r.stdout, r.Stdout), io.MultiWriter(&r.stderr, r.Stderr)
 	if r.Processes > 1 {
 		r.host, options.Hub = host.New(), r
+		r.host.SetQuota(r.quota)
 		defer r.host.Close()
 	}
 
-	r.deadline = time.Now().Add(*hang)
+	r.deadline = time.Now().Add(r.patience)
 	options.Started = func(number int, p *os.Process) {
 		patience := time.Until(r.deadline)
 		if number == wire.Home {
@@ -140,7 +144,7 @@ func (r *run) execute() {
 	}
 
 	if time.Now().After(r.deadline) {
-		r.fatalf("hung for %v", *hang)
+		r.fatalf("hung for %v", r.patience)
 	}
 	if err != nil {
 		r.fatalf("%v", err)

@@ -8,14 +8,15 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/compile/internal/ssagen": {
 			patch.AtStart("state.storeType", "$0.dgBeforeStore($1, $2)"),
 			patch.Redirect("state.append", "store", "dgStore"),
-			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call"),
+			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.exprPtr", "state.exprCheckPtr"),
 			patch.AtStart("findIntrinsic", "if dgIsAtomic($1) { return nil }"),
 
 			// Every allocation must pass runtime.mallocgc, which records its type.
 			patch.Optional(patch.AtStart("state.sizeSpecializedMallocEnabled", "return false")),
 		},
-		"cmd/compile/internal/walk":    {patch.Wrap("walkAssign")},
-		"cmd/compile/internal/pkginit": {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
-		"cmd/compile/internal/gc":      {patch.Wrap("dumpdata")},
+		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign"), patch.AtStart("Walk", "dgBeforeWalk($1)")},
+		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},
+		"cmd/compile/internal/pkginit":     {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
+		"cmd/compile/internal/gc":          {patch.Wrap("dumpdata")},
 	}
 }

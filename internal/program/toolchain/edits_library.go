@@ -5,10 +5,9 @@ import "github.com/distgear/distgear/internal/program/patch"
 // libraryEdits lists, by package, where the standard library calls what _src adds to it.
 func libraryEdits() map[string][]patch.Edit {
 	return map[string][]patch.Edit{
-		"runtime": runtimeEdits(),
-
-		// The flags lie in padding: the compiler knows the size of a map.
-		"internal/runtime/maps": {patch.AddField("Map", "writing", "DG DGFlags")},
+		"runtime":               runtimeEdits(),
+		"internal/runtime/maps": mapEdits(),
+		"reflect":               {patch.AtStart("Value.Elem", "$0.dgFollow()")},
 
 		"sync": {
 			patch.ReplaceMethods("Mutex"),
@@ -62,6 +61,27 @@ func libraryEdits() map[string][]patch.Edit {
 	}
 }
 
+func mapEdits() []patch.Edit {
+	edits := []patch.Edit{
+		// The flags lie in padding: the compiler knows the size of a map.
+		patch.AddField("Map", "writing", "DG DGFlags"),
+		patch.Wrap("Iter.Init"),
+		patch.AtStart("Iter.Next", "if $0.m.DGIsPaged() { $0.dgNext(); return }"),
+	}
+
+	for _, variant := range []string{"", "_fast32", "_fast64", "_faststr"} {
+		// With its address taken, the key itself would leave its register for all maps.
+		access := "copied := $3; element, found := $2.dgAccess(unsafe.Pointer(&copied))"
+		if variant == "" {
+			access = "element, found := $2.dgAccess($3)"
+		}
+		edits = append(edits,
+			patch.AtStart("runtime_mapaccess1"+variant, "if $2.DGIsPaged() { "+access+"; _ = found; return element }"),
+			patch.AtStart("runtime_mapaccess2"+variant, "if $2.DGIsPaged() { "+access+"; return element, found }"))
+	}
+	return edits
+}
+
 func runtimeEdits() []patch.Edit {
 	return []patch.Edit{
 		// Start and end.
@@ -113,6 +133,11 @@ func runtimeEdits() []patch.Edit {
 		patch.Redirect("reflect_mapdelete_faststr", "mapdelete_faststr", "dg_mapdelete_faststr"),
 		patch.Redirect("reflect_mapclear", "mapclear", "dg_mapclear"),
 		patch.AtStart("gopanic", "dgEndMapChange()"),
+
+		// Paged maps.
+		patch.AddField("heapArena", "spans", "dgMarks dgArenaMarks; dgHollow dgArenaHollow"),
+		patch.BeforeCall("gcMarkDone", "wbBufFlush1", "dgAdvanceCensus()"),
+		patch.AtStart("makemap", "$2 = dgMapHint($1, $2)"),
 
 		// Package sync/atomic declares these itself.
 		patch.Delete("sync_atomic_StorePointer", "sync_atomic_SwapPointer", "sync_atomic_CompareAndSwapPointer"),

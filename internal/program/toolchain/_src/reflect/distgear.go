@@ -3,6 +3,8 @@ package reflect
 import (
 	"internal/abi"
 	"internal/distgear/member"
+	"runtime"
+	"unsafe"
 )
 
 // A woven process makes for itself the types that another has derived with this package.
@@ -16,4 +18,19 @@ func init() {
 		}
 		return ArrayOf(length, toType(element)).common()
 	}
+}
+
+// dgFollow gives its content to the object that v points to, if that is hollow.
+func (v Value) dgFollow() {
+	if v.kind() != Pointer {
+		return
+	}
+	p := v.ptr
+	if v.flag&flagIndir != 0 {
+		if !v.typ().Pointers() {
+			return
+		}
+		p = *(*unsafe.Pointer)(p)
+	}
+	runtime.DGFollow(p)
 }

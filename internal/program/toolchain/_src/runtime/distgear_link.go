@@ -154,7 +154,7 @@ func dgWatchLink() {
 			continue
 		}
 
-		if dgSurvey.table != 0 { // the goroutine waits for the collector
+		if dgSurvey.table != 0 || dgCensus.table != 0 { // the goroutine waits for the collector
 			usleep(mostPause)
 			continue
 		}

@@ -18,11 +18,17 @@ type DGMapType = abi.MapType
 // until it is cleared and its sleepers are woken.
 var DGMapsFrozen atomic.Bool
 
-// dgBeginMapChange reports whether the map is shared. dgEndMapChange must follow.
+// dgBeginMapChange reports whether the map is shared or paged. dgEndMapChange must follow.
 func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
+	if m == nil {
+		return false
+	}
+	if (m.DGIsPaged() || m.Used()%DGConsiderEvery == DGConsiderEvery-1 && t.Elem.Kind() == abi.Pointer) && dgBeginPagedChange(t, m) {
+		return true
+	}
+
 	gp := getg()
-	address := uintptr(unsafe.Pointer(m))
-	if m == nil || gp.stack.lo <= address && address < gp.stack.hi {
+	if address := uintptr(unsafe.Pointer(m)); gp.stack.lo <= address && address < gp.stack.hi {
 		return false
 	}
 
@@ -38,7 +44,7 @@ func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 	m.DG.Changing = 1
 	gp.dg.privateMap = m
 	if !m.DG.Tagged {
-		dgTagMapType(t, m)
+		DGTagMap(t, m)
 	}
 	return false
 }
@@ -57,17 +63,21 @@ func dgEndMapChange() {
 	}
 }
 
-// dgTagMapType records the type of a map, which is not known where a small map is made.
-func dgTagMapType(t *DGMapType, m *maps.Map) {
+// DGTagMap records the type of a map, which is not known where a small map is made.
+func DGTagMap(t *DGMapType, m *maps.Map) {
 	m.DG.Tagged = true
 	*dgTagAt(uintptr(unsafe.Pointer(m))) = dgTagMap | dgTagFor(&t.Type)
 }
 
 func mapclone(m any) any {
+	if e := efaceOf(&m); (*maps.Map)(e.data).DGIsPaged() {
+		e.data = unsafe.Pointer(DGPager.Clone((*maps.Map)(e.data)))
+		return m
+	}
 	clone := mapcloneNative(m)
 	e := efaceOf(&clone)
 	(*maps.Map)(e.data).DG = maps.DGFlags{}
-	dgTagMapType((*DGMapType)(unsafe.Pointer(e._type)), (*maps.Map)(e.data))
+	DGTagMap((*DGMapType)(unsafe.Pointer(e._type)), (*maps.Map)(e.data))
 	return clone
 }
 
@@ -87,6 +97,9 @@ func DGMapAssign(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 }
 
 func dgAssignShared(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	if m.DGIsPaged() {
+		return DGPager.Assign(dgUnescaped(m), noescape(key))
+	}
 	element := mapassign(t, m, noescape(key))
 	DGUpper.Assigning(t, m, noescape(key), element)
 	return element
@@ -131,10 +144,15 @@ func dg_mapassign_faststr(t *DGMapType, m *maps.Map, key string) unsafe.Pointer 
 }
 
 func dg_mapdelete(t *DGMapType, m *maps.Map, key unsafe.Pointer) {
-	if dgBeginMapChange(t, m) {
+	switch shared := dgBeginMapChange(t, m); {
+	case m.DGIsPaged():
+		DGPager.Delete(dgUnescaped(m), noescape(key))
+	case shared:
 		DGUpper.Deleting(t, m, noescape(key))
+		fallthrough
+	default:
+		mapdelete(t, m, noescape(key))
 	}
-	mapdelete(t, m, noescape(key))
 	dgEndMapChange()
 }
 
@@ -151,9 +169,14 @@ func dg_mapdelete_faststr(t *DGMapType, m *maps.Map, key string) {
 }
 
 func dg_mapclear(t *DGMapType, m *maps.Map) {
-	if dgBeginMapChange(t, m) {
+	switch shared := dgBeginMapChange(t, m); {
+	case m.DGIsPaged():
+		DGPager.Clear(dgUnescaped(m))
+	case shared:
 		DGUpper.Clearing(t, m)
+		fallthrough
+	default:
+		mapclear(t, m)
 	}
-	mapclear(t, m)
 	dgEndMapChange()
 }

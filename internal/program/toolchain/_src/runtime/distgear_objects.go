@@ -227,7 +227,7 @@ func DGUnshare(start unsafe.Pointer, t *abi.Type) { *dgTagAt(uintptr(start)) = d
 func DGUnshareMap(t *DGMapType, m *maps.Map) {
 	m.DG.Shared, m.DG.Tagged = false, false
 	if DGUnshare(unsafe.Pointer(m), abi.TypeFor[maps.Map]()); t != nil {
-		dgTagMapType(t, m)
+		DGTagMap(t, m)
 	}
 }
 

@@ -35,7 +35,7 @@ func (rw *RWMutex) dg() *dgRWMutex { return (*dgRWMutex)(unsafe.Pointer(rw)) }
 func (m *dgRWMutex) addReader(delta int32) bool {
 	// One count may be negative if the lock is shared: the reader came from another process.
 	if atomic.AddInt32(&m.readers[runtime.DGProcess%uint32(len(m.readers))], delta) < 0 && !runtime.DGIsShared(unsafe.Pointer(m)) {
-		runtime.DGFatal("sync: RUnlock of unlocked RWMutex")
+		m.hasReaders() // checks the sum: a lock in a paged map may have been shared before
 	}
 	return atomic.LoadUint32(&m.state)&dgWriter != 0
 }

@@ -122,7 +122,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 }
 
 func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
-	if t == nil || !t.Key.Pointers() && !t.Elem.Pointers() {
+	if t == nil || (*maps.Map)(m).DGIsPaged() || !t.Key.Pointers() && !t.Elem.Pointers() {
 		return
 	}
 	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)

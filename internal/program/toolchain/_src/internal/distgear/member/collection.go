@@ -49,6 +49,7 @@ func collectionUsage(u *wire.Usage) {
 func (upperHalf) Collect() {
 	lock()
 	if isHome() {
+		evictForProgram()
 		collection.Requested = true
 		wakeAt(runtime.DGNow())
 	} else {
@@ -62,14 +63,14 @@ func noteGrowth(bytes uintptr) { collection.growth += int64(bytes) + overhead }
 
 func collectionIsDue() bool {
 	c := &collection
-	if !isHome() || !image.shared || !c.Resting() {
+	if !isHome() || !image.shared || !c.Resting() || eviction.underWay {
 		return false
 	}
 
 	// The least growth falls steeply with GOGC, so that a small one tries the collection hard.
 	live, percent := runtime.DGCollectorState()
 	needed := max(live/2-c.growth, leastGrowth) * percent / 100 * min(percent, 100) / 100
-	if percent >= 0 && c.growth > needed {
+	if percent >= 0 && c.growth > needed || reclaimingIsDue(c.growth) {
 		return true
 	}
 
@@ -90,6 +91,7 @@ func collectionIsDue() bool {
 func advanceCollection(onLink bool) bool {
 	c := &collection
 	if collectionIsDue() {
+		beginRoundForPaging(c.Requested)
 		c.Begin()
 		c.earlierGrowth, c.growth, c.beganAt = c.earlierGrowth+c.growth, 0, runtime.DGNow()
 	}
@@ -106,6 +108,9 @@ func advanceCollection(onLink bool) bool {
 // noteMembership is called when a process has joined or left.
 func noteMembership(process uint32, present bool) {
 	collection.SetMember(collector{}, process, present)
+	if isHome() {
+		endRoundForPaging()
+	}
 }
 
 // collector implements rounds.Process.
@@ -135,7 +140,10 @@ func (collector) Survey() []uint64 {
 	defer traceCollection("surveyed", table.count(), runtime.DGProcessorTime())
 	commitNow()
 
+	kept := hideResidents()
 	unreached := survey()
+	runtime.KeepAlive(kept)
+
 	ids := make([]uint64, len(unreached))
 	for i, o := range unreached {
 		ids[i] = o.id
@@ -156,6 +164,7 @@ func (collector) Free(ids []uint64) {
 	c.completed++
 	c.lastFreed, c.cycles, c.endedAt = ids, runtime.DGCycles(), runtime.DGNow()
 	c.took = c.endedAt - c.beganAt
+	endRoundForPaging()
 }
 
 // traceCollection adds a line to those of GODEBUG=gctrace=1, on home's standard error.

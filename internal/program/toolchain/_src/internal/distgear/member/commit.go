@@ -21,6 +21,7 @@ const (
 	recordAnswer
 	recordWaiters
 	recordCollection
+	recordPaging
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
@@ -197,6 +198,8 @@ func applyRecords(from uint32, r *wire.Reader) {
 			readChannel(r).applyAnswer(from, r)
 		case recordWaiters:
 			readChannel(r).applyWaiters(r)
+		case recordPaging:
+			applyPaging(from, r)
 		case recordCollection:
 			applyCollection(from, r)
 		default:
@@ -206,5 +209,6 @@ func applyRecords(from uint32, r *wire.Reader) {
 	if r.Failed {
 		fail("process " + decimal(int(from)) + " has sent a malformed commit")
 	}
+	markFilledObjects()
 	wakeGroupsAndConditions()
 }

@@ -54,6 +54,7 @@ func welcome(process uint32) {
 		return
 	}
 	configure(runtime.DGSetting(wire.EnvModes), runtime.DGSetting(wire.EnvHome), runtime.DGSetting(wire.EnvSpread))
+	configurePagingAtHome()
 	awaitedMembers = runtime.DGNumberSetting(wire.EnvMembers) + 1
 	countArrival()
 }

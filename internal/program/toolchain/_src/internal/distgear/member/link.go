@@ -91,6 +91,10 @@ func receive() {
 			die("the hub has sent a malformed message")
 		}
 		handled = end
+		if m.Kind == wire.Store {
+			handleStoreAnswer(&m)
+			continue
+		}
 		link.received++
 		handle(&m)
 	}

@@ -99,12 +99,13 @@ func (upperHalf) EndMapChange() {
 		runtime.DGCopy(a.typ.Elem, a.logged, a.element, 1)
 		a.typ = nil
 	}
+	endPagedAssignment()
 	unlock()
 }
 
 func eachEntry(t *runtime.DGMapType, m *maps.Map, visit func(key, element unsafe.Pointer)) {
 	var entries maps.Iter
-	entries.Init(t, m)
+	entries.DGInit(t, m)
 	for entries.Next(); entries.Key() != nil; entries.Next() {
 		visit(entries.Key(), entries.Elem())
 	}
@@ -116,10 +117,13 @@ func encodeChangedMaps() {
 		m.cleared, m.deleted, m.assigned = false, nil, nil
 	}
 	changedMaps = changedMaps[:0]
+	encodePaging()
 }
 
 func (m *sharedMap) encodeAll() {
-	if m.typ != nil {
+	if header := (*maps.Map)(m.address); header.DGIsPaged() {
+		encodeNews(header)
+	} else if m.typ != nil {
 		m.encode(false, new(maps.Map), (*maps.Map)(m.address))
 	}
 }

@@ -181,6 +181,7 @@ func (o *object) declare(w *wire.Writer) {
 			w.Text(o.detail.(string))
 		}
 	}
+	declareIfHollow(w, o)
 }
 
 func applyObject(r *wire.Reader) {

@@ -75,6 +75,9 @@ func service(onLink bool) {
 		return
 	}
 	schedule.heldUntil = 0
+	if onLink {
+		servePaging(m.now)
+	}
 	if advanceCollection(onLink) {
 		write()
 		return
@@ -108,6 +111,6 @@ func service(onLink bool) {
 
 // hasWork reports whether the process is going to act although its goroutines are blocked.
 func hasWork() bool {
-	return schedule.now || schedule.commitAt != 0 || len(link.inbox) > 0 || isHome() && image.shared && collection.Requested ||
+	return schedule.now || storeIsBusy() || schedule.commitAt != 0 || len(link.inbox) > 0 || isHome() && image.shared && collection.Requested ||
 		len(recalledTokens)+len(wantedTokens)+len(offeringChannels)+len(waitingSites) > 0
 }

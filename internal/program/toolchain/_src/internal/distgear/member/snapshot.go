@@ -16,6 +16,7 @@ func sendSnapshot(to uint32) {
 	for _, text := range settings.text {
 		w.Text(text)
 	}
+	encodePagingSettings(&w)
 	encodeProcesses(&w, others)
 	commitCounts.encode(&w)
 
@@ -35,6 +36,7 @@ func sendSnapshot(to uint32) {
 func applySnapshot(body []byte) {
 	r := wire.Reader{Rest: body}
 	configure(r.Text(), r.Text(), r.Text())
+	configurePaging(r.Text(), r.Uint())
 	noteReady(wire.Home)
 	for _, process := range decodeProcesses(&r) {
 		noteReady(process)

@@ -17,6 +17,7 @@ type objectTable struct {
 
 	wordTokens map[unsafe.Pointer]*token
 	unbuffered []*channel
+	residents  *residents                     // during a round that reclaims
 	lastWrites map[uintptr]*[wordSize]*access // in the race mode, at home: to each byte, by words
 }
 
@@ -84,7 +85,9 @@ func (t *objectTable) free(ids []uint64) {
 	forgetWrites(garbage)
 	runFinalizers(garbage)
 	for _, o := range garbage {
-		o.unshare()
+		if o.unshare(); !isHome() {
+			markFilled(o.address)
+		}
 	}
 
 	t.unbuffered = filter(t.unbuffered, func(c *channel) bool { return objectAt(c.address) != nil })

@@ -10,6 +10,7 @@ type DGFlags struct {
 	Shared   bool
 	Tagged   bool // the runtime has recorded the map's type
 	Changing uint8
+	use      uint8 // see distgear_paged.go
 }
 
 // The flags must fit into the padding of a Map.

@@ -20,6 +20,12 @@ func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 		return walkAssignNative(init, n)
 	}
 
+	// In a tuple, Go would compute the value while the map changes. That may wait for another map.
+	if as, ok := n.(*ir.AssignStmt); ok && as.Y != nil && as.Y.Op() != ir.ONAME && as.Y.Op() != ir.OAPPEND && !ir.IsConstNode(as.Y) && !ir.IsZero(as.Y) {
+		init.Append(ir.TakeInit(as)...)
+		as.Y = copyExpr(as.Y, as.Y.Type(), init)
+	}
+
 	assignment := walkAssignNative(init, n)
 	init.Append(assignment)
 
@@ -27,3 +33,5 @@ func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 	// right signature and no other use in a woven program; ssagen redirects the call.
 	return mkcall("racefuncexit", nil, init)
 }
+
+func dgBeforeWalk(fn *ir.Func) { reflectdata.DGNoteConversions(fn) }

@@ -1,0 +1,54 @@
+package ssagen
+
+// This file puts a check wherever the program follows a pointer to an object that may be hollow.
+
+import (
+	"cmd/compile/internal/base"
+	"cmd/compile/internal/ir"
+	"cmd/compile/internal/reflectdata"
+	"cmd/compile/internal/ssa"
+	"cmd/compile/internal/types"
+	"cmd/internal/obj"
+	"cmd/internal/src"
+)
+
+func (s *state) exprPtr(n ir.Node, bounded bool, pos src.XPos) *ssa.Value {
+	p := s.exprPtrNative(n, bounded, pos)
+	if reflectdata.DGPointsToLinked(n.Type()) {
+		s.dgFollow(p)
+	}
+	return p
+}
+
+func (s *state) exprCheckPtr(n ir.Node, checkPtrOK bool) *ssa.Value {
+	v := s.exprCheckPtrNative(n, checkPtrOK)
+	if reflectdata.DGIsNotedConversion(n) {
+		s.dgFollow(v)
+	}
+	return v
+}
+
+// dgFollow emits
+//
+//	if dgAnyHollow {
+//		dgFollow(p)
+//	}
+func (s *state) dgFollow(p *ssa.Value) {
+	if object := dgObjectOf(p); !s.dgHasBarriers() || ssa.IsStackAddr(object) || s.dgIsFresh(object) {
+		return
+	}
+	flag := s.entryNewValue1A(ssa.OpAddr, s.f.Config.Types.BytePtr, base.PkgLinksym("runtime", "dgAnyHollow", obj.ABI0), s.sb)
+	anyHollow := s.rawLoad(types.Types[types.TBOOL], flag)
+
+	slow, done := s.f.NewBlock(ssa.BlockPlain), s.f.NewBlock(ssa.BlockPlain)
+	test := s.endBlock()
+	test.Kind, test.Likely = ssa.BlockIf, ssa.BranchUnlikely
+	test.SetControl(anyHollow)
+	test.AddEdgeTo(slow)
+	test.AddEdgeTo(done)
+
+	s.startBlock(slow)
+	s.dgCall("dgFollow", p)
+	s.endBlock().AddEdgeTo(done)
+	s.startBlock(done)
+}

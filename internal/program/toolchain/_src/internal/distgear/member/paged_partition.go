@@ -1,0 +1,141 @@
+package member
+
+// This file divides what a census has not reached into records, so that each object is in one.
+//
+// It walks from each entry and page, and takes every object that no earlier walk has taken. If a
+// later walk meets an object of an earlier one, that record is tangled, and each of its objects with
+// several pointers to it becomes a page. A value whose parts only point to each other stays whole,
+// unless it is large and has objects of linked types, which can come as they are followed.
+
+import (
+	"internal/abi"
+	"runtime"
+	"unsafe"
+)
+
+// largeRecord is the size in bytes from which a record takes no more objects of linked types.
+const largeRecord = 32 << 10
+
+type partition struct {
+	owners  map[uintptr]int32 // the walk that has taken an object
+	tangled []bool            // by walk
+	joins   map[unsafe.Pointer]int
+	pending []piece
+	size    uintptr // of what this walk has taken
+	pages   []*page // still to be walked from
+
+	// unstorable objects stay, and so must all that they lead to. That takes another census.
+	unstorable []unsafe.Pointer
+}
+
+// chooseLeaving decides which entries are evicted after the last census. One whose value stays in
+// memory leaves only if that value has many keys, because the value must become a page then.
+func (r *residentMap) chooseLeaving() {
+	const manyKeys = 4
+
+	keys := map[unsafe.Pointer]int{}
+	for _, e := range r.entries {
+		if e.leaves = !e.lent && !e.hot; e.leaves && runtime.DGWasReached(e.value) {
+			keys[e.value]++
+			e.leaves = keys[e.value] >= manyKeys
+		}
+	}
+}
+
+func (r *residentMap) isDead() bool { return !runtime.DGWasReached(unsafe.Pointer(r.pagedMap)) }
+
+//go:noinline
+func newPartition() *partition {
+	entries, _ := countEntries()
+	p := &partition{owners: make(map[uintptr]int32, entries), joins: map[unsafe.Pointer]int{}, pages: leavingPages()}
+	for _, r := range resident.maps {
+		if r.isDead() {
+			continue
+		}
+		r.chooseLeaving()
+		for _, e := range r.entries {
+			if e.leaves {
+				p.beginWalk()
+				p.meet(e.value, nil)
+				p.walk()
+			}
+		}
+	}
+
+	for i := 0; i < len(p.pages); i++ {
+		p.beginWalk()
+		p.pages[i].pinned = !p.take(runtime.DGFind(p.pages[i].address))
+		p.walk()
+	}
+	return p
+}
+
+// leavingPages returns those with content that are evicted after the last census.
+func leavingPages() (leaving []*page) {
+	for _, p := range resident.pages {
+		if !runtime.DGWasReached(p.address) && !runtime.DGIsHollow(p.address) {
+			leaving = append(leaving, p)
+		}
+	}
+	return leaving
+}
+
+func (p *partition) beginWalk() { p.tangled, p.size = append(p.tangled, false), 0 }
+
+func (p *partition) meet(pointer unsafe.Pointer, linked *abi.Type) {
+	found := runtime.DGFind(pointer)
+	if found.Start == nil || runtime.DGWasReached(pointer) || resident.pageAt[found.Start] != nil {
+		return
+	}
+
+	walk := int32(len(p.tangled) - 1)
+	if owner, taken := p.owners[uintptr(found.Start)]; taken {
+		p.joins[found.Start] = 0
+		p.tangled[owner] = p.tangled[owner] || owner != walk
+		return
+	}
+	if linked != nil && p.size > largeRecord && isSingle(found, linked) {
+		p.pages = append(p.pages, newPage(found.Start))
+		return
+	}
+	p.owners[uintptr(found.Start)] = walk
+	p.take(found)
+}
+
+func (p *partition) take(found runtime.DGObject) bool {
+	taken, storable := pieceOf(found)
+	if storable {
+		p.pending, p.size = append(p.pending, taken), p.size+found.Size
+	} else {
+		p.unstorable = append(p.unstorable, found.Start)
+	}
+	return storable
+}
+
+func (p *partition) walk() {
+	for len(p.pending) > 0 {
+		next := p.pending[len(p.pending)-1]
+		p.pending = p.pending[:len(p.pending)-1]
+		next.eachValue(func(s *format, start unsafe.Pointer, size uintptr) {
+			s.eachSlot(size, func(at *slot, offset uintptr) {
+				if word := unsafe.Add(start, offset); !at.holdsText(word) {
+					p.meet(*(*unsafe.Pointer)(word), at.linked)
+				}
+			})
+		})
+	}
+}
+
+// untangle makes the pages, in the order of their addresses: neighbours are often used together.
+func (p *partition) untangle() {
+	var cuts []unsafe.Pointer
+	for start := range p.joins {
+		if p.tangled[p.owners[uintptr(start)]] {
+			cuts = append(cuts, start)
+		}
+	}
+	sortBy(cuts, func(a, b unsafe.Pointer) bool { return uintptr(a) < uintptr(b) })
+	for _, start := range cuts {
+		newPage(start)
+	}
+}

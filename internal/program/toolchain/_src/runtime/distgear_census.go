@@ -1,0 +1,84 @@
+package runtime
+
+// This file finds the objects that only paged maps lead to. Like a survey it hides a table for one
+// garbage collection. But the objects are private and listed nowhere, so it keeps all mark bits as
+// they are before the table is marked.
+
+import "unsafe"
+
+// dgArenaMarks holds the mark bits of each span, at the span's first page.
+type dgArenaMarks [pagesPerArena][pageSize / dgGranule / 8]uint8
+
+var dgCensus struct {
+	table uintptr // 0: nothing is hidden
+	cycle uint32  // the first that has begun without the table
+
+	specialsMarked, done bool
+}
+
+// DGCensus finds out what the process reaches by other ways than *table, for DGWasReached.
+func DGCensus(table *unsafe.Pointer) {
+	mp := acquirem() // no cycle begins or ends meanwhile
+	dgCensus.cycle, dgCensus.specialsMarked, dgCensus.done = work.cycles.Load()+1, false, false
+	dgCensus.table, *table = uintptr(*table), nil
+	releasem(mp)
+
+	GC()
+
+	mp = acquirem()
+	*table = *(*unsafe.Pointer)(unsafe.Pointer(&dgCensus.table))
+	dgCensus.table = 0
+	releasem(mp)
+}
+
+// DGWasReached reports whether p points into an object on the heap that the last census has
+// reached. The object must be older than the census.
+func DGWasReached(p unsafe.Pointer) bool {
+	span := spanOfHeap(uintptr(p))
+	if span == nil {
+		return false
+	}
+	i := span.objIndex(uintptr(p))
+	return dgKeptMarks(span)[i/8]>>(i%8)&1 != 0
+}
+
+func dgKeptMarks(span *mspan) []uint8 {
+	return dgArenaAt(span.base()).dgMarks[span.base()%heapArenaBytes/pageSize][:]
+}
+
+// dgAdvanceCensus runs before the collector's last look for work, which finds what is added here.
+func dgAdvanceCensus() {
+	if dgCensus.table == 0 || !sched.gcwaiting.Load() {
+		return
+	}
+	if work.cycles.Load() == dgCensus.cycle && !dgCensus.done {
+		if !dgCensus.specialsMarked {
+			dgCensus.specialsMarked = true
+			dgMarkWatchedObjects()
+		}
+		for _, pp := range allp {
+			if wbBufFlush1(pp); !pp.gcw.empty() {
+				return
+			}
+		}
+
+		for _, span := range mheap_.allspans {
+			if span.state.get() == mSpanInUse {
+				copy(dgKeptMarks(span), unsafe.Slice(span.markBitsForIndex(0).bytep, (span.nelems+7)/8))
+			}
+		}
+		dgCensus.done = true
+	}
+	shade(dgCensus.table)
+}
+
+// dgMarkWatchedObjects marks the objects whose eviction the program would take for their death.
+func dgMarkWatchedObjects() {
+	for _, span := range mheap_.allspans {
+		for s := span.specials; s != nil && span.state.get() == mSpanInUse; s = s.next {
+			if s.kind == _KindSpecialFinalizer || s.kind == _KindSpecialCleanup || s.kind == _KindSpecialWeakHandle {
+				shade(span.base() + uintptr(s.offset))
+			}
+		}
+	}
+}

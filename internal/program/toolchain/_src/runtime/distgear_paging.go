@@ -1,0 +1,83 @@
+package runtime
+
+// This file is the contract between the halves for paged maps. Lookups and ranges go there from
+// internal/runtime/maps.
+
+import (
+	"internal/abi"
+	"internal/runtime/maps"
+	"unsafe"
+)
+
+// DGPager is set by package member. Maps and keys may lie on the caller's stack.
+var DGPager interface {
+	// Consider precedes a change of a map, and may make the map a paged one.
+	Consider(t *DGMapType, m *maps.Map)
+	Clone(m *maps.Map) *maps.Map
+	Fill(hollow unsafe.Pointer)
+
+	// These are called with the lock held, and EndMapChange releases it.
+	Assign(m *maps.Map, key unsafe.Pointer) (element unsafe.Pointer)
+	Delete(m *maps.Map, key unsafe.Pointer)
+	Clear(m *maps.Map)
+}
+
+// DGPaging is set before the program runs.
+var DGPaging struct {
+	Named   bool   // the settings name maps
+	Ceiling uint64 // the size of the heap at which memory is short; 0: never
+}
+
+// DGConsiderEvery is the number of new entries after which a map is considered for paging again.
+const DGConsiderEvery = 16
+
+// DGHeapSize returns the bytes in use, and those that the last garbage collection has left.
+func DGHeapSize() (now, live uint64) { return gcController.heapLive.Load(), gcController.heapMarked }
+
+// DGMemoryIsShort reports whether the heap is at its ceiling, and not mostly garbage.
+func DGMemoryIsShort() bool {
+	now, live := DGHeapSize()
+	return DGPaging.Ceiling != 0 && now > DGPaging.Ceiling && live > DGPaging.Ceiling/2
+}
+
+func dgUnescaped(m *maps.Map) *maps.Map { return (*maps.Map)(noescape(unsafe.Pointer(m))) }
+
+// dgBeginPagedChange reports whether a map with pointers as elements is paged, and then takes the lock.
+func dgBeginPagedChange(t *DGMapType, m *maps.Map) bool {
+	if !m.DGIsPaged() && (DGPaging.Named || DGMemoryIsShort()) && dgCanBlock() {
+		DGPager.Consider(t, dgUnescaped(m))
+	}
+	if !m.DGIsPaged() {
+		return false
+	}
+	DGUpper.Lock()
+	getg().dg.sharedMap = true
+	return true
+}
+
+// dgMapHint keeps make from filling the memory with room for entries that will be paged.
+func dgMapHint(t *DGMapType, hint int) int {
+	const bytesPerEntry = 256 // an empty table then takes a fraction of the heap
+	if DGPaging.Ceiling != 0 && t.Elem.Kind() == abi.Pointer {
+		return min(hint, int(DGPaging.Ceiling/bytesPerEntry))
+	}
+	return hint
+}
+
+// DGEachPointerType visits the pointer types of the image.
+func DGEachPointerType(visit func(*abi.Type)) {
+	sections, offsets := reflect_typelinks()
+	for _, offset := range offsets[0] {
+		if t := (*abi.Type)(add(sections[0], uintptr(offset))); t.Kind() == abi.Pointer {
+			visit(t)
+		}
+	}
+}
+
+// DGHash is the hash function of Go's maps.
+func DGHash(text string, seed uintptr) uint64 {
+	return uint64(memhash(noescape(unsafe.Pointer(unsafe.StringData(text))), seed, uintptr(len(text))))
+}
+
+// DGSeed returns a random seed for DGHash.
+func DGSeed() uintptr { return uintptr(rand()) }
