@@ -19,6 +19,7 @@ import (
 //	DISTGEAR_CLUSTER  DISTGEAR_NAME   DISTGEAR_HUB  DISTGEAR_SERVE
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
+//	DISTGEAR_MAP_MEMORY=256MiB
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning
@@ -82,6 +83,11 @@ type Config struct {
 
 	// Wrap is applied to every handler, to add tracing, recovery or limits. Nil means no wrapping.
 	Wrap func(Handler) Handler
+
+	// MapMemory is how many bytes of keys and values all shared maps together keep in a hosted hub's
+	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth
+	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
+	MapMemory int64
 }
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
@@ -98,6 +104,7 @@ func (c *Config) fill() error {
 		Credentials: c.Credentials,
 		Labels:      c.Labels,
 		TTL:         c.TTL,
+		MapMemory:   c.MapMemory,
 	}
 	if err := s.Fill(ConfigFile); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -105,7 +112,7 @@ func (c *Config) fill() error {
 
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
-	c.Token, c.Credentials = s.Token, s.Credentials
+	c.Token, c.Credentials, c.MapMemory = s.Token, s.Credentials, s.MapMemory
 
 	if c.Cluster == "" {
 		c.Cluster = "default"

@@ -205,6 +205,8 @@ func (n *Node) connect(ctx context.Context) (err error) {
 			Dir:     n.cfg.Dir,
 			Version: Version,
 			Node:    uint64(n.id),
+
+			MapMemory: n.cfg.MapMemory,
 		}
 		if n.cfg.Peers != "" {
 			h.Peers = strings.Split(n.cfg.Peers, ",")

@@ -21,7 +21,14 @@ import (
 // not used before. New changes are refused at once, with the reason. What must not get lost waits. When there is room, all goes on by itself.
 func TestDiskFull_ReadsAndRefusals(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: chaosTTL})
+	for _, role := range []string{"small hub", "paging hub"} {
+		t.Run(role, func(t *testing.T) { readWhileFull(t, role) })
+	}
+}
+
+func readWhileFull(t *testing.T, role string) {
+	t.Parallel()
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: role, Count: 1, Disk: true, TTL: chaosTTL})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	join := func(name cluster.NodeName) *distgear.Node {

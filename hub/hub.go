@@ -114,7 +114,8 @@ type Config struct {
 	Credentials string
 
 	// MapMemory is how many bytes of keys and values all shared maps together keep in this hub's
-	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means 64 MiB.
+	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth
+	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
 	MapMemory int64
 }
 

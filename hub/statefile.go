@@ -2,14 +2,21 @@ package hub
 
 import (
 	"cmp"
+	"os"
+	"runtime/debug"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/shirou/gopsutil/v4/mem"
 
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 )
 
-// defaultMapMemory is the default of Config.MapMemory.
-const defaultMapMemory = 64 << 20
+// mapMemoryShare is the part of its memory that a hub gives to maps by default. The garbage collector
+// doubles it, and the system needs the rest to cache the files.
+const mapMemoryShare = 16
 
 // ledgerWindow is the number of rounds by which the writer's state may be ahead of the log.
 const ledgerWindow = 4
@@ -25,7 +32,23 @@ func (cfg *Config) stateConfig() fsm.Config {
 	if cfg.Dir == "" {
 		return fsm.Config{}
 	}
-	return fsm.Config{Engine: statefile.New(cfg.Dir), MapMemory: cmp.Or(cfg.MapMemory, defaultMapMemory)}
+	return fsm.Config{Engine: statefile.New(cfg.Dir), MapMemory: cmp.Or(cfg.MapMemory, memoryLimit()/mapMemoryShare)}
+}
+
+// memoryLimit returns the least of the machine's memory, its container's limit and GOMEMLIMIT, in bytes.
+func memoryLimit() int64 {
+	limit := int64(4 << 30) // if the system does not tell
+	if machine, err := mem.VirtualMemory(); err == nil {
+		limit = int64(machine.Total)
+	}
+
+	for _, file := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
+		text, _ := os.ReadFile(file)
+		if bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
+			limit = min(limit, bytes)
+		}
+	}
+	return min(limit, debug.SetMemoryLimit(-1))
 }
 
 // tendStateFile implements replica.Config.Room.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -54,6 +55,33 @@ func TestMap_GivenUpUnderALock(t *testing.T) {
 			wantLoad(t, m, name, v, v != 0)
 			noError(t, held.Unlock())
 		})
+	}
+}
+
+func TestMap_SetCacheSize(t *testing.T) {
+	m := shared.NewMap[int, string](join(t, distgear.Config{Serve: "127.0.0.1:0"}), "m")
+	m.SetCacheSize(100_000)
+	for key := range 100 {
+		noError(t, m.Store(t.Context(), key, "small"))
+		wantLoad(t, m, key, "small", true)
+	}
+	if kept := m.Kept(); kept != 100 {
+		t.Errorf("%d of 100 small entries are cached", kept)
+	}
+
+	large := strings.Repeat("x", 10_000)
+	for key := range 100 {
+		noError(t, m.Store(t.Context(), key, large))
+	}
+	if kept := m.Kept(); kept > 10 {
+		t.Errorf("%d entries are cached after they have grown, and 10 fit", kept)
+	}
+
+	wantLoad(t, m, 0, large, true)
+	m.SetCacheSize(0)
+	wantLoad(t, m, 1, large, true)
+	if kept := m.Kept(); kept != 0 {
+		t.Errorf("%d entries are in a cache of no size", kept)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -40,6 +41,7 @@ func (a *app) hubCmd() *cobra.Command {
 	var listen, http, clusterName, name, dir, route, peers string
 	var origins []string
 	var ttl time.Duration
+	var mapMemory int64
 	c := &cobra.Command{
 		Use:  "hub",
 		Args: cobra.NoArgs,
@@ -52,6 +54,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(name), Cluster: clusterName, Serve: listen, Route: route, Peers: peers, Dir: dir, Token: token, TTL: ttl, Logger: log,
+				MapMemory: mapMemory,
 			})
 			if err != nil {
 				return exitErrorf(NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
@@ -100,6 +103,10 @@ func (a *app) hubCmd() *cobra.Command {
 	f.StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
 	f.StringVar(&name, "name", "", "`name` of the hub's node (default $DISTGEAR_NAME, or derived from the host name)")
 	f.StringVar(&dir, "dir", "", "`directory` of shared data; changes are on disk before they are acknowledged (default $DISTGEAR_DIR, or in memory)")
+	f.Func("map-memory", "`size` of the entries of shared maps that stay in memory; the rest is in --dir (default $DISTGEAR_MAP_MEMORY, or a sixteenth of the memory)", func(text string) (err error) {
+		mapMemory, err = bytesize.Parse(text)
+		return err
+	})
 	f.StringVar(&route, "route", "", "`address` where the other hubs connect; required with --peers (default $DISTGEAR_ROUTE)")
 	f.StringVar(&peers, "peers", "", "`routes` of all three hubs, comma separated (default $DISTGEAR_PEERS)")
 	f.Var((*durationFlag)(&ttl), "ttl", "`time` without a heartbeat after which a node counts as lost (default $DISTGEAR_TTL or 3s)")

@@ -127,7 +127,7 @@ func open(t *testing.T, dir string, filling bool) *world {
 		return fmt.Sprintf("%d bytes; %s; %v by %s; %s", len(a), word, approval.Approved, approval.By, b), nil
 	}}
 
-	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
+	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, MapMemory: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
 		Handlers: []distgear.Handler{reserve, ship, w.render, w.nap, w.order}})
 	if err != nil {
 		t.Fatal(err)

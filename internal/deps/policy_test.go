@@ -47,6 +47,7 @@ var policy = []importRule{
 
 	// What machines keep on disk. The engine that does the I/O is handed in.
 	{path: "internal/machine/space", pure: true, may: "internal/binenc"},
+	{path: "internal/machine/space/spacetest", may: "internal/machine/space"}, // for tests
 	// Machines write and read their own snapshots.
 	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/space"},
 	{path: "internal/machine/transcript"}, // for tests
@@ -108,7 +109,7 @@ var policy = []importRule{
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "github.com/shirou/gopsutil/v4 internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.
@@ -130,7 +131,7 @@ var policy = []importRule{
 	// ── The root, and what users import beside it.
 
 	// The only package that reads YAML; checks addresses, labels and times.
-	{path: "internal/settings", may: "internal/address internal/membership internal/span go.yaml.in/yaml/v4"},
+	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
 	// Puts a node together, and may host the hub.
 	{path: ".", may: "cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},
@@ -185,7 +186,7 @@ var policy = []importRule{
 }
 
 // instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.
-const instruments = "cluster record internal/machine/transcript internal/program/launch internal/program/toolchain internal/program/wire internal/program/wiretest internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
+const instruments = "cluster record internal/machine/space/spacetest internal/machine/transcript internal/program/launch internal/program/toolchain internal/program/wire internal/program/wiretest internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
 var pureStd = strings.Fields("bytes cmp embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +

@@ -244,7 +244,7 @@ func (m *Map[V]) Range(out *Out[V], who Who, cursor uint64, limit int) {
 	slot := cursor
 	for end := uint64(m.slots.n); slot < end && limit > 0 && slot-cursor < maxSkippedSlots+uint64(len(out.Effects)-first); slot++ {
 		if e := m.slots.at(uint32(slot)); e.rev != 0 {
-			c := m.slots.content(uint32(slot))
+			c := m.slots.contentInOrder(uint32(slot))
 			out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Key: c.key, Val: c.v})
 			limit--
 		}

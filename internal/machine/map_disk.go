@@ -109,18 +109,26 @@ func (p *placement[V]) sizeOf(e content[V]) int64 {
 
 // content returns the key and the value of a slot that is in use. The caller must not modify them.
 func (s *slots[V]) content(i uint32) *content[V] {
-	if c := &s.chunks[i/chunkSize]; c.table == nil {
+	c := &s.chunks[i/chunkSize]
+	if c.table == nil {
 		return &c.contents[i%chunkSize]
 	}
-	return s.readContent(i)
+	return s.parseContent(c.table.Get(space.NumberKey(uint64(i))))
+}
+
+// contentInOrder is content for a caller that goes through the slots.
+func (s *slots[V]) contentInOrder(i uint32) *content[V] {
+	if table := s.chunks[i/chunkSize].table; table != nil {
+		return s.parseContent(table.GetInOrder(space.NumberKey(uint64(i))))
+	}
+	return s.content(i)
 }
 
 // A record in a table is the length of the key in keyLenSize bytes, the key, and the value.
 const keyLenSize = 4
 
-func (s *slots[V]) readContent(i uint32) *content[V] {
-	record, ok := s.chunks[i/chunkSize].table.Get(space.NumberKey(uint64(i)))
-	if !ok {
+func (s *slots[V]) parseContent(record string, found bool) *content[V] {
+	if !found {
 		panic("an entry of a map is missing on the hub's disk: check the disk and start the hub again")
 	}
 

@@ -116,8 +116,13 @@ func (f *FrozenMap[V]) appendSlot(b []byte, slot uint32) []byte {
 		return binary.AppendUvarint(b, uint64(e.at))
 	}
 
+	var c *content[V]
+	if slot == f.next {
+		c = f.slots.contentInOrder(slot)
+	} else {
+		c = f.slots.content(slot)
+	}
 	b = binary.AppendUvarint(append(b, slotEntry), uint64(slot))
-	c := f.slots.content(slot)
 	b = binenc.AppendBytes(b, c.key)
 	f.scratch = f.appendValue(f.scratch[:0], c.v)
 	b = binenc.AppendBytes(b, f.scratch)

@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/span"
 )
@@ -24,6 +25,7 @@ type Settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
+	MapMemory                                                        int64
 
 	// Home and Spread place the goroutines of a woven program. They have no variables, because
 	// DISTGEAR_HOME reads like the name of a directory.
@@ -42,13 +44,13 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	Labels                                                           map[string]string
 	TTL                                                              string
-	Memory                                                           string
+	Memory, MapMemory                                                string
 	Home, Spread, Paged                                              []string
 }
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
@@ -79,6 +81,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.Credentials
 	case "memory":
 		return &f.Memory
+	case "map_memory":
+		return &f.MapMemory
 	case "ttl":
 		return &f.TTL
 	}
@@ -187,6 +191,13 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		}
 		s.TTL = d
 	}
+	if s.MapMemory == 0 && f.MapMemory != "" {
+		bytes, err := bytesize.Parse(f.MapMemory)
+		if err != nil {
+			return fmt.Errorf("map_memory in %s: %w", from, err)
+		}
+		s.MapMemory = bytes
+	}
 	return nil
 }
 
@@ -236,6 +247,9 @@ func (s *Settings) warnContradictions() {
 	if s.Route != "" && s.Peers == "" && s.Serve != "" {
 		s.warn("Route is set and Peers is not: this is the only hub of its cluster, and nothing outlives it in others; set Peers to the routes of all three")
 	}
+	if s.MapMemory != 0 && s.Serve != "" && s.Dir == "" {
+		s.warn("MapMemory has no effect: a hub without Dir keeps everything in memory")
+	}
 
 	externalNATS := strings.Contains(s.Serve, "://")
 	if s.Serve != "" && !externalNATS {
@@ -250,7 +264,11 @@ func (s *Settings) warnContradictions() {
 		why = "the ledger is kept by the NATS at " + address.Redact(s.Serve)
 	}
 	for _, x := range []struct{ name, v string }{{"Dir", s.Dir}, {"Route", s.Route}, {"Peers", s.Peers}} {
-		if x.v != "" && !(externalNATS && x.name == "Peers") { // Peers with an external NATS is an error later
+		if externalNATS && x.name == "Dir" && x.v != "" {
+			if s.MapMemory == 0 {
+				s.warn("Dir holds only what does not fit into memory: %s", why)
+			}
+		} else if x.v != "" && !(externalNATS && x.name == "Peers") { // Peers with an external NATS is an error later
 			s.warn("%s has no effect: %s", x.name, why)
 		}
 	}

@@ -62,6 +62,7 @@ func TestFill_Paging(t *testing.T) {
 
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
+		{"DISTGEAR_MAP_MEMORY", "much", "", `map_memory in environment: "much" is no size`},
 		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is no duration`},
 		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
 		{"DISTGEAR_LABELS", "a=1, a=2", "", "twice"},
@@ -166,7 +167,8 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Dir: "/data"}, want: "Dir has no effect: this process hosts no hub"},
 		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
-		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir has no effect: the ledger is kept by the NATS at " + hub},
+		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
+		{s: Settings{Serve: own}, env: "DISTGEAR_MAP_MEMORY", value: "1G", want: "MapMemory has no effect"},
 		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: is DISTGEAR_HUB meant?"},
 		{env: "distgear_hub", value: hub, want: "is DISTGEAR_HUB meant?"},
 		{env: "DISTGEAR_SERVICE_HOST", value: "10.0.0.1"}, // of Kubernetes, for a service called distgear
@@ -210,10 +212,10 @@ func TestPage(t *testing.T) {
 	}
 	page := string(text)
 
-	rows := regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\| `DISTGEAR_([A-Z]+)` \\| `([a-z]+)` \\|").FindAllStringSubmatch(page, -1)
+	rows := regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\| `DISTGEAR_([A-Z_]+)` \\| `([a-z_]+)` \\|").FindAllStringSubmatch(page, -1)
 	var got []string
 	for _, row := range rows {
-		if got = append(got, row[3]); !strings.EqualFold(row[1], row[3]) || !strings.EqualFold(row[2], row[3]) {
+		if got = append(got, row[3]); !strings.EqualFold(row[1], strings.ReplaceAll(row[3], "_", "")) || !strings.EqualFold(row[2], row[3]) {
 			t.Errorf("a row of several settings: %q", row[0])
 		}
 	}

@@ -74,7 +74,10 @@ type Pool struct {
 	dropped []*Table // were dropped while the pool was pinned
 	garbage []string // prefixes of dropped tables that the engine still has
 
-	lastRead Change // an operation of a machine reads the same key several times
+	// What was read from the engine since the last Flush.
+	lastRead Change   // an operation of a machine reads the same key several times
+	ahead    []Change // entries of aheadOf, in order; see Table.GetInOrder
+	aheadOf  *Table
 }
 
 // NewPool returns an empty pool, and resets the engine. With a nil engine, tables stay in memory.
@@ -117,7 +120,7 @@ func (p *Pool) Flush() {
 	}
 
 	p.Sweep()
-	p.err, p.lastRead = nil, Change{}
+	p.err, p.lastRead, p.aheadOf = nil, Change{}, nil
 	if len(changes) > 0 {
 		p.err = p.engine.Write(changes)
 	}

@@ -47,6 +47,39 @@ func (t *Table) Get(key string) (value string, ok bool) {
 	return last.Value, !last.Deleted
 }
 
+// GetInOrder reads this many entries or bytes at once.
+const (
+	aheadEntries = 256
+	aheadBytes   = 128 << 10
+)
+
+// GetInOrder is Get for a caller that will ask for the following keys next.
+func (t *Table) GetInOrder(key string) (value string, ok bool) {
+	if _, ok := t.pending[key]; ok || !t.written {
+		return t.Get(key)
+	}
+
+	p := t.pool
+	i, ok := slices.BinarySearchFunc(p.ahead, key, func(c Change, key string) int { return strings.Compare(c.Key, key) })
+	if ok && p.aheadOf == t {
+		return p.ahead[i].Value, true
+	}
+
+	clear(p.ahead)
+	p.ahead, p.aheadOf = p.ahead[:0], t
+	size := 0
+	for key, value := range t.writtenFrom(key) {
+		p.ahead = append(p.ahead, Change{Key: key, Value: value})
+		if size += len(value); size >= aheadBytes || len(p.ahead) == aheadEntries {
+			break
+		}
+	}
+	if len(p.ahead) == 0 || p.ahead[0].Key != key {
+		return "", false
+	}
+	return p.ahead[0].Value, true
+}
+
 // Put sets the value of key, which has at most MaxKey bytes.
 func (t *Table) Put(key, value string) { t.change(key, pendingValue{value: value}) }
 
@@ -113,10 +146,12 @@ func (t *Table) writtenFrom(key string) iter.Seq2[string, string] {
 		}
 		for key, value := range t.pool.engine.From(t.prefix + key) {
 			key, ok := strings.CutPrefix(key, t.prefix)
-			if !ok || !yield(key, value) {
+			if !ok {
 				return
 			}
-			t.reads++
+			if t.reads++; !yield(key, value) {
+				return
+			}
 		}
 	}
 }

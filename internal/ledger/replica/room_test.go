@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/distgear/distgear/internal/broker"
+)
+
+// stateDisk is the disk of a State.
+type stateDisk struct{ full atomic.Bool }
+
+func (d *stateDisk) room() error {
+	if d.full.Load() {
+		return errors.New("the disk is full")
+	}
+	return nil
+}
+
+func TestRoom_TheOnlyWriterRefuses(t *testing.T) {
+	t.Parallel()
+	var disk stateDisk
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	a := start(t, conn, Config{Memory: true, Eager: true, Room: disk.room})
+	eventually(t, "a writes", a.Writer)
+	a.put(t, "before")
+
+	disk.full.Store(true)
+	eventually(t, "the writer notices", a.Full)
+	if err := a.Submit([]byte("refused")); !errors.Is(err, ErrStorage) {
+		t.Fatal(err)
+	}
+
+	disk.full.Store(false)
+	eventually(t, "the writer has room", func() bool { return !a.Full() })
+	a.put(t, "after")
+}
+
+func TestRoom_AStandbyTakesOver(t *testing.T) {
+	t.Parallel()
+	var disk stateDisk
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	a := start(t, conn, Config{Memory: true, Room: disk.room})
+	eventually(t, "a accepts an entry", func() bool { return a.Submit([]byte("before")) == nil })
+	a.wantTold(t, "before")
+
+	disk.full.Store(true)
+	eventually(t, "a steps down", func() bool { return !a.Writer() })
+	b := start(t, conn, Config{Memory: true, Hub: "b"})
+	eventually(t, "b accepts an entry", func() bool { return b.Submit([]byte("meanwhile")) == nil })
+	b.wantTold(t, "meanwhile")
+	if entries, _ := a.state.all(); len(entries) != 1 {
+		t.Errorf("without room, a has applied %q", entries)
+	}
+
+	disk.full.Store(false)
+	equal(t, a, b)
+}
