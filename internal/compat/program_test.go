@@ -5,10 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/program/wire"
 	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/shared"
 )
 
 func startHub(t *testing.T, dir string) *hub.Hub {
@@ -29,8 +31,8 @@ func attach(t *testing.T, h *hub.Hub, name string) (*wiretest.Peer, *relay.Proce
 	return peer, p
 }
 
-// fillProgram stores a woven program with two processes, a goroutine and a wanted token. The hub
-// stops before the processes do.
+// fillProgram stores a woven program with two processes, a goroutine, a wanted token and a store.
+// The hub stops before the processes do.
 func fillProgram(t *testing.T, dir, name string) {
 	h := startHub(t, dir)
 	defer h.Close()
@@ -43,6 +45,25 @@ func fillProgram(t *testing.T, dir, name string) {
 	member.Expect(wire.Start)
 	member.Send(wire.Message{Kind: wire.Want, Key: wire.Key{Object: wire.ID(wire.Home, 1)}})
 	home.Expect(wire.Recall)
+	wiretest.Load{Records: storeRecords, Size: storeRecordSize}.Write(home)
+}
+
+const storeRecords, storeRecordSize = 10, 10_000
+
+// checkStores counts the stores that fillProgram has written. Only their homes could read them.
+func checkStores(t *testing.T, n *distgear.Node, want int) {
+	whole := 0
+	for o, err := range shared.Objects(t.Context(), n, "") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if o.Kind == "program" && o.OnDisk/storeRecordSize == storeRecords {
+			whole++
+		}
+	}
+	if whole != want {
+		t.Errorf("%d programs have their stores, want %d", whole, want)
+	}
 }
 
 // checkPrograms joins the programs that fillProgram has stored.

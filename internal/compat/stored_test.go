@@ -44,7 +44,11 @@ func TestStored(t *testing.T) {
 			if !slices.Contains([]string{"format-1.tgz", "format-2.tgz"}, filepath.Base(file)) { // these have no programs
 				checkPrograms(t, dir, "in the snapshot", "in the log")
 			}
-			check(t, open(t, dir, false))
+			w := open(t, dir, false)
+			if filepath.Base(file) >= "format-4.tgz" {
+				checkStores(t, w.node, 2)
+			}
+			check(t, w)
 		})
 	}
 }
