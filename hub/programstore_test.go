@@ -107,7 +107,7 @@ func TestPrograms_AreListedWithTheirUsage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer node.Leave(t.Context()) //nolint:errcheck // the hub ends too
+		defer node.Leave(t.Context())
 
 		usage := wire.Usage{Evicted: 7}
 		var listed shared.ObjectInfo

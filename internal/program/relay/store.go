@@ -160,14 +160,14 @@ func (c *storeClient) reportLoop() {
 	// Home's reports do not come in step with the ticks, so the rate is that of several.
 	var faults [5]uint64
 	for tick := 0; ; tick++ {
-		u, before := c.usage.Load(), &faults[tick%len(faults)]
+		u, before := c.usage.Load(), faults[tick%len(faults)]
 		window := time.Duration(min(max(tick, 1), len(faults))) * reportEvery
 		report, _ := json.Marshal(proto.ProgramReport{Name: c.config.Name, Usage: proto.ProgramUsage{ // strings and finite numbers
 			Objects: u.Objects, Bytes: u.Bytes, PagedMaps: u.PagedMaps, Resident: u.Resident, Evicted: u.Evicted,
-			Faults: u.Faults, FaultsPerSecond: float64(u.Faults-min(*before, u.Faults)) / window.Seconds(),
+			Faults: u.Faults, FaultsPerSecond: float64(u.Faults-min(before, u.Faults)) / window.Seconds(),
 			Collections: u.Collections, LastCollection: time.Duration(u.LastCollection), LastFreed: u.LastFreed,
 		}})
-		*before = u.Faults
+		faults[tick%len(faults)] = u.Faults
 		_ = c.process.hub.Publish(ledger.ProgramReportSubject("dg."+c.config.Cluster), report)
 
 		select {
