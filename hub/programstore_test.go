@@ -35,7 +35,7 @@ func exerciseStore(home relayed, disturbances int, disturb func()) {
 			disturb()
 		}
 		home.ExpectStore(model)
-		home.ChangeStore(model, random, testlength.Of(50, 400))
+		home.ChangeStore(model, random, 50)
 		home.ExpectStore(model)
 	}
 }
@@ -66,11 +66,17 @@ func TestProgramStore_OutlivesReconnects(t *testing.T) {
 	exerciseStore(attachHome(t, h.run), testlength.Of(1, 3), func() { link.cut(); link.heal() })
 }
 
-// At full length the store spans a snapshot of the ledger.
+// At full length the restart follows enough writes for a snapshot of the ledger.
 func TestProgramStore_DurableOutlivesRestarts(t *testing.T) {
 	t.Parallel()
 	h := newProgramHub(t, true)
-	exerciseStore(attachHome(t, h.run), testlength.Of(1, 4), func() { h.Close(); h.start(t) })
+	home := attachHome(t, h.run)
+	exerciseStore(home, 1, func() {
+		wiretest.Load{Records: testlength.Of(1, 900), Size: 100_000}.Write(home.Peer)
+		h.Close()
+		h.start(t)
+		home.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StoreDrop}, "map:"), wire.StoreDone)
+	})
 }
 
 func TestProgramStore_AtAnOlderHub(t *testing.T) {
