@@ -96,15 +96,17 @@ func resident() float64 {
 	return float64(pages * os.Getpagesize())
 }
 
-// atRest returns the heap and the resident memory of each process. It takes the least of three
-// samples, because one may fall into a collection.
+// atRest returns the heap and the resident memory of each process. It takes the least of several
+// samples, because each asks for a round of collection, and may fall into it.
 func atRest(pause time.Duration) (heap, rss [2]float64) {
 	heap, rss = [2]float64{1e18, 1e18}, [2]float64{1e18, 1e18}
-	for range 3 {
+	for range 2 {
 		inBoth(func(i int) {
 			time.Sleep(pause)
-			debug.FreeOSMemory()
-			heap[i], rss[i] = min(heap[i], float64(memoryStats().HeapAlloc)), min(rss[i], resident())
+			for range 5 {
+				debug.FreeOSMemory()
+				heap[i], rss[i] = min(heap[i], float64(memoryStats().HeapAlloc)), min(rss[i], resident())
+			}
 		})
 	}
 	return heap, rss
