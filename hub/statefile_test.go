@@ -69,8 +69,8 @@ func TestMapOnDisk_KillAndBackup(t *testing.T) {
 	hubs.Start(0)
 	checkPaged(t, n, entries)
 	geartest.Eventually(t, 0, "the hub says that it reads the map from disk", func() (ok bool) {
-		for o := range shared.Objects(within(t), n, "paged") {
-			ok = o.InMemory == 0 && o.OnDisk >= int64(entries*len(pagedValue(0))) && o.DiskReads > 0
+		for o, err := range shared.Objects(within(t), n, "paged") {
+			ok = err == nil && o.InMemory == 0 && o.OnDisk >= int64(entries*len(pagedValue(0))) && o.DiskReads > 0
 		}
 		return ok
 	})

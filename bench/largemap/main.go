@@ -131,16 +131,23 @@ func (t *trial) measure(ctx context.Context) (err error) {
 	last := len(t.configs) - 1
 
 	phase("fill", t.entries, func() error { return parallel(t.entries, store) })
-	phase("random loads", t.entries/4, func() error { return parallel(t.entries/4, load) })
-	phase("random stores", t.entries/2, func() error {
-		return parallel(t.entries/2, func(int) error { return store(rand.IntN(t.entries)) })
-	})
 	if last == 0 {
 		phase("backup", t.entries, func() error {
 			dir := filepath.Join(t.dir, "backup")
 			return errors.Join(hub.Backup(ctx, dir, hub.BackupConfig{URLs: t.urls[0]}), os.RemoveAll(dir))
 		})
+
+		// A standby on the first hub's NATS server builds the state without a copy of the log.
+		standby := hub.Config{URLs: t.urls[0], Dir: filepath.Join(t.dir, "standby"), MapMemory: t.configs[0].MapMemory}
+		t.configs, t.processes = append(t.configs, standby), append(t.processes, nil)
+		phase("late standby", t.entries, func() error { return t.start(1) })
+		t.kill(1)
+		t.processes = t.processes[:1]
 	}
+	phase("random loads", t.entries/4, func() error { return parallel(t.entries/4, load) })
+	phase("random stores", t.entries/2, func() error {
+		return parallel(t.entries/2, func(int) error { return store(rand.IntN(t.entries)) })
+	})
 	phase("restart", t.entries, func() error { t.kill(last); return t.start(last) })
 	if last > 0 {
 		phase("late join", t.entries, func() error {
@@ -225,6 +232,9 @@ func (t *trial) kill(i int) {
 // takePeaks returns each hub's peak resident memory since the last call, in MiB, or 0 if it has ended.
 func (t *trial) takePeaks() (peaks []int) {
 	for _, cmd := range t.processes {
+		if cmd == nil {
+			continue
+		}
 		proc := fmt.Sprint("/proc/", cmd.Process.Pid)
 		status, _ := os.ReadFile(proc + "/status")
 		_, rest, _ := strings.Cut(string(status), "VmHWM:")

@@ -288,7 +288,7 @@ func (m *Map[K, V]) Destroy(ctx context.Context) error {
 func (m *Map[K, V]) SetNearLimit(entries int) { m.near.limit = entries }
 
 // SetNearBytes sets how many bytes the near cache keeps, and evicts the excess.
-func (m *Map[K, V]) SetNearBytes(bytes int) { m.near.resize(m, bytes) }
+func (m *Map[K, V]) SetNearBytes(size int) { m.near.resize(m, size) }
 
 // NearLen returns how many entries the near cache has.
 func (m *Map[K, V]) NearLen() int { return m.near.len() }

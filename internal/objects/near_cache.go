@@ -180,11 +180,11 @@ func (n *nearCache[K, V]) evict(obj *ledger.Object, session machine.Session) {
 }
 
 // resize replaces both limits by one of bytes.
-func (n *nearCache[K, V]) resize(m *Map[K, V], bytes int) {
+func (n *nearCache[K, V]) resize(m *Map[K, V], size int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	n.limit, n.maxBytes = machine.MaxCachers, max(bytes, 1)
+	n.limit, n.maxBytes = machine.MaxCachers, max(size, 1)
 	if len(n.ring) > 0 {
 		n.evict(m.object(), n.ring[0].value.Load().session)
 	}
