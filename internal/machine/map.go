@@ -104,12 +104,12 @@ func (m *Map[V]) Store(out *Out[V], who Who, key string, v V, now, ttl int64) {
 		return
 	}
 
-	var existed uint64
-	if _, ok := m.slot(key); ok {
-		existed = 1
-	}
-	out.Add(Effect[V]{To: who, Code: OK, Num: m.rev + 1, Aux: existed})
+	answer, entries := len(out.Effects), m.index.n
+	out.Emit(who, OK, m.rev+1)
 	m.set(out, who.Session, key, v, now, ttl)
+	if existed := m.index.n == entries; existed {
+		out.Effects[answer].Aux = 1
+	}
 }
 
 // LoadOrStore reads the entry of key, or stores v if there is none.

@@ -118,10 +118,11 @@ func (s *slots[V]) content(i uint32) *content[V] {
 
 // contentInOrder is content for a caller that goes through the slots.
 func (s *slots[V]) contentInOrder(i uint32) *content[V] {
-	if table := s.chunks[i/chunkSize].table; table != nil {
-		return s.parseContent(table.GetInOrder(space.NumberKey(uint64(i))))
+	c := &s.chunks[i/chunkSize]
+	if c.table == nil {
+		return &c.contents[i%chunkSize]
 	}
-	return s.content(i)
+	return s.parseContent(c.table.GetInOrder(space.NumberKey(uint64(i))))
 }
 
 // A record in a table is the length of the key in keyLenSize bytes, the key, and the value.
@@ -153,12 +154,15 @@ func (s *slots[V]) putContent(i uint32, e content[V]) {
 
 // setValue replaces the value of a slot that is in use.
 func (s *slots[V]) setValue(i uint32, v V) {
-	old := *s.content(i)
-	if s.chunks[i/chunkSize].table == nil {
-		s.usage.InMemory -= s.sizeOf(old)
-	} else {
-		s.usage.OnDisk -= s.sizeOf(old)
+	if c := &s.chunks[i/chunkSize]; c.table == nil {
+		e := &c.contents[i%chunkSize]
+		s.usage.InMemory += s.sizeOf(content[V]{e.key, v}) - s.sizeOf(*e)
+		e.v = v
+		return
 	}
+
+	old := *s.content(i)
+	s.usage.OnDisk -= s.sizeOf(old)
 	s.putContent(i, content[V]{old.key, v})
 }
 
