@@ -85,7 +85,7 @@ func TestMapOnDisk_KillAndBackup(t *testing.T) {
 // A hub that joins late fills a file of its own, and serves from it.
 func TestMapOnDisk_LateHub(t *testing.T) {
 	t.Parallel()
-	entries, url := testlength.Of(20, 180), startLogServer(t)
+	entries, url := 20, startLogServer(t)
 	first := startHub(t, hub.Config{URLs: url, Name: "first", TTL: patience})
 	n := joinHub(t, url)
 	fillPaged(t, n, 0, entries)

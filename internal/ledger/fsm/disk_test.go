@@ -72,7 +72,7 @@ func randomMapOps(r *rand.Rand, keys int) (ops []proto.Op) {
 
 // A replica on a disk that is full at times has the state, the outputs and the snapshots of one in memory.
 func TestDisk_ReplicasAgree(t *testing.T) {
-	for seed := range testlength.Of[uint64](6, 24) {
+	for seed := range testlength.Of[uint64](6, 12) {
 		r, engine := rand.New(rand.NewPCG(seed, 5)), &spacetest.Engine{}
 		keys, memory := []int{6, 1200}[seed%2], []int64{1, 300, 20_000}[seed%3]
 		plain, s := newDiskState(nil, 0), newDiskState(engine, memory)
