@@ -109,6 +109,7 @@ func DGCoolDown() []uint32 {
 	forEachGRace(func(gp *g) {
 		if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
 			DGHeat(gp.dg.card)
+			gp.dgArguments.reheat()
 		}
 	})
 	startTheWorld(world)

@@ -25,8 +25,9 @@ const (
 // dgArguments is a part of g: the latest arguments of assembly and of system calls. Those of
 // assembly stay until others take their places.
 type dgArguments struct {
-	next uint8
-	ring [dgMostArguments]dgWrite
+	next    uint8
+	stayHot bool
+	ring    [dgMostArguments]dgWrite
 }
 
 // dgHotObjects holds objects that are hot as a whole, by their first card.
@@ -40,6 +41,18 @@ func dgHotObjectEntry(start uintptr) *uintptr {
 func (a *dgArguments) push(start, size uintptr) {
 	a.ring[a.next%dgMostArguments] = dgWrite{start, size}
 	a.next++
+}
+
+// dgKeepArgumentsHot precedes assembly that no barrier can follow.
+func dgKeepArgumentsHot() { getg().dgArguments.stayHot = true }
+
+// reheat is a part of a cool-down.
+func (a *dgArguments) reheat() {
+	for i := 0; a.stayHot && i < len(a.ring); i++ {
+		if dgIsSharedAddress(a.ring[i].start) {
+			a.ring[i].heat()
+		}
+	}
 }
 
 // dgEachAnnounced visits the writes that a goroutine may be making. The world is stopped.
@@ -117,6 +130,7 @@ func DGAfterRange(p unsafe.Pointer, size uintptr) {
 	if gp := getg(); !gp.dg.inside {
 		gp.dg.copying.start = 0
 	}
+	KeepAlive(p) // a survey must find the object reached or changed
 }
 
 // DGMayWrite precedes and follows assembly or a raw system call that is given p.
@@ -131,6 +145,7 @@ func DGMayWrite(p unsafe.Pointer, size uintptr) {
 		DGMarkSeen()
 		dgWrite{uintptr(p), size}.heat()
 	}
+	KeepAlive(p) // a survey must find the object reached or changed
 }
 
 // dgMayWriteThrough is DGMayWrite for a value and for the objects that it points to.

@@ -19,13 +19,16 @@ var dgSurvey struct {
 	reached []bool
 	cycle   uint32 // the first that has begun without the table
 	done    bool
+
+	markWatched bool
 }
 
 // DGSurvey sets reached for the objects that anything but *table leads to. records is the address of
-// an array in the table, which points to a record wherever reached is not set yet.
-func DGSurvey(table *unsafe.Pointer, records uintptr, reached []bool) {
+// an array in the table, which points to a record wherever reached is not set yet. If the table
+// leads to private objects, markWatched must be set: a weak pointer could bring one of them back.
+func DGSurvey(table *unsafe.Pointer, records uintptr, reached []bool, markWatched bool) {
 	mp := acquirem() // no cycle begins or ends meanwhile
-	dgSurvey.records, dgSurvey.reached = records, reached
+	dgSurvey.records, dgSurvey.reached, dgSurvey.markWatched = records, reached, markWatched
 	dgSurvey.cycle, dgSurvey.done = work.cycles.Load()+1, false
 	dgSurvey.table, *table = uintptr(*table), nil
 	releasem(mp)
@@ -44,6 +47,10 @@ func dgBeforeMarkingEnds() {
 		return
 	}
 	for work.cycles.Load() == dgSurvey.cycle && !dgSurvey.done {
+		if dgSurvey.markWatched {
+			dgSurvey.markWatched = false
+			dgMarkWatchedObjects()
+		}
 		for _, pp := range allp {
 			if wbBufFlush1(pp); !pp.gcw.empty() {
 				return

@@ -194,7 +194,7 @@ func survey() (unreached []*object) {
 	clear(wantedTokens[len(wantedTokens):cap(wantedTokens)])
 
 	records, reached := listForSurvey()
-	runtime.DGSurvey((*unsafe.Pointer)(unsafe.Pointer(&table)), records, reached)
+	runtime.DGSurvey((*unsafe.Pointer)(unsafe.Pointer(&table)), records, reached, gate.hidden)
 
 	count := 0
 	for _, isReached := range reached {

@@ -30,6 +30,15 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		}
 		extents = s.dgExtents(dgWrittenArguments(callee, n))
 	}
+
+	// A large result lies where a barrier behind the call would overwrite it.
+	largeResult := false
+	for _, field := range n.Fun.Type().Results() {
+		largeResult = largeResult || len(extents) > 0 && (returnResultAddr || !ssa.CanSSA(field.Type))
+	}
+	if largeResult {
+		s.dgCall("dgKeepArgumentsHot")
+	}
 	s.dgMayWrite(extents)
 
 	result := s.callNative(n, k, returnResultAddr, deferExtra)
@@ -38,14 +47,9 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 			aux.Fn = s.dgRedirect(aux.Fn)
 		}
 	}
-
-	// A large result lies where another call would overwrite it.
-	for _, field := range n.Fun.Type().Results() {
-		if len(extents) > 0 && (returnResultAddr || !ssa.CanSSA(field.Type)) {
-			return result
-		}
+	if !largeResult {
+		s.dgMayWrite(extents)
 	}
-	s.dgMayWrite(extents)
 	return result
 }
 
