@@ -101,3 +101,14 @@ func TestNumber(t *testing.T) {
 		t.Errorf("median: %v", m)
 	}
 }
+
+// BenchmarkRow reports each line as a metric, and package testing panics if one has no name.
+func TestRows_EveryLineIsLabelled(t *testing.T) {
+	for _, r := range rows() {
+		for _, l := range r.lines {
+			if strings.TrimSpace(l.What+l.Unit) == "" {
+				t.Errorf("%s: %q has neither a unit nor a description", r.Name, l.value)
+			}
+		}
+	}
+}

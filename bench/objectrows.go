@@ -43,7 +43,7 @@ func objectRows() []row {
 		newRow("small", "memory beside a shared object of 32 B", "-size 32 keep", 1e6, both, memory...),
 		newRow("large", "the same, of 1 KiB", "-size 1024 keep", 500e3, both, memory...),
 		newRow("drop", "collections of the slower process until dropped objects are free in both", "-size 1024 drop", 100e3, woven,
-			line{value: "cycles", bar: bar{limit: 2, atMost: true}}),
+			line{value: "cycles", Unit: "cycles", bar: bar{limit: 2, atMost: true}}),
 		newRow("churn-small", "objects of 32 B are shared and dropped, and nothing else", "-size 32 churn", 2e6, woven, churn...),
 		newRow("churn-large", "the same, of 1 KiB", "-size 1024 churn", 500e3, woven, churn...),
 		newRow("churn-work", "the same, of 32 B, with 5 µs of work for each", "-size 32 -work 5us churn", 1e6, woven, churn...),
