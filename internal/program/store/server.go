@@ -54,6 +54,11 @@ const (
 
 	// slowLookup is the average time above which lookups seem to wait for the disk.
 	slowLookup = 40 * time.Microsecond
+
+	// ballastSize is the number of bytes by which a server in use seems larger to Go's collector.
+	// It keeps little and moves much, so the collector would run after every few answers, and
+	// return memory to the kernel that the next ones need.
+	ballastSize = 16 << 20
 )
 
 // A Server reads the stream of home, serves the store's frames, and passes on all others.
@@ -69,6 +74,7 @@ type Server struct {
 	home    *bufio.Reader
 	passing int64  // bytes that remain of a frame for the caller
 	answers []byte // to send before Read waits or returns
+	ballast []byte // never touched
 
 	goroutines    sync.WaitGroup
 	lookups, bulk chan struct{} // semaphores
@@ -145,6 +151,9 @@ func (s *Server) receive(size int) error {
 	var message wire.Message
 	if message.Parse(frame) {
 		c.count, c.request = message.Count, message.Body
+	}
+	if message.Kind == wire.Store && s.ballast == nil {
+		s.ballast = make([]byte, ballastSize)
 	}
 	lookup := size <= lookupSize && len(c.request) > 0 && c.request[0] == wire.StoreGet
 
