@@ -132,6 +132,8 @@ var policy = []importRule{
 
 	// The only package that reads YAML; checks addresses, labels and times.
 	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
+	// Reads its file as leniently as distgear.yaml is read.
+	{path: "internal/rights", may: "internal/settings go.yaml.in/yaml/v4"},
 	// Puts a node together, and may host the hub.
 	{path: ".", may: "cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},

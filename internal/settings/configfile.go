@@ -26,8 +26,8 @@ func readConfigFile(name string) (*rawSettings, error) {
 		return nil, err
 	}
 
-	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(decodeText(data), "\r\n", "\n"), "\r", "\n"), "\n")
-	if err := normalizeLines(lines); err != nil {
+	lines, err := CleanYAML(data)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if !slices.ContainsFunc(lines, hasContent) {
