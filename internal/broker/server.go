@@ -65,6 +65,8 @@ type Server struct {
 	logger      *serverLogger
 	storeConfig *server.JetStreamConfig // as at the start, for Revive; nil without a store
 	fixedLimit  bool                    // the user has set MaxStore
+
+	stopTrimming func() // nil if no log is on disk
 }
 
 // StartServer starts a server and waits until it accepts connections.
@@ -130,6 +132,9 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		if ns.ReadyForConnections(time.Millisecond) {
 			srv.storeConfig = ns.JetStreamConfig()
+			if cfg.Tier >= File {
+				srv.stopTrimming = startTrimming(ns.GlobalAccount())
+			}
 			return srv, nil
 		}
 		select {
@@ -160,6 +165,9 @@ func (s *Server) URL() string {
 
 // Close stops the server and waits until it has stopped.
 func (s *Server) Close() {
+	if s.stopTrimming != nil {
+		s.stopTrimming()
+	}
 	s.nats.Shutdown()
 	s.nats.WaitForShutdown()
 	s.releaseStore()

@@ -58,6 +58,10 @@ const routeReports = 60
 // syncInterval is how often the tier File syncs. It has no measurable cost.
 const syncInterval = 100 * time.Millisecond
 
+// catchUpWindow is how many bytes may be on their way to servers that copy a log. Both ends hold them
+// several times over. It fills 10 Gbit/s up to a round trip of 6 ms.
+const catchUpWindow = 8 << 20
+
 // errLocked is returned by flock for a file that is locked already.
 var errLocked = errors.New("taken")
 
@@ -162,6 +166,7 @@ func (s *Server) configureStore(opts *server.Options, cfg *ServerConfig) (err er
 	opts.SyncInterval = syncInterval
 	opts.SyncAlways = cfg.Tier == Sync
 	opts.JetStreamMaxStore = cmp.Or(cfg.MaxStore, cfg.nearlyFull)
+	opts.JetStreamMaxCatchup = catchUpWindow
 	s.fixedLimit = cfg.MaxStore > 0
 	opts.NoSystemAccount = cfg.Cluster == nil
 	return nil

@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// This test also fails if a new version of NATS has other private fields.
+func TestServer_ReleasesOldBlocks(t *testing.T) {
+	s, c := startStore(t, ServerConfig{Tier: File, Dir: t.TempDir()})
+	l := openLog(t, c, LogConfig{})
+	store := streamStores(s.nats.GlobalAccount())[0]
+
+	// Each record gets a block, which NATS would keep for longer than the test takes.
+	mu, cfg := fieldOf[sync.RWMutex](store, "mu"), fieldOf[server.FileStoreConfig](store, "fcfg")
+	mu.Lock()
+	cfg.BlockSize, cfg.CacheExpire = 1000, time.Hour
+	mu.Unlock()
+
+	const records = 8
+	record := strings.Repeat("x", 900)
+	readAll := func(last uint64) {
+		for seq := last; seq > 0; seq-- {
+			m, err := store.value.Addr().Interface().(server.StreamStore).LoadMsg(seq, nil)
+			if err != nil || string(privateOf(reflect.ValueOf(m)).field("msg").Bytes()) != record {
+				t.Fatalf("record %d is wrong: %v", seq, err)
+			}
+		}
+	}
+	for last := range uint64(records) {
+		if err := appendAll(t, l, last, record); err != nil {
+			t.Fatal(err)
+		}
+		readAll(last + 1)
+	}
+
+	held := func(i int) (held bool) {
+		var block private
+		store.read(func() { block = privateOf(store.field("blks").Index(i)) })
+		block.read(func() { held = !block.field("ecache").FieldByName("strong").IsNil() })
+		return held
+	}
+	tick, timeout := time.Tick(trimEvery), time.After(time.Minute)
+	for i := range records - recentBlocks {
+		for held(i) {
+			select {
+			case <-tick:
+			case <-timeout:
+				t.Fatalf("block %d stays in memory", i)
+			}
+		}
+	}
+
+	if !held(records - recentBlocks) {
+		t.Error("a recent block has left the memory")
+	}
+	readAll(records)
+}
