@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"os"
 	"runtime/debug"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/mem"
 
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/statefile"
+	"github.com/distgear/distgear/internal/memlimit"
 )
 
 // mapMemoryShare is the part of its memory that a hub gives to maps by default. The garbage collector
@@ -35,18 +34,15 @@ func (cfg *Config) stateConfig() fsm.Config {
 	return fsm.Config{Engine: statefile.New(cfg.Dir), MapMemory: cmp.Or(cfg.MapMemory, memoryLimit()/mapMemoryShare)}
 }
 
-// memoryLimit returns the least of the machine's memory, its container's limit and GOMEMLIMIT, in bytes.
+// memoryLimit returns the least of the machine's memory, its control groups' limits and GOMEMLIMIT, in bytes.
 func memoryLimit() int64 {
 	limit := int64(4 << 30) // if the system does not tell
 	if machine, err := mem.VirtualMemory(); err == nil {
 		limit = int64(machine.Total)
 	}
 
-	for _, file := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
-		text, _ := os.ReadFile(file)
-		if bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			limit = min(limit, bytes)
-		}
+	if allowed := memlimit.Read(os.DirFS("/")); allowed > 0 {
+		limit = min(limit, allowed)
 	}
 	return min(limit, debug.SetMemoryLimit(-1))
 }

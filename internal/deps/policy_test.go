@@ -30,6 +30,7 @@ var policy = []importRule{
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/address"},
+	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
 	{path: "internal/userjson"},
 	// Decodes JSON that people typed by userjson, and plain types by a faster library.
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
@@ -81,7 +82,7 @@ var policy = []importRule{
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.
-	{path: "internal/program/launch", may: "internal/bytesize internal/program/host internal/program/wire"},
+	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/program/wire"},
 
 	// ── NATS, and commands between nodes over it.
 
@@ -109,7 +110,7 @@ var policy = []importRule{
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "github.com/shirou/gopsutil/v4 internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/internal/memlimit"
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/wire"
 )
@@ -246,7 +247,7 @@ func environment(o *Options, i, processors int) []string {
 		wire.EnvSpread+"="+strings.Join(o.Spread, ","),
 		wire.EnvPaged+"="+strings.Join(o.Paged, ","),
 		wire.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
-		wire.EnvMachineMemory+"="+strconv.FormatInt(machineMemory(os.DirFS("/")), 10),
+		wire.EnvMachineMemory+"="+strconv.FormatInt(memlimit.Read(os.DirFS("/")), 10),
 	)
 }
 
