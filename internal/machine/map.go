@@ -49,6 +49,10 @@ type Map[V any] struct {
 	thawing *cellsByHash // cells of the keys that Thaw has read; nil after Thawed
 }
 
+// MaxMapEntries is the most entries that a map has, and that Thaw accepts. An operation that would
+// add another changes nothing, and is answered Invalid with Aux Full.
+const MaxMapEntries = 1 << 28
+
 // KeepTTL is added to a time to live that applies only to a new entry: an existing entry keeps
 // its expiry time.
 const KeepTTL = math.MinInt64
@@ -103,6 +107,9 @@ func (m *Map[V]) Store(out *Out[V], who Who, key string, v V, now, ttl int64) {
 		out.Emit(who, Invalid, 0)
 		return
 	}
+	if m.refuseIfFull(out, who, key) {
+		return
+	}
 
 	answer, entries := len(out.Effects), m.index.n
 	out.Emit(who, OK, m.rev+1)
@@ -128,6 +135,9 @@ func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int
 		out.Add(Effect[V]{To: who, Code: OK, Num: e.rev, Aux: 1, Val: m.slots.content(slot).v})
 		return
 	}
+	if m.refuseIfFull(out, who, key) {
+		return
+	}
 
 	out.Emit(who, OK, m.rev+1)
 	m.set(out, who.Session, key, v, now, ttl)
@@ -143,7 +153,7 @@ func (m *Map[V]) CompareAndSwap(out *Out[V], who Who, key string, rev uint64, v 
 		out.Emit(who, Invalid, 0)
 		return
 	}
-	if m.refuseMismatch(out, who, key, rev) {
+	if m.refuseMismatch(out, who, key, rev) || m.refuseIfFull(out, who, key) {
 		return
 	}
 
@@ -293,6 +303,23 @@ func (m *Map[V]) Revision() uint64 { return m.rev }
 
 // Entries returns the number of entries.
 func (m *Map[V]) Entries() int { return m.index.n }
+
+// Slots returns the number of entries and free slots. A snapshot has both.
+func (m *Map[V]) Slots() int { return int(m.slots.n) }
+
+// refuseIfFull answers Invalid if key would exceed MaxMapEntries, and reports whether it did. A node
+// would take Refused for a failed comparison, and try again.
+func (m *Map[V]) refuseIfFull(out *Out[V], who Who, key string) bool {
+	if m.index.n < MaxMapEntries {
+		return false
+	}
+
+	_, exists := m.slot(key)
+	if !exists {
+		out.Add(Effect[V]{To: who, Code: Invalid, Aux: Full})
+	}
+	return !exists
+}
 
 // refuseMismatch answers Refused if the revision of key is not rev, and reports whether it did.
 func (m *Map[V]) refuseMismatch(out *Out[V], who Who, key string, rev uint64) bool {

@@ -311,3 +311,24 @@ func TestMap_ExpiryIsInOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestMap_RefusesEntriesBeyondItsLimit(t *testing.T) {
+	var x Map[string]
+	var o out
+	x.Store(&o, who(1), "old", "v", 0, 0)
+	x.index.n = MaxMapEntries
+	o.Reset()
+
+	x.Store(&o, who(1), "new", "v", 0, 0)
+	x.LoadOrStore(&o, who(1), "new", "v", 0, 0)
+	x.CompareAndSwap(&o, who(1), "new", 0, "v", 0, 0)
+	full := effect{To: who(1), Code: Invalid, Aux: Full}
+	expect(t, &o, full, full, full)
+
+	x.Store(&o, who(1), "old", "w", 0, 0)
+	expect(t, &o, effect{To: who(1), Code: OK, Num: 2, Aux: 1})
+
+	x.Delete(&o, who(1), "old", 0)
+	x.Store(&o, who(1), "new", "v", 0, 0)
+	expect(t, &o, effect{To: who(1), Code: OK, Num: 3}, effect{To: who(1), Code: OK, Num: 4})
+}

@@ -69,7 +69,7 @@ func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
 
 func (m *Map[V]) thawHead(r *binenc.Reader) error {
 	*m = Map[V]{rev: r.Uvarint(), slots: m.dropSlots()}
-	n, head, entries := r.Uint(maxSlots), r.Uint(maxSlots), r.Uvarint()
+	n, head, entries := r.Uint(MaxMapEntries), r.Uint(MaxMapEntries), r.Uvarint()
 	m.restoreWatchers(r)
 	if !r.End() || entries > n || head > n {
 		return ErrMalformed
@@ -82,9 +82,6 @@ func (m *Map[V]) thawHead(r *binenc.Reader) error {
 	m.slots.chunks, m.slots.n, m.slots.freeHead = make([]chunk[V], (n+chunkSize-1)/chunkSize), uint32(n), uint32(head)
 	return nil
 }
-
-// maxSlots limits the number of slots that a head part may announce.
-const maxSlots = 1 << 28
 
 // cellsByHash holds the cells of an index that is built at once, grouped by the first bits of their
 // hashes. Cells added in that order go to neighboring buckets, which are in the processor's caches:

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -152,6 +153,8 @@ func (m *Map[K, V]) Call(ctx context.Context, what string, op MapOp[K, V]) (a Ma
 	m.calls.Put(c)
 
 	switch {
+	case a.Code == machine.Invalid && a.Aux == machine.Full:
+		return a, m.fullError()
 	case a.Code == machine.Invalid && (op.TTL < 0 || op.Verb == proto.VerbMapTimeLeft):
 		return a, fmt.Errorf("%w: %s of %s %q: the hub is of a version that does not keep or tell times to live", ErrInvalid, what, m.Kind, m.Name)
 	case a.Code == machine.Invalid:
@@ -181,6 +184,10 @@ func (c *mapCall[K, V]) encode(op *MapOp[K, V]) (err error) {
 		}
 	}
 	return nil
+}
+
+func (m *Map[K, V]) fullError() error {
+	return fmt.Errorf("%w: map %q has %d entries; delete some, or use several maps", fault.ErrOverloaded, m.Name, machine.MaxMapEntries)
 }
 
 // callAlone performs an operation in a process that is alone. If values are encoded there, the caller gets a

@@ -131,6 +131,9 @@ func (a *aloneMap[K, V]) call(ctx context.Context, what string, op *MapOp[K, V])
 	if a.seesExpiry {
 		a.setTimer()
 	}
+	if answer.Code == machine.Invalid && answer.Aux == machine.Full {
+		return answer, a.m.fullError()
+	}
 	return answer, nil
 }
 
