@@ -94,7 +94,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 		state.UndoRounds = ledgerWindow
 	}
 	srv.state = fsm.New(state)
-	cfg.Window, cfg.Room = ledgerWindow, srv.tendStateFile
+	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendStateFile, srv.state.Shrinkage
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)

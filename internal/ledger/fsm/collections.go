@@ -9,6 +9,7 @@ import (
 type sharedMap struct {
 	machine.Map[Value]
 	counted int64 // its share of State.mapMemory
+	bytes   int64 // its share of State.mapBytes
 }
 
 func newMap(_, floor uint64) stateMachine {
@@ -116,7 +117,7 @@ func (x *sharedMap) AppendBinary(b []byte) []byte { return x.Map.AppendBinary(b,
 // Restore implements stateMachine.
 func (x *sharedMap) Restore(b []byte) error { return x.Map.Restore(b, parseValue) }
 
-func (x *sharedMap) elements() int { return x.Entries() + x.Cachers() }
+func (x *sharedMap) elements() int { return x.Slots() + x.Cachers() }
 
 func (x *sharedMap) freeze(sink machine.Sink) frozen { return x.Freeze(sink, appendValue) }
 

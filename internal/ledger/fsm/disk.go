@@ -14,6 +14,25 @@ type diskState struct {
 	spaces    map[*object]*space.Space
 	mapMemory int64        // the sum of sharedMap.counted
 	victims   []*sharedMap // the maps to evict from, largest first
+
+	mapBytes  int64 // of the keys and values of all maps, wherever they are
+	peakBytes int64 // bulkBytes of the last snapshot that was written or restored, or the most seen since
+}
+
+// Shrinkage implements replica.Config.Shrinkage, for maps and spaces.
+func (s *State) Shrinkage() int64 {
+	now := s.bulkBytes()
+	s.peakBytes = max(s.peakBytes, now)
+	return s.peakBytes - now
+}
+
+// bulkBytes returns the size of all maps and spaces.
+func (s *State) bulkBytes() int64 {
+	bytes := s.mapBytes
+	for _, sp := range s.spaces {
+		bytes += sp.Bytes()
+	}
+	return bytes
 }
 
 // Pool returns the pool that holds what the state has on disk. Restore replaces it. While it has an
@@ -74,6 +93,11 @@ func (s *State) recount(x *sharedMap) {
 	now := x.Evictable()
 	s.mapMemory += now - x.counted
 	x.counted = now
+
+	usage := x.Usage()
+	bytes := usage.InMemory + usage.OnDisk
+	s.mapBytes += bytes - x.bytes
+	x.bytes = bytes
 }
 
 // chooseVictims selects the maps that take the most memory, so that small ones stay there. It visits

@@ -188,3 +188,69 @@ func TestDisk_SnapshotOfWhatIsDestroyed(t *testing.T) {
 		t.Errorf("the space has %v", got)
 	}
 }
+
+// snapshotParts writes a whole snapshot, and calls meanwhile when it has begun.
+func (s *State) snapshotParts(meanwhile func()) (parts [][]byte) {
+	next, stop := s.Snapshot()
+	defer stop()
+	meanwhile()
+	for {
+		part, last := next(100)
+		if parts = append(parts, bytes.Clone(part)); last {
+			return parts
+		}
+	}
+}
+
+func TestDisk_Shrinkage(t *testing.T) {
+	s := newDiskState(&spacetest.Engine{}, 1)
+	want := func(when string, bytes int64) {
+		t.Helper()
+		if got := s.Shrinkage(); got != bytes {
+			t.Errorf("%s: %d bytes, want %d", when, got, bytes)
+		}
+	}
+	s.fillMap(1, 10, make([]byte, 99))
+	(&call{State: s, obj: s.names["a"]}).space().Put("k", "v")
+	want("filled", 0)
+
+	full := s.snapshotParts(func() { s.applyNext(1, 7, proto.Op{Verb: proto.VerbMapClear, Handle: 1}) })
+	want("cleared during a snapshot", 1000)
+	_, stop := s.Snapshot()
+	stop()
+	want("after a snapshot that was given up", 1000)
+	s.snapshotParts(func() {})
+	want("after a complete one", 0)
+
+	if err := s.Restore(slices.Values(full)); err != nil {
+		t.Fatal(err)
+	}
+	s.applyNext(1, 7, proto.Op{Verb: proto.VerbDestroy, Handle: 1})
+	want("restored and destroyed", 1002)
+}
+
+// A map that was large is written in parts, even if few entries are left or none.
+func TestDisk_SnapshotOfFreeSlots(t *testing.T) {
+	const slots = 200
+	for left := range 2 {
+		s := newDiskState(&spacetest.Engine{}, 1)
+		s.fillMap(1, slots, nil)
+		for i := range slots - left {
+			s.applyNext(1, 7, proto.Op{Verb: proto.VerbMapDelete, Handle: 1, Key: fmt.Append(nil, i)})
+		}
+		then := s.whole()
+
+		var written *snapshot
+		parts := s.snapshotParts(func() { written = s.activeSnapshot })
+		if written.numLarge != 1 {
+			t.Errorf("%d left: the map was written at once", left)
+		}
+		if err := s.Restore(slices.Values(parts)); err != nil || !bytes.Equal(s.whole(), then) {
+			t.Fatalf("%d left: the snapshot differs: %v", left, err)
+		}
+		s.fillMap(1, 3, nil)
+		if n := s.mapNamed("a").Entries(); n != left+3 {
+			t.Errorf("%d left and 3 stored: %d entries", left, n)
+		}
+	}
+}

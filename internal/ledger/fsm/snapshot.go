@@ -75,6 +75,7 @@ type snapshot struct {
 	stopObjects func()
 	frozen      []frozen // not yet completely written
 	numLarge    uint64
+	bulk        int64 // bulkBytes at the beginning
 	ended       bool
 }
 
@@ -92,7 +93,7 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 	}
 
 	s.gen++
-	x := &snapshot{State: s, out: []byte{snapshotVersion}}
+	x := &snapshot{State: s, out: []byte{snapshotVersion}, bulk: s.bulkBytes()}
 	x.nextObject, x.stopObjects = iter.Pull(maps.Values(s.names)) // a map may change while it is walked
 	s.activeSnapshot = x
 	s.pool.Pin()
@@ -157,7 +158,7 @@ func (x *snapshot) writeNext(size int) {
 
 		b := binary.AppendUvarint(x.begin(recEnd), x.sessions)
 		x.end(binary.AppendUvarint(b, x.objects))
-		x.ended = true
+		x.ended, x.peakBytes = true, x.bulk
 	}
 }
 
@@ -352,6 +353,7 @@ func (s *State) Restore(parts iter.Seq[[]byte]) error {
 	if err != nil {
 		s.reset()
 	}
+	s.peakBytes = s.bulkBytes()
 	return err
 }
 

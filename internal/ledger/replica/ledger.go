@@ -140,6 +140,10 @@ type Config struct {
 	// Nil means that there is always room.
 	Room func() error
 
+	// Shrinkage is called like a method of the State, after the writer's rounds. It returns by how many
+	// bytes the State has shrunk since its last snapshot. Nil means none.
+	Shrinkage func() int64
+
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
 	purgeStep int           // zero: the constant
 }

@@ -23,13 +23,21 @@ func (l *Ledger) checkRoom() error {
 	return err
 }
 
-// awaitRoom waits until the State has room. The writer must not call it.
+// awaitRoom waits until the State has room, or Leave is called. The writer must not call it.
 func (l *Ledger) awaitRoom(ctx context.Context) error {
 	for {
 		err := l.checkRoom()
 		if err == nil {
 			return nil
 		}
+
+		l.mu.Lock()
+		leaving := l.leaving
+		l.mu.Unlock()
+		if leaving {
+			return errLeft
+		}
+
 		select {
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), err)

@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/internal/broker"
 )
@@ -56,4 +58,24 @@ func TestRoom_AStandbyTakesOver(t *testing.T) {
 
 	disk.full.Store(false)
 	equal(t, a, b)
+}
+
+func TestRoom_AStandbyThatWaitsCanLeave(t *testing.T) {
+	t.Parallel()
+	var disk stateDisk
+	var checks atomic.Int64
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	a := start(t, conn, Config{Memory: true, Room: func() error { checks.Add(1); return disk.room() }})
+	eventually(t, "a writes", a.Writer)
+
+	disk.full.Store(true)
+	eventually(t, "a steps down", func() bool { return !a.Writer() })
+	checks.Store(0)
+	eventually(t, "a waits for room", func() bool { return checks.Load() > 1 })
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if a.Leave(ctx); ctx.Err() != nil {
+		t.Error("Leave has waited for room")
+	}
 }

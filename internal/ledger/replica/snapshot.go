@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -36,6 +37,19 @@ const (
 
 // snapshotRetryDelay is the pause after a snapshot that had to be given up.
 const snapshotRetryDelay = 2 * time.Second
+
+// snapshotDue reports whether a snapshot would now shorten the log enough to be worth its cost.
+func (l *Ledger) snapshotDue() bool {
+	if l.snapshot != nil || l.purgeBefore != 0 || l.ticks < l.nextSnapshotAt {
+		return false
+	}
+
+	// One small entry can delete most of the state. Every start would go on loading all of it.
+	if l.cfg.Shrinkage != nil && l.cfg.Shrinkage() >= max(l.cfg.SnapshotBytes, int64(l.snapSize/2)) {
+		return true
+	}
+	return l.bytes-l.snapBytes >= max(uint64(l.cfg.SnapshotBytes), l.snapSize)
+}
 
 // startSnapshot begins a snapshot of the state after the last record that was sent.
 func (l *Ledger) startSnapshot() {
@@ -204,13 +218,15 @@ func (l *Ledger) startRestore(ctx context.Context) *snapshotReader {
 	r := &snapshotReader{parts: make(chan []byte, piecesAhead), done: make(chan struct{})}
 	go func() { // end waits for it
 		defer close(r.done)
-		r.err = l.cfg.State.Restore(func(yield func([]byte) bool) {
+		var waitErr error
+		err := l.cfg.State.Restore(func(yield func([]byte) bool) {
 			for part := range r.parts {
-				if l.awaitRoom(ctx) != nil || !yield(part) {
+				if waitErr = l.awaitRoom(ctx); waitErr != nil || !yield(part) {
 					return
 				}
 			}
 		})
+		r.err = cmp.Or(waitErr, err)
 	}()
 	return r
 }

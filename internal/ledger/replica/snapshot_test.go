@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -429,4 +430,23 @@ func FuzzParse(f *testing.F) {
 			t.Fatal(h)
 		}
 	})
+}
+
+func TestSnapshot_WhenTheStateHasShrunk(t *testing.T) {
+	t.Parallel()
+	var shrinkage atomic.Int64
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	a := start(t, conn, Config{Memory: true, Eager: true, SnapshotBytes: 1 << 20, Shrinkage: shrinkage.Load})
+	eventually(t, "a writes", a.Writer)
+
+	shrinkage.Store(1<<20 - 1)
+	a.put(t, "first")
+	a.put(t, "second")
+	if n := a.state.snapshots(); n != 0 {
+		t.Fatalf("%d snapshots too early", n)
+	}
+
+	shrinkage.Add(1)
+	a.put(t, "third")
+	eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
 }

@@ -334,7 +334,7 @@ func (l *Ledger) sendNext() bool {
 	eachEntry(c.buf[headLen+1:], func(e []byte) bool { l.cfg.State.Apply(now, e); return true })
 	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, release: l.cfg.State.Cut()})
 
-	if l.snapshot == nil && l.purgeBefore == 0 && l.ticks >= l.nextSnapshotAt && l.bytes-l.snapBytes >= max(uint64(l.cfg.SnapshotBytes), l.snapSize) {
+	if l.snapshotDue() {
 		l.startSnapshot()
 	}
 	return true
