@@ -30,7 +30,11 @@ var policy = []importRule{
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/address"},
+<<<<<<< Updated upstream
 	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
+=======
+	{path: "internal/certs"},
+>>>>>>> Stashed changes
 	{path: "internal/userjson"},
 	// Decodes JSON that people typed by userjson, and plain types by a faster library.
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},

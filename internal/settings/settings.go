@@ -23,6 +23,7 @@ import (
 // Settings holds the fields of distgear.Config that can also be set in the environment or in a file.
 type Settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
+	TLS, Rights                                                      string
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
 	MapMemory                                                        int64
@@ -42,6 +43,7 @@ type Settings struct {
 // rawSettings holds the settings of one source: the environment or a file.
 type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
+	TLS, Rights                                                      string
 	Labels                                                           map[string]string
 	TTL                                                              string
 	Memory, MapMemory                                                string
@@ -50,7 +52,7 @@ type rawSettings struct {
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "rights"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
@@ -79,6 +81,10 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.Token
 	case "credentials":
 		return &f.Credentials
+	case "tls":
+		return &f.TLS
+	case "rights":
+		return &f.Rights
 	case "memory":
 		return &f.Memory
 	case "map_memory":
@@ -163,6 +169,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	}{
 		{&s.Cluster, f.Cluster}, {&s.Name, f.Name}, {&s.Dir, f.Dir}, {&s.Token, f.Token}, {&s.Credentials, f.Credentials},
 		{&s.Route, strings.TrimSpace(f.Route)}, {&s.Peers, strings.TrimSpace(f.Peers)}, {&s.Memory, strings.TrimSpace(f.Memory)},
+		{&s.TLS, strings.TrimSpace(f.TLS)}, {&s.Rights, strings.TrimSpace(f.Rights)},
 	} {
 		if *x.to == "" {
 			*x.to = x.v
