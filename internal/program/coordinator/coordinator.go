@@ -44,7 +44,8 @@ type Machine struct {
 
 	lastNumber uint32
 	processes  []*process // the live ones, by number
-	tokens     map[wire.Key]*token
+	tokens     map[wire.Key]*packedToken
+	packer     packer
 	goroutines map[uint64]goroutine
 
 	ended bool
@@ -65,7 +66,7 @@ type process struct {
 
 // New returns a run without processes.
 func New(send Send) *Machine {
-	return &Machine{output: send, tokens: map[wire.Key]*token{}, goroutines: map[uint64]goroutine{}}
+	return &Machine{output: send, tokens: map[wire.Key]*packedToken{}, goroutines: map[uint64]goroutine{}}
 }
 
 // Next returns the number that the next Join gives out.

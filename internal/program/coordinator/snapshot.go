@@ -39,7 +39,7 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	for _, key := range slices.SortedFunc(maps.Keys(m.tokens), compareKeys) {
 		w.Uint(key.Object)
 		w.Uint(key.Offset)
-		writeToken(&w, m.tokens[key])
+		w = append(w, m.tokens[key].encoded...)
 	}
 
 	w.Uint(uint64(len(m.goroutines)))
@@ -92,7 +92,7 @@ func Restore(state []byte, send Send) (*Machine, error) {
 	}
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		key := wire.Key{Object: r.Uint(), Offset: r.Uint()}
-		m.tokens[key] = readToken(r)
+		m.storeToken(key, readToken(r))
 	}
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		g := wire.Goroutine{ID: r.Uint(), To: uint32(r.Uint()), Pinned: r.Bool(), Name: r.Text(), Body: bytes.Clone(r.Bytes())}
@@ -141,7 +141,8 @@ func (m *Machine) processesValid() bool {
 
 // referencesValid reports whether tokens and goroutines name only live processes.
 func (m *Machine) referencesValid() bool {
-	for _, t := range m.tokens {
+	for _, packed := range m.tokens {
+		t := packed.unpack()
 		if t.writer != 0 && m.find(t.writer) == nil ||
 			slices.ContainsFunc(t.readers, func(r reader) bool { return m.find(r.process) == nil }) ||
 			slices.ContainsFunc(t.requests, func(r request) bool { return m.find(r.process) == nil }) {

@@ -33,21 +33,57 @@ type request struct {
 	needs   wire.Needs
 }
 
-// token returns the state of a key, which at first is with the maker of the object.
+// packedToken is a token between two messages, encoded as in a snapshot. A program may have millions
+// of tokens, but in few different states. Those in one state share its bytes, so a token costs no
+// more than its place in the map, even if it has readers.
+type packedToken struct{ encoded []byte } // never changed
+
+func (p *packedToken) unpack() *token { return readToken(&wire.Reader{Rest: p.encoded}) }
+
+// maxStates bounds the memory of a packer. Tokens in a state that it has forgotten keep their bytes.
+const maxStates = 4096
+
+// packer returns the same packedToken for tokens in the same state.
+type packer struct {
+	states  map[string]*packedToken
+	scratch wire.Writer
+}
+
+func (p *packer) pack(t *token) *packedToken {
+	slices.SortFunc(t.readers, func(a, b reader) int { return cmp.Compare(a.process, b.process) }) // for fewer states
+	p.scratch = p.scratch[:0]
+	writeToken(&p.scratch, t)
+	if packed := p.states[string(p.scratch)]; packed != nil {
+		return packed
+	}
+
+	if p.states == nil || len(p.states) == maxStates {
+		p.states = map[string]*packedToken{}
+	}
+	packed := &packedToken{slices.Clone(p.scratch)}
+	p.states[string(p.scratch)] = packed
+	return packed
+}
+
+// token returns a copy of the state of a key, which at first is with the maker of the object.
 func (m *Machine) token(key wire.Key) *token {
-	t := m.tokens[key]
-	if t == nil {
-		t = &token{writer: wire.Maker(key.Object)}
-		if m.find(t.writer) == nil {
-			t.free(wire.Everything)
-		}
-		m.tokens[key] = t
+	if packed, ok := m.tokens[key]; ok {
+		return packed.unpack()
+	}
+
+	t := &token{writer: wire.Maker(key.Object)}
+	if m.find(t.writer) == nil {
+		t.free(wire.Everything)
 	}
 	return t
 }
 
+func (m *Machine) storeToken(key wire.Key, t *token) { m.tokens[key] = m.packer.pack(t) }
+
 func (m *Machine) want(from uint32, message *wire.Message) {
 	t := m.token(message.Key)
+	defer m.storeToken(message.Key, t)
+
 	isReader := slices.ContainsFunc(t.readers, func(r reader) bool { return r.process == from })
 	if t.writer == from || isReader && !message.Write {
 		return
@@ -76,17 +112,20 @@ func (m *Machine) release(from uint32, release wire.Release) {
 		t.removeReader(from)
 	}
 	m.serve(release.Key, t)
+	m.storeToken(release.Key, t)
 }
 
 // freeTokens takes a lost process out of all tokens.
 func (m *Machine) freeTokens(lost uint32) {
 	var wanted []wire.Key
-	for key, t := range m.tokens {
+	for key, packed := range m.tokens {
+		t := packed.unpack()
 		if t.writer == lost {
 			t.free(wire.Everything)
 		}
 		t.removeReader(lost)
 		t.removeRequests(lost)
+		m.storeToken(key, t)
 		if len(t.requests) > 0 {
 			wanted = append(wanted, key)
 		}
@@ -94,7 +133,9 @@ func (m *Machine) freeTokens(lost uint32) {
 
 	slices.SortFunc(wanted, compareKeys)
 	for _, key := range wanted {
-		m.serve(key, m.tokens[key])
+		t := m.token(key)
+		m.serve(key, t)
+		m.storeToken(key, t)
 	}
 }
 
@@ -172,7 +213,7 @@ func compareKeys(a, b wire.Key) int {
 // forget drops the tokens of objects that were freed.
 func (m *Machine) forget(objects []uint64) {
 	slices.Sort(objects)
-	maps.DeleteFunc(m.tokens, func(key wire.Key, _ *token) bool {
+	maps.DeleteFunc(m.tokens, func(key wire.Key, _ *packedToken) bool {
 		_, freed := slices.BinarySearch(objects, key.Object)
 		return freed
 	})
