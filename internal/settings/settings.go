@@ -57,6 +57,9 @@ var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers",
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
 
+// variableNames are the settings that the environment may have: those of a node and of a woven program.
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "page_dir", "run", "role", "members", "durable", "modes", "cache"})
+
 const envPrefix = "DISTGEAR_"
 
 // stringField returns the field of the named setting, or nil if there is none or it is not a
@@ -229,10 +232,10 @@ func (s *Settings) warnMisspelled(file string) {
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
 		short, ok := strings.CutPrefix(strings.ToUpper(name), envPrefix)
-		if !ok || slices.Contains(settingNames, strings.ToLower(short)) && name == strings.ToUpper(name) {
+		if !ok || slices.Contains(variableNames, strings.ToLower(short)) && name == strings.ToUpper(name) {
 			continue
 		}
-		if f := suggestSetting(strings.ToLower(short), settingNames); f != "" {
+		if f := suggestSetting(strings.ToLower(short), variableNames); f != "" {
 			s.warn("the variable %s is not read: is %s%s meant?", name, envPrefix, strings.ToUpper(f))
 		}
 	}

@@ -171,6 +171,9 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Serve: own}, env: "DISTGEAR_MAP_MEMORY", value: "1G", want: "MapMemory has no effect"},
 		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: is DISTGEAR_HUB meant?"},
 		{env: "distgear_hub", value: hub, want: "is DISTGEAR_HUB meant?"},
+		{env: "DISTGEAR_PAGE", value: "main.m", want: "is DISTGEAR_PAGED meant?"},
+		{env: "DISTGEAR_MEMROY", value: "1G", want: "is DISTGEAR_MEMORY meant?"},
+		{env: "DISTGEAR_PAGE_DIR", value: "/data"},
 		{env: "DISTGEAR_SERVICE_HOST", value: "10.0.0.1"}, // of Kubernetes, for a service called distgear
 		{ymlToo: true, want: "distgear.yml is not read"},
 	} {
