@@ -116,6 +116,23 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 	return r
 }
 
+// sampleLoop lets the state measure how many entries per second its maps read from disk.
+func (srv *ledgerServer) sampleLoop() {
+	ctx, cancel := context.WithCancel(context.Background())
+	srv.wg.Go(func() { <-srv.quit; cancel() })
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-ticker.C:
+			_ = srv.ledger.Do(ctx, func() { srv.state.SampleReads(time.Now()) }) // fails only at the end
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // status returns the status of the hub and its ledger. srv may be nil.
 func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	st := &ledger.HubStatus{

@@ -113,6 +113,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	close(srv.ready)
 	srv.wg.Go(srv.expireLoop)
 	srv.wg.Go(srv.answerReads)
+	srv.wg.Go(srv.sampleLoop)
 	return srv, nil
 }
 

@@ -69,8 +69,9 @@ func TestMapOnDisk_KillAndBackup(t *testing.T) {
 	hubs.Start(0)
 	checkPaged(t, n, entries)
 	geartest.Eventually(t, 0, "the hub says that it reads the map from disk", func() (ok bool) {
+		checkPaged(t, n, entries) // keeps the rate above zero
 		for o, err := range shared.Objects(within(t), n, "paged") {
-			ok = err == nil && o.InMemory == 0 && o.OnDisk >= int64(entries*len(pagedValue(0))) && o.DiskReads > 0
+			ok = err == nil && o.InMemory == 0 && o.OnDisk >= int64(entries*len(pagedValue(0))) && o.DiskReads > 0 && o.DiskReadsPerSecond > 0
 		}
 		return ok
 	})

@@ -67,6 +67,8 @@ type ObjectInfo struct {
 	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
 	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
 
+	DiskReadsPerSecond float64 `json:"disk_reads_per_second,omitempty"` // of a map, over the last five seconds
+
 	Program *ProgramInfo `json:"program,omitempty"` // nil unless the object is a running program
 }
 
@@ -187,7 +189,7 @@ func Objects(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Obj
 				}
 
 				if strings.HasPrefix(name, prefix) {
-					all = append(all, ObjectInfo{name, o.Kind, o.Param, o.Open, nodeNames(n, o.Nodes), o.Entries, o.Waiting, o.Value, o.InMemory, o.OnDisk, o.DiskReads, (*ProgramInfo)(o.Program)})
+					all = append(all, ObjectInfo{name, o.Kind, o.Param, o.Open, nodeNames(n, o.Nodes), o.Entries, o.Waiting, o.Value, o.InMemory, o.OnDisk, o.DiskReads, o.DiskReadsPerSecond, (*ProgramInfo)(o.Program)})
 				}
 			}
 			return all

@@ -13,13 +13,13 @@ import (
 // running programs, and the maps that have been on disk.
 func memoryRows(objects []shared.ObjectInfo) (rows [][]string) {
 	programs := [][]string{{"PROGRAM", "SHARED", "SHARED SIZE", "RESIDENT", "EVICTED", "ON DISK", "FAULTS/S", "LAST COLLECTION"}}
-	maps := [][]string{{"MAP", "IN MEMORY", "ON DISK", "FAULTS"}}
+	maps := [][]string{{"MAP", "IN MEMORY", "ON DISK", "FAULTS", "FAULTS/S"}}
 	for _, o := range objects {
 		switch {
 		case o.Program != nil:
 			programs = append(programs, programRow(o))
 		case o.Kind == "map" && (o.OnDisk > 0 || o.DiskReads > 0):
-			maps = append(maps, []string{o.Name, bytesize.Format(o.InMemory), bytesize.Format(o.OnDisk), fmt.Sprint(o.DiskReads)})
+			maps = append(maps, []string{o.Name, bytesize.Format(o.InMemory), bytesize.Format(o.OnDisk), fmt.Sprint(o.DiskReads), fmt.Sprintf("%.0f", o.DiskReadsPerSecond)})
 		}
 	}
 

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/distgear/distgear/internal/machine/space"
 )
@@ -17,6 +18,8 @@ type diskState struct {
 
 	mapBytes  int64 // of the keys and values of all maps, wherever they are
 	peakBytes int64 // bulkBytes of the last snapshot that was written or restored, or the most seen since
+
+	readSamples map[*sharedMap][]readSample // of the maps that have been on disk, oldest first
 }
 
 // Shrinkage implements replica.Config.Shrinkage, for maps and spaces.
@@ -33,6 +36,47 @@ func (s *State) bulkBytes() int64 {
 		bytes += sp.Bytes()
 	}
 	return bytes
+}
+
+// readSample is the number of entries that a map had read from disk at some time.
+type readSample struct {
+	at    time.Time
+	reads uint64
+}
+
+// rateIntervals is the number of intervals between samples over which a rate is taken.
+const rateIntervals = 5
+
+// SampleReads records how many entries each map has read from disk, for the rates that Page
+// reports. The hub calls it every second: the ledger's own time stands still while nothing changes.
+func (s *State) SampleReads(now time.Time) {
+	for x, samples := range s.readSamples {
+		if len(samples) > rateIntervals {
+			samples = slices.Delete(samples, 0, 1)
+		}
+		s.readSamples[x] = append(samples, readSample{now, x.Usage().DiskReads})
+	}
+}
+
+// startSampling includes a map in SampleReads, which must not visit all objects.
+func (s *State) startSampling(x *sharedMap) {
+	if s.readSamples == nil {
+		s.readSamples = map[*sharedMap][]readSample{}
+	}
+	if _, ok := s.readSamples[x]; !ok {
+		s.readSamples[x] = nil
+	}
+}
+
+// readRate returns the entries per second that a map has lately read from disk.
+func (s *State) readRate(x *sharedMap) float64 {
+	samples := s.readSamples[x]
+	if len(samples) == 0 {
+		return 0
+	}
+
+	first, last := samples[0], samples[len(samples)-1]
+	return float64(last.reads-first.reads) / max(last.at.Sub(first.at).Seconds(), 1)
 }
 
 // Pool returns the pool that holds what the state has on disk. Restore replaces it. While it has an
@@ -61,6 +105,7 @@ func (s *State) freeDisk(o *object) {
 	s.dropSpace(o)
 	if x, ok := o.stateMachine.(*sharedMap); ok {
 		x.DropTable()
+		delete(s.readSamples, x)
 		s.recount(x)
 	}
 }
@@ -83,6 +128,7 @@ func (s *State) boundMemory(changed stateMachine) {
 		}
 		if victim := s.victims[0]; victim.Evict(s.pool) {
 			s.recount(victim)
+			s.startSampling(victim)
 		} else {
 			s.victims = s.victims[1:]
 		}

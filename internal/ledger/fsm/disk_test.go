@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -252,5 +253,37 @@ func TestDisk_SnapshotOfFreeSlots(t *testing.T) {
 		if n := s.mapNamed("a").Entries(); n != left+3 {
 			t.Errorf("%d left and 3 stored: %d entries", left, n)
 		}
+	}
+}
+
+func TestDisk_ReadRate(t *testing.T) {
+	s := newDiskState(&spacetest.Engine{}, 1)
+	forAllKeys := func(verb proto.Verb) {
+		for key := range 50 {
+			s.applyNext(1, 7, proto.Op{Verb: verb, Handle: 1, Req: 1, Key: fmt.Append(nil, key), Val: []byte("value")})
+		}
+		s.Pool().Flush()
+	}
+	listed := func() proto.ObjectState { return s.objectState(s.names["a"]) }
+
+	forAllKeys(proto.VerbMapStore)
+	s.SampleReads(time.Unix(0, 0))
+	before := listed().DiskReads
+	forAllKeys(proto.VerbMapLoad)
+	reads := float64(listed().DiskReads - before)
+	if reads == 0 {
+		t.Fatal("nothing was read from disk")
+	}
+
+	for second, want := range []float64{reads, reads / 2, reads / 3, reads / 4, reads / 5, 0} {
+		s.SampleReads(time.Unix(int64(second+1), 0))
+		if got := listed().DiskReadsPerSecond; got != want {
+			t.Errorf("after %d s the rate is %v, want %v", second+1, got, want)
+		}
+	}
+
+	s.freeDisk(s.names["a"])
+	if len(s.readSamples) > 0 {
+		t.Error("a map that was removed is still sampled")
 	}
 }

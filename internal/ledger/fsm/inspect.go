@@ -229,6 +229,7 @@ func (s *State) objectState(o *object) proto.ObjectState {
 	case *sharedMap:
 		u := x.Usage()
 		st.Entries, st.InMemory, st.OnDisk, st.DiskReads = x.Entries(), u.InMemory, u.OnDisk, u.DiskReads
+		st.DiskReadsPerSecond = s.readRate(x)
 	case *topic:
 		st.Entries = x.Subscribers()
 	case *executor:

@@ -93,6 +93,8 @@ type ObjectState struct {
 	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
 	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
 
+	DiskReadsPerSecond float64 `json:"disk_reads_per_second,omitempty"` // of a map, over the last five seconds
+
 	Program *ProgramUsage `json:"program,omitempty"` // set by the hub; not part of the ledger
 }
 
