@@ -1,35 +1,79 @@
 package gateway
 
 import (
-	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/base64"
-	"encoding/binary"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/distgear/distgear/internal/rights"
 )
 
-// authorize returns nil if the request may be served, and the refusal otherwise.
-func (h *handler) authorize(r *http.Request, ticket string) *problem {
-	if h.cfg.Token != "" {
-		// Host and Origin need no check: a page of another site has no token to send.
-		if h.hasToken(r) || isReadOnly(r) && h.validTicket(ticket, time.Now()) {
-			return nil
-		}
-		p := refusal(http.StatusUnauthorized, "unauthorized", "this gateway needs Authorization: Bearer and its token")
-		if ticket != "" {
-			p.Detail = "the ticket is over, or of another gateway, or the request is no GET: POST /v1/tickets makes another"
-		}
-		return p
+// A client is who has sent a request.
+type client struct {
+	rights.Identity
+
+	table    *rights.Table // that lists the client; nil for Config.Token and for local programs
+	byTicket bool
+}
+
+// The names of the clients that the rights file does not list.
+const tokenHolder, localProgram = "(cluster token)", "(this machine)"
+
+func (c Config) needsSignIn() bool { return c.Token != "" || c.Rights != "" }
+
+// authenticate finds the client by the token, the ticket or the certificate, in this order.
+func (h *handler) authenticate(r *http.Request, ticket string) (client, *problem) {
+	if !h.cfg.needsSignIn() {
+		return client{Identity: rights.Identity{Name: localProgram, Rights: rights.All}}, h.requireLocal(r)
 	}
 
+	// With a token, Host and Origin need no check: a page of another site has none to send.
+	token := bearerToken(r)
+	if h.isClusterToken(token) {
+		return client{Identity: rights.Identity{Name: tokenHolder, Rights: rights.All}}, nil
+	}
+	table := h.rights.Table()
+	if id, ok := table.ByToken(token); ok {
+		return client{Identity: id, table: table}, nil
+	}
+	if name, ok := h.readTicket(ticket, table, time.Now()); ok && isReadOnly(r) {
+		if name == "" {
+			name, table = tokenHolder, nil
+		}
+		return client{rights.Identity{Name: name, Rights: rights.Look}, table, true}, nil
+	}
+
+	p := refusal(http.StatusUnauthorized, "unauthorized", "this gateway needs Authorization: Bearer and its token")
+	switch certificate := clientCertificate(r); {
+	case ticket != "":
+		p.Detail = "the ticket is over, or of another gateway, or the request is no GET: POST /v1/tickets makes another"
+	case certificate != nil && token == "":
+		if id, ok := table.ByCertificate(certificate); ok {
+			return client{Identity: id, table: table}, h.requireOwnPage(r)
+		}
+		p.Detail += fmt.Sprintf("; no rights file lists the certificate %q", rights.CertificateName(certificate))
+	}
+	return client{}, p
+}
+
+// clientCertificate returns the verified certificate of the request's connection, or nil. A
+// connection may outlast its certificate.
+func clientCertificate(r *http.Request) *x509.Certificate {
+	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || time.Now().After(r.TLS.VerifiedChains[0][0].NotAfter) {
+		return nil
+	}
+	return r.TLS.VerifiedChains[0][0]
+}
+
+// requireLocal refuses all but programs on this machine.
+func (h *handler) requireLocal(r *http.Request) *problem {
 	// Without a token, any client that is served can do everything, so serve only programs on
 	// this machine. Two other kinds of request also arrive over loopback and must be refused:
 	// those forwarded by a local proxy, and those of web pages in a local browser. A page may
@@ -43,17 +87,27 @@ func (h *handler) authorize(r *http.Request, ticket string) *problem {
 	if !isLoopbackHost(r.Host) {
 		return refusal(http.StatusForbidden, "forbidden", fmt.Sprintf("a gateway without a token answers for localhost only, not for Host %q", r.Host))
 	}
+	return h.requireOwnPage(r)
+}
+
+// requireOwnPage refuses a change that a web page of a foreign origin asks for.
+func (h *handler) requireOwnPage(r *http.Request) *problem {
 	if err := h.csrf.Check(r); err != nil {
 		return refusal(http.StatusForbidden, "forbidden", err.Error())
 	}
 	return nil
 }
 
-// hasToken reports whether the request carries the gateway's bearer token.
-func (h *handler) hasToken(r *http.Request) bool {
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	sum := sha256.Sum256([]byte(strings.TrimSpace(token))) // comparing hashes hides the token's length
-	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(sum[:], h.tokenHash[:]) == 1
+func bearerToken(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(token)
+	}
+	return ""
+}
+
+func (h *handler) isClusterToken(token string) bool {
+	sum := sha256.Sum256([]byte(token)) // comparing hashes hides the token's length
+	return token != "" && subtle.ConstantTimeCompare(sum[:], h.tokenHash[:]) == 1
 }
 
 func isReadOnly(r *http.Request) bool {
@@ -89,105 +143,4 @@ func isLoopbackHost(hostport string) bool {
 	}
 	ip, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
 	return err == nil && ip.Unmap().IsLoopback()
-}
-
-// anyOrigin in Config.Origins allows pages of all sites.
-const anyOrigin = "*"
-
-// handleCORS sets the headers that let pages of Config.Origins read the response, and reports
-// whether it has answered a preflight request. A preflight request needs no token, because
-// browsers send it without credentials.
-func (h *handler) handleCORS(w http.ResponseWriter, r *http.Request) (answered bool) {
-	if len(h.cfg.Origins) == 0 {
-		return false
-	}
-
-	head := w.Header()
-	head.Add("Vary", "Origin")
-	origin := r.Header.Get("Origin")
-	if origin == "" || !slices.Contains(h.cfg.Origins, origin) && !(h.cfg.Token != "" && slices.Contains(h.cfg.Origins, anyOrigin)) {
-		return false
-	}
-
-	head.Set("Access-Control-Allow-Origin", origin)
-	head.Set("Access-Control-Expose-Headers", "Distgear-Run, Distgear-Task, Location, Retry-After, WWW-Authenticate")
-	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
-		return false
-	}
-
-	if h.cfg.Token == "" && (!isLoopbackHost(r.Host) || proxyHeader(r.Header) != "") {
-		return false // the request itself would be refused
-	}
-	head.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE")
-	head.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, Content-Encoding, Accept, Last-Event-ID, Prefer, Distgear-By")
-	head.Set("Access-Control-Max-Age", "600")
-	if r.Header.Get("Access-Control-Request-Private-Network") == "true" {
-		head.Set("Access-Control-Allow-Private-Network", "true")
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return true
-}
-
-// ticketTTL is how long a ticket is valid.
-const ticketTTL = time.Minute
-
-type ticket struct {
-	Ticket  string    `json:"ticket"`
-	Expires time.Time `json:"expires"`
-}
-
-// createTicket serves POST /v1/tickets. A ticket authorizes GET and HEAD requests for ticketTTL.
-//
-// Tickets exist because a browser's EventSource cannot send the token in a header, and a token
-// in a URL would end up in proxy logs and browser histories.
-func (h *handler) createTicket(w http.ResponseWriter, r *http.Request) {
-	if _, p := h.readReason(w, r, false); p != nil {
-		h.writeProblem(w, r, p)
-		return
-	}
-
-	expires := time.Now().Add(ticketTTL).UTC().Truncate(time.Second)
-	h.writeJSON(w, r, http.StatusOK, ticket{h.signTicket(expires), expires})
-}
-
-// signTicket returns a ticket, which is its expiry time with a signature. All gateways with the
-// same token accept it, and none has to store it.
-func (h *handler) signTicket(expires time.Time) string {
-	b := binary.BigEndian.AppendUint64(nil, uint64(expires.Unix()))
-	mac := hmac.New(sha256.New, h.tokenHash[:])
-	mac.Write([]byte("distgear ticket"))
-	mac.Write(b)
-	return base64.RawURLEncoding.EncodeToString(mac.Sum(b))
-}
-
-// validTicket reports whether a ticket is correctly signed and has not expired.
-func (h *handler) validTicket(ticket string, now time.Time) bool {
-	b, err := base64.RawURLEncoding.DecodeString(ticket)
-	if err != nil || len(b) != 8+sha256.Size {
-		return false
-	}
-
-	expires := time.Unix(int64(binary.BigEndian.Uint64(b)), 0)
-	return hmac.Equal([]byte(h.signTicket(expires)), []byte(ticket)) && now.Before(expires)
-}
-
-// extractTicket removes the ticket from the query and returns it, so that later code neither
-// logs it nor treats it as a parameter.
-func extractTicket(r *http.Request) (*http.Request, string) {
-	if !strings.Contains(r.URL.RawQuery, "ticket=") {
-		return r, ""
-	}
-
-	q, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil || !q.Has("ticket") {
-		return r, ""
-	}
-	ticket := q.Get("ticket")
-	q.Del("ticket")
-
-	u := *r.URL
-	u.RawQuery = q.Encode()
-	r = r.WithContext(r.Context()) // copy: the caller's middleware still uses the original
-	r.URL = &u
-	return r, ticket
 }

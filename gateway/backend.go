@@ -45,6 +45,10 @@ type backend interface {
 	findSchedule(ctx context.Context, name schedules.Name) (schedules.Info, error)
 	changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error)
 
+	// The audit.
+	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record
+	readAudit(ctx context.Context, before int64, limit int) ([]auditRecord, error)
+
 	// The node itself.
 	name() cluster.NodeName
 	done() <-chan struct{} // closed when the node is out of its cluster

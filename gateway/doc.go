@@ -33,6 +33,6 @@
 // answered with 403. A proxy that adds none of the usual headers cannot be recognized, so
 // a gateway behind a proxy needs a token.
 //
-// HTTP is not encrypted. Beyond loopback, give the gateway a token and put a server with
-// TLS in front of it, or mount the handler from [New] in such a server.
+// Beyond loopback, set Config.TLS, or mount the handler from [New] in a server with TLS.
+// Config.Rights gives clients names, rights and limits; see docs/security.md.
 package gateway

@@ -147,7 +147,7 @@ func (h *handler) approveRun(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	a.Approved, a.By = *approved, cmp.Or(a.By, audit.Who(r.Context()))
+	a.Approved, a.By = *approved, cmp.Or(visitOf(r).listedName(), a.By, audit.Who(r.Context()))
 	id := record.RunID(r.PathValue("id"))
 	h.writeDurableOpResult(w, r, id, h.backend.approve(r.Context(), id, name, a))
 }

@@ -345,3 +345,9 @@ func stream1(ctx context.Context, h http.Handler, args []string) string {
 	h.ServeHTTP(w, request(ctx, "GET", args[0], args[1:]...))
 	return w.Body.String()
 }
+
+func (*fake) keepAudit(context.Context, *auditRecord) error { return nil }
+
+func (f *fake) readAudit(context.Context, int64, int) ([]auditRecord, error) {
+	return []auditRecord{}, f.listErr
+}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	_ "embed"
 	"errors"
@@ -12,8 +13,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/rights"
 	"github.com/distgear/distgear/internal/schedules"
 )
 
@@ -25,7 +26,7 @@ const maxInput = distgear.MaxPayload - 1
 
 // Config configures a gateway. The zero value is usable: no token, loopback only.
 type Config struct {
-	// Token is the bearer token that every request must carry. If it is empty, no token is
+	// Token is the bearer token that allows everything. If it and Rights are empty, no token is
 	// needed and only programs on this machine are served.
 	Token string
 
@@ -55,8 +56,18 @@ type Config struct {
 	// the node can leave within the 10 s that Docker gives a process to stop.
 	Grace time.Duration
 
-	// Logger receives warnings and panics. Nil means [slog.Default].
+	// Logger receives warnings, panics and the audit. Nil means [slog.Default].
 	Logger *slog.Logger
+
+	// Rights is the path of the file that gives further tokens and client certificates their
+	// rights and limits; see docs/security.md. Changes count within a second. If the file cannot
+	// be read, [Listen] fails, and the handler of [New] logs that and accepts only Token.
+	Rights string
+
+	// TLS is a folder with ca.crt, tls.crt and tls.key, as "distgear certs" makes it. [Listen]
+	// then serves HTTPS, and follows changes of the files. Empty means HTTP. [New] ignores TLS,
+	// and takes the client certificates that the enclosing server has verified.
+	TLS string
 }
 
 func (c Config) withDefaults() Config {
@@ -84,12 +95,13 @@ func (c Config) withDefaults() Config {
 var openAPI []byte
 
 // handler is the gateway: an http.Handler over a backend. It is safe for concurrent use: only
-// waitList, which has its own lock, changes after newHandler.
+// rights, accounts and waitList, which have their own locks, change after newHandler.
 //
 // A request is served on the goroutine of net/http, in these steps:
 //
 //  1. ServeHTTP sets the deadlines and answers a CORS preflight request.
-//  2. authorize checks the token or ticket or, without a token, that the client is local.
+//  2. authenticate finds out who asks (auth.go), and admit checks that client's rights and
+//     limits, and keeps the audit (visit.go).
 //  3. The route's method parses the query and body (request.go) and calls the backend.
 //  4. The method writes JSON (response.go), a problem document (problem.go) or server-sent
 //     events (stream.go). Only streams start a goroutine; see pump.
@@ -101,12 +113,25 @@ type handler struct {
 	csrf      *http.CrossOriginProtection
 	quit      <-chan struct{} // closed to end all streams; may be nil
 	waitList  waitList
+
+	rights    *rights.File // may be nil
+	ticketKey [sha256.Size]byte
+	accounts  accounts
 }
 
 func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
 	h := &handler{backend: b, cfg: cfg.withDefaults(), mux: http.NewServeMux(), csrf: http.NewCrossOriginProtection(), quit: quit}
 	h.cfg.Token = strings.TrimSpace(cfg.Token) // a header cannot carry a trailing newline
 	h.tokenHash = sha256.Sum256([]byte(h.cfg.Token))
+	if h.ticketKey = h.tokenHash; h.cfg.Token == "" {
+		rand.Read(h.ticketKey[:])
+	}
+	if cfg.Rights != "" {
+		var err error
+		if h.rights, err = rights.Open(cfg.Rights, h.cfg.Logger); err != nil {
+			h.cfg.Logger.Error("gateway: nobody has the rights of the file", "error", err)
+		}
+	}
 
 	for _, origin := range cfg.Origins {
 		if err := h.csrf.AddTrustedOrigin(origin); err != nil && origin != anyOrigin {
@@ -168,6 +193,8 @@ func (h *handler) routes() []route {
 		{"POST", "/v1/executors/{name}/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume)},
 		{"POST", "/v1/executors/{name}/schedules/{schedule}/run", h.changeSchedule(schedules.Run)},
 		{"DELETE", "/v1/executors/{name}/schedules/{schedule}", h.changeSchedule(schedules.Remove)},
+		{"GET", "/v1/whoami", h.whoAmI},
+		{"GET", "/v1/audit", h.listAudit},
 		{"POST", "/v1/tickets", h.createTicket},
 		{"GET", "/v1/openapi.json", h.openAPI},
 		{"GET", "/metrics", h.metrics},
@@ -197,19 +224,18 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r, ticket := extractTicket(r)
-	if p := h.authorize(r, ticket); p != nil {
+	client, p := h.authenticate(r, ticket)
+	if p != nil {
 		h.writeProblem(w, r, p)
 		return
 	}
 
-	if who := r.Header.Get("Distgear-By"); who != "" {
-		r = r.WithContext(audit.By(r.Context(), who))
-	}
-	if _, pattern := h.mux.Handler(r); pattern == "" {
+	_, pattern := h.mux.Handler(r)
+	if pattern == "" {
 		h.writeNoRoute(w, r)
 		return
 	}
-	h.mux.ServeHTTP(w, r)
+	h.admit(w, r, client, pattern)
 }
 
 // writeNoRoute responds to a request that matches no route. It replaces the mux's plain-text

@@ -143,7 +143,9 @@ func TestTicket(t *testing.T) {
 	do(t, serve(&fake{}, Config{Token: "other"}), "GET", "/v1/members?"+opens, "").problem(t, 401, "unauthorized", "never ran")
 
 	now := time.Now()
-	if old := h.signTicket(now.Add(time.Second)); !h.validTicket(old, now) || h.validTicket(old, now.Add(2*time.Second)) {
+	old := h.signTicket("", nil, now.Add(time.Second))
+	_, before := h.readTicket(old, nil, now)
+	if _, after := h.readTicket(old, nil, now.Add(2*time.Second)); !before || after {
 		t.Error("a ticket does not end")
 	}
 }

@@ -38,6 +38,8 @@ var titles = map[string]string{
 	"wrong-input":        "The input is not what the event or action takes",
 	"unauthorized":       "A bearer token is needed",
 	"forbidden":          "The request may come from another site",
+	"no-right":           "The client does not have the right",
+	"over-limit":         "The client has reached one of its limits",
 	"not-found":          "There is no such thing",
 	"unknown-event":      "No node handles this event",
 	"unknown-run":        "No node remembers this run",
@@ -89,7 +91,7 @@ func (h *handler) writeProblem(w http.ResponseWriter, r *http.Request, p *proble
 			head.Set("Connection", "close")
 		}
 		head.Set("WWW-Authenticate", `Bearer realm="distgear"`)
-	case http.StatusServiceUnavailable:
+	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
 		head.Set("Retry-After", "1")
 	}
 

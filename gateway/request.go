@@ -97,6 +97,10 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *pro
 		return nil, badRequest("the body could not be read: " + err.Error())
 	}
 
+	if p := visitOf(r).account.charge(len(body)); p != nil {
+		return nil, p
+	}
+
 	// Clear the deadline: from now on, a read of the connection should end only if the client
 	// disconnects.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
@@ -149,6 +153,9 @@ func (h *handler) readObject(w http.ResponseWriter, r *http.Request, shape strin
 	if p == nil {
 		p = decodeObject(body, shape, fields)
 	}
+	if reason, ok := fields["reason"].(*string); ok {
+		visitOf(r).reason = *reason
+	}
 	return p
 }
 
@@ -179,7 +186,9 @@ func (h *handler) readReason(w http.ResponseWriter, r *http.Request, allowed boo
 	if allowed {
 		fields["reason"] = &reason
 	}
-	return reason, decodeObject(body, `{"reason": …}`, fields)
+	p = decodeObject(body, `{"reason": …}`, fields)
+	visitOf(r).reason = reason
+	return reason, p
 }
 
 // decodeObject decodes each field of a JSON object into the pointer that fields has for its

@@ -24,7 +24,8 @@ func (h *handler) writeJSON(w http.ResponseWriter, r *http.Request, status int, 
 
 // writeBody responds with body and a newline, within Config.Write. It ignores write errors,
 // which cannot be reported to the client.
-func (h *handler) writeBody(w http.ResponseWriter, _ *http.Request, status int, body []byte) {
+func (h *handler) writeBody(w http.ResponseWriter, r *http.Request, status int, body []byte) {
+	visitOf(r).status = status
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.cfg.Write))
 
 	head := w.Header()

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/certs"
+	"github.com/distgear/distgear/internal/rights"
 )
 
 // A Server is a gateway with its own listener. Create one with [Listen]; the zero value is not
@@ -41,7 +44,7 @@ func Serve(ctx context.Context, n *distgear.Node, addr string, cfg Config) error
 }
 
 // Listen binds addr, which has the form "host:port". Empty means [DefaultAddr], and port 0 means
-// any free port. An address other than loopback requires a token.
+// any free port. An address other than loopback requires a token or a rights file.
 //
 // The caller must call [Server.Serve], or [Server.Close] to release the address.
 func Listen(n *distgear.Node, addr string, cfg Config) (*Server, error) {
@@ -56,15 +59,44 @@ func listen(b backend, addr string, cfg Config) (*Server, error) {
 	}
 
 	cfg.Token = strings.TrimSpace(cfg.Token)
-	if cfg.Token == "" && !a.IP.IsLoopback() { // a.IP is nil for all addresses
+	if !cfg.needsSignIn() && !a.IP.IsLoopback() { // a.IP is nil for all addresses
 		return nil, fmt.Errorf("gateway: refusing to listen on %s without a token: whoever reaches it could raise events; set Config.Token (DISTGEAR_TOKEN of distgear hub), or listen on loopback (%s)", addr, DefaultAddr)
+	}
+
+	secure, err := cfg.openFiles()
+	if err != nil {
+		return nil, fmt.Errorf("gateway: %w", err)
 	}
 
 	ln, err := net.ListenTCP("tcp", a) // a, not addr: the name may resolve to something else by now
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
+	if secure != nil {
+		return newServer(b, tls.NewListener(ln, secure), cfg), nil
+	}
+	if !a.IP.IsLoopback() {
+		cfg.withDefaults().Logger.Warn("gateway: tokens and data travel in the clear; make certificates with `distgear certs`, and set DISTGEAR_TLS (Config.TLS)", "address", addr)
+	}
 	return newServer(b, ln, cfg), nil
+}
+
+// openFiles checks the rights file, and returns the settings for HTTPS, or nil for HTTP.
+func (c Config) openFiles() (secure *tls.Config, err error) {
+	if c.Rights != "" {
+		_, err = rights.Open(c.Rights, c.Logger)
+	}
+	if err != nil || c.TLS == "" {
+		return secure, err
+	}
+
+	set, err := certs.Open(c.TLS, c.withDefaults().Logger)
+	if err != nil {
+		return nil, err
+	}
+	secure = set.Server()
+	secure.NextProtos = []string{"h2", "http/1.1"} // with HTTP/1 a browser opens only six streams
+	return secure, set.CheckServer()
 }
 
 func newServer(b backend, ln net.Listener, cfg Config) *Server {
@@ -87,7 +119,12 @@ func (s *Server) Addr() net.Addr { return s.ln.Addr() }
 
 // URL returns the server's base URL for clients on this machine. If the server listens on all
 // interfaces, the host is the unspecified address.
-func (s *Server) URL() string { return "http://" + s.ln.Addr().String() }
+func (s *Server) URL() string {
+	if s.cfg.TLS != "" {
+		return "https://" + s.ln.Addr().String()
+	}
+	return "http://" + s.ln.Addr().String()
+}
 
 // Serve serves requests until ctx ends or [Server.Close] is called, and then returns nil. It
 // returns an error if the listener fails. Serve may be called only once.

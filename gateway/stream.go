@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/rights"
 	"github.com/distgear/distgear/record"
 )
 
@@ -120,6 +121,13 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 		err error
 	}
 
+	visit := visitOf(s.r)
+	if p := visit.account.openStream(); p != nil {
+		s.refuse(p)
+		return
+	}
+	defer visit.account.closeStream()
+
 	ctx, cancel := context.WithCancel(s.r.Context())
 	items := make(chan item) // unbuffered: a slow client slows the watch, which then merges changes
 	defer func() {
@@ -155,10 +163,14 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 				s.fail(it.err)
 				return
 			}
-			each(it.v)
+			if s.stillAllowed(visit) {
+				each(it.v)
+			}
 		case <-beat.C:
-			s.open()
-			s.send(": still here\n\n")
+			if s.stillAllowed(visit) {
+				s.open()
+				s.send(": still here\n\n")
+			}
 		case <-s.h.quit:
 			s.stop()
 		}
@@ -166,6 +178,18 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 			return
 		}
 	}
+}
+
+// stillAllowed reports whether the client may still look, and ends the stream if not.
+func (s *stream) stillAllowed(v *visit) bool {
+	if v.table == nil || v.byTicket && v.table == s.h.rights.Table() {
+		return true
+	}
+	if now, p := s.h.authenticate(s.r, ""); p == nil && now.May(rights.Look) {
+		return true
+	}
+	s.refuse(refusal(http.StatusUnauthorized, "unauthorized", "the rights have changed since the stream began"))
+	return false
 }
 
 // stop ends the stream because the gateway is stopping. It announces that in an event for
@@ -237,8 +261,7 @@ func (s *stream) send(text string) {
 	_ = rc.SetWriteDeadline(time.Time{})
 }
 
-// fail reports err and ends the stream. It sends a problem document if the header is not yet
-// written, and an "error" event otherwise.
+// fail reports err and ends the stream.
 func (s *stream) fail(err error) {
 	defer func() { s.aborted = true }()
 	if s.r.Context().Err() != nil {
@@ -251,7 +274,13 @@ func (s *stream) fail(err error) {
 	} else {
 		p = problemOfRun(err, s.run)
 	}
+	s.refuse(p)
+}
 
+// refuse ends the stream with a problem document if the header is not yet written, and with an
+// "error" event otherwise.
+func (s *stream) refuse(p *problem) {
+	s.aborted = true
 	if !s.opened {
 		s.h.writeProblem(s.w, s.r, p)
 		return

@@ -109,8 +109,8 @@ type app struct {
 	in        io.Reader
 	out, errs io.Writer
 
-	json           bool
-	gateway, token string
+	json                bool
+	gateway, token, tls string
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -122,13 +122,15 @@ func newRoot(a *app) *cobra.Command {
 	f := root.PersistentFlags()
 	f.BoolVar(&a.json, "json", false, "write JSON, one value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
-	f.StringVar(&a.token, "token", "", "the cluster's secret (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
+	f.StringVar(&a.token, "token", "", "the cluster's secret, or a token of its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
+	f.StringVar(&a.tls, "tls", "", "`folder` with ca.crt and, if there is a certificate to show, tls.crt and tls.key (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 
 	root.AddCommand(
 		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.testBinaryCmd(), a.agentCmd(),
 		a.hubCmd(), a.nodesCmd(), a.doctorCmd(), a.backupCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(),
+		a.loginCmd(), a.logoutCmd(), a.whoamiCmd(), a.tokenCmd(), a.auditCmd(),
 		a.objectsCmd(), a.locksCmd(), a.queuesCmd(),
 		a.demoCmd(), a.demoWorkerCmd(), a.versionCmd(),
 	)
@@ -152,9 +154,14 @@ func requireNonEmptyArgs(c *cobra.Command, args []string) error {
 
 // resolveToken returns the token from the --token flag, the environment or distgear.yaml.
 func (a *app) resolveToken() string {
-	s := settings.Settings{Token: cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"))}
-	_ = s.Fill(distgear.ConfigFile)   // a faulty file stops a hub, in Join, but not a gateway's client
-	return strings.TrimSpace(s.Token) // a secret written by echo ends with a newline
+	return strings.TrimSpace(a.resolveSettings().Token) // a secret written by echo ends with a newline
+}
+
+// resolveSettings returns the settings from the global flags, the environment and distgear.yaml.
+func (a *app) resolveSettings() settings.Settings {
+	s := settings.Settings{Token: cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN")), TLS: cmp.Or(a.tls, os.Getenv("DISTGEAR_TLS"))}
+	_ = s.Fill(distgear.ConfigFile) // a faulty file stops a hub, in Join, but not a gateway's client
+	return s
 }
 
 func (a *app) versionCmd() *cobra.Command {

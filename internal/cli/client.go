@@ -5,11 +5,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,6 +22,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/certs"
 	"github.com/distgear/distgear/internal/cli/show"
 )
 
@@ -31,26 +35,57 @@ type client struct {
 	getTimeout  time.Duration // limits GET requests other than streams
 	verbatim    bool          // the output is for programs: do not escape strings
 	http        *http.Client
+	certs       *certs.Set   // nil: the system's authorities, and no certificate
 	sawNATS     *atomic.Bool // the server sent the greeting of NATS
 }
 
-// newClient returns a client for the gateway that the flags or the environment name.
-func (a *app) newClient() (*client, error) {
-	base := cmp.Or(a.gateway, os.Getenv("DISTGEAR_GATEWAY"), defaultGateway)
-	if !strings.Contains(base, "://") {
+// gatewayURL returns the URL of the gateway that the flags or the environment name.
+func (a *app) gatewayURL() (string, error) {
+	base := cmp.Or(a.gateway, os.Getenv("DISTGEAR_GATEWAY"), gateway.DefaultAddr)
+	switch {
+	case strings.Contains(base, "://"):
+	case a.resolveSettings().TLS != "" || readLogin("https://"+strings.TrimRight(base, "/")) != login{}:
+		base = "https://" + base
+	default:
 		base = "http://" + base
 	}
+
 	u, err := url.Parse(base)
 	if err == nil && (u.Scheme == "nats" || u.Scheme == "tls") {
-		return nil, exitErrorf(Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
+		return "", exitErrorf(Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
 	}
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, exitErrorf(Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
+		return "", exitErrorf(Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
+	}
+	return strings.TrimRight(base, "/"), nil
+}
+
+// newClient returns a client for that gateway. Its credentials are from the flags, the
+// environment, the login or distgear.yaml, in this order.
+func (a *app) newClient() (*client, error) {
+	base, err := a.gatewayURL()
+	if err != nil {
+		return nil, err
 	}
 
-	c := &client{base: strings.TrimRight(base, "/"), token: a.resolveToken(), getTimeout: defaultGetTimeout, verbatim: a.json, sawNATS: new(atomic.Bool)}
+	fallback := readLogin(base)
+	if s := a.resolveSettings(); fallback == (login{}) {
+		fallback = login{s.Token, s.TLS}
+	}
+	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.json, sawNATS: new(atomic.Bool)}
+	c.token = strings.TrimSpace(cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"), fallback.Token))
+
+	var secure *tls.Config
+	if dir := cmp.Or(a.tls, os.Getenv("DISTGEAR_TLS"), fallback.TLS); dir != "" {
+		if c.certs, err = certs.Open(dir, slog.New(slog.NewTextHandler(a.errs, nil))); err != nil {
+			return nil, exitErrorf(Usage, "%w", err)
+		}
+		secure = c.certs.Client()
+	}
+
 	c.http = &http.Client{Transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
+		TLSClientConfig: secure,
+		Proxy:           http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
 		DisableKeepAlives: true, // a command sends few requests, and must leave no connection open
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, addr)
@@ -99,7 +134,10 @@ func (p *problem) err() error {
 	slug := p.Type[strings.LastIndex(p.Type, "#")+1:]
 	switch slug {
 	case "unauthorized":
-		text = "the gateway wants a token: give --token or DISTGEAR_TOKEN"
+		text = "the gateway wants a token: give --token or DISTGEAR_TOKEN, or use `distgear login`"
+		if _, ofCertificate, ok := strings.Cut(p.Detail, "; "); ok {
+			text += "\n" + ofCertificate
+		}
 	case "forbidden":
 		text += ": ask from the gateway's machine, or start it with a token"
 	case "unknown-event":
@@ -114,7 +152,7 @@ func (p *problem) err() error {
 		text += "\n`distgear tasks EXECUTOR` lists those that are known"
 	case "unknown-schedule":
 		text += "\n`distgear schedules` lists those there are"
-	case "overloaded", "unavailable", "stopping":
+	case "over-limit", "overloaded", "unavailable", "stopping":
 		text += ": try again later"
 	}
 
@@ -220,6 +258,11 @@ func (c *client) wrongProtocolError(err error) error {
 		return exitErrorf(Unreachable, "%s speaks NATS: nodes join a hub there (DISTGEAR_HUB). The hub's gateway has another port, which it printed when it started: give that with --gateway, such as %s", c.base, defaultGateway)
 	case strings.Contains(text, "server gave HTTP response to HTTPS client"):
 		return exitErrorf(Unreachable, "%s speaks HTTP without TLS: give --gateway with http://", c.base)
+	case strings.Contains(text, "tls: ") && strings.Contains(text, "certificate"):
+		if c.certs == nil {
+			return exitErrorf(Unreachable, "%s: %w\ngive --tls or DISTGEAR_TLS a folder with the cluster's ca.crt", c.base, err)
+		}
+		return exitErrorf(Unreachable, "%s: %w", c.base, c.certs.Explain(err))
 	case strings.Contains(text, "malformed HTTP"):
 		return exitErrorf(Unreachable, "%s speaks something else than HTTP: it is no gateway of DistGear", c.base)
 	}

@@ -133,6 +133,22 @@ To restore, start a single hub of the same --cluster on a copy of the directory.
 The command fails if it finds a problem.`,
 	},
 
+	"login": {
+		short: "Sign in to a gateway",
+		long: `Reads a token from the terminal or standard input, checks it at the gateway, and keeps it with --tls in the user's configuration folder. Without a token, the certificate of --tls signs in.
+
+Later commands use the login for this gateway only, unless flags or the environment give other credentials. A login does not choose the gateway: set DISTGEAR_GATEWAY.`,
+		example: `  distgear login --gateway https://h1.example:8422 --tls certs/anna`,
+	},
+	"logout": {short: "Forget the login for a gateway"},
+	"whoami": {short: "Show your name and rights at a gateway"},
+	"token": {
+		short:   "Make a token and its entry for the rights file",
+		long:    `Writes the entry, which has only a hash, to standard output, and the token to standard error.`,
+		example: `  distgear token anna --may operate >> rights.yaml`,
+	},
+	"audit": {short: "List what operators have done, newest first"},
+
 	"raise": {
 		short: "Raise an event and wait for its result",
 		long: `Raises an event with the given input, or with standard input for "-". Progress is written to standard error, the result to standard output. An interrupt or --timeout ends the waiting, not the run.

@@ -30,11 +30,8 @@ var policy = []importRule{
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/address"},
-<<<<<<< Updated upstream
 	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
-=======
 	{path: "internal/certs"},
->>>>>>> Stashed changes
 	{path: "internal/userjson"},
 	// Decodes JSON that people typed by userjson, and plain types by a faster library.
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
@@ -138,7 +135,7 @@ var policy = []importRule{
 	// The only package that reads YAML; checks addresses, labels and times.
 	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
-	{path: "internal/rights", may: "internal/settings go.yaml.in/yaml/v4"},
+	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Puts a node together, and may host the hub.
 	{path: ".", may: "cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},
@@ -158,12 +155,12 @@ var policy = []importRule{
 	// Lists the schedules of events and of executors as one.
 	{path: "internal/schedules", may: ". executor schedule"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: ". audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
+	{path: "gateway", may: "internal/certs internal/rights . audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
 	{path: "internal/program/bundle"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: ". hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/certs internal/rights . hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.

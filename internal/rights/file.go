@@ -3,6 +3,7 @@ package rights
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -82,7 +83,7 @@ func (f *File) load() (changed bool, err error) {
 	f.contents = contents
 	table, err := Parse(contents)
 	if err == nil {
-		f.table = table
+		f.table, table.version = table, sha256.Sum256(contents)
 	}
 	return err == nil, err
 }

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/settings"
 )
 
@@ -129,8 +131,10 @@ func (p *parser) readEntry(name, entry *yaml.Node) {
 			certificates = append(certificates, p.words(value)...)
 		case "node", "nodes":
 			id.Nodes = append(id.Nodes, p.words(value)...)
+		case "limits":
+			id.Limits = p.readLimits(value)
 		default:
-			p.fault(key, "the key is none of may, token, certificate, nodes")
+			p.fault(key, "the key is none of may, token, certificate, nodes, limits")
 		}
 	})
 
@@ -152,6 +156,27 @@ func (p *parser) readEntry(name, entry *yaml.Node) {
 	for _, pattern := range certificates {
 		p.addCertificate(name, id, strings.ToLower(pattern))
 	}
+}
+
+func (p *parser) readLimits(n *yaml.Node) (l Limits) {
+	fields := map[string]*int64{"rate": &l.Rate, "requests": &l.Requests, "streams": &l.Streams, "hourly": &l.Hourly}
+	p.eachPair(n, "limits such as `{rate: 100, hourly: 1GiB}`", func(key, value *yaml.Node) {
+		field := fields[strings.ToLower(key.Value)]
+		var err error
+		switch field {
+		case nil:
+			p.fault(key, "the limit is none of rate, requests, streams, hourly")
+			return
+		case &l.Hourly:
+			*field, err = bytesize.Parse(value.Value)
+		default:
+			*field, err = strconv.ParseInt(strings.NewReplacer("_", "", " ", "").Replace(value.Value), 10, 32)
+		}
+		if err != nil || *field <= 0 {
+			p.fault(value, "%s: want a whole number above zero or, for hourly, a size such as 1GiB", key.Value)
+		}
+	})
+	return l
 }
 
 // ParseRights returns the rights that words name, with those that they include.

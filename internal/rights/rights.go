@@ -25,7 +25,7 @@ type Right uint8
 // The rights. In a file, operate includes look and raise, and hub includes all.
 const (
 	Look    Right = 1 << iota // read at a gateway
-	Raise                     // raise events, send signals and submit tasks at a gateway
+	Raise                     // raise events at a gateway
 	Operate                   // every other change at a gateway
 	Join                      // be a node
 	Hub                       // be a hub
@@ -51,6 +51,15 @@ type Identity struct {
 	Name   string // of the entry or, for a certificate, of the certificate
 	Rights Right
 	Nodes  []string // patterns of the node names that it may have; none means only Name
+	Limits Limits
+}
+
+// Limits bound what an identity may cost each gateway. Zero means the gateway's default.
+type Limits struct {
+	Rate     int64 // requests per second
+	Requests int64 // under way at once
+	Streams  int64 // open at once
+	Hourly   int64 // bytes of request bodies per hour
 }
 
 // May reports whether the identity has all the given rights.
@@ -84,6 +93,15 @@ type Table struct {
 	tokens       map[[sha256.Size]byte]Identity // by hash, so the time of a lookup reveals no token
 	certificates map[string]Identity            // by name or pattern, in lower case
 	patterns     []string                       // the keys of certificates that have a *, longest first
+	version      [sha256.Size]byte
+}
+
+// Version returns a hash of the file that the table was read from, or zeros.
+func (t *Table) Version() []byte {
+	if t == nil {
+		return make([]byte, sha256.Size)
+	}
+	return t.version[:]
 }
 
 const hashPrefix = "sha256:"

@@ -94,6 +94,8 @@ func TestParse_AsPeopleSaveIt(t *testing.T) {
 func TestParse_NamesTheFault(t *testing.T) {
 	for text, want := range map[string]string{
 		"# nobody":                          "no entries",
+		"a: {limits: {rate: 0}}":            "above zero",
+		"a: {limits: {speed: 1}}":           "none of rate",
 		"- a":                               "line 1: want names",
 		"a: SECRET":                         "line 1: want may",
 		"a:\n\ttoken: SECRET":               "line 2: there is a tab",

@@ -1,0 +1,65 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func withLimits(t *testing.T, limits string) *handler {
+	t.Helper()
+	text := someRights + "small: {may: operate, token: the-long-token-of-small, limits: {" + limits + "}}"
+	return serve(&fake{onRaise: echo, onMembers: quietMembers}, withRights(t, text))
+}
+
+func TestLimits_InTime(t *testing.T) {
+	for limit, period := range map[string]time.Duration{"rate: 4": time.Second, "hourly: 4 KiB": time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			h := withLimits(t, limit)
+			served := func(name string) (n int) {
+				for range 10 {
+					if a := do(t, h, "POST", "/v1/events/e", fmt.Sprintf("%1024d", 1), signedIn(name)); a.status == 200 {
+						n++
+					} else {
+						a.problem(t, 429, "over-limit", "never ran")
+					}
+				}
+				return n
+			}
+
+			first, other := served("small"), served("shop")
+			<-time.After(period / 2)
+			soon := served("small")
+			<-time.After(3 * period)
+			if got := [...]int{first, other, soon, served("small")}; got != [...]int{4, 10, 2, 4} {
+				t.Errorf("%s: served %v", limit, got)
+			}
+		})
+	}
+}
+
+func TestLimits_AtOnce(t *testing.T) {
+	for _, limit := range []string{"streams", "requests"} {
+		synctest.Test(t, func(t *testing.T) {
+			h := withLimits(t, limit+": 1")
+			ticket := do(t, h, "POST", "/v1/tickets", "", signedIn("small")).json(t)["ticket"].(string)
+			ctx, cancel := context.WithCancel(t.Context())
+			first := watchAs(ctx, h, "small", "")
+
+			for _, more := range []<-chan string{watchAs(ctx, h, "small", ""), watchAs(ctx, h, "", "?ticket="+ticket)} {
+				if len(more) == 0 || !strings.Contains(<-more, "limited to 1 "+limit) {
+					t.Errorf("%s: a second one is not refused", limit)
+				}
+			}
+
+			cancel()
+			<-first
+			if next := watchAs(t.Context(), h, "small", ""); len(next) > 0 {
+				t.Error(<-next)
+			}
+		})
+	}
+}
