@@ -3,6 +3,7 @@ package distgear
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -19,7 +20,7 @@ import (
 //	DISTGEAR_CLUSTER  DISTGEAR_NAME   DISTGEAR_HUB  DISTGEAR_SERVE
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
-//	DISTGEAR_MAP_MEMORY=256MiB
+//	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning
@@ -52,7 +53,8 @@ type Config struct {
 	// acknowledged. Empty means that the ledger is in memory.
 	Dir string
 
-	// Token is the cluster's shared secret. It is required if the hub listens beyond loopback.
+	// Token is the cluster's shared secret, or this node's own from the hub's rights file. To listen
+	// beyond loopback, a hub needs a Token or Rights.
 	Token string
 
 	// Labels describe the node, so that [Any] can select it. Nil means none.
@@ -88,6 +90,19 @@ type Config struct {
 	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth
 	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
 	MapMemory int64
+
+	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. A node with a
+	// token needs only ca.crt. A hosted hub requires TLS of nodes and other hubs.
+	// Changed files are used without a restart. Empty means that connections are not encrypted.
+	TLS string
+
+	// TLSOptional makes a hosted hub with TLS also accept nodes without it, while a running cluster changes
+	// over. Nodes with TLS, and hubs among each other, never do without.
+	TLSOptional bool
+
+	// Rights is the path of the file that says who may connect to a hosted hub, by token or certificate. Changes
+	// apply within two seconds. Token keeps all rights. Empty means that only Token admits.
+	Rights string
 }
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
@@ -105,6 +120,9 @@ func (c *Config) fill() error {
 		Labels:      c.Labels,
 		TTL:         c.TTL,
 		MapMemory:   c.MapMemory,
+		TLS:         c.TLS,
+		TLSOptional: c.TLSOptional,
+		Rights:      c.Rights,
 	}
 	if err := s.Fill(ConfigFile); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -113,6 +131,7 @@ func (c *Config) fill() error {
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
 	c.Token, c.Credentials, c.MapMemory = s.Token, s.Credentials, s.MapMemory
+	c.TLS, c.TLSOptional, c.Rights = strings.TrimSpace(s.TLS), s.TLSOptional, strings.TrimSpace(s.Rights)
 
 	if c.Cluster == "" {
 		c.Cluster = "default"

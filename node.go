@@ -187,6 +187,8 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		URLs:        n.cfg.Hub,
 		Token:       n.cfg.Token,
 		Credentials: n.cfg.Credentials,
+		TLS:         n.cfg.TLS,
+		Claim:       string(n.name),
 		Name:        n.cfg.Cluster + "/" + string(n.name),
 		Logger:      n.cfg.Logger,
 		OnUp:        func() { n.endpoint.Reconnected(); n.api.Ledger.Reconnected() },
@@ -206,7 +208,10 @@ func (n *Node) connect(ctx context.Context) (err error) {
 			Version: Version,
 			Node:    uint64(n.id),
 
-			MapMemory: n.cfg.MapMemory,
+			MapMemory:   n.cfg.MapMemory,
+			TLS:         n.cfg.TLS,
+			TLSOptional: n.cfg.TLSOptional,
+			Rights:      n.cfg.Rights,
 		}
 		if n.cfg.Peers != "" {
 			h.Peers = strings.Split(n.cfg.Peers, ",")
@@ -229,6 +234,11 @@ func (n *Node) connect(ctx context.Context) (err error) {
 	if err != nil {
 		close(ready)
 		return err
+	}
+
+	if n.conn.Confined() { // the hub accepts only the life that the connection has proved
+		n.id = transport.ID(n.conn.Life())
+		n.placement.Here.Life, n.host.Here.Life = n.id, n.id
 	}
 
 	prefix := hub.Prefix(n.cfg.Cluster)

@@ -145,6 +145,18 @@ func rows() []row {
 			lines: rateUsed(bar{limit: 2, of: "nats"}),
 		},
 		{
+			Name:  "tls",
+			What:  "acknowledged commands, 1024 in flight",
+			sides: []string{"distgear"},
+			size:  timed(1024),
+			trial: tlsTrial,
+			lines: []line{
+				{value: "clear", What: "in the clear", Unit: "1/s"},
+				{value: "tls", What: "with TLS, of that", Unit: "%", scale: 100, bar: bar{limit: 70}},
+				{value: "rights", What: "with TLS and confined nodes, of that", Unit: "%", scale: 100},
+			},
+		},
+		{
 			Name:  "one-way",
 			What:  "one-way commands, one sender, int64, both nodes in one process (NATS: Publish)",
 			sides: two,

@@ -27,6 +27,7 @@ type BackupConfig struct {
 	Token       string       // zero: none
 	Credentials string       // as in Config; zero: none
 	Logger      *slog.Logger // nil means slog.Default()
+	TLS         string       // folder of certificates, as a node has it; zero: none
 }
 
 // Backup copies everything that a running cluster stores into dir, which must not exist. To
@@ -55,7 +56,7 @@ func backup(ctx context.Context, dir string, cfg BackupConfig) (err error) {
 	dialCtx, cancel := context.WithTimeout(ctx, backupDialTimeout)
 	defer cancel()
 	source, err := broker.Dial(dialCtx, broker.ConnConfig{
-		URLs: cfg.URLs, Token: token, Credentials: cfg.Credentials, Name: "distgear backup", Logger: cfg.Logger,
+		URLs: cfg.URLs, Token: token, Credentials: cfg.Credentials, TLS: cfg.TLS, Name: "distgear backup", Logger: cfg.Logger,
 	})
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@
 // The init event is raised at least once for a node that joins; if it returns an error, the node
 // is refused. A loss is reported at least once to one member that handles it, if one was alive.
 //
-// A hub without a token listens on loopback only.
+// A hub without a token or a rights file listens on loopback only.
 //
 // A cluster may have several hubs, either with [Config.Peers] or on an external NATS with
 // JetStream. One of them decides and writes the ledger, and the others stand by. Without
@@ -53,6 +53,7 @@ import (
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/rights"
 )
 
 // probeTimeout is how long a hub that starts on an external NATS waits for another hub to answer.
@@ -73,7 +74,8 @@ type Config struct {
 	// empty, only nodes in this process can connect.
 	Listen string
 
-	// Token is the secret that nodes must present. It is required to listen beyond loopback.
+	// Token is the secret that nodes must present. To listen beyond loopback, the hub needs a Token
+	// or Rights.
 	Token string
 
 	// TTL is the time-to-live of a node's session, at least 50 ms. Zero means 3 s.
@@ -117,6 +119,19 @@ type Config struct {
 	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth
 	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
 	MapMemory int64
+
+	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. The hub requires
+	// TLS of nodes and other hubs; with URLs it uses the folder as a client.
+	// Changed files are used without a restart. Empty means that connections are not encrypted.
+	TLS string
+
+	// TLSOptional makes a hub with TLS also accept nodes without it, while a running cluster changes
+	// over. Nodes with TLS, and hubs among each other, never do without.
+	TLSOptional bool
+
+	// Rights is the path of the file that says who may connect to the hub, by token or certificate. Changes
+	// apply within two seconds. Token keeps all rights. Empty means that only Token admits.
+	Rights string
 }
 
 // Hub is a running hub. It is safe for concurrent use.
@@ -209,11 +224,19 @@ func (h *Hub) start(ctx context.Context) (err error) {
 	defer fail(nil)
 
 	conn := broker.ConnConfig{
-		URLs: h.urls, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear hub of " + cfg.Cluster, Logger: cfg.Logger,
+		URLs: h.urls, Token: cfg.Token, Credentials: cfg.Credentials, TLS: cfg.TLS, Name: "distgear hub of " + cfg.Cluster, Logger: cfg.Logger,
 		OnUp: h.reconnected, OnDenied: fail, // or start would wait on a refused subject until ctx ends
 	}
 	if cfg.URLs == "" {
 		sc := broker.ServerConfig{Listen: cfg.Listen, Token: cfg.Token, Logger: cfg.Logger, Tier: broker.Memory, Dir: cfg.Dir}
+		sc.TLS, sc.TLSOptional = cfg.TLS, cfg.TLSOptional
+		if cfg.Rights != "" {
+			file, err := rights.Open(cfg.Rights, h.log)
+			if err != nil {
+				return err
+			}
+			sc.Policy = &policy{rights: file, cluster: cfg.Cluster, prefix: h.prefix}
+		}
 		if cfg.Node != 0 {
 			sc.Holder = strconv.FormatUint(cfg.Node, 16)
 		}
@@ -256,6 +279,10 @@ func (h *Hub) start(ctx context.Context) (err error) {
 			h.awaitFirstTerm(ctx)
 		}
 		return err
+	}
+
+	if cfg.Rights != "" {
+		h.log.Warn("the rights file does not decide who joins: the NATS at these addresses does", "urls", cfg.URLs)
 	}
 
 	// The NATS is external: check the permissions, and whether it has JetStream.
@@ -459,6 +486,8 @@ func (cfg *Config) check() error {
 			faults = append(faults, errors.New("either name the Peers of this hub or use the NATS at URLs"))
 		case cfg.Route == "" || cfg.Name == "":
 			faults = append(faults, errors.New("a hub among several needs a Name and a Route"))
+		case cfg.Rights != "" && cfg.Token == "" && cfg.TLS == "":
+			faults = append(faults, errors.New("hubs with Rights need a Token or TLS to admit each other"))
 		case !cfg.routeAmongPeers():
 			faults = append(faults, fmt.Errorf("the Route %s is none of the Peers %s: a fourth hub would take part in their votes; one that replaces another has its Name, and the same Peers as all", address.Redact(cfg.Route), named))
 		}

@@ -48,6 +48,8 @@ type Spec struct {
 	Listen  string        // where a hub listens; empty means a port of the system's choice
 	Route   string        // of a hub among several
 	Peers   []string      // routes of all hubs
+	TLS     string        // folder of certificates; empty means none
+	Rights  string        // the hub's rights file; empty means none
 }
 
 // Reply is a line from a child to its parent.

@@ -109,7 +109,7 @@ func gearRole(sp spec) (*role, error) {
 	g := newGear(sp)
 
 	cfg := gearConfig(cluster.NodeName(sp.Role))
-	cfg.Hub = sp.URL
+	cfg.Hub, cfg.TLS, cfg.Rights = sp.URL, sp.TLS, sp.Rights
 	if sp.Role == "hub" || sp.Host || sp.Row == "one-way" {
 		cfg.Hub, cfg.Serve = "", "127.0.0.1:0"
 	}

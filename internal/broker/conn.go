@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,8 @@ type ConnConfig struct {
 	Server      *Server      // connect inside the process instead; wins over URLs
 	Token       string       // ignored with Server
 	Credentials string       // comma separated files for an external NATS, as in hub.Config; ignored with Server
+	TLS         string       // a folder of package certs; empty: TLS only as Credentials or URLs say; ignored with Server
+	Claim       string       // the node to be, if the server admits this client only confined; empty: never confined
 	Name        string       // shown by NATS tools
 	OnUp        func()       // called after each reconnection; must not block
 	OnDown      func(error)  // called when the connection breaks; must not block
@@ -40,6 +44,7 @@ var ErrDenied = errors.New("the NATS server's permissions refuse")
 type Conn struct {
 	nc     *nats.Conn
 	dialer *dialer // nil for a server in this process
+	claim  *claim  // nil unless confined
 	log    *slog.Logger
 	closed chan struct{} // closed when the NATS client has shut down
 }
@@ -66,7 +71,13 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		return nil, err
 	}
 
+	set, err := openClientTLS(&cfg, id, servers)
+	if err != nil {
+		return nil, err
+	}
+
 	c.dialer = newDialer(servers, cfg.Logger)
+	c.dialer.certs = set
 	opts = append(opts, id.options...)
 	opts = append(opts,
 		nats.PingInterval(pingInterval(len(servers))),
@@ -74,9 +85,13 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		nats.SkipHostLookup(),
 		nats.ReconnectToServer(c.dialer.nextServer),
 	)
-	if err := c.connect(ctx, address.Redact(cfg.URLs), id, opts); err != nil {
+	if err := c.connect(ctx, &cfg, id, opts); err != nil {
 		c.dialer.close()
 		return nil, err
+	}
+
+	if c.ExposesToken() {
+		c.log.Warn(ExposedTokenWarning)
 	}
 	return c, nil
 }
@@ -105,12 +120,17 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 			}
 		}),
 		nats.ErrorHandler(func(_ *nats.Conn, s *nats.Subscription, err error) {
+			if c.dialer != nil && isSignInError(err) {
+				c.dialer.recordRefusal(err)
+				return
+			}
+
 			subject := ""
 			if s != nil {
 				subject = s.Subject
 			}
 			if errors.Is(err, nats.ErrPermissionViolation) {
-				err = deniedError(err)
+				err = c.deniedError(err)
 				if cfg.OnDenied != nil {
 					cfg.OnDenied(err)
 				}
@@ -122,8 +142,11 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 
 // deniedError converts a permission violation into an ErrDenied that names the refused operation
 // ("Publish to" or "Subscription to") and the subject.
-func deniedError(err error) error {
+func (c *Conn) deniedError(err error) error {
 	_, what, _ := strings.Cut(err.Error(), "Permissions Violation for ")
+	if c.Confined() {
+		return fmt.Errorf("%w %s: does the hub serve another cluster (DISTGEAR_CLUSTER)?", ErrDenied, what)
+	}
 	return fmt.Errorf("%w %s: allow this user to publish to dg.>, $JS.API.>, $JS.ACK.>, $JS.FC.> and $O.>, and to subscribe to dg.> and _INBOX.>", ErrDenied, what)
 }
 
@@ -147,7 +170,14 @@ func (c *Conn) connectInProcess(ctx context.Context, s *Server, opts []nats.Opti
 }
 
 // connect connects to the first server that answers and admits this user.
-func (c *Conn) connect(ctx context.Context, urls string, id *identity, opts []nats.Option) error {
+func (c *Conn) connect(ctx context.Context, cfg *ConnConfig, id *identity, opts []nats.Option) error {
+	// The first attempt has no claim: an external NATS would take it for an unknown user.
+	mayClaim := cfg.Claim != "" && cfg.mayMeetPolicy()
+	if mayClaim {
+		opts = append(opts, nats.Name(cfg.Name+mayClaimSuffix))
+	}
+
+	urls := address.Redact(cfg.URLs)
 	lastWarning := time.Now().Add(firstWarnAfter - warnInterval)
 	candidates := c.dialer.configured // the servers that have not refused this user
 	var refused error
@@ -156,7 +186,11 @@ func (c *Conn) connect(ctx context.Context, urls string, id *identity, opts []na
 		s, err := c.dialer.dialAny(dialCtx, candidates, "")
 		cancel()
 		if err == nil {
-			if c.nc, err = c.dialer.newClient(s, opts); err == nil {
+			c.nc, err = c.dialer.newClient(s, opts)
+			if mayClaim && errors.Is(err, nats.ErrAuthorization) {
+				err = c.connectConfined(ctx, s.url, cfg.Claim, opts)
+			}
+			if err == nil {
 				if n := c.MaxPayload(); n < minServerPayload { // over a websocket the limit is known only now
 					c.nc.Close()
 					return payloadLimitError(s.url.Host, n)
@@ -164,12 +198,12 @@ func (c *Conn) connect(ctx context.Context, urls string, id *identity, opts []na
 				return nil
 			}
 			if !isTransient(err) {
-				refused = id.explainRefusal(urls, err)
+				refused = c.explainRefusal(cfg, id, err)
 				candidates = without(candidates, s.url)
 			}
 		}
 
-		if errors.Is(err, errPayloadLimit) {
+		if errors.Is(err, errPayloadLimit) || errors.Is(err, errHandshake) {
 			return err
 		}
 		if refused != nil && (err != nil && isTransient(err) || len(candidates) == 0) { // no other server is reachable
@@ -188,6 +222,22 @@ func (c *Conn) connect(ctx context.Context, urls string, id *identity, opts []na
 	}
 }
 
+// connectConfined connects with a claim to a server that has refused this client without one.
+func (c *Conn) connectConfined(ctx context.Context, server *url.URL, name string, opts []nats.Option) error {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	s, err := c.dialer.dialAny(ctx, []*url.URL{server}, "")
+	if err != nil {
+		return errors.Join(nats.ErrNoServers, err)
+	}
+
+	claim := newClaim(name)
+	if c.nc, err = c.dialer.newClient(s, append(slices.Clip(opts), nats.UserInfoHandler(claim.userInfo))); err == nil {
+		c.claim = claim
+	}
+	return err
+}
+
 // pingInterval returns how often the client pings its server. When the third ping is due and the
 // first is still unanswered, the client reconnects. With several servers, a quick failover is
 // worth more than tolerance of a slow network.
@@ -201,7 +251,7 @@ func pingInterval(servers int) time.Duration {
 // Publish sends data, which it copies. It fails at once while the connection
 // is down, and then nothing was sent.
 func (c *Conn) Publish(subject string, data []byte) error {
-	return c.nc.Publish(subject, data)
+	return c.nc.Publish(c.outgoing(subject), data)
 }
 
 // Settle waits until published messages have been written to the socket, but at most for a few
@@ -276,7 +326,7 @@ func (c *Conn) subscribe(subject string, f nats.MsgHandler) (stop func(), err er
 func (c *Conn) lastDenial(op, subject string) error {
 	err := c.nc.LastError()
 	if errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), fmt.Sprintf("%s to %q", op, subject)) {
-		return deniedError(err)
+		return c.deniedError(err)
 	}
 	return nil
 }

@@ -18,6 +18,8 @@ import (
 type identity struct {
 	options     []nats.Option
 	description string // for error messages; empty if there is no JWT, nkey or token
+
+	hasCertificates bool // among the Credentials
 }
 
 // loadIdentity reads the token and the credential files. The kind of each file is detected from
@@ -66,6 +68,7 @@ func loadIdentity(cfg *ConnConfig) (*identity, error) {
 		}
 	}
 
+	id.hasCertificates = len(certificates) > 0
 	if err := id.addTLSOptions(keys, certificates); err != nil {
 		return nil, err
 	}
@@ -112,7 +115,7 @@ func (id *identity) explainRefusal(urls string, err error) error {
 	case !errors.Is(err, nats.ErrAuthorization) && !errors.Is(err, nats.ErrAuthExpired) &&
 		!errors.Is(err, nats.ErrAuthRevoked) && !errors.Is(err, nats.ErrAccountAuthExpired):
 		if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-			return fmt.Errorf("the certificate of NATS at %s is not trusted: add that of its authority to Credentials (DISTGEAR_CREDENTIALS): %w", urls, err)
+			return fmt.Errorf("the certificate of NATS at %s is not trusted: the hub uses TLS, so set TLS (DISTGEAR_TLS) here too; for a NATS of others add that of its authority to Credentials (DISTGEAR_CREDENTIALS): %w", urls, err)
 		}
 		return fmt.Errorf("connect to NATS at %s: %w", urls, err)
 	case user:
@@ -135,4 +138,30 @@ func isTransient(err error) bool {
 	}
 	_, ok := errors.AsType[net.Error](err)
 	return ok
+}
+
+// explainRefusal extends identity.explainRefusal by the causes that TLS and a rights file add.
+func (c *Conn) explainRefusal(cfg *ConnConfig, id *identity, err error) error {
+	urls, set := address.Redact(cfg.URLs), c.dialer.certs
+	if !errors.Is(err, nats.ErrAuthorization) || !cfg.mayMeetPolicy() {
+		if set != nil {
+			err = set.Explain(err)
+		}
+		return id.explainRefusal(urls, err)
+	}
+
+	needs := "the right hub"
+	if cfg.Claim != "" {
+		needs = fmt.Sprintf("the right to join as %q", cfg.Claim)
+	}
+	if set != nil && set.Certificate() != nil && cfg.Token == "" {
+		return fmt.Errorf("the hub at %s refused the certificate of %q, and logs why: give it %s in the hub's rights file, or set Token (DISTGEAR_TOKEN) to the hub's",
+			urls, set.Certificate().Subject.CommonName, needs)
+	}
+	return fmt.Errorf("%w; if the hub has a rights file, the token needs %s", id.explainRefusal(urls, err), needs)
+}
+
+// mayMeetPolicy reports whether the client signs in as the Policy of a hub expects it.
+func (cfg *ConnConfig) mayMeetPolicy() bool {
+	return cfg.Credentials == "" && !strings.Contains(cfg.URLs, "@") && (cfg.Token != "" || cfg.TLS != "")
 }

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/distgear/distgear/internal/certs"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -26,6 +29,7 @@ const (
 	dialTimeout  = 2 * time.Second        // for one server to answer
 	headStart    = 100 * time.Millisecond // of one dial before the next starts in parallel
 	retryWait    = 50 * time.Millisecond  // after all dials have failed; jitter may double it
+	refusedWait  = time.Second            // after all servers have refused this client
 	pollInterval = 20 * time.Millisecond  // between the NATS client's calls of nextServer
 
 	// useDiscoveredAfter is how long only the configured addresses are tried. After that, the
@@ -59,6 +63,7 @@ func payloadLimitError(address string, payload int) error {
 type dialer struct {
 	configured []*url.URL // the user's addresses, shuffled
 	log        *slog.Logger
+	certs      *certs.Set // nil without ConnConfig.TLS
 
 	ctx    context.Context // of the search
 	cancel context.CancelFunc
@@ -69,6 +74,9 @@ type dialer struct {
 	searching bool
 	handedAt  time.Time // when the client last took a connection
 	lastHost  string    // host:port of that connection; the next search tries it last
+
+	refusals            int // consecutive reconnections that a server has refused
+	refusedAt, warnedAt time.Time
 }
 
 // serverConn is a connection to a server that answered.
@@ -108,6 +116,10 @@ func (d *dialer) newClient(s *serverConn, opts []nats.Option) (*nats.Conn, error
 	d.mu.Unlock()
 
 	nc, err := nats.Connect(s.url.String(), opts...)
+	if conn, ok := s.conn.(*replayConn); ok && errors.Is(err, errSearching) {
+		// The client has gone on to the servers that this one advertised, and reports only the last error.
+		err = cmp.Or(conn.refusal, nats.ErrNoServers)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -171,6 +183,9 @@ func (d *dialer) nextServer(pool []nats.Server, info nats.ServerInfo) (*nats.Ser
 func (d *dialer) search(discovered []*url.URL, cluster string) {
 	d.mu.Lock()
 	began, wait := time.Now(), time.Until(d.handedAt.Add(retryWait))
+	if d.refusals > len(d.configured) { // the next server has had its chance
+		wait = max(wait, time.Until(d.refusedAt.Add(refusedWait)))
+	}
 	last := d.lastHost
 	d.mu.Unlock()
 
@@ -209,6 +224,33 @@ func (d *dialer) search(discovered []*url.URL, cluster string) {
 	}
 }
 
+// isSignInError reports whether a server has refused the client's token or certificate.
+func isSignInError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error" || errors.Is(err, nats.ErrAuthorization)
+}
+
+// recordRefusal logs that a server has refused a reconnection, and slows down further attempts.
+func (d *dialer) recordRefusal(err error) {
+	d.mu.Lock()
+	if time.Since(d.refusedAt) > warnInterval {
+		d.refusals = 0
+	}
+	d.refusals, d.refusedAt = d.refusals+1, time.Now()
+	due := time.Since(d.warnedAt) >= warnInterval
+	if due {
+		d.warnedAt = d.refusedAt
+	}
+	d.mu.Unlock()
+
+	if d.certs != nil {
+		err = d.certs.Explain(err)
+	}
+	if due {
+		d.log.Warn("NATS no longer admits this process: trying again (has its token, certificate or right changed?)", "err", err)
+	}
+}
+
 // dialRank is a sort key that puts the server of the last connection behind the others.
 func dialRank(u *url.URL, last string) int {
 	if u.Host == last {
@@ -222,9 +264,9 @@ func dialRank(u *url.URL, last string) int {
 func (d *dialer) dialAny(ctx context.Context, servers []*url.URL, cluster string) (*serverConn, error) {
 	i, conn, err := raceDials(ctx, len(servers), func(ctx context.Context, i int) (net.Conn, error) {
 		if slices.Contains(d.configured, servers[i]) {
-			return dialServer(ctx, servers[i], "")
+			return d.dialServer(ctx, servers[i], "")
 		}
-		return dialServer(ctx, servers[i], cluster)
+		return d.dialServer(ctx, servers[i], cluster)
 	})
 	if err != nil {
 		return nil, err
@@ -237,7 +279,7 @@ func without(all []*url.URL, one *url.URL) []*url.URL {
 }
 
 // dialServer connects to a server, at whichever of its IP addresses answers first.
-func dialServer(ctx context.Context, u *url.URL, cluster string) (net.Conn, error) {
+func (d *dialer) dialServer(ctx context.Context, u *url.URL, cluster string) (net.Conn, error) {
 	hosts := []string{u.Hostname()}
 	if net.ParseIP(hosts[0]) == nil {
 		var err error
@@ -248,7 +290,7 @@ func dialServer(ctx context.Context, u *url.URL, cluster string) (net.Conn, erro
 	}
 
 	_, conn, err := raceDials(ctx, len(hosts), func(ctx context.Context, i int) (net.Conn, error) {
-		return dialAddress(ctx, net.JoinHostPort(hosts[i], u.Port()), strings.HasPrefix(u.Scheme, "ws"), cluster)
+		return d.dialAddress(ctx, u, net.JoinHostPort(hosts[i], u.Port()), cluster)
 	})
 	return conn, err
 }
@@ -316,7 +358,9 @@ func raceDials(ctx context.Context, n int, dial func(ctx context.Context, i int)
 type replayConn struct {
 	net.Conn
 
-	head []byte
+	head     []byte
+	answered bool  // Read was called after head
+	refusal  error // if that call has failed, or read an error of the server
 }
 
 // Read implements io.Reader.
@@ -326,15 +370,26 @@ func (c *replayConn) Read(b []byte) (int, error) {
 		c.head = c.head[n:]
 		return n, nil
 	}
-	return c.Conn.Read(b)
+
+	n, err := c.Conn.Read(b)
+	if !c.answered {
+		c.answered, c.refusal = true, err
+		if text, refused := bytes.CutPrefix(b[:n], []byte("-ERR ")); refused {
+			c.refusal = fmt.Errorf("nats: %s", bytes.TrimSpace(text))
+			if bytes.Contains(text, []byte("Authorization Violation")) {
+				c.refusal = nats.ErrAuthorization
+			}
+		}
+	}
+	return n, err
 }
 
 // dialAddress connects to an address, waits for the server's INFO line and checks it. Connecting
 // is not enough: the system accepts connections even for a stopped process. A websocket server
 // sends nothing until it gets a request, so its connection is returned unchecked.
-func dialAddress(ctx context.Context, address string, websocket bool, cluster string) (_ net.Conn, err error) {
+func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster string) (_ net.Conn, err error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil || websocket {
+	if err != nil || strings.HasPrefix(u.Scheme, "ws") {
 		return conn, err
 	}
 	defer func() {
@@ -355,8 +410,10 @@ func dialAddress(ctx context.Context, address string, websocket bool, cluster st
 
 	body, isInfo := strings.CutPrefix(string(line), "INFO ")
 	var info struct {
-		Cluster    string `json:"cluster"`
-		MaxPayload int    `json:"max_payload"`
+		Cluster      string `json:"cluster"`
+		MaxPayload   int    `json:"max_payload"`
+		TLSRequired  bool   `json:"tls_required"`
+		TLSAvailable bool   `json:"tls_available"`
 	}
 	switch {
 	case !isInfo || json.Unmarshal([]byte(body), &info) != nil:
@@ -367,6 +424,13 @@ func dialAddress(ctx context.Context, address string, websocket bool, cluster st
 		return nil, payloadLimitError(address, info.MaxPayload)
 	}
 
+	if d.certs != nil { // what followed the line in the clear is dropped
+		encrypted, err := d.handshake(ctx, conn, u, info.TLSRequired || info.TLSAvailable)
+		if err != nil {
+			return nil, err
+		}
+		return &replayConn{Conn: encrypted, head: line}, nil
+	}
 	more, _ := r.Peek(r.Buffered()) // cannot fail: the bytes are buffered
-	return &replayConn{conn, append(line, more...)}, nil
+	return &replayConn{Conn: conn, head: append(line, more...)}, nil
 }

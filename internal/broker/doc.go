@@ -26,6 +26,11 @@
 //	conn.go         connections: publish and subscribe
 //	dialer.go       parallel dialing and reconnection
 //	credentials.go  tokens, JWTs, nkeys and certificates
+//	tls.go          TLS of servers, routes and clients
+//	admission.go    a server's Policy: who connects, and who is confined
+//	claim.go        the IDs of a confined connection
+//	forward.go      its messages, checked and forwarded by its server
+//	transfer.go     its use of the object store, through its server
 //	undelivered.go  notices of messages that had no subscriber
 //	log.go          a log on a JetStream stream: open, read, purge
 //	pipe.go         pipelined appends to a log

@@ -47,6 +47,10 @@ func (o *Objects) Put(ctx context.Context, name string, data []byte) error {
 	if len(data) > MaxObject {
 		return fmt.Errorf("an object of %d bytes: at most %d are stored", len(data), MaxObject)
 	}
+	if o.conn.Confined() {
+		_, err := o.throughServer(ctx, "put", name, data)
+		return err
+	}
 	return o.withRetry(ctx, "put", name, true, func(ctx context.Context, s jetstream.ObjectStore) error {
 		_, err := s.Put(ctx, jetstream.ObjectMeta{Name: name}, &flushingReader{*bytes.NewReader(data), ctx, o.conn.nc})
 		return err
@@ -81,6 +85,10 @@ const replicationGrace = time.Second
 // Get returns the object stored under a name, or ErrNoObject. While the servers do not answer, it
 // retries until ctx ends.
 func (o *Objects) Get(ctx context.Context, name string) (data []byte, err error) {
+	if o.conn.Confined() {
+		return o.throughServer(ctx, "get", name, nil)
+	}
+
 	began := time.Now()
 	err = o.withRetry(ctx, "get", name, false, func(ctx context.Context, s jetstream.ObjectStore) error {
 		data, err = s.GetBytes(ctx, name)
@@ -97,6 +105,11 @@ var errNotSeenYet = errors.New("not seen yet")
 
 // Delete removes an object, if it exists.
 func (o *Objects) Delete(ctx context.Context, name string) error {
+	if o.conn.Confined() {
+		_, err := o.throughServer(ctx, "delete", name, nil)
+		return err
+	}
+
 	err := o.withRetry(ctx, "delete", name, false, func(ctx context.Context, s jetstream.ObjectStore) error {
 		return s.Delete(ctx, name)
 	})

@@ -44,6 +44,10 @@ type ServerConfig struct {
 	Token  string       // what connections must present; empty means nothing
 	Logger *slog.Logger // nil means slog.Default()
 
+	TLS         string // a folder of package certs; empty: nothing is encrypted
+	TLSOptional bool   // with TLS: clients, but not routes, may still connect without it
+	Policy      Policy // admits clients without the Token; nil admits none, or all if there is no Token
+
 	Tier     Tier     // where logs are kept; zero keeps none, and costs nothing
 	Dir      string   // the store directory, exclusive to this server; needed by File and Sync
 	Holder   string   // recorded in Dir for the next server, see Former; at most 256 bytes
@@ -51,7 +55,8 @@ type ServerConfig struct {
 	Cluster  *Cluster // nil: a standalone server
 	OnTwin   func()   // called when another server of the cluster has this one's name, maybe often; must not block
 
-	nearlyFull int64 // for tests: the store's limit, as if the disk had been nearly full at the start
+	maxConnections int   // for tests: replaces the constant
+	nearlyFull     int64 // for tests: the store's limit, as if the disk had been nearly full at the start
 }
 
 // Server is a NATS server in this process.
@@ -63,6 +68,7 @@ type Server struct {
 	former      string   // see Former
 	tempDir     string   // directory to remove; empty: none
 	logger      *serverLogger
+	admission   *admission              // nil without a Policy
 	storeConfig *server.JetStreamConfig // as at the start, for Revive; nil without a store
 	fixedLimit  bool                    // the user has set MaxStore
 
@@ -70,7 +76,7 @@ type Server struct {
 }
 
 // StartServer starts a server and waits until it accepts connections.
-// Without a Token it refuses to listen on anything but loopback.
+// Without a Token or a Policy it refuses to listen on anything but loopback.
 func StartServer(cfg ServerConfig) (*Server, error) {
 	opts := &server.Options{
 		ServerName:            "distgear-" + strconv.FormatInt(time.Now().UnixNano(), 36),
@@ -100,7 +106,7 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		if err != nil {
 			return nil, err
 		}
-		if cfg.Token == "" && !Loopback(host) {
+		if cfg.Token == "" && cfg.Policy == nil && !Loopback(host) {
 			return nil, fmt.Errorf("refusing to serve on %s without a token: set Token (DISTGEAR_TOKEN) here and on every node, or serve on 127.0.0.1", cfg.Listen)
 		}
 		opts.Host, opts.Port = host, port
@@ -109,11 +115,25 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		}
 	}
 
-	srv := &Server{token: cfg.Token}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
+	l := newServerLogger(cfg.Logger.With("room", "nats"), cfg.OnTwin)
+	srv := &Server{token: cfg.Token, logger: l}
 	if err := srv.configureStore(opts, &cfg); err != nil {
 		srv.releaseStore()
 		return nil, err
 	}
+	if err := configureTLS(opts, &cfg); err != nil {
+		srv.releaseStore()
+		return nil, err
+	}
+	if warning := clearTextWarning(&cfg); warning != "" {
+		cfg.Logger.Warn(warning)
+	}
+	if cfg.Policy != nil {
+		srv.admission = newAdmission(opts, &cfg, l)
+		srv.token = srv.admission.ownToken
+	}
+
 	ns, err := server.NewServer(opts)
 	if err != nil {
 		srv.releaseStore()
@@ -121,11 +141,6 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 	}
 	srv.nats = ns
 
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
-	l := newServerLogger(cfg.Logger.With("room", "nats"), cfg.OnTwin)
-	srv.logger = l
 	ns.SetLoggerV2(l, false, false, false)
 
 	ns.Start()
@@ -134,6 +149,11 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 			srv.storeConfig = ns.JetStreamConfig()
 			if cfg.Tier >= File {
 				srv.stopTrimming = startTrimming(ns.GlobalAccount())
+			}
+			if srv.admission != nil {
+				if err = srv.admission.start(srv); err != nil {
+					break
+				}
 			}
 			return srv, nil
 		}
@@ -165,6 +185,9 @@ func (s *Server) URL() string {
 
 // Close stops the server and waits until it has stopped.
 func (s *Server) Close() {
+	if s.admission != nil {
+		s.admission.close()
+	}
 	if s.stopTrimming != nil {
 		s.stopTrimming()
 	}

@@ -23,6 +23,7 @@ type serverLogger struct {
 	storeFailed  atomic.Bool // a store could not be written
 	limitReached atomic.Bool // the store has reached the server's limit
 	onTwin       func()      // ServerConfig.OnTwin; may be nil
+	hasAdmission bool        // an admission logs refusals, with their reasons
 
 	mu     sync.Mutex
 	recent map[string]loggedMessage // by messageKey
@@ -43,6 +44,8 @@ func adviceFor(msg string) string {
 	switch {
 	case strings.Contains(msg, "duplicate name"):
 		return "another hub has this hub's name: give each of the three a Name (--name) of its own"
+	case strings.Contains(msg, "does not look like a TLS handshake"), strings.Contains(msg, "Router parser ERROR"):
+		return "if only one side has TLS, set TLS (DISTGEAR_TLS) on all hubs and nodes"
 	case strings.Contains(msg, "authentication error"):
 		return "who connects has another token: set Token (DISTGEAR_TOKEN) to the same on all hubs and nodes"
 	case strings.Contains(msg, "Authorization Violation"):
@@ -104,6 +107,9 @@ func (l *serverLogger) Debugf(string, ...any)  {}
 func (l *serverLogger) Tracef(string, ...any)  {}
 
 func (l *serverLogger) Warnf(format string, v ...any) {
+	if strings.Contains(format, "solicited routes will not be verified") { // certs.Set.Peer verifies them
+		return
+	}
 	l.logThrottled(l.log.Warn, fmt.Sprintf(format, v...))
 }
 
@@ -116,6 +122,8 @@ func (l *serverLogger) Errorf(format string, v ...any) {
 		l.limitReached.Store(true)
 	case strings.Contains(msg, "duplicate name") && l.onTwin != nil:
 		l.onTwin()
+	case strings.Contains(msg, "authentication error") && l.hasAdmission:
+		return
 	}
 	l.logThrottled(l.log.Error, msg)
 }

@@ -179,7 +179,7 @@ func configureCluster(opts *server.Options, cfg *ServerConfig) error {
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	if cfg.Token == "" && !Loopback(host) {
+	if cfg.Token == "" && cfg.Policy == nil && !Loopback(host) {
 		return fmt.Errorf("refusing to cluster on %s without a token: set Token (DISTGEAR_TOKEN) here and on every hub and node, or cluster on 127.0.0.1", c.Listen)
 	}
 	if cfg.Listen == "" {

@@ -15,7 +15,7 @@ const noResponders = "503"
 // When the function is called, the message was certainly not delivered: the server keeps nothing.
 // When it is not called, the message may still have been lost behind the server.
 func (c *Conn) PublishTracked(subject, reply string, data []byte) error {
-	return c.nc.PublishRequest(subject, reply, data)
+	return c.nc.PublishRequest(c.outgoing(subject), reply, data)
 }
 
 // Undelivered calls f for each message of PublishTracked that had no subscriber. f gets the rest of

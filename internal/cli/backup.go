@@ -22,7 +22,7 @@ func (a *app) backupCmd() *cobra.Command {
 				return exitErrorf(Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
 			}
 
-			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.token}
+			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.token, TLS: a.tls}
 			if err := s.Fill(distgear.ConfigFile); err != nil {
 				return exitErrorf(NeverRan, "%w", err)
 			}
@@ -35,6 +35,7 @@ func (a *app) backupCmd() *cobra.Command {
 				Cluster:     s.Cluster,
 				Token:       s.Token,
 				Credentials: s.Credentials,
+				TLS:         s.TLS,
 				Logger:      slog.New(slog.NewTextHandler(a.errs, &slog.HandlerOptions{Level: slog.LevelWarn})),
 			})
 			if err != nil {

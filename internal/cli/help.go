@@ -51,7 +51,7 @@ The first use of a Go release prepares a toolchain in DistGear's cache, which ta
 		short: "Build a program that runs alone or on several machines",
 		long: `Builds a program as "go build" does, with the same flags. Alone, the file is the plain program, unless paged or memory is set. With DISTGEAR_HUB set, it is one process of a run at that hub: the first one to start is home and runs main, the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
 
-Besides DISTGEAR_TOKEN and DISTGEAR_CLUSTER, the file reads:
+Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
 
   DISTGEAR_RUN      name of the run; by default the program's name
   DISTGEAR_ROLE     home, member (waits for home), or by default auto
@@ -110,13 +110,22 @@ Three hubs stand in for each other. Give each its own --name, --listen, --http, 
 
 To use a NATS cluster that is already running, give its nats:// URLs to --listen, and leave out --route, --peers and --dir.`,
 		example: `  distgear hub --dir /var/lib/distgear
-  DISTGEAR_TOKEN=secret distgear hub --listen 0.0.0.0:4222 --http 0.0.0.0:8422`,
+  DISTGEAR_TOKEN=secret distgear hub --tls certs/hub --listen 0.0.0.0:4222 --http 0.0.0.0:8422`,
 	},
 	"nodes": {
 		short: "List nodes",
 		long:  `Lists the members of the cluster whose names begin with PREFIX, then those that left or were lost recently, each group with the newest first.`,
 		example: `  distgear nodes --state alive
   distgear nodes --handles deploy --watch`,
+	},
+	"certs": {
+		short: "Make TLS certificates for hubs, nodes and people",
+		long: `Makes an authority in DIR/ca, a folder DIR/hub for all hubs and gateways, and a folder for each name of --node, and prints the folders. Give a process its folder with --tls or DISTGEAR_TLS. The hubs' certificate is also valid for localhost.
+
+Call it again to add nodes or hosts, or to renew. A folder that exists keeps its key and its hosts. The authority is never replaced. Running processes use changed files without a restart.`,
+		example: `  distgear certs certs --hub h1.example,h2.example,h3.example --node worker
+  distgear certs certs --node anna
+  distgear certs certs --renew`,
 	},
 	"backup": {
 		short: "Copy the data of a running cluster into a new directory",

@@ -38,7 +38,8 @@ func allowedOrigins(flag []string) []string {
 }
 
 func (a *app) hubCmd() *cobra.Command {
-	var listen, http, clusterName, name, dir, route, peers string
+	var listen, http, clusterName, name, dir, route, peers, rights string
+	var tlsOptional bool
 	var origins []string
 	var ttl time.Duration
 	var mapMemory int64
@@ -48,13 +49,15 @@ func (a *app) hubCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			log := slog.New(slog.NewTextHandler(a.errs, nil))
 			ctx, token := c.Context(), a.resolveToken()
+			resolved := a.resolveSettings()
+			rights = cmp.Or(rights, resolved.Rights)
 			if peers != "" {
 				a.printNote("waiting until two of the hubs %s are there", peers)
 			}
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(name), Cluster: clusterName, Serve: listen, Route: route, Peers: peers, Dir: dir, Token: token, TTL: ttl, Logger: log,
-				MapMemory: mapMemory,
+				MapMemory: mapMemory, TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights,
 			})
 			if err != nil {
 				return exitErrorf(NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
@@ -65,7 +68,7 @@ func (a *app) hubCmd() *cobra.Command {
 				return n.Leave(lctx)
 			}
 
-			s, err := gateway.Listen(n, http, gateway.Config{Token: token, Logger: log, Origins: allowedOrigins(origins), Grace: requestGrace})
+			s, err := gateway.Listen(n, http, gateway.Config{Token: token, TLS: resolved.TLS, Rights: rights, Logger: log, Origins: allowedOrigins(origins), Grace: requestGrace})
 			if err != nil {
 				return exitErrorf(NeverRan, "the gateway does not start: %w%s", errors.Join(err, leave()), portInUseHint(err, "--http"))
 			}
@@ -97,8 +100,8 @@ func (a *app) hubCmd() *cobra.Command {
 	}
 
 	f := c.Flags()
-	f.StringVar(&listen, "listen", "127.0.0.1:4222", "`address` where nodes join, or the nats:// URLs of a running NATS; beyond loopback a token is required")
-	f.StringVar(&http, "http", gateway.DefaultAddr, "`address` of the gateway; beyond loopback a token is required")
+	f.StringVar(&listen, "listen", "127.0.0.1:4222", "`address` where nodes join, or the nats:// URLs of a running NATS; beyond loopback a token or --rights is required")
+	f.StringVar(&http, "http", gateway.DefaultAddr, "`address` of the gateway; beyond loopback a token or --rights is required")
 	f.StringSliceVar(&origins, "origin", nil, "`origins` of web pages that may use the gateway, such as https://ops.example; * allows any, and requires a token (default $DISTGEAR_ORIGINS)")
 	f.StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
 	f.StringVar(&name, "name", "", "`name` of the hub's node (default $DISTGEAR_NAME, or derived from the host name)")
@@ -109,6 +112,8 @@ func (a *app) hubCmd() *cobra.Command {
 	})
 	f.StringVar(&route, "route", "", "`address` where the other hubs connect; required with --peers (default $DISTGEAR_ROUTE)")
 	f.StringVar(&peers, "peers", "", "`routes` of all three hubs, comma separated (default $DISTGEAR_PEERS)")
+	f.StringVar(&rights, "rights", "", "`file` that says who may join and use the gateway; changes apply without a restart (default $DISTGEAR_RIGHTS)")
+	f.BoolVar(&tlsOptional, "tls-optional", false, "with --tls, also accept nodes without TLS while a running cluster changes over (default $DISTGEAR_TLS_OPTIONAL)")
 	f.Var((*durationFlag)(&ttl), "ttl", "`time` without a heartbeat after which a node counts as lost (default $DISTGEAR_TTL or 3s)")
 	return c
 }

@@ -113,7 +113,7 @@ func addPlacementFlags(c *cobra.Command, s *settings.Settings) {
 
 // fillSettings completes s from the environment and from the file in dir, and prints the warnings.
 func (a *app) fillSettings(s *settings.Settings, dir string) error {
-	s.Token = a.token
+	s.Token, s.TLS = a.token, a.tls
 	if err := s.Fill(filepath.Join(dir, distgear.ConfigFile)); err != nil {
 		return exitErrorf(NeverRan, "%w", err)
 	}

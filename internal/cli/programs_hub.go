@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -31,6 +32,7 @@ type remoteHub struct {
 	config   relay.Config
 	members  int // elsewhere, to wait for
 	attached []*relay.Process
+	errs     io.Writer // for warnings
 }
 
 // newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
@@ -40,7 +42,7 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 		return cmp.Or(flag, strings.TrimSpace(os.Getenv(variable)), fallback)
 	}
 	h := &remoteHub{config: relay.Config{
-		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
+		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
 	}}
 
 	switch role := setting(run.role, "DISTGEAR_ROLE", defaultRole); strings.ToLower(role) {
@@ -77,6 +79,9 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 		return nil, err
 	}
 
+	if warning := p.Warning(); warning != "" && len(h.attached) == 0 {
+		_, _ = fmt.Fprintln(h.errs, "distgear:", warning)
+	}
 	h.attached = append(h.attached, p)
 	h.config.Role = relay.Member // only the first process of a machine may begin a run
 	return p, nil
@@ -129,7 +134,7 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 	options.Env = slices.DeleteFunc(append(os.Environ(), options.Env...), func(variable string) bool {
 		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=")
 	})
-	options.Hub, options.Members = h, h.members
+	options.Hub, options.Members, h.errs = h, h.members, a.errs
 
 	err = a.launchProgram(ctx, options)
 	fenced := h.close()

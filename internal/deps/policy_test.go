@@ -89,7 +89,7 @@ var policy = []importRule{
 
 	// Frames are binary.
 	{path: "internal/transport/wire", pure: true, may: "internal/binenc"},
-	{path: "internal/broker", may: "internal/address internal/transport/wire " + nats}, // the only one that knows NATS
+	{path: "internal/broker", may: "internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
 	{path: "internal/runner"},
 	// Sends frames over NATS and runs their commands.
 	{path: "internal/transport", may: "internal/transport/wire internal/broker internal/runner internal/codec"},
@@ -110,8 +110,12 @@ var policy = []importRule{
 	{path: "internal/ledger/replica", may: "internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
+	// The only package that reads YAML; checks addresses, labels and times.
+	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
+	// Reads its file as leniently as distgear.yaml is read.
+	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.
@@ -132,10 +136,6 @@ var policy = []importRule{
 
 	// ── The root, and what users import beside it.
 
-	// The only package that reads YAML; checks addresses, labels and times.
-	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
-	// Reads its file as leniently as distgear.yaml is read.
-	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Puts a node together, and may host the hub.
 	{path: ".", may: "cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},

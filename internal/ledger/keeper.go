@@ -60,9 +60,10 @@ func (c *Client) checkSession() {
 	s, now := c.session, c.now()
 	if s == nil || s.lost {
 		c.mu.Unlock()
-		if c.begin() == nil && s != nil {
-			s.unsubscribe()
+		if s != nil {
+			s.unsubscribe() // first, since a confined connection may lose the right to that subject
 		}
+		_ = c.begin() // the next check tries again
 		return
 	}
 
@@ -142,6 +143,14 @@ func (c *Client) begin() error {
 		ttl:       time.Duration(c.ttl.Load()),
 		receivers: map[uint64]Receiver{},
 	}
+	if c.cfg.Conn.Confined() {
+		id, ok := c.cfg.Conn.NextSession()
+		if !ok {
+			return errDown
+		}
+		s.id = machine.Session(id)
+	}
+
 	s.leaseEnd = s.leaseAfter(c.now()) // it must be open by then
 	unsubscribe, err := c.cfg.Conn.Subscribe(FrameSubject(c.cfg.Prefix, s.id), func(data []byte) { c.receive(s, data) })
 	if err != nil {

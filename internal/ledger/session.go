@@ -58,7 +58,7 @@ type batch struct {
 }
 
 // newSessionID returns the ID of a session that begins now. The IDs of one
-// client increase, also when the clock was turned back: locks compare them.
+// client increase, also when the clock was turned back, so none is used twice.
 func newSessionID(now time.Time, random uint32, last machine.Session) machine.Session {
 	const randomBits = 22
 	ms := max(uint64(now.UnixMilli()), uint64(last)>>randomBits+1)

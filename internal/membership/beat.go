@@ -125,7 +125,8 @@ func (b *beater) sendNext() time.Duration {
 	if s.currentStatus().admitted && s.Valid(time.Now()) {
 		q.Resume = true
 		for _, m := range s.View().Members {
-			if m.Life != s.life() && (m.State == members.Alive || m.State == members.Suspect) {
+			// A confined node cannot vouch for others.
+			if !s.cfg.Conn.Confined() && m.Life != s.life() && (m.State == members.Alive || m.State == members.Suspect) {
 				q.Known = append(q.Known, *m)
 			}
 		}

@@ -217,8 +217,10 @@ func (l *Lock) enqueue(ctx context.Context, w *lockWaiter, op string, obj *ledge
 	if err := l.state.CheckNested(held, w.Mode); err != nil {
 		return nil, l.tokenError(op, 0, err)
 	}
-	if session < l.session {
-		return nil, errTryAgain // the session was lost, and another goroutine uses the next one
+	if session != l.session {
+		if current, _ := l.Node.Ledger.Session(); session != current {
+			return nil, errTryAgain // the session was lost, and another goroutine may use the next one
+		}
 	}
 	if obj.Gone() {
 		return nil, errTryAgain // the handle was closed, or the lock destroyed

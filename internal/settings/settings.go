@@ -24,6 +24,7 @@ import (
 type Settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	TLS, Rights                                                      string
+	TLSOptional                                                      bool
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
 	MapMemory                                                        int64
@@ -43,7 +44,7 @@ type Settings struct {
 // rawSettings holds the settings of one source: the environment or a file.
 type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
-	TLS, Rights                                                      string
+	TLS, TLSOptional, Rights                                         string
 	Labels                                                           map[string]string
 	TTL                                                              string
 	Memory, MapMemory                                                string
@@ -52,7 +53,7 @@ type rawSettings struct {
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "rights"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "tls_optional", "rights"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
@@ -86,6 +87,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.Credentials
 	case "tls":
 		return &f.TLS
+	case "tls_optional":
+		return &f.TLSOptional
 	case "rights":
 		return &f.Rights
 	case "memory":
@@ -109,6 +112,10 @@ func (s *Settings) Fill(file string) error {
 	f, fileErr := readConfigFile(file)
 	if err := errors.Join(envErr, fileErr); err != nil {
 		return err
+	}
+
+	if env.TLSOptional != "" { // false in the environment overrides true in the file
+		f.TLSOptional = ""
 	}
 
 	s.Warnings = nil
@@ -201,6 +208,13 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		}
 		s.TTL = d
 	}
+	switch strings.ToLower(strings.TrimSpace(f.TLSOptional)) {
+	case "true", "yes", "on", "1":
+		s.TLSOptional = true
+	case "", "false", "no", "off", "0":
+	default:
+		return fmt.Errorf("tls_optional in %s is %q: want true or false", from, f.TLSOptional)
+	}
 	if s.MapMemory == 0 && f.MapMemory != "" {
 		bytes, err := bytesize.Parse(f.MapMemory)
 		if err != nil {
@@ -259,6 +273,9 @@ func (s *Settings) warnContradictions() {
 	}
 	if s.MapMemory != 0 && s.Serve != "" && s.Dir == "" {
 		s.warn("MapMemory has no effect: a hub without Dir keeps everything in memory")
+	}
+	if s.TLSOptional && (s.TLS == "" || s.Serve == "") {
+		s.warn("TLSOptional has no effect: it is for a process that hosts a hub and has TLS")
 	}
 
 	externalNATS := strings.Contains(s.Serve, "://")

@@ -156,11 +156,14 @@ func (e *Endpoint) Close() {
 	}
 }
 
-func (e *Endpoint) subject(id ID) string {
+func (e *Endpoint) subject(id ID) string { return Subject(e.cfg.Prefix, id) }
+
+// Subject returns the subject on which an endpoint receives.
+func Subject(prefix string, id ID) string {
 	if id == Hub {
-		return e.cfg.Prefix + ".hub"
+		return prefix + ".hub"
 	}
-	return e.cfg.Prefix + ".n." + id.String()
+	return prefix + ".n." + id.String()
 }
 
 // now returns the time of sweepLoop's last round, in ns since 1970. That is precise enough for

@@ -157,6 +157,9 @@ type Summary struct {
 	Error  string `json:"error,omitempty"`
 }
 
+// noPath names no file. Unlike "", it is not replaced by the user's settings for a real cluster.
+const noPath = " "
+
 // run starts the hub, runs the phases, and stops all nodes.
 func (d *demo) run(ctx context.Context, o Options) error {
 	for _, w := range append(workers[:len(workers):len(workers)], "shared") {
@@ -169,6 +172,7 @@ func (d *demo) run(ctx context.Context, o Options) error {
 	var err error
 	d.node, err = distgear.Join(ctx, distgear.Config{
 		Cluster: clusterName, Name: "hub", Serve: "127.0.0.1:0", Token: token, TTL: ttl, Labels: map[string]string{}, Logger: slog.New(slog.DiscardHandler),
+		TLS: noPath, Rights: noPath,
 	})
 	if err != nil {
 		return fmt.Errorf("starting a hub: %w", err)

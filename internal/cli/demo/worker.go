@@ -205,7 +205,7 @@ func Worker(ctx context.Context, name cluster.NodeName, hub, root string, in io.
 	}()
 
 	n, err := distgear.Join(ctx, distgear.Config{
-		Cluster: clusterName, Name: name, Hub: hub, Token: os.Getenv("DISTGEAR_TOKEN"),
+		Cluster: clusterName, Name: name, Hub: hub, Token: os.Getenv("DISTGEAR_TOKEN"), TLS: noPath,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	if err != nil {

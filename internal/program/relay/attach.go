@@ -46,6 +46,7 @@ type Config struct {
 	Hub         string // addresses, separated by commas
 	Token       string // empty: the hub has none
 	Credentials string // files for an external NATS, as in hub.Config
+	TLS         string // folder of certificates; empty: none
 	Cluster     string // empty means "default"
 
 	Name  string // of the run, at most 255 bytes
@@ -102,6 +103,14 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	return p, nil
 }
 
+// Warning returns what the user should know about the connection to the hub, or "".
+func (p *Process) Warning() string {
+	if p.hub.ExposesToken() {
+		return broker.ExposedTokenWarning
+	}
+	return ""
+}
+
 // check trims the token, and returns all faults of the configuration.
 func (cfg *Config) check() (err error) {
 	cfg.Token, err = address.Token(cfg.Token)
@@ -131,6 +140,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 
 	p.hub, err = broker.Dial(ctx, broker.ConnConfig{
 		URLs: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear program " + cfg.Name, Logger: cfg.Logger,
+		TLS: cfg.TLS, Claim: proto.ProgramPrefix + cfg.Name,
 		OnUp: func() {
 			if client := p.client.Load(); client != nil {
 				client.Reconnected()
@@ -164,6 +174,9 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 // locate asks where the run is kept, until a hub answers.
 func locate(ctx context.Context, hub *broker.Conn, cfg *Config) (place proto.ProgramAnswer, err error) {
 	prefix, id := "dg."+cfg.Cluster, rand.Uint64()
+	if hub.Confined() {
+		id = hub.Life()
+	}
 	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable})
 	if err != nil {
 		return place, err
