@@ -33,6 +33,10 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 		return none, fmt.Errorf("%w: %w", ErrInvalid, context.Cause(ctx))
 	}
 
+	if _, traced := traceOfCall(ctx); n.cfg.Tracer != nil && !traced {
+		return a.callTraced(ctx, n, on, in)
+	}
+
 	// The functions below share their state through call. That keeps their stack frames small,
 	// which matters because a waiting handler retains them.
 	call := callState{target: on.to}
@@ -84,6 +88,7 @@ func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callSt
 		s.cmd.Input = append([]byte(nil), s.buf...) // the command may outlive this call
 	}
 
+	s.cmd.Trace, _ = traceOfCall(ctx)
 	lostAfter := span.Sum(orDefault(a.Queue, defaultQueue), orDefault(a.Timeout, defaultTimeout), wire.LostMargin)
 	if err := n.roundTrip(ctx, &call.at, s, lostAfter, &call.report); err != nil {
 		return err
@@ -251,6 +256,9 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 		return fault.BadInput(a.Name, len(s.buf), err)
 	}
 	s.cmd = wire.Command{Kind: a.Name, Run: span.Millis32(orDefault(a.Timeout, defaultTimeout)), Input: s.buf}
+	if n.cfg.Tracer != nil {
+		s.cmd.Trace = n.cfg.Tracer.Current(ctx)
+	}
 
 	if at.Life == n.id {
 		s.cmd.Input = append([]byte(nil), s.buf...)
@@ -277,6 +285,7 @@ type directCall[In, Out any] struct {
 	action *Action[In, Out]
 	node   *Node
 	offer  *offer
+	began  time.Time
 	in     In
 	out    Out
 	report wire.Report
@@ -290,8 +299,13 @@ func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, in 
 		done = make(chan struct{}, 1)
 	}
 
-	c := &directCall[In, Out]{action: a, node: n, offer: o, in: in, done: done}
-	c.SetDeadline(time.Now().Add(orDefault(a.Timeout, defaultTimeout)))
+	c := &directCall[In, Out]{action: a, node: n, offer: o, began: time.Now(), in: in, done: done}
+	c.SetDeadline(c.began.Add(orDefault(a.Timeout, defaultTimeout)))
+	c.Scope = o.scope
+	if trace, ok := traceOfCall(ctx); ok {
+		n.startHandlerSpan(&c.Context, &wire.Command{Kind: a.Name, Trace: trace}, n.name)
+	}
+
 	n.active.Begin()
 	o.inFlight.Add(1)
 	n.pool.Go(c)
@@ -332,6 +346,9 @@ func (c *directCall[In, Out]) finish() {
 	if v := recover(); v != nil || !c.report.Over { //nolint:revive // finish itself is deferred
 		c.report = fault.FailureReport(c.Cancelled(), fault.Recovered(v, debug.Stack()))
 	}
+
+	c.node.countCommand(c.offer, c.report.Outcome, c.began)
+	endHandlerSpan(&c.Context, &c.report)
 
 	c.offer.inFlight.Add(-1)
 	c.node.active.Done()

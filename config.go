@@ -83,8 +83,12 @@ type Config struct {
 	// deliver. See also geartest.Nodes.EncodeAll.
 	EncodeAll bool
 
-	// Wrap is applied to every handler, to add tracing, recovery or limits. Nil means no wrapping.
+	// Wrap is applied to every handler, to add recovery or limits. Nil means no wrapping.
 	Wrap func(Handler) Handler
+
+	// Tracer records a span for each event, plan, step, attempt, undo, call and task; see package
+	// tracing. Nil means that the node does not trace.
+	Tracer Tracer
 
 	// MapMemory is how many bytes of keys and values all shared maps together keep in a hosted hub's
 	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth

@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -60,7 +61,11 @@ func (n *Node) serveDurableRun(ctx *runner.Context, l *durable.Lease) error {
 		w.Flags |= wire.Nested
 	}
 	c := n.newCommand(ctx, o, &w, n.name)
-	c.lease = &l.Lease
+	c.lease, ctx.Scope = &l.Lease, o.scope
+	if n.cfg.Tracer != nil {
+		return n.serveLeaseTraced(ctx, l, o.handler, c)
+	}
+
 	_, _, err := serveRecovering(ctx, o.handler, c)
 	return err
 }
@@ -89,7 +94,7 @@ func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) 
 		return nil, n.durableRuns.UndoRun(ctx, kind, key, input)
 	}
 
-	o, err := n.durableRuns.RaiseAndWait(ctx, &durable.RunSpec{ID: key, Kind: kind, Input: input})
+	o, err := n.durableRuns.RaiseAndWait(ctx, &durable.RunSpec{ID: key, Kind: kind, Input: input, Trace: observe.Outgoing(ctx, n.cfg.Tracer)})
 	if err != nil {
 		return nil, err
 	}

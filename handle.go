@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -84,6 +85,9 @@ type offer struct {
 	durable  bool         // that Event is durable
 	direct   bool         // the handler is a bare Event: neither embedded nor wrapped
 	inFlight atomic.Int64 // commands being served
+
+	scope *observe.Scope // of its commands
+	meter *observe.Meter // of its kind
 }
 
 // Handle adds handlers to the node. When it returns, the hub knows of them; a hub that cannot be
@@ -129,9 +133,10 @@ func (n *Node) addOffers(hs []Handler) error {
 			continue
 		}
 
-		o := &offer{handler: h, plain: h}
+		o := &offer{handler: h, plain: h, scope: n.newScope(observe.Action), meter: n.api.Meters.Commands.Of(k)}
 		if e, ok := h.(interface{ event() Handler }); ok {
 			o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
+			o.scope = n.newScope(observe.Event)
 			if e, ok := e.event().(interface{ durable() bool }); ok {
 				o.durable = e.durable()
 			}

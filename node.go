@@ -20,6 +20,7 @@ import (
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
@@ -161,6 +162,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	}
 
 	n.api.Name, n.api.Logger, n.api.Execution = string(n.name), cfg.Logger, n.newExecution()
+	n.api.Tracer, n.api.TaskScope, n.api.RunStates = cfg.Tracer, n.newScope(observe.Task), n.runs.CountStates
 	if cfg.Serve == "" && cfg.Hub == "" {
 		n.api.Ledger = ledger.NewAlone()
 		n.initDurableRuns()
@@ -328,6 +330,8 @@ func (n *Node) newRunHost() *runs.Host {
 		Here:          n.placement.Here,
 		Log:           n.cfg.Logger,
 		Stop:          n.stop,
+		Meters:        &n.api.Meters,
+		Tracer:        n.cfg.Tracer,
 		PlaceCommand:  n.placement.FindStep,
 		CancelCommand: n.cancelCommand,
 		ReportError:   reportError,

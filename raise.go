@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/internal/span"
@@ -24,6 +25,7 @@ type RaiseOption interface{ apply(*raiseOptions) }
 type raiseOptions struct {
 	delay time.Duration
 	id    string
+	trace string // the trace context for the handler
 }
 
 type (
@@ -83,9 +85,23 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		r.id = n.runs.NewID()
 	}
 
+	if n.cfg.Tracer == nil {
+		o.trace = observe.Outgoing(ctx, nil)
+		return e.raiseEncoded(ctx, n, r, b, o)
+	}
+
+	raising := n.startCallerSpan(ctx, observe.Raise, e.Name, string(r.id))
+	o.trace = raising.Trace()
+	f, err := e.raiseEncoded(ctx, n, r, b, o)
+	endCallerSpan(raising, err)
+	return f, err
+}
+
+// raiseEncoded sends a run with the encoded input b to the ledger, or to a node.
+func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRaise[Out], b []byte, o raiseOptions) (*Future[Out], error) {
 	if e.Durable || n.isDurable(e.Name) {
 		n.warnIfHubInMemory()
-		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay}, r)
+		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay, Trace: o.trace}, r)
 		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
 			return e.Find(ctx, n, r.id)
 		}
@@ -95,7 +111,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return &r.Future, nil
 	}
 
-	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.RunLimit(e.Timeout)}
+	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.RunLimit(e.Timeout), Trace: o.trace}
 	release, err := e.reserveID(ctx, n, b, o)
 	if err != nil {
 		return nil, err

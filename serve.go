@@ -47,7 +47,9 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 // unreturnedReport builds the report of a handler that did not return, or whose error panicked in
 // its Error method. v is the result of recover: nil if the handler ended the goroutine.
 func unreturnedReport(ctx *runner.Context, v any) wire.Report {
-	return fault.FailureReport(ctx.Cancelled(), fault.Recovered(v, debug.Stack()))
+	rep := fault.FailureReport(ctx.Cancelled(), fault.Recovered(v, debug.Stack()))
+	endHandlerSpan(ctx, &rep)
+	return rep
 }
 
 // reply sends the report and releases the command. It is separate from serveInbound, whose stack
@@ -89,7 +91,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 
 	o := n.offers.Load().byKind[w.Kind]
 	if flags, err := n.checkAdmission(ctx, o, w, from, now); err != nil {
-		return fault.NeverRan(err, flags), nil
+		return n.refuseCommand(o, err, flags), nil
 	}
 
 	o.inFlight.Add(1)
@@ -99,12 +101,15 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	}
 
 	c := n.newCommand(ctx, o, w, from)
-	ctx.CommandKey = c.Key
+	ctx.CommandKey, ctx.Scope = c.Key, o.scope
+	if n.cfg.Tracer != nil {
+		n.startHandlerSpan(ctx, w, from)
+	}
 	if lend {
 		c.lender = o.plain
 	}
 	out, lent, err := serveRecovering(ctx, o.handler, c)
-	return fault.ResultReport(ctx.Cancelled(), out, err, MaxPayload), lent
+	return n.finishCommand(ctx, o, now, out, err), lent
 }
 
 // checkAdmission returns an error, and the flags for its report, if a command must not start.

@@ -122,7 +122,7 @@ func (p *programs) buildDurable() (bin string, err error) {
 
 // startMinimal runs a side's minimal program in an empty folder, so that it finds no distgear.yaml.
 func (p *programs) startMinimal(side, mode, url string) (*proc.Child, error) {
-	bin, err := p.build("small/" + map[string]string{"distgear": "gear", "nats": "nats", "grpc": "grpc"}[side])
+	bin, err := p.build("small/" + map[string]string{"distgear": "gear", "observed": "observed", "nats": "nats", "grpc": "grpc"}[side])
 	if err != nil {
 		return nil, err
 	}

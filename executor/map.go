@@ -205,7 +205,7 @@ func (m *mapRun[In, Out]) hasNext() bool {
 
 func (m *mapRun[In, Out]) submit(ctx context.Context, in In) error {
 	t := &task[In, Out]{}
-	if err := t.init(m.ex.core, m.prepared, in, &m.opts.spec, ""); err != nil {
+	if err := t.init(ctx, m.ex.core, m.prepared, in, &m.opts.spec, ""); err != nil {
 		return err
 	}
 	if !m.opts.ordered {

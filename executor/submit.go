@@ -124,7 +124,7 @@ type task[In, Out any] struct {
 }
 
 // init stores the input, encoded if necessary, and initializes the job.
-func (t *task[In, Out]) init(e *core, p *preparedAction[In, Out], in In, spec *tasks.Spec, id string) error {
+func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In, Out], in In, spec *tasks.Spec, id string) error {
 	t.prepared, t.core = p, e
 	if p.inputAsIs {
 		t.in = in
@@ -143,6 +143,7 @@ func (t *task[In, Out]) init(e *core, p *preparedAction[In, Out], in In, spec *t
 	}
 
 	t.job.Init(spec, id, p.action, t)
+	t.job.JoinTrace(ctx, e.api)
 	return nil
 }
 
@@ -228,7 +229,7 @@ func Submit[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[I
 	}
 
 	t := &task[In, Out]{}
-	if err := t.init(ex.core, p, in, spec, id); err != nil {
+	if err := t.init(ctx, ex.core, p, in, spec, id); err != nil {
 		return nil, err
 	}
 	if err := ex.queue.Submit(ctx, &t.job); err != nil {
@@ -291,7 +292,7 @@ func newTasks[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action
 			slab = make([]task[In, Out], min(slabSize, len(ins)-i))
 		}
 		ts[i], slab = &slab[0], slab[1:]
-		if err := ts[i].init(ex.core, p, in, &p.spec, ""); err != nil {
+		if err := ts[i].init(ctx, ex.core, p, in, &p.spec, ""); err != nil {
 			return nil, nil, err
 		}
 		js[i] = &ts[i].job

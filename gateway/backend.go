@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"net/http"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -50,6 +51,7 @@ type backend interface {
 	readAudit(ctx context.Context, before int64, limit int) ([]auditRecord, error)
 
 	// The node itself.
+	metrics() http.Handler
 	name() cluster.NodeName
 	done() <-chan struct{} // closed when the node is out of its cluster
 	err() error            // the reason, once done is closed

@@ -33,7 +33,7 @@ func (h *handler) handleCORS(w http.ResponseWriter, r *http.Request) (answered b
 		return false // the request itself would be refused
 	}
 	head.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE")
-	head.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, Content-Encoding, Accept, Last-Event-ID, Prefer, Distgear-By")
+	head.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, Content-Encoding, Accept, Last-Event-ID, Prefer, Distgear-By, Traceparent, Tracestate")
 	head.Set("Access-Control-Max-Age", "600")
 	if r.Header.Get("Access-Control-Request-Private-Network") == "true" {
 		head.Set("Access-Control-Allow-Private-Network", "true")

@@ -197,7 +197,7 @@ func (h *handler) routes() []route {
 		{"GET", "/v1/audit", h.listAudit},
 		{"POST", "/v1/tickets", h.createTicket},
 		{"GET", "/v1/openapi.json", h.openAPI},
-		{"GET", "/metrics", h.metrics},
+		{"GET", "/metrics", h.metrics()},
 		{"GET", "/healthz", h.health},
 	}
 }
@@ -235,7 +235,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.writeNoRoute(w, r)
 		return
 	}
-	h.admit(w, r, client, pattern)
+	h.admit(w, withTrace(r), client, pattern)
 }
 
 // writeNoRoute responds to a request that matches no route. It replaces the mux's plain-text

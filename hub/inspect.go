@@ -110,7 +110,7 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 	if !ok {
 		return ledger.Inspection{Error: "there are no " + q.What}
 	}
-	if q.What == proto.QueryObjects {
+	if q.What == proto.QueryObjects || q.What == proto.QuerySummary {
 		h.programs.addPrograms(&r.Page, q)
 	}
 	return r
@@ -147,7 +147,7 @@ func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	l := ledger.LedgerStatus{
 		Open: true, Writer: s.WriterHub, Epoch: s.Epoch, Last: s.Last, Now: s.Now, Rounds: s.Rounds, Entries: s.Entries, Rate: s.Rate,
 		Pending: s.Pending, InFlight: s.InFlight, Tier: s.Tier, Replicas: s.Replicas, LogBytes: s.LogBytes, Snapshot: s.Snapshot.Milliseconds(),
-		Standbys: s.Standbys, Trouble: s.Trouble,
+		Standbys: s.Standbys, Trouble: s.Trouble, Lag: s.Lag, Sync: new(srv.ledger.SyncTimes()),
 	}
 	if h.server != nil && h.server.Tier() == broker.Sync {
 		l.Tier = "file, synced always"
@@ -162,6 +162,7 @@ func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	if srv.ledger.Do(ctx, func() { sessions, objects = srv.state.Totals() }) == nil {
 		l.Sessions, l.Objects = sessions, objects
 	}
+	l.Size, _ = srv.ledger.Size(ctx) // stays 0 if the log does not answer
 	st.Ledger = l
 	return st
 }

@@ -30,26 +30,27 @@ const childVar = "BENCH_CHILD"
 
 // Spec describes a child process and its workload.
 type Spec struct {
-	Side    string // distgear, nats, grpc, go, or a rival's name
-	Role    string // hub, caller, worker
-	Row     string
-	URL     string        // address of the hub or server; for grpc, of the peer
-	Host    bool          // a caller that hosts the hub itself
-	Callers int           // concurrent callers
-	Warm    time.Duration // warm-up before the window
-	Window  time.Duration // length of the measurement
-	Count   int           // operations, for rows that count rather than time
-	Settle  time.Duration // pause before memory is read, and before each task of Sequence
-	Profile string        // folder for profiles; empty means none
-	Node    int           // number of the process among those of its role
-	Page    string        // file of the Page that checks a lock
-	Dir     string        // a server's data folder; a hub without one uses memory
-	Name    string        // of a hub among several
-	Listen  string        // where a hub listens; empty means a port of the system's choice
-	Route   string        // of a hub among several
-	Peers   []string      // routes of all hubs
-	TLS     string        // folder of certificates; empty means none
-	Rights  string        // the hub's rights file; empty means none
+	Side     string // distgear, nats, grpc, go, or a rival's name
+	Role     string // hub, caller, worker
+	Row      string
+	URL      string        // address of the hub or server; for grpc, of the peer
+	Host     bool          // a caller that hosts the hub itself
+	Observed bool          // DistGear's nodes count for metrics
+	Callers  int           // concurrent callers
+	Warm     time.Duration // warm-up before the window
+	Window   time.Duration // length of the measurement
+	Count    int           // operations, for rows that count rather than time
+	Settle   time.Duration // pause before memory is read, and before each task of Sequence
+	Profile  string        // folder for profiles; empty means none
+	Node     int           // number of the process among those of its role
+	Page     string        // file of the Page that checks a lock
+	Dir      string        // a server's data folder; a hub without one uses memory
+	Name     string        // of a hub among several
+	Listen   string        // where a hub listens; empty means a port of the system's choice
+	Route    string        // of a hub among several
+	Peers    []string      // routes of all hubs
+	TLS      string        // folder of certificates; empty means none
+	Rights   string        // the hub's rights file; empty means none
 }
 
 // Reply is a line from a child to its parent.

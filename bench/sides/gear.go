@@ -12,6 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/metrics"
 )
 
 const (
@@ -116,6 +117,10 @@ func gearRole(sp spec) (*role, error) {
 	var err error
 	if g.node, err = distgear.Join(ctx, cfg); err != nil {
 		return nil, err
+	}
+
+	if sp.Observed { // an unused tracer is nil, as in cfg
+		metrics.Handler(g.node, metrics.Config{})
 	}
 
 	rl.Ready.URL = g.node.HubURL()

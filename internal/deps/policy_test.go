@@ -33,6 +33,7 @@ var policy = []importRule{
 	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
 	{path: "internal/certs"},
 	{path: "internal/userjson"},
+	{path: "internal/observe"},
 	// Decodes JSON that people typed by userjson, and plain types by a faster library.
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
 	// The only package that parses cron texts.
@@ -90,7 +91,8 @@ var policy = []importRule{
 	// Frames are binary.
 	{path: "internal/transport/wire", pure: true, may: "internal/binenc"},
 	{path: "internal/broker", may: "internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
-	{path: "internal/runner"},
+	// The context of a command carries its logger and its span.
+	{path: "internal/runner", may: "internal/observe"},
 	// Sends frames over NATS and runs their commands.
 	{path: "internal/transport", may: "internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Errors name nodes and travel in reports.
@@ -107,9 +109,9 @@ var policy = []importRule{
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/space"},
 	// Keeps a log without knowing the state that it feeds.
-	{path: "internal/ledger/replica", may: "internal/broker"},
+	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
-	{path: "internal/ledger", may: "internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
+	{path: "internal/ledger", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
 	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
@@ -119,7 +121,7 @@ var policy = []importRule{
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.
-	{path: "internal/nodeapi", may: "internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "internal/nodeapi", may: "internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
 	// ── Runs of events, and tasks of executors.
 
@@ -130,15 +132,23 @@ var policy = []importRule{
 	{path: "internal/runs/durable", may: "audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/span internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/span internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/span internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
-	{path: "internal/tasks", may: "internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/span internal/transport internal/transport/wire"},
+	{path: "internal/tasks", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/span internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},
+	// Names what the parts of a node have counted, and what the hub reports.
+	{path: "internal/scrape", may: ". record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
+	// Serves a scrape over HTTP.
+	{path: "metrics", may: ". internal/scrape"},
+	// The only package that knows the client library of Prometheus.
+	{path: "metrics/collector", may: ". metrics internal/scrape github.com/prometheus/client_golang"},
+	// The only package that knows OpenTelemetry.
+	{path: "tracing", may: ". internal/observe go.opentelemetry.io/otel"},
 	// Turns calls into operations of the ledger.
 	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/objects/lockcache"},
 	// The typed surface of objects. Doctor also looks at tasks.
@@ -155,7 +165,7 @@ var policy = []importRule{
 	// Lists the schedules of events and of executors as one.
 	{path: "internal/schedules", may: ". executor schedule"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/certs internal/rights . audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
+	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
 	{path: "internal/program/bundle"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},

@@ -1,6 +1,9 @@
 package ledger
 
-import "github.com/distgear/distgear/internal/ledger/proto"
+import (
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/observe"
+)
 
 // The kinds of command by which nodes ask a hub. Input and result are JSON. The
 // node needs no session.
@@ -71,6 +74,10 @@ type LedgerStatus struct {
 	Trouble  string   `json:"trouble,omitempty"` // why nothing can be written
 	Sessions int      `json:"sessions,omitempty"`
 	Objects  int      `json:"objects,omitempty"`
+
+	Size uint64             `json:"size,omitempty"` // bytes of the whole log; 0: not known
+	Lag  uint64             `json:"lag,omitempty"`  // records by which the slowest standby is behind
+	Sync *observe.Durations `json:"sync,omitempty"` // how long the log took to store rounds
 }
 
 // WaitsReport is all LockWaits of a node. A node sends one repeatedly while it has

@@ -22,6 +22,7 @@ import (
 	"weak"
 
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/observe"
 )
 
 // Node is the internal interface of one distgear.Node, and lives as long as that does. When the
@@ -39,6 +40,11 @@ type Node struct {
 	Ask func(ctx context.Context, kind string, in []byte) ([]byte, error)
 
 	Execution
+
+	Meters    observe.Meters
+	Tracer    observe.Tracer        // nil if the node does not trace
+	TaskScope *observe.Scope        // of the attempts of tasks
+	RunStates func() map[string]int // counts the node's runs by their record.RunState
 
 	// Waiters pools the waiters of locks. Each node has its own pool, because channels cannot cross
 	// the bubbles of testing/synctest.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
@@ -34,6 +35,8 @@ type Lock struct {
 
 	onLost    map[lockcache.Token][]func() // called when an acquisition is lost
 	destroyed map[lockcache.Token]bool     // acquisitions that ended because the lock was destroyed, until they are released
+
+	timed *timedHold // nil until the node counts
 
 	// See openLocks.
 	isOpen    bool
@@ -97,6 +100,9 @@ func (l *Lock) Acquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, 
 	}
 	l.mu.Lock()
 	t, ok := l.state.Acquire(m)
+	if ok && l.Node.Meters.Enabled() {
+		l.countAcquisition(t)
+	}
 	l.mu.Unlock()
 	if ok {
 		return t, nil
@@ -113,6 +119,9 @@ func (l *Lock) TryAcquire(ctx context.Context, m lockcache.Mode) (lockcache.Toke
 	}
 	l.mu.Lock()
 	t, ok := l.state.Acquire(m)
+	if ok && l.Node.Meters.Enabled() {
+		l.countAcquisition(t)
+	}
 	l.mu.Unlock()
 	if ok {
 		return t, true, nil
@@ -128,6 +137,9 @@ var errTryAgain = errors.New("objects: not asked for in this session")
 func (l *Lock) acquireQueued(ctx context.Context, m lockcache.Mode, try bool) (lockcache.Token, bool, error) {
 	if l.Err != nil {
 		return 0, false, l.Err
+	}
+	if l.Node.Meters.Enabled() {
+		defer l.countWait(time.Now())
 	}
 
 	for {
@@ -184,6 +196,7 @@ func (l *Lock) acquireInSession(ctx context.Context, m lockcache.Mode, try bool)
 		if err := context.Cause(ctx); err != nil {
 			return 0, false, errors.Join(err, l.Release(token))
 		}
+		l.countGranted(token)
 		return token, true, nil
 
 	case lockcache.Refused:
@@ -284,6 +297,7 @@ func (l *Lock) Event(o *proto.Output) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	l.countHandoff(o.Code, o.Aux)
 	l.state.HandleEffect(machine.Effect[machine.None]{Code: o.Code, Num: o.Num, Aux: o.Aux}, &l.out)
 	if o.Code == machine.Gone {
 		l.markDestroyed()
@@ -303,6 +317,7 @@ func (l *Lock) Lost() {
 // Release releases what was acquired under a token.
 func (l *Lock) Release(t lockcache.Token) error {
 	l.mu.Lock()
+	l.countRelease(t)
 	err := l.state.Unlock(t, &l.out)
 	if len(l.out.Ops) > 0 || len(l.out.Notify) > 0 {
 		_ = l.flush() // if the session is lost, the lock is free already
@@ -417,6 +432,7 @@ func (l *Lock) WaitCond(ctx context.Context, t lockcache.Token, cond uint32) (no
 		l.recycle(w)
 		return t, false, err
 	}
+	l.countRelease(t)
 	session, sendErr := l.session, l.flush()
 	l.mu.Unlock()
 
@@ -428,8 +444,10 @@ func (l *Lock) WaitCond(ctx context.Context, t lockcache.Token, cond uint32) (no
 	case state == lockcache.Held && !l.Node.Ledger.LeaseValid(session): // L5: the session may have ended during the wait
 		_ = l.Release(token) // it is lost, or will be in a moment
 	case state == lockcache.Held && notified:
+		l.countGranted(token)
 		return token, true, nil
 	case state == lockcache.Held:
+		l.countGranted(token)
 		return token, true, context.Cause(ctx)
 	case state == lockcache.Destroyed:
 		return 0, true, l.userError(op, ledger.ErrGone)

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/distgear/distgear/internal/observe"
 )
 
 // Context is the context of one command. It ends by Cancel or at its deadline. Embed it in a struct
@@ -20,8 +22,9 @@ import (
 // Context has the AfterFunc method that package context looks for, so derived contexts need no
 // goroutine.
 type Context struct {
-	CommandKey string // the command's idempotency key; see Key
-	deadline   int64  // in ns since 1970; zero means none
+	CommandKey string         // the command's idempotency key; see Key
+	Scope      *observe.Scope // for logs and traces; set before the handler is called
+	deadline   int64          // in ns since 1970; zero means none
 	waiters    atomic.Pointer[waiters]
 	hook       atomic.Pointer[Hook]
 	err        atomic.Uint32 // index into errs
@@ -84,7 +87,7 @@ func (c *Context) Value(key any) any {
 	if _, ok := key.(Key); ok {
 		return c.CommandKey
 	}
-	return nil
+	return c.Scope.Value(key)
 }
 
 // ensureWaiters returns c.waiters. The first call creates it and starts the deadline's timer.

@@ -43,6 +43,7 @@
 //	undo.go          attempts to undo a step
 //	pivot.go         retries after the pivot
 //	resolve.go       operators' decisions about stuck steps
+//	observe.go       counters and spans
 //
 // Durable runs:
 //

@@ -47,6 +47,7 @@ type drive struct {
 	machine plan.Machine
 
 	durable       *durablePlan // nil unless the run is durable
+	trace         *planTrace   // nil unless the node traces
 	wake          sync.Cond    // wakes Do: for toCompute, the end, or Host.Stop
 	hook          runner.Hook  // the drive itself
 	index         int          // in Run.plans
@@ -67,6 +68,8 @@ type drive struct {
 	holdsNode     bool // Host.Hold was called, for work that came after Do had returned
 	computesSoon  bool // durable: Do serves toCompute at once, so flush may wait for it
 	cancelPending bool // a context or timer may still call Cancelled
+
+	settledByReplay bool // durable: an earlier owner had finished the plan
 
 	effectSpace  [4]plan.Effect // initial storage of effects
 	computeSpace [4]int         // initial storage of toCompute
@@ -108,6 +111,7 @@ func (a *attempt) Report(r wire.Report) {
 		return
 	}
 
+	d.observeReport(a, &r)
 	switch {
 	case d.durable != nil:
 		d.handleDurableReport(a, &r)
@@ -411,6 +415,7 @@ func (d *drive) dispatch(i int) {
 		return
 	}
 
+	d.traceStep(i, false)
 	at, err := d.host.PlaceCommand(s.Target, s.Kind, d.run.joining(), t.at.Life)
 	if err != nil {
 		d.retryPlacement(i, err)
@@ -429,7 +434,7 @@ func (d *drive) dispatch(i int) {
 	*a = attempt{run: d.run, plan: int32(d.index), step: int32(i), at: at}
 	t.latest = a
 
-	f, err := d.host.SendCommand(at, &d.cmd, d.now.Add(s.Queue), s.ReportTimeout(), a)
+	f, err := d.sendAttempt(a, d.now.Add(s.Queue))
 	if err != nil {
 		d.retryPlacement(i, err)
 		return
@@ -613,6 +618,7 @@ func (d *drive) finishStep(i int, o plan.Outcome, over bool, err error) {
 	o = t.combinedOutcome(o)
 	t.outcome = wire.Outcome(o)
 	t.reported = true
+	d.observeStep(i, o)
 	d.effects = d.machine.Report(i, o, over, d.effects)
 }
 

@@ -80,7 +80,7 @@ func (d *drive) resume(x *journal.PlanHistory) error {
 		d.applyEffects()
 	}
 
-	d.durable.replaying = false
+	d.durable.replaying, d.settledByReplay = false, d.machine.Settled()
 	d.continueAfterReplay()
 	ds.flush(d.now)
 	return nil
@@ -257,7 +257,7 @@ func (d *drive) send(a *attempt) {
 	}
 
 	d.setCommandOwner(a)
-	f, err := d.host.SendCommand(a.at, &d.cmd, begin, s.ReportTimeout(), a)
+	f, err := d.sendAttempt(a, begin)
 	if err != nil {
 		r := fault.NeverRan(err, fault.Refused)
 		d.handleDurableReport(a, &r)
@@ -286,7 +286,7 @@ func (d *drive) attach(a *attempt) {
 		}
 		d.cmd.Input = nil
 		d.setCommandOwner(a)
-		f, err := d.host.SendCommand(a.at, &d.cmd, d.now.Add(d.durable.history[a.number].Sent.Sub(d.run.host.Clock())), s.ReportTimeout(), a)
+		f, err := d.sendAttempt(a, d.now.Add(d.durable.history[a.number].Sent.Sub(d.run.host.Clock())))
 		if err == nil {
 			if a.sent = f; d.machine.Cancelled() && !a.undo && d.machine.State(int(a.step)) == plan.Running {
 				d.host.CancelCommand(a.at, f)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -19,6 +20,9 @@ type Host struct {
 	Here membership.Place
 	Log  *slog.Logger
 	Stop <-chan struct{} // closed when the node leaves without waiting any longer
+
+	Meters *observe.Meters // may be nil
+	Tracer observe.Tracer  // nil if the node does not trace
 
 	// PlaceCommand chooses the node for a command. joining is a node that may be addressed before
 	// it is a member; avoid is the life of a node that was just tried.

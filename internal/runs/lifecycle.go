@@ -84,6 +84,7 @@ func (r *Run) End(out []byte, err error) EndResult {
 		r.input = bytes.Clone(r.input) // do not retain the message
 	}
 	r.ctx = nil
+	r.countEnd()
 	r.markChanged()
 	size, recorded := r.size(), r.durable != nil && e.outcome == wire.OK
 	r.mu.Unlock()

@@ -112,6 +112,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	}
 
 	d := newDrive(r, h, p)
+	d.beginTrace(ctx)
 	d.withheld = past == nil && ctx.Err() != nil
 	r.plans = append(r.plans, runPlan{plan: p, drive: d})
 	r.markChanged()
@@ -136,6 +137,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	d.await()
 	d.cancelPending = hooked && !c.ClearHook(&d.hook) || stop != nil && !stop() || deadline != nil && !deadline.Stop()
 	f := d.failure(ctx)
+	d.observePlan(f)
 	if r.durable != nil {
 		r.durable.busy--
 		r.durable.updateSuspendTimer()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runs/plan"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -22,6 +23,7 @@ func (d *drive) dispatchUndo(i int) {
 		return
 	}
 
+	d.traceStep(i, true)
 	at, err := d.placeUndo(s, t)
 	if err != nil {
 		d.retryUndoPlacement(i, err)
@@ -37,7 +39,7 @@ func (d *drive) dispatchUndo(i int) {
 	a := &attempt{run: d.run, plan: int32(d.index), step: int32(i), undo: true, at: at}
 	t.latest = a
 
-	f, err := d.host.SendCommand(at, &d.cmd, time.Time{}, s.ReportTimeout(), a)
+	f, err := d.sendAttempt(a, time.Time{})
 	if err != nil {
 		d.handleUndoFailure(i, err, nil)
 		return
@@ -90,6 +92,7 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 				return // the machine sends the undo again when its turn comes
 			}
 		}
+		d.observeUndo(i, observe.OK)
 		d.effects = d.machine.UndoReport(i, true, d.effects)
 		return
 	}
@@ -99,6 +102,7 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 	switch {
 	case stuck:
 	case r.Outcome == wire.Unknown && !r.Over: // it may still be running: do not start a second
+		d.observeUndo(i, observe.Stuck)
 		d.effects = d.machine.UndoReport(i, false, d.effects)
 	case d.durable != nil && r.Outcome == wire.NeverRan && hasFlag(r, fault.Refused): // it was not sent after all
 		if a.attached {
@@ -119,6 +123,7 @@ func (d *drive) handleUndoFailure(i int, err error, r *wire.Report) {
 	t.undoFailures++
 	if t.undoFailures >= maxUndoAttempts || r != nil && hasFlag(r, fault.Permanent) || errors.Is(err, fault.ErrInvalid) {
 		t.latest = nil
+		d.observeUndo(i, observe.Stuck)
 		d.reportStuck(i, "undo is stuck: retry, skip or mark it", t.undoError)
 		d.effects = d.machine.UndoReport(i, false, d.effects)
 		return

@@ -29,6 +29,7 @@ type Attempt struct {
 	name        taskName // of the task
 	epoch       uint32   // of the lease
 	job         *Job     // instead of Input: a task of this process
+	trace       *string  // the submitter's trace context; nil: none. A pointer keeps jobs small
 	worker      *Worker
 	state       uint8 // under Worker.mu
 	bypassed    bool  // under Worker.mu: the queue's machine does not know the task

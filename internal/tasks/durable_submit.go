@@ -440,6 +440,7 @@ func (q *ledgerQueue) flushSubmissions() {
 			s := &specs[n%2]
 			*s = e.job.Spec()
 			s.ID = e.id
+			s.SetTrace(e.job.traceContext())
 			if s.NotBefore != 0 {
 				s.NotBefore++ // the ledger's time is rounded down
 			}

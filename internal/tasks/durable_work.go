@@ -200,6 +200,7 @@ func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 
 	a := &durableAttempt{holder: dw, lease: g.Lease}
 	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
+	a.setTrace(g.Trace)
 	q.leases[number] = a
 	dw.leased++
 

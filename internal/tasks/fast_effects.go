@@ -86,7 +86,7 @@ func (f *FastQueue) startAttempt(s machine.Session, j *Job, l taskqueue.Lease) {
 	if l.Epoch == 1 {
 		a.Context = &j.ctx
 	} else {
-		a = &Attempt{Context: &runner.Context{}} // the action may have kept the previous context
+		a = &Attempt{Context: &runner.Context{}, trace: j.first.trace} // the action may have kept the previous context
 	}
 	a.Kind, a.Number, a.Timeout, a.From = j.spec.Kind, uint32(j.task.Attempts)+1, j.spec.Timeout, f.node.Name
 	a.Reporter, a.name, a.epoch, a.job = w, taskName{f.origin, l.Number}, l.Epoch, j

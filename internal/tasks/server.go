@@ -115,6 +115,7 @@ func (s *workerServer) attemptHandler(w *Worker, kind string) func(*transport.In
 		}
 		x.SetLease(uint64(in.From()), l)
 		x.CommandKey = in.Key
+		x.setTrace(in.Trace)
 
 		if ref, ok := parseRef(input); ok {
 			s.fetchAndEnqueue(w, x, ref)

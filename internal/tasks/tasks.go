@@ -32,6 +32,7 @@
 //   - durable_operate.go: limits, schedules and operators' requests
 //   - values.go, *_values.go: inputs and results that are too large for a message
 //   - inspect.go, fast_inspect.go: queries about executors
+//   - observe.go: counters and spans of attempts
 package tasks
 
 import (

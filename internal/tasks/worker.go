@@ -223,6 +223,7 @@ func (w *Worker) recoverSlot(s *slot, inside *bool) {
 	a := s.attempt
 	a.resultInJob = false
 	s.rep = w.node.FailureReport(a.Context, fault.Recovered(v, debug.Stack()))
+	a.endSpan(&s.rep)
 	w.finishAndLock(s, a) // returns no job for a failed attempt
 
 	w.sawGoexit = true
@@ -240,7 +241,13 @@ func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
 		s.rep = givenBackReport()
 		return
 	}
+
+	a.Scope = w.node.TaskScope
+	if w.node.Tracer != nil {
+		a.startSpan(w.node)
+	}
 	s.rep = a.run(w, began)
+	a.observeEnd(w.node, &s.rep, began)
 }
 
 // finishAndLock reports an attempt, clears its slot, and returns with mu held. For a bypassed

@@ -39,5 +39,6 @@
 //	inbox.go        the receiving side for one peer: running commands and their outcomes
 //	receive.go      dispatch of the frames of an incoming message
 //	undelivered.go  messages that had no subscriber
+//	stats.go        counters for metrics
 //	waiter.go       a Receiver that a goroutine can wait for
 package transport

@@ -86,6 +86,8 @@ type Endpoint struct {
 	malformedOnce sync.Once
 	closed        atomic.Bool
 	coarseNow     atomic.Int64 // see now
+
+	Counters Counters
 }
 
 // Open starts an endpoint. It receives messages from the moment Open returns.
@@ -349,6 +351,7 @@ func (e *Endpoint) PeerRejoined(id ID) {
 // Reconnected asks all peers for outstanding outcomes, and sends them a hello so that they do the
 // same. The owner of the connection calls it after each reconnection.
 func (e *Endpoint) Reconnected() {
+	e.Counters.Reconnected.Add(1)
 	for _, l := range e.allLinks() {
 		l.sendControl(1, wire.AppendHello)
 		l.resetCredit()

@@ -196,6 +196,7 @@ func (l *link) occupyLocked(r Receiver, now, deadline int64, reserve, size int) 
 		return Ref{}, ErrOver
 	}
 	if l.used >= Slots-reserve || l.bytes+size > maxBuffered && reserve > 0 {
+		l.endpoint.Counters.Overloaded.Add(1)
 		return Ref{}, ErrOverloaded
 	}
 
@@ -294,9 +295,11 @@ func (l *link) sweep(now int64, askAll bool) {
 		l.sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, r.slot, r.gen) })
 	}
 	for _, r := range timedOut {
+		l.endpoint.Counters.TimedOut.Add(1)
 		r.Report(wire.Report{})
 	}
 	for _, r := range over {
+		l.endpoint.Counters.PeerEnded.Add(1)
 		r.Report(wire.Report{Over: true})
 	}
 }
@@ -333,6 +336,7 @@ func (l *link) endSession(now int64) {
 
 	l.wakeSenders()
 	for _, r := range receivers {
+		l.endpoint.Counters.PeerEnded.Add(1)
 		r.Report(wire.Report{Over: true})
 	}
 }

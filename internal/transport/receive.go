@@ -75,7 +75,10 @@ func (rs *receiveState) queueCommand(in *Inbound, b *inbox, f *wire.Frame) {
 
 	in.Kind, in.Flags, in.Attempt = rs.intern(f.Kind), f.Flags, f.Attempt
 	in.Start, in.Command.Run, in.Input, in.Key = f.Start, f.Run, f.Input, ""
-	in.Owner = f.Owner
+	in.Owner, in.Trace = f.Owner, ""
+	if len(f.Trace) > 0 {
+		in.Trace = string(f.Trace)
+	}
 	if len(f.Key) > 0 {
 		in.Key = string(f.Key)
 	}
@@ -95,6 +98,9 @@ func (rs *receiveState) deliverReports() {
 // handleMessage handles the frames of one message, and then starts the commands among them. It runs
 // on the connection's goroutine, one message at a time.
 func (e *Endpoint) handleMessage(data []byte) {
+	e.Counters.MessagesReceived.Add(1)
+	e.Counters.BytesReceived.Add(uint64(len(data)))
+
 	r, err := wire.Read(data)
 	if err != nil {
 		e.warnMalformed(data)

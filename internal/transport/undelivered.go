@@ -40,6 +40,9 @@ func (l *link) trackLocked() uint32 {
 
 // publish sends a message. An error loses its frames; a source that misses an outcome asks for it.
 func (l *link) publish(m message) {
+	l.endpoint.Counters.MessagesSent.Add(1)
+	l.endpoint.Counters.BytesSent.Add(uint64(len(m.data)))
+
 	if m.number == 0 {
 		_ = l.endpoint.cfg.Conn.Publish(l.subject, m.data)
 	} else {

@@ -327,7 +327,7 @@ func (x *Executor) flushEffects(c *Call) {
 		switch e.Code {
 		case taskqueue.StartTask:
 			t := e.Task
-			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
+			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
 			if r := x.runs[t.Number]; r != nil {
 				x.output.Key = r.AppendLease(nil)
 				if in := r.Input(); in != nil {

@@ -48,6 +48,10 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 	q.Limit = min(q.Limit, maxListed)
 	p.Now = s.now
 
+	if q.What == proto.QuerySummary {
+		s.summarize(&p, q)
+		return p, true
+	}
 	if q.What == proto.QuerySessions {
 		s.pageSessions(&p, q)
 		return p, true
@@ -99,9 +103,7 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 			size += 128 * (len(l.Holders) + len(l.Queue) + len(l.Waiters))
 			p.Locks = append(p.Locks, l)
 		case proto.QueryQueues:
-			x := &o.stateMachine.(*queue).Queue
-			t, w := x.Waiting()
-			p.Queues = append(p.Queues, proto.QueueState{Name: name, Length: x.Length(), Capacity: int(min(o.param, maxItems)), Takers: t, Putters: w})
+			p.Queues = append(p.Queues, queueState(o))
 		case proto.QueryExecutors:
 			x := s.executorState(name, o.stateMachine.(*executor))
 			size += 256 + 64*len(x.Unserved)
@@ -117,6 +119,12 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 		p.Next = ""
 	}
 	return p, true
+}
+
+func queueState(o *object) proto.QueueState {
+	x := &o.stateMachine.(*queue).Queue
+	t, w := x.Waiting()
+	return proto.QueueState{Name: o.name, Length: x.Length(), Capacity: int(min(o.param, maxItems)), Takers: t, Putters: w}
 }
 
 func (s *State) pageSessions(p *proto.Page, q proto.Query) {

@@ -550,7 +550,7 @@ func (x *restorer) readObject(r *machine.Reader) *object {
 	}
 
 	o.stateMachine = constructors[o.kind](o.param, 0)
-	x.names[o.name] = o
+	x.addObject(o)
 	for range r.Count(2) {
 		ses, h := x.sessions[machine.Session(r.Uvarint())], r.Uvarint()
 		if ses == nil || h == 0 || h > uint64(len(ses.handles)) || ses.handles[h-1] != nil || o.handleOf(ses) != 0 {

@@ -54,7 +54,7 @@ func (s *State) restoreLegacy(r *machine.Reader) error {
 		if err := o.Restore(state); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
-		s.names[o.name] = o
+		s.addObject(o)
 		all = append(all, o)
 		s.scheduleTick(o)
 		s.boundMemory(o.stateMachine)

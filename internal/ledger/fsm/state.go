@@ -32,7 +32,7 @@
 //   - program.go: woven programs
 //   - disk.go: entries of maps on disk, and a key-value space for any object
 //   - roster.go: the membership
-//   - inspect.go, read.go, undo.go: queries and reads that bypass the log
+//   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
 package fsm
 
@@ -90,6 +90,7 @@ type State struct {
 	epoch          uint64 // of this writer; 0: a standby
 	sessions       map[machine.Session]*session
 	names          map[string]*object
+	census         census
 	floors         [proto.KindEnd]uint64 // see constructors
 	timed          map[*object]struct{}  // objects whose due is not 0
 	due            int64                 // no object is due before; 0: none is
@@ -353,7 +354,7 @@ func (c *call) open() {
 	o := c.names[name]
 	if o == nil {
 		o = &object{name: name, kind: kind, param: c.op.B, stateMachine: constructors[kind](c.op.B, c.floors[kind]), gen: c.gen}
-		c.names[name] = o
+		c.addObject(o)
 	} else if o.kind != kind || o.param != c.op.B {
 		c.answer(machine.Invalid, uint64(o.kind), o.param)
 		return
@@ -431,6 +432,9 @@ func (c *call) destroyObject() {
 }
 
 func (s *State) removeObject(o *object) {
+	if s.names[o.name] == o {
+		s.census.remove(o)
+	}
 	delete(s.names, o.name)
 	delete(s.timed, o)
 	s.floors[o.kind] = max(s.floors[o.kind], o.floor())

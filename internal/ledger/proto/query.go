@@ -14,6 +14,13 @@ const (
 	QuerySchedules = "schedules" // of one executor
 )
 
+// QuerySummary asks for Page.Counts, and for the largest queues, executors, maps and programs. Query.Executor is preferred
+// whatever its size. The time of the answer does not grow with the number of objects.
+const QuerySummary = "summary"
+
+// MaxSummarized is how many objects of each kind a summary describes.
+const MaxSummarized = 100
+
 // Query asks for one page of a list, which is sorted by name. Tasks are sorted by number, the newest first.
 type Query struct {
 	What   string `json:"what"`
@@ -42,6 +49,8 @@ type Page struct {
 	Executors []ExecutorState `json:"executors,omitempty"` // also the executor of the tasks that were asked for, if it exists
 	Tasks     []TaskState     `json:"tasks,omitempty"`
 	Schedules []ScheduleState `json:"schedules,omitempty"`
+
+	Counts map[string]int `json:"counts,omitempty"` // of the objects, by kind
 
 	Next string `json:"next,omitempty"` // Query.After for the next page; empty: this is the last one
 }

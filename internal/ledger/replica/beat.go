@@ -42,7 +42,8 @@ func parseBeat(p []byte) (b beat, ok bool) {
 // peer is the last beat of another replica.
 type peer struct {
 	beat
-	at time.Time
+	at  time.Time
+	lag uint64 // records that this replica was ahead when the beat arrived
 }
 
 // Unnamed is the name of a hub that was given none. Several hubs may have it.
@@ -67,7 +68,7 @@ func (l *Ledger) handleBeat(data []byte) {
 		}
 	}
 	if len(l.peers) < 64 || b.flags&beatWriter != 0 { // bounds the map; no real cluster has that many standbys
-		l.peers[b.life] = peer{b, now}
+		l.peers[b.life] = peer{b, now, l.stats.Last - min(b.last, l.stats.Last)}
 	}
 	if b.flags&beatWriter != 0 && b.epoch >= l.writer.epoch {
 		l.writer = b

@@ -49,6 +49,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/observe"
 )
 
 // Errors of Submit. Each means that the entry was not accepted.
@@ -178,6 +179,7 @@ type Stats struct {
 	LogBytes  uint64        // appended since the last snapshot
 	Snapshot  time.Duration // age of the last snapshot that this process saw; negative: none
 	Standbys  int           // heard of within 3 s
+	Lag       uint64        // records by which the slowest of them was behind at its last beat
 	WriterHub string        // who is the writer, as far as this process heard
 	Trouble   string        // why nothing can be appended now; empty: nothing is wrong
 }
@@ -204,6 +206,7 @@ type Ledger struct {
 	logger      *slog.Logger
 	life        uint64
 	unsubscribe func()
+	syncTimes   observe.Histogram
 
 	ctx    context.Context // of the goroutines
 	cancel context.CancelCauseFunc
@@ -418,6 +421,7 @@ func (l *Ledger) Stats() Stats {
 	for _, p := range l.peers {
 		if p.flags&beatWriter == 0 && time.Since(p.at) < peerTimeout {
 			s.Standbys++
+			s.Lag = max(s.Lag, p.lag)
 		}
 	}
 	s.WriterHub = l.writer.hub
@@ -425,6 +429,15 @@ func (l *Ledger) Stats() Stats {
 		s.WriterHub = l.cfg.Hub
 	}
 	return s
+}
+
+// SyncTimes returns how long the log took to store the rounds that this process has sent.
+func (l *Ledger) SyncTimes() observe.Durations { return l.syncTimes.Read() }
+
+// Size asks the log how many bytes it holds.
+func (l *Ledger) Size(ctx context.Context) (uint64, error) {
+	b, err := l.log.Bounds(ctx)
+	return b.Bytes, err
 }
 
 // Behind returns the running servers whose copy of the log lags, for example because their disk is

@@ -43,8 +43,9 @@ type sentRecord struct {
 	index    uint64
 	now      int64
 	release  Release
-	n        int             // entries
-	sent     uint64          // the tick at which it was sent
+	n        int    // entries
+	sent     uint64 // the tick at which it was sent
+	sentAt   time.Time
 	seq      uint64          // 0 until it is acknowledged
 	snapshot *snapshotWriter // set if the record is a piece
 }
@@ -286,6 +287,7 @@ func (l *Ledger) commitFirst() {
 	l.purgePoints.add(f.seq, len(f.buf), l.cfg.purgeStep)
 
 	if f.kind == kindRound {
+		l.syncTimes.Add(time.Since(f.sentAt), 1)
 		l.unreleased.Add(1)
 		l.releases <- storedRound{f.release, f.n} // does not block; see canSend
 	}
@@ -379,7 +381,7 @@ func (l *Ledger) roundDue() bool {
 func (l *Ledger) sendRecord(f *sentRecord) {
 	f.index = l.index
 	l.index++
-	f.sent, f.seq = l.ticks, 0
+	f.sent, f.sentAt, f.seq = l.ticks, time.Now(), 0
 	seal(f.buf, f.kind, l.epoch, f.index, l.nonce, f.now)
 	l.inFlight = append(l.inFlight, f)
 

@@ -81,7 +81,7 @@ func (m *Machine[V]) prepare(it *Item[V]) {
 
 	if s.Batch != "" || s.Deadline != 0 || s.Retain != 0 {
 		t.rare = &rareFields[V]{batchName: s.Batch, deadline: s.Deadline, retain: s.Retain}
-		if s.Batch != "" {
+		if s.joinsBatch() {
 			t.rare.batch = m.findOrAddBatch(s.Batch)
 			t.rare.batch.pending++
 		}

@@ -137,7 +137,7 @@ func (t *Task[V]) Worker() machine.Session {
 
 // Batch returns the name of the task's batch; empty: it has none.
 func (t *Task[V]) Batch() string {
-	if t.rare == nil {
+	if t.rare == nil || t.Trace() != "" {
 		return ""
 	}
 	return t.rare.batchName

@@ -63,6 +63,7 @@
 //	operate.go, inspect.go  operators' commands and queries
 //	watch.go, batches.go    watchers of tasks and of batches
 //	schedules.go            tasks that are submitted by the clock
+//	trace.go                the trace context of a task
 //	timers.go               delays and deadlines
 //	retention.go            keeping and forgetting ended tasks
 //	limits.go               the limits of an executor

@@ -106,6 +106,7 @@ type Grant struct {
 	ID      string // of the task
 	Kind    string
 	Key     string
+	Trace   string // see Spec.SetTrace
 	Attempt uint32 // counts the attempts that count for Retries, from 1
 	Timeout uint32 // ms
 	Input   []byte
@@ -116,7 +117,7 @@ func AppendGrant(b []byte, g *Grant) []byte {
 	b = binary.AppendUvarint(b, uint64(g.Epoch))
 	b = appendText(b, g.ID)
 	b = appendText(b, g.Kind)
-	b = appendText(b, g.Key)
+	b = appendText(b, g.keyWithTrace())
 	b = binary.AppendUvarint(b, uint64(g.Attempt))
 	b = binary.AppendUvarint(b, uint64(g.Timeout))
 	return appendText(b, g.Input)
@@ -129,6 +130,7 @@ func ParseGrant(number uint64, b []byte) (g Grant, err error) {
 	g.ID, g.Kind, g.Key = r.Text(), r.Text(), r.Text()
 	g.Attempt, g.Timeout = r.Uint32(), r.Uint32()
 	g.Input = r.Bytes()
+	g.splitKey()
 	return g, r.end()
 }
 

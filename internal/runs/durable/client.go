@@ -95,6 +95,8 @@ type Lease struct {
 
 	ID, Kind string
 	Input    []byte
+	Number   uint64 // of the run in the ledger
+	Trace    string // the trace context in which the run was raised
 }
 
 // Client raises, owns and operates the durable runs of one node. It is safe for concurrent use.

@@ -143,7 +143,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	for _, u := range l.Units {
 		r.journalSize += runlog.RecordedSize(len(u))
 	}
-	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Lease: journal.Lease{
+	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Number: grant.Number, Trace: grant.Trace, Lease: journal.Lease{
 		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
 		OnBegun: r.inbox.open,
 	}}

@@ -25,6 +25,7 @@ type RunSpec struct {
 	Kind  string
 	Input []byte // Raise takes ownership of it
 	Delay time.Duration
+	Trace string // the trace context for its owners
 }
 
 // ValidateOptions checks the ID and the delay that a user gives a run.
@@ -127,6 +128,7 @@ func (w *runWatch) send() {
 	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(w.id)}
 	if w.spec != nil {
 		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: span.Millis(w.spec.Delay)}
+		s.SetTrace(w.spec.Trace)
 		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
 	}
 

@@ -64,6 +64,9 @@ func (r *Reader) Next(f *Frame) bool {
 		f.Slot = r.in.Uint32()
 		f.Gen = r.in.Uvarint()
 		readReport(&r.in, &f.Report)
+		if f.Slot == traceSlot && !r.in.Bad() {
+			return r.nextTraced(f)
+		}
 	case TCancel, TAsk:
 		f.Slot = r.in.Uint32()
 		f.Gen = r.in.Uvarint()

@@ -20,6 +20,7 @@
 //	wire.go    frames and their encoding
 //	parse.go   decoding
 //	undo.go    the input of an undo command
+//	trace.go   the trace context of a command
 //	ref.go     references to large payloads
 //	keys.go    keys of a step's commands
 //	limits.go  limits that both sides share
@@ -89,7 +90,8 @@ type Command struct {
 	Start   int64  // deadline for starting, in hub time (ms since 1970); zero: none
 	Run     uint32 // time limit for running, in ms; zero: none
 	Input   []byte
-	Owner   Owner // of a step of a durable run
+	Owner   Owner  // of a step of a durable run
+	Trace   string // trace context, as package observe defines it; empty: none
 }
 
 // Owner identifies the owner of the durable run that sent a command. It is zero if the run is not
@@ -108,6 +110,14 @@ type Report struct {
 	Late    bool   // set by the receiver: the command was reported as Unknown before
 	Payload []byte // the result when OK
 	Error   *Error // what went wrong otherwise; nil when nothing is known
+}
+
+// Message returns the message of the report's error, or "" if it has none.
+func (r *Report) Message() string {
+	if r.Error == nil {
+		return ""
+	}
+	return r.Error.Message
 }
 
 // Permanent marks an Error for which a retry is useless.
@@ -135,6 +145,7 @@ type Frame struct {
 	Run     uint32
 	Input   []byte
 	Owner   Owner
+	Trace   []byte
 	Report  Report
 }
 
@@ -155,6 +166,10 @@ func AppendHeader(b []byte, life uint64, name string) []byte {
 //	TCommand slot gen flags kind [key] [attempt] [start: 8 bytes] [run]
 //	[epoch, bytes of the run's id, number*2 + attach] input
 func AppendCommand(b []byte, slot uint32, gen uint64, c *Command) []byte {
+	if c.Trace != "" {
+		b = appendTrace(b, c.Trace)
+	}
+
 	b = append(b, byte(TCommand))
 	b = binary.AppendUvarint(b, uint64(slot))
 	b = binary.AppendUvarint(b, gen)
@@ -164,6 +179,9 @@ func AppendCommand(b []byte, slot uint32, gen uint64, c *Command) []byte {
 // AppendSend appends a one-way command, the n-th from its source to its
 // destination: TSend n flags kind … input.
 func AppendSend(b []byte, n uint64, c *Command) []byte {
+	if c.Trace != "" {
+		b = appendTrace(b, c.Trace)
+	}
 	return appendBody(binary.AppendUvarint(append(b, byte(TSend)), n), c)
 }
 
@@ -270,5 +288,9 @@ func AppendHello(b []byte) []byte { return append(b, byte(THello)) }
 
 // CommandSize bounds the bytes that AppendCommand or AppendSend will add.
 func CommandSize(c *Command) int {
-	return 80 + len(c.Kind) + len(c.Key) + len(c.Input)
+	size := 80 + len(c.Kind) + len(c.Key) + len(c.Input)
+	if c.Trace != "" {
+		size += 16 + len(c.Trace)
+	}
+	return size
 }

@@ -1,0 +1,94 @@
+# Alerts for DistGear: see docs/monitoring.md. The targets of one job must belong to one cluster.
+groups:
+  - name: distgear
+    rules:
+      - alert: DistGearTargetDown
+        expr: up == 0 and on (job, instance) last_over_time(distgear_build_info[1d])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes. Check that its process runs."
+
+      - alert: DistGearHubUnreachable
+        expr: max by (job) (distgear_hub_up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No hub decides. Start the hub; of three hubs, two must run."
+
+      - alert: DistGearLedgerNotWritable
+        expr: max by (job) (distgear_ledger_writable) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The ledger accepts no changes. Run distgear doctor; a disk may be full."
+
+      - alert: DistGearStandbyMissing
+        expr: max by (job) (distgear_hubs_configured - 1 - distgear_ledger_standbys) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A hub is missing. Start it before another one fails."
+
+      - alert: DistGearStandbyBehind
+        expr: max by (job) (distgear_ledger_standby_lag_records > 10000 or distgear_ledger_replicas_behind > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A hub does not keep up with the ledger. Check its disk and network."
+
+      - alert: DistGearLedgerSlow
+        expr: max by (job) (rate(distgear_ledger_sync_duration_seconds_sum[5m]) / rate(distgear_ledger_sync_duration_seconds_count[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storing a change takes more than 100 ms on average. Check the disks of the hubs."
+
+      - alert: DistGearSessionLapsed
+        expr: distgear_node_session_valid == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no session and runs no work. Check its connection to the hub."
+
+      - alert: DistGearRunStuck
+        expr: sum by (job) (distgear_runs_active{state="stuck"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "An undo or a step waits for an operator. Find it with distgear runs."
+
+      - alert: DistGearRunParked
+        expr: max by (job) (distgear_durable_runs{state="parked"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A durable run waits for an operator. Find it with distgear runs."
+
+      - alert: DistGearRunsNotTaken
+        expr: max by (job) (distgear_durable_runs_oldest_ready_seconds) > 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Durable runs wait for a node. Start one that handles their event."
+
+      - alert: DistGearCommandsFailing
+        expr: sum by (job, kind) (rate(distgear_commands_total{outcome!="ok"}[5m])) / sum by (job, kind) (rate(distgear_commands_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than a tenth of the commands of {{ $labels.kind }} fail. Read the logs of their nodes."
+
+      - alert: DistGearExecutorBacklog
+        expr: max by (job, executor) (distgear_executor_oldest_ready_seconds > 300 unless distgear_executor_paused == 1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks of {{ $labels.executor }} wait for more than five minutes. Add workers."
+
+      - alert: DistGearTaskParked
+        expr: max by (job, executor) (distgear_executor_tasks{state="parked"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of {{ $labels.executor }} waits for an operator. Find it with distgear tasks."

@@ -1,0 +1,156 @@
+# promtool test rules alerts_test.yml
+# Each alert must fire for the job "bad", and not for the job "good".
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="bad",instance="a"}', values: '0+0x30'}
+      - {series: 'up{job="good",instance="a"}', values: '1+0x30'}
+      - {series: 'distgear_build_info{job="bad",instance="a"}', values: '1'}
+      - {series: 'distgear_build_info{job="good",instance="a"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearTargetDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, instance: a}
+            exp_annotations: {summary: "a does not answer scrapes. Check that its process runs."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_hub_up{job="bad"}', values: '0+0x30'}
+      - {series: 'distgear_hub_up{job="good"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearHubUnreachable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "No hub decides. Start the hub; of three hubs, two must run."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_ledger_writable{job="bad"}', values: '0+0x30'}
+      - {series: 'distgear_ledger_writable{job="good"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearLedgerNotWritable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "The ledger accepts no changes. Run distgear doctor; a disk may be full."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_hubs_configured{job="bad"}', values: '3+0x30'}
+      - {series: 'distgear_hubs_configured{job="good"}', values: '3+0x30'}
+      - {series: 'distgear_ledger_standbys{job="bad"}', values: '1+0x30'}
+      - {series: 'distgear_ledger_standbys{job="good"}', values: '2+0x30'}
+    alert_rule_test:
+      - alertname: DistGearStandbyMissing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations: {summary: "A hub is missing. Start it before another one fails."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_ledger_standby_lag_records{job="bad"}', values: '20000+0x30'}
+      - {series: 'distgear_ledger_standby_lag_records{job="good"}', values: '50+0x30'}
+    alert_rule_test:
+      - alertname: DistGearStandbyBehind
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations: {summary: "A hub does not keep up with the ledger. Check its disk and network."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_ledger_sync_duration_seconds_sum{job="bad"}', values: '0+20x30'}
+      - {series: 'distgear_ledger_sync_duration_seconds_sum{job="good"}', values: '0+1x30'}
+      - {series: 'distgear_ledger_sync_duration_seconds_count{job="bad"}', values: '0+100x30'}
+      - {series: 'distgear_ledger_sync_duration_seconds_count{job="good"}', values: '0+100x30'}
+    alert_rule_test:
+      - alertname: DistGearLedgerSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations: {summary: "Storing a change takes more than 100 ms on average. Check the disks of the hubs."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_node_session_valid{job="bad",instance="a"}', values: '0+0x30'}
+      - {series: 'distgear_node_session_valid{job="good",instance="a"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearSessionLapsed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, instance: a}
+            exp_annotations: {summary: "a has no session and runs no work. Check its connection to the hub."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_runs_active{job="bad",state="stuck"}', values: '1+0x30'}
+      - {series: 'distgear_runs_active{job="good",state="stuck"}', values: '0+0x30'}
+    alert_rule_test:
+      - alertname: DistGearRunStuck
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "An undo or a step waits for an operator. Find it with distgear runs."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_durable_runs{job="bad",state="parked"}', values: '1+0x30'}
+      - {series: 'distgear_durable_runs{job="good",state="parked"}', values: '0+0x30'}
+    alert_rule_test:
+      - alertname: DistGearRunParked
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations: {summary: "A durable run waits for an operator. Find it with distgear runs."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_durable_runs_oldest_ready_seconds{job="bad"}', values: '0+60x30'}
+      - {series: 'distgear_durable_runs_oldest_ready_seconds{job="good"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearRunsNotTaken
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations: {summary: "Durable runs wait for a node. Start one that handles their event."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_commands_total{job="bad",kind="a",outcome="ok"}', values: '0+100x30'}
+      - {series: 'distgear_commands_total{job="good",kind="a",outcome="ok"}', values: '0+100x30'}
+      - {series: 'distgear_commands_total{job="bad",kind="a",outcome="failed_dirty"}', values: '0+50x30'}
+      - {series: 'distgear_commands_total{job="good",kind="a",outcome="failed_dirty"}', values: '0+1x30'}
+    alert_rule_test:
+      - alertname: DistGearCommandsFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, kind: a}
+            exp_annotations: {summary: "More than a tenth of the commands of a fail. Read the logs of their nodes."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_executor_oldest_ready_seconds{job="bad",executor="a"}', values: '400+0x30'}
+      - {series: 'distgear_executor_oldest_ready_seconds{job="good",executor="a"}', values: '400+0x30'}
+      - {series: 'distgear_executor_paused{job="bad",executor="a"}', values: '0+0x30'}
+      - {series: 'distgear_executor_paused{job="good",executor="a"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearExecutorBacklog
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, executor: a}
+            exp_annotations: {summary: "Tasks of a wait for more than five minutes. Add workers."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_executor_tasks{job="bad",executor="a",state="parked"}', values: '1+0x30'}
+      - {series: 'distgear_executor_tasks{job="good",executor="a",state="parked"}', values: '0+0x30'}
+    alert_rule_test:
+      - alertname: DistGearTaskParked
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, executor: a}
+            exp_annotations: {summary: "A task of a waits for an operator. Find it with distgear tasks."}

@@ -1,0 +1,166 @@
+package scrape
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/runs/durable"
+)
+
+// scrapeTimeout is how long a scrape waits for the hub. Prometheus waits 10 s by default.
+const scrapeTimeout = 3 * time.Second
+
+// An Inspector answers queries about the ledger, as nodeapi.Node.Inspect does.
+type Inspector func(context.Context, ledger.Query) (ledger.Inspection, error)
+
+// AddCluster adds what the deciding hub knows: members, the ledger, and the objects in it.
+func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector) {
+	ctx, cancel := context.WithTimeout(ctx, scrapeTimeout)
+	defer cancel()
+
+	status, err := inspect(ctx, ledger.Query{What: ledger.Status})
+	up := err == nil && status.Hub != nil
+	s.add("distgear_hub_up", "1 if the deciding hub has answered this scrape.", oneIf(up))
+	if !up {
+		return
+	}
+	s.addMembers(status.Hub)
+	s.addLedger(&status.Hub.Ledger)
+
+	if summary, err := inspect(ctx, ledger.Query{What: proto.QuerySummary, Executor: durable.ExecutorName}); err == nil {
+		s.addObjects(&summary.Page)
+		return
+	}
+
+	// An older hub has no summary. Take the first page of each list.
+	for _, what := range []string{proto.QueryObjects, proto.QueryQueues, proto.QueryExecutors} {
+		if first, err := inspect(ctx, ledger.Query{What: what, Limit: proto.MaxSummarized}); err == nil {
+			s.addObjects(&first.Page)
+		}
+	}
+}
+
+func (s *Scrape) addMembers(hub *ledger.HubStatus) {
+	counts := map[string]int{"joining": 0, "alive": 0, "suspect": 0, "left": 0, "lost": 0}
+	for _, n := range hub.Nodes {
+		counts[n.State]++
+	}
+
+	for state, n := range counts {
+		s.add("distgear_members", "Members, including the departed ones that the hub remembers.", float64(n), "state", state)
+	}
+	s.add("distgear_hubs_configured", "Hubs that the cluster should have.", float64(max(hub.Peers, 1)))
+}
+
+func (s *Scrape) addLedger(l *ledger.LedgerStatus) {
+	s.add("distgear_ledger_writable", "1 if the ledger accepts changes.", oneIf(l.Open && l.Trouble == ""))
+	if !l.Open {
+		return
+	}
+
+	s.add("distgear_ledger_epoch", "Epoch of the writer; it rises when a hub takes over.", float64(l.Epoch))
+	s.add("distgear_ledger_rounds_total", "Records with entries that the deciding hub has stored.", float64(l.Rounds))
+	s.add("distgear_ledger_entries_total", "Entries in those records.", float64(l.Entries))
+	s.add("distgear_ledger_pending_bytes", "Entries that wait for the log.", float64(l.Pending))
+	s.add("distgear_ledger_since_snapshot_bytes", "Records appended since the last snapshot.", float64(l.LogBytes))
+	s.add("distgear_ledger_sessions", "Sessions of nodes with the ledger.", float64(l.Sessions))
+	s.add("distgear_ledger_standbys", "Standby hubs that the writer hears.", float64(l.Standbys))
+	s.add("distgear_ledger_replicas_behind", "Running servers whose copy of the log is not up to date.", float64(len(l.Behind)))
+
+	if l.Size != 0 {
+		s.add("distgear_ledger_size_bytes", "Size of the log, with its snapshot.", float64(l.Size))
+	}
+	if l.Sync != nil { // an older hub reports neither
+		s.addHistogram("distgear_ledger_sync_duration_seconds", "Time from sending a round to the log until it is stored.", *l.Sync)
+		s.add("distgear_ledger_standby_lag_records", "Records that the slowest standby had not applied at its last beat.", float64(l.Lag))
+	}
+}
+
+func (s *Scrape) addObjects(p *proto.Page) {
+	for kind, n := range p.Counts {
+		s.add("distgear_objects", "Objects in the ledger.", float64(n), "kind", snakeCase(kind))
+	}
+
+	for _, q := range p.Queues {
+		s.add("distgear_queue_items", "Items in the queue.", float64(q.Length), "queue", q.Name)
+		s.add("distgear_queue_capacity_items", "Items that the queue may hold; 0 means no bound.", float64(q.Capacity), "queue", q.Name)
+		s.add("distgear_queue_waiting_takers", "Requests that wait for an item.", float64(q.Takers), "queue", q.Name)
+		s.add("distgear_queue_waiting_putters", "Requests that wait for room.", float64(q.Putters), "queue", q.Name)
+	}
+
+	for _, x := range p.Executors {
+		if x.Name == durable.ExecutorName {
+			s.addDurableRuns(&x, p.Now)
+		} else {
+			s.addExecutor(&x, p.Now, true)
+		}
+	}
+
+	for _, o := range p.Objects {
+		if o.Kind == proto.KindMap.String() && (o.OnDisk > 0 || o.DiskReads > 0) {
+			s.addMap(&o)
+		}
+		if o.Program != nil {
+			s.addProgram(&o)
+		}
+	}
+}
+
+// oldestReady returns the age of the oldest ready task, in seconds. now is in ms.
+func oldestReady(x *proto.ExecutorState, now int64) float64 {
+	if x.Ready == 0 {
+		return 0
+	}
+	return float64(max(now-x.Oldest, 0)) / 1e3
+}
+
+func (s *Scrape) addDurableRuns(x *proto.ExecutorState, now int64) {
+	for state, n := range map[string]int{"waiting": x.Delayed, "ready": x.Ready, "running": x.Leased, "parked": x.Parked} {
+		s.add("distgear_durable_runs", "Durable runs that have not ended.", float64(n), "state", state)
+	}
+	s.add("distgear_durable_runs_ended_total", "Durable runs that have ended.", float64(x.Total))
+	s.add("distgear_durable_runs_oldest_ready_seconds", "Age of the oldest run that waits for a node.", oldestReady(x, now))
+}
+
+func (s *Scrape) addExecutor(x *proto.ExecutorState, now int64, inLedger bool) {
+	add := func(name, help string, value float64, labels ...string) {
+		s.add(name, help, value, append([]string{"executor", x.Name, "durable", strconv.FormatBool(inLedger)}, labels...)...)
+	}
+
+	for state, n := range map[string]int{"blocked": x.Line, "delayed": x.Delayed, "ready": x.Ready, "running": x.Leased, "parked": x.Parked} {
+		add("distgear_executor_tasks", "Tasks that have not ended.", float64(n), "state", state)
+	}
+	add("distgear_executor_tasks_ended_total", "Tasks that have ended.", float64(x.Total))
+	add("distgear_executor_oldest_ready_seconds", "Age of the oldest task that waits for a worker.", oldestReady(x, now))
+	add("distgear_executor_workers", "Workers of the executor.", float64(x.Workers))
+	add("distgear_executor_slots", "Tasks that its workers can run at once.", float64(x.Slots))
+	add("distgear_executor_paused", "1 if the executor is paused.", oneIf(x.Paused != ""))
+}
+
+func (s *Scrape) addMap(o *proto.ObjectState) {
+	s.add("distgear_map_entries", "Entries of the map.", float64(o.Entries), "map", o.Name)
+	s.add("distgear_map_memory_bytes", "Keys and values in the hub's memory.", float64(o.InMemory), "map", o.Name)
+	s.add("distgear_map_disk_bytes", "Keys and values only on the hub's disk.", float64(o.OnDisk), "map", o.Name)
+	s.add("distgear_map_faults_total", "Entries that the hub has read from disk.", float64(o.DiskReads), "map", o.Name)
+}
+
+func (s *Scrape) addProgram(o *proto.ObjectState) {
+	u, program := o.Program, strings.TrimPrefix(o.Name, proto.ProgramPrefix)
+	add := func(name, help string, value float64) { s.add(name, help, value, "program", program) }
+
+	add("distgear_program_processes", "Processes of the run.", float64(o.Entries))
+	add("distgear_program_shared_objects", "Objects that are in every process.", float64(u.Objects))
+	add("distgear_program_shared_bytes", "Size of the shared objects.", float64(u.Bytes))
+	add("distgear_program_paged_maps", "Maps that are paged.", float64(u.PagedMaps))
+	add("distgear_program_resident_entries", "Entries of paged maps in home's memory.", float64(u.Resident))
+	add("distgear_program_evicted_entries", "Entries of paged maps only in the store.", float64(u.Evicted))
+	add("distgear_program_disk_bytes", "Size of the store on the hub's disk.", float64(o.OnDisk))
+	add("distgear_program_faults_total", "Entries and objects that have come from the store.", float64(u.Faults))
+	add("distgear_program_collections_total", "Collections of shared objects.", float64(u.Collections))
+	add("distgear_program_last_collection_seconds", "Duration of the last collection.", u.LastCollection.Seconds())
+	add("distgear_program_last_collection_freed_objects", "Objects that the last collection freed.", float64(u.LastFreed))
+}
