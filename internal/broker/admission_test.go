@@ -115,8 +115,9 @@ func TestConfined_Objects(t *testing.T) {
 	}
 }
 
-// A node that has moved to another server is still known at the first, which must not forward too.
-func TestConfined_OnlyItsOwnServerForwards(t *testing.T) {
+// securedPair starts two servers with TLS and a Policy. It returns the first when that knows the
+// subscriptions of the second, and their TLS folder.
+func securedPair(t *testing.T) (*Server, string) {
 	routes, folder := testport.Free(t, 2), issue(t, t.TempDir(), "hub", 0, "127.0.0.1")
 	var all []*Server
 	for i, route := range routes {
@@ -128,11 +129,16 @@ func TestConfined_OnlyItsOwnServerForwards(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	account := all[0].nats.GlobalAccount()
-	for account.Interest("marker") == 0 {
+	for all[0].nats.GlobalAccount().Interest("marker") == 0 {
 		<-time.After(time.Millisecond)
 	}
-	if n := account.Interest(fromPrefix + "1.x"); n != 1 {
+	return all[0], folder
+}
+
+// A node that has moved to another server is still known at the first, which must not forward too.
+func TestConfined_OnlyItsOwnServerForwards(t *testing.T) {
+	s, _ := securedPair(t)
+	if n := s.nats.GlobalAccount().Interest(fromPrefix + "1.x"); n != 1 {
 		t.Errorf("%d forwarders", n)
 	}
 }

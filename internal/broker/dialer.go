@@ -119,6 +119,9 @@ func (d *dialer) newClient(s *serverConn, opts []nats.Option) (*nats.Conn, error
 	if conn, ok := s.conn.(*replayConn); ok && errors.Is(err, errSearching) {
 		// The client has gone on to the servers that this one advertised, and reports only the last error.
 		err = cmp.Or(conn.refusal, nats.ErrNoServers)
+		if conn.opaque && conn.refusal == nil {
+			err = errors.New("it requires TLS, and the handshake or the sign-in has failed: set TLS (DISTGEAR_TLS) here too; for a NATS of others check Credentials (DISTGEAR_CREDENTIALS)")
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -359,6 +362,7 @@ type replayConn struct {
 	net.Conn
 
 	head     []byte
+	opaque   bool  // the NATS client encrypts, so Read sees no error of the server
 	answered bool  // Read was called after head
 	refusal  error // if that call has failed, or read an error of the server
 }
@@ -432,5 +436,5 @@ func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster s
 		return &replayConn{Conn: encrypted, head: line}, nil
 	}
 	more, _ := r.Peek(r.Buffered()) // cannot fail: the bytes are buffered
-	return &replayConn{Conn: conn, head: append(line, more...)}, nil
+	return &replayConn{Conn: conn, head: append(line, more...), opaque: info.TLSRequired || u.Scheme == "tls"}, nil
 }

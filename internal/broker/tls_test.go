@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -79,5 +80,19 @@ func TestTLS_WarnsOfClearText(t *testing.T) {
 	elsewhere := &Conn{nc: conn.nc, dialer: &dialer{}} // it never dials
 	if elsewhere.dialer.configured, _ = address.Servers("hub.example"); !elsewhere.ExposesToken() {
 		t.Error("a token is not exposed beyond loopback")
+	}
+}
+
+// After a refusal the NATS client tries the advertised servers, whose errors must not hide the cause.
+func TestTLS_RefusalByOneOfSeveralServers(t *testing.T) {
+	s, folder := securedPair(t)
+	for want, client := range map[string]string{
+		"set TLS (DISTGEAR_TLS) here too": "",
+		"refused the certificate":         folder,
+		"tls.crt has expired":             issue(t, filepath.Dir(folder), "old", -time.Minute),
+	} {
+		if _, err := Dial(t.Context(), ConnConfig{URLs: s.URL(), TLS: client, Logger: quiet()}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }
