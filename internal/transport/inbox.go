@@ -205,7 +205,7 @@ func (b *inbox) handleAsk(f *wire.Frame) {
 // refuseLocked records that a command never ran, so that it cannot run if it still arrives.
 func (b *inbox) refuseLocked(s *inSlot, gen uint64) {
 	*s = inSlot{gen: gen, state: slotDone, doneAt: b.endpoint.now(), rep: wire.Report{
-		Outcome: wire.NeverRan, Error: &wire.Error{Message: "the command did not arrive"}}}
+		Outcome: wire.NeverRan, Error: &wire.Error{Message: notArrived}}}
 }
 
 // handleCancel cancels the context of a running command, or refuses one that has not arrived.

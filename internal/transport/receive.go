@@ -137,6 +137,9 @@ func (e *Endpoint) handleMessage(data []byte) {
 				held = &l.mu
 				held.Lock()
 			}
+			if f.Report.Outcome == wire.NeverRan {
+				l.flagLostLocked(Ref{f.Slot, f.Gen}, f.Report.Error)
+			}
 			if to, late := l.releaseLocked(Ref{f.Slot, f.Gen}); to != nil {
 				f.Report.Late = late
 				l.updateDoubt(f.Report.Outcome, e.now())

@@ -89,3 +89,19 @@ func (l *link) reportUndelivered(number uint32, now int64) {
 		d.to.Report(d.rep)
 	}
 }
+
+// notArrived is a destination's error for a command that was lost on the way. Sources recognize
+// the text, also from other releases, so it must not change.
+const notArrived = "the command did not arrive"
+
+// flagLostLocked gives a tracked command that was lost on the way, as when a hub stops, the flags
+// of an undelivered one, so that its caller sends it again.
+//
+// The destination cannot set the flags, since it does not know what was lost: on a request for the
+// outcome of an earlier attempt, they would claim that the attempt never ran.
+func (l *link) flagLostLocked(ref Ref, cause *wire.Error) {
+	gone := l.endpoint.cfg.Gone
+	if s := l.findLocked(ref); s != nil && s.message != 0 && gone != nil && cause != nil && cause.Message == notArrived {
+		cause.Flags |= gone.Flags
+	}
+}

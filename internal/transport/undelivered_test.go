@@ -54,3 +54,29 @@ func TestUndelivered(t *testing.T) {
 		t.Error("nothing is heard of the undo")
 	}
 }
+
+func TestLostCommandsMayBeSentAgain(t *testing.T) {
+	n := newNetwork(t)
+	a, b := n.open("a", nil), n.open("b", echo)
+	l := a.linkTo(b.ID())
+
+	for _, attach := range []bool{false, true} {
+		l.mu.Lock()
+		a.cfg.Gone = &wire.Error{Flags: 1}
+		l.queued = true // holds back the flush
+		l.mu.Unlock()
+
+		reports := make(recorder, 1)
+		if _, err := a.Start(b.ID(), &wire.Command{Kind: "echo", Owner: wire.Owner{Attach: attach}}, 0, reports); err != nil {
+			t.Fatal(err)
+		}
+		l.mu.Lock()
+		l.buf, l.number, l.bytes, l.queued = nil, 0, 0, false
+		l.mu.Unlock()
+		l.sweep(a.now(), true)
+
+		if r := <-reports; r.Outcome != wire.NeverRan || (r.Error.Flags == 0) != attach {
+			t.Errorf("attach %t: %v, %+v", attach, r.Outcome, r.Error)
+		}
+	}
+}
