@@ -314,6 +314,15 @@ func (n *Node) HubURL() string {
 	return n.cfg.Hub
 }
 
+// Ready is for readiness probes. It returns [ErrLeft] if the node has left, the result of
+// [hub.Hub.Ready] if the node hosts a hub, and nil otherwise.
+func (n *Node) Ready(ctx context.Context) error {
+	if err := n.Err(); err != nil || n.hub == nil {
+		return err
+	}
+	return n.hub.Ready(ctx)
+}
+
 // Done returns a channel that is closed when the node has left.
 func (n *Node) Done() <-chan struct{} { return n.done }
 

@@ -53,6 +53,7 @@ type backend interface {
 	// The node itself.
 	metrics() http.Handler
 	name() cluster.NodeName
+	ready(ctx context.Context) error
 	done() <-chan struct{} // closed when the node is out of its cluster
 	err() error            // the reason, once done is closed
 }

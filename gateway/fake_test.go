@@ -351,3 +351,5 @@ func (*fake) keepAudit(context.Context, *auditRecord) error { return nil }
 func (f *fake) readAudit(context.Context, int64, int) ([]auditRecord, error) {
 	return []auditRecord{}, f.listErr
 }
+
+func (f *fake) ready(context.Context) error { return f.why }

@@ -199,6 +199,7 @@ func (h *handler) routes() []route {
 		{"GET", "/v1/openapi.json", h.openAPI},
 		{"GET", "/metrics", h.metrics()},
 		{"GET", "/healthz", h.health},
+		{"GET", "/readyz", h.ready},
 	}
 }
 
@@ -284,6 +285,17 @@ func (h *handler) handlePanic(w http.ResponseWriter, r *http.Request, v any) {
 // openAPI serves GET /v1/openapi.json.
 func (h *handler) openAPI(w http.ResponseWriter, r *http.Request) {
 	h.writeBody(w, r, http.StatusOK, slices.Clone(openAPI))
+}
+
+// ready serves GET /readyz.
+func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
+	if err := h.backend.ready(r.Context()); err != nil {
+		p := refusal(http.StatusServiceUnavailable, "not-ready", err.Error())
+		p.Node = h.backend.name()
+		h.writeProblem(w, r, p)
+		return
+	}
+	h.health(w, r)
 }
 
 // health serves GET /healthz.

@@ -216,3 +216,5 @@ func markTaskInput(in json.RawMessage, strict strictness) json.RawMessage {
 func (b nodeBackend) name() cluster.NodeName { return b.node.Name() }
 func (b nodeBackend) done() <-chan struct{}  { return b.node.Done() }
 func (b nodeBackend) err() error             { return b.node.Err() }
+
+func (b nodeBackend) ready(ctx context.Context) error { return b.node.Ready(ctx) }

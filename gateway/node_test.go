@@ -326,6 +326,7 @@ func TestNode_Delayed(t *testing.T) {
 		t.Errorf("%s, %v", body, err)
 	}
 	ask(t, "GET", url+"/healthz", "").problem(t, 503, "unavailable", "never ran")
+	ask(t, "GET", url+"/readyz", "").problem(t, 503, "not-ready", "never ran")
 	ask(t, "POST", url+"/v1/events/e", "1").problem(t, 503, "unavailable", "never ran")
 }
 

@@ -59,6 +59,7 @@ var titles = map[string]string{
 	"event-timed-out":    "The event's handler ran out of time",
 	"overloaded":         "The cluster has no room now",
 	"unavailable":        "The cluster cannot be asked now",
+	"not-ready":          "The hub is not ready",
 	"stopping":           "The gateway is stopping",
 	"outcome-unknown":    "Nobody could say what became of the event",
 	"fault":              "The gateway has a fault",

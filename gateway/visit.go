@@ -45,7 +45,7 @@ func (v *visit) listedName() string {
 // because it can run any action.
 func rightFor(pattern string) (right rights.Right, routine bool) {
 	switch pattern {
-	case "GET /v1/whoami", "GET /v1/openapi.json", "GET /healthz":
+	case "GET /v1/whoami", "GET /v1/openapi.json", "GET /healthz", "GET /readyz":
 		return 0, true
 	case "POST /v1/tickets":
 		return rights.Look, true

@@ -49,7 +49,7 @@ func TestRights_EveryRoute(t *testing.T) {
 		path := regexp.MustCompile(`{\w+}`).ReplaceAllString(strings.TrimSuffix(r.path, "{$}"), "x")
 		allowed := "anna"
 		switch {
-		case path == "/v1/whoami", path == "/healthz", path == "/v1/openapi.json":
+		case path == "/v1/whoami", path == "/healthz", path == "/readyz", path == "/v1/openapi.json":
 			allowed += " shop viewer worker"
 		case r.method == "GET", path == "/v1/tickets":
 			allowed += " viewer"

@@ -259,7 +259,7 @@ func (h *Hub) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	lc := replica.Config{Name: "distgear-" + cfg.Cluster, Hub: cmp.Or(cfg.Name, replica.Unnamed), Logger: cfg.Logger}
+	lc := replica.Config{Name: h.logName(), Hub: cmp.Or(cfg.Name, replica.Unnamed), Logger: cfg.Logger}
 	switch {
 	case len(cfg.Peers) > 0:
 		lc.Memory, lc.Replicas = cfg.Dir == "", len(cfg.Peers)

@@ -127,7 +127,7 @@ func newRoot(a *app) *cobra.Command {
 
 	root.AddCommand(
 		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.testBinaryCmd(), a.agentCmd(),
-		a.hubCmd(), a.nodesCmd(), a.doctorCmd(), a.backupCmd(), a.certsCmd(),
+		a.hubCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.certsCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(),
 		a.loginCmd(), a.logoutCmd(), a.whoamiCmd(), a.tokenCmd(), a.auditCmd(),
@@ -162,16 +162,4 @@ func (a *app) resolveSettings() settings.Settings {
 	s := settings.Settings{Token: cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN")), TLS: cmp.Or(a.tls, os.Getenv("DISTGEAR_TLS"))}
 	_ = s.Fill(distgear.ConfigFile) // a faulty file stops a hub, in Join, but not a gateway's client
 	return s
-}
-
-func (a *app) versionCmd() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			if a.json {
-				return a.printResult(fmt.Sprintf(`{"version":%q}`, distgear.Version))
-			}
-			return a.printResult("distgear " + distgear.Version)
-		},
-	}
 }

@@ -152,6 +152,8 @@ func (p *problem) err() error {
 		text += "\n`distgear tasks EXECUTOR` lists those that are known"
 	case "unknown-schedule":
 		text += "\n`distgear schedules` lists those there are"
+	case "not-ready":
+		return exitErrorf(Failed, "%w: %s", errNotReady, text)
 	case "over-limit", "overloaded", "unavailable", "stopping":
 		text += ": try again later"
 	}

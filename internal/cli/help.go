@@ -135,6 +135,13 @@ To restore, start a single hub of the same --cluster on a copy of the directory.
 		example: `  distgear backup /backups/monday --hub nats://h1.example:4222
   cp -a /backups/monday restored && distgear hub --dir restored`,
 	},
+	"ready": {
+		short: "Check that a hub has caught up",
+		long: `Succeeds if the hub behind the gateway has an up-to-date copy of the ledger, and one of the hubs writes. Of three hubs, stop one only while both others are ready.
+
+The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer.`,
+		example: `  distgear ready --wait 10m --gateway https://h1.example:8422`,
+	},
 	"doctor": {
 		short: "Check the hub, its ledger and the nodes",
 		long: `Reports durability, replicas, standbys, versions and clocks, and what to do about each problem (✗). A note (·) is about something that may be intended, such as a single hub.
@@ -280,7 +287,7 @@ Running programs are named distgear.program/NAME. A second table shows their mem
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
 	{"Programs", "run build test check"},
-	{"Cluster", "hub nodes doctor backup"},
+	{"Cluster", "hub nodes doctor ready backup"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks"},
 	{"Shared objects", "objects locks queues"},

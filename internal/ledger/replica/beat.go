@@ -79,6 +79,19 @@ func (l *Ledger) handleBeat(data []byte) {
 	l.wake()
 }
 
+// WriterPosition returns the last record that the writer has announced, and reports whether a
+// writer is alive.
+func (l *Ledger) WriterPosition() (last uint64, alive bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stats.Writer {
+		return l.stats.Last, true
+	}
+
+	p := l.peers[l.writer.life]
+	return p.last, p.flags&(beatWriter|beatLeaving) == beatWriter && time.Since(p.at) < peerTimeout
+}
+
 // beatLoop sends beats as long as the state goroutine makes progress. A standby sends a fifth as
 // many as the writer.
 func (l *Ledger) beatLoop() {

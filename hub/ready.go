@@ -1,0 +1,67 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger/replica"
+)
+
+// readyWindow is how long Ready looks for a moment at which the hub is up to date. One look is not
+// enough: under load a healthy standby is nearly always a few records behind.
+const readyWindow = time.Second
+
+// Ready returns nil if this hub can stand in for another one: a writer is alive, and this hub has
+// stored and applied what that writer had announced. Otherwise it returns the reason, after at
+// most a second.
+//
+// Two hubs stay ready while the third is away. A hub may be stopped when both others are ready.
+func (h *Hub) Ready(ctx context.Context) error {
+	h.mu.Lock()
+	srv := h.ledgerServer
+	h.mu.Unlock()
+	if err := context.Cause(h.ctx); err != nil || srv == nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, readyWindow)
+	defer cancel()
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+
+	var goal uint64
+	for {
+		last, alive := srv.ledger.WriterPosition()
+		goal = cmp.Or(goal, last)
+		err := errors.New("no hub writes the ledger")
+		if alive {
+			err = h.checkCopy(srv.ledger.Stats(), goal)
+		}
+		if err == nil {
+			return nil
+		}
+
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// checkCopy returns nil if this hub's copy of the ledger is current, and applied up to record goal.
+func (h *Hub) checkCopy(stats replica.Stats, goal uint64) error {
+	switch {
+	case h.server != nil && h.server.StoreFailed():
+		return errors.New("this hub cannot store the ledger: its disk may be full")
+	case stats.Writer && stats.Trouble != "":
+		return errors.New("the ledger stores nothing now: " + stats.Trouble)
+	case stats.Last < goal, len(h.cfg.Peers) > 0 && !h.server.Full(h.logName()):
+		return errors.New("this hub's copy of the ledger is not up to date")
+	}
+	return nil
+}
+
+func (h *Hub) logName() string { return "distgear-" + h.cfg.Cluster }
