@@ -1,5 +1,5 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check test lint soak corpus bench fuzz api pages
+.PHONY: check test lint soak corpus bench fuzz api pages release
 
 STEPS ?=
 SOAK  ?= 10m
@@ -49,3 +49,7 @@ api:
 pages:
 	go test ./internal/cli -run TestReference -count=1 -rewrite
 	go test ./gateway -run TestReference -count=1 -rewrite
+
+# Writes the archives of this commit and their checksums to dist; for some: make release TARGETS=linux/amd64
+release:
+	go run ./internal/release $(TARGETS)

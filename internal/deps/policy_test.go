@@ -175,6 +175,8 @@ var policy = []importRule{
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
+	// Packs the archives. Its tests join clusters of the built program, and read manifests.
+	{path: "internal/release", may: ". shared go.yaml.in/yaml/v4"},
 	// Ordinary programs, which know nothing of DistGear.
 	{path: "examples/unchanged/..."},
 	// Use only what users can import.
