@@ -1,5 +1,5 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check test lint soak corpus bench fuzz api pages release
+.PHONY: check test lint soak corpus bench fuzz api pages release console
 
 STEPS ?=
 SOAK  ?= 10m
@@ -53,3 +53,7 @@ pages:
 # Writes the archives of this commit and their checksums to dist; for some: make release TARGETS=linux/amd64
 release:
 	go run ./internal/release $(TARGETS)
+
+# Rewrites internal/console/dist, the console's embedded files, from the sources. Needs Node.js 20.
+console:
+	cd internal/console/_web && npm ci && npm run format && npm run check && npm run build

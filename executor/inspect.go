@@ -58,6 +58,10 @@ type Info struct {
 	Paused    string           `json:"paused,omitempty"` // the reason for the pause; empty if not paused
 	Unserved  []string         `json:"unserved,omitempty"`
 	Schedules int              `json:"schedules,omitempty"`
+
+	// Failures counts the failed attempts that workers have reported. Only its growth is meaningful:
+	// the count may change when another hub answers, and begins again when a hub restarts.
+	Failures uint64 `json:"failures,omitempty"`
 }
 
 // TaskInfo describes a task to operators.
@@ -88,6 +92,7 @@ type TaskInfo struct {
 	Goal     int64            `json:"total,omitempty"`  // the total passed to Progress
 	Reason   string           `json:"reason,omitempty"` // why it is parked
 	Error    string           `json:"error,omitempty"`  // message of the last failure
+	Stack    string           `json:"stack,omitempty"`  // if that was a panic in a durable task; set by Ops.Task
 	History  []AttemptInfo    `json:"history,omitempty"`
 	Input    json.RawMessage  `json:"input,omitempty"`
 	Result   json.RawMessage  `json:"result,omitempty"`
@@ -161,7 +166,7 @@ func executorInfo(e *tasks.ExecutorInfo) Info {
 		Name: e.Name, Class: classOf(node), Node: node,
 		Waiting: e.Line + e.Delayed + e.Ready, Delayed: e.Delayed, Ready: e.Ready,
 		Leased: e.Leased, Parked: e.Parked, Ended: e.Ended,
-		Total: e.Total, Rate: e.Rate, Oldest: timeAt(e.Zero, e.Oldest),
+		Total: e.Total, Failures: e.Failures, Rate: e.Rate, Oldest: timeAt(e.Zero, e.Oldest),
 		Workers: e.Workers, Slots: e.Slots,
 		Paused: e.Paused, Unserved: e.Unserved, Schedules: e.Schedules,
 	}
@@ -312,7 +317,7 @@ func taskInfo(t *tasks.TaskState, executor string, node cluster.NodeName, zero i
 		Idempotent: t.Idempotent, Attempts: t.Attempts, Retries: t.Retries,
 		Submitted: timeAt(zero, t.Submitted), Since: timeAt(zero, t.Since), Deadline: timeAt(zero, t.Deadline),
 		Node: cluster.NodeName(t.Node), Done: t.Done, Goal: t.Goal,
-		Reason: t.Reason, Error: t.Message,
+		Reason: t.Reason, Error: t.Message, Stack: tasks.FailureStack(t),
 	}
 	if t.Labels != "" {
 		in.Labels = strings.Split(t.Labels, "\n")

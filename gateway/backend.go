@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/shared"
 )
 
 // backend is the part of a node that a gateway uses. It is an interface so that tests can
@@ -37,6 +38,8 @@ type backend interface {
 	members(ctx context.Context) iter.Seq2[cluster.Member, error]
 	watchMembers(ctx context.Context) iter.Seq2[cluster.Member, error]
 	inspect(ctx context.Context, what string, q listQuery) (any, error) // queries the hub
+	values(ctx context.Context, object, after string, limit int) (shared.ValuePage, error)
+	watchMessages(ctx context.Context, topic string) iter.Seq2[shared.ValueInfo, error] // yields an empty value first
 
 	// Executors and schedules.
 	tasks(ctx context.Context, of string, f executor.TaskFilter) iter.Seq2[executor.TaskInfo, error]

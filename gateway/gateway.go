@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/console"
 	"github.com/distgear/distgear/internal/rights"
 	"github.com/distgear/distgear/internal/schedules"
 )
@@ -170,6 +171,8 @@ func (h *handler) routes() []route {
 		{"GET", "/v1/members", h.listMembers},
 		{"GET", "/v1/locks", h.inspect(inspectLocks)},
 		{"GET", "/v1/objects", h.inspect(inspectObjects)},
+		{"GET", "/v1/objects/{name}/values", h.listValues},
+		{"GET", "/v1/objects/{name}/messages", h.watchMessages},
 		{"GET", "/v1/queues", h.inspect(inspectQueues)},
 		{"GET", "/v1/sessions", h.inspect(inspectSessions)},
 		{"GET", "/v1/doctor", h.inspect(inspectDoctor)},
@@ -221,6 +224,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = rc.SetReadDeadline(time.Now().Add(h.cfg.Read))
 	}
 
+	if console.Has(r) { // before authentication: the page is where a user signs in
+		_ = rc.SetWriteDeadline(time.Now().Add(h.cfg.Write))
+		console.Serve(w, r)
+		return
+	}
 	if h.handleCORS(w, r) {
 		return
 	}

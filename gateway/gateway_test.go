@@ -102,7 +102,7 @@ func TestNoRoute(t *testing.T) {
 		do(t, h, "POST", target, "").problem(t, 404, "not-found", "never ran")
 	}
 	for target, allow := range map[string]string{
-		"DELETE /v1/runs": "GET, HEAD", "GET /v1/events/e": "POST", "PUT /v1/runs/r": "GET, HEAD", "GET /v1/runs/r/cancel": "POST", "GET /": "POST",
+		"DELETE /v1/runs": "GET, HEAD", "GET /v1/events/e": "POST", "PUT /v1/runs/r": "GET, HEAD", "GET /v1/runs/r/cancel": "POST",
 		"OPTIONS /v1/members": "GET, HEAD", "NONSENSE /healthz": "GET, HEAD",
 	} {
 		method, path, _ := strings.Cut(target, " ")

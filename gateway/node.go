@@ -15,7 +15,7 @@ import (
 
 // New returns a gateway for n as a handler, for use in the caller's own server. The handler must
 // be mounted at the root of its host. With a zero Config it serves only requests that arrive
-// over loopback; see the package comment.
+// over loopback; see the package comment. A browser finds the console at "/".
 //
 // The handler does no background work, needs no closing and is safe for concurrent use.
 func New(n *distgear.Node, cfg Config) http.Handler { return newHandler(nodeBackend{n}, cfg, nil) }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/record"
@@ -20,7 +21,7 @@ const (
 // listRuns serves GET /v1/runs.
 func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	w.Header().Add("Vary", "Accept")
-	q, p := parseQuery(r, "event", "state", "limit")
+	q, p := parseQuery(r, "event", "state", "search", "limit")
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return
@@ -47,7 +48,7 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 				return nil, err
 			}
 			if q.Has("event") && !slices.Contains(q["event"], rec.Event) ||
-				q.Has("state") && !slices.Contains(q["state"], string(rec.State)) {
+				q.Has("state") && !slices.Contains(q["state"], string(rec.State)) || !mentions(&rec, q.Get("search")) {
 				continue
 			}
 			if list.More = len(list.Runs) == limit; list.More {
@@ -70,6 +71,22 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.writeJSON(w, r, http.StatusOK, list)
+}
+
+// mentions reports whether each word of search is in the ID, event, node or error of a run,
+// ignoring case.
+func mentions(rec *record.Run, search string) bool {
+	if search == "" {
+		return true
+	}
+
+	text := strings.ToLower(string(rec.ID) + " " + rec.Event + " " + string(rec.Node) + " " + rec.Error)
+	for word := range strings.FieldsSeq(strings.ToLower(search)) {
+		if !strings.Contains(text, word) {
+			return false
+		}
+	}
+	return true
 }
 
 // runStates returns the states by which runs can be filtered.

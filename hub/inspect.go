@@ -147,7 +147,7 @@ func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	l := ledger.LedgerStatus{
 		Open: true, Writer: s.WriterHub, Epoch: s.Epoch, Last: s.Last, Now: s.Now, Rounds: s.Rounds, Entries: s.Entries, Rate: s.Rate,
 		Pending: s.Pending, InFlight: s.InFlight, Tier: s.Tier, Replicas: s.Replicas, LogBytes: s.LogBytes, Snapshot: s.Snapshot.Milliseconds(),
-		Standbys: s.Standbys, Trouble: s.Trouble, Lag: s.Lag, Sync: new(srv.ledger.SyncTimes()),
+		Standbys: s.Standbys, StandbyHubs: srv.ledger.StandbyHubs(), Trouble: s.Trouble, Lag: s.Lag, Sync: new(srv.ledger.SyncTimes()),
 	}
 	if h.server != nil && h.server.Tier() == broker.Sync {
 		l.Tier = "file, synced always"

@@ -37,6 +37,7 @@ type Run struct {
 	Input   json.RawMessage  `json:"input,omitempty"`
 	Result  json.RawMessage  `json:"result,omitempty"`
 	Error   string           `json:"error,omitempty"`
+	Stack   string           `json:"stack,omitempty"` // of the panic that ended the run, if any
 	Plans   []Plan           `json:"plans,omitempty"`
 
 	// Durable reports whether the run is durable. Only durable runs have the fields below.
@@ -119,6 +120,7 @@ type Step struct {
 	Started     time.Time        `json:"started,omitzero"`
 	Ended       time.Time        `json:"ended,omitzero"`
 	Error       string           `json:"error,omitempty"`
+	Stack       string           `json:"stack,omitempty"`    // of the last failure, if it was a panic
 	Attempts    []Attempt        `json:"attempts,omitempty"` // all attempts in order; durable runs only
 }
 

@@ -66,6 +66,8 @@ type LedgerInfo struct {
 	Trouble  string        `json:"trouble,omitempty"`  // why nothing can be stored now; empty if all is well
 	Sessions int           `json:"sessions"`           // number of sessions
 	Objects  int           `json:"objects"`            // number of shared objects
+
+	StandbyHubs []string `json:"standby_hubs,omitempty"` // names of the Standbys; empty if the hub is of an earlier release
 }
 
 // NodeInfo describes a node as the hub knows it.
@@ -126,7 +128,7 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 
 	l := &s.Ledger
 	h.Ledger = LedgerInfo{
-		Open: l.Open, Tier: l.Tier, Dir: s.Dir, Replicas: l.Replicas, Standbys: l.Standbys, Behind: l.Behind,
+		Open: l.Open, Tier: l.Tier, Dir: s.Dir, Replicas: l.Replicas, Standbys: l.Standbys, StandbyHubs: l.StandbyHubs, Behind: l.Behind,
 		Writer: l.Writer, Epoch: l.Epoch, Record: l.Last, Rate: l.Rate, Pending: l.Pending, LogBytes: l.LogBytes,
 		Snapshot: time.Duration(l.Snapshot) * time.Millisecond, Trouble: l.Trouble, Sessions: l.Sessions, Objects: l.Objects,
 	}

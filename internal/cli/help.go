@@ -142,6 +142,10 @@ To restore, start a single hub of the same --cluster on a copy of the directory.
 The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer.`,
 		example: `  distgear ready --wait 10m --gateway https://h1.example:8422`,
 	},
+	"console": {
+		short: "Open the web console in a browser",
+		long:  `Prints the address of the gateway's console, and opens it with the program $BROWSER or the default browser. If the gateway needs a token, the page asks for it.`,
+	},
 	"doctor": {
 		short: "Check the hub, its ledger and the nodes",
 		long: `Reports durability, replicas, standbys, versions and clocks, and what to do about each problem (✗). A note (·) is about something that may be intended, such as a single hub.
@@ -287,7 +291,7 @@ Running programs are named distgear.program/NAME. A second table shows their mem
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
 	{"Programs", "run build test check"},
-	{"Cluster", "hub nodes doctor ready backup"},
+	{"Cluster", "hub console nodes doctor ready backup"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks"},
 	{"Shared objects", "objects locks queues"},

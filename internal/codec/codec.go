@@ -184,6 +184,9 @@ func Decode[T any](data []byte, v *T) error { return Of[T]{}.Decode(data, v) }
 // pointer, interface, function or channel.
 func Copies[T any]() bool { return Of[T]{}.Copies() }
 
+// CopiesAny is Copies for the type of v, which must not be nil.
+func CopiesAny(v any) bool { return Of[any]{typeInfoOf(reflect.TypeOf(v))}.Copies() }
+
 // AppendAny is Append for a type that is known only at run time. It costs one more allocation.
 func AppendAny(dst []byte, v any) ([]byte, error) {
 	if v == nil {

@@ -164,8 +164,10 @@ var policy = []importRule{
 
 	// Lists the schedules of events and of executors as one.
 	{path: "internal/schedules", may: ". executor schedule"},
+	// Serves static files, and knows nothing of a cluster.
+	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit cluster record executor lifecycle schedule shared internal/address internal/schedules internal/span internal/userjson"},
+	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson"},
 	{path: "internal/program/bundle"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},

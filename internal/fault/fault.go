@@ -93,6 +93,7 @@ type Trace struct {
 	Chain []string // the identities of the tree's leaves
 	Flags uint8
 	After time.Duration
+	Stack string // of a panic; empty otherwise
 }
 
 // TraceOf returns the trace of a reported error. If w is nil, the trace is empty.
@@ -100,7 +101,7 @@ func TraceOf(w *wire.Error) *Trace {
 	if w == nil {
 		return &Trace{}
 	}
-	return &Trace{w.Chain, w.Flags, RetryAfter(w)}
+	return &Trace{w.Chain, w.Flags, RetryAfter(w), w.Stack}
 }
 
 // Error lists the identities of the leaves.

@@ -1,6 +1,9 @@
 package fault
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Unreturned is the failure of a user's function that panicked or ended its goroutine.
 type Unreturned struct {
@@ -20,4 +23,19 @@ func (u *Unreturned) Error() string {
 		return "it ended its goroutine instead of returning (runtime.Goexit, which FailNow, Fatal and Skip of a test call)"
 	}
 	return fmt.Sprintf("panic: %v", u.Value)
+}
+
+// StackOf returns the stack of the panic that caused err, in this process or in another one. It
+// returns "" if there was no panic.
+func StackOf(err error) (stack string) {
+	walk(err, func(e error) bool {
+		switch e := e.(type) { //nolint:errorlint // walk takes the tree apart
+		case *Unreturned:
+			stack = cmp.Or(stack, e.Stack)
+		case *Trace:
+			stack = cmp.Or(stack, e.Stack)
+		}
+		return true
+	}, func(error) {})
+	return Clip(stack)
 }

@@ -78,6 +78,8 @@ type LedgerStatus struct {
 	Size uint64             `json:"size,omitempty"` // bytes of the whole log; 0: not known
 	Lag  uint64             `json:"lag,omitempty"`  // records by which the slowest standby is behind
 	Sync *observe.Durations `json:"sync,omitempty"` // how long the log took to store rounds
+
+	StandbyHubs []string `json:"standby_hubs,omitempty"` // the names of the Standbys
 }
 
 // WaitsReport is all LockWaits of a node. A node sends one repeatedly while it has

@@ -130,6 +130,7 @@ type stepState struct {
 	result          []byte
 	message         string // why the last attempt failed; "" after an OK
 	undoError       string // why the last attempt to undo the step failed
+	stack           string // of the last failed attempt or undo, if it panicked
 	graceEnd        int64  // when to stop looking for a node, in ns since 1970
 	timer           *time.Timer
 	tries           int32 // attempts, without those that were refused
@@ -515,13 +516,13 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 	}
 	t.outcome, t.permanent = r.Outcome, hasFlag(r, fault.Permanent)
 	if r.Outcome == wire.OK {
-		t.result, t.message = r.Payload, ""
+		t.result, t.message, t.stack = r.Payload, "", ""
 		d.finishStep(i, plan.OK, true, nil)
 		return
 	}
 
 	err := d.host.ReportError(*r, a.at.Node, s.Kind)
-	t.message = err.Error()
+	t.message, t.stack = err.Error(), fault.StackOf(err)
 	o := plan.Outcome(r.Outcome)
 	switch {
 	case r.Outcome == wire.Unknown && !r.Over: // S3: the attempt may still be running

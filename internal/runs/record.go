@@ -19,6 +19,10 @@ import (
 // maxDisplayedValueBytes limits an input or a result as a record, or a diff of plans, displays it.
 const maxDisplayedValueBytes = 16 << 10
 
+// maxStackBytes limits the stacks of all steps together: a record must fit into a message even if
+// thousands of steps panic.
+const maxStackBytes = 32 << 10
+
 // Record returns a snapshot of the run. The input, the result and the plans are included only if
 // whole is set.
 func (r *Run) Record(whole bool) record.Run {
@@ -45,6 +49,8 @@ func (r *Run) recordLocked(whole bool) record.Run {
 	}
 
 	rec.Input, rec.Result = codec.Show(r.input, maxDisplayedValueBytes), codec.Show(end.out, maxDisplayedValueBytes)
+	rec.Stack = fault.StackOf(end.err)
+	stacks := 0
 	for _, x := range r.plansInOrder() {
 		p := record.Plan{Name: x.plan.Name, Rollback: x.plan.Rollback, Steps: make([]record.Step, len(x.plan.Steps))}
 		for i, s := range x.plan.Steps {
@@ -63,6 +69,9 @@ func (r *Run) recordLocked(whole bool) record.Run {
 				rec.State, rec.Node, rec.Attempt = record.StepState(plan.Done.String()), s.Node, 1
 			} else {
 				x.drive.fillStepRecord(i, rec)
+			}
+			if stacks += len(rec.Stack); stacks > maxStackBytes {
+				rec.Stack = ""
 			}
 		}
 		rec.Plans = append(rec.Plans, p)
@@ -145,6 +154,9 @@ func (d *drive) fillStepRecord(i int, rec *record.Step) {
 
 	if t.undoError != "" && d.machine.State(i) != plan.Undone { // an undone step shows why it failed
 		rec.Error = t.undoError
+	}
+	if rec.Error != "" {
+		rec.Stack = t.stack
 	}
 	switch d.machine.State(i) {
 	case plan.Running:

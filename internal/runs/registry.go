@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -133,13 +134,13 @@ func (g *Registry) End(r *Run, out []byte, err error) ([]byte, error) {
 }
 
 // HandlerPanicked is called instead of End when the handler has panicked; text describes the panic.
-// A durable run releases its lease, any other run fails.
+// A durable run releases its lease, any other run fails with the stack of the calling goroutine.
 func (g *Registry) HandlerPanicked(r *Run, text string) {
 	if r.HandlerPanicked(text) {
 		g.drop(r)
 		return
 	}
-	_, _ = g.End(r, nil, fmt.Errorf("panic: %s", text))
+	_, _ = g.End(r, nil, fault.Recovered(text, debug.Stack()))
 }
 
 // drop forgets a run that goes on elsewhere, or that the ledger remembers.

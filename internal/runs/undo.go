@@ -98,7 +98,7 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 	}
 
 	err := d.host.ReportError(*r, a.at.Node, "undo of "+d.plan.Steps[i].Kind)
-	t.undoError = err.Error()
+	t.undoError, t.stack = err.Error(), fault.StackOf(err)
 	switch {
 	case stuck:
 	case r.Outcome == wire.Unknown && !r.Over: // it may still be running: do not start a second

@@ -481,6 +481,14 @@ func appendFailure(node string, e *wire.Error) []byte {
 	return wire.AppendError(append(b, node...), e)
 }
 
+// FailureStack returns the stack of the panic that was a durable task's last failure, or "".
+func FailureStack(t *TaskState) string {
+	if _, e := parseFailure(t.Failure); e != nil {
+		return e.Stack
+	}
+	return ""
+}
+
 // parseFailure parses what appendFailure wrote.
 func parseFailure(b []byte) (node string, e *wire.Error) {
 	if n, k := binary.Uvarint(b); k > 0 && n <= uint64(len(b)-k) {

@@ -56,6 +56,10 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 		s.pageSessions(&p, q)
 		return p, true
 	}
+	if q.What == proto.QueryValues {
+		s.pageValues(&p, q)
+		return p, true
+	}
 	if q.What == proto.QueryTasks {
 		s.pageTasks(&p, q)
 		return p, true
@@ -125,6 +129,19 @@ func queueState(o *object) proto.QueueState {
 	x := &o.stateMachine.(*queue).Queue
 	t, w := x.Waiting()
 	return proto.QueueState{Name: o.name, Length: x.Length(), Capacity: int(min(o.param, maxItems)), Takers: t, Putters: w}
+}
+
+// pageValues describes the object q.ID and, if it is a proto.Browser, lists its values.
+func (s *State) pageValues(p *proto.Page, q proto.Query) {
+	o := s.names[q.ID]
+	if o == nil {
+		return
+	}
+
+	p.Objects = []proto.ObjectState{s.objectState(o)}
+	if b, ok := o.stateMachine.(proto.Browser[Value]); ok {
+		proto.PageValues(p, q, b, func(v Value) string { return v.S })
+	}
 }
 
 func (s *State) pageSessions(p *proto.Page, q proto.Query) {

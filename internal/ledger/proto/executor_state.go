@@ -17,12 +17,13 @@ type ExecutorState struct {
 	Ready     int              `json:"ready,omitempty"`
 	Leased    int              `json:"leased,omitempty"`
 	Parked    int              `json:"parked,omitempty"`
-	Ended     int              `json:"ended,omitempty"`   // tasks that have ended and are still known
-	Total     uint64           `json:"total,omitempty"`   // tasks that have ended since the executor exists
-	Rate      float64          `json:"rate,omitempty"`    // tasks that ended per second, over the last ten seconds
-	Oldest    int64            `json:"oldest,omitempty"`  // ledger ms, when about the oldest ready task was submitted
-	Workers   int              `json:"workers,omitempty"` // sessions
-	Quiet     int              `json:"quiet,omitempty"`   // workers that are silent
+	Ended     int              `json:"ended,omitempty"`    // tasks that have ended and are still known
+	Total     uint64           `json:"total,omitempty"`    // tasks that have ended since the executor exists
+	Failures  uint64           `json:"failures,omitempty"` // failed attempts since this process loaded the executor
+	Rate      float64          `json:"rate,omitempty"`     // tasks that ended per second, over the last ten seconds
+	Oldest    int64            `json:"oldest,omitempty"`   // ledger ms, when about the oldest ready task was submitted
+	Workers   int              `json:"workers,omitempty"`  // sessions
+	Quiet     int              `json:"quiet,omitempty"`    // workers that are silent
 	Slots     int              `json:"slots,omitempty"`
 	Paused    string           `json:"paused,omitempty"`   // why; empty: it is not paused
 	Unserved  []string         `json:"unserved,omitempty"` // actions of ready tasks that no worker offers, the first 16
@@ -93,6 +94,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 	return ExecutorState{
 		Name: name, Line: s.Line, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.Quiet, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
+		Failures: m.Failures(),
 	}
 }
 

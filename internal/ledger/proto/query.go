@@ -1,6 +1,10 @@
 package proto
 
-import "github.com/distgear/distgear/internal/machine"
+import (
+	"strconv"
+
+	"github.com/distgear/distgear/internal/machine"
+)
 
 // Query.What, for what a ledger contains.
 const (
@@ -8,6 +12,7 @@ const (
 	QueryObjects  = "objects"
 	QueryQueues   = "queues"
 	QuerySessions = "sessions"
+	QueryValues   = "values" // of the object that Query.ID names
 
 	QueryExecutors = "executors"
 	QueryTasks     = "tasks"     // of one executor
@@ -45,6 +50,7 @@ type Page struct {
 	Objects  []ObjectState  `json:"objects,omitempty"`
 	Queues   []QueueState   `json:"queues,omitempty"`
 	Sessions []SessionState `json:"sessions,omitempty"`
+	Values   []ValueState   `json:"values,omitempty"` // Objects then has their object, if it exists
 
 	Executors []ExecutorState `json:"executors,omitempty"` // also the executor of the tasks that were asked for, if it exists
 	Tasks     []TaskState     `json:"tasks,omitempty"`
@@ -123,4 +129,43 @@ type SessionState struct {
 	TTL     int64           `json:"ttl"`               // ms
 	Open    int             `json:"open"`              // objects
 	Unacked int             `json:"unacked,omitempty"` // bytes of outputs that it has not acknowledged
+}
+
+// MaxShownBytes is the size of the largest value that a ValueState contains.
+const MaxShownBytes = 16 << 10
+
+// ValueState is an entry of a map, or an item of a queue. Keys and values are encoded.
+type ValueState struct {
+	Key    []byte `json:"key,omitempty"`
+	Number uint64 `json:"number"`        // the revision of an entry; the position of an item, from 1
+	Val    []byte `json:"val,omitempty"` // nil if Size is above MaxShownBytes
+	Size   int    `json:"size"`          // of the value, in bytes
+}
+
+// A Browser is an object whose values can be listed; see machine.Map.Browse.
+type Browser[V any] interface {
+	Browse(cursor uint64, visit func(key string, number uint64, v V) bool) (next uint64)
+}
+
+// PageValues fills p with the values of b that q asks for. q.Limit must be positive.
+func PageValues[V any](p *Page, q Query, b Browser[V], encode func(V) string) {
+	cursor, _ := strconv.ParseUint(q.After, 10, 64) // empty for the first page
+	size := 0
+
+	next := b.Browse(cursor, func(key string, number uint64, v V) bool {
+		encoded := encode(v)
+		key = key[:min(len(key), MaxShownBytes+1)] // enough to see that it is too large
+		st := ValueState{Key: []byte(key), Number: number, Size: len(encoded)}
+		if st.Size <= MaxShownBytes {
+			st.Val = []byte(encoded)
+		}
+
+		p.Values = append(p.Values, st)
+		size += 64 + (len(st.Key)+len(st.Val))*4/3 // base64
+		return len(p.Values) < q.Limit && size <= MaxPageBytes
+	})
+
+	if next != 0 {
+		p.Next = strconv.FormatUint(next, 10)
+	}
 }

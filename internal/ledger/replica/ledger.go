@@ -44,6 +44,7 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -402,6 +403,20 @@ func (l *Ledger) Stalled() bool { return l.leading.Load() && l.stalled.Load() }
 func (l *Ledger) Full() bool {
 	why := l.refusal.Load()
 	return l.leading.Load() && why != nil && errors.Is(*why, ErrStorage)
+}
+
+// StandbyHubs returns the sorted names of the other hubs that follow the log.
+func (l *Ledger) StandbyHubs() (names []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, p := range l.peers {
+		if p.flags&beatWriter == 0 && time.Since(p.at) < peerTimeout {
+			names = append(names, p.hub)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Stats returns the replica's current statistics.

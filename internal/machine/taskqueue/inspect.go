@@ -23,6 +23,10 @@ func (m *Machine[V]) LastNumber() uint64 { return m.lastNumber }
 // TotalEnded returns how many tasks have ended since the executor began.
 func (m *Machine[V]) TotalEnded() uint64 { return m.totalEnded }
 
+// Failures returns how many failed attempts workers have reported since the machine was created or
+// restored. No decision depends on it, so replicas may differ.
+func (m *Machine[V]) Failures() uint64 { return m.failures }
+
 // Unused reports whether a new machine could take the place of this one: it has no task, schedule,
 // batch or worker, nobody waits, it is not paused, and its limits are those of New.
 func (m *Machine[V]) Unused() bool {

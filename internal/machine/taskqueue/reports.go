@@ -52,6 +52,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 		return
 	}
 
+	m.failures++
 	rare := t.needRare()
 	rare.failure, rare.failed = r.Val, true
 	idempotent := t.Idempotent()

@@ -108,6 +108,7 @@ type Machine[V any] struct {
 	now        int64
 	lastNumber uint64
 	totalEnded uint64
+	failures   uint64 // see Failures; not in snapshots
 	paused     string // the reason; empty: the machine is not paused
 
 	dispatch *dispatcher[V]

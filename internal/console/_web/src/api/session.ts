@@ -1,0 +1,26 @@
+// Who uses the console. The token lasts as long as the browser's tab.
+import { Store, useStore } from "../store";
+import type { Identity } from "./types";
+
+const key = `distgear.token:${location.pathname}`;
+
+export const token = new Store(sessionStorage.getItem(key) ?? "");
+export const identity = new Store<Identity | undefined>(undefined);
+export const mustSignIn = new Store(false);
+
+export function signIn(accepted: string) {
+  sessionStorage.setItem(key, accepted);
+  token.set(accepted);
+  mustSignIn.set(false);
+}
+
+/** Forgets the token, and everything that was read with it. */
+export function signOut() {
+  sessionStorage.removeItem(key);
+  location.reload();
+}
+
+/** Reports whether the user has a right. It only disables buttons: the gateway decides. */
+export function useRight(right: string): boolean {
+  return useStore(identity)?.may.includes(right) ?? true;
+}

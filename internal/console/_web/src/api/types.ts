@@ -1,0 +1,214 @@
+// The parts of gateway/openapi.json that the console reads. Times are RFC 3339.
+
+export interface Failure {
+  error?: string;
+  stack?: string;
+}
+
+export interface Run extends Failure {
+  id: string;
+  event: string;
+  node: string;
+  state: string;
+  started: string;
+  ended?: string;
+  input?: unknown;
+  result?: unknown;
+  plans?: Plan[];
+  durable?: boolean;
+  waits?: string[];
+  until?: string;
+}
+
+export interface Plan {
+  name: string;
+  rollback: boolean;
+  steps: Step[];
+}
+
+export interface Step extends Failure {
+  name: string;
+  kind: string;
+  target: string;
+  after?: string[];
+  state: string;
+  node?: string;
+  attempt?: number;
+  undo_attempt?: number;
+  started?: string;
+  ended?: string;
+  attempts?: Attempt[];
+}
+
+export interface Attempt {
+  number: number;
+  undo?: boolean;
+  node: string;
+  sent: string;
+  ended?: string;
+  outcome?: string;
+  error?: string;
+}
+
+export interface JournalEntry {
+  at: string;
+  what: string;
+  plan?: string;
+  step?: string;
+  undo?: boolean;
+  attempt?: number;
+  node?: string;
+  outcome?: string;
+  name?: string;
+  how?: string;
+  text?: string;
+  by?: string;
+}
+
+export interface Member {
+  name: string;
+  incarnation: number;
+  state: string;
+  since: string;
+  labels?: Record<string, string>;
+  kinds?: string[];
+  version?: string;
+  load: { cpu: number; memory: number; in_flight: number };
+}
+
+export interface Finding {
+  code: string;
+  what: string;
+  do: string;
+}
+
+export interface Health {
+  findings: Finding[];
+  notes?: Finding[];
+  node: string;
+  alone?: boolean;
+  hub?: { name: string; cluster: string; version: string; hubs: number };
+  ledger?: Ledger;
+}
+
+export interface Ledger {
+  tier: string;
+  replicas: number;
+  standbys: number;
+  standby_hubs?: string[];
+  behind?: string[];
+  writer: string;
+  epoch: number;
+  record: number;
+  rate: number;
+  log_bytes: number;
+  trouble?: string;
+  sessions: number;
+  objects: number;
+}
+
+export interface Executor {
+  name: string;
+  class: string;
+  node?: string;
+  waiting: number;
+  leased: number;
+  parked: number;
+  rate: number;
+  failures?: number;
+  oldest?: string;
+  workers: number;
+  slots: number;
+  paused?: string;
+  unserved?: string[];
+}
+
+export interface Task extends Failure {
+  id: string;
+  executor: string;
+  queue?: string;
+  number: number;
+  action: string;
+  state: string;
+  key?: string;
+  labels?: string[];
+  batch?: string;
+  priority?: number;
+  idempotent?: boolean;
+  attempts: number;
+  retries: number;
+  submitted: string;
+  since: string;
+  deadline?: string;
+  node?: string;
+  done?: number;
+  total?: number;
+  reason?: string;
+  history?: { node?: string; began: string; ended: string; outcome: string; lost?: boolean; error?: string }[];
+  input?: unknown;
+  result?: unknown;
+}
+
+export interface Schedule {
+  executor?: string;
+  name: string;
+  when: string;
+  event?: string;
+  action?: string;
+  paused?: boolean;
+  next?: string;
+  last?: string;
+}
+
+export interface LockParty {
+  node: string;
+  mode: string;
+  since?: string;
+}
+
+export interface Lock {
+  name: string;
+  kind: string;
+  holders?: LockParty[];
+  queue?: LockParty[];
+  queued: number;
+  waiting: number;
+  contentions: number;
+}
+
+export interface Cycle {
+  waits: { node: string; func: string; lock: string; holds: string[]; since: string }[];
+}
+
+export interface SharedObject {
+  name: string;
+  kind: string;
+  entries: number;
+  waiting: number;
+  value?: number;
+  nodes?: string[];
+  [property: string]: unknown;
+}
+
+export interface Value {
+  key?: unknown;
+  number: number;
+  value?: unknown;
+  size: number;
+}
+
+export interface Identity {
+  name: string;
+  may: string[];
+}
+
+export interface AuditRecord {
+  at: string;
+  who: string;
+  claimed?: string;
+  from: string;
+  method: string;
+  path: string;
+  reason?: string;
+  status: number;
+}

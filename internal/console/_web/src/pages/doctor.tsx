@@ -1,0 +1,42 @@
+import type { Live } from "../api/live";
+import type { Finding, Health } from "../api/types";
+import { Heading, Loaded, Notice } from "../ui/layout";
+import type { Tone } from "../ui/state";
+
+/** The sections that show more about findings; "cluster" for all others. */
+const sections: Record<string, string> = { cycle: "locks", "no-worker": "executors", parked: "executors" };
+
+export function DoctorPage({ health }: { health: Live<Health> }) {
+  return (
+    <>
+      <Heading title="Doctor" />
+      <Loaded live={health}>
+        {({ findings, notes }) => (
+          <>
+            {findings.length === 0 && (
+              <Notice tone="good" title="All is well">
+                Nothing is wrong with the hubs, nodes, locks and executors.
+              </Notice>
+            )}
+            {findings.map((finding) => (
+              <Advice finding={finding} tone="bad" />
+            ))}
+            {notes && <h2>May be intended</h2>}
+            {notes?.map((note) => (
+              <Advice finding={note} tone="idle" />
+            ))}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Advice({ finding, tone }: { finding: Finding; tone: Tone }) {
+  const section = sections[finding.code] ?? "cluster";
+  return (
+    <Notice tone={tone} title={finding.what} actions={<a href={`#/${section}`}>Show {section}</a>}>
+      What to do: {finding.do}
+    </Notice>
+  );
+}

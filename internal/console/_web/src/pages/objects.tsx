@@ -1,0 +1,174 @@
+// Shared objects of any kind. The page shows whatever properties and values the API returns, so a
+// new kind needs no code here.
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { stringify } from "../api/json";
+import { usePoll, useStream } from "../api/live";
+import type { SharedObject, Value } from "../api/types";
+import { bytes, count, duration, label } from "../format";
+import { url, useParam } from "../router";
+import { Search, useLimit, usePages } from "../ui/filters";
+import { Card, Facts, Heading, Loaded, Notice, Tags } from "../ui/layout";
+import { Table } from "../ui/table";
+import { ShortValue } from "../ui/value";
+
+interface ObjectList {
+  objects: SharedObject[];
+  more?: boolean;
+}
+
+function linkTo({ kind, name }: SharedObject): string {
+  if (kind === "lock") return url`#/locks?prefix=${name}`;
+  return kind === "executor" ? url`#/executors/${name}` : url`#/objects/${name}`;
+}
+
+export function ObjectsPage() {
+  const [prefix, setPrefix] = useParam("prefix");
+  const { limit, more } = useLimit();
+  const live = usePoll<ObjectList>(url`v1/objects?prefix=${prefix}&limit=${limit}`);
+
+  return (
+    <>
+      <Heading title="Shared objects" />
+      <div class="toolbar">
+        <Search hint="Name begins with" value={prefix} onChange={setPrefix} />
+      </div>
+      <Loaded live={live}>
+        {(list) => (
+          <Card>
+            <Table
+              rows={list.objects}
+              id={(o) => `${o.kind} ${o.name}`}
+              empty={prefix ? "No object matches." : "No shared objects. One appears when a program uses it."}
+              columns={{
+                Object: (o) => <a href={linkTo(o)}>{o.name}</a>,
+                Kind: (o) => o.kind,
+                Entries: (o) => count(o.entries),
+                Value: (o) => o.value && count(o.value),
+                Waiting: (o) => count(o.waiting),
+                "Used by": (o) => o.nodes && <Tags of={o.nodes} />,
+              }}
+            />
+            {list.more && more}
+          </Card>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+/** The formats of numbers that are not plain counts. */
+const units: Record<string, (n: number) => string> = {
+  in_memory: bytes,
+  on_disk: bytes,
+  bytes,
+  last_collection: (ns) => duration(ns / 1e6),
+};
+
+/** Flattens the properties of an object into labelled values. */
+function describe(properties: object, prefix = ""): [string, ComponentChildren][] {
+  return Object.entries(properties).flatMap(([key, value]): [string, ComponentChildren][] => {
+    const name = label(prefix + key);
+    if (Array.isArray(value))
+      return [[name, <Tags of={value.map((v) => (typeof v === "string" ? v : stringify(v)))} />]];
+    if (value && typeof value === "object") return describe(value, `${name}: `);
+    return [[name, typeof value === "number" ? (units[key] ?? count)(value) : String(value)]];
+  });
+}
+
+export function ObjectPage({ name }: { name: string }) {
+  const live = usePoll<ObjectList>(url`v1/objects?prefix=${name}`);
+
+  return (
+    <>
+      <Heading title={name} parent={["Shared objects", "#/objects"]} />
+      <Loaded live={live}>
+        {({ objects }) => {
+          const object = objects.find((o) => o.name === name);
+          if (!object)
+            return (
+              <Notice tone="bad" title="Not found">
+                The object was destroyed, or it is empty and no node uses it.
+              </Notice>
+            );
+
+          return (
+            <>
+              <Card>
+                <Facts of={Object.fromEntries(describe({ ...object, name: "" }))} />
+              </Card>
+              {object.kind === "topic" ? <Messages topic={name} /> : <Values name={name} />}
+            </>
+          );
+        }}
+      </Loaded>
+    </>
+  );
+}
+
+function ValueTable({ values, empty }: { values: Value[]; empty: string }) {
+  const content = {
+    Value: (v: Value) => <ShortValue of={v.value} />,
+    Size: (v: Value) => <span class="nowrap">{bytes(v.size)}</span>,
+  };
+  const number = (v: Value) => String(v.number);
+
+  return values.some((v) => "key" in v) ? (
+    <Table
+      rows={values}
+      empty={empty}
+      columns={{ Key: (v) => <ShortValue of={v.key} />, ...content, Revision: number }}
+    />
+  ) : (
+    <Table rows={values} id={number} empty={empty} columns={{ Number: number, ...content }} />
+  );
+}
+
+function Values({ name }: { name: string }) {
+  const { after, pager } = usePages();
+  const live = usePoll<{ values: Value[]; next?: string }>(url`v1/objects/${name}/values?limit=50&after=${after}`);
+  if (live.problem?.status === 404) return null; // listed, but not in the ledger, as a running program may be
+
+  return (
+    <Loaded live={live}>
+      {({ values, next }) =>
+        (values.length > 0 || next || after) && (
+          <Card title="Values">
+            <ValueTable values={values} empty="No values on this page." />
+            {pager(next)}
+          </Card>
+        )
+      }
+    </Loaded>
+  );
+}
+
+function Messages({ topic }: { topic: string }) {
+  const [listening, setListening] = useState(false);
+  const { data = [], problem } = useStream<Value, Value[]>(
+    listening ? url`v1/objects/${topic}/messages` : undefined,
+    "message",
+    (message, last = []) => [message, ...last.slice(0, 99)],
+  );
+
+  return (
+    <Card
+      title="Messages"
+      aside={<button onClick={() => setListening(!listening)}>{listening ? "Stop" : "Listen"}</button>}
+    >
+      {listening && problem && (
+        <Notice tone="warn" title="Messages may be missing">
+          {problem.message}
+        </Notice>
+      )}
+      <ValueTable
+        values={data}
+        empty={
+          listening
+            ? "Waiting for a message…"
+            : "A topic stores nothing. Listen to see new messages; you then count as a subscriber."
+        }
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,52 @@
+// One run, followed live.
+import { useStream } from "../api/live";
+import type { Run } from "../api/types";
+import { url } from "../router";
+import { Journal } from "../run/journal";
+import { Decisions, RunOperations } from "../run/operations";
+import { Plans } from "../run/plans";
+import { Timeline } from "../run/timeline";
+import { Card, Facts, Heading, Loaded } from "../ui/layout";
+import { Elapsed, Time } from "../ui/time";
+import { ErrorText, InputAndResult } from "../ui/value";
+
+/** Returns the stack of the run's panic, or of the step whose panic its error reports. */
+function stackOf({ stack, error, plans = [] }: Run) {
+  return stack ?? plans.flatMap((plan) => plan.steps).find((step) => step.stack && error?.includes(step.error!))?.stack;
+}
+
+export function RunPage({ id }: { id: string }) {
+  const live = useStream<Run, Run>(url`v1/runs/${id}/events`, "run", (run) => run);
+
+  return (
+    <>
+      <Heading title={id} parent={["Runs", "#/runs"]} state={live.data?.state}>
+        {live.data && <RunOperations run={live.data} />}
+      </Heading>
+      <Loaded live={live}>
+        {(run) => (
+          <>
+            <Decisions run={run} />
+            <Card>
+              <Facts
+                of={{
+                  Event: <a href={url`#/runs?event=${run.event}`}>{run.event}</a>,
+                  Durable: run.durable ? "yes" : "no",
+                  Node: run.node,
+                  Started: <Time at={run.started} exact />,
+                  Duration: <Elapsed from={run.started} to={run.ended} />,
+                  Continues: run.until && <Time at={run.until} />,
+                }}
+              />
+              <ErrorText of={{ error: run.error, stack: stackOf(run) }} />
+            </Card>
+            <Plans run={run} />
+            <Timeline run={run} />
+            <InputAndResult of={run} />
+            {run.durable && <Journal run={run} />}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

@@ -1,0 +1,78 @@
+// Controls that narrow a list, or move through it.
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { label } from "../format";
+
+interface Control {
+  value: string;
+  onChange: (value: string) => void;
+}
+
+/** A search field that reports its text when typing pauses. */
+export function Search({ hint, value, onChange }: Control & { hint: string }) {
+  const [text, setText] = useState(value);
+  useLayoutEffect(() => setText((typed) => (typed.trim() === value ? typed : value)), [value]);
+  useEffect(() => {
+    if (text.trim() === value) return;
+    const timer = setTimeout(() => onChange(text.trim()), 200);
+    return () => clearTimeout(timer);
+  }, [text, value]);
+
+  return (
+    <input
+      type="search"
+      aria-label={hint}
+      placeholder={hint}
+      value={text}
+      onInput={(e) => setText(e.currentTarget.value)}
+    />
+  );
+}
+
+/** A row of buttons of which one is pressed. The first, "All", has the empty value. */
+export function Choice({ name, options, value, onChange }: Control & { name: string; options: string[] }) {
+  return (
+    <div class="choice" role="group" aria-label={name}>
+      {["", ...options].map((option) => (
+        <button aria-pressed={option === value} onClick={() => onChange(option)}>
+          {label(option || "all")}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+/** The length of a list that has no cursor, and the control that extends it. */
+export function useLimit() {
+  const [limit, setLimit] = useState(100);
+  const more = (
+    <div class="pager">
+      {limit < 500 ? (
+        <button onClick={() => setLimit(500)}>Show more</button>
+      ) : (
+        <small>There are more. Narrow the search to see them.</small>
+      )}
+    </div>
+  );
+  return { limit, more };
+}
+
+/** The cursor of a paged list, and its controls. Paging begins again when the filter changes. */
+export function usePages(filter = "") {
+  const [state, setState] = useState({ filter, cursors: [] as string[] });
+  const cursors = state.filter === filter ? state.cursors : [];
+  const after = cursors.at(-1) ?? "";
+
+  const pager = (next?: string) =>
+    (next || after) && (
+      <div class="pager">
+        <button disabled={!after} onClick={() => setState({ filter, cursors: cursors.slice(0, -1) })}>
+          Previous
+        </button>
+        <small>Page {cursors.length + 1}</small>
+        <button disabled={!next} onClick={() => next !== after && setState({ filter, cursors: [...cursors, next!] })}>
+          Next
+        </button>
+      </div>
+    );
+  return { after, pager };
+}

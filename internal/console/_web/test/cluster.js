@@ -1,0 +1,115 @@
+// A real cluster on loopback: three hubs and two workers, each a process.
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+export const tokens = {
+  cluster: "token-of-the-test-cluster",
+  anna: "token-of-anna-who-operates",
+  ben: "token-of-ben-who-only-looks",
+};
+
+/** Finds free ports below those of outgoing connections, so that a hub can have its ports again. */
+async function freeAddresses(count) {
+  const addresses = [];
+  for (let port = 10_000 + (process.pid % 500) * 20; addresses.length < count; port++) {
+    const server = createServer().listen(port, "127.0.0.1");
+    if (await once(server, "listening").catch(() => false)) addresses.push(`127.0.0.1:${port}`);
+    await new Promise((closed) => server.close(closed));
+  }
+  return addresses;
+}
+
+export class Cluster {
+  dir = mkdtempSync(join(tmpdir(), "distgear-console-"));
+  hubs = [];
+  #processes = new Map();
+
+  async start() {
+    process.on("exit", () => this.#processes.forEach((child) => child.kill("SIGKILL")));
+    execFileSync("go", ["build", "-o", this.dir, "./cmd/distgear", "./internal/console/testdata/worker"], {
+      cwd: new URL("../../../..", import.meta.url),
+    });
+    writeFileSync(
+      join(this.dir, "rights.yaml"),
+      `anna: {may: operate, token: ${tokens.anna}}\nben: {may: look, token: ${tokens.ben}}\n`,
+      { mode: 0o600 },
+    );
+
+    const free = await freeAddresses(9);
+    this.hubs = [1, 2, 3].map((i) => ({ name: `hub-${i}`, listen: free.pop(), route: free.pop(), http: free.pop() }));
+    await Promise.all(this.hubs.map((hub) => this.startHub(hub)));
+    await Promise.all(["worker-1", "worker-2"].map((name) => this.startWorker(name)));
+  }
+
+  startHub(hub) {
+    const flags = { ...hub, peers: this.hubs.map(({ route }) => route).join(), dir: hub.name, ttl: "6s" };
+    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+    return this.#spawn(hub.name, "distgear", ["hub", ...args], { DISTGEAR_RIGHTS: "rights.yaml" });
+  }
+
+  /** Starts a hub of another, empty cluster that has no token, and returns its gateway's URL. */
+  async startOpenHub() {
+    const args = ["hub", "--json", "--listen=127.0.0.1:0", "--http=127.0.0.1:0"];
+    return JSON.parse(await this.#spawn("open", "distgear", args, { DISTGEAR_TOKEN: "" })).gateway;
+  }
+
+  startWorker(name) {
+    return this.#spawn(name, "worker", [], {
+      DISTGEAR_NAME: name,
+      DISTGEAR_HUB: this.hubs.map(({ listen }) => `nats://${listen}`).join(),
+    });
+  }
+
+  /** Starts a process, and waits for its first output. */
+  #spawn(name, program, args, env) {
+    const log = join(this.dir, `${name}.log`);
+    const child = spawn(join(this.dir, program), args, {
+      cwd: this.dir,
+      env: { DISTGEAR_TOKEN: tokens.cluster, ...env },
+      stdio: ["pipe", "pipe", openSync(log, "a")],
+    });
+    this.#processes.set(name, child);
+
+    return new Promise((resolve, reject) => {
+      child.stdout.once("data", resolve);
+      child.once("exit", () => reject(new Error(`${name} ended:\n${readFileSync(log, "utf8")}`)));
+    });
+  }
+
+  async kill(name) {
+    const child = this.#processes.get(name);
+    if (child.kill("SIGKILL")) await once(child, "exit");
+  }
+
+  async stop() {
+    await Promise.all([...this.#processes.keys()].map((name) => this.kill(name)));
+    rmSync(this.dir, { recursive: true });
+  }
+
+  /** Sends a request to a gateway: a POST if there is a body. */
+  async api(path, body, hub = this.hubs[0]) {
+    const response = await fetch(`http://${hub.http}/v1/${path}`, {
+      method: body === undefined ? "GET" : "POST",
+      headers: { Authorization: `Bearer ${tokens.cluster}` },
+      body: JSON.stringify(body),
+    });
+    if (!response.ok && response.status !== 422) throw new Error(`${path}: ${await response.text()}`); // 422: the run or task failed
+    return response.json();
+  }
+
+  raise(event, id, input = {}) {
+    return this.api(`events/${event}?async&id=${encodeURIComponent(id)}`, input);
+  }
+
+  submit(id, input = {}) {
+    return this.api(`executors/thumbnails/tasks?async&id=${encodeURIComponent(id)}`, {
+      action: "apply",
+      input,
+      durable: true,
+    });
+  }
+}

@@ -1,0 +1,470 @@
+// The console in Chromium, with one cluster for all tests. Each test makes the data that it needs.
+import axe from "axe-core";
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { launch, newPage } from "./browser.js";
+import { Cluster, tokens } from "./cluster.js";
+
+const cluster = new Cluster();
+let browser, page;
+
+/** A test with a page of its own. It fails on an exception in the page, or a breach of its policy. */
+function scenario(name, body, { token = tokens.anna, ...options } = {}) {
+  test(name, { timeout: 300_000 }, async (t) => {
+    const errors = [];
+    page = await newPage(browser, token, options);
+    page.on("pageerror", (error) => errors.push(error.stack));
+    page.on(
+      "console",
+      (m) => m.type() === "error" && !m.text().startsWith("Failed to load resource") && errors.push(m.text()),
+    );
+
+    try {
+      await body(t);
+      assert.deepEqual(errors, []);
+    } catch (error) {
+      t.diagnostic(`${errors} ${JSON.stringify((await page.innerText("body")).slice(0, 1500))}`);
+      throw error;
+    } finally {
+      await page.close();
+    }
+  });
+}
+
+const open = (path, hub = cluster.hubs[0]) => page.goto(`http://${hub.http}/#/${path}`);
+const find = (selector, ...texts) =>
+  texts.reduce((found, hasText) => found.filter({ hasText }), page.locator(selector)).first();
+const see = (...what) => find(...what).waitFor();
+const seeNo = (...what) => find(...what).waitFor({ state: "detached" });
+const seeState = (state) => see(".heading .state", new RegExp(`^${state}$`));
+const button = (name, within = "main") => page.locator(within).getByRole("button", { name, exact: true });
+
+async function operate(verb, fields = {}) {
+  await button(verb).click();
+  for (const [name, value] of Object.entries(fields)) await page.fill(`dialog [name=${name}]`, value);
+  await button(verb, "dialog").click();
+  await seeNo("dialog");
+}
+
+async function eventually(condition) {
+  for (const deadline = Date.now() + 45_000; !(await condition()); await setTimeout(50))
+    assert.ok(Date.now() < deadline, `never true: ${condition}`);
+}
+
+describe("console", () => {
+  before(
+    async () => {
+      browser = await launch();
+      await cluster.start();
+    },
+    { timeout: 600_000 },
+  );
+  after(() => Promise.all([browser?.close(), cluster.stop()]));
+
+  test("the first page is small and fast", async (t) => {
+    await cluster.api("events/deploy", {});
+
+    const loads = [];
+    for (let i = 0; i < 5; i++) {
+      const cold = await newPage(browser, tokens.anna);
+      await cold.addInitScript(() => {
+        window.firstRow = new Promise((resolve) => {
+          const check = () => document.querySelector("tbody a") && resolve(performance.now());
+          new MutationObserver(check).observe(document, { childList: true, subtree: true });
+        });
+      });
+      await cold.goto(`http://${cluster.hubs[0].http}/`);
+      await cold.waitForSelector("tbody a");
+      loads.push(
+        await cold.evaluate(async () => ({
+          ms: Math.round(await window.firstRow),
+          bytes: performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0),
+        })),
+      );
+      await cold.close();
+    }
+
+    loads.sort((a, b) => a.ms - b.ms);
+    t.diagnostic(`${loads[2].bytes} bytes; first data after ${loads.map(({ ms }) => ms).join(", ")} ms`);
+    assert.ok(loads.every(({ bytes }) => bytes > 10_000 && bytes <= 300_000));
+    assert.ok(loads[0].ms <= 1000); // the best, so that a busy machine does not fail the test
+  });
+
+  scenario("a run is followed live", async () => {
+    await open("runs");
+    await see("main .card");
+    await cluster.raise("deploy", "live", { canary: { gate: "live" } });
+    await find("tbody a", /^live$/).click();
+    await see(".vertex", "canary", "running", "worker-");
+    await see(".vertex", "switch traffic", "waiting");
+    assert.equal(await page.locator(".edge").count(), 9);
+
+    await cluster.api("events/release", "live");
+    await seeState("ok");
+    await see("pre", '"deployed"');
+    await see("tr", "finished");
+    assert.equal(await page.locator(".track .good").count(), 8);
+  });
+
+  scenario("an approval and a signal are given, and audited", async () => {
+    await cluster.raise("refund", "approved");
+    await open("runs/approved");
+    await operate("Approve", { reason: "within budget" });
+
+    await button("Send signal").click();
+    for (const [value, refusal] of [
+      ["{oops", "not JSON"],
+      ['"text"', "paid"],
+    ]) {
+      await page.fill("dialog textarea", value);
+      await button("Send signal", "dialog").click();
+      await see("dialog .notice", "Not done", refusal);
+    }
+    await button("Back", "dialog").click();
+
+    await operate("Send signal", { value: "9007199254740993" }); // no JavaScript number
+    await see("pre", '"by": "anna"', "within budget", "9007199254740993");
+    await open("audit");
+    await see("tr", "/approved/approve", "anna", "within budget");
+  });
+
+  scenario("a stuck undo is resolved, and the run forked", async () => {
+    const stuck = { fail_undo: "read-only" };
+    await cluster.raise("deploy", "stuck", { "back up": stuck, migrate: stuck, canary: { fail: "unhealthy" } });
+    await open("runs/stuck");
+    await operate("Retry");
+    await find(".vertex", "migrate").click();
+    await see(".details tr:nth-child(3)", "undo", "read-only");
+    await operate("Mark done", { reason: "by hand" });
+    await see(".notice", "back up is stuck");
+    await operate("Skip", { reason: "harmless" });
+    await seeState("failed");
+
+    await find(".vertex", "back up", "undo skipped").click();
+    await see("h3", "back up");
+    await operate("Fork from here", { id: "forked", input: "{}" });
+    await see("h1", "forked");
+    await seeState("ok");
+  });
+
+  scenario("runs are refused, terminated and adopted", async () => {
+    const repair = join(cluster.dir, "repaired");
+    await Promise.all([
+      cluster.raise("broken", "parked", repair),
+      cluster.raise("refund", "refused"),
+      cluster.raise("refund", "ended"),
+    ]);
+
+    await open("runs/refused");
+    await operate("Refuse");
+    await see("pre", '"approved": false');
+
+    await open("runs/ended");
+    await operate("Terminate", { reason: "a duplicate" });
+    await see("tr", "by anna", "a duplicate");
+    await seeNo("main button", "Terminate");
+
+    await open("runs/parked");
+    await seeState("parked");
+    writeFileSync(repair, "");
+    await operate("Adopt");
+    await seeState("ok");
+  });
+
+  scenario("a deadlock is drawn, and ends when its run is cancelled", async () => {
+    await cluster.raise("transfer", "deadlock", [
+      ["alice", "bob"],
+      ["bob", "alice"],
+    ]);
+    await open("doctor");
+    await find("a", "Show locks").click();
+    await see("[aria-label=Deadlock]", "alice", "bob", "worker-1", "worker-2");
+    assert.equal(await page.locator(".edge.alarm").count(), 4);
+
+    await open("runs/deadlock");
+    await operate("Cancel run");
+    await cluster.raise("transfer", "contention", [
+      ["a", "wanted"],
+      ["b", "wanted"],
+    ]);
+    await open("locks");
+    await see("[aria-label='Wait-for graph']", "wanted", "worker-1", "worker-2");
+    await seeNo(".edge.alarm");
+    await cluster.api("runs/contention/cancel", {});
+  });
+
+  scenario("an executor and its tasks are operated", async () => {
+    await open("executors/thumbnails");
+    await operate("Pause", { reason: "maintenance" });
+    await see(".notice", "maintenance");
+    await cluster.submit("held", { panic: "bad picture" });
+    await see(".chart:has(canvas)", "Depth", "1 waiting");
+
+    await find("a", "held").click();
+    await operate("Park", { reason: "suspicious" });
+    await seeState("parked");
+    await operate("Retry");
+    await seeState("ready");
+    await page.goBack();
+    await operate("Resume");
+    await page.goForward();
+    await see(".failure", "bad picture", "worker/main.go");
+    await see("tr", "failed, dirty");
+  });
+
+  scenario("values are paged, a topic is heard, a schedule is operated", async () => {
+    await cluster.api("events/seed", "yearly");
+    await open("objects");
+    await find("a", "map yearly").click();
+    await button("Next").click();
+    await see("tr", "key-59");
+    assert.equal(await page.locator("tbody tr").count(), 10);
+    await button("Previous").click();
+    await see("tr", "key-0");
+
+    await cluster.api("events/publish", "unheard");
+    await open("objects/news");
+    await button("Listen").click();
+    await eventually(() => cluster.api("events/publish", "extra"));
+    await see("tr", "extra");
+    await button("Stop").click();
+    await eventually(async () => (await cluster.api("events/publish", "unheard")) === 0);
+
+    await open("schedules?prefix=yearly");
+    await operate("Pause");
+    await operate("Resume");
+    await operate("Run now");
+    await seeState("ok");
+  });
+
+  scenario("users' text stays text", async () => {
+    const text = `<img src=x onerror=alert(1)></pre>&amp;'?#%2F 日本`;
+    const id = encodeURIComponent(text);
+    const run = `<img>&amp;'?%2F`; // the ID of a run has no blanks or slashes
+    await cluster.api(`events/fan-out?id=${encodeURIComponent(run)}`, [text, "__proto__", "constructor"]);
+    await cluster.api("events/seed", text);
+    await cluster.submit(text, { fail: text });
+
+    await open("runs");
+    await find("tbody a", run).click();
+    await see("h1", run);
+    await find(".vertex", text).click();
+    for (const where of ["h2", ".timeline", ".columns pre"]) await see(where, text);
+    await see(".details .failure", text, "worker/main.go");
+
+    for (const path of [`objects/map ${id}`, `objects/queue ${id}`, "schedules", `executors/thumbnails/tasks/${id}`]) {
+      assert.equal(await page.locator("main img").count(), 0);
+      await open(path);
+      await see("td", text);
+    }
+  });
+
+  scenario("a large plan and wrong addresses are shown", async () => {
+    await cluster.api(
+      "events/fan-out?id=large",
+      Array.from({ length: 1000 }, (_, i) => `part ${i}`),
+    );
+    await open("runs/large");
+    await page.locator(".tiles button").last().click();
+    await see(".details", "part 999");
+
+    for (const path of ["runs/100%", "objects/none", "executors/none"]) {
+      await open(path);
+      await see("main", path.split("/")[1], "Not found");
+    }
+  });
+
+  scenario(
+    "the keyboard is enough",
+    async () => {
+      async function activate(text) {
+        await see("main :is(a, button)", text);
+        for (let tabs = 0; (await page.evaluate(() => document.activeElement.textContent)) !== text; tabs++) {
+          assert.ok(tabs < 30, `Tab does not reach ${text}`);
+          await page.keyboard.press("Tab");
+        }
+        await page.keyboard.press("Enter");
+      }
+
+      await cluster.raise("refund", "by-keys");
+      await open("doctor");
+      await see("h1", "Sign in");
+      await page.keyboard.type(`${tokens.anna}\n`);
+      await see("h1", "Doctor");
+      await page.keyboard.type("gr");
+      await see("h1", "Runs");
+      await page.keyboard.type("/BY-KEYS");
+      await see("tbody tr:only-child", "by-keys");
+      await activate("by-keys");
+
+      await activate("Approve");
+      await see("dialog");
+      await page.keyboard.press("Escape");
+      await seeNo("dialog");
+      await page.keyboard.press("Enter"); // the focus has returned
+      await see("dialog");
+      await page.keyboard.type("granted\n");
+      await see(".notice", "signal paid");
+    },
+    { token: "" },
+  );
+
+  scenario(
+    "a user who may only look cannot operate",
+    async () => {
+      await cluster.raise("refund", "seen");
+      await open("runs/seen");
+      await page.getByLabel("Token").fill("wrong €");
+      await button("Sign in").click();
+      await see(".notice", "does not know this token");
+
+      await page.getByLabel("Token").fill(` ${tokens.ben} `);
+      await button("Sign in").click();
+      await see("button:disabled", "Approve");
+      await page.reload();
+      await see("button:disabled", "Terminate");
+      await button("Sign out", ".sidebar").click();
+      await see("h1", "Sign in");
+    },
+    { token: "" },
+  );
+
+  for (const [width, colorScheme] of [
+    [340, "dark"],
+    [1600, "light"],
+  ]) {
+    scenario(
+      `pages fit ${width} px and are accessible in ${colorScheme}`,
+      async () => {
+        const id = "long".repeat(20);
+        await cluster.api(`events/deploy?id=${id}`, { canary: { fail: id } });
+        await open("");
+        await page.evaluate(axe.source);
+
+        for (const path of [
+          "runs",
+          `runs/${id}?step=1.4`,
+          "executors/thumbnails",
+          "schedules",
+          "locks",
+          "objects",
+          "cluster",
+          "doctor",
+          "audit",
+        ]) {
+          await open(path);
+          await see("nav [aria-current]", path.split("/")[0]);
+          await see("main :is(.card, .notice)");
+          await seeNo("[aria-busy]");
+          assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= width, path);
+
+          const violations = await page.evaluate(
+            async () => (await axe.run({ runOnly: ["wcag2a", "wcag2aa"], resultTypes: ["violations"] })).violations,
+          );
+          assert.deepEqual(
+            violations.map(({ id, nodes }) => `${path}: ${id}: ${nodes[0].html}`),
+            [],
+          );
+        }
+      },
+      { viewport: { width, height: 800 }, colorScheme },
+    );
+  }
+
+  scenario(
+    "an empty hub without a token needs no sign-in",
+    async () => {
+      const gateway = await cluster.startOpenHub();
+      const pages = {
+        runs: "No runs yet",
+        executors: "No executors",
+        schedules: "No schedules",
+        locks: "No lock",
+        objects: "No shared objects",
+        cluster: "writer",
+        doctor: "All is well",
+        audit: "No operation",
+      };
+      for (const [path, text] of Object.entries(pages)) {
+        await page.goto(`${gateway}/#/${path}`);
+        await see("main", text);
+      }
+
+      await fetch(`${gateway}/v1/executors/jobs/tasks?async&id=t`, {
+        method: "POST",
+        body: '{"action": "a", "durable": true}',
+      });
+      await page.goto(`${gateway}/#/executors/jobs/tasks/t`);
+      await operate("Cancel task");
+      await seeState("cancelled");
+    },
+    { token: "" },
+  );
+
+  scenario("it works behind a proxy, under a prefix", async (t) => {
+    const proxy = createServer((from, to) => {
+      if (!from.url.startsWith("/ops/")) return to.writeHead(404).end();
+      const target = `http://${cluster.hubs[0].http}${from.url.slice("/ops".length)}`;
+      const forward = request(target, { headers: from.headers }, (answer) =>
+        answer.pipe(to.writeHead(answer.statusCode, answer.headers)),
+      );
+      forward.on("error", () => to.destroy()).end();
+      to.on("close", () => forward.destroy());
+    }).listen(0, "127.0.0.1");
+    t.after(() => proxy.close());
+    await once(proxy, "listening");
+
+    await page.goto(`http://127.0.0.1:${proxy.address().port}/ops/#/cluster`);
+    await see(".card", "Joins and losses", "worker-1");
+  });
+
+  test("distgear console starts the browser", async () => {
+    const BROWSER = join(cluster.dir, "browser");
+    writeFileSync(BROWSER, '#!/bin/sh\nprintf %s "$1" >"$0.opened"\n', { mode: 0o755 });
+    const run = (address) =>
+      spawnSync(join(cluster.dir, "distgear"), ["console", "--gateway", address], {
+        env: { BROWSER },
+        encoding: "utf8",
+      });
+
+    const { http, listen } = cluster.hubs[0];
+    assert.match(run(listen).stderr, /no gateway answers/);
+    assert.equal(run(http).stdout, `http://${http}/\n`);
+    await eventually(
+      () => existsSync(`${BROWSER}.opened`) && readFileSync(`${BROWSER}.opened`, "utf8") === `http://${http}/`,
+    );
+  });
+
+  scenario("hubs are killed and the page goes on", async () => {
+    await cluster.raise("refund", "survivor");
+    const { ledger } = await cluster.api("doctor");
+    const writer = cluster.hubs.find(({ name }) => name === ledger.writer);
+    const own = cluster.hubs.find((hub) => hub !== writer);
+
+    // The writer dies, and the page shows another one taking over.
+    await open("cluster", own);
+    await see(".hubs li", own.name, "standby");
+    await cluster.kill(writer.name);
+    await see(".hubs", "writer", "away");
+    await see(".card:has-text('Joins and losses') tr", writer.name, "lost");
+    await open("runs/survivor", own);
+    await operate("Approve");
+    await see(".notice", "signal paid");
+
+    // The page's own hub dies. The page keeps what it knows, and continues without being reloaded.
+    await cluster.startHub(writer);
+    await cluster.kill(own.name);
+    await see(".notice", "last known state");
+    await see(".notice", "signal paid");
+    await cluster.startHub(own);
+    await seeNo(".notice", "last known state");
+    await operate("Send signal", { value: "7" });
+    await seeState("ok");
+  });
+});
