@@ -153,7 +153,7 @@ func rows() []row {
 			lines: []line{
 				{value: "clear", What: "in the clear", Unit: "1/s"},
 				{value: "tls", What: "with TLS, of that", Unit: "%", scale: 100, bar: bar{limit: 70}},
-				{value: "rights", What: "with TLS and confined nodes, of that", Unit: "%", scale: 100},
+				{value: "rights", What: "with TLS and confined nodes, of that", Unit: "%", scale: 100, bar: bar{limit: 70}},
 			},
 		},
 		{

@@ -81,6 +81,9 @@ func (p *policy) Readable(s *broker.Sender) []string {
 	return append(subjects, own, own+".>", membership.ViewSubject(p.prefix))
 }
 
+// MaySendDirect implements broker.Policy.
+func (*policy) MaySendDirect(s *broker.Sender) bool { return !isProgram(s.Name) }
+
 // OwnsReply implements broker.Policy.
 func (p *policy) OwnsReply(s *broker.Sender, reply string) bool {
 	return strings.HasPrefix(reply, transport.Subject(p.prefix, transport.ID(s.Life))+".")

@@ -26,6 +26,7 @@ import (
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/program/pages"
 	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/shared"
@@ -234,7 +235,7 @@ func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 	toOther, toHub := transport.Subject(prefix, transport.ID(other.Life())), transport.Subject(prefix, transport.Hub)
 	entries, otherFrames := ledger.EntrySubject(prefix), ledger.FrameSubject(prefix, machine.Session(otherSession))
 
-	for _, subject := range []string{toOther, toHub, entries, otherFrames, prefix + ".log", prefix + ".n.*", prefix + ".memory.>", "_INBOX.>", "_DG.>", ">"} {
+	for _, subject := range []string{toOther, toHub, entries, otherFrames, prefix + ".log", prefix + ".n.*", prefix + ".memory.>", "_INBOX.>", "_DG.>", own.DirectSubject(other.Life()), ">"} {
 		for _, c := range []*broker.Conn{own, program} {
 			if _, err := c.Subscribe(subject, func([]byte) {}); !errors.Is(err, broker.ErrDenied) {
 				t.Errorf("subscribing to %s: %v", subject, err)
@@ -283,4 +284,27 @@ func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 		}
 	}
 	h.awaitLog(`msg="dropped a message" room=nats identity=workers as=w-1`)
+}
+
+func TestRights_ConfinedReceiverChecksTheSender(t *testing.T) {
+	t.Parallel()
+	h := newSecuredHub(t).start()
+	own, other := h.dial("w-1", workersToken), h.dial("w-2", workersToken)
+	pool, served := runner.New(), make(chan string, 3)
+	endpoint, err := transport.Open(transport.Config{
+		ID: transport.ID(other.Life()), Name: "w-2", Prefix: "dg.default", Conn: other, Runner: pool, Logger: quiet(),
+		Serve: func(in *transport.Inbound) { served <- in.Kind },
+	})
+	succeed(t, err)
+
+	send := func(life uint64, name, kind string) error {
+		return own.Publish(own.DirectSubject(other.Life()), wire.AppendSend(wire.AppendHeader(nil, life, name), 1, &wire.Command{Kind: kind}))
+	}
+	succeed(t, send(own.Life(), "ann", "another name"), send(other.Life(), "w-1", "another life"), send(own.Life(), "w-1", "its own"))
+	first := <-served
+	endpoint.Close()
+	pool.Close()
+	if first != "its own" || len(served) > 0 {
+		t.Errorf("served %q and %d more", first, len(served))
+	}
 }

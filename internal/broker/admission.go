@@ -49,6 +49,9 @@ type Policy interface {
 	// CheckMessage returns an error if a confined connection may not send this message.
 	CheckMessage(s *Sender, subject string, data []byte) error
 
+	// MaySendDirect reports whether s may use Conn.DirectSubject, which bypasses CheckMessage.
+	MaySendDirect(s *Sender) bool
+
 	// OwnsReply reports whether notices of undelivered messages to this subject go to s alone.
 	OwnsReply(s *Sender, reply string) bool
 
@@ -194,11 +197,7 @@ func (a *admission) register(conn server.ClientAuthentication, c *client) error 
 	}
 	if c.proof.Claim != "" {
 		c.sender = deriveSender(c.proof.Claim, conn.GetOpts().Password)
-		life := lifeToken(c.sender.Life)
-		conn.RegisterUser(&server.User{Permissions: &server.Permissions{
-			Publish:   &server.SubjectPermission{Allow: []string{fromPrefix + life + ">", uploadPrefix + life + "*"}},
-			Subscribe: &server.SubjectPermission{Allow: append(a.policy.Readable(c.sender), fetchPrefix+life+"*")},
-		}})
+		conn.RegisterUser(&server.User{Permissions: a.permissions(c.sender)})
 		select {
 		case <-a.ready:
 		case <-a.ctx.Done():
@@ -225,6 +224,19 @@ func (a *admission) register(conn server.ClientAuthentication, c *client) error 
 	}
 	a.clients[id] = c
 	return nil
+}
+
+func (a *admission) permissions(s *Sender) *server.Permissions {
+	life := lifeToken(s.Life)
+	publish := []string{fromPrefix + life + ">", uploadPrefix + life + "*"}
+	if a.policy.MaySendDirect(s) {
+		publish = append(publish, directPrefix+"*."+senderToken(s.Life, s.Name))
+	}
+
+	return &server.Permissions{
+		Publish:   &server.SubjectPermission{Allow: publish},
+		Subscribe: &server.SubjectPermission{Allow: append(a.policy.Readable(s), fetchPrefix+life+"*", directPrefix+life+"*")},
+	}
 }
 
 func (a *admission) reviewLoop() {

@@ -53,11 +53,12 @@ func deriveSender(name, password string) *Sender {
 	secret, _, _ := strings.Cut(password, ".")
 	return &Sender{
 		Name:         name,
-		Life:         deriveID(secret, "distgear life of "+name),
+		Life:         confinedLives<<60 | deriveID(secret, "distgear life of "+name)>>3,
 		FirstSession: deriveID(password, "distgear sessions of "+name) &^ (SessionsPerClaim - 1),
 	}
 }
 
+// deriveID returns 63 bits.
 func deriveID(secret, purpose string) uint64 {
 	digest := sha256.Sum256([]byte(secret))
 	key, _ := pbkdf2.Key(sha256.New, string(digest[:]), []byte(purpose), stretching, sha256.Size) // the lengths are valid, also in FIPS mode
@@ -115,7 +116,7 @@ func (c *Conn) NextSession() (id uint64, ok bool) {
 
 // outgoing returns the subject to publish to, so that a message arrives at subject.
 func (c *Conn) outgoing(subject string) string {
-	if c.claim == nil {
+	if c.claim == nil || strings.HasPrefix(subject, directPrefix) {
 		return subject
 	}
 	return c.claim.prefix + subject

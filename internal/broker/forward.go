@@ -11,7 +11,7 @@ import (
 )
 
 // NATS does not tell a subscriber who has published a message. So a confined connection publishes
-// only below fromPrefix and its own life. Its server checks each message against the Policy and
+// below fromPrefix and its own life. Its server checks each message against the Policy and
 // publishes it again on the subject that it is meant for. Receivers need not know of this.
 
 const (

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,6 +80,7 @@ type Endpoint struct {
 	dirty     []*link       // links with frames to publish
 	wakeFlush chan struct{} // buffer of 1: one signal covers all of dirty
 
+	recvMu        sync.Mutex // held by handleMessage, before all other locks
 	recv          receiveState
 	waiters       sync.Pool
 	quit          chan struct{}
@@ -129,6 +131,14 @@ func (e *Endpoint) subscribe() error {
 		return err
 	}
 	e.stops = append(e.stops, stop)
+
+	if e.cfg.Conn.Confined() {
+		if stop, err = e.cfg.Conn.SubscribeDirect(e.handleDirect); err != nil {
+			e.unsubscribe()
+			return err
+		}
+		e.stops = append(e.stops, stop)
+	}
 	return nil
 }
 
@@ -381,7 +391,7 @@ func (e *Endpoint) linkTo(id ID) *link {
 		l = &link{
 			endpoint:    e,
 			to:          id,
-			subject:     e.subject(id),
+			subject:     cmp.Or(e.cfg.Conn.DirectSubject(uint64(id)), e.subject(id)),
 			replyPrefix: e.subject(e.cfg.ID) + "." + id.String() + ".",
 			credit:      make(chan struct{}, 1),
 		}

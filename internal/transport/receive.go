@@ -1,14 +1,15 @@
 package transport
 
 import (
+	"bytes"
 	"sync"
 
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// receiveState is the memory that handleMessage reuses between messages. Only the connection's
-// goroutine touches it.
+// receiveState is the memory that handleMessage reuses between messages. Endpoint.recvMu guards
+// it, since a confined endpoint has two subscriptions.
 type receiveState struct {
 	kinds      map[string]string // interned kinds
 	lastKind   string            // the kind that was interned last
@@ -107,6 +108,8 @@ func (e *Endpoint) handleMessage(data []byte) {
 		return
 	}
 
+	e.recvMu.Lock()
+	defer e.recvMu.Unlock()
 	rs := &e.recv
 	src := ID(r.Life)
 	l := e.linkTo(src)
@@ -189,6 +192,17 @@ func (e *Endpoint) handleMessage(data []byte) {
 	if r.Err() != nil {
 		e.warnMalformed(data)
 	}
+}
+
+// handleDirect handles a message from a confined node, unless it names another sender.
+func (e *Endpoint) handleDirect(life uint64, name, data []byte) {
+	if r, err := wire.Read(data); err == nil && r.Life == life && bytes.Equal(r.Name, name) {
+		e.handleMessage(data)
+		return
+	}
+	e.malformedOnce.Do(func() {
+		e.cfg.Logger.Warn("dropped a message that is malformed, or speaks for another node (told once)", "from", string(name))
+	})
 }
 
 func (e *Endpoint) warnMalformed(data []byte) {
