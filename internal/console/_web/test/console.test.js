@@ -246,10 +246,10 @@ describe("console", () => {
   scenario("users' text stays text", async () => {
     const text = `<img src=x onerror=alert(1)></pre>&amp;'?#%2F 日本`;
     const id = encodeURIComponent(text);
-    const run = `<img>&amp;'?%2F`; // the ID of a run has no blanks or slashes
+    const run = `<img>&amp;'?%2F`; // an ID has no blanks or slashes
     await cluster.api(`events/fan-out?id=${encodeURIComponent(run)}`, [text, "__proto__", "constructor"]);
     await cluster.api("events/seed", text);
-    await cluster.submit(text, { fail: text });
+    await cluster.submit(run, { fail: text });
 
     await open("runs");
     await find("tbody a", run).click();
@@ -258,7 +258,12 @@ describe("console", () => {
     for (const where of ["h2", ".timeline", ".columns pre"]) await see(where, text);
     await see(".details .failure", text, "worker/main.go");
 
-    for (const path of [`objects/map ${id}`, `objects/queue ${id}`, "schedules", `executors/thumbnails/tasks/${id}`]) {
+    for (const path of [
+      `objects/map ${id}`,
+      `objects/queue ${id}`,
+      "schedules",
+      `executors/thumbnails/tasks/${encodeURIComponent(run)}`,
+    ]) {
       assert.equal(await page.locator("main img").count(), 0);
       await open(path);
       await see("td", text);

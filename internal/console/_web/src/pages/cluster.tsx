@@ -20,11 +20,14 @@ export function ClusterPage({ health }: { health: Live<Health> }) {
   );
 }
 
-/** Lists the hubs with their roles. Hubs that are away are known only by their number. */
+/** Lists the hubs with their roles. Hubs that are away may be known only by their number. */
 function hubsOf(ledger: Ledger, configured: number) {
   const { writer, behind = [], standby_hubs = Array<string>(ledger.standbys).fill("another hub") } = ledger;
-  const others = [...standby_hubs, ...behind.filter((name) => !standby_hubs.includes(name))];
-  const hubs = others.map((name) => ({ name, role: behind.includes(name) ? "behind" : "standby" }));
+  const hubs = standby_hubs.map((name) => ({ name, role: behind.includes(name) ? "behind" : "standby" }));
+
+  // A hub that has just died can be listed as behind, but is no standby.
+  const silent = behind.filter((name) => name !== writer && ledger.standby_hubs?.includes(name) === false);
+  hubs.push(...silent.map((name) => ({ name, role: "away" })));
 
   if (writer) hubs.unshift({ name: writer, role: "writer" });
   while (hubs.length < configured) hubs.push({ name: "no answer", role: "away" });
