@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// TestLogin follows docs/security.md, from the certificates to the audit.
+func TestLogin(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
+		t.Setenv(name, dir)
+	}
+	expect := func(command, input string, code Exit, text string) string {
+		t.Helper()
+		var out, errs strings.Builder
+		got := Run(t.Context(), strings.Fields(command), strings.NewReader(input), &out, &errs)
+		if got != code || !strings.Contains(out.String()+errs.String(), text) {
+			t.Fatalf("%s: exit code %d, want %d and %q\n%s%s", command, got, code, text, &out, &errs)
+		}
+		return out.String()
+	}
+
+	expect("certs certs --hub 127.0.0.1 --node viewer", "", OK, "")
+	expect("token anna --may rule", "", Usage, "none of look")
+	var anna map[string]string
+	err := json.Unmarshal([]byte(expect("token anna --may operate --json", "", OK, "")), &anna)
+	if err == nil {
+		err = os.WriteFile("rights.yaml", []byte("viewer: {may: look, certificate: viewer}\n"+anna["entry"]), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	url := startSecuredHub(t)
+	t.Setenv("DISTGEAR_GATEWAY", url)
+
+	expect("whoami", "", Unreachable, "give --tls")
+	expect("login --tls certs/viewer", "wrong", NeverRan, "does not take this token")
+	expect("login --tls certs/viewer", "", OK, "viewer may: look")
+	expect("runs cancel r", "", NeverRan, `does not allow "viewer" to operate`)
+
+	expect("login", anna["token"]+"\r\n", OK, "anna may: look, raise, operate")
+	t.Chdir("certs")
+	expect("runs cancel r", "", NeverRan, "runs list")
+	expect("audit", "", OK, "POST /v1/runs/r/cancel")
+	expect("audit --json", "", OK, `"who":"anna"`)
+	expect("whoami --tls viewer --gateway "+startSecuredHub(t), "", OK, "viewer may")
+
+	expect("logout", "", OK, "")
+	expect("whoami --tls hub", "", NeverRan, `no rights file lists the certificate "hub"`)
+}
+
+// startSecuredHub runs a hub with the files in HOME until the test ends, and returns its gateway.
+func startSecuredHub(t *testing.T) string {
+	t.Helper()
+	home := os.Getenv("HOME")
+	args := append(strings.Fields("hub --json --listen 127.0.0.1:0 --http 127.0.0.1:0"),
+		"--tls", filepath.Join(home, "certs", "hub"), "--rights", filepath.Join(home, "rights.yaml"))
+
+	r, w := io.Pipe()
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		Run(t.Context(), args, nil, w, t.Output())
+		_ = w.Close()
+	})
+
+	var started map[string]string
+	if err := json.NewDecoder(r).Decode(&started); err != nil {
+		t.Fatal(err)
+	}
+	return started["gateway"]
+}
