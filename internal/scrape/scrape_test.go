@@ -83,8 +83,8 @@ func busyScrape(t *testing.T) *Scrape {
 	must(shared.NewQueue[int](n, "a\"\\\n", 5).PutAll(ctx, 1, 2))
 	must(executor.Submit(ctx, executor.Config{Durable: true}.New(n, "later"), book, 0, executor.Delay(time.Hour)))
 
-	ex, stopped := executor.New(n, "now"), make(chan error)
-	go func() { stopped <- ex.Work(ctx, 1, book) }()
+	ex, stopped := executor.New(n, "now"), make(chan struct{})
+	go func() { _ = ex.Work(ctx, 1, book); close(stopped) }()
 	t.Cleanup(func() { <-stopped })
 	must(must(executor.Submit(ctx, ex, book, 0)).Wait(ctx))
 
