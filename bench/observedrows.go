@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/bench/proc"
@@ -55,8 +57,8 @@ func observedIdleTrial(sp spec, o options) (map[string]float64, error) {
 	defer c.stop()
 
 	url := ""
-	for _, p := range [][2]string{{"distgear", "hub"}, {"distgear", "worker"}, {"observed", "worker"}} {
-		child, err := o.programs.startMinimal(p[0], p[1], url)
+	for _, p := range [][2]string{{"gear", "hub"}, {"gear", "worker"}, {"observed", "worker"}} {
+		child, err := o.programs.startCopy(p[0], p[1], url)
 		if err != nil {
 			return nil, err
 		}
@@ -71,6 +73,34 @@ func observedIdleTrial(sp spec, o options) (map[string]float64, error) {
 	err3 := scrape(observed.Ready.URL)
 	scraped, err4 := proc.Resident(fmt.Sprint(observed.Cmd.Process.Pid))
 	return map[string]float64{"listening": listening - without, "scraped": scraped - without}, errors.Join(err1, err2, err3, err4)
+}
+
+// startCopy runs a copy of a minimal program that was written a page at a time. Linux caches the
+// linker's output in pieces of up to 2 MiB, which count as resident as a whole: that would move the
+// difference of two programs by more than its bar, in either direction.
+func (p *programs) startCopy(name, mode, url string) (*proc.Child, error) {
+	bin, err := p.build("small/" + name)
+	if err != nil {
+		return nil, err
+	}
+	code, err := os.ReadFile(bin)
+	if err != nil {
+		return nil, err
+	}
+
+	f, err := os.CreateTemp(p.dir, name)
+	if err != nil {
+		return nil, err
+	}
+	for page := range slices.Chunk(code, os.Getpagesize()) {
+		if _, err = f.Write(page); err != nil {
+			break
+		}
+	}
+	if err := errors.Join(err, f.Chmod(0o700), f.Close()); err != nil {
+		return nil, err
+	}
+	return p.startBinary(f.Name(), name, mode, url)
 }
 
 func scrape(url string) error {

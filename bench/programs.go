@@ -122,11 +122,14 @@ func (p *programs) buildDurable() (bin string, err error) {
 
 // startMinimal runs a side's minimal program in an empty folder, so that it finds no distgear.yaml.
 func (p *programs) startMinimal(side, mode, url string) (*proc.Child, error) {
-	bin, err := p.build("small/" + map[string]string{"distgear": "gear", "observed": "observed", "nats": "nats", "grpc": "grpc"}[side])
+	bin, err := p.build("small/" + map[string]string{"distgear": "gear", "nats": "nats", "grpc": "grpc"}[side])
 	if err != nil {
 		return nil, err
 	}
+	return p.startBinary(bin, side, mode, url)
+}
 
+func (p *programs) startBinary(bin, side, mode, url string) (*proc.Child, error) {
 	cmd := exec.Command(bin, mode, url)
 	cmd.Dir, cmd.Env = filepath.Join(p.dir, "empty"), proc.CleanEnv()
 	var log bytes.Buffer // a node logs every join; shown only if the program fails
