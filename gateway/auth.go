@@ -43,11 +43,8 @@ func (h *handler) authenticate(r *http.Request, ticket string) (client, *problem
 	if id, ok := table.ByToken(token); ok {
 		return client{Identity: id, table: table}, nil
 	}
-	if name, ok := h.readTicket(ticket, table, time.Now()); ok && isReadOnly(r) {
-		if name == "" {
-			name, table = tokenHolder, nil
-		}
-		return client{rights.Identity{Name: name, Rights: rights.Look}, table, true}, nil
+	if c, ok := h.readTicket(ticket, table, time.Now()); ok && isReadOnly(r) {
+		return c, nil
 	}
 
 	p := refusal(http.StatusUnauthorized, "unauthorized", "this gateway needs Authorization: Bearer and its token")

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
 	_ "embed"
 	"errors"
@@ -124,9 +123,7 @@ func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
 	h := &handler{backend: b, cfg: cfg.withDefaults(), mux: http.NewServeMux(), csrf: http.NewCrossOriginProtection(), quit: quit}
 	h.cfg.Token = strings.TrimSpace(cfg.Token) // a header cannot carry a trailing newline
 	h.tokenHash = sha256.Sum256([]byte(h.cfg.Token))
-	if h.ticketKey = h.tokenHash; h.cfg.Token == "" {
-		rand.Read(h.ticketKey[:])
-	}
+	h.ticketKey = ticketKeyOf(h.cfg)
 	if cfg.Rights != "" {
 		var err error
 		if h.rights, err = rights.Open(cfg.Rights, h.cfg.Logger); err != nil {

@@ -143,7 +143,7 @@ func TestTicket(t *testing.T) {
 	do(t, serve(&fake{}, Config{Token: "other"}), "GET", "/v1/members?"+opens, "").problem(t, 401, "unauthorized", "never ran")
 
 	now := time.Now()
-	old := h.signTicket("", nil, now.Add(time.Second))
+	old := h.signTicket(client{}, now.Add(time.Second))
 	_, before := h.readTicket(old, nil, now)
 	if _, after := h.readTicket(old, nil, now.Add(2*time.Second)); !before || after {
 		t.Error("a ticket does not end")

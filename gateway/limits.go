@@ -82,11 +82,10 @@ func (as *accounts) current(c client, now time.Time) *account {
 		a = &account{mu: &as.mu, name: c.Name, leakedAt: now}
 		as.byName[c.Name] = a
 	}
-	if l := c.Limits; !known || !c.byTicket { // a ticket has only the name
-		a.limits = rights.Limits{
-			Rate: cmp.Or(l.Rate, defaultRate), Requests: cmp.Or(l.Requests, defaultRequests),
-			Streams: cmp.Or(l.Streams, defaultStreams), Hourly: cmp.Or(l.Hourly, defaultHourly),
-		}
+	l := c.Limits
+	a.limits = rights.Limits{
+		Rate: cmp.Or(l.Rate, defaultRate), Requests: cmp.Or(l.Requests, defaultRequests),
+		Streams: cmp.Or(l.Streams, defaultStreams), Hourly: cmp.Or(l.Hourly, defaultHourly),
 	}
 
 	passed := now.Sub(a.leakedAt)

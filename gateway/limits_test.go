@@ -41,6 +41,22 @@ func TestLimits_InTime(t *testing.T) {
 	}
 }
 
+func TestLimits_TravelWithATicket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := withRights(t, "small: {may: look, token: the-long-token-of-small, limits: {rate: 1}}")
+		cfg.Token = "secret"
+		h, other := serve(&fake{}, cfg), serve(&fake{}, cfg)
+		if h.ticketKey == h.tokenHash {
+			t.Error("tickets are signed with what a rights file may show")
+		}
+
+		target := "/healthz?ticket=" + do(t, h, "POST", "/v1/tickets", "", signedIn("small")).json(t)["ticket"].(string)
+		if first, second := do(t, other, "GET", target, ""), do(t, other, "GET", target, ""); first.status != 200 || second.status != 429 {
+			t.Error(first, second)
+		}
+	})
+}
+
 func TestLimits_AtOnce(t *testing.T) {
 	for _, limit := range []string{"streams", "requests"} {
 		synctest.Test(t, func(t *testing.T) {

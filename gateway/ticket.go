@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
@@ -31,36 +33,50 @@ func (h *handler) createTicket(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	v := visitOf(r)
 	expires := time.Now().Add(ticketTTL).UTC().Truncate(time.Second)
-	h.writeJSON(w, r, http.StatusOK, ticket{h.signTicket(v.listedName(), v.table, expires), expires})
+	h.writeJSON(w, r, http.StatusOK, ticket{h.signTicket(visitOf(r).client, expires), expires})
 }
 
-// signTicket returns a ticket: its expiry time, the name of a client in the rights file or none,
-// and a signature. All gateways with the same token accept it, and none has to store it. A
-// ticket with a name holds only for the version of the file that gave the client its rights.
-func (h *handler) signTicket(name string, table *rights.Table, expires time.Time) string {
-	b := append(binary.BigEndian.AppendUint64(nil, uint64(expires.Unix())), name...)
+// ticketKeyOf returns the key that signs tickets.
+func ticketKeyOf(cfg Config) [sha256.Size]byte {
+	secret := cmp.Or(cfg.Token, rand.Text())
+	if cfg.Rights != "" { // the file may show the plain hash of the token
+		secret = "distgear ticket key " + secret
+	}
+	return sha256.Sum256([]byte(secret))
+}
+
+// signTicket returns a ticket: its expiry time, the limits and name of a client of the rights file,
+// and a signature. All gateways with the same token accept it, and none has to store it. That of a
+// listed client holds only for the version of the file that gave the client its rights.
+func (h *handler) signTicket(c client, expires time.Time) string {
+	b := binary.BigEndian.AppendUint64(nil, uint64(expires.Unix()))
 	mac := hmac.New(sha256.New, h.ticketKey[:])
 	mac.Write([]byte("distgear ticket"))
-	if name != "" {
-		mac.Write(table.Version())
+	if c.table != nil {
+		b, _ = binary.Append(b, binary.BigEndian, c.Limits) // numbers only
+		b = append(b, c.Name...)
+		mac.Write(c.table.Version())
 	}
+
 	mac.Write(b)
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(b))
 }
 
-// readTicket returns the name in a ticket, and reports whether the ticket is correctly signed and
+// readTicket returns the client of a ticket, and reports whether the ticket is correctly signed and
 // has not expired.
-func (h *handler) readTicket(ticket string, table *rights.Table, now time.Time) (name string, ok bool) {
+func (h *handler) readTicket(ticket string, table *rights.Table, now time.Time) (client, bool) {
 	b, err := base64.RawURLEncoding.DecodeString(ticket)
 	if err != nil || len(b) < 8+sha256.Size {
-		return "", false
+		return client{}, false
 	}
 
-	expires, name := time.Unix(int64(binary.BigEndian.Uint64(b)), 0), string(b[8:len(b)-sha256.Size])
-	signed := hmac.Equal([]byte(h.signTicket(name, table, expires)), []byte(ticket))
-	return name, signed && now.Before(expires)
+	c := client{Identity: rights.Identity{Name: tokenHolder, Rights: rights.Look}, byTicket: true}
+	expires, listed := time.Unix(int64(binary.BigEndian.Uint64(b)), 0), b[8:len(b)-sha256.Size]
+	if n, err := binary.Decode(listed, binary.BigEndian, &c.Limits); err == nil {
+		c.Name, c.table = string(listed[n:]), table
+	}
+	return c, hmac.Equal([]byte(h.signTicket(c, expires)), []byte(ticket)) && now.Before(expires)
 }
 
 // extractTicket removes the ticket from the query and returns it, so that later code neither

@@ -17,14 +17,17 @@ import (
 	"net/url"
 	"os"
 	"os/user"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/internal/certs"
 	"github.com/distgear/distgear/internal/cli/show"
+	"github.com/distgear/distgear/internal/settings"
 )
 
 const defaultGateway = "http://127.0.0.1:8422"
@@ -44,7 +47,7 @@ func (a *app) gatewayURL() (string, error) {
 	base := cmp.Or(a.gateway, os.Getenv("DISTGEAR_GATEWAY"), gateway.DefaultAddr)
 	switch {
 	case strings.Contains(base, "://"):
-	case a.resolveSettings().TLS != "" || readLogin("https://"+strings.TrimRight(base, "/")) != login{}:
+	case a.wantsTLS() || readLogin("https://"+strings.TrimRight(base, "/")) != login{}:
 		base = "https://" + base
 	default:
 		base = "http://" + base
@@ -57,7 +60,23 @@ func (a *app) gatewayURL() (string, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return "", exitErrorf(Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
 	}
+	if u.Scheme == "http" && a.wantsTLS() && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+		return "", exitErrorf(Usage, "TLS is set, but %s would get the token in the clear: give --gateway with https://", base)
+	}
 	return strings.TrimRight(base, "/"), nil
+}
+
+var tlsKey = regexp.MustCompile(`(?im)^\s*tls\s*[:=]`)
+
+// wantsTLS reports whether TLS is set, be it in a distgear.yaml that a fault makes unreadable.
+func (a *app) wantsTLS() bool {
+	if new(settings.Settings).Fill(distgear.ConfigFile) != nil {
+		data, _ := os.ReadFile(distgear.ConfigFile)
+		if lines, _ := settings.CleanYAML(data); slices.ContainsFunc(lines, tlsKey.MatchString) {
+			return true
+		}
+	}
+	return a.resolveSettings().TLS != ""
 }
 
 // newClient returns a client for that gateway. Its credentials are from the flags, the

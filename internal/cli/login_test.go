@@ -56,6 +56,20 @@ func TestLogin(t *testing.T) {
 	expect("whoami --tls hub", "", NeverRan, `no rights file lists the certificate "hub"`)
 }
 
+func TestGatewayURL_NeverInTheClearWithTLS(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, text := range []string{"tls: certs", "tls: certs\nbroken"} {
+		if err := os.WriteFile("distgear.yaml", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for given, want := range map[string]string{"h.example:1": "https://h.example:1", "http://h.example:1": "", "http://[::1]:1": "http://[::1]:1"} {
+			if got, err := (&app{gateway: given}).gatewayURL(); got != want {
+				t.Errorf("%s with %q: %q, %v", given, text, got, err)
+			}
+		}
+	}
+}
+
 // startSecuredHub runs a hub with the files in HOME until the test ends, and returns its gateway.
 func startSecuredHub(t *testing.T) string {
 	t.Helper()

@@ -30,8 +30,9 @@ type File struct {
 	mu        sync.Mutex
 	table     *Table
 	checkedAt time.Time
-	contents  []byte // as last read, also if they were faulty
+	contents  []byte // of table
 	lastFault string
+	loggedAt  time.Time
 }
 
 // Open reads a file. Later changes and faults are reported to log; nil means slog.Default.
@@ -64,8 +65,8 @@ func (f *File) Table() *Table {
 
 func (f *File) reload() {
 	switch changed, err := f.load(); {
-	case err != nil && err.Error() != f.lastFault:
-		f.lastFault = err.Error()
+	case err != nil && (err.Error() != f.lastFault || time.Since(f.loggedAt) >= time.Minute):
+		f.lastFault, f.loggedAt = err.Error(), time.Now()
 		f.log.Error("the rights file has a fault; the former rights stay in force", "file", f.path, "error", err)
 	case changed:
 		f.lastFault = ""
@@ -80,10 +81,9 @@ func (f *File) load() (changed bool, err error) {
 		return false, err
 	}
 
-	f.contents = contents
 	table, err := Parse(contents)
 	if err == nil {
-		f.table, table.version = table, sha256.Sum256(contents)
+		f.table, f.contents, table.version = table, contents, sha256.Sum256(contents)
 	}
 	return err == nil, err
 }

@@ -96,13 +96,8 @@ type Table struct {
 	version      [sha256.Size]byte
 }
 
-// Version returns a hash of the file that the table was read from, or zeros.
-func (t *Table) Version() []byte {
-	if t == nil {
-		return make([]byte, sha256.Size)
-	}
-	return t.version[:]
-}
+// Version returns a hash of the file that the table was read from.
+func (t *Table) Version() []byte { return t.version[:] }
 
 const hashPrefix = "sha256:"
 
