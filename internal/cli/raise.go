@@ -117,11 +117,11 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 		return err
 	case status == http.StatusAccepted && !r.async:
 		return exitErrorf(Unknown, "not over after %v; the run goes on: %s", r.timeout, advice)
-	case r.async:
-		if !a.json {
-			out = []byte(r.id)
-		}
+	case r.async && a.json: // not out, which is the result if the run has ended already
+		out, _ = json.Marshal(map[string]string{"run": r.id})
 		return a.printResult(string(out))
+	case r.async:
+		return a.printResult(r.id)
 	}
 
 	flushProgress()
