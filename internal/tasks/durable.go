@@ -90,12 +90,13 @@ type ledgerQueue struct {
 	leases        map[uint64]*durableAttempt // the valid leases, by task number
 	offerSent     bool                       // the current offer was sent, or there is none
 	offerInFlight bool                       // an offer is unanswered
+	withdrawing   bool                       // the last worker is gone; see flushWithdrawal
 
 	reports         []reportList  // unsent; the last list may still grow
 	lingering       bool          // reports are held back: see reportLinger
 	lingerTimer     *time.Timer   // calls endLinger; nil before the first use
 	reportsInFlight int           // unanswered lists of reports
-	reportsDone     chan struct{} // closed when all reports are answered; nil: nobody waits
+	settled         chan struct{} // closed when isSettled; nil: nobody waits
 
 	returned      []byte                   // encoded leases to be given back
 	progress      map[uint64]leaseProgress // unsent, by task number
@@ -153,9 +154,9 @@ func (q *ledgerQueue) unlock() {
 		close(q.idle)
 		q.idle = nil
 	}
-	if q.reportsInFlight == 0 && len(q.reports) == 0 && q.reportsDone != nil {
-		close(q.reportsDone)
-		q.reportsDone = nil
+	if q.settled != nil && q.isSettled() {
+		close(q.settled)
+		q.settled = nil
 	}
 
 	ended := q.deferred
@@ -192,6 +193,7 @@ func (q *ledgerQueue) flush() {
 	}
 	q.flushReports()
 	q.flushOffer()
+	q.flushWithdrawal()
 	q.flushSubmissions()
 }
 
@@ -229,7 +231,7 @@ func (q *ledgerQueue) retry() {
 // handleOpened sends to a new session all that outlives sessions.
 func (q *ledgerQueue) handleOpened() {
 	q.limitsSent = q.limits == Limits{}
-	q.offerSent = len(q.workers) == 0
+	q.offerSent, q.withdrawing = len(q.workers) == 0, false
 
 	q.unwatched = nil
 	for _, e := range q.entries {

@@ -65,7 +65,7 @@ func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 	q.mu.Lock()
 	q.workers = append(q.workers, dw)
 	q.node.Ledger.AddWorkers(+1)
-	q.offerSent = false
+	q.offerSent, q.withdrawing = false, false
 	q.flush()
 	q.unlock()
 
@@ -76,7 +76,7 @@ func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 }
 
 // removeWorker gives back a worker's waiting attempts. Then it waits, until ctx ends, for the
-// running ones and for the ledger to confirm all reports.
+// running ones and for the ledger to confirm all reports and the smaller offer.
 func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 	q.mu.Lock()
 	q.workers = slices.DeleteFunc(slices.Clone(q.workers), func(x *durableWorker) bool { return x == dw })
@@ -94,10 +94,12 @@ func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 	_ = dw.w.Await(ctx)
 
 	q.mu.Lock()
-	settled := q.reportsDone
-	if settled == nil && q.reportsInFlight+len(q.reports) > 0 {
+	q.withdrawing = len(q.workers) == 0
+	q.flushWithdrawal()
+	settled := q.settled
+	if settled == nil && !q.isSettled() {
 		settled = make(chan struct{})
-		q.reportsDone = settled
+		q.settled = settled
 	}
 	q.unlock()
 	if settled != nil {
@@ -107,12 +109,21 @@ func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 		}
 	}
 
-	q.mu.Lock()
-	if len(q.workers) == 0 {
+	q.node.Ledger.AddWorkers(-1)
+}
+
+// isSettled reports whether the ledger has answered all reports and offers.
+func (q *ledgerQueue) isSettled() bool {
+	return q.reportsInFlight+len(q.reports) == 0 && !q.offerInFlight
+}
+
+// flushWithdrawal tells the ledger that the last worker is gone. The ledger then counts the node's
+// leases as lost, and leases may be on their way until it has answered the empty offer.
+func (q *ledgerQueue) flushWithdrawal() {
+	if q.withdrawing && q.offerSent && q.isSettled() {
+		q.withdrawing = false
 		q.exec.Send(proto.Op{Verb: proto.VerbWorkerWithdraw})
 	}
-	q.node.Ledger.AddWorkers(-1)
-	q.unlock()
 }
 
 // offerChanged sends the workers' new offer to the ledger.

@@ -46,3 +46,28 @@ func TestDurable_WorkersLeaveTogether(t *testing.T) {
 		t.Errorf("the session counts %d workers", n)
 	}
 }
+
+// A task whose lease is on its way to a worker that stops has not started, so it must not be parked.
+func TestDurable_StoppingWorkerLosesNoTask(t *testing.T) {
+	once := &distgear.Action[int, int]{Name: "once", Do: func(_ context.Context, n int) (int, error) { return n, nil }}
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	ex, node := durably.New(c.Here(), durableName), c.Here().Room()
+	q := tasks.NewDurableQueue(node, durableName, tasks.Limits{}, false)
+	addWorker := func() func(context.Context) {
+		return q.AddWorker(tasks.NewWorker(node, 1, map[string]any{"once": once}, false))
+	}
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for _, ctx := range []context.Context{t.Context(), impatient} {
+		f, err := executor.Submit(t.Context(), ex, once, 1)
+		addWorker()(ctx)
+		geartest.Eventually(t, 0, "it has stopped", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Workers == 0 })
+
+		leave := addWorker()
+		if _, err := wait(t, f, err); err != nil {
+			t.Error(err)
+		}
+		leave(t.Context())
+	}
+}

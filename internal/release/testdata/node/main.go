@@ -75,8 +75,14 @@ func main() {
 	}
 
 	loads.Wait()
+	if p.isOld() { // or a task that is on its way here would be parked
+		check("pause", p.tasks.Pause(ctx, "upgrade"))
+	}
 	stopWork()
 	worker.Wait()
+	if p.isOld() {
+		check("resume", p.tasks.Resume(ctx))
+	}
 	check("leave", p.node.Leave(ctx))
 }
 
@@ -85,6 +91,8 @@ func check(what string, err error) {
 		log.Fatalf("%s: %v", what, err)
 	}
 }
+
+func (p *program) isOld() bool { return strings.HasPrefix(p.name, "old") }
 
 func (p *program) record(what string, key any) {
 	_, err := fmt.Fprintln(p.history, what, key, p.name)
@@ -95,7 +103,7 @@ func (p *program) record(what string, key any) {
 func (p *program) newAction(name string) *distgear.Action[string, string] {
 	// The old release needs Retries to send a command again that was lost when a hub stopped.
 	retries := 0
-	if strings.HasPrefix(p.name, "old") {
+	if p.isOld() {
 		retries = 1
 	}
 
