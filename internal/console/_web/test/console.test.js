@@ -258,15 +258,18 @@ describe("console", () => {
     for (const where of ["h2", ".timeline", ".columns pre"]) await see(where, text);
     await see(".details .failure", text, "worker/main.go");
 
-    for (const path of [
-      `objects/map ${id}`,
-      `objects/queue ${id}`,
-      "schedules",
-      `executors/thumbnails/tasks/${encodeURIComponent(run)}`,
+    assert.equal(await page.locator("main img").count(), 0);
+
+    for (const [path, heading, cell] of [
+      [`objects/map ${id}`, `map ${text}`, text],
+      [`objects/queue ${id}`, `queue ${text}`, text],
+      ["schedules", "Schedules", "<img"],
+      [`executors/thumbnails/tasks/${encodeURIComponent(run)}`, run, text],
     ]) {
-      assert.equal(await page.locator("main img").count(), 0);
       await open(path);
-      await see("td", text);
+      await see("h1", heading);
+      await see("td", cell);
+      assert.equal(await page.locator("main img").count(), 0);
     }
   });
 

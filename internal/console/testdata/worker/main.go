@@ -10,6 +10,7 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -144,7 +145,8 @@ var seed = event("seed", false, func(ctx context.Context, _ *distgear.Run, text 
 	for i := range 60 {
 		errs = append(errs, shared.NewMap[string, string](node, "map "+text).Store(ctx, fmt.Sprint("key-", i), text))
 	}
-	errs = append(errs, shared.NewQueue[string](node, "queue "+text, 0).Put(ctx, text), schedule.Every(ctx, node, text, "0 3 1 1 *", deploy, nil))
+	errs = append(errs, shared.NewQueue[string](node, "queue "+text, 0).Put(ctx, text))
+	errs = append(errs, schedule.Every(ctx, node, strings.Fields(text)[0], "0 3 1 1 *", deploy, nil))
 	return nil, errors.Join(errs...)
 })
 
