@@ -23,6 +23,11 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 		return
 	}
 
+	if (in.Kind == NodeJoin || in.Kind == NodeLost) && in.FromConfined() {
+		refuseHubEvent(in)
+		return
+	}
+
 	// If the session has lapsed, this node's work may have moved to other nodes. A node that is
 	// still joining has no session, and serves the plan of its NodeJoin event.
 	now := time.Now()
@@ -42,6 +47,12 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 	rep, lent := n.serve(in.Context, &in.Command, cluster.NodeName(in.FromName()), now, true)
 	returned = true
 	n.reply(in, rep, lent)
+}
+
+// refuseHubEvent refuses an event whose handlers trust the input. It is separate to keep the stack
+// frame of serveInbound small.
+func refuseHubEvent(in *transport.Inbound) {
+	in.Reply(fault.NeverRan(fmt.Errorf("%w: %s is the hub's to raise", ErrInvalid, in.Kind), 0))
 }
 
 // unreturnedReport builds the report of a handler that did not return, or whose error panicked in

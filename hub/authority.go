@@ -128,7 +128,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		}
 	}()
 
-	a.events, err = transport.Open(transport.Config{ID: transport.ID(t.number), Name: "hub", Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: refuseCommand, Logger: a.cfg.Logger})
+	a.events, err = transport.Open(transport.Config{ID: transport.ID(t.number), Name: transport.HubName, Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: refuseCommand, Logger: a.cfg.Logger})
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		}
 	}
 
-	a.requests, err = transport.Open(transport.Config{ID: transport.Hub, Name: "hub", Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: a.serve, Logger: a.cfg.Logger})
+	a.requests, err = transport.Open(transport.Config{ID: transport.Hub, Name: transport.HubName, Prefix: a.prefix, Conn: a.conn, Runner: a.pool, Serve: a.serve, Logger: a.cfg.Logger})
 	if err != nil {
 		return nil, err
 	}

@@ -54,6 +54,8 @@ func checkClaim(id rights.Identity, claim string) error {
 		return errors.New("it lacks the right join")
 	case claim == "":
 		return errors.New("it lacks the right hub, which hubs, backups and nodes of older releases need")
+	case claim == transport.HubName:
+		return errors.New("only a hub may have this name")
 	case !isProgram(claim) && !id.MayBe(claim):
 		return fmt.Errorf("it may join only as %s", cmp.Or(strings.Join(id.Nodes, ", "), id.Name))
 	}

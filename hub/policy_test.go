@@ -37,7 +37,7 @@ const (
 	viewerToken  = "the-token-of-the-viewer"
 
 	lastingRights = "hubs: {may: hub, certificate: hub}\nann: {may: join, certificate: ann}\nviewer: {may: look, token: " + viewerToken + "}\n"
-	allRights     = lastingRights + "workers: {may: join, nodes: w-*, token: " + workersToken + "}\n"
+	allRights     = lastingRights + "anybody: {may: join, certificate: anybody, nodes: '*'}\nworkers: {may: join, nodes: w-*, token: " + workersToken + "}\n"
 )
 
 // securedHub is a hub with TLS and rights, and its log.
@@ -130,6 +130,7 @@ func TestRights_WhoMayJoin(t *testing.T) {
 		{"any", "secret", "", true, `identity="the cluster's token" as=default/any`},
 		{"bob", workersToken, "", false, `identity=workers as=bob reason="it may join only as w-*"`},
 		{"w-2", "", "ann", false, `identity=ann as=w-2 reason="it may join only as ann"`},
+		{"hub", "", "anybody", false, "only a hub may have this name"},
 		{"viewer", viewerToken, "", false, "it lacks the right join"},
 		{"eve", "", "eve", false, "identity=eve as=eve"},
 		{"w-3", "", "", false, `identity=""`},
@@ -147,6 +148,24 @@ func TestRights_WhoMayJoin(t *testing.T) {
 		t.Errorf("a node's backup: %v", err)
 	}
 	succeed(t, backup(h.cfg.TLS))
+}
+
+func TestRights_OnlyTheHubReportsLosses(t *testing.T) {
+	t.Parallel()
+	h := newSecuredHub(t).start()
+	lost := &distgear.Event[cluster.Member, int]{Name: distgear.NodeLost, On: func(context.Context, *distgear.Run, cluster.Member) (int, error) { return 0, nil }}
+	_, err := h.join("master", "secret", "", lost)
+	succeed(t, err)
+	worker, err := h.join("w-1", workersToken, "")
+	succeed(t, err)
+
+	f, err := lost.Raise(within(t), worker, cluster.Member{Name: "ann", State: cluster.Lost})
+	if err == nil {
+		_, err = f.Wait(within(t))
+	}
+	if !strings.Contains(fmt.Sprint(err), "the hub's to raise") {
+		t.Error(err)
+	}
 }
 
 // Three hubs admit each other by their certificate. Two confined nodes and a free one work together.

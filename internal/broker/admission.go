@@ -91,6 +91,7 @@ type admission struct {
 
 // client is an admitted connection.
 type client struct {
+	id       uint64 // the server's, which grows
 	proof    Proof
 	identity string
 	sender   *Sender  // nil unless confined
@@ -156,7 +157,7 @@ func (a *admission) Check(conn server.ClientAuthentication) bool {
 		return true
 	}
 
-	c, name := &client{proof: proofOf(conn), identity: "the cluster's token"}, conn.GetOpts().Name
+	c, name := &client{id: conn.GetID(), proof: proofOf(conn), identity: "the cluster's token"}, conn.GetOpts().Name
 	from, _, _ := net.SplitHostPort(fmt.Sprint(conn.RemoteAddress()))
 	var err error
 	if a.token == "" || c.proof.Claim != "" || !(tokenAuth{a.token}).Check(conn) {
@@ -204,7 +205,7 @@ func (a *admission) register(conn server.ClientAuthentication, c *client) error 
 		}
 	}
 
-	id := conn.GetID()
+	id := c.id
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.clients[id] != nil {
@@ -220,7 +221,11 @@ func (a *admission) register(conn server.ClientAuthentication, c *client) error 
 			return fmt.Errorf("its identity has %d connections, which is the limit", a.maxConnections)
 		}
 		c.account.connections++
-		a.byLife[c.sender.Life] = c
+
+		// An attempt that the node has given up may get here after its successor.
+		if other := a.byLife[c.sender.Life]; other == nil || other.id < id {
+			a.byLife[c.sender.Life] = c
+		}
 	}
 	a.clients[id] = c
 	return nil

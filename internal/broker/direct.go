@@ -25,7 +25,7 @@ func senderToken(life uint64, name string) string {
 // DirectSubject returns the subject on which this connection reaches SubscribeDirect of another
 // life. It returns "" unless both are confined.
 func (c *Conn) DirectSubject(to uint64) string {
-	if c.claim == nil || to>>60 != confinedLives {
+	if c.claim == nil || !IsConfined(to) {
 		return ""
 	}
 	return directPrefix + lifeToken(to) + senderToken(c.claim.life, c.claim.name)
@@ -43,3 +43,6 @@ func (c *Conn) SubscribeDirect(f func(life uint64, name, data []byte)) (stop fun
 		}
 	})
 }
+
+// IsConfined reports whether a node's life is that of a confined connection.
+func IsConfined(life uint64) bool { return life>>60 == confinedLives }

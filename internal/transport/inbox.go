@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -67,6 +68,14 @@ type Inbound struct {
 
 // From returns the ID of the endpoint that sent the command.
 func (in *Inbound) From() ID { return in.box.id }
+
+// HubName is the name of the hub's endpoints. No confined node has it.
+const HubName = "hub"
+
+// FromConfined reports whether a confined node sent the command.
+func (in *Inbound) FromConfined() bool {
+	return in.box.name != HubName && broker.IsConfined(uint64(in.box.id))
+}
 
 // FromName returns the name of the endpoint that sent the command.
 func (in *Inbound) FromName() string { return in.box.name }
