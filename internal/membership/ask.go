@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +18,7 @@ const (
 	askTimeout = 5 * time.Second
 
 	// maxPendingAsks limits the unanswered requests. While no hub runs, each occupies a slot of the
-	// link that the session needs too.
+	// link that the session needs too. Further requests wait for their turn.
 	maxPendingAsks = 16
 )
 
@@ -29,20 +30,21 @@ type Asker struct {
 	Endpoint *transport.Endpoint
 	Done     <-chan struct{} // closing it ends all waits
 
-	pending atomic.Int64 // requests without a final report
+	once    sync.Once
+	pending chan struct{} // a semaphore of the requests without a final report
 }
 
 // question is a request of an Asker in flight.
 type question struct {
 	answer   chan wire.Report // buffer of 1, for the first report: the caller may be gone
-	finished atomic.Bool      // pending has been decremented
-	pending  *atomic.Int64
+	finished atomic.Bool      // its place in pending is free
+	pending  chan struct{}
 }
 
 // Report implements transport.Receiver.
 func (q *question) Report(r wire.Report) {
 	if (r.Outcome != wire.Unknown || r.Over) && !q.finished.Swap(true) {
-		q.pending.Add(-1)
+		<-q.pending
 	}
 
 	select {
@@ -54,22 +56,29 @@ func (q *question) Report(r wire.Report) {
 // Ask sends a command to the hub and returns its result. It returns fault.ErrNoNode if no hub
 // answers in time or the hub refuses, and fault.ErrLeft if Done is closed.
 func (a *Asker) Ask(ctx context.Context, kind string, in []byte) ([]byte, error) {
-	if a.pending.Add(1) > maxPendingAsks {
-		a.pending.Add(-1)
+	timeout := time.NewTimer(askTimeout)
+	defer timeout.Stop()
+
+	a.once.Do(func() { a.pending = make(chan struct{}, maxPendingAsks) })
+	select {
+	case a.pending <- struct{}{}:
+	case <-timeout.C:
 		return nil, errNoHub
+	case <-a.Done:
+		return nil, fault.ErrLeft
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
 	}
 
-	q := &question{answer: make(chan wire.Report, 1), pending: &a.pending}
+	q := &question{answer: make(chan wire.Report, 1), pending: a.pending}
 	if _, err := a.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: in}, askTimeout, q); err != nil {
-		a.pending.Add(-1)
+		<-a.pending
 		if errors.Is(err, transport.ErrClosed) {
 			err = fault.ErrLeft
 		}
 		return nil, err
 	}
 
-	timeout := time.NewTimer(askTimeout)
-	defer timeout.Stop()
 	var rep wire.Report
 	select {
 	case rep = <-q.answer:

@@ -33,14 +33,14 @@ func Parse(data []byte) (*Table, error) {
 	}
 
 	// A file is empty for a moment while it is saved. That must not lock everybody out.
-	text := strings.Join(lines, "\n")
+	text := strings.ReplaceAll(strings.Join(lines, "\n"), "\u00a0", " ") // as pasted from a web page
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("the file has no entries; write {} if nobody is meant")
 	}
 
 	root := new(yaml.Node)
 	if err := yaml.Load([]byte(text), root); err != nil {
-		return nil, fmt.Errorf("%w; a value that begins with * needs quotes", err)
+		return nil, fmt.Errorf("it is not YAML, in which a value that begins with * needs quotes: %w", err)
 	}
 	if root.Kind == yaml.DocumentNode && len(root.Content) > 0 {
 		root = root.Content[0]

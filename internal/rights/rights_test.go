@@ -83,6 +83,7 @@ func TestParse_AsPeopleSaveIt(t *testing.T) {
 		"\xef\xbb\xbf" + strings.ReplaceAll(example, "\n", " \r\n"),
 		"\xff\xfe" + strings.Join(strings.Split(example, ""), "\x00") + "\x00",
 		"---\n# caf\xe9\n" + strings.NewReplacer("may: ", "May:\t", "operate", "OPERATE", Hash(secret), strings.ToUpper(Hash(secret))).Replace(example),
+		strings.ReplaceAll(example, " ", "\u00a0"),
 		strings.ReplaceAll(example, Hash(secret), secret),
 	} {
 		if !reflect.DeepEqual(parse(t, text), parse(t, example)) {
