@@ -93,7 +93,7 @@ func readBounded(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
+	defer file.Close() //nolint:errcheck // it was only read
 
 	contents, err := io.ReadAll(io.LimitReader(file, maxFile+1))
 	if len(contents) > maxFile {
