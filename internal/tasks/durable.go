@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/runner"
 )
 
 // DurableQueue is the Queue whose tasks are in the ledger. They outlive this process, and any node
@@ -71,6 +72,9 @@ type ledgerQueue struct {
 	serial atomic.Uint64
 	exec   *ledger.Executor
 
+	// startTransfer starts fetching an attempt's input or storing its result. Tests delay it.
+	startTransfer func(runner.Task)
+
 	mu         sync.Mutex
 	limits     Limits
 	limitsSent bool  // in this session
@@ -92,6 +96,7 @@ type ledgerQueue struct {
 	offerInFlight bool                       // an offer is unanswered
 	withdrawing   bool                       // the last worker is gone; see flushWithdrawal
 
+	uploads         int           // large results that are being stored; each holds the node
 	reports         []reportList  // unsent; the last list may still grow
 	lingering       bool          // reports are held back: see reportLinger
 	lingerTimer     *time.Timer   // calls endLinger; nil before the first use
@@ -115,15 +120,16 @@ type deferredCall struct {
 
 func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
 	q := &ledgerQueue{
-		node:       node,
-		name:       name,
-		origin:     rand.Uint64(),
-		limitsSent: true,
-		offerSent:  true,
-		entries:    map[string]*durableEntry{},
-		batches:    map[*batchWatch]struct{}{},
-		leases:     map[uint64]*durableAttempt{},
-		progress:   map[uint64]leaseProgress{},
+		node:          node,
+		startTransfer: node.Pool.Go,
+		name:          name,
+		origin:        rand.Uint64(),
+		limitsSent:    true,
+		offerSent:     true,
+		entries:       map[string]*durableEntry{},
+		batches:       map[*batchWatch]struct{}{},
+		leases:        map[uint64]*durableAttempt{},
+		progress:      map[uint64]leaseProgress{},
 	}
 
 	q.exec = node.Ledger.Executor(ledger.ExecutorConfig{

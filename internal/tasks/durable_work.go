@@ -34,12 +34,23 @@ type durableWorker struct {
 	leased int
 }
 
+// isClosed reports whether the worker refuses attempts.
+func (dw *durableWorker) isClosed() bool {
+	select {
+	case <-dw.w.Closed():
+		return true
+	default:
+		return false
+	}
+}
+
 // durableAttempt is an attempt that the ledger has leased to this node.
 type durableAttempt struct {
 	Attempt
 
-	holder *durableWorker
-	lease  taskqueue.Lease
+	holder   *durableWorker
+	lease    taskqueue.Lease
+	fetching bool // its large input has not arrived, so the worker does not have it yet
 }
 
 // reportList holds encoded reports that travel as one operation.
@@ -80,13 +91,7 @@ func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 	q.mu.Lock()
 	q.workers = slices.DeleteFunc(slices.Clone(q.workers), func(x *durableWorker) bool { return x == dw })
-	for number, a := range q.leases {
-		if a.holder == dw && dw.w.Withdraw(&a.Attempt) {
-			delete(q.leases, number)
-			dw.leased--
-			q.returnLease(a.lease)
-		}
-	}
+	q.returnUnstarted(dw)
 	q.offerSent = false
 	q.flush()
 	q.unlock()
@@ -112,9 +117,20 @@ func (q *ledgerQueue) removeWorker(ctx context.Context, dw *durableWorker) {
 	q.node.Ledger.AddWorkers(-1)
 }
 
-// isSettled reports whether the ledger has answered all reports and offers.
+// returnUnstarted gives back a worker's attempts that wait for their input or for a slot.
+func (q *ledgerQueue) returnUnstarted(dw *durableWorker) {
+	for number, a := range q.leases {
+		if a.holder == dw && (a.fetching || dw.w.Withdraw(&a.Attempt)) {
+			delete(q.leases, number)
+			dw.leased--
+			q.returnLease(a.lease)
+		}
+	}
+}
+
+// isSettled reports whether all results are stored and the ledger has answered all reports and offers.
 func (q *ledgerQueue) isSettled() bool {
-	return q.reportsInFlight+len(q.reports) == 0 && !q.offerInFlight
+	return q.uploads+q.reportsInFlight+len(q.reports) == 0 && !q.offerInFlight
 }
 
 // flushWithdrawal tells the ledger that the last worker is gone. The ledger then counts the node's
@@ -129,6 +145,11 @@ func (q *ledgerQueue) flushWithdrawal() {
 // offerChanged sends the workers' new offer to the ledger.
 func (q *ledgerQueue) offerChanged() {
 	q.mu.Lock()
+	for _, dw := range q.workers {
+		if dw.isClosed() { // a node that leaves does not wait for removeWorker
+			q.returnUnstarted(dw)
+		}
+	}
 	q.offerSent = false
 	q.flush()
 	q.unlock()
@@ -203,7 +224,7 @@ func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 	}
 
 	dw := q.pickWorker(g.Kind)
-	if dw == nil {
+	if dw == nil || dw.isClosed() {
 		q.returnLease(g.Lease)
 		q.flush()
 		return nil
@@ -216,7 +237,8 @@ func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 	dw.leased++
 
 	if ref, ok := wire.ParseRef(string(g.Input)); ok {
-		q.node.Pool.Go(&durableFetch{q: q, ref: ref, done: func(in []byte, err error) { a.inputFetched(in, err) }})
+		a.fetching = true
+		q.startTransfer(&durableFetch{q: q, ref: ref, done: func(in []byte, err error) { a.inputFetched(in, err) }})
 		return nil
 	}
 	a.Input = append([]byte(nil), g.Input...)
@@ -255,7 +277,7 @@ func (a *durableAttempt) inputFetched(in []byte, err error) {
 	q := a.holder.q
 	q.mu.Lock()
 	if q.leases[a.lease.Number] == a {
-		a.Input = in
+		a.Input, a.fetching = in, false
 		q.enqueueAttempt(a)
 	}
 	q.unlock()
@@ -302,15 +324,7 @@ func (q *ledgerQueue) returnLease(l taskqueue.Lease) {
 func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	q, l := a.holder.q, a.lease
 	if rep.Outcome == wire.OK && len(rep.Payload) > maxInline {
-		payload := append([]byte(nil), rep.Payload...)
-		q.node.Pool.Go(&durableStore{q: q, id: a.CommandKey, epoch: l.Epoch, payload: payload, done: func(val []byte, err error) {
-			r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val}
-			if err != nil {
-				failed := fault.Report(err) // the action has run, but its result is lost
-				r = q.ledgerReport(l, &failed)
-			}
-			a.queueReport(&r)
-		}})
+		a.storeResult(slices.Clone(rep.Payload))
 		return
 	}
 
@@ -320,6 +334,33 @@ func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 		return
 	}
 	a.queueReport(&r)
+}
+
+// storeResult stores a large result in the background and then queues its report. Until then the
+// node must neither withdraw nor leave: the ledger would count the attempt as lost.
+func (a *durableAttempt) storeResult(payload []byte) {
+	q, l := a.holder.q, a.lease
+	held := q.node.Hold()
+	q.mu.Lock()
+	q.uploads++
+	q.mu.Unlock()
+
+	q.startTransfer(&durableStore{q: q, id: a.CommandKey, epoch: l.Epoch, payload: payload, done: func(val []byte, err error) {
+		r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val}
+		if err != nil {
+			failed := fault.Report(err) // the action has run, but its result is lost
+			r = q.ledgerReport(l, &failed)
+		}
+		a.queueReport(&r)
+
+		q.mu.Lock()
+		q.uploads--
+		q.flush()
+		q.unlock()
+		if held {
+			q.node.Release()
+		}
+	}})
 }
 
 // ledgerReport converts a report to the ledger's form. It does not need mu.

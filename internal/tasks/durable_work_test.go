@@ -71,3 +71,55 @@ func TestDurable_StoppingWorkerLosesNoTask(t *testing.T) {
 		leave(t.Context())
 	}
 }
+
+// A worker that stops while a large input or result is on its way must not get the task parked.
+func TestDurable_StoppingWorkerLosesNoLargeTask(t *testing.T) {
+	const large = 100 << 10
+	for name, tc := range map[string]struct {
+		in, out   int
+		closeOnly bool // as when the node leaves
+	}{
+		"input":         {in: large, out: 1},
+		"input, closed": {in: large, out: 1, closeOnly: true},
+		"result":        {in: 1, out: large},
+	} {
+		t.Run(name, func(t *testing.T) {
+			once := &distgear.Action[[]byte, []byte]{Name: "once", Do: func(context.Context, []byte) ([]byte, error) {
+				return make([]byte, tc.out), nil
+			}}
+			handlers := map[string]any{"once": once}
+			c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+			here, there := c.Here().Room(), c.Node(c.Name(0)).Room()
+			q := tasks.NewDurableQueue(there, durableName, tasks.Limits{}, false)
+			transfers, w := q.DelayTransfers(), tasks.NewWorker(there, 1, handlers, false)
+			leave := q.AddWorker(w)
+			impatient, cancel := context.WithCancel(t.Context())
+			cancel()
+
+			f, err := executor.Submit(t.Context(), durably.New(c.Here(), durableName), once, make([]byte, tc.in))
+			if err != nil {
+				t.Fatal(err)
+			}
+			transfer := <-transfers
+			if tc.closeOnly {
+				w.Close()
+				defer leave(impatient)
+			} else {
+				leave(impatient)
+			}
+			geartest.Eventually(t, 0, "it is stopping", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Slots == 0 })
+
+			if tc.out == large {
+				transfer.Run()
+				geartest.Eventually(t, 0, "it has stopped", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Workers == 0 })
+			} else {
+				defer transfer.Run()
+				leaveHere := tasks.NewDurableQueue(here, durableName, tasks.Limits{}, false).AddWorker(tasks.NewWorker(here, 1, handlers, false))
+				defer leaveHere(t.Context())
+			}
+			if out, err := wait(t, f, nil); err != nil || len(out) != tc.out {
+				t.Errorf("%d bytes: %v", len(out), err)
+			}
+		})
+	}
+}
