@@ -281,6 +281,13 @@ func (r *Run) size() int {
 	}
 	for _, x := range r.plans {
 		n += x.plan.Size()
+		if x.drive == nil {
+			continue
+		}
+		for i := range x.drive.steps {
+			t := &x.drive.steps[i]
+			n += len(t.stack) + len(t.message) + len(t.undoError)
+		}
 	}
 	return n
 }
