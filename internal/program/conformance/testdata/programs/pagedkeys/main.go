@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"unsafe"
 )
 
 type value struct{ N int }
@@ -18,6 +19,18 @@ type mixed struct {
 	name string
 	n    int16
 }
+
+// Go does not compare blank fields.
+type blank struct {
+	_     struct{}
+	n     [2]int16
+	_     float32
+	names [2]string
+	_     int64
+}
+
+// The settings name this map, so the program fails unless the map can be paged.
+var blanks = map[blank]*value{}
 
 var shelves = map[int]*struct{ any }{}
 
@@ -104,6 +117,19 @@ func main() {
 		m[key+".bak"] = v
 	}
 	fmt.Println(m["1.bak"].N)
+
+	// Keys that differ only in a blank field are equal.
+	for i := range 100 {
+		k := blank{n: [2]int16{1, int16(i % 50)}, names: [2]string{"a", "b"}}
+		*(*int64)(unsafe.Add(unsafe.Pointer(&k), unsafe.Sizeof(k)-8)) = int64(i)
+		blanks[k] = &value{i}
+	}
+	runtime.GC()
+	sum := 0
+	for k, v := range blanks {
+		sum += v.N - int(k.n[1]) + len(k.names[1])
+	}
+	fmt.Println(len(blanks), sum, blanks[blank{n: [2]int16{1, 7}, names: [2]string{"a", "b"}}].N)
 
 	// A paged map within an evicted value.
 	type shelf struct{ values map[string]*value }

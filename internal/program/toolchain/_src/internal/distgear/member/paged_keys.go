@@ -24,7 +24,13 @@ type keyCodec struct {
 	keyKind keyKind
 	keySize uintptr
 	seed    uintptr
-	fields  []field // of a fieldsKey: numbers and strings
+	fields  []keyField // of a fieldsKey
+}
+
+// A keyField is a string, or numbers without a gap between them.
+type keyField struct {
+	offset, size uintptr
+	isString     bool
 }
 
 func canEncodeKey(t *abi.Type) bool {
@@ -33,7 +39,7 @@ func canEncodeKey(t *abi.Type) bool {
 		return canEncodeKey(t.Elem())
 	case abi.Struct:
 		for _, f := range t.StructType().Fields {
-			if f.Name.IsBlank() || !canEncodeKey(f.Typ) {
+			if !f.Name.IsBlank() && !canEncodeKey(f.Typ) {
 				return false
 			}
 		}
@@ -53,11 +59,27 @@ func newKeyCodec(t *abi.Type) keyCodec {
 		c.keyKind = bytesKey
 	default:
 		c.keyKind = fieldsKey
-		layoutOf(t).eachLeaf(0, 0, t.Size(), func(leaf *layout, offset, size uintptr) {
-			c.fields = append(c.fields, field{offset, &layout{kind: leaf.kind, size: size}})
-		})
+		c.addFields(t, 0)
 	}
 	return c
+}
+
+// addFields lists the parts of a type that == compares: neither padding nor blank fields.
+func (c *keyCodec) addFields(t *abi.Type, offset uintptr) {
+	switch {
+	case t.Kind() == abi.String || t.TFlag&abi.TFlagRegularMemory != 0:
+		c.fields = append(c.fields, keyField{offset, t.Size(), t.Kind() == abi.String})
+	case t.Kind() == abi.Array:
+		for i := range uintptr(t.Len()) {
+			c.addFields(t.Elem(), offset+i*t.Elem().Size())
+		}
+	default:
+		for _, f := range t.StructType().Fields {
+			if !f.Name.IsBlank() {
+				c.addFields(f.Typ, offset+f.Offset)
+			}
+		}
+	}
 }
 
 func (c *keyCodec) number(key unsafe.Pointer) uint64 {
@@ -98,7 +120,7 @@ func (c *keyCodec) encodeKey(key unsafe.Pointer) string {
 func (c *keyCodec) appendFields(b []byte, key unsafe.Pointer) []byte {
 	for _, f := range c.fields {
 		p := unsafe.Add(key, f.offset)
-		if f.kind != kindString {
+		if !f.isString {
 			b = append(b, bytesAt(p, f.size)...)
 			continue
 		}
@@ -125,7 +147,7 @@ func (c *keyCodec) decodeKey(encoded string, key unsafe.Pointer) {
 	default:
 		r := wire.Reader{Rest: []byte(encoded)}
 		for _, f := range c.fields {
-			if p := unsafe.Add(key, f.offset); f.kind == kindString {
+			if p := unsafe.Add(key, f.offset); f.isString {
 				*(*string)(p) = r.Text()
 			} else {
 				copy(bytesAt(p, f.size), r.Take(uint64(f.size)))
