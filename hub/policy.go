@@ -83,8 +83,8 @@ func (p *policy) Readable(s *broker.Sender) []string {
 	return append(subjects, own, own+".>", membership.ViewSubject(p.prefix))
 }
 
-// MaySendDirect implements broker.Policy.
-func (*policy) MaySendDirect(s *broker.Sender) bool { return !isProgram(s.Name) }
+// MayUsePairs implements broker.Policy.
+func (*policy) MayUsePairs(s *broker.Sender) bool { return !isProgram(s.Name) }
 
 // OwnsReply implements broker.Policy.
 func (p *policy) OwnsReply(s *broker.Sender, reply string) bool {

@@ -254,7 +254,7 @@ func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 	toOther, toHub := transport.Subject(prefix, transport.ID(other.Life())), transport.Subject(prefix, transport.Hub)
 	entries, otherFrames := ledger.EntrySubject(prefix), ledger.FrameSubject(prefix, machine.Session(otherSession))
 
-	for _, subject := range []string{toOther, toHub, entries, otherFrames, prefix + ".log", prefix + ".n.*", prefix + ".memory.>", "_INBOX.>", "_DG.>", own.DirectSubject(other.Life()), ">"} {
+	for _, subject := range []string{toOther, toHub, entries, otherFrames, prefix + ".log", prefix + ".n.*", prefix + ".memory.>", "_INBOX.>", "_DG.>", own.PairSubject(other.Life()), ">"} {
 		for _, c := range []*broker.Conn{own, program} {
 			if _, err := c.Subscribe(subject, func([]byte) {}); !errors.Is(err, broker.ErrDenied) {
 				t.Errorf("subscribing to %s: %v", subject, err)
@@ -317,7 +317,7 @@ func TestRights_ConfinedReceiverChecksTheSender(t *testing.T) {
 	succeed(t, err)
 
 	send := func(life uint64, name, kind string) error {
-		return own.Publish(own.DirectSubject(other.Life()), wire.AppendSend(wire.AppendHeader(nil, life, name), 1, &wire.Command{Kind: kind}))
+		return own.Publish(own.PairSubject(other.Life()), wire.AppendSend(wire.AppendHeader(nil, life, name), 1, &wire.Command{Kind: kind}))
 	}
 	succeed(t, send(own.Life(), "ann", "another name"), send(other.Life(), "w-1", "another life"), send(own.Life(), "w-1", "its own"))
 	first := <-served

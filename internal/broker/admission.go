@@ -49,8 +49,8 @@ type Policy interface {
 	// CheckMessage returns an error if a confined connection may not send this message.
 	CheckMessage(s *Sender, subject string, data []byte) error
 
-	// MaySendDirect reports whether s may use Conn.DirectSubject, which bypasses CheckMessage.
-	MaySendDirect(s *Sender) bool
+	// MayUsePairs reports whether s may use Conn.PairSubject, which bypasses CheckMessage.
+	MayUsePairs(s *Sender) bool
 
 	// OwnsReply reports whether notices of undelivered messages to this subject go to s alone.
 	OwnsReply(s *Sender, reply string) bool
@@ -234,13 +234,13 @@ func (a *admission) register(conn server.ClientAuthentication, c *client) error 
 func (a *admission) permissions(s *Sender) *server.Permissions {
 	life := lifeToken(s.Life)
 	publish := []string{fromPrefix + life + ">", uploadPrefix + life + "*"}
-	if a.policy.MaySendDirect(s) {
-		publish = append(publish, directPrefix+"*."+senderToken(s.Life, s.Name))
+	if a.policy.MayUsePairs(s) {
+		publish = append(publish, pairPrefix+"*."+senderToken(s.Life, s.Name))
 	}
 
 	return &server.Permissions{
 		Publish:   &server.SubjectPermission{Allow: publish},
-		Subscribe: &server.SubjectPermission{Allow: append(a.policy.Readable(s), fetchPrefix+life+"*", directPrefix+life+"*")},
+		Subscribe: &server.SubjectPermission{Allow: append(a.policy.Readable(s), fetchPrefix+life+"*", pairPrefix+life+"*")},
 	}
 }
 

@@ -29,7 +29,7 @@ func (confiningPolicy) Readable(s *Sender) (subjects []string) {
 }
 
 func (confiningPolicy) CheckMessage(*Sender, string, []byte) error { return nil }
-func (confiningPolicy) MaySendDirect(*Sender) bool                 { return true }
+func (confiningPolicy) MayUsePairs(*Sender) bool                 { return true }
 func (confiningPolicy) OwnsReply(s *Sender, reply string) bool     { return reply == s.Name+".reply" }
 func (confiningPolicy) ObjectLog(string) (string, error)           { return "values", nil }
 
@@ -149,7 +149,7 @@ func TestConfined_CannotPublishPastTheForwarder(t *testing.T) {
 	cfg := ConnConfig{URLs: s.URL(), Token: "one", Claim: "a"}
 	direct, namesake := &Conn{nc: dialClient(t, cfg).nc}, dialClient(t, cfg)
 
-	for _, subject := range []string{"dg.default.view", "$JS.API.INFO", noticePrefix + "x", namesake.outgoing("x"), namesake.DirectSubject(namesake.Life()), uploadPrefix + lifeToken(namesake.Life()) + "1"} {
+	for _, subject := range []string{"dg.default.view", "$JS.API.INFO", noticePrefix + "x", namesake.outgoing("x"), namesake.PairSubject(namesake.Life()), uploadPrefix + lifeToken(namesake.Life()) + "1"} {
 		if err := direct.MayPublish(t.Context(), subject); !errors.Is(err, ErrDenied) {
 			t.Errorf("%s: %v", subject, err)
 		}

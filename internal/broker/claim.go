@@ -116,7 +116,7 @@ func (c *Conn) NextSession() (id uint64, ok bool) {
 
 // outgoing returns the subject to publish to, so that a message arrives at subject.
 func (c *Conn) outgoing(subject string) string {
-	if c.claim == nil || strings.HasPrefix(subject, directPrefix) {
+	if c.claim == nil || strings.HasPrefix(subject, pairPrefix) {
 		return subject
 	}
 	return c.claim.prefix + subject

@@ -30,8 +30,9 @@
 //	admission.go    a server's Policy: who connects, and who is confined
 //	claim.go        the IDs of a confined connection
 //	forward.go      its messages, checked and forwarded by its server
-//	direct.go       its messages to other confined connections
+//	pair.go         its messages to other confined connections
 //	transfer.go     its use of the object store, through its server
+//	position.go     where a connection lies in the network
 //	undelivered.go  notices of messages that had no subscriber
 //	log.go          a log on a JetStream stream: open, read, purge
 //	pipe.go         pipelined appends to a log

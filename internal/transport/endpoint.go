@@ -133,7 +133,7 @@ func (e *Endpoint) subscribe() error {
 	e.stops = append(e.stops, stop)
 
 	if e.cfg.Conn.Confined() {
-		if stop, err = e.cfg.Conn.SubscribeDirect(e.handleDirect); err != nil {
+		if stop, err = e.cfg.Conn.SubscribePairs(e.handlePairMessage); err != nil {
 			e.unsubscribe()
 			return err
 		}
@@ -391,7 +391,7 @@ func (e *Endpoint) linkTo(id ID) *link {
 		l = &link{
 			endpoint:    e,
 			to:          id,
-			subject:     cmp.Or(e.cfg.Conn.DirectSubject(uint64(id)), e.subject(id)),
+			subject:     cmp.Or(e.cfg.Conn.PairSubject(uint64(id)), e.subject(id)),
 			replyPrefix: e.subject(e.cfg.ID) + "." + id.String() + ".",
 			credit:      make(chan struct{}, 1),
 		}

@@ -194,8 +194,8 @@ func (e *Endpoint) handleMessage(data []byte) {
 	}
 }
 
-// handleDirect handles a message from a confined node, unless it names another sender.
-func (e *Endpoint) handleDirect(life uint64, name, data []byte) {
+// handlePairMessage handles a message from a confined node, unless it names another sender.
+func (e *Endpoint) handlePairMessage(life uint64, name, data []byte) {
 	if r, err := wire.Read(data); err == nil && r.Life == life && bytes.Equal(r.Name, name) {
 		e.handleMessage(data)
 		return

@@ -12,7 +12,7 @@ import (
 // The subject names the receiver and the sender, the permissions allow only the true sender, and the
 // receiver compares it with what the payload says.
 
-const directPrefix = "_DGN." // then the receiver's life, then senderToken
+const pairPrefix = "_DGN." // then the receiver's life, then senderToken
 
 // confinedLives is the top four bits of the life of every confined connection. Other lives begin
 // with the time, and have these bits only between 1978 and 1987.
@@ -22,19 +22,19 @@ func senderToken(life uint64, name string) string {
 	return hex.EncodeToString(append(binary.BigEndian.AppendUint64(nil, life), name...))
 }
 
-// DirectSubject returns the subject on which this connection reaches SubscribeDirect of another
+// PairSubject returns the subject on which this connection reaches SubscribePairs of another
 // life. It returns "" unless both are confined.
-func (c *Conn) DirectSubject(to uint64) string {
+func (c *Conn) PairSubject(to uint64) string {
 	if c.claim == nil || !IsConfined(to) {
 		return ""
 	}
-	return directPrefix + lifeToken(to) + senderToken(c.claim.life, c.claim.name)
+	return pairPrefix + lifeToken(to) + senderToken(c.claim.life, c.claim.name)
 }
 
-// SubscribeDirect calls f with each message from another confined connection, and with its proved
+// SubscribePairs calls f with each message from another confined connection, and with its proved
 // sender. Nothing has checked the data. name is valid during the call. The rules of Subscribe apply.
-func (c *Conn) SubscribeDirect(f func(life uint64, name, data []byte)) (stop func(), err error) {
-	prefix := directPrefix + lifeToken(c.Life())
+func (c *Conn) SubscribePairs(f func(life uint64, name, data []byte)) (stop func(), err error) {
+	prefix := pairPrefix + lifeToken(c.Life())
 	var sender []byte
 	return c.subscribe(prefix+"*", func(m *nats.Msg) {
 		var err error
