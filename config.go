@@ -21,6 +21,7 @@ import (
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
 //	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
+//	DISTGEAR_NO_DIRECT=true
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning
@@ -107,6 +108,10 @@ type Config struct {
 	// Rights is the path of the file that says who may connect to a hosted hub, by token or certificate. Changes
 	// apply within two seconds. Token keeps all rights. Empty means that only Token admits.
 	Rights string
+
+	// NoDirect makes all commands of this node pass the hub. False means that it connects directly to
+	// the nodes with which it has much traffic, where the network allows that.
+	NoDirect bool
 }
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
@@ -127,6 +132,7 @@ func (c *Config) fill() error {
 		TLS:         c.TLS,
 		TLSOptional: c.TLSOptional,
 		Rights:      c.Rights,
+		NoDirect:    c.NoDirect,
 	}
 	if err := s.Fill(ConfigFile); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -134,7 +140,7 @@ func (c *Config) fill() error {
 
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
-	c.Token, c.Credentials, c.MapMemory = s.Token, s.Credentials, s.MapMemory
+	c.Token, c.Credentials, c.MapMemory, c.NoDirect = s.Token, s.Credentials, s.MapMemory, s.NoDirect
 	c.TLS, c.TLSOptional, c.Rights = strings.TrimSpace(s.TLS), s.TLSOptional, strings.TrimSpace(s.Rights)
 
 	if c.Cluster == "" {

@@ -3,6 +3,7 @@ package distgear
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/membership"
@@ -120,6 +121,13 @@ func (n *Node) handleMemberChange(m members.Member) {
 	n.watchers.Notify(&m)
 	n.farewell.Heard("") // a Leave in progress may have one member less to wait for
 	n.api.NotifyChanged()
+}
+
+// mayConnect reports whether this node may have a direct connection to another. The hub must hear
+// from both, so that a node that it no longer admits loses its direct connections too.
+func (n *Node) mayConnect(id transport.ID) bool {
+	s := n.session.Load()
+	return !n.cfg.NoDirect && s != nil && s.Valid(time.Now()) && s.LifeState(uint64(id)) == membership.LifeAlive
 }
 
 // handleSessionLapse cancels the commands that this node runs for others. From now on the hub may

@@ -262,6 +262,8 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		Serve:  n.serveInbound,
 		Logger: n.cfg.Logger,
 		Gone:   fault.NeverRan(fmt.Errorf("%w: its process is gone, or has no connection", ErrNoNode), fault.Refused).Error,
+
+		MayConnect: n.mayConnect,
 	})
 	n.api.Links = n.endpoint
 	close(ready)

@@ -244,6 +244,27 @@ func TestRights_ChangesApplyToConnections(t *testing.T) {
 	poll(t, "new connection", worker.Up)
 }
 
+func TestRights_ChangesApplyToDirectConnections(t *testing.T) {
+	h := newSecuredHub(t)
+	h.cfg.TTL = 3 * time.Second
+	h.start()
+	echo := &distgear.Action[string, string]{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
+	ann, err := h.join("ann", "", "ann", echo)
+	succeed(t, err)
+	worker, err := h.join("w-1", workersToken, "")
+	succeed(t, err)
+
+	connections := &ann.Room().Links.Counters.Direct
+	poll(t, "a direct connection", func() bool {
+		for range 50 {
+			_, _ = echo.Call(within(t), worker, distgear.On("ann"), "x")
+		}
+		return connections.Load() == 1
+	})
+	h.setRights(lastingRights)
+	poll(t, "its end", func() bool { return connections.Load() == 0 })
+}
+
 func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 	t.Parallel()
 	const prefix = "dg.default"

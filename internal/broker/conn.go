@@ -44,6 +44,7 @@ var ErrDenied = errors.New("the NATS server's permissions refuse")
 type Conn struct {
 	nc     *nats.Conn
 	dialer *dialer // nil for a server in this process
+	server *Server // nil unless it is in this process
 	claim  *claim  // nil unless confined
 	log    *slog.Logger
 	closed chan struct{} // closed when the NATS client has shut down
@@ -56,7 +57,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		cfg.Logger = slog.Default()
 	}
 
-	c := &Conn{log: cfg.Logger, closed: make(chan struct{})}
+	c := &Conn{server: cfg.Server, log: cfg.Logger, closed: make(chan struct{})}
 	opts := c.options(&cfg)
 	if cfg.Server != nil {
 		return c, c.connectInProcess(ctx, cfg.Server, opts)
@@ -77,7 +78,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 	}
 
 	c.dialer = newDialer(servers, cfg.Logger)
-	c.dialer.certs = set
+	c.dialer.certs, c.dialer.clientTLS = set, id.hasCertificates
 	opts = append(opts, id.options...)
 	opts = append(opts,
 		nats.PingInterval(pingInterval(len(servers))),

@@ -64,6 +64,7 @@ type dialer struct {
 	configured []*url.URL // the user's addresses, shuffled
 	log        *slog.Logger
 	certs      *certs.Set // nil without ConnConfig.TLS
+	clientTLS  bool       // the NATS client encrypts, with the certificates in Credentials
 
 	ctx    context.Context // of the search
 	cancel context.CancelFunc
@@ -72,7 +73,8 @@ type dialer struct {
 	mu        sync.Mutex
 	ready     *serverConn // the connection that the client has yet to take, or nil
 	searching bool
-	handedAt  time.Time // when the client last took a connection
+	handed    net.Conn  // the connection that the client took last
+	handedAt  time.Time // when it did
 	lastHost  string    // host:port of that connection; the next search tries it last
 
 	refusals            int // consecutive reconnections that a server has refused
@@ -151,7 +153,7 @@ func (d *dialer) Dial(_, address string) (net.Conn, error) {
 	if s == nil || s.url.Host != address {
 		return nil, errSearching
 	}
-	d.ready, d.handedAt, d.lastHost = nil, time.Now(), address
+	d.ready, d.handed, d.handedAt, d.lastHost = nil, s.conn, time.Now(), address
 	return s.conn, nil
 }
 
@@ -361,10 +363,11 @@ func raceDials(ctx context.Context, n int, dial func(ctx context.Context, i int)
 type replayConn struct {
 	net.Conn
 
-	head     []byte
-	opaque   bool  // the NATS client encrypts, so Read sees no error of the server
-	answered bool  // Read was called after head
-	refusal  error // if that call has failed, or read an error of the server
+	head       []byte
+	serverPort int   // on which the server says that it listens
+	opaque     bool  // the NATS client encrypts, so Read sees no error of the server
+	answered   bool  // Read was called after head
+	refusal    error // if that call has failed, or read an error of the server
 }
 
 // Read implements io.Reader.
@@ -415,6 +418,7 @@ func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster s
 	body, isInfo := strings.CutPrefix(string(line), "INFO ")
 	var info struct {
 		Cluster      string `json:"cluster"`
+		Port         int    `json:"port"`
 		MaxPayload   int    `json:"max_payload"`
 		TLSRequired  bool   `json:"tls_required"`
 		TLSAvailable bool   `json:"tls_available"`
@@ -433,8 +437,8 @@ func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster s
 		if err != nil {
 			return nil, err
 		}
-		return &replayConn{Conn: encrypted, head: line}, nil
+		return &replayConn{Conn: encrypted, head: line, serverPort: info.Port}, nil
 	}
 	more, _ := r.Peek(r.Buffered()) // cannot fail: the bytes are buffered
-	return &replayConn{Conn: conn, head: append(line, more...), opaque: info.TLSRequired || u.Scheme == "tls"}, nil
+	return &replayConn{Conn: conn, head: append(line, more...), serverPort: info.Port, opaque: info.TLSRequired || u.Scheme == "tls"}, nil
 }

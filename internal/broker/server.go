@@ -64,6 +64,7 @@ type Server struct {
 	nats        *server.Server
 	token       string
 	tier        Tier
+	encrypted   bool     // it has a TLS folder
 	lock        *os.File // of the store directory; nil without
 	former      string   // see Former
 	tempDir     string   // directory to remove; empty: none
@@ -117,7 +118,7 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	l := newServerLogger(cfg.Logger.With("room", "nats"), cfg.OnTwin)
-	srv := &Server{token: cfg.Token, logger: l}
+	srv := &Server{token: cfg.Token, encrypted: cfg.TLS != "", logger: l}
 	if err := srv.configureStore(opts, &cfg); err != nil {
 		srv.releaseStore()
 		return nil, err

@@ -93,8 +93,10 @@ var policy = []importRule{
 	{path: "internal/broker", may: "internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
 	// The context of a command carries its logger and its span.
 	{path: "internal/runner", may: "internal/observe"},
-	// Sends frames over NATS and runs their commands.
-	{path: "internal/transport", may: "internal/transport/wire internal/broker internal/runner internal/codec"},
+	// TCP between two nodes. It carries messages without reading them.
+	{path: "internal/transport/direct", may: "internal/binenc"},
+	// Sends frames over NATS or directly, and runs their commands.
+	{path: "internal/transport", may: "internal/transport/direct internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Errors name nodes and travel in reports.
 	{path: "internal/fault", may: "cluster internal/span internal/codec internal/transport/wire"},
 	// Talks to the hub by commands, and reports the machine's load.

@@ -80,6 +80,7 @@ func (s *Scrape) addLocks(m *observe.Meters) {
 func (s *Scrape) addLinks(e *transport.Endpoint) {
 	links, inFlight := e.Usage()
 	s.add("distgear_links", "Links to other nodes and to the hub.", float64(links))
+	s.add("distgear_links_direct", "Links that have a direct connection, and do not pass the hub.", float64(e.Counters.Direct.Load()))
 	s.add("distgear_link_commands_in_flight", "Commands that the node has sent and that have no report yet.", float64(inFlight))
 
 	c := &e.Counters

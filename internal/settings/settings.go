@@ -24,7 +24,7 @@ import (
 type Settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	TLS, Rights                                                      string
-	TLSOptional                                                      bool
+	TLSOptional, NoDirect                                            bool
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
 	MapMemory                                                        int64
@@ -44,7 +44,7 @@ type Settings struct {
 // rawSettings holds the settings of one source: the environment or a file.
 type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
-	TLS, TLSOptional, Rights                                         string
+	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
 	TTL                                                              string
 	Memory, MapMemory                                                string
@@ -53,7 +53,7 @@ type rawSettings struct {
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "tls_optional", "rights"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
@@ -89,6 +89,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.TLS
 	case "tls_optional":
 		return &f.TLSOptional
+	case "no_direct":
+		return &f.NoDirect
 	case "rights":
 		return &f.Rights
 	case "memory":
@@ -114,8 +116,12 @@ func (s *Settings) Fill(file string) error {
 		return err
 	}
 
-	if env.TLSOptional != "" { // false in the environment overrides true in the file
+	// False in the environment overrides true in the file.
+	if env.TLSOptional != "" {
 		f.TLSOptional = ""
+	}
+	if env.NoDirect != "" {
+		f.NoDirect = ""
 	}
 
 	s.Warnings = nil
@@ -208,12 +214,8 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		}
 		s.TTL = d
 	}
-	switch strings.ToLower(strings.TrimSpace(f.TLSOptional)) {
-	case "true", "yes", "on", "1":
-		s.TLSOptional = true
-	case "", "false", "no", "off", "0":
-	default:
-		return fmt.Errorf("tls_optional in %s is %q: want true or false", from, f.TLSOptional)
+	if err := errors.Join(mergeFlag(&s.TLSOptional, "tls_optional", f.TLSOptional, from), mergeFlag(&s.NoDirect, "no_direct", f.NoDirect, from)); err != nil {
+		return err
 	}
 	if s.MapMemory == 0 && f.MapMemory != "" {
 		bytes, err := bytesize.Parse(f.MapMemory)
@@ -221,6 +223,18 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 			return fmt.Errorf("map_memory in %s: %w", from, err)
 		}
 		s.MapMemory = bytes
+	}
+	return nil
+}
+
+// mergeFlag sets a flag if its text says so.
+func mergeFlag(flag *bool, name, text, from string) error {
+	switch strings.ToLower(strings.TrimSpace(text)) {
+	case "true", "yes", "on", "1":
+		*flag = true
+	case "", "false", "no", "off", "0":
+	default:
+		return fmt.Errorf("%s in %s is %q: want true or false", name, from, text)
 	}
 	return nil
 }

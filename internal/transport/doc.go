@@ -18,6 +18,9 @@
 // No timer delays them: that goroutine yields to the scheduler so that other senders can add their
 // frames, and starts the next batch when the previous one is on the wire.
 //
+// A link with much traffic moves to a TCP connection of its own, if Config.MayConnect allows it, and
+// back to the server when that breaks or is idle. Messages keep their order, and none is lost by it.
+//
 // # Guarantees
 //
 // A command runs at most once. Its source receives the outcome, or unknown if the caller's timeout
@@ -39,6 +42,8 @@
 //	inbox.go        the receiving side for one peer: running commands and their outcomes
 //	receive.go      dispatch of the frames of an incoming message
 //	undelivered.go  messages that had no subscriber
+//	offer.go        when and how a direct connection begins
+//	direct.go       messages on a direct connection, and its end
 //	stats.go        counters for metrics
 //	waiter.go       a Receiver that a goroutine can wait for
 package transport

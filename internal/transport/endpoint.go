@@ -51,21 +51,27 @@ type Config struct {
 	Serve  func(*Inbound) // runs a command and replies once
 	Gone   *wire.Error    // the error of an undelivered command; nil: a text without flags
 	Logger *slog.Logger   // nil means slog.Default()
+
+	// MayConnect reports whether a direct connection to a peer may begin, and go on. It must be quick
+	// and must not call the endpoint. Nil means that all messages pass the server.
+	MayConnect func(ID) bool
 }
 
 // Endpoint sends commands to other endpoints and serves theirs. It is safe for concurrent use. It
 // has a link for each peer, and an inbox for each peer that has sent commands.
 //
 // Goroutines:
-//   - Callers of Start, Send and Inbound.Reply append frames to a link's buffer. They do no I/O.
-//   - flushLoop publishes the buffers.
+//   - Callers of Start, Send and Inbound.Reply append frames to a link's buffer. They never wait for
+//     the network.
+//   - flushLoop publishes the buffers. A link with a direct connection has a writer and a reader of
+//     its own instead; see directPath.
 //   - The connection calls handleMessage, which delivers reports and passes commands to
 //     Config.Runner, and on another goroutine handleUndelivered.
 //   - sweepLoop advances the clock, asks for missing outcomes and reports timeouts.
 //
-// Close waits for flushLoop and sweepLoop.
+// Close waits for flushLoop, sweepLoop and the goroutines of direct connections.
 //
-// Locks: dirtyMu is taken before link.mu, and mu is never held together with either. Receivers and
+// Locks: link.sendMu is taken before dirtyMu, that before link.mu, and mu is never held together with either. Receivers and
 // Config.Serve are called without any of them.
 type Endpoint struct {
 	cfg    Config
@@ -88,6 +94,7 @@ type Endpoint struct {
 	malformedOnce sync.Once
 	closed        atomic.Bool
 	coarseNow     atomic.Int64 // see now
+	directPaths   atomic.Int32 // that are being set up, or in use
 
 	Counters Counters
 }
@@ -163,6 +170,7 @@ func (e *Endpoint) Close() {
 	e.wg.Wait()
 
 	for _, l := range e.allLinks() {
+		l.closeDirect()
 		l.flush()
 		l.endSession(e.now())
 	}
@@ -219,7 +227,7 @@ func (e *Endpoint) Start(to ID, c *wire.Command, timeout time.Duration, r Receiv
 	n := len(l.buf)
 	l.buf = wire.AppendCommand(l.buf, ref.slot, ref.gen, c)
 	l.bytes += len(l.buf) - n
-	l.scheduleFlushAndUnlock()
+	l.sendAndUnlock(l.used == 1)
 	return ref, nil
 }
 
@@ -479,9 +487,14 @@ func (e *Endpoint) flushLoop() {
 	}
 }
 
+const (
+	sweepInterval  = 250 * time.Millisecond
+	sweepsPerRound = 40 // for what is done every 10 s
+)
+
 // sweepLoop advances the clock and sweeps links and inboxes until the endpoint is closed.
 func (e *Endpoint) sweepLoop() {
-	t := time.NewTicker(250 * time.Millisecond)
+	t := time.NewTicker(sweepInterval)
 	defer t.Stop()
 	for n := 0; ; n++ {
 		select {
@@ -494,9 +507,10 @@ func (e *Endpoint) sweepLoop() {
 		now := e.now()
 		for _, l := range e.allLinks() {
 			l.sweep(now, false)
+			l.sweepDirect(n%sweepsPerRound == 0)
 		}
 
-		if n%40 == 0 { // every 10 s
+		if n%sweepsPerRound == 0 {
 			for _, b := range e.allInboxes() {
 				b.sweep(now)
 			}
@@ -509,6 +523,7 @@ func (e *Endpoint) sweepLoop() {
 // with old outcomes.
 func (e *Endpoint) Forget(id ID) {
 	e.PeerEnded(id)
+	e.linkTo(id).closeDirect()
 
 	e.mu.Lock()
 	links := maps.Clone(*e.links.Load())

@@ -50,6 +50,7 @@ type inbox struct {
 
 	mu            *sync.Mutex // link.mu, so that Reply stores and sends a report under one lock
 	slots         []inSlot
+	running       int    // commands that were admitted and have not replied
 	sendsStarted  uint64 // the highest number of a send that has started
 	sendsCredited uint64 // sendsStarted as last sent to the peer
 }
@@ -103,6 +104,7 @@ func (in *Inbound) Reply(r wire.Report) {
 	}
 
 	b.mu.Lock()
+	b.running--
 	s := &b.slots[in.ref.slot]
 	if s.gen != in.ref.gen || s.state != slotRunning {
 		b.mu.Unlock()
@@ -137,7 +139,7 @@ func (b *inbox) sendReportAndUnlock(ref Ref, r *wire.Report) {
 	n := len(l.buf)
 	l.buf = wire.AppendReport(l.buf, ref.slot, ref.gen, r)
 	l.bytes += len(l.buf) - n // may exceed maxBuffered: the source's slots bound the reports
-	l.scheduleFlushAndUnlock()
+	l.sendAndUnlock(b.running == 0)
 }
 
 // reportSize estimates the encoded size of a report generously, in bytes.
@@ -168,6 +170,7 @@ func (b *inbox) admitLocked(rs *receiveState, f *wire.Frame) (rep wire.Report, a
 		in = rs.newInbound()
 	}
 	rs.queueCommand(in, b, f)
+	b.running++
 
 	buf := s.rep.Payload[:0]
 	if cap(buf) > MaxCopiedResult {

@@ -18,6 +18,9 @@ const (
 	// maxBatch is the size of a message, in bytes, after which a new one begins.
 	maxBatch = 64 << 10
 
+	// maxInline is the size in bytes up to which a message fits into the empty buffer of any socket.
+	maxInline = 4 << 10
+
 	// maxBuffered is how many bytes may wait for one destination.
 	maxBuffered = 64 << 20
 
@@ -70,6 +73,8 @@ type link struct {
 	to       ID
 	subject  string
 
+	sendMu sync.Mutex // held from taking messages until they are sent, so that they keep their order
+
 	mu          sync.Mutex // also guards the peer's inbox
 	buf         []byte     // the message being filled; empty means none
 	number      uint32     // number of that message; 0: it is not tracked
@@ -88,6 +93,8 @@ type link struct {
 	sendsIssued   uint64
 	sendsCredited uint64        // sends that the peer has started
 	credit        chan struct{} // buffer of 1: wakes one blocked Send, which wakes the next
+
+	direct directState
 
 	load atomic.Int64 // used slots, for balancing
 
@@ -148,23 +155,70 @@ func (l *link) reserveLocked(size int) {
 	}
 }
 
-// scheduleFlushAndUnlock unlocks mu and queues the link for flushLoop, unless it is queued already.
+// scheduleFlushAndUnlock unlocks mu and wakes the goroutine that sends the link's messages, unless
+// that was done already.
 func (l *link) scheduleFlushAndUnlock() {
-	first := !l.queued
+	first, path := !l.queued, l.direct.sending
 	l.queued = true
 	l.mu.Unlock()
-	if first {
+
+	switch {
+	case !first:
+	case path != nil:
+		path.wakeWriter()
+	default:
 		l.endpoint.markDirty(l)
 	}
 }
 
-// flush publishes all buffered messages.
-func (l *link) flush() {
-	l.mu.Lock()
-	full, last := l.full, message{l.buf, l.number}
+// sendAndUnlock is scheduleFlushAndUnlock after a command or a report. If that is the only one in
+// flight, no other frame is likely to join it. It is then written to a direct connection at once,
+// which saves waking another goroutine.
+func (l *link) sendAndUnlock(alone bool) {
+	path := l.direct.sending
+	if !alone || path == nil || l.queued || l.bytes > maxInline || !l.sendMu.TryLock() {
+		l.scheduleFlushAndUnlock()
+		return
+	}
+
+	if path.stream.Unconfirmed() { // the socket's buffer may be full, and callers must not block
+		l.sendMu.Unlock()
+		l.scheduleFlushAndUnlock()
+		return
+	}
+	path.writeAndUnlock()
+}
+
+// takeLocked removes all buffered messages. last is empty if there are none.
+func (l *link) takeLocked() (full []message, last message) {
+	full, last = l.full, message{l.buf, l.number}
 	l.full, l.buf, l.number, l.bytes, l.queued = nil, nil, 0, 0, false
+	return full, last
+}
+
+// flush publishes all buffered messages, unless a direct connection has taken over meanwhile.
+func (l *link) flush() {
+	if !l.sendMu.TryLock() {
+		if l.sendsDirectly() { // its writer may hold sendMu for long, and would delay all other links
+			return
+		}
+		l.sendMu.Lock()
+	}
+	defer l.sendMu.Unlock()
+
+	l.mu.Lock()
+	if l.direct.sending != nil {
+		l.mu.Unlock()
+		return
+	}
+	full, last := l.takeLocked()
+	l.countPublishedLocked(len(full) + 1)
 	l.mu.Unlock()
 
+	l.publishAll(full, last)
+}
+
+func (l *link) publishAll(full []message, last message) {
 	for _, m := range full {
 		l.publish(m)
 	}

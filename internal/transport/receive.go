@@ -9,7 +9,7 @@ import (
 )
 
 // receiveState is the memory that handleMessage reuses between messages. Endpoint.recvMu guards
-// it, since a confined endpoint has two subscriptions.
+// it, since messages come from subscriptions and from direct connections.
 type receiveState struct {
 	kinds      map[string]string // interned kinds
 	lastKind   string            // the kind that was interned last
@@ -96,9 +96,12 @@ func (rs *receiveState) deliverReports() {
 	rs.deliveries = rs.deliveries[:0]
 }
 
-// handleMessage handles the frames of one message, and then starts the commands among them. It runs
-// on the connection's goroutine, one message at a time.
-func (e *Endpoint) handleMessage(data []byte) {
+// handleMessage handles a message that has come through the server.
+func (e *Endpoint) handleMessage(data []byte) { e.handleFrames(data, 0) }
+
+// handleFrames handles the frames of one message, and then starts the commands among them. number
+// is that of a message from a direct connection, and otherwise 0.
+func (e *Endpoint) handleFrames(data []byte, number uint64) {
 	e.Counters.MessagesReceived.Add(1)
 	e.Counters.BytesReceived.Add(uint64(len(data)))
 
@@ -113,6 +116,9 @@ func (e *Endpoint) handleMessage(data []byte) {
 	rs := &e.recv
 	src := ID(r.Life)
 	l := e.linkTo(src)
+	if number != 0 && !l.acceptNumber(number) {
+		return
+	}
 	var box *inbox
 
 	var held *sync.Mutex // kept across consecutive frames of one type
@@ -155,6 +161,17 @@ func (e *Endpoint) handleMessage(data []byte) {
 		case wire.THello:
 			l.resetCredit()
 			l.sweep(e.now(), true)
+			continue
+		case wire.TOffer:
+			l.handleOffer(f.Input)
+			continue
+		case wire.TSwitch:
+			l.handleSwitch(f.Input, r.Name)
+			continue
+		case wire.TResent:
+			if !l.acceptNumber(f.Gen) {
+				r = wire.Reader{} // the rest has arrived directly
+			}
 			continue
 		}
 

@@ -11,6 +11,13 @@ type Counters struct {
 	TimedOut    atomic.Uint64 // commands without a report in time
 	PeerEnded   atomic.Uint64 // commands whose destination's session ended first
 	Reconnected atomic.Uint64
+
+	Direct atomic.Int64 // direct connections in use now
+}
+
+func (c *Counters) countSent(data []byte) {
+	c.MessagesSent.Add(1)
+	c.BytesSent.Add(uint64(len(data)))
 }
 
 // Usage returns the number of links to live peers, and of the commands in flight on them.

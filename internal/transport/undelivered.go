@@ -13,7 +13,8 @@ import (
 // that, so their callers can choose another node.
 //
 // Each command travels in exactly one message, because only requests for its outcome are repeated.
-// So messages are numbered, and each slot records the number of its message.
+// So messages are numbered, and each slot records the number of its message. A message that was
+// written to a direct connection is not tracked when it is resent: it may have arrived.
 
 // message is a message that is ready to be sent.
 type message struct {
@@ -40,8 +41,7 @@ func (l *link) trackLocked() uint32 {
 
 // publish sends a message. An error loses its frames; a source that misses an outcome asks for it.
 func (l *link) publish(m message) {
-	l.endpoint.Counters.MessagesSent.Add(1)
-	l.endpoint.Counters.BytesSent.Add(uint64(len(m.data)))
+	l.endpoint.Counters.countSent(m.data)
 
 	if m.number == 0 {
 		_ = l.endpoint.cfg.Conn.Publish(l.subject, m.data)

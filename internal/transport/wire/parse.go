@@ -67,6 +67,9 @@ func (r *Reader) Next(f *Frame) bool {
 		if f.Slot == traceSlot && !r.in.Bad() {
 			return r.nextTraced(f)
 		}
+		if f.Slot == directSlot {
+			convertDirect(f)
+		}
 	case TCancel, TAsk:
 		f.Slot = r.in.Uint32()
 		f.Gen = r.in.Uvarint()

@@ -21,6 +21,7 @@
 //	parse.go   decoding
 //	undo.go    the input of an undo command
 //	trace.go   the trace context of a command
+//	direct.go  frames that begin and end a direct connection
 //	ref.go     references to large payloads
 //	keys.go    keys of a step's commands
 //	limits.go  limits that both sides share
