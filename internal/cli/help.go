@@ -295,6 +295,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks"},
 	{"Shared objects", "objects locks queues"},
+	{"Security", "certs token login logout whoami audit"},
 	{"Other", "demo version completion help"},
 }
 

@@ -52,6 +52,19 @@ func TestHelpTexts(t *testing.T) {
 	}
 }
 
+// TestHelpGroups: a command without a group would be missing from docs/cli.md.
+func TestHelpGroups(t *testing.T) {
+	root := newRoot(new(app))
+	makeHelpStrict(root)
+	addHelp(root)
+
+	for _, c := range root.Commands() {
+		if !c.Hidden && c.GroupID == "" {
+			t.Errorf("%q is in none of helpGroups", c.Name())
+		}
+	}
+}
+
 // reference returns the commands as a page.
 func reference(root *cobra.Command) string {
 	var b strings.Builder
