@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v4"
 
@@ -25,8 +26,28 @@ const (
 // quoted matches what an error quotes of the file, which may be a token.
 var quoted = regexp.MustCompile(`".*"`)
 
+// bareStar matches a value that YAML takes for an alias.
+var bareStar = regexp.MustCompile(`(: |- |[\[,]) *\*`)
+
 // Parse reads the contents of a file. Its error names all faults with their lines, and no token.
 func Parse(data []byte) (*Table, error) {
+	root, err := parseYAML(data)
+	if err != nil {
+		return nil, err
+	}
+
+	p := parser{table: &Table{tokens: map[[sha256.Size]byte]Identity{}, certificates: map[string]Identity{}}}
+	p.eachPair(root, "names, each with a colon and its entry below", p.readEntry)
+	if len(p.faults) > 0 {
+		return nil, errors.Join(p.faults...)
+	}
+
+	slices.SortFunc(p.table.patterns, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
+	return p.table, nil
+}
+
+// parseYAML returns the top node of a file as editors and shells leave it.
+func parseYAML(data []byte) (*yaml.Node, error) {
 	lines, err := settings.CleanYAML(data)
 	if err != nil {
 		return nil, errors.New(quoted.ReplaceAllString(err.Error(), "the text"))
@@ -38,22 +59,34 @@ func Parse(data []byte) (*Table, error) {
 		return nil, errors.New("the file has no entries; write {} if nobody is meant")
 	}
 
+	// `distgear token >> FILE` adds entries to a file that has admitted nobody so far.
+	if before, entries, _ := strings.Cut(text, "{}\n"); strings.Trim(before, "-\n") == "" && strings.Trim(entries, ".\n") != "" {
+		text = before + "\n" + entries
+	}
+
 	root := new(yaml.Node)
 	if err := yaml.Load([]byte(text), root); err != nil {
-		return nil, fmt.Errorf("it is not YAML, in which a value that begins with * needs quotes: %w", err)
+		return nil, explainSyntax(lines, err)
 	}
 	if root.Kind == yaml.DocumentNode && len(root.Content) > 0 {
 		root = root.Content[0]
 	}
+	return root, nil
+}
 
-	p := parser{table: &Table{tokens: map[[sha256.Size]byte]Identity{}, certificates: map[string]Identity{}}}
-	p.eachPair(root, "names, each with a colon and its entry below", p.readEntry)
-	if len(p.faults) > 0 {
-		return nil, errors.Join(p.faults...)
+// explainSyntax names the usual causes of an error of the YAML parser.
+func explainSyntax(lines []string, err error) error {
+	for i, line := range lines {
+		switch {
+		case strings.Contains(line, "\x00"):
+			return fmt.Errorf("line %d: the file goes on in UTF-16, as after >> in Windows PowerShell: add the entry with an editor", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Errorf("line %d: remove the ``` of Markdown", i+1)
+		case bareStar.MatchString(line):
+			return fmt.Errorf("line %d: a value that begins with * needs quotes: %w", i+1, err)
+		}
 	}
-
-	slices.SortFunc(p.table.patterns, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
-	return p.table, nil
+	return fmt.Errorf("it is not YAML: %w", err)
 }
 
 type parser struct {
@@ -107,11 +140,18 @@ func (p *parser) words(n *yaml.Node) (words []string) {
 	for word := range strings.SplitSeq(strings.Join(p.values(n), ","), ",") {
 		if strings.Count(word, "*") > 1 {
 			p.fault(n, "%q has more than one *", word)
-		} else if word = strings.TrimSpace(word); word != "" {
+		} else if word = strings.TrimFunc(word, isPadding); word != "" {
 			words = append(words, word)
 		}
 	}
 	return words
+}
+
+// isPadding reports whether a character around a name is no part of it: a space, an invisible
+// character, or a typographic quote. A name that kept it would match nothing, and an entry with
+// `may: nothing` would silently leave its certificate admitted.
+func isPadding(r rune) bool {
+	return unicode.In(r, unicode.White_Space, unicode.Cf, unicode.Pi, unicode.Pf) || r == '„' || r == '‚'
 }
 
 func (p *parser) readEntry(name, entry *yaml.Node) {
@@ -165,7 +205,11 @@ func (p *parser) readLimits(n *yaml.Node) (l Limits) {
 		var err error
 		switch field {
 		case nil:
-			p.fault(key, "the limit is none of rate, requests, streams, hourly")
+			if key.Value != "" && unicode.IsDigit(rune(key.Value[0])) { // YAML has split {rate: 5,000}
+				p.fault(key, "write a number without commas")
+			} else {
+				p.fault(key, "the limit is none of rate, requests, streams, hourly")
+			}
 			return
 		case &l.Hourly:
 			*field, err = bytesize.Parse(value.Value)

@@ -85,9 +85,20 @@ func TestParse_AsPeopleSaveIt(t *testing.T) {
 		"---\n# caf\xe9\n" + strings.NewReplacer("may: ", "May:\t", "operate", "OPERATE", Hash(secret), strings.ToUpper(Hash(secret))).Replace(example),
 		strings.ReplaceAll(example, " ", "\u00a0"),
 		strings.ReplaceAll(example, Hash(secret), secret),
+		strings.NewReplacer("worker-7", "“worker-7”", `"*"`, "„*“", "spare", "‘spare’").Replace(example),
+		strings.ReplaceAll(example, "worker-7", "worker-7\u200b"),
+		"# nobody yet\r\n{}\r\n\n" + example,
 	} {
 		if !reflect.DeepEqual(parse(t, text), parse(t, example)) {
 			t.Errorf("%q has another meaning", text)
+		}
+	}
+}
+
+func TestParse_Nobody(t *testing.T) {
+	for _, text := range []string{"{}", "{}\n", "---\n{}\n# nobody\n", "{}\n...\n"} {
+		if _, ok := parse(t, text).ByToken(secret); ok {
+			t.Errorf("%q admits somebody", text)
 		}
 	}
 }
@@ -110,6 +121,11 @@ func TestParse_NamesTheFault(t *testing.T) {
 		"a: {may: look, certificate: *}":    "needs quotes",
 		"a: {may: look, certificate: a**}":  "more than one *",
 		"a: {may: look, may: hub}":          "in line 1 already",
+		"a: {limits: {rate: 5,000}}":        "without commas",
+		"```yaml\na: {}\n```":               "line 1: remove the ```",
+		"a: {}\n\x00b\x00:\x00":             "line 2: the file goes on in UTF-16",
+		"{}\n\na: {may: look}":              `line 3: "a" has neither`,
+		"a: [":                              "it is not YAML: ",
 
 		"a: {may: look, token: SECRET, nodes: b}":                       "may not join",
 		"a: {may: look, token: SECRET}\nb: {may: hub, token: SECRET}":   `line 2: "b" has the same token`,
