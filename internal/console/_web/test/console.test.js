@@ -170,7 +170,9 @@ describe("console", () => {
     await see("tr", "by anna", "a duplicate");
     await seeNo("main button", "Terminate");
 
-    await open("runs/parked");
+    await open("doctor");
+    await find(".notice", "1 are parked").getByRole("link", { name: "Show runs" }).click();
+    await find("tbody a", /^parked$/).click();
     await seeState("parked");
     writeFileSync(repair, "");
     await operate("Adopt");
@@ -403,6 +405,10 @@ describe("console", () => {
         await page.goto(`${gateway}/#/${path}`);
         await see("main", text);
       }
+
+      await page.goto(`${gateway}/#/doctor`);
+      await find("main a", "show stuck runs").click();
+      await see("main", "No run matches");
 
       await fetch(`${gateway}/v1/executors/jobs/tasks?async&id=t`, {
         method: "POST",

@@ -15,7 +15,8 @@ export function DoctorPage({ health }: { health: Live<Health> }) {
           <>
             {findings.length === 0 && (
               <Notice tone="good" title="All is well">
-                Nothing is wrong with the hubs, nodes, locks and executors.
+                Nothing is wrong with the hubs, nodes, locks and executors. Undos are not checked here:{" "}
+                <a href="#/runs?state=stuck+or+parked">show stuck runs</a>.
               </Notice>
             )}
             {findings.map((finding) => (
@@ -33,7 +34,8 @@ export function DoctorPage({ health }: { health: Live<Health> }) {
 }
 
 function Advice({ finding, tone }: { finding: Finding; tone: Tone }) {
-  const section = sections[finding.code] ?? "cluster";
+  // Durable runs and tasks share their codes.
+  const section = finding.what.startsWith("durable runs") ? "runs" : (sections[finding.code] ?? "cluster");
   return (
     <Notice tone={tone} title={finding.what} actions={<a href={`#/${section}`}>Show {section}</a>}>
       What to do: {finding.do}
