@@ -66,3 +66,14 @@ func TestHistogram_BoundsAreInclusiveAndTheSumDoesNotOverflow(t *testing.T) {
 		t.Errorf("%v, count %d, sum %g", buckets, count, d.Seconds)
 	}
 }
+
+// BenchmarkRecord measures all that metrics add to a command, with every processor at one meter.
+func BenchmarkRecord(b *testing.B) {
+	var m Meter
+	began := time.Now()
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			m.Record(OK, began)
+		}
+	})
+}
