@@ -341,6 +341,7 @@ func (n *Node) newRunHost() *runs.Host {
 		Here:          n.placement.Here,
 		Log:           n.cfg.Logger,
 		Stop:          n.stop,
+		Pool:          n.pool,
 		Meters:        &n.api.Meters,
 		Tracer:        n.cfg.Tracer,
 		PlaceCommand:  n.placement.FindStep,

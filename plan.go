@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"runtime/debug"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
@@ -213,10 +212,9 @@ func setInput[In any](p *Plan, s *runs.Step, in In) {
 	p.inputs, s.Input = b, b[begin:len(b):len(b)]
 }
 
-// inputEncoder returns a function that calls in and appends the encoded result to a buffer. Because
-// in may end its goroutine, it runs on a new one while the handler's goroutine waits.
+// inputEncoder returns a function that calls in and appends the encoded result to a buffer.
 func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]byte, error) {
-	encode := func(b []byte) ([]byte, error) {
+	return func(b []byte) ([]byte, error) {
 		v, err := in()
 		if err != nil {
 			return nil, fmt.Errorf("its input: %w", err)
@@ -227,23 +225,6 @@ func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]by
 			err = fault.InputTooLarge(kind, len(b)-begin)
 		}
 		return b, err
-	}
-
-	return func(b []byte) (out []byte, err error) {
-		done := make(chan struct{})
-		go func() {
-			returned := false
-			defer close(done)
-			defer func() {
-				if !returned {
-					out, err = nil, fmt.Errorf("its input: %w", fault.Recovered(recover(), debug.Stack()))
-				}
-			}()
-			out, err = encode(b)
-			returned = true
-		}()
-		<-done
-		return out, err
 	}
 }
 

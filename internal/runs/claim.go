@@ -267,7 +267,7 @@ func (ds *durableState) currentPlan(h *Host, p *Plan) *journal.CurrentPlan {
 		if steps[i].AppendInput == nil {
 			return nil, errors.New("its input is not computed")
 		}
-		return steps[i].AppendInput(nil)
+		return computeApart(steps[i])
 	}
 	m.Bind = func(i int, f *journal.StepFacts) { // for the functions that compute inputs
 		s := steps[i]

@@ -40,6 +40,7 @@
 //	plan.go          Plan and Step, and their commands
 //	naming.go        names and keys of steps
 //	drive.go         drive: attempts, reports, retries
+//	inputs.go        inputs that the program computes
 //	undo.go          attempts to undo a step
 //	pivot.go         retries after the pivot
 //	resolve.go       operators' decisions about stuck steps

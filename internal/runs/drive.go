@@ -28,9 +28,9 @@ const (
 // decisions, and carries out the machine's effects.
 //
 // A drive has no goroutine. A report or timer is handled on the goroutine that delivers it, between
-// enter and exit, and nothing there blocks. The goroutine in Do sleeps in await and wakes only to
-// compute inputs, which is user code, and to return. Run.mu guards the drive: all methods but enter
-// and Cancelled are called with it held.
+// enter and exit, and nothing there blocks. The goroutine in Do sleeps in await until it may return.
+// Inputs, which are user code, are computed on a goroutine of the node (inputs.go). Run.mu guards the
+// drive: all methods but enter and Cancelled are called with it held.
 //
 // A step goes through these methods:
 //
@@ -48,13 +48,13 @@ type drive struct {
 
 	durable       *durablePlan // nil unless the run is durable
 	trace         *planTrace   // nil unless the node traces
-	wake          sync.Cond    // wakes Do: for toCompute, the end, or Host.Stop
+	wake          sync.Cond    // wakes Do: for the end, or Host.Stop
 	hook          runner.Hook  // the drive itself
 	index         int          // in Run.plans
 	steps         []stepState
 	firstAttempts []attempt     // the first attempt of each step
 	effects       []plan.Effect // not yet carried out
-	toCompute     []int         // steps whose input the goroutine in Do has to compute
+	toCompute     []int         // steps whose input has to be computed
 	inputs        []byte        // buffer that computed inputs are appended to
 	cmd           wire.Command  // the command being sent
 	now           time.Time     // when the report or timer being handled arrived
@@ -66,7 +66,9 @@ type drive struct {
 	settledOnce   bool // later results no longer change the user's Steps
 	withheld      bool // the context ended before Do: steps are not sent, and wait for Cancelled
 	holdsNode     bool // Host.Hold was called, for work that came after Do had returned
-	computesSoon  bool // durable: Do serves toCompute at once, so flush may wait for it
+	awaiting      bool // a goroutine is in await
+	computing     bool // an inputTask is serving toCompute
+	computesSoon  bool // durable: toCompute is served at once, so flush may wait for it
 	cancelPending bool // a context or timer may still call Cancelled
 
 	settledByReplay bool // durable: an earlier owner had finished the plan
@@ -273,27 +275,20 @@ func (d *drive) start() {
 	d.applyEffects()
 }
 
-// await waits until the plan has settled or the node has left, and computes inputs meanwhile. In a
-// durable run it also waits until all records are stored.
+// await waits until the plan has settled or the node has left, and has inputs computed meanwhile. In
+// a durable run it also waits until all records are stored.
 func (d *drive) await() {
 	ds := d.run.durable
-	for !d.machine.Settled() || len(d.toCompute) > 0 || ds != nil && ds.hasUnstored() {
+	d.awaiting = true
+	d.startComputing()
+
+	for d.computing || !d.machine.Settled() || ds != nil && ds.hasUnstored() {
+		if d.computing { // the user's functions run only while the handler is in Do
+			d.wake.Wait()
+			continue
+		}
 		if ds != nil && ds.stopErr != nil { // the next owner finishes the plan
 			break
-		}
-
-		if len(d.toCompute) > 0 {
-			i := d.toCompute[0]
-			d.toCompute = d.toCompute[:copy(d.toCompute, d.toCompute[1:])]
-			if d.steps[i].waiting { // else it was cancelled
-				d.computeInput(i)
-				d.applyEffects()
-				d.run.markChanged()
-			}
-			if ds != nil {
-				ds.flush(time.Now())
-			}
-			continue
 		}
 
 		select {
@@ -302,59 +297,14 @@ func (d *drive) await() {
 				_ = ds.releaseLease(&journal.Release{Reason: journal.Suspended})
 				continue
 			}
-			d.nodeLeft, d.returned = true, true
+			d.nodeLeft, d.returned, d.awaiting = true, true, false
 			return
 		default:
 			d.wake.Wait()
 		}
 	}
 
-	d.returned, d.computesSoon = true, false
-}
-
-// maxComputeDelay is how long computing an input may take before a durable run stops holding
-// results back to journal them together with the attempts that follow.
-const maxComputeDelay = time.Millisecond
-
-// maxInputBuffer is about how many bytes of computed inputs share one allocation.
-const maxInputBuffer = 4 << 10
-
-// computeInput calls the user's function for a step's input, with the run unlocked, and dispatches
-// the step.
-func (d *drive) computeInput(i int) {
-	s, t := d.plan.Steps[i], &d.steps[i]
-	if len(d.inputs) > maxInputBuffer {
-		d.inputs = nil
-	}
-	begin := len(d.inputs)
-
-	soon := d.computesSoon
-	d.computesSoon = false // flush must not wait for user code
-	began := time.Now()
-	d.run.mu.Unlock()
-	b, err := s.AppendInput(d.inputs)
-	d.run.mu.Lock()
-	d.now = time.Now()
-	d.computesSoon = soon && d.now.Sub(began) < maxComputeDelay
-
-	switch {
-	case !t.waiting || d.run.durable != nil && d.run.durable.stopErr != nil: // cancelled or stopped meanwhile
-		return
-	case err == nil && d.machine.Phase() != plan.Forward: // a step failed meanwhile: no step starts any more
-		err = fault.ErrCancelled
-	case err != nil:
-		err = fmt.Errorf("%w: %w", fault.ErrInvalid, err)
-	}
-
-	t.waiting = false
-	if err != nil {
-		d.journalNotSent(i, false, err)
-		d.finishStep(i, plan.NeverRan, true, err)
-		return
-	}
-
-	d.inputs, s.Input = b, b[begin:len(b):len(b)]
-	d.dispatch(i)
+	d.returned, d.awaiting, d.computesSoon = true, false, false
 }
 
 // applyEffects carries out the machine's effects, including those that are added meanwhile.
@@ -396,15 +346,6 @@ func (d *drive) applyEffects() {
 
 	d.effects = d.effects[:0]
 	d.settledOnce = d.settledOnce || d.machine.Settled()
-}
-
-// requestInput asks the goroutine in Do to compute a step's input.
-func (d *drive) requestInput(i int) {
-	d.steps[i].waiting = true
-	if !d.replaying() {
-		d.toCompute = append(d.toCompute, i)
-		d.wake.Signal()
-	}
 }
 
 // dispatch chooses a node for the next attempt of a step and sends the attempt. In a durable run

@@ -159,7 +159,7 @@ func (ds *durableState) flush(now time.Time) {
 	}
 }
 
-// aboutToCompute reports whether a goroutine in Do is about to compute an input. That goroutine
+// aboutToCompute reports whether a goroutine is about to compute an input. That goroutine
 // flushes afterwards.
 func (ds *durableState) aboutToCompute() bool {
 	return slices.ContainsFunc(ds.run.plans, func(x runPlan) bool {

@@ -21,6 +21,8 @@ type Host struct {
 	Log  *slog.Logger
 	Stop <-chan struct{} // closed when the node leaves without waiting any longer
 
+	Pool *runner.Pool // computes inputs; nil means a new goroutine each time
+
 	Meters *observe.Meters // may be nil
 	Tracer observe.Tracer  // nil if the node does not trace
 

@@ -142,7 +142,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 		r.durable.busy--
 		r.durable.updateSuspendTimer()
 	}
-	r.mu.Unlock() // not deferred: await unlocks mu around user code, which may panic
+	r.mu.Unlock()
 
 	if r.durable != nil {
 		_ = r.durable.cancelIfStopped() // f has the error already
