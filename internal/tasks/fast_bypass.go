@@ -85,15 +85,7 @@ func (f *FastQueue) tryBypass(js ...*Job) bool {
 			return false
 		}
 	}
-
-	w := f.builtin.local
-	for _, j := range js {
-		a := &j.first
-		a.Context, a.Kind, a.Number, a.Timeout, a.From = &j.ctx, j.spec.Kind, 1, j.spec.Timeout, f.node.Name
-		a.Reporter, a.job, a.worker = f.builtin, j, w
-		j.name.origin = f.origin
-	}
-	return w.enqueueBypassed(js, f.now)
+	return f.builtin.local.enqueueBypassed(f, js)
 }
 
 // bypassState is the worker's side of the bypass.
@@ -139,7 +131,7 @@ func (w *Worker) closeBypass() (last, ended uint64, running, waiting []*Attempt)
 }
 
 // enqueueBypassed enqueues the first attempts of all jobs, or of none and reports false.
-func (w *Worker) enqueueBypassed(js []*Job, now func() int64) bool {
+func (w *Worker) enqueueBypassed(f *FastQueue, js []*Job) bool {
 	w.mu.Lock()
 	if !w.bypass.open || w.queue.Len()+w.running+len(js) > w.bypass.capacity {
 		w.mu.Unlock()
@@ -148,16 +140,22 @@ func (w *Worker) enqueueBypassed(js []*Job, now func() int64) bool {
 
 	at := int64(0) // the clock is read only for tasks that must wait
 	if w.queue.Len()+w.running+len(js) > w.slots {
-		at = now()
+		at = f.now()
 	}
+
+	// One pass sets all fields: many jobs do not fit into the processor's cache.
 	for _, j := range js {
 		w.bypass.lastNumber++
-		j.name.number, j.queuedAt = w.bypass.lastNumber, at
+		j.name, j.queuedAt = taskName{f.origin, w.bypass.lastNumber}, at
 		if j.body.ReturnsReliably() {
 			j.inlineWorker = w
 		}
-		j.first.name, j.first.state, j.first.bypassed = j.name, attemptQueued, true
-		w.queue.Push(&j.first)
+
+		a := &j.first
+		a.Context, a.Kind, a.Number, a.Timeout, a.From = &j.ctx, j.spec.Kind, 1, j.spec.Timeout, f.node.Name
+		a.Reporter, a.job, a.worker = f.builtin, j, w
+		a.name, a.state, a.bypassed = j.name, attemptQueued, true
+		w.queue.Push(a)
 	}
 
 	start := w.claimStartLocked()
