@@ -30,7 +30,7 @@ type subject struct {
 
 var curves = []curve{
 	{"entries", 1e3, 1e7, 1, openEntries},
-	{"objects", 1e3, 1e7, 1, openObjects},
+	{"objects", 1e3, 1e6, 1, openObjects},
 	{"tasks", 1e3, 1e6, 4, openTasks},
 	{"runs", 1e3, 1e6, 20, openRuns},
 	{"watchers", 1, 1e3, 1, openWatchers},
@@ -60,13 +60,19 @@ func openEntries(ctx context.Context, c *cluster) (subject, error) {
 	return inOrderAndAtRandom(func(i int) error { return m.Store(ctx, i, value) }), nil
 }
 
-// openObjects adds to one of many counters.
-func openObjects(ctx context.Context, c *cluster) (subject, error) {
-	n, err := c.join(ctx)
+// openObjects adds to one of many counters. Three nodes share them, since one cannot use ten million.
+func openObjects(ctx context.Context, c *cluster) (_ subject, err error) {
+	var nodes [3]*distgear.Node
+	for i := range nodes {
+		if nodes[i], err = c.join(ctx); err != nil {
+			return subject{}, err
+		}
+	}
+
 	return inOrderAndAtRandom(func(i int) error {
-		_, err := shared.NewCounter(n, "counter-"+strconv.Itoa(i)).Add(ctx, 1)
+		_, err := shared.NewCounter(nodes[i%len(nodes)], "counter-"+strconv.Itoa(i)).Add(ctx, 1)
 		return err
-	}), err
+	}), nil
 }
 
 // openTasks runs tasks in a durable executor in which many others wait.

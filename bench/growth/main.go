@@ -69,7 +69,7 @@ func drawAll(ctx context.Context, pattern string, o options) error {
 		return err
 	}
 
-	fmt.Println("| curve | size | operations/s | hub's µs for each | longest wait, ms | hub, MiB |\n|---|---|---|---|---|---|")
+	fmt.Println("| curve | size | operations/s | hub's µs for each | longest wait, ms | of a plain sync | hub, MiB |\n|---|---|---|---|---|---|---|")
 	for _, c := range curves {
 		if selected.MatchString(c.name) {
 			if err := draw(ctx, c, o); err != nil {
@@ -133,7 +133,16 @@ func draw(ctx context.Context, cv curve, o options) error {
 	if err != nil {
 		return err
 	}
-	longestWait := c.timeWaits(ctx, bystander)
+
+	// The second shows what the machine alone makes a synced write wait.
+	counter := shared.NewCounter(bystander, "bystander")
+	longestWait := c.timeWaits(ctx, func() { counter.Add(ctx, 1) })
+	file, err := os.CreateTemp(dir, "synced-")
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	longestSync := c.timeWaits(ctx, func() { file.WriteString(value); file.Sync() })
 
 	last := cv.last
 	if o.maxSize > 0 {
@@ -152,7 +161,7 @@ func draw(ctx context.Context, cv curve, o options) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("| %s | %d | %.0f | %.2f | %.0f | %.0f |\n", cv.name, size, rate, cpu*1e6, longestWait().Seconds()*1e3, memory/(1<<20))
+		fmt.Printf("| %s | %d | %.0f | %.2f | %.0f | %.0f | %.0f |\n", cv.name, size, rate, cpu*1e6, longestWait(), longestSync(), memory/(1<<20))
 	}
 	return nil
 }
@@ -172,21 +181,20 @@ func (c *cluster) timeProbe(s subject, size, count int) (rate, cpu float64, err 
 	return float64(count) / took.Seconds(), (after.Values["cpu"] - before.Values["cpu"]) / float64(count), errors.Join(err, askErr)
 }
 
-// timeWaits has a node add to a counter every 5 ms. The function that it returns gives the longest
-// wait since its last call.
-func (c *cluster) timeWaits(ctx context.Context, n *distgear.Node) func() time.Duration {
+// timeWaits calls do every 5 ms. The function that it returns gives the longest time of a call since
+// it was last called, in ms.
+func (c *cluster) timeWaits(ctx context.Context, do func()) func() float64 {
 	var longest atomic.Int64
-	counter := shared.NewCounter(n, "bystander")
 	c.wg.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 			began := time.Now()
-			counter.Add(ctx, 1) // a failure shows as a long wait
+			do()
 			if took := int64(time.Since(began)); took > longest.Load() {
 				longest.Store(took)
 			}
 		}
 	})
-	return func() time.Duration { return time.Duration(longest.Swap(0)) }
+	return func() float64 { return float64(longest.Swap(0)) / 1e6 }
 }
 
 // inParallel calls do for the numbers from first to before end, with callers calls at a time.

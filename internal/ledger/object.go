@@ -13,6 +13,9 @@ import (
 // ErrGone is the error of operations on an object that was destroyed or closed.
 var ErrGone = errors.New("client: the object was destroyed")
 
+// errTooManyObjects is the error of operations on an object for which the session has no handle left.
+var errTooManyObjects = fmt.Errorf("a node can use %d shared objects at once: destroy some, or keep such values in a Map", proto.MaxHandles)
+
 // KindError is the error when the name of an object belongs to one of another
 // kind, or to one that was made with another parameter. Nothing was changed.
 type KindError struct {
@@ -217,6 +220,10 @@ func (o *Object) sendOpen(ctx context.Context, in machine.Session, diskFull <-ch
 		return nil
 	}
 
+	if o.handle > proto.MaxHandles {
+		return errTooManyObjects
+	}
+
 	op := proto.Op{Verb: proto.VerbOpen, A: uint64(o.kind), B: o.param, Key: []byte(o.name)}
 	a, err := o.doIn(ctx, in, op, once, nil, diskFull)
 	if err != nil {
@@ -301,6 +308,10 @@ func (o *Object) Close() {
 }
 
 func (c *Client) freeHandle(handle uint64) {
+	if handle > proto.MaxHandles { // it is of no use
+		return
+	}
+
 	c.objectsMu.Lock()
 	c.freeHandles = append(c.freeHandles, handle)
 	c.objectsMu.Unlock()

@@ -47,6 +47,9 @@ func UserError(err error, w Wording) error {
 		}
 		return fmt.Errorf("%w: %s: more than %d bytes", fault.ErrInvalid, w.Subject, MaxOpSize)
 
+	case errors.Is(err, errTooManyObjects):
+		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, w.Subject, err)
+
 	case errors.Is(err, ErrNoAnswer):
 		return fmt.Errorf("%w: %s: %w", fault.ErrUnknown, w.Subject, err)
 

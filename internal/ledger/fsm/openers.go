@@ -16,7 +16,7 @@ func (p *openers) handleOf(ses *session) uint64 {
 	return uint64(p.more[ses])
 }
 
-// addOpener records a session's handle, which is at most maxHandles.
+// addOpener records a session's handle, which is at most proto.MaxHandles.
 func (p *openers) addOpener(ses *session, handle uint64) {
 	switch {
 	case p.ses == nil:

@@ -500,7 +500,7 @@ func (x *restorer) readSession(r *machine.Reader) {
 	ses := &session{id: machine.Session(r.Uvarint()), name: string(r.Bytes()), quiet: r.Bool()}
 	ses.ttl, ses.stamp, ses.applied, ses.out.last = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
 
-	ses.handles = make([]*object, r.Uint(maxHandles))
+	ses.handles = make([]*object, r.Uint(proto.MaxHandles))
 	for range r.Count(3) {
 		h := r.Uvarint()
 		if ses.object(h) != nil || h == 0 || h > uint64(len(ses.handles)) {

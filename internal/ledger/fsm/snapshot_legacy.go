@@ -100,7 +100,7 @@ func parseLegacySession(r *machine.Reader, version byte, all []*object) (*sessio
 			o = &object{kind: proto.Kind(r.Byte()), gone: true}
 			ses.markUnlisted(i + 1)
 		case handleOpen:
-			if o = objectAt(all, r.Uvarint()); o == nil || o.handleOf(ses) != 0 || i >= maxHandles {
+			if o = objectAt(all, r.Uvarint()); o == nil || o.handleOf(ses) != 0 || i >= proto.MaxHandles {
 				return nil, errSnapshot
 			}
 			o.addOpener(ses, i+1)

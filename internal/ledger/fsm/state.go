@@ -338,15 +338,13 @@ func (ses *session) object(handle uint64) *object {
 	return ses.handles[handle-1]
 }
 
-const maxHandles = 1 << 22 // objects that one session may have open
-
 // open binds Handle to the object named Key, and creates the object with kind A and parameter B if
 // needed. Handles need not be consecutive: in a new session a node reopens the objects it uses under
 // their old handles. If the object has another kind or parameter, the answer is Invalid with the
 // kind in Num and the parameter in Aux.
 func (c *call) open() {
 	h, name, kind := c.op.Handle, string(c.op.Key), proto.Kind(c.op.A)
-	if h == 0 || h > maxHandles || c.ses.object(h) != nil || !kind.Known() || name == "" {
+	if h == 0 || h > proto.MaxHandles || c.ses.object(h) != nil || !kind.Known() || name == "" {
 		c.answer(machine.Invalid, 0, 0)
 		return
 	}

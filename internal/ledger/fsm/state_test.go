@@ -429,7 +429,7 @@ func FuzzFrame(f *testing.F) {
 func TestShard_ANewSessionOpensHighHandles(t *testing.T) {
 	w := newWorld()
 	w.Apply(1, opening(7))
-	for i, h := range []uint64{50_000, maxHandles, maxHandles + 1, 3} {
+	for i, h := range []uint64{50_000, proto.MaxHandles, proto.MaxHandles + 1, 3} {
 		w.Apply(int64(i)+2, entry(7, uint64(2*i)+1, 0,
 			proto.Op{Verb: proto.VerbOpen, Handle: h, Req: uint64(2*i) + 1, A: uint64(proto.KindCounter), Key: fmt.Append(nil, "c", h)},
 			proto.Op{Verb: proto.VerbCounterAdd, Handle: h, Req: uint64(2*i) + 2, A: 5}))

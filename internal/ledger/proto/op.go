@@ -63,3 +63,6 @@ func (o *Op) RefusedWhenFull() bool {
 	}
 	return false
 }
+
+// MaxHandles is how many objects one session may have open.
+const MaxHandles = 1 << 22
