@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,6 +63,9 @@ func leftOut(row, side string) string {
 	}
 	if strings.HasPrefix(row, "shared-takeover-") && row != "shared-takeover-hub" {
 		return "ten seconds, for the code of shared-takeover-hub once more: go run . -quick -run takeover"
+	}
+	if strings.HasPrefix(row, "three-") && !slices.Contains([]string{"three-map/distgear", "three-map/one-hub", "three-map/etcd", "three-map/jetstream", "three-queue/jetstream"}, row+"/"+side) {
+		return "seconds to start three servers, for the code of another row once more: go run . -quick -run ^three-"
 	}
 	return ""
 }

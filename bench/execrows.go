@@ -140,10 +140,10 @@ func execRows() []row {
 // durableRows returns the rows about durable events.
 func durableRows() []row {
 	all := []string{"distgear", "dbos", "goworkflows", "temporal"}
-	against := func(value, unit string, scale float64, ours, temporal float64, atMost bool) []line {
+	against := func(value, unit string, scale float64, dbos, goWorkflows, temporal float64, atMost bool) []line {
 		return []line{
-			{value: value, What: value, Unit: unit, scale: scale, bar: bar{limit: ours, atMost: atMost, of: "dbos"}},
-			{value: value, What: "the same, to go-workflows", Unit: unit, scale: scale, bar: bar{limit: ours, atMost: atMost, of: "goworkflows"}},
+			{value: value, What: value, Unit: unit, scale: scale, bar: bar{limit: dbos, atMost: atMost, of: "dbos"}},
+			{value: value, What: "the same, to go-workflows", Unit: unit, scale: scale, bar: bar{limit: goWorkflows, atMost: atMost, of: "goworkflows"}},
 			{value: value, What: "the same, to Temporal", Unit: unit, scale: scale, bar: bar{limit: temporal, atMost: atMost, of: "temporal"}},
 		}
 	}
@@ -160,7 +160,7 @@ func durableRows() []row {
 				}
 				return spec{Count: 200, Window: 20 * time.Second}
 			},
-			lines: append(against("p50", "ms", 1e-6, 1.0/5, 1.0/10, true),
+			lines: append(against("p50", "ms", 1e-6, 1.0/3, 1.0/5, 1.0/10, true),
 				line{value: "p50", What: "the same, in ms", Unit: "ms", scale: 1e-6, bar: bar{limit: 6, atMost: true}},
 				line{value: "p99", What: "p99", Unit: "ms", scale: 1e-6}),
 		},
@@ -175,7 +175,7 @@ func durableRows() []row {
 				}
 				return spec{Callers: 256, Warm: 3 * time.Second, Window: 10 * time.Second}
 			},
-			lines: against("rate", "1/s", 1, 20, 20, false),
+			lines: against("rate", "1/s", 1, 20, 20, 20, false),
 		},
 		{
 			Name:  "durable-cost",

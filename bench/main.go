@@ -23,6 +23,7 @@
 // # Files
 //
 //   - rows.go, sharedrows.go, execrows.go, programrows.go: the rows, with their sizes and targets
+//   - threerows.go: rows of durable work again, with three servers
 //   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
 //   - takeover.go, foreign.go: trials that kill a hub, on embedded and on external NATS servers
 //   - programs.go: building and starting the programs of the sides
@@ -77,8 +78,8 @@ func run(args []string, stdout, stderr io.Writer) error {
 	fs.IntVar(&o.N, "n", 5, "`rounds`; the table shows medians")
 	fs.BoolVar(&o.JSON, "json", false, "print JSON")
 	fs.BoolVar(&o.Quick, "quick", false, "small sizes: shows that it works, measures nothing")
-	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river", "`sides` to run; temporal too, if named")
-	fs.Var(&o.Program, "program", "`SIDE=PATH`: the program of a side that this module does not import (dbos, goworkflows) or that is built already (temporal); may be repeated")
+	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream", "`sides` to run; temporal too, if named")
+	fs.Var(&o.Program, "program", "`SIDE=PATH`: the program of a side that this module does not import (dbos, goworkflows) or that is built already (temporal, rivals); may be repeated")
 	fs.StringVar(&o.Dir, "dir", os.TempDir(), "`folder` on a disk, for what is to be durable")
 	fs.StringVar(&o.Hub, "hub", "own", "the process that hosts the NATS server, for both sides alike: `own|caller`")
 	fs.StringVar(&o.Server, "server", "plain", "the server of the plain NATS side: `plain|hub`, one with default options or DistGear's hub")

@@ -29,7 +29,7 @@ func (n programPaths) String() string { return fmt.Sprint(map[string]string(n)) 
 // Set parses SIDE=PATH.
 func (n *programPaths) Set(text string) error {
 	side, path, ok := strings.Cut(text, "=")
-	if !ok || titles[side] == "" || path == "" {
+	if !ok || titles[side] == "" && side != "rivals" || path == "" {
 		return fmt.Errorf("SIDE=PATH is asked for, not %q", text)
 	}
 
@@ -57,8 +57,11 @@ func (p *programs) ensureDir() (err error) {
 	return os.Mkdir(filepath.Join(p.dir, "empty"), 0o755)
 }
 
-// build builds a program of this module, once.
+// build builds a program of this module, once, unless -program names it.
 func (p *programs) build(folder string) (bin string, err error) {
+	if p.paths[folder] != "" {
+		return p.paths[folder], nil
+	}
 	if err := p.ensureDir(); err != nil {
 		return "", err
 	}
@@ -76,11 +79,18 @@ func (p *programs) build(folder string) (bin string, err error) {
 // startChild starts a process of a trial. Depending on the side, it runs this binary, the rivals'
 // program, Temporal's, or one given with -program.
 func (p *programs) startChild(sp spec) (*proc.Child, error) {
-	var bin string
-	var err error
+	bin, err := p.locate(sp)
+	if err != nil {
+		return nil, err
+	}
+	return proc.StartProgram(bin, sp)
+}
+
+// locate returns the program of a process, and builds it if necessary.
+func (p *programs) locate(sp spec) (bin string, err error) {
 	switch {
-	case sp.Side == "distgear":
-		return proc.StartSelf(sp)
+	case sp.Side == "distgear", sp.Side == "jetstream":
+		return os.Executable()
 	case sp.Side == "dbos" && sp.Role == "hub": // PostgreSQL
 		bin, err = p.build("rivals")
 	case p.paths[sp.Side] != "":
@@ -92,10 +102,7 @@ func (p *programs) startChild(sp spec) (*proc.Child, error) {
 	default:
 		bin, err = p.build("rivals")
 	}
-	if err != nil {
-		return nil, err
-	}
-	return proc.StartProgram(bin, sp)
+	return bin, err
 }
 
 // buildDurable builds the program of Temporal's side and, beside it, Temporal's server. They are

@@ -57,7 +57,7 @@ func (b bar) String() string {
 		return fmt.Sprintf("%s %s + %g", sign, b.of, b.limit)
 	}
 	if b.of != "" {
-		return fmt.Sprintf("%s %g × %s", sign, b.limit, b.of)
+		return fmt.Sprintf("%s %.3g × %s", sign, b.limit, b.of)
 	}
 	return fmt.Sprintf("%s %s", sign, formatNumber(b.limit))
 }
@@ -244,7 +244,7 @@ func rows() []row {
 			trial: startupTrial,
 			lines: started(150),
 		},
-	}, slices.Concat(observedRows(timed(1024), counted(0, 0)), sharedRows(), execRows(), durableRows(), programRows(), objectRows(), pagedRows())...)
+	}, slices.Concat(observedRows(timed(1024), counted(0, 0)), sharedRows(), execRows(), durableRows(), threeHubRows(), programRows(), objectRows(), pagedRows())...)
 }
 
 // rowResult holds the results of all rounds of a row.

@@ -59,6 +59,14 @@ func sharedRows() []row {
 			lines: perCall(bar{limit: 150, atMost: true}),
 		},
 		{
+			Name:  "shared-lock-latency",
+			What:  "lock and unlock of a lock that another node used last, server syncs to disk",
+			sides: []string{"distgear", "etcd"},
+			size:  sequential,
+			trial: remoteTrial,
+			lines: microsecondLines(),
+		},
+		{
 			Name:  "shared-alone-mutex",
 			What:  "alone: lock and unlock (Go: sync.Mutex)",
 			sides: []string{"distgear", "go"},
@@ -145,6 +153,18 @@ func sharedRows() []row {
 	return append(rows, valueRows(sized, perCall)...)
 }
 
+// sequential is the size of a row that times one operation after another.
+func sequential(quick bool) spec {
+	if quick {
+		return spec{Callers: 1, Count: 20}
+	}
+	return spec{Callers: 1, Count: 1000}
+}
+
+func microsecondLines() []line {
+	return []line{{value: "p50", What: "p50", Unit: "µs"}, {value: "p99", What: "p99", Unit: "µs"}}
+}
+
 func foreignSize(quick bool) spec {
 	if quick {
 		return spec{Callers: 4, Count: 1}
@@ -188,10 +208,18 @@ func valueRows(sized func(callers, count int, window time.Duration) func(bool) s
 		{
 			Name:  "shared-map",
 			What:  "durable map: stores, 256 in flight, 100 B; each key read again by another node",
-			sides: own,
+			sides: []string{"distgear", "etcd"},
 			size:  sized(256, 0, 4*time.Second),
 			trial: mapTrial,
 			lines: rate(150e3),
+		},
+		{
+			Name:  "shared-map-latency",
+			What:  "durable map: one store after another",
+			sides: []string{"distgear", "etcd"},
+			size:  sequential,
+			trial: mapTrial,
+			lines: microsecondLines(),
 		},
 		{
 			Name:  "shared-queue",

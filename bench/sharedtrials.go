@@ -17,17 +17,21 @@ import (
 type testbed struct {
 	processes
 	dir     string
-	hub     *proc.Child
+	hub     *proc.Child // nil with three servers
+	three   *fleet      // nil with one
 	callers []*proc.Child
 }
 
 func (s *testbed) stop() {
 	s.processes.stop()
+	if s.three != nil {
+		s.three.stop()
+	}
 	os.RemoveAll(s.dir)
 }
 
-// startTestbed starts a server and one process per role. If durable is set, the server keeps its
-// data on disk.
+// startTestbed starts one server or three, and one process per role. If durable is set, the servers
+// keep their data on disk.
 func startTestbed(sp spec, o options, durable bool, roles ...string) (s *testbed, err error) {
 	opened := new(testbed) // for the cleanup: error returns set s to nil
 	s = opened
@@ -40,23 +44,19 @@ func startTestbed(sp spec, o options, durable bool, roles ...string) (s *testbed
 		}
 	}()
 
-	h := sp
-	h.Role = "hub"
-	if durable || sp.Side != "distgear" {
-		if durable && !o.Quick && inMemory(s.dir) {
-			return nil, fmt.Errorf("%s is in memory: name a folder on a disk with -dir", o.Dir)
-		}
-		h.Dir = filepath.Join(s.dir, "hub")
-		if err := os.Mkdir(h.Dir, 0o700); err != nil {
-			return nil, err
-		}
+	if durable && !o.Quick && inMemory(s.dir) {
+		return nil, fmt.Errorf("%s is in memory: name a folder on a disk with -dir", o.Dir)
 	}
-	if s.hub, err = o.programs.startChild(h); err != nil {
+	if sp.Three {
+		sp.URL, err = s.startThree(sp, o)
+	} else {
+		sp.URL, err = s.startOne(sp, o, durable)
+	}
+	if err != nil {
 		return nil, err
 	}
-	s.all = append(s.all, s.hub)
 
-	sp.URL, sp.Page = s.hub.Ready.URL, filepath.Join(s.dir, "page")
+	sp.Page = filepath.Join(s.dir, "page")
 	if err := proc.NewPage(sp.Page); err != nil {
 		return nil, err
 	}
@@ -69,10 +69,43 @@ func startTestbed(sp spec, o options, durable bool, roles ...string) (s *testbed
 		s.all, s.callers = append(s.all, p), append(s.callers, p)
 	}
 
-	if sp.Side == "distgear" && sp.Profile != "" {
+	if sp.Side == "distgear" && sp.Profile != "" && !sp.Three {
 		_, err = s.hub.Ask("run") // starts the hub's CPU profile
 	}
 	return s, err
+}
+
+// startOne starts a single server and returns its address.
+func (s *testbed) startOne(sp spec, o options, durable bool) (url string, err error) {
+	sp.Role = "hub"
+	if durable || sp.Side != "distgear" {
+		sp.Dir = filepath.Join(s.dir, "hub")
+		if err := os.Mkdir(sp.Dir, 0o700); err != nil {
+			return "", err
+		}
+	}
+
+	if s.hub, err = o.programs.startChild(sp); err != nil {
+		return "", err
+	}
+	s.all = append(s.all, s.hub)
+	return s.hub.Ready.URL, nil
+}
+
+// startThree starts three servers and returns the addresses for their clients. DistGear's nodes get
+// that of a standby: two nodes in three would choose one, and chance would differ between trials.
+func (s *testbed) startThree(sp spec, o options) (urls string, err error) {
+	f, err := startFleet(sp, o)
+	if err != nil {
+		return "", err
+	}
+	s.three = f
+	if sp.Side != "distgear" {
+		return f.urls(), nil
+	}
+
+	w, err := f.findWriter()
+	return f.hubs[(w+1)%3].Ready.URL, err
 }
 
 // askAll asks all callers concurrently.
@@ -88,7 +121,7 @@ func (s *testbed) askAll(question string) ([]reply, error) {
 
 // remoteTrial runs one caller against a server in another process.
 func remoteTrial(sp spec, o options) (map[string]float64, error) {
-	s, err := startTestbed(sp, o, sp.Side == "etcd", "caller") // etcd is always durable
+	s, err := startTestbed(sp, o, sp.Side == "etcd" || sp.Row == "shared-lock-latency", "caller") // etcd is always durable
 	if err != nil {
 		return nil, err
 	}

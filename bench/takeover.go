@@ -47,7 +47,13 @@ func freeAddrs(n int) (all []string, err error) {
 	return all, err
 }
 
+// startFleet starts three servers of sp.Side, each with a folder of its own.
 func startFleet(sp spec, o options) (f *fleet, err error) {
+	bin, err := o.programs.locate(sp)
+	if err != nil {
+		return nil, err
+	}
+
 	f = new(fleet)
 	started := f
 	defer func() {
@@ -71,16 +77,15 @@ func startFleet(sp spec, o options) (f *fleet, err error) {
 		h.Role, h.Name, h.Route, h.Peers, h.Listen = "hub", fmt.Sprint("h", i), addrs[i], addrs[:3], addrs[3+i]
 		h.Dir = filepath.Join(f.dir, h.Name)
 		f.specs[i] = h
-		wg.Go(func() { f.hubs[i], errs[i] = o.programs.startChild(h) })
+		wg.Go(func() { f.hubs[i], errs[i] = proc.StartProgram(bin, h) })
 	}
 	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
+	return f, errors.Join(errs...)
+}
 
-	urls := "nats://" + addrs[3] + ",nats://" + addrs[4] + ",nats://" + addrs[5]
-	f.conn, err = nats.Connect(urls, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
-	return f, err
+// urls returns the comma-separated addresses of the servers.
+func (f *fleet) urls() string {
+	return f.hubs[0].Ready.URL + "," + f.hubs[1].Ready.URL + "," + f.hubs[2].Ready.URL
 }
 
 func (f *fleet) stop() {
@@ -170,6 +175,9 @@ func takeoverTrial(sp spec, o options) (map[string]float64, error) {
 		return nil, err
 	}
 	defer f.stop()
+	if f.conn, err = nats.Connect(f.urls(), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond)); err != nil {
+		return nil, err
+	}
 
 	var all, others []float64
 	var sum additions

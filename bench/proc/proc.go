@@ -49,6 +49,7 @@ type Spec struct {
 	Listen   string        // where a hub listens; empty means a port of the system's choice
 	Route    string        // of a hub among several
 	Peers    []string      // routes of all hubs
+	Three    bool          // the trial has three servers instead of one
 	TLS      string        // folder of certificates; empty means none
 	Rights   string        // the hub's rights file; empty means none
 }

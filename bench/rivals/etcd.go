@@ -5,15 +5,18 @@ import (
 	"errors"
 	"net"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/bench/proc"
+	"github.com/distgear/distgear/bench/sides"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
 // etcdServer runs a server with default options, which syncs each write before acknowledging it.
+// With sp.Peers it is one member of three, each named by its route.
 func etcdServer(sp proc.Spec) (*proc.Role, error) {
 	cfg := embed.NewConfig()
 	cfg.Dir = sp.Dir
@@ -27,9 +30,17 @@ func etcdServer(sp proc.Spec) (*proc.Role, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(sp.Peers) > 0 {
+		cfg.Name, client.Host, peer.Host = sp.Route, sp.Listen, sp.Route
+	}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
+	for _, other := range sp.Peers {
+		if other != sp.Route {
+			cfg.InitialCluster += "," + other + "=http://" + other
+		}
+	}
 
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
@@ -54,11 +65,18 @@ func freeURL() (url.URL, error) {
 	return url.URL{Scheme: "http", Host: l.Addr().String()}, nil
 }
 
-// etcdCaller uses one connection, and one session per caller: a Mutex is re-entrant within a session.
+// etcdCaller uses one client. For locks it has one session per caller: a Mutex is re-entrant within
+// a session.
 func etcdCaller(sp proc.Spec) (*proc.Role, error) {
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{sp.URL}, DialTimeout: 10 * time.Second})
+	c, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(sp.URL, ","), DialTimeout: 10 * time.Second})
 	if err != nil {
 		return nil, err
+	}
+
+	if strings.HasPrefix(sp.Row, "shared-map") {
+		rl := &proc.Role{Answers: map[string]func(string) (proc.Reply, error){}, Stop: func() { c.Close() }}
+		sides.MapAnswers(sp, etcdMap{c}, rl.Answers)
+		return rl, nil
 	}
 
 	ctx := context.Background()
@@ -70,4 +88,28 @@ func etcdCaller(sp proc.Spec) (*proc.Role, error) {
 		m := concurrency.NewMutex(s, "/bench/"+name)
 		return proc.Locker{Lock: func() (uint64, error) { return 0, m.Lock(ctx) }, Unlock: func() error { return m.Unlock(ctx) }}, nil
 	}, func() { c.Close() })
+}
+
+// etcdMap is all keys of etcd as a sides.Map.
+type etcdMap struct{ c *clientv3.Client }
+
+func (m etcdMap) Store(ctx context.Context, key, value string) error {
+	_, err := m.c.Put(ctx, key, value)
+	return err
+}
+
+func (m etcdMap) Load(ctx context.Context, key string) (string, bool, error) {
+	r, err := m.c.Get(ctx, key)
+	if err != nil || len(r.Kvs) == 0 {
+		return "", false, err
+	}
+	return string(r.Kvs[0].Value), true, nil
+}
+
+func (m etcdMap) Len(ctx context.Context) (int, error) {
+	r, err := m.c.Get(ctx, "", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	if err != nil {
+		return 0, err
+	}
+	return int(r.Count), nil
 }

@@ -1,6 +1,6 @@
-// Command rivals implements the sides of etcd and redsync (locks), and of pond, ants, asynq and
-// River (tasks). It also hosts their servers: etcd in its own process, redis-server and PostgreSQL
-// as children. Command bench starts it.
+// Command rivals implements the sides of etcd (locks, maps), redsync (locks), and pond, ants, asynq
+// and River (tasks). It also hosts their servers: etcd in its own process, redis-server and
+// PostgreSQL as children. Command bench starts it.
 //
 // It is a separate program so that its imports do not add to the memory of the other sides.
 package main
@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/distgear/distgear/bench/proc"
+	"github.com/distgear/distgear/bench/sides"
 )
 
 func main() { os.Exit(proc.Run(newRole)) }
@@ -46,7 +47,12 @@ func lockRole(sp proc.Spec, locker func(name string) (proc.Locker, error), stop 
 	run := func(string) (proc.Reply, error) {
 		return proc.Contend(sp, func(int) (proc.Locker, error) { return locker("contended") })
 	}
-	if sp.Row == "shared-lock" {
+	switch sp.Row {
+	case "shared-lock-latency":
+		run = func(string) (proc.Reply, error) {
+			return sides.TakeTurns(sp, func(int) (proc.Locker, error) { return locker("turns") })
+		}
+	case "shared-lock":
 		run = func(string) (proc.Reply, error) {
 			l, err := locker("uncontended")
 			if err != nil {

@@ -28,7 +28,7 @@ func natsServer() (*server.Server, error) {
 }
 
 // natsMember starts one of the three servers of a JetStream cluster. sp gives its name, addresses
-// and folder; the other options are the defaults.
+// and folder. The other options are the defaults, except that the side jetstream syncs every write.
 func natsMember(sp spec) (*server.Server, error) {
 	listen, err := net.ResolveTCPAddr("tcp", sp.Listen)
 	if err != nil {
@@ -41,7 +41,8 @@ func natsMember(sp spec) (*server.Server, error) {
 
 	o := &server.Options{
 		ServerName: sp.Name, Host: listen.IP.String(), Port: listen.Port, NoSigs: true, NoLog: true, JetStream: true, StoreDir: sp.Dir,
-		Cluster: server.ClusterOpts{Name: "foreign", Host: route.IP.String(), Port: route.Port},
+		Cluster:    server.ClusterOpts{Name: "foreign", Host: route.IP.String(), Port: route.Port},
+		SyncAlways: sp.Side == "jetstream",
 	}
 	for _, p := range sp.Peers {
 		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: p})

@@ -40,6 +40,8 @@ func sharedRole(sp spec) (*role, error) {
 	switch sp.Row {
 	case "shared-lock":
 		answers["run"] = func(string) (reply, error) { return measureUncontended(sp, n) }
+	case "shared-lock-latency":
+		answers["run"] = func(string) (reply, error) { return measureLockFetch(sp, n) }
 	case "shared-alone-mutex":
 		answers["run"] = func(string) (reply, error) {
 			m := shared.NewMutex(n, "alone")
@@ -125,6 +127,48 @@ func measureUncontended(sp spec, n *distgear.Node) (reply, error) {
 			last = t
 		}
 		return s.Unlock()
+	})
+}
+
+// measureLockFetch times a lock that n and a second node in this process take in turns.
+func measureLockFetch(sp spec, n *distgear.Node) (reply, error) {
+	cfg := gearConfig("second")
+	cfg.Hub = sp.URL
+	second, err := distgear.Join(context.Background(), cfg)
+	if err != nil {
+		return reply{}, err
+	}
+	defer second.Leave(context.Background())
+
+	nodes := [2]*distgear.Node{n, second}
+	return TakeTurns(sp, func(i int) (proc.Locker, error) { return gearLocker(nodes[i])(0) })
+}
+
+// TakeTurns times Lock and Unlock by two lockers that alternate, so that the other one has always
+// used the lock last. It checks that the tokens increase, if the side has tokens.
+func TakeTurns(sp proc.Spec, locker func(i int) (proc.Locker, error)) (_ proc.Reply, err error) {
+	var lockers [2]proc.Locker
+	for i := range lockers {
+		if lockers[i], err = locker(i); err != nil {
+			return reply{}, err
+		}
+	}
+
+	var turn, last uint64
+	return measureLatency(sp, func(int) func(int) error {
+		return func(int) error {
+			turn++
+			l := lockers[turn%2]
+			token, err := l.Lock()
+			if err != nil {
+				return err
+			}
+			if token != 0 && token <= last {
+				return fmt.Errorf("token %d after %d", token, last)
+			}
+			last = token
+			return l.Unlock()
+		}
 	})
 }
 

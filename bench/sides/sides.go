@@ -8,6 +8,7 @@
 //   - exec.go: executors
 //   - durable.go, waiting.go: durable events
 //   - shared.go, values.go: locks, maps and queues, of DistGear and of Go
+//   - jetstream.go: a map and a queue on JetStream, by hand
 //   - adder.go: the load during a hub takeover
 //   - load.go, memory.go: the payloads, timed loops and checks that all sides share
 package sides
@@ -44,6 +45,8 @@ func New(sp proc.Spec) (*proc.Role, error) {
 		return goRole(sp)
 	case "nats":
 		return natsRole(sp)
+	case "jetstream":
+		return jetStreamRole(sp)
 	case "grpc":
 		return grpcRole(sp)
 	}

@@ -33,17 +33,15 @@ func valueAnswers(sp spec, n *distgear.Node, answers map[string]func(string) (re
 		answers["run"] = func(string) (reply, error) {
 			return measureQueue(sp, func(v int64) error { return q.Put(ctx, v) }, func() (int64, error) { return q.Take(ctx) })
 		}
-	case "shared-map":
-		s := &mapLoad{m: m(), done: make([]int, sp.Callers)}
-		answers["run"] = func(string) (reply, error) { return s.run(sp) }
-		answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(s.done)}, nil }
-		answers["check"] = func(arg string) (reply, error) { return reply{}, s.check(arg) }
+	case "shared-map", "shared-map-latency":
+		MapAnswers(sp, gearMap{m()}, answers)
 	case "shared-queue", "shared-queue-many":
-		p := &queueLoad{batched: sp.Row == "shared-queue-many", q: shared.NewQueue[int64](n, "queue", 8192), done: make([]int, sp.Callers)}
-		answers["run"] = func(string) (reply, error) { return p.run(sp) }
-		answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(p.done)}, nil }
-		answers["take"] = func(string) (reply, error) { p.startConsumers(sp); return reply{}, nil }
-		answers["check"] = func(arg string) (reply, error) { return reply{}, p.check(arg) }
+		q := shared.NewQueue[int64](n, "queue", queueCapacity)
+		p := &queueLoad{put: q.Put, take: q.Take, done: make([]int, sp.Callers)}
+		if sp.Row == "shared-queue-many" {
+			p.batched = q
+		}
+		p.register(sp, answers)
 	case "shared-memory-entry":
 		answers["heap"] = heapAnswer(sp)
 		answers["fill"] = func(string) (reply, error) {
@@ -179,10 +177,32 @@ func measureQueue(sp spec, put func(int64) error, take func() (int64, error)) (r
 	return r, errors.Join(err, putErr)
 }
 
+// Map is a side's durable map.
+type Map interface {
+	Store(ctx context.Context, key, value string) error
+	Load(ctx context.Context, key string) (value string, ok bool, err error)
+	Len(ctx context.Context) (int, error)
+}
+
+// gearMap is DistGear's Map.
+type gearMap struct{ *shared.Map[string, string] }
+
+func (m gearMap) Store(ctx context.Context, key, value string) error {
+	return m.Map.Store(ctx, key, value)
+}
+
+// MapAnswers registers the answers for the rows shared-map and shared-map-latency.
+func MapAnswers(sp proc.Spec, m Map, answers map[string]func(string) (proc.Reply, error)) {
+	s := &mapLoad{m: m, done: make([]int, sp.Callers)}
+	answers["run"] = func(string) (reply, error) { return s.run(sp) }
+	answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(s.done)}, nil }
+	answers["check"] = func(arg string) (reply, error) { return reply{}, s.check(arg) }
+}
+
 // mapLoad stores entries of a shared map. Each caller has eight keys; its store number k goes to
 // key k % 8.
 type mapLoad struct {
-	m    *shared.Map[string, string]
+	m    Map
 	done []int // stores by caller
 }
 
@@ -204,7 +224,12 @@ var filler = strings.Repeat("x", payloadSize)
 
 func (s *mapLoad) run(sp spec) (reply, error) {
 	ctx := context.Background()
-	return measureThroughput(sp, func(caller int) func(int) error {
+	measure := measureThroughput
+	if sp.Row == "shared-map-latency" {
+		measure = measureLatency
+	}
+
+	return measure(sp, func(caller int) func(int) error {
 		var keys [ringSize]string
 		for i := range keys {
 			keys[i] = storeKey(caller, i)
@@ -227,20 +252,26 @@ func (s *mapLoad) check(arg string) error {
 	}
 
 	ctx := context.Background()
-	entries := 0
-	for c, n := range done {
-		for k := max(0, n-ringSize); k < n; k++ {
-			entries++
+	_, err := fill(spec{Count: len(done)}, func(ctx context.Context, c int) error {
+		for k := max(0, done[c]-ringSize); k < done[c]; k++ {
 			v, ok, err := s.m.Load(ctx, storeKey(c, k))
 			if err != nil {
 				return err
 			}
 			if !ok || v != storeValue(c, k) {
-				return fmt.Errorf("caller %d stored %d times; its store %d is not there: %q", c, n, k, v)
+				return fmt.Errorf("caller %d stored %d times; its store %d is not there: %q", c, done[c], k, v)
 			}
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 
+	entries := 0
+	for _, n := range done {
+		entries += min(n, ringSize)
+	}
 	if n, err := s.m.Len(ctx); err != nil || n != entries {
 		return errors.Join(err, fmt.Errorf("the map has %d entries, not %d", n, entries))
 	}
@@ -249,9 +280,10 @@ func (s *mapLoad) check(arg string) error {
 
 // queueLoad is the producing or the consuming end of a queue. Item k of caller c is c<<40 | k.
 type queueLoad struct {
-	q       *shared.Queue[int64]
-	batched bool
-	done    []int // items put, by caller
+	put     func(context.Context, int64) error
+	take    func(context.Context) (int64, error)
+	batched *shared.Queue[int64] // if set, its PutAll and TakeN are used instead
+	done    []int                // items put, by caller
 
 	taken atomic.Int64
 	mu    sync.Mutex
@@ -259,15 +291,26 @@ type queueLoad struct {
 	err   error
 }
 
-const batchSize = 64 // items per PutAll or TakeN
+const (
+	batchSize     = 64   // items per PutAll or TakeN
+	queueCapacity = 8192 // items
+)
+
+// register adds the answers of both ends.
+func (p *queueLoad) register(sp spec, answers map[string]func(string) (reply, error)) {
+	answers["run"] = func(string) (reply, error) { return p.run(sp) }
+	answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(p.done)}, nil }
+	answers["take"] = func(string) (reply, error) { p.startConsumers(sp); return reply{}, nil }
+	answers["check"] = func(arg string) (reply, error) { return reply{}, p.check(arg) }
+}
 
 func (p *queueLoad) run(sp spec) (reply, error) {
 	ctx := context.Background()
 	r, err := measureThroughput(sp, func(caller int) func(int) error {
 		item := func(k int) int64 { return int64(caller)<<40 | int64(k) }
-		if !p.batched {
+		if p.batched == nil {
 			return func(k int) error {
-				err := p.q.Put(ctx, item(k))
+				err := p.put(ctx, item(k))
 				if err == nil {
 					p.done[caller] = k + 1
 				}
@@ -280,7 +323,7 @@ func (p *queueLoad) run(sp spec) (reply, error) {
 			for i := range items {
 				items[i] = item(k*batchSize + i)
 			}
-			n, err := p.q.PutAll(ctx, items...)
+			n, err := p.batched.PutAll(ctx, items...)
 			if err == nil && n != batchSize {
 				err = fmt.Errorf("%d of %d items were put", n, batchSize)
 			}
@@ -289,7 +332,7 @@ func (p *queueLoad) run(sp spec) (reply, error) {
 		}
 	})
 
-	if p.batched && err == nil {
+	if p.batched != nil && err == nil {
 		r.Values["rate"] *= batchSize
 	}
 	return r, err
@@ -305,11 +348,11 @@ func (p *queueLoad) startConsumers(sp spec) {
 			for {
 				var err error
 				mine = mine[:0]
-				if p.batched {
-					mine, err = p.q.TakeN(ctx, batchSize)
+				if p.batched != nil {
+					mine, err = p.batched.TakeN(ctx, batchSize)
 				} else {
 					var v int64
-					v, err = p.q.Take(ctx)
+					v, err = p.take(ctx)
 					mine = append(mine, v)
 				}
 
