@@ -38,18 +38,37 @@ func observedRows(commands, idle func(bool) spec) []row {
 	}
 }
 
-// observedCommandsTrial measures in an order that cancels a steady drift of the machine.
+// turnWindow is how long one side of observedCommandsTrial measures before the other has its turn.
+const turnWindow = 50 * time.Millisecond
+
+// observedCommandsTrial has two clusters take short turns, because the speed of a machine changes by
+// far more than the bar within a second.
 func observedCommandsTrial(sp spec, o options) (map[string]float64, error) {
-	rates := map[bool]float64{}
-	for _, observed := range []bool{false, true, true, false} {
-		sp.Row, sp.Observed = "commands-string", observed
-		v, err := pairTrial(sp, o)
+	turns := max(int(sp.Window/turnWindow), 1)
+	sp.Row, sp.Warm, sp.Window = "commands-string", turnWindow/2, turnWindow
+
+	var clusters [2]*processes // without and with metrics
+	for i := range clusters {
+		sp.Observed = i == 1
+		c, err := startPair(sp, o)
 		if err != nil {
 			return nil, err
 		}
-		rates[observed] += v["rate"]
+		defer c.stop() //nolint:revive // both run until the trial ends
+		clusters[i] = c
 	}
-	return map[string]float64{"share": rates[true] / rates[false]}, nil
+
+	var rates [2]float64
+	for turn := range turns {
+		for _, i := range []int{turn % 2, 1 - turn%2} {
+			v, err := clusters[i].measure(sp)
+			if err != nil {
+				return nil, err
+			}
+			rates[i] += v["rate"]
+		}
+	}
+	return map[string]float64{"share": rates[1] / rates[0]}, nil
 }
 
 func observedIdleTrial(sp spec, o options) (map[string]float64, error) {

@@ -106,10 +106,14 @@ func rows() []row {
 
 	used := []line{
 		{value: "cpu", What: "processor time of all processes", Unit: "µs", scale: 1e6},
+		{value: "hub-cpu", What: "of the hub or server", Unit: "µs", scale: 1e6},
 		{value: "allocs", What: "allocations of all processes"},
 	}
 	rate := func(b bar) []line { return []line{{value: "rate", Unit: "1/s", bar: b}} }
 	rateUsed := func(b bar) []line { return append(rate(b), used...) }
+	toGRPC := func(times float64) line {
+		return line{value: "rate", What: "the rate, to gRPC", Unit: "1/s", bar: bar{limit: times, of: "grpc"}}
+	}
 	started := func(limit float64) []line {
 		return []line{
 			{value: "main", What: "from main", Unit: "ms", scale: 1e-6},
@@ -126,6 +130,7 @@ func rows() []row {
 			trial: pairTrial,
 			lines: append([]line{
 				{value: "p50", What: "p50", Unit: "µs", bar: bar{limit: 1.25, atMost: true, of: "nats"}},
+				{value: "p50", What: "the same, to gRPC", Unit: "µs", bar: bar{limit: 0.8, atMost: true, of: "grpc"}},
 				{value: "p99", What: "p99", Unit: "µs"}}, used...),
 		},
 		{
@@ -134,7 +139,7 @@ func rows() []row {
 			sides: all,
 			size:  timed(1024),
 			trial: pairTrial,
-			lines: rateUsed(bar{limit: 4, of: "nats"}),
+			lines: append(rateUsed(bar{limit: 5, of: "nats"}), toGRPC(12)),
 		},
 		{
 			Name:  "commands-struct",
@@ -151,9 +156,10 @@ func rows() []row {
 			size:  timed(1024),
 			trial: tlsTrial,
 			lines: []line{
-				{value: "clear", What: "in the clear", Unit: "1/s"},
+				{value: "clear", What: "through the hub in the clear", Unit: "1/s"},
 				{value: "tls", What: "with TLS, of that", Unit: "%", scale: 100, bar: bar{limit: 70}},
 				{value: "rights", What: "with TLS and confined nodes, of that", Unit: "%", scale: 100, bar: bar{limit: 70}},
+				{value: "direct", What: "directly with TLS, of directly without", Unit: "%", scale: 100, bar: bar{limit: 70}},
 			},
 		},
 		{
@@ -170,7 +176,15 @@ func rows() []row {
 			sides: all,
 			size:  timed(64),
 			trial: pairTrial,
-			lines: rateUsed(bar{limit: 60e3}),
+			lines: append(rateUsed(bar{limit: 60e3}), toGRPC(8)),
+		},
+		{
+			Name:  "plan-latency",
+			What:  "the same plan, one after another",
+			sides: all,
+			size:  counted(3000, 30),
+			trial: pairTrial,
+			lines: []line{{value: "p50", What: "p50", Unit: "µs"}, {value: "p99", What: "p99", Unit: "µs"}},
 		},
 		{
 			Name:  "memory",

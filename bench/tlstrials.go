@@ -7,7 +7,8 @@ import (
 	"github.com/distgear/distgear/internal/certs"
 )
 
-// tlsTrial measures commands-string in the clear, with TLS, and with TLS between confined nodes.
+// tlsTrial measures commands-string through the hub: in the clear, with TLS, and with TLS between
+// confined nodes. It then does so over a direct connection, without and with TLS.
 func tlsTrial(sp spec, o options) (map[string]float64, error) {
 	root, err := os.MkdirTemp("", "bench-tls-")
 	if err != nil {
@@ -25,13 +26,13 @@ func tlsTrial(sp spec, o options) (map[string]float64, error) {
 	}
 
 	var rates []float64
-	for _, with := range []spec{{}, {TLS: folder}, {TLS: folder, Rights: rights}} {
-		sp.Row, sp.TLS, sp.Rights = "commands-string", with.TLS, with.Rights
+	for _, with := range []spec{{NoDirect: true}, {NoDirect: true, TLS: folder}, {NoDirect: true, TLS: folder, Rights: rights}, {}, {TLS: folder}} {
+		sp.Row, sp.TLS, sp.Rights, sp.NoDirect = "commands-string", with.TLS, with.Rights, with.NoDirect
 		values, err := pairTrial(sp, o)
 		if err != nil {
 			return nil, err
 		}
 		rates = append(rates, values["rate"])
 	}
-	return map[string]float64{"clear": rates[0], "tls": rates[1] / rates[0], "rights": rates[2] / rates[0]}, nil
+	return map[string]float64{"clear": rates[0], "tls": rates[1] / rates[0], "rights": rates[2] / rates[0], "direct": rates[4] / rates[3]}, nil
 }

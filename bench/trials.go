@@ -31,6 +31,9 @@ func (c *processes) usage() (map[string]float64, error) {
 		for name, v := range r.Values {
 			sum[name] += v
 		}
+		if p != c.caller && p != c.worker {
+			sum["hub-cpu"] = r.Values["cpu"]
+		}
 	}
 	return sum, nil
 }
@@ -94,7 +97,11 @@ func pairTrial(sp spec, o options) (map[string]float64, error) {
 		return nil, err
 	}
 	defer c.stop()
+	return c.measure(sp)
+}
 
+// measure is pairTrial for processes that run already.
+func (c *processes) measure(sp spec) (map[string]float64, error) {
 	before, err := c.worker.Ask("count")
 	if err != nil {
 		return nil, err
@@ -119,7 +126,7 @@ func pairTrial(sp spec, o options) (map[string]float64, error) {
 	}
 
 	want := r.Calls
-	if sp.Row == "plan" {
+	if sp.Row == "plan" || sp.Row == "plan-latency" {
 		want *= 6
 	}
 	if got := after.Runs - before.Runs; got != want {

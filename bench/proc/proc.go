@@ -36,6 +36,7 @@ type Spec struct {
 	URL      string        // address of the hub or server; for grpc, of the peer
 	Host     bool          // a caller that hosts the hub itself
 	Observed bool          // DistGear's nodes count for metrics
+	NoDirect bool          // all their commands pass the hub
 	Callers  int           // concurrent callers
 	Warm     time.Duration // warm-up before the window
 	Window   time.Duration // length of the measurement

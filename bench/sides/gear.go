@@ -110,7 +110,7 @@ func gearRole(sp spec) (*role, error) {
 	g := newGear(sp)
 
 	cfg := gearConfig(cluster.NodeName(sp.Role))
-	cfg.Hub, cfg.TLS, cfg.Rights = sp.URL, sp.TLS, sp.Rights
+	cfg.Hub, cfg.TLS, cfg.Rights, cfg.NoDirect = sp.URL, sp.TLS, sp.Rights, sp.NoDirect
 	if sp.Role == "hub" || sp.Host || sp.Row == "one-way" {
 		cfg.Hub, cfg.Serve = "", "127.0.0.1:0"
 	}
@@ -221,6 +221,9 @@ func (g *gear) setUpCaller(ctx context.Context, rl *role) error {
 		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(g.sp, orders) }
 	case "plan":
 		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(g.sp, plans) }
+		return g.node.Handle(g.plan)
+	case "plan-latency":
+		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(g.sp, plans) }
 		return g.node.Handle(g.plan)
 	case "memory":
 		memoryAnswers(g.sp, rl, g.gate, func(x int64) func() (int64, error) {

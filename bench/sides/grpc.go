@@ -147,6 +147,8 @@ func grpcCaller(sp spec, rl *role) error {
 		return out.Value, err
 	}
 
+	plans := plansByHand(func(x int64) (int64, error) { return number("/bench/Step", x) })
+
 	switch sp.Row {
 	case "call":
 		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(sp, text) }
@@ -155,9 +157,9 @@ func grpcCaller(sp spec, rl *role) error {
 	case "commands-struct":
 		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, raw) }
 	case "plan":
-		rl.Answers["run"] = func(string) (reply, error) {
-			return measureThroughput(sp, plansByHand(func(x int64) (int64, error) { return number("/bench/Step", x) }))
-		}
+		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, plans) }
+	case "plan-latency":
+		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(sp, plans) }
 	case "memory":
 		g := newGate()
 		s, addr, err := grpcServe(unary("Gate", func(ctx context.Context, in *wrapperspb.Int64Value) (*wrapperspb.Int64Value, error) {

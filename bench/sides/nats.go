@@ -203,6 +203,8 @@ func natsCaller(sp spec, nc *nats.Conn, rl *role) error {
 		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, echo(orderBytes)) }
 	case "plan":
 		rl.Answers["run"] = func(string) (reply, error) { return measureThroughput(sp, plansByHand(step)) }
+	case "plan-latency":
+		rl.Answers["run"] = func(string) (reply, error) { return measureLatency(sp, plansByHand(step)) }
 	case "memory":
 		g := newGate()
 		_, err := nc.Subscribe("bench.gate", func(m *nats.Msg) {
