@@ -141,12 +141,10 @@ func (n *Node) otherAliveMembers() (names []string) {
 	return names
 }
 
-// acknowledgeLeave sends kindLeaveAck to a node that has left, and stops sending to it.
-func (n *Node) acknowledgeLeave(id transport.ID) {
+// acknowledgeLeave sends kindLeaveAck to a node that has left.
+func (n *Node) acknowledgeLeave(life uint64) {
 	// Do not block. If the link is full, the leaving node waits until its timeout.
 	noWait, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = n.endpoint.Send(noWait, id, &wire.Command{Kind: kindLeaveAck})
-
-	n.endpoint.PeerLeft(id)
+	_ = n.endpoint.Send(noWait, transport.ID(life), &wire.Command{Kind: kindLeaveAck})
 }

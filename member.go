@@ -32,8 +32,12 @@ func publicMember(m *members.Member) cluster.Member {
 
 // Members returns an iterator over the members that the node knows now: those that are alive or
 // suspect and, for a while, those that have left or were lost.
+//
+// In a cluster of more than 64 nodes, Members and [Node.Watch] first ask the hub for the loads, and
+// wait up to 250 ms for them.
 func (n *Node) Members(ctx context.Context) iter.Seq2[cluster.Member, error] {
 	return func(yield func(cluster.Member, error) bool) {
+		n.refreshLoads(ctx)
 		for _, m := range n.placement.Members() {
 			if ctx.Err() != nil {
 				yield(cluster.Member{}, context.Cause(ctx))
@@ -51,6 +55,7 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[cluster.Member, error] {
 // node has left. A slow watcher may miss intermediate states of a member, but never the latest.
 func (n *Node) Watch(ctx context.Context) iter.Seq2[cluster.Member, error] {
 	return func(yield func(cluster.Member, error) bool) {
+		n.refreshLoads(ctx)
 		w := n.watchers.Add(n.placement.Members)
 		defer n.watchers.Remove(w)
 
@@ -70,6 +75,12 @@ func (n *Node) Watch(ctx context.Context) iter.Seq2[cluster.Member, error] {
 				return
 			}
 		}
+	}
+}
+
+func (n *Node) refreshLoads(ctx context.Context) {
+	if s := n.session.Load(); s != nil {
+		s.RefreshLoads(ctx)
 	}
 }
 
@@ -103,14 +114,14 @@ func (n *Node) currentLoad() members.Load {
 	return members.Load(l)
 }
 
-// handleMemberChange passes a change of membership to the transport, the watchers and the
-// listeners. The session calls it for each change, in order.
-func (n *Node) handleMemberChange(m members.Member) {
+// handleMemberChange passes a change of membership to the transport and the watchers. The session
+// calls it for each change, in order.
+func (n *Node) handleMemberChange(m *members.Member) {
 	id := transport.ID(m.Life)
 	if id != n.id {
 		switch m.State {
 		case members.Left:
-			n.acknowledgeLeave(id)
+			n.endpoint.PeerLeft(id)
 		case members.Lost:
 			n.endpoint.PeerEnded(id)
 		case members.Alive, members.Joining:
@@ -118,7 +129,11 @@ func (n *Node) handleMemberChange(m members.Member) {
 		}
 	}
 
-	n.watchers.Notify(&m)
+	n.watchers.Notify(m)
+}
+
+// handleMemberBatch follows changes that came together. It wakes what looks at all members.
+func (n *Node) handleMemberBatch() {
 	n.farewell.Heard("") // a Leave in progress may have one member less to wait for
 	n.api.NotifyChanged()
 }
@@ -173,6 +188,11 @@ func (n *Node) newPlacement() *membership.Placer {
 		Offers: func(kind string) bool { return n.offers.Load().byKind[kind] != nil },
 		Load:   n.active.Count,
 		Sent:   func(id transport.ID) int { return n.endpoint.Load(id) },
+		Choosing: func() {
+			if s := n.session.Load(); s != nil {
+				s.NotePlacement()
+			}
+		},
 		Anyone: n.cfg.Serve == "" && n.cfg.Hub == "",
 	}
 }

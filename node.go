@@ -282,6 +282,8 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		Kinds:    n.offeredKinds,
 		Load:     n.currentLoad,
 		OnChange: n.handleMemberChange,
+		OnBatch:  n.handleMemberBatch,
+		OnLeft:   n.acknowledgeLeave,
 		OnLapse:  n.handleSessionLapse,
 		Logger:   n.cfg.Logger,
 		OnGone:   func(life uint64) { n.endpoint.Forget(transport.ID(life)) },

@@ -27,6 +27,8 @@ const (
 	maxBatch = 256
 	// maxBroadcast is the size in bytes at which a broadcast is split.
 	maxBroadcast = 256 << 10
+	// maxWitnesses is how many nodes at a time are asked for their views after the ledger was lost.
+	maxWitnesses = 8
 	// eventTimeout is how long the init event or the loss event may run.
 	eventTimeout = 30 * time.Second
 	// flushTimeout is how long an external NATS server may take to register a subscription.
@@ -68,9 +70,12 @@ type authority struct {
 	decided      members.Decisions // not yet submitted to the ledger
 	inFlight     []members.Changed // submitted, not yet stored
 	deferred     []deferredAction
-	retry        <-chan time.Time // fires when a refused submission is retried; nil if none was refused
+	retry        <-chan time.Time // fires when decided is submitted after a pause or a refusal; nil: at once
 	warned       bool             // the refusal has been logged
 	proofAskedAt int64            // when requestProof last submitted an entry, in ns after began
+	submittedAt  time.Time        // when decisions were last submitted
+	views        firstViews
+	witnesses    int // nodes that were lately asked for their views
 
 	began         time.Time
 	storedVersion atomic.Uint64 // version of the last change that is in the log
@@ -112,6 +117,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		contacted:     make(map[uint64]bool),
 		logged:        make(map[uint64]members.State),
 		skews:         make(map[uint64]int64),
+		views:         firstViews{inFlight: make(map[uint64]time.Time)},
 		inspectLedger: h.inspectLedger,
 		done:          make(chan struct{}),
 	}
@@ -266,13 +272,16 @@ func (a *authority) loop() {
 			a.applyEffects(a.machine.Tick(time.Now()))
 			a.requestProof(now)
 
+			a.views.expire(now.Add(-a.cfg.TTL / 5))
+			a.witnesses = max(a.witnesses-1, 0)
+
 			n++
 			loads := map[uint64]members.Load(nil)
 			if n%2 == 0 {
 				loads = a.machine.Loads()
 			}
 			if loads != nil || n%10 == 0 {
-				a.broadcast(membership.Broadcast{Version: a.roster.Version(), Loads: loads})
+				a.broadcastJSON(membership.Broadcast{Version: a.roster.Version(), Loads: loads})
 			}
 		case in := <-a.inbox:
 			a.handleRequest(in)
@@ -303,15 +312,14 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		}
 		return err == nil
 	}
-	stateReply := func(m members.Member, err error) func() {
-		return func() {
-			r := membership.BeatReply{Stamp: stamp(), Version: a.roster.Version(), State: m.State, Reason: m.Reason, Again: errors.Is(err, members.ErrJoinAgain), TTL: a.cfg.TTL}
-			if err != nil && !r.Again {
-				r.Reason = err.Error()
-			}
-			reply(r)
+	state := func(m members.Member, err error) membership.BeatReply {
+		r := membership.BeatReply{Stamp: stamp(), Version: a.roster.Version(), State: m.State, Reason: m.Reason, Again: errors.Is(err, members.ErrJoinAgain), TTL: a.cfg.TTL}
+		if err != nil && !r.Again {
+			r.Reason = err.Error()
 		}
+		return r
 	}
+	stateReply := func(m members.Member, err error) func() { return func() { reply(state(m, err)) } }
 	deferReply := func(do func()) {
 		a.deferred = append(a.deferred, deferredAction{version: a.machine.Version(), do: do, in: in, at: now})
 	}
@@ -356,16 +364,23 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		m, effects, err := a.machine.Beat(now, q.Life, q.Incarnation, q.Load)
 		a.applyEffects(effects)
 		if err != nil {
-			deferReply(stateReply(m, err))
+			deferReply(func() {
+				r := state(m, err)
+				r.OmitKnown = !a.askForView(in)
+				reply(r)
+			})
 			return
 		}
 
 		a.skews[q.Life] = q.Skew
+		delete(a.views.inFlight, q.Life)
 		a.deferred = append(a.deferred, deferredAction{in: in, at: now, renews: true, do: func() {
 			if k, ok := a.roster.Member(q.Life); ok && k.Incarnation == q.Incarnation {
 				m = k // report only what the log has stored
 			}
-			stateReply(m, nil)()
+			r := state(m, nil)
+			r.Loads, r.LoadsAt = a.loads(q.Loads)
+			reply(r)
 		}})
 	case membership.KindKinds:
 		var q membership.KindsRequest
@@ -388,6 +403,10 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		if !decode(&q) {
 			return
 		}
+		if q.Compact {
+			a.handleCompactView(in, q, now)
+			return
+		}
 		r := a.view(q)
 		r.Stamp = stamp()
 		reply(r)
@@ -406,6 +425,16 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 	default:
 		in.Reply(neverRan("a hub does not serve " + in.Kind))
 	}
+}
+
+// askForView reports whether a node that has to join again shall send its view along. The views are
+// nearly the same, so a few tell a new ledger of all members.
+func (a *authority) askForView(in *transport.Inbound) bool {
+	if a.witnesses >= maxWitnesses || in.FromConfined() {
+		return false
+	}
+	a.witnesses++
+	return true
 }
 
 // raise runs an event about member m on the node handler. The loop calls ended with the result.

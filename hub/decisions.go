@@ -26,6 +26,11 @@ type deferredAction struct {
 const (
 	maxDecisionBytes = 128 << 10             // approximate limit of the changes in one entry
 	resubmitDelay    = 20 * time.Millisecond // before decisions that the ledger refused are submitted again
+
+	// Each batch of changes is a message to every node. So with many members the next batch follows
+	// only after pausePerMember for each, and nodes that come or go meanwhile share it.
+	pausePerMember = 100 * time.Microsecond
+	minPause       = 5 * time.Millisecond // a shorter one is left out
 )
 
 // applyEffects queues the decisions and events that the machine has produced.
@@ -61,6 +66,7 @@ func (a *authority) advance() {
 	a.submitDecisions()
 	stored := a.storedVersion.Load()
 	a.publishChanges(stored)
+	a.sendFirstViews()
 
 	a.waiting.Store(len(a.deferred) > 0) // before provedAt is read; see confirm
 	rest := a.deferred[:0]
@@ -81,7 +87,18 @@ func (a *authority) advance() {
 
 // submitDecisions hands the pending decisions to the ledger, in entries of limited size.
 func (a *authority) submitDecisions() {
-	for a.retry == nil && len(a.decided.Changes)+len(a.decided.Told) > 0 {
+	if a.retry != nil || len(a.decided.Changes)+len(a.decided.Told) == 0 {
+		return
+	}
+
+	pause := min(time.Duration(a.roster.Len())*pausePerMember, a.cfg.TTL/10)
+	if wait := pause - time.Since(a.submittedAt); pause >= minPause && wait > 0 {
+		a.retry = time.After(wait)
+		return
+	}
+	a.submittedAt = time.Now()
+
+	for len(a.decided.Changes)+len(a.decided.Told) > 0 {
 		all := a.decided.Changes
 		n, size := 0, 0
 		for n < len(all) && n < maxBatch && (n == 0 || size < maxDecisionBytes) {
@@ -165,10 +182,12 @@ func (a *authority) publishChanges(version uint64) {
 	changes := a.inFlight[:n]
 	a.inFlight = a.inFlight[n:]
 	a.roster.Apply(&members.Decisions{Changes: changes})
+	a.views.encoded = nil
 
 	from, size := 0, 0
 	for i := range changes {
 		a.memberChanged(&changes[i])
+		a.setLoad(&changes[i].Member)
 		if size += changes[i].Weight(); size > maxBroadcast || i == n-1 {
 			a.broadcast(membership.Broadcast{Version: changes[i].Version, Changes: changes[from : i+1]})
 			from, size = i+1, 0
@@ -220,9 +239,15 @@ func (a *authority) memberChanged(c *members.Changed) {
 // announce broadcasts that this hub is there, with the version of the last change.
 func (a *authority) announce() { a.broadcast(membership.Broadcast{Version: a.roster.Version()}) }
 
-// broadcast publishes to every session. A node notices a lost broadcast by the next one, or by the
-// reply to a beat.
+// broadcast publishes to every session, in both forms: each node subscribes to one. A node notices a
+// lost broadcast by the next one, or by the reply to a beat.
 func (a *authority) broadcast(b membership.Broadcast) {
+	_ = a.conn.Publish(membership.UpdateSubject(a.prefix), a.encodeView(membership.ViewReply{Version: b.Version, Partial: true, Changes: b.Changes}))
+	a.broadcastJSON(b)
+}
+
+// broadcastJSON publishes to nodes of the first release, and to other hubs without a ledger.
+func (a *authority) broadcastJSON(b membership.Broadcast) {
 	b.Hub, b.Term = a.term.ledgerID, a.term.number
 	data, err := json.Marshal(b)
 	if err != nil {
@@ -230,29 +255,4 @@ func (a *authority) broadcast(b membership.Broadcast) {
 		return
 	}
 	_ = a.conn.Publish(membership.ViewSubject(a.prefix), data)
-}
-
-// view returns the stored changes after q.Since or, if they are not available, all members.
-func (a *authority) view(q membership.ViewRequest) (r membership.ViewReply) {
-	r.Version = a.roster.Version()
-	setLoad := func(m *members.Member) {
-		if current, ok := a.machine.Member(m.Life); ok && current.Incarnation == m.Incarnation {
-			m.Load = current.Load
-		}
-	}
-
-	if q.Hub == a.term.ledgerID && q.Since != 0 {
-		if r.Changes, r.Partial = a.roster.Since(q.Since); r.Partial {
-			for i := range r.Changes {
-				setLoad(&r.Changes[i].Member)
-			}
-			return r
-		}
-	}
-
-	r.Members = a.roster.Members()
-	for i := range r.Members {
-		setLoad(&r.Members[i])
-	}
-	return r
 }

@@ -129,7 +129,7 @@ func (n *node) config() membership.Config {
 		Endpoint: n.end, Conn: n.conn, Prefix: hub.Prefix("default"), Logger: quiet(),
 		Kinds:    func() []string { n.mu.Lock(); defer n.mu.Unlock(); return n.kinds },
 		Load:     func() members.Load { return members.Load{InFlight: len(n.name)} },
-		OnChange: n.change,
+		OnChange: func(m *members.Member) { n.change(*m) },
 		OnLapse:  func() { n.lapses.Add(1); n.change(members.Member{}) },
 		OnRenew:  func() { n.renews.Add(1); n.change(members.Member{}) },
 	}

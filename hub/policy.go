@@ -80,7 +80,7 @@ func (p *policy) Readable(s *broker.Sender) []string {
 		return append(subjects, ledger.ProgramAnswerSubject(p.prefix, s.Life))
 	}
 	own := transport.Subject(p.prefix, transport.ID(s.Life))
-	return append(subjects, own, own+".>", membership.ViewSubject(p.prefix))
+	return append(subjects, own, own+".>", membership.ViewSubject(p.prefix), membership.UpdateSubject(p.prefix))
 }
 
 // MayUsePairs implements broker.Policy.

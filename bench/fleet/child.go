@@ -24,6 +24,7 @@ type child struct {
 // node is a node of the fleet, with what it knows of the others.
 type node struct {
 	*distgear.Node
+	number int
 	leases []shared.Lease
 
 	mu     sync.Mutex
@@ -54,7 +55,7 @@ func (c *child) handle(q *request) (count int, err error) {
 	case "join":
 		c.nodes = make([]*node, q.Count)
 		err = parallel(q.Count, func(i int) (err error) {
-			c.nodes[i], err = join(ctx, q, fmt.Sprint("node-", q.First+i))
+			c.nodes[i], err = join(ctx, q, q.First+i)
 			return err
 		})
 	case "visit":
@@ -75,8 +76,8 @@ func (c *child) handle(q *request) (count int, err error) {
 		err = each(func(n *node) error { return n.goOn(ctx) })
 	case "held":
 		count, err = c.countHeld()
-	case "listed":
-		count, err = c.nodes[0].countListed(ctx)
+	case "try":
+		err = each(func(n *node) error { return n.tryOthers(ctx, nodeName((n.number+1)%q.Count)) })
 	case "leave":
 		err = each(func(n *node) error { return n.Leave(ctx) })
 	default:
@@ -84,6 +85,8 @@ func (c *child) handle(q *request) (count int, err error) {
 	}
 	return count, err
 }
+
+func nodeName(number int) string { return fmt.Sprint("node-", number) }
 
 // config returns the configuration of a node with two labels and four actions.
 func config(urls, name string) distgear.Config {
@@ -97,13 +100,13 @@ func config(urls, name string) distgear.Config {
 }
 
 // join starts a node, which watches the members until it leaves.
-func join(ctx context.Context, q *request, name string) (*node, error) {
-	joined, err := distgear.Join(ctx, config(q.URLs, name))
+func join(ctx context.Context, q *request, number int) (*node, error) {
+	joined, err := distgear.Join(ctx, config(q.URLs, nodeName(number)))
 	if err != nil {
 		return nil, err
 	}
 
-	n := &node{Node: joined, since: q.Since}
+	n := &node{Node: joined, number: number, since: q.Since}
 	go func() {
 		for m, err := range n.Watch(context.WithoutCancel(ctx)) {
 			if err == nil {
@@ -183,13 +186,19 @@ func (c *child) await(ctx context.Context, want int, figure func(*node) int) err
 	}
 }
 
+// callers is how many goroutines of a node take its locks.
+const callers = 20
+
+func (n *node) mutex(owner string, i int) *shared.Mutex {
+	return shared.NewMutex(n.Node, fmt.Sprint(owner, "/", i))
+}
+
 // lock takes locks and keeps them.
 func (n *node) lock(ctx context.Context, count int) error {
-	const callers = 20
 	n.leases = make([]shared.Lease, count)
 	return parallel(callers, func(first int) (err error) {
 		for i := first; i < count && err == nil; i += callers {
-			n.leases[i], err = shared.NewMutex(n.Node, fmt.Sprint("held/", n.Name(), "/", i)).Lock(ctx)
+			n.leases[i], err = n.mutex(nodeName(n.number), i).Lock(ctx)
 		}
 		return err
 	})
@@ -197,8 +206,10 @@ func (n *node) lock(ctx context.Context, count int) error {
 
 // goOn returns when the ledger has applied an operation of this node.
 func (n *node) goOn(ctx context.Context) error {
-	_, err := shared.NewCounter(n.Node, "turns").Add(ctx, 1)
-	return err
+	if _, err := shared.NewCounter(n.Node, "turns").Add(ctx, 1); err != nil {
+		return fmt.Errorf("%s does not go on: %w", n.Name(), err)
+	}
+	return nil
 }
 
 // countHeld returns the number of leases, or an error if one was lost.
@@ -216,15 +227,14 @@ func (c *child) countHeld() (count int, err error) {
 	return count, nil
 }
 
-// countListed returns how many locks the hub lists as held by the nodes that took them.
-func (n *node) countListed(ctx context.Context) (count int, err error) {
-	for lock, err := range shared.Locks(ctx, n.Node, "held/") {
-		if err != nil {
-			return 0, err
+// tryOthers returns an error if this node can take one of the locks of another.
+func (n *node) tryOthers(ctx context.Context, other string) error {
+	return parallel(callers, func(first int) error {
+		for i := first; i < len(n.leases); i += callers {
+			if _, ok, err := n.mutex(other, i).TryLock(ctx); ok || err != nil {
+				return errors.Join(fmt.Errorf("lock %d of %s is not known to be held", i, other), err)
+			}
 		}
-		if len(lock.Holders) == 1 && strings.HasPrefix(lock.Name, "held/"+string(lock.Holders[0].Node)+"/") {
-			count++
-		}
-	}
-	return count, nil
+		return nil
+	})
 }

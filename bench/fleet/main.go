@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ type options struct {
 	ttl    time.Duration
 	limit  time.Duration
 	dir    string
+	log    slog.Level
 }
 
 func main() {
@@ -45,6 +47,7 @@ func main() {
 	flag.DurationVar(&o.ttl, "ttl", 0, "TTL of the hubs (default: theirs)")
 	flag.DurationVar(&o.limit, "limit", time.Minute, "how long a phase may take")
 	flag.StringVar(&o.dir, "dir", os.TempDir(), "`folder` on a disk")
+	flag.TextVar(&o.log, "log", slog.LevelError, "`level` from which hubs and nodes log")
 	flag.Parse()
 	o.phases = strings.FieldsFunc(*phases, func(r rune) bool { return r == ',' })
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ func TestMain(m *testing.M) {
 func TestSmallFleet(t *testing.T) {
 	o := options{
 		hubs: 1, locks: 20, guests: 2, phases: []string{"idle", "churn", "hub", "restart", "leave"},
-		idle: 20 * time.Millisecond, ttl: time.Second, limit: time.Minute, dir: t.TempDir(),
+		idle: 20 * time.Millisecond, ttl: time.Second, limit: time.Minute, dir: t.TempDir(), log: slog.LevelError,
 	}
 	if err := run(t.Context(), o, 10, t.Output()); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,8 @@ import (
 	"github.com/distgear/distgear/hub"
 )
 
-// childVariable is set in the environment of the processes that this program starts.
+// childVariable is set in the environment of the processes that this program starts, to
+// the level from which they log.
 const childVariable = "FLEET_CHILD"
 
 // request is an order to a child process. Do names it.
@@ -47,9 +48,9 @@ type process struct {
 	cpu time.Duration // as of the last reply
 }
 
-func startProcess(ctx context.Context) (*process, error) {
+func startProcess(ctx context.Context, level slog.Level) (*process, error) {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Env, cmd.Stderr = append(os.Environ(), childVariable+"=1"), os.Stderr
+	cmd.Env, cmd.Stderr = append(os.Environ(), childVariable+"="+level.String()), os.Stderr
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
@@ -106,7 +107,10 @@ func parallel(count int, do func(int) error) (first error) {
 
 // serveParent is the main function of a child. It returns when the parent has ended.
 func serveParent() {
-	slog.SetLogLoggerLevel(slog.LevelError)
+	var level slog.Level
+	_ = level.UnmarshalText([]byte(os.Getenv(childVariable))) // the parent has written it
+	slog.SetLogLoggerLevel(level)
+
 	var c child
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for {

@@ -100,7 +100,7 @@ var policy = []importRule{
 	// Errors name nodes and travel in reports.
 	{path: "internal/fault", may: "cluster internal/span internal/codec internal/transport/wire"},
 	// Talks to the hub by commands, and reports the machine's load.
-	{path: "internal/membership", may: "cluster internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
+	{path: "internal/membership", may: "cluster internal/binenc internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
 
 	// ── The ledger.
 

@@ -28,10 +28,11 @@ type request struct {
 	session     *Session
 	sent        time.Time
 	join        bool
-	incarnation uint64 // that a beat renews
-	number      uint64 // of the join
-	rev         uint64 // of the kinds sent with a join
-	done        bool   // a final report has arrived
+	incarnation uint64     // that a beat renews
+	number      uint64     // of the join
+	rev         uint64     // of the kinds sent with a join
+	loads       *LoadQuery // sent with a beat
+	done        bool       // a final report has arrived
 }
 
 // Report implements transport.Receiver. It passes the report to beatLoop without blocking.
@@ -59,11 +60,14 @@ type beater struct {
 	backoff     time.Duration // between joins
 	refused     string        // the reason for the last refusal; cleared on admission
 	state       members.State
+	group       int       // see beatGroups
+	omitKnown   bool      // the hub needs no view with the next join
+	placesUntil time.Time // see placingFor
 }
 
 // beatLoop sends joins and beats and handles their answers, until the session is closed.
 func (s *Session) beatLoop() {
-	b := &beater{session: s, backoff: 50 * time.Millisecond}
+	b := &beater{session: s, backoff: 50 * time.Millisecond, group: rand.IntN(beatGroups)}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 
@@ -97,7 +101,7 @@ func (b *beater) hasEnded() bool {
 // sendNext sends a beat or a join, and returns the delay until the next one.
 func (b *beater) sendNext() time.Duration {
 	s, ttl := b.session, b.session.TTL()
-	next := ttl/5 - time.Duration(rand.Int64N(int64(ttl/50)+1)) // jitter, so that nodes do not beat in step
+	next := untilNextBeat(s.HubTime(time.Now()), ttl/5, b.group)
 	if !s.cfg.Conn.Up() {
 		return min(next, 50*time.Millisecond)
 	}
@@ -105,8 +109,8 @@ func (b *beater) sendNext() time.Duration {
 	if b.joined {
 		now := time.Now()
 		skew := now.UnixNano() - s.HubTime(now).UnixNano()
-		b.sendRequest(KindBeat, BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew},
-			&request{incarnation: b.incarnation})
+		q := BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew, Loads: b.loadQuery(now)}
+		b.sendRequest(KindBeat, q, &request{incarnation: b.incarnation, loads: q.Loads})
 		if b.unanswered > maxUnanswered {
 			next = 2 * ttl
 		}
@@ -124,11 +128,8 @@ func (b *beater) sendNext() time.Duration {
 	}
 	if s.currentStatus().admitted && s.Valid(time.Now()) {
 		q.Resume = true
-		for _, m := range s.View().Members {
-			// A confined node cannot vouch for others.
-			if !s.cfg.Conn.Confined() && m.Life != s.life() && (m.State == members.Alive || m.State == members.Suspect) {
-				q.Known = append(q.Known, *m)
-			}
+		if !b.omitKnown && !s.cfg.Conn.Confined() { // a confined node cannot vouch for others
+			q.Known = s.knownMembers()
 		}
 	}
 	b.sendRequest(KindJoin, q, &request{join: true, number: b.joins, rev: rev})
@@ -141,6 +142,31 @@ func (b *beater) sendNext() time.Duration {
 		return max(2*ttl, b.backoff)
 	}
 	return b.backoff
+}
+
+// beatGroups is at how many moments of each period nodes beat. A hub that is woken for a group of
+// beats needs half the processor time of one that is woken for each.
+const beatGroups = 8
+
+// untilNextBeat returns the time until a group's next moment, by the hub's clock. It skips a moment
+// that is very near: a beat was just sent.
+func untilNextBeat(now time.Time, period time.Duration, group int) time.Duration {
+	moment := period * time.Duration(group) / beatGroups
+	next := period - (time.Duration(now.UnixNano())-moment)%period
+	if next < period/20 {
+		next += period
+	}
+	return next
+}
+
+// knownMembers returns the other members that are alive or suspect.
+func (s *Session) knownMembers() (known []members.Member) {
+	for _, m := range s.View().Members {
+		if m.Life != s.life() && (m.State == members.Alive || m.State == members.Suspect) {
+			known = append(known, *m)
+		}
+	}
+	return known
 }
 
 // currentLoad returns Config.Load's result without NaN or Inf. JSON cannot encode those, and the
@@ -162,7 +188,7 @@ func (b *beater) sendRequest(kind string, in any, q *request) {
 	}
 
 	q.session, q.sent = b.session, time.Now()
-	_, err = b.session.cfg.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: data}, b.session.TTL(), q)
+	_, err = b.session.cfg.Endpoint.StartAtHub(&wire.Command{Kind: kind, Input: data}, b.session.TTL(), q)
 	switch {
 	case err == nil:
 		b.unanswered++
@@ -212,7 +238,7 @@ func (b *beater) handleJoinReply(a answer) bool {
 	s.updateStatus(func(st *status) {
 		st.hub, st.incarnation, st.joined, st.kindsRev = b.hub, b.incarnation, true, a.request.rev
 		st.admitted = st.admitted || b.state == members.Alive
-		st.refused = nil
+		st.refused, st.compact = nil, r.Compact
 	})
 	if b.state == members.Alive {
 		b.refused = ""
@@ -241,23 +267,31 @@ func (b *beater) handleBeatReply(a answer) bool {
 	s.clock.addSample(r.Stamp, a.request.sent, a.received)
 	if !r.Again && r.Hub == b.hub {
 		if r.TTL > 0 {
-			s.setTTL(r.TTL)
+			s.setTTL(max(r.TTL, time.Millisecond))
 		}
 		b.term = r.Term
 		s.renewLease(a.request.sent)
 		if b.state = r.State; b.state == members.Alive {
 			b.refused = ""
-			if !s.currentStatus().admitted {
-				s.updateStatus(func(st *status) { st.admitted = true })
-			}
 		}
-		s.viewInputs.put(viewInput{hub: r.Hub, version: r.Version})
+		st := s.currentStatus()
+		if !st.admitted && b.state == members.Alive || st.compact != r.Compact {
+			s.updateStatus(func(st *status) { st.admitted, st.compact = st.admitted || b.state == members.Alive, r.Compact })
+		}
+
+		in := viewInput{hub: r.Hub, version: r.Version}
+		if q := a.request.loads; q != nil && r.Compact {
+			in.loads = &loadAnswer{query: *q, term: r.Term, position: r.LoadsAt, data: r.Loads, sent: a.request.sent}
+		}
+		if in.loads != nil || !r.Compact || !st.compact || r.Version != s.viewVersion.Load() {
+			s.viewInputs.put(in)
+		}
 		return false
 	}
 
 	// Either the session is over, or the answer is from another ledger. That ledger never had the
 	// session, or has one with the same number from a time when two hubs started at once.
-	b.joined = false
+	b.joined, b.omitKnown = false, r.OmitKnown
 	s.updateStatus(func(st *status) { st.joined = false })
 	if r.Hub == b.hub {
 		s.revokeLease()

@@ -32,6 +32,8 @@
 //	protocol.go  the messages between node and hub
 //	beat.go      joins, beats and the lease
 //	clock.go     the estimate of the hub's time
+//	update.go    the compact form of changes
+//	loads.go     which loads of other members a node asks for
 //	view.go      View: an immutable snapshot of the members
 //	follower.go  keeps the view up to date
 //	mailbox.go   the queue between the session's goroutines

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // orphanRetention is how long a member of an earlier ledger stays in the view as lost.
@@ -20,6 +22,13 @@ type viewInput struct {
 	hub     uint64
 	version uint64
 	follow  bool
+	loads   *loadAnswer // from the answer to a beat; may be nil
+}
+
+// notice is a change that waits for OnChange.
+type notice struct {
+	member      *members.Member
+	acknowledge bool // OnLeft is called too
 }
 
 // follower keeps the session's View up to date. It belongs to the goroutine of followLoop.
@@ -32,10 +41,11 @@ type viewInput struct {
 // orphans. They may be about to join too, so they stay in the view: they become suspect after half
 // a time-to-live, and lost after a whole one.
 //
-// Every orphan is in lives. Published views share the Member values and past, so these are
-// replaced and never modified.
+// Every orphan is in lives. Published views share the Member values and past, so members are
+// replaced and never modified, and past is only appended to.
 type follower struct {
 	session     *Session
+	self        uint64                     // this node's life
 	hub         uint64                     // the ledger whose view is followed; 0: none
 	term        uint64                     // of its last writer
 	livesHub    uint64                     // the ledger from which lives was filled
@@ -43,15 +53,25 @@ type follower struct {
 	beatVersion uint64                     // the version in the answer to the last beat
 	lives       map[uint64]*members.Member // the latest session of each life
 	orphans     map[uint64]time.Time       // by life: when it became an orphan
-	past        map[uint64]bool            // ended lives that were dropped from lives
-	pastOrder   []uint64                   // the keys of past, oldest first
-	changes     []members.Member           // for OnChange, after the next View is published
-	stale       bool                       // the View must be rebuilt
+	orphanNames map[string]uint64          // the life of the latest orphan of each name
+	live        int                        // members of lives whose state is live
+	past        []uint64                   // ended lives that were dropped from lives, oldest first
+	changed     []replacement              // for the next View
+	notices     []notice                   // for OnChange, after the next View is published
+	stale       bool                       // the View must be updated
+	otherHub    uint64                     // the last ledger other than hub that has sent a broadcast
+	stopJSON    func()                     // ends the subscription to ViewSubject; nil: there is none
+}
+
+func newFollower(s *Session) *follower {
+	return &follower{session: s, lives: map[uint64]*members.Member{}, orphans: map[uint64]time.Time{}, orphanNames: map[string]uint64{}}
 }
 
 // followLoop runs the follower until the session is closed.
 func (s *Session) followLoop() {
-	f := &follower{session: s, lives: make(map[uint64]*members.Member), orphans: make(map[uint64]time.Time)}
+	f := newFollower(s)
+	f.self = s.life()
+	defer f.subscribeJSON(false)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 
@@ -78,55 +98,95 @@ func (f *follower) handleInput(in viewInput) {
 		if in.hub != f.hub {
 			f.hub, f.term, f.version, f.beatVersion = in.hub, 0, 0, 0
 		}
+		f.subscribeJSON(!f.session.currentStatus().compact)
 		f.catchUp()
 	case in.data == nil: // a beat's answer
 		// The broadcast of the newest version may still be on its way. So fetch only if the version
 		// from the previous beat has not arrived either.
-		if in.hub == f.hub && f.version < f.beatVersion {
+		subscribed := f.subscribeJSON(!f.session.currentStatus().compact)
+		if in.hub == f.hub && (subscribed || f.version < f.beatVersion) {
 			f.catchUp()
 		}
 		f.beatVersion = in.version
+		if in.loads != nil && in.hub == f.hub {
+			f.applyLoads(in.loads)
+		}
 	default:
 		f.handleBroadcast(in.data)
 	}
 }
 
+// subscribeJSON begins or ends the subscription to the broadcasts of a hub that sends no Update. It
+// reports whether the subscription has begun now. After a failure the next beat tries again.
+func (f *follower) subscribeJSON(wanted bool) bool {
+	s := f.session
+	switch {
+	case wanted && f.stopJSON == nil && s.cfg.Conn.Up():
+		f.stopJSON, _ = s.cfg.Conn.Subscribe(ViewSubject(s.cfg.Prefix), s.queueBroadcast)
+		return f.stopJSON != nil
+	case !wanted && f.stopJSON != nil:
+		f.stopJSON()
+		f.stopJSON = nil
+	}
+	return false
+}
+
 // handleBroadcast applies the changes and loads in a broadcast of the hub.
 func (f *follower) handleBroadcast(data []byte) {
-	var b Broadcast
-	if err := json.Unmarshal(data, &b); err != nil {
+	u, loads, err := f.parseBroadcast(data)
+	if err != nil {
 		f.session.warnOnce("dropped a malformed broadcast of the view", err)
 		return
 	}
 
 	switch {
-	case b.Hub != f.hub:
-		// Another ledger: a beat finds out whether this node must join it.
-		signal(f.session.beatNow)
+	case u.Hub != f.hub:
+		// Another ledger: a beat finds out whether this node must join it. Asking for each broadcast
+		// would have every waiting node repeat its join whenever another one is admitted.
+		if u.Hub != f.otherHub {
+			f.otherHub = u.Hub
+			signal(f.session.beatNow)
+		}
 		return
-	case b.Term < f.term:
+	case u.Term < f.term:
 		return // from a deposed hub
-	case b.Term > f.term:
-		f.term = b.Term
+	case u.Term > f.term:
+		f.term = u.Term
 		signal(f.session.beatNow) // the lease may have run low during the takeover
 	}
 
-	f.applyChanges(b.Changes)
-	if b.Version > f.version {
+	f.applyChanges(u.Changes)
+	if u.Version > f.version {
 		f.catchUp()
 	}
 
-	for life, load := range b.Loads {
+	for life, load := range loads {
 		if m := f.lives[life]; m != nil {
-			n := *m
-			n.Load = load
-			f.lives[life], f.stale = &n, true
+			f.setLoad(m, load)
 		}
 	}
 }
 
+// parseBroadcast decodes an Update or a Broadcast. It skips the changes of an Update if the follower
+// has no use for them.
+func (f *follower) parseBroadcast(data []byte) (Update, map[uint64]members.Load, error) {
+	if !isUpdate(data) {
+		var b Broadcast
+		err := json.Unmarshal(data, &b)
+		return Update{Hub: b.Hub, Term: b.Term, Version: b.Version, Changes: changesOf(b.Changes)}, b.Loads, err
+	}
+
+	r := binenc.NewReader(data)
+	if u := readUpdateHead(&r); !r.Bad() && (u.Hub != f.hub || u.Version <= f.version) {
+		return u, nil, nil
+	}
+	u, err := ParseUpdate(data)
+	return u, nil, err
+}
+
 // applyChanges applies the changes that continue the view without a gap, and skips the others.
-func (f *follower) applyChanges(changes []members.Changed) {
+func (f *follower) applyChanges(changes []Change) {
+	f.reserve(len(changes))
 	for _, c := range changes {
 		if c.Version != f.version+1 {
 			continue
@@ -140,24 +200,28 @@ func (f *follower) applyChanges(changes []members.Changed) {
 	}
 }
 
+// reserve makes room for more changes.
+func (f *follower) reserve(changes int) {
+	f.changed, f.notices = slices.Grow(f.changed, changes), slices.Grow(f.notices, changes)
+	if len(f.lives) == 0 {
+		f.lives = make(map[uint64]*members.Member, changes)
+	}
+}
+
 // catchUp fetches the missing changes, or the whole view if the hub no longer has them. It retries
 // until it succeeds, the node joins another ledger, or the session is closed.
 func (f *follower) catchUp() {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		var q ViewRequest
-		if f.livesHub == f.hub {
-			q = ViewRequest{Hub: f.hub, Since: f.version}
-		}
-		var r ViewReply
-		err := f.session.callHub(f.session.ctx, KindView, q, &r)
+		u, err := f.fetchView()
 		switch {
 		case f.session.ctx.Err() != nil, f.session.currentStatus().hub != f.hub:
 			return
-		case err == nil && r.Hub == f.hub && r.Partial:
-			f.applyChanges(r.Changes)
+		case err == nil && u.Hub == f.hub && !u.Whole:
+			f.applyChanges(u.Changes)
 			return
-		case err == nil && r.Hub == f.hub:
-			f.replaceView(r)
+		case err == nil && u.Hub == f.hub:
+			f.replaceView(u)
+			f.session.updateStatus(func(st *status) { st.loads = loadStatus{wholeAt: time.Now()} })
 			return
 		}
 
@@ -169,8 +233,31 @@ func (f *follower) catchUp() {
 	}
 }
 
+// fetchView asks the hub once for what the view lacks.
+func (f *follower) fetchView() (Update, error) {
+	q := ViewRequest{Compact: true}
+	if f.livesHub == f.hub {
+		q.Hub, q.Since = f.hub, f.version
+	}
+	rep, err := f.session.requestHub(f.session.ctx, KindView, q)
+	if err != nil {
+		return Update{}, err
+	}
+	if rep.Outcome == wire.OK && isUpdate(rep.Payload) {
+		return ParseUpdate(rep.Payload)
+	}
+
+	var r ViewReply
+	err = decodeReply(&rep, &r)
+	u := Update{Hub: r.Hub, Version: r.Version, Whole: !r.Partial, Changes: changesOf(r.Changes)}
+	for _, m := range r.Members {
+		u.Changes = append(u.Changes, Change{Member: &m})
+	}
+	return u, err
+}
+
 // replaceView applies a whole view as a series of changes, so that OnChange sees each difference.
-func (f *follower) replaceView(r ViewReply) {
+func (f *follower) replaceView(r Update) {
 	if r.Version < f.version {
 		return
 	}
@@ -179,12 +266,17 @@ func (f *follower) replaceView(r ViewReply) {
 	f.stale = true
 	sameHub := f.livesHub == r.Hub
 	f.livesHub = r.Hub
+	f.reserve(len(r.Changes))
 
-	listed := make(map[uint64]bool, len(r.Members))
-	nameTaken := make(map[string]bool, len(r.Members))
-	for _, m := range r.Members {
-		listed[m.Life] = true
-		nameTaken[m.Name] = nameTaken[m.Name] || m.State == members.Alive || m.State == members.Suspect
+	var listed map[uint64]bool
+	var nameTaken map[string]bool
+	if len(f.lives) > 0 { // otherwise no member can be gone
+		listed, nameTaken = make(map[uint64]bool, len(r.Changes)), make(map[string]bool, len(r.Changes))
+		for _, c := range r.Changes {
+			m := c.Member
+			listed[m.Life] = true
+			nameTaken[m.Name] = nameTaken[m.Name] || m.State == members.Alive || m.State == members.Suspect
+		}
 	}
 
 	var gone []*members.Member
@@ -206,50 +298,72 @@ func (f *follower) replaceView(r ViewReply) {
 			f.markLost(m, "its session ended with the hub that it had joined")
 		case f.orphans[m.Life].IsZero():
 			f.orphans[m.Life] = time.Now()
+			f.orphanNames[m.Name] = m.Life
 		}
 	}
 
 	// Apply ended sessions before live ones: a name changes hands in that order.
-	slices.SortStableFunc(r.Members, func(a, b members.Member) int { return cmp.Compare(liveRank(a), liveRank(b)) })
-	for _, m := range r.Members {
-		f.setMember(m)
-	}
-}
-
-// liveRank is a sort key that puts ended sessions first.
-func liveRank(m members.Member) int {
-	if m.State.Live() {
-		return 1
-	}
-	return 0
-}
-
-// setMember stores a session as the hub has it, and records a change if it differs.
-func (f *follower) setMember(m members.Member) {
-	old := f.lives[m.Life]
-	delete(f.orphans, m.Life)
-	if m.State == members.Alive {
-		for life := range f.orphans { // the name has gone to another life
-			if orphan := f.lives[life]; orphan.Name == m.Name && orphan.State.Live() {
-				f.markLost(orphan, "its name went to another node")
+	for _, live := range []bool{false, true} {
+		for _, c := range r.Changes {
+			if c.Member.State.Live() == live {
+				f.setMember(c.Member)
 			}
 		}
 	}
+}
 
-	if old != nil && sameMember(old, &m) {
-		f.lives[m.Life], f.stale = &m, true // the load may differ
+// setMember stores a session as the hub has it, and records a change if it differs.
+func (f *follower) setMember(m *members.Member) {
+	delete(f.orphans, m.Life)
+	if life, ok := f.orphanNames[m.Name]; ok && m.State == members.Alive {
+		delete(f.orphanNames, m.Name)
+		if orphan := f.lives[life]; !f.orphans[life].IsZero() && orphan.State.Live() {
+			f.markLost(orphan, "its name went to another node")
+		}
+	}
+
+	if old := f.lives[m.Life]; old != nil && sameMember(old, m) {
+		f.store(m) // the load may differ
 		return
 	}
-	f.recordChange(&m)
+	f.recordChange(m)
+}
+
+// store puts a member into lives and into the next View.
+func (f *follower) store(m *members.Member) { f.replace(m.Life, m) }
+
+// replace is store for a life. With a nil member it removes the life.
+func (f *follower) replace(life uint64, m *members.Member) {
+	if old := f.lives[life]; old != nil && old.State.Live() {
+		f.live--
+	}
+	if m != nil && m.State.Live() {
+		f.live++
+	}
+
+	if f.lives[life] = m; m == nil {
+		delete(f.lives, life)
+	}
+	f.changed, f.stale = append(f.changed, replacement{life, m}), true
 }
 
 // recordChange stores a member and queues it for OnChange.
 func (f *follower) recordChange(m *members.Member) {
-	f.lives[m.Life], f.stale = m, true
-	f.changes = append(f.changes, *m)
-	if m.Life == uint64(f.session.cfg.Endpoint.ID()) {
+	f.store(m)
+	self := m.Life == f.self
+	f.notices = append(f.notices, notice{member: m, acknowledge: !self && f.awaitsAcknowledgement(m)})
+	if self {
 		signal(f.session.beatNow) // this node's own state has changed: beat now to act on it
 	}
+}
+
+// awaitsAcknowledgement reports whether m has just left, and can end its Farewell early if this node
+// acknowledges that. In a large cluster no node acknowledges, since a fleet that stops would send a
+// message for each pair of nodes.
+func (f *follower) awaitsAcknowledgement(m *members.Member) bool {
+	s := f.session
+	return m.State == members.Left && f.live <= smallCluster && !s.currentStatus().left &&
+		s.HubTime(time.Now()).Sub(m.Since) < farewellTimeout+s.TTL() // the change may have waited for the log
 }
 
 // markLost declares a member lost in this node's view, when no hub will announce its end.
@@ -267,26 +381,16 @@ func (f *follower) dropMember(life, incarnation uint64) {
 		return
 	}
 
-	delete(f.lives, life)
+	f.replace(life, nil)
 	delete(f.orphans, life)
-	f.stale = true
+	if f.orphanNames[m.Name] == life {
+		delete(f.orphanNames, m.Name)
+	}
 	if m.State == members.Left && !m.Refused() { // a lost node may only be cut off, and come back
 		f.session.cfg.OnGone(life)
 	}
 
-	if f.past[life] {
-		return
-	}
-	f.past = maps.Clone(f.past) // views share it
-	if f.past == nil {
-		f.past = make(map[uint64]bool)
-	}
-	f.past[life] = true
-	f.pastOrder = append(f.pastOrder, life)
-	if len(f.pastOrder) > maxPast {
-		delete(f.past, f.pastOrder[0])
-		f.pastOrder = f.pastOrder[1:]
-	}
+	f.past = append(f.past[max(len(f.past)+1-maxPast, 0):], life)
 }
 
 // expireOrphans makes orphans suspect, then lost, and finally drops them. After a time-to-live, every
@@ -325,28 +429,38 @@ func (f *follower) nextExpiry(now time.Time) time.Duration {
 	return d
 }
 
-// publish stores a new View if necessary, and only then queues the changes for OnChange.
+// publish updates the View if necessary, and only then queues the changes for OnChange.
 func (f *follower) publish() {
+	s := f.session
 	if f.stale {
-		f.stale = false
-		f.session.view.Store(newView(f.hub, f.version, f.lives, f.past))
+		s.view.update(f.hub, f.version, f.changed, f.past)
+		s.viewVersion.Store(f.version)
+		s.large.Store(f.live > smallCluster)
+		f.stale, f.changed = false, nil
 	}
 
-	f.session.changes.put(f.changes...)
-	f.changes = nil
+	s.changes.put(f.notices...)
+	f.notices = nil
 	if f.version != 0 {
-		f.session.setViewOf(f.hub)
+		s.setViewOf(f.hub)
 	}
 }
 
-// notifyLoop calls OnChange with each queued change, until the session is closed.
+// notifyLoop passes each queued change to the callbacks, until the session is closed.
 func (s *Session) notifyLoop() {
 	for {
-		for _, m := range s.changes.drain() {
+		notices := s.changes.drain()
+		for _, n := range notices {
 			if s.ctx.Err() != nil {
 				return
 			}
-			s.cfg.OnChange(m)
+			if n.acknowledge {
+				s.cfg.OnLeft(n.member.Life)
+			}
+			s.cfg.OnChange(n.member)
+		}
+		if len(notices) > 0 {
+			s.cfg.OnBatch()
 		}
 
 		select {

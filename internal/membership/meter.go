@@ -24,12 +24,12 @@ type Meter struct {
 }
 
 const (
-	meterInterval      = time.Second            // between measurements
+	meterInterval      = 5 * time.Second        // between measurements
 	firstMeterInterval = 200 * time.Millisecond // shorter, because the CPU load needs two measurements
 )
 
 // Read returns the load, without the commands in flight. It is cheap, because it reuses a measurement
-// for up to a second. Values that the system does not provide stay zero.
+// for up to five seconds. Values that the system does not provide stay zero.
 func (m *Meter) Read() cluster.Load {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -89,11 +89,26 @@ func ParseLabels(pairs []string) (map[string]string, error) {
 	return m, nil
 }
 
+// membersPerDraw limits what the draws of LeastLoaded cost when no member is idle.
+const membersPerDraw = 16
+
 // LeastLoaded returns the least loaded of here and the members in handling that match t, or the zero
 // Place if there is none. here is this node, or zero if it is no candidate. This node wins a tie;
 // other ties are broken at random. load returns the commands in flight from this node to a life.
 // avoid is chosen only if there is no other candidate.
 func LeastLoaded(t Target, here Place, hereLoad int, handling []*members.Member, load func(transport.ID) int, self, avoid transport.ID) Place {
+	if here.Life != 0 && hereLoad == 0 {
+		return here
+	}
+
+	// No member is less loaded than an idle one, so a few draws mostly spare a long list its scan.
+	for range len(handling) / membersPerDraw {
+		m := handling[rand.IntN(len(handling))]
+		if id := transport.ID(m.Life); m.Load.InFlight == 0 && id != self && id != avoid && t.Matches(m.Labels) && load(id) == 0 {
+			return PlaceOf(m)
+		}
+	}
+
 	best, low, ties := here, hereLoad, 1
 	for _, m := range handling {
 		id := transport.ID(m.Life)

@@ -76,3 +76,26 @@ func TestNamed(t *testing.T) {
 		t.Errorf("when it does: %+v, %v", at, err)
 	}
 }
+
+// Among many members, an idle one is found without a look at each. Without one, the least loaded is.
+func TestAny_AmongMany(t *testing.T) {
+	var all []*members.Member
+	for life := range uint64(1000) {
+		all = append(all, &members.Member{Life: 10 + life, State: members.Alive})
+	}
+	looks := 0
+	choose := func() transport.ID {
+		sent := func(transport.ID) int { looks++; return 0 }
+		return membership.LeastLoaded(membership.Target{}, membership.Place{}, 0, all, sent, 1, 0).Life
+	}
+
+	if choose(); looks != 1 {
+		t.Errorf("%d idle members were looked at", looks)
+	}
+	for _, m := range all {
+		m.Load.InFlight = 2
+	}
+	if all[500].Load.InFlight = 1; choose() != 510 {
+		t.Error("another than the least loaded was chosen")
+	}
+}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -13,7 +12,7 @@ import (
 
 // PlaceView is the part of a View that a Placer needs.
 type PlaceView interface {
-	All() []*members.Member // one for each name, in no order
+	All() []*members.Member // one for each name, sorted by name; the caller owns the slice
 	Named(name string) *members.Member
 	Handling(kind string) []*members.Member // alive members only
 }
@@ -29,6 +28,7 @@ type Placer struct {
 	Draining func() bool            // whether this node refuses new work
 	Load     func() int             // commands that this node is serving
 	Sent     func(transport.ID) int // commands in flight from this node to another
+	Choosing func()                 // called when a choice depends on the loads of others; may be nil
 
 	// Anyone lets a node that is alone match every target, whatever its name and labels, so that a
 	// program written for a cluster runs in one process.
@@ -41,10 +41,7 @@ func (p *Placer) Members() []*members.Member {
 	if v == nil {
 		return []*members.Member{p.Self()}
 	}
-
-	ms := v.All()
-	slices.SortFunc(ms, func(a, b *members.Member) int { return cmp.Compare(a.Name, b.Name) })
-	return ms
+	return v.All()
 }
 
 // Places returns this node, followed by the others that are alive or suspect.
@@ -77,7 +74,11 @@ func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid tra
 		best = p.Here
 	}
 	if v != nil {
-		best = LeastLoaded(t, best, p.Load(), v.Handling(kind), p.Sent, p.Here.Life, avoid)
+		handling := v.Handling(kind)
+		if len(handling) > 1 && p.Choosing != nil {
+			p.Choosing()
+		}
+		best = LeastLoaded(t, best, p.Load(), handling, p.Sent, p.Here.Life, avoid)
 	}
 
 	if best.Life == 0 {

@@ -10,14 +10,14 @@ import (
 // speak another.
 const Protocol = 2
 
-// The kinds of command that a hub serves. Inputs and results are JSON. All may
+// The kinds of command that a hub serves. Inputs and results are JSON, except for an Update. All may
 // be sent again: the hub answers a repeated one as it did the first.
 const (
 	KindJoin  = "hub.join"  // JoinRequest → JoinReply
 	KindBeat  = "hub.beat"  // BeatRequest → BeatReply
 	KindKinds = "hub.kinds" // KindsRequest → BeatReply
 	KindLeave = "hub.leave" // BeatRequest → BeatReply
-	KindView  = "hub.view"  // ViewRequest → ViewReply
+	KindView  = "hub.view"  // ViewRequest → ViewReply, or Update
 	KindProbe = "hub.probe" // nothing → Stamp: which hub is there
 )
 
@@ -27,11 +27,15 @@ type Stamp struct {
 	Term uint64 `json:"term"` // of the hub as the ledger's writer; grows with each takeover
 	Time int64  `json:"time"` // ns since 1970 when it answered
 	Held int64  `json:"held"` // ns from the arrival of the request until then
+
+	// Compact means that the hub publishes on UpdateSubject and answers a LoadQuery. Hubs of the first
+	// release do neither.
+	Compact bool `json:"compact,omitempty"`
 }
 
 // StampAt stamps an answer of a hub.
 func StampAt(hub, term uint64, arrived, now time.Time) Stamp {
-	return Stamp{Hub: hub, Term: term, Time: now.UnixNano(), Held: int64(now.Sub(arrived))}
+	return Stamp{Hub: hub, Term: term, Time: now.UnixNano(), Held: int64(now.Sub(arrived)), Compact: true}
 }
 
 // JoinRequest asks for a session.
@@ -55,6 +59,14 @@ type BeatRequest struct {
 	Incarnation uint64       `json:"incarnation"`
 	Load        members.Load `json:"load"`
 	Skew        int64        `json:"skew"` // the node's estimate of how far its clock is ahead of the hub's, in ns
+	Loads       *LoadQuery   `json:"loads,omitempty"`
+}
+
+// LoadQuery asks for the loads that have changed since an earlier answer.
+type LoadQuery struct {
+	Term  uint64 `json:"term,omitempty"`  // of that answer; a hub of another term returns all loads
+	Since uint64 `json:"since,omitempty"` // its LoadsAt
+	Whole bool   `json:"whole,omitempty"` // otherwise only the commands in flight
 }
 
 // KindsRequest says which kinds of command the node handles from now on.
@@ -73,12 +85,19 @@ type BeatReply struct {
 	State   members.State `json:"state"`
 	Reason  string        `json:"reason,omitempty"`
 	TTL     time.Duration `json:"ttl,omitempty"` // ns; may change when another hub takes over; 0: not given
+
+	Loads   []byte `json:"loads,omitempty"`   // the answer to a LoadQuery; see AppendLoads
+	LoadsAt uint64 `json:"loadsAt,omitempty"` // for the next LoadQuery
+
+	// OmitKnown goes with Again: enough other nodes send their views, so the join needs no Request.Known.
+	OmitKnown bool `json:"omitKnown,omitempty"`
 }
 
 // ViewRequest asks for the view, or what has changed since a version of it.
 type ViewRequest struct {
-	Hub   uint64 `json:"hub,omitempty"`   // the ledger to which Since refers
-	Since uint64 `json:"since,omitempty"` // 0: the node has no view
+	Hub     uint64 `json:"hub,omitempty"`     // the ledger to which Since refers
+	Since   uint64 `json:"since,omitempty"`   // 0: the node has no view
+	Compact bool   `json:"compact,omitempty"` // the node reads an Update
 }
 
 // ViewReply is the whole view, or the changes since the version that was asked for.
@@ -90,8 +109,8 @@ type ViewReply struct {
 	Changes []members.Changed `json:"changes,omitempty"`
 }
 
-// Broadcast is the message that the hub publishes on ViewSubject. Without changes or loads it only
-// announces the hub.
+// Broadcast is the message that the hub publishes on ViewSubject, for nodes of the first release.
+// Without changes or loads it only announces the hub.
 type Broadcast struct {
 	Hub     uint64                  `json:"hub"`
 	Term    uint64                  `json:"term"`
@@ -102,3 +121,7 @@ type Broadcast struct {
 
 // ViewSubject returns the subject on which a cluster's hub broadcasts.
 func ViewSubject(prefix string) string { return prefix + ".view" }
+
+// UpdateSubject returns the subject on which a cluster's hub publishes each Update. A node listens on
+// ViewSubject only while a hub decides that lacks this one.
+func UpdateSubject(prefix string) string { return prefix + ".members" }

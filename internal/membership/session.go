@@ -28,14 +28,16 @@ type Config struct {
 	Conn     *broker.Conn
 	Prefix   string // "dg.<cluster>", the endpoint's
 
-	Kinds    func() []string      // kinds of command served; nil means none
-	Load     func() members.Load  // called before each beat, must be quick; nil means none
-	OnChange func(members.Member) // called in order; slowness delays only further calls
-	OnLapse  func()               // the lease has lapsed: running work must stop
-	OnRenew  func()               // the lease is valid again
-	OnGone   func(life uint64)    // a node that left by itself is forgotten: its life never comes back
-	OnTTL    func(time.Duration)  // the hub's time-to-live, when it is known and when it changes; must be quick
-	Logger   *slog.Logger         // nil means slog.Default()
+	Kinds    func() []string       // kinds of command served; nil means none
+	Load     func() members.Load   // called before each beat, must be quick; nil means none
+	OnChange func(*members.Member) // called in order; slowness delays only further calls
+	OnBatch  func()                // follows the calls of OnChange for changes that came together
+	OnLeft   func(life uint64)     // precedes OnChange for a node that waits for the acknowledgement of its leave
+	OnLapse  func()                // the lease has lapsed: running work must stop
+	OnRenew  func()                // the lease is valid again
+	OnGone   func(life uint64)     // a node that left by itself is forgotten: its life never comes back
+	OnTTL    func(time.Duration)   // the hub's time-to-live, when it is known and when it changes; must be quick
+	Logger   *slog.Logger          // nil means slog.Default()
 }
 
 // joinWarnAfter is when Open logs that the node is still waiting to join.
@@ -57,29 +59,33 @@ var ErrClosed = errors.New("session: closed")
 //   - beatLoop joins, beats, renews the lease and calls OnTTL.
 //   - leaseLoop calls OnLapse and OnRenew.
 //   - followLoop maintains the View and calls OnGone.
-//   - notifyLoop calls OnChange.
+//   - notifyLoop calls OnLeft, OnChange and OnBatch.
 //
 // They are separate so that neither a slow OnChange nor a fetch of the view can delay a beat or the
 // notice of a lapse. The lease, the clock and the view are read without a lock. mu guards only the
 // status, and is never held during a callback or a request.
 type Session struct {
-	cfg      Config
-	start    time.Time // the origin of leaseEnd, with a monotonic reading
-	clock    *clock
-	leaseEnd atomic.Int64 // ns after start
-	ttl      atomic.Int64 // the hub's time-to-live, in ns
-	view     atomic.Pointer[View]
-	kindsRev atomic.Uint64 // incremented by SetKinds
+	cfg         Config
+	start       time.Time // the origin of leaseEnd, with a monotonic reading
+	clock       *clock
+	leaseEnd    atomic.Int64 // ns after start
+	ttl         atomic.Int64 // the hub's time-to-live, in ns
+	view        lazyView
+	viewVersion atomic.Uint64 // of view, which this spares making
+	kindsRev    atomic.Uint64 // incremented by SetKinds
+	large       atomic.Bool   // more than smallCluster members are live
+	placed      atomic.Bool   // NotePlacement was called since the last beat
+	placing     atomic.Bool   // the beats ask for the commands in flight
 
 	ctx          context.Context // of the session's goroutines
 	cancel       context.CancelFunc
 	wg           sync.WaitGroup
-	unsubscribe  func()                   // from the hub's broadcasts
-	answers      chan answer              // to beatLoop
-	beatNow      chan struct{}            // to beatLoop; buffer of 1: signals coalesce
-	leaseChanged chan struct{}            // to leaseLoop; buffer of 1: signals coalesce
-	viewInputs   *mailbox[viewInput]      // to followLoop
-	changes      *mailbox[members.Member] // to notifyLoop
+	unsubscribe  func()              // from the hub's broadcasts
+	answers      chan answer         // to beatLoop
+	beatNow      chan struct{}       // to beatLoop; buffer of 1: signals coalesce
+	leaseChanged chan struct{}       // to leaseLoop; buffer of 1: signals coalesce
+	viewInputs   *mailbox[viewInput] // to followLoop
+	changes      *mailbox[notice]    // to notifyLoop
 	warned       sync.Once
 
 	ttlKnown bool // OnTTL was called; belongs to beatLoop
@@ -99,6 +105,8 @@ type status struct {
 	viewOf      uint64 // the ledger of the published view; 0: none yet
 	refused     *RefusedError
 	left        bool // Leave was called
+	compact     bool // Stamp.Compact of the hub that answered last
+	loads       loadStatus
 }
 
 // Open joins the cluster. It waits until the node is admitted and has a view, the hub refuses it
@@ -110,7 +118,7 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 		return nil, &RefusedError{Reason: err.Error()}
 	}
 
-	stop, err := cfg.Conn.Subscribe(ViewSubject(cfg.Prefix), func(data []byte) { s.viewInputs.put(viewInput{data: data}) })
+	stop, err := cfg.Conn.Subscribe(UpdateSubject(cfg.Prefix), s.queueBroadcast)
 	if err != nil {
 		s.cancel()
 		return nil, err
@@ -162,7 +170,13 @@ func newSession(cfg Config) *Session {
 		cfg.Load = func() members.Load { return members.Load{} }
 	}
 	if cfg.OnChange == nil {
-		cfg.OnChange = func(members.Member) {}
+		cfg.OnChange = func(*members.Member) {}
+	}
+	if cfg.OnBatch == nil {
+		cfg.OnBatch = func() {}
+	}
+	if cfg.OnLeft == nil {
+		cfg.OnLeft = func(uint64) {}
 	}
 	if cfg.OnLapse == nil {
 		cfg.OnLapse = func() {}
@@ -183,12 +197,11 @@ func newSession(cfg Config) *Session {
 		beatNow:       make(chan struct{}, 1),
 		leaseChanged:  make(chan struct{}, 1),
 		viewInputs:    newMailbox[viewInput](),
-		changes:       newMailbox[members.Member](),
+		changes:       newMailbox[notice](),
 		statusChanged: make(chan struct{}),
 	}
 	s.clock = newClock(s.start)
 	s.ttl.Store(int64(3 * time.Second))
-	s.view.Store(newView(0, 0, nil, nil))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -200,11 +213,11 @@ func (s *Session) TTL() time.Duration { return time.Duration(s.ttl.Load()) }
 func (s *Session) Valid(now time.Time) bool { return int64(now.Sub(s.start)) < s.leaseEnd.Load() }
 
 // View returns the current view of the members. It is never nil.
-func (s *Session) View() *View { return s.view.Load() }
+func (s *Session) View() *View { return s.view.get() }
 
 // LifeState returns the state of a life, even for a while after the hub has forgotten it. A life whose
 // session has ended may join again; it is then alive with a new incarnation.
-func (s *Session) LifeState(life uint64) Life { return s.view.Load().lifeState(life) }
+func (s *Session) LifeState(life uint64) Life { return s.view.get().lifeState(life) }
 
 // HubTime estimates the hub's clock at a local time, which must come from
 // time.Now. The error is at most half the shortest of the last eight beats'
@@ -291,6 +304,13 @@ func (s *Session) Close() {
 	s.updateStatus(func(*status) {}) // wake the waiters
 }
 
+// queueBroadcast passes a broadcast of the hub to the follower.
+func (s *Session) queueBroadcast(data []byte) {
+	if len(data) > 0 {
+		s.viewInputs.put(viewInput{data: data})
+	}
+}
+
 func (s *Session) life() uint64 { return uint64(s.cfg.Endpoint.ID()) }
 
 func (s *Session) currentStatus() status {
@@ -371,27 +391,28 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// callHub sends one request to the hub and decodes the answer into out. It waits for a time-to-live,
-// but at least a second, and does not retry.
+// callHub sends one request to the hub and decodes the answer into out.
 func (s *Session) callHub(ctx context.Context, kind string, in, out any) error {
+	rep, err := s.requestHub(ctx, kind, in)
+	if err != nil {
+		return err
+	}
+	return decodeReply(&rep, out)
+}
+
+// requestHub sends one request to the hub. It waits for a time-to-live, but at least a second, and
+// does not retry.
+func (s *Session) requestHub(ctx context.Context, kind string, in any) (wire.Report, error) {
 	limit := max(s.TTL(), time.Second)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 
-	var input []byte
-	if in != nil {
-		var err error
-		if input, err = json.Marshal(in); err != nil {
-			return err
-		}
-	}
-
-	rep, err := s.cfg.Endpoint.Do(ctx, transport.Hub, &wire.Command{Kind: kind, Input: input}, limit)
+	input, err := json.Marshal(in)
 	if err != nil {
-		return err
+		return wire.Report{}, err
 	}
-	return decodeReply(&rep, out)
+	return s.cfg.Endpoint.Do(ctx, transport.Hub, &wire.Command{Kind: kind, Input: input}, limit)
 }
 
 // decodeReply decodes the hub's answer from a report, or returns the report's error.

@@ -72,7 +72,7 @@ func TestView(t *testing.T) {
 	} {
 		all[m.Life] = m
 	}
-	v := newView(9, 7, all, map[uint64]bool{8: true})
+	v := new(View).apply(9, 7, all, []uint64{8})
 	if v.Version != 7 || v.Hub != 9 || len(v.Members) != 4 || v.Members["a"].Life != 2 {
 		t.Errorf("%+v", v)
 	}
@@ -238,7 +238,7 @@ func TestView_WhoseNameItIs(t *testing.T) {
 		for i, s := range c.states {
 			all[uint64(i+1)] = member("a", uint64(i+1), s)
 		}
-		if m := newView(1, 1, all, nil).Named("a"); m.Life != c.want {
+		if m := new(View).apply(1, 1, all, nil).Named("a"); m.Life != c.want {
 			t.Errorf("of %v and one that was refused: life %d is %v, want %d", c.states, m.Life, m.State, c.want)
 		}
 	}
@@ -249,10 +249,27 @@ func BenchmarkHandling(b *testing.B) {
 	for i := range uint64(1000) {
 		all[i+1] = member(fmt.Sprint("n", i), i+1, members.Alive, "x", "y")
 	}
-	v := newView(1, 1, all, nil)
+	v := new(View).apply(1, 1, all, nil)
 	for b.Loop() {
 		if len(v.Handling("x")) != 1000 {
 			b.Fatal("missing")
 		}
+	}
+}
+
+// Nodes of a group beat at the same moments, five times per time-to-live.
+func TestBeat_Groups(t *testing.T) {
+	const period = 600 * time.Millisecond
+	moments := map[int64]bool{}
+	for i := range 1000 {
+		now := time.Unix(1<<31, rand.Int64N(1e9))
+		next := untilNextBeat(now, period, i%beatGroups)
+		if next < period/20 || next > period+period/20 {
+			t.Fatalf("the next beat is due in %v", next)
+		}
+		moments[now.Add(next).UnixNano()%int64(period)] = true
+	}
+	if len(moments) != beatGroups {
+		t.Errorf("nodes beat at %d moments", len(moments))
 	}
 }

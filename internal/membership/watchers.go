@@ -22,11 +22,13 @@ type Watchers struct {
 type Watcher struct {
 	More chan struct{} // signals that Take has changes; buffer of 1: signals coalesce
 
-	set     *Watchers
-	pending []*members.Member // guarded by set.mu
+	set       *Watchers
+	pending   []*members.Member // guarded by set.mu
+	compacted int               // the length of pending after compactLocked; guarded by set.mu
 }
 
 // Add returns a watcher that starts with the members that current returns, and misses no later change.
+// It takes over the slice.
 func (ws *Watchers) Add(current func() []*members.Member) *Watcher {
 	w := &Watcher{More: make(chan struct{}, 1), set: ws}
 	ws.mu.Lock()
@@ -37,9 +39,9 @@ func (ws *Watchers) Add(current func() []*members.Member) *Watcher {
 	}
 	ws.all[w] = true
 
-	for _, m := range current() {
-		w.enqueueLocked(m)
-	}
+	w.pending = current()
+	w.compacted = len(w.pending)
+	signal(w.More)
 	return w
 }
 
@@ -60,11 +62,22 @@ func (ws *Watchers) Notify(m *members.Member) {
 }
 
 func (w *Watcher) enqueueLocked(m *members.Member) {
-	if len(w.pending) >= maxPending {
-		w.pending = slices.DeleteFunc(w.pending, func(o *members.Member) bool { return o.Name == m.Name })
+	if len(w.pending) >= maxPending+2*w.compacted {
+		w.compactLocked()
 	}
-	w.pending = append(w.pending, m)
-	signal(w.More)
+	if w.pending = append(w.pending, m); len(w.pending) == 1 {
+		signal(w.More)
+	}
+}
+
+// compactLocked keeps only the latest queued state of each name.
+func (w *Watcher) compactLocked() {
+	latest := make(map[string]*members.Member, len(w.pending))
+	for _, m := range w.pending {
+		latest[m.Name] = m
+	}
+	w.pending = slices.DeleteFunc(w.pending, func(m *members.Member) bool { return latest[m.Name] != m })
+	w.compacted = len(w.pending)
 }
 
 // Take removes and returns the queued changes, oldest first.
@@ -72,6 +85,6 @@ func (w *Watcher) Take() []*members.Member {
 	w.set.mu.Lock()
 	defer w.set.mu.Unlock()
 	ms := w.pending
-	w.pending = nil
+	w.pending, w.compacted = nil, 0
 	return ms
 }

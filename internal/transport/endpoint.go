@@ -58,7 +58,7 @@ type Config struct {
 }
 
 // Endpoint sends commands to other endpoints and serves theirs. It is safe for concurrent use. It
-// has a link for each peer, and an inbox for each peer that has sent commands.
+// has a link for each peer with which it has exchanged messages, and an inbox for each peer that has sent commands.
 //
 // Goroutines:
 //   - Callers of Start, Send and Inbound.Reply append frames to a link's buffer. They never wait for
@@ -67,7 +67,8 @@ type Config struct {
 //     its own instead; see directPath.
 //   - The connection calls handleMessage, which delivers reports and passes commands to
 //     Config.Runner, and on another goroutine handleUndelivered.
-//   - sweepLoop advances the clock, asks for missing outcomes and reports timeouts.
+//   - sweepLoop advances the clock, asks for missing outcomes and reports timeouts. It dozes while
+//     nothing but beats is sent, since waking a process costs more than all else that an idle node does.
 //
 // Close waits for flushLoop, sweepLoop and the goroutines of direct connections.
 //
@@ -81,6 +82,7 @@ type Endpoint struct {
 	links   atomic.Pointer[map[ID]*link] // copy on write, under mu
 	mu      sync.RWMutex
 	inboxes map[ID]*inbox
+	ended   map[ID]int64 // link.endedAt of the peers that have no link
 
 	dirtyMu   sync.Mutex
 	dirty     []*link       // links with frames to publish
@@ -93,8 +95,10 @@ type Endpoint struct {
 	wg            sync.WaitGroup
 	malformedOnce sync.Once
 	closed        atomic.Bool
-	coarseNow     atomic.Int64 // see now
-	directPaths   atomic.Int32 // that are being set up, or in use
+	coarseNow     atomic.Int64  // see now; 0 while sweepLoop dozes
+	active        atomic.Bool   // keepSweeping was called since the last sweep
+	wakeSweep     chan struct{} // buffer of 1: signals coalesce
+	directPaths   atomic.Int32  // that are being set up, or in use
 
 	Counters Counters
 }
@@ -109,7 +113,9 @@ func Open(cfg Config) (*Endpoint, error) {
 		cfg:       cfg,
 		header:    wire.AppendHeader(nil, uint64(cfg.ID), cfg.Name),
 		inboxes:   map[ID]*inbox{},
+		ended:     map[ID]int64{},
 		wakeFlush: make(chan struct{}, 1),
+		wakeSweep: make(chan struct{}, 1),
 		quit:      make(chan struct{}),
 	}
 	e.links.Store(&map[ID]*link{})
@@ -188,7 +194,12 @@ func Subject(prefix string, id ID) string {
 
 // now returns the time of sweepLoop's last round, in ns since 1970. That is precise enough for
 // timeouts, and saves reading the clock for each command.
-func (e *Endpoint) now() int64 { return e.coarseNow.Load() }
+func (e *Endpoint) now() int64 {
+	if now := e.coarseNow.Load(); now != 0 {
+		return now
+	}
+	return time.Now().UnixNano()
+}
 
 func (e *Endpoint) updateClock() { e.coarseNow.Store(time.Now().UnixNano()) }
 
@@ -229,6 +240,27 @@ func (e *Endpoint) Start(to ID, c *wire.Command, timeout time.Duration, r Receiv
 	l.bytes += len(l.buf) - n
 	l.sendAndUnlock(l.used == 1)
 	return ref, nil
+}
+
+// StartAtHub is Start for the hub, but publishes the command on the caller's goroutine, which may wait for
+// the network. It is for beats, which must not wait for the turn of flushLoop in a busy process.
+func (e *Endpoint) StartAtHub(c *wire.Command, timeout time.Duration, r Receiver) (Ref, error) {
+	l := e.linkTo(Hub)
+	l.mu.Lock()
+	l.queued = true // so that Start wakes no other goroutine
+	l.mu.Unlock()
+
+	ref, err := e.Start(Hub, c, timeout, r)
+	l.flush()
+
+	// The command needs no sweep until the next one finds it unanswered.
+	l.mu.Lock()
+	others := l.used > 1 || l.used == 1 && l.findLocked(ref) == nil
+	l.mu.Unlock()
+	if others {
+		e.keepSweeping()
+	}
+	return ref, err
 }
 
 // Cancel asks the destination to stop a command. Its outcome is still reported.
@@ -348,17 +380,44 @@ func (e *Endpoint) Load(to ID) int {
 
 // PeerEnded records that a peer's session is over. Commands in flight to it are reported as unknown,
 // and new ones are refused.
-func (e *Endpoint) PeerEnded(id ID) { e.linkTo(id).endSession(e.now()) }
+func (e *Endpoint) PeerEnded(id ID) {
+	if l := e.linkOrNoteEnd(id, e.now()); l != nil {
+		l.endSession(e.now())
+	}
+}
 
 // PeerLeft records that a peer has ended its own session after sending all its reports. New commands
 // are refused at once. Those in flight are reported as unknown only after a second, because their
 // reports may still be on the way.
-func (e *Endpoint) PeerLeft(id ID) { e.linkTo(id).refuseCommands(e.now()) }
+func (e *Endpoint) PeerLeft(id ID) {
+	if l := e.linkOrNoteEnd(id, e.now()); l != nil {
+		l.refuseCommands(e.now())
+	}
+}
+
+// linkOrNoteEnd returns the link to a peer. If there is none, it records endedAt for the link that
+// may be made later, and returns nil: most members of a large cluster never talk to this one.
+func (e *Endpoint) linkOrNoteEnd(id ID, endedAt int64) *link {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	l := (*e.links.Load())[id]
+	if l == nil && endedAt != 0 {
+		e.ended[id] = endedAt
+	} else {
+		delete(e.ended, id)
+	}
+	return l
+}
 
 // PeerRejoined records that a peer whose session was over has joined again with the same ID, and
 // asks it for all outstanding outcomes.
 func (e *Endpoint) PeerRejoined(id ID) {
-	l := e.linkTo(id)
+	l := e.linkOrNoteEnd(id, 0)
+	if l == nil {
+		return
+	}
+
 	l.mu.Lock()
 	l.endedAt = 0
 	l.mu.Unlock()
@@ -402,7 +461,9 @@ func (e *Endpoint) linkTo(id ID) *link {
 			subject:     cmp.Or(e.cfg.Conn.PairSubject(uint64(id)), e.subject(id)),
 			replyPrefix: e.subject(e.cfg.ID) + "." + id.String() + ".",
 			credit:      make(chan struct{}, 1),
+			endedAt:     e.ended[id],
 		}
+		delete(e.ended, id)
 		links = maps.Clone(links)
 		links[id] = l
 		e.links.Store(&links)
@@ -444,6 +505,7 @@ func (e *Endpoint) markDirty(l *link) {
 	e.dirtyMu.Lock()
 	e.dirty = append(e.dirty, l)
 	e.dirtyMu.Unlock()
+	e.keepSweeping()
 
 	select {
 	case e.wakeFlush <- struct{}{}:
@@ -488,32 +550,73 @@ func (e *Endpoint) flushLoop() {
 }
 
 const (
-	sweepInterval  = 250 * time.Millisecond
-	sweepsPerRound = 40 // for what is done every 10 s
+	sweepInterval = 250 * time.Millisecond
+	roundInterval = 10 * time.Second // of what need not be done in each sweep
 )
 
 // sweepLoop advances the clock and sweeps links and inboxes until the endpoint is closed.
 func (e *Endpoint) sweepLoop() {
 	t := time.NewTicker(sweepInterval)
 	defer t.Stop()
-	for n := 0; ; n++ {
+
+	for round := time.Now(); ; {
 		select {
 		case <-t.C:
 		case <-e.quit:
 			return
 		}
 
-		e.updateClock()
-		now := e.now()
-		for _, l := range e.allLinks() {
-			l.sweep(now, false)
-			l.sweepDirect(n%sweepsPerRound == 0)
+		newRound := time.Since(round) >= roundInterval
+		if newRound {
+			round = time.Now()
+		}
+		if active := e.active.Swap(false); e.sweep(newRound) || active {
+			continue
 		}
 
-		if n%sweepsPerRound == 0 {
-			for _, b := range e.allInboxes() {
-				b.sweep(now)
+		t.Reset(roundInterval)
+		for e.coarseNow.Store(0); !e.active.Load(); { // in this order; see keepSweeping
+			select {
+			case <-e.wakeSweep:
+			case round = <-t.C:
+				e.sweep(true)
+				e.coarseNow.Store(0)
+			case <-e.quit:
+				return
 			}
+		}
+		e.updateClock()
+		t.Reset(sweepInterval)
+	}
+}
+
+// sweep sweeps once, and reports whether a link has commands in flight or a direct connection.
+func (e *Endpoint) sweep(newRound bool) (busy bool) {
+	e.updateClock()
+	now := e.now()
+	for _, l := range *e.links.Load() {
+		l.sweep(now, false)
+		l.sweepDirect(newRound)
+
+		l.mu.Lock()
+		busy = busy || l.used > 0 || l.queued || l.direct.path != nil
+		l.mu.Unlock()
+	}
+
+	if newRound {
+		for _, b := range e.allInboxes() {
+			b.sweep(now)
+		}
+	}
+	return busy
+}
+
+// keepSweeping wakes sweepLoop if it dozes. It is called after a link has got something to sweep.
+func (e *Endpoint) keepSweeping() {
+	if !e.active.Load() && !e.active.Swap(true) && e.coarseNow.Load() == 0 {
+		select {
+		case e.wakeSweep <- struct{}{}:
+		default:
 		}
 	}
 }
@@ -522,8 +625,12 @@ func (e *Endpoint) sweepLoop() {
 // forgotten: the slots would start at generation 1 again, and the peer would answer new commands
 // with old outcomes.
 func (e *Endpoint) Forget(id ID) {
-	e.PeerEnded(id)
-	e.linkTo(id).closeDirect()
+	l := e.linkOrNoteEnd(id, 0)
+	if l == nil {
+		return
+	}
+	l.endSession(e.now())
+	l.closeDirect()
 
 	e.mu.Lock()
 	links := maps.Clone(*e.links.Load())

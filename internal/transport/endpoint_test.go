@@ -413,3 +413,39 @@ func TestDoubt(t *testing.T) {
 		t.Error("it is back")
 	}
 }
+
+// Members that come and go get no link unless a message is exchanged. Their end is known all the same.
+func TestPeersWithoutTrafficHaveNoLink(t *testing.T) {
+	a := newNetwork(t).open("a", nil)
+	for id := ID(1); id <= 100; id++ {
+		a.PeerRejoined(id)
+		a.PeerLeft(id)
+		a.PeerEnded(id)
+		if id > 2 {
+			a.Forget(id)
+		}
+	}
+	a.PeerRejoined(2)
+	if links := len(a.allLinks()); links != 0 || len(a.ended) != 1 {
+		t.Errorf("it has %d links, and knows of %d ends", links, len(a.ended))
+	}
+
+	if err := a.Send(t.Context(), 1, &wire.Command{Kind: "x"}); !errors.Is(err, ErrOver) {
+		t.Errorf("to a peer that has ended: %v", err)
+	}
+	if err := a.Send(t.Context(), 2, &wire.Command{Kind: "x"}); err != nil {
+		t.Errorf("to a peer that is back: %v", err)
+	}
+}
+
+// An idle endpoint stops sweeping, and begins again for a command.
+func TestSweepsDoze(t *testing.T) {
+	a := newNetwork(t).open("a", nil)
+	eventually(t, func() bool { return a.coarseNow.Load() == 0 })
+
+	ctx, cancel := context.WithTimeout(t.Context(), roundInterval/2)
+	defer cancel()
+	if r, err := a.Do(ctx, Hub, &wire.Command{Kind: "x"}, time.Millisecond); err != nil || r.Outcome != wire.Unknown {
+		t.Errorf("a command without an answer: %+v, %v", r, err)
+	}
+}

@@ -232,7 +232,7 @@ const maxSpare = 4
 
 // recycleBuffer keeps the buffer of a published message for reuse.
 func (l *link) recycleBuffer(b []byte) {
-	if cap(b) > 2*maxBatch {
+	if cap(b) > 2*maxBatch || cap(b) > maxInline && l.endpoint.cfg.ID == Hub { // the hub sends each node one large view
 		return
 	}
 

@@ -92,6 +92,7 @@ func (l *link) startPathLocked(offer *direct.Offer) {
 		p.name = offer.Greeting
 	}
 	l.direct.path = p
+	e.keepSweeping()
 
 	go func() { // closeDirect waits for the latest path, and each path for the one before
 		defer close(p.done)

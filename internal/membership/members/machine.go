@@ -3,7 +3,8 @@ package members
 import (
 	"cmp"
 	"fmt"
-	"reflect"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,7 +36,7 @@ type Config struct {
 //  5. endSession frees its name, reassigns its jobs and, if it was lost, raises the loss event.
 //  6. Tick drops the record after Config.Keep.
 //
-// Invariants: records and lives hold the same records, one for each life. Each increment of version
+// Invariants: records, lives and names hold the same records, one for each life. Each increment of version
 // emits exactly one Changed. effects is empty between operations.
 type Machine struct {
 	cfg         Config
@@ -45,10 +46,15 @@ type Machine struct {
 	incarnation uint64    // highest one given
 	records     []*record // sorted by incarnation
 	lives       map[uint64]*record
+	names       map[string][]*record // sorted by incarnation
 	losses      []*loss
-	restored    bool                // created from a Roster
-	loads       map[uint64]struct{} // lives whose load changed
-	effects     []Effect            // of the current operation
+	restored    bool     // created from a Roster
+	effects     []Effect // of the current operation
+
+	// Changes of loads are numbered apart from the view's.
+	loadAt     uint64 // the last one
+	inFlightAt uint64 // the last one that changed Load.InFlight
+	reportedAt uint64 // the last one that Loads has returned
 }
 
 // record is the machine's state of one session.
@@ -63,6 +69,8 @@ type record struct {
 	resume     bool          // it needs no init event: see Request.Resume
 	adopted    bool          // learned from Request.Known; the node has yet to join by itself
 	initJob    job
+	loadAt     uint64 // like those of Machine, for this session; 0: it has sent no beat
+	inFlightAt uint64
 }
 
 // job is the delivery of an init or loss event to one of the members that handle it.
@@ -92,7 +100,7 @@ func New(cfg Config, now time.Time) *Machine {
 		lastCall: now,
 		version:  uint64(max(now.UnixMilli(), 0)),
 		lives:    make(map[uint64]*record),
-		loads:    make(map[uint64]struct{}),
+		names:    make(map[string][]*record),
 	}
 }
 
@@ -122,18 +130,49 @@ func (m *Machine) Member(life uint64) (Member, bool) {
 // Loads returns the loads that changed since the last call, by life. A change of load does not
 // advance the view's version.
 func (m *Machine) Loads() map[uint64]Load {
-	if len(m.loads) == 0 {
-		return nil
+	var all map[uint64]Load
+	for life, load := range m.LoadsSince(m.reportedAt, true) {
+		if all == nil {
+			all = make(map[uint64]Load)
+		}
+		all[life] = *load
 	}
+	m.reportedAt = m.loadAt
+	return all
+}
 
-	all := make(map[uint64]Load, len(m.loads))
-	for life := range m.loads {
-		if r := m.lives[life]; r != nil && r.member.State.Live() {
-			all[life] = r.member.Load
+// LoadsAt returns the number of the last change of a load.
+func (m *Machine) LoadsAt() uint64 { return m.loadAt }
+
+// LoadsSince yields the loads of live members that have changed after LoadsAt was since, by life.
+// Unless whole is set, only a change of InFlight counts.
+func (m *Machine) LoadsSince(since uint64, whole bool) iter.Seq2[uint64, *Load] {
+	isNew := func(loadAt, inFlightAt uint64) bool { return inFlightAt > since || whole && loadAt > since }
+	return func(yield func(uint64, *Load) bool) {
+		if !isNew(m.loadAt, m.inFlightAt) {
+			return
+		}
+		for _, r := range m.records {
+			if isNew(r.loadAt, r.inFlightAt) && r.member.State.Live() && !yield(r.member.Life, &r.member.Load) {
+				return
+			}
 		}
 	}
-	clear(m.loads)
-	return all
+}
+
+// setLoad records the load in a beat. The first one always counts as a change, since nodes may know
+// another load from the previous hub.
+func (m *Machine) setLoad(r *record, load Load) {
+	old := &r.member.Load
+	switch {
+	case r.loadAt == 0 || old.InFlight != load.InFlight:
+		m.inFlightAt, r.inFlightAt = m.loadAt+1, m.loadAt+1
+	case old.CPU == load.CPU && old.Memory == load.Memory && old.MemoryTotal == load.MemoryTotal && maps.Equal(old.Kinds, load.Kinds):
+		return
+	}
+
+	m.loadAt++
+	r.loadAt, r.member.Load = m.loadAt, load
 }
 
 // Join begins a session. The member returned is joining, or alive already; a
@@ -178,8 +217,7 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 		resume:   resume,
 	}
 	m.removeRecord(q.Life)
-	m.records = append(m.records, r)
-	m.lives[q.Life] = r
+	m.addRecord(r)
 
 	if r.resume && !m.waitsForName(r) {
 		m.admit(r)
@@ -193,7 +231,7 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 // adoptMembers adds the members of a resuming node's view that this new machine does not know.
 func (m *Machine) adoptMembers(self uint64, known []Member) {
 	for _, k := range known {
-		taken := slices.ContainsFunc(m.records, func(r *record) bool { return r.member.Name == k.Name && r.member.State.Live() })
+		taken := slices.ContainsFunc(m.names[k.Name], func(r *record) bool { return r.member.State.Live() })
 		if taken || m.lives[k.Life] != nil || (k.State != Alive && k.State != Suspect) ||
 			k.Life == 0 || k.Life == self || nameFault(k.Name) != "" {
 			continue
@@ -202,11 +240,7 @@ func (m *Machine) adoptMembers(self uint64, known []Member) {
 		k.Reason = ""
 		r := &record{member: k, heardAt: m.now, admitted: true, adopted: true}
 		m.incarnation = max(m.incarnation, k.Incarnation)
-		at, _ := slices.BinarySearchFunc(m.records, r, func(a, b *record) int {
-			return cmp.Compare(a.member.Incarnation, b.member.Incarnation)
-		})
-		m.records = slices.Insert(m.records, at, r)
-		m.lives[k.Life] = r
+		m.addRecord(r)
 		m.emitChange(r)
 	}
 }
@@ -221,10 +255,7 @@ func (m *Machine) Beat(now time.Time, life, incarnation uint64, load Load) (Memb
 	}
 
 	m.markHeard(r)
-	if !reflect.DeepEqual(r.member.Load, load) {
-		r.member.Load = load
-		m.loads[life] = struct{}{}
-	}
+	m.setLoad(r, load)
 	return r.member, m.takeEffects(), nil
 }
 
@@ -325,8 +356,8 @@ func (m *Machine) LossFailed(now time.Time, life, incarnation, handler uint64) [
 // of that time, and one that began during it: the signs were then those of an earlier session.
 func (m *Machine) Quiet(now time.Time, name string, silent time.Duration) []Effect {
 	m.advanceClock(now)
-	for _, r := range m.records {
-		if r.member.Name == name && r.member.State == Alive && m.now-r.joinedAt >= silent && m.now-r.heardAt >= silent/2 {
+	for _, r := range m.names[name] {
+		if r.member.State == Alive && m.now-r.joinedAt >= silent && m.now-r.heardAt >= silent/2 {
 			r.member.State, r.member.Since = Suspect, wallTime(now)
 			m.emitChange(r)
 		}
@@ -448,10 +479,30 @@ func (m *Machine) awaitingInit(life, incarnation, handler uint64) *record {
 	return r
 }
 
+func (m *Machine) addRecord(r *record) {
+	insert := func(list []*record) []*record {
+		at := len(list)
+		for at > 0 && list[at-1].member.Incarnation > r.member.Incarnation {
+			at--
+		}
+		return slices.Insert(list, at, r)
+	}
+
+	m.records, m.names[r.member.Name] = insert(m.records), insert(m.names[r.member.Name])
+	m.lives[r.member.Life] = r
+}
+
 func (m *Machine) removeRecord(life uint64) {
-	if old := m.lives[life]; old != nil {
-		delete(m.lives, life)
-		m.records = slices.DeleteFunc(m.records, func(r *record) bool { return r == old })
+	old := m.lives[life]
+	if old == nil {
+		return
+	}
+
+	isOld, name := func(r *record) bool { return r == old }, old.member.Name
+	delete(m.lives, life)
+	m.records = slices.DeleteFunc(m.records, isOld)
+	if m.names[name] = slices.DeleteFunc(m.names[name], isOld); len(m.names[name]) == 0 {
+		delete(m.names, name)
 	}
 }
 
@@ -469,8 +520,8 @@ func (m *Machine) markHeard(r *record) {
 // It spares those younger than minWait: a beat that arrives just after their join may have been
 // sent before r's node died.
 func (m *Machine) refuseContenders(r *record, minWait time.Duration) {
-	for _, o := range slices.Clone(m.records) {
-		if o != r && o.member.Name == r.member.Name && o.member.State == Joining &&
+	for _, o := range m.names[r.member.Name] {
+		if o != r && o.member.State == Joining &&
 			o.member.Incarnation > r.member.Incarnation && m.now-o.joinedAt >= minWait {
 			m.endSession(o, Left, fmt.Sprintf("the name %q belongs to a node that is %v (life %x): give this one another name, or stop that one", r.member.Name, r.member.State, r.member.Life))
 		}
@@ -479,8 +530,8 @@ func (m *Machine) refuseContenders(r *record, minWait time.Duration) {
 
 // waitsForName reports whether an earlier live session holds r's name.
 func (m *Machine) waitsForName(r *record) bool {
-	return slices.ContainsFunc(m.records, func(o *record) bool {
-		return o != r && o.member.Name == r.member.Name && o.member.State.Live() && o.member.Incarnation < r.member.Incarnation
+	return slices.ContainsFunc(m.names[r.member.Name], func(o *record) bool {
+		return o != r && o.member.State.Live() && o.member.Incarnation < r.member.Incarnation
 	})
 }
 
@@ -564,7 +615,7 @@ func (m *Machine) endSession(r *record, s State, reason string) {
 	r.endedAt, r.initRaised, r.initJob = m.now, false, job{}
 	m.emitChange(r)
 
-	for _, o := range slices.Clone(m.records) {
+	for _, o := range m.records {
 		switch {
 		case o.member.Name == r.member.Name:
 			m.continueJoin(o)

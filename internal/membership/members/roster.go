@@ -36,6 +36,9 @@ var errMalformedRoster = errors.New("members: malformed roster")
 // Version returns the number of the last change, or 0 if there was none.
 func (r *Roster) Version() uint64 { return r.version }
 
+// Len returns the number of remembered sessions.
+func (r *Roster) Len() int { return len(r.lives) }
+
 // Apply applies decisions. It skips changes that are malformed or out of sequence, and does not keep
 // loads.
 func (r *Roster) Apply(d *Decisions) {
@@ -219,8 +222,7 @@ func FromRoster(cfg Config, now time.Time, r *Roster) *Machine {
 			initRaised: c.Asked,
 			admitted:   c.Member.State == Alive || c.Member.State == Suspect,
 		}
-		m.records = append(m.records, rec)
-		m.lives[c.Member.Life] = rec
+		m.addRecord(rec)
 	}
 
 	for _, rec := range m.records {
