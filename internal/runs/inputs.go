@@ -143,7 +143,9 @@ func (d *drive) handleInput(i int, b []byte, err error) {
 }
 
 // computeApart computes a step's input on a new goroutine, and waits for it.
-func computeApart(s *Step) (b []byte, err error) {
+func computeApart(s *Step) ([]byte, error) {
+	var b []byte
+	var err error
 	done := make(chan struct{})
 	go func() {
 		returned := false

@@ -158,6 +158,9 @@ func (p *directPath) writeLoop() {
 		}
 
 		l.endpoint.cfg.Conn.Gather(buffered)
+		if p.ctx.Err() != nil { // what was never written is still tracked when it is published
+			return
+		}
 		l.sendMu.Lock()
 		l.mu.Lock()
 		p.writeAndUnlock()
@@ -172,13 +175,23 @@ func (p *directPath) writeAndUnlock() {
 	full, last := l.takeLocked()
 	l.mu.Unlock()
 
+	// Each write confirms the peer's messages, so a long backlog must not be a single one.
+	size := 0
 	for _, m := range full {
 		p.appendMessage(m.data)
+		if size += len(m.data); size >= confirmAfter {
+			size = 0
+			p.flushStream()
+		}
 	}
 	if len(last.data) > 0 {
 		p.appendMessage(last.data)
 	}
-	if err := p.stream.Flush(l.direct.received.Load()); err != nil {
+	p.flushStream()
+}
+
+func (p *directPath) flushStream() {
+	if err := p.stream.Flush(p.link.direct.received.Load()); err != nil {
 		p.cancel(err)
 	}
 }

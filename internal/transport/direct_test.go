@@ -307,3 +307,46 @@ func TestMayDial(t *testing.T) {
 		}
 	}
 }
+
+func TestDirect_ClearOnlyOnLoopback(t *testing.T) {
+	loopback := broker.Position{Address: netip.MustParseAddr("127.0.0.1")}
+	withTLS := broker.Position{Address: loopback.Address, Encrypted: true}
+	lan := netip.MustParseAddr("192.0.2.1")
+	if needsTLS(loopback, loopback.Address) || !needsTLS(loopback, lan) || !needsTLS(withTLS, loopback.Address) {
+		t.Error("needsTLS is wrong")
+	}
+
+	unencrypted := &direct.Offer{Address: netip.MustParseAddrPort("127.0.0.1:40000")}
+	if _, err := takeOffer(t.Context(), withTLS, unencrypted); !errors.Is(err, errUnreachable) {
+		t.Errorf("a node with TLS and an offer without: %v", err)
+	}
+}
+
+// Commands that wait behind a write when the peer dies were never sent, and their callers learn that.
+func TestDirect_UnwrittenCommandsNeverRan(t *testing.T) {
+	n := newNetwork(t)
+	a := n.openDirect("a", nil)
+
+	for peer := ID(1); peer <= 20; peer++ { // the writer may find either its signal or the end first
+		ours, theirs := net.Pipe()
+		plant(a, peer, "b", ours)
+		eventually(t, a.linkTo(peer).sendsDirectly)
+
+		if err := a.Send(t.Context(), peer, &wire.Command{Kind: "x"}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := theirs.Read(make([]byte, 1)); err != nil { // the write has begun, and blocks
+			t.Fatal(err)
+		}
+		w, ref, err := a.Ask(peer, &wire.Command{Kind: "x"}, 5*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		theirs.Close()
+		var r wire.Report
+		if a.Await(t.Context(), peer, w, ref, &r); r.Outcome != wire.NeverRan {
+			t.Fatalf("outcome %v", r.Outcome)
+		}
+	}
+}

@@ -265,7 +265,7 @@ func (e *Endpoint) StartAtHub(c *wire.Command, timeout time.Duration, r Receiver
 
 // Cancel asks the destination to stop a command. Its outcome is still reported.
 func (e *Endpoint) Cancel(to ID, ref Ref) {
-	e.linkTo(to).sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, ref.slot, ref.gen) })
+	e.linkTo(to).sendAlways(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, ref.slot, ref.gen) })
 }
 
 // Detach drops the receiver of a command. The slot stays occupied until the outcome arrives.

@@ -291,6 +291,6 @@ func (b *inbox) creditSend(number uint64) {
 	b.mu.Unlock()
 
 	if due {
-		b.link.sendControl(16, func(p []byte) []byte { return wire.AppendCredit(p, n) })
+		b.link.sendAlways(16, func(p []byte) []byte { return wire.AppendCredit(p, n) })
 	}
 }

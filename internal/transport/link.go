@@ -129,7 +129,17 @@ func (l *link) sendControl(size int, f func(b []byte) []byte) {
 		l.mu.Unlock()
 		return
 	}
+	l.appendFrameAndUnlock(size, f)
+}
 
+// sendAlways is sendControl for credits and cancellations, which nothing repeats. The window and the
+// slots bound their number.
+func (l *link) sendAlways(size int, f func(b []byte) []byte) {
+	l.mu.Lock()
+	l.appendFrameAndUnlock(size, f)
+}
+
+func (l *link) appendFrameAndUnlock(size int, f func(b []byte) []byte) {
 	l.reserveLocked(size)
 	n := len(l.buf)
 	l.buf = f(l.buf)
@@ -181,7 +191,8 @@ func (l *link) sendAndUnlock(alone bool) {
 		return
 	}
 
-	if path.stream.Unconfirmed() { // the socket's buffer may be full, and callers must not block
+	// With unconfirmed messages the socket's buffer may be full, and callers must not block.
+	if path.stream.Unconfirmed() || path.ctx.Err() != nil {
 		l.sendMu.Unlock()
 		l.scheduleFlushAndUnlock()
 		return

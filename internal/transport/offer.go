@@ -131,10 +131,16 @@ func (p *directPath) connectAndServe(offer *direct.Offer) error {
 }
 
 func takeOffer(ctx context.Context, here broker.Position, offer *direct.Offer) (net.Conn, error) {
-	if !mayDial(here.Address, offer.Address) || here.Encrypted && len(offer.Certificate) == 0 {
+	if !mayDial(here.Address, offer.Address) || needsTLS(here, offer.Address.Addr()) && len(offer.Certificate) == 0 {
 		return nil, errUnreachable
 	}
 	return direct.Dial(ctx, offer)
+}
+
+// needsTLS reports whether a connection to a listener at address must be encrypted. One that may leave
+// the machine always is: the way to the hub may be protected by a tunnel that this process cannot see.
+func needsTLS(here broker.Position, address netip.Addr) bool {
+	return here.Encrypted || !address.IsLoopback()
 }
 
 // mayDial reports whether a node at here dials an address. A loopback address is dialled only from
@@ -164,7 +170,7 @@ func (p *directPath) makeOffer(here broker.Position, counter bool) (net.Conn, er
 		return nil, errUnreachable
 	}
 
-	listener, err := direct.Listen(ctx, here.Address, here.Encrypted)
+	listener, err := direct.Listen(ctx, here.Address, needsTLS(here, here.Address))
 	if err != nil {
 		return nil, err
 	}
