@@ -261,9 +261,16 @@ func (d *drive) exit() {
 			d.holdsNode = false
 			d.host.Free()
 		}
+	}
+	if d.finished() {
 		d.wake.Signal()
 	}
 	d.run.mu.Unlock()
+}
+
+// finished reports whether the plan has settled and, in a durable run, all records are stored.
+func (d *drive) finished() bool {
+	return d.machine.Settled() && (d.run.durable == nil || !d.run.durable.hasUnstored())
 }
 
 // start begins the plan.
@@ -282,7 +289,7 @@ func (d *drive) await() {
 	d.awaiting = true
 	d.startComputing()
 
-	for d.computing || !d.machine.Settled() || ds != nil && ds.hasUnstored() {
+	for d.computing || !d.finished() {
 		if d.computing { // the user's functions run only while the handler is in Do
 			d.wake.Wait()
 			continue

@@ -200,7 +200,12 @@ func (ds *durableState) handleAck(b *batch, err error) {
 
 	ds.perform(b.ops)
 	ds.flush(time.Now())
-	ds.wakeAll()
+	ds.wake.Broadcast()
+	for _, x := range ds.run.plans {
+		if x.drive != nil && x.drive.finished() {
+			x.drive.wake.Broadcast()
+		}
+	}
 	ds.run.mu.Unlock()
 }
 

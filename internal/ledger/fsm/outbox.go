@@ -10,6 +10,7 @@ type outbox struct {
 	size     int     // bytes kept
 	next     int     // index of the first chunk that Cut has not taken
 	inFlight int     // bytes of the chunks before next
+	chunkCap int     // capacity of a new chunk: a bit more than the last one had
 	held     bool    // a snapshot refers to chunks, so ack must not clear them
 }
 
@@ -33,6 +34,7 @@ func (o *outbox) add(out *proto.Output) {
 	o.last++
 	if o.cur.n == 0 {
 		o.cur.first = o.last
+		o.cur.bytes = make([]byte, 0, o.chunkCap)
 	}
 
 	n := len(o.cur.bytes)
@@ -48,6 +50,7 @@ func (o *outbox) add(out *proto.Output) {
 func (o *outbox) seal() {
 	if o.cur.n > 0 {
 		o.chunks = append(o.chunks, o.cur)
+		o.chunkCap = min(len(o.cur.bytes)+len(o.cur.bytes)/4, maxChunk)
 		o.cur = chunk{}
 	}
 }

@@ -130,7 +130,7 @@ func (x *Executor) appendJournal(c *Call) {
 	}
 
 	r := x.ensureRun(t)
-	if err := r.Append(slices.Clone(e.Unit), e.TakenSignals, c.Op.A); err != nil {
+	if err := r.Append(e.Unit, e.TakenSignals, c.Op.A); err != nil {
 		x.answer(c, err)
 		return
 	}
