@@ -263,6 +263,7 @@ func (h *Hub) start(ctx context.Context) (err error) {
 	switch {
 	case len(cfg.Peers) > 0:
 		lc.Memory, lc.Replicas = cfg.Dir == "", len(cfg.Peers)
+		lc.LeadsLog = func() bool { return h.server.Leads(h.logName()) }
 		if cfg.Dir != "" {
 			h.wg.Go(h.reopenStoreLoop)
 		}

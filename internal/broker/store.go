@@ -325,6 +325,11 @@ func (s *Server) Revive() error {
 // Tier returns where the server keeps its logs.
 func (s *Server) Tier() Tier { return s.tier }
 
+// Leads reports whether this server leads the replicas of a log.
+func (s *Server) Leads(log string) bool {
+	return s.nats.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, log)
+}
+
 // Full reports whether this server's copies of a log and of the list of logs hold everything that
 // was acknowledged when it last heard from a leader. A server that restarted empty cannot help to
 // elect a leader until then. Without a cluster, Full is true.

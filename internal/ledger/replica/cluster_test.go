@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +37,29 @@ func cluster(t testing.TB, tier broker.Tier) []*broker.Server {
 	}
 	t.Fatal("no cluster")
 	return nil
+}
+
+// The first writer is the hub whose server leads the log, however patient the hubs are.
+func TestCluster_WriterIsAtTheLeader(t *testing.T) {
+	t.Parallel()
+	servers := cluster(t, broker.Memory)
+	var leaders [3]atomic.Bool // the server has led the log when its hub asked
+	var nodes [3]*node
+	for i, s := range servers {
+		leads := func() bool {
+			yes := s.Leads("test")
+			leaders[i].CompareAndSwap(false, yes)
+			return yes
+		}
+		nodes[i] = start(t, broker.ConnConfig{Server: s}, Config{Hub: fmt.Sprint("hub", i), Replicas: 3, Memory: true, Patience: time.Hour, LeadsLog: leads})
+	}
+
+	eventually(t, "somebody is the writer", func() bool { return slices.ContainsFunc(nodes[:], (*node).Writer) })
+	for i, n := range nodes {
+		if n.Writer() && !leaders[i].Load() {
+			t.Errorf("hub %d is the writer, and its server does not lead the log", i)
+		}
+	}
 }
 
 // A hub is lost with its server: another writes, and nothing acknowledged is lost.

@@ -125,6 +125,11 @@ type Config struct {
 	// of up to half as much is added. Zero: 700 ms.
 	Patience time.Duration
 
+	// LeadsLog reports whether the server of this process leads the log's replicas. Such a standby
+	// takes over before the others, because its appends need two messages less between servers.
+	// Nil means that it never does.
+	LeadsLog func() bool
+
 	// SnapshotBytes is how much is appended before a snapshot is written and the log before it is
 	// purged. If the last snapshot was larger, its size applies instead. Zero: 64 MiB.
 	SnapshotBytes int64
@@ -159,6 +164,7 @@ const (
 	idleRecordEvery = 1000      // ms between the records of an idle writer among several
 	troubleTicks    = 40        // of recovery until the writer's beats stop
 	stalledTicks    = 2         // until an append is late
+	headStartTicks  = 2         // of the standby that leads the log, over the others
 	pollTicks       = 5         // between a standby's reads of the log when no beat prompts one
 	maxRound        = 256 << 10 // bytes; one entry may be larger
 	maxEntries      = 4096      // of a round

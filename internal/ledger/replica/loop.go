@@ -160,8 +160,20 @@ func (l *Ledger) releaseLoop() {
 
 // randomizePatience draws how long this standby waits for a silent writer.
 func (l *Ledger) randomizePatience() {
-	n := max(int(l.cfg.Patience/tickEvery), 2)
-	l.patience = n + rand.IntN(n/2+1)
+	n, spread := l.minPatience(), l.minPatience()/2
+	if l.cfg.LeadsLog != nil { // the first ticks are left to the standby that leads the log
+		n, spread = n+headStartTicks, max(spread-headStartTicks, 0)
+	}
+	l.patience = n + rand.IntN(spread+1)
+}
+
+// minPatience returns Config.Patience in ticks.
+func (l *Ledger) minPatience() int { return max(int(l.cfg.Patience/tickEvery), 2) }
+
+// goesFirst reports whether this standby takes over before its patience has ended. The standby
+// that leads the log waits without jitter, and not at all if the log has never had a writer.
+func (l *Ledger) goesFirst() bool {
+	return l.cfg.LeadsLog != nil && (l.next == 0 || l.silentTicks >= l.minPatience()) && l.cfg.LeadsLog()
 }
 
 // damageError returns the error for a record that cannot be parsed.
@@ -467,7 +479,7 @@ func (l *Ledger) stepStandby(ticked bool) error {
 		}
 	}
 	l.seenBeats = beats
-	if l.silentTicks < l.patience {
+	if l.silentTicks < l.patience && (!ticked || !l.goesFirst()) {
 		return nil
 	}
 
