@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type ConnConfig struct {
 	OnDown      func(error)  // called when the connection breaks; must not block
 	OnDenied    func(error)  // called with an ErrDenied when the server refuses a subject; must not block
 	Logger      *slog.Logger // nil means slog.Default()
+
+	silenceInterval time.Duration // for tests: replaces the constant
 }
 
 // ErrDenied means that the server's permissions refuse a subject to this user.
@@ -79,9 +82,15 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 
 	c.dialer = newDialer(servers, cfg.Logger)
 	c.dialer.certs, c.dialer.clientTLS = set, id.hasCertificates
+	ping := pingInterval(len(servers))
+	if watchesSilence(servers) {
+		c.dialer.silenceInterval = cmp.Or(cfg.silenceInterval, silenceInterval)
+		c.dialer.silence, ping = time.NewTimer(c.dialer.silenceInterval), fallbackPingInterval
+	}
+
 	opts = append(opts, id.options...)
 	opts = append(opts,
-		nats.PingInterval(pingInterval(len(servers))),
+		nats.PingInterval(ping),
 		nats.SetCustomDialer(c.dialer),
 		nats.SkipHostLookup(),
 		nats.ReconnectToServer(c.dialer.nextServer),
@@ -91,6 +100,9 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		return nil, err
 	}
 
+	if c.dialer.silence != nil {
+		c.dialer.wg.Go(func() { c.dialer.watchSilence(c.nc) })
+	}
 	if c.ExposesToken() {
 		c.log.Warn(ExposedTokenWarning)
 	}
@@ -246,7 +258,7 @@ func pingInterval(servers int) time.Duration {
 	if servers > 1 {
 		return 500 * time.Millisecond
 	}
-	return 2 * time.Second
+	return silenceInterval
 }
 
 // Publish sends data, which it copies. It fails at once while the connection

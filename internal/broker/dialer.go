@@ -59,12 +59,15 @@ func payloadLimitError(address string, payload int) error {
 //  3. nextServer names that server, and the client gets the connection from Dial.
 //
 // The client holds its own lock when it calls nextServer and Dial, so neither may block, and mu is
-// taken after that lock. close waits for the search goroutine.
+// taken after that lock. close waits for the search goroutine and for watchSilence.
 type dialer struct {
 	configured []*url.URL // the user's addresses, shuffled
 	log        *slog.Logger
 	certs      *certs.Set // nil without ConnConfig.TLS
 	clientTLS  bool       // the NATS client encrypts, with the certificates in Credentials
+
+	silence         *time.Timer // fires when nothing was read for silenceInterval; nil without watchSilence
+	silenceInterval time.Duration
 
 	ctx    context.Context // of the search
 	cancel context.CancelFunc
@@ -363,6 +366,7 @@ func raceDials(ctx context.Context, n int, dial func(ctx context.Context, i int)
 type replayConn struct {
 	net.Conn
 
+	dialer     *dialer
 	head       []byte
 	serverPort int   // on which the server says that it listens
 	opaque     bool  // the NATS client encrypts, so Read sees no error of the server
@@ -379,6 +383,7 @@ func (c *replayConn) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
+	c.dialer.noteRead()
 	if !c.answered {
 		c.answered, c.refusal = true, err
 		if text, refused := bytes.CutPrefix(b[:n], []byte("-ERR ")); refused {
@@ -396,7 +401,7 @@ func (c *replayConn) Read(b []byte) (int, error) {
 // sends nothing until it gets a request, so its connection is returned unchecked.
 func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster string) (_ net.Conn, err error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil || strings.HasPrefix(u.Scheme, "ws") {
+	if err != nil || isWebSocket(u) {
 		return conn, err
 	}
 	defer func() {
@@ -437,8 +442,8 @@ func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster s
 		if err != nil {
 			return nil, err
 		}
-		return &replayConn{Conn: encrypted, head: line, serverPort: info.Port}, nil
+		return &replayConn{Conn: encrypted, dialer: d, head: line, serverPort: info.Port}, nil
 	}
 	more, _ := r.Peek(r.Buffered()) // cannot fail: the bytes are buffered
-	return &replayConn{Conn: conn, head: append(line, more...), serverPort: info.Port, opaque: info.TLSRequired || u.Scheme == "tls"}, nil
+	return &replayConn{Conn: conn, dialer: d, head: append(line, more...), serverPort: info.Port, opaque: info.TLSRequired || u.Scheme == "tls"}, nil
 }

@@ -25,6 +25,7 @@
 //	raft.go         its election timers
 //	conn.go         connections: publish and subscribe
 //	dialer.go       parallel dialing and reconnection
+//	silence.go      pings when the server is silent
 //	credentials.go  tokens, JWTs, nkeys and certificates
 //	tls.go          TLS of servers, routes and clients
 //	admission.go    a server's Policy: who connects, and who is confined

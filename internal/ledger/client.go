@@ -61,9 +61,11 @@ type Client struct {
 	loss       Loss                    // the latest
 	valueStore *broker.Objects         // nil before the first use
 	workers    int                     // see AddWorkers
+	dozing     bool                    // the keeper sleeps until the next renewal
 
-	diskFull atomic.Pointer[chan struct{}] // closed while the hub's disk is full; replaced with mu held
-	flush    chan struct{}                 // 1: there is something to publish
+	diskFull   atomic.Pointer[chan struct{}] // closed while the hub's disk is full; replaced with mu held
+	flush      chan struct{}                 // 1: there is something to publish
+	keeperWake chan struct{}                 // 1: dozing has ended
 
 	objectsMu   sync.Mutex
 	objects     []*Object // by handle-1; nil: closed
@@ -83,7 +85,7 @@ func New(cfg Config) *Client {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	c := &Client{cfg: cfg, start: time.Now(), opened: make(chan struct{}), flush: make(chan struct{}, 1), quit: make(chan struct{})}
+	c := &Client{cfg: cfg, start: time.Now(), opened: make(chan struct{}), flush: make(chan struct{}, 1), keeperWake: make(chan struct{}, 1), quit: make(chan struct{})}
 	c.ttl.Store(int64(cfg.TTL))
 	c.diskFull.Store(new(make(chan struct{})))
 	return c
@@ -179,6 +181,7 @@ func (c *Client) AddWorkers(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.workers += n
+	c.wakeKeeper()
 }
 
 // Reconnected must be called after the connection was down, because messages may

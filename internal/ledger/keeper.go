@@ -19,25 +19,62 @@ const (
 	// diskFullRenewal is how often a session is renewed at least while the hub's
 	// disk is full. The answer says whether it still is.
 	diskFullRenewal = 250 * time.Millisecond
+	// flusherDelay is how long the flusher usually takes at most to publish an entry.
+	flusherDelay = 5 * time.Millisecond
 )
 
 // keeper looks after the session until the client is closed.
 func (c *Client) keeper() {
 	_ = c.begin() // without a connection, the next check tries again
 
-	var ttl time.Duration // by which the ticker is set
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
 	for {
-		if current := c.currentTTL(); current != ttl {
-			ttl = current
-			ticker.Reset(max(min(ttl/20, 100*time.Millisecond), 5*time.Millisecond))
-		}
+		timer.Reset(c.untilNextCheck())
 		select {
-		case <-ticker.C:
+		case <-timer.C:
 			c.checkSession()
+		case <-c.keeperWake:
 		case <-c.quit:
 			return
+		}
+	}
+}
+
+// untilNextCheck returns how long the keeper may sleep. With an idle session it
+// dozes until the lease must be renewed or ends.
+func (c *Client) untilNextCheck() time.Duration {
+	usual := max(min(c.currentTTL()/20, 100*time.Millisecond), 5*time.Millisecond)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.dozing = c.isIdle(); !c.dozing {
+		return usual
+	}
+
+	s, now := c.session, c.now()
+	published := s.publishedAt
+	if s.renew { // the flusher is about to publish
+		published = now + flusherDelay.Milliseconds()
+	}
+	due := min(published+c.renewalInterval(s).Milliseconds(), s.leaseEnd)
+	return time.Duration(max(due-now, 1)) * time.Millisecond
+}
+
+// isIdle reports whether the session needs nothing but its renewals. It is called
+// with mu held.
+func (c *Client) isIdle() bool {
+	s := c.session
+	return s != nil && s.isLive() && len(s.unconfirmed) == 0 && s.received >= s.latest && s.fullAt == 0 && len(c.ended) == 0
+}
+
+// wakeKeeper ends the keeper's dozing. It is called with mu held.
+func (c *Client) wakeKeeper() {
+	if c.dozing {
+		c.dozing = false
+		select {
+		case c.keeperWake <- struct{}{}:
+		default:
 		}
 	}
 }
@@ -95,6 +132,12 @@ func (c *Client) checkSession() {
 // renewalDue reports whether a session must publish an entry now. It is called
 // with mu held.
 func (c *Client) renewalDue(s *session, now int64) bool {
+	return now-s.publishedAt >= c.renewalInterval(s).Milliseconds()
+}
+
+// renewalInterval returns how often a session must publish an entry. It is called
+// with mu held.
+func (c *Client) renewalInterval(s *session) time.Duration {
 	every := s.ttl / 5
 	if !s.open {
 		every = min(every, resendAfter)
@@ -105,7 +148,7 @@ func (c *Client) renewalDue(s *session, now int64) bool {
 	if s.fullAt != 0 {
 		every = min(every, diskFullRenewal)
 	}
-	return now-s.publishedAt >= every.Milliseconds()
+	return every
 }
 
 // resendDue reports whether the ledger has confirmed nothing for too long. The
@@ -177,6 +220,7 @@ func (c *Client) lose(s *session, why string, endedByHub bool) {
 		return
 	}
 	s.lost = true
+	c.wakeKeeper()
 	wasOpen, receivers := s.open, s.receivers
 	c.loss = c.lossOf(s)
 	s.receivers, s.unconfirmed, s.published, s.unconfirmedBytes = nil, nil, 0, 0

@@ -64,6 +64,9 @@ func (c *Client) receive(s *session, data []byte) {
 	}
 
 	c.mu.Lock()
+	if c.dozing && !c.isIdle() {
+		c.wakeKeeper()
+	}
 	s.unackedBytes += len(data)
 	if s.received-s.acked > ackOutputs || s.unackedBytes > ackBytes {
 		s.renew, flush = true, true

@@ -57,6 +57,7 @@ func (c *Client) startFor(o *Object, of machine.Session, r Receiver, ops []proto
 
 	if s.unconfirmedBytes == 0 {
 		s.progressAt = c.now()
+		c.wakeKeeper()
 	}
 	for i := range ops {
 		op := &ops[i]
