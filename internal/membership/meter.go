@@ -18,6 +18,7 @@ type Meter struct {
 
 	mu        sync.Mutex
 	due       time.Time        // when Read measures again
+	totalDue  time.Time        // when it reads the host's memory again
 	proc      *process.Process // nil before the first Read, and if the system does not support it
 	last      cluster.Load
 	lastTimes *cpu.TimesStat // at the previous measurement; nil before the first
@@ -26,6 +27,7 @@ type Meter struct {
 const (
 	meterInterval      = 5 * time.Second        // between measurements
 	firstMeterInterval = 200 * time.Millisecond // shorter, because the CPU load needs two measurements
+	totalInterval      = time.Minute            // for the host's memory, which is costly to read and rarely changes
 )
 
 // Read returns the load, without the commands in flight. It is cheap, because it reuses a measurement
@@ -46,8 +48,11 @@ func (m *Meter) Read() cluster.Load {
 	}
 
 	m.readCPU()
-	if v, err := mem.VirtualMemory(); err == nil {
-		m.last.MemoryTotal = v.Total
+	if !now.Before(m.totalDue) {
+		m.totalDue = now.Add(totalInterval)
+		if v, err := mem.VirtualMemory(); err == nil {
+			m.last.MemoryTotal = v.Total
+		}
 	}
 	if m.proc != nil {
 		if i, err := m.proc.MemoryInfo(); err == nil {
