@@ -37,8 +37,11 @@ func (d *dialer) watchSilence(nc *nats.Conn) {
 		conn := d.handed
 		d.mu.Unlock()
 
-		unanswered := func() bool { return nc.IsConnected() && errors.Is(nc.FlushTimeout(d.silenceInterval), nats.ErrTimeout) }
-		if unanswered() && unanswered() { //nolint:staticcheck // each call sends a ping
+		unanswered := 0
+		for unanswered < 2 && nc.IsConnected() && errors.Is(nc.FlushTimeout(d.silenceInterval), nats.ErrTimeout) {
+			unanswered++
+		}
+		if unanswered == 2 {
 			_ = conn.Close() // the client may have closed it
 		}
 		d.noteRead()
