@@ -38,13 +38,19 @@ func (t *trial) close() error {
 
 // freeAddresses returns loopback addresses on which nobody listens.
 func freeAddresses(ctx context.Context, count int) (all []string, err error) {
+	var listeners []net.Listener // open until the end, so that the addresses differ
+	defer func() {
+		for _, l := range listeners {
+			_ = l.Close() // nothing was accepted
+		}
+	}()
+
 	for range count {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() //nolint:errcheck // nothing was accepted
-		all = append(all, l.Addr().String())
+		listeners, all = append(listeners, l), append(all, l.Addr().String())
 	}
 	return all, nil
 }
