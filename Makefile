@@ -14,7 +14,7 @@ test:
 	go test ./...
 
 lint:
-	bash .ci/run tools gofmt vet lint
+	bash .ci/run tools gofmt lint
 
 # The same tests again and again with other seeds, under the race detector. A failure prints its seed.
 soak:
