@@ -366,7 +366,7 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		if err != nil {
 			deferReply(func() {
 				r := state(m, err)
-				r.OmitKnown = !a.askForView(in)
+				r.OmitKnown = !q.Resumable || !a.askForView(in)
 				reply(r)
 			})
 			return

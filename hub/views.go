@@ -15,7 +15,7 @@ import (
 // their nodes were lost.
 const maxViewsInFlight = 16
 
-// firstViews holds the requests of nodes that have no view yet. The authority's loop owns it.
+// firstViews holds the requests of nodes that have no view, or a very old one. The authority's loop owns it.
 type firstViews struct {
 	waiting  []viewRequest        // oldest first
 	inFlight map[uint64]time.Time // by life: when the view was sent; the node's next beat confirms it
@@ -27,13 +27,14 @@ type viewRequest struct {
 	at time.Time
 }
 
-// handleCompactView answers a request for an Update, or queues it for sendFirstViews.
+// handleCompactView answers a request for an Update, or queues it for sendFirstViews if it needs all
+// members.
 func (a *authority) handleCompactView(in *transport.Inbound, q membership.ViewRequest, now time.Time) {
-	if q.Since == 0 {
-		a.views.waiting = append(a.views.waiting, viewRequest{in, now})
+	if r := a.changes(q); r.Partial {
+		in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: a.encodeView(r)})
 		return
 	}
-	in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: a.encodeView(a.view(q))})
+	a.views.waiting = append(a.views.waiting, viewRequest{in, now})
 }
 
 // sendFirstViews answers as many waiting requests as may be in flight.
@@ -62,16 +63,23 @@ func (v *firstViews) expire(before time.Time) {
 	v.encoded = nil
 }
 
-// view returns the stored changes after q.Since or, if they are not available, all members.
-func (a *authority) view(q membership.ViewRequest) (r membership.ViewReply) {
+// changes returns the stored changes after q.Since. Partial is false if they are not available.
+func (a *authority) changes(q membership.ViewRequest) (r membership.ViewReply) {
 	r.Version = a.roster.Version()
 	if q.Hub == a.term.ledgerID && q.Since != 0 {
-		if r.Changes, r.Partial = a.roster.Since(q.Since); r.Partial {
-			for i := range r.Changes {
-				a.setLoad(&r.Changes[i].Member)
-			}
-			return r
-		}
+		r.Changes, r.Partial = a.roster.Since(q.Since)
+	}
+	for i := range r.Changes {
+		a.setLoad(&r.Changes[i].Member)
+	}
+	return r
+}
+
+// view returns the changes after q.Since or, if they are not available, all members.
+func (a *authority) view(q membership.ViewRequest) membership.ViewReply {
+	r := a.changes(q)
+	if r.Partial {
+		return r
 	}
 
 	r.Members = a.roster.Members()

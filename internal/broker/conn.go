@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -51,6 +52,9 @@ type Conn struct {
 	claim  *claim  // nil unless confined
 	log    *slog.Logger
 	closed chan struct{} // closed when the NATS client has shut down
+
+	optional       atomic.Pointer[string] // the subject of SubscribeOptional
+	optionalDenied atomic.Bool
 }
 
 // Dial connects to a server. While no server answers, it logs warnings and retries until ctx ends.
@@ -123,6 +127,7 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 		nats.SkipSubjectValidation(),
 		nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
+			c.optionalDenied.Store(false) // the next server decides anew
 			if cfg.OnDown != nil {
 				cfg.OnDown(err)
 			}
@@ -135,6 +140,11 @@ func (c *Conn) options(cfg *ConnConfig) []nats.Option {
 		nats.ErrorHandler(func(_ *nats.Conn, s *nats.Subscription, err error) {
 			if c.dialer != nil && isSignInError(err) {
 				c.dialer.recordRefusal(err)
+				return
+			}
+
+			if c.deniesOptional(err) {
+				c.optionalDenied.Store(true)
 				return
 			}
 
@@ -327,18 +337,36 @@ func (c *Conn) subscribe(subject string, f nats.MsgHandler) (stop func(), err er
 		_ = s.Unsubscribe() // fails only when the connection is closed
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
-	if err := c.lastDenial("Subscription", subject); err != nil {
+	if err := c.lastDenial("Subscription", subject); err != nil && !c.deniesOptional(c.nc.LastError()) {
 		_ = s.Unsubscribe() // the server does not know of it
 		return nil, err
 	}
 	return func() { _ = s.Unsubscribe() }, nil // fails only when the connection is closed
 }
 
+// SubscribeOptional is Subscribe for the one subject that the caller can do without. If a server's
+// permissions refuse it, that is no error, and OptionalDenied reports it.
+func (c *Conn) SubscribeOptional(subject string, f func(data []byte)) (stop func(), err error) {
+	c.optional.Store(&subject)
+	return c.Subscribe(subject, f)
+}
+
+// OptionalDenied reports whether the current server has refused the subject of SubscribeOptional.
+func (c *Conn) OptionalDenied() bool { return c.optionalDenied.Load() }
+
+func (c *Conn) deniesOptional(err error) bool {
+	subject := c.optional.Load()
+	return subject != nil && isDenial(err, "Subscription", *subject)
+}
+
+func isDenial(err error, op, subject string) bool {
+	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), fmt.Sprintf("%s to %q", op, subject))
+}
+
 // lastDenial returns an ErrDenied if the server's last error refused this operation on the
 // subject. The caller flushes first, so that the error has arrived.
 func (c *Conn) lastDenial(op, subject string) error {
-	err := c.nc.LastError()
-	if errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), fmt.Sprintf("%s to %q", op, subject)) {
+	if err := c.nc.LastError(); isDenial(err, op, subject) {
 		return c.deniedError(err)
 	}
 	return nil

@@ -110,9 +110,16 @@ func (b *beater) sendNext() time.Duration {
 		now := time.Now()
 		skew := now.UnixNano() - s.HubTime(now).UnixNano()
 		q := BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew, Loads: b.loadQuery(now)}
+		q.Resumable = s.Valid(now) && s.currentStatus().admitted
 		b.sendRequest(KindBeat, q, &request{incarnation: b.incarnation, loads: q.Loads})
 		if b.unanswered > maxUnanswered {
-			next = 2 * ttl
+			return 2 * ttl
+		}
+
+		// One more beat goes out just before the lease ends: this node may not hear that a hub of the
+		// first release has taken over.
+		if remaining := time.Duration(s.leaseEnd.Load()) - now.Sub(s.start); remaining > ttl/10 {
+			next = min(next, remaining-ttl/20)
 		}
 		return next
 	}
@@ -283,7 +290,7 @@ func (b *beater) handleBeatReply(a answer) bool {
 		if q := a.request.loads; q != nil && r.Compact {
 			in.loads = &loadAnswer{query: *q, term: r.Term, position: r.LoadsAt, data: r.Loads, sent: a.request.sent}
 		}
-		if in.loads != nil || !r.Compact || !st.compact || r.Version != s.viewVersion.Load() {
+		if in.loads != nil || !r.Compact || !st.compact || s.cfg.Conn.OptionalDenied() || r.Version != s.viewVersion.Load() {
 			s.viewInputs.put(in)
 		}
 		return false

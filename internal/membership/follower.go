@@ -98,12 +98,12 @@ func (f *follower) handleInput(in viewInput) {
 		if in.hub != f.hub {
 			f.hub, f.term, f.version, f.beatVersion = in.hub, 0, 0, 0
 		}
-		f.subscribeJSON(!f.session.currentStatus().compact)
+		f.subscribeJSON(!f.session.getsUpdates())
 		f.catchUp()
 	case in.data == nil: // a beat's answer
 		// The broadcast of the newest version may still be on its way. So fetch only if the version
 		// from the previous beat has not arrived either.
-		subscribed := f.subscribeJSON(!f.session.currentStatus().compact)
+		subscribed := f.subscribeJSON(!f.session.getsUpdates())
 		if in.hub == f.hub && (subscribed || f.version < f.beatVersion) {
 			f.catchUp()
 		}
@@ -114,6 +114,12 @@ func (f *follower) handleInput(in viewInput) {
 	default:
 		f.handleBroadcast(in.data)
 	}
+}
+
+// getsUpdates reports whether Updates reach this node. A hub of the first release sends none, and its
+// server lets no confined node read those of another hub.
+func (s *Session) getsUpdates() bool {
+	return s.currentStatus().compact && !s.cfg.Conn.OptionalDenied()
 }
 
 // subscribeJSON begins or ends the subscription to the broadcasts of a hub that sends no Update. It

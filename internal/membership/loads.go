@@ -25,6 +25,10 @@ const (
 	// placingFor is how long a node asks for the commands in flight after it has chosen a member.
 	placingFor = time.Hour
 
+	// maxLoadBytes keeps the answer to a beat far below the size of a message. One that is too large
+	// would renew no lease.
+	maxLoadBytes = 256 << 10
+
 	// loadsTimeout is how long RefreshLoads waits for the hub.
 	loadsTimeout = 250 * time.Millisecond
 )
@@ -48,14 +52,20 @@ type loadAnswer struct {
 }
 
 // AppendLoads appends loads by life, for BeatReply.Loads. Unless whole is set, it appends only the
-// commands in flight.
+// commands in flight. The counts by kind that would exceed maxLoadBytes are left out.
 func AppendLoads(b []byte, loads iter.Seq2[uint64, *members.Load], whole bool) []byte {
 	for life, l := range loads {
 		b = binary.LittleEndian.AppendUint64(b, life)
-		if whole {
-			b = appendLoad(b, l)
-		} else {
+		if !whole {
 			b = binary.AppendVarint(b, int64(l.InFlight))
+			continue
+		}
+
+		before := len(b)
+		if b = appendLoad(b, l); len(b) > maxLoadBytes {
+			brief := *l
+			brief.Kinds = nil
+			b = appendLoad(b[:before], &brief)
 		}
 	}
 	return b

@@ -60,6 +60,7 @@ type BeatRequest struct {
 	Load        members.Load `json:"load"`
 	Skew        int64        `json:"skew"` // the node's estimate of how far its clock is ahead of the hub's, in ns
 	Loads       *LoadQuery   `json:"loads,omitempty"`
+	Resumable   bool         `json:"resumable,omitempty"` // its lease is valid, so a join now could bring its view
 }
 
 // LoadQuery asks for the loads that have changed since an earlier answer.

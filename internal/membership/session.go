@@ -118,7 +118,7 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 		return nil, &RefusedError{Reason: err.Error()}
 	}
 
-	stop, err := cfg.Conn.Subscribe(UpdateSubject(cfg.Prefix), s.queueBroadcast)
+	stop, err := cfg.Conn.SubscribeOptional(UpdateSubject(cfg.Prefix), s.queueBroadcast)
 	if err != nil {
 		s.cancel()
 		return nil, err

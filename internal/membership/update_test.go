@@ -2,10 +2,12 @@ package membership
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/membership/members"
 )
 
@@ -54,5 +56,24 @@ func TestUpdate_CostOfAMember(t *testing.T) {
 	allocs := testing.AllocsPerRun(3, func() { _, _ = ParseUpdate(data) })
 	if len(data) > 64*size || allocs > 2.1*size {
 		t.Errorf("%d members take %d bytes and %v allocations", size, len(data), allocs)
+	}
+}
+
+func TestAppendLoads_IsBounded(t *testing.T) {
+	huge := members.Load{InFlight: 7, Kinds: map[string]int{string(make([]byte, maxLoadBytes/3)): 7}}
+	loads := map[uint64]*members.Load{}
+	for life := range uint64(100) {
+		loads[life] = &huge
+	}
+
+	b := AppendLoads(nil, maps.All(loads), true)
+	if len(b) > maxLoadBytes {
+		t.Fatalf("%d bytes", len(b))
+	}
+	r := binenc.NewReader(b)
+	for range loads {
+		if life, l := r.Fixed64(), readLoad(&r); l.InFlight != 7 {
+			t.Fatalf("life %d has the load %v", life, l.InFlight)
+		}
 	}
 }
