@@ -17,8 +17,8 @@ type Position struct {
 }
 
 // Position returns the position of the latest connection. It returns false if the server is reached
-// through a tunnel or a proxy on this machine, or by a websocket: whoever arranged that has chosen
-// the one way for all traffic.
+// through a tunnel or a proxy on this machine, or by a websocket: the operator has then chosen
+// one way for all traffic.
 func (c *Conn) Position() (Position, bool) {
 	if c.dialer == nil {
 		return c.server.position()

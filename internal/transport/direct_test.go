@@ -179,7 +179,7 @@ func TestDirect_SendsSurviveABreak(t *testing.T) {
 	}
 }
 
-// plant makes a believe that conn leads to peer, who has that name.
+// plant installs conn as the direct connection from a to a peer with that name, without a handshake.
 func plant(a *Endpoint, peer ID, name string, conn net.Conn) *directPath {
 	l := a.linkTo(peer)
 	p := newDirectPath(l)

@@ -28,8 +28,8 @@ func appendDirect(b []byte, t Type, payload []byte) []byte {
 	return AppendReport(b, directSlot, uint64(t), &Report{Payload: payload})
 }
 
-// convertDirect turns a report for directSlot into the frame that it stands for. One that a later
-// release defines stays a report that nobody waits for.
+// convertDirect turns a report for directSlot into the frame that it stands for. A frame that a later
+// release defines stays a report, which matches no slot and is ignored.
 func convertDirect(f *Frame) {
 	switch payload := f.Report.Payload; {
 	case f.Gen == uint64(TOffer) || f.Gen == uint64(TSwitch):
