@@ -8,6 +8,11 @@
 // Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from its seed. A
 // failure prints the command that draws them again; the order of goroutines is not replayed.
 //
+// A run counts as hung when it has written nothing to standard output for the time of -hang, or
+// still writes after ten times that. The failure has the stacks of all processes, with the program's
+// goroutines first. With -v, a run that comes close to the limit says so: make its program print as
+// it goes.
+//
 // # Adding a program
 //
 // A program is a folder in testdata/programs. It is deterministic and free of data races, takes

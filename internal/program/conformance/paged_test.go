@@ -22,7 +22,7 @@ func (r *run) keepLargeMaps(way string, megabytes int) {
 	r.spreadAll()
 	r.Args, r.Memory, r.Modes = []string{way, strconv.Itoa(megabytes)}, littleMemory<<20, nil
 	r.Env = append(r.Env, "GOGC=100")
-	r.patience *= 4 // it takes seconds even on an idle machine
+	r.patience *= 4 // seconds may pass even between two dots
 }
 
 // Maps are paged when memory is short, and what they no longer lead to leaves the disk.
@@ -40,7 +40,7 @@ func TestPaged_LargerThanMemory(t *testing.T) {
 
 				r.wantExit(0)
 				r.wantStderr(`^$`)
-				if peak, _ := strconv.Atoi(strings.TrimSpace(r.stdout.String())); peak == 0 || peak > 2*littleMemory {
+				if peak, _ := strconv.Atoi(strings.Trim(r.stdout.String(), ".\n")); peak == 0 || peak > 2*littleMemory {
 					r.fatalf("a process has had %d MiB", peak)
 				}
 			})

@@ -10,14 +10,15 @@ import (
 	"hash/crc32"
 	"io"
 	"log"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -30,7 +31,7 @@ var (
 	runs = flag.Int("runs", 0, "run every program this many times; 0 leaves it to the length of the tests")
 	seed = flag.Uint64("seed", rand.Uint64N(1e9)*placementCycle, "seed of the first run; later runs count up from it")
 	busy = flag.Int("busy", 0, "threads that spin while the tests run")
-	hang = flag.Duration("hang", time.Minute, "time after which a run counts as hung")
+	hang = flag.Duration("hang", time.Minute, "time without output after which a run counts as hung")
 
 	release = flag.String("release", "", "the Go that builds the programs: a name for GOTOOLCHAIN, or the absolute path of a GOROOT")
 )
@@ -38,6 +39,10 @@ var (
 // placementCycle is the number of consecutive seeds of which the last has the default placement.
 // The others, and so a single run without -seed, spread all goroutines.
 const placementCycle = 4
+
+// nearLimit is how many times slower a busy machine may make a run. A run that would then count as
+// hung is logged.
+const nearLimit = 6
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -69,8 +74,8 @@ type run struct {
 	seed   uint64
 	random *rand.Rand
 
-	patience time.Duration
-	deadline time.Time // after which the run counts as hung
+	patience time.Duration // how long it may print nothing
+	watchdog *watchdog
 	host     *host.Host
 	quota    int64    // bytes at which its disk is full
 	links    sync.Map // of link, by number of the process; Attach adds while others start
@@ -112,43 +117,70 @@ func (r *run) spreadAll() { r.Spread = []string{"all"} }
 // execute runs the binary to its end. If it hangs, the test fails with the stacks of its processes.
 func (r *run) execute() {
 	r.t.Helper()
-	const timeForStacks = 3 * time.Second
-	ctx, cancel := context.WithTimeout(r.t.Context(), r.patience+2*timeForStacks)
-	defer cancel()
+	err := r.launch()
 
-	var alarms []*time.Timer
+	if verdict := r.watchdog.verdict(); verdict != nil {
+		stacks, stderr := r.stacks()
+		r.t.Fatalf("hung: %v\n%s\n%send of stdout:\n%s\nend of stderr:\n%s",
+			verdict, r.settings(), stacks, lastLines(r.stdout.String()), lastLines(stderr))
+	}
+	if err != nil {
+		r.fatalf("%v", err)
+	}
+}
+
+// launch runs the binary until it ends, or until the watchdog has ended it.
+func (r *run) launch() (err error) {
+	r.t.Helper()
+	r.watchdog = newWatchdog(r.patience)
+
 	options := r.Options
 	options.Dir = r.t.TempDir()
 	options.Env = append(os.Environ(), r.Env...)
-	options.Stdout, options.Stderr = io.MultiWriter(&r.stdout, r.Stdout), io.MultiWriter(&r.stderr, r.Stderr)
+	options.Stdout = io.MultiWriter(&r.stdout, onWrite(r.watchdog.noteProgress), r.Stdout)
+	options.Stderr = io.MultiWriter(&r.stderr, r.Stderr)
+	options.Started = func(number int, p *os.Process) {
+		r.watchdog.addProcess(number, p)
+		r.Started(number, p)
+	}
 	if r.Processes > 1 {
 		r.host, options.Hub = host.New(), r
 		r.host.SetQuota(r.quota)
 		defer r.host.Close()
 	}
 
-	r.deadline = time.Now().Add(r.patience)
-	options.Started = func(number int, p *os.Process) {
-		patience := time.Until(r.deadline)
-		if number == wire.Home {
-			patience += timeForStacks // its exit ends the members
-		}
-		alarms = append(alarms, time.AfterFunc(patience, func() { _ = p.Signal(syscall.SIGQUIT) }))
-		r.Started(number, p)
-	}
-
-	var err error
+	ctx, cancel := context.WithCancel(r.t.Context())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		r.watchdog.quitIfHung(ctx)
+		cancel()
+	})
 	r.exit, err = launch.Run(ctx, options)
-	for _, alarm := range alarms {
-		alarm.Stop()
-	}
+	silence := r.watchdog.stop()
+	cancel()
+	watching.Wait()
 
-	if time.Now().After(r.deadline) {
-		r.fatalf("hung for %v", r.patience)
+	if silence > r.patience/nearLimit && r.watchdog.verdict() == nil {
+		r.t.Logf("close to the limit: no output for %v of %v", silence.Round(time.Millisecond), r.patience)
 	}
-	if err != nil {
-		r.fatalf("%v", err)
+	return err
+}
+
+// stacks returns the compact stacks of a hung run that has ended, and its standard error without
+// those of home.
+func (r *run) stacks() (stacks, stderr string) {
+	traces := maps.Clone(r.watchdog.traces)
+	stderr = r.stderr.String()
+	if i := strings.LastIndex(stderr, "SIGQUIT: quit"); i >= 0 {
+		stderr, traces[wire.Home] = stderr[:i], stderr[i:]
 	}
+	return compactStacks(traces), stderr
+}
+
+func lastLines(text string) string {
+	const count = 8
+	lines := slices.Collect(strings.Lines(text))
+	return strings.Join(lines[max(len(lines)-count, 0):], "")
 }
 
 // Attach implements launch.Hub.
@@ -165,10 +197,10 @@ type link struct {
 	run  *run
 }
 
-// End logs the stacks of a hung run's member. Ending the program would lose those of the others.
+// End records the stacks of a hung run's member. Ending the program would lose those of the others.
 func (l link) End(code int, text string) {
-	if l.Number() != wire.Home && time.Now().After(l.run.deadline) {
-		l.run.t.Logf("process %d:\n%s", l.Number(), text)
+	if l.Number() != wire.Home && l.run.watchdog.verdict() != nil {
+		l.run.watchdog.addTrace(int(l.Number()), text)
 		return
 	}
 	l.Link.End(code, text)
@@ -207,8 +239,12 @@ func (r *run) wantStderr(patterns ...string) {
 
 func (r *run) fatalf(format string, args ...any) {
 	r.t.Helper()
-	r.t.Fatalf("%s\n%d processes, %v, spread %v, modes %v\n"+
-		"replay: go test ./internal/program/conformance -run '^%s$' -seed %d -runs 1 -busy %d\nstdout:\n%s\nstderr:\n%s",
-		fmt.Sprintf(format, args...), r.Processes, r.Env, r.Spread, r.Modes,
-		strings.ReplaceAll(r.t.Name(), "/", "$/^"), r.seed, *busy, &r.stdout, &r.stderr)
+	r.t.Fatalf("%s\n%s\nstdout:\n%s\nstderr:\n%s", fmt.Sprintf(format, args...), r.settings(), &r.stdout, &r.stderr)
+}
+
+// settings describes the run, and how to draw it again.
+func (r *run) settings() string {
+	return fmt.Sprintf("%d processes, %v, spread %v, modes %v\n"+
+		"replay: go test ./internal/program/conformance -run '^%s$' -seed %d -runs 1 -busy %d",
+		r.Processes, r.Env, r.Spread, r.Modes, strings.ReplaceAll(r.t.Name(), "/", "$/^"), r.seed, *busy)
 }

@@ -152,6 +152,8 @@ func main() {
 		}()
 		runtime.GC()
 		<-done
+		fmt.Print(".") // a slow run must not count as hung
 	}
+	fmt.Println()
 	fmt.Println(len(first), len(second), len(models))
 }

@@ -1,5 +1,6 @@
 // Keeps far more in maps than its processes have room for, in the way that its first argument names.
-// The second is the megabytes. It prints the greatest memory that one of its processes has had, in MiB.
+// The second is the megabytes. It prints dots as it goes, and then the greatest memory that one of its
+// processes has had, in MiB.
 package main
 
 import (
@@ -19,9 +20,20 @@ type item struct {
 	next *item
 }
 
-func newItem(id int) *item { return &item{id: id, data: bytes.Repeat([]byte{byte(id)}, size)} }
+// showProgress keeps a slow run from counting as hung.
+func showProgress(id int) {
+	if id%1000 == 0 {
+		fmt.Print(".")
+	}
+}
+
+func newItem(id int) *item {
+	showProgress(id)
+	return &item{id: id, data: bytes.Repeat([]byte{byte(id)}, size)}
+}
 
 func check(it *item, id int) {
+	showProgress(id)
 	if it.id != id || bytes.Count(it.data, []byte{byte(id)}) != size {
 		panic(id)
 	}
