@@ -56,6 +56,8 @@ var policy = []importRule{
 	{path: "internal/machine/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
 	{path: "internal/machine/taskqueue", pure: true, may: "internal/binenc internal/machine"},
+	// The same for tuple spaces.
+	{path: "internal/machine/tuples", pure: true, may: "internal/binenc internal/machine"},
 	// A durable run is a task with a journal.
 	{path: "internal/machine/runlog", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// The node's side of the lock machine.
@@ -107,7 +109,7 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/program/pages internal/program/wire internal/ledger/proto internal/machine internal/machine/program internal/machine/space internal/machine/taskqueue internal/machine/runlog internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/program/pages internal/program/wire internal/ledger/proto internal/machine internal/machine/program internal/machine/space internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/space"},
 	// Keeps a log without knowing the state that it feeds.
@@ -152,11 +154,13 @@ var policy = []importRule{
 	// The only package that knows OpenTelemetry.
 	{path: "tracing", may: ". internal/observe go.opentelemetry.io/otel"},
 	// Turns calls into operations of the ledger.
-	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/objects/lockcache"},
+	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache"},
 	// The typed surface of objects. Doctor also looks at tasks.
 	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/span internal/tasks"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
 	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	// The typed surface of tuple spaces. They take part in the transactions of shared, and Eval runs tasks.
+	{path: "space", may: ". executor shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/span internal/userjson"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
@@ -184,7 +188,7 @@ var policy = []importRule{
 	// Ordinary programs, which know nothing of DistGear.
 	{path: "examples/unchanged/..."},
 	// Use only what users can import.
-	{path: "examples/...", may: ". schedule shared executor cluster record gateway examples/..."},
+	{path: "examples/...", may: ". schedule shared space executor cluster record gateway examples/..."},
 
 	// ── Tests, and what they are written with.
 
@@ -209,7 +213,7 @@ var policy = []importRule{
 const instruments = "cluster record internal/machine/space/spacetest internal/machine/transcript internal/program/launch internal/program/toolchain internal/program/wire internal/program/wiretest internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
-var pureStd = strings.Fields("bytes cmp embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
+var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
 	"reflect slices sort strconv strings time unicode unicode/utf8")
 
 // impure are functions of pureStd that look at the world.

@@ -32,6 +32,7 @@
 //	map_expiry.go  times to live
 //	map_watch.go   watchers, and the sessions that cache an entry
 //	map_thaw.go    restoring a map from parts
+//	queue_steps.go what transactions do to a queue
 //	ring.go        a ring buffer
 package machine
 
@@ -61,6 +62,7 @@ const (
 	Changed                 // an entry changed; cached copies must be dropped or reloaded
 	Message                 // a message of a topic
 	Gone                    // the object was destroyed
+	Done                    // the last answer to a transaction
 )
 
 // Effect is an answer or a notification for a session.

@@ -57,8 +57,8 @@ const MaxMapEntries = 1 << 28
 // its expiry time.
 const KeepTTL = math.MinInt64
 
-// validTTL reports whether ttl is a valid time to live, with or without KeepTTL.
-func validTTL(ttl int64) bool { return ttl >= 0 || ttl-KeepTTL <= math.MaxInt64/2 }
+// ValidTTL reports whether ttl is a valid time to live, with or without KeepTTL.
+func ValidTTL(ttl int64) bool { return ttl >= 0 || ttl-KeepTTL <= math.MaxInt64/2 }
 
 // NewMap returns an empty map at revision rev. Pass the highest Revision of all dropped or destroyed
 // maps, so that the revisions under one name never decrease.
@@ -103,7 +103,7 @@ func (m *Map[V]) Load(out *Out[V], who Who, key string, cache bool) {
 //  2. Each watcher of the key, oldest first, with the stored value in Val.
 //  3. Each watcher of a prefix of the key, likewise.
 func (m *Map[V]) Store(out *Out[V], who Who, key string, v V, now, ttl int64) {
-	if !validTTL(ttl) {
+	if !ValidTTL(ttl) {
 		out.Emit(who, Invalid, 0)
 		return
 	}
@@ -125,7 +125,7 @@ func (m *Map[V]) Store(out *Out[V], who Who, key string, v V, now, ttl int64) {
 //   - OK with Aux 0: v is stored; Num is its revision. Then Changed, as for Store.
 //   - Invalid: ttl is negative.
 func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int64) {
-	if !validTTL(ttl) {
+	if !ValidTTL(ttl) {
 		out.Emit(who, Invalid, 0)
 		return
 	}
@@ -149,7 +149,7 @@ func (m *Map[V]) LoadOrStore(out *Out[V], who Who, key string, v V, now, ttl int
 //   - Refused: Num is the current revision, and Val the current value. Nothing is changed.
 //   - Invalid: ttl is negative.
 func (m *Map[V]) CompareAndSwap(out *Out[V], who Who, key string, rev uint64, v V, now, ttl int64) {
-	if !validTTL(ttl) {
+	if !ValidTTL(ttl) {
 		out.Emit(who, Invalid, 0)
 		return
 	}
@@ -300,6 +300,15 @@ func (m *Map[V]) Idle() bool {
 
 // Revision returns the revision of the last change.
 func (m *Map[V]) Revision() uint64 { return m.rev }
+
+// RevisionOf returns the revision of the entry of key, or 0 if there is none.
+func (m *Map[V]) RevisionOf(key string) uint64 {
+	slot, ok := m.slot(key)
+	if !ok {
+		return 0
+	}
+	return m.slots.at(slot).rev
+}
 
 // Entries returns the number of entries.
 func (m *Map[V]) Entries() int { return m.index.n }

@@ -45,6 +45,7 @@ type Queue[T any] struct {
 	transfersOut []Who           // Transfers that wait for an item; only while empty
 	transfersIn  []Who           // Transfers that wait for space; only while full
 
+	popped uint64          // see Popped
 	frozen *FrozenQueue[T] // the snapshot in progress, or nil
 }
 

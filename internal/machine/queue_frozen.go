@@ -92,6 +92,7 @@ func (f *FrozenQueue[T]) takeOverItems() {
 // pop removes and returns the first item.
 func (q *Queue[T]) pop() T {
 	q.frozen.saveFirst()
+	q.popped++
 	return q.items.Pop()
 }
 

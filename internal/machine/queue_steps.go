@@ -1,0 +1,38 @@
+package machine
+
+// The methods of this file serve transactions, which read a queue first and change it later.
+
+// At returns the item at a position, from 0, and reports whether there is one.
+func (q *Queue[T]) At(position int) (v T, ok bool) {
+	if position < 0 || position >= q.items.Len() {
+		return v, false
+	}
+	return *q.items.At(position), true
+}
+
+// Popped returns how many items have left. Snapshots lack it, so it is of use only in a process that is
+// alone.
+func (q *Queue[T]) Popped() uint64 { return q.popped }
+
+// Room returns how many more items the queue may have. The bound must have a limit.
+func (q *Queue[T]) Room(bound Bound) int {
+	if bound.Capacity > 0 {
+		return bound.Capacity - q.items.Len()
+	}
+	return bound.Limit - q.items.Len()
+}
+
+// Exchange removes n items from the front and appends others. Waiters are served only afterwards, so
+// the room that it frees is its own. The caller has checked that the items are there, and that the others
+// fit. Its only effects are the answers to waiters.
+func (q *Queue[T]) Exchange(out *Out[T], n int, items []T, bound Bound) {
+	for range n {
+		q.pop()
+	}
+	for _, v := range items {
+		q.items.Push(v)
+	}
+
+	q.capacity, q.capacitySet = bound.Capacity, true
+	q.serveWaiters(out)
+}

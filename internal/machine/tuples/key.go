@@ -1,0 +1,122 @@
+package tuples
+
+import (
+	"encoding/binary"
+	"math"
+	"strconv"
+	"time"
+)
+
+// A Type says how a Term reads a JSON value. A value of another type does not match.
+type Type uint8
+
+// The types.
+const (
+	Null   Type = iota // null, or missing
+	Bool               // false is less than true
+	Number             // exact for all int64, uint64 and float64
+	String             // ordered by the bytes of its UTF-8
+	Time               // a string in the form of RFC 3339; ordered by the instant, whatever its zone
+	Length             // the number of elements of an array, or members of an object
+	typeEnd
+)
+
+// AppendKey appends the key of a JSON value: bytes that are equal, and ordered, as the values are.
+// An empty value stands for the zero value of the type. AppendKey reports false if the value is of
+// another type.
+func AppendKey(b []byte, t Type, value string) ([]byte, bool) {
+	switch t {
+	case Null:
+		return b, value == ""
+	case Bool:
+		if value == "true" {
+			return append(b, 1), true
+		}
+		return append(b, 0), value == "" || value == "false"
+	case Number:
+		return appendNumberKey(b, value)
+	case String:
+		if value != "" && value[0] != '"' {
+			return b, false
+		}
+		return append(b, unquote(value)...), true
+	case Time:
+		return appendTimeKey(b, value)
+	default:
+		return appendLengthKey(b, value)
+	}
+}
+
+// appendNumberKey appends the nearest float64, and then by how much an integer differs from it.
+func appendNumberKey(b []byte, value string) ([]byte, bool) {
+	var nearest float64
+	var excess int64
+
+	magnitude, negative, isInteger := parseInteger(value)
+	if isInteger {
+		nearest = float64(magnitude)
+		excess = int64(magnitude) // right if it was rounded up to 1<<64
+		if nearest < 1<<64 {
+			excess = int64(magnitude - uint64(nearest))
+		}
+		if negative {
+			nearest, excess = -nearest, -excess
+		}
+	} else {
+		if value[0] != '-' && (value[0] < '0' || value[0] > '9') {
+			return b, false
+		}
+		var err error
+		if nearest, err = strconv.ParseFloat(value, 64); err != nil {
+			return b, false
+		}
+	}
+
+	ordered := math.Float64bits(nearest) | 1<<63 // also makes -0 equal to 0
+	if nearest < 0 {
+		ordered = ^math.Float64bits(nearest)
+	}
+	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(b, ordered), uint16(excess+1<<15)), true
+}
+
+// parseInteger reads digits with an optional sign. The empty text is 0.
+func parseInteger(text string) (magnitude uint64, negative, ok bool) {
+	if negative = len(text) > 1 && text[0] == '-'; negative {
+		text = text[1:]
+	}
+
+	for i := range len(text) {
+		digit := uint64(text[i] - '0')
+		if digit > 9 || magnitude > (math.MaxUint64-digit)/10 {
+			return 0, false, false
+		}
+		magnitude = magnitude*10 + digit
+	}
+	return magnitude, negative, true
+}
+
+func appendTimeKey(b []byte, value string) ([]byte, bool) {
+	var t time.Time
+	if value != "" {
+		var err error
+		if t, err = time.ParseInLocation(time.RFC3339, unquote(value), time.UTC); err != nil {
+			return b, false
+		}
+	}
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, uint64(t.Unix())^1<<63), uint32(t.Nanosecond())), true
+}
+
+// LengthKey returns the key of an array or object with n children.
+func LengthKey(n int) string { return string(binary.BigEndian.AppendUint32(nil, uint32(n))) }
+
+func appendLengthKey(b []byte, value string) ([]byte, bool) {
+	if value != "" && value[0] != '[' && value[0] != '{' {
+		return b, false
+	}
+
+	var n uint32
+	for m := newMembers(value); m.next(); {
+		n++
+	}
+	return binary.BigEndian.AppendUint32(b, n), true
+}

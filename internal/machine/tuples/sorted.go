@@ -1,0 +1,184 @@
+package tuples
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
+
+// An item is an entry in a sorted list. Items are ordered by their first three fields.
+type item struct {
+	major uint64
+	key   string
+	id    uint64
+	entry *entry
+}
+
+func (a *item) before(b *item) bool {
+	switch {
+	case a.major != b.major:
+		return a.major < b.major
+	case a.key != b.key:
+		return a.key < b.key
+	}
+	return a.id < b.id
+}
+
+func compareItems(a, b item) int {
+	if a.major != b.major {
+		return cmp.Compare(a.major, b.major)
+	}
+	return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id))
+}
+
+// sorted is a sorted list of items, in blocks. Adding at the end and removing from the front take
+// constant time; other operations two binary searches. The zero value is empty.
+type sorted struct {
+	blocks []*block // none is empty
+	spare  *block   // so that a list which is often empty does not allocate
+	len    int
+}
+
+const blockSize = 64
+
+// A block has the items room[from:to].
+type block struct {
+	from, to int
+	room     [blockSize]item
+}
+
+func (b *block) len() int { return b.to - b.from }
+
+// moveToFront makes room at the end.
+func (b *block) moveToFront() {
+	n := copy(b.room[:], b.room[b.from:b.to])
+	clear(b.room[n:b.to])
+	b.from, b.to = 0, n
+}
+
+// first returns the lowest item, or nil.
+func (s *sorted) first() *item {
+	if s.len == 0 {
+		return nil
+	}
+	return &s.blocks[0].room[s.blocks[0].from]
+}
+
+// seek returns the place of the first item that is not before x: a block, and an index in its room.
+// If there is none, that is the end of the last block. The list must not be empty.
+func (s *sorted) seek(x *item) (b, i int) {
+	if !s.first().before(x) {
+		return 0, s.blocks[0].from
+	}
+	if last := s.blocks[len(s.blocks)-1]; last.room[last.to-1].before(x) {
+		return len(s.blocks) - 1, last.to
+	}
+
+	b = sort.Search(len(s.blocks), func(b int) bool { return !s.blocks[b].room[s.blocks[b].to-1].before(x) })
+	in := s.blocks[b]
+	return b, in.from + sort.Search(in.len(), func(i int) bool { return !in.room[in.from+i].before(x) })
+}
+
+// ascend calls visit for the items that are not before x, in order, until visit returns false. visit
+// must not change the list.
+func (s *sorted) ascend(x item, visit func(*item) bool) {
+	if s.len == 0 {
+		return
+	}
+
+	b, i := s.seek(&x)
+	for _, in := range s.blocks[b:] {
+		for i = max(i, in.from); i < in.to; i++ {
+			if !visit(&in.room[i]) {
+				return
+			}
+		}
+		i = 0
+	}
+}
+
+// add adds an item that the list does not have.
+func (s *sorted) add(x item) {
+	b, i := 0, 0
+	if s.len == 0 {
+		s.addBlock(0)
+	} else {
+		b, i = s.seek(&x)
+	}
+	s.len++
+
+	in := s.blocks[b]
+	switch {
+	case in.to < blockSize:
+	case in.from > 0:
+		i -= in.from
+		in.moveToFront()
+	case i == blockSize: // the end of the list: blocks that are filled in order stay full
+		in, i = s.addBlock(b+1), 0
+	default:
+		const half = blockSize / 2
+		upper := s.addBlock(b + 1)
+		upper.to, in.to = copy(upper.room[:], in.room[half:]), half
+		clear(in.room[half:])
+		if i > half {
+			in, i = upper, i-half
+		}
+	}
+
+	if i < in.to {
+		copy(in.room[i+1:], in.room[i:in.to])
+	}
+	in.room[i] = x
+	in.to++
+}
+
+func (s *sorted) addBlock(at int) *block {
+	in := s.spare
+	if in == nil {
+		in = &block{}
+	}
+	s.spare, s.blocks = nil, slices.Insert(s.blocks, at, in)
+	return in
+}
+
+// remove removes an item that the list has.
+func (s *sorted) remove(x item) {
+	b, i := s.seek(&x)
+	in := s.blocks[b]
+	s.len--
+
+	if i > in.from {
+		copy(in.room[in.from+1:], in.room[in.from:i])
+	}
+	in.room[in.from] = item{}
+	in.from++
+
+	switch {
+	case in.len() == 0:
+		s.removeBlock(b)
+	case b > 0 && s.blocks[b-1].len()+in.len() <= blockSize/2:
+		s.mergeWithNext(b - 1)
+	case b+1 < len(s.blocks) && in.len()+s.blocks[b+1].len() <= blockSize/2:
+		s.mergeWithNext(b)
+	}
+}
+
+func (s *sorted) mergeWithNext(b int) {
+	in, next := s.blocks[b], s.blocks[b+1]
+	in.moveToFront()
+	in.to += copy(in.room[in.to:], next.room[next.from:next.to])
+	clear(next.room[:])
+	s.removeBlock(b + 1)
+}
+
+// removeBlock removes a block whose room is cleared.
+func (s *sorted) removeBlock(b int) {
+	s.spare = s.blocks[b]
+	s.spare.from, s.spare.to = 0, 0
+
+	if b == 0 && len(s.blocks) > 1 {
+		s.blocks[0], s.blocks = nil, s.blocks[1:]
+		return
+	}
+	s.blocks = slices.Delete(s.blocks, b, b+1)
+}
