@@ -20,7 +20,7 @@ import (
 // one is doing that already: so outputs are delivered in order, and a receiver may
 // start operations. mu is not held meanwhile.
 //
-// Of its objects only executors depend on the time, so only their operations advance it. Maps
+// Of its objects only executors and tuple spaces depend on the time, so only their operations advance it. Maps
 // and queues of a process that is alone have their own state, in internal/objects.
 type alone struct {
 	mu         sync.Mutex
@@ -33,12 +33,19 @@ type alone struct {
 	timer      *time.Timer    // applies what is due; nil before the first use
 	due        int64          // when the timer fires
 	closed     bool
+
+	// While DoAlone applies an operation, its outputs go to collector at once.
+	collector Collector
 }
 
 // NewAlone returns a client whose ledger is in this process.
 func NewAlone() *Client {
 	a := &alone{receivers: map[uint64]Receiver{}}
 	a.state = fsm.New(fsm.Config{Deliver: func(o *proto.Output) {
+		if a.collector != nil && o.Req == a.lastOp {
+			a.collector.Collect(1, o)
+			return
+		}
 		a.outputs = append(a.outputs, *o)
 		if len(o.Val) > 0 { // valid only during this call
 			a.outputs[len(a.outputs)-1].Val = bytes.Clone(o.Val)
@@ -66,7 +73,7 @@ func (a *alone) start(c *Client, o *Object, of machine.Session, r Receiver, ops 
 		return 0, ErrGone
 	}
 
-	if ops[0].Verb.Kind() == proto.KindExecutor {
+	if kind := ops[0].Verb.Kind(); kind == proto.KindExecutor || kind == proto.KindSpace || kind == proto.KindTransactions {
 		a.state.Apply(time.Now().UnixMilli(), nil)
 	}
 	for i := range ops {
@@ -85,6 +92,41 @@ func (a *alone) start(c *Client, o *Object, of machine.Session, r Receiver, ops 
 	}
 	a.deliver(c)
 	return number, nil
+}
+
+// DoAlone applies an operation that is answered at once, in a process that is alone. It needs no other
+// goroutine, so the caller may hold locks. into is called with the ledger's lock held, and must only
+// copy.
+func (o *Object) DoAlone(ctx context.Context, op *proto.Op, into Collector) error {
+	if !o.isOpenAlone.Load() {
+		if _, err := o.Open(ctx); err != nil {
+			return err
+		}
+		o.isOpenAlone.Store(true)
+	}
+
+	a := o.c.alone
+	a.mu.Lock()
+	if a.closed || o.closed {
+		err := ErrGone
+		if a.closed {
+			err = ErrClosed
+		}
+		a.mu.Unlock()
+		return err
+	}
+
+	a.state.Apply(time.Now().UnixMilli(), nil)
+	a.lastOp++
+	op.Handle, op.Req, a.collector = o.handle, a.lastOp, into
+	a.state.Do(op)
+	a.collector = nil
+
+	if due := a.state.Due(); due != a.due {
+		a.setTimer(o.c, due)
+	}
+	a.deliver(o.c)
+	return nil
 }
 
 // setTimer has the state advance at a time in ms since 1970; 0 is never. It is

@@ -84,6 +84,19 @@ func (o *Object) WaitInSession(ctx context.Context, of machine.Session, op proto
 	return err
 }
 
+// DoInSession is DoInto, without retry, in a session in which the object is open. If that
+// session has ended before, NotSent reports true for the error.
+func (o *Object) DoInSession(ctx context.Context, of machine.Session, op proto.Op, into Collector) error {
+	_, err := o.doIn(ctx, of, op, once, into, nil)
+	return err
+}
+
+// A Returner is a Collector for an operation that takes something. If the only output comes after
+// ErrNoAnswer, Return is called instead of Collect. It returns the operations that give it back.
+type Returner interface {
+	Return(o *proto.Output) []proto.Op
+}
+
 // callMode says what happens to an operation when its session is lost or its
 // context ends.
 type callMode uint8
@@ -311,8 +324,14 @@ func (w *call) giveUp() bool {
 	return w.givenUp
 }
 
-// returnItems puts items back that a queue delivers to a wait that was given up.
+// returnItems puts items back that a queue or a tuple space delivers to a wait that was given up.
 func (w *call) returnItems(o *proto.Output) (done bool) {
+	if r, ok := w.into.(Returner); ok {
+		for _, op := range r.Return(o) {
+			_, _ = w.o.Start(w.of, itemReturn{}, op) // as below
+		}
+		return true
+	}
 	if w.verb != proto.VerbQueueTake || o.Code != machine.OK {
 		return true
 	}

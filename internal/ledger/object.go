@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -77,6 +78,8 @@ type Object struct {
 	handle uint64
 
 	opening chan struct{} // 1: held by the goroutine that opens the object
+
+	isOpenAlone atomic.Bool // DoAlone has opened it
 
 	mu     sync.Mutex
 	openIn machine.Session // in which the object is open

@@ -160,6 +160,14 @@ func (x *queue) apply(c *call) {
 		x.Peek(&c.valueEffects, who)
 	case proto.VerbQueueLen:
 		x.Len(&c.valueEffects, who)
+	case proto.VerbQueuePeekAt:
+		x.peekAt(c)
+	case proto.VerbQueueExchange:
+		if !c.isStep {
+			c.invalid()
+			return
+		}
+		x.exchange(c)
 	case proto.VerbQueueTransfer:
 		to := c.ses.object(o.A)
 		if to == nil || to.kind != proto.KindQueue {
@@ -174,6 +182,7 @@ func (x *queue) apply(c *call) {
 		c.beforeChange(to)
 		t := to.stateMachine.(*queue)
 		machine.Transfer(&c.valueEffects, &x.Queue, &t.Queue, who, t.bound, o.B == 0)
+		c.wakeTransactions(to)
 	default:
 		c.invalid()
 	}

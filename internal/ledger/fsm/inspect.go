@@ -77,6 +77,8 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 		kind = proto.KindLock
 	case proto.QueryQueues:
 		kind = proto.KindQueue
+	case proto.QuerySpaces:
+		kind = proto.KindSpace
 	case proto.QueryExecutors:
 		kind = proto.KindExecutor
 	case proto.QueryObjects:
@@ -86,7 +88,7 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 
 	first := newFirstNames(q)
 	for name, o := range s.names {
-		if first.wants(name) && (kind == 0 || o.kind == kind) { // the name first: reading o misses the CPU cache
+		if first.wants(name) && (kind == 0 && o != s.transactions || o.kind == kind) { // the name first: reading o misses the CPU cache
 			first.add(name)
 		}
 	}
@@ -108,6 +110,8 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 			p.Locks = append(p.Locks, l)
 		case proto.QueryQueues:
 			p.Queues = append(p.Queues, queueState(o))
+		case proto.QuerySpaces:
+			p.Spaces = append(p.Spaces, spaceState(o))
 		case proto.QueryExecutors:
 			x := s.executorState(name, o.stateMachine.(*executor))
 			size += 256 + 64*len(x.Unserved)
@@ -255,6 +259,9 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		u := x.Usage()
 		st.Entries, st.InMemory, st.OnDisk, st.DiskReads = x.Entries(), u.InMemory, u.OnDisk, u.DiskReads
 		st.DiskReadsPerSecond = s.readRate(x)
+	case *tupleSpace:
+		in := x.Info()
+		st.Entries, st.Waiting, st.InMemory = in.Entries, in.Waiting, in.Bytes
 	case *topic:
 		st.Entries = x.Subscribers()
 	case *executor:

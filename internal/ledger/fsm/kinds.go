@@ -9,18 +9,20 @@ import (
 // stateMachine, and its verbs in package proto. floor is the highest number that a dropped or
 // destroyed object of the kind had.
 var constructors = [proto.KindEnd]func(param, floor uint64) stateMachine{
-	proto.KindLock:      newLock,
-	proto.KindSemaphore: newSemaphore,
-	proto.KindBarrier:   newBarrier,
-	proto.KindLatch:     newLatch,
-	proto.KindWaitGroup: newWaitGroup,
-	proto.KindCounter:   newCounter,
-	proto.KindMap:       newMap,
-	proto.KindQueue:     newQueue,
-	proto.KindTopic:     newTopic,
-	proto.KindElection:  newElection,
-	proto.KindExecutor:  newExecutor,
-	proto.KindProgram:   newProgram,
+	proto.KindLock:         newLock,
+	proto.KindSemaphore:    newSemaphore,
+	proto.KindBarrier:      newBarrier,
+	proto.KindLatch:        newLatch,
+	proto.KindWaitGroup:    newWaitGroup,
+	proto.KindCounter:      newCounter,
+	proto.KindMap:          newMap,
+	proto.KindQueue:        newQueue,
+	proto.KindTopic:        newTopic,
+	proto.KindElection:     newElection,
+	proto.KindExecutor:     newExecutor,
+	proto.KindProgram:      newProgram,
+	proto.KindSpace:        newTupleSpace,
+	proto.KindTransactions: newTransactions,
 }
 
 // stateMachine is the interface through which State drives a machine of any kind.

@@ -16,7 +16,7 @@ func (s *State) Read(open, op proto.Op) (outputs []byte) {
 	case !op.ReadOnly() || op.Verb.Kind() != kind:
 		c.invalid()
 	case o == nil: // read from an empty object, as VerbOpen would create
-		c.obj = &object{name: string(open.Key), kind: kind, param: open.B, stateMachine: constructors[kind](open.B, s.floors[kind])}
+		c.obj = s.newObject(string(open.Key), kind, open.B)
 		c.obj.apply(c)
 	case o.kind != kind || o.param != open.B:
 		c.answer(machine.Invalid, uint64(o.kind), o.param)

@@ -199,8 +199,12 @@ func (x *snapshot) writeHead() {
 	b = binary.AppendUvarint(b, x.token)
 	b = binary.AppendVarint(b, x.drift)
 
-	// Programs have no floor. Without it, hubs that do not know them can read a snapshot that has none.
+	// A hub refuses floors of kinds that it does not know. So an older one can read the snapshot as long
+	// as the newer kinds were not used.
 	floors := x.floors[:proto.KindProgram]
+	if x.floors[proto.KindSpace] != 0 {
+		floors = x.floors[:proto.KindSpace+1]
+	}
 	b = binary.AppendUvarint(b, uint64(len(floors)))
 	for _, f := range floors {
 		b = binary.AppendUvarint(b, f)

@@ -26,7 +26,8 @@
 //   - state.go, openers.go: entries, sessions, handles and ticks
 //   - outbox.go, cut.go: outputs on their way to sessions
 //   - kinds.go: the interface of an object's machine
-//   - lock.go, election.go, sync.go, collections.go, values.go, executor_adapter.go: its adapters
+//   - lock.go, election.go, sync.go, collections.go, values.go, tuples.go, executor_adapter.go: its adapters
+//   - transaction.go, transaction_waits.go: several operations as one, and waits for a change
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
 //   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
 //   - program.go: woven programs
@@ -43,6 +44,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/membership/members"
 )
 
@@ -96,22 +98,25 @@ type State struct {
 	due            int64                 // no object is due before; 0: none is
 	drift          int64                 // the hub's wall clock minus now; see proto.EntryClock
 	workers        map[machine.Session]bool
+	transactions   *object // nil while no session has it open
 	roster         members.Roster
 	activeSnapshot *snapshot // the snapshot being written, or nil
 	gen            uint32    // generation of the last snapshot
 	diskState
 	undoState
 
-	aloneSession *session                  // see Do
-	aloneCall    call                      // reused by Do, so that it does not allocate
-	output       proto.Output              // scratch
-	dirty        []*session                // have outputs or a confirmation for the next Cut
-	unconfirmed  []*session                // have a delayed confirmation, oldest first; stale if owedSince is 0
-	over         []machine.Session         // ended sessions that the next Cut notifies
-	slow         []machine.Who             // scratch; see cutOffSlow
-	overflowed   []*session                // sessions that Apply must end; may have duplicates
-	effects      machine.Out[machine.None] // scratch: effects without a value
-	valueEffects machine.Out[Value]        // scratch: effects with a value
+	aloneSession  *session                  // see Do
+	aloneCall     call                      // reused by Do, so that it does not allocate
+	output        proto.Output              // scratch
+	dirty         []*session                // have outputs or a confirmation for the next Cut
+	unconfirmed   []*session                // have a delayed confirmation, oldest first; stale if owedSince is 0
+	over          []machine.Session         // ended sessions that the next Cut notifies
+	slow          []machine.Who             // scratch; see cutOffSlow
+	overflowed    []*session                // sessions that Apply must end; may have duplicates
+	effects       machine.Out[machine.None] // scratch: effects without a value
+	valueEffects  machine.Out[Value]        // scratch: effects with a value
+	recordEffects tuples.Out                // scratch: effects of tuple spaces
+	steps         []step                    // scratch: of a transaction
 }
 
 // session is the state of one node's session.
@@ -150,9 +155,20 @@ type call struct {
 	ses *session
 	obj *object
 	op  proto.Op
+
+	isStep bool // op is a step of a transaction
+	byName bool // that step has no handle, so the machine must not take the session for its author
 }
 
-func (c *call) who() machine.Who { return machine.Who{Session: c.ses.id, Req: c.op.Req} }
+// anonymous stands for the session of a step that is byName.
+const anonymous = ^machine.Session(0)
+
+func (c *call) who() machine.Who {
+	if c.byName {
+		return machine.Who{Session: anonymous, Req: c.op.Req}
+	}
+	return machine.Who{Session: c.ses.id, Req: c.op.Req}
+}
 
 // New returns an empty state.
 func New(cfg Config) *State {
@@ -303,10 +319,8 @@ func (c *call) apply() {
 	}
 
 	c.obj = c.ses.object(c.op.Handle)
-	if c.obj != nil && c.undo != nil && c.op.ReadOnly() {
-		c.saveForSnapshot(c.obj) // a read may add a cacher
-	} else if c.obj != nil {
-		c.beforeChange(c.obj)
+	if c.obj != nil {
+		c.beforeOperation()
 	}
 
 	switch {
@@ -331,6 +345,20 @@ func (c *call) apply() {
 	}
 }
 
+// beforeOperation saves c.obj for what needs its state before c.op.
+func (c *call) beforeOperation() {
+	if c.undo != nil && c.op.ReadOnly() {
+		c.saveForSnapshot(c.obj) // a read may add a cacher
+		return
+	}
+	c.beforeChange(c.obj)
+}
+
+// newObject returns an empty object that is not registered.
+func (s *State) newObject(name string, kind proto.Kind, param uint64) *object {
+	return &object{name: name, kind: kind, param: param, stateMachine: constructors[kind](param, s.floors[kind]), gen: s.gen}
+}
+
 func (ses *session) object(handle uint64) *object {
 	if handle == 0 || handle > uint64(len(ses.handles)) {
 		return nil
@@ -344,14 +372,14 @@ func (ses *session) object(handle uint64) *object {
 // kind in Num and the parameter in Aux.
 func (c *call) open() {
 	h, name, kind := c.op.Handle, string(c.op.Key), proto.Kind(c.op.A)
-	if h == 0 || h > proto.MaxHandles || c.ses.object(h) != nil || !kind.Known() || name == "" {
+	if h == 0 || h > proto.MaxHandles || c.ses.object(h) != nil || !kind.Known() || name == "" || (kind == proto.KindTransactions) != (name == proto.TransactionsName) {
 		c.answer(machine.Invalid, 0, 0)
 		return
 	}
 
 	o := c.names[name]
 	if o == nil {
-		o = &object{name: name, kind: kind, param: c.op.B, stateMachine: constructors[kind](c.op.B, c.floors[kind]), gen: c.gen}
+		o = c.newObject(name, kind, c.op.B)
 		c.addObject(o)
 	} else if o.kind != kind || o.param != c.op.B {
 		c.answer(machine.Invalid, uint64(o.kind), o.param)
@@ -396,6 +424,7 @@ func (c *call) closeHandle() {
 		if !o.gone {
 			o.expire(c)
 			c.flushEffects()
+			c.scheduleTick(o)
 		}
 		c.closeObject(o, c.ses)
 	case primary != 0:
@@ -425,6 +454,7 @@ func (c *call) destroyObject() {
 	c.obj.destroy(c)
 	c.flushEffects()
 	c.obj.gone = true
+	c.wakeTransactions(c.obj)
 	c.obj.eachOpener(func(ses *session, handle uint64) { ses.markUnlisted(handle) })
 	c.removeObject(c.obj)
 }
@@ -432,6 +462,9 @@ func (c *call) destroyObject() {
 func (s *State) removeObject(o *object) {
 	if s.names[o.name] == o {
 		s.census.remove(o)
+	}
+	if s.transactions == o {
+		s.transactions = nil
 	}
 	delete(s.names, o.name)
 	delete(s.timed, o)
@@ -469,7 +502,8 @@ func (c *call) answer(code machine.Code, num, aux uint64) {
 
 func (c *call) invalid() { c.answer(machine.Invalid, 0, 0) }
 
-// flushEffects moves a machine's effects into the outboxes.
+// flushEffects moves a machine's effects into the outboxes, and wakes the transactions that waited for
+// the change.
 func (c *call) flushEffects() {
 	for i := range c.effects.Effects {
 		e := &c.effects.Effects[i]
@@ -481,10 +515,17 @@ func (c *call) flushEffects() {
 		c.output = proto.Output{Code: e.Code, Num: e.Num, Aux: e.Aux, Str: e.Val.S, Local: e.Val.X}
 		c.emit(e.To, &c.output, e.Key)
 	}
+	for i := range c.recordEffects.Effects {
+		e := &c.recordEffects.Effects[i]
+		c.output = proto.Output{Code: e.Code, Num: e.Num, Aux: e.Aux, Val: e.Val}
+		c.emit(e.To, &c.output, "")
+	}
 
 	c.effects.Reset()
 	c.valueEffects.Reset()
+	c.recordEffects.Reset()
 	c.cutOffSlow()
+	c.wakeTransactions(c.obj)
 }
 
 // watchable is a machine with watchers or subscribers.
@@ -518,6 +559,9 @@ func (c *call) tooFarBehind(ses *session, to machine.Who, o *proto.Output) bool 
 // emit adds an output to its session's outbox, or delivers it in a process that is alone.
 func (c *call) emit(to machine.Who, o *proto.Output, key string) {
 	ses := c.ses
+	if c.byName && to.Session == anonymous {
+		to.Session = ses.id
+	}
 	if ses == nil || ses.id != to.Session {
 		if ses = c.sessions[to.Session]; ses == nil {
 			return

@@ -21,13 +21,16 @@ type census struct {
 // addObject registers a new or restored object under its name.
 func (s *State) addObject(o *object) {
 	s.names[o.name] = o
+	if o.kind == proto.KindTransactions {
+		s.transactions = o
+	}
 	s.census.counts[o.kind]++
 	s.census.consider(o)
 }
 
 // consider makes o a candidate, if summaries describe its kind and there is room.
 func (c *census) consider(o *object) {
-	described := o.kind == proto.KindQueue || o.kind == proto.KindExecutor || o.kind == proto.KindMap || o.kind == proto.KindProgram
+	described := o.kind == proto.KindQueue || o.kind == proto.KindSpace || o.kind == proto.KindExecutor || o.kind == proto.KindMap || o.kind == proto.KindProgram
 	if !described || len(c.candidates[o.kind]) >= maxCandidates {
 		return
 	}
@@ -46,13 +49,16 @@ func (c *census) remove(o *object) {
 // summarize answers proto.QuerySummary.
 func (s *State) summarize(p *proto.Page, q proto.Query) {
 	p.Counts = map[string]int{}
-	for kind := proto.Kind(1); kind < proto.KindEnd; kind++ {
+	for kind := proto.Kind(1); kind <= proto.KindSpace; kind++ {
 		p.Counts[kind.String()] = s.census.counts[kind]
 	}
 	s.refillCandidates()
 
 	for _, o := range s.largest(proto.KindQueue, "") {
 		p.Queues = append(p.Queues, queueState(o))
+	}
+	for _, o := range s.largest(proto.KindSpace, "") {
+		p.Spaces = append(p.Spaces, spaceState(o))
 	}
 	for _, o := range s.largest(proto.KindExecutor, q.Executor) {
 		x := s.executorState(o.name, o.stateMachine.(*executor))
@@ -93,6 +99,8 @@ func (s *State) largest(kind proto.Kind, preferred string) []*object {
 			size = x.Len()
 		case *queue:
 			size = x.Length()
+		case *tupleSpace:
+			size = x.elements()
 		case *sharedMap:
 			size = x.Entries()
 		}

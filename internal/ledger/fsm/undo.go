@@ -71,7 +71,7 @@ func (s *State) mapNamed(name string) (x *sharedMap) {
 
 // remember adds an object that is about to change to the undo of this round.
 func (s *State) remember(o *object) {
-	if o.gone || plainReads[o.kind] == nil && o.kind != proto.KindExecutor {
+	if o.gone || plainReads[o.kind] == nil && o.kind != proto.KindExecutor && o.kind != proto.KindSpace {
 		return
 	}
 
@@ -105,7 +105,7 @@ func (s *State) readAside(o *object, op proto.Op) []byte {
 func (s *State) Remembers(rounds int) bool { return s.undo != nil && rounds <= len(s.undos) }
 
 // ReadBefore is Read as it was before the latest rounds. It returns nil if it does not know the
-// answer: for an executor that those rounds have changed, and for the entries of a map that they have
+// answer: for an executor or a tuple space that those rounds have changed, and for the entries of a map that they have
 // cleared, destroyed, or changed by more than maxUndoBytes.
 func (s *State) ReadBefore(rounds int, open, op proto.Op) (outputs []byte) {
 	var oldest *objectUndo

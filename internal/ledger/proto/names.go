@@ -15,6 +15,9 @@ const KeySeparator = "\x00"
 // the Once, and once is true. For the lock of a key it is map[key]. The ledger has hashes in place of names that are too
 // long for it; DisplayName returns such a hash in hexadecimal.
 func DisplayName(k Kind, name string) (display string, once bool) {
+	if k == KindTransactions {
+		return "the node", false
+	}
 	if k != KindLock {
 		return name, false
 	}

@@ -38,8 +38,10 @@ func (o *Op) ReadOnly() bool {
 	switch o.Verb {
 	case VerbCounterLoad, VerbLatchLoad, VerbElectionLeader,
 		VerbMapLoad, VerbMapLen, VerbMapRange, VerbMapTimeLeft,
-		VerbQueuePeek, VerbQueueLen:
+		VerbQueuePeek, VerbQueuePeekAt, VerbQueueLen:
 		return true
+	case VerbSpaceFind:
+		return o.A == 0 && o.B == 1
 	case VerbTaskWatch:
 		return o.A == ReadTask || o.A == ReadRun
 	}
@@ -54,8 +56,11 @@ func (o *Op) RefusedWhenFull() bool {
 		VerbCounterAdd, VerbCounterStore, VerbCounterCompareAndSet,
 		VerbMapStore, VerbMapLoadOrStore, VerbMapCompareAndSwap, VerbMapDelete, VerbMapClear,
 		VerbQueuePut, VerbQueueDrain, VerbTopicPublish, VerbBarrierReset,
-		VerbTaskSubmit, VerbExecutorPause, VerbScheduleSet, VerbScheduleRemove, VerbRunSignal:
+		VerbTaskSubmit, VerbExecutorPause, VerbScheduleSet, VerbScheduleRemove, VerbRunSignal,
+		VerbSpaceWrite, VerbSpaceRemove, VerbSpaceCancel, VerbSpaceReplace, VerbTransact:
 		return true
+	case VerbSpaceFind:
+		return o.A == 1 && o.B == 1
 	case VerbWaitGroupAdd:
 		return int64(o.A) > 0 // a negative difference reports that work is done
 	case VerbQueueTake, VerbSemaphoreAcquire, verbLock + Verb(machine.DoWant):

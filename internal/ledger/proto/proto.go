@@ -40,12 +40,15 @@ const (
 	KindElection
 	KindExecutor
 	KindProgram
+	KindSpace
+	KindTransactions
 	KindEnd // one more than the last kind
 )
 
 var kindNames = [KindEnd]string{
 	KindLock: "lock", KindSemaphore: "semaphore", KindBarrier: "barrier", KindLatch: "latch", KindWaitGroup: "wait group", KindCounter: "counter",
 	KindMap: "map", KindQueue: "queue", KindTopic: "topic", KindElection: "election", KindExecutor: "executor", KindProgram: "program",
+	KindSpace: "space", KindTransactions: "transactions",
 }
 
 // Known reports whether there is such a kind.

@@ -11,6 +11,7 @@ const (
 	QueryLocks    = "locks"
 	QueryObjects  = "objects"
 	QueryQueues   = "queues"
+	QuerySpaces   = "spaces"
 	QuerySessions = "sessions"
 	QueryValues   = "values" // of the object that Query.ID names
 
@@ -19,7 +20,7 @@ const (
 	QuerySchedules = "schedules" // of one executor
 )
 
-// QuerySummary asks for Page.Counts, and for the largest queues, executors, maps and programs. Query.Executor is preferred
+// QuerySummary asks for Page.Counts, and for the largest queues, spaces, executors, maps and programs. Query.Executor is preferred
 // whatever its size. The time of the answer does not grow with the number of objects.
 const QuerySummary = "summary"
 
@@ -49,6 +50,7 @@ type Page struct {
 	Locks    []LockState    `json:"locks,omitempty"`
 	Objects  []ObjectState  `json:"objects,omitempty"`
 	Queues   []QueueState   `json:"queues,omitempty"`
+	Spaces   []SpaceState   `json:"spaces,omitempty"`
 	Sessions []SessionState `json:"sessions,omitempty"`
 	Values   []ValueState   `json:"values,omitempty"` // Objects then has their object, if it exists
 

@@ -55,6 +55,7 @@ const (
 	VerbCounterAdd                // A: the difference, as two's complement
 	VerbCounterStore              // A: the new value
 	VerbCounterCompareAndSet      // A: the old value; B: the new one
+	IfCounterIs                   // A: the value
 )
 
 // The verbs of a map.
@@ -71,6 +72,7 @@ const (
 	VerbMapUnwatch  // A: the request of the Watch
 	VerbMapDrop     // Key: the session does not cache this entry any more
 	VerbMapTimeLeft // Key
+	IfMapRevision   // Key; A: the revision of its entry; 0: there is none
 )
 
 // The verbs of a queue. Its parameter is its capacity; 0: it has none.
@@ -81,6 +83,10 @@ const (
 	VerbQueuePeek
 	VerbQueueLen
 	VerbQueueTransfer // A: the handle of the destination queue; B: 1 fails instead of waiting
+	VerbQueuePeekAt   // A: the position, from 0; answered like VerbQueuePeek, always with the length
+	VerbQueueExchange // only in a transaction, once for each queue; A: how many items are removed; Val: those to be added, each with its length
+	IfQueueLen        // the length is at least A, and at most B
+	IfQueueItem       // A: a position; Key: the SHA-256 of the item there
 )
 
 // The verbs of a topic.
@@ -100,6 +106,11 @@ const (
 
 // Kind returns the kind of object that a verb is for; 0: any.
 func (v Verb) Kind() Kind { return Kind(v >> 4) }
+
+// IsCondition reports whether the verb is a condition, which can only be a step of a transaction.
+func (v Verb) IsCondition() bool {
+	return v == IfMapRevision || v == IfCounterIs || v == IfQueueLen || v == IfQueueItem || v == IfSpaceAnswers
+}
 
 // verbNames are texts for people. The kind of object is put before them.
 var verbNames = map[Verb]string{
@@ -130,6 +141,10 @@ var verbNames = map[Verb]string{
 	VerbRunAppend: "entry", VerbRunSignal: "signal",
 
 	VerbProgramAttach: "attach", VerbProgramWrite: "write", VerbProgramConsumed: "consumed", VerbProgramLeave: "leave", VerbProgramEnd: "end", VerbProgramStore: "store",
+
+	VerbSpaceWrite: "write", VerbSpaceFind: "find", VerbSpaceRemove: "remove", VerbSpaceCancel: "cancel", VerbSpaceReplace: "replace",
+	VerbSpaceRenew: "renew", VerbSpaceConfirm: "confirm", VerbSpaceRelease: "release", VerbSpaceExtend: "extend", VerbSpaceWatch: "watch",
+	VerbSpaceUnreserve: "unreserve", VerbTransact: "commit", VerbAwaitChange: "wait",
 }
 
 // String returns the verb for people, with the kind of object that it is for.

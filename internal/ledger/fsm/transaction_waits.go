@@ -1,0 +1,220 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+)
+
+// transactions is the one object of KindTransactions. Its state is the transactions that wait until
+// something that they have read changes.
+//
+// A change of an object checks only the conditions on that object, and of a map only those on the key.
+type transactions struct {
+	defaults
+	waits      map[machine.Who]*wait
+	conditions map[string]conditionsByKey // by the name of their object
+}
+
+// conditionsByKey has the conditions on a map by their keys, and those on other objects under "".
+type conditionsByKey map[string]map[*condition]struct{}
+
+// A wait is a VerbAwaitChange whose conditions all hold.
+type wait struct {
+	who        machine.Who
+	conditions []condition
+}
+
+type condition struct {
+	wait   *wait
+	object string
+	op     proto.Op
+}
+
+func (c *condition) key() string {
+	if c.op.Verb == proto.IfMapRevision {
+		return string(c.op.Key)
+	}
+	return ""
+}
+
+func newTransactions(uint64, uint64) stateMachine {
+	return &transactions{waits: map[machine.Who]*wait{}, conditions: map[string]conditionsByKey{}}
+}
+
+func (x *transactions) apply(c *call) {
+	switch c.op.Verb {
+	case proto.VerbTransact:
+		c.transact()
+	case proto.VerbAwaitChange:
+		x.awaitChange(c)
+	default:
+		c.invalid()
+	}
+}
+
+func (x *transactions) awaitChange(c *call) {
+	c.op.Val = slices.Clone(c.op.Val) // the conditions point into it
+	steps, verdict := c.parseSteps()
+	defer clear(steps)
+
+	w := &wait{who: c.who()}
+	changed := verdict == proto.Destroyed
+	for _, st := range steps {
+		if !st.op.Verb.IsCondition() {
+			verdict = proto.Malformed
+			break
+		}
+		changed = changed || !holds(st.obj, &st.op)
+		w.conditions = append(w.conditions, condition{w, st.obj.name, st.op})
+	}
+
+	switch {
+	case changed:
+		c.answer(machine.OK, 0, 0)
+	case verdict != proto.Applied || len(steps) == 0 || c.op.Req == 0:
+		c.invalid()
+	default:
+		x.add(w)
+	}
+}
+
+func (x *transactions) add(w *wait) {
+	x.remove(w.who)
+	x.waits[w.who] = w
+
+	for i := range w.conditions {
+		c := &w.conditions[i]
+		if x.conditions[c.object] == nil {
+			x.conditions[c.object] = conditionsByKey{}
+		}
+		byKey := x.conditions[c.object]
+		if byKey[c.key()] == nil {
+			byKey[c.key()] = map[*condition]struct{}{}
+		}
+		byKey[c.key()][c] = struct{}{}
+	}
+}
+
+// remove removes a wait, and reports whether there was one.
+func (x *transactions) remove(who machine.Who) bool {
+	w := x.waits[who]
+	if w == nil {
+		return false
+	}
+	delete(x.waits, who)
+
+	for i := range w.conditions {
+		c := &w.conditions[i]
+		byKey := x.conditions[c.object]
+		if delete(byKey[c.key()], c); len(byKey[c.key()]) == 0 {
+			delete(byKey, c.key())
+		}
+		if len(byKey) == 0 {
+			delete(x.conditions, c.object)
+		}
+	}
+	return true
+}
+
+// wakeTransactions answers the waits whose conditions on an object c.op has made false.
+func (c *call) wakeTransactions(changed *object) {
+	if c.transactions == nil || changed == nil {
+		return
+	}
+	x := c.transactions.stateMachine.(*transactions)
+	byKey := x.conditions[changed.name]
+	if len(byKey) == 0 || c.op.ReadOnly() {
+		return
+	}
+
+	var woken []machine.Who
+	check := func(conditions map[*condition]struct{}) {
+		for cond := range conditions {
+			if changed.gone || cond.op.Verb.Kind() != changed.kind || !holds(changed, &cond.op) {
+				woken = append(woken, cond.wait.who)
+			}
+		}
+	}
+	if c.op.Verb.Kind() == proto.KindMap && c.op.Verb != proto.VerbMapClear {
+		check(byKey[string(c.op.Key)])
+	} else {
+		for _, conditions := range byKey {
+			check(conditions)
+		}
+	}
+
+	slices.SortFunc(woken, compareWhos)
+	for _, who := range slices.Compact(woken) {
+		c.beforeChange(c.transactions)
+		x.remove(who)
+		c.output = proto.Output{Code: machine.OK}
+		c.emit(who, &c.output, "")
+	}
+}
+
+func compareWhos(a, b machine.Who) int {
+	return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Req, b.Req))
+}
+
+func (x *transactions) abandon(c *call, who machine.Who) {
+	if x.remove(who) {
+		c.effects.Emit(who, machine.Refused, 0)
+	}
+}
+
+func (x *transactions) expire(c *call) {
+	for who := range x.waits {
+		if who.Session == c.ses.id {
+			x.remove(who)
+		}
+	}
+}
+
+func (x *transactions) destroy(c *call) {
+	for _, who := range slices.SortedFunc(maps.Keys(x.waits), compareWhos) {
+		x.remove(who)
+		c.effects.Emit(who, machine.Gone, 0)
+	}
+}
+
+// Idle implements stateMachine.
+func (x *transactions) Idle() bool { return len(x.waits) == 0 }
+
+// AppendBinary implements stateMachine.
+func (x *transactions) AppendBinary(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(x.waits)))
+	for _, who := range slices.SortedFunc(maps.Keys(x.waits), compareWhos) {
+		conditions := x.waits[who].conditions
+		b = binary.AppendUvarint(machine.AppendWho(b, who), uint64(len(conditions)))
+		for i := range conditions {
+			b = machine.AppendBytes(machine.AppendBytes(b, conditions[i].object), proto.AppendOp(nil, &conditions[i].op))
+		}
+	}
+	return b
+}
+
+// Restore implements stateMachine.
+func (x *transactions) Restore(b []byte) error {
+	r := machine.NewReader(slices.Clone(b))
+	for range r.Count(3) {
+		w := &wait{who: machine.ReadWho(&r)}
+		for range r.Count(2) {
+			c := condition{wait: w, object: r.Text()}
+			if e := proto.EntryWithOps(r.Bytes()); !e.Next(&c.op) || !c.op.Verb.IsCondition() {
+				return machine.ErrMalformed
+			}
+			w.conditions = append(w.conditions, c)
+		}
+		x.add(w)
+	}
+
+	if !r.End() {
+		return machine.ErrMalformed
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/tuples"
+)
+
+// tupleSpace adapts tuples.Space to stateMachine.
+type tupleSpace struct{ tuples.Space }
+
+func newTupleSpace(_, floor uint64) stateMachine { return &tupleSpace{*tuples.New(floor)} }
+
+func (x *tupleSpace) apply(c *call) {
+	o, out, who := &c.op, &c.recordEffects, c.who()
+	version := tuples.Version{ID: o.A, Revision: o.B}
+
+	switch o.Verb {
+	case proto.VerbSpaceWrite:
+		x.Write(out, who, o.Val, c.now)
+	case proto.VerbSpaceFind, proto.VerbSpaceWatch:
+		x.applyQuery(c)
+	case proto.VerbSpaceRemove:
+		x.Remove(out, who, version, c.now)
+	case proto.VerbSpaceCancel:
+		x.Cancel(out, who, o.A, c.now)
+	case proto.VerbSpaceReplace:
+		x.Replace(out, who, version, o.Val, c.now)
+	case proto.VerbSpaceRenew:
+		x.Renew(out, who, o.A, int64(o.B), c.now)
+	case proto.VerbSpaceConfirm:
+		x.Confirm(out, who, version, c.now)
+	case proto.VerbSpaceRelease:
+		x.Release(out, who, version, c.now)
+	case proto.VerbSpaceExtend:
+		lease, _ := binary.Uvarint(o.Val)
+		x.Extend(out, who, version, int64(lease), c.now)
+	case proto.VerbSpaceUnreserve:
+		x.Unreserve(who.Session, o.A)
+	default:
+		c.invalid()
+	}
+
+	if !c.isStep {
+		x.Settle(out, c.now)
+	}
+}
+
+func (x *tupleSpace) applyQuery(c *call) {
+	var q tuples.Query
+	switch valid := q.Parse(c.op.Val); {
+	case valid && c.op.Verb == proto.VerbSpaceWatch:
+		x.Watch(&c.recordEffects, c.who(), q.Pattern)
+	case valid && (c.op.A != 0 || q.Mode == tuples.Read || q.Mode == tuples.Count): // A decides whether it may bypass the log
+		x.Find(&c.recordEffects, c.who(), &q, c.op.B == 0, c.now)
+	default:
+		c.invalid()
+	}
+}
+
+func (x *tupleSpace) abandon(c *call, who machine.Who) { x.Abandon(&c.recordEffects, who) }
+
+func (x *tupleSpace) removeWatcher(_ *machine.Out[Value], who machine.Who) { x.Unwatch(who) }
+
+func (x *tupleSpace) expire(c *call) {
+	x.Expire(&c.recordEffects, c.ses.id, c.now)
+	x.Settle(&c.recordEffects, c.now)
+}
+
+func (x *tupleSpace) destroy(c *call) { x.Destroy(&c.recordEffects) }
+func (x *tupleSpace) floor() uint64   { return x.Revision() }
+func (x *tupleSpace) due() int64      { return x.Due() }
+
+func (x *tupleSpace) tick(c *call) {
+	x.Tick(&c.recordEffects, c.now)
+	x.Settle(&c.recordEffects, c.now)
+}
+
+func (x *tupleSpace) elements() int                   { return x.Info().Entries }
+func (x *tupleSpace) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
+func (x *tupleSpace) thaw(part []byte) error          { return x.Thaw(part) }
+func (x *tupleSpace) thawed() error                   { return nil }
+
+// Browse implements proto.Browser. The number of an entry is its ID.
+func (x *tupleSpace) Browse(cursor uint64, visit func(key string, number uint64, v Value) bool) (next uint64) {
+	const jsonTag = "j" // see package codec
+	return x.Space.Browse(cursor, func(id uint64, data string) bool { return visit("", id, Value{S: jsonTag + data}) })
+}
+
+func spaceState(o *object) proto.SpaceState {
+	in := o.stateMachine.(*tupleSpace).Info()
+	return proto.SpaceState{
+		Name: o.name, Entries: in.Entries, Claimed: in.Claimed, Waiting: in.Waiting, Watchers: in.Watchers, Indexes: in.Indexes, Bytes: in.Bytes,
+	}
+}
