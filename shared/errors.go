@@ -38,6 +38,9 @@ var (
 	ErrSlow = objects.ErrSlow
 	// ErrClosed means that the subscription was closed by Close.
 	ErrClosed = objects.ErrClosed
+	// ErrConflict means that a transaction has changed nothing, because what it
+	// relied on did not hold; see ConflictError.
+	ErrConflict = objects.ErrConflict
 	// ErrInvalid means that an argument, a name or a value cannot be used. It is
 	// distgear.ErrInvalid.
 	ErrInvalid = objects.ErrInvalid

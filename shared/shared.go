@@ -12,6 +12,8 @@
 //	q := shared.NewQueue[Job](n, "jobs", 100) // holds at most 100 items
 //	err = q.Put(ctx, job)                     // waits while the queue is full
 //
+// [Atomically] changes several objects at once, or none of them.
+//
 // # Names
 //
 // An object is identified by its name, which has 1 to 256 bytes. The first use
@@ -58,9 +60,6 @@
 package shared
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/objects"
 )
@@ -79,11 +78,6 @@ func host(n *distgear.Node) objects.Host {
 	api := n.Room()
 
 	return objects.Host{Node: api, LostError: func(op, name string) error {
-		loss := api.Ledger.Loss()
-		e := &LostError{Op: op, Object: name, Unconfirmed: slices.Clone(loss.Unconfirmed)}
-		if loss.More > 0 {
-			e.Unconfirmed = append(e.Unconfirmed, fmt.Sprintf("and %d more", loss.More))
-		}
-		return e
+		return &LostError{Op: op, Object: name, Unconfirmed: objects.Unconfirmed(api)}
 	}}
 }

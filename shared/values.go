@@ -36,7 +36,8 @@ type ValuePage struct {
 }
 
 // Values returns up to limit values of the named object, without opening or changing it: the entries
-// of a Map in no particular order, or the items of a Queue from its front. Other objects have none.
+// of a Map in no particular order, the items of a Queue from its front, or the entries of a
+// tuple space, numbered by their IDs. Other objects have none.
 // after is empty, or the Next of the previous page. The object may change between pages.
 func Values(ctx context.Context, n *distgear.Node, name, after string, limit int) (ValuePage, error) {
 	if _, err := strconv.ParseUint(after, 10, 64); err != nil && after != "" {

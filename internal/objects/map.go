@@ -34,6 +34,7 @@ type Map[K comparable, V any] struct {
 // GetMap returns the node's map with the given name, and creates it on first use. If the name already has a
 // map with other types, all operations of the result return ErrMismatch.
 func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
+	numbers := getAloneNumbers(h)
 	id := ID{Kind: proto.KindMap, Name: name}
 
 	existing := h.Node.Value(id, func() any {
@@ -47,7 +48,7 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 			m.Err = CheckType[V](h, id, "the values")
 		}
 		if h.Node.Ledger.Alone() {
-			m.alone = newAloneMap(m)
+			m.alone = newAloneMap(m, numbers.objects.Add(1))
 		}
 		return m
 	})
@@ -73,6 +74,8 @@ type MapOp[K comparable, V any] struct {
 	NoResult bool   // the caller does not need the value in the answer
 	Rev      uint64 // the revision that the entry must have, if the operation compares it
 	TTL      int64  // in milliseconds, plus machine.Keep for the option KeepTTL
+
+	front *aloneEntry[V] // the entry of Key, if a transaction has looked it up under the map's lock
 }
 
 // reads reports whether the operation changes nothing.

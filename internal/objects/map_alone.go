@@ -18,6 +18,7 @@ import (
 // that a Load needs no lock and no encoded key. Both change together, under mu.
 type aloneMap[K comparable, V any] struct {
 	m     *Map[K, V]
+	rank  uint64 // among the maps and queues that a transaction locks
 	start time.Time
 	front sync.Map // K → *aloneEntry[V]
 
@@ -43,7 +44,15 @@ var aloneCaller = machine.Who{Session: 1}
 
 type aloneEntry[V any] struct {
 	encodedKey string
-	value      atomic.Pointer[aloneValue[V]]
+	value      atomic.Pointer[aloneValue[V]] // nil once it is removed from front, and while a transaction changes it
+}
+
+// current returns the value of an entry, which may be nil.
+func (e *aloneEntry[V]) current() *aloneValue[V] {
+	if e == nil {
+		return nil
+	}
+	return e.value.Load()
 }
 
 type aloneValue[V any] struct {
@@ -51,8 +60,8 @@ type aloneValue[V any] struct {
 	rev uint64
 }
 
-func newAloneMap[K comparable, V any](m *Map[K, V]) *aloneMap[K, V] {
-	return &aloneMap[K, V]{m: m, start: time.Now(), machine: machine.NewMap[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{}}
+func newAloneMap[K comparable, V any](m *Map[K, V], rank uint64) *aloneMap[K, V] {
+	return &aloneMap[K, V]{m: m, rank: rank, start: time.Now(), machine: machine.NewMap[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{}}
 }
 
 // now returns the time for the machine: milliseconds, never 0.
@@ -60,12 +69,34 @@ func (a *aloneMap[K, V]) now() int64 { return time.Since(a.start).Milliseconds()
 
 // load returns an entry.
 func (a *aloneMap[K, V]) load(key K) (v V, rev uint64, ok bool) {
-	e, ok := a.front.Load(key)
-	if !ok {
+	value := a.entry(key).current()
+	if value == nil {
 		return v, 0, false
 	}
-	value := e.(*aloneEntry[V]).value.Load()
 	return value.v, value.rev, true
+}
+
+// entry returns the entry of a key in front, or nil.
+func (a *aloneMap[K, V]) entry(key K) *aloneEntry[V] {
+	e, _ := a.front.Load(key)
+	entry, _ := e.(*aloneEntry[V])
+	return entry
+}
+
+// deleteFront removes a key from front. A transaction that has read the entry notices that by its value.
+func (a *aloneMap[K, V]) deleteFront(key K) {
+	if e := a.entry(key); e != nil {
+		e.value.Store(nil)
+		a.front.Delete(key)
+	}
+}
+
+func (a *aloneMap[K, V]) clearFront() {
+	a.front.Range(func(_, e any) bool {
+		e.(*aloneEntry[V]).value.Store(nil)
+		return true
+	})
+	a.front.Clear()
 }
 
 // lock locks mu, after it has made sure that the name belongs to this map. what names the operation in
@@ -106,20 +137,39 @@ func (a *aloneMap[K, V]) call(ctx context.Context, what string, op *MapOp[K, V])
 	}
 	defer a.mu.Unlock()
 
-	// The clock is read only if entries expire, because that costs as much as an operation.
-	var now int64
-	setsTTL := op.TTL != 0 && op.TTL != machine.KeepTTL
-	if setsTTL || a.timerDue != 0 {
-		now = a.now()
-		if setsTTL {
-			a.watchExpiry()
-		}
-		a.expire(now)
+	answer, ok := a.perform(op, key, a.advance(setsExpiry(op.TTL)))
+	switch {
+	case !ok:
+		return answer, fmt.Errorf("%w: %s of map %q", ErrInvalid, what, a.m.Name)
+	case answer.Code == machine.Invalid && answer.Aux == machine.Full:
+		return answer, a.m.fullError()
+	}
+	return answer, nil
+}
+
+func setsExpiry(ttl int64) bool { return ttl != 0 && ttl != machine.KeepTTL }
+
+// advance removes the entries that have expired, and returns the time for the machine. It reads the clock only
+// if entries expire, or are about to, because that costs as much as an operation. The caller holds mu.
+func (a *aloneMap[K, V]) advance(setsTTL bool) (now int64) {
+	if !setsTTL && a.timerDue == 0 {
+		return 0
 	}
 
-	if !a.apply(op, key, now) {
-		return answer, fmt.Errorf("%w: %s of map %q", ErrInvalid, what, a.m.Name)
+	now = a.now()
+	if setsTTL {
+		a.watchExpiry()
 	}
+	a.expire(now)
+	return now
+}
+
+// perform applies an operation, and reports false if there is no such operation. The caller holds mu.
+func (a *aloneMap[K, V]) perform(op *MapOp[K, V], key string, now int64) (answer MapAnswer[V], ok bool) {
+	if !a.apply(op, key, now) {
+		return answer, false
+	}
+
 	first := &a.out.Effects[0]
 	answer = MapAnswer[V]{first.Code, first.Num, first.Aux, first.Val}
 	if answer.Code == machine.OK {
@@ -131,10 +181,7 @@ func (a *aloneMap[K, V]) call(ctx context.Context, what string, op *MapOp[K, V])
 	if a.seesExpiry {
 		a.setTimer()
 	}
-	if answer.Code == machine.Invalid && answer.Aux == machine.Full {
-		return answer, a.m.fullError()
-	}
-	return answer, nil
+	return answer, true
 }
 
 // encodedKey returns a key as the machine has it. That of an existing entry need not be encoded again.
@@ -187,10 +234,10 @@ func (a *aloneMap[K, V]) updateFront(op *MapOp[K, V], key string, answer *MapAns
 			a.storeFront(op, key, answer.Num)
 		}
 	case proto.VerbMapDelete:
-		a.front.Delete(op.Key)
+		a.deleteFront(op.Key)
 		delete(a.expiringKeys, key)
 	case proto.VerbMapClear:
-		a.front.Clear()
+		a.clearFront()
 		a.expiringKeys = nil
 	default:
 	}
@@ -209,11 +256,15 @@ func (a *aloneMap[K, V]) storeFront(op *MapOp[K, V], key string, rev uint64) {
 	}
 
 	value := &aloneValue[V]{op.Value, rev}
-	if e, ok := a.front.Load(op.Key); ok {
-		e.(*aloneEntry[V]).value.Store(value)
+	e := op.front
+	if e == nil {
+		e = a.entry(op.Key)
+	}
+	if e != nil {
+		e.value.Store(value)
 		return
 	}
-	e := &aloneEntry[V]{encodedKey: key}
+	e = &aloneEntry[V]{encodedKey: key}
 	e.value.Store(value)
 	a.front.Store(op.Key, e)
 }
@@ -225,7 +276,7 @@ func (a *aloneMap[K, V]) notifyWatchers(effects []machine.Effect[V]) {
 
 		if e.To.Req == expiryWatch {
 			if e.Aux == machine.Expired {
-				a.front.Delete(a.expiringKeys[e.Key])
+				a.deleteFront(a.expiringKeys[e.Key])
 				delete(a.expiringKeys, e.Key)
 			}
 			continue
@@ -362,7 +413,7 @@ func (a *aloneMap[K, V]) destroy() {
 	a.machine.Destroy(&a.out)
 	a.notifyWatchers(a.out.Effects)
 	a.out.Reset()
-	a.front.Clear()
+	a.clearFront()
 	clear(a.watchers)
 	a.setTimer()
 }
@@ -380,5 +431,5 @@ func (a *aloneMap[K, V]) close() {
 		w.finish(fault.ErrLeft)
 	}
 	clear(a.watchers)
-	a.front.Clear()
+	a.clearFront()
 }

@@ -186,7 +186,7 @@ func (n *nearCache[K, V]) resize(m *Map[K, V], size int) {
 
 	n.limit, n.maxBytes = machine.MaxCachers, max(size, 1)
 	if len(n.ring) > 0 {
-		n.evict(m.object(), n.ring[0].value.Load().session)
+		n.evict(m.object(), 0)
 	}
 }
 
@@ -201,6 +201,15 @@ func (n *nearCache[K, V]) removeEntry(e *nearEntry[K, V]) {
 	n.ring[e.index].index = e.index
 	n.ring[last] = nil
 	n.ring = n.ring[:last]
+}
+
+// hide makes an entry absent until update sets its new value or removes it.
+func (n *nearCache[K, V]) hide(key string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if e := n.entries[key]; e != nil {
+		e.value.Store(nil)
+	}
 }
 
 func (n *nearCache[K, V]) remove(key []byte) {

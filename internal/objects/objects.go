@@ -18,7 +18,8 @@
 //   - Request is an operation with several answers. Barriers use it.
 //   - Granter is an object that grants something until it is released: a semaphore or an
 //     election.
-//   - Lock, Map, Queue, Subscription and Observer have a file each.
+//   - Lock, Map, Queue, Space, Subscription and Observer have a file each.
+//   - Tx is an attempt of a transaction. The files tx_*.go have what it does to each kind of object.
 //
 // # Failures
 //
@@ -30,6 +31,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/distgear/distgear/internal/fault"
@@ -63,6 +65,16 @@ type Host struct {
 	// LostError returns the error of an operation, on the object with the given name, that was
 	// in progress when the session was lost. It wraps ErrSessionLost.
 	LostError func(op, name string) error
+}
+
+// Unconfirmed describes the operations whose outcome became unknown when the node last lost its session.
+func Unconfirmed(n *nodeapi.Node) []string {
+	loss := n.Ledger.Loss()
+	ops := slices.Clone(loss.Unconfirmed)
+	if loss.More > 0 {
+		ops = append(ops, fmt.Sprintf("and %d more", loss.More))
+	}
+	return ops
 }
 
 // ID identifies an object at a node. Param is what the ledger knows besides the name, such as the

@@ -24,13 +24,11 @@ type Queue[T any] struct {
 	alone *aloneQueue[T] // nil in a cluster
 }
 
-type aloneNumbersKey struct{}
-
 // GetQueue returns the node's queue with the given name and capacity, and creates it on first use. maxItems
 // is the maximum capacity, and the maximum number of items in a queue without a capacity. If the name already
 // has a queue with other items, all operations of the result return ErrMismatch.
 func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
-	numbers := h.Node.Value(aloneNumbersKey{}, func() any { return &aloneNumbers{} }).(*aloneNumbers)
+	numbers := getAloneNumbers(h)
 	id := ID{Kind: proto.KindQueue, Name: name, Param: uint64(capacity)}
 
 	existing := h.Node.Value(id, func() any {

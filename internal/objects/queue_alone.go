@@ -28,6 +28,9 @@ type aloneQueue[T any] struct {
 	out     machine.Out[T] // what the machine reports; empty while mu is free
 	lastReq uint64
 	waiting map[uint64]*queueWaiter[T] // by the numbers of their requests
+
+	dropped      uint64                          // see head
+	transactions map[*queuePart[T]]chan struct{} // that wait until what they have read changes
 }
 
 // A queueWaiter is a goroutine that waits for the answer to its request.
@@ -37,14 +40,20 @@ type queueWaiter[T any] struct {
 	answered chan struct{} // has room for one, so that notify does not block
 }
 
-// aloneNumbers are shared by all queues of a node.
+// aloneNumbers are shared by all maps and queues of a node.
 type aloneNumbers struct {
-	queues    atomic.Uint64
+	objects   atomic.Uint64
 	transfers atomic.Uint64
 }
 
+type aloneNumbersKey struct{}
+
+func getAloneNumbers(h Host) *aloneNumbers {
+	return h.Node.Value(aloneNumbersKey{}, func() any { return &aloneNumbers{} }).(*aloneNumbers)
+}
+
 func newAloneQueue[T any](q *Queue[T], numbers *aloneNumbers) *aloneQueue[T] {
-	return &aloneQueue[T]{q: q, numbers: numbers, id: machine.Session(numbers.queues.Add(1)), waiting: map[uint64]*queueWaiter[T]{}}
+	return &aloneQueue[T]{q: q, numbers: numbers, id: machine.Session(numbers.objects.Add(1)), waiting: map[uint64]*queueWaiter[T]{}}
 }
 
 // lock locks mu, after it has made sure that the name belongs to this queue. what names the operation in
@@ -89,6 +98,21 @@ func (a *aloneQueue[T]) notify(e *machine.Effect[T]) {
 	}
 }
 
+// head returns a number that changes whenever the first item leaves. The caller holds mu.
+func (a *aloneQueue[T]) head() uint64 { return a.dropped + a.machine.Popped() }
+
+// wakeTransactions signals the waiting transactions whose reads do not hold any more. The caller holds mu.
+func (a *aloneQueue[T]) wakeTransactions() {
+	if len(a.transactions) == 0 {
+		return
+	}
+	for p, changed := range a.transactions {
+		if a.closed || p.conflict() != nil {
+			signal(changed)
+		}
+	}
+}
+
 // readAnswer returns the answer to who, or 0 if who has to wait. It notifies the other goroutines.
 func (a *aloneQueue[T]) readAnswer(who machine.Who) (code machine.Code, item T) {
 	for i := range a.out.Effects {
@@ -100,6 +124,7 @@ func (a *aloneQueue[T]) readAnswer(who machine.Who) (code machine.Code, item T) 
 		}
 	}
 	a.out.Reset()
+	a.wakeTransactions()
 	return code, item
 }
 
@@ -209,6 +234,7 @@ func (a *aloneQueue[T]) takeSome(ctx context.Context, limit int, wait bool) ([]T
 		}
 	}
 	a.out.Reset()
+	a.wakeTransactions()
 	return items, nil
 }
 
@@ -286,6 +312,8 @@ func (a *aloneQueue[T]) transfer(ctx context.Context, to *aloneQueue[T]) (item T
 			}
 		}
 		a.out.Reset()
+		a.wakeTransactions()
+		to.wakeTransactions()
 
 		if code != 0 {
 			a.unlockOther(to)
@@ -327,8 +355,9 @@ func (a *aloneQueue[T]) destroy() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	a.hasName = false
+	a.hasName, a.dropped = false, a.head()+1
 	a.machine.Destroy(&a.out)
+	a.wakeTransactions()
 	for i := range a.out.Effects {
 		a.notify(&a.out.Effects[i])
 	}
@@ -341,6 +370,7 @@ func (a *aloneQueue[T]) close() {
 	defer a.mu.Unlock()
 
 	a.closed = true
+	a.wakeTransactions()
 	for req, w := range a.waiting {
 		delete(a.waiting, req)
 		w.answered <- struct{}{}

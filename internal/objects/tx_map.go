@@ -1,0 +1,374 @@
+package objects
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+)
+
+// A mapPart is what a transaction does to a map. An entry is checked by its revision.
+type mapPart[K comparable, V any] struct {
+	partBase
+	m       *Map[K, V]
+	entries []txEntry[K, V]
+	byKey   map[K]int // index in entries; nil while there are few
+	now     int64     // of the aloneMap, while it is locked
+	room    [1]txEntry[K, V]
+}
+
+// A txEntry is a key that a transaction has read or changed.
+type txEntry[K comparable, V any] struct {
+	key        K
+	encodedKey string
+	value      V // as the transaction sees it, if known
+	sentValue  []byte
+	rev        uint64 // that it must have, if read
+	ttl        int64
+	front      *aloneEntry[V] // where the process that is alone has it; may be nil
+	hidden     *aloneValue[V] // what hideChanged has taken out of front
+
+	read, near    bool
+	known, exists bool
+	changed       bool
+}
+
+// txEntry returns the entry of a key in a transaction, or nil if the attempt has failed. It is valid until
+// the next call.
+func (m *Map[K, V]) txEntry(tx *Tx, key K) (*mapPart[K, V], *txEntry[K, V]) {
+	existing, ok := tx.part(m.Base)
+	if !ok {
+		return nil, nil
+	}
+	p, _ := existing.(*mapPart[K, V])
+	if p == nil {
+		p = &mapPart[K, V]{partBase: partBase{base: m.Base}, m: m}
+		if p.entries = p.room[:0]; m.alone != nil {
+			p.local = p
+		}
+		tx.parts = append(tx.parts, p)
+	}
+
+	if m.keys.hasTimes {
+		key = m.keys.canonical(key)
+	}
+	if e := p.find(key); e != nil {
+		return p, e
+	}
+
+	e := txEntry[K, V]{key: key}
+	if m.alone != nil {
+		e.front = m.alone.entry(key)
+	}
+	if e.front != nil {
+		e.encodedKey = e.front.encodedKey
+		return p, p.add(&e)
+	}
+
+	var room [64]byte
+	encoded, err := m.keys.append(room[:0], key)
+	if err != nil {
+		_ = tx.Fail(err)
+		return nil, nil
+	}
+	e.encodedKey = string(encoded)
+	return p, p.add(&e)
+}
+
+func (p *mapPart[K, V]) find(key K) *txEntry[K, V] {
+	if p.byKey != nil {
+		if i, ok := p.byKey[key]; ok {
+			return &p.entries[i]
+		}
+		return nil
+	}
+
+	for i := range p.entries {
+		if p.entries[i].key == key {
+			return &p.entries[i]
+		}
+	}
+	return nil
+}
+
+func (p *mapPart[K, V]) add(e *txEntry[K, V]) *txEntry[K, V] {
+	const few = 8
+	p.entries = append(p.entries, *e)
+
+	if len(p.entries) > few {
+		if p.byKey == nil {
+			p.byKey = map[K]int{}
+		}
+		for i := len(p.byKey); i < len(p.entries); i++ {
+			p.byKey[p.entries[i].key] = i
+		}
+	}
+	return &p.entries[len(p.entries)-1]
+}
+
+// LoadIn returns the value of a key in a transaction, and reports whether there is one.
+func (m *Map[K, V]) LoadIn(tx *Tx, key K) (v V, ok bool, err error) {
+	p, e := m.txEntry(tx, key)
+	if e == nil {
+		return v, false, tx.err
+	}
+
+	if !e.known {
+		if !tx.countRead() {
+			return v, false, tx.err
+		}
+		if err := p.read(tx, e); err != nil {
+			return v, false, tx.Fail(err)
+		}
+		e.read, e.known, e.exists = true, true, e.rev != 0
+		tx.farReads = tx.farReads || !e.near
+	}
+
+	if e.changed && e.exists && m.alone == nil { // as others will see it, and not the caller's own
+		v, err = m.decode(e.sentValue)
+	} else {
+		v, err = AsSent(m.Base, m.values, e.value, 0)
+	}
+	if err != nil {
+		return v, false, tx.Fail(err)
+	}
+	return v, e.exists, nil
+}
+
+// read sets the value and the revision of an entry.
+func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) (err error) {
+	m := p.m
+	if !tx.farReads {
+		if e.value, e.rev, err = p.loadNear(e); err != nil {
+			return err
+		}
+		if e.rev != 0 && tx.nearReadsHold() {
+			e.near, tx.unchecked = true, true
+			return nil
+		}
+	}
+
+	if m.alone != nil {
+		return tx.readFar(func(*steps) {
+			e.value, e.rev, _ = m.alone.load(e.key)
+			e.front = m.alone.entry(e.key)
+			e.near = e.rev != 0
+		})
+	}
+
+	c := &mapCall[K, V]{m: m, key: e.key, verb: proto.VerbMapLoad, sentKey: []byte(e.encodedKey)}
+	if err := tx.readFar(func(s *steps) { s.add(p, proto.Op{Verb: c.verb, Key: c.sentKey, A: 1}, c) }); err != nil {
+		return err
+	}
+	e.rev, e.near = c.num, c.entry != nil
+	e.value, err = m.decode(c.value)
+	return err
+}
+
+// loadNear returns an entry from the node's memory; revision 0 means that it is not there.
+func (p *mapPart[K, V]) loadNear(e *txEntry[K, V]) (v V, rev uint64, err error) {
+	if p.m.alone == nil {
+		v, rev, _, err = p.m.LoadNear(e.key)
+		return v, rev, err
+	}
+	if value := e.front.current(); value != nil {
+		return value.v, value.rev, nil
+	}
+	return v, 0, nil
+}
+
+// RequireRevision makes the revision of an entry a condition, without reading it.
+func (m *Map[K, V]) RequireRevision(tx *Tx, key K, rev uint64) {
+	switch _, e := m.txEntry(tx, key); {
+	case e == nil || !tx.countRead():
+	case e.read && e.rev != rev:
+		_ = tx.Fail(&Conflict{Object: m.Name, Key: showKey([]byte(e.encodedKey))})
+	default:
+		e.read, e.rev, tx.farReads, tx.unchecked = true, rev, true, true
+	}
+}
+
+// StoreIn sets the value of a key in a transaction. ttl is as in a MapOp.
+func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
+	_, e := m.txEntry(tx, key)
+	if e == nil {
+		return
+	}
+
+	var err error
+	if m.alone != nil {
+		e.value, err = AsSent(m.Base, m.values, v, len(e.encodedKey))
+	} else if e.sentValue, err = m.values.Append(nil, v); err != nil {
+		err = fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, m.Name, err)
+	}
+	if err != nil {
+		_ = tx.Fail(err)
+		return
+	}
+
+	// After an earlier change in this transaction, KeepTTL refers to that.
+	switch keep := ttl < 0; {
+	case !keep || !e.changed:
+		e.ttl = ttl
+	case !e.exists:
+		e.ttl = ttl - machine.KeepTTL
+	}
+	e.known, e.exists, e.changed, tx.changes = true, true, true, true
+}
+
+// DeleteIn deletes the entry of a key in a transaction.
+func (m *Map[K, V]) DeleteIn(tx *Tx, key K) {
+	if _, e := m.txEntry(tx, key); e != nil {
+		var none V
+		e.value, e.sentValue, e.ttl = none, nil, 0
+		e.known, e.exists, e.changed, tx.changes = true, false, true, true
+	}
+}
+
+func (p *mapPart[K, V]) nearReadsHold() bool {
+	hold := true
+	for i := range p.entries {
+		if e := &p.entries[i]; e.read && e.near && p.nearRevision(e) != e.rev {
+			e.near, hold = false, false
+		}
+	}
+	return hold
+}
+
+func (p *mapPart[K, V]) nearRevision(e *txEntry[K, V]) uint64 {
+	if p.m.alone != nil {
+		if value := e.front.current(); value != nil {
+			return value.rev
+		}
+	} else if value := p.m.near.load(e.key); value != nil {
+		return value.rev
+	}
+	return 0
+}
+
+func (p *mapPart[K, V]) addConditions(s *steps, near bool) {
+	for i := range p.entries {
+		if e := &p.entries[i]; e.read && (near || !e.near) {
+			s.add(p, proto.Op{Verb: proto.IfMapRevision, Key: []byte(e.encodedKey), A: e.rev}, nil)
+		}
+	}
+}
+
+func (e *txEntry[K, V]) verb() proto.Verb {
+	if e.exists {
+		return proto.VerbMapStore
+	}
+	return proto.VerbMapDelete
+}
+
+// change returns the call that updates the near cache when the change of an entry is answered.
+func (p *mapPart[K, V]) change(e *txEntry[K, V]) *mapCall[K, V] {
+	return &mapCall[K, V]{m: p.m, key: e.key, verb: e.verb(), sentKey: []byte(e.encodedKey), sentValue: e.sentValue}
+}
+
+func (p *mapPart[K, V]) addChanges(s *steps) {
+	for i := range p.entries {
+		if e := &p.entries[i]; e.changed {
+			c := p.change(e)
+			s.add(p, proto.Op{Verb: c.verb, Key: c.sentKey, Val: c.sentValue, B: uint64(e.ttl)}, c)
+		}
+	}
+}
+
+func (p *mapPart[K, V]) hideChanged() {
+	for i := range p.entries {
+		switch e := &p.entries[i]; {
+		case !e.changed:
+		case p.m.alone == nil:
+			p.m.near.hide(e.encodedKey)
+		default:
+			if e.front.current() == nil { // it may have been added since
+				e.front = p.m.alone.entry(e.key)
+			}
+			if e.front != nil {
+				e.hidden = e.front.value.Swap(nil)
+			}
+		}
+	}
+}
+
+func (p *mapPart[K, V]) forgetChanged() {
+	for i := range p.entries {
+		if e := &p.entries[i]; e.changed {
+			p.m.near.forgetUnknown(p.change(e))
+		}
+	}
+}
+
+// The rest of this file implements localPart.
+
+func (p *mapPart[K, V]) rank() uint64 { return p.m.alone.rank }
+func (p *mapPart[K, V]) unlock()      { p.m.alone.mu.Unlock() }
+
+func (p *mapPart[K, V]) lock(ctx context.Context) error {
+	if err := p.m.alone.lock(ctx, "transaction"); err != nil {
+		return err
+	}
+
+	setsTTL := false
+	for i := range p.entries {
+		setsTTL = setsTTL || setsExpiry(p.entries[i].ttl)
+	}
+	p.now = p.m.alone.advance(setsTTL)
+	return nil
+}
+
+func (p *mapPart[K, V]) conflict() *Conflict {
+	for i := range p.entries {
+		e := &p.entries[i]
+		if !e.read || e.near && p.nearRevision(e) == e.rev {
+			continue
+		}
+		if p.m.alone.machine.RevisionOf(e.encodedKey) != e.rev {
+			return &Conflict{Object: p.m.Name, Key: showKey([]byte(e.encodedKey))}
+		}
+	}
+	return nil
+}
+
+func (p *mapPart[K, V]) fits() bool {
+	return p.m.alone.machine.Entries()+len(p.entries) <= machine.MaxMapEntries
+}
+
+func (p *mapPart[K, V]) apply() {
+	for i := range p.entries {
+		if e := &p.entries[i]; e.changed {
+			p.m.alone.perform(&MapOp[K, V]{Verb: e.verb(), Key: e.key, Value: e.value, TTL: e.ttl, front: e.front}, e.encodedKey, p.now)
+		}
+	}
+}
+
+func (p *mapPart[K, V]) unhide() {
+	for i := range p.entries {
+		if e := &p.entries[i]; e.hidden != nil {
+			e.front.value.Store(e.hidden)
+		}
+	}
+}
+
+func (p *mapPart[K, V]) subscribe(ctx context.Context, changed chan struct{}) (stop func(), err error) {
+	var watchers []*watcher[K, V]
+	stop = func() {
+		for _, w := range watchers {
+			p.m.alone.unwatch(w)
+		}
+	}
+
+	for i := range p.entries {
+		if e := &p.entries[i]; e.read {
+			w := &watcher[K, V]{m: p.m, key: e.encodedKey, changed: changed}
+			if err := p.m.alone.watch(ctx, w); err != nil {
+				stop()
+				return nil, err
+			}
+			watchers = append(watchers, w)
+		}
+	}
+	return stop, nil
+}

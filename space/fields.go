@@ -1,0 +1,140 @@
+package space
+
+import (
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/userjson"
+)
+
+// A field is a place in the entries of a space.
+type field struct {
+	name   string       // as the user wrote it
+	path   string       // as the hub reads it; empty for the whole entry
+	typ    reflect.Type // nil: any value may be there
+	quoted bool         // it has the JSON option "string"
+
+	orZero   bool // where it is missing, Go reads the zero value
+	foldCase bool // Go reads it under a name in any case
+}
+
+// A fieldTable finds fields in the type of a space's entries.
+type fieldTable struct {
+	root  reflect.Type
+	cache sync.Map // name → field; only those within structs, because their number is limited
+}
+
+// whole returns the field that is the whole entry.
+func (t *fieldTable) whole() field { return field{typ: t.root, orZero: true, foldCase: true} }
+
+func (t *fieldTable) find(name string) (f field, err error) {
+	if cached, ok := t.cache.Load(name); ok {
+		return cached.(field), nil
+	}
+
+	f = t.whole()
+	inStructs := true
+	for part := range strings.SplitSeq(name, ".") {
+		if part == "" || strings.Contains(part, tuples.PathSeparator) {
+			return f, fmt.Errorf("%q is not the name of a field", name)
+		}
+		inStructs = inStructs && f.typ != nil && isPlainStruct(f.typ)
+		if f, err = f.child(part); err != nil {
+			return f, err
+		}
+	}
+
+	if f.name = name; inStructs {
+		t.cache.Store(name, f)
+	}
+	return f, nil
+}
+
+// child returns a member or an element of a field.
+func (f field) child(name string) (field, error) {
+	t := f.typ
+	for t != nil && t.Kind() == reflect.Pointer {
+		t, f.orZero = t.Elem(), f.orZero && f.path == ""
+	}
+
+	switch {
+	case t == reflect.TypeFor[Tuple]():
+		f.orZero = false
+		return f.element(name, nil)
+	case t == reflect.TypeFor[json.RawMessage]():
+		return f.inner(name, nil), nil
+	case t == nil || t.Kind() == reflect.Interface || marshalsItself(t) && t != timeType:
+		f.orZero = f.orZero && t == nil
+		return f.inner(name, nil), nil
+	case t.Kind() == reflect.Map:
+		f.orZero, f.foldCase = false, false
+		return f.inner(name, t.Elem()), nil
+	case t.Kind() == reflect.Slice || t.Kind() == reflect.Array:
+		f.orZero = f.orZero && t.Kind() == reflect.Array
+		return f.element(name, t.Elem())
+	case isPlainStruct(t):
+		return f.member(name, t)
+	}
+	return f, fmt.Errorf("a %v has no field %q", t, name)
+}
+
+func (f field) inner(name string, t reflect.Type) field {
+	if f.path != "" {
+		f.path += tuples.PathSeparator
+	}
+	if t != nil && t.Kind() == reflect.Interface {
+		t, f.orZero = nil, false
+	}
+	f.path, f.typ, f.quoted = f.path+name, t, false
+	return f
+}
+
+func (f field) element(position string, t reflect.Type) (field, error) {
+	if n, err := strconv.Atoi(position); err != nil || n < 0 {
+		return f, fmt.Errorf("the values of a %v are named by their positions, from 0, and not %q", f.typ, position)
+	}
+	return f.inner(position, t), nil
+}
+
+func (f field) member(name string, t reflect.Type) (field, error) {
+	members, _ := userjson.Fields(t)
+	i := slices.IndexFunc(members, func(m userjson.Field) bool { return goName(m) == name })
+	if i < 0 {
+		i = slices.IndexFunc(members, func(m userjson.Field) bool { return m.Name == name })
+	}
+	if i >= 0 {
+		return f.structField(members[i]), nil
+	}
+
+	names := make([]string, len(members))
+	for i, m := range members {
+		names[i] = goName(m)
+	}
+	return f, fmt.Errorf("%v has no field %q; it has %s", t, name, strings.Join(names, ", "))
+}
+
+func (f field) structField(m userjson.Field) field {
+	f = f.inner(m.Name, m.Type)
+	f.quoted = m.Quoted
+	return f
+}
+
+func goName(m userjson.Field) string { return m.Path[strings.LastIndex(m.Path, ".")+1:] }
+
+var timeType = reflect.TypeFor[time.Time]()
+
+func marshalsItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+// isPlainStruct reports whether the JSON of a type is an object of its fields.
+func isPlainStruct(t reflect.Type) bool { return t.Kind() == reflect.Struct && !marshalsItself(t) }
