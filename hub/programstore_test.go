@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -135,11 +136,13 @@ func TestPrograms_AreListedWithTheirUsage(t *testing.T) {
 	})
 }
 
+var storeMiB = flag.Int("store", 477, "MiB of records in BenchmarkProgramStore; 477 are half a million records")
+
 func BenchmarkProgramStore(b *testing.B) {
 	for _, durable := range []bool{false, true} {
 		b.Run(fmt.Sprint("durable=", durable), func(b *testing.B) {
 			home := attachHome(b, newProgramHub(b, durable).run)
-			wiretest.Load{Records: 500_000, Size: 1000}.Measure(b, home.Peer, nil)
+			wiretest.Load{Records: *storeMiB << 20 / 1000, Size: 1000}.Measure(b, home.Peer, nil)
 		})
 	}
 }
