@@ -1,5 +1,5 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check test lint soak corpus bench fuzz api pages release console
+.PHONY: check check-release test lint soak corpus bench fuzz api pages release console
 
 STEPS ?=
 SOAK  ?= 10m
@@ -10,11 +10,15 @@ BENCHTIME ?= 2s
 check:
 	bash .ci/run $(STEPS)
 
+# The same with the long form of every step; CONTRIBUTING.md lists the differences.
+check-release:
+	bash .ci/run --release $(STEPS)
+
 test:
 	go test ./...
 
 lint:
-	bash .ci/run tools gofmt lint
+	bash .ci/run gofmt lint
 
 # The same tests again and again with other seeds, under the race detector. A failure prints its seed.
 soak:
