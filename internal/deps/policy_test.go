@@ -165,6 +165,8 @@ var policy = []importRule{
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
 	{path: "lifecycle", may: ". cluster record shared internal/ledger/proto internal/runs/durable"},
+	// Is made of what users can import, and nothing else.
+	{path: "blackboard", may: ". shared space"},
 
 	// ── What shows and operates them.
 
@@ -173,12 +175,12 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson"},
+	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson"},
 	{path: "internal/program/bundle"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/certs internal/rights . hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
@@ -188,7 +190,7 @@ var policy = []importRule{
 	// Ordinary programs, which know nothing of DistGear.
 	{path: "examples/unchanged/..."},
 	// Use only what users can import.
-	{path: "examples/...", may: ". schedule shared space executor cluster record gateway examples/..."},
+	{path: "examples/...", may: ". blackboard schedule shared space executor cluster record gateway examples/..."},
 
 	// ── Tests, and what they are written with.
 

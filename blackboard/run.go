@@ -1,0 +1,190 @@
+package blackboard
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/shared"
+)
+
+const (
+	maxSources         = 64 // so that the offers of one event fit into a transaction
+	defaultTraceLength = 10_000
+
+	// retryPause keeps a node from spinning while the hub refuses its operations.
+	retryPause = 100 * time.Millisecond
+)
+
+// Config says how a node takes part in the work on a board. All nodes that work at the
+// same time must have sources of the same names and triggers. They may differ in Workers,
+// and in which sources have an Act. The other fields are the controller's, so they should
+// agree too.
+type Config struct {
+	Sources []Source // up to 64
+
+	// Workers is the number of actions that this node runs at a time. Zero means 1. With
+	// one worker in all, offers run strictly by priority, and the oldest first among equals.
+	Workers int
+
+	// Until is the stop condition. The controller calls it before offers start, whenever
+	// something has changed that it has read. Nil means none.
+	Until func(tx *Tx) (bool, error)
+
+	// MaxSteps stops the board when so many offers are done. Zero means no limit.
+	MaxSteps int
+
+	// MaxTime stops the board when it has worked so long, and interrupts the actions that
+	// run. Time in which it rests or has no controller does not count. Zero means no limit.
+	MaxTime time.Duration
+
+	// TraceLength is the number of records that the trace keeps. Zero means 10,000.
+	TraceLength int
+}
+
+func (c *Config) validate() error {
+	var faults []error
+	if c.Workers < 0 || c.MaxSteps < 0 || c.MaxTime < 0 || c.TraceLength < 0 {
+		faults = append(faults, invalidf("Workers, MaxSteps, MaxTime and TraceLength must not be negative"))
+	}
+	if len(c.Sources) > maxSources {
+		faults = append(faults, invalidf("%d sources: at most %d", len(c.Sources), maxSources))
+	}
+
+	for i, s := range c.Sources {
+		faults = append(faults, checkName("source", s.Name))
+		if slices.ContainsFunc(c.Sources[:i], func(other Source) bool { return other.Name == s.Name }) {
+			faults = append(faults, invalidf("two sources are named %q", s.Name))
+		}
+		if len(s.On) == 0 {
+			faults = append(faults, invalidf("source %q has no triggers", s.Name))
+		}
+		if s.Timeout < 0 {
+			faults = append(faults, invalidf("source %q has a negative timeout", s.Name))
+		}
+
+		for _, t := range s.On {
+			faults = append(faults, checkName("level", t.Level))
+			if !t.Kind.isEvent() {
+				faults = append(faults, invalidf("source %q waits for %q, which is no event of a hypothesis", s.Name, t.Kind))
+			}
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// source returns the source with a name, or nil.
+func (c *Config) source(name string) *Source {
+	if i := slices.IndexFunc(c.Sources, func(s Source) bool { return s.Name == name }); i >= 0 {
+		return &c.Sources[i]
+	}
+	return nil
+}
+
+// fingerprint returns a hash of the names and triggers of the sources, in any order.
+func (c *Config) fingerprint() string {
+	var lines []string
+	for _, s := range c.Sources {
+		for _, t := range s.On {
+			lines = append(lines, fmt.Sprintf("%q %q %s", s.Name, t.Level, t.Kind))
+		}
+	}
+
+	slices.Sort(lines)
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(strings.Join(slices.Compact(lines), "\n"))))
+}
+
+// Run works on the board, together with all other nodes that do, until the board is
+// quiescent or stopped. It goes on during a pause. It returns the status at the end, with
+// ErrFailed if offers have failed. For other errors see [Board.Serve].
+func (b *Board) Run(ctx context.Context, cfg Config) (Status, error) {
+	var status Status
+	errEnded := errors.New("the board has ended")
+
+	err := b.serve(ctx, cfg, func(ctx context.Context) (err error) {
+		if status, err = b.waitForRest(ctx, false); err != nil {
+			return err
+		}
+		return errEnded
+	})
+
+	switch {
+	case !errors.Is(err, errEnded):
+		return Status{}, err
+	case status.Failed > 0:
+		return status, fmt.Errorf("%w: board %q: %s", ErrFailed, b.name, status.Failure)
+	}
+	return status, nil
+}
+
+// Serve works on the board like Run, but stays when the board rests, ready for the next
+// update. When ctx ends, its actions are interrupted, their offers go back to the agenda,
+// and Serve returns the cause of ctx.
+//
+// It fails with distgear.ErrInvalid if cfg is not valid, with shared.ErrMismatch if the
+// controller has other sources, and with distgear.ErrLeft when the node has left.
+func (b *Board) Serve(ctx context.Context, cfg Config) error { return b.serve(ctx, cfg) }
+
+// serve runs the duties of a node, and further ones, until the first of them ends for good.
+func (b *Board) serve(ctx context.Context, cfg Config, further ...func(context.Context) error) error {
+	if err := errors.Join(b.fault, cfg.validate()); err != nil {
+		return err
+	}
+
+	fingerprint := cfg.fingerprint()
+	duties := append(further,
+		func(ctx context.Context) error { return b.compareSources(ctx, fingerprint) },
+		func(ctx context.Context) error { return b.work(ctx, &cfg) },
+		func(ctx context.Context) error {
+			return b.election.Do(ctx, fingerprint, func(ctx context.Context, _ shared.Token) error { return newController(b, &cfg).run(ctx) })
+		},
+	)
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
+	var running sync.WaitGroup
+	for _, duty := range duties {
+		running.Go(func() { cancel(b.persist(ctx, duty)) })
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}
+
+// persist calls duty again after each failure that may pass. It returns the first other one.
+func (b *Board) persist(ctx context.Context, duty func(context.Context) error) error {
+	for {
+		err := duty(ctx)
+		if !slices.ContainsFunc([]error{shared.ErrSessionLost, shared.ErrConflict, distgear.ErrOverloaded, errDeposed}, func(passing error) bool { return errors.Is(err, passing) }) {
+			return err
+		}
+
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-b.node.Done():
+			return distgear.ErrLeft
+		}
+	}
+}
+
+// compareSources fails when a node with other sources is the controller, which would never
+// trigger some of this node's sources, or would miss some itself.
+func (b *Board) compareSources(ctx context.Context, fingerprint string) error {
+	for leader, err := range b.election.Observe(ctx) {
+		if err != nil {
+			return err
+		}
+		if leader.Value != "" && leader.Value != fingerprint {
+			return fmt.Errorf("%w: board %q is run with other sources or triggers: end its other nodes first", shared.ErrMismatch, b.name)
+		}
+	}
+	return context.Cause(ctx)
+}
