@@ -49,6 +49,8 @@ type backend interface {
 	findSchedule(ctx context.Context, name schedules.Name) (schedules.Info, error)
 	changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error)
 
+	boardBackend
+
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record
 	readAudit(ctx context.Context, before int64, limit int) ([]auditRecord, error)

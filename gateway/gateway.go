@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/console"
 	"github.com/distgear/distgear/internal/rights"
@@ -193,6 +194,14 @@ func (h *handler) routes() []route {
 		{"POST", "/v1/executors/{name}/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume)},
 		{"POST", "/v1/executors/{name}/schedules/{schedule}/run", h.changeSchedule(schedules.Run)},
 		{"DELETE", "/v1/executors/{name}/schedules/{schedule}", h.changeSchedule(schedules.Remove)},
+		{"GET", "/v1/boards", h.listBoards},
+		{"GET", "/v1/boards/{board}", h.showBoard},
+		{"GET", "/v1/boards/{board}/trace", h.listBoardTrace},
+		{"GET", "/v1/boards/{board}/why/{id}", h.explainHypothesis},
+		{"POST", "/v1/boards/{board}/pause", h.orderBoard(blackboard.Paused)},
+		{"POST", "/v1/boards/{board}/step", h.orderBoard(blackboard.Stepped)},
+		{"POST", "/v1/boards/{board}/resume", h.orderBoard(blackboard.Resumed)},
+		{"POST", "/v1/boards/{board}/stop", h.orderBoard(blackboard.Stopped)},
 		{"GET", "/v1/whoami", h.whoAmI},
 		{"GET", "/v1/audit", h.listAudit},
 		{"POST", "/v1/tickets", h.createTicket},

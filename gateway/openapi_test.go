@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/schedules"
@@ -271,6 +272,8 @@ func TestOpenAPI_Fields(t *testing.T) {
 		"Executor": executor.Info{}, "Task": executor.TaskInfo{}, "Attempt": executor.AttemptInfo{}, "TaskList": taskList{}, "ExecutorList": executorList{},
 		"Journal": journalResponse{}, "JournalEntry": record.Entry{}, "AcceptedTask": acceptedTask{}, "PausedExecutor": pausedExecutor{},
 		"LifecycleEvent": lifecycle.Event{}, "Schedule": schedules.Info{}, "ScheduleList": scheduleList{}, "ChangedSchedule": changedSchedule{},
+		"Board": blackboard.Snapshot{}, "BoardStatus": blackboard.Status{}, "BoardOffer": blackboard.Offer{}, "BoardEvent": blackboard.Event{},
+		"BoardRecord": blackboard.Record{}, "BoardHypothesis": blackboard.Hypothesis[any]{}, "BoardLevel": blackboard.LevelInfo{},
 		"Ticket": ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
 	} {
 		var fields, listed []string

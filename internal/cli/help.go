@@ -247,6 +247,24 @@ Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 		long:  `Starts a run or task, even if the schedule is paused, and writes its ID to standard output. The schedule's times do not change.`,
 	},
 
+	"boards": {
+		short: "List and operate blackboards",
+		long:  `Lists the blackboards whose names begin with PREFIX: state, steps that are done, hypotheses, offers, workers, and the node that controls.`,
+	},
+	"boards show": {short: "Show a board: its best hypotheses, its agenda, and the end of its trace"},
+	"boards trace": {
+		short: "List what has happened on a board",
+		long:  `Lists the records that the trace still has, the oldest first: events, the offers that they have triggered, their ratings, and how they have ended.`,
+	},
+	"boards why": {
+		short: "Explain a hypothesis",
+		long:  `Lists the steps and events that have led to the latest change of the hypothesis ID, such as 17.2, the oldest first.`,
+	},
+	"boards pause":  {short: "Pause a board; running actions continue"},
+	"boards step":   {short: "Pause a board, and run its best offer"},
+	"boards resume": {short: "Resume a paused or stopped board, and try its failed offers again"},
+	"boards stop":   {short: "Stop a board; its agenda stays"},
+
 	"executors": {
 		short: "List, pause and resume executors",
 		long: `Lists the executors whose names begin with PREFIX: their tasks by state, how long the oldest ready task has waited, tasks that end per second, and workers.
@@ -293,7 +311,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Programs", "run build test check"},
 	{"Cluster", "hub console nodes doctor ready backup"},
 	{"Events", "raise runs schedules"},
-	{"Tasks", "executors tasks"},
+	{"Tasks", "executors tasks boards"},
 	{"Shared objects", "objects locks queues"},
 	{"Security", "certs token login logout whoami audit"},
 	{"Other", "demo version completion help"},

@@ -25,6 +25,7 @@ type listResponse struct {
 
 	Executors []executor.Info  `json:"executors"`
 	Schedules []schedules.Info `json:"schedules"`
+	Boards    []listedBoard    `json:"boards"`
 
 	Cycles []shared.Cycle `json:"cycles"`
 	More   bool           `json:"more"`
