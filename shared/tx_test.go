@@ -74,6 +74,11 @@ func TestAtomically_AllOrNothing(t *testing.T) {
 			defer o.b.In(tx).Store("other", 1, shared.TTL(-1))
 			return change(tx)
 		}), shared.ErrInvalid)
+		ended, end := context.WithCancel(ctx)
+		err = shared.Atomically(ended, o.n, func(tx *shared.Tx) error { defer end(); return change(tx) })
+		if !errors.Is(err, context.Canceled) || errors.Is(err, distgear.ErrUnknown) {
+			t.Errorf("a context that ends before the commit: %v", err)
+		}
 		other.want(t, "1 0 0 [1 2]")
 
 		_, err = o.q.PutAll(ctx, 1, 2)

@@ -15,6 +15,7 @@ import (
 
 // Unknown keeps the fields of an entry that a struct does not have, because another version of the
 // program wrote it. Embed it in the struct, and a value that is taken and written again loses nothing.
+// That includes the fields of structs within it, but not of those in its slices and maps.
 //
 //	type Job struct {
 //		Frame int
@@ -36,15 +37,31 @@ type entryCodec[T any] struct {
 	known   knownFields // nil unless T is a struct
 	keeps   bool        // T embeds Unknown
 	buffers *sync.Pool  // of *[]byte
+	err     error       // why T cannot be used
 }
 
 // knownFields has the members of a struct by their JSON names, each with its own if it is a struct.
 type knownFields map[string]knownFields
 
 func newEntryCodec[T any](space string) entryCodec[T] {
-	_, keeps := any((*T)(nil)).(keepsUnknown)
-	known := knownFieldsOf(reflect.TypeFor[T](), map[reflect.Type]knownFields{})
-	return entryCodec[T]{space, codec.ForRoundTrip[T](), known, keeps, &sync.Pool{New: func() any { return new([]byte) }}}
+	t := reflect.TypeFor[T]()
+	keeps := reflect.PointerTo(indirect(t)).Implements(reflect.TypeFor[keepsUnknown]())
+
+	var err error
+	if keeps && !embedsUnknown(t) {
+		keeps, err = false, fmt.Errorf("%w: the type of space %q must be a struct that embeds space.Unknown itself, without pointers; it is %v", shared.ErrInvalid, space, t)
+	}
+
+	known := knownFieldsOf(t, map[reflect.Type]knownFields{})
+	return entryCodec[T]{space, codec.ForRoundTrip[T](), known, keeps, &sync.Pool{New: func() any { return new([]byte) }}, err}
+}
+
+func embedsUnknown(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	f, _ := t.FieldByName("Unknown")
+	return len(f.Index) == 1 && f.Type == reflect.TypeFor[Unknown]()
 }
 
 func knownFieldsOf(t reflect.Type, seen map[reflect.Type]knownFields) knownFields {
@@ -145,6 +162,9 @@ func (c *entryCodec[T]) unknownOf(data []byte) string {
 
 // append appends the JSON of a value. It adds the value's own unknown part, or else the given one.
 func (c *entryCodec[T]) append(b []byte, v T, unknown string) ([]byte, error) {
+	if c.err != nil {
+		return nil, c.err
+	}
 	if c.keeps {
 		var own string
 		if v, own = swapUnknown(v, ""); own != "" {

@@ -22,8 +22,9 @@ type field struct {
 	typ    reflect.Type // nil: any value may be there
 	quoted bool         // it has the JSON option "string"
 
-	orZero   bool // where it is missing, Go reads the zero value
-	foldCase bool // Go reads it under a name in any case
+	orZero   bool   // where it is missing, Go reads the zero value
+	foldCase bool   // Go reads it under a name in any case
+	within   string // the path of a struct that must be there for orZero; empty if any may be missing
 }
 
 // A fieldTable finds fields in the type of a space's entries.
@@ -122,6 +123,9 @@ func (f field) member(name string, t reflect.Type) (field, error) {
 }
 
 func (f field) structField(m userjson.Field) field {
+	if !f.orZero {
+		f.within, f.orZero = f.path, true
+	}
 	f = f.inner(m.Name, m.Type)
 	f.quoted = m.Quoted
 	return f

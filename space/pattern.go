@@ -120,7 +120,7 @@ func (sel *selector[T]) candidatesFor(n int) int {
 // compile checks patterns against the type of the space, and reports all their faults.
 func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 	if len(patterns) == 0 {
-		return sel, nil
+		return sel, s.entries.err
 	}
 
 	b := termBuilder{fields: s.fields}
@@ -148,5 +148,5 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 	}
 	sel.Terms = b.terms
 	sel.Normalize()
-	return sel, nil
+	return sel, s.entries.err
 }

@@ -23,7 +23,8 @@
 //
 // Programs may use different versions of a type. A field that an entry lacks matches, and is read, as
 // its zero value. A field that the reader's type lacks stays in the space through Read, Claim and
-// Replace; embed [Unknown] to keep it through Take and Write too.
+// Replace; embed [Unknown] to keep it through Take and Write too. Replace and Write do not keep
+// the unknown fields of structs in slices and maps.
 //
 // Spaces have their names in common with the objects of package shared, and return its errors.
 //
@@ -44,7 +45,7 @@
 // with shared.ErrSessionLost or the cause of their context may have made their change or not.
 //
 // An entry that does not fit the reader's type stays in the space, and the reader gets
-// shared.ErrInvalid.
+// shared.ErrInvalid. If it was to be taken, it is away for one round trip.
 package space
 
 import (

@@ -46,10 +46,21 @@ func (b *termBuilder) add(p *Pattern) error {
 }
 
 func (b *termBuilder) addTerm(f field, t tuples.Term) error {
-	if len(b.terms) == tuples.MaxTerms {
+	if f.within != "" {
+		present := tuples.Term{Field: tuples.Field{Path: f.within, Type: tuples.Length, FoldCase: f.foldCase}}
+		if !slices.Contains(b.terms, present) {
+			b.terms = append(b.terms, present)
+		}
+	}
+	if len(b.terms) >= tuples.MaxTerms {
 		return fmt.Errorf("it compares more than %d values; give entries a key, or use Where", tuples.MaxTerms)
 	}
 	t.Path, t.FoldCase, t.OrZero = f.path, f.foldCase, f.orZero
+	if f.orZero && f.typ != nil && f.typ != timeType && (f.quoted || marshalsItself(f.typ)) {
+		if zero, err := jsonOf(reflect.Zero(f.typ), f.quoted); err == nil && zero != "null" {
+			t.Zero = zero
+		}
+	}
 	b.terms = append(b.terms, t)
 	return nil
 }
@@ -59,6 +70,7 @@ func (b *termBuilder) addLike(template any, zeroes []string) error {
 	if !v.IsValid() || v.Type() != root || !isPlainStruct(root) {
 		return fmt.Errorf("the template of Like must be a struct of the space's type, %v, and is a %T", root, template)
 	}
+	first := len(b.terms)
 	err := b.addMembers(b.fields.whole(), v, true)
 
 	for _, name := range zeroes {
@@ -67,7 +79,7 @@ func (b *termBuilder) addLike(template any, zeroes []string) error {
 		case fieldErr != nil:
 		case f.typ == nil:
 			fieldErr = b.addEqual(f, reflect.Value{})
-		case !slices.ContainsFunc(b.terms, func(t tuples.Term) bool { return t.Path == f.path }): // else it is not zero
+		case !slices.ContainsFunc(b.terms[first:], func(t tuples.Term) bool { return t.Path == f.path }): // else it is not zero
 			fieldErr = b.addEqual(f, reflect.Zero(f.typ))
 		}
 		err = errors.Join(err, fieldErr)
@@ -175,7 +187,7 @@ func (b *termBuilder) addEqual(f field, v reflect.Value) error {
 	switch {
 	case len(f.path) > maxPathLen:
 		return errTooDeep
-	case !v.IsValid():
+	case !v.IsValid(), f.typ == nil && (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.IsNil():
 		return b.addTerm(f, tuples.Term{Equal: true})
 	case isPlainStruct(v.Type()):
 		return b.addMembers(f, v, false)
@@ -201,9 +213,11 @@ func isList(t reflect.Type) bool {
 	return t == reflect.TypeFor[Tuple]() || (isSlice || t.Kind() == reflect.Array) && !marshalsItself(t)
 }
 
-func (b *termBuilder) addElements(f field, v reflect.Value) error {
-	err := b.addLength(f, v.Len())
-	f.orZero = f.orZero && v.Kind() == reflect.Array
+func (b *termBuilder) addElements(f field, v reflect.Value) (err error) {
+	if v.Kind() != reflect.Array || !f.orZero || f.typ == nil { // an array that is missing has its length too
+		err = b.addLength(f, v.Len())
+		f.orZero = false
+	}
 	for i := 0; i < v.Len() && err == nil; i++ {
 		err = b.addEqual(f.inner(strconv.Itoa(i), v.Type().Elem()), v.Index(i))
 	}
@@ -283,7 +297,7 @@ func limitOf(f field, value any) (tuples.Type, string, error) {
 		}
 	}
 	// A number that is written as a string would be ordered as text.
-	if text == "null" || text[0] == '{' || text[0] == '[' || text[0] == '"' && v.Kind() != reflect.String && v.Type() != timeType {
+	if f.quoted || text == "null" || text[0] == '{' || text[0] == '[' || text[0] == '"' && v.Kind() != reflect.String && v.Type() != timeType {
 		return 0, "", fmt.Errorf("field %s has no order by a %T: a range needs what JSON has as a number, a string, a time or a boolean", f.name, value)
 	}
 

@@ -73,7 +73,9 @@ func (t Tx[T]) TryRead(patterns ...Pattern) (v T, ok bool, err error) {
 //
 // The entry stays at its place until the commit, and a taker without a transaction may get it first.
 // Transactions avoid each other: each takes the first match that no other one has taken. If all are, the first
-// Take of a transaction waits; a later one, and TryTake, compete for the entry.
+// Take of a transaction waits; a later one, and TryTake, compete for the entry. Other matches are no part
+// of what the transaction has read, so they do not end a Tx.Wait. For that, and for many entries, use First
+// and Remove.
 func (t Tx[T]) Take(patterns ...Pattern) (T, error) { return t.orWait(t.take(true, patterns)) }
 
 // TryTake removes a match and returns it, and reports whether there is one; see Take.

@@ -217,10 +217,11 @@ func (a *alone) close(c *Client) {
 	a.receivers = map[uint64]Receiver{}
 	a.mu.Unlock()
 
-	c.notifyObjectsLost()
+	// The receivers first: a transaction may wait for one while it holds the lock of an object.
 	for _, r := range receivers {
 		r.Lost()
 	}
+	c.notifyObjectsLost()
 }
 
 // Page answers a query about the ledger of a process that is alone. Times in the

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
@@ -57,7 +58,9 @@ func (c *spaceCall) Return(o *proto.Output) (ops []proto.Op) {
 
 // parseRecords returns the records of a list, which they point into.
 func parseRecords(list []byte) (records []tuples.Record) {
-	for r, ok := (tuples.Record{}), true; len(list) > 0; {
+	for len(list) > 0 {
+		var r tuples.Record
+		var ok bool
 		if list, ok = r.Next(list); ok {
 			records = append(records, r)
 		}
@@ -74,8 +77,9 @@ func (s *Space) do(ctx context.Context, what string, c *spaceCall) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case s.Node.Ledger.Alone():
-		if err = s.object().DoAlone(ctx, &c.op, c); err == nil && c.code == machine.Gone {
-			s.closeObject(s.object())
+		obj := s.object()
+		if err = obj.DoAlone(ctx, &c.op, c); err == nil && c.code == machine.Gone {
+			s.closeObject(obj)
 			err = ledger.ErrGone
 		}
 	case c.op.Verb == proto.VerbSpaceFind && !c.op.ReadOnly(): // entries that arrive too late must go back
@@ -168,7 +172,9 @@ func (s *Space) Find(ctx context.Context, what string, q *tuples.Query, wait boo
 	}
 	defer s.calls.Put(c)
 
-	for r, list, ok := (tuples.Record{}), c.val, true; len(list) > 0; {
+	for list := c.val; len(list) > 0; {
+		var r tuples.Record
+		var ok bool
 		if list, ok = r.Next(list); !ok {
 			break
 		}
@@ -198,19 +204,19 @@ func (s *Space) await(ctx context.Context, what string, c *spaceCall) error {
 	}
 }
 
-// giveBack returns what a query has taken or claimed.
+// giveBack returns what a query has taken or claimed. It waits for the hub even if ctx has ended, because
+// the caller may end its process next.
 func (s *Space) giveBack(ctx context.Context, c *spaceCall) error {
-	ops := c.Return(&proto.Output{Code: c.code, Val: c.val})
-	if len(ops) == 0 {
-		return nil
-	}
+	const patience = 10 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
 
-	obj := s.object()
-	session, err := obj.Open(ctx)
-	if err == nil {
-		_, err = obj.Start(session, nil, ops...)
+	for _, op := range c.Return(&proto.Output{Code: c.code, Val: c.val}) {
+		if _, _, err := s.Change(ctx, "return", op); err != nil {
+			return fmt.Errorf("%w: whether it is back in the space: %w", fault.ErrUnknown, err)
+		}
 	}
-	return s.userError("giving back", err)
+	return nil
 }
 
 // Change sends an operation on one entry, and reports whether it was answered OK.

@@ -207,14 +207,16 @@ func (w *SpaceWatch) Lost() {
 }
 
 // A listing is the matches of a pattern that do not fit into one answer. It gets their pages and their
-// changes, in the order of the ledger. So after the last page it has the matches of that moment, and the
-// hub needs no copy of its state.
+// changes, in the order of the ledger. So it always has the matches up to the end of its last page as they
+// are at that moment, and the hub needs no copy of its state.
 type listing struct {
 	pattern *tuples.Pattern
+	limit   int
 
 	mu       sync.Mutex
 	records  map[uint64]tuples.Record
 	after    tuples.Position
+	asked    int // matches in the page that is under way
 	complete bool
 }
 
@@ -223,11 +225,27 @@ func (l *listing) apply(c *SpaceChange) {
 	defer l.mu.Unlock()
 	switch {
 	case l.complete:
-	case c.Kind <= tuples.Replaced:
+	case c.Kind <= tuples.Replaced && l.hasPassed(&c.Record):
 		l.records[c.ID] = c.Record
 	default:
 		delete(l.records, c.ID)
 	}
+}
+
+func (l *listing) hasPassed(r *tuples.Record) bool {
+	return cmp.Or(cmp.Compare(l.pattern.OrderKey(string(r.Data)), l.after.Key), cmp.Compare(r.ID, l.after.ID)) <= 0
+}
+
+// nextQuery returns the query for the next page, or nil if the listing is complete.
+func (l *listing) nextQuery() *tuples.Query {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.complete {
+		return nil
+	}
+
+	l.asked = max(l.limit-len(l.records), 1)
+	return &tuples.Query{Pattern: *l.pattern, Max: l.asked, After: l.after}
 }
 
 // Collect implements ledger.Collector, for a page.
@@ -239,7 +257,8 @@ func (l *listing) Collect(_ machine.Session, o *proto.Output) (done bool) {
 	for _, r := range page {
 		l.records[r.ID] = r
 	}
-	if l.complete = o.Aux != tuples.Truncated || len(page) == 0; !l.complete {
+	isLast := len(page) == 0 || len(page) < l.asked && o.Aux != tuples.Truncated
+	if l.complete = isLast || len(l.records) >= l.limit; !l.complete {
 		last := &page[len(page)-1]
 		l.after = tuples.Position{Key: l.pattern.OrderKey(string(last.Data)), ID: last.ID}
 	}
@@ -257,7 +276,7 @@ func (s *Space) List(ctx context.Context, p tuples.Pattern, limit int) (records 
 		return records, err
 	}
 
-	l := &listing{pattern: &p, records: map[uint64]tuples.Record{}}
+	l := &listing{pattern: &p, limit: limit, records: map[uint64]tuples.Record{}}
 	if err := s.readPages(ctx, l); err != nil {
 		return nil, err
 	}
@@ -276,8 +295,7 @@ func (s *Space) readPages(ctx context.Context, l *listing) error {
 	}
 	defer w.Close()
 
-	for !l.complete { // only Collect sets it, and that has returned
-		q := tuples.Query{Pattern: *l.pattern, Max: tuples.MaxEntries, After: l.after}
+	for q := l.nextQuery(); q != nil; q = l.nextQuery() {
 		err := w.obj.DoInSession(ctx, w.session, proto.Op{Verb: proto.VerbSpaceFind, Val: q.AppendBinary(nil), B: 1}, l)
 		if err != nil {
 			return s.userError("list", err)

@@ -101,6 +101,9 @@ type localPart interface {
 
 // confirm checks reads, and performs another read or the changes in the same moment.
 func (tx *Tx) confirm(why purpose, read func(*steps)) error {
+	if tx.ctx.Err() != nil {
+		return context.Cause(tx.ctx)
+	}
 	if tx.owner.Node.Ledger.Alone() {
 		return tx.confirmAlone(why, read)
 	}

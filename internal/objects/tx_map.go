@@ -161,7 +161,7 @@ func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) (err error) {
 	if err := tx.readFar(func(s *steps) { s.add(p, proto.Op{Verb: c.verb, Key: c.sentKey, A: 1}, c) }); err != nil {
 		return err
 	}
-	e.rev, e.near = c.num, c.entry != nil
+	e.rev, e.near = c.num, c.entry != nil && c.num != 0
 	e.value, err = m.decode(c.value)
 	return err
 }

@@ -523,9 +523,9 @@ func (c *call) flushEffects() {
 
 	c.effects.Reset()
 	c.valueEffects.Reset()
-	c.recordEffects.Reset()
 	c.cutOffSlow()
 	c.wakeTransactions(c.obj)
+	c.recordEffects.Reset()
 }
 
 // watchable is a machine with watchers or subscribers.

@@ -128,9 +128,10 @@ func (c *call) checkStep(d *draft, st *step, numSteps int) proto.Verdict {
 	}
 
 	switch o.Verb {
-	case proto.VerbOpen, proto.VerbCounterLoad, proto.VerbCounterAdd, proto.VerbCounterStore,
-		proto.VerbMapDelete, proto.VerbQueuePeekAt, proto.VerbQueueLen:
+	case proto.VerbOpen, proto.VerbCounterLoad, proto.VerbCounterAdd, proto.VerbCounterStore, proto.VerbQueuePeekAt, proto.VerbQueueLen:
 		return proto.Applied
+	case proto.VerbMapDelete:
+		return unless(o.A == 0, proto.Malformed) // a revision is a condition of its own
 	case proto.VerbMapLoad:
 		return unless(!st.byName || o.A == 0, proto.Malformed) // only an opener can cache
 	case proto.VerbMapStore:
@@ -181,7 +182,7 @@ func (c *call) checkSpaceStep(d *draft, st *step, x *tupleSpace) proto.Verdict {
 	switch o.Verb {
 	case proto.VerbSpaceFind:
 		var q tuples.Query
-		reads := q.Parse(o.Val) && (q.Mode == tuples.Read || q.Mode == tuples.Count || q.Mode == tuples.Reserve && !st.byName)
+		reads := q.Parse(o.Val) && (q.Mode == tuples.Read || q.Mode == tuples.Count || q.Mode == tuples.Reserve && !st.byName && o.A != 0)
 		return unless(reads && o.B == 1, proto.Malformed)
 	case proto.VerbSpaceWrite:
 		n, ok := tuples.CountRecords(o.Val)

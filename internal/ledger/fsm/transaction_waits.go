@@ -8,12 +8,14 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/tuples"
 )
 
 // transactions is the one object of KindTransactions. Its state is the transactions that wait until
 // something that they have read changes.
 //
-// A change of an object checks only the conditions on that object, and of a map only those on the key.
+// A change of an object checks only the conditions on that object, of a map only those on the key, and of
+// a tuple space only those whose pattern matches a changed entry.
 type transactions struct {
 	defaults
 	waits      map[machine.Who]*wait
@@ -33,6 +35,7 @@ type condition struct {
 	wait   *wait
 	object string
 	op     proto.Op
+	query  tuples.Query // parsed from op, if that has one
 }
 
 func (c *condition) key() string {
@@ -70,7 +73,7 @@ func (x *transactions) awaitChange(c *call) {
 			break
 		}
 		changed = changed || !holds(st.obj, &st.op)
-		w.conditions = append(w.conditions, condition{w, st.obj.name, st.op})
+		w.conditions = append(w.conditions, condition{wait: w, object: st.obj.name, op: st.op})
 	}
 
 	switch {
@@ -89,6 +92,10 @@ func (x *transactions) add(w *wait) {
 
 	for i := range w.conditions {
 		c := &w.conditions[i]
+		if c.op.Verb == proto.IfSpaceAnswers {
+			c.query.Parse(c.op.Val) // it has held, so it is valid
+		}
+
 		if x.conditions[c.object] == nil {
 			x.conditions[c.object] = conditionsByKey{}
 		}
@@ -128,13 +135,17 @@ func (c *call) wakeTransactions(changed *object) {
 	}
 	x := c.transactions.stateMachine.(*transactions)
 	byKey := x.conditions[changed.name]
-	if len(byKey) == 0 || c.op.ReadOnly() {
+	isSpace := changed.kind == proto.KindSpace && !changed.gone
+	if len(byKey) == 0 || c.op.ReadOnly() || isSpace && c.recordEffects.Unchanged() {
 		return
 	}
 
 	var woken []machine.Who
 	check := func(conditions map[*condition]struct{}) {
 		for cond := range conditions {
+			if isSpace && !c.recordEffects.Touches(&cond.query.Pattern) {
+				continue
+			}
 			if changed.gone || cond.op.Verb.Kind() != changed.kind || !holds(changed, &cond.op) {
 				woken = append(woken, cond.wait.who)
 			}

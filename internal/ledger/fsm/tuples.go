@@ -38,7 +38,7 @@ func (x *tupleSpace) apply(c *call) {
 		lease, _ := binary.Uvarint(o.Val)
 		x.Extend(out, who, version, int64(lease), c.now)
 	case proto.VerbSpaceUnreserve:
-		x.Unreserve(who.Session, o.A)
+		x.Unreserve(out, who.Session, o.A)
 	default:
 		c.invalid()
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// Truncated, in Aux of the answer to a query, says that further matches did not fit into MaxAnswer.
+// Truncated is in Aux of the answer to a query if further matches did not fit into MaxAnswer.
 const Truncated = 1
 
 // Find answers a query. With wait, it waits for q.Min matches behind the earlier waiters. It does
@@ -152,10 +152,18 @@ func (s *Space) reserve(id uint64, r reservation) {
 }
 
 // Unreserve ends the reservations of a transaction. It has no effects.
-func (s *Space) Unreserve(session machine.Session, tx uint64) {
+func (s *Space) Unreserve(out *Out, session machine.Session, tx uint64) {
+	s.unreserve(out, func(r reservation) bool { return r == reservation{session, tx} })
+}
+
+func (s *Space) unreserve(out *Out, ends func(reservation) bool) {
 	for id, r := range s.reserved {
-		if r == (reservation{session, tx}) {
-			delete(s.reserved, id)
+		if !ends(r) {
+			continue
+		}
+		delete(s.reserved, id)
+		if e := s.byID(id); e != nil {
+			out.touched = append(out.touched, e)
 		}
 	}
 }

@@ -17,7 +17,7 @@ type index struct {
 	order   Field
 	ordered bool
 	items   sorted
-	unused  int // changes since the last query
+	cost    int // entries that were handled for its sake since its last query
 }
 
 func newIndex(p *Pattern) *index {
@@ -50,9 +50,14 @@ func (x *index) itemOf(e *entry) (it item, ok bool) {
 func (s *Space) indexFor(p *Pattern) *sorted {
 	for _, x := range s.indexes {
 		if x.serves(p) {
-			x.unused = 0
+			x.cost = 0
 			return &x.items
 		}
+	}
+
+	// The scan that follows is what the other indexes cost if there is no room for this one.
+	if len(s.indexes) == MaxIndexes {
+		s.ageIndexes(s.entries.len)
 	}
 
 	keep := s.entries.len > minIndexed && len(s.indexes) < MaxIndexes
@@ -109,15 +114,22 @@ func (s *Space) unlink(e *entry) {
 		delete(s.reserved, e.id)
 	}
 
-	if len(s.indexes) > 0 {
-		s.indexes = slices.DeleteFunc(s.indexes, func(x *index) bool {
-			if it, ok := x.itemOf(e); ok {
-				x.items.remove(it)
-			}
-			x.unused++
-			return x.unused > 4*s.entries.len+4096
-		})
+	for _, x := range s.indexes {
+		if it, ok := x.itemOf(e); ok {
+			x.items.remove(it)
+		}
 	}
+	if len(s.indexes) > 0 {
+		s.ageIndexes(1)
+	}
+}
+
+// ageIndexes adds to the cost of each index, and drops those that are not worth theirs.
+func (s *Space) ageIndexes(cost int) {
+	s.indexes = slices.DeleteFunc(s.indexes, func(x *index) bool {
+		x.cost += cost
+		return x.cost > 4*s.entries.len+4096
+	})
 }
 
 // byID returns a visible entry, or nil.

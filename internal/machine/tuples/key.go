@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -52,7 +53,7 @@ func appendNumberKey(b []byte, value string) ([]byte, bool) {
 	var nearest float64
 	var excess int64
 
-	magnitude, negative, isInteger := parseInteger(value)
+	magnitude, negative, isInteger := parseInteger(strings.TrimSuffix(value, ".0"))
 	if isInteger {
 		nearest = float64(magnitude)
 		excess = int64(magnitude) // right if it was rounded up to 1<<64

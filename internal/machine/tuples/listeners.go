@@ -149,7 +149,7 @@ func (s *Space) Settle(out *Out, now int64) {
 
 		w := c.at
 		c.at = w.next
-		if w.missing -= len(c.arrivals); w.missing <= 0 {
+		if w.countArrivals(c.arrivals); w.missing == 0 {
 			if w.missing = s.answer(out, w.who, &w.query, now); w.missing == 0 {
 				s.waiters.remove(w.who)
 			}
@@ -165,6 +165,15 @@ func (s *Space) Settle(out *Out, now int64) {
 	clear(s.arrivals)
 	clear(s.cursors)
 	s.fresh = s.fresh[:0]
+}
+
+// countArrivals subtracts those that match from what a waiter misses.
+func (l *listener) countArrivals(arrivals []arrival) {
+	for i := 0; i < len(arrivals) && l.missing > 0; i++ {
+		if e := arrivals[i].entry; !e.unlinked && l.query.selects(e) {
+			l.missing--
+		}
+	}
 }
 
 // cursorsOfArrivals returns a cursor for each line that a fresh entry may concern, with the earliest
@@ -215,6 +224,9 @@ func (s *Space) Unwatch(who machine.Who) { s.watchers.remove(who) }
 
 // notify sends a change to the watchers. old is what a replaced entry was before, and otherwise nil.
 func (s *Space) notify(out *Out, why Change, e, old *entry, now int64) {
+	if out.touched = append(out.touched, e); old != nil {
+		out.touched = append(out.touched, old)
+	}
 	if s.watchers.len() == 0 {
 		return
 	}

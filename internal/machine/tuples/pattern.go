@@ -15,7 +15,8 @@ const MaxTerms = 64
 type Field struct {
 	Path     string // names of members and positions in arrays, joined by PathSeparator
 	Type     Type
-	FoldCase bool // a name matches in any case, as it does when Go decodes a struct
+	FoldCase bool   // a name matches in any case, as it does when Go decodes a struct
+	Zero     string // the JSON of the zero value, if that is not the one of the Type
 }
 
 // A Term is a condition on one field. From and To are keys: see AppendKey.
@@ -82,7 +83,7 @@ func (p *Pattern) Matches(data string) bool {
 			return false
 		}
 
-		key, ok := AppendKey(room[:0], t.Type, value)
+		key, ok := AppendKey(room[:0], t.Type, cmp.Or(value, t.Zero))
 		switch {
 		case !ok, t.Equal && string(key) != t.From:
 			return false
@@ -132,7 +133,7 @@ func (p *Pattern) equalities() []Term {
 
 // appendKey appends the key of the field in the JSON of an entry.
 func (f *Field) appendKey(b []byte, data string) ([]byte, bool) {
-	return AppendKey(b, f.Type, lookup(data, f.Path, f.FoldCase))
+	return AppendKey(b, f.Type, cmp.Or(lookup(data, f.Path, f.FoldCase), f.Zero))
 }
 
 // A shape is the fields that a pattern compares for equality.
@@ -200,7 +201,9 @@ func (p *Pattern) appendBinary(b []byte) []byte {
 	for i := range p.Terms {
 		t := &p.Terms[i]
 		b = append(b, byte(t.Type), flagIf(t.Equal, flagEqual)|flagIf(t.OrZero, flagOrZero)|flagIf(t.FoldCase, flagFoldCase))
-		b = binenc.AppendBytes(binenc.AppendBytes(binenc.AppendBytes(b, t.Path), t.From), t.To)
+		for _, text := range [...]string{t.Path, t.Zero, t.From, t.To} {
+			b = binenc.AppendBytes(b, text)
+		}
 	}
 
 	b = binary.AppendUvarint(b, uint64(len(p.Only)))
@@ -224,7 +227,7 @@ func (p *Pattern) read(r *binenc.Reader) {
 		t.Type = Type(r.Uint(uint64(typeEnd - 1)))
 		flags := r.Flags(flagEqual | flagOrZero | flagFoldCase)
 		t.Equal, t.OrZero, t.FoldCase = flags&flagEqual != 0, flags&flagOrZero != 0, flags&flagFoldCase != 0
-		t.Path, t.From, t.To = r.Text(), r.Text(), r.Text()
+		t.Path, t.Zero, t.From, t.To = r.Text(), r.Text(), r.Text(), r.Text()
 	}
 
 	for range r.Count(2) {

@@ -17,6 +17,8 @@
 package tuples
 
 import (
+	"slices"
+
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -100,12 +102,23 @@ func endOf(lease, now int64) int64 {
 // Out collects effects. Their values are lists of records, and are valid until Reset.
 type Out struct {
 	machine.Out[[]byte]
-	values []byte
+	values  []byte
+	touched []*entry // that have come, gone or lost a reservation; in any order
 }
+
+// Touches reports whether the operations since Reset may have changed the matches of a pattern.
+func (o *Out) Touches(p *Pattern) bool {
+	return slices.ContainsFunc(o.touched, func(e *entry) bool { return p.Matches(e.data) })
+}
+
+// Unchanged reports whether Touches is false for all patterns.
+func (o *Out) Unchanged() bool { return len(o.touched) == 0 }
 
 // Reset empties o and keeps its buffers.
 func (o *Out) Reset() {
 	o.Out.Reset()
+	clear(o.touched)
+	o.touched = o.touched[:0]
 	if o.values = o.values[:0]; cap(o.values) > 2*MaxAnswer {
 		o.values = nil
 	}
@@ -287,12 +300,8 @@ func (s *Space) Tick(out *Out, now int64) {
 func (s *Space) Expire(out *Out, session machine.Session, now int64) {
 	s.waiters.removeSession(session)
 	s.watchers.removeSession(session)
+	s.unreserve(out, func(r reservation) bool { return r.session == session })
 
-	for id, r := range s.reserved {
-		if r.session == session {
-			delete(s.reserved, id)
-		}
-	}
 	for _, c := range s.claimsInOrder(func(c *claim) bool { return c.session == session }) {
 		s.giveBack(out, c, now)
 	}
