@@ -150,7 +150,7 @@ func sharedRows() []row {
 			},
 		},
 	}
-	return append(rows, valueRows(sized, perCall)...)
+	return slices.Concat(rows, valueRows(sized, perCall), spaceRows(sized))
 }
 
 // sequential is the size of a row that times one operation after another.

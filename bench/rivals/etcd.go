@@ -73,9 +73,13 @@ func etcdCaller(sp proc.Spec) (*proc.Role, error) {
 		return nil, err
 	}
 
-	if strings.HasPrefix(sp.Row, "shared-map") {
+	if strings.HasPrefix(sp.Row, "shared-map") || sp.Row == "shared-tx" {
+		var m sides.Map = etcdMap{c}
+		if sp.Row == "shared-tx" {
+			m = etcdTwoMaps{etcdMap{c}}
+		}
 		rl := &proc.Role{Answers: map[string]func(string) (proc.Reply, error){}, Stop: func() { c.Close() }}
-		sides.MapAnswers(sp, etcdMap{c}, rl.Answers)
+		sides.MapAnswers(sp, m, rl.Answers)
 		return rl, nil
 	}
 
@@ -112,4 +116,25 @@ func (m etcdMap) Len(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	return int(r.Count), nil
+}
+
+// etcdTwoMaps is a sides.Map whose Store reads and writes two keys by etcd's STM, with its default isolation.
+type etcdTwoMaps struct{ etcdMap }
+
+func (m etcdTwoMaps) Store(ctx context.Context, key, value string) error {
+	second := "second/" + key
+	_, err := concurrency.NewSTM(m.c, func(tx concurrency.STM) error {
+		if tx.Get(key) != tx.Get(second) {
+			return sides.ErrTorn
+		}
+		tx.Put(key, value)
+		tx.Put(second, value)
+		return nil
+	}, concurrency.WithAbortContext(ctx))
+	return err
+}
+
+func (m etcdTwoMaps) Len(ctx context.Context) (int, error) {
+	n, err := m.etcdMap.Len(ctx)
+	return n / 2, err
 }

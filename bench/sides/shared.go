@@ -65,7 +65,7 @@ func sharedRole(sp spec) (*role, error) {
 		adderAnswers(n, answers)
 		largeAnswers(sp, n, answers)
 	default:
-		if !valueAnswers(sp, n, answers) {
+		if !valueAnswers(sp, n, answers) && !spaceAnswers(sp, n, answers) {
 			return nil, fmt.Errorf("distgear has no row %q", sp.Row)
 		}
 	}

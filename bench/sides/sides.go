@@ -8,6 +8,7 @@
 //   - exec.go: executors
 //   - durable.go, waiting.go: durable events
 //   - shared.go, values.go: locks, maps and queues, of DistGear and of Go
+//   - transactions.go, spaces.go: transactions and tuple spaces
 //   - jetstream.go: a map and a queue on JetStream, by hand
 //   - adder.go: the load during a hub takeover
 //   - load.go, memory.go: the payloads, timed loops and checks that all sides share

@@ -79,6 +79,11 @@ func goValueAnswers(sp spec, answers map[string]func(string) (reply, error)) boo
 		answers["run"] = func(string) (reply, error) {
 			return measureQueue(sp, func(v int64) error { q <- v; return nil }, func() (int64, error) { return <-q, nil })
 		}
+	case "shared-alone-space":
+		q := make(chan order, sp.Count)
+		answers["run"] = func(string) (reply, error) {
+			return measureQueue(sp, func(v int64) error { q <- numbered(v); return nil }, func() (int64, error) { o := <-q; return o.number(), nil })
+		}
 	default:
 		return false
 	}
@@ -278,12 +283,18 @@ func (s *mapLoad) check(arg string) error {
 	return nil
 }
 
+// A batchQueue moves several items in one call.
+type batchQueue interface {
+	PutAll(ctx context.Context, items ...int64) (int, error)
+	TakeN(ctx context.Context, most int) ([]int64, error)
+}
+
 // queueLoad is the producing or the consuming end of a queue. Item k of caller c is c<<40 | k.
 type queueLoad struct {
 	put     func(context.Context, int64) error
 	take    func(context.Context) (int64, error)
-	batched *shared.Queue[int64] // if set, its PutAll and TakeN are used instead
-	done    []int                // items put, by caller
+	batched batchQueue // if set, it is used instead
+	done    []int      // items put, by caller
 
 	taken atomic.Int64
 	mu    sync.Mutex
@@ -301,7 +312,10 @@ func (p *queueLoad) register(sp spec, answers map[string]func(string) (reply, er
 	answers["run"] = func(string) (reply, error) { return p.run(sp) }
 	answers["done"] = func(string) (reply, error) { return reply{URL: encodeArg(p.done)}, nil }
 	answers["take"] = func(string) (reply, error) { p.startConsumers(sp); return reply{}, nil }
-	answers["check"] = func(arg string) (reply, error) { return reply{}, p.check(arg) }
+	answers["check"] = func(arg string) (reply, error) {
+		err := p.check(arg)
+		return reply{Calls: uint64(p.taken.Load())}, err
+	}
 }
 
 func (p *queueLoad) run(sp spec) (reply, error) {
