@@ -150,8 +150,8 @@ type message struct {
 }
 
 // newRecord returns a record of something that happens on this node now.
-func (b *Board) newRecord(kind Kind, step uint64, source string) Record {
-	return Record{Kind: kind, Time: time.Now().UTC(), Step: step, Source: source, Node: b.node.Name()}
+func (b *Board) newRecord(kind Kind, step uint64) Record {
+	return Record{Kind: kind, Time: time.Now().UTC(), Step: step, Node: b.node.Name()}
 }
 
 // drawSteps reserves count step numbers, and returns the first.
@@ -173,7 +173,7 @@ func (b *Board) Update(ctx context.Context, f func(tx *Tx) error) error {
 	if err != nil {
 		return err
 	}
-	return b.update(ctx, b.newRecord(Done, step, ""), f)
+	return b.update(ctx, b.newRecord(Done, step), f)
 }
 
 // update runs f as the step that head describes.
@@ -223,7 +223,7 @@ func (b *Board) order(ctx context.Context, kind Kind, note string) error {
 		return err
 	}
 
-	head := b.newRecord(kind, step, "")
+	head := b.newRecord(kind, step)
 	head.Note = note
 	_, err = b.inbox.Write(ctx, message{Work: true, Head: head})
 	return err

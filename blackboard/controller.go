@@ -409,7 +409,7 @@ func (c *controller) undermine(ctx context.Context, retraction Event) error {
 		if err != nil {
 			return err
 		}
-		head := c.board.newRecord(Done, step, "")
+		head := c.board.newRecord(Done, step)
 		head.Event = retraction
 
 		err = c.board.update(ctx, head, func(tx *Tx) error {

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -142,9 +143,10 @@ func relay() geartest.Scenario {
 		Run: func(ctx context.Context, p *geartest.Part) (err error) {
 			b := New(p.Node, "relay")
 			ctx, stop := context.WithCancelCause(ctx)
-			served := make(chan error)
-			go func() { err := b.Serve(ctx, cfg); stop(err); served <- err }()
-			defer func() { stop(nil); <-served }()
+			var serving sync.WaitGroup
+			serving.Go(func() { stop(b.Serve(ctx, cfg)) })
+			defer serving.Wait()
+			defer stop(nil)
 
 			for i := 0; (i == 0 || p.Going()) && (err == nil || errors.Is(err, shared.ErrSessionLost)); i++ {
 				err = b.Update(ctx, func(tx *Tx) error { inputs.Post(tx, number{Key: fmt.Sprint(p.Index, "-", i)}); return nil })
@@ -271,5 +273,36 @@ func TestOffer_ThatOutlivesItsWorkersFails(t *testing.T) {
 	}
 	if s := wait(t, b); s.Failed != 1 || !strings.Contains(s.Failure, "5 nodes were lost") {
 		t.Errorf("%+v", s)
+	}
+}
+
+// BenchmarkStep runs steps that each trigger the next, on boards of two sizes with as many waiting offers.
+func BenchmarkStep(b *testing.B) {
+	chain := Source{Name: "chain", On: outputs.On(Posted), Act: func(_ context.Context, tx *Tx, e Event) error {
+		outputs.Post(tx, number{Support: []ID{e.ID}})
+		return nil
+	}}
+
+	for name, start := range map[string]func(testing.TB, geartest.Nodes) *geartest.Cluster{"alone": geartest.Alone, "node": geartest.StartCluster} {
+		for _, size := range []int{100, 50_000} {
+			b.Run(fmt.Sprint(name, "/", size), func(b *testing.B) {
+				c := start(b, geartest.Nodes{Count: 1})
+				board := New(c.Node(c.Name(0)), "bench")
+				for some := range slices.Chunk(make([]number, size), maxStepChanges) {
+					post(b, board, inputs, some...)
+				}
+				check(b, board.Pause(b.Context()))
+				post(b, board, outputs, number{})
+
+				const steps = 500
+				serve(b, board, Config{Sources: []Source{echo(), chain}, MaxSteps: steps})
+				wait(b, board)
+				for b.Loop() {
+					check(b, board.Resume(b.Context()))
+					wait(b, board)
+				}
+				b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*steps), "µs/step")
+			})
+		}
 	}
 }

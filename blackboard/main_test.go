@@ -95,7 +95,7 @@ func run(t testing.TB, b *Board, cfg Config) Status {
 }
 
 // serve serves a board until the test ends or stop is called.
-func serve(t *testing.T, b *Board, cfg Config) (stop func()) {
+func serve(t testing.TB, b *Board, cfg Config) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
 	go func() { served <- b.Serve(ctx, cfg) }()

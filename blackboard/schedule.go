@@ -201,7 +201,7 @@ func (c *controller) stop(reason string) {
 	}
 	c.Stopped, c.Reason = true, reason
 
-	r := c.board.newRecord(Stopped, 0, "")
+	r := c.board.newRecord(Stopped, 0)
 	r.Note = reason
 	c.appendRecord(r, 0)
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"bufio"
 	"context"
+	"errors"
 	"iter"
 	"strings"
 	"testing"
@@ -40,7 +41,11 @@ func servedBoard(t *testing.T, n *distgear.Node) *blackboard.Board {
 	}}
 	served := make(chan error)
 	go func() { served <- b.Serve(t.Context(), blackboard.Config{Sources: []blackboard.Source{echo}}) }()
-	t.Cleanup(func() { <-served })
+	t.Cleanup(func() {
+		if err := <-served; !errors.Is(err, context.Canceled) {
+			t.Errorf("Serve: %v", err)
+		}
+	})
 
 	if _, err := b.Wait(t.Context()); err != nil {
 		t.Fatal(err)

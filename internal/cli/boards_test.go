@@ -57,7 +57,11 @@ func TestBoards_Commands(t *testing.T) {
 			{Name: "broken", On: out.On(), Act: func(context.Context, *blackboard.Tx, blackboard.Event) error { return errors.New("no" + evil) }},
 		}})
 	}()
-	t.Cleanup(func() { <-served })
+	t.Cleanup(func() {
+		if err := <-served; !errors.Is(err, context.Canceled) {
+			t.Errorf("Serve: %v", err)
+		}
+	})
 
 	for _, c := range []struct {
 		args string
