@@ -157,10 +157,10 @@ var policy = []importRule{
 	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache"},
 	// The typed surface of objects. Doctor also looks at tasks.
 	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/span internal/tasks"},
-	// The typed surface of tasks. Bar needs the size of the terminal.
-	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
 	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/span internal/userjson"},
+	// The typed surface of tasks. Bar needs the size of the terminal.
+	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
