@@ -92,6 +92,13 @@ func (s *Scrape) addObjects(p *proto.Page) {
 		s.add("distgear_queue_waiting_putters", "Requests that wait for room.", float64(q.Putters), "queue", q.Name)
 	}
 
+	for _, x := range p.Spaces {
+		s.add("distgear_space_entries", "Entries in the space, without those that are claimed.", float64(x.Entries), "space", x.Name)
+		s.add("distgear_space_claimed_entries", "Entries that workers have claimed.", float64(x.Claimed), "space", x.Name)
+		s.add("distgear_space_size_bytes", "JSON of the entries that are not claimed.", float64(x.Bytes), "space", x.Name)
+		s.add("distgear_space_waiting_requests", "Requests that wait for a match.", float64(x.Waiting), "space", x.Name)
+	}
+
 	for _, x := range p.Executors {
 		if x.Name == durable.ExecutorName {
 			s.addDurableRuns(&x, p.Now)

@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 func must[T any](v T, err error) T {
@@ -81,6 +82,9 @@ func busyScrape(t *testing.T) *Scrape {
 		must(0, shared.NewMutex(node, "m").Do(ctx, func(context.Context, shared.Token) error { return nil }))
 	}
 	must(shared.NewQueue[int](n, "a\"\\\n", 5).PutAll(ctx, 1, 2))
+	jobs := space.New[int](n, "jobs")
+	must(jobs.WriteAll(ctx, []int{1, 2, 3}))
+	must(jobs.Claim(ctx, 0))
 	must(executor.Submit(ctx, executor.Config{Durable: true}.New(n, "later"), book, 0, executor.Delay(time.Hour)))
 
 	ex, stopped := executor.New(n, "now"), make(chan struct{})
@@ -120,6 +124,9 @@ distgear_durable_runs_ended_total 1
 distgear_lock_handoffs_total 1
 distgear_queue_items{queue="a\"\\\n"} 2
 distgear_objects{kind="queue"} 1
+distgear_space_entries{space="jobs"} 2
+distgear_space_claimed_entries{space="jobs"} 1
+distgear_space_waiting_requests{space="jobs"} 0
 distgear_members{state="alive"} 2
 distgear_ledger_writable 1`)
 }
