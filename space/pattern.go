@@ -51,6 +51,7 @@ const (
 	tuplePattern
 	idPattern
 	wherePattern
+	parsedPattern
 )
 
 // Eq matches the entries whose field equals v. That may be a zero value, nil, a struct, a slice or a map.

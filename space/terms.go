@@ -25,6 +25,8 @@ func (b *termBuilder) add(p *Pattern) error {
 		return nil
 	case likePattern:
 		return b.addLike(p.value, p.zeroes)
+	case parsedPattern:
+		return b.addParsed(p.value.([]tuples.Term))
 	case tuplePattern:
 		return b.addTuple(p.value.([]any))
 	default:

@@ -154,11 +154,13 @@ var policy = []importRule{
 	// The only package that knows OpenTelemetry.
 	{path: "tracing", may: ". internal/observe go.opentelemetry.io/otel"},
 	// Turns calls into operations of the ledger.
-	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache"},
+	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache internal/userjson"},
+	// Reads the patterns for tuple spaces that people type.
+	{path: "internal/match", may: "internal/machine/tuples internal/userjson"},
 	// The typed surface of objects. Doctor also looks at tasks.
-	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/span internal/tasks"},
+	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/span internal/tasks internal/machine/tuples internal/match internal/userjson"},
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
-	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/span internal/userjson"},
+	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/span internal/userjson internal/match"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
 	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Schedules raise durable runs.
@@ -175,12 +177,12 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson"},
+	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson space"},
 	{path: "internal/program/bundle"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
