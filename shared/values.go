@@ -3,7 +3,6 @@ package shared
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"strconv"
@@ -14,8 +13,8 @@ import (
 	"github.com/distgear/distgear/internal/objects"
 )
 
-// ErrNoObject means that the object which Values or Messages was asked for does not exist.
-var ErrNoObject = errors.New("shared: no such object")
+// ErrNoObject means that the object which Values, Messages or CommitJSON was asked for does not exist.
+var ErrNoObject = objects.ErrNoObject
 
 // A ValueInfo shows an entry of a Map, an item of a Queue or a message of a Topic, whatever its type.
 //

@@ -85,6 +85,17 @@ func (n *Node) Value(key any, create func() any) any {
 	return v.v
 }
 
+// Existing returns what Value has created for a key, or nil. It creates nothing.
+func (n *Node) Existing(key any) any {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	if v := n.values[key]; v != nil && v.ready.Load() {
+		return v.v
+	}
+	return nil
+}
+
 // Shared is like Node.Value, but holds the value weakly: once no caller references it, it is
 // dropped, and the next call creates a new one. create runs with n.mu held, and must not ask for
 // other keys. A key must always be used with the same T, and never with Value.

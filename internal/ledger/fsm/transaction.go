@@ -59,7 +59,7 @@ func (c *call) parseSteps() (steps []step, verdict proto.Verdict) {
 				}
 				named = c.newObject(name, kind, st.op.B)
 				created[name] = named
-			case named.kind != kind:
+			case named.kind != kind, kind == proto.KindCounter && named.param != st.op.B: // the parameter marks a Once
 				return steps, proto.OtherKind
 			}
 			st.op.Handle = 0

@@ -8,8 +8,8 @@ const TransactionsName = "\x00transactions"
 // begin with If, and ordinary operations that have one answer and do not wait.
 //
 // A step names its object by Handle. In VerbTransact a step may have no handle: it is then for the
-// object that the last VerbOpen among the steps names, whatever its parameter. The session need not have
-// that object open, and is notified of changes to its cached entries like any other.
+// object that the last VerbOpen among the steps names; a queue may have any capacity. The session need not
+// have that object open, and is notified of changes to its cached entries like any other.
 const (
 	// VerbTransact applies all steps in order, or none. Conditions are about the state before the
 	// first step. Each applied step whose Req is not 0 is answered, and then machine.Done follows: Aux
