@@ -41,6 +41,10 @@ type backend interface {
 	values(ctx context.Context, object, after string, limit int) (shared.ValuePage, error)
 	watchMessages(ctx context.Context, topic string) iter.Seq2[shared.ValueInfo, error] // yields an empty value first
 
+	// Tuple spaces and transactions.
+	openSpace(ctx context.Context, name string, create bool) (*jsonSpace, error)
+	commit(ctx context.Context, transaction []byte) (json.RawMessage, error)
+
 	// Executors and schedules.
 	tasks(ctx context.Context, of string, f executor.TaskFilter) iter.Seq2[executor.TaskInfo, error]
 	task(ctx context.Context, of string, id executor.TaskID) (executor.TaskInfo, error)

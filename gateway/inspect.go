@@ -23,6 +23,7 @@ const (
 	inspectLocks    = "locks"
 	inspectObjects  = "objects"
 	inspectQueues   = "queues"
+	inspectSpaces   = "spaces"
 	inspectSessions = "sessions"
 	inspectDoctor   = "doctor"
 
@@ -73,6 +74,8 @@ func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v a
 		var l queueList
 		l.Queues, l.More, err = collectUpTo(shared.Queues(ctx, b.node, q.prefix), q.limit)
 		return l, err
+	case inspectSpaces:
+		return b.listSpaces(ctx, q)
 	case inspectSessions:
 		var l sessionList
 		l.Sessions, l.More, err = collectUpTo(shared.Sessions(ctx, b.node), q.limit)

@@ -23,6 +23,7 @@ import (
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 type object = map[string]any
@@ -267,6 +268,7 @@ func TestOpenAPI_Fields(t *testing.T) {
 		"Member": cluster.Member{}, "Load": cluster.Load{}, "Problem": problem{}, "LegacyAnswer": legacyResponse{},
 		"Lock": shared.LockInfo{}, "LockParty": shared.LockParty{}, "LockWaiter": shared.LockWaiter{}, "Object": shared.ObjectInfo{}, "Queue": shared.QueueInfo{},
 		"Session": shared.SessionInfo{}, "Cycle": shared.Cycle{}, "CycleWait": shared.CycleWait{}, "Doctor": shared.Health{}, "Finding": shared.Finding{},
+		"Space": space.Info{}, "SpaceList": spaceList{}, "SpaceEntry": spaceEntry{}, "SpaceEntries": entryList{}, "SpaceChange": spaceChange{},
 		"Value": shared.ValueInfo{}, "ValuePage": shared.ValuePage{},
 		"Hub": shared.HubInfo{}, "Ledger": shared.LedgerInfo{}, "Node": shared.NodeInfo{},
 		"Executor": executor.Info{}, "Task": executor.TaskInfo{}, "Attempt": executor.AttemptInfo{}, "TaskList": taskList{}, "ExecutorList": executorList{},

@@ -26,6 +26,7 @@ type problem struct {
 	Node    cluster.NodeName `json:"node,omitempty"`
 	Run     record.RunID     `json:"run,omitempty"`
 	Task    executor.TaskID  `json:"task,omitempty"`
+	Step    string           `json:"step,omitempty"` // of a transaction
 
 	slug string // the last part of Type
 }

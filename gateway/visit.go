@@ -51,7 +51,8 @@ func rightFor(pattern string) (right rights.Right, routine bool) {
 		return rights.Look, true
 	case "POST /{$}", "POST /v1/events/{name}":
 		return rights.Raise, true
-	case "POST /v1/runs/{id}/signal", "POST /v1/executors/{name}/tasks":
+	case "POST /v1/runs/{id}/signal", "POST /v1/executors/{name}/tasks",
+		"POST /v1/transactions", "POST /v1/spaces/{name}/entries", "POST /v1/spaces/{name}/take":
 		return rights.Operate, true
 	}
 
