@@ -131,7 +131,7 @@ func newRoot(a *app) *cobra.Command {
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(), a.boardsCmd(),
 		a.loginCmd(), a.logoutCmd(), a.whoamiCmd(), a.tokenCmd(), a.auditCmd(),
-		a.objectsCmd(), a.locksCmd(), a.queuesCmd(),
+		a.objectsCmd(), a.locksCmd(), a.queuesCmd(), a.spacesCmd(),
 		a.demoCmd(), a.demoWorkerCmd(), a.versionCmd(),
 	)
 	a.addCompletion(root)

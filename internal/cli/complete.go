@@ -54,7 +54,7 @@ func (a *app) candidates(c *cobra.Command, args []string, typed string) []string
 		return nil
 	case what == "tasks", what == "executors":
 		return cl.completeNames(ctx, "/v1/executors?"+prefix, "executors", "name", typed)
-	case what == "locks", what == "objects", what == "queues", what == "schedules": // a schedule may be EXECUTOR/NAME
+	case what == "locks", what == "objects", what == "queues", what == "spaces", what == "schedules": // a schedule may be EXECUTOR/NAME
 		return cl.completeNames(ctx, "/v1/"+what+"?"+prefix, what, "name", typed)
 	case what == "boards":
 		return cl.completeNames(ctx, "/v1/boards?"+prefix, what, "name", typed)

@@ -296,6 +296,20 @@ Running programs are named distgear.program/NAME. A second table shows their mem
 		short: "List locks and deadlocks",
 		long:  `Lists the locks whose names begin with PREFIX: holders, how long they have held the lock, and waiting nodes. Also reports goroutines that wait for each other's locks.`,
 	},
+	"spaces": {
+		short: "List tuple spaces, and read their entries",
+		long:  `Lists the tuple spaces whose names begin with PREFIX: their entries, those that workers have claimed, and how many callers wait for a match.`,
+	},
+	"spaces show":  {short: "Show a tuple space"},
+	"spaces count": {short: "Count the entries that match a pattern"},
+	"spaces read": {
+		short: "Read or watch the entries that match a pattern",
+		long: `Lists the entries for which every PATTERN holds, and leaves them in the space. With --watch, it then writes each change of such an entry.
+
+A PATTERN is FIELD=VALUE, or has one of > >= < <= ^= (prefix) for the =. Put those with < or > in quotes, or the shell redirects the output. Dots lead into objects and lists, and the values of a tuple are named by their positions, from 0.
+
+A VALUE is a number, true, false, null, a time with a zone, or else a string. Double quotes force a string: 'id="12"'.`,
+	},
 	"queues": {
 		short: "List queues",
 		long:  `Lists the queues whose names begin with PREFIX: length, capacity, and how many callers wait for an item or for room.`,
@@ -312,7 +326,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Cluster", "hub console nodes doctor ready backup"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},
-	{"Shared objects", "objects locks queues"},
+	{"Shared objects", "objects locks queues spaces"},
 	{"Security", "certs token login logout whoami audit"},
 	{"Other", "demo version completion help"},
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 // listResponse is the union of the gateway's responses to the commands that listCmd builds.
@@ -22,6 +23,7 @@ type listResponse struct {
 	Locks   []shared.LockInfo   `json:"locks"`
 	Objects []shared.ObjectInfo `json:"objects"`
 	Queues  []shared.QueueInfo  `json:"queues"`
+	Spaces  []space.Info        `json:"spaces"`
 
 	Executors []executor.Info  `json:"executors"`
 	Schedules []schedules.Info `json:"schedules"`
