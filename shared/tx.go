@@ -9,13 +9,14 @@ import (
 )
 
 // A Tx is a transaction, for as long as the function that got it runs. Pass it to the method In of
-// maps, counters, queues and tuple spaces. It is not safe for concurrent use.
+// maps, counters, queues and tuple spaces. It is not safe for concurrent use, and panics if it is
+// used later.
 //
 // Reads return an error, which the function must return. Changes are only noted, and later reads
 // of the transaction see them. If a change is invalid, Atomically returns that error.
-type Tx objects.Tx
+type Tx objects.TxHandle
 
-func (tx *Tx) impl() *objects.Tx { return (*objects.Tx)(tx) }
+func (tx *Tx) impl() *objects.Tx { return (*objects.TxHandle)(tx).Get() }
 
 // MaxTxReads is the most reads in a transaction. To read a key or a counter again does not count.
 const MaxTxReads = 1000
@@ -67,7 +68,7 @@ func Atomically(ctx context.Context, n *distgear.Node, f func(tx *Tx) error, opt
 		return fmt.Errorf("%w: a transaction of %d attempts", ErrInvalid, attempts)
 	}
 
-	return publicConflict(transactions(n).Run(ctx, attempts, true, func(tx *objects.Tx) error { return f((*Tx)(tx)) }))
+	return publicConflict(transactions(n).Run(ctx, attempts, true, func(tx *objects.TxHandle) error { return f((*Tx)(tx)) }))
 }
 
 func transactions(n *distgear.Node) *objects.Transactions {
@@ -92,7 +93,7 @@ type Step func(tx *Tx)
 //		accounts.ThenStore("ann", balance-price),
 //		orders.ThenPut(order))
 func Commit(ctx context.Context, n *distgear.Node, steps ...Step) error {
-	return publicConflict(transactions(n).Run(ctx, 1, false, func(tx *objects.Tx) error {
+	return publicConflict(transactions(n).Run(ctx, 1, false, func(tx *objects.TxHandle) error {
 		for i, step := range steps {
 			if step == nil {
 				return fmt.Errorf("%w: step %d of a transaction is nil", ErrInvalid, i+1)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/objects"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -73,7 +72,7 @@ func (c *Claim[T]) Extend(ctx context.Context, lease time.Duration) error {
 
 // ConfirmIn confirms the claim when a transaction commits. If the claim has ended by then, the transaction
 // fails with shared.ErrNotHeld. If the transaction fails for another reason, the claim goes on.
-func (c *Claim[T]) ConfirmIn(tx *shared.Tx) { c.space.impl.ConfirmIn((*objects.Tx)(tx), c.claim) }
+func (c *Claim[T]) ConfirmIn(tx *shared.Tx) { c.space.impl.ConfirmIn(c.space.In(tx).tx(), c.claim) }
 
 // ThenConfirm is ConfirmIn as a step. This records the result of each job exactly once:
 //

@@ -54,6 +54,12 @@ func (s *Space[T]) TryTakeExactly(ctx context.Context, n int, patterns ...Patter
 }
 
 func (s *Space[T]) findOne(ctx context.Context, what string, mode tuples.Mode, wait bool, patterns []Pattern) (v T, ok bool, err error) {
+	if mode == tuples.Take && len(patterns) == 0 && ctx.Err() == nil {
+		if v, ok := s.lane.Take(); ok {
+			return v, true, nil
+		}
+	}
+
 	q := tuples.Query{Mode: mode, Min: 1, Max: 1}
 	err = s.find(ctx, what, &q, wait, patterns, func(r tuples.Record) (err error) {
 		v, err = s.entries.decode(r)

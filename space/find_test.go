@@ -3,6 +3,9 @@ package space_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -244,4 +247,41 @@ func TestTake_LateEntryGoesBack(t *testing.T) {
 
 	expect(t, "{late 1}")(near.Read(t.Context(), space.WithID(ids[0])))
 	expect(t, "[{late 1} {next 2}]")(values(near.List(t.Context())))
+}
+
+// A process that is alone keeps entries as Go values while a space is used like a channel. Nothing shows that.
+func TestAlone_LaneIsInvisible(t *testing.T) {
+	t.Parallel()
+	type sample struct {
+		Name  string
+		Share float64
+	}
+
+	var logs []string
+	placements(t, func(t *testing.T, n, _ *distgear.Node) {
+		ctx, r := t.Context(), rand.New(rand.NewPCG(1, 1))
+		s, other := space.New[sample](n, "s"), space.New[struct{ Name string }](n, "s")
+		write := func() string { return fmt.Sprintln(s.Write(ctx, sample{"a", r.Float64()})) }
+		take := func() string { return fmt.Sprintln(s.TryTake(ctx)) }
+		rare := []func() string{
+			func() string { return fmt.Sprintln(s.Write(ctx, sample{"\xff", 0})) },
+			func() string { return fmt.Sprintln(s.Write(ctx, sample{"b", math.NaN()})) },
+			func() string { return fmt.Sprintln(other.Write(ctx, struct{ Name string }{"c"})) },
+			func() string { return fmt.Sprintln(other.TryTake(ctx)) },
+			func() string { return fmt.Sprintln(s.List(ctx)) },
+			func() string { return fmt.Sprintln(shared.Commit(ctx, n, s.ThenWrite(sample{}))) },
+			func() string { page, _ := shared.Values(ctx, n, "s", "", 100); return fmt.Sprintln(len(page.Values)) },
+			func() string { return fmt.Sprintln(s.Destroy(ctx)) },
+		}
+
+		var log strings.Builder
+		for range 1500 {
+			log.WriteString([]func() string{write, write, take, take, take, rare[r.IntN(len(rare))]}[r.IntN(6)]())
+		}
+		logs = append(logs, log.String())
+	})
+
+	if len(logs) == 2 && logs[0] != logs[1] {
+		t.Error("alone, the results differ from those of a cluster")
+	}
 }

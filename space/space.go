@@ -73,6 +73,7 @@ type Space[T any] struct {
 	impl    *objects.Space
 	entries entryCodec[T]
 	fields  *fieldTable
+	lane    *objects.Lane[T] // may be nil
 }
 
 // New returns the space with the given name. It does no I/O. T is usually a struct or Tuple; with
@@ -82,7 +83,9 @@ func New[T any](n *distgear.Node, name string) *Space[T] {
 	host := objects.Host{Node: api, LostError: func(op, name string) error {
 		return &shared.LostError{Op: op, Object: name, Unconfirmed: objects.Unconfirmed(api)}
 	}}
-	return &Space[T]{n, objects.GetSpace(host, name), newEntryCodec[T](name), &fieldTable{root: reflect.TypeFor[T]()}}
+	s := &Space[T]{node: n, impl: objects.GetSpace(host, name), entries: newEntryCodec[T](name), fields: &fieldTable{root: reflect.TypeFor[T]()}}
+	s.lane = s.newLane()
+	return s
 }
 
 // Name returns the name of the space.
@@ -148,6 +151,11 @@ func (s *Space[T]) Write(ctx context.Context, v T, opts ...WriteOption) (ID, err
 		return 0, err
 	}
 
+	if ttl == 0 && ctx.Err() == nil {
+		if id, ok := s.lane.Write(v); ok {
+			return ID(id), nil
+		}
+	}
 	id, err := s.impl.Write(ctx, 1, ttl, func(b []byte, _ int) ([]byte, error) { return s.entries.append(b, v, "") })
 	return ID(id), err
 }

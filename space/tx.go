@@ -14,19 +14,21 @@ import (
 //
 // Its reads see what it has written and taken. Entries that it has written have no ID yet.
 type Tx[T any] struct {
-	s  *Space[T]
-	tx *objects.Tx
+	s      *Space[T]
+	handle *shared.Tx
 }
 
 // In returns the space as a transaction sees it.
-func (s *Space[T]) In(tx *shared.Tx) Tx[T] { return Tx[T]{s, (*objects.Tx)(tx)} }
+func (s *Space[T]) In(tx *shared.Tx) Tx[T] { return Tx[T]{s, tx} }
+
+func (t Tx[T]) tx() *objects.Tx { return (*objects.TxHandle)(t.handle).Get() }
 
 // fail has an error end the transaction. It returns why that has ended, or nil if err is nil.
 func (t Tx[T]) fail(err error) error {
 	if err == nil {
 		return nil
 	}
-	return t.tx.Fail(err)
+	return t.tx().Fail(err)
 }
 
 // Write adds an entry. Its TTL begins with the commit.
@@ -36,7 +38,7 @@ func (t Tx[T]) Write(v T, opts ...WriteOption) {
 
 	data, err := t.s.entries.append(nil, v, "")
 	_ = t.fail(err)
-	t.s.impl.WriteIn(t.tx, data, ttl)
+	t.s.impl.WriteIn(t.tx(), data, ttl)
 }
 
 // Replace gives an entry a new value; see Space.Replace. The transaction is overtaken if the entry is gone
@@ -44,18 +46,18 @@ func (t Tx[T]) Write(v T, opts ...WriteOption) {
 func (t Tx[T]) Replace(e Entry[T], v T) {
 	data, err := t.s.entries.append(nil, v, e.unknown)
 	_ = t.fail(err)
-	t.s.impl.ReplaceIn(t.tx, e.version(), data)
+	t.s.impl.ReplaceIn(t.tx(), e.version(), data)
 }
 
 // Remove takes an entry. The transaction is overtaken as for Replace.
-func (t Tx[T]) Remove(e Entry[T]) { t.s.impl.ReplaceIn(t.tx, e.version(), nil) }
+func (t Tx[T]) Remove(e Entry[T]) { t.s.impl.ReplaceIn(t.tx(), e.version(), nil) }
 
 // Read returns the first match. If there is none, it returns the error of shared.Tx.Wait.
 func (t Tx[T]) Read(patterns ...Pattern) (T, error) { return t.orWait(t.TryRead(patterns...)) }
 
 func (t Tx[T]) orWait(v T, ok bool, err error) (T, error) {
 	if err == nil && !ok {
-		err = t.tx.Wait()
+		err = t.tx().Wait()
 	}
 	return v, err
 }
@@ -90,7 +92,7 @@ func (t Tx[T]) take(mayWait bool, patterns []Pattern) (v T, ok bool, err error) 
 		return t.takeWhere(&sel)
 	}
 
-	r, ok, err := t.s.impl.TakeIn(t.tx, sel.Pattern, mayWait)
+	r, ok, err := t.s.impl.TakeIn(t.tx(), sel.Pattern, mayWait)
 	if ok {
 		v, err = t.s.entries.decode(r)
 	}
@@ -98,14 +100,14 @@ func (t Tx[T]) take(mayWait bool, patterns []Pattern) (v T, ok bool, err error) 
 }
 
 func (t Tx[T]) takeWhere(sel *selector[T]) (none T, ok bool, err error) {
-	records, err := t.s.impl.ListIn(t.tx, sel.Pattern, tuples.MaxEntries)
+	records, err := t.s.impl.ListIn(t.tx(), sel.Pattern, tuples.MaxEntries)
 	for _, r := range records {
 		v, err := t.s.entries.decode(r)
 		if err != nil {
 			return none, false, t.fail(err)
 		}
 		if sel.accepts(v) {
-			t.s.impl.TakeListedIn(t.tx, r)
+			t.s.impl.TakeListedIn(t.tx(), r)
 			return v, true, nil
 		}
 	}
@@ -122,7 +124,7 @@ func (t Tx[T]) Count(patterns ...Pattern) (int, error) {
 		all, err := t.List(patterns...)
 		return len(all), err
 	}
-	return t.s.impl.CountIn(t.tx, sel.Pattern)
+	return t.s.impl.CountIn(t.tx(), sel.Pattern)
 }
 
 // List returns all matches, in their order.
@@ -132,7 +134,7 @@ func (t Tx[T]) List(patterns ...Pattern) ([]Entry[T], error) {
 
 // First is List for at most n matches.
 func (t Tx[T]) First(n int, patterns ...Pattern) ([]Entry[T], error) {
-	entries, err := t.s.list(n, patterns, func(p tuples.Pattern, limit int) ([]tuples.Record, error) { return t.s.impl.ListIn(t.tx, p, limit) })
+	entries, err := t.s.list(n, patterns, func(p tuples.Pattern, limit int) ([]tuples.Record, error) { return t.s.impl.ListIn(t.tx(), p, limit) })
 	return entries, t.fail(err)
 }
 

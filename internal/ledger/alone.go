@@ -36,6 +36,8 @@ type alone struct {
 
 	// While DoAlone applies an operation, its outputs go to collector at once.
 	collector Collector
+
+	lanes []openLane
 }
 
 // NewAlone returns a client whose ledger is in this process.
@@ -73,7 +75,11 @@ func (a *alone) start(c *Client, o *Object, of machine.Session, r Receiver, ops 
 		return 0, ErrGone
 	}
 
-	if kind := ops[0].Verb.Kind(); kind == proto.KindExecutor || kind == proto.KindSpace || kind == proto.KindTransactions {
+	kind := ops[0].Verb.Kind()
+	if kind == 0 || kind == proto.KindSpace || kind == proto.KindTransactions {
+		a.spillLanes()
+	}
+	if kind == proto.KindExecutor || kind == proto.KindSpace || kind == proto.KindTransactions {
 		a.state.Apply(time.Now().UnixMilli(), nil)
 	}
 	for i := range ops {
@@ -116,6 +122,7 @@ func (o *Object) DoAlone(ctx context.Context, op *proto.Op, into Collector) erro
 		return err
 	}
 
+	a.spillLanes()
 	a.state.Apply(time.Now().UnixMilli(), nil)
 	a.lastOp++
 	op.Handle, op.Req, a.collector = o.handle, a.lastOp, into
@@ -229,6 +236,7 @@ func (a *alone) close(c *Client) {
 func (c *Client) Page(q Query) proto.Page {
 	c.alone.mu.Lock()
 	defer c.alone.mu.Unlock()
+	c.alone.spillLanes()
 	p, _ := c.alone.state.Page(q)
 	return p
 }
@@ -252,6 +260,7 @@ func (c *Client) Inspect(_ context.Context, q Query) (in Inspection, err error) 
 		in.Hub.Ledger.Sessions, in.Hub.Ledger.Objects = a.state.Totals()
 		return in, nil
 	}
+	a.spillLanes()
 	var known bool
 	if in.Page, known = a.state.Page(q); !known {
 		in.Error = "there are no " + q.What

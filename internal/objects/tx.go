@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,7 +42,8 @@ var errWait = errors.New("shared: the transaction has to wait; return this error
 // Transactions runs the transactions of a node.
 type Transactions struct {
 	*Base
-	last atomic.Uint64 // see Tx.number
+	last  atomic.Uint64 // see Tx.number
+	spare sync.Pool     // of *Tx
 }
 
 // GetTransactions returns the Transactions of a node.
@@ -74,10 +76,20 @@ type Tx struct {
 	farReads  bool   // there is a read that the node's memory cannot confirm
 	unchecked bool   // there was a near read since the last confirm, so the reads may be outdated
 	changes   bool   // there is something to commit
-	over      bool   // the function has returned
 	number    uint64 // of its reservations in tuple spaces; 0: it has made none
 
 	room [4]txPart
+}
+
+// A TxHandle is what users have of a Tx. That is reused, so a handle that is kept too long must not reach it.
+type TxHandle struct{ tx *Tx }
+
+// Get returns the attempt. It panics if that is over: a change would be dropped silently.
+func (h *TxHandle) Get() *Tx {
+	if h.tx == nil {
+		panic("shared: a transaction is used after its function has returned")
+	}
+	return h.tx
 }
 
 // A txPart is what a transaction does to one object.
@@ -99,8 +111,9 @@ type txPart interface {
 	// awaitRoom adds a read that holds until the changes fit. It returns an error if they never will.
 	awaitRoom() error
 
-	// end is called when the attempt is over.
+	// end is called when the attempt is over, and recycle when nothing refers to the part any more.
 	end(committed bool)
+	recycle()
 }
 
 // partBase is embedded by each txPart.
@@ -114,6 +127,7 @@ func (p *partBase) common() *partBase   { return p }
 func (p *partBase) nearReadsHold() bool { return true }
 func (p *partBase) hideChanged()        {}
 func (p *partBase) forgetChanged()      {}
+func (p *partBase) recycle()            {}
 func (p *partBase) end(bool)            {}
 
 func (p *partBase) awaitRoom() error {
@@ -123,8 +137,6 @@ func (p *partBase) awaitRoom() error {
 // part returns the part for an object, or nil if there is none yet. ok is false if the attempt has failed.
 func (tx *Tx) part(b *Base) (p txPart, ok bool) {
 	switch {
-	case tx.over:
-		panic("shared: a transaction is used after its function has returned")
 	case tx.err != nil:
 		return nil, false
 	case b.Err != nil:
@@ -194,14 +206,13 @@ func (tx *Tx) readFar(read func(*steps)) error {
 
 // Run runs f until an attempt is not overtaken, at most so many times in a row. Then it returns a
 // *Conflict. Without mayWait, an object that is full counts as a conflict too.
-func (t *Transactions) Run(ctx context.Context, attempts int, mayWait bool, f func(*Tx) error) error {
+func (t *Transactions) Run(ctx context.Context, attempts int, mayWait bool, f func(*TxHandle) error) error {
 	for overtaken := 0; ; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 
-		tx := &Tx{ctx: ctx, owner: t}
-		tx.parts = tx.room[:0]
+		tx := t.newTx(ctx)
 		conflict, wait, err := tx.attempt(f, mayWait)
 
 		switch {
@@ -211,6 +222,9 @@ func (t *Transactions) Run(ctx context.Context, attempts int, mayWait bool, f fu
 				return err
 			}
 		case conflict == nil:
+			if tx.err == nil { // otherwise answers may still arrive for its parts
+				t.recycle(tx)
+			}
 			return err
 		default:
 			if overtaken++; overtaken >= attempts {
@@ -222,17 +236,34 @@ func (t *Transactions) Run(ctx context.Context, attempts int, mayWait bool, f fu
 	}
 }
 
+func (t *Transactions) newTx(ctx context.Context) *Tx {
+	tx, _ := t.spare.Get().(*Tx)
+	if tx == nil {
+		tx = &Tx{}
+	}
+	tx.ctx, tx.owner, tx.parts = ctx, t, tx.room[:0]
+	return tx
+}
+
+func (t *Transactions) recycle(tx *Tx) {
+	for _, p := range tx.parts {
+		p.recycle()
+	}
+	*tx = Tx{}
+	t.spare.Put(tx)
+}
+
 // attempt runs f once, and commits its changes.
-func (tx *Tx) attempt(f func(*Tx) error, mayWait bool) (conflict *Conflict, wait bool, err error) {
-	committed := false
+func (tx *Tx) attempt(f func(*TxHandle) error, mayWait bool) (conflict *Conflict, wait bool, err error) {
+	handle, committed := &TxHandle{tx}, false
 	defer func() { // f may panic
-		tx.over = true
+		handle.tx = nil
 		for _, p := range tx.parts {
 			p.end(committed)
 		}
 	}()
 
-	err = f(tx)
+	err = f(handle)
 	switch {
 	case tx.err != nil:
 	case err == nil && tx.changes:

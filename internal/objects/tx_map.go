@@ -43,8 +43,10 @@ func (m *Map[K, V]) txEntry(tx *Tx, key K) (*mapPart[K, V], *txEntry[K, V]) {
 	}
 	p, _ := existing.(*mapPart[K, V])
 	if p == nil {
-		p = &mapPart[K, V]{partBase: partBase{base: m.Base}, m: m}
-		if p.entries = p.room[:0]; m.alone != nil {
+		if p, _ = m.parts.Get().(*mapPart[K, V]); p == nil {
+			p = &mapPart[K, V]{}
+		}
+		if p.base, p.m, p.entries = m.Base, m, p.room[:0]; m.alone != nil {
 			p.local = p
 		}
 		tx.parts = append(tx.parts, p)
@@ -299,6 +301,12 @@ func (p *mapPart[K, V]) forgetChanged() {
 			p.m.near.forgetUnknown(p.change(e))
 		}
 	}
+}
+
+func (p *mapPart[K, V]) recycle() {
+	m := p.m
+	*p = mapPart[K, V]{}
+	m.parts.Put(p)
 }
 
 // The rest of this file implements localPart.

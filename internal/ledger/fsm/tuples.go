@@ -95,3 +95,21 @@ func spaceState(o *object) proto.SpaceState {
 		Name: o.name, Entries: in.Entries, Claimed: in.Claimed, Waiting: in.Waiting, Watchers: in.Watchers, Indexes: in.Indexes, Bytes: in.Bytes,
 	}
 }
+
+// IdleSpace reports whether a handle of the session of Do is that of a tuple space which is idle, and for
+// whose change no transaction waits. It also returns the last revision.
+func (s *State) IdleSpace(handle uint64) (revision uint64, idle bool) {
+	if s.aloneSession == nil {
+		return 0, false
+	}
+	o := s.aloneSession.object(handle)
+	if o == nil || o.gone || o.kind != proto.KindSpace || !o.Idle() {
+		return 0, false
+	}
+	return o.floor(), s.transactions == nil || s.transactions.stateMachine.(*transactions).conditions[o.name] == nil
+}
+
+// SkipRevisions raises the last revision of a space that IdleSpace has accepted.
+func (s *State) SkipRevisions(handle, revision uint64) {
+	s.aloneSession.object(handle).stateMachine.(*tupleSpace).SkipRevisions(revision)
+}

@@ -321,6 +321,9 @@ func (s *Space) Idle() bool { return s.entries.len+len(s.claims)+s.waiters.len()
 // Revision returns the last revision.
 func (s *Space) Revision() uint64 { return s.revision }
 
+// SkipRevisions makes later revisions higher than the given one.
+func (s *Space) SkipRevisions(revision uint64) { s.revision = max(s.revision, revision) }
+
 // Room returns how many more entries the space accepts.
 func (s *Space) Room() int { return MaxEntries - s.entries.len - len(s.claims) }
 
