@@ -298,22 +298,14 @@ func (t *takeRequest) take(ctx context.Context, s *jsonSpace) ([]json.RawMessage
 }
 
 func (h *handler) readTake(w http.ResponseWriter, r *http.Request) (t takeRequest, p *problem) {
-	var body []byte
-	if _, p = parseQuery(r); p == nil {
-		p = refuseOwnName(r.PathValue("name"))
-	}
-	if p == nil {
-		body, p = h.readBody(w, r)
-	}
-	if p == nil {
-		body, p = optionalJSON(body)
-	}
-	if t.limit = 1; p != nil || body == nil {
+	if p = refuseOwnName(r.PathValue("name")); p != nil {
 		return t, p
 	}
 
+	// An empty body is refused. It is typically an unset shell variable, and would take any entry.
 	var match, wait json.RawMessage
-	p = decodeObject(body, `{"match": …, "limit": …, "wait": …}`, map[string]any{"match": &match, "limit": &t.limit, "wait": &wait, "create": &t.create})
+	t.limit = 1
+	p = h.readArguments(w, r, `{"match": …, "limit": …, "wait": …}`, map[string]any{"match": &match, "limit": &t.limit, "wait": &wait, "create": &t.create})
 	if p != nil {
 		return t, p
 	}
@@ -325,6 +317,8 @@ func (t *takeRequest) complete(match, wait json.RawMessage) *problem {
 	var text string
 	if json.Unmarshal(match, &text) != nil {
 		text = string(match)
+	} else if strings.TrimSpace(text) == "" {
+		return badRequest("match is empty; leave it out to take any entry")
 	}
 	var err error
 	if t.pattern, err = space.Parse(text); err != nil {

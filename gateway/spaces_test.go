@@ -61,12 +61,12 @@ func TestSpaces_ReadWriteAndTake(t *testing.T) {
 
 		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"match": {"kind": "render"}, "limit": 5}`), `{"values":[{"Kind":"render","Frame":9},{"Kind":"render","Frame":3}]}`)
 		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"match": "kind=render", "wait": "1ms"}`), `{"values":[]}`)
-		expectBody(t, do(t, h, "POST", jobsPath+"/take", ""), `{"values":[{"Kind":"mix","Frame":1}]}`)
+		expectBody(t, do(t, h, "POST", jobsPath+"/take", "{}"), `{"values":[{"Kind":"mix","Frame":1}]}`)
 		if job, err := jobs.Take(t.Context()); job.Frame != 1<<64-1 {
 			t.Error(job, err)
 		}
 
-		for _, body := range []string{`{"wait": "6m"}`, `{"limit": 0}`, `{"match": "kind"}`, `{"mach": {}}`} {
+		for _, body := range []string{``, `{"match": ""}`, `{"match": null}`, `{"wait": "6m"}`, `{"limit": 0}`, `{"match": "kind"}`, `{"mach": {}}`} {
 			do(t, h, "POST", jobsPath+"/take", body).problem(t, 400, "bad-request", "never ran")
 		}
 		for path, body := range map[string]string{jobsPath + "/entries": "", jobsPath + "/entries?ttl=0": "1", "/v1/spaces/distgear:audit/entries": "1"} {
@@ -85,7 +85,7 @@ func TestSpaces_LookingCreatesNothing(t *testing.T) {
 				do(t, h, "GET", path+suffix, "").problem(t, 404, "not-found", "never ran")
 			}
 			do(t, h, "GET", path+"/entries", "", "Accept: text/event-stream").problem(t, 404, "not-found", "never ran")
-			do(t, h, "POST", path+"/take", "").problem(t, 404, "not-found", "never ran")
+			do(t, h, "POST", path+"/take", "{}").problem(t, 404, "not-found", "never ran")
 		}
 		do(t, h, "POST", "/v1/spaces/counter/entries", "1").problem(t, 409, "conflict", "never ran")
 		expectBody(t, do(t, h, "GET", "/v1/spaces", ""), `{"spaces":[]}`)

@@ -138,13 +138,13 @@ func (st *jsonStep) form(list string) (*stepForm, error) {
 		}
 	}
 
-	if ofVerb != nil {
-		ofKind = ofVerb
+	switch {
+	case ofVerb != nil:
+		return nil, fmt.Errorf("the step has the members %s; want %s", strings.Join(given, ", "), strings.Join(ofVerb, " or "))
+	case ofKind != nil:
+		return nil, fmt.Errorf(`"do" is %q; want %s`, do, strings.Join(ofKind, " or "))
 	}
-	if ofKind == nil {
-		return nil, errors.New(`a step names its object by one of "map", "counter", "queue" and "space"`)
-	}
-	return nil, fmt.Errorf("the step has the members %s; want %s", strings.Join(given, ", "), strings.Join(ofKind, " or "))
+	return nil, errors.New(`a step names its object by one of "map", "counter", "queue" and "space"`)
 }
 
 func orZero[T any](p *T) (v T) {

@@ -241,7 +241,7 @@ func TestCommitJSON_Refuses(t *testing.T) {
 	s.refused(`{"read": [{"map": "none", "key": 1}]}`, shared.ErrNoObject, "read[0]", `has not made map "none" yet`)
 	s.refused(`{"read": [{"queue": "none"}]}`, shared.ErrNoObject, "read[0]", `has not made queue "none" yet`)
 	for step, text := range map[string]string{
-		`{"do": "store", "map": "m", "key": "k", "value": {"Nmae": "a"}}`: "Nmae",
+		`{"do": "store", "map": "m", "key": "k", "value": {"Nome": "a"}}`: "Nome",
 		`{"do": "store", "map": "m", "key": "k"}`:                         `want {"do": "store", "map": …, "key": …, "value": …}`,
 		`{"do": "store", "map": "m", "key": null, "value": {}}`:           "the key is null",
 		`{"do": "store", "map": "m", "key": "k", "value": {}, "ttl": 0}`:  "must be positive",
