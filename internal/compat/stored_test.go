@@ -27,7 +27,12 @@ func TestStored(t *testing.T) {
 		dir := t.TempDir()
 		fillProgram(t, dir, "in the snapshot")
 		// The hub stops with the subtest, so its files do not change while they are packed.
-		if t.Run("fill", func(t *testing.T) { fill(t, open(t, dir, true)) }) {
+		if t.Run("fill", func(t *testing.T) {
+			w := open(t, dir, true)
+			fillSpace(t, w.node, "space in the snapshot")
+			fill(t, w)
+			fillSpace(t, w.node, "space in the log")
+		}) {
 			fillProgram(t, dir, "in the log")
 			pack(t, dir, *fillInto)
 		}
@@ -47,6 +52,10 @@ func TestStored(t *testing.T) {
 			w := open(t, dir, false)
 			if filepath.Base(file) >= "format-4.tgz" {
 				checkStores(t, w.node, 2)
+			}
+			if filepath.Base(file) >= "format-5.tgz" {
+				checkSpace(t, w.node, "space in the snapshot")
+				checkSpace(t, w.node, "space in the log")
 			}
 			check(t, w)
 		})
