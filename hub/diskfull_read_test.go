@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 // TestDiskFull_ReadsAndRefusals: while the disk of the only hub is full, each node reads what was confirmed, also of objects that it has
@@ -46,6 +47,9 @@ func readWhileFull(t *testing.T, role string) {
 	const size = 40_000
 	large := func(n int) string { return strings.Repeat("x", size+n) }
 	if err := errors.Join(err, m.Store(ctx, "k", "v"), m.Store(ctx, "large", large(0)), work.Add(ctx, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := space.New[int](a, "space").Write(ctx, 7); err != nil {
 		t.Fatal(err)
 	}
 
@@ -91,6 +95,16 @@ func readWhileFull(t *testing.T, role string) {
 		}
 		if _, err := shared.NewCounter(n, "m").Load(ctx); !errors.Is(err, shared.ErrMismatch) {
 			t.Errorf("the name of a map, as a counter, at %s: %v", n.Name(), err)
+		}
+
+		s := space.New[int](n, "space")
+		if v, ok, err := s.TryRead(ctx); v != 7 || !ok || err != nil {
+			t.Errorf("read of a space at %s: %d, %v, %v", n.Name(), v, ok, err)
+		}
+		_, write := s.Write(ctx, 8)
+		_, _, take := s.TryTake(ctx)
+		if commit := shared.Commit(ctx, n, m.ThenDelete("k")); !full(write) || !full(take) || !full(commit) {
+			t.Errorf("write, take and commit at %s: %v; %v; %v", n.Name(), write, take, commit)
 		}
 
 		_, _, try := shared.NewMutex(n, "free").TryLock(ctx)

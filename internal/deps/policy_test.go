@@ -210,7 +210,7 @@ var policy = []importRule{
 	{path: "internal/program/conformance", may: "internal/program/host internal/program/launch internal/program/toolchain internal/program/wire"},
 	{path: "internal/deps"},
 	// Uses the public API as a program of the first release did, and stores woven programs.
-	{path: "internal/compat", may: ". executor hub record schedule shared internal/program/relay"},
+	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 }
 
 // instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.
