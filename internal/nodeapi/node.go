@@ -50,6 +50,9 @@ type Node struct {
 	// the bubbles of testing/synctest.
 	Waiters sync.Pool
 
+	// Transactions is set by package objects, for which Value would cost a lock in each transaction.
+	Transactions atomic.Value
+
 	mu     sync.Mutex
 	values map[any]*value
 

@@ -29,7 +29,6 @@ type Map[K comparable, V any] struct {
 	near  nearCache[K, V]
 	alone *aloneMap[K, V] // nil in a cluster
 	calls sync.Pool       // of *mapCall
-	parts sync.Pool       // of *mapPart
 }
 
 // GetMap returns the node's map with the given name, and creates it on first use. If the name already has a

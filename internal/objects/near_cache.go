@@ -204,10 +204,10 @@ func (n *nearCache[K, V]) removeEntry(e *nearEntry[K, V]) {
 }
 
 // hide makes an entry absent until update sets its new value or removes it.
-func (n *nearCache[K, V]) hide(key string) {
+func (n *nearCache[K, V]) hide(key []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if e := n.entries[key]; e != nil {
+	if e := n.entries[string(key)]; e != nil {
 		e.value.Store(nil)
 	}
 }

@@ -48,12 +48,12 @@ type Transactions struct {
 
 // GetTransactions returns the Transactions of a node.
 func GetTransactions(n *nodeapi.Node, host func() Host) *Transactions {
-	return n.Value(transactionsKey{}, func() any {
-		return &Transactions{Base: NewBase(host(), ID{Kind: proto.KindTransactions, Name: proto.TransactionsName}, nil)}
-	}).(*Transactions)
+	if n.Transactions.Load() == nil {
+		id := ID{Kind: proto.KindTransactions, Name: proto.TransactionsName}
+		n.Transactions.CompareAndSwap(nil, &Transactions{Base: NewBase(host(), id, nil)})
+	}
+	return n.Transactions.Load().(*Transactions)
 }
-
-type transactionsKey struct{}
 
 // A Tx is one attempt of a transaction (docs/adr/transactions.md). It is used by one goroutine.
 //
@@ -78,7 +78,9 @@ type Tx struct {
 	changes   bool   // there is something to commit
 	number    uint64 // of its reservations in tuple spaces; 0: it has made none
 
-	room [4]txPart
+	// These are kept when the Tx is reused.
+	room  [4]txPart // beyond parts, it has those of the last use
+	steps steps
 }
 
 // A TxHandle is what users have of a Tx. That is reused, so a handle that is kept too long must not reach it.
@@ -249,8 +251,18 @@ func (t *Transactions) recycle(tx *Tx) {
 	for _, p := range tx.parts {
 		p.recycle()
 	}
-	*tx = Tx{}
+	tx.steps.reset()
+	tx.ctx, tx.parts, tx.reads, tx.number = nil, nil, 0, 0
+	tx.farReads, tx.unchecked, tx.changes = false, false, false
 	t.spare.Put(tx)
+}
+
+// sparePart returns the recycled part that had the place of the next one, or nil.
+func (tx *Tx) sparePart() txPart {
+	if len(tx.parts) >= len(tx.room) {
+		return nil
+	}
+	return tx.room[len(tx.parts)]
 }
 
 // attempt runs f once, and commits its changes.

@@ -42,6 +42,17 @@ type stepInfo struct {
 	into ledger.Collector // gets the step's only answer; nil: none is wanted
 }
 
+// reset empties s, and keeps its buffers unless they are large.
+func (s *steps) reset() {
+	switch {
+	case cap(s.encoded) > 64<<10:
+		*s = steps{}
+	case len(s.list) > 0 || s.commits != nil:
+		clear(s.list)
+		*s = steps{encoded: s.encoded[:0], list: s.list[:0]}
+	}
+}
+
 // add adds a step for the object of a part.
 func (s *steps) add(p txPart, op proto.Op, into ledger.Collector) {
 	c := p.common()
@@ -50,9 +61,6 @@ func (s *steps) add(p txPart, op proto.Op, into ledger.Collector) {
 	}
 	if op.Handle = c.obj.Handle(); into != nil {
 		op.Req = 1
-	}
-	if s.list == nil {
-		s.encoded, s.list = make([]byte, 0, 256), make([]stepInfo, 0, 4)
 	}
 
 	info := stepInfo{part: p, into: into}
@@ -144,7 +152,8 @@ func (tx *Tx) confirm(why purpose, read func(*steps)) error {
 
 // ledgerSteps returns the steps of the parts that are not local.
 func (tx *Tx) ledgerSteps(why purpose, read func(*steps)) *steps {
-	s := &steps{}
+	s := &tx.steps
+	s.reset()
 	for _, p := range tx.parts {
 		if p.common().local == nil {
 			p.addConditions(s, why != confirmFar)
@@ -244,7 +253,9 @@ func (tx *Tx) confirmAlone(why purpose, read func(*steps)) error {
 			locals = append(locals, local)
 		}
 	}
-	slices.SortFunc(locals, func(a, b localPart) int { return cmp.Compare(a.rank(), b.rank()) })
+	if len(locals) > 1 {
+		slices.SortFunc(locals, func(a, b localPart) int { return cmp.Compare(a.rank(), b.rank()) })
+	}
 
 	locked := 0
 	defer func() {

@@ -21,10 +21,10 @@ type mapPart[K comparable, V any] struct {
 // A txEntry is a key that a transaction has read or changed.
 type txEntry[K comparable, V any] struct {
 	key        K
-	encodedKey string
-	value      V // as the transaction sees it, if known
-	sentValue  []byte
-	rev        uint64 // that it must have, if read
+	encodedKey string         // in a process that is alone
+	call       *mapCall[K, V] // in a cluster: has the encoded key and value, and updates the near cache
+	value      V              // as the transaction sees it, if known
+	rev        uint64         // that it must have, if read
 	ttl        int64
 	front      *aloneEntry[V] // where the process that is alone has it; may be nil
 	hidden     *aloneValue[V] // what hideChanged has taken out of front
@@ -43,7 +43,7 @@ func (m *Map[K, V]) txEntry(tx *Tx, key K) (*mapPart[K, V], *txEntry[K, V]) {
 	}
 	p, _ := existing.(*mapPart[K, V])
 	if p == nil {
-		if p, _ = m.parts.Get().(*mapPart[K, V]); p == nil {
+		if p, _ = tx.sparePart().(*mapPart[K, V]); p == nil {
 			p = &mapPart[K, V]{}
 		}
 		if p.base, p.m, p.entries = m.Base, m, p.room[:0]; m.alone != nil {
@@ -59,23 +59,34 @@ func (m *Map[K, V]) txEntry(tx *Tx, key K) (*mapPart[K, V], *txEntry[K, V]) {
 		return p, e
 	}
 
-	e := txEntry[K, V]{key: key}
-	if m.alone != nil {
-		e.front = m.alone.entry(key)
-	}
-	if e.front != nil {
-		e.encodedKey = e.front.encodedKey
-		return p, p.add(&e)
-	}
-
-	var room [64]byte
-	encoded, err := m.keys.append(room[:0], key)
-	if err != nil {
+	e := p.add(key)
+	if err := e.encodeKey(m); err != nil {
 		_ = tx.Fail(err)
 		return nil, nil
 	}
-	e.encodedKey = string(encoded)
-	return p, p.add(&e)
+	return p, e
+}
+
+func (e *txEntry[K, V]) encodeKey(m *Map[K, V]) (err error) {
+	if m.alone == nil {
+		e.call = m.calls.Get().(*mapCall[K, V])
+		return e.call.encode(&MapOp[K, V]{Verb: proto.VerbMapDelete, Key: e.key})
+	}
+
+	if e.front = m.alone.entry(e.key); e.front != nil {
+		e.encodedKey = e.front.encodedKey
+		return nil
+	}
+	e.encodedKey, err = m.alone.encodedKey(e.key)
+	return err
+}
+
+func (e *txEntry[K, V]) conflict(m *Map[K, V]) *Conflict {
+	key := []byte(e.encodedKey)
+	if e.call != nil {
+		key = e.call.sentKey
+	}
+	return &Conflict{Object: m.Name, Key: showKey(key)}
 }
 
 func (p *mapPart[K, V]) find(key K) *txEntry[K, V] {
@@ -94,9 +105,9 @@ func (p *mapPart[K, V]) find(key K) *txEntry[K, V] {
 	return nil
 }
 
-func (p *mapPart[K, V]) add(e *txEntry[K, V]) *txEntry[K, V] {
+func (p *mapPart[K, V]) add(key K) *txEntry[K, V] {
 	const few = 8
-	p.entries = append(p.entries, *e)
+	p.entries = append(p.entries, txEntry[K, V]{key: key})
 
 	if len(p.entries) > few {
 		if p.byKey == nil {
@@ -128,7 +139,7 @@ func (m *Map[K, V]) LoadIn(tx *Tx, key K) (v V, ok bool, err error) {
 	}
 
 	if e.changed && e.exists && m.alone == nil { // as others will see it, and not the caller's own
-		v, err = m.decode(e.sentValue)
+		v, err = m.decode(e.call.sentValue)
 	} else {
 		v, err = AsSent(m.Base, m.values, e.value, 0)
 	}
@@ -159,7 +170,7 @@ func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) (err error) {
 		})
 	}
 
-	c := &mapCall[K, V]{m: m, key: e.key, verb: proto.VerbMapLoad, sentKey: []byte(e.encodedKey)}
+	c := &mapCall[K, V]{m: m, key: e.key, verb: proto.VerbMapLoad, sentKey: e.call.sentKey}
 	if err := tx.readFar(func(s *steps) { s.add(p, proto.Op{Verb: c.verb, Key: c.sentKey, A: 1}, c) }); err != nil {
 		return err
 	}
@@ -185,7 +196,7 @@ func (m *Map[K, V]) RequireRevision(tx *Tx, key K, rev uint64) {
 	switch _, e := m.txEntry(tx, key); {
 	case e == nil || !tx.countRead():
 	case e.read && e.rev != rev:
-		_ = tx.Fail(&Conflict{Object: m.Name, Key: showKey([]byte(e.encodedKey))})
+		_ = tx.Fail(e.conflict(m))
 	default:
 		e.read, e.rev, tx.farReads, tx.unchecked = true, rev, true, true
 	}
@@ -201,7 +212,7 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 	var err error
 	if m.alone != nil {
 		e.value, err = AsSent(m.Base, m.values, v, len(e.encodedKey))
-	} else if e.sentValue, err = m.values.Append(nil, v); err != nil {
+	} else if e.call.sentValue, err = m.values.Append(e.call.sentValue[:0], v); err != nil {
 		err = fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, m.Name, err)
 	}
 	if err != nil {
@@ -223,7 +234,9 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 func (m *Map[K, V]) DeleteIn(tx *Tx, key K) {
 	if _, e := m.txEntry(tx, key); e != nil {
 		var none V
-		e.value, e.sentValue, e.ttl = none, nil, 0
+		if e.value, e.ttl = none, 0; e.call != nil {
+			e.call.sentValue = e.call.sentValue[:0]
+		}
 		e.known, e.exists, e.changed, tx.changes = true, false, true, true
 	}
 }
@@ -252,7 +265,7 @@ func (p *mapPart[K, V]) nearRevision(e *txEntry[K, V]) uint64 {
 func (p *mapPart[K, V]) addConditions(s *steps, near bool) {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.read && (near || !e.near) {
-			s.add(p, proto.Op{Verb: proto.IfMapRevision, Key: []byte(e.encodedKey), A: e.rev}, nil)
+			s.add(p, proto.Op{Verb: proto.IfMapRevision, Key: e.call.sentKey, A: e.rev}, nil)
 		}
 	}
 }
@@ -264,16 +277,11 @@ func (e *txEntry[K, V]) verb() proto.Verb {
 	return proto.VerbMapDelete
 }
 
-// change returns the call that updates the near cache when the change of an entry is answered.
-func (p *mapPart[K, V]) change(e *txEntry[K, V]) *mapCall[K, V] {
-	return &mapCall[K, V]{m: p.m, key: e.key, verb: e.verb(), sentKey: []byte(e.encodedKey), sentValue: e.sentValue}
-}
-
 func (p *mapPart[K, V]) addChanges(s *steps) {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.changed {
-			c := p.change(e)
-			s.add(p, proto.Op{Verb: c.verb, Key: c.sentKey, Val: c.sentValue, B: uint64(e.ttl)}, c)
+			e.call.verb = e.verb()
+			s.add(p, proto.Op{Verb: e.verb(), Key: e.call.sentKey, Val: e.call.sentValue, B: uint64(e.ttl)}, e.call)
 		}
 	}
 }
@@ -283,7 +291,7 @@ func (p *mapPart[K, V]) hideChanged() {
 		switch e := &p.entries[i]; {
 		case !e.changed:
 		case p.m.alone == nil:
-			p.m.near.hide(e.encodedKey)
+			p.m.near.hide(e.call.sentKey)
 		default:
 			if e.front.current() == nil { // it may have been added since
 				e.front = p.m.alone.entry(e.key)
@@ -298,15 +306,18 @@ func (p *mapPart[K, V]) hideChanged() {
 func (p *mapPart[K, V]) forgetChanged() {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.changed {
-			p.m.near.forgetUnknown(p.change(e))
+			p.m.near.forgetUnknown(e.call)
 		}
 	}
 }
 
 func (p *mapPart[K, V]) recycle() {
-	m := p.m
+	for i := range p.entries {
+		if c := p.entries[i].call; c != nil {
+			p.m.calls.Put(c)
+		}
+	}
 	*p = mapPart[K, V]{}
-	m.parts.Put(p)
 }
 
 // The rest of this file implements localPart.
@@ -334,7 +345,7 @@ func (p *mapPart[K, V]) conflict() *Conflict {
 			continue
 		}
 		if p.m.alone.machine.RevisionOf(e.encodedKey) != e.rev {
-			return &Conflict{Object: p.m.Name, Key: showKey([]byte(e.encodedKey))}
+			return e.conflict(p.m)
 		}
 	}
 	return nil

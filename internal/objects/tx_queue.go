@@ -151,6 +151,8 @@ func (p *queuePart[T]) readAt(tx *Tx, position int) error {
 	return nil
 }
 
+func (p *queuePart[T]) recycle() { *p = queuePart[T]{} }
+
 func (p *queuePart[T]) addConditions(s *steps, _ bool) {
 	if p.minLen > 0 || p.maxLen < math.MaxInt {
 		s.add(p, proto.Op{Verb: proto.IfQueueLen, A: uint64(p.minLen), B: uint64(p.maxLen)}, nil)

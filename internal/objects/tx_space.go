@@ -217,6 +217,8 @@ func (s *Space) TakeListedIn(tx *Tx, r tuples.Record) {
 	}
 }
 
+func (p *spacePart) recycle() { *p = spacePart{} }
+
 func (p *spacePart) addConditions(s *steps, _ bool) {
 	for _, op := range p.conditions {
 		s.add(p, op, nil)
