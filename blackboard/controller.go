@@ -322,9 +322,14 @@ func (c *controller) handleOutcome(o *offer, head *Record) {
 	if head.Kind == Overtaken {
 		c.Overtaken++
 	}
-	if newer := c.agenda.idle[o.key()]; newer != nil {
-		c.drop(o, fmt.Sprintf("step %d is for a later event", newer.Step))
-		return
+
+	// The rival that waits may be the older one: it may have run too, and come back first.
+	if rival := c.agenda.idle[o.key()]; rival != nil {
+		if rival.Event.Seq > o.Event.Seq {
+			c.drop(o, fmt.Sprintf("step %d is for a later event", rival.Step))
+			return
+		}
+		c.drop(rival, fmt.Sprintf("step %d is for a later event", o.Step))
 	}
 
 	c.stale[&o.reader] = true

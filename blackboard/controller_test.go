@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -41,6 +42,50 @@ func TestController_SuccessorGoesOnWithinAMessage(t *testing.T) {
 	}
 	if err := old.commit(ctx); !errors.Is(err, errDeposed) {
 		t.Errorf("the old controller commits: %v", err)
+	}
+}
+
+// controlByHand returns a controller with a worker that never takes a job, and a function that runs
+// one round of it. The inbox must have a message then.
+func controlByHand(t *testing.T, b *Board, s Source) (c *controller, round func()) {
+	c = newController(b, &Config{Sources: []Source{s}})
+	check(t, c.takeOver(t.Context()))
+	c.workers["idle"] = &workerState{worker: worker{ID: "idle", Slots: 2, Sources: []string{s.Name}}}
+
+	return c, func() {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // of synctest: it ends the wait for the next message
+		defer cancel()
+		if err := c.round(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			check(t, err)
+		}
+	}
+}
+
+func TestController_KeepsTheLaterOfTwoOffersThatComeBack(t *testing.T) {
+	for _, order := range [][]int{{0, 1}, {1, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			b, s := alone(t), echo()
+			s.On = inputs.On(Changed)
+			_, round := controlByHand(t, b, s)
+
+			id := post(t, b, inputs, number{})[0]
+			for _, key := range []string{"earlier", "later"} {
+				update(t, b, func(tx *Tx) { inputs.Change(tx, number{ID: id, Value: 1, Key: key}) })
+				round()
+			}
+
+			jobs, err := b.mail.TryTakeExactly(t.Context(), 2)
+			check(t, err)
+			for _, i := range order {
+				check(t, b.report(t.Context(), &jobs[i], Interrupted, ""))
+			}
+			round()
+
+			if agenda := snapshot(t, b).Agenda; len(agenda) != 1 || agenda[0].Event.Key != "later" {
+				t.Errorf("they come back in the order %v, and leave %+v", order, agenda)
+			}
+		})
 	}
 }
 
