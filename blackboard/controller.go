@@ -88,6 +88,8 @@ type controller struct {
 	nextStep, endStep uint64    // step numbers that are drawn and not used
 	counted           time.Time // up to when Elapsed is counted
 
+	wroteMessages bool // this round has caused messages that it has not read
+
 	batch     []func(stx *shared.Tx)
 	batchSize int // bytes, roughly
 
@@ -186,17 +188,16 @@ func (c *controller) round(ctx context.Context) error {
 		return err
 	}
 
-	// With messages left, the ratings may be outdated, and the best offer not made yet.
 	c.countTime()
-	settled := len(messages) < inboxPage
+	c.wroteMessages = false
 	for _, m := range messages {
-		wroteMore, err := c.handleMessage(ctx, m)
-		if err != nil {
+		if err := c.handleMessage(ctx, m); err != nil {
 			return err
 		}
-		settled = settled && !wroteMore
 	}
 
+	// With messages left, the ratings may be outdated, and the best offer not made yet.
+	settled := len(messages) < inboxPage && !c.wroteMessages
 	if settled {
 		if err := c.rateStale(ctx); err != nil {
 			return err
@@ -228,9 +229,8 @@ func (c *controller) waitForMessage(ctx context.Context) error {
 	return err
 }
 
-// handleMessage handles the oldest message, from where the last controller has stopped. It
-// reports whether that may have put further messages into the inbox.
-func (c *controller) handleMessage(ctx context.Context, entry space.Entry[message]) (wroteMore bool, err error) {
+// handleMessage handles the oldest message, from where the last controller has stopped.
+func (c *controller) handleMessage(ctx context.Context, entry space.Entry[message]) (err error) {
 	m := &entry.Value
 	c.Resting = c.Resting && !m.Work // workers come and go, also when the last one has just seen the board rest
 
@@ -240,7 +240,7 @@ func (c *controller) handleMessage(ctx context.Context, entry space.Entry[messag
 		c.addWorker(ctx, w)
 		c.write(w, func(stx *shared.Tx) { c.board.workers.In(stx).Store(w.ID, w) })
 	case m.Left != "":
-		wroteMore, err = len(c.agenda.running) > 0, c.removeWorker(ctx, m.Left)
+		err = c.removeWorker(ctx, m.Left)
 	case c.Cursor == 0:
 		err = c.handleHead(ctx, m.Head)
 		c.Cursor = 1
@@ -248,19 +248,18 @@ func (c *controller) handleMessage(ctx context.Context, entry space.Entry[messag
 
 	for err == nil && m.Work && c.Cursor <= len(m.Changes) {
 		ch := &m.Changes[c.Cursor-1]
-		wroteMore = wroteMore || ch.Kind == Retracted
 		if err = c.handleChange(ctx, &m.Head, ch); err == nil {
 			c.Cursor++
 			err = c.commitIfFull(ctx)
 		}
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	c.Cursor = 0
 	c.write(nil, func(stx *shared.Tx) { c.board.inbox.In(stx).Remove(entry) })
-	return wroteMore, c.commitIfFull(ctx)
+	return c.commitIfFull(ctx)
 }
 
 // handleHead handles an order, or the end of a step.
@@ -408,7 +407,7 @@ func (c *controller) undermine(ctx context.Context, retraction Event) error {
 		if err != nil || len(links) == 0 {
 			return err
 		}
-		more = len(links) == underminePage
+		more, c.wroteMessages = len(links) == underminePage, true
 
 		step, err := c.newStep(ctx)
 		if err != nil {
@@ -482,6 +481,7 @@ func (c *controller) removeWorker(ctx context.Context, id string) error {
 			continue
 		}
 
+		c.wroteMessages = true
 		kind, note := Lost, "its node was lost"
 		if slices.ContainsFunc(untaken, func(e space.Entry[job]) bool { return e.Value.Ticket == o.Ticket }) {
 			kind, note = Interrupted, "its worker had gone"

@@ -30,8 +30,7 @@ func TestController_SuccessorGoesOnWithinAMessage(t *testing.T) {
 	check(t, old.takeOver(ctx))
 	messages, err := b.inbox.First(ctx, 1)
 	check(t, err)
-	_, err = old.handleMessage(ctx, messages[0])
-	check(t, err)
+	check(t, old.handleMessage(ctx, messages[0]))
 	if seq := snapshot(t, b).Status.Seq; seq == 0 || seq > 250 {
 		t.Fatalf("the test needs a message that is handled in part, and %d records are stored", seq)
 	}
@@ -87,6 +86,23 @@ func TestController_KeepsTheLaterOfTwoOffersThatComeBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestController_RetractionsDoNotHoldOffersUp has a sensor that replaces its reading before each round.
+func TestController_RetractionsDoNotHoldOffersUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := alone(t)
+		c, round := controlByHand(t, b, echo())
+
+		post(t, b, inputs, numbers(1)...)
+		reading := post(t, b, knobs, number{})[0]
+		update(t, b, func(tx *Tx) { tx.Retract(reading); knobs.Post(tx, number{}) })
+		round()
+
+		if c.Running != 1 {
+			t.Errorf("%+v", c.Status)
+		}
+	})
 }
 
 // TestController_LargestStepsFit has the most bytes in the controller's own transactions.
