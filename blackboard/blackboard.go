@@ -49,6 +49,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -70,6 +71,7 @@ const (
 	// The objects of a board are named objectPrefix + its name + "/" + their part.
 	objectPrefix = "blackboard/"
 	stepsPart    = "steps"
+	presencePart = "worker-" // and the worker's ID
 )
 
 // A Board is a blackboard that all nodes share by name. Create it with New. It is
@@ -240,11 +242,24 @@ func (b *Board) Destroy(ctx context.Context) error {
 		return b.fault
 	}
 
+	// No controller has seen the last workers go.
+	var objects []interface{ Destroy(context.Context) error }
+	prefix := b.objectName(presencePart)
+	for o, err := range shared.Objects(ctx, b.node, prefix) {
+		if err != nil {
+			return err
+		}
+		if id := strings.TrimPrefix(o.Name, prefix); !strings.Contains(id, "/") { // else it is another board's
+			objects = append(objects, b.presence(id))
+		}
+	}
+
 	// The counter is last, because List finds a board by it.
-	for _, object := range []interface{ Destroy(context.Context) error }{
+	objects = append(objects,
 		b.election, b.fence, b.mail, b.jobs, b.workers, b.inbox, b.agenda,
 		b.hypotheses, b.links, b.widths, b.trace, b.base, b.state, b.steps,
-	} {
+	)
+	for _, object := range objects {
 		if err := object.Destroy(ctx); err != nil && !errors.Is(err, shared.ErrDestroyed) {
 			return err
 		}

@@ -100,7 +100,8 @@ type controller struct {
 type workerState struct {
 	worker
 
-	running int
+	running      int
+	stopWatching func() // ends the wait for the worker to go, and returns when it has ended
 }
 
 func newController(b *Board, cfg *Config) *controller {
@@ -450,23 +451,36 @@ func (c *controller) changeStrategy(ch *change) {
 
 // addWorker notes a worker, and sends a message when it is gone.
 func (c *controller) addWorker(ctx context.Context, w worker) {
-	c.workers[w.ID] = &workerState{worker: w}
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	c.workers[w.ID] = &workerState{worker: w, stopWatching: func() { cancel(); <-ended }}
 
 	c.watching.Go(func() {
-		err := c.board.presence(w.ID).Do(ctx, func(ctx context.Context, _ shared.Token) error {
-			_, err := c.board.inbox.Write(ctx, message{Left: w.ID})
-			return err
-		})
-		if err != nil {
+		defer close(ended)
+		defer cancel()
+
+		// An earlier controller may have destroyed the mutex, which also means that the worker is gone.
+		err := c.board.presence(w.ID).Do(ctx, func(context.Context, shared.Token) error { return nil })
+		if err == nil || errors.Is(err, shared.ErrDestroyed) {
+			_, err = c.board.inbox.Write(ctx, message{Left: w.ID})
+		}
+		if err != nil && ctx.Err() == nil {
 			c.abort(err)
 		}
 	})
 }
 
-// removeWorker forgets a worker, and ends its jobs. Their outcomes come as messages, whether the
-// worker or the controller has been first to end them.
+// removeWorker forgets a worker, destroys its mutex, and ends its jobs. Their outcomes come as
+// messages, whether the worker or the controller has been first to end them.
 func (c *controller) removeWorker(ctx context.Context, id string) error {
-	if c.workers[id] == nil {
+	w := c.workers[id]
+	if w != nil {
+		w.stopWatching() // which could create the mutex again
+	}
+	if err := c.board.presence(id).Destroy(ctx); err != nil && !errors.Is(err, shared.ErrDestroyed) {
+		return err
+	}
+	if w == nil {
 		return nil
 	}
 
@@ -491,8 +505,8 @@ func (c *controller) removeWorker(ctx context.Context, id string) error {
 		}
 	}
 
-	if len(untaken) > 0 {
-		if _, err := c.board.mail.TakeUpTo(ctx, len(untaken), space.Eq("Worker", id)); err != nil {
+	if len(untaken) > 0 { // do not wait: a deposed controller may have taken them meanwhile
+		if _, err := c.board.mail.TryTakeUpTo(ctx, len(untaken), space.Eq("Worker", id)); err != nil {
 			return err
 		}
 	}

@@ -105,6 +105,29 @@ func TestController_RetractionsDoNotHoldOffersUp(t *testing.T) {
 	})
 }
 
+func TestRun_LeavesNoMutexesBehind(t *testing.T) {
+	everywhere(t, func(t *testing.T, b, other *Board) {
+		mutexes := func() (count int) {
+			for _, err := range shared.Objects(t.Context(), b.node, b.objectName(presencePart)) {
+				check(t, err)
+				count++
+			}
+			return count
+		}
+
+		for _, board := range []*Board{b, other, other, b} {
+			post(t, board, inputs, numbers(1)...)
+			run(t, board, configOf(echo()))
+		}
+		stop := serve(t, b, configOf(echo()))
+		geartest.Eventually(t, 0, "only the present worker has a mutex", func() bool { return mutexes() == 1 })
+		stop()
+
+		check(t, b.Destroy(t.Context()))
+		geartest.Eventually(t, 0, "no worker has a mutex", func() bool { return mutexes() == 0 })
+	})
+}
+
 // TestController_LargestStepsFit has the most bytes in the controller's own transactions.
 func TestController_LargestStepsFit(t *testing.T) {
 	const texts = Level[string]("text")

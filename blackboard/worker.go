@@ -27,7 +27,7 @@ type worker struct {
 }
 
 func (b *Board) presence(workerID string) *shared.Mutex {
-	return shared.NewMutex(b.node, b.objectName("worker-"+workerID))
+	return shared.NewMutex(b.node, b.objectName(presencePart+workerID))
 }
 
 // A job is one attempt to run an offer. It ends with the one transaction that finds its
@@ -55,13 +55,14 @@ func (b *Board) work(ctx context.Context, cfg *Config) error {
 		}
 	}
 
-	return b.presence(w.ID).Do(ctx, func(ctx context.Context, _ shared.Token) error {
+	// Reports outlast ctx by a moment.
+	reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
+	defer endReports()
+	beginFarewell := sync.OnceValue(func() *time.Timer { return time.AfterFunc(farewellTimeout, endReports) })
+
+	err := b.presence(w.ID).Do(ctx, func(ctx context.Context, _ shared.Token) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-
-		// Reports outlast ctx by a moment.
-		reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
-		defer endReports()
 
 		var running sync.WaitGroup
 		_, err := b.inbox.Write(ctx, message{Joined: &w})
@@ -77,11 +78,15 @@ func (b *Board) work(ctx context.Context, cfg *Config) error {
 		}
 
 		cancel(err)
-		defer time.AfterFunc(farewellTimeout, endReports).Stop()
+		beginFarewell()
 		running.Wait()
-		_, _ = b.inbox.Write(reporting, message{Left: w.ID}) // see farewellTimeout
 		return context.Cause(ctx)
 	})
+
+	// The mutex must be free by now, because the controller destroys it.
+	defer beginFarewell().Stop()
+	_, _ = b.inbox.Write(reporting, message{Left: w.ID}) // see farewellTimeout
+	return err
 }
 
 // runJob runs the action of a job, or reports why that has changed nothing.
