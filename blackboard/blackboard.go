@@ -41,8 +41,8 @@
 // shared.ErrSessionLost; a change may then have been made or not.
 //
 // If a function of a source returns an error, panics or exceeds its time, nothing
-// is changed. The offer stays on the agenda as failed until [Board.Resume], and the
-// other offers go on.
+// is changed. The offer stays on the agenda as failed until [Board.Resume], a further
+// event that takes its place, or the retraction of its hypothesis. The other offers go on.
 package blackboard
 
 import (

@@ -17,7 +17,9 @@ import (
 //
 // Changes return no errors. The first error of a read or a change fails the whole
 // transaction, whatever the function returns. A transaction has up to 1,000 reads, and
-// 1,000 changes of hypotheses that have 200 KiB together.
+// 1,000 changes of hypotheses that have 200 KiB together. Changes read too: each hypothesis
+// that is changed, retracted or named as new support is a read unless the transaction has
+// found it before, and so is each one that loses support or is retracted with some.
 type Tx struct {
 	board  *Board
 	step   uint64 // 0 while the board must not be changed
