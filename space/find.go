@@ -55,7 +55,7 @@ func (s *Space[T]) TryTakeExactly(ctx context.Context, n int, patterns ...Patter
 
 func (s *Space[T]) findOne(ctx context.Context, what string, mode tuples.Mode, wait bool, patterns []Pattern) (v T, ok bool, err error) {
 	if mode == tuples.Take && len(patterns) == 0 && ctx.Err() == nil {
-		if v, ok := s.lane.Take(); ok {
+		if v, ok := s.lane.Take(wait); ok {
 			return v, true, nil
 		}
 	}

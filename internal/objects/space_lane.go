@@ -1,6 +1,9 @@
 package objects
 
 import (
+	"runtime"
+	"sync/atomic"
+
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
@@ -12,6 +15,7 @@ type Lane[T any] struct {
 	s      *Space
 	exact  func(*T) bool
 	encode func([]byte, T) []byte
+	obj    atomic.Pointer[ledger.Object] // spares the lock of Base.object
 
 	// Guarded by the ledger.
 	open     bool
@@ -35,7 +39,16 @@ func (l *Lane[T]) enter() (*ledger.Object, bool) {
 	if l == nil || l.s.Err != nil {
 		return nil, false
 	}
-	obj := l.s.object()
+	last := l.obj.Load()
+	if last != nil && last.EnterLane(l, &l.open) {
+		return last, true
+	}
+
+	obj := l.s.object() // another one, if the space was destroyed
+	if obj == last {
+		return nil, false
+	}
+	l.obj.Store(obj)
 	return obj, obj.EnterLane(l, &l.open)
 }
 
@@ -56,18 +69,25 @@ func (l *Lane[T]) Write(v T) (id uint64, ok bool) {
 	return l.revision, true
 }
 
-// Take removes the first entry.
-func (l *Lane[T]) Take() (v T, ok bool) {
-	obj, ok := l.enter()
-	if !ok {
-		return v, false
-	}
-	defer obj.LeaveLane()
+// Take removes the first entry. If the caller would wait for one, it first lets the writers run: a waiter
+// in the ledger closes the lane.
+func (l *Lane[T]) Take(wouldWait bool) (v T, ok bool) {
+	const yields = 4
+	for i := 0; ; i++ {
+		obj, open := l.enter()
+		if !open {
+			return v, false
+		}
+		if ok = l.entries.Len() > 0; ok {
+			v = l.entries.Pop()
+		}
+		obj.LeaveLane()
 
-	if l.entries.Len() == 0 {
-		return v, false
+		if ok || !wouldWait || i == yields {
+			return v, ok
+		}
+		runtime.Gosched()
 	}
-	return l.entries.Pop(), true
 }
 
 // Begin implements ledger.Lane.

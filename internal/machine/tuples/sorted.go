@@ -34,9 +34,16 @@ func compareItems(a, b item) int {
 // sorted is a sorted list of items, in blocks. Adding at the end and removing from the front take
 // constant time; other operations two binary searches. The zero value is empty.
 type sorted struct {
-	blocks []*block // none is empty
-	spare  *block   // so that a list which is often empty does not allocate
+	blocks []shelf // none is empty
+	spare  *block  // so that a list which is often empty does not allocate
 	len    int
+}
+
+// A shelf is a block, and what separates it from the one before. The search for a block reads only shelves,
+// which are adjacent in memory.
+type shelf struct {
+	*block
+	low item // not above its items, and above those of the block before; without an entry
 }
 
 const blockSize = 64
@@ -65,17 +72,17 @@ func (s *sorted) first() *item {
 }
 
 // seek returns the place of the first item that is not before x: a block, and an index in its room.
-// If there is none, that is the end of the last block. The list must not be empty.
+// That may be the end of a block. The list must not be empty.
 func (s *sorted) seek(x *item) (b, i int) {
 	if !s.first().before(x) {
 		return 0, s.blocks[0].from
 	}
-	if last := s.blocks[len(s.blocks)-1]; last.room[last.to-1].before(x) {
+	if last := s.blocks[len(s.blocks)-1].block; last.room[last.to-1].before(x) {
 		return len(s.blocks) - 1, last.to
 	}
 
-	b = sort.Search(len(s.blocks), func(b int) bool { return !s.blocks[b].room[s.blocks[b].to-1].before(x) })
-	in := s.blocks[b]
+	b = sort.Search(len(s.blocks)-1, func(b int) bool { return x.before(&s.blocks[b+1].low) })
+	in := s.blocks[b].block
 	return b, in.from + sort.Search(in.len(), func(i int) bool { return !in.room[in.from+i].before(x) })
 }
 
@@ -87,7 +94,8 @@ func (s *sorted) ascend(x item, visit func(*item) bool) {
 	}
 
 	b, i := s.seek(&x)
-	for _, in := range s.blocks[b:] {
+	for ; b < len(s.blocks); b++ {
+		in := s.blocks[b].block
 		for i = max(i, in.from); i < in.to; i++ {
 			if !visit(&in.room[i]) {
 				return
@@ -101,23 +109,23 @@ func (s *sorted) ascend(x item, visit func(*item) bool) {
 func (s *sorted) add(x item) {
 	b, i := 0, 0
 	if s.len == 0 {
-		s.addBlock(0)
+		s.addBlock(0, x)
 	} else {
 		b, i = s.seek(&x)
 	}
 	s.len++
 
-	in := s.blocks[b]
+	in := s.blocks[b].block
 	switch {
 	case in.to < blockSize:
 	case in.from > 0:
 		i -= in.from
 		in.moveToFront()
-	case i == blockSize: // the end of the list: blocks that are filled in order stay full
-		in, i = s.addBlock(b+1), 0
+	case i == blockSize && b == len(s.blocks)-1: // the end of the list: blocks that are filled in order stay full
+		in, i = s.addBlock(b+1, x), 0
 	default:
 		const half = blockSize / 2
-		upper := s.addBlock(b + 1)
+		upper := s.addBlock(b+1, in.room[half])
 		upper.to, in.to = copy(upper.room[:], in.room[half:]), half
 		clear(in.room[half:])
 		if i > half {
@@ -132,19 +140,20 @@ func (s *sorted) add(x item) {
 	in.to++
 }
 
-func (s *sorted) addBlock(at int) *block {
+func (s *sorted) addBlock(at int, low item) *block {
+	low.entry = nil
 	in := s.spare
 	if in == nil {
 		in = &block{}
 	}
-	s.spare, s.blocks = nil, slices.Insert(s.blocks, at, in)
+	s.spare, s.blocks = nil, slices.Insert(s.blocks, at, shelf{in, low})
 	return in
 }
 
 // remove removes an item that the list has.
 func (s *sorted) remove(x item) {
 	b, i := s.seek(&x)
-	in := s.blocks[b]
+	in := s.blocks[b].block
 	s.len--
 
 	if i > in.from {
@@ -164,7 +173,7 @@ func (s *sorted) remove(x item) {
 }
 
 func (s *sorted) mergeWithNext(b int) {
-	in, next := s.blocks[b], s.blocks[b+1]
+	in, next := s.blocks[b].block, s.blocks[b+1].block
 	in.moveToFront()
 	in.to += copy(in.room[in.to:], next.room[next.from:next.to])
 	clear(next.room[:])
@@ -173,11 +182,11 @@ func (s *sorted) mergeWithNext(b int) {
 
 // removeBlock removes a block whose room is cleared.
 func (s *sorted) removeBlock(b int) {
-	s.spare = s.blocks[b]
+	s.spare = s.blocks[b].block
 	s.spare.from, s.spare.to = 0, 0
 
 	if b == 0 && len(s.blocks) > 1 {
-		s.blocks[0], s.blocks = nil, s.blocks[1:]
+		s.blocks[0], s.blocks = shelf{}, s.blocks[1:]
 		return
 	}
 	s.blocks = slices.Delete(s.blocks, b, b+1)
