@@ -206,6 +206,8 @@ func (c *controller) round(ctx context.Context) error {
 		if err := c.schedule(ctx); err != nil {
 			return err
 		}
+	} else if c.outOfTime() && c.hasWork() { // a stream of messages must not keep the board going
+		c.stop(reasonTime)
 	}
 
 	if err := c.commit(ctx); err != nil || !settled {
@@ -268,6 +270,7 @@ func (c *controller) handleHead(ctx context.Context, head Record) error {
 	switch head.Kind {
 	case Paused:
 		c.Paused, c.Granted = true, 0
+		c.forgetSingleStep()
 	case Stepped:
 		c.Paused = true
 		c.Granted++
@@ -284,6 +287,16 @@ func (c *controller) handleHead(ctx context.Context, head Record) error {
 		c.handleOutcome(o, &head)
 	}
 	return nil
+}
+
+// forgetSingleStep keeps a single step that still runs from using up one that is granted later.
+func (c *controller) forgetSingleStep() {
+	for _, o := range c.agenda.running { // at most one is single
+		if o.Single {
+			c.modify(o, func() { o.Single = false })
+			return
+		}
+	}
 }
 
 // resume may commit before the order is marked as handled, so it must be repeatable.

@@ -105,6 +105,41 @@ func TestController_RetractionsDoNotHoldOffersUp(t *testing.T) {
 	})
 }
 
+func TestController_StepAfterPauseIsNotUsedUpByAnEarlierOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, b := t.Context(), alone(t)
+		c, round := controlByHand(t, b, echo())
+		post(t, b, inputs, numbers(3)...)
+		check(t, b.Step(ctx))
+		round()
+
+		first, err := b.mail.Take(ctx)
+		check(t, errors.Join(err, b.Pause(ctx), b.Step(ctx)))
+		check(t, b.report(ctx, &first, Failed, "on purpose"))
+		if round(); c.Running != 1 {
+			t.Errorf("%+v", c.Status)
+		}
+	})
+}
+
+func TestController_TimeEndsAmidMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := alone(t)
+		c, round := controlByHand(t, b, echo())
+		c.cfg.MaxTime = time.Minute
+		post(t, b, inputs, numbers(1)...)
+		round()
+
+		time.Sleep(time.Minute)
+		for range inboxPage {
+			post(t, b, knobs, number{})
+		}
+		if round(); !c.Stopped || c.Reason != reasonTime {
+			t.Errorf("%+v", c.Status)
+		}
+	})
+}
+
 func TestRun_LeavesNoMutexesBehind(t *testing.T) {
 	everywhere(t, func(t *testing.T, b, other *Board) {
 		mutexes := func() (count int) {

@@ -143,12 +143,12 @@ func (c *controller) schedule(ctx context.Context) error {
 	}
 
 	c.countTime()
-	switch hasWork := c.agenda.ready+len(c.agenda.running) > 0; {
-	case !hasWork:
+	switch {
+	case !c.hasWork():
 		c.Granted = 0
 	case c.cfg.MaxSteps > 0 && c.Steps-c.StepsBefore >= c.cfg.MaxSteps:
 		c.stop(reasonSteps)
-	case c.cfg.MaxTime > 0 && c.timeLeft() <= 0:
+	case c.outOfTime():
 		c.stop(reasonTime)
 	}
 
@@ -261,5 +261,9 @@ func (c *controller) countTime() {
 	}
 	c.counted = now
 }
+
+func (c *controller) hasWork() bool { return c.agenda.ready+len(c.agenda.running) > 0 }
+
+func (c *controller) outOfTime() bool { return c.cfg.MaxTime > 0 && c.timeLeft() <= 0 }
 
 func (c *controller) timeLeft() time.Duration { return c.cfg.MaxTime - (c.Elapsed - c.ElapsedBefore) }
