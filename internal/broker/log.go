@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -48,6 +49,8 @@ type Log struct {
 	js   jetstream.JetStream
 
 	ackPrefix []byte // the first bytes of a successful acknowledgement
+
+	unanswered atomic.Int32 // reads in a row whose first record did not come in time
 }
 
 // Bounds describes the records and the replicas of a log.
@@ -391,8 +394,12 @@ func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, data
 	}
 
 	for {
-		at := max(next, 1)
-		req := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, at, readBatch, readBytes)
+		// An answer that was given up still travels, ahead of later ones. So a further try asks for little.
+		at, batch := max(next, 1), readBatch
+		if l.unanswered.Load() > 0 {
+			batch = 1
+		}
+		req := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, at, batch, readBytes)
 		if err := l.conn.nc.PublishRequest("$JS.API.DIRECT.GET."+l.cfg.Name, inbox, req); err != nil {
 			return next, l.wrapError(err)
 		}
@@ -406,7 +413,9 @@ func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, data
 // receiveBatch passes the records of one answer to f, and advances next. more reports whether the
 // replica has further records.
 func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *uint64, f func(uint64, []byte) error) (more bool, err error) {
-	for timeout := firstRecordTimeout; ; timeout = nextRecordTimeout {
+	// Each Read that had no answer at all doubles the wait, up to 0.8 s: the link may be slow.
+	timeout := firstRecordTimeout << min(l.unanswered.Load()/readTries, 3)
+	for first := true; ; first, timeout = false, nextRecordTimeout {
 		wait, cancel := context.WithTimeout(ctx, timeout)
 		m, err := sub.NextMsgWithContext(wait)
 		cancel()
@@ -414,12 +423,14 @@ func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *ui
 			if cause := context.Cause(ctx); cause != nil {
 				return false, cause
 			}
-			if timeout == firstRecordTimeout && errors.Is(err, context.DeadlineExceeded) {
+			if first && errors.Is(err, context.DeadlineExceeded) {
+				l.unanswered.Add(1)
 				err = errors.Join(errNoAnswer, err)
 			}
 			return false, l.wrapError(err)
 		}
 
+		l.unanswered.Store(0)
 		if len(m.Data) == 0 {
 			switch status := m.Header.Get("Status"); status {
 			case "204": // the end of the batch
