@@ -52,7 +52,7 @@ func (a Attempts) attempts() int { return int(a) }
 //
 // The commit takes one round trip to the hub, and so does each read, except that of a map's entry
 // which the node has in memory. A transaction has at most MaxTxReads reads, and 700 KiB of keys and
-// values.
+// values; a process that is alone does not measure their size.
 //
 // An error that wraps distgear.ErrUnknown means that the changes were all made, or none, and that
 // the node does not know which: ctx ended or the session was lost during the commit. After any other

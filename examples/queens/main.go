@@ -9,7 +9,7 @@
 //	queens -work &                       start and kill as many of these as you like, at any time
 //	queens -n 16
 //
-// The count is the same, because a task leaves the bag in the transaction that records what came of it.
+// The count is the same, because a task leaves the bag in the transaction that records its result.
 package main
 
 import (

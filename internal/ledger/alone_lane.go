@@ -49,8 +49,8 @@ func (o *Object) EnterLane(l Lane, open *bool) bool {
 // LeaveLane ends what EnterLane began.
 func (o *Object) LeaveLane() { o.c.alone.mu.Unlock() }
 
-// spillLanes closes all lanes. It is called with mu held. It causes no outputs, because nobody waits at an
-// idle space.
+// spillLanes closes all lanes. It is called with mu held. It causes no outputs, because an idle space has no
+// waiters or watchers.
 func (a *alone) spillLanes() {
 	for _, l := range a.lanes {
 		revision, records := l.lane.Spill()
