@@ -7,6 +7,10 @@ func (c *Client) Receivers() int {
 		defer c.alone.mu.Unlock()
 		return len(c.alone.receivers)
 	}
+
+	// A receiver is removed only after it has woken the caller of its operation.
+	c.deliverMu.Lock()
+	defer c.deliverMu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.session.receivers)
