@@ -10,6 +10,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -74,6 +75,10 @@ type Server struct {
 	fixedLimit  bool                    // the user has set MaxStore
 
 	stopTrimming func() // nil if no log is on disk
+
+	// reopening is held by Revive. NATS reads the state of its cluster without a lock, and replaces
+	// it when the store is opened, so Leads and Full must not ask meanwhile.
+	reopening sync.RWMutex
 }
 
 // StartServer starts a server and waits until it accepts connections.

@@ -303,6 +303,10 @@ func (s *Server) Revive() error {
 	if s.storeConfig == nil {
 		return errors.New("embedded NATS server: it keeps no logs")
 	}
+
+	s.reopening.Lock()
+	defer s.reopening.Unlock()
+
 	if err := s.nats.ShutdownJetStream(); err != nil {
 		return fmt.Errorf("embedded NATS server: closing the store: %w", err)
 	}
@@ -325,14 +329,22 @@ func (s *Server) Revive() error {
 // Tier returns where the server keeps its logs.
 func (s *Server) Tier() Tier { return s.tier }
 
-// Leads reports whether this server leads the replicas of a log.
+// Leads reports whether this server leads the replicas of a log. During Revive it does not.
 func (s *Server) Leads(log string) bool {
+	if !s.reopening.TryRLock() {
+		return false
+	}
+	defer s.reopening.RUnlock()
 	return s.nats.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, log)
 }
 
 // Full reports whether this server's copies of a log and of the list of logs hold everything that
 // was acknowledged when it last heard from a leader. A server that restarted empty cannot help to
-// elect a leader until then. Without a cluster, Full is true.
+// elect a leader until then. Without a cluster, Full is true. During Revive it is false.
 func (s *Server) Full(log string) bool {
+	if !s.reopening.TryRLock() {
+		return false
+	}
+	defer s.reopening.RUnlock()
 	return s.nats.JetStreamIsCurrent() && s.nats.JetStreamIsStreamCurrent(server.DEFAULT_GLOBAL_ACCOUNT, log)
 }

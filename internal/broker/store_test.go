@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testport"
 )
 
 // What processes that were killed have left is dropped, and nothing that a process has, or is
@@ -91,6 +93,24 @@ func TestServer_StoreOutgrown(t *testing.T) {
 	}
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+// The hub asks its server about a log at any time, also while the store is opened again. With
+// -race, this test finds a question that reads what NATS is still setting up.
+func TestServer_AskedWhileRevived(t *testing.T) {
+	routes := testport.Free(t, 2)
+	s := start(t, ServerConfig{Listen: "127.0.0.1:0", Tier: File, Dir: t.TempDir(), Cluster: &Cluster{Server: "s0", Listen: routes[0], Routes: routes}})
+
+	revived := make(chan error, 1)
+	go func() { revived <- s.Revive() }()
+	for len(revived) == 0 {
+		if s.Leads("l") || s.Full("l") {
+			t.Error("the server has a log that was never made")
+		}
+	}
+	if err := <-revived; err != nil {
+		t.Fatal(err)
 	}
 }
 
