@@ -307,9 +307,11 @@ func (s *Server) Revive() error {
 	s.reopening.Lock()
 	defer s.reopening.Unlock()
 
+	removeDispatcher(s.nats)
 	if err := s.nats.ShutdownJetStream(); err != nil {
 		return fmt.Errorf("embedded NATS server: closing the store: %w", err)
 	}
+	syncWithDispatcher(s.nats)
 
 	s.logger.storeFailed.Store(false)
 	s.logger.limitReached.Store(false)

@@ -114,6 +114,23 @@ func TestServer_AskedWhileRevived(t *testing.T) {
 	}
 }
 
+// A disk can be full for days, and the store is then reopened every few seconds.
+func TestServer_RevivedHandlesRequestsOnce(t *testing.T) {
+	s := start(t, ServerConfig{Tier: File, Dir: t.TempDir()})
+	for range 3 {
+		if err := s.Revive(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if n := s.nats.SystemAccount().Interest("$JS.API.INFO"); n != 1 {
+		t.Errorf("a request has %d dispatchers", n)
+	}
+	if _, err := dialClient(t, ConnConfig{Server: s}).nc.RequestWithContext(t.Context(), "$JS.API.INFO", nil); err != nil {
+		t.Error(err)
+	}
+}
+
 // What clients are told of a server is what its user wrote, never an address that it found by itself.
 func TestAdvertised(t *testing.T) {
 	for _, c := range []struct {
