@@ -338,6 +338,7 @@ func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
 	defer cancel()
 	ledgerErr := f.Durable.OperateAndWait(bounded, ctx, string(id), durable.Cancel)
 	switch {
+	case errors.Is(ledgerErr, durable.ErrUnread): // the run may not be durable
 	case errors.Is(ledgerErr, durable.ErrParked), durable.IsDiskFull(ledgerErr):
 		return ledgerErr
 	case ledgerErr == nil, errors.Is(ledgerErr, fault.ErrInvalid): // it has ended

@@ -33,6 +33,10 @@ var (
 	ErrEnded  = fmt.Errorf("%w: the run has ended", fault.ErrInvalid)
 )
 
+// ErrUnread comes with the error of a full disk when the ledger has not said in time whether it has
+// the run: the hub cannot read while it reopens its store.
+var ErrUnread = errors.New("the run could not be read either")
+
 // CheckWritable returns fault.ErrOverloaded while the hub's disk is full. Operators' requests are
 // refused then, whereas operations that follow from a plan wait for space.
 func (c *Client) CheckWritable(ctx context.Context, id string) error {
@@ -56,6 +60,12 @@ func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what ui
 	if err == nil && what == Adopt {
 		before, err = c.awaitRetry(bounded, id, before)
 	}
+	if errors.Is(err, fault.ErrUnknown) && bounded.Err() != nil { // nothing was sent yet
+		if full := c.CheckWritable(bounded, id); full != nil {
+			return fmt.Errorf("%w; %w", full, ErrUnread)
+		}
+	}
+
 	switch {
 	case err != nil:
 		return err
