@@ -208,11 +208,11 @@ func BenchmarkDo(b *testing.B) {
 	})
 }
 
-// sink receives the time at which its object is lost.
-type sink struct{ lost chan time.Time }
+// sink signals that its object is lost.
+type sink struct{ lost chan struct{} }
 
 func (*sink) Event(*proto.Output) {}
-func (s *sink) Lost()             { s.lost <- time.Now() }
+func (s *sink) Lost()             { s.lost <- struct{}{} }
 
 // L3: after a session is lost, its node has an eighth of the time-to-live to stop using what the session held. Only then does it tell the
 // hub that the session is over.
@@ -232,15 +232,21 @@ func TestClient_WhatIsLostIsNotFreeAtOnce(t *testing.T) {
 	}
 	const ttl = 800 * time.Millisecond
 	c := join(t, s, ttl)
-	lost := &sink{make(chan time.Time, 8)}
+	if err := c.Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	// The next operation renews the lease. The margin counts from the lease's end, and the sink may be notified later than that.
+	leaseEnd := time.Now().Add(ttl * 7 / 8)
+	lost := &sink{make(chan struct{}, 8)}
 	if _, err := c.Object(proto.KindLock, "l", 0, lost).Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	deaf.Store(true) // the hub receives nothing but openings
-	at := <-lost.lost
+	<-lost.lost
 	deaf.Store(false)
-	if told := <-over; told.Sub(at) < ttl/8*9/10 {
-		t.Fatalf("the hub was told %v after it was lost, the margin is %v", told.Sub(at), ttl/8)
+	if margin := (<-over).Sub(leaseEnd); margin < ttl/8*9/10 {
+		t.Fatalf("the hub was told %v after the lease had ended, the margin is %v", margin, ttl/8)
 	}
 }
 
@@ -339,13 +345,16 @@ func TestClient_ExpiredWhileItSendsAgain(t *testing.T) {
 // A Loss names the unconfirmed operations, at most MaxLoss of them.
 func TestClient_LossNamesWhatIsUnknown(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 600*time.Millisecond)
+	c := join(t, s, time.Minute)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	if _, err := o.Do(t.Context(), add(1), false); err != nil {
 		t.Fatal(err)
 	}
 	id, _ := c.Session()
-	h.mu.Lock() // the hub does not answer
+	h.mu.Lock()
+	h.drop = func([]byte) bool { return true }
+	h.mu.Unlock()
+
 	var wg sync.WaitGroup
 	for range ledger.MaxLoss + 6 {
 		wg.Go(func() {
@@ -354,8 +363,10 @@ func TestClient_LossNamesWhatIsUnknown(t *testing.T) {
 			}
 		})
 	}
+	awaitStarted(t, c, ledger.MaxLoss+6)
+	h.expire(id)
 	wg.Wait()
-	h.mu.Unlock()
+
 	loss := c.Loss()
 	if loss.Session != id || len(loss.Unconfirmed) != ledger.MaxLoss || loss.More != 6 || loss.Unconfirmed[0] != `counter add of "n"` {
 		t.Fatalf("%+v", loss)

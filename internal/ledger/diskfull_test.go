@@ -50,6 +50,7 @@ func TestClient_FullDisk(t *testing.T) {
 	h.fill(true)
 	sent, once := make(chan error, 1), make(chan error, 1)
 	go func() { _, err := o.Do(t.Context(), add(10), false); sent <- err }()
+	awaitStarted(t, c, 1)
 	for { // until the client knows
 		if a, err := o.Do(t.Context(), load, true); err != nil || a.Num != 1 {
 			t.Fatalf("%+v, %v", a, err)

@@ -30,18 +30,15 @@ func (s *slowSink) Lost() {
 // about the next session.
 func TestClient_TheNextSessionBeginsAfterTheLoss(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 600*time.Millisecond)
+	c := join(t, s, time.Minute)
 	slow := &slowSink{began: make(chan struct{}), wait: make(chan struct{})}
 	if _, err := c.Object(proto.KindLock, "l", 0, slow).Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	id, _ := c.Session()
-	h.mu.Lock() // the hub ends it, and says so: the connection's goroutine notifies, not the keeper
-	h.state.Apply(time.Now().UnixMilli(), proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
-	h.state.Cut().Release()
-	h.mu.Unlock()
+	h.expire(id) // so the connection's goroutine notifies, not the keeper
 	<-slow.began
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond) // the keeper checks every 30 ms
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond) // the keeper checks every 100 ms
 	defer cancel()
 	if err := c.Ready(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a session has begun while a sink handles the loss of the one before: %v", err)

@@ -98,6 +98,27 @@ func (h *testHub) tick() {
 	}
 }
 
+// expire ends a session, and notifies its client.
+func (h *testHub) expire(id machine.Session) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.state.Apply(time.Now().UnixMilli(), proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
+	h.state.Cut().Release()
+}
+
+// awaitStarted waits until n operations of a client wait for their answers.
+func awaitStarted(t *testing.T, c *ledger.Client, n int) {
+	t.Helper()
+	poll, timeout := time.Tick(time.Millisecond), time.After(30*time.Second)
+	for c.Receivers() < n {
+		select {
+		case <-poll:
+		case <-timeout:
+			t.Fatalf("%d of %d operations have started", c.Receivers(), n)
+		}
+	}
+}
+
 // join returns a client with a connection of its own.
 func join(t *testing.T, s *broker.Server, ttl time.Duration) *ledger.Client {
 	t.Helper()
