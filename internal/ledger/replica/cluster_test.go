@@ -142,6 +142,7 @@ func TestFull(t *testing.T) {
 	n := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true, MaxBytes: 100 << 10})
 	n.put(t, "kept")
 	big := make([]byte, 30<<10)
+	n.put(t, string(big)) // in a round of its own: one with four such entries would not fit
 	eventually(t, "the log is full", func() bool { return errors.Is(n.Submit(big), ErrStorage) })
 	if st := n.Stats(); st.Trouble == "" {
 		t.Fatalf("%+v", st)

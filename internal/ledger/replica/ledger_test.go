@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -183,6 +184,22 @@ func eventuallyIn(t testing.TB, d time.Duration, what string, f func() bool) {
 	}
 }
 
+// startClock returns a clock that stands still while this process does, like the patience of a standby: both count ticks.
+func startClock(t testing.TB) (elapsed func() time.Duration) {
+	var ticks atomic.Int64
+	var counter sync.WaitGroup
+	t.Cleanup(counter.Wait)
+	counter.Go(func() {
+		for tick := time.Tick(tickEvery); t.Context().Err() == nil; ticks.Add(1) {
+			select {
+			case <-tick:
+			case <-t.Context().Done():
+			}
+		}
+	})
+	return func() time.Duration { return time.Duration(ticks.Load()) * tickEvery }
+}
+
 func server(t testing.TB, cfg broker.ServerConfig) *broker.Server {
 	t.Helper()
 	s, err := broker.StartServer(cfg)
@@ -195,8 +212,18 @@ func server(t testing.TB, cfg broker.ServerConfig) *broker.Server {
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// start opens a ledger on a connection of its own.
+// start opens a ledger, and waits until an Eager one is the writer. Open tries only once, and gives up on a slow disk.
 func start(t testing.TB, conn broker.ConnConfig, cfg Config) *node {
+	t.Helper()
+	n := openNode(t, conn, cfg)
+	if cfg.Eager {
+		eventually(t, "the eager hub is the writer", n.Writer)
+	}
+	return n
+}
+
+// openNode opens a ledger on a connection of its own.
+func openNode(t testing.TB, conn broker.ConnConfig, cfg Config) *node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -262,7 +289,7 @@ func TestSingleWriter(t *testing.T) {
 	for _, tier := range []broker.Tier{broker.Memory, broker.File, broker.Sync} {
 		t.Run(tier.String(), func(t *testing.T) {
 			s := server(t, broker.ServerConfig{Tier: tier, Dir: t.TempDir()})
-			n := start(t, broker.ConnConfig{Server: s}, Config{Memory: tier == broker.Memory, Eager: true})
+			n := openNode(t, broker.ConnConfig{Server: s}, Config{Memory: tier == broker.Memory, Eager: true})
 			if !n.Writer() {
 				t.Fatal("alone and not the writer")
 			}

@@ -102,7 +102,8 @@ func TestSnapshot_LargerThanItsThreshold(t *testing.T) {
 		n.put(t, fmt.Sprint("entry ", written/len(pad), pad))
 		written += len(pad)
 	}
-	eventually(t, "the first snapshot is complete", func() bool { put(a); return a.bounds(t).First > 1 })
+	eventually(t, "the first snapshot has begun", func() bool { put(a); return a.state.snapshots() > 0 })
+	eventually(t, "it is complete", func() bool { return a.bounds(t).First > 1 }) // entries meanwhile would count towards the next
 	for written = 0; written < state/2; {
 		put(a)
 	}

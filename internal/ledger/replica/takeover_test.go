@@ -48,10 +48,10 @@ func TestStandbyTakesOver(t *testing.T) {
 	equal(t, a, b)
 	eventually(t, "each knows of the other", func() bool { return a.Stats().Standbys == 1 && b.Stats().WriterHub == "a" })
 	a.Close()
-	began := time.Now()
+	elapsed := startClock(t)
 	eventually(t, "b is the writer", b.Writer)
 	b.put(t, "first of b")
-	if took := time.Since(began); took > 2*time.Second {
+	if took := elapsed(); took > 2*time.Second {
 		t.Errorf("took over after %v", took)
 	} else {
 		t.Logf("took over after %v", took)
@@ -59,6 +59,21 @@ func TestStandbyTakesOver(t *testing.T) {
 	if got, _ := b.state.all(); len(got) != 12 {
 		t.Fatal(got)
 	}
+}
+
+// Of two standbys whose patience ends at nearly the same time, the later one does not replace the earlier one.
+func TestStandby_YieldsToAnEarlierOne(t *testing.T) {
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	later := start(t, conn, Config{Memory: true, Hub: "b", Patience: time.Hour})
+	thaw := later.freeze(t)
+	earlier := start(t, conn, Config{Memory: true, Eager: true})
+
+	if err := later.takeOver(t.Context()); err != nil || later.Writer() {
+		t.Fatalf("it is the writer: %t, %v", later.Writer(), err)
+	}
+	thaw()
+	earlier.put(t, "one")
+	equal(t, earlier, later)
 }
 
 // A standby that was started again is one standby: its last process is no longer counted once the new one is heard.

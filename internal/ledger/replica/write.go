@@ -61,9 +61,16 @@ type ack struct {
 // takeOver tries to open an epoch at the end of the log. Nil does not mean that it succeeded; an
 // error ends the ledger.
 func (l *Ledger) takeOver(ctx context.Context) error {
+	known := l.chain.epoch
 	if err := l.catchUp(ctx); err != nil {
 		return err
 	}
+	if l.chain.epoch != known {
+		// Another standby may have been a moment earlier. Its first beat is then on the way, and a
+		// further epoch would make it drop the entries that it has just accepted.
+		return nil
+	}
+
 	if err := l.openPipe(); err != nil {
 		return nil //nolint:nilerr // the connection is down: it is tried again
 	}
@@ -91,8 +98,11 @@ func (l *Ledger) takeOver(ctx context.Context) error {
 	l.inFlight, l.sendErr = nil, nil
 	l.enterEpoch(seq)
 	l.cfg.State.Lead(l.epoch, l.base)
+
+	l.submitMu.Lock() // in one step: Submit must not refuse a caller that has seen Writer report true
 	l.leading.Store(true)
-	l.setRefusal(nil)
+	l.refusal.Store(nil)
+	l.submitMu.Unlock()
 
 	l.updateStats(false)
 	l.wake()
