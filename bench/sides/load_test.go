@@ -2,6 +2,7 @@ package sides
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -59,7 +60,11 @@ func TestWrongAnswerHasNoFigure(t *testing.T) {
 	if _, err := measureLatency(spec{Count: 100}, wrong); err == nil {
 		t.Error("latency has a figure")
 	}
-	if _, err := measureThroughput(spec{Callers: 4, Window: time.Millisecond}, wrong); err == nil {
-		t.Error("throughput has a figure")
-	}
+
+	// The window cannot end before the callers have run: time passes only when they have returned.
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := measureThroughput(spec{Callers: 4, Window: time.Millisecond}, wrong); err == nil {
+			t.Error("throughput has a figure")
+		}
+	})
 }
