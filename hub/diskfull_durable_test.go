@@ -53,8 +53,8 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 		t.Fatal(err)
 	}
 	var runs []*distgear.Future[string]
-	raise := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
+	raiseWithin := func(limit time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		in := fmt.Sprintf("run-%04d%s", len(runs), strings.Repeat("x", 10_000))
 		f, err := event.Raise(ctx, n, in, distgear.ID(in[:8]))
@@ -63,7 +63,8 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 		}
 		return err
 	}
-	if err := raise(); err != nil {
+	raise := func() error { return raiseWithin(600 * time.Millisecond) }
+	if err := raiseWithin(patience); err != nil {
 		t.Fatal(err)
 	}
 	signalTo(t, hubs, syscall.SIGUSR1)

@@ -56,8 +56,8 @@ func TestDiskFull(t *testing.T) {
 		defer cancel()
 		return m.Store(ctx, i, value) == nil
 	}
-	if !store(0) {
-		t.Fatal("it cannot store at all")
+	if err := m.Store(within(t), 0, value); err != nil {
+		t.Fatal(err)
 	}
 	lease, err := shared.NewMutex(n, "held").Lock(t.Context())
 	if err != nil {
@@ -65,9 +65,9 @@ func TestDiskFull(t *testing.T) {
 	}
 	signalTo(t, hubs, syscall.SIGUSR1)
 	stored := 0
-	geartest.Eventually(t, 0, "the disk is full", func() bool {
-		if !store(stored + 1) {
-			return true
+	geartest.Eventually(t, 0, "the hub says that its disk is full", func() bool {
+		if !store(stored + 1) { // a store may also time out while there is room
+			return strings.Contains(hubs.Process(0).Output(), "is the disk full?")
 		}
 		stored++
 		return false
@@ -75,9 +75,6 @@ func TestDiskFull(t *testing.T) {
 	if stored > 100 {
 		t.Errorf("%d values of 10 kB were acknowledged, there is room for 30", stored)
 	}
-	geartest.Eventually(t, 0, "the hub says why", func() bool {
-		return strings.Contains(hubs.Process(0).Output(), "is the disk full?")
-	})
 	signalTo(t, hubs, syscall.SIGUSR2)
 	geartest.Eventually(t, 0, "it goes on", func() bool { return store(-1) })
 	select {

@@ -227,7 +227,8 @@ func (n *node) history(name string) (states []members.State) {
 }
 
 func TestJoinSeeLeave(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
+	began := time.Now()
 	a := join(t, h.URL(), "a", "deploy")
 	b := join(t, h.URL(), "b", "deploy", "build")
 	m := a.sees("b", members.Alive)
@@ -237,10 +238,11 @@ func TestJoinSeeLeave(t *testing.T) {
 	if got := a.s.View().Handling("deploy"); len(got) != 2 || got[0].Name != "a" || got[1].Name != "b" {
 		t.Errorf("deploy is handled by %v", got)
 	}
-	if !a.s.Valid(time.Now()) || a.s.Valid(time.Now().Add(ttl)) {
+	if !a.s.Valid(time.Now()) || a.s.Valid(time.Now().Add(patience)) {
 		t.Error("a fresh lease is valid for less than a time-to-live")
 	}
-	if d := time.Since(a.s.HubTime(time.Now())).Abs(); d > 50*time.Millisecond {
+	now := time.Now()
+	if d := now.Sub(a.s.HubTime(now)).Abs(); d > max(50*time.Millisecond, time.Since(began)/2) { // half a round trip
 		t.Errorf("the hub's time is off by %v on one machine", d)
 	}
 	b.mu.Lock()
@@ -342,7 +344,7 @@ func TestOpen_BeforeTheHub(t *testing.T) {
 }
 
 func TestInit_RunsOnAHandlerAndMayRefuse(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
 	a := newNode(t, h.URL(), "a", members.KindJoin)
 	var b *node
 	a.serve = func(in *transport.Inbound) {

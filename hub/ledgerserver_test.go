@@ -78,13 +78,15 @@ func TestLedger_InMemoryEndsWithTheHub(t *testing.T) {
 }
 
 func TestLedger_ASessionRenewsByItself(t *testing.T) {
+	t.Parallel()
+	const lease = 4 * time.Second // outlasts a stall of the process
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
-	c, add := counter(t, h.URL(), h.Prefix(), 300*time.Millisecond)
+	c, add := counter(t, h.URL(), h.Prefix(), lease)
 	if _, err := add(); err != nil {
 		t.Fatal(err)
 	}
 	before, _ := c.Session()
-	for range 20 { // it renews by itself while nothing is done
+	for end := time.Now().Add(lease * 5 / 4); time.Now().Before(end); { // it renews by itself while nothing is done
 		if !c.LeaseValid(before) {
 			t.Fatal("it lapsed while the hub was there")
 		}

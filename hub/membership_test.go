@@ -195,7 +195,7 @@ func TestMembership_NoMajorityNoLease(t *testing.T) {
 
 // What only the hub decides is not taken from a node.
 func TestMembership_NobodyElseDecides(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
 	a := join(t, h.URL(), "a")
 	v := a.s.View()
 	m := *v.Members["a"]

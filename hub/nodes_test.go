@@ -24,6 +24,7 @@ func TestNode_HolderIsGone(t *testing.T) {
 			s := newStage(t, geartest.Hubs{Count: 1, TTL: nodeTTL})
 			n := s.watcher()
 			a, b := s.actor("a"), s.actor("b")
+			asked := time.Now() // the hub hears the holder after this
 			a.Say("lock")
 			first := token(t, a, "locked")
 			b.Say("lock")
@@ -36,7 +37,7 @@ func TestNode_HolderIsGone(t *testing.T) {
 			}
 			second := token(t, b, "locked")
 			took := time.Since(began)
-			if took < s.ttl*3/4 || took > s.ttl+2*time.Second { // the last word of the holder may be a fifth of it old
+			if time.Since(asked) < s.ttl || took > s.ttl+2*time.Second {
 				t.Errorf("the next one got it after %v, the session's time-to-live is %v", took, s.ttl)
 			}
 			t.Logf("the next one got it after %v", took)

@@ -62,9 +62,9 @@ func TestDesk_AQuietWorkersTaskGoesToAnother(t *testing.T) {
 		proto.Op{Verb: proto.VerbOpen, Handle: 1, A: uint64(proto.KindExecutor), Key: []byte("x")}, proto.Op{Verb: proto.VerbWorkerOffer, Handle: 1, Req: 2, Val: offer})
 	await(t, heard)
 	spec := taskqueue.AppendSpec(nil, &taskqueue.Spec{ID: "a", Kind: "k", Idempotent: true}, nil, nil)
+	began := time.Now() // the silence begins after this
 	say(proto.Entry{Type: proto.EntryOps, First: 3}, proto.Op{Verb: proto.VerbTaskSubmit, Handle: 1, Req: 3, Val: spec})
 	await(t, heard)
-	began := time.Now()
 
 	c := ledger.New(ledger.Config{Conn: conn, Prefix: h.Prefix(), Name: "n", TTL: 60 * time.Second, Logger: quiet()})
 	t.Cleanup(c.Close)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/membership"
@@ -72,12 +72,7 @@ func TestHubRestart_LateLapsesAndRenews(t *testing.T) {
 // The hub is in the NATS server's process, as it is by default: both go and
 // come back on the same port.
 func TestHubRestart_WithItsServer(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := geartest.FreeAddrs(t, 1)[0]
 	h := startHub(t, hub.Config{Listen: addr})
 	a, b := join(t, h.URL(), "a"), join(t, h.URL(), "b")
 	a.sees("b", members.Alive)
