@@ -68,7 +68,7 @@ func hubAt(t *testing.T, addr, token string) (at string, stop func()) {
 
 // nodes --watch goes on when the hub was gone and is back, and says so; a hub that never was there ends it.
 func TestNodesWatch_HubReturns(t *testing.T) {
-	addr, stop := hubAt(t, "127.0.0.1:0", "")
+	addr, stop := hubAt(t, geartest.FreeAddrs(t, 1)[0], "")
 	defer stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -132,7 +132,7 @@ func TestToken_Wrong(t *testing.T) {
 
 // locks --watch goes on as well.
 func TestLocksWatch_HubReturns(t *testing.T) {
-	addr, stop := hubAt(t, "127.0.0.1:0", "")
+	addr, stop := hubAt(t, geartest.FreeAddrs(t, 1)[0], "")
 	defer stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
