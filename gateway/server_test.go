@@ -290,7 +290,7 @@ func TestServer_TenThousand(t *testing.T) {
 func thousands(t *testing.T, b backend, n int, check func(int, answer) error) {
 	t.Helper()
 	ln := newPipes()
-	s := newServer(b, ln, Config{})
+	s := newServer(b, ln, Config{Read: time.Hour, Write: time.Hour}) // each connection waits its turn behind all the others
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ctx) }()
