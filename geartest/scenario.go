@@ -301,6 +301,10 @@ func (bed *testbed) runProcesses(all []Scenario, failed []error) func() {
 				j := slices.IndexFunc(all, func(sc Scenario) bool { return strings.HasPrefix(s, sc.Name+": ") })
 				failed[max(j, 0)] = errors.Join(failed[max(j, 0)], errors.New(s))
 			}
+		}
+
+		// A part may need the nodes of the others, so none leaves before all parts have returned.
+		for i, p := range ps {
 			if err := p.Stop(); err != nil {
 				bed.t.Errorf("part %d: %v", i, err)
 			}
