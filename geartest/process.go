@@ -142,7 +142,9 @@ func (p *Process) run(started chan<- error) {
 		return
 	}
 
-	p.err = p.cmd.Wait()
+	if err := p.cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) { // which means exit code 0
+		p.err = err
+	}
 	p.out.flush()
 	close(p.done)
 }
