@@ -183,22 +183,23 @@ func TestProxyReset(t *testing.T) {
 func TestProxyDelay(t *testing.T) {
 	Leaks(t)
 	const d = 20 * time.Millisecond
+	const lines = 1000 // so many that no stall of the machine takes as long as a delay for each
 	p := NewProxy(t, echoServer(t))
 	c := newTalk(t, p.Addr())
 	p.Delay(d)
 	began := time.Now()
-	for range 20 {
+	for range lines {
 		c.say("x")
 	}
-	for range 20 {
+	for range lines {
 		c.expect("x")
 	}
 	took := time.Since(began)
 	if took < 2*d {
 		t.Errorf("there and back took %v, less than twice %v", took, d)
 	}
-	if took > 20*2*d {
-		t.Errorf("twenty lines took %v: each waits for the one before it", took)
+	if took > lines*d {
+		t.Errorf("%d lines took %v: each waits for the one before it", lines, took)
 	}
 	p.Delay(0)
 	c.say("y")
@@ -207,12 +208,7 @@ func TestProxyDelay(t *testing.T) {
 
 func TestProxyWithoutTarget(t *testing.T) {
 	Leaks(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close() // so that nobody listens there
-	p := NewProxy(t, l.Addr().String())
+	p := NewProxy(t, FreeAddrs(t, 1)[0])
 	if c, err := net.Dial("tcp", p.Addr()); err == nil { // or the reset was faster than we
 		defer c.Close()
 		if n, err := c.Read(make([]byte, 1)); n != 0 || err == nil {
