@@ -66,9 +66,10 @@ func TestMap_KeepTTL(t *testing.T) {
 		noError(t, m.Store(ctx, "short", 1, shared.TTL(50*time.Millisecond)))
 		watch := m.Watch(ctx, "short")
 		noError(t, m.Store(ctx, "short", 2, shared.KeepTTL{}, shared.TTL(50*time.Millisecond)))
+		storedAgain := false // the first entry may have expired before that
 		for c, err := range watch {
 			noError(t, err)
-			if c.Kind == shared.Expired {
+			if storedAgain = storedAgain || c.Kind == shared.Stored; storedAgain && c.Kind == shared.Expired {
 				break
 			}
 		}
