@@ -3,7 +3,6 @@ package shared_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -65,17 +64,7 @@ func TestDoctor_OneHub(t *testing.T) {
 // TestDoctor_ThreeHubs: all is well, and not when one is away.
 func TestDoctor_ThreeHubs(t *testing.T) {
 	t.Parallel()
-	var routes []string
-	for range 3 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		routes = append(routes, l.Addr().String())
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	routes := geartest.FreeAddrs(t, 3)
 	hubs := make([]*distgear.Node, 3)
 	var wg sync.WaitGroup
 	for i := range hubs {

@@ -3,7 +3,6 @@ package shared_test
 import (
 	"context"
 	"errors"
-	"net"
 	"testing"
 	"time"
 
@@ -196,10 +195,7 @@ func TestObjects_C27_L10_SessionLost(t *testing.T) {
 
 // The hub goes, with all it knew, and another comes on its address.
 func TestObjects_C27_AnotherHub(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	addr := l.Addr().String()
-	l.Close()
+	addr := geartest.FreeAddrs(t, 1)[0]
 	const ttl = 400 * time.Millisecond
 	hub, err := distgear.Join(t.Context(), distgear.Config{Name: "hub", Serve: addr, TTL: ttl})
 	must(t, err)

@@ -13,7 +13,7 @@ func TestMain(m *testing.M) {
 
 // TestHello runs the program alone, as a cluster's hub, and as a node of it: nothing but the environment differs, and what it prints is the same.
 func TestHello(t *testing.T) {
-	const addr = "127.0.0.1:24822"
+	addr := geartest.FreeAddrs(t, 1)[0]
 	check := func(env ...string) *geartest.Process {
 		t.Helper()
 		p := geartest.Start(t, geartest.Child{Role: "hello", Env: env, Dir: t.TempDir(), Ready: "Oslo:"})
