@@ -262,25 +262,26 @@ func TestObjects_AContextEndsTheWaitForASilentHub(t *testing.T) {
 	semaphore, election := shared.NewSemaphore(there, "semaphore", 3), shared.NewElection(there, "election")
 
 	c.Cut(c.Name(0))
-	short := brief(t, 50)
+	// Each call has a context of its own. One that ends before its operation is sent leaves nothing unknown.
+	short := func() context.Context { return brief(t, 50) }
 	unknown := map[string]bool{"barrier": true, "put": true, "put all": true, "take": true, "take one": true, "take some": true, "transfer": true}
 	waits := map[string]<-chan error{
-		"acquire":      later(func() error { _, err := semaphore.Acquire(short, 2); return err }),
-		"try acquire":  later(func() error { _, _, err := semaphore.TryAcquire(short, 1); return err }),
-		"campaign":     later(func() error { _, err := election.Campaign(short, "x"); return err }),
-		"try campaign": later(func() error { _, _, err := election.TryCampaign(short, "x"); return err }),
-		"barrier":      later(func() error { _, _, err := shared.NewBarrier(there, "met", 3).Await(short); return err }),
-		"latch":        later(func() error { return shared.NewLatch(there, "ready", 3).Wait(short) }),
-		"wait group":   later(func() error { return shared.NewWaitGroup(there, "jobs").Wait(short) }),
-		"lock":         later(func() error { _, err := shared.NewMutex(there, "m").Lock(short); return err }),
-		"try lock":     later(func() error { _, _, err := shared.NewMutex(there, "m").TryLock(short); return err }),
-		"put":          later(func() error { return full.Put(short, 2) }),
-		"put all":      later(func() error { _, err := full.PutAll(short, 3, 4); return err }),
-		"take":         later(func() error { _, err := empty.Take(short); return err }),
-		"take one":     later(func() error { _, err := items.Take(short); return err }),
-		"take some":    later(func() error { _, err := items.TakeN(short, 2); return err }),
-		"transfer":     later(func() error { _, err := empty.Transfer(short, full); return err }),
-		"subscribe":    later(func() error { _, err := shared.NewTopic[int](there, "t").Subscribe(short, 0); return err }),
+		"acquire":      later(func() error { _, err := semaphore.Acquire(short(), 2); return err }),
+		"try acquire":  later(func() error { _, _, err := semaphore.TryAcquire(short(), 1); return err }),
+		"campaign":     later(func() error { _, err := election.Campaign(short(), "x"); return err }),
+		"try campaign": later(func() error { _, _, err := election.TryCampaign(short(), "x"); return err }),
+		"barrier":      later(func() error { _, _, err := shared.NewBarrier(there, "met", 3).Await(short()); return err }),
+		"latch":        later(func() error { return shared.NewLatch(there, "ready", 3).Wait(short()) }),
+		"wait group":   later(func() error { return shared.NewWaitGroup(there, "jobs").Wait(short()) }),
+		"lock":         later(func() error { _, err := shared.NewMutex(there, "m").Lock(short()); return err }),
+		"try lock":     later(func() error { _, _, err := shared.NewMutex(there, "m").TryLock(short()); return err }),
+		"put":          later(func() error { return full.Put(short(), 2) }),
+		"put all":      later(func() error { _, err := full.PutAll(short(), 3, 4); return err }),
+		"take":         later(func() error { _, err := empty.Take(short()); return err }),
+		"take one":     later(func() error { _, err := items.Take(short()); return err }),
+		"take some":    later(func() error { _, err := items.TakeN(short(), 2); return err }),
+		"transfer":     later(func() error { _, err := empty.Transfer(short(), full); return err }),
+		"subscribe":    later(func() error { _, err := shared.NewTopic[int](there, "t").Subscribe(short(), 0); return err }),
 	}
 	late := time.After(5 * time.Second) // the session would last for 30 s
 	for what, w := range waits {
