@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -39,21 +41,15 @@ func bought(t *testing.T, dir string, want ...string) {
 // TestAlone runs the program as one process: a yes, a no, and one that nobody decides.
 func TestAlone(t *testing.T) {
 	dir := t.TempDir()
-	in, say, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = in.Close() }() // it is read to its end
-	if _, err := say.WriteString("lamps-8 no bob too dear\nwhat?\ndesks-7 yes ann\ncars-1 yes ann\n"); err != nil {
-		t.Fatal(err)
-	}
-	if err := say.Close(); err != nil {
-		t.Fatal(err)
-	}
 	t.Setenv("DISTGEAR_HUB", "")
-	if err := run(t.Context(), &options{dir: dir, within: 1500 * time.Millisecond, purchases: []string{"desks-7", "lamps-8", "chairs-9"}}, in); err != nil {
-		t.Error(err)
-	}
+
+	// In a bubble, the deadline cannot pass while the decisions are still being read.
+	synctest.Test(t, func(t *testing.T) {
+		in := strings.NewReader("lamps-8 no bob too dear\nwhat?\ndesks-7 yes ann\ncars-1 yes ann\n")
+		if err := run(t.Context(), &options{dir: dir, within: time.Minute, purchases: []string{"desks-7", "lamps-8", "chairs-9"}}, in); err != nil {
+			t.Error(err)
+		}
+	})
 	bought(t, dir, "desks-7")
 }
 
