@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func join(t *testing.T, cfg distgear.Config, dir string, f *Faults, ls ...string
 	for _, x := range ls {
 		l[x] = "yes"
 	}
-	cfg.Labels, cfg.Logger, cfg.TTL = l, quiet(), time.Second
+	cfg.Labels, cfg.Logger, cfg.TTL = l, quiet(), cmp.Or(cfg.TTL, time.Second)
 	n, err := distgear.Join(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +104,8 @@ func alone(t *testing.T) *place {
 // clustered is a hub with the storage and, over loopback, two worker nodes and a proxy node.
 func clustered(t *testing.T) *place {
 	w := newPlace(t)
-	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "storage"}, w.dir, w.faults, "storage")
+	const ttl = 10 * time.Second // no node is to be lost here, even if the machine stalls
+	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "storage", TTL: ttl}, w.dir, w.faults, "storage")
 	for name, label := range map[cluster.NodeName]string{"worker-1": "worker", "worker-2": "worker", "proxy": "proxy"} {
 		join(t, distgear.Config{Hub: w.n.HubURL(), Name: name}, "", w.faults, label)
 	}
