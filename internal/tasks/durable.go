@@ -84,7 +84,7 @@ type ledgerQueue struct {
 	inFlight []*submitOp              // unanswered submissions, oldest first
 	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
 	pending  int                      // entries of tasks that this node submitted
-	idle     chan struct{}            // closed when pending is 0; nil: nobody waits
+	idle     chan struct{}            // closed when isIdle; nil: nobody waits
 	batches  map[*batchWatch]struct{}
 
 	retryArmed bool            // a timer will call retry
@@ -110,6 +110,7 @@ type ledgerQueue struct {
 
 	buf      []byte         // scratch
 	deferred []deferredCall // to be called by unlock
+	calling  int            // goroutines that are making deferred calls
 }
 
 // deferredCall is a call that waits until mu is released. Most end a job; for the others j is nil.
@@ -156,7 +157,13 @@ func (q *ledgerQueue) newTaskID() string {
 
 // unlock wakes the goroutines whose wait is over, unlocks mu, and makes the deferred calls.
 func (q *ledgerQueue) unlock() {
-	if q.pending == 0 && q.idle != nil {
+	ended := q.deferred
+	q.deferred = nil
+	if len(ended) > 0 {
+		q.calling++
+	}
+
+	if q.idle != nil && q.isIdle() {
 		close(q.idle)
 		q.idle = nil
 	}
@@ -164,15 +171,23 @@ func (q *ledgerQueue) unlock() {
 		close(q.settled)
 		q.settled = nil
 	}
-
-	ended := q.deferred
-	q.deferred = nil
 	q.mu.Unlock()
+	if len(ended) == 0 {
+		return
+	}
 
 	for _, x := range ended {
 		x.call(x.j)
 	}
+
+	q.mu.Lock()
+	q.calling--
+	q.unlock()
 }
+
+// isIdle reports whether the tasks that this node submitted have ended, and unlock is not about to
+// end their jobs.
+func (q *ledgerQueue) isIdle() bool { return q.pending == 0 && q.calling == 0 }
 
 // afterUnlock defers call(j) until mu is released.
 func (q *ledgerQueue) afterUnlock(j *Job, call func(*Job)) {

@@ -63,6 +63,9 @@ func worksDurably(n *distgear.Node, concurrency int, actions ...distgear.Handler
 	return err
 }
 
+// longTTL configures a cluster that loses no node: its sessions outlast a stall of the machine.
+func longTTL(c *distgear.Config) { c.TTL = 20 * time.Second }
+
 // durableCluster is a hub and two nodes of this process that work.
 func durableCluster(t *testing.T, configure func(*distgear.Config), actions ...distgear.Handler) (*geartest.Cluster, *executor.Executor) {
 	t.Helper()

@@ -176,7 +176,7 @@ func (q *ledgerQueue) handleWatchAnswer(e *durableEntry, o *proto.Output) {
 func (d *DurableQueue) Await(ctx context.Context) error {
 	q := d.q
 	q.mu.Lock()
-	if q.pending == 0 {
+	if q.isIdle() {
 		q.mu.Unlock()
 		return nil
 	}

@@ -79,7 +79,8 @@ type FastQueue struct {
 	lastSample rateSample
 	ctx        context.Context // until the node has left
 	cancel     context.CancelFunc
-	fetches    map[string]*batchFetches // by batch
+
+	endingBatches map[string]*batchEnding // by batch
 }
 
 // blockedSubmission is a submission that waits for capacity.
@@ -105,7 +106,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *FastQ
 		remotes:        map[transport.ID]*remoteNode{},
 		blocked:        map[uint64]*blockedSubmission{},
 		batches:        map[uint64]func(BatchEnd){},
-		fetches:        map[string]*batchFetches{},
+		endingBatches:  map[string]*batchEnding{},
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 
@@ -590,7 +591,9 @@ func (f *FastQueue) unlock() {
 	f.mu.Unlock()
 
 	for _, j := range ended {
-		if !f.endJob(j) {
+		if f.endJob(j) {
+			f.releaseBatch(j)
+		} else {
 			n--
 		}
 	}

@@ -211,7 +211,6 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 		_ = f.state.Cancel(&f.out, t)
 	case t.Outcome == taskqueue.OK:
 		j.cause = nil
-		f.countFetch(j)
 	case t.Cause == taskqueue.CauseDeadline:
 		j.lastReport, j.cause = nil, fault.Marked(fmt.Errorf("%w: task %s of %s: no worker was free before its deadline", fault.ErrQueueTimeout, j.ID(), j.spec.Kind), fault.Mark{NeverRan: true})
 	case t.Cause == taskqueue.CauseCancelled && errors.Is(j.cause, fault.ErrCancelled): // not by a queue that closes
@@ -227,6 +226,7 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 	if j.counted {
 		f.pending--
 	}
+	f.holdBatch(j)
 	f.ended = append(f.ended, j)
 }
 

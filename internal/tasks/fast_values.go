@@ -74,28 +74,43 @@ func (f *FastQueue) deleteResult(rep *wire.Report) {
 	}
 }
 
-// batchFetches counts the jobs of a batch whose results are being fetched. The batch's watchers are
-// notified after these jobs have ended.
-type batchFetches struct {
+// batchEnding counts the jobs of a batch whose tasks have ended, but whose End has not returned.
+// Several goroutines end them, so the last of these notifies the batch's watchers.
+type batchEnding struct {
 	jobs      int
 	callbacks []func()
 }
 
-// countFetch counts a job of a batch in fetches if its result must be fetched.
-func (f *FastQueue) countFetch(j *Job) {
-	if _, ok := j.lastReport.resultRef(); !ok || j.spec.Batch == "" {
+// holdBatch holds back the watchers of the job's batch, if it has one, until releaseBatch.
+func (f *FastQueue) holdBatch(j *Job) {
+	if j.spec.Batch == "" {
 		return
 	}
 
-	if f.fetches[j.spec.Batch] == nil {
-		f.fetches[j.spec.Batch] = &batchFetches{}
+	if f.endingBatches[j.spec.Batch] == nil {
+		f.endingBatches[j.spec.Batch] = &batchEnding{}
 	}
-	f.fetches[j.spec.Batch].jobs++
+	f.endingBatches[j.spec.Batch].jobs++
+}
+
+// releaseBatch undoes holdBatch when the job has ended. It is called without mu.
+func (f *FastQueue) releaseBatch(j *Job) {
+	if j.spec.Batch == "" {
+		return
+	}
+
+	f.mu.Lock()
+	defer f.unlock()
+	e := f.endingBatches[j.spec.Batch]
+	if e.jobs--; e.jobs == 0 {
+		delete(f.endingBatches, j.spec.Batch)
+		f.endedBatches = append(f.endedBatches, e.callbacks...)
+	}
 }
 
 // endBatch queues the notification of a batch's watcher behind the ends of its jobs.
 func (f *FastQueue) endBatch(batch string, notify func()) {
-	if e := f.fetches[batch]; e != nil {
+	if e := f.endingBatches[batch]; e != nil {
 		e.callbacks = append(e.callbacks, notify)
 		return
 	}
@@ -125,16 +140,5 @@ func (x *fastResultFetch) Run() {
 		j.Report(f.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: b}, x.node)
 	}
 	f.jobsEnded(1)
-
-	if j.spec.Batch == "" {
-		return
-	}
-	f.mu.Lock()
-	defer f.unlock()
-	if e := f.fetches[j.spec.Batch]; e != nil {
-		if e.jobs--; e.jobs == 0 {
-			delete(f.fetches, j.spec.Batch)
-			f.endedBatches = append(f.endedBatches, e.callbacks...)
-		}
-	}
+	f.releaseBatch(j)
 }
