@@ -74,7 +74,9 @@ func (s *callState) chooseNode(n *Node, kind string) (err error) {
 	if n.left.Load() {
 		return ErrLeft
 	}
-	s.at, err = n.placement.Find(s.target, kind, "", s.at.Life)
+	if s.at, err = n.placement.Find(s.target, kind, "", s.at.Life); err != nil {
+		s.at.Life = runs.EarlierLife
+	}
 	return err
 }
 

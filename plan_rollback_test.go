@@ -361,6 +361,34 @@ func TestPlan_S14_ComesBack(t *testing.T) {
 	}
 }
 
+// A node that is back is waited for until it has added its handlers.
+func TestPlan_S14_HandlersComeLater(t *testing.T) {
+	t.Parallel()
+	w := nodes(t, nil)
+	back := w.Name(0)
+	if err := w.Node(back).Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	w.Await(back, cluster.Left)
+
+	w.driveHere()
+	f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
+		p := plan{Name: "p"}
+		w.op.Step(&p, distgear.On(back), "a").Named("a")
+		return "", r.Do(ctx, &p)
+	})
+	w.until(f.ID(), "waiting for the node", func(r record.Run) bool { return state(r, "a") == "running" })
+
+	n := joined(t, distgear.Config{Name: back, Hub: w.Here().HubURL()})
+	w.until(f.ID(), "waiting for the handler", func(r record.Run) bool { return strings.Contains(r.Plans[0].Steps[0].Error, "does not handle") })
+	if err := n.Handle(w.action("op", n)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.wait(f); err != nil || w.count("do a") != 1 {
+		t.Errorf("got %v, %q", err, w.journal())
+	}
+}
+
 // One that does not come back: it never ran.
 func TestPlan_S14_DoesNotComeBack(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
+	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -22,6 +23,10 @@ const (
 	PlacementGrace = 5 * time.Second
 	// PlacementRetry is how long a step that found no node waits before it looks again.
 	PlacementRetry = 100 * time.Millisecond
+
+	// EarlierLife stands for the previous life of a node that a step or a call has waited for. When the
+	// node is back, the wait then goes on until the node has added its handlers.
+	EarlierLife = ^transport.ID(0)
 )
 
 // drive executes one plan. It feeds a plan.Machine with reports, cancellations and operators'
@@ -365,7 +370,11 @@ func (d *drive) dispatch(i int) {
 	}
 
 	d.traceStep(i, false)
-	at, err := d.host.PlaceCommand(s.Target, s.Kind, d.run.joining(), t.at.Life)
+	previous := t.at.Life
+	if previous == 0 && t.graceEnd != 0 {
+		previous = EarlierLife
+	}
+	at, err := d.host.PlaceCommand(s.Target, s.Kind, d.run.joining(), previous)
 	if err != nil {
 		d.retryPlacement(i, err)
 		return
