@@ -70,7 +70,7 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 		}
 		return 0, ctx.Err()
 	}}
-	n := start(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
+	n := start(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
 
 	f, err := fill.Raise(t.Context(), n, 0)
 	if err != nil {

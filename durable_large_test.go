@@ -34,7 +34,7 @@ func TestDurable_D10_LargeValues(t *testing.T) {
 		}
 		return b.Result()
 	}}
-	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{double, event} }}
+	hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{double, event} }}
 	body := func(t *testing.T, n *distgear.Node) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()

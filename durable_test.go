@@ -79,7 +79,7 @@ func TestDurable_FailedAfterItWaited(t *testing.T) {
 
 // placements runs a body alone, and on three nodes of a cluster.
 func placements(t *testing.T, o *order, body func(t *testing.T, n *distgear.Node)) {
-	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }}
+	hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
 	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
 }
@@ -287,7 +287,7 @@ func TestDurable_S16_NestedIsUndone(t *testing.T) {
 			}
 			return s.Result()
 		}}
-		hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, bad, outer} }}
+		hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, bad, outer} }}
 		body := func(t *testing.T, n *distgear.Node) {
 			o.paid.Store(0)
 			o.shipped.Store(0)
@@ -322,7 +322,7 @@ func TestDurable_LeavingGivesRunsAway(t *testing.T) {
 		}
 		return int(o.paid.Add(1)), context.Cause(ctx)
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := geartest.StartCluster(t, geartest.Nodes{Configure: longTTL, Handlers: func(n *distgear.Node) []distgear.Handler {
 		if n.Name() == "node-3" {
 			return []distgear.Handler{wait}
 		}

@@ -57,6 +57,10 @@ type world struct {
 // slow is a time-to-live that a busy machine does not exceed, for tests that lose no node.
 const slow = 20 * time.Second
 
+// longTTL configures a cluster that loses no node. With geartest's own time-to-live, a stall of a
+// second makes nodes suspect, and ends their leases and the actions that they run.
+func longTTL(c *distgear.Config) { c.TTL = slow }
+
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, does: map[string]doFunc{}, undoes: map[string]undoFunc{}, plans: map[string]planFunc{}, changed: make(chan struct{})}
 	w.op, w.bare, w.event = w.action("op", nil), w.action("bare", nil), w.events("run", nil)
@@ -73,7 +77,7 @@ func alone(t *testing.T) *world {
 // nodes is a world of a hub and three nodes; change may change what it is made of.
 func nodes(t *testing.T, change func(*geartest.Nodes)) *world {
 	w := newWorld(t)
-	ns := geartest.Nodes{Handlers: w.handlers, Configure: func(c *distgear.Config) { c.TTL = slow }}
+	ns := geartest.Nodes{Handlers: w.handlers, Configure: longTTL}
 	if change != nil {
 		change(&ns)
 	}

@@ -17,7 +17,7 @@ import (
 func TestRuns_Pages(t *testing.T) {
 	const many = 1200 // a page has about 500
 	event := &distgear.Event[int, int]{Name: "later", Durable: true, On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
-	hs := geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}
+	hs := geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}
 	body := func(t *testing.T, n *distgear.Node) {
 		raise := func(id string, opts ...distgear.RaiseOption) {
 			f, err := event.Raise(t.Context(), n, 7, append(opts, distgear.ID(id))...)
@@ -111,7 +111,7 @@ func TestRuns_ListedWhenUndoneByTheirParent(t *testing.T) {
 		event := *o.event
 		event.Durable = durable
 		o.event = &event
-		hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, &event, bad, outer} }}
+		hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, &event, bad, outer} }}
 		t.Run(fmt.Sprint("durable ", durable, ", alone"), func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
 		t.Run(fmt.Sprint("durable ", durable, ", nodes"), func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
 	}

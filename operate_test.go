@@ -44,7 +44,7 @@ func resolveStuck(t *testing.T, owned bool) {
 		bad.Step(&p, distgear.Any(), 0, keep.Step(&p, distgear.Any(), in))
 		return 0, r.Do(ctx, &p)
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(n *distgear.Node) []distgear.Handler {
 		if n.Name() == "node-1" {
 			return []distgear.Handler{event}
 		}
@@ -112,7 +112,7 @@ func TestDurable_D5_Fork(t *testing.T) {
 		}
 		return s.Result()
 	}
-	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, check} }}
+	hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, check} }}
 	body := func(t *testing.T, n *distgear.Node) {
 		fails.Store(true)
 		o.paid.Store(0)
@@ -191,7 +191,7 @@ func TestRuns_ListedWhenTheirNodeHasLeft(t *testing.T) {
 		}
 		return in, nil
 	}
-	w := geartest.StartCluster(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }})
+	w := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	want := map[record.RunID]record.RunState{"waits": record.Cancelled, "fails": record.RolledBack, "ends": record.OK}

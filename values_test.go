@@ -94,7 +94,9 @@ func TestUndeliverableValues(t *testing.T) {
 			check(t, "a durable event", want, err)
 		}
 	})
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, geartest.Nodes{Count: 1, Handlers: handlers})) })
+	t.Run("nodes", func(t *testing.T) {
+		body(t, geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: handlers}))
+	})
 }
 
 // An input that cannot be sent is refused at once, whatever Retries says.
@@ -169,7 +171,7 @@ func TestEncodeAll(t *testing.T) {
 	read := &distgear.Action[string, reading]{Name: "read", Do: func(context.Context, string) (reading, error) { return reading{20, now}, nil }}
 	page := &distgear.Action[string, string]{Name: "page", Do: func(context.Context, string) (string, error) { return strings.Repeat("x", distgear.MaxPayload+1), nil }}
 	broken := &distgear.Action[float64, bool]{Name: "broken", Do: func(_ context.Context, x float64) (bool, error) { return math.IsNaN(x), nil }}
-	nodes := geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{read, page, broken} }}
+	nodes := geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{read, page, broken} }}
 	encoded := nodes
 	encoded.EncodeAll = true
 

@@ -14,10 +14,14 @@ import (
 	"github.com/distgear/distgear/geartest"
 )
 
+// longTTL configures a cluster that loses no node. With geartest's own time-to-live, a stall of a
+// second ends the leases of nodes, which cancels the tasks that they run.
+func longTTL(c *distgear.Config) { c.TTL = 20 * time.Second }
+
 // workers starts a cluster with processes that work, and the pool of the hub's node.
-func workers(t testing.TB, count int) *pool {
+func workers(t testing.TB, count int, configure func(*distgear.Config)) *pool {
 	t.Helper()
-	c := geartest.StartCluster(t, geartest.Nodes{Count: count, Role: "worker"})
+	c := geartest.StartCluster(t, geartest.Nodes{Count: count, Role: "worker", Configure: configure})
 	p := &pool{Executor: executor.New(c.Here(), poolName), c: c, n: c.Here(), workers: count}
 	p.await(t, count)
 	return p
@@ -33,7 +37,7 @@ func (p *pool) await(t testing.TB, count int) {
 
 // TestWorkerKilled: idempotent tasks go to another worker, others are unknown.
 func TestWorkerKilled(t *testing.T) {
-	p := workers(t, 2)
+	p := workers(t, 2, nil)
 	ctx := t.Context()
 	var again, once []*executor.Future[string]
 	for range 4 { // two in each worker
@@ -115,7 +119,7 @@ func TestSuspectWorker(t *testing.T) {
 
 // TestWorkersComeAndGo: nodes that work join and leave while tasks run; none is lost.
 func TestWorkersComeAndGo(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return nil }})
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return nil }})
 	ex := executor.New(c.Here(), "come-and-go")
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
@@ -169,7 +173,7 @@ func TestWorkersComeAndGo(t *testing.T) {
 
 // TestWorkerLeaves: a node that leaves finishes what runs and gives back the rest.
 func TestWorkerLeaves(t *testing.T) {
-	p := workers(t, 2)
+	p := workers(t, 2, longTTL)
 	var fs []*executor.Future[string]
 	for range 40 {
 		f, err := executor.Submit(t.Context(), p.Executor, slowOnce, 20)
@@ -222,7 +226,7 @@ func TestSubmitterGone(t *testing.T) {
 
 // TestUnreadable: an input that the worker's action does not take is an error.
 func TestUnreadable(t *testing.T) {
-	p := workers(t, 1)
+	p := workers(t, 1, longTTL)
 	text := &distgear.Action[string, string]{Name: double.Name, Do: func(context.Context, string) (string, error) { return "", nil }}
 	_, err := wait2(executor.Submit(t.Context(), p.Executor, text, "seven"))(t)
 	if !errors.Is(err, distgear.ErrInvalid) || distgear.OutcomeOf(err) != distgear.NeverRan {
@@ -235,7 +239,7 @@ func TestUnreadable(t *testing.T) {
 
 // BenchmarkAway is one submitter and two processes that work.
 func BenchmarkAway(b *testing.B) {
-	p := workers(b, 2)
+	p := workers(b, 2, longTTL)
 	ctx := context.Background()
 	const window = 20_000
 	fs := make([]*executor.Future[int], window)

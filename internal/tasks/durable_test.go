@@ -67,11 +67,11 @@ func worksDurably(n *distgear.Node, concurrency int, actions ...distgear.Handler
 func longTTL(c *distgear.Config) { c.TTL = 20 * time.Second }
 
 // durableCluster is a hub and two nodes of this process that work.
-func durableCluster(t *testing.T, configure func(*distgear.Config), actions ...distgear.Handler) (*geartest.Cluster, *executor.Executor) {
+func durableCluster(t *testing.T, actions ...distgear.Handler) (*geartest.Cluster, *executor.Executor) {
 	t.Helper()
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait) // when all have left
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: configure, Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(n *distgear.Node) []distgear.Handler {
 		wg.Go(func() {
 			if err := worksDurably(n, slots, actions...); err != nil {
 				t.Errorf("work: %v", err)
@@ -83,7 +83,7 @@ func durableCluster(t *testing.T, configure func(*distgear.Config), actions ...d
 }
 
 func TestDurable_Results(t *testing.T) {
-	_, ex := durableCluster(t, nil, works...)
+	_, ex := durableCluster(t, works...)
 	ins := make([]int, 5000)
 	for i := range ins {
 		ins[i] = i
@@ -104,7 +104,7 @@ func TestDurable_Results(t *testing.T) {
 
 // TestDurable_Found: a task is found by its ID from another node, before and after its end.
 func TestDurable_Found(t *testing.T) {
-	c, ex := durableCluster(t, nil, works...)
+	c, ex := durableCluster(t, works...)
 	there := durably.New(c.Node(c.Name(0)), durableName)
 	f, err := executor.Submit(t.Context(), ex, slow, 50, executor.ID("s"))
 	if err != nil {
@@ -132,7 +132,7 @@ func TestDurable_Large(t *testing.T) {
 		}
 		return b, nil
 	}}
-	_, ex := durableCluster(t, nil, echo)
+	_, ex := durableCluster(t, echo)
 	for _, n := range []int{1, 64 << 10, 64<<10 + 1, 900 << 10, 8 << 20} {
 		in := make([]byte, n)
 		in[n-1] = 7
@@ -158,7 +158,7 @@ func TestDurable_Large(t *testing.T) {
 
 // TestDurable_Stats: what the hub says of an executor, and a pause.
 func TestDurable_Stats(t *testing.T) {
-	_, ex := durableCluster(t, nil, works...)
+	_, ex := durableCluster(t, works...)
 	ctx := t.Context()
 	geartest.Eventually(t, 0, "workers are there", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Workers == 2 && s.Slots == 2*slots })
 	if err := ex.Pause(ctx, "lunch"); err != nil {
@@ -187,7 +187,7 @@ func TestDurable_Stats(t *testing.T) {
 
 // TestDurable_Cancel: what waits ends at once, what runs when it heeds its context.
 func TestDurable_Cancel(t *testing.T) {
-	_, ex := durableCluster(t, nil, works...)
+	_, ex := durableCluster(t, works...)
 	var fs []*executor.Future[string]
 	for range 2*slots + 3 {
 		f, err := executor.Submit(t.Context(), ex, slow, 60_000)
@@ -262,7 +262,7 @@ func TestDurable_Full(t *testing.T) {
 
 // TestDurable_Schedule: a schedule fires, each time once, whoever reads it.
 func TestDurable_Schedule(t *testing.T) {
-	c, ex := durableCluster(t, nil, works...)
+	c, ex := durableCluster(t, works...)
 	ctx := t.Context()
 	if err := executor.Every(ctx, ex, "often", "@every 1s", double, 21); err != nil {
 		t.Fatal(err)

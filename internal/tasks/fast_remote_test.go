@@ -21,7 +21,7 @@ import (
 // in memory, is stored again. That does not count as an attempt.
 func TestFast_StoredInputIsGone(t *testing.T) {
 	size := &distgear.Action[string, int]{Name: "size", Do: func(_ context.Context, s string) (int, error) { return len(s), nil }}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
 	node := c.Node(c.Name(0)).Room()
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"size": size}, false))()
 
