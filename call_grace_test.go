@@ -57,17 +57,20 @@ func TestLeave_RefusesWhoHasNotHeard(t *testing.T) {
 	const before, after = 100, 150 // calls, two milliseconds apart: a quarter of those before come too late
 	answers := make(chan error, before+after)
 	for i := range before + after {
-		if i == before {
+		switch i {
+		case before:
+			geartest.Eventually(t, patience, "the first calls are answered", func() bool { return len(answers) >= before/4 })
 			go func() { left <- w.Node("node-1").Leave(ctx) }()
+		case before + after/2: // the remaining calls cannot run
+			if err := <-left; err != nil {
+				t.Error(err)
+			}
 		}
 		go func() {
 			_, err := w.op.Call(ctx, from, w.on(0), fmt.Sprint(i))
 			answers <- err
 		}()
 		<-tick.C
-	}
-	if err := <-left; err != nil {
-		t.Error(err)
 	}
 	outcomes := map[distgear.Outcome]int{}
 	for range before + after {

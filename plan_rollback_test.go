@@ -8,11 +8,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/record"
 )
 
@@ -231,8 +233,11 @@ func TestPlan_S11_CancelInRollback(t *testing.T) {
 
 // A deadline counts forward time only.
 func TestPlan_S11_Deadline(t *testing.T) {
-	both(t, func(t *testing.T, w *world) {
+	// expire is called while step b runs, with the context of the run.
+	body := func(t *testing.T, w *world, expire func(run context.Context)) {
+		runCtx := make(chan context.Context, 1) // of the one run
 		w.do("b", func(ctx context.Context, _ cluster.NodeName) (string, error) {
+			expire(<-runCtx)
 			<-ctx.Done()
 			return "", context.Cause(ctx)
 		})
@@ -242,15 +247,22 @@ func TestPlan_S11_Deadline(t *testing.T) {
 			}
 			return nil
 		})
+
 		var planned error
 		brief := w.events("run", nil)
-		brief.Timeout = 100 * time.Millisecond
+		brief.Timeout = patience / 2
 		f := w.raiseAs(brief, func(ctx context.Context, r *distgear.Run) (string, error) {
+			if at, ok := ctx.Deadline(); !ok || time.Until(at) > brief.Timeout {
+				t.Errorf("the run's deadline is %v", at)
+			}
+			runCtx <- ctx
+
 			p := plan{Rollback: true}
 			w.op.Step(&p, w.on(1), "b", w.op.Step(&p, w.on(0), "a"))
 			planned = r.Do(ctx, &p)
 			return "", planned
 		})
+
 		if _, err := w.wait(f); !errors.Is(err, distgear.ErrTimeout) || !errors.Is(planned, distgear.ErrTimeout) {
 			t.Errorf("got %v from %v", err, planned)
 		}
@@ -258,6 +270,13 @@ func TestPlan_S11_Deadline(t *testing.T) {
 		if rec := w.record(f.ID()); rec.State != record.RolledBack {
 			t.Errorf("the run is %s", rec.State)
 		}
+	}
+
+	t.Run("alone", func(t *testing.T) { // the bubble's clock reaches the deadline when b waits
+		synctest.Test(t, func(t *testing.T) { body(t, alone(t), func(context.Context) {}) })
+	})
+	t.Run("nodes", func(t *testing.T) { // b does what the timer does: a short timeout might pass before b
+		body(t, nodes(t, nil), func(run context.Context) { run.(*runner.Context).Cancel(context.DeadlineExceeded) })
 	})
 }
 

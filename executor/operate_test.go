@@ -126,7 +126,7 @@ func TestOps_ElsewhereInMemory(t *testing.T) {
 // TestOps_Parked: what runs is parked by hand, retried and cancelled; its history stays.
 func TestOps_Parked(t *testing.T) {
 	hub := memberOf(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	cfg := executor.Config{Durable: true, Grace: time.Millisecond}
+	cfg := executor.Config{Durable: true}
 	ctx := t.Context()
 	began := make(chan struct{}, 1)
 	once := &distgear.Action[int, int]{Name: "once", Do: func(ctx context.Context, _ int) (int, error) {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -240,6 +241,10 @@ func TestShutdownNow(t *testing.T) {
 // TestWork: it gives back what has not started and finishes what runs, first as it
 // likes, then cancelled.
 func TestWork(t *testing.T) {
+	synctest.Test(t, testWork) // on a real clock, a cancelled task may need longer than Grace to return
+}
+
+func testWork(t *testing.T) {
 	ex := executor.Config{Grace: 30 * time.Millisecond}.New(alone(t), "work")
 	g := newGate()
 	stop := worksOn(t, ex, 1, g.act)
