@@ -310,7 +310,7 @@ func (c *chaos) raise(ctx context.Context, random *rand.Rand, raiser int) {
 	for i := 0; ctx.Err() == nil; i++ {
 		id := fmt.Sprintf("s-%d-%d", raiser, i)
 		s := &stormy{in: storm{Dir: filepath.Join(c.dir, id), Signal: random.IntN(8) == 0, Clean: random.IntN(2) == 0}}
-		if random.IntN(3) == 0 {
+		if random.IntN(3) == 0 || raiser == 0 && i == 0 { // one fails, however few the faults let through
 			s.in.Fail = string("abcde"[random.IntN(5)])
 		}
 		if random.IntN(8) == 0 {

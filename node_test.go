@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -456,12 +455,7 @@ func TestHubComesBack(t *testing.T) {
 		}
 		return n
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	_ = l.Close()
+	addr := geartest.FreeAddrs(t, 1)[0] // no other socket takes it while the hub is away
 	echo := func(n *distgear.Node) *action {
 		return &action{Name: "echo", Timeout: time.Second, Queue: time.Second, Do: func(_ context.Context, in string) (string, error) { return in, nil }}
 	}

@@ -89,8 +89,8 @@ func TestSchedule(t *testing.T) {
 		}
 		all := raised()
 		slices.Sort(all)
-		if len(slices.Compact(all)) != len(raised()) {
-			t.Errorf("a time has two runs: %v", raised())
+		if len(slices.Compact(slices.Clone(all))) != len(all) {
+			t.Errorf("a time has two runs: %v", all)
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })

@@ -72,10 +72,11 @@ func TestWorkerWithoutTheAction(t *testing.T) {
 func TestWorkerSlots(t *testing.T) {
 	open, began := make(chan struct{}), make(chan struct{}, 100)
 	var now, most atomic.Int64
+	var mu sync.Mutex // a smaller count must not overwrite a larger one
 	w := NewWorker(testNode(t), 3, map[string]any{"x": func(context.Context) {
-		if n := now.Add(1); n > most.Load() {
-			most.Store(n)
-		}
+		mu.Lock()
+		most.Store(max(most.Load(), now.Add(1)))
+		mu.Unlock()
 		began <- struct{}{}
 		<-open
 		now.Add(-1)
