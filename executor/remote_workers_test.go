@@ -117,23 +117,33 @@ func TestSuspectWorker(t *testing.T) {
 	c.Heal(c.Name(0)) // so that it need not wait when it ends
 }
 
+// notifying returns an action like a that calls began before each attempt.
+func notifying[Out any](a *distgear.Action[int, Out], began func()) *distgear.Action[int, Out] {
+	return &distgear.Action[int, Out]{Name: a.Name, Idempotent: a.Idempotent, Do: func(ctx context.Context, in int) (Out, error) {
+		began()
+		return a.Do(ctx, in)
+	}}
+}
+
 // TestWorkersComeAndGo: nodes that work join and leave while tasks run; none is lost.
 func TestWorkersComeAndGo(t *testing.T) {
 	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return nil }})
 	ex := executor.New(c.Here(), "come-and-go")
 	var wg sync.WaitGroup
-	stop := make(chan struct{})
+	working, stop := context.WithCancel(t.Context())
+	defer stop()
 	for i := range 2 {
 		w := executor.New(c.Node(c.Name(i)), "come-and-go")
 		wg.Go(func() {
-			for round := 0; ; round++ {
-				select {
-				case <-stop:
-					return
-				default:
+			for round := 0; working.Err() == nil; round++ {
+				// Every other worker counts its time from its first task. On a slow machine, the others may
+				// all be gone before a task reaches them.
+				ctx, cancel := context.WithCancel(working)
+				countDown := sync.OnceFunc(func() { time.AfterFunc(time.Duration(5+7*i+round%5)*time.Millisecond, cancel) })
+				if round%2 == 0 {
+					countDown()
 				}
-				ctx, cancel := context.WithTimeout(context.Background(), time.Duration(5+7*i+round%5)*time.Millisecond)
-				if err := w.Work(ctx, 1+round%3, double, slowOnce); err != nil {
+				if err := w.Work(ctx, 1+round%3, notifying(double, countDown), notifying(slowOnce, countDown)); err != nil {
 					t.Error(err)
 				}
 				cancel()
@@ -167,7 +177,7 @@ func TestWorkersComeAndGo(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	close(stop)
+	stop()
 	wg.Wait()
 }
 
