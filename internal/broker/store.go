@@ -55,8 +55,14 @@ type Cluster struct {
 // the log. The server makes one attempt a second.
 const routeReports = 60
 
-// syncInterval is how often the tier File syncs. It has no measurable cost.
-const syncInterval = 100 * time.Millisecond
+const (
+	// syncInterval is how often the tier File syncs. It has no measurable cost.
+	syncInterval = 100 * time.Millisecond
+
+	// upkeepInterval takes its place in the other tiers, where NATS only compacts and closes files
+	// then. NATS starts that timer without a lock, so a short one races with the opening of a store.
+	upkeepInterval = 10 * time.Second
+)
 
 // catchUpWindow is how many bytes may be on their way to servers that copy a log. Both ends hold them
 // several times over. It fills 10 Gbit/s up to a round trip of 6 ms.
@@ -163,7 +169,9 @@ func (s *Server) configureStore(opts *server.Options, cfg *ServerConfig) (err er
 	opts.JetStream = true
 	opts.StoreDir = dir
 	opts.DisableJetStreamBanner = true
-	opts.SyncInterval = syncInterval
+	if opts.SyncInterval = upkeepInterval; cfg.Tier == File {
+		opts.SyncInterval = syncInterval
+	}
 	opts.SyncAlways = cfg.Tier == Sync
 	opts.JetStreamMaxStore = cmp.Or(cfg.MaxStore, cfg.nearlyFull)
 	opts.JetStreamMaxCatchup = catchUpWindow
