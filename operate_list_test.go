@@ -116,3 +116,39 @@ func TestRuns_ListedWhenUndoneByTheirParent(t *testing.T) {
 		t.Run(fmt.Sprint("durable ", durable, ", nodes"), func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
 	}
 }
+
+// A run that only the ledger has is found, listed and cancelled also when the ledger is slow.
+func TestRuns_SlowLedger(t *testing.T) {
+	t.Parallel()
+	event := &distgear.Event[int, int]{Name: "later", Durable: true, On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Proxied: true, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler {
+		return []distgear.Handler{event}
+	}})
+	n := c.Node(c.Name(0))
+	f, err := event.Raise(t.Context(), n, 7, distgear.Delay(time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c.Proxy(c.Name(0)).Delay(550 * time.Millisecond) // each way: an answer takes over a second
+	defer c.Proxy(c.Name(0)).Delay(0)
+
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if _, err := n.FindRun(t.Context(), f.ID()); err != nil {
+			t.Errorf("FindRun: %v", err)
+		}
+	})
+	wg.Go(func() {
+		for r, err := range n.Runs(t.Context()) {
+			if err == nil && r.ID == f.ID() {
+				return
+			}
+		}
+		t.Error("the run is not listed")
+	})
+	if err := n.CancelRun(t.Context(), f.ID()); err != nil {
+		t.Errorf("CancelRun: %v", err)
+	}
+	wg.Wait()
+}

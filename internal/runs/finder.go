@@ -23,8 +23,10 @@ import (
 )
 
 const (
-	// ledgerTimeout is how long a Finder waits for the ledger, which may be unreachable.
-	ledgerTimeout = time.Second
+	// The ledger may be unreachable. A Finder waits ledgerTimeout for it if a node can answer instead,
+	// and ledgerPatience if only the ledger can: it may just be busy, or the journal long.
+	ledgerTimeout  = time.Second
+	ledgerPatience = 5 * time.Second
 
 	// Watch polls a durable run every minWatchInterval, and slows down to maxWatchInterval while
 	// nothing changes: each poll is an operation on the ledger.
@@ -59,7 +61,7 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDu
 		err error
 	}
 
-	bounded, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	bounded, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 	ledger := make(chan answer, 1)
 	go func() { // ends with bounded
@@ -73,7 +75,10 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDu
 	defer stopAsking()
 	go func() { // ends with asking
 		var a answer
-		a.rec, a.err = f.Registry.Find(asking, id)
+		if a.rec, a.err = f.Registry.Find(asking, id); a.err == nil {
+			hurry := time.AfterFunc(ledgerTimeout, cancel)
+			context.AfterFunc(asking, func() { hurry.Stop() })
+		}
 		nodes <- a
 	}()
 
@@ -243,7 +248,7 @@ func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
 
 // list returns a page of the ledger's runs and the cursor of the next page.
 func (f Finder) list(ctx context.Context, after string) ([]proto.TaskState, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 	return f.Durable.List(ctx, after)
 }
@@ -334,22 +339,40 @@ func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run
 
 // Cancel cancels a run, wherever it is.
 func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
-	bounded, cancel := context.WithTimeout(ctx, ledgerTimeout)
-	defer cancel()
-	ledgerErr := f.Durable.OperateAndWait(bounded, ctx, string(id), durable.Cancel)
-	switch {
-	case errors.Is(ledgerErr, durable.ErrUnread): // the run may not be durable
-	case errors.Is(ledgerErr, durable.ErrParked), durable.IsDiskFull(ledgerErr):
+	decided, ledgerErr := f.cancelInLedger(ctx, id, ledgerTimeout)
+	if decided {
 		return ledgerErr
-	case ledgerErr == nil, errors.Is(ledgerErr, fault.ErrInvalid): // it has ended
-		return nil
 	}
 
 	err := f.Registry.Cancel(ctx, id)
-	if errors.Is(err, fault.ErrNoRun) && !errors.Is(ledgerErr, fault.ErrNoRun) {
-		return ledgerErr
+	if !errors.Is(err, fault.ErrNoRun) || errors.Is(ledgerErr, fault.ErrNoRun) {
+		return err
 	}
-	return err
+
+	// No node has the run, and the ledger has not answered.
+	if errors.Is(ledgerErr, context.DeadlineExceeded) && ctx.Err() == nil {
+		// A refusal of this request says nothing about the first one.
+		if _, err := f.cancelInLedger(ctx, id, ledgerPatience); !durable.IsDiskFull(err) {
+			return err
+		}
+	}
+	return ledgerErr
+}
+
+// cancelInLedger cancels a durable run. If it has not decided, the run may be one that only a node has.
+func (f Finder) cancelInLedger(ctx context.Context, id record.RunID, timeout time.Duration) (decided bool, err error) {
+	bounded, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	switch err = f.Durable.OperateAndWait(bounded, ctx, string(id), durable.Cancel); {
+	case errors.Is(err, durable.ErrUnread):
+		return false, err
+	case errors.Is(err, durable.ErrParked), durable.IsDiskFull(err):
+		return true, err
+	case err == nil, errors.Is(err, fault.ErrInvalid): // it has ended
+		return true, nil
+	}
+	return false, err
 }
 
 // Resolve applies an operator's decision to a stuck step, wherever the run is. If a durable run has
