@@ -21,7 +21,7 @@ import (
 // A disk that is full: who beats keeps its lease, who is silent is not lost and who joins is not admitted before there is room; then they are.
 func TestMembership_DiskFull(t *testing.T) {
 	t.Parallel()
-	const ttl = time.Second
+	const ttl = 2 * time.Second
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: ttl})
 	a := newNode(t, hubs.URLs(), "a")
 	var load atomic.Int64

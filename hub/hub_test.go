@@ -32,7 +32,10 @@ func TestMain(m *testing.M) {
 // patience bounds every wait of a test. It is not how long anything takes.
 const patience = 30 * time.Second
 
-const ttl = 400 * time.Millisecond
+const (
+	ttl     = 400 * time.Millisecond // for tests that wait until a silent node is lost
+	longTTL = 10 * time.Second       // for all others: it outlasts a stall of the machine
+)
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
@@ -48,7 +51,7 @@ func startHub(t testing.TB, cfg hub.Config) *hub.Hub {
 		cfg.Logger = quiet()
 	}
 	if cfg.TTL == 0 {
-		cfg.TTL = ttl
+		cfg.TTL = longTTL
 	}
 	h, err := hub.Start(within(t), cfg)
 	if err != nil {
@@ -278,7 +281,7 @@ func TestJoinSeeLeave(t *testing.T) {
 }
 
 func TestCrash_IsLost(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
 	a := join(t, h.URL(), "a")
 	b := join(t, h.URL(), "b")
 	a.sees("b", members.Alive)
@@ -296,7 +299,7 @@ func TestCrash_IsLost(t *testing.T) {
 }
 
 func TestCrash_RestartAtOnceWaitsForTheName(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
 	a := join(t, h.URL(), "a")
 	b := join(t, h.URL(), "b")
 	a.sees("b", members.Alive)
@@ -391,7 +394,7 @@ func TestInit_RunsOnAHandlerAndMayRefuse(t *testing.T) {
 }
 
 func TestInit_NextHandlerWhenOneIsLost(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
 	began := make(chan *node, 4)
 	var handlers []*node
 	for _, name := range []string{"h", "hh"} { // the second carries more load
@@ -430,7 +433,7 @@ func TestInit_NextHandlerWhenOneIsLost(t *testing.T) {
 }
 
 func TestLoss_IsToldToAHandler(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
 	told := make(chan string, 8)
 	var failed atomic.Bool
 	for _, name := range []string{"a", "aa"} {

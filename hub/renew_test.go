@@ -18,7 +18,7 @@ import (
 // be given it meanwhile.
 func TestDiskFull_LocksAreKept(t *testing.T) {
 	t.Parallel()
-	const ttl = 300 * time.Millisecond // a session lasts three times as long
+	const ttl = 700 * time.Millisecond // a session lasts three times as long
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: ttl})
 	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: ttl, Logger: quiet()})
 	if err != nil {

@@ -52,7 +52,7 @@ func TestHubRestart_S18(t *testing.T) {
 // renewed once it is back.
 func TestHubRestart_LateLapsesAndRenews(t *testing.T) {
 	s := startNATS(t)
-	h := startHub(t, hub.Config{URLs: s.URL()})
+	h := startHub(t, hub.Config{URLs: s.URL(), TTL: ttl})
 	a, b := join(t, s.URL(), "a"), join(t, s.URL(), "b")
 	a.sees("b", members.Alive)
 	lapses := a.lapses.Load()
@@ -62,7 +62,7 @@ func TestHubRestart_LateLapsesAndRenews(t *testing.T) {
 		t.Error("lapsed, and valid")
 	}
 	before := a.s.Incarnation()
-	startHub(t, hub.Config{URLs: s.URL()})
+	startHub(t, hub.Config{URLs: s.URL(), TTL: ttl})
 	a.until("renewal", func() bool { return a.renews.Load() == a.lapses.Load() })
 	poll(t, "new incarnation", func() bool { return a.s.Incarnation() > before })
 	b.sees("a", members.Alive)
@@ -91,7 +91,7 @@ func TestHubRestart_WithItsServer(t *testing.T) {
 // it, and comes back by itself.
 func TestCutOff_Fault10(t *testing.T) {
 	s := startNATS(t)
-	startHub(t, hub.Config{URLs: s.URL()})
+	startHub(t, hub.Config{URLs: s.URL(), TTL: ttl})
 	a := join(t, s.URL(), "a")
 	proxy := newProxy(t, strings.TrimPrefix(s.URL(), "nats://"))
 	b := join(t, "nats://"+proxy.addr(), "b")

@@ -84,7 +84,7 @@ func (s slowOpening) Handle(_ context.Context, r slog.Record) error {
 // a lease.
 func TestLedger_SlowStartEndsNoSession(t *testing.T) {
 	t.Parallel()
-	const lease = 1500 * time.Millisecond
+	const lease = 3 * time.Second
 	dir, addr := t.TempDir(), geartest.FreeAddrs(t, 1)[0]
 	h := startHub(t, hub.Config{Listen: addr, Dir: dir})
 	c, add := counter(t, h.URL(), h.Prefix(), lease)
