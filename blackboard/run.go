@@ -12,6 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 const (
@@ -108,6 +109,9 @@ func (b *Board) Run(ctx context.Context, cfg Config) (Status, error) {
 	errEnded := errors.New("the board has ended")
 
 	err := b.serve(ctx, cfg, func(ctx context.Context) (err error) {
+		if err := b.waitForBacklog(ctx); err != nil {
+			return err
+		}
 		if status, err = b.waitForRest(ctx, false); err != nil {
 			return err
 		}
@@ -121,6 +125,26 @@ func (b *Board) Run(ctx context.Context, cfg Config) (Status, error) {
 		return status, fmt.Errorf("%w: board %q: %s", ErrFailed, b.name, status.Failure)
 	}
 	return status, nil
+}
+
+// waitForBacklog waits until the controller has handled a page of messages about workers, if
+// the inbox has so many. Each Run leaves such messages, and on a board that rests it ends before
+// its controller has read any. Waiting for every message would make each such Run load and rate
+// the whole agenda.
+func (b *Board) waitForBacklog(ctx context.Context) error {
+	backlog, err := b.inbox.First(ctx, inboxPage, space.Eq("Work", false))
+	if err != nil || len(backlog) < inboxPage {
+		return err
+	}
+
+	last := space.WithID(backlog[len(backlog)-1].ID)
+	return shared.Atomically(ctx, b.node, func(stx *shared.Tx) error {
+		_, waiting, err := b.inbox.In(stx).TryRead(last)
+		if err == nil && waiting {
+			return stx.Wait()
+		}
+		return err
+	})
 }
 
 // Serve works on the board like Run, but stays when the board rests, ready for the next

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 func wantOutputs(t *testing.T, b *Board, want ...int) {
@@ -387,6 +388,24 @@ func TestBoard_ListAndDestroy(t *testing.T) {
 
 			check(t, b.Destroy(t.Context()))
 			geartest.Eventually(t, 0, "the board is gone", func() bool { return len(list()) == 0 })
+		}
+	})
+}
+
+// Each Run leaves messages about its worker, which must not pile up while the board rests.
+func TestRun_ClearsTheBacklogOfARestingBoard(t *testing.T) {
+	everywhere(t, func(t *testing.T, b, _ *Board) {
+		run(t, b, configOf(echo()))
+		_, err := b.inbox.TryTakeUpTo(t.Context(), inboxPage)
+		check(t, err)
+		_, err = b.inbox.WriteAll(t.Context(), slices.Repeat([]message{{Left: "earlier"}}, inboxPage))
+		check(t, err)
+
+		run(t, b, configOf(echo()))
+		count, err := b.inbox.Count(t.Context(), space.Eq("Left", "earlier"))
+		check(t, err)
+		if count > 0 {
+			t.Errorf("the inbox still has %d messages of earlier workers", count)
 		}
 	})
 }
