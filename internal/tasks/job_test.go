@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -16,7 +15,8 @@ type heldBody struct {
 	arrived, release chan struct{}
 }
 
-func (heldBody) AppendInput(b []byte) ([]byte, error) { return codec.Append(b, 1) }
+// AppendInput appends the number 1, with the tag of JSON.
+func (heldBody) AppendInput(b []byte) ([]byte, error) { return append(b, "j1"...), nil }
 
 func (b heldBody) SetResult([]byte) error {
 	close(b.arrived)
