@@ -52,11 +52,13 @@ func isDispatcher(subscription private) bool {
 // syncWithDispatcher orders all that a removed dispatcher has done before what the caller does
 // next. A dispatcher ends by locking one of the queues.
 func syncWithDispatcher(s *server.Server) {
-	for _, name := range []string{"jsAPIRoutedReqs", "jsAPIRoutedInfoReqs"} {
-		queue := privateOf(privateOf(reflect.ValueOf(s)).field(name))
+	passLock := func(field string) {
+		queue := privateOf(privateOf(reflect.ValueOf(s)).field(field))
 		if mu := fieldOf[sync.Mutex](queue, "Mutex"); mu != nil {
 			mu.Lock()
 			defer mu.Unlock()
 		}
 	}
+	passLock("jsAPIRoutedReqs")
+	passLock("jsAPIRoutedInfoReqs")
 }
