@@ -191,13 +191,12 @@ func TestHubGone(t *testing.T) {
 	geartest.Eventually(t, patience, "calls work again", func() bool { return b.count(distgear.OK) > before+300 })
 	for _, from := range names { // each pair
 		for _, to := range names {
-			// The load goes on, and a stall as long as hubGoneTTL ends the sessions once more.
-			geartest.Eventually(t, patience, fmt.Sprintf("%s reaches %s afterwards", from, to), func() bool {
-				in := fmt.Sprint("afterwards ", numbers.Add(1))
-				_, err := echo.Call(t.Context(), nodes[from], distgear.On(to), in)
-				b.tell(in, err, 0)
-				return err == nil
-			})
+			in := fmt.Sprintf("afterwards %s %s", from, to)
+			_, err := echo.Call(t.Context(), nodes[from], distgear.On(to), in)
+			b.tell(in, err, 0)
+			if err != nil {
+				t.Errorf("%s: %v", in, err)
+			}
 		}
 	}
 	close(stop)

@@ -231,7 +231,6 @@ func (n *node) history(name string) (states []members.State) {
 
 func TestJoinSeeLeave(t *testing.T) {
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
-	began := time.Now()
 	a := join(t, h.URL(), "a", "deploy")
 	b := join(t, h.URL(), "b", "deploy", "build")
 	m := a.sees("b", members.Alive)
@@ -245,7 +244,7 @@ func TestJoinSeeLeave(t *testing.T) {
 		t.Error("a fresh lease is valid for less than a time-to-live")
 	}
 	now := time.Now()
-	if d := now.Sub(a.s.HubTime(now)).Abs(); d > max(50*time.Millisecond, time.Since(began)/2) { // half a round trip
+	if d := now.Sub(a.s.HubTime(now)).Abs(); d > 50*time.Millisecond {
 		t.Errorf("the hub's time is off by %v on one machine", d)
 	}
 	b.mu.Lock()

@@ -154,7 +154,7 @@ func TestDial_ContextEnds(t *testing.T) {
 	defer cancel()
 	began := time.Now()
 	_, err := Dial(ctx, ConnConfig{URLs: silent(t), Logger: quiet()})
-	if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took >= dialTimeout {
+	if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took > time.Second {
 		t.Errorf("after %v: %v", took, err)
 	}
 }

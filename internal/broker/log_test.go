@@ -156,17 +156,12 @@ func TestLog_ReadMany(t *testing.T) {
 		}
 	}
 	n := uint64(0)
-	count := func(seq uint64, _ []byte) error {
+	next, err := l.Read(t.Context(), 0, func(seq uint64, _ []byte) error {
 		if n++; seq != n {
 			return fmt.Errorf("record %d came as the %dth", seq, n)
 		}
 		return nil
-	}
-
-	next, err := l.Read(t.Context(), 0, count)
-	if errors.Is(err, context.DeadlineExceeded) { // the server has paused for nextRecordTimeout
-		next, err = l.Read(t.Context(), next, count)
-	}
+	})
 	if err != nil || next != n+1 || n < 3*readBatch {
 		t.Fatal(n, next, err)
 	}

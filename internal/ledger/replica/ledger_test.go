@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -182,22 +181,6 @@ func eventuallyIn(t testing.TB, d time.Duration, what string, f func() bool) {
 		case <-tick.C:
 		}
 	}
-}
-
-// startClock returns a clock that stands still while this process does, like the patience of a standby: both count ticks.
-func startClock(t testing.TB) (elapsed func() time.Duration) {
-	var ticks atomic.Int64
-	var counter sync.WaitGroup
-	t.Cleanup(counter.Wait)
-	counter.Go(func() {
-		for tick := time.Tick(tickEvery); t.Context().Err() == nil; ticks.Add(1) {
-			select {
-			case <-tick:
-			case <-t.Context().Done():
-			}
-		}
-	})
-	return func() time.Duration { return time.Duration(ticks.Load()) * tickEvery }
 }
 
 func server(t testing.TB, cfg broker.ServerConfig) *broker.Server {

@@ -149,11 +149,10 @@ func (p *proc) is() (up, writer bool) {
 // fleet is several children and a client that puts entries all the time.
 type fleet struct {
 	procs []*proc
-	clock func() time.Duration
 
 	mu   sync.Mutex
 	told map[string]int
-	last time.Duration // clock at the last answer
+	last time.Time // of an answer
 	gap  time.Duration
 }
 
@@ -162,18 +161,21 @@ type fleet struct {
 func (f *fleet) hear(seen map[string]int, b []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now := f.clock()
+	now := time.Now()
 	e := string(b)
 	seen[e]++
 	f.told[e] = max(f.told[e], seen[e])
-	f.gap, f.last = max(f.gap, now-f.last), now
+	if !f.last.IsZero() {
+		f.gap = max(f.gap, now.Sub(f.last))
+	}
+	f.last = now
 }
 
 // reset forgets the longest silence, and count tells how many were told.
 func (f *fleet) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.gap, f.last = 0, f.clock()
+	f.gap, f.last = 0, time.Now()
 }
 
 func (f *fleet) count() (n int, gap time.Duration) {
@@ -271,7 +273,7 @@ func TestProcess_FrozenThawedKilled(t *testing.T) {
 	t.Parallel()
 	s := server(t, broker.ServerConfig{Listen: "127.0.0.1:0", Token: "secret", Tier: broker.Sync, Dir: t.TempDir()})
 	url := strings.Replace(s.URL(), "nats://", "nats://secret@", 1)
-	f := &fleet{clock: startClock(t), told: map[string]int{}}
+	f := &fleet{told: map[string]int{}}
 	for range 3 {
 		f.procs = append(f.procs, spawn(t, url))
 	}
@@ -309,7 +311,7 @@ func TestProcess_Hub(t *testing.T) {
 	t.Parallel()
 	addrs := testport.Free(t, 6)
 	routes, clients := addrs[:3], addrs[3:]
-	f := &fleet{clock: startClock(t), told: map[string]int{}}
+	f := &fleet{told: map[string]int{}}
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	run := func(i int) *proc {
 		return spawn(t, fmt.Sprint(i, " ", dirs[i], " ", strings.Join(routes, ","), " ", strings.Join(clients, ",")))

@@ -48,10 +48,10 @@ func TestStandbyTakesOver(t *testing.T) {
 	equal(t, a, b)
 	eventually(t, "each knows of the other", func() bool { return a.Stats().Standbys == 1 && b.Stats().WriterHub == "a" })
 	a.Close()
-	elapsed := startClock(t)
+	began := time.Now()
 	eventually(t, "b is the writer", b.Writer)
 	b.put(t, "first of b")
-	if took := elapsed(); took > 2*time.Second {
+	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("took over after %v", took)
 	} else {
 		t.Logf("took over after %v", took)
