@@ -21,6 +21,9 @@
 //
 //	server.go       the embedded server
 //	store.go        its storage and cluster; lock_*.go and free_*.go have the system calls
+//	blockcache.go   how long it keeps the blocks of a log in memory
+//	dispatcher.go   what must be removed before its store is reopened
+//	private.go      access to private fields of NATS, for those two
 //	serverlog.go    its messages, passed to slog
 //	raft.go         its election timers
 //	conn.go         connections: publish and subscribe

@@ -76,6 +76,7 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDu
 	go func() { // ends with asking
 		var a answer
 		if a.rec, a.err = f.Registry.Find(asking, id); a.err == nil {
+			// A node has the run, so the ledger gets only a little more time.
 			hurry := time.AfterFunc(ledgerTimeout, cancel)
 			context.AfterFunc(asking, func() { hurry.Stop() })
 		}
@@ -351,7 +352,7 @@ func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
 
 	// No node has the run, and the ledger has not answered.
 	if errors.Is(ledgerErr, context.DeadlineExceeded) && ctx.Err() == nil {
-		// A refusal of this request says nothing about the first one.
+		// If a full disk refuses this request, the first one may still have been stored.
 		if _, err := f.cancelInLedger(ctx, id, ledgerPatience); !durable.IsDiskFull(err) {
 			return err
 		}
@@ -359,7 +360,8 @@ func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
 	return ledgerErr
 }
 
-// cancelInLedger cancels a durable run. If it has not decided, the run may be one that only a node has.
+// cancelInLedger cancels a durable run. decided is false if the ledger does not have the run or has
+// not answered: then the caller asks the nodes.
 func (f Finder) cancelInLedger(ctx context.Context, id record.RunID, timeout time.Duration) (decided bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

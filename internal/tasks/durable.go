@@ -84,7 +84,7 @@ type ledgerQueue struct {
 	inFlight []*submitOp              // unanswered submissions, oldest first
 	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
 	pending  int                      // entries of tasks that this node submitted
-	idle     chan struct{}            // closed when isIdle; nil: nobody waits
+	idle     chan struct{}            // closed when isIdle reports true; nil while no caller waits
 	batches  map[*batchWatch]struct{}
 
 	retryArmed bool            // a timer will call retry
