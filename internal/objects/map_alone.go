@@ -269,18 +269,11 @@ func (a *aloneMap[K, V]) storeFront(op *MapOp[K, V], key string, rev uint64) {
 	a.front.Store(op.Key, e)
 }
 
-// notifyWatchers passes effects of the machine on. The caller holds mu.
+// notifyWatchers passes effects of the machine on. The caller holds mu, and has made the changes in front: a
+// watcher may load an entry at once, which takes no lock.
 func (a *aloneMap[K, V]) notifyWatchers(effects []machine.Effect[V]) {
 	for i := range effects {
 		e := &effects[i]
-
-		if e.To.Req == expiryWatch {
-			if e.Aux == machine.Expired {
-				a.deleteFront(a.expiringKeys[e.Key])
-				delete(a.expiringKeys, e.Key)
-			}
-			continue
-		}
 
 		w := a.watchers[e.To.Req]
 		if w == nil {
@@ -314,6 +307,13 @@ func (a *aloneMap[K, V]) watchExpiry() {
 func (a *aloneMap[K, V]) expire(now int64) {
 	for due := a.machine.Due(); due != 0 && due <= now; due = a.machine.Due() { // the machine removes a limited number at once
 		a.machine.Tick(&a.out, now)
+		for i := range a.out.Effects {
+			if e := &a.out.Effects[i]; e.To.Req == expiryWatch {
+				a.deleteFront(a.expiringKeys[e.Key])
+				delete(a.expiringKeys, e.Key)
+			}
+		}
+
 		a.notifyWatchers(a.out.Effects)
 		a.out.Reset()
 	}
@@ -411,9 +411,9 @@ func (a *aloneMap[K, V]) destroy() {
 
 	a.hasName, a.seesExpiry, a.expiringKeys = false, false, nil
 	a.machine.Destroy(&a.out)
+	a.clearFront()
 	a.notifyWatchers(a.out.Effects)
 	a.out.Reset()
-	a.clearFront()
 	clear(a.watchers)
 	a.setTimer()
 }
@@ -427,9 +427,9 @@ func (a *aloneMap[K, V]) close() {
 	if a.timer != nil {
 		a.timer.Stop()
 	}
+	a.clearFront()
 	for _, w := range a.watchers {
 		w.finish(fault.ErrLeft)
 	}
 	clear(a.watchers)
-	a.clearFront()
 }
