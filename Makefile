@@ -1,11 +1,12 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check check-release test lint soak corpus bench fuzz api pages release console
+.PHONY: check check-release test lint soak jitter corpus bench fuzz api pages release console
 
 STEPS ?=
 SOAK  ?= 10m
 FUZZ  ?= 60s
 RUNS  ?= 100
 BENCHTIME ?= 2s
+JITTER ?= -count=10 ./...
 
 check:
 	bash .ci/run $(STEPS)
@@ -32,6 +33,11 @@ soak:
 		&& go test -race -count=1 -timeout 20m -run TestScenarios ./space \
 		&& go test -race -count=1 -timeout 20m -run TestBoard_SurvivesFaults ./blackboard -soak \
 		&& go test -race -count=1 -timeout 20m -run TestConformance ./shared -soak 20s || exit 1; done
+
+# The tests with random pauses where goroutines synchronize; for some: make jitter JITTER="-count=100 -run TestMap ./shared"
+jitter:
+	go run ./internal/jitter .bin/jitter
+	go test -overlay .bin/jitter/overlay.json -vet=off -timeout 0 $(JITTER)
 
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
 corpus:

@@ -198,6 +198,8 @@ var policy = []importRule{
 
 	{path: "internal/testport"},
 	{path: "internal/testlength"},
+	{path: "internal/jitter"},
+	{path: "internal/jitter/pause"},
 	// Starts nodes and hubs, and finds leaked goroutines.
 	{path: "geartest", may: ". hub cluster internal/testport go.uber.org/goleak"},
 	// Feeds a recorded journal to a handler.

@@ -1,0 +1,45 @@
+// Package pause delays goroutines at random. Only the copies that internal/jitter writes import it.
+package pause
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// The n-th pass of a site within a window pauses with a chance of 2 in (n+1) × rarity. So a site
+// that is passed once is tried often, and a busy one does not slow the test down much.
+const (
+	window = 250 * time.Millisecond
+	rarity = 8
+)
+
+// A pause lasts up to usual, or in one case of longRarity up to long.
+const (
+	usual      = 2 * time.Millisecond
+	long       = 30 * time.Millisecond
+	longRarity = 20
+)
+
+// sites is used without a lock or atomics, which would order the goroutines and so hide their races
+// from the race detector. A lost count does no harm.
+var sites [1 << 16]struct{ window, passes uint32 }
+
+// At may block the calling thread for some milliseconds.
+//
+//go:norace
+func At(site uint16) {
+	s := &sites[site]
+	if now := uint32(time.Now().UnixNano() / int64(window)); now != s.window {
+		s.window, s.passes = now, 0
+	}
+	s.passes++
+	if rand.N((uint64(s.passes)+1)*rarity/2) != 0 {
+		return
+	}
+
+	limit := usual
+	if rand.N(longRarity) == 0 {
+		limit = long
+	}
+	sleep(rand.N(limit))
+}
