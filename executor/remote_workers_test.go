@@ -88,7 +88,10 @@ func TestWorkerKilled(t *testing.T) {
 
 // TestSuspectWorker: tasks go to others as soon as a worker's node is suspect, not only when it is lost.
 func TestSuspectWorker(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Proxied: true, Handlers: func(*distgear.Node) []distgear.Handler { return nil }})
+	c := geartest.StartCluster(t, geartest.Nodes{
+		Count: 2, Proxied: true, Handlers: func(*distgear.Node) []distgear.Handler { return nil },
+		Configure: func(c *distgear.Config) { c.TTL = 4 * time.Second }, // a node is suspect for half of it
+	})
 	const name, slots = "suspect", 8
 	once := &distgear.Action[int, int]{Name: "once", Do: func(_ context.Context, i int) (int, error) { return i, nil }}
 	for i := range 2 {
@@ -104,7 +107,12 @@ func TestSuspectWorker(t *testing.T) {
 	})
 
 	c.Cut(c.Name(0))
-	c.Await(c.Name(0), cluster.Suspect)
+	geartest.Eventually(t, 0, "one works", func() bool { // the executor learns it a moment after the node
+		s, err := ex.Stats(t.Context())
+		return err == nil && s.Slots == slots
+	})
+	c.Await(c.Name(0), cluster.Suspect) // and not lost yet
+
 	for i := range slots {
 		f, err := executor.Submit(t.Context(), ex, once, i)
 		if err != nil {

@@ -304,7 +304,7 @@ func TestNode_GoneClient(t *testing.T) {
 func TestNode_Delayed(t *testing.T) {
 	n := joined(t, event("e", func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }))
 	url, _ := running(t, nodeBackend{n}, Config{})
-	if a := ask(t, "POST", url+"/v1/events/e?async&delay=1ms&id=soon", "7"); a.status != 202 {
+	if a := ask(t, "POST", url+"/v1/events/e?async&delay=1ms&id=soon", "7"); a.status != 202 && (a.status != 200 || a.body != "7\n") { // it may have ended already
 		t.Error(a)
 	}
 	if a := ask(t, "GET", url+"/v1/runs/soon/events", ""); !strings.HasSuffix(a.body, `"state":"ok"}`+"\n\n") {
