@@ -90,6 +90,14 @@ func TestParkedRuns(t *testing.T) {
 			return err == nil && string(rec.State) == state && (state != "waiting" || len(rec.Waits) > 0)
 		})
 	}
+	isParked := func() bool {
+		t.Helper()
+		rec, err := hub.FindRun(t.Context(), "o1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return rec.State == "parked"
+	}
 
 	leave := program("old", false)
 	distgearCommand(OK, "o1", "raise", "order", `"a book"`, "--async", "--id", "o1")
@@ -104,6 +112,16 @@ func TestParkedRuns(t *testing.T) {
 	distgearCommand(NeverRan, "start a program", "runs", "adopt", "o1")
 	distgearCommand(Failed, "distgear runs adopt ID", "doctor")
 	leave()
+
+	// A node retries parked runs a moment after it has joined. If it left just then, the run waits for a node.
+	for i := 0; !isParked(); i++ {
+		if i == 5 {
+			t.Fatal("run o1 does not stay parked when its node leaves")
+		}
+		leave = program("new", true)
+		becomes("parked")
+		leave()
+	}
 
 	distgearCommand(NeverRan, "start a program", "runs", "adopt", "o1")
 	distgearCommand(NeverRan, "start a program", "runs", "cancel", "o1")

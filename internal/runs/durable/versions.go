@@ -128,6 +128,9 @@ func (r *retryParkedTask) Run() {
 			if !slices.Contains(kinds, t.Kind) || !journal.NeedsOtherVersion(t.Reason) {
 				continue
 			}
+			if c.isLeaving() { // the run would wait for a node, and no longer show why it was parked
+				return
+			}
 			if _, err := c.do(c.exec.Context(), t.ID, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte(t.ID)}, false); err != nil && c.exec.Context().Err() != nil {
 				return
 			}
@@ -137,4 +140,10 @@ func (r *retryParkedTask) Run() {
 			return
 		}
 	}
+}
+
+func (c *Client) isLeaving() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leaving
 }
