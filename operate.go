@@ -14,8 +14,9 @@ import (
 )
 
 // Runs returns an iterator over the runs that live nodes remember and the durable runs that the hub
-// knows, newest first and without their plans. A node that does not answer within 5s is skipped. If
-// n has left, the iterator yields the runs that n itself remembers, and then [ErrLeft].
+// knows, newest first and without their plans. A node that does not answer within 5s is skipped, and
+// so is the hub's ledger. If n has left, the iterator yields the runs that n itself remembers, and
+// then [ErrLeft].
 func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		for rec, err := range n.finder().All(ctx) {
