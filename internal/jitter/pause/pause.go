@@ -10,15 +10,19 @@ import (
 // that is passed once is tried often, and a busy one does not slow the test down much.
 const (
 	window = 250 * time.Millisecond
-	rarity = 8
+	rarity = 3
 )
 
 // A pause lasts up to usual, or in one case of longRarity up to long.
 const (
-	usual      = 2 * time.Millisecond
+	usual      = 4 * time.Millisecond
 	long       = 30 * time.Millisecond
-	longRarity = 20
+	longRarity = 40
 )
+
+// scale makes the pauses of this process so many times longer, and so many times rarer. Some faults
+// need many short pauses, and some one that outlasts a round trip.
+var scale = 1 << rand.N(4)
 
 // sites is used without a lock or atomics, which would order the goroutines and so hide their races
 // from the race detector. A lost count does no harm.
@@ -33,7 +37,7 @@ func At(site uint16) {
 		s.window, s.passes = now, 0
 	}
 	s.passes++
-	if rand.N((uint64(s.passes)+1)*rarity/2) != 0 {
+	if rand.N((int(s.passes)+1)*rarity*scale/2) != 0 {
 		return
 	}
 
@@ -41,5 +45,5 @@ func At(site uint16) {
 	if rand.N(longRarity) == 0 {
 		limit = long
 	}
-	sleep(rand.N(limit))
+	sleep(rand.N(limit * time.Duration(scale)))
 }
