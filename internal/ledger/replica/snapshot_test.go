@@ -40,13 +40,15 @@ func TestSnapshots(t *testing.T) {
 	pad := string(make([]byte, 1000))
 	n, purged := 0, uint64(0)
 	for range 3 { // three snapshots
-		eventually(t, "the log is purged", func() bool {
+		for a.bounds(t).First <= purged+10 {
+			if n > 20_000 { // three snapshots are due after about 3,000, however long those take
+				t.Fatalf("the log is not purged after %d entries", n)
+			}
 			for range 50 {
 				a.put(t, fmt.Sprint("entry ", n, pad))
 				n++
 			}
-			return a.bounds(t).First > purged+10
-		})
+		}
 		purged = a.bounds(t).First
 	}
 	c := start(t, broker.ConnConfig{Server: s}, Config{Hub: "c", SnapshotBytes: 200 << 10})
