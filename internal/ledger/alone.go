@@ -27,11 +27,12 @@ type alone struct {
 	state      *fsm.State
 	lastOp     uint64 // number of the last operation
 	receivers  map[uint64]Receiver
-	outputs    []proto.Output // to be delivered
-	spare      []proto.Output // the buffer that outputs had before, for reuse
-	delivering bool           // a goroutine delivers outputs
-	timer      *time.Timer    // applies what is due; nil before the first use
-	due        int64          // when the timer fires
+	outputs    []proto.Output  // to be delivered
+	spare      []proto.Output  // the buffer that outputs had before, for reuse
+	delivering bool            // a goroutine delivers outputs
+	awaiting   []chan struct{} // closed when outputs is delivered
+	timer      *time.Timer     // applies what is due; nil before the first use
+	due        int64           // when the timer fires
 	closed     bool
 
 	// While DoAlone applies an operation, its outputs go to collector at once.
@@ -173,9 +174,9 @@ func (a *alone) deliver(c *Client) {
 		return
 	}
 	a.delivering = true
-	for len(a.outputs) > 0 {
-		outputs := a.outputs
-		a.outputs = a.spare[:0]
+	for len(a.outputs)+len(a.awaiting) > 0 {
+		outputs, awaiting := a.outputs, a.awaiting
+		a.outputs, a.awaiting = a.spare[:0], nil
 		for i := range outputs {
 			o := &outputs[i]
 			r := a.receivers[o.Req]
@@ -186,9 +187,34 @@ func (a *alone) deliver(c *Client) {
 			*o = proto.Output{} // for the garbage collector
 		}
 		a.spare = outputs
+
+		for _, delivered := range awaiting {
+			close(delivered)
+		}
 	}
 	a.delivering = false
 	a.mu.Unlock()
+}
+
+// AwaitOutputs waits until the outputs of all earlier operations are delivered, in a process
+// that is alone. It returns false if ctx ends first. A receiver must not call it.
+func (c *Client) AwaitOutputs(ctx context.Context) bool {
+	a := c.alone
+	a.mu.Lock()
+	if !a.delivering {
+		a.mu.Unlock()
+		return true
+	}
+	delivered := make(chan struct{})
+	a.awaiting = append(a.awaiting, delivered)
+	a.mu.Unlock()
+
+	select {
+	case <-delivered:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // deliverOne delivers an output to r, which is nil if none waits for it. It is

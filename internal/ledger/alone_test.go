@@ -1,8 +1,10 @@
 package ledger_test
 
 import (
+	"context"
 	"crypto/rand"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -59,4 +61,49 @@ func TestAlone_AnsweredOrLost(t *testing.T) {
 	if r.outputs != 1 || r.lost != 0 {
 		t.Errorf("%d outputs, and %d notices of a loss", r.outputs, r.lost)
 	}
+}
+
+// slowReceiver handles an output when the channel is closed.
+type slowReceiver chan struct{}
+
+func (r slowReceiver) Output(*proto.Output) bool {
+	<-r
+	return true
+}
+
+func (slowReceiver) Lost() {}
+
+// An operation returns before its output is delivered if another goroutine is delivering.
+func TestAlone_AwaitOutputs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := ledger.NewAlone()
+		defer c.Close()
+		o := c.Object(proto.KindCounter, "n", 0, nil)
+		session, err := o.Open(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		start := func(r ledger.Receiver) {
+			if _, err := o.Start(session, r, add(1)); err != nil {
+				t.Error(err)
+			}
+		}
+
+		first, second := make(slowReceiver), make(slowReceiver)
+		go start(first)
+		synctest.Wait()
+		start(second)
+
+		for _, r := range []slowReceiver{first, second} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if c.AwaitOutputs(ctx) {
+				t.Error("it has not waited for an output")
+			}
+			cancel()
+			time.AfterFunc(time.Millisecond, func() { close(r) })
+		}
+		if !c.AwaitOutputs(t.Context()) {
+			t.Error("it has given up")
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"context"
 	"sync"
 
 	"github.com/distgear/distgear/internal/runner"
@@ -27,6 +28,26 @@ func (q *callbackQueue) push(f func()) {
 
 	if start {
 		q.pool.Go(q)
+	}
+}
+
+// flush waits until the functions that were pushed so far have returned. It returns false if ctx
+// ends first.
+func (q *callbackQueue) flush(ctx context.Context) bool {
+	q.mu.Lock()
+	if !q.running {
+		q.mu.Unlock()
+		return true
+	}
+	flushed := make(chan struct{})
+	q.todo = append(q.todo, func() { close(flushed) })
+	q.mu.Unlock()
+
+	select {
+	case <-flushed:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 

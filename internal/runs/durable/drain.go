@@ -22,7 +22,7 @@ func (c *Client) Drain(ctx context.Context, drained func(context.Context) bool) 
 
 	for {
 		taken := c.leasesTaken.Load()
-		ok := drained(ctx)
+		ok := drained(ctx) && c.awaitNotices(ctx)
 		asleep, next := c.countAsleep()
 		switch {
 		case !ok:
@@ -33,6 +33,13 @@ func (c *Client) Drain(ctx context.Context, drained func(context.Context) bool) 
 			return asleep, false
 		}
 	}
+}
+
+// awaitNotices waits until the client has handled what the ledger has reported so far. A run may
+// have ended while the notice is still on its way to the future, which would then fail with
+// fault.ErrLeft. awaitNotices returns false if ctx ends first.
+func (c *Client) awaitNotices(ctx context.Context) bool {
+	return c.node.Ledger.AwaitOutputs(ctx) && c.callbacks.flush(ctx)
 }
 
 // countAsleep returns how many runs are not being served but will go on by themselves, and when
