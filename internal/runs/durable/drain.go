@@ -22,7 +22,8 @@ func (c *Client) Drain(ctx context.Context, drained func(context.Context) bool) 
 
 	for {
 		taken := c.leasesTaken.Load()
-		ok := drained(ctx) && c.awaitNotices(ctx)
+		ok := drained(ctx)
+		c.awaitNotices(ctx)
 		asleep, next := c.countAsleep()
 		switch {
 		case !ok:
@@ -37,9 +38,11 @@ func (c *Client) Drain(ctx context.Context, drained func(context.Context) bool) 
 
 // awaitNotices waits until the client has handled what the ledger has reported so far. A run may
 // have ended while the notice is still on its way to the future, which would then fail with
-// fault.ErrLeft. awaitNotices returns false if ctx ends first.
-func (c *Client) awaitNotices(ctx context.Context) bool {
-	return c.node.Ledger.AwaitOutputs(ctx) && c.callbacks.flush(ctx)
+// fault.ErrLeft. If ctx ends first, that is no error: no work is unfinished.
+func (c *Client) awaitNotices(ctx context.Context) {
+	if c.node.Ledger.AwaitOutputs(ctx) {
+		c.callbacks.flush(ctx)
+	}
 }
 
 // countAsleep returns how many runs are not being served but will go on by themselves, and when
