@@ -2,8 +2,8 @@
 //
 // Some faults show only if a goroutine loses its processor between two statements: it wakes a
 // waiter before it has set what the waiter reads, or a test relies on a goroutine having started.
-// The race detector does not report those, and a busy machine finds each in one run of thousands.
-// With pauses, one run of ten or so finds it.
+// The race detector does not report those, and even a busy machine shows them rarely. Pauses make
+// them frequent.
 //
 // Run in the root of the module, jitter writes changed copies of the sources and an overlay for
 // the go command to a directory. The sources stay as they are, and the copies have the same line

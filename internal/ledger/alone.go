@@ -30,7 +30,7 @@ type alone struct {
 	outputs    []proto.Output  // to be delivered
 	spare      []proto.Output  // the buffer that outputs had before, for reuse
 	delivering bool            // a goroutine delivers outputs
-	awaiting   []chan struct{} // closed when outputs is delivered
+	awaiting   []chan struct{} // of AwaitOutputs; closed after the next batch of outputs
 	timer      *time.Timer     // applies what is due; nil before the first use
 	due        int64           // when the timer fires
 	closed     bool

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The n-th pass of a site within a window pauses with a chance of 2 in (n+1) × rarity. So a site
-// that is passed once is tried often, and a busy one does not slow the test down much.
+// The n-th pass of a site within a window pauses with a chance of 2 in (n+1) × rarity × scale.
+// So a site that is passed once is tried often, and a busy one does not slow the test down much.
 const (
 	window = 250 * time.Millisecond
 	rarity = 3
