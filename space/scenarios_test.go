@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -152,7 +153,14 @@ func randomHistories() geartest.Scenario {
 			return errors.Join(err, otherErr)
 		},
 		Verify: func(_ context.Context, t testing.TB, _ *distgear.Node) {
+			seed := maphash.MakeSeed()
 			model := history.Model[state, call, int]{
+				Hash: func(s state) (h uint64) {
+					for _, i := range s.items {
+						h = maphash.Comparable(seed, [2]uint64{h, uint64(i.N)})
+					}
+					return h
+				},
 				Step:  state.step,
 				Equal: func(a, b state) bool { return a.moves == b.moves && slices.Equal(a.items, b.items) },
 			}

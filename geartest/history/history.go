@@ -27,18 +27,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
-	"fmt"
-	"math"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"testing"
 	"time"
-
-	"github.com/anishathalye/porcupine"
 
 	"github.com/distgear/distgear"
 )
@@ -160,179 +151,11 @@ type Model[S, In, Out any] struct {
 
 	// Equal compares states. If it is nil, S must be comparable and == is used.
 	Equal func(a, b S) bool
-}
 
-// checkTimeout limits Check. A search that does not end in seconds will not end in hours.
-const checkTimeout = 30 * time.Second
+	// Hash, if not nil, speeds up the check of a model in which each order of some operations gives
+	// another state, as appends to a list do. Equal states must have the same hash.
+	Hash func(s S) uint64
 
-// Check reports whether the model allows the history. If not, it fails the test, saves the history
-// as an HTML page and as text, and logs the path: in t.ArtifactDir with `go test -artifacts`, and
-// otherwise in a directory below [os.TempDir].
-//
-// The running time grows with the number of overlapping operations, at worst exponentially, so
-// prefer many short histories to a long one. A history that cannot be decided in 30 s fails the
-// test with a message that says so.
-func Check[S, In, Out any](t testing.TB, m Model[S, In, Out], h *History[In, Out]) bool {
-	t.Helper()
-	ops := h.Ops()
-	c := checker[S, In, Out]{m, ops}
-	if m.Audit != nil {
-		if err := m.Audit(ops); err != nil {
-			t.Errorf("the history of %d operations is not right: %v\n%s", len(ops), err, c.writeReport(t, nil))
-			return false
-		}
-	}
-
-	if m.Step == nil || len(ops) == 0 {
-		return true
-	}
-	model := c.model()
-	result, info := porcupine.CheckOperationsVerbose(model, c.operations(), checkTimeout)
-	switch result {
-	case porcupine.Ok:
-		return true
-	case porcupine.Unknown:
-		t.Errorf("the history of %d operations could not be checked in %v: make it shorter\n%s", len(ops), checkTimeout, c.writeReport(t, nil))
-	case porcupine.Illegal:
-		t.Errorf("the history of %d operations is not linearizable\n%s", len(ops), c.writeReport(t, &info))
-	}
-	return false
-}
-
-// checker adapts a history and its model to porcupine. An operation's input is its index in ops.
-type checker[S, In, Out any] struct {
-	m   Model[S, In, Out]
-	ops []Op[In, Out]
-}
-
-func (c checker[S, In, Out]) model() porcupine.Model {
-	m := porcupine.Model{
-		Init: func() any {
-			var s S
-			if c.m.Init != nil {
-				s = c.m.Init()
-			}
-			return s
-		},
-		Step: func(state, in, _ any) (bool, any) {
-			if c.m.Step == nil {
-				return true, state
-			}
-			s, ok := c.m.Step(state.(S), c.ops[in.(int)])
-			return ok, s
-		},
-		DescribeOperation: func(in, _ any) string { return c.ops[in.(int)].describe() },
-		DescribeState:     func(state any) string { return fmt.Sprintf("%+v", state) },
-	}
-
-	if c.m.Equal != nil {
-		m.Equal = func(a, b any) bool { return c.m.Equal(a.(S), b.(S)) }
-	}
-	if c.m.Key != nil {
-		m.Partition = func(all []porcupine.Operation) (parts [][]porcupine.Operation) {
-			place := map[string]int{}
-			for _, o := range all {
-				k := c.m.Key(c.ops[o.Input.(int)].In)
-				if _, ok := place[k]; !ok {
-					place[k] = len(parts)
-					parts = append(parts, nil)
-				}
-				parts[place[k]] = append(parts[place[k]], o)
-			}
-			return parts
-		}
-	}
-	return m
-}
-
-// operations converts the history for porcupine. An unknown operation never returns, and porcupine's
-// clients do one thing at a time, so the client continues under a new number.
-func (c checker[S, In, Out]) operations() []porcupine.Operation {
-	all := make([]porcupine.Operation, 0, len(c.ops))
-	row, rows := map[int]int{}, 0
-	for i, op := range c.ops {
-		n, ok := row[op.Client]
-		if !ok {
-			n, rows = rows, rows+1
-			row[op.Client] = n
-		}
-
-		o := porcupine.Operation{ClientId: n, Input: i, Call: int64(op.Call), Return: int64(op.Return)}
-		if op.Unknown {
-			o.Return = math.MaxInt64
-			delete(row, op.Client)
-		}
-		all = append(all, o)
-	}
-	return all
-}
-
-func (op Op[In, Out]) describe() string {
-	if op.Unknown {
-		return fmt.Sprintf("%+v → ?", op.In)
-	}
-	return fmt.Sprintf("%+v → %+v", op.In, op.Out)
-}
-
-// writeReport saves the history as HTML and text, and returns a message with the path and an
-// excerpt. With a nil info, the history is drawn as it was recorded.
-func (c checker[S, In, Out]) writeReport(t testing.TB, info *porcupine.LinearizationInfo) string {
-	var dir string
-	if f := flag.Lookup("test.artifacts"); f != nil && f.Value.String() == "true" {
-		dir = t.ArtifactDir()
-	} else {
-		var err error
-		if dir, err = os.MkdirTemp("", "history-"); err != nil { //nolint:usetesting // it must outlive the test
-			return err.Error()
-		}
-	}
-
-	model, fits := c.model(), map[int]bool{}
-	if info == nil {
-		c.m.Step = nil // everything fits, so that it can be drawn
-		model = c.model()
-		_, all := porcupine.CheckOperationsVerbose(model, c.operations(), checkTimeout)
-		info = &all
-	}
-
-	// An operation fits if it is in the longest linearization of its part.
-	for _, part := range info.PartialLinearizationsOperations() {
-		var longest []porcupine.Operation
-		for _, some := range part {
-			if len(some) > len(longest) {
-				longest = some
-			}
-		}
-		for _, o := range longest {
-			fits[o.Input.(int)] = true
-		}
-	}
-
-	var text strings.Builder
-	first := -1
-	for i, op := range c.ops {
-		mark, end := ' ', "…"
-		if !fits[i] {
-			mark = '!'
-			if first < 0 {
-				first = i
-			}
-		}
-		if !op.Unknown {
-			end = fmt.Sprint(op.Return.Microseconds())
-		}
-		fmt.Fprintf(&text, "%c client %d, %d to %s µs: %s\n", mark, op.Client, op.Call.Microseconds(), end, op.describe())
-	}
-
-	page := filepath.Join(dir, "history.html")
-	err := errors.Join(porcupine.VisualizePath(model, *info, page), os.WriteFile(filepath.Join(dir, "history.txt"), []byte(text.String()), 0o600))
-	if err != nil {
-		return err.Error()
-	}
-
-	// The cause is usually within this many lines of the first operation that does not fit.
-	const around = 12
-	lines := strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
-	from := max(0, first-around)
-	return fmt.Sprintf("history: %s\nof it, where the first (!) does not fit:\n%s", page, strings.Join(lines[from:min(len(lines), max(0, first)+around)], "\n"))
+	// hints, if not nil, returns a hint for each operation; see checker.findLikelyOrder.
+	hints func(ops []Op[In, Out]) []hint
 }

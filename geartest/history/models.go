@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // LockVerb is an operation on a lock.
@@ -216,6 +217,7 @@ func QueueModel(capacity int) Model[Queues, QueueIn, Value] {
 	full := func(q []int64) bool { return capacity > 0 && len(q) >= capacity }
 	return Model[Queues, QueueIn, Value]{
 		Equal: func(a, b Queues) bool { return slices.Equal(a[0], b[0]) && slices.Equal(a[1], b[1]) },
+		hints: queueHints,
 		Step: func(s Queues, op Op[QueueIn, Value]) (Queues, bool) {
 			i := 0
 			if op.In.Second {
@@ -256,6 +258,26 @@ func QueueModel(capacity int) Model[Queues, QueueIn, Value] {
 			return s, false
 		},
 	}
+}
+
+// queueHints assumes that each item is put once. An unknown put has taken effect if its item was
+// seen. The other unknown operations differ only by verb and queue, because no answer shows their items.
+func queueHints(ops []Op[QueueIn, Value]) []hint {
+	firstSeen := map[int64]time.Duration{}
+	for _, op := range ops {
+		if !op.Unknown && op.Out.OK && op.In.Verb != Put && op.In.Verb != Len {
+			firstSeen[op.Out.V] = min(op.Return, cmp.Or(firstSeen[op.Out.V], op.Return))
+		}
+	}
+
+	hints := make([]hint, len(ops))
+	for i, op := range ops {
+		hints[i].kind = QueueIn{Verb: op.In.Verb, Second: op.In.Second}
+		if op.In.Verb == Put {
+			hints[i].doneBy = firstSeen[op.In.V]
+		}
+	}
+	return hints
 }
 
 // TotalModel returns a model that checks only that a queue conserves its items: none is lost, taken
