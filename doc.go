@@ -65,5 +65,5 @@
 //   - It succeeded: the error is nil.
 //   - It ran and failed: the error is a [*RemoteError].
 //   - It never ran: [ErrNoNode], [ErrLeft], [ErrOverloaded], [ErrQueueTimeout] or [ErrInvalid].
-//   - No node confirmed an outcome, and it may have run: [ErrUnknown].
+//   - No node confirmed an outcome, and it may have run: [ErrUnknown], whatever else the error wraps.
 package distgear

@@ -354,3 +354,43 @@ func TestDurable_LeavingGivesRunsAway(t *testing.T) {
 		t.Error(out, err)
 	}
 }
+
+// A run goes on when the node that raised it leaves, so its future must not say that it never ran.
+func TestDurable_RaiserLeaves(t *testing.T) {
+	began, finish := make(chan struct{}, 1), make(chan struct{})
+	event := &distgear.Event[int, int]{Name: "slow", Durable: true, On: func(ctx context.Context, _ *distgear.Run, in int) (int, error) {
+		began <- struct{}{}
+		select {
+		case <-finish:
+		case <-ctx.Done():
+		}
+		return in, context.Cause(ctx)
+	}}
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
+	owner, raiser := c.Here(), c.Node("node-1")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := owner.Handle(event); err != nil {
+		t.Fatal(err)
+	}
+
+	f, err := event.Raise(ctx, raiser, 7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-began
+	if err := raiser.Leave(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Wait(ctx); !errors.Is(err, distgear.ErrLeft) || distgear.OutcomeOf(err) != distgear.Unknown {
+		t.Errorf("the future ended as %q: %v", distgear.OutcomeOf(err), err)
+	}
+
+	close(finish)
+	if f, err = event.Find(ctx, owner, f.ID()); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := f.Wait(ctx); out != 7 || err != nil {
+		t.Errorf("the run ended with %d, %v", out, err)
+	}
+}

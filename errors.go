@@ -18,7 +18,8 @@ var (
 	// ran.
 	ErrNoNode = fault.ErrNoNode
 
-	// ErrLeft means that this node or the target has left, or is leaving. The command never ran.
+	// ErrLeft means that this node or the target has left, or is leaving. The command never ran,
+	// unless the error also wraps [ErrUnknown].
 	ErrLeft = fault.ErrLeft
 
 	// ErrOverloaded means that too many commands are in flight to the target, or that the hub's
@@ -85,6 +86,9 @@ func OutcomeOf(err error) Outcome {
 	}
 	if fault.IsClean(err) {
 		return FailedClean
+	}
+	if errors.Is(err, ErrUnknown) { // the other sentinels then only say why
+		return Unknown
 	}
 
 	for _, e := range []error{ErrNoNode, ErrLeft, ErrOverloaded, ErrInvalid, ErrQueueTimeout, ErrRefused, ErrNoRun, ErrConflict} {

@@ -31,6 +31,7 @@ func TestOutcomeOf(t *testing.T) {
 		{fmt.Errorf("%w: %w", distgear.ErrTimeout, distgear.Clean(errBoom)), distgear.FailedClean},
 		{distgear.ErrNoNode, distgear.NeverRan},
 		{distgear.ErrLeft, distgear.NeverRan},
+		{errors.Join(distgear.ErrLeft, distgear.ErrUnknown), distgear.Unknown},
 		{distgear.ErrOverloaded, distgear.NeverRan},
 		{distgear.ErrInvalid, distgear.NeverRan},
 		{distgear.ErrQueueTimeout, distgear.NeverRan},

@@ -60,7 +60,8 @@ func ID(id string) RaiseOption { return idOption(id) }
 // A durable event is raised in the ledger, and Raise returns once it is stored there. The first
 // node that can handle it will. The handling nodes announce that an event is durable, so e itself
 // need not have Durable set. [ErrUnknown] means that the ledger has not answered: raise the event
-// again with the same [ID].
+// again with the same [ID]. If n leaves a cluster, the run goes on, and the future's error wraps
+// both ErrUnknown and [ErrLeft]: use [Event.Find] on another node.
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
 	var o raiseOptions
 	for _, opt := range opts {
@@ -225,6 +226,12 @@ type pendingRaise[Out any] struct {
 func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
 	r.at.Node = cluster.NodeName(node)
 	r.Report(rep)
+}
+
+// NodeLeft implements durable.OutcomeReceiver.
+func (r *pendingRaise[Out]) NodeLeft() {
+	var none Out
+	r.resolve(none, fmt.Errorf("%w: stopped waiting for run %s of %s: %w", ErrUnknown, r.id, r.kind, ErrLeft))
 }
 
 // Report implements transport.Receiver.

@@ -209,7 +209,7 @@ func (t *task[In, Out]) CopyResult(from tasks.Body) error { return t.copyResult(
 // stored the task. ctx bounds only that wait, not the task.
 //
 // The errors [distgear.ErrInvalid], [ErrFull], [ErrShutdown] and [distgear.ErrLeft] mean that the
-// task was not accepted.
+// task was not accepted, unless the error also wraps [distgear.ErrUnknown].
 func Submit[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[In, Out], in In, opts ...TaskOption) (*Future[Out], error) {
 	if err := checkUsable(ctx, ex); err != nil {
 		return nil, err

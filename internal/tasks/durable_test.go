@@ -82,6 +82,27 @@ func durableCluster(t *testing.T, actions ...distgear.Handler) (*geartest.Cluste
 	return c, durably.New(c.Here(), durableName)
 }
 
+// A task stays in the ledger when its submitter leaves, so its future must not say that it never ran.
+func TestDurable_SubmitterLeaves(t *testing.T) {
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
+	submitter := c.Node("node-1")
+	f, err := executor.Submit(t.Context(), durably.New(submitter, durableName), double, 4)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := submitter.Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Wait(t.Context()); !errors.Is(err, distgear.ErrLeft) || distgear.OutcomeOf(err) != distgear.Unknown {
+		t.Errorf("the future ended as %q: %v", distgear.OutcomeOf(err), err)
+	}
+
+	if _, err := executor.Find[int](t.Context(), durably.New(c.Here(), durableName), f.ID()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestDurable_Results(t *testing.T) {
 	_, ex := durableCluster(t, works...)
 	ins := make([]int, 5000)

@@ -310,7 +310,7 @@ func (l *nodeListener) Left() {
 	c.leftErr = fault.ErrLeft
 	for _, watches := range c.watches {
 		for _, w := range watches {
-			w.endLocally(fault.NeverRan(fault.ErrLeft, 0))
+			w.endByLeave()
 		}
 	}
 	clear(c.watches)

@@ -24,6 +24,10 @@ func (o *Outcome) RunEnded(node string, r wire.Report) {
 	close(o.done)
 }
 
+// NodeLeft implements OutcomeReceiver. The step counts as never run, so that its plan may send it
+// to another node: that node raises the same ID, and so waits for the same run.
+func (o *Outcome) NodeLeft() { o.RunEnded("", fault.NeverRan(fault.ErrLeft, 0)) }
+
 // RaiseAndWait raises a run and waits for its outcome. When ctx ends, it cancels the run and goes
 // on waiting, as a step of a plan must.
 func (c *Client) RaiseAndWait(ctx context.Context, r *RunSpec) (*Outcome, error) {

@@ -40,9 +40,10 @@ func ValidateOptions(id string, delay time.Duration) error {
 	return ids.Check("ID", id, 200, "/")
 }
 
-// OutcomeReceiver receives the outcome of a run, which may be unknown. It must not block.
+// OutcomeReceiver waits for a run. One of its methods is called, once, and must not block.
 type OutcomeReceiver interface {
-	RunEnded(node string, r wire.Report)
+	RunEnded(node string, r wire.Report) // the outcome may be unknown
+	NodeLeft()                           // this node has left before the run's end was reported
 }
 
 // runWatch waits for the outcome of a run that this node raises or looks up. Client.mu guards its
@@ -207,6 +208,17 @@ func (w *runWatch) remove() {
 
 // endLocally is end for a report that this node has made itself.
 func (w *runWatch) endLocally(rep wire.Report) { w.end("", rep) }
+
+// endByLeave ends the watch because this node has left.
+func (w *runWatch) endByLeave() {
+	if w.state != watchAccepted {
+		w.endLocally(wire.Report{})
+		return
+	}
+
+	w.client.callbacks.push(w.receiver.NodeLeft)
+	w.state = watchEnded
+}
 
 // end passes a node's report to the receiver. A watch that is still pending fails with
 // fault.ErrLeft instead.

@@ -143,3 +143,4 @@ func (c *Client) RunSchedule(ctx context.Context, name string) (id string, err e
 type discardOutcome struct{}
 
 func (discardOutcome) RunEnded(string, wire.Report) {}
+func (discardOutcome) NodeLeft()                    {}
