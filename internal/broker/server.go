@@ -79,6 +79,7 @@ type Server struct {
 	// reopening is held by Revive. NATS reads the state of its cluster without a lock, and replaces
 	// it when the store is opened, so Leads and Full must not ask meanwhile.
 	reopening sync.RWMutex
+	openedAt  time.Time // when the store was last opened, or that was tried
 }
 
 // StartServer starts a server and waits until it accepts connections.
@@ -152,7 +153,7 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 	ns.Start()
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		if ns.ReadyForConnections(time.Millisecond) {
-			srv.storeConfig = ns.JetStreamConfig()
+			srv.storeConfig, srv.openedAt = ns.JetStreamConfig(), time.Now()
 			if cfg.Tier >= File {
 				srv.stopTrimming = startTrimming(ns.GlobalAccount())
 			}

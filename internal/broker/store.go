@@ -304,6 +304,11 @@ func (s *Server) StoreOutgrown() bool {
 	return free/4*3 > 2*left+smallStoreLimit/1024
 }
 
+// workerStartTime is the least time between two openings of the store. Each opening starts workers
+// in NATS, which begin by reading fields that the next opening writes without a lock. NATS offers
+// no way to wait until they have begun.
+const workerStartTime = 250 * time.Millisecond
+
 // Revive reopens the store as a restart would, even if NATS has closed it by itself. Connections
 // stay open. Meanwhile, operations on logs fail with ErrUnavailable, or the other servers of the
 // cluster serve them.
@@ -314,6 +319,9 @@ func (s *Server) Revive() error {
 
 	s.reopening.Lock()
 	defer s.reopening.Unlock()
+
+	time.Sleep(time.Until(s.openedAt.Add(workerStartTime)))
+	defer func() { s.openedAt = time.Now() }()
 
 	removeDispatcher(s.nats)
 	if err := s.nats.ShutdownJetStream(); err != nil {
