@@ -97,7 +97,9 @@ func (x *mapModel) step(r *rand.Rand, i int) {
 		check("clear", n == len(x.is), err, n)
 		clear(x.is)
 		clear(x.revs)
-		clear(x.last)
+		for key := range x.last {
+			x.last[key] = i
+		}
 	}
 }
 
