@@ -87,9 +87,7 @@ func TestPlan_S04_LostNode(t *testing.T) {
 			if got := w.record(f.ID()).Plans[0].Steps[0]; got.Attempt != 2 || got.Node != second {
 				t.Errorf("%d attempts, the last on %s", got.Attempt, got.Node)
 			}
-			if !strings.Contains(other.Output(), "end x") {
-				t.Errorf("it was not cancelled:\n%s", other.Output())
-			}
+			other.Line("end x") // it was cancelled
 		})
 	}
 }
