@@ -43,7 +43,7 @@ func playOutages[In, Out any](r *rand.Rand, calls, lose int, ask func(r *rand.Ra
 	return h
 }
 
-// The search among all orders needs millions of steps for most of these histories.
+// The search among all orders needs more than mostSteps for most of these histories.
 func TestCheck_OutagesTakeFewSteps(t *testing.T) {
 	const mostSteps = 1_000_000
 
