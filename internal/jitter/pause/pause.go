@@ -20,9 +20,19 @@ const (
 	longRarity = 40
 )
 
+// target selects the goroutines of this process that pause.
+var target = chooseTarget()
+
 // scale makes the pauses of this process so many times longer, and so many times rarer. Some faults
 // need many short pauses, and some one that outlasts a round trip.
-var scale = 1 << rand.N(4)
+var scale = chooseScale()
+
+func chooseScale() int {
+	if target != everyGoroutine {
+		return 8
+	}
+	return 1 << rand.N(4)
+}
 
 // sites is used without a lock or atomics, which would order the goroutines and so hide their races
 // from the race detector. A lost count does no harm.
@@ -37,7 +47,7 @@ func At(site uint16) {
 		s.window, s.passes = now, 0
 	}
 	s.passes++
-	if rand.N((int(s.passes)+1)*rarity*scale/2) != 0 {
+	if rand.N((int(s.passes)+1)*rarity*scale/2) != 0 || !target.includesCaller() {
 		return
 	}
 
