@@ -104,7 +104,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	rec = record.Run{ID: id, Event: v.Kind, Node: cluster.NodeName(v.Node), Started: at.time(v.Started)}
 	if v.State == taskqueue.Ended && len(v.Summary) > 0 {
 		err = json.Unmarshal(v.Summary, &rec)
-		rec.Durable, rec.Journal = true, insertNotes(timelineOfEnded(&rec, &v, at), v.Notes, at)
+		rec.Durable, rec.Journal = true, insertNotes(timelineOfEnded(&rec, &v, at), durable.NotesInOrder(&v), at)
 		return rec, err
 	}
 
@@ -139,7 +139,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	} else if v.State == taskqueue.Ended && len(rec.Journal) > 0 {
 		rec.Journal[len(rec.Journal)-1] = finishedEntry(&rec, &v)
 	}
-	rec.Journal = insertNotes(rec.Journal, v.Notes, at)
+	rec.Journal = insertNotes(rec.Journal, durable.NotesInOrder(&v), at)
 	return rec, nil
 }
 

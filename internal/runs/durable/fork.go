@@ -3,6 +3,8 @@ package durable
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/fault"
@@ -81,8 +83,26 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	s := taskqueue.Spec{ID: f.ID, Kind: v.Kind, Idempotent: true, NotBefore: span.Millis(f.Delay)}
 	_, err = c.do(ctx, f.ID, proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitForks, Key: b, Val: taskqueue.AppendSpec(nil, &s, nil, in)}, false)
 	if err == nil { // the fork exists even if the notes fail
-		_ = c.AddNote(ctx, f.ID, "fork", fmt.Sprintf("of %s, from %s", f.Of, f.From))
+		_ = c.AddNote(ctx, f.ID, "fork", fmt.Sprintf("%s%s, from %s", originPrefix, f.Of, f.From))
 		_ = c.AddNote(ctx, f.Of, "fork", fmt.Sprintf("as %s, from %s", f.ID, f.From))
 	}
 	return err
+}
+
+// originPrefix begins the text of the note in which a fork names its original.
+const originPrefix = "of "
+
+// NotesInOrder returns the notes of a run in the order of what they record.
+//
+// A fork starts before the ledger has the note that names its original, and may be stuck or have
+// ended by then. So that note is moved to the front, with the time at which the fork was raised.
+func NotesInOrder(v *runlog.View) []runlog.Note {
+	i := slices.IndexFunc(v.Notes, func(n runlog.Note) bool { return n.Verb == "fork" && strings.HasPrefix(n.Text, originPrefix) })
+	if i < 0 {
+		return v.Notes
+	}
+
+	origin := v.Notes[i]
+	origin.At = v.Started
+	return slices.Concat([]runlog.Note{origin}, v.Notes[:i], v.Notes[i+1:])
 }
