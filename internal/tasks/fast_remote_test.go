@@ -2,10 +2,12 @@ package tasks_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
@@ -44,5 +46,49 @@ func TestFast_StoredInputIsGone(t *testing.T) {
 	f, err := executor.Submit(t.Context(), executor.Config{}.New(c.Here(), "fast"), size, input)
 	if n, err := wait(t, f, err); err != nil || n != len(input) || leases.Load() != 2 {
 		t.Fatalf("got %d, %v after %d leases", n, err, leases.Load())
+	}
+}
+
+// A task that is cancelled while it waits at a busy worker ends at once, also if the worker's node
+// handles the recall before the attempt.
+func TestFast_RecallOvertakesAttempt(t *testing.T) {
+	started := make(chan struct{}, 1)
+	block := &distgear.Action[int, int]{Name: "block", Timeout: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
+		started <- struct{}{}
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}}
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL})
+	node := c.Node(c.Name(0)).Room()
+	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"block": block}, false))()
+
+	// The queue of another node takes the only slot.
+	blocker, err := executor.Submit(t.Context(), executor.Config{}.New(c.Node(c.Name(1)), "fast"), block, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer blocker.Cancel()
+	<-started
+
+	attemptKind, recallKind := tasks.TaskPrefix("fast", 1)+"block", tasks.KindRecall+"fast"
+	serveAttempt, serveRecall := node.RawHandler(attemptKind), node.RawHandler(recallKind)
+	attempts, recalled := make(chan *transport.Inbound, 1), make(chan struct{}, 2) // one for each task
+	node.SetRawHandler(attemptKind, func(in *transport.Inbound) { attempts <- in })
+	node.SetRawHandler(recallKind, func(in *transport.Inbound) {
+		serveRecall(in)
+		recalled <- struct{}{}
+	})
+
+	f, err := executor.Submit(t.Context(), executor.Config{}.New(c.Here(), "fast"), block, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	attempt := <-attempts
+	f.Cancel()
+	<-recalled
+	serveAttempt(attempt)
+
+	if _, err := wait(t, f, nil); !errors.Is(err, distgear.ErrCancelled) || distgear.OutcomeOf(err) != distgear.NeverRan {
+		t.Fatal(err)
 	}
 }

@@ -22,7 +22,8 @@ import (
 // end with the node that sent them: when its session is over, waiting ones are dropped and running
 // ones cancelled.
 //
-// The handlers run on the transport's goroutine and must not block. mu comes before Worker.mu.
+// The handlers must not block. They run concurrently, so a recall may be handled before the attempt
+// that was sent ahead of it. mu comes before Worker.mu.
 type workerServer struct {
 	node *nodeapi.Node
 	name string
@@ -34,15 +35,26 @@ type workerServer struct {
 	version    uint64               // of the offers
 	polls      []*transport.Inbound // to be answered when the offers change
 
-	fetching map[*inboundAttempt]bool // attempts whose inputs are being fetched
+	fetching      map[*inboundAttempt]bool // attempts whose inputs are being fetched
+	missedRecalls map[attemptID]bool       // recalls that found no waiting attempt; see enqueue
 }
+
+// attemptID identifies an attempt among those of all nodes.
+type attemptID struct {
+	origin uint64
+	lease  taskqueue.Lease
+}
+
+// maxMissedRecalls bounds workerServer.missedRecalls. Most of its entries are never needed, because
+// their attempts had started. The others are needed soon.
+const maxMissedRecalls = 1024
 
 type workerServerKey string
 
 func workerServerOf(node *nodeapi.Node, name string) *workerServer {
 	return node.Value(workerServerKey(name), func() any {
 		s := &workerServer{node: node, name: name, workers: map[uint64]*Worker{}, version: 1, fetching: map[*inboundAttempt]bool{}}
-		s.live = s.liveNodes()
+		s.live, s.missedRecalls = s.liveNodes(), map[attemptID]bool{}
 		node.SetRawHandler(KindOffer+name, s.handlePoll)
 		node.SetRawHandler(KindRecall+name, s.handleRecall)
 		node.SetRawHandler("_task", refuseAttempt) // the fallback, for workers that are gone
@@ -119,9 +131,29 @@ func (s *workerServer) attemptHandler(w *Worker, kind string) func(*transport.In
 
 		if ref, ok := parseRef(input); ok {
 			s.fetchAndEnqueue(w, x, ref)
-		} else if !w.Enqueue(&x.Attempt) {
-			refuseAttempt(in)
+		} else {
+			s.enqueue(w, x)
 		}
+	}
+}
+
+// enqueue queues an attempt at a worker. It gives the attempt back if the worker is closed, or if
+// the attempt's recall has come first: a cancelled task would otherwise wait for a free slot.
+func (s *workerServer) enqueue(w *Worker, x *inboundAttempt) {
+	id := attemptID{x.Origin(), x.Lease()}
+	if !w.Enqueue(&x.Attempt) {
+		x.giveBack()
+		return
+	}
+
+	// A recall after this check finds the attempt in the queue.
+	s.mu.Lock()
+	recalled := s.missedRecalls[id]
+	delete(s.missedRecalls, id)
+	s.mu.Unlock()
+
+	if recalled && w.Withdraw(&x.Attempt) {
+		x.giveBack()
 	}
 }
 
@@ -146,6 +178,12 @@ func (x *inboundAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	x.in.Free()
 }
 
+// giveBack reports that the attempt did not start and may be leased again.
+func (x *inboundAttempt) giveBack() {
+	rep := givenBackReport()
+	x.HandleReport(&x.Attempt, &rep)
+}
+
 // handleRecall gives an attempt back unless it has started.
 func (s *workerServer) handleRecall(in *transport.Inbound) {
 	l, _, err := ParseLease(in.Input)
@@ -159,6 +197,12 @@ func (s *workerServer) handleRecall(in *transport.Inbound) {
 		if a = w.WithdrawLease(uint64(in.From()), l); a != nil {
 			break
 		}
+	}
+	if a == nil {
+		if len(s.missedRecalls) == maxMissedRecalls {
+			clear(s.missedRecalls)
+		}
+		s.missedRecalls[attemptID{uint64(in.From()), l}] = true
 	}
 	s.mu.Unlock()
 

@@ -39,10 +39,8 @@ func (f *inboundFetch) Run() {
 		rep = fault.NeverRan(fmt.Errorf("fetching its input of %d bytes: %w", f.ref.Size, err), 0)
 	default:
 		x.Input = in
-		if f.w.Enqueue(&x.Attempt) {
-			return
-		}
-		rep = givenBackReport()
+		s.enqueue(f.w, x)
+		return
 	}
 	x.HandleReport(nil, &rep)
 }
