@@ -302,6 +302,20 @@ func TestStream_Ends(t *testing.T) {
 	}
 }
 
+// A stream that first sees the end of the grace period still announces that the gateway is stopping.
+func TestStream_GraceEndsFirst(t *testing.T) {
+	ctx, endWaits := context.WithCancelCause(t.Context())
+	defer endWaits(nil)
+	b := &fake{onWatch: func(context.Context, record.RunID) iter.Seq2[record.Run, error] {
+		return func(func(record.Run, error) bool) { endWaits(errStopping) }
+	}}
+
+	got := sketch(t, stream1(ctx, newHandler(b, Config{}, nil), []string{"/v1/runs/run-1/events"}))
+	if want := "stopping (the gateway is stopping)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestStream_SlowClient: one that does not take what is sent ends its stream only.
 func TestStream_SlowClient(t *testing.T) {
 	h := serve(&fake{onWatch: sequence(nil, versions("ok", 1, 2, 3)...)}, Config{})

@@ -155,6 +155,10 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 	for {
 		select {
 		case it, ok := <-items:
+			if errors.Is(context.Cause(ctx), errStopping) { // quit is closed too, but select takes any ready case
+				s.stop()
+				return
+			}
 			if !ok {
 				s.aborted = s.aborted || ctx.Err() != nil
 				return
