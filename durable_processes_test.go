@@ -316,7 +316,7 @@ func TestDurable_TheHubIsKilled(t *testing.T) {
 			j.until("do", "c")
 			geartest.Eventually(t, patience, "it waits", func() bool {
 				rec, err := ns[0].FindRun(j.ctx, waits.ID())
-				return err == nil && rec.State == record.Waiting
+				return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 			})
 			writer := hubs.Writer()
 			hubs.Kill(writer)

@@ -148,7 +148,7 @@ func TestDurable_D7_SignalsAndSleep(t *testing.T) {
 		}
 		geartest.Eventually(t, patience, "the run waits", func() bool {
 			rec, err := n.FindRun(ctx, f.ID())
-			return err == nil && rec.State == record.Waiting
+			return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 		})
 		if err := n.SignalRun(ctx, f.ID(), "go", 5); err != nil {
 			t.Fatal(err)
@@ -253,7 +253,7 @@ func TestDurable_D7_ManyRunsWait(t *testing.T) {
 	}
 	geartest.Eventually(t, 0, "all wait, and hold nothing", func() bool {
 		rec, err := n.FindRun(ctx, fs[many-1].ID())
-		return err == nil && rec.State == record.Waiting && runtime.NumGoroutine() < before+200
+		return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0 && runtime.NumGoroutine() < before+200
 	})
 	// What waits for a signal is never due: nothing looks whether it is.
 	began := created()

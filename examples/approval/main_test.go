@@ -92,7 +92,7 @@ func waits(t *testing.T, n *distgear.Node, id record.RunID) {
 	t.Helper()
 	geartest.Eventually(t, 0, string(id)+" waits", func() bool {
 		r, err := n.FindRun(t.Context(), id)
-		return err == nil && r.State == record.Waiting
+		return err == nil && r.State == record.Waiting && len(r.Waits) > 0 // a new run is Waiting too, for a node
 	})
 }
 

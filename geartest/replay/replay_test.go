@@ -83,7 +83,7 @@ func recordBoth(t *testing.T) (waits, ended *replay.Journal) {
 	}
 	geartest.Eventually(t, patience, "it waits", func() bool {
 		rec, err := n.FindRun(t.Context(), f.ID())
-		return err == nil && rec.State == record.Waiting
+		return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 	})
 	j, err := replay.Record(t.Context(), n, f.ID())
 	if err != nil {
