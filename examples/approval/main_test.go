@@ -122,6 +122,7 @@ func TestOffice(t *testing.T) {
 	}
 	d := o.other("decide:", "-decide")
 	d.Say("desks-7 yes ann")
+	d.Line("desks-7 is decided") // the run may end before this process has the answer
 	if out, err := f.Wait(t.Context()); err != nil || out != "bought, approved by ann" {
 		t.Errorf("%q, %v", out, err)
 	}
