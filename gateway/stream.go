@@ -155,7 +155,9 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 	for {
 		select {
 		case it, ok := <-items:
-			if errors.Is(context.Cause(ctx), errStopping) { // quit is closed too, but select takes any ready case
+			// A stopping server closes quit and later ends the watch. If both have happened, select
+			// may take this case, and the client must still learn why the stream ends.
+			if errors.Is(context.Cause(ctx), errStopping) {
 				s.stop()
 				return
 			}

@@ -29,7 +29,7 @@ var scale = chooseScale()
 
 func chooseScale() int {
 	if target != everyGoroutine {
-		return 8
+		return 8 // the longest pauses, so that the other goroutines get far ahead
 	}
 	return 1 << rand.N(4)
 }
