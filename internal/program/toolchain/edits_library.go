@@ -4,7 +4,7 @@ import "github.com/distgear/distgear/internal/program/patch"
 
 // libraryEdits lists, by package, where the standard library calls what _src adds to it.
 func libraryEdits() map[string][]patch.Edit {
-	return map[string][]patch.Edit{
+	return withFileEdits(map[string][]patch.Edit{
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
 		"reflect":               {patch.AtStart("Value.Elem", "$0.dgFollow()")},
@@ -33,11 +33,8 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("Syscall6", "dgAnnounced := dgBeforeSyscall($1, $2, $3, $4, $5, $6, $7)"),
 			patch.AfterCall("Syscall6", "runtime_exitsyscall", "dgAfterSyscall(dgAnnounced)"),
 			patch.AtStart("recvmsgRaw", "dgMayFill($2, $3); defer dgMayFill($2, $3)"),
-			patch.AtStart("BytePtrFromString", "dgEffect()"), // every system call that takes a path
 			patch.AtStart("Socket", "dgEffect()"),
 			patch.AtStart("Kill", "dgEffect()"),
-			patch.AtStart("Chdir", "defer dgDirectoryChanged()"),
-			patch.AtStart("Fchdir", "defer dgDirectoryChanged()"),
 		},
 		"internal/poll": {
 			patch.Forward("FD", "$0.dgOwner()", "dgCall", "Init", "Write"),
@@ -58,7 +55,7 @@ func libraryEdits() map[string][]patch.Edit {
 		"unique":    {patch.Wrap("Make")},
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
-	}
+	})
 }
 
 func mapEdits() []patch.Edit {

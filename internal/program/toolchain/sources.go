@@ -31,9 +31,11 @@ var (
 	compilerEditsText []byte
 	//go:embed edits_library.go
 	libraryEditsText []byte
+	//go:embed edits_files.go
+	fileEditsText []byte
 
 	compilerDigest = sync.OnceValue(func() string { return digest(compilerEditsText, compilerFiles()) })
-	libraryDigest  = sync.OnceValue(func() string { return digest(libraryEditsText, libraryFiles()) })
+	libraryDigest  = sync.OnceValue(func() string { return digest(slices.Concat(libraryEditsText, fileEditsText), libraryFiles()) })
 )
 
 // files holds the content of files by their paths beneath GOROOT/src.
