@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/distgear/distgear/internal/codec"
 )
 
 const (
@@ -52,7 +54,8 @@ func (id *ID) UnmarshalText(text []byte) error {
 }
 
 // A Hypothesis is a value on the board, with what is known about it. As JSON it has
-// at most 16 KiB.
+// at most 16 KiB. A value that would come back empty or cut is refused, as in a
+// shared.Map.
 type Hypothesis[T any] struct {
 	// The board sets these three, and ignores changes of Level and Source.
 	ID     ID     `json:"id"`
@@ -85,25 +88,27 @@ func withValue[T, U any](h *Hypothesis[T], value U) Hypothesis[U] {
 }
 
 func decodeHypothesis[T any](h *rawHypothesis) (Hypothesis[T], error) {
-	var value T
-	if err := json.Unmarshal(h.Value, &value); err != nil {
+	value, err := codec.For[T]().FromJSON(h.Value)
+	if err != nil {
 		return Hypothesis[T]{}, invalidf("hypothesis %v at level %q is no %T: %w", h.ID, h.Level, value, err)
 	}
 	return withValue(h, value), nil
 }
 
-// encodeHypothesis checks h, and returns it as the board keeps it.
-func encodeHypothesis[T any](h *Hypothesis[T]) (*rawHypothesis, error) {
+// encodeHypothesis checks h, and returns it as the board keeps it. The fields of the earlier value
+// that T lacks stay in it; earlier is nil for a new hypothesis.
+func encodeHypothesis[T any](h *Hypothesis[T], earlier json.RawMessage) (*rawHypothesis, error) {
 	if err := checkName("level", h.Level); err != nil {
 		return nil, err
 	}
 
-	value, err := json.Marshal(&h.Value)
+	values := codec.ForRoundTrip[T]()
+	value, err := values.JSON(h.Value)
 	if err != nil {
 		return nil, invalidf("a hypothesis at level %q: %w", h.Level, err)
 	}
 
-	raw := withValue(h, json.RawMessage(value))
+	raw := withValue(h, json.RawMessage(values.WithUnknown(value, h.Value, values.UnknownIn(earlier))))
 	slices.Sort(raw.Support)
 	raw.Support = slices.Compact(raw.Support)
 	if faults := faultsOf(&raw); len(faults) > 0 {
@@ -189,7 +194,7 @@ func (l Level[T]) Post(tx *Tx, h Hypothesis[T]) ID {
 	tx.posts++
 	h.ID, h.Level, h.Source = newID(tx.step, tx.posts), string(l), tx.source
 
-	raw, err := encodeHypothesis(&h)
+	raw, err := encodeHypothesis(&h, nil)
 	if tx.fail(err) != nil {
 		return 0
 	}
@@ -200,7 +205,8 @@ func (l Level[T]) Post(tx *Tx, h Hypothesis[T]) ID {
 }
 
 // Change replaces the hypothesis h.ID of the level with h. If they are equal, there
-// is no event. The transaction fails if the level has no such hypothesis.
+// is no event. The transaction fails if the level has no such hypothesis. Fields of
+// the value that T lacks, because another version of the program wrote them, stay.
 func (l Level[T]) Change(tx *Tx, h Hypothesis[T]) {
 	old, err := tx.load(h.ID)
 	if err == nil && (old == nil || old.Level != string(l)) {
@@ -211,7 +217,7 @@ func (l Level[T]) Change(tx *Tx, h Hypothesis[T]) {
 	}
 
 	h.Level, h.Source = old.Level, old.Source
-	raw, err := encodeHypothesis(&h)
+	raw, err := encodeHypothesis(&h, old.Value)
 	if tx.fail(err) == nil && !sameJSON(old, raw) {
 		tx.put(Changed, raw)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -17,16 +18,17 @@ import (
 //
 // Integers come back as int (or uint64 if they are too large), and other numbers as float64. Strings,
 // booleans and nil stay what they are. Anything else comes back as encoding/json decodes it into an any;
-// Scan converts it.
+// Scan converts it. A value that would come back empty, such as an error or a struct with only unexported
+// fields, is refused.
 type Tuple []any
 
 // MarshalJSON implements json.Marshaler. It writes a whole float with a point, so that it stays a float.
 func (t Tuple) MarshalJSON() ([]byte, error) {
 	b := []byte{'['}
 	for i, v := range t {
-		data, err := json.Marshal(v)
+		data, err := codec.JSON(v)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("value %d of a tuple: %w", i, err)
 		}
 		if i > 0 {
 			b = append(b, ',')
@@ -95,7 +97,7 @@ func (t Tuple) Scan(targets ...any) error {
 		if target == nil {
 			continue
 		}
-		data, err := json.Marshal(t[i])
+		data, err := codec.JSON(t[i])
 		if err == nil {
 			err = json.Unmarshal(data, target)
 		}

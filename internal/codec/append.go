@@ -127,7 +127,7 @@ func (ti *typeInfo) appendDeep(dst []byte, p any) ([]byte, error) {
 		return dst[:n], ti.encodeError(err)
 	}
 
-	if ti.loss != nil && ti.op != opBinary {
+	if ti.op != opBinary {
 		if err := ti.lossError(p, dst[n:]); err != nil {
 			return dst[:n], err
 		}
@@ -147,7 +147,7 @@ func (ti *typeInfo) appendByMethods(dst []byte, p any) (out []byte, err error) {
 	if ti.op == opBinary {
 		return appendBinary(append(dst, TagBinary), ti.methodReceiver(p))
 	}
-	b, err := json.Marshal(p)
+	b, err := ti.marshalWithUnknown(p)
 	return append(append(dst, TagJSON), b...), err
 }
 

@@ -23,6 +23,9 @@
 // Marshalling methods with a pointer receiver are used even if the value is not passed by pointer,
 // so that every encoded value can be decoded.
 //
+// Every value of a user that is stored, sent or compared is encoded here, so that all packages refuse
+// the same values. A test in internal/deps keeps the others from calling encoding/json for them.
+//
 // # Guarantees
 //
 // Decode keeps no reference to its input. Two libraries read JSON (docs/adr/0002-codec.md), but the
@@ -41,11 +44,15 @@
 //
 // # Files
 //
-//   - codec.go, pair.go, show.go: the entry points
+//   - codec.go, json.go, pair.go, show.go: the entry points
 //   - typeinfo.go: the choice of an encoding for each type
 //   - append.go, decode.go: encoding and decoding
 //   - fields.go: the fast path for structs of scalars
 //   - sendable.go, loss.go: the detection of types and values that cannot be sent
+//   - exact.go: the detection of values that cannot be compared by their JSON
+//   - unknown.go: the fields that another version of a program wrote
+//   - identity.go: bytes that stand for a value in all versions of a program
+//   - clone.go: copies for a process that is alone
 package codec
 
 import (

@@ -213,6 +213,7 @@ func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 	if err != nil {
 		return fmt.Errorf("codec: cannot decode JSON into %s: %w: send JSON that fits the type", ti.typ, err)
 	}
+	ti.noteUnknown(v, body)
 	return nil
 }
 

@@ -13,6 +13,8 @@ import (
 type lossCheck struct {
 	opaque     bool             // a struct that has data, but no field that is sent
 	unreadable bool             // an interface with methods, which only null can be decoded into
+	cut        bool             // a struct whose marshalling method is that of an embedded type; see embeddedFault
+	byPointer  bool             // the type marshals itself where it is addressable: not in a map or an interface
 	elem       *lossCheck       // of a pointer, slice, array or map
 	fields     []fieldLossCheck // of a struct: only those that may lose data
 }
@@ -28,35 +30,48 @@ type lossPlanner struct {
 	roundTrip bool // see ForRoundTrip
 	planned   map[reflect.Type]*lossCheck
 
-	mayLose, hasUnreadable bool
+	mayLose       bool
+	leavesNoTrace bool // see typeInfo.lossLeavesNoTrace
 }
 
 // planLossCheck sets ti.loss, unless no value of the type can lose a part.
 func (ti *typeInfo) planLossCheck(roundTrip bool) {
 	p := lossPlanner{roundTrip: roundTrip, planned: map[reflect.Type]*lossCheck{}}
 	if c := p.plan(ti.typ); p.mayLose {
-		ti.loss, ti.hasUnreadable = c, p.hasUnreadable
+		ti.loss, ti.lossLeavesNoTrace = c, p.leavesNoTrace
 	}
 }
 
 // plan returns the check of t, or nil if t needs none.
 func (p *lossPlanner) plan(t reflect.Type) *lossCheck {
-	if c, ok := p.planned[t]; ok || encodesItself(t, false) || isSyncType(t) {
+	if c, ok := p.planned[t]; ok || isSyncType(t) {
 		return c
 	}
 	c := &lossCheck{}
 	p.planned[t] = c // t may contain itself
 
+	if k := t.Kind(); k != reflect.Interface && k != reflect.Pointer && marshals(reflect.PointerTo(t)) {
+		c.cut, c.byPointer = embeddedFault(t, false) != nil, !marshals(t)
+		if c.cut {
+			p.mayLose, p.leavesNoTrace = true, true
+			return c
+		}
+		if !c.byPointer {
+			p.planned[t] = nil
+			return nil
+		}
+	}
+
 	switch t.Kind() {
 	case reflect.Interface:
 		c.unreadable = p.roundTrip && t.NumMethod() > 0
-		p.mayLose, p.hasUnreadable = true, p.hasUnreadable || c.unreadable
+		p.mayLose, p.leavesNoTrace = true, true // it may hold any type
 		return c
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		c.elem = p.plan(t.Elem())
 	case reflect.Struct:
 		fields, _ := userjson.Fields(t)
-		c.opaque = len(fields) == 0 && arrivesEmpty(t, nil)
+		c.opaque = len(fields) == 0 && hasDataFields(t)
 		p.mayLose = p.mayLose || c.opaque
 		for _, f := range fields {
 			if check := p.plan(f.Type); check != nil {
@@ -75,7 +90,7 @@ func (p *lossPlanner) plan(t reflect.Type) *lossCheck {
 // existence proves that the value has no cycle.
 func (ti *typeInfo) lossError(p any, encoded []byte) error {
 	// An opaque struct is written as {}, so most values need not be walked.
-	if !ti.hasUnreadable && !bytes.Contains(encoded, []byte("{}")) {
+	if ti.loss == nil || !ti.lossLeavesNoTrace && !bytes.Contains(encoded, []byte("{}")) {
 		return nil
 	}
 
@@ -84,6 +99,12 @@ func (ti *typeInfo) lossError(p any, encoded []byte) error {
 		return nil
 	case lost.Kind() == reflect.Interface:
 		return fmt.Errorf("codec: %s%s cannot travel to another node unless it is nil: JSON cannot be decoded into the interface %s: use a string or a concrete type, or leave the field out with the tag `json:\"-\"`", ti.typ, path, lost)
+	case embeddedFault(lost, false) != nil && path == "":
+		return embeddedFault(lost, false)
+	case embeddedFault(lost, false) != nil:
+		return fmt.Errorf("%w (it is in %s%s)", embeddedFault(lost, false), ti.typ, path)
+	case marshals(reflect.PointerTo(lost)):
+		return fmt.Errorf("codec: %s%s would arrive empty on another node: only *%s marshals itself, and a value in a map or an interface has no address: use a pointer there", ti.typ, path, lost)
 	default:
 		return fmt.Errorf("codec: %s%s would arrive empty on another node: %s exports no field with data: use a type with exported fields or with MarshalJSON and UnmarshalJSON, or leave the field out with the tag `json:\"-\"`", ti.typ, path, lost)
 	}
@@ -95,7 +116,10 @@ func (c *lossCheck) find(v reflect.Value) (path string, lost reflect.Type) {
 	if c == nil || !v.IsValid() {
 		return "", nil
 	}
-	if c.opaque && holdsData(v) || c.unreadable && !v.IsNil() && !isNilPointer(v.Elem()) {
+	if c.byPointer && v.CanAddr() && !c.cut {
+		return "", nil
+	}
+	if c.opaque && holdsData(v) || c.cut && cutField(v) != "" || c.unreadable && !v.IsNil() && !isNilPointer(v.Elem()) {
 		return "", v.Type()
 	}
 
@@ -138,6 +162,19 @@ func (c *lossCheck) findInFields(v reflect.Value) (path string, lost reflect.Typ
 		}
 	}
 	return "", nil
+}
+
+// cutField returns the name of a non-zero exported field of v that stands beside an embedded type
+// with a marshalling method, or "".
+func cutField(v reflect.Value) string {
+	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
+		f := v.Type().Field(i)
+		isMarshaler := f.Anonymous && marshals(pointerTo(f.Type))
+		if !isMarshaler && f.IsExported() && f.Tag.Get("json") != "-" && holdsData(v.Field(i)) {
+			return f.Name
+		}
+	}
+	return ""
 }
 
 // reportsZero reports whether v has a method IsZero that returns true.

@@ -113,7 +113,11 @@ func arrivesEmpty(t reflect.Type, outer []reflect.Type) bool {
 			return false
 		}
 	}
+	return hasDataFields(t)
+}
 
+// hasDataFields reports whether a struct has fields that take memory, and none with the tag "-".
+func hasDataFields(t reflect.Type) bool {
 	data := false
 	for f := range t.Fields() {
 		if f.Tag.Get("json") == "-" {

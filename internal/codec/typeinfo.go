@@ -41,8 +41,11 @@ type typeInfo struct {
 	fields     []field // set for a plain struct of scalars
 	fault      error   // why values cannot be sent
 
-	loss          *lossCheck // nil if no value can lose a part
-	hasUnreadable bool       // loss contains a check with unreadable set
+	loss              *lossCheck // nil if no value can lose a part
+	lossLeavesNoTrace bool       // a part may be lost although the JSON has no {}
+
+	known     knownFields // nil unless the type is a struct that JSON writes by its fields, or points to one
+	unknownAt []int       // the index of its UnknownFields; nil if it has none
 }
 
 // typeInfos caches the typeInfo of each type, as encoding/json caches its encoders. It never
@@ -60,6 +63,7 @@ func typeInfoOf(t reflect.Type) *typeInfo {
 func newTypeInfo(t reflect.Type) *typeInfo {
 	ti := &typeInfo{typ: t, op: opJSON, copies: copiesByAssignment(t)}
 	ti.planLossCheck(false)
+	ti.planUnknown()
 	if ti.fault = faultOf(t); ti.fault != nil {
 		ti.op = opRefused
 		return ti
@@ -121,6 +125,9 @@ func pointerTo(t reflect.Type) reflect.Type {
 	}
 	return reflect.PointerTo(t)
 }
+
+// marshals reports whether the method set of t itself has a method that encoding/json writes it with.
+func marshals(t reflect.Type) bool { return t.Implements(jsonMarshaler) || t.Implements(textMarshaler) }
 
 // hasText reports whether t marshals or unmarshals itself as JSON or text.
 func hasText(t reflect.Type) bool {

@@ -59,6 +59,13 @@ func Fields(t reflect.Type) (fields, hidden []Field) {
 	return fields, hidden
 }
 
+// FieldsInOrder returns the fields of a struct in the order in which encoding/json writes them.
+func FieldsInOrder(t reflect.Type) []Field {
+	fields, _ := Fields(t)
+	slices.SortFunc(fields, func(a, b Field) int { return slices.Compare(a.Index, b.Index) })
+	return fields
+}
+
 // collectFields lists the fields of t and of its embedded structs. outer lists the types that embed t.
 func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Type) []Field {
 	if slices.Contains(outer, t) {
