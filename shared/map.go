@@ -2,6 +2,7 @@ package shared
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -47,6 +48,11 @@ import (
 // unexported fields that are set, and a struct with text that is not valid UTF-8. Types of
 // keys must not contain interfaces, pointers or channels.
 //
+// The order, names and tags of a struct's fields are part of the key. If they differ from
+// those of another node that uses the map, or from the keys that are stored, all that takes
+// a key fails with ErrMismatch, including the mutex of a key. All, WatchAll, Len, Clear and
+// Destroy still work. A later version may add a field with the tag `json:",omitzero"`.
+//
 // A key and its value may have 700 KiB together. Larger ones are refused with ErrInvalid,
 // except in a process that is alone, which does not measure values.
 //
@@ -54,7 +60,11 @@ import (
 //
 // If the type of the values contains slices, maps, pointers or interfaces, each call
 // returns a copy of its own. In a process that is alone, values are passed as they are: do
-// not modify a value after it was stored or loaded.
+// not modify a value after it was stored or loaded. Only transactions and Compute work on
+// copies there.
+//
+// A program that stores a value drops the fields that its type lacks, and logs a warning if
+// it has read them. Embed Unknown to keep them.
 //
 // Within a process, all uses of a name must have the same types of keys and values.
 // Otherwise operations return ErrMismatch. If the types differ between nodes, values may
@@ -242,10 +252,10 @@ func (m *Map[K, V]) CompareAndDelete(ctx context.Context, key K, rev Revision) (
 // a CompareAndSwap that is repeated while others change the entry. Without options the
 // entry never expires.
 func (m *Map[K, V]) Swap(ctx context.Context, key K, v V, opts ...StoreOption) (old V, had bool, err error) {
-	_, _, err = m.Compute(ctx, key, func(was V, ok bool) (V, bool) {
+	_, _, err = m.compute(ctx, key, func(was V, ok bool) (V, bool) {
 		old, had = was, ok
 		return v, true
-	}, opts...)
+	}, opts)
 	return old, had, err
 }
 
@@ -255,10 +265,14 @@ func (m *Map[K, V]) Swap(ctx context.Context, key K, v V, opts ...StoreOption) (
 // The arguments of f are the present value and whether there is one. f runs on the caller's
 // goroutine. It runs again, with the newer value, each time that somebody else has changed
 // the entry in the meantime, so that no change is lost. Therefore f must not have side
-// effects, and must not modify its argument.
+// effects. Its argument is a copy, also in a process that is alone, which it may modify.
 //
 // Without options the entry never expires.
 func (m *Map[K, V]) Compute(ctx context.Context, key K, f func(old V, ok bool) (v V, keep bool), opts ...StoreOption) (V, bool, error) {
+	return m.compute(ctx, key, func(old V, ok bool) (V, bool) { return f(m.impl.Detach(old), ok) }, opts)
+}
+
+func (m *Map[K, V]) compute(ctx context.Context, key K, f func(old V, ok bool) (v V, keep bool), opts []StoreOption) (V, bool, error) {
 	var zero V
 	ms, validTTL := encodeTTL(opts)
 	if !validTTL {
@@ -440,9 +454,28 @@ func publicChanges[K comparable, V any](changes iter.Seq2[objects.Change[K, V], 
 func (m *Map[K, V]) Key(key K) *Mutex {
 	name, err := m.impl.LockName(key)
 	if err != nil {
-		return &Mutex{objects.InvalidLock(m.impl.Host, m.impl.Name, err)}
+		return &Mutex{lock: objects.InvalidLock(m.impl.Host, m.impl.Name, err)}
 	}
-	return NewMutex(m.node, name)
+
+	mutex := NewMutex(m.node, name)
+	if m.impl.ChecksKeys() {
+		mutex.key = mapKey[K, V]{m.impl, key}
+	}
+	return mutex
+}
+
+// A mapKey is the checkedKey of a Map.
+type mapKey[K comparable, V any] struct {
+	m   *objects.Map[K, V]
+	key K
+}
+
+func (k mapKey[K, V]) check(ctx context.Context) error {
+	err := k.m.CheckKey(ctx, k.key)
+	if errors.Is(err, ErrDestroyed) { // that concerns the map, and not the mutex
+		err = k.m.CheckKey(ctx, k.key)
+	}
+	return err
 }
 
 // Destroy destroys the map for all nodes. Its entries are deleted, and watchers get

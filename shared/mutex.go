@@ -23,17 +23,33 @@ import (
 //
 // A mutex that nobody holds and no variable refers to takes no memory, neither on
 // the node nor at the hub.
-type Mutex struct{ lock *objects.Lock }
+type Mutex struct {
+	lock *objects.Lock
+	key  checkedKey // nil unless it is the mutex of a map's key
+}
+
+// A checkedKey is a key of a map, which other programs may write differently.
+type checkedKey interface{ check(context.Context) error }
+
+func (m *Mutex) checkKey(ctx context.Context) error {
+	if m.key == nil {
+		return nil
+	}
+	return m.key.check(ctx)
+}
 
 // NewMutex returns the mutex with the given name. It does no I/O.
 func NewMutex(n *distgear.Node, name string) *Mutex {
-	return &Mutex{objects.GetLock(host(n), name, objects.Plain)}
+	return &Mutex{lock: objects.GetLock(host(n), name, objects.Plain)}
 }
 
 // Lock locks m. If m is in use, it waits until m is available. If Lock returns an
 // error, m is not held by the caller: ctx has ended, or the session with the hub
 // was lost while Lock waited (ErrSessionLost).
 func (m *Mutex) Lock(ctx context.Context) (Lease, error) {
+	if err := m.checkKey(ctx); err != nil {
+		return Lease{}, err
+	}
 	return acquire(ctx, m.lock, lockcache.Write)
 }
 
@@ -41,6 +57,9 @@ func (m *Mutex) Lock(ctx context.Context) (Lease, error) {
 // take a message to the hub and another one to the node that used m last; ctx
 // limits the time for them.
 func (m *Mutex) TryLock(ctx context.Context) (Lease, bool, error) {
+	if err := m.checkKey(ctx); err != nil {
+		return Lease{}, false, err
+	}
 	return tryAcquire(ctx, m.lock, lockcache.Write)
 }
 
@@ -48,6 +67,9 @@ func (m *Mutex) TryLock(ctx context.Context) (Lease, bool, error) {
 // the context of f ends with the cause ErrSessionLost or ErrDestroyed, and Do
 // returns an error that wraps the cause.
 func (m *Mutex) Do(ctx context.Context, f func(context.Context, Token) error) error {
+	if err := m.checkKey(ctx); err != nil {
+		return err
+	}
 	return runLocked(ctx, m.lock, lockcache.Write, f)
 }
 

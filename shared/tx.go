@@ -48,7 +48,11 @@ func (a Attempts) attempts() int { return int(a) }
 // Nothing is locked while f runs. All that it reads belongs to one state of the objects. If any of
 // that changes before the commit, f runs again, so it must have no other effects. If f returns an
 // error or panics, or its process dies, nothing is changed. Transactions and the other operations of
-// the objects are linearizable together.
+// the objects are linearizable together. Values that f reads or stores are copies, also in a process
+// that is alone, so f may modify them.
+//
+// Transactions do not nest. One that f begins on the same goroutine and node fails with ErrInvalid if it
+// would change anything, and so does Commit. Pass tx to the code that f calls.
 //
 // The commit takes one round trip to the hub, and so does each read, except that of a map's entry
 // which the node has in memory. A transaction has at most MaxTxReads reads, and 700 KiB of keys and

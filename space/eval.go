@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -37,19 +38,22 @@ func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption
 
 	evaluated := shared.NewMap[string, bool](s.node, s.Name()+"/evaluated")
 	live.Do = func(ctx context.Context, in In) (none struct{}, err error) {
-		mark := markOf(a.Name, distgear.KeyOf(ctx), in)
+		marks := marksOf(a.Name, distgear.KeyOf(ctx), in)
 		v, err := a.Do(ctx, in)
 		switch {
 		case err != nil:
 			return none, err
-		case mark == "":
+		case marks == nil:
 			_, err = s.Write(ctx, v, opts...)
 			return none, err
 		}
 
+		steps := []shared.Step{s.ThenWrite(v, opts...)}
+		for _, mark := range marks {
+			steps = append(steps, evaluated.IfRevision(mark, 0), evaluated.ThenStore(mark, true, shared.TTL(evalMemory)))
+		}
 		for {
-			err := shared.Commit(ctx, s.node,
-				evaluated.IfRevision(mark, 0), evaluated.ThenStore(mark, true, shared.TTL(evalMemory)), s.ThenWrite(v, opts...))
+			err := shared.Commit(ctx, s.node, steps...)
 			if errors.Is(err, shared.ErrConflict) {
 				return none, nil // an earlier attempt has written it
 			}
@@ -61,14 +65,19 @@ func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption
 	return live
 }
 
-// markOf returns what is the same in all attempts of a task, or "" for a plain call, which has no key.
-func markOf[In any](action, key string, in In) string {
+// marksOf returns what is the same in all attempts of a task, or nil for a plain call, which has no key.
+//
+// One mark holds when a later version of the program has reordered the input's fields or added some. The
+// other is made of the input's bytes, and is all that nodes of earlier releases know.
+func marksOf[In any](action, key string, in In) []string {
 	if key == "" {
-		return ""
+		return nil
 	}
 
 	// An input without an encoding runs only within one process, where the key is enough.
-	named, _ := codec.Append(fmt.Appendf(nil, "%q %q ", action, key), in)
-	digest := sha256.Sum256(named)
-	return fmt.Sprintf("%x", digest[:16])
+	byIdentity, _ := codec.AppendIdentity(fmt.Appendf(nil, "%q %q ", action, key), in)
+	byBytes, _ := codec.Append(fmt.Appendf(nil, "%q %q ", action, key), in)
+
+	mark := func(named []byte) string { return fmt.Sprintf("%.16x", sha256.Sum256(named)) }
+	return slices.Compact([]string{mark(byIdentity), mark(byBytes)})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
@@ -23,8 +24,11 @@ type Map[K comparable, V any] struct {
 	*Base
 
 	keys          keyCodec[K]
+	form          *keyForm[K] // nil if keys have no fields, and in a process that is alone
 	values        codec.Of[V]
 	sharesDecoded bool // a decoded value can be returned to several callers, because nobody can modify it through a copy
+
+	warnedOfDrop atomic.Bool // see warnOfDroppedFields
 
 	near  nearCache[K, V]
 	alone *aloneMap[K, V] // nil in a cluster
@@ -49,6 +53,8 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 		}
 		if h.Node.Ledger.Alone() {
 			m.alone = newAloneMap(m, numbers.objects.Add(1))
+		} else if m.Err == nil {
+			m.form = newKeyForm[K](h, name)
 		}
 		return m
 	})
@@ -136,6 +142,14 @@ func (m *Map[K, V]) Call(ctx context.Context, what string, op MapOp[K, V]) (a Ma
 	if err := c.encode(&op); err != nil {
 		return a, err
 	}
+	if op.hasKey() {
+		if err := m.CheckKey(ctx, op.Key); err != nil {
+			return a, err
+		}
+	}
+	if op.HasValue && op.Verb != proto.VerbMapLoadOrStore {
+		m.warnOfDroppedFields(op.Key)
+	}
 
 	o := proto.Op{Verb: op.Verb, Key: c.sentKey, Val: c.sentValue, A: op.Rev, B: uint64(op.TTL)}
 	if op.Keep {
@@ -189,6 +203,32 @@ func (c *mapCall[K, V]) encode(op *MapOp[K, V]) (err error) {
 	return nil
 }
 
+// warnOfDroppedFields is called before a key is stored. It warns, once, if the node has read a value
+// of that key with fields that V lacks and does not keep.
+func (m *Map[K, V]) warnOfDroppedFields(key K) {
+	if !m.values.DropsUnknown() || m.warnedOfDrop.Load() {
+		return
+	}
+	entry := m.near.load(key)
+	if entry == nil || len(entry.encoded) == 0 || entry.encoded[0] != codec.TagJSON {
+		return
+	}
+
+	if m.values.UnknownIn(entry.encoded[1:]) != "" && !m.warnedOfDrop.Swap(true) {
+		m.Node.Logger.Warn("a value that is replaced has fields that this program's type lacks, and they are lost; embed shared.Unknown to keep them",
+			"name", m.Name, "type", reflect.TypeFor[V]().String())
+	}
+}
+
+// Detach returns a value that the map has returned, such that the caller may modify it. In a cluster, that is
+// v itself.
+func (m *Map[K, V]) Detach(v V) V {
+	if m.alone == nil || m.Node.Encoded {
+		return v
+	}
+	return m.values.Clone(v)
+}
+
 func (m *Map[K, V]) fullError() error {
 	return fmt.Errorf("%w: map %q has %d entries; delete some, or use several maps", fault.ErrOverloaded, m.Name, machine.MaxMapEntries)
 }
@@ -238,12 +278,20 @@ func (m *Map[K, V]) LoadNear(key K) (v V, rev uint64, ok bool, err error) {
 		return v, rev, ok, err
 	}
 
-	entry := m.near.load(key)
-	if entry == nil || !m.Node.Ledger.LeaseValid(entry.session) {
+	entry := m.validNear(key)
+	if entry == nil {
 		return v, 0, false, nil
 	}
 	v, err = m.decodeNear(entry)
 	return v, entry.rev, err == nil, err
+}
+
+// validNear returns the entry of a canonical key in the near cache, or nil if there is none that may be used.
+func (m *Map[K, V]) validNear(key K) *nearValue[V] {
+	if entry := m.near.load(key); entry != nil && m.Node.Ledger.LeaseValid(entry.session) {
+		return entry
+	}
+	return nil
 }
 
 // decodeNear returns the value of an entry of the near cache. It is decoded by the callers that need it, and
@@ -267,7 +315,10 @@ func (m *Map[K, V]) Event(o *proto.Output) {
 	}
 
 	switch {
-	case o.Code == machine.Gone, o.Code == machine.Changed && o.Aux == machine.Cleared:
+	case o.Code == machine.Gone:
+		m.near.clear()
+		m.form.release()
+	case o.Code == machine.Changed && o.Aux == machine.Cleared:
 		m.near.clear()
 	case o.Code == machine.Changed:
 		m.near.remove(o.Key)
@@ -291,6 +342,7 @@ func (m *Map[K, V]) Destroy(ctx context.Context) error {
 	if m.alone != nil {
 		m.alone.destroy()
 	}
+	m.form.release()
 	return nil
 }
 

@@ -35,15 +35,15 @@ func (m *Map[K, V]) Page(ctx context.Context, cursor uint64) (p Page[K, V], err 
 	case m.alone != nil:
 		p.items, p.Next, err = m.alone.page(ctx, cursor)
 	default:
-		p.items, p.Next, err = m.askPage(ctx, cursor)
+		p.items, p.Next, err = m.askPage(ctx, cursor, maxPage)
 	}
 	p.m, p.Len = m, len(p.items)
 	return p, err
 }
 
-func (m *Map[K, V]) askPage(ctx context.Context, cursor uint64) (items []item[V], next uint64, err error) {
+func (m *Map[K, V]) askPage(ctx context.Context, cursor, limit uint64) (items []item[V], next uint64, err error) {
 	t := &pageTaker[V]{}
-	if err := m.object().DoInto(ctx, proto.Op{Verb: proto.VerbMapRange, A: cursor, B: maxPage}, t, true); err != nil {
+	if err := m.object().DoInto(ctx, proto.Op{Verb: proto.VerbMapRange, A: cursor, B: limit}, t, true); err != nil {
 		return nil, 0, m.userError("range", err)
 	}
 	if t.code != machine.OK {

@@ -84,6 +84,9 @@ func (m *Map[K, V]) startWatcher(ctx context.Context, key K, allKeys bool) (*wat
 		if err != nil {
 			return nil, err
 		}
+		if err := m.CheckKey(ctx, key); err != nil {
+			return nil, err
+		}
 		w.key = string(encoded)
 	}
 

@@ -42,15 +42,18 @@ var errWait = errors.New("shared: the transaction has to wait; return this error
 // Transactions runs the transactions of a node.
 type Transactions struct {
 	*Base
-	last  atomic.Uint64 // see Tx.number
-	spare sync.Pool     // of *Tx
+	last    atomic.Uint64 // see Tx.number
+	spare   sync.Pool     // of *Tx
+	nesting nesting
 }
 
 // GetTransactions returns the Transactions of a node.
 func GetTransactions(n *nodeapi.Node, host func() Host) *Transactions {
 	if n.Transactions.Load() == nil {
 		id := ID{Kind: proto.KindTransactions, Name: proto.TransactionsName}
-		n.Transactions.CompareAndSwap(nil, &Transactions{Base: NewBase(host(), id, nil)})
+		t := &Transactions{Base: NewBase(host(), id, nil)}
+		t.nesting.init()
+		n.Transactions.CompareAndSwap(nil, t)
 	}
 	return n.Transactions.Load().(*Transactions)
 }
@@ -275,9 +278,11 @@ func (tx *Tx) attempt(f func(*TxHandle) error, mayWait bool) (conflict *Conflict
 		}
 	}()
 
-	err = f(handle)
+	err = tx.owner.nesting.call(f, handle)
 	switch {
 	case tx.err != nil:
+	case err == nil && tx.changes && tx.owner.nesting.isNested():
+		tx.err = errNested
 	case err == nil && tx.changes:
 		tx.err = tx.confirm(commit, nil)
 		committed = tx.err == nil

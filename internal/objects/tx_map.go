@@ -23,7 +23,8 @@ type txEntry[K comparable, V any] struct {
 	key        K
 	encodedKey string         // in a process that is alone
 	call       *mapCall[K, V] // in a cluster: has the encoded key and value, and updates the near cache
-	value      V              // as the transaction sees it, if known
+	value      V              // as the transaction sees it, if known, in a process that is alone
+	loaded     *nearValue[V]  // what the transaction has read, in a cluster
 	rev        uint64         // that it must have, if read
 	ttl        int64
 	front      *aloneEntry[V] // where the process that is alone has it; may be nil
@@ -60,7 +61,11 @@ func (m *Map[K, V]) txEntry(tx *Tx, key K) (*mapPart[K, V], *txEntry[K, V]) {
 	}
 
 	e := p.add(key)
-	if err := e.encodeKey(m); err != nil {
+	err := e.encodeKey(m)
+	if err == nil {
+		err = m.CheckKey(tx.ctx, key)
+	}
+	if err != nil {
 		_ = tx.Fail(err)
 		return nil, nil
 	}
@@ -138,10 +143,15 @@ func (m *Map[K, V]) LoadIn(tx *Tx, key K) (v V, ok bool, err error) {
 		tx.farReads = tx.farReads || !e.near
 	}
 
-	if e.changed && e.exists && m.alone == nil { // as others will see it, and not the caller's own
+	// Each call returns a value of its own, which the caller may modify before it stores it or gives up.
+	switch {
+	case !e.exists:
+	case m.alone != nil:
+		v, err = ownCopy(m.Base, m.values, e.value, 0)
+	case e.changed:
 		v, err = m.decode(e.call.sentValue)
-	} else {
-		v, err = AsSent(m.Base, m.values, e.value, 0)
+	default:
+		v, err = m.decodeNear(e.loaded)
 	}
 	if err != nil {
 		return v, false, tx.Fail(err)
@@ -150,13 +160,10 @@ func (m *Map[K, V]) LoadIn(tx *Tx, key K) (v V, ok bool, err error) {
 }
 
 // read sets the value and the revision of an entry.
-func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) (err error) {
+func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) error {
 	m := p.m
 	if !tx.farReads {
-		if e.value, e.rev, err = p.loadNear(e); err != nil {
-			return err
-		}
-		if e.rev != 0 && tx.nearReadsHold() {
+		if p.loadNear(e); e.rev != 0 && tx.nearReadsHold() {
 			e.near, tx.unchecked = true, true
 			return nil
 		}
@@ -175,20 +182,23 @@ func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) (err error) {
 		return err
 	}
 	e.rev, e.near = c.num, c.entry != nil && c.num != 0
-	e.value, err = m.decode(c.value)
-	return err
+	if e.loaded = c.entry; e.loaded == nil && e.rev != 0 {
+		e.loaded = &nearValue[V]{encoded: c.value}
+	}
+	return nil
 }
 
-// loadNear returns an entry from the node's memory; revision 0 means that it is not there.
-func (p *mapPart[K, V]) loadNear(e *txEntry[K, V]) (v V, rev uint64, err error) {
+// loadNear sets the value and the revision of an entry from the node's memory; revision 0 means that it is
+// not there.
+func (p *mapPart[K, V]) loadNear(e *txEntry[K, V]) {
+	e.rev = 0
 	if p.m.alone == nil {
-		v, rev, _, err = p.m.LoadNear(e.key)
-		return v, rev, err
+		if e.loaded = p.m.validNear(e.key); e.loaded != nil {
+			e.rev = e.loaded.rev
+		}
+	} else if value := e.front.current(); value != nil {
+		e.value, e.rev = value.v, value.rev
 	}
-	if value := e.front.current(); value != nil {
-		return value.v, value.rev, nil
-	}
-	return v, 0, nil
 }
 
 // RequireRevision makes the revision of an entry a condition, without reading it.
@@ -211,13 +221,16 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 
 	var err error
 	if m.alone != nil {
-		e.value, err = AsSent(m.Base, m.values, v, len(e.encodedKey))
+		e.value, err = ownCopy(m.Base, m.values, v, len(e.encodedKey))
 	} else if e.call.sentValue, err = m.values.Append(e.call.sentValue[:0], v); err != nil {
 		err = fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, m.Name, err)
 	}
 	if err != nil {
 		_ = tx.Fail(err)
 		return
+	}
+	if e.loaded != nil {
+		m.warnOfDroppedFields(e.key)
 	}
 
 	// After an earlier change in this transaction, KeepTTL refers to that.

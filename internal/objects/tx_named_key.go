@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ func encodeKeys(tx *Tx, steps []*NamedStep) error {
 	name := steps[0].Name
 	if m, ok := tx.owner.Node.Existing(ID{Kind: proto.KindMap, Name: name}).(keyEncoder); ok {
 		for _, st := range steps {
-			if err := m.encodeKey(st); err != nil {
+			if err := m.encodeKey(tx.ctx, st); err != nil {
 				return err
 			}
 		}
@@ -47,11 +48,19 @@ func encodeKeys(tx *Tx, steps []*NamedStep) error {
 }
 
 // A keyEncoder is a Map of any types.
-type keyEncoder interface{ encodeKey(st *NamedStep) error }
+type keyEncoder interface {
+	encodeKey(ctx context.Context, st *NamedStep) error
+}
 
-func (m *Map[K, V]) encodeKey(st *NamedStep) error {
-	_, err := m.decodeKey(st)
-	return err
+func (m *Map[K, V]) encodeKey(ctx context.Context, st *NamedStep) error {
+	key, err := m.decodeKey(st)
+	if err != nil {
+		return err
+	}
+	if err := m.CheckKey(ctx, key); err != nil {
+		return &NamedError{st, err}
+	}
+	return nil
 }
 
 // decodeKey returns the key of a step in its canonical form, and sets st.encodedKey.

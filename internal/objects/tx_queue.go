@@ -56,7 +56,7 @@ func (q *Queue[T]) PutIn(tx *Tx, v T) {
 	var item txItem[T]
 	var err error
 	if q.alone != nil {
-		item.value, err = AsSent(q.Base, q.items, v, 0)
+		item.value, err = ownCopy(q.Base, q.items, v, 0)
 	} else if item.encoded, err = q.items.Append(nil, v); err != nil {
 		err = fmt.Errorf("%w: an item of queue %q: %w", ErrInvalid, q.Name, err)
 	}
@@ -94,7 +94,7 @@ func (q *Queue[T]) FirstIn(tx *Tx, remove bool) (v T, ok bool, err error) {
 	}
 
 	if q.alone != nil {
-		v, err = AsSent(q.Base, q.items, item.value, 0)
+		v, err = ownCopy(q.Base, q.items, item.value, 0)
 	} else {
 		v, err = q.decode(item.encoded)
 	}

@@ -50,3 +50,12 @@ func AsSent[T any](b *Base, values codec.Of[T], v T, keySize int) (T, error) {
 	}
 	return v, nil
 }
+
+// ownCopy is AsSent for a transaction, and always returns a copy. An attempt may be thrown away, so what it
+// does to a value must not reach the object before the commit.
+func ownCopy[T any](b *Base, values codec.Of[T], v T, keySize int) (T, error) {
+	if b.Node.Encoded {
+		return AsSent(b, values, v, keySize)
+	}
+	return values.Clone(v), nil
+}

@@ -1,0 +1,18 @@
+package shared
+
+import "github.com/distgear/distgear/internal/codec"
+
+// Unknown keeps the fields of a value that a struct does not have, because another version of
+// the program wrote it. Embed it in the struct, and a value that is loaded and stored again loses
+// nothing. That includes the fields of structs within it, but not of those in its slices and maps.
+//
+//	type Account struct {
+//		Balance int
+//		shared.Unknown
+//	}
+//
+// It works for the values of maps, queues, topics, spaces and blackboards, and for the inputs and
+// results of actions. The struct must be the whole value, not a part of one.
+type Unknown struct {
+	fields codec.UnknownFields //nolint:unused // package codec finds it by its type
+}
