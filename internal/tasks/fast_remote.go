@@ -146,6 +146,8 @@ type remoteAttempt struct {
 	sent     bool
 	recalled bool
 	input    wire.Ref // its input in the object store; zero: none
+
+	recallTimer *time.Timer // repeats the recall; nil before the recall and after the report
 }
 
 // sendAttempt sends a leased task to a remote worker.
@@ -222,6 +224,10 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 	if j.remote == a {
 		j.remote = nil
 	}
+	if a.recallTimer != nil {
+		a.recallTimer.Stop()
+		a.recallTimer = nil
+	}
 
 	switch {
 	case rep.Outcome == wire.Unknown:
@@ -291,14 +297,39 @@ func (w *fastWorker) updateOffer() {
 
 // recall is FastQueue.recall for a remote attempt.
 func (a *remoteAttempt) recall() int {
+	again := a.recalled
 	a.recalled = true
 	if !a.sent { // fastInputStore will notice
 		a.job.remote = nil
 		return a.worker.f.returnLease(a.worker, a.job, a.lease)
 	}
 
-	sendOneWay(a.worker.f.node, a.worker.remote.id, KindRecall+a.worker.f.name, AppendLease(nil, a.lease))
+	if !again {
+		a.sendRecall(firstRecallPause)
+	}
 	return 0
+}
+
+// A recall has no answer, and may be lost with a connection. So it is repeated until the attempt is
+// reported, after pauses that double from firstRecallPause to maxRecallPause.
+const (
+	firstRecallPause = time.Second
+	maxRecallPause   = 8 * time.Second
+)
+
+// sendRecall sends the recall now, and again after pause. The worker ignores the recall of an attempt
+// that has started.
+func (a *remoteAttempt) sendRecall(pause time.Duration) {
+	f := a.worker.f
+	sendOneWay(f.node, a.worker.remote.id, KindRecall+f.name, AppendLease(nil, a.lease))
+
+	a.recallTimer = time.AfterFunc(pause, func() {
+		f.mu.Lock()
+		defer f.unlock()
+		if a.recallTimer != nil {
+			a.sendRecall(min(2*pause, maxRecallPause))
+		}
+	})
 }
 
 func (a *remoteAttempt) cancel() {

@@ -76,7 +76,10 @@ func TestFast_RecallOvertakesAttempt(t *testing.T) {
 	node.SetRawHandler(attemptKind, func(in *transport.Inbound) { attempts <- in })
 	node.SetRawHandler(recallKind, func(in *transport.Inbound) {
 		serveRecall(in)
-		recalled <- struct{}{}
+		select {
+		case recalled <- struct{}{}:
+		default: // a repetition
+		}
 	})
 
 	f, err := executor.Submit(t.Context(), executor.Config{}.New(c.Here(), "fast"), block, 0)
@@ -87,6 +90,52 @@ func TestFast_RecallOvertakesAttempt(t *testing.T) {
 	f.Cancel()
 	<-recalled
 	serveAttempt(attempt)
+
+	if _, err := wait(t, f, nil); !errors.Is(err, distgear.ErrCancelled) || distgear.OutcomeOf(err) != distgear.NeverRan {
+		t.Fatal(err)
+	}
+}
+
+// A task that is cancelled while it waits at a busy worker ends, also if its recall is lost.
+func TestFast_RecallIsLost(t *testing.T) {
+	started := make(chan struct{}, 1)
+	block := &distgear.Action[int, int]{Name: "block", Timeout: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
+		started <- struct{}{}
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}}
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL})
+	node := c.Node(c.Name(0)).Room()
+	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"block": block}, false))()
+
+	// The queue of another node takes the only slot.
+	blocker, err := executor.Submit(t.Context(), executor.Config{}.New(c.Node(c.Name(1)), "fast"), block, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer blocker.Cancel()
+	<-started
+
+	attemptKind, recallKind := tasks.TaskPrefix("fast", 1)+"block", tasks.KindRecall+"fast"
+	serveAttempt, serveRecall := node.RawHandler(attemptKind), node.RawHandler(recallKind)
+	queued := make(chan struct{})
+	node.SetRawHandler(attemptKind, func(in *transport.Inbound) {
+		serveAttempt(in)
+		close(queued)
+	})
+	var recalls atomic.Int32
+	node.SetRawHandler(recallKind, func(in *transport.Inbound) {
+		if recalls.Add(1) > 1 {
+			serveRecall(in)
+		}
+	})
+
+	f, err := executor.Submit(t.Context(), executor.Config{}.New(c.Here(), "fast"), block, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-queued
+	f.Cancel()
 
 	if _, err := wait(t, f, nil); !errors.Is(err, distgear.ErrCancelled) || distgear.OutcomeOf(err) != distgear.NeverRan {
 		t.Fatal(err)

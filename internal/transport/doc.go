@@ -33,7 +33,8 @@
 //
 // Messages may be lost when a connection breaks. The source asks for missing outcomes after 1 s,
 // 3 s, 7 s …, after it has reconnected, and when the destination announces its own reconnection
-// with a hello frame. Lost sends stay lost.
+// with a hello frame. With each of these requests it repeats the cancel of a cancelled command. Lost
+// sends stay lost.
 //
 // # Files
 //

@@ -263,10 +263,9 @@ func (e *Endpoint) StartAtHub(c *wire.Command, timeout time.Duration, r Receiver
 	return ref, err
 }
 
-// Cancel asks the destination to stop a command. Its outcome is still reported.
-func (e *Endpoint) Cancel(to ID, ref Ref) {
-	e.linkTo(to).sendAlways(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, ref.slot, ref.gen) })
-}
+// Cancel asks the destination to stop a command, and asks again until the outcome has arrived. The
+// outcome is still reported.
+func (e *Endpoint) Cancel(to ID, ref Ref) { e.linkTo(to).cancel(ref, e.now()) }
 
 // Detach drops the receiver of a command. The slot stays occupied until the outcome arrives.
 func (e *Endpoint) Detach(to ID, ref Ref) {

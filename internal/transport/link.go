@@ -47,11 +47,12 @@ type Ref struct {
 type slot struct {
 	gen             uint64
 	receiver        Receiver // nil: the caller has given up
-	sentAt          int64    // ns since 1970
+	sentAt          int64    // when the command, or else its first cancel, was sent; ns since 1970
 	deadline        int64    // when to report unknown; 0: never, or already reported
 	message         uint32   // number of the message that carried the command; 0: not tracked
 	asks            uint8    // how often the source has asked for the outcome
 	inUse           bool
+	cancelled       bool // each request for the outcome repeats the cancel
 	reportedUnknown bool // a later outcome is Late
 	reportedOver    bool // the end of the session was reported
 }
@@ -132,8 +133,8 @@ func (l *link) sendControl(size int, f func(b []byte) []byte) {
 	l.appendFrameAndUnlock(size, f)
 }
 
-// sendAlways is sendControl for credits and cancellations, which nothing repeats. The window and the
-// slots bound their number.
+// sendAlways is sendControl for credits and first cancels, which must not wait for a repetition. The
+// window and the slots bound their number.
 func (l *link) sendAlways(size int, f func(b []byte) []byte) {
 	l.mu.Lock()
 	l.appendFrameAndUnlock(size, f)
@@ -312,11 +313,24 @@ func (l *link) findLocked(ref Ref) *slot {
 	return nil
 }
 
-// sweep asks for overdue outcomes, reports timeouts, and frees the slots of a peer whose session
-// ended long ago. With askAll it asks for every outstanding outcome, overdue or not.
+// cancel asks the peer to stop a command. The frame may be lost with a connection, so sweep repeats
+// it until the outcome has arrived.
+func (l *link) cancel(ref Ref, now int64) {
+	l.mu.Lock()
+	if s := l.findLocked(ref); s != nil && !s.cancelled {
+		// An old command is asked for only every 30 s, so its intervals begin again.
+		s.cancelled, s.sentAt, s.asks = true, now, 0
+	}
+	l.mu.Unlock()
+
+	l.sendAlways(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, ref.slot, ref.gen) })
+}
+
+// sweep asks for overdue outcomes, repeats the cancels of those commands, reports timeouts, and frees
+// the slots of a peer whose session ended long ago. With askAll, every outstanding outcome is overdue.
 func (l *link) sweep(now int64, askAll bool) {
 	var timedOut, over []Receiver
-	var asks []Ref
+	var asks, cancels []Ref
 	l.mu.Lock()
 	if l.used > 0 {
 		for i := range l.slots {
@@ -351,11 +365,17 @@ func (l *link) sweep(now int64, askAll bool) {
 					s.asks++
 				}
 				asks = append(asks, Ref{uint32(i), s.gen})
+				if s.cancelled {
+					cancels = append(cancels, Ref{uint32(i), s.gen})
+				}
 			}
 		}
 	}
 	l.mu.Unlock()
 
+	for _, r := range cancels {
+		l.sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, r.slot, r.gen) })
+	}
 	for _, r := range asks {
 		l.sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, r.slot, r.gen) })
 	}

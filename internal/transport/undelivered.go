@@ -94,6 +94,12 @@ func (l *link) reportUndelivered(number uint32, now int64) {
 // the text, also from other releases, so it must not change.
 const notArrived = "the command did not arrive"
 
+// WasLost reports whether r says that its command was lost on the way. The command never ran, and
+// may be sent again.
+func WasLost(r *wire.Report) bool {
+	return r.Outcome == wire.NeverRan && r.Error != nil && r.Error.Message == notArrived
+}
+
 // flagLostLocked gives a tracked command that was lost on the way, as when a hub stops, the flags
 // of an undelivered one, so that its caller sends it again.
 //
