@@ -14,13 +14,14 @@ import (
 )
 
 // Runs returns an iterator over the runs that live nodes remember and the durable runs that the hub
-// knows, newest first and without their plans. A node that does not answer within 5s is skipped, and
-// so is the hub's ledger. If n has left, the iterator yields the runs that n itself remembers, and
-// then [ErrLeft].
+// knows, newest first and without their plans. A list that ends without an error is complete.
+//
+// If the hub or a live node does not answer within 5s, the iterator yields the runs of the others,
+// and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and then [ErrLeft].
 func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		for rec, err := range n.finder().All(ctx) {
-			if !yield(rec, err) || err != nil {
+			if !yield(rec, n.notFoundOrLeft(err)) || err != nil {
 				return
 			}
 		}
@@ -32,7 +33,8 @@ func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
 
 // FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
 // remembers its last 1,000 runs, up to 32 MiB. The last 10,000 durable runs are kept for a day
-// after their end.
+// after their end. If the hub or a node that may have the run does not answer, the error is
+// [ErrUnknown].
 func (n *Node) FindRun(ctx context.Context, id record.RunID) (record.Run, error) {
 	rec, err := n.finder().Find(ctx, id)
 	return rec, n.notFoundOrLeft(err)

@@ -133,23 +133,24 @@ type Ops struct{ node *distgear.Node }
 // Operate returns the Ops of n's cluster, or of its process if it is alone.
 func Operate(n *distgear.Node) Ops { return Ops{n} }
 
-// List yields the executors whose names begin with prefix, sorted by name. It omits the in-memory
-// queues of nodes that do not answer.
+// List yields the executors whose names begin with prefix, sorted by name. If a live node does not
+// answer, List yields the executors of the others, and then [distgear.ErrNoNode].
 func (o Ops) List(ctx context.Context, prefix string) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		infos, err := o.list(ctx, prefix)
-		if err != nil {
-			yield(Info{}, err)
-			return
-		}
 		for _, in := range infos {
 			if !yield(in, nil) {
 				return
 			}
 		}
+		if err != nil {
+			yield(Info{}, err)
+		}
 	}
 }
 
+// list returns the executors whose names begin with prefix. With tasks.ErrSilent it returns those
+// that it has found.
 func (o Ops) list(ctx context.Context, prefix string) ([]Info, error) {
 	all, err := tasks.ListExecutors(ctx, o.node.Room(), prefix)
 	infos := make([]Info, len(all))
@@ -193,7 +194,8 @@ func timeAt(zero, ms int64) time.Time {
 
 // Tasks yields the tasks of an executor that match f: those in the ledger, then those in the memory
 // of each node, newest first within a queue. The error is [ErrNoExecutor] for an unknown executor,
-// and [distgear.ErrInvalid] for an invalid filter.
+// and [distgear.ErrInvalid] for an invalid filter. If a live node does not answer, the list ends with
+// [distgear.ErrNoNode].
 func (o Ops) Tasks(ctx context.Context, executor string, f TaskFilter) iter.Seq2[TaskInfo, error] {
 	return func(yield func(TaskInfo, error) bool) {
 		q := tasks.Query{What: tasks.Tasks, Executor: executor, State: f.State, Kind: f.Action, Key: f.Key, Prefix: f.Prefix, Limit: 1000}
@@ -203,7 +205,7 @@ func (o Ops) Tasks(ctx context.Context, executor string, f TaskFilter) iter.Seq2
 		}
 
 		sources, err := o.sourcesFrom(ctx, executor, f.After)
-		if err != nil {
+		if err != nil && !errors.Is(err, tasks.ErrSilent) {
 			yield(TaskInfo{}, err)
 			return
 		}
@@ -222,6 +224,9 @@ func (o Ops) Tasks(ctx context.Context, executor string, f TaskFilter) iter.Seq2
 				}
 			}
 		}
+		if err != nil {
+			yield(TaskInfo{}, err)
+		}
 	}
 }
 
@@ -231,16 +236,14 @@ type taskSource struct {
 	after string           // number of the task after which the list continues
 }
 
-// sourcesFrom returns the queues of an executor that remain to be listed from place on.
+// sourcesFrom returns the queues of an executor that remain to be listed from place on. With
+// tasks.ErrSilent it returns those that it has found.
 func (o Ops) sourcesFrom(ctx context.Context, executor, place string) ([]taskSource, error) {
 	number, node, ok := strings.Cut(place, "@")
 	if n, err := strconv.ParseUint(number, 10, 64); place != "" && (!ok || err != nil || n == 0) {
 		return nil, fmt.Errorf("%w: after %q: want the place of a task, as the page before told it", distgear.ErrInvalid, place)
 	}
 	infos, err := o.queuesOf(ctx, executor)
-	if err != nil {
-		return nil, err
-	}
 
 	var all []taskSource
 	for _, in := range infos {
@@ -255,19 +258,17 @@ func (o Ops) sourcesFrom(ctx context.Context, executor, place string) ([]taskSou
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b taskSource) int { return cmp.Compare(a.node, b.node) })
-	return all, nil
+	return all, err
 }
 
 // queuesOf returns the queues of one executor. If there are none, it returns ErrNoExecutor and
-// suggests similar names.
+// suggests similar names. With tasks.ErrSilent it returns the queues that it has found, so an empty
+// result always comes with an error.
 func (o Ops) queuesOf(ctx context.Context, executor string) ([]Info, error) {
 	infos, err := o.list(ctx, executor) // also matches longer names
-	if err != nil {
-		return nil, err
-	}
 	infos = slices.DeleteFunc(infos, func(in Info) bool { return in.Name != executor })
-	if len(infos) > 0 {
-		return infos, nil
+	if len(infos) > 0 || err != nil {
+		return infos, err
 	}
 
 	var names []string

@@ -16,18 +16,13 @@ import (
 )
 
 // Task returns a task of an executor, including its history and its input or result. The error is
-// [ErrNoExecutor] or [ErrNoTask] if either does not exist.
+// [ErrNoExecutor] or [ErrNoTask] if either does not exist, and [distgear.ErrNoNode] if a node that may
+// have the task does not answer.
 func (o Ops) Task(ctx context.Context, executor string, id TaskID) (TaskInfo, error) {
-	infos, err := o.queuesOf(ctx, executor)
-	if err != nil {
-		return TaskInfo{}, err
+	infos, incomplete := o.queuesOf(ctx, executor)
+	if len(infos) == 0 {
+		return TaskInfo{}, incomplete
 	}
-	return o.findTask(ctx, infos, id)
-}
-
-// findTask looks for a task in the queues of one executor. infos must not be empty.
-func (o Ops) findTask(ctx context.Context, infos []Info, id TaskID) (TaskInfo, error) {
-	executor := infos[0].Name
 	if id == "" {
 		return TaskInfo{}, fmt.Errorf("%w: the ID of the task is empty", distgear.ErrInvalid)
 	}
@@ -41,6 +36,10 @@ func (o Ops) findTask(ctx context.Context, infos []Info, id TaskID) (TaskInfo, e
 				return taskInfo(&p.Page.Tasks[0], executor, in.Node, p.Zero), nil
 			}
 		}
+	}
+
+	if incomplete != nil {
+		return TaskInfo{}, fmt.Errorf("task %q of executor %q was not found: %w", id, executor, incomplete)
 	}
 
 	// Not found: suggest similar IDs.
@@ -83,11 +82,7 @@ func (o Ops) changeTask(ctx context.Context, executor string, id TaskID, verb ui
 		return taskIsRunError(id, verb)
 	}
 
-	infos, err := o.queuesOf(ctx, executor)
-	if err != nil {
-		return err
-	}
-	t, err := o.findTask(ctx, infos, id)
+	t, err := o.Task(ctx, executor, id)
 	if err != nil {
 		return err
 	}
@@ -102,7 +97,7 @@ func (o Ops) changeTask(ctx context.Context, executor string, id TaskID, verb ui
 
 	err = o.durableQueue(executor).OperateTask(ctx, string(id), verb, reason)
 	if errors.Is(err, taskqueue.ErrEnded) || errors.Is(err, taskqueue.ErrNotRetried) { // the state has just changed
-		if t, err := o.findTask(ctx, infos, id); err == nil {
+		if t, err := o.Task(ctx, executor, id); err == nil {
 			if err := t.checkAllowed(verb); err != nil {
 				return err
 			}
@@ -179,6 +174,7 @@ func (o Ops) sendRequest(ctx context.Context, node cluster.NodeName, req *tasks.
 // Pause keeps the tasks of an executor from starting until [Ops.Resume]; running tasks continue.
 // It affects the queue in the ledger and the queues that nodes have in memory now. The reason is
 // shown to operators; empty means "paused". The error is [ErrNoExecutor] for an unknown executor.
+// If a live node does not answer, the other queues are paused, and the error is [distgear.ErrUnknown].
 func (o Ops) Pause(ctx context.Context, executor, reason string) error {
 	if reason == "" {
 		reason = "paused"
@@ -186,8 +182,7 @@ func (o Ops) Pause(ctx context.Context, executor, reason string) error {
 	return o.setPaused(ctx, executor, reason)
 }
 
-// Resume lets tasks start again after [Ops.Pause]. The error is [ErrNoExecutor] for an unknown
-// executor.
+// Resume lets tasks start again after [Ops.Pause]. Its errors are those of Pause.
 func (o Ops) Resume(ctx context.Context, executor string) error {
 	return o.setPaused(ctx, executor, "")
 }
@@ -195,8 +190,13 @@ func (o Ops) Resume(ctx context.Context, executor string) error {
 // setPaused pauses all queues of an executor, or resumes them if reason is empty.
 func (o Ops) setPaused(ctx context.Context, executor, reason string) error {
 	infos, err := o.queuesOf(ctx, executor)
-	if err != nil {
+	switch {
+	case len(infos) == 0:
 		return err
+	case executor == eventsExecutor: // no node has a queue of it
+		err = nil
+	case err != nil:
+		err = fmt.Errorf("%w: executor %q is changed only where it was found: %w", distgear.ErrUnknown, executor, err)
 	}
 
 	for _, in := range infos {
@@ -257,10 +257,14 @@ func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool)
 func (o Ops) openExecutor(ctx context.Context, executor string, durably bool) (*Executor, error) {
 	api := o.node.Room()
 	alone := api.Ledger.Alone()
-	if infos, err := o.queuesOf(ctx, executor); err == nil {
-		durably = durably || slices.ContainsFunc(infos, func(in Info) bool { return in.Class == Durable })
-	} else if hasWorkers := !alone && len(api.MembersHandling(tasks.MemberKind(executor))) > 0; !errors.Is(err, ErrNoExecutor) || !durably && !hasWorkers && !alone {
-		return nil, err
+	infos, err := o.queuesOf(ctx, executor)
+	durably = durably || slices.ContainsFunc(infos, func(in Info) bool { return in.Class == Durable })
+	if len(infos) == 0 {
+		notFound := errors.Is(err, ErrNoExecutor) || errors.Is(err, tasks.ErrSilent) // a task never goes to the queue of another node
+		hasWorkers := !alone && len(api.MembersHandling(tasks.MemberKind(executor))) > 0
+		if !notFound || !durably && !hasWorkers && !alone {
+			return nil, err
+		}
 	}
 
 	if durably && !alone {

@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -21,7 +22,7 @@ func (o Ops) Schedules(ctx context.Context, prefix string) iter.Seq2[ScheduleInf
 	return func(yield func(ScheduleInfo, error) bool) {
 		executor, name, whole := strings.Cut(prefix, "/")
 		infos, err := o.list(ctx, executor)
-		if err != nil {
+		if err != nil && !errors.Is(err, tasks.ErrSilent) { // nodes have no schedules
 			yield(ScheduleInfo{}, err)
 			return
 		}
@@ -87,7 +88,7 @@ func (o Ops) findSchedule(ctx context.Context, executor string, name ScheduleID)
 func (o Ops) scheduleQueue(ctx context.Context, executor string, name ScheduleID) (*tasks.DurableQueue, error) {
 	infos, err := o.queuesOf(ctx, executor)
 	switch {
-	case err != nil:
+	case len(infos) == 0:
 		return nil, err
 	case name == "":
 		return nil, fmt.Errorf("%w: the name of the schedule is empty", distgear.ErrInvalid)

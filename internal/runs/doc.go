@@ -63,6 +63,8 @@
 //	query.go         queries to the registries of all nodes
 //	query_serve.go   the answers to these queries
 //	finder.go        Finder: the registries and the ledger together
+//	list.go          the list of all runs, merged from their pages
+//	list_serve.go    the pages of one node
 //	record.go        a run as a record.Run
 //	timeline.go      a journal as a list of record.Entry
 package runs

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,7 +14,6 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/durable"
@@ -32,17 +30,14 @@ const (
 	// nothing changes: each poll is an operation on the ledger.
 	minWatchInterval = 100 * time.Millisecond
 	maxWatchInterval = time.Second
-
-	// listClockSkew is how far the clocks of nodes and the hub may differ for a list of several
-	// pages. Runs that began within it may be listed out of order.
-	listClockSkew = time.Second
 )
 
 // Finder finds runs wherever they are: on the nodes that handle them, or in the ledger, which has
 // all durable runs, with or without an owner.
 //
 // The record of a durable run comes from its journal, so it lacks what the owner has not stored
-// yet. If the ledger does not answer within ledgerTimeout, the nodes' answer is used.
+// yet. If the ledger does not answer within ledgerTimeout, the record of a node is used. A run is
+// reported as not found, and a list as complete, only if the ledger and all live nodes have answered.
 type Finder struct {
 	Registry *Registry
 	Durable  *durable.Client
@@ -87,7 +82,7 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDu
 	if a.err == nil {
 		return a.rec, true, nil
 	}
-	if b := <-nodes; b.err == nil || errors.Is(a.err, fault.ErrNoRun) || !errors.Is(b.err, fault.ErrNoRun) {
+	if b := <-nodes; b.err == nil || errors.Is(a.err, fault.ErrNoRun) || !notOnNodes(b.err) {
 		return b.rec, false, b.err
 	}
 	return rec, false, a.err
@@ -187,115 +182,17 @@ func stateFromLedger(s taskqueue.State, o taskqueue.Outcome, reported bool, from
 	return ""
 }
 
-// All yields all runs, newest first, without their plans. It merges the nodes' lists into the
-// ledger's pages.
-func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
-	return func(yield func(record.Run, error) bool) {
-		nodes := map[record.RunID]record.Run{} // the nodes' runs that are not yielded yet
-		for rec, err := range f.Registry.All(ctx) {
-			if err != nil {
-				yield(rec, err)
-				return
-			}
-			nodes[rec.ID] = rec
-		}
-
-		yielded := map[record.RunID]bool{} // the nodes' runs that were yielded ahead of their page
-		for after := ""; ; {
-			page, next, err := f.list(ctx, after)
-			if err != nil && after != "" { // if the first page fails, only the nodes' runs are listed
-				yield(record.Run{}, err)
-				return
-			}
-
-			var all []record.Run
-			var since time.Time // the page has all durable runs back to this time
-			for i := range page {
-				rec := recordFromTask(&page[i])
-				since = rec.Started
-				if fromNode, ok := nodes[rec.ID]; ok {
-					delete(nodes, rec.ID)
-					if rec.State.Final() == fromNode.State.Final() && rec.State != record.Waiting && rec.State != record.Parked {
-						rec, rec.Durable = fromNode, true // the node knows more
-					}
-				}
-				if !yielded[rec.ID] {
-					all = append(all, rec)
-				}
-			}
-
-			for id, rec := range nodes {
-				if next == "" || rec.Started.After(since.Add(listClockSkew)) { // it may be on the next page, too
-					all = append(all, rec)
-					delete(nodes, id)
-					yielded[id] = true
-				}
-			}
-
-			slices.SortFunc(all, func(a, b record.Run) int {
-				return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID))
-			})
-			for _, r := range all {
-				if !yield(r, nil) {
-					return
-				}
-			}
-			if after = next; after == "" {
-				return
-			}
-		}
-	}
-}
-
-// list returns a page of the ledger's runs and the cursor of the next page.
-func (f Finder) list(ctx context.Context, after string) ([]proto.TaskState, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
-	defer cancel()
-	return f.Durable.List(ctx, after)
-}
-
-// recordFromTask returns the record, without plans, of a run in the ledger's list.
-func recordFromTask(t *proto.TaskState) record.Run {
-	rec := record.Run{
-		Durable: true,
-		ID:      record.RunID(t.ID),
-		Event:   t.Kind,
-		Node:    cluster.NodeName(t.Node),
-		Started: time.UnixMilli(t.Submitted),
-		Error:   t.Reason,
-	}
-	states := map[string]taskqueue.State{
-		"delayed": taskqueue.Delayed,
-		"waiting": taskqueue.Delayed,
-		"ready":   taskqueue.Ready,
-		"parked":  taskqueue.Parked,
-		"leased":  taskqueue.Leased,
-		"running": taskqueue.Leased,
-	}
-	s, ok := states[t.State]
-	if !ok {
-		s, rec.Ended = taskqueue.Ended, time.UnixMilli(t.Since)
-	}
-	rec.State = stateFromLedger(s, t.Outcome, t.Cause == taskqueue.CauseReported, "")
-	if s != taskqueue.Ended || rec.Error != "" {
-		return rec
-	}
-
-	reported := record.RunState(t.Message)
-	switch {
-	case reported == record.RolledBack, reported == record.Cancelled: // by the run's owner
-		rec.State = reported
-	case t.Outcome != taskqueue.OK: // else the message is why it was parked once
-		rec.Error = t.Message
-	}
-	return rec
-}
-
 // Watch yields the record of a run now and after changes, the last time when it
 // has ended.
 func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		rec, isDurable, err := f.find(ctx, id)
+		if errors.Is(err, fault.ErrUnknown) { // the nodes alone would call the run unknown
+			if ctx.Err() == nil {
+				yield(rec, err)
+			}
+			return
+		}
 		if err != nil || !isDurable {
 			for rec, err := range f.Registry.Watch(ctx, id) {
 				if !yield(rec, err) {
@@ -346,19 +243,25 @@ func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
 	}
 
 	err := f.Registry.Cancel(ctx, id)
-	if !errors.Is(err, fault.ErrNoRun) || errors.Is(ledgerErr, fault.ErrNoRun) {
+	if !notOnNodes(err) || errors.Is(ledgerErr, fault.ErrNoRun) {
 		return err
 	}
 
 	// No node has the run, and the ledger has not answered.
 	if errors.Is(ledgerErr, context.DeadlineExceeded) && ctx.Err() == nil {
 		// If a full disk refuses this request, the first one may still have been stored.
-		if _, err := f.cancelInLedger(ctx, id, ledgerPatience); !durable.IsDiskFull(err) {
-			return err
+		switch _, again := f.cancelInLedger(ctx, id, ledgerPatience); {
+		case errors.Is(again, fault.ErrNoRun):
+			return err // a silent node may have it
+		case !durable.IsDiskFull(again):
+			return again
 		}
 	}
 	return ledgerErr
 }
+
+// notOnNodes reports whether err means that none of the nodes that have answered has the run.
+func notOnNodes(err error) bool { return errors.Is(err, fault.ErrNoRun) || errors.Is(err, errSilent) }
 
 // cancelInLedger cancels a durable run. decided is false if the ledger does not have the run or has
 // not answered: then the caller asks the nodes.
@@ -390,7 +293,7 @@ func (f Finder) Resolve(ctx context.Context, id record.RunID, step string, how r
 		f.noteResolution(ctx, id, step, how, reason)
 	}
 	notStuck := errors.Is(err, fault.ErrInvalid)
-	if !notStuck && !errors.Is(err, fault.ErrNoRun) && !errors.Is(err, fault.ErrLeft) {
+	if !notStuck && !notOnNodes(err) && !errors.Is(err, fault.ErrLeft) {
 		return err
 	}
 

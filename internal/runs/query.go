@@ -1,24 +1,43 @@
 package runs
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
 
 // beginGrace is how long a query waits for a run that was raised on this node to begin.
 const beginGrace = time.Second
+
+// errSilent means that a run was not found, but a node that has not answered may have it.
+var errSilent = fmt.Errorf("%w: not all nodes have answered", fault.ErrUnknown)
+
+// askNode sends a query to a node, and sends it again if it is lost on the way. The outcome is never
+// ran if the node is gone, and unknown if it is a member that has not answered when ctx ends.
+func (g *Registry) askNode(ctx context.Context, at membership.Place, kind string, in []byte) wire.Report {
+	for {
+		rep, err := g.host.Request(ctx, at, kind, in, 0)
+		switch {
+		case err == nil && transport.WasLost(&rep):
+		case errors.Is(err, fault.ErrNoNode), errors.Is(err, fault.ErrLeft), err == nil && rep.Outcome == wire.Unknown && rep.Over:
+			return fault.NeverRan(fault.ErrLeft, 0)
+		case err != nil:
+			return wire.Report{}
+		default:
+			return rep
+		}
+	}
+}
 
 // askAll sends a query to all live nodes at once and yields the answers as they arrive.
 func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2[membership.Place, wire.Report] {
@@ -34,44 +53,11 @@ func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2
 		places := g.host.LiveNodes()
 		answers := make(chan answer, len(places)) // a late answer does not block
 		for _, at := range places {
-			go func() { // ends with ctx
-				r, err := g.host.Request(ctx, at, kind, in, 0)
-				if err != nil {
-					r = wire.Report{}
-				}
-				answers <- answer{at, r}
-			}()
+			go func() { answers <- answer{at, g.askNode(ctx, at, kind, in)} }() // ends with ctx
 		}
 
 		for range places {
 			if a := <-answers; !yield(a.at, a.rep) {
-				return
-			}
-		}
-	}
-}
-
-// All yields the runs that the live nodes remember, newest first, without their plans. It skips
-// nodes that do not answer.
-func (g *Registry) All(ctx context.Context) iter.Seq2[record.Run, error] {
-	return func(yield func(record.Run, error) bool) {
-		var all []record.Run
-		for _, rep := range g.askAll(ctx, kindList, nil) {
-			var recs []record.Run
-			if rep.Outcome == wire.OK && json.Unmarshal(rep.Payload, &recs) == nil {
-				all = append(all, recs...)
-			}
-		}
-		if ctx.Err() != nil {
-			yield(record.Run{}, context.Cause(ctx))
-			return
-		}
-
-		slices.SortFunc(all, func(a, b record.Run) int {
-			return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID))
-		})
-		for _, r := range all {
-			if !yield(r, nil) {
 				return
 			}
 		}
@@ -101,7 +87,7 @@ func (g *Registry) askOnce(ctx context.Context, kind string, q query) (at member
 		return at, nil, err
 	}
 
-	silent := false
+	var silent []string
 	err = fmt.Errorf("%w: %s", fault.ErrNoRun, q.ID)
 	for at, rep := range g.askAll(ctx, kind, in) {
 		if rep.Outcome == wire.OK {
@@ -111,12 +97,14 @@ func (g *Registry) askOnce(ctx context.Context, kind string, q query) (at member
 			if rep.Outcome != wire.Unknown && rep.Outcome != wire.NeverRan {
 				return at, nil, e
 			}
-			silent = silent || rep.Outcome == wire.Unknown
+			if rep.Outcome == wire.Unknown {
+				silent = append(silent, string(at.Node))
+			}
 		}
 	}
 
-	if silent {
-		err = fmt.Errorf("%w (not all nodes answered)", err)
+	if len(silent) > 0 {
+		err = fmt.Errorf("%w: run %s may be on %s", errSilent, q.ID, fault.Names(silent))
 	}
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -124,7 +112,8 @@ func (g *Registry) askOnce(ctx context.Context, kind string, q query) (at member
 	return membership.Place{}, nil, err
 }
 
-// Find returns the record of a run, or fault.ErrNoRun if no live node remembers it.
+// Find returns the record of a run, or fault.ErrNoRun if no live node remembers it. If a node that
+// may have the run is silent, the error is fault.ErrUnknown.
 func (g *Registry) Find(ctx context.Context, id record.RunID) (record.Run, error) {
 	var rec record.Run
 	_, out, err := g.ask(ctx, kindFind, query{ID: id})

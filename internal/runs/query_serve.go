@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -18,7 +17,8 @@ import (
 // The kinds of commands that registries send to each other. The input of kindFind, kindCancel and
 // kindResolve is a query in JSON.
 const (
-	kindList    = "_runs"    // returns the records without their plans, in JSON
+	kindPage    = "_page"    // takes a listCursor and returns a runsPage, both in JSON
+	kindList    = "_runs"    // for nodes that lack kindPage: returns the records of the first page, in JSON
 	kindFind    = "_run"     // returns the record of one run, in JSON
 	kindCancel  = "_cancel"  // cancels a run
 	kindResolve = "_resolve" // resolves a stuck undo
@@ -28,9 +28,6 @@ const (
 
 // pollTime is how long serveFind waits for a change, and askAll for answers.
 const pollTime = 5 * time.Second
-
-// maxListed bounds the runs that one node lists.
-const maxListed = 1000
 
 // query is a question about one run.
 type query struct {
@@ -47,6 +44,7 @@ type QueryHandler = func(ctx context.Context, from cluster.NodeName, c *wire.Com
 // QueryHandlers returns the registry's handlers by the kind of command.
 func (g *Registry) QueryHandlers() map[string]QueryHandler {
 	return map[string]QueryHandler{
+		kindPage:    g.servePage,
 		kindList:    g.serveList,
 		kindFind:    g.serveFind,
 		kindCancel:  g.serveCancel,
@@ -54,15 +52,6 @@ func (g *Registry) QueryHandlers() map[string]QueryHandler {
 		kindRelease: g.serveRelease,
 		kindForget:  g.serveForget,
 	}
-}
-
-func (g *Registry) serveList(context.Context, cluster.NodeName, *wire.Command) ([]byte, error) {
-	recs := []record.Run{}
-	for _, r := range g.localRuns() {
-		recs = append(recs, r.Record(false))
-	}
-	slices.SortFunc(recs, func(a, b record.Run) int { return b.Started.Compare(a.Started) })
-	return json.Marshal(recs[:min(len(recs), maxListed)])
 }
 
 // parseQuery decodes a query and looks up its run. It fails with fault.ErrInvalid or fault.ErrNoRun.

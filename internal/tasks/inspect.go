@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -130,16 +131,22 @@ func AskNodes(ctx context.Context, node *nodeapi.Node, only string, req *NodeReq
 	return append(all, others...), silent, nil
 }
 
-// askNode sends an encoded request to one node, and reports whether it has answered.
+// askNode sends an encoded request to one node, and again if it is lost on the way. It reports
+// whether the node has answered or is gone.
 func askNode(ctx context.Context, node *nodeapi.Node, id transport.ID, b []byte) (in ledger.Inspection, ok bool) {
-	rep, err := node.Links.Do(ctx, id, &wire.Command{Kind: kindInspect, Input: b}, askTimeout)
-	switch {
-	case err != nil || rep.Outcome == wire.Unknown:
-		return in, false
-	case rep.Outcome != wire.OK:
-		return in, true // it has no executors
+	for {
+		rep, err := node.Links.Do(ctx, id, &wire.Command{Kind: kindInspect, Input: b}, askTimeout)
+		switch {
+		case err != nil:
+			return in, errors.Is(err, transport.ErrOver)
+		case transport.WasLost(&rep):
+		case rep.Outcome == wire.OK:
+			ok = json.Unmarshal(rep.Payload, &in) == nil
+			return in, ok
+		default: // a node without executors refuses the request
+			return in, rep.Outcome == wire.NeverRan || rep.Outcome == wire.Unknown && rep.Over
+		}
 	}
-	return in, json.Unmarshal(rep.Payload, &in) == nil
 }
 
 type (
@@ -188,8 +195,12 @@ type ExecutorInfo struct {
 	Zero int64  // ms since 1970 of its time 0
 }
 
+// ErrSilent means that a list is incomplete, because a live node has not answered.
+var ErrSilent = fmt.Errorf("%w: not all nodes have answered", fault.ErrNoNode)
+
 // ListExecutors returns the executors whose names begin with prefix: first those in the ledger, then
-// those of each node, sorted by name. It fails if the hub does not answer.
+// those of each node, sorted by name. It fails if the hub does not answer. If a node does not, it
+// returns the other executors and ErrSilent.
 func ListExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (all []ExecutorInfo, err error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
@@ -207,7 +218,10 @@ func ListExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (all 
 		}
 	}
 
-	nodes, _, err := AskNodes(ctx, node, "", &NodeRequest{Query: q})
+	nodes, silent, err := AskNodes(ctx, node, "", &NodeRequest{Query: q})
+	if len(silent) > 0 {
+		err = fmt.Errorf("%w: the queues in the memory of %s are missing", ErrSilent, fault.Names(silent))
+	}
 	for _, at := range nodes {
 		for _, e := range at.Page.Executors {
 			all = append(all, ExecutorInfo{e, at.Node, 0})
