@@ -137,6 +137,7 @@ func (c *Command) beginRun(event string, version int, compare runs.InputComparer
 func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, durableCtx *runner.Context) (b []byte, err error) {
 	in, err := e.decodeInput(r, input)
 	if err != nil {
+		r.inner.ParkForInput(err)
 		return r.node.runs.End(&r.inner, nil, err)
 	}
 

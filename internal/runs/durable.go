@@ -34,6 +34,7 @@ type durableState struct {
 
 	run       *Run
 	past      *journal.History // the journal as it came with the lease
+	resumed   bool             // that journal was not empty
 	planCount uint32           // plans in the journal, old and new
 
 	// Collected for the next entry.
@@ -99,7 +100,8 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 	}
 
 	ds.past, ds.planCount, lease.History = past, uint32(len(past.Plans)), past
-	if err := ds.loadHandlerVersion(len(ds.Units) > 0); err != nil {
+	ds.resumed = len(ds.Units) > 0
+	if err := ds.loadHandlerVersion(); err != nil {
 		return err
 	}
 	ds.Units = nil
@@ -119,9 +121,9 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 // loadHandlerVersion determines which version of the handler began the run: the journal's if the
 // run is resumed, and otherwise the current one, which it records. A run that a newer version began
 // is parked for a node that has that version.
-func (ds *durableState) loadHandlerVersion(resumed bool) error {
+func (ds *durableState) loadHandlerVersion() error {
 	current := ds.run.handlerVersion
-	if v, ok := ds.past.Value(journal.VersionValue); ok || resumed {
+	if v, ok := ds.past.Value(journal.VersionValue); ok || ds.resumed {
 		ds.run.handlerVersion, _ = strconv.Atoi(string(v)) // no value means 0
 	} else if current != 0 {
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.VersionValue, Input: strconv.AppendInt(nil, int64(current), 10)})
@@ -300,6 +302,22 @@ func (ds *durableState) releaseLease(release *journal.Release) error {
 	if release.Reason == journal.Parked && ds.past != nil { // the ledger shortens a long reason
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ParkedValue, Input: []byte(release.Text)})
 	}
+	return ds.appendRelease(release)
+}
+
+// parkUnrecorded parks a run for another version of its handler, and leaves its journal empty. A
+// record would fix the version that has begun the run.
+func (ds *durableState) parkUnrecorded(text string) error {
+	if ds.stopErr != nil {
+		return ds.stopErr
+	}
+
+	ds.unit = journal.NewUnit(ds.unitSpace[:])
+	return ds.appendRelease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: text})
+}
+
+// appendRelease appends the last entry, stops, and returns stopErr.
+func (ds *durableState) appendRelease(release *journal.Release) error {
 	ds.appendEntry(release)
 
 	why := fault.ErrSuspended
@@ -426,7 +444,7 @@ var errEnded = fmt.Errorf("%w: the run has ended", fault.ErrSuspended)
 func (r *Run) endDurable(e *runEnd) error {
 	ds := r.durable
 	r.undoUnclaimedPlans(e)
-	if err := ds.checkAllClaimed(); err != nil {
+	if err := ds.checkAllClaimed(e.err); err != nil {
 		return err
 	}
 	if ds.Unwind {
@@ -494,8 +512,8 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 }
 
 // checkAllClaimed parks the run if its handler has returned without reaching a plan of the journal:
-// the effects of that plan would be forgotten otherwise.
-func (ds *durableState) checkAllClaimed() error {
+// the effects of that plan would be forgotten otherwise. returned is the handler's error.
+func (ds *durableState) checkAllClaimed(returned error) error {
 	ds.run.mu.Lock()
 	defer ds.run.mu.Unlock()
 	if ds.stopErr != nil {
@@ -503,12 +521,41 @@ func (ds *durableState) checkAllClaimed() error {
 	}
 
 	for _, x := range ds.past.Plans {
-		if !x.Claimed {
-			return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
-				"the journal of run %s has a plan %q, and this handler returned without coming to it: run the handler that made it, or terminate the run", ds.run.id, x.Shape.Name)})
+		if x.Claimed {
+			continue
 		}
+
+		text := fmt.Sprintf("the journal of run %s has a plan %q, and this handler returned without coming to it: run the handler that made it, or terminate the run", ds.run.id, x.Shape.Name)
+		if returned != nil {
+			text += "; the handler's error: " + fault.Clip(returned.Error())
+		}
+		return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: text})
 	}
 	return nil
+}
+
+// ParkForInput parks a durable run whose input this handler cannot decode, if an earlier owner has
+// begun the run: that owner's program could. End follows in any case. It fails a run that nobody has
+// begun, whose raiser is at fault, and undoes one that was cancelled.
+func (r *Run) ParkForInput(cause error) {
+	ds := r.durable
+	if ds == nil || !ds.resumed && ds.Epoch == 1 { // a run that has only waited for a signal has no journal
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cancelled && !ds.Unwind || ds.Unwind && len(ds.past.Plans) == 0 {
+		return
+	}
+
+	// Nodes of all releases retry a run by the first words: see journal.NeedsOtherVersion.
+	const reason = "run %s was begun by version %d of its handler, and this program cannot decode its input: %s: run a program that can, or cancel the run"
+	if !ds.resumed { // any other version would have recorded itself
+		_ = ds.parkUnrecorded(fmt.Sprintf(reason, r.id, 0, fault.Clip(cause.Error())))
+		return
+	}
+	_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(reason, r.id, r.handlerVersion, fault.Clip(cause.Error()))})
 }
 
 // summary returns the record of an ending run as JSON. It is called with mu held.
