@@ -2,10 +2,12 @@ package executor_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
@@ -100,4 +102,36 @@ func TestLarge(t *testing.T) {
 			}
 		}
 	})
+}
+
+// When Await or AwaitBatch returns, the futures of durable tasks have their results, also large ones,
+// which are fetched after the ledger has reported the end.
+func TestLarge_AwaitWaitsForResults(t *testing.T) {
+	large := &distgear.Action[int, []byte]{Name: "large", Do: func(_ context.Context, size int) ([]byte, error) { return make([]byte, size), nil }}
+	n := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: func(c *distgear.Config) { c.TTL = time.Minute }}).Here()
+	ex := executor.Config{Durable: true}.New(n, "large")
+
+	working, stop := context.WithCancel(t.Context())
+	worked := make(chan error, 1)
+	go func() { worked <- ex.Work(working, 1, large) }()
+	defer func() { stop(); <-worked }()
+
+	for name, await := range map[string]func() error{
+		"Await":      func() error { return ex.Await(t.Context()) },
+		"AwaitBatch": func() error { _, err := ex.AwaitBatch(t.Context(), "AwaitBatch"); return err },
+	} {
+		f, err := executor.Submit(t.Context(), ex, large, 2<<20, executor.Batch(name))
+		if err == nil {
+			err = await()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		select {
+		case <-f.Done():
+		default:
+			t.Errorf("%s has returned before the result was fetched", name)
+		}
+	}
 }

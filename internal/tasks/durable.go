@@ -85,6 +85,7 @@ type ledgerQueue struct {
 	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
 	pending  int                      // entries of tasks that this node submitted
 	idle     chan struct{}            // closed when isIdle reports true; nil while no caller waits
+	fetching map[chan struct{}]bool   // for each result that is being fetched; closed when its job has ended
 	batches  map[*batchWatch]struct{}
 
 	retryArmed bool            // a timer will call retry
@@ -185,9 +186,9 @@ func (q *ledgerQueue) unlock() {
 	q.unlock()
 }
 
-// isIdle reports whether the tasks that this node submitted have ended, and unlock is not about to
-// end their jobs.
-func (q *ledgerQueue) isIdle() bool { return q.pending == 0 && q.calling == 0 }
+// isIdle reports whether the tasks that this node submitted have ended, and so have their jobs: unlock
+// is not about to end one, and none waits for its result.
+func (q *ledgerQueue) isIdle() bool { return q.pending == 0 && q.calling == 0 && len(q.fetching) == 0 }
 
 // afterUnlock defers call(j) until mu is released.
 func (q *ledgerQueue) afterUnlock(j *Job, call func(*Job)) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
@@ -42,13 +44,7 @@ func (q *ledgerQueue) endJob(j *Job, e taskqueue.EndNotice) {
 
 	case e.Outcome == taskqueue.OK:
 		if ref, ok := wire.ParseRef(string(e.Val)); ok {
-			q.node.Pool.Go(&durableFetch{q: q, ref: ref, done: func(payload []byte, err error) {
-				if err != nil {
-					j.End(fmt.Errorf("%w: the result of task %s: %w", ErrNoTask, e.ID, err))
-					return
-				}
-				j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: payload}, "")
-			}})
+			q.fetchResult(j, e.ID, ref)
 			return
 		}
 		j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: e.Val}, "")
@@ -66,6 +62,31 @@ func (q *ledgerQueue) endJob(j *Job, e taskqueue.EndNotice) {
 		node, w := parseFailure(e.Val)
 		j.Report(q.node, &wire.Report{Outcome: wire.Outcome(e.Outcome), Over: true, Error: w}, node)
 	}
+}
+
+// fetchResult ends a job once its large result is fetched. Await and AwaitBatch wait for that. It is
+// called without mu.
+func (q *ledgerQueue) fetchResult(j *Job, id string, ref wire.Ref) {
+	fetched := make(chan struct{})
+	q.mu.Lock()
+	if q.fetching == nil {
+		q.fetching = map[chan struct{}]bool{}
+	}
+	q.fetching[fetched] = true
+	q.mu.Unlock()
+
+	q.node.Pool.Go(&durableFetch{q: q, ref: ref, done: func(payload []byte, err error) {
+		if err != nil {
+			j.End(fmt.Errorf("%w: the result of task %s: %w", ErrNoTask, id, err))
+		} else {
+			j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: payload}, "")
+		}
+
+		close(fetched)
+		q.mu.Lock()
+		delete(q.fetching, fetched)
+		q.unlock()
+	}})
 }
 
 // parkedError returns the error of a job whose task is parked.
@@ -254,9 +275,38 @@ func (b *batchWatch) Output(o *proto.Output) bool {
 		if o.Code != machine.OK {
 			end = BatchEnd{Err: fmt.Errorf("%w: batch %q of executor %q", fault.ErrInvalid, b.name, q.name)}
 		}
-		q.afterUnlock(nil, func(*Job) { b.done(end) })
+		q.afterUnlock(nil, func(*Job) { b.endAfterFetches(end) })
 	}
 	return true
+}
+
+// endAfterFetches reports the end of the batch once the results that are being fetched have arrived,
+// so that the futures of the batch have ended before. It is called without mu, and does not block.
+func (b *batchWatch) endAfterFetches(end BatchEnd) {
+	b.q.mu.Lock()
+	fetches := slices.Collect(maps.Keys(b.q.fetching))
+	b.q.mu.Unlock()
+
+	if len(fetches) == 0 {
+		b.done(end)
+		return
+	}
+	b.q.node.Pool.Go(&batchEndTask{b, end, fetches})
+}
+
+// batchEndTask waits for fetches, and then reports the end of a batch.
+type batchEndTask struct {
+	watch   *batchWatch
+	end     BatchEnd
+	fetches []chan struct{}
+}
+
+// Run implements runner.Task.
+func (t *batchEndTask) Run() {
+	for _, fetched := range t.fetches {
+		<-fetched
+	}
+	t.watch.done(t.end)
 }
 
 // Lost implements ledger.Receiver. The next session sends the watch again.
