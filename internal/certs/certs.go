@@ -64,6 +64,7 @@ type contents struct {
 	files       [3]string // authorities, certificate, key
 	authorities *x509.CertPool
 	own         *tls.Certificate // nil if the folder has only authorities
+	serverOnly  bool             // own does not allow client authentication
 }
 
 // Open reads the folder dir. A nil log means slog.Default().
@@ -112,8 +113,18 @@ func readFolder(dir string, previous *contents) (*contents, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tls.crt and tls.key: %w", err)
 	}
-	c.own = &pair
+	c.own, c.serverOnly = &pair, slices.ContainsFunc(pair.Certificate, excludesClients)
 	return c, nil
+}
+
+// excludesClients reports whether a certificate of a chain lists its uses, and client authentication
+// is not among them.
+func excludesClients(der []byte) bool {
+	c, err := x509.ParseCertificate(der)
+	if err != nil || len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 {
+		return false
+	}
+	return !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
 // current returns the contents of the folder, which it reads again if that is due.
@@ -194,14 +205,29 @@ func (s *Set) Server() *tls.Config {
 
 // Client returns the configuration of a client. It trusts the authorities that the folder has now,
 // so a long-lived client calls it for each connection.
+//
+// The client does not present a certificate that is only for servers, as a hub's may be. The server
+// would end the handshake, and never see the client's token.
 func (s *Set) Client() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		RootCAs:    s.current().authorities,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return cmp.Or(s.current().own, &tls.Certificate{}), nil
+			if c := s.current(); c.own != nil && !c.serverOnly {
+				return c.own, nil
+			}
+			return &tls.Certificate{}, nil
 		},
 	}
+}
+
+// ExplainAnonymous returns a sentence for a client that was refused for lack of a token, if Client
+// withholds the folder's certificate. Otherwise it returns "".
+func (s *Set) ExplainAnonymous() string {
+	if s == nil || !s.current().serverOnly {
+		return ""
+	}
+	return filepath.Join(s.dir, CertificateFile) + " was not presented, because it does not allow client authentication"
 }
 
 // Peer returns the configuration of both ends of connections between servers. Each end must present
@@ -209,7 +235,9 @@ func (s *Set) Client() *tls.Config {
 func (s *Set) Peer(hosts []string) *tls.Config {
 	cfg := s.Server()
 	cfg.ClientAuth = tls.RequireAnyClientCert
-	cfg.GetClientCertificate = s.Client().GetClientCertificate
+	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return cmp.Or(s.current().own, &tls.Certificate{}), nil // verifyPeer wants a server's certificate
+	}
 
 	// The standard verification cannot follow a change of ca.crt at the end that dials.
 	cfg.InsecureSkipVerify = true

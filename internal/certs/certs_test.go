@@ -1,7 +1,9 @@
 package certs
 
 import (
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -116,6 +118,44 @@ func TestPeersMustBeServers(t *testing.T) {
 		wantError(t, err, want)
 		err, _ = handshake(t, hub.Peer(hosts), peer.Peer(hosts))
 		wantError(t, err, want)
+	}
+}
+
+// A hub's certificate from another authority may allow only server authentication. Its folder then
+// serves for commands such as `distgear ready`, and for routes.
+func TestCertificateForServersOnly(t *testing.T) {
+	root, hosts := t.TempDir(), []string{"127.0.0.1"}
+	authority, err := openAuthority(root)
+	must(t, err)
+
+	for _, c := range []struct {
+		uses      []x509.ExtKeyUsage
+		presented bool
+	}{
+		{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, false},
+		{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, true},
+		{[]x509.ExtKeyUsage{x509.ExtKeyUsageAny}, true},
+		{nil, true},
+	} {
+		issued := issueSet(t, root, "hub", 0, hosts...)
+		template := newTemplate("hub", time.Hour)
+		template.ExtKeyUsage, template.IPAddresses = c.uses, issued.Certificate().IPAddresses
+		der, err := x509.CreateCertificate(rand.Reader, template, authority.Leaf, issued.Certificate().PublicKey, authority.PrivateKey)
+		must(t, err)
+		must(t, writePEM(filepath.Join(issued.dir, CertificateFile), "CERTIFICATE", 0o644, der))
+		hub, err := Open(issued.dir, issued.log)
+		must(t, err)
+
+		server, presented := hub.Server(), false
+		server.VerifyConnection = func(state tls.ConnectionState) error {
+			presented = len(state.PeerCertificates) > 0
+			return nil
+		}
+		must(t, errors.Join(handshake(t, hub.Client(), server)))
+		if explained := hub.ExplainAnonymous() != ""; presented != c.presented || explained == presented {
+			t.Errorf("uses %v: presented %t, explained %t", c.uses, presented, explained)
+		}
+		must(t, errors.Join(handshake(t, hub.Peer(hosts), hub.Peer(hosts))))
 	}
 }
 
