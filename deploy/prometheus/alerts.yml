@@ -3,14 +3,25 @@ groups:
   - name: distgear
     rules:
       - alert: DistGearTargetDown
-        expr: up == 0 and on (job, instance) last_over_time(distgear_build_info[1d])
+        # A dead target has no series but up. After a day, the alert's own series remembers whose it is.
+        expr: |
+          up == 0 and on (job, instance) (
+            last_over_time(distgear_build_info[1d]) or last_over_time(ALERTS{alertname="DistGearTargetDown"}[1d])
+          )
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes. Check that its process runs."
 
       - alert: DistGearHubUnreachable
-        expr: max by (job) (distgear_hub_up) == 0
+        # A dead hub cannot report a 0, so a job that has lost the series counts too: for a day, and
+        # after that for as long as the job has a target.
+        expr: |
+          max by (job) (distgear_hub_up) == 0
+          or max by (job) (
+            last_over_time(distgear_hub_up[1d])
+            or last_over_time(ALERTS{alertname="DistGearHubUnreachable"}[1d]) and on (job) up
+          ) unless max by (job) (distgear_hub_up)
         for: 1m
         labels: {severity: critical}
         annotations:

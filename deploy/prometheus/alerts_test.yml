@@ -26,6 +26,37 @@ tests:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations: {summary: "No hub decides. Start the hub; of three hubs, two must run."}
 
+  # The only hub of "bad" dies for good. That of "good" comes back, and the job "removed" loses its targets.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="bad",instance="hub"}', values: '1+0x5 0+0x1600'}
+      - {series: 'distgear_build_info{job="bad",instance="hub"}', values: '1+0x5 stale'}
+      - {series: 'distgear_hub_up{job="bad",instance="hub"}', values: '1+0x5 stale'}
+      - {series: 'up{job="good",instance="hub"}', values: '1+0x5 0+0x9 1+0x1600'}
+      - {series: 'distgear_build_info{job="good",instance="hub"}', values: '1+0x5 stale _x9 1+0x1600'}
+      - {series: 'distgear_hub_up{job="good",instance="hub"}', values: '1+0x5 stale _x9 1+0x1600'}
+      - {series: 'up{job="removed",instance="hub"}', values: '1+0x5 stale'}
+      - {series: 'distgear_hub_up{job="removed",instance="hub"}', values: '1+0x5 stale'}
+      - {series: 'up{job="foreign",instance="a"}', values: '0+0x1600'}
+    alert_rule_test:
+      - alertname: DistGearHubUnreachable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "No hub decides. Start the hub; of three hubs, two must run."}
+          - exp_labels: {job: removed, severity: critical}
+            exp_annotations: {summary: "No hub decides. Start the hub; of three hubs, two must run."}
+      - alertname: DistGearHubUnreachable
+        eval_time: 26h
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "No hub decides. Start the hub; of three hubs, two must run."}
+      - alertname: DistGearTargetDown
+        eval_time: 26h
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, instance: hub}
+            exp_annotations: {summary: "hub does not answer scrapes. Check that its process runs."}
+
   - interval: 1m
     input_series:
       - {series: 'distgear_ledger_writable{job="bad"}', values: '0+0x30'}
