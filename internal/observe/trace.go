@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"slices"
 	"strings"
 )
 
@@ -61,7 +62,7 @@ type SpanInfo struct {
 const maxTraceContext = 500
 
 // JoinTrace returns the trace context for two HTTP headers, or "" if traceparent is not valid. It
-// drops entries from the end of a tracestate that is too long.
+// shortens a tracestate that is too long.
 func JoinTrace(traceparent, tracestate string) string {
 	fields := strings.SplitN(strings.TrimSpace(traceparent), "-", 5)
 	if len(fields) < 4 || fields[0] == "ff" || fields[0] == "00" && len(fields) > 4 {
@@ -76,12 +77,35 @@ func JoinTrace(traceparent, tracestate string) string {
 
 	trace := "00-" + strings.Join(fields[1:4], "-")
 	if room := maxTraceContext - len(trace) - 1; len(tracestate) > room {
-		tracestate = tracestate[:max(strings.LastIndexByte(tracestate[:room+1], ','), 0)]
+		tracestate = shortenTraceState(tracestate, room)
 	}
 	if tracestate == "" || strings.ContainsFunc(tracestate, func(r rune) bool { return r < ' ' && r != '\t' || r > '~' }) {
 		return trace
 	}
 	return trace + " " + tracestate
+}
+
+// shortenTraceState drops whole entries until a tracestate has at most room bytes. As W3C Trace
+// Context prescribes, it drops long entries first, and then those at the end.
+func shortenTraceState(state string, room int) string {
+	const longEntry = 128
+
+	var entries []string
+	size := -1 // the first entry has no comma
+	for entry := range strings.SplitSeq(state, ",") {
+		if entry = strings.TrimSpace(entry); entry != "" {
+			entries, size = append(entries, entry), size+1+len(entry)
+		}
+	}
+
+	for _, above := range []int{longEntry, 0} {
+		for i := len(entries) - 1; i >= 0 && size > room; i-- {
+			if len(entries[i]) > above {
+				size, entries[i] = size-1-len(entries[i]), ""
+			}
+		}
+	}
+	return strings.Join(slices.DeleteFunc(entries, func(entry string) bool { return entry == "" }), ",")
 }
 
 // TraceFields returns the parts of a trace context; the first three are hexadecimal. All are empty
