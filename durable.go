@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
@@ -29,7 +30,7 @@ func (n *Node) isDurable(kind string) bool {
 
 // initDurableRuns creates the node's client for durable runs. n.api.Ledger must be set.
 func (n *Node) initDurableRuns() {
-	n.durableRuns = durable.New(durable.Config{Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock})
+	n.durableRuns = durable.New(durable.Config{Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock, CheckRaise: n.checkDurableRaise})
 }
 
 // offerDurableEvents notifies the ledger of the durable events whose runs this node can own.
@@ -38,6 +39,7 @@ func (n *Node) offerDurableEvents() {
 	for _, k := range n.offeredKinds() {
 		if k, ok := strings.CutPrefix(k, durableKindPrefix); ok {
 			kinds = append(kinds, k)
+			n.warnOfDurableHubEvent(k)
 		}
 	}
 
@@ -85,6 +87,8 @@ func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) 
 	kind, key, undo, input := c.Kind, c.Key, c.Undo, c.Input
 	if c.From != n.name {
 		input = append([]byte(nil), input...) // the message's buffer will be reused
+	} else if err := n.checkDurableRaise(kind); err != nil { // serveInbound has checked other senders
+		return nil, fault.CleanPermanent(err)
 	}
 	if c.direct {
 		recycleCommand(c)

@@ -101,6 +101,10 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 // raiseEncoded sends a run with the encoded input b to the ledger, or to a node.
 func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRaise[Out], b []byte, o raiseOptions) (*Future[Out], error) {
 	if e.Durable || n.isDurable(e.Name) {
+		if err := n.checkDurableRaise(e.Name); err != nil {
+			return nil, err
+		}
+
 		n.warnIfHubInMemory()
 		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay, Trace: o.trace}, r)
 		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {

@@ -23,7 +23,7 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 		return
 	}
 
-	if (in.Kind == NodeJoin || in.Kind == NodeLost) && in.FromConfined() {
+	if isHubEvent(in.Kind) && in.FromConfined() {
 		refuseHubEvent(in)
 		return
 	}
@@ -47,12 +47,6 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 	rep, lent := n.serve(in.Context, &in.Command, cluster.NodeName(in.FromName()), now, true)
 	returned = true
 	n.reply(in, rep, lent)
-}
-
-// refuseHubEvent refuses an event whose handlers trust the input. It is separate to keep the stack
-// frame of serveInbound small.
-func refuseHubEvent(in *transport.Inbound) {
-	in.Reply(fault.NeverRan(fmt.Errorf("%w: %s is the hub's to raise", ErrInvalid, in.Kind), 0))
 }
 
 // unreturnedReport builds the report of a handler that did not return, or whose error panicked in

@@ -166,11 +166,30 @@ func (h *handler) forkRun(w http.ResponseWriter, r *http.Request) {
 	}
 
 	id := record.RunID(r.PathValue("id"))
+	if in != nil {
+		if err := h.checkForkInput(r.Context(), id); err != nil {
+			h.writeRunOpResult(w, r, id, err)
+			return
+		}
+	}
+
 	fork, err := h.backend.fork(r.Context(), id, from, in, as)
 	if err != nil {
 		fork = id
 	}
 	h.writeDurableOpResult(w, r, fork, err)
+}
+
+// checkForkInput returns an error unless a client may give the fork of a run an input of its own.
+func (h *handler) checkForkInput(ctx context.Context, id record.RunID) error {
+	rec, err := h.backend.find(ctx, id)
+	switch {
+	case errors.Is(err, distgear.ErrNoRun): // the fork says so
+		return nil
+	case err == nil && isHubEvent(rec.Event):
+		return fmt.Errorf("%w: %s is the hub's to raise: fork run %s without an input", distgear.ErrInvalid, rec.Event, id)
+	}
+	return err
 }
 
 // adoptRun serves POST /v1/runs/{id}/adopt.

@@ -111,11 +111,14 @@ func parseRaiseQuery(r *http.Request) (o raiseOptions, wait time.Duration, p *pr
 
 // raiseDetached raises an event. The run continues even if the client disconnects.
 func (h *handler) raiseDetached(r *http.Request, event string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
-	if event == distgear.NodeJoin || event == distgear.NodeLost { // their handlers trust the input
+	if isHubEvent(event) {
 		return nil, fmt.Errorf("%w: %s is the hub's to raise", distgear.ErrNoNode, event)
 	}
 	return h.backend.raise(context.WithoutCancel(r.Context()), event, in, o)
 }
+
+// isHubEvent reports whether only the hub may raise an event. Its handlers trust the input.
+func isHubEvent(event string) bool { return event == distgear.NodeJoin || event == distgear.NodeLost }
 
 // errClientGone means that the client disconnected before the response was ready.
 var errClientGone = errors.New("the client is gone")

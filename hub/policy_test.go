@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/certs"
 	"github.com/distgear/distgear/internal/ledger"
@@ -165,6 +166,41 @@ func TestRights_OnlyTheHubReportsLosses(t *testing.T) {
 	}
 	if !strings.Contains(fmt.Sprint(err), "the hub's to raise") {
 		t.Error(err)
+	}
+}
+
+// A durable handler gets its runs from the ledger. A confined node puts none there on its own account,
+// but may handle those of others.
+func TestRights_OnlyTheHubReportsLossesDurably(t *testing.T) {
+	t.Parallel()
+	h, ctx, ann := newSecuredHub(t).start(), within(t), cluster.Member{Name: "ann", State: cluster.Lost}
+	lost := &distgear.Event[cluster.Member, string]{Name: distgear.NodeLost, Durable: true, On: func(_ context.Context, _ *distgear.Run, m cluster.Member) (string, error) {
+		return string(m.Name), nil
+	}}
+	outer := &distgear.Event[int, int]{Name: "outer", On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+		var p distgear.Plan
+		lost.Step(&p, distgear.Any(), ann)
+		return 0, r.Do(ctx, &p)
+	}}
+	worker, err := h.join("w-1", workersToken, "", lost, outer)
+	succeed(t, err)
+	master, err := h.join("master", "secret", "")
+	succeed(t, err)
+
+	allowed, err := lost.Raise(ctx, master, ann)
+	succeed(t, err)
+	_, err = allowed.Wait(ctx)
+	succeed(t, err)
+
+	parent, err := outer.Raise(ctx, worker, 0)
+	succeed(t, err)
+	_, step := parent.Wait(ctx)
+	_, raise := lost.Raise(ctx, worker, ann)
+	_, fork := worker.ForkRun(ctx, allowed.ID(), "any", ann)
+	for way, err := range map[string]error{"a step": step, "Raise": raise, "ForkRun": fork, "Every": schedule.Every(ctx, worker, "s", "@daily", lost, ann)} {
+		if !strings.Contains(fmt.Sprint(err), "the hub's to raise") {
+			t.Errorf("%s: %v", way, err)
+		}
 	}
 }
 

@@ -1,7 +1,7 @@
 // Package durable is a node's side of durable runs. It raises them in the ledger, waits for their
 // outcomes, and owns the runs that the ledger leases to this node. See docs/adr/0007.
 //
-//	c := durable.New(durable.Config{Node: node, Runs: registry, Serve: serve, Now: hubTime})
+//	c := durable.New(durable.Config{Node: node, Runs: registry, Serve: serve, Now: hubTime, CheckRaise: check})
 //	err := c.Raise(ctx, &durable.RunSpec{ID: "deploy-7", Kind: "deploy", Input: in}, future)
 //	c.OfferEvents([]string{"deploy"}) // serve is called for each run that is leased here
 //	err = c.Signal(ctx, "deploy-7", journal.Signal{Name: "go", Value: value})
@@ -79,6 +79,8 @@ type Config struct {
 	Serve func(c *runner.Context, l *Lease) error
 	// Now returns the hub's time.
 	Now func() time.Time
+	// CheckRaise returns an error if the node must not schedule or fork runs of an event.
+	CheckRaise func(kind string) error
 }
 
 // Runs is the registry of the runs that the node has begun.

@@ -36,6 +36,9 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	if err == nil {
 		v, err = c.awaitRetry(ctx, f.Of, v)
 	}
+	if err == nil {
+		err = c.cfg.CheckRaise(v.Kind)
+	}
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,10 @@ type Schedule struct {
 // SetSchedule stores a schedule, replacing one of the same name. Its runs have the IDs NAME@TIME,
 // with the time in ms since 1970.
 func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
+	if err := c.cfg.CheckRaise(s.Kind); err != nil {
+		return err
+	}
+
 	t, err := cron.Parse(s.Text)
 	switch {
 	case err != nil:
@@ -38,7 +42,7 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 		return fmt.Errorf("%w: the input of schedule %q has %d bytes encoded, %d are allowed", fault.ErrInvalid, s.Name, len(s.Input), maxInline)
 	}
 	if err := ValidateOptions(s.Name, 0); err != nil || s.Name == "" || len(s.Name) > maxScheduleName {
-		return fmt.Errorf("%w: schedule %q: its name has 1 to %d bytes, without / and blanks", fault.ErrInvalid, s.Name, maxScheduleName)
+		return fmt.Errorf("%w: schedule %q: its name must have 1 to %d bytes, and no / or blank", fault.ErrInvalid, s.Name, maxScheduleName)
 	}
 
 	x := taskqueue.Schedule[[]byte]{
