@@ -247,6 +247,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r, ticket := extractTicket(r)
 	client, p := h.authenticate(r, ticket)
+	if p == nil {
+		r, p = restoreSegments(r)
+	}
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"sync"
 	"time"
@@ -119,9 +120,17 @@ func (a *account) charge(size int) *problem {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
+	hourly := a.limits.Hourly
+	if int64(size) > hourly { // no wait would help
+		return refusal(http.StatusRequestEntityTooLarge, "too-large", fmt.Sprintf("the body has %d bytes, and %q is limited to %d bytes per hour", size, a.name, hourly))
+	}
+
 	total := a.recentBytes + float64(max(size, leastCharge))
-	if total > float64(a.limits.Hourly) {
-		return a.overLimit(a.limits.Hourly, "bytes per hour")
+	if excess := total - float64(hourly); excess > 0 {
+		p := a.overLimit(hourly, "bytes per hour")
+		p.retryAfter = int(math.Ceil(min(excess/float64(hourly), 1) * time.Hour.Seconds())) // by then the excess has leaked
+		p.Detail += fmt.Sprintf(", and has room for this request in %s", time.Duration(p.retryAfter)*time.Second)
+		return p
 	}
 	a.recentBytes = total
 	return nil

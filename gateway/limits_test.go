@@ -79,3 +79,28 @@ func TestLimits_AtOnce(t *testing.T) {
 		})
 	}
 }
+
+// Retry-After is the time after which the hourly limit has room for the same request.
+func TestLimits_HourlyNamesTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := withLimits(t, "hourly: 4 KiB")
+		raise := func(size int) answer {
+			return do(t, h, "POST", "/v1/events/e", fmt.Sprintf("%*d", size, 1), signedIn("small"))
+		}
+
+		raise(4097).problem(t, 413, "too-large", "never ran")
+		raise(4096)
+		if a := raise(1024); a.status != 429 || a.header.Get("Retry-After") != "900" {
+			t.Fatalf("Retry-After %q: %v", a.header.Get("Retry-After"), a)
+		}
+
+		<-time.After(899 * time.Second)
+		if a := raise(1024); a.status != 429 {
+			t.Errorf("a second early: %v", a)
+		}
+		<-time.After(2 * time.Second)
+		if a := raise(1024); a.status != 200 {
+			t.Errorf("after the wait: %v", a)
+		}
+	})
+}

@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 )
@@ -28,7 +30,8 @@ type problem struct {
 	Task    executor.TaskID  `json:"task,omitempty"`
 	Step    string           `json:"step,omitempty"` // of a transaction
 
-	slug string // the last part of Type
+	slug       string // the last part of Type
+	retryAfter int    // seconds until the request may succeed; zero: not known
 }
 
 const typeBase = "https://pkg.go.dev/github.com/distgear/distgear/gateway#"
@@ -94,7 +97,7 @@ func (h *handler) writeProblem(w http.ResponseWriter, r *http.Request, p *proble
 		}
 		head.Set("WWW-Authenticate", `Bearer realm="distgear"`)
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
-		head.Set("Retry-After", "1")
+		head.Set("Retry-After", strconv.Itoa(max(p.retryAfter, 1)))
 	}
 
 	h.writeBody(w, r, p.Status, body)
@@ -196,6 +199,8 @@ func problemOfRun(err error, run record.RunID) *problem {
 		p.Status, p.slug = http.StatusServiceUnavailable, "unavailable"
 	case is(context.Canceled): // if the client cancelled, it does not read the response
 		p.Status, p.slug = http.StatusServiceUnavailable, "stopping"
+	case is(fault.ErrSignalTooLarge):
+		p.Status, p.slug, p.Outcome = http.StatusRequestEntityTooLarge, "too-large", "never ran"
 	case is(distgear.ErrInvalid): // a node or the ledger refused because of the run's state
 		p.Status, p.slug, p.Outcome = http.StatusConflict, "conflict", "never ran"
 		if remote, ok := errors.AsType[*distgear.RemoteError](err); ok {

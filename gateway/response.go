@@ -41,14 +41,14 @@ func (h *handler) writeBody(w http.ResponseWriter, r *http.Request, status int, 
 // writeRunAccepted responds with 202 and the location of the run.
 func (h *handler) writeRunAccepted(w http.ResponseWriter, r *http.Request, id record.RunID) {
 	w.Header().Set("Distgear-Run", headerValue(string(id)))
-	w.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(id)))
+	w.Header().Set("Location", locationOf(r, "v1", "runs", string(id)))
 	h.writeJSON(w, r, http.StatusAccepted, map[string]record.RunID{"run": id})
 }
 
 // writeTaskAccepted responds with 202 and the location of the task.
 func (h *handler) writeTaskAccepted(w http.ResponseWriter, r *http.Request, name string, id executor.TaskID) {
 	w.Header().Set("Distgear-Task", headerValue(string(id)))
-	w.Header().Set("Location", "/v1/executors/"+url.PathEscape(name)+"/tasks/"+url.PathEscape(string(id)))
+	w.Header().Set("Location", locationOf(r, "v1", "executors", name, "tasks", string(id)))
 	h.writeJSON(w, r, http.StatusAccepted, acceptedTask{name, id})
 }
 

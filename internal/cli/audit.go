@@ -46,12 +46,12 @@ func (a *app) auditCmd() *cobra.Command {
 }
 
 func (a *app) printAudit(records []json.RawMessage) error {
-	rows := [][]string{{"NUMBER", "AT", "WHO", "FROM", "REQUEST", "STATUS", "REASON"}}
+	rows := [][]string{{"NUMBER", "AT", "WHO", "FROM", "REQUEST", "RUN", "STATUS", "REASON"}}
 	for _, raw := range records {
 		var r struct {
-			Number, Status                           int64
-			At                                       time.Time
-			Who, Claimed, From, Method, Path, Reason string
+			Number, Status                                int64
+			At                                            time.Time
+			Who, Claimed, From, Method, Path, Run, Reason string
 		}
 		if err := a.decode(raw, &r); err != nil {
 			return err
@@ -64,7 +64,7 @@ func (a *app) printAudit(records []json.RawMessage) error {
 		if r.Status != 0 {
 			status = fmt.Sprint(r.Status)
 		}
-		rows = append(rows, []string{fmt.Sprint(r.Number), r.At.Local().Format(time.RFC3339), r.Who, r.From, r.Method + " " + r.Path, status, cmp.Or(r.Reason, "-")})
+		rows = append(rows, []string{fmt.Sprint(r.Number), r.At.Local().Format(time.RFC3339), r.Who, r.From, r.Method + " " + r.Path, cmp.Or(r.Run, "-"), status, cmp.Or(r.Reason, "-")})
 	}
 	return a.printTable(rows)
 }

@@ -266,9 +266,33 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 		if res.StatusCode == http.StatusUnauthorized && c.token != "" {
 			return nil, exitErrorf(NeverRan, "the gateway does not take this token: give another with --token or DISTGEAR_TOKEN")
 		}
+		if why := c.certs.ExplainAnonymous(); res.StatusCode == http.StatusUnauthorized && why != "" {
+			return nil, exitErrorf(NeverRan, "%w\n%s", p.err(), why)
+		}
+		if other, ok := moveSlashesToQuery(path); ok && strings.HasSuffix(p.Type, "#not-found") {
+			// A proxy has decoded the slashes. This form is only the second try, since older gateways refuse it.
+			return c.do(ctx, method, other, body, accept)
+		}
 		return nil, p.err()
 	}
 	return res, nil
+}
+
+// moveSlashesToQuery returns a path whose segments with slashes are in the query parameter "segment".
+// It returns false if there are none.
+func moveSlashesToQuery(target string) (string, bool) {
+	path, query, _ := strings.Cut(target, "?")
+	if !strings.Contains(path, "%2F") {
+		return "", false
+	}
+
+	segments := strings.Split(path, "/")
+	for i, escaped := range segments {
+		if value, _ := url.PathUnescape(escaped); value == "-" || strings.Contains(value, "/") {
+			segments[i], query = "-", query+"&segment="+url.QueryEscape(value)
+		}
+	}
+	return strings.Join(segments, "/") + "?" + strings.TrimPrefix(query, "&"), true
 }
 
 // wrongProtocolError returns an error if err shows that the server speaks another protocol, and

@@ -69,3 +69,6 @@ func UndecodableInput[In any](what, kind string, input []byte, err error) error 
 		fmt.Errorf("%w: input of %s %s: wants %s, got %s: %w", ErrInvalid, what, kind, reflect.TypeFor[In](), got, err),
 		mark)
 }
+
+// ErrSignalTooLarge means that the value of a signal exceeds its limit.
+var ErrSignalTooLarge = fmt.Errorf("%w: the signal is too large", ErrInvalid)

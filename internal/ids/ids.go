@@ -32,9 +32,9 @@ func Check(what, id string, maxLen int, forbidden string) error {
 	case strings.ContainsFunc(id, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }), strings.ContainsAny(id, forbidden):
 		also := ""
 		if forbidden != "" {
-			also = strings.Join(strings.Split(forbidden, ""), " and ") + " and "
+			also = strings.Join(strings.Split(forbidden, ""), ", ") + ", "
 		}
-		return fmt.Errorf("%s %s: without %sblanks and control characters", what, quoted, also)
+		return fmt.Errorf("%s %s is not allowed: it must not contain %sblanks or control characters", what, quoted, also)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ const MaxSignal = 256 << 10
 // Signal sends a signal to a run.
 func (c *Client) Signal(ctx context.Context, id string, s journal.Signal) error {
 	if len(s.Value) > MaxSignal {
-		return fmt.Errorf("%w: signal %s has %d bytes encoded, %d are allowed: pass large data by reference", fault.ErrInvalid, s.Name, len(s.Value), MaxSignal)
+		return fmt.Errorf("%w: %s has %d bytes encoded, %d are allowed: pass large data by reference", fault.ErrSignalTooLarge, s.Name, len(s.Value), MaxSignal)
 	}
 	if _, ok := s.Decision(); !ok && strings.HasPrefix(s.Name, "\x00") {
 		return fmt.Errorf("%w: a signal is not named %q", fault.ErrInvalid, s.Name)
