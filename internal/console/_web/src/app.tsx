@@ -18,6 +18,7 @@ import { SignInPage } from "./pages/signin";
 import { TaskPage } from "./pages/tasks";
 import { useRoute } from "./router";
 import { useStore } from "./store";
+import { escapeDirection } from "./ui/direction";
 import { Heading, Notice } from "./ui/layout";
 import { OperationHost } from "./ui/operation";
 
@@ -35,7 +36,7 @@ function Console() {
   useShortcuts();
   useEffect(() => identity.set(whoami.data), [whoami.data]);
   useLayoutEffect(() => {
-    document.title = `${segments.length > 1 ? segments.at(-1) : label(section)} · DistGear`;
+    document.title = escapeDirection(`${segments.length > 1 ? segments.at(-1) : label(section)} · DistGear`);
     main.current!.focus({ preventScroll: true });
     scrollTo(0, 0);
   }, [path]);

@@ -132,6 +132,7 @@ describe("console", () => {
     await see("pre", '"by": "anna"', "within budget", "9007199254740993");
     await open("audit");
     await see("tr", "/approved/approve", "anna", "within budget");
+    await see("td[data-label=Run] a", /^approved$/);
   });
 
   scenario("a stuck undo is resolved, and the run forked", async () => {
@@ -273,6 +274,32 @@ describe("console", () => {
       await see("td", cell);
       assert.equal(await page.locator("main img").count(), 0);
     }
+  });
+
+  scenario("users' text cannot turn the page's text around, or break its words", async () => {
+    const text = "invoice\u202efdp.exe";
+    const shown = "invoice\\u202efdp.exe";
+    await cluster.api(`events/fan-out?id=${encodeURIComponent(text)}`, [text]);
+    await cluster.api("events/seed", text);
+    await cluster.api("events/seed", "long".repeat(25));
+    await cluster.submit("turned", { fail: text });
+
+    for (const path of [`runs/${text}`, `objects/map ${text}`, "executors/thumbnails/tasks/turned", "objects"]) {
+      await open(path);
+      await see("main :is(td, pre)", shown);
+      assert.ok(!((await page.textContent("body")) + (await page.title())).includes("\u202e"), path);
+    }
+
+    await page.setViewportSize({ width: 760, height: 860 });
+    await see("td", "long".repeat(25));
+    const lines = await page.$$eval("td[data-label=Kind]", (cells) =>
+      cells.map((cell) => {
+        const range = new Range();
+        range.selectNodeContents(cell);
+        return range.getClientRects().length;
+      }),
+    );
+    assert.deepEqual(new Set(lines), new Set([1]));
   });
 
   scenario("a large plan and wrong addresses are shown", async () => {
@@ -421,11 +448,11 @@ describe("console", () => {
     { token: "" },
   );
 
-  scenario("it works behind a proxy, under a prefix", async (t) => {
+  scenario("it works behind a proxy that removes a prefix and decodes slashes", async (t) => {
     const proxy = createServer((from, to) => {
       if (!from.url.startsWith("/ops/")) return to.writeHead(404).end();
-      const target = `http://${cluster.hubs[0].http}${from.url.slice("/ops".length)}`;
-      const forward = request(target, { headers: from.headers }, (answer) =>
+      const path = from.url.slice("/ops".length).replace(/^[^?]*/, (path) => path.replaceAll("%2F", "/")); // as nginx does
+      const forward = request(`http://${cluster.hubs[0].http}${path}`, { headers: from.headers }, (answer) =>
         answer.pipe(to.writeHead(answer.statusCode, answer.headers)),
       );
       forward.on("error", () => to.destroy()).end();
@@ -433,9 +460,14 @@ describe("console", () => {
     }).listen(0, "127.0.0.1");
     t.after(() => proxy.close());
     await once(proxy, "listening");
+    const base = `http://127.0.0.1:${proxy.address().port}/ops/`;
 
-    await page.goto(`http://127.0.0.1:${proxy.address().port}/ops/#/cluster`);
+    await page.goto(`${base}#/cluster`);
     await see(".card", "Joins and losses", "worker-1");
+
+    await cluster.api("events/seed", "a/b");
+    await page.goto(`${base}#/objects/${encodeURIComponent("map a/b")}`);
+    await see("td", "a/b");
   });
 
   test("distgear console starts the browser", async () => {

@@ -26,11 +26,27 @@ export class Problem extends Error {
   }
 }
 
+/**
+ * Moves IDs and names that contain slashes from the path to the query parameter "segment". A proxy
+ * that removes a prefix may decode %2F, and the gateway would then find no route.
+ */
+function moveSlashesToQuery(target: string): string {
+  const [path, ...query] = target.split("?");
+  if (!path.includes("%2F")) return target;
+
+  const segments = path.split("/").map((segment) => {
+    if (segment !== "-" && !segment.includes("%2F")) return segment;
+    query.push(`segment=${segment}`);
+    return "-";
+  });
+  return `${segments.join("/")}?${query.join("&")}`;
+}
+
 async function send(path: string, init: RequestInit, bearer = token.value): Promise<Response> {
   const headers = new Headers(init.headers);
   if (bearer) headers.set("Authorization", `Bearer ${String.fromCharCode(...new TextEncoder().encode(bearer))}`);
 
-  const response = await fetch(path, { ...init, headers });
+  const response = await fetch(moveSlashesToQuery(path), { ...init, headers });
   if (response.ok) return response;
   if (response.status === 401 && bearer === token.value) mustSignIn.set(true);
 

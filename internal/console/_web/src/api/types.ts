@@ -209,6 +209,7 @@ export interface AuditRecord {
   from: string;
   method: string;
   path: string;
+  run?: string;
   reason?: string;
   status: number;
 }

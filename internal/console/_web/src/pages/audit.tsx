@@ -1,6 +1,6 @@
 import { usePoll } from "../api/live";
 import type { AuditRecord } from "../api/types";
-import { useParam } from "../router";
+import { url, useParam } from "../router";
 import { Search } from "../ui/filters";
 import { Card, Heading, Loaded } from "../ui/layout";
 import { State } from "../ui/state";
@@ -30,6 +30,7 @@ export function AuditPage() {
                     {r.method} {r.path}
                   </code>
                 ),
+                Run: (r) => r.run && <a href={url`#/runs/${r.run}`}>{r.run}</a>,
                 Who: (r) => (
                   <>
                     {r.who} {r.claimed && <small>claims to be {r.claimed}</small>}

@@ -12,6 +12,18 @@ interface Props<T> {
 
 const rowsAtOnce = 500;
 
+/** The most characters of a text that stays on one line, however much room other columns ask for. */
+const unbroken = 20;
+
+function Cell({ label, children }: { label: string; children: ComponentChildren }) {
+  const short = typeof children === "string" && children.length <= unbroken;
+  return (
+    <td data-label={label} class={short ? "unbroken" : undefined}>
+      {children}
+    </td>
+  );
+}
+
 /** A table. On a narrow screen each row is a block of labelled values. */
 export function Table<T>({ rows, columns, id, empty }: Props<T>) {
   const [shown, setShown] = useState(rowsAtOnce);
@@ -31,7 +43,7 @@ export function Table<T>({ rows, columns, id, empty }: Props<T>) {
           {rows.slice(0, shown).map((row, i) => (
             <tr key={id?.(row) ?? i}>
               {Object.entries(columns).map(([name, cell]) => (
-                <td data-label={name}>{cell(row)}</td>
+                <Cell label={name}>{cell(row)}</Cell>
               ))}
             </tr>
           ))}
