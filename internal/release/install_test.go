@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,23 @@ func TestInstall(t *testing.T) {
 			t.Errorf("the installed program lacks %s", path)
 		}
 	}
+
+	checkGoGet(t, env)
+}
+
+// checkGoGet runs the README's `go get` in a new module. go.sum must then have all that the library's
+// packages need, also those with more dependencies than the root package.
+func checkGoGet(t *testing.T, env []string) {
+	t.Helper()
+	command := regexp.MustCompile(`(?m)^go get (\S+)`).FindSubmatch(readFile(t, filepath.Join(root, "README.md")))
+	if command == nil {
+		t.Fatal("the README has no go get")
+	}
+
+	dir := t.TempDir()
+	run(t, dir, env, "go", "mod", "init", "example.com/app")
+	run(t, dir, env, "go", "get", "-modcacherw", string(command[1]))
+	run(t, dir, env, "go", "list", "-deps", module+"/executor", module+"/gateway", module+"/geartest", module+"/tracing", module+"/metrics/collector")
 }
 
 // publish returns the URL of a file proxy that has the working tree as a version. As at a public
