@@ -167,8 +167,8 @@ var policy = []importRule{
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
 	{path: "lifecycle", may: ". cluster record shared internal/ledger/proto internal/runs/durable"},
-	// Is made of what users can import, and nothing else.
-	{path: "blackboard", may: ". shared space"},
+	// Is made of what users can import, and of the codec, which checks all values of users.
+	{path: "blackboard", may: ". shared space internal/codec"},
 
 	// ── What shows and operates them.
 
@@ -177,7 +177,7 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson space"},
+	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson space internal/fault"},
 	{path: "internal/program/bundle"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
