@@ -48,6 +48,7 @@ type Options struct {
 	Modes        []string // see wire.EnvModes
 	Home, Spread []string // see wire.EnvHome
 	Paged        []string // see wire.EnvPaged
+	Local        []string // see wire.EnvLocal
 	Memory       int64    // bytes that a process may use; zero means GOMEMLIMIT, or what the machine has
 
 	Hub     Hub           // nil means a hub within this process

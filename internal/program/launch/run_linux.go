@@ -3,6 +3,7 @@ package launch
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
@@ -93,8 +94,14 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 
 // prepareAll prepares one process after the other, until one fails or ctx ends.
 func prepareAll(ctx context.Context, o *Options, prepared chan<- preparation) {
+	launcher := wire.EnvLauncher + "=" + rand.Text()
 	for i := range o.Processes {
-		p, err := prepareProcess(ctx, o, environment(o, i, runtime.GOMAXPROCS(0)))
+		env := environment(o, i, runtime.GOMAXPROCS(0))
+		if o.Hub != nil {
+			env = append(env, launcher)
+		}
+
+		p, err := prepareProcess(ctx, o, env)
 		select {
 		case prepared <- preparation{p, err}:
 		case <-ctx.Done():
@@ -246,6 +253,7 @@ func environment(o *Options, i, processors int) []string {
 		wire.EnvHome+"="+strings.Join(o.Home, ","),
 		wire.EnvSpread+"="+strings.Join(o.Spread, ","),
 		wire.EnvPaged+"="+strings.Join(o.Paged, ","),
+		wire.EnvLocal+"="+strings.Join(o.Local, ","),
 		wire.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
 		wire.EnvMachineMemory+"="+strconv.FormatInt(memlimit.Read(os.DirFS("/")), 10),
 	)

@@ -15,9 +15,31 @@ func withFileEdits(others map[string][]patch.Edit) map[string][]patch.Edit {
 func fileEdits() map[string][]patch.Edit {
 	return map[string][]patch.Edit{
 		"syscall": {
-			patch.AtStart("BytePtrFromString", "dgEffect()"), // every system call that takes a path
-			patch.AtStart("Chdir", "defer dgDirectoryChanged()"),
-			patch.AtStart("Fchdir", "defer dgDirectoryChanged()"),
+			// Syscall and Syscall6 call RawSyscall6 when they can no longer wait.
+			diverts("Syscall", "0, 0, 0", "0"),
+			diverts("Syscall6", "$5, $6, $7", "$6"),
+			diverts("RawSyscall6", "$5, $6, $7", "$6"),
+			patch.AtStart("BytePtrFromString", "dgBeforePath()"),
+			patch.AtStart("forkExec", "$3 = dgBeforeChild($3)"),
+			patch.AtStart("Exec", "dgBeforeExec()"),
+
+			patch.Wrap("Umask", "Setuid", "Setgid", "Seteuid", "Setegid", "Setreuid", "Setregid", "Setresuid", "Setresgid", "Setgroups"),
+			patch.AtStart("AllThreadsSyscall", "dgBeforeAllThreads()"),
+			patch.AtStart("AllThreadsSyscall6", "dgBeforeAllThreads()"),
 		},
+		"internal/poll": {patch.AtStart("Splice", "if syscall.DGIsOfHome($1.Sysfd) { return }")},
+		"os": {
+			patch.AtStart("newFile", "if dgIsOfHome($1) { $3, $4 = kindNoPoll, false }"),
+			patch.Redirect("startProcess", "Fd", "dgFdForChild"),
+			patch.Forward("Process", "$0.dgOwner()", "dgCallForChild"),
+		},
+		"os/exec": {patch.Forward("Cmd", "$0.dgPlace()", "dgCall", "String", "Environ")},
+		"net":     {patch.Wrap("unixSocket")},
 	}
+}
+
+// diverts lets a function that makes any system call hand it to dgDivert. last are the call's
+// arguments after the third.
+func diverts(function, last, fifth string) patch.Edit {
+	return patch.AtStart(function, "if dgDiverts($1, $2, $3, $4, "+fifth+") { return dgDivert($1, $2, $3, $4, "+last+") }; $1 &^= dgJudged")
 }

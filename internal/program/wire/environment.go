@@ -1,17 +1,26 @@
 package wire
 
 // The environment variables by which a launcher sets up a woven process. The process removes them
-// before the program can see them. Members read only EnvLink, and get the rest from home.
+// before the program can see them. Members read only EnvLink and EnvLauncher, and get the rest from
+// home.
 const (
 	// EnvLink is the number of an inherited stream socket that leads to the hub. Without it the
 	// program runs alone.
 	EnvLink = "DISTGEAR_WOVEN_LINK"
 
+	// EnvLauncher is the same for the processes that were started together, and so see the same
+	// files with the same rights. A member with another value than home's uses files through home.
+	EnvLauncher = "DISTGEAR_WOVEN_LAUNCHER"
+
+	// EnvLocal lists, separated by commas, the folders that are each machine's own. A relative one
+	// lies in the directory that each process is started in.
+	EnvLocal = "DISTGEAR_WOVEN_LOCAL"
+
 	// EnvMembers is the number of members that home waits for before it runs any code of the
 	// program. A member counts once it is ready for goroutines, or has left.
 	EnvMembers = "DISTGEAR_WOVEN_MEMBERS"
 
-	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace.
+	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace, ModeUnused.
 	EnvModes = "DISTGEAR_WOVEN_MODES"
 
 	// EnvHome and EnvSpread list, separated by commas, the goroutines that stay where they are
@@ -36,6 +45,7 @@ const (
 	ModeExplain = "explain" // say which goroutines travel, and what keeps others from it
 	ModeVerify  = "verify"  // end the program at a change that no write barrier saw
 	ModeRace    = "race"    // end the program at unsynchronised changes in different processes
+	ModeUnused  = "unused"  // say at the end if no member has had any work, and why
 )
 
 // Exit codes that are not the program's own.

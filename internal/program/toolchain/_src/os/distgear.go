@@ -22,7 +22,11 @@ func (f *File) dgRequireHere() {
 }
 
 // Executable returns the file of a built program, whose woven half runs from memory.
-func Executable() (string, error) {
+func Executable() (path string, err error) {
+	if member.Apart && member.MeansHomesFile("/") {
+		member.AtHome(func() { path, err = Executable() })
+		return path, err
+	}
 	if path := runtime.DGSetting("DISTGEAR_WOVEN_EXECUTABLE"); path != "" {
 		return path, nil
 	}

@@ -22,6 +22,7 @@ const (
 	recordWaiters
 	recordCollection
 	recordPaging
+	recordChange
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
@@ -181,7 +182,9 @@ func applyRecords(from uint32, r *wire.Reader) {
 		case recordNote:
 			applyNote(r)
 		case recordDirectory:
-			runtime.DGSetDirectory(r.Bytes())
+			applyDirectory(r.Text())
+		case recordChange:
+			applyChange(r)
 		case recordObject:
 			applyObject(r)
 		case recordWrite:

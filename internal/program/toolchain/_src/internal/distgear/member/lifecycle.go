@@ -42,7 +42,7 @@ func configure(modes, home, spread string) {
 }
 
 func (upperHalf) Join(fd int32, packages []*runtime.DGPackage) {
-	link.fd = fd
+	link.fd, paths.origin = fd, ownDirectory()
 	readImage(packages)
 	table = newTable()
 	go serveLink()
@@ -55,6 +55,8 @@ func welcome(process uint32) {
 	}
 	configure(runtime.DGSetting(wire.EnvModes), runtime.DGSetting(wire.EnvHome), runtime.DGSetting(wire.EnvSpread))
 	configurePagingAtHome()
+	rememberUmask()
+	watchForUnusedMembers(runtime.DGSetting(wire.EnvModes))
 	awaitedMembers = runtime.DGNumberSetting(wire.EnvMembers) + 1
 	countArrival()
 }

@@ -146,18 +146,21 @@ func handle(m *wire.Message) {
 	case wire.Snapshot:
 		applySnapshot(m.Body)
 	case wire.Commit:
+		AddNews()
 		applyCommit(m.Process, m.Body)
 	case wire.Grant, wire.Recall, wire.Invalidate:
+		AddNews()
 		handleTokenMessage(m)
 	case wire.Start:
 		for i := range m.Starts {
-			admit(&m.Starts[i])
+			handleStart(&m.Starts[i])
 		}
 	case wire.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case wire.Left:
 		noteMembership(m.Process, false)
 		noteLeft(m.Process)
+		closeFilesOf(m.Process)
 	case wire.Sync:
 		if m.Count != 0 {
 			collection.Synced(m.Count)

@@ -134,7 +134,11 @@ func isWithin(function, outer string) bool {
 
 func (s *site) keepAtHome(reason string) {
 	s.atHome = true
-	explain(s.name + " stays at home: " + reason)
+	line := s.name + " stays at home: " + reason
+	if firstKept == "" {
+		firstKept = line
+	}
+	explain(line)
 }
 
 // skipsWatching reports whether a goroutine is one of a flood of short ones, of which a sample will do.

@@ -17,9 +17,11 @@ func sendSnapshot(to uint32) {
 		w.Text(text)
 	}
 	encodePagingSettings(&w)
+	encodePathSettings(&w)
 	encodeProcesses(&w, others)
 	commitCounts.encode(&w)
 
+	encodeChangesSoFar()
 	encodeDirectory()
 	table.each(func(o *object) {
 		o.declare(&draft.objects)
@@ -37,6 +39,7 @@ func applySnapshot(body []byte) {
 	r := wire.Reader{Rest: body}
 	configure(r.Text(), r.Text(), r.Text())
 	configurePaging(r.Text(), r.Uint())
+	configurePaths(r.Text(), r.Text(), r.Text())
 	noteReady(wire.Home)
 	for _, process := range decodeProcesses(&r) {
 		noteReady(process)

@@ -1,6 +1,6 @@
 package member
 
-// This file gives all processes one standard output, one clock and one working directory.
+// This file gives all processes one standard output and one clock.
 
 import (
 	"internal/distgear/wire"
@@ -71,18 +71,4 @@ func advanceClock(to int64) {
 	if behind := to - readClock(); behind > 0 {
 		*clockStart -= behind
 	}
-}
-
-// DirectoryChanged makes the other processes follow a change of the working directory.
-func DirectoryChanged() {
-	if runtime.DGProcess != 0 {
-		lock()
-		encodeDirectory()
-		unlock()
-	}
-}
-
-func encodeDirectory() {
-	draft.output.Byte(recordDirectory)
-	draft.output.Bytes(runtime.DGDirectory())
 }

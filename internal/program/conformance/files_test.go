@@ -1,0 +1,228 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/distgear/distgear/internal/program/host"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+// An apartRun has its two members started by another launcher than home, in a folder of their own.
+// They stand for another machine: a relative path that they used themselves would lead there.
+type apartRun struct {
+	*run
+	homeDir, memberDir string
+
+	homeAttached chan struct{}
+	toMembers    atomic.Int64 // bytes
+}
+
+func newApartRun(t *testing.T, binary string, args ...string) *apartRun {
+	r := &apartRun{run: drawRun(t, binary, *seed), homeDir: t.TempDir(), memberDir: t.TempDir(), homeAttached: make(chan struct{})}
+	r.Args, r.Processes, r.Modes = args, 3, nil
+	r.spreadAll()
+	return r
+}
+
+// Attach implements launch.Hub.
+func (r *apartRun) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
+	select {
+	case <-r.homeAttached:
+		return r.host.Attach(countingConn{conn, &r.toMembers}), nil
+	default:
+		defer close(r.homeAttached)
+		return r.host.Attach(conn), nil
+	}
+}
+
+type countingConn struct {
+	net.Conn
+	written *atomic.Int64
+}
+
+func (c countingConn) Write(b []byte) (int, error) {
+	c.written.Add(int64(len(b)))
+	return c.Conn.Write(b)
+}
+
+func (r *apartRun) execute() {
+	r.t.Helper()
+	r.host = host.New()
+	defer r.host.Close()
+	ctx, cancel := context.WithTimeout(r.t.Context(), 10*r.patience)
+	defer cancel()
+
+	home := r.Options
+	home.Hub, home.Env = r, append(os.Environ(), r.Env...)
+	members := home
+	home.Dir, home.Processes, home.Members, home.Stdout, home.Stderr = r.homeDir, 1, r.Processes-1, &r.stdout, &r.stderr
+	members.Dir, members.Processes, members.Local = r.memberDir, r.Processes-1, nil
+
+	var started sync.WaitGroup
+	started.Go(func() {
+		select {
+		case <-r.homeAttached:
+			_, _ = launch.Run(ctx, members) // home reports what becomes of them
+		case <-ctx.Done():
+		}
+	})
+
+	var err error
+	r.exit, err = launch.Run(ctx, home)
+	cancel()
+	started.Wait()
+	if err != nil {
+		r.fatalf("%v", err)
+	}
+}
+
+// wantMemberFiles checks what the members have left in their own folder.
+func (r *apartRun) wantMemberFiles(want string) {
+	r.t.Helper()
+	var found []string
+	must(r.t, filepath.WalkDir(r.memberDir, func(path string, _ os.DirEntry, err error) error {
+		found = append(found, strings.TrimPrefix(path, r.memberDir))
+		return err
+	}))
+	if got := strings.Join(found[1:], " "); got != want {
+		r.fatalf("the members' folder holds %q, want %q", got, want)
+	}
+}
+
+func buildProbe(t *testing.T, kind buildKind, name string) string {
+	return filepath.Join(build(t, kind, probes, name), name)
+}
+
+// A program that uses files in members prints what the ordinary toolchain makes it print.
+func TestFiles_AreHomes(t *testing.T) {
+	binary, reference := buildProbe(t, woven, "files"), buildProbe(t, plain, "files")
+	for _, use := range []string{"paths", "descriptors", "changes", "commands"} {
+		t.Run(use, func(t *testing.T) {
+			want := drawRun(t, reference, *seed)
+			alone(want)
+			want.Args = []string{use, "alone"}
+			want.execute()
+			want.wantExit(0)
+
+			r := newApartRun(t, binary, use)
+			r.Modes = []string{wire.ModeVerify}
+			r.execute()
+			r.wantExit(0)
+			r.wantStdout(want.stdout.String())
+			r.wantMemberFiles("")
+		})
+	}
+}
+
+func TestFiles_CrossTheNetworkOnce(t *testing.T) {
+	content := make([]byte, 6<<20+1)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
+
+	r := newApartRun(t, buildProbe(t, woven, "files"), "readers")
+	must(t, os.WriteFile(filepath.Join(r.homeDir, "data"), content, 0o600))
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout(strings.Repeat(fmt.Sprintln(crc32.ChecksumIEEE(content)), 8))
+
+	// The count is that of both members, so the one that does not read gets nothing of the file.
+	sent := int(r.toMembers.Load())
+	t.Logf("%d bytes for a file of %d", sent, len(content))
+	if sent < len(content) || sent > len(content)*5/4 {
+		t.Errorf("the members were sent %d bytes for a file of %d", sent, len(content))
+	}
+}
+
+func TestFiles_LocalFolders(t *testing.T) {
+	r := newApartRun(t, buildProbe(t, woven, "files"), "local")
+	r.Local = []string{"./scratch/"}
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("rename scratch/note note: invalid cross-device link\nmember's\ntrue\nhome's member's\n")
+	r.wantMemberFiles("/scratch /scratch/note")
+}
+
+func TestFiles_ReadingIsNoEffect(t *testing.T) {
+	binary := buildProbe(t, woven, "files")
+	for _, test := range []struct {
+		use, stdout, stderr string
+		exit                int
+	}{
+		{"restarted", "text true\n", "^$", 0},
+		{"reader killed", "text\n", "^$", 0},
+		{"writer killed", "", "was lost, and with it goroutines that cannot start again", wire.ExitFatal},
+	} {
+		r := newApartRun(t, binary, test.use)
+		r.execute()
+		r.wantExit(test.exit)
+		r.wantStdout(test.stdout)
+		r.wantStderr(test.stderr)
+	}
+}
+
+func TestFiles_RefusesWhatHomeCannotDo(t *testing.T) {
+	binary := buildProbe(t, woven, "files")
+	for use, what := range map[string]string{
+		"mmap": "the system call mmap", "inotify": "the system call inotify_add_watch", "bind": "the system call bind", "ForkExec": "a child process",
+	} {
+		r := newApartRun(t, binary, use)
+		r.execute()
+		r.wantExit(wire.ExitFatal)
+		r.wantStderr(`\(main.go:\d+\) uses ` + what + `.* keep this goroutine at home`)
+		r.wantMemberFiles("")
+	}
+}
+
+// What a program changes about its process holds in all, whoever has started them, or is refused.
+func TestProcess_ChangesHoldEverywhere(t *testing.T) {
+	binary := buildProbe(t, woven, "process")
+	for _, test := range []struct {
+		change, stdout, stderr string
+		exit                   int
+	}{
+		{"umask", "0022\n22\n0077\n77\n0007\n0027\n", "^$", 0},
+		{"limits", "<nil>\n200\n<nil>\n100\ninvalid argument\n100\n<nil>\n250\n", "^$", 0},
+		{"users", "true\n", "^$", 0},
+		{"AllThreadsSyscall", "", `main.go:\d+\) calls syscall.AllThreadsSyscall`, wire.ExitFatal},
+		{"Exec", "\n", `main.go:\d+\) uses syscall.Exec`, wire.ExitFatal},
+		{"dup3", "\n", `main.go:\d+\) uses the system call dup3`, wire.ExitFatal},
+	} {
+		t.Run(test.change, func(t *testing.T) {
+			apart, together := newApartRun(t, binary, test.change), newApartRun(t, binary, test.change).run
+			apart.execute()
+			together.execute()
+			for _, r := range []*run{apart.run, together} {
+				r.wantExit(test.exit)
+				r.wantStdout(test.stdout)
+				r.wantStderr(test.stderr)
+			}
+		})
+	}
+}
+
+func TestUnusedMembers_AreReported(t *testing.T) {
+	binary := buildProbe(t, woven, "process")
+	for _, test := range []struct{ home, spread, stderr string }{
+		{"", "", `^distgear: no member has had any work: home had processors for all goroutines of .*steps.go:\d+.*\n$`},
+		{"all", "", `^distgear: no member has had any work: .* stays at home: the configuration says so\n$`},
+		{"", "all", `^$`},
+	} {
+		r := newApartRun(t, binary, "unused")
+		r.Modes, r.Home, r.Spread = []string{wire.ModeUnused}, strings.Fields(test.home), strings.Fields(test.spread)
+		r.execute()
+		r.wantExit(0)
+		r.wantStderr(test.stderr)
+	}
+}

@@ -1,0 +1,27 @@
+package os
+
+// This file lets a member that does not share home's files have files and child processes there.
+
+import (
+	"internal/distgear/member"
+	"syscall"
+	"unsafe"
+)
+
+func dgIsOfHome(fd int) bool { return syscall.DGIsOfHome(fd) }
+
+// dgFdForChild is Fd. At home it also takes a file that a member has opened at home.
+func (f *File) dgFdForChild() uintptr {
+	if f == nil || !dgIsOfHome(f.pfd.Sysfd) || member.HomeIfElsewhere() != 0 {
+		return f.Fd()
+	}
+
+	var fd int
+	f.pfd.DGAtOwner(func() { fd = syscall.DGHandOver(f.pfd.Sysfd) })
+	return uintptr(fd)
+}
+
+// dgOwner returns the process that has started or found p, or 0 for this one.
+func (p *Process) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointer(p)) }
+
+func dgCallForChild(owner uint32, f func()) { member.Call(owner, "use of a child process", f) }

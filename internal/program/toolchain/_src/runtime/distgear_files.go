@@ -1,0 +1,16 @@
+package runtime
+
+// This file has what package syscall needs to reach home's files.
+
+import "unsafe"
+
+// DGMayDivert reports whether a system call may wait for another process instead. It may not in
+// the upper half, in a child between fork and exec, or once the scheduler has been told of it.
+//
+//go:nosplit
+func DGMayDivert() bool { return dgCanBlock() && getg().syscallsp == 0 }
+
+// DGHashBytes returns Go's hash of b.
+func DGHashBytes(b []byte, seed uint64) uint64 {
+	return uint64(memhash(noescape(unsafe.Pointer(unsafe.SliceData(b))), uintptr(seed), uintptr(len(b))))
+}

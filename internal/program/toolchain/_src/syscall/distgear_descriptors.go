@@ -1,0 +1,201 @@
+package syscall
+
+// This file has what a member knows of the files that it has open at home.
+
+import (
+	"internal/distgear/member"
+	"runtime"
+	"sync"
+)
+
+// A dgDescriptor is a file that is open at home.
+//
+// An ordinary file that is open for reading only is read through the cache. Its position is kept
+// here, until a call at home needs it; from then on only reads at an offset use the cache.
+type dgDescriptor struct {
+	atHome   int
+	name     string
+	ordinary bool // a file or folder, and not a pipe or device
+	cached   bool
+	file     dgFileID
+
+	moving        sync.Mutex // held throughout a read, and taken before mu
+	keepsPosition bool
+	position      int64
+
+	mu   sync.Mutex
+	view *dgView
+}
+
+var dgDescriptors struct {
+	sync.Mutex
+	open map[int]*dgDescriptor
+}
+
+// dgDescriptorOf returns nil unless fd is open at home.
+func dgDescriptorOf(fd int) *dgDescriptor {
+	if !DGIsOfHome(fd) {
+		return nil
+	}
+	dgDescriptors.Lock()
+	defer dgDescriptors.Unlock()
+
+	return dgDescriptors.open[int(int32(fd))]
+}
+
+func (d *dgDescriptor) nameOrNothing() string {
+	if d == nil {
+		return ""
+	}
+	return d.name
+}
+
+// descriptor returns the file of the first argument, or nil.
+func (c *dgSyscall) descriptor() *dgDescriptor { return dgDescriptorOf(int(c.numbers[0])) }
+
+func (c *dgSyscall) openAtHome(name string) (uintptr, Errno) {
+	const onlyPath = 0x200000 // O_PATH
+
+	isCopy := c.rule.traits&dgPositioned != 0
+	hasEffect := !isCopy
+	if c.rule.trap == SYS_OPENAT {
+		hasEffect = c.numbers[2]&(O_ACCMODE|O_CREAT|O_TRUNC) != O_RDONLY
+	}
+
+	before := member.News()
+	fd, err, r := c.send(hasEffect)
+	if err != 0 {
+		return 0, err
+	}
+
+	flags, view := r.Uint(), &dgView{news: before + 1, madeAt: runtime.DGNow()} // send has added one
+	status := &view.status
+	copy(dgStatusBytes(status), r.Bytes())
+
+	kind := status.Mode & S_IFMT
+	d := &dgDescriptor{atHome: int(fd), name: name, ordinary: kind == S_IFREG || kind == S_IFDIR, view: view}
+	d.file = dgFileID{status.Dev, status.Ino}
+
+	// The kernel's own files have the size 0, and may not be read at an offset.
+	d.cached = kind == S_IFREG && status.Size > 0 && flags&(O_ACCMODE|O_DIRECT|onlyPath) == O_RDONLY
+	d.keepsPosition = d.cached && !isCopy
+	if !d.ordinary {
+		member.Effect() // what is read from a pipe is gone
+	}
+
+	dgDescriptors.Lock()
+	defer dgDescriptors.Unlock()
+	if dgDescriptors.open == nil {
+		dgDescriptors.open = map[int]*dgDescriptor{}
+	}
+	dgDescriptors.open[dgFirstOfHome+d.atHome] = d
+	return dgFirstOfHome + fd, 0
+}
+
+func (c *dgSyscall) close() (uintptr, Errno) {
+	d := c.descriptor()
+	result, err := c.runAtHome()
+
+	// Home may have given the number out again already.
+	dgDescriptors.Lock()
+	defer dgDescriptors.Unlock()
+	if d != nil && dgDescriptors.open[dgFirstOfHome+d.atHome] == d {
+		delete(dgDescriptors.open, dgFirstOfHome+d.atHome)
+	}
+	return result, err
+}
+
+func (c *dgSyscall) read() (uintptr, Errno) {
+	d := c.descriptor()
+	if !d.lockPosition() {
+		return c.runAtHome()
+	}
+	defer d.moving.Unlock()
+
+	// The further a file has been read, the more of it is fetched ahead.
+	n, err := d.readAt(c.bytes(1, c.numbers[2]), d.position, min(d.position, dgMostAhead))
+	d.position += int64(n)
+	return uintptr(n), err
+}
+
+func (c *dgSyscall) readAt() (uintptr, Errno) {
+	d, offset := c.descriptor(), int64(c.numbers[3])
+	if d == nil || !d.cached || offset < 0 {
+		return c.runAtHome()
+	}
+	n, err := d.readAt(c.bytes(1, c.numbers[2]), offset, 0)
+	return uintptr(n), err
+}
+
+func (c *dgSyscall) seek() (uintptr, Errno) {
+	const fromStart, fromHere, fromEnd = 0, 1, 2
+
+	d, offset, whence := c.descriptor(), int64(c.numbers[1]), c.numbers[2]
+	if whence > fromEnd || !d.lockPosition() {
+		return c.runAtHome()
+	}
+	defer d.moving.Unlock()
+
+	switch whence {
+	case fromHere:
+		offset += d.position
+	case fromEnd:
+		var status Stat_t
+		if err := Fstat(int(c.numbers[0]), &status); err != nil {
+			return 0, err.(Errno)
+		}
+		offset += status.Size
+	}
+	if offset < 0 {
+		return 0, EINVAL
+	}
+	d.position = offset
+	return uintptr(offset), 0
+}
+
+func (c *dgSyscall) stat() (uintptr, Errno) {
+	if d := c.descriptor(); d != nil && c.pointers[1] != nil {
+		if view := d.latestView(); view.isFresh() {
+			copy(c.bytes(1, dgStatSize), dgStatusBytes(&view.status))
+			return 0, 0
+		}
+	}
+	return c.runAtHome()
+}
+
+// control is ioctl, with which programs ask whether a file is a terminal.
+func (c *dgSyscall) control() (uintptr, Errno) {
+	if d := c.descriptor(); d != nil && d.ordinary && (c.numbers[1] == TCGETS || c.numbers[1] == TIOCGWINSZ) {
+		return 0, ENOTTY
+	}
+	return c.refuse()
+}
+
+// lockPosition locks the position, if that is kept here, and reports whether it is.
+func (d *dgDescriptor) lockPosition() bool {
+	if d == nil || !d.cached {
+		return false
+	}
+	if d.moving.Lock(); !d.keepsPosition {
+		d.moving.Unlock()
+		return false
+	}
+	return true
+}
+
+// handOverPosition lets home keep the position from now on.
+func (d *dgDescriptor) handOverPosition() {
+	if !d.lockPosition() {
+		return
+	}
+	defer d.moving.Unlock()
+
+	rule := *dgRules[SYS_LSEEK]
+	rule.traits &^= dgPositioned
+	seek := dgSyscall{rule: &rule, numbers: [6]uintptr{uintptr(dgFirstOfHome + d.atHome), uintptr(d.position)}}
+	seek.send(false)
+	d.keepsPosition = false
+}
+
+// DGHandOver returns home's own number for a descriptor of this process that DGIsOfHome, or -1.
+func DGHandOver(fd int) int { return dgPrepareDescriptor(fd, dgFcntlDup) }
