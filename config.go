@@ -112,6 +112,10 @@ type Config struct {
 	// NoDirect makes all commands of this node pass the hub. False means that it connects directly to
 	// the nodes with which it has much traffic, where the network allows that.
 	NoDirect bool
+
+	// MaxLevel keeps the feature level of a hosted hub's cluster from rising above it, so that the hubs
+	// of an earlier release can return after an upgrade. It is at least 2. Zero means no limit.
+	MaxLevel int
 }
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.

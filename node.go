@@ -214,6 +214,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 			TLS:         n.cfg.TLS,
 			TLSOptional: n.cfg.TLSOptional,
 			Rights:      n.cfg.Rights,
+			MaxLevel:    n.cfg.MaxLevel,
 		}
 		if n.cfg.Peers != "" {
 			h.Peers = strings.Split(n.cfg.Peers, ",")
@@ -288,6 +289,9 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		Logger:   n.cfg.Logger,
 		OnGone:   func(life uint64) { n.endpoint.Forget(transport.ID(life)) },
 		OnTTL:    func(ttl time.Duration) { n.api.Ledger.SetTTL(ledgerTTLs * ttl) },
+
+		Level:          ledger.MaxLevel,
+		OnOtherHistory: n.runs.Outcomes.Reset,
 	})
 	if refused, ok := errors.AsType[*membership.RefusedError](err); ok {
 		return fmt.Errorf("%w: %w", ErrRefused, refused)

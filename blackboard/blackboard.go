@@ -162,8 +162,8 @@ func (b *Board) drawSteps(ctx context.Context, count int64) (uint64, error) {
 		return 0, b.fault
 	}
 
-	last, err := b.steps.Add(ctx, count)
-	return uint64(last - count + 1), err
+	first, err := b.steps.Reserve(ctx, count) // IDs of hypotheses must stay unique after a restore
+	return uint64(first), err
 }
 
 // Update changes the board from outside: it states the problem, or adds what a

@@ -19,7 +19,7 @@ func (*fake) boardNames(context.Context, string) iter.Seq2[string, error] {
 
 func (*fake) board(string) *blackboard.Board { return nil }
 
-// servedBoard returns the paused board "a/b", with hypothesis 2.1 and an offer for it.
+// servedBoard returns the paused board "a/b", with a hypothesis and an offer for it.
 func servedBoard(t *testing.T, n *distgear.Node) *blackboard.Board {
 	t.Helper()
 	const in, out = blackboard.Level[int]("in"), blackboard.Level[int]("out")
@@ -56,6 +56,20 @@ func servedBoard(t *testing.T, n *distgear.Node) *blackboard.Board {
 func TestBoards(t *testing.T) {
 	aloneAndAtHub(t, func(t *testing.T, n *distgear.Node, h *handler) {
 		b := servedBoard(t, n)
+
+		// At a hub, the numbers of steps do not begin at 1.
+		var first blackboard.ID
+		err := b.View(t.Context(), func(tx *blackboard.Tx) error {
+			h, _, err := blackboard.Level[int]("in").Best(tx)
+			first = h.ID
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		const oneStep = 1000
+		posted, echoed := first.String(), (first + oneStep).String()
+
 		for _, c := range []struct {
 			method, path, body string
 			status             int
@@ -63,10 +77,10 @@ func TestBoards(t *testing.T) {
 		}{
 			{"GET", "", "", 200, `"name":"a/b","status":{"state":"paused"`},
 			{"GET", "?prefix=b", "", 200, `"boards":[]`},
-			{"GET", "/a%2Fb", "", 200, `"source":"echo","event":{"seq":3,"kind":"posted","id":"2.1"`},
+			{"GET", "/a%2Fb", "", 200, `"source":"echo","event":{"seq":3,"kind":"posted","id":"` + posted + `"`},
 			{"POST", "/a%2Fb/step", "", 202, `"order":"stepped"`},
-			{"GET", "/a%2Fb?limit=2", "", 200, `"value":8,"belief":0,"support":["2.1"]`},
-			{"GET", "/a%2Fb/why/3.1", "", 200, `"value":7`},
+			{"GET", "/a%2Fb?limit=2", "", 200, `"value":8,"belief":0,"support":["` + posted + `"]`},
+			{"GET", "/a%2Fb/why/" + echoed, "", 200, `"value":7`},
 			{"GET", "/a%2Fb/trace?after=2&limit=1", "", 200, `}}],"more":true`},
 			{"POST", "/a%2Fb/stop", `{"reason":"enough"}`, 202, `"order":"stopped"`},
 			{"GET", "/a%2Fb", "", 200, `"state":"stopped","reason":"enough"`},

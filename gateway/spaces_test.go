@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"net/url"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -37,9 +39,19 @@ const jobsPath = "/v1/spaces/a%2Fjobs"
 
 func expectBody(t *testing.T, a answer, want string) {
 	t.Helper()
-	if a.status != 200 || !strings.Contains(a.body, want) {
+	if a.status != 200 || !strings.Contains(countFromOne(a.body), want) {
 		t.Errorf("got %d %s\nwant %s", a.status, a.body, want)
 	}
+}
+
+// countFromOne returns JSON with IDs and revisions as a process that is alone gives them. At a hub
+// they begin at a multiple of 4096.
+func countFromOne(body string) string {
+	return regexp.MustCompile(`"(id|revision|number)":\d+`).ReplaceAllStringFunc(body, func(field string) string {
+		name, digits, _ := strings.Cut(field, ":")
+		n, _ := strconv.ParseUint(digits, 10, 53) // a browser could not read a larger one
+		return name + ":" + strconv.FormatUint(n%4096, 10)
+	})
 }
 
 func TestSpaces_ReadWriteAndTake(t *testing.T) {
@@ -142,7 +154,7 @@ func TestSpaces_Watch(t *testing.T) {
 				data, found = strings.CutPrefix(lines.Text(), "data: ")
 			}
 			var v any
-			if err := json.Unmarshal([]byte(data), &v); err != nil || !strings.HasPrefix(data, want[1]) || faults(v, at(document(), "components", "schemas", want[0]), "data") != nil {
+			if err := json.Unmarshal([]byte(data), &v); err != nil || !strings.HasPrefix(countFromOne(data), want[1]) || faults(v, at(document(), "components", "schemas", want[0]), "data") != nil {
 				t.Errorf("got %s, want %s", data, want[1])
 			}
 		}

@@ -86,7 +86,7 @@ type authority struct {
 	inbox         chan *transport.Inbound
 	contacted     map[uint64]bool          // lives that events has ever sent to
 	logged        map[uint64]members.State // by life: the state that was logged last
-	skews         map[uint64]int64         // by life: how far the node's clock is ahead, in ns
+	reports       map[uint64]nodeReport    // by life
 	waits         waitGraph
 	inspectLedger func(context.Context, ledger.Query) ledger.Inspection
 
@@ -104,6 +104,12 @@ type authority struct {
 	err error
 }
 
+// nodeReport is what a node has said about itself in its last beat.
+type nodeReport struct {
+	skew  int64 // how far its clock is ahead, in ns
+	level uint8 // the highest feature level that it understands; 0: it does not say
+}
+
 // startAuthority starts the authority for a term. Nodes can join when it returns.
 func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err error) {
 	now, noLedger := time.Now(), t.server == nil
@@ -116,7 +122,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		posted:        make(chan struct{}, 1),
 		contacted:     make(map[uint64]bool),
 		logged:        make(map[uint64]members.State),
-		skews:         make(map[uint64]int64),
+		reports:       make(map[uint64]nodeReport),
 		views:         firstViews{inFlight: make(map[uint64]time.Time)},
 		inspectLedger: h.inspectLedger,
 		done:          make(chan struct{}),
@@ -296,7 +302,7 @@ func (a *authority) loop() {
 // has stored that decision.
 func (a *authority) handleRequest(in *transport.Inbound) {
 	now := time.Now()
-	stamp := func() membership.Stamp { return membership.StampAt(a.term.ledgerID, a.term.number, now, time.Now()) }
+	stamp := func() membership.Stamp { return a.term.stamp(now) }
 	reply := func(v any) {
 		data, err := json.Marshal(v)
 		if err != nil {
@@ -372,7 +378,7 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 			return
 		}
 
-		a.skews[q.Life] = q.Skew
+		a.reports[q.Life] = nodeReport{skew: q.Skew, level: q.Level}
 		delete(a.views.inFlight, q.Life)
 		a.deferred = append(a.deferred, deferredAction{in: in, at: now, renews: true, do: func() {
 			if k, ok := a.roster.Member(q.Life); ok && k.Incarnation == q.Incarnation {

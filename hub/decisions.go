@@ -209,7 +209,7 @@ func (a *authority) memberChanged(c *members.Changed) {
 
 	if c.Dropped {
 		delete(a.logged, m.Life)
-		delete(a.skews, m.Life)
+		delete(a.reports, m.Life)
 		if a.contacted[m.Life] && m.State == members.Left && !m.Refused() { // it never comes back
 			delete(a.contacted, m.Life)
 			a.events.Forget(transport.ID(m.Life))

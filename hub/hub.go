@@ -132,6 +132,11 @@ type Config struct {
 	// Rights is the path of the file that says who may connect to the hub, by token or certificate. Changes
 	// apply within two seconds. Token keeps all rights. Empty means that only Token admits.
 	Rights string
+
+	// MaxLevel keeps the cluster's feature level from rising above it, so that the hubs of an earlier
+	// release can return after an upgrade. It is at least 2. A hub does not start in a cluster whose
+	// level is higher already. Zero means the highest level that this release understands.
+	MaxLevel int
 }
 
 // Hub is a running hub. It is safe for concurrent use.
@@ -308,12 +313,13 @@ func (h *Hub) start(ctx context.Context) (err error) {
 // openLedger opens the ledger. The hub that is its writer becomes the authority.
 func (h *Hub) openLedger(ctx context.Context, cfg replica.Config) error {
 	failed := func() bool { return h.server != nil && h.server.StoreFailed() }
-	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, h.cfg.stateConfig(), failed, h.lead)
+	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, h.cfg.stateConfig(), h.newHubLevels(), failed, h.lead)
 	if err == nil {
 		h.mu.Lock()
 		h.ledgerServer = srv
 		h.mu.Unlock()
 		h.wg.Go(func() { h.sweepLoop(srv) })
+		h.wg.Go(func() { h.levelLoop(srv) })
 	}
 	return err
 }
@@ -400,11 +406,7 @@ func (h *Hub) watchAuthority() {
 		return
 	}
 
-	h.mu.Lock()
-	h.err = a.failure()
-	h.mu.Unlock()
-	h.cancel(h.err)
-	h.doneOnce.Do(func() { close(h.done) })
+	h.end(a.failure())
 }
 
 // lead stops the current authority and, unless t is nil, starts one for t. The ledgerServer calls
@@ -445,7 +447,7 @@ func (h *Hub) reconnected() {
 
 // check returns all faults of the configuration, except those of Cluster and Token.
 func (cfg *Config) check() error {
-	var faults []error
+	faults := []error{cfg.checkMaxLevel()}
 	if cfg.TTL < 50*time.Millisecond {
 		faults = append(faults, fmt.Errorf("TTL %v is shorter than 50ms", cfg.TTL))
 	}
@@ -521,8 +523,8 @@ func (h *Hub) Server() *broker.Server { return h.server }
 // Prefix returns the prefix of the NATS subjects of the hub's cluster.
 func (h *Hub) Prefix() string { return h.prefix }
 
-// Done returns a channel that is closed when the hub has ended, either by [Hub.Close] or because
-// it found an earlier hub of its cluster.
+// Done returns a channel that is closed when the hub has ended, either by [Hub.Close], or because
+// it found an earlier hub of its cluster, or a feature level above its own.
 func (h *Hub) Done() <-chan struct{} { return h.done }
 
 // Err returns the reason why the hub ended by itself. It returns nil while the hub runs, and if

@@ -55,8 +55,8 @@ func (a *authority) nodeStatuses() []ledger.NodeStatus {
 			continue
 		}
 		n := ledger.NodeStatus{Name: m.Name, State: m.State.String(), Version: m.Version}
-		if skew, ok := a.skews[m.Life]; ok && m.State.Live() {
-			n.Skew = &skew
+		if report, ok := a.reports[m.Life]; ok && m.State.Live() {
+			n.Skew, n.Level = &report.skew, proto.Level(report.level)
 		}
 		all = append(all, n)
 	}
@@ -149,6 +149,9 @@ func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 		Pending: s.Pending, InFlight: s.InFlight, Tier: s.Tier, Replicas: s.Replicas, LogBytes: s.LogBytes, Snapshot: s.Snapshot.Milliseconds(),
 		Standbys: s.Standbys, StandbyHubs: srv.ledger.StandbyHubs(), Trouble: s.Trouble, Lag: s.Lag, Sync: new(srv.ledger.SyncTimes()),
 	}
+	srv.mu.Lock()
+	l.Level, l.HubLevels, l.Outlived = srv.level(), srv.levels.list(), slices.Clone(srv.outlived)
+	srv.mu.Unlock()
 	if h.server != nil && h.server.Tier() == broker.Sync {
 		l.Tier = "file, synced always"
 	}

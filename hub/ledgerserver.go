@@ -23,10 +23,11 @@ import (
 // Goroutines:
 //
 //   - The replica's state goroutine calls replicaState. Only it may use state, lastCut, clockZero,
-//     fileTended and rosterVersion; others go through ledger.Do.
+//     fileTended, rosterVersion and termEntry; others go through ledger.Do.
 //   - roleLoop starts and stops serving when the hub becomes the writer or a standby.
 //   - The connection's goroutine calls handleEntry.
 //   - expireLoop checks the sessions and the disk.
+//   - Hub.levelLoop surveys the feature levels of the other hubs (levelsurvey.go).
 //   - answerReads serves reads while the disk is full (diskfull.go).
 //
 // Entries are submitted with mu held, so the log has a session's entries and its expiry in the
@@ -46,6 +47,11 @@ type ledgerServer struct {
 	multiHub      bool      // other hubs may become the writer
 	authority     authorityRef
 
+	termEntry    []byte        // the first entry of this hub's latest term
+	appliedLevel atomic.Uint32 // a copy of the state's level
+	greet        atomic.Bool   // see showWriter
+	warnOfTraces sync.Once
+
 	lead        func(t *term) error
 	storeFailed func() bool   // reports whether the store could not be written
 	usesFile    atomic.Bool   // the state has put something on disk
@@ -62,6 +68,11 @@ type ledgerServer struct {
 	term     uint64                        // number of this hub's latest term as the writer
 	sessions map[machine.Session]*liveness // nil while another hub is the writer
 	disk     diskStatus
+	outlived []string // names of nodes; see hasOutlivedHistory
+
+	levels         *hubLevels // its own level never changes
+	verdict        levelVerdict
+	submittedLevel proto.Level // in this term
 }
 
 // liveness is what the writer knows about whether a session is alive.
@@ -72,6 +83,10 @@ type liveness struct {
 	open      bool // it has sent more than an EntryOpen, so it knows that it is open
 	quiet     bool // its executors do not wait for it
 	expiring  bool // it is to be expired, but the ledger has not accepted that entry yet
+
+	stamp    uint64 // no entry of the session in the log has a higher one
+	checked  bool   // hasOutlivedHistory has seen an entry of this term
+	outlived bool   // it is of a history that a restore has removed
 }
 
 // quietAfter is how long a session that works for executors may be silent before its tasks go to
@@ -84,10 +99,11 @@ const clockEvery = time.Minute
 // openLedgerServer opens the ledger. One goroutine calls lead: with a term when this hub becomes
 // the writer, and with nil when that ends. failed reports whether the log's store could not be
 // written.
-func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg replica.Config, state fsm.Config, failed func() bool, lead func(t *term) error) (*ledgerServer, error) {
+func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg replica.Config, state fsm.Config, levels *hubLevels, failed func() bool, lead func(t *term) error) (*ledgerServer, error) {
 	srv := &ledgerServer{
 		conn: conn, prefix: prefix, log: cfg.Logger.With("room", "ledger"), multiHub: !cfg.Eager,
 		reads: make(chan []byte, maxReads), ready: make(chan struct{}), roles: make(chan *term, 1), quit: make(chan struct{}),
+		levels: levels,
 	}
 	state.Send, state.WorkerChanged = srv.sendFrame, srv.setWorker
 	if !srv.multiHub {
@@ -96,6 +112,8 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	srv.state = fsm.New(state)
 	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendStateFile, srv.state.Shrinkage
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
+	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
+	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)
 
@@ -110,6 +128,8 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 		return nil, err
 	}
 
+	levels.since = time.Now()
+	srv.verdict = levels.verdict(levels.since)
 	close(srv.ready)
 	srv.wg.Go(srv.expireLoop)
 	srv.wg.Go(srv.answerReads)
@@ -136,6 +156,11 @@ type replicaState struct {
 // Cut implements replica.State.
 func (s replicaState) Cut() replica.Release {
 	s.server.lastCut = time.Now()
+	s.server.appliedLevel.Store(uint32(s.Level()))
+	if s.server.greet.Load() {
+		s.server.greet.Store(false)
+		s.Greet()
+	}
 	r := s.State.Cut()
 	if v := s.RosterVersion(); v != s.server.rosterVersion || s.server.multiHub {
 		s.server.rosterVersion = v
@@ -155,7 +180,9 @@ func (s replicaState) Cut() replica.Release {
 // Lead implements replica.State.
 func (s replicaState) Lead(epoch uint64, base int64) {
 	s.server.lastCut = time.Now()
-	s.State.Lead(epoch)
+	s.server.greet.Store(false)
+	s.server.appliedLevel.Store(uint32(s.Level()))
+	s.LeadSilently(epoch)
 	s.server.resetWorkers(s.Workers())
 	s.server.setRole(s.server.newTerm(epoch, base))
 }
@@ -223,10 +250,7 @@ func (srv *ledgerServer) roleLoop() {
 			if stop, err = srv.conn.Subscribe(ledger.EntrySubject(srv.prefix), srv.handleEntry); err != nil {
 				srv.trackSessions(nil) // sessions must not expire while the hub cannot hear them
 			} else {
-				srv.mu.Lock()
-				srv.submit(noopEntry()) // its round shows all sessions the new writer
-				srv.submit(clockEntry())
-				srv.mu.Unlock()
+				srv.showWriter()
 			}
 		}
 
@@ -241,12 +265,21 @@ func (srv *ledgerServer) roleLoop() {
 	}
 }
 
+// showWriter has a round show the new writer to all sessions, which then send again what it lacks.
+// The term's first round cannot: it may be released before the hub hears them.
+func (srv *ledgerServer) showWriter() {
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	srv.greet.Store(true)
+	srv.submit(noopEntry())
+}
+
 // trackSessions starts to track the sessions of a term, each with its full time-to-live. With nil
 // it stops tracking.
 func (srv *ledgerServer) trackSessions(t *term) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
-	srv.sessions = nil
+	srv.sessions, srv.submittedLevel = nil, 0
 	if t == nil {
 		return
 	}
@@ -254,7 +287,7 @@ func (srv *ledgerServer) trackSessions(t *term) {
 	srv.sessions = make(map[machine.Session]*liveness, len(t.sessions))
 	now := time.Now()
 	for _, s := range t.sessions {
-		srv.sessions[s.ID] = &liveness{node: s.Name, lastHeard: now, ttl: s.TTL, open: true}
+		srv.sessions[s.ID] = &liveness{node: s.Name, lastHeard: now, ttl: s.TTL, open: true, stamp: s.Stamp}
 	}
 }
 
@@ -279,10 +312,12 @@ func (srv *ledgerServer) handleEntry(entry []byte) {
 	case e.Type == proto.EntryExpire:
 		srv.expire(e.Session)
 		return
+	case p != nil && srv.hasOutlivedHistory(&e, p):
+		return
 	case p != nil:
 		p.lastHeard, p.quiet, p.open = time.Now(), false, p.open || e.Type != proto.EntryOpen
 	case e.Type == proto.EntryOpen:
-		p = &liveness{node: string(e.Name), lastHeard: time.Now(), ttl: proto.TTL(e.TTL)}
+		p = &liveness{node: string(e.Name), lastHeard: time.Now(), ttl: proto.TTL(e.TTL), stamp: e.Stamp}
 		srv.sessions[e.Session] = p
 	}
 
@@ -291,7 +326,9 @@ func (srv *ledgerServer) handleEntry(entry []byte) {
 	}
 	full := srv.disk.full
 	if !full { // else the session sends it again when there is room
-		srv.submit(entry)
+		if entry = srv.admitByLevel(&e, entry); entry != nil {
+			srv.submit(entry)
+		}
 	}
 	if p != nil && (full || srv.ledger.Stalled()) {
 		srv.renewLease(&e, full)
@@ -342,9 +379,10 @@ func (srv *ledgerServer) expireLoop() {
 		workers = srv.copyWorkers(workers)
 		now := time.Now()
 		paused := now.Sub(last) > time.Second // this process stood still, and has not read what was sent meanwhile
-		last = now
 
 		srv.mu.Lock()
+		srv.checkClockJump(last, now)
+		last = now
 		srv.checkDisk()
 		for id, p := range srv.sessions {
 			switch {

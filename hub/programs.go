@@ -120,7 +120,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	inMemory := srv.state.HasProgram(query.Name)
 	srv.mu.Unlock()
 
-	answer.TTL, answer.Store = uint64(h.cfg.TTL.Milliseconds()), true
+	answer.TTL, answer.Store, answer.Level = uint64(h.cfg.TTL.Milliseconds()), true, h.cfg.level()
 	switch {
 	case !query.Durable && inLedger:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"

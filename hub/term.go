@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/transport"
 )
@@ -17,6 +18,7 @@ import (
 type term struct {
 	number   uint64          // above that of every earlier term of any hub, regardless of clocks
 	ledgerID uint64          // identifies the log; nodes join again if it changes
+	began    int64           // ledger time in ms; 0 without a ledger
 	roster   *members.Roster // the members when the term begins
 	sessions []fsm.SessionInfo
 	multiHub bool          // another hub may take over
@@ -37,6 +39,20 @@ func (t *term) grace(ttl time.Duration) time.Duration {
 		return ttl / 4 * 3
 	}
 	return 0
+}
+
+// stamp stamps the answer to a request that arrived at the given time.
+func (t *term) stamp(arrived time.Time) membership.Stamp {
+	st := membership.StampAt(t.ledgerID, t.number, arrived, time.Now())
+	if t.server == nil {
+		return st
+	}
+
+	st.Began = t.began
+	if stats := t.server.ledger.Stats(); stats.Writer { // a hub that was just deposed has records of a later term
+		st.Stored = stats.Now
+	}
+	return st
 }
 
 // submitDecisions hands decisions to the ledger and reports whether it accepted them.
@@ -69,8 +85,13 @@ func (t *term) submit(entry []byte) (taken bool) {
 
 // newTerm begins a term of this hub as the writer. It runs on the state goroutine.
 func (srv *ledgerServer) newTerm(epoch uint64, base int64) *term {
+	level, began := srv.beginHistory(base)
+	srv.termEntry = proto.AppendCluster(nil, level, began)
+
+	// Epochs begin again where a restored log ends, so the number has the clock too if it may.
 	t := &term{
-		number: uint64(base)<<22 | epoch&(1<<22-1), ledgerID: uint64(base) << 22, multiHub: srv.multiHub,
+		number: uint64(max(base, began))<<22 | epoch&(1<<22-1), ledgerID: uint64(base) << 22, multiHub: srv.multiHub,
+		began:  max(srv.state.Now(), base),
 		roster: srv.state.Roster(), sessions: srv.state.Sessions(), server: srv,
 	}
 

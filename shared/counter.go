@@ -2,6 +2,7 @@ package shared
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -44,6 +45,23 @@ func (c *Counter) Load(ctx context.Context) (int64, error) {
 func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 	a, err := c.base.Do(ctx, "add", proto.Op{Verb: proto.VerbCounterAdd, A: uint64(delta)}, false)
 	return int64(a.Num), err
+}
+
+// Reserve adds count, which must be positive, and returns the first of the count
+// numbers that it has passed. Unlike Add, it never returns a number twice, even if
+// the hub is restored from a backup or starts empty: in a cluster, the value first
+// jumps ahead to a number derived from the hub's clock, when a hub has started or
+// taken over. That holds for up to 4,000 numbers a second, on average since then.
+func (c *Counter) Reserve(ctx context.Context, count int64) (first int64, err error) {
+	if count <= 0 {
+		return 0, fmt.Errorf("%w: reserve %d numbers of counter %q: want at least one", ErrInvalid, count, c.base.Name)
+	}
+
+	a, err := c.base.Do(ctx, "reserve", proto.Op{Verb: proto.VerbCounterAdd, A: uint64(count), B: 1}, false)
+	if err != nil {
+		return 0, err
+	}
+	return int64(a.Num) - count + 1, nil
 }
 
 // Store sets the value.

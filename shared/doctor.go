@@ -31,7 +31,7 @@ type Health struct {
 // A Finding is something that is wrong, and what to do about it. Among Notes, it is a property
 // of the cluster, and how to change it.
 type Finding struct {
-	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, memory, one-hub, suspect, skew, version, cycle, no-worker, parked, alone
+	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, level, restored, memory, one-hub, suspect, skew, version, cycle, no-worker, parked, alone
 	What string `json:"what"`
 	Do   string `json:"do"`
 }
@@ -68,6 +68,15 @@ type LedgerInfo struct {
 	Objects  int           `json:"objects"`            // number of shared objects
 
 	StandbyHubs []string `json:"standby_hubs,omitempty"` // names of the Standbys; empty if the hub is of an earlier release
+
+	// Level is the cluster's feature level: hubs below it cannot join. It is 0 until the hubs have agreed
+	// on one, and if the hub is of an earlier release.
+	Level int `json:"level,omitempty"`
+	// HubLevels has, by name, the highest feature level of each hub that was heard; 0 if it is not known
+	// yet. It is empty if the hub is of an earlier release.
+	HubLevels map[string]int `json:"hub_levels,omitempty"`
+	// Outlived names up to 16 nodes that kept running while the hub was restored, and so lost their sessions.
+	Outlived []string `json:"outlived,omitempty"`
 }
 
 // NodeInfo describes a node as the hub knows it.
@@ -76,6 +85,8 @@ type NodeInfo struct {
 	State   string           `json:"state"`
 	Version string           `json:"version"`
 	Skew    *time.Duration   `json:"skew,omitempty"` // nanoseconds by which its clock is ahead of the hub's, as measured by the node; nil if it is not known
+
+	Level int `json:"level,omitempty"` // the highest feature level that it understands; 0 if it does not say
 }
 
 // Doctor asks the hub for the state of the cluster, and returns it with what is wrong. If no hub
@@ -131,10 +142,17 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 		Open: l.Open, Tier: l.Tier, Dir: s.Dir, Replicas: l.Replicas, Standbys: l.Standbys, StandbyHubs: l.StandbyHubs, Behind: l.Behind,
 		Writer: l.Writer, Epoch: l.Epoch, Record: l.Last, Rate: l.Rate, Pending: l.Pending, LogBytes: l.LogBytes,
 		Snapshot: time.Duration(l.Snapshot) * time.Millisecond, Trouble: l.Trouble, Sessions: l.Sessions, Objects: l.Objects,
+		Level: int(l.Level), Outlived: l.Outlived,
+	}
+	if len(l.HubLevels) > 0 {
+		h.Ledger.HubLevels = map[string]int{}
+	}
+	for _, hub := range l.HubLevels {
+		h.Ledger.HubLevels[hub.Name] = int(hub.Level)
 	}
 
 	h.Nodes = convert(s.Nodes, func(n *ledger.NodeStatus) NodeInfo {
-		return NodeInfo{cluster.NodeName(n.Name), n.State, n.Version, (*time.Duration)(n.Skew)}
+		return NodeInfo{cluster.NodeName(n.Name), n.State, n.Version, (*time.Duration)(n.Skew), int(n.Level)}
 	})
 }
 

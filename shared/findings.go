@@ -20,6 +20,8 @@ func (h *Health) checkCluster() {
 	}
 	if h.Ledger.Open && !h.Alone {
 		h.checkHubs()
+		h.checkLevels()
+		h.checkRestore()
 	}
 	for i := range h.Nodes {
 		h.checkNode(&h.Nodes[i])

@@ -19,6 +19,9 @@ func TestHealth_Findings(t *testing.T) {
 		"trouble no-standby": func(s *ledger.HubStatus) { s.Ledger.Trouble, s.Ledger.Standbys = "no quorum", 0 },
 		"no-standby":         func(s *ledger.HubStatus) { s.Ledger.Standbys = 1 },
 		"behind":             func(s *ledger.HubStatus) { s.Ledger.Behind = []string{"h3"} },
+		"level":              func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels[2].Level = 0, 1 },
+		"level memory":       func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels, s.Ledger.Tier = 0, nil, "memory" },
+		"restored":           func(s *ledger.HubStatus) { s.Ledger.Outlived = []string{"a"} },
 		"one-hub":            func(s *ledger.HubStatus) { s.Peers, s.Ledger.Standbys = 0, 0 },
 		"memory":             func(s *ledger.HubStatus) { s.Ledger.Tier = "memory" },
 		"skew":               func(s *ledger.HubStatus) { s.Nodes[0].Skew = skew(-501 * time.Millisecond) },
@@ -33,6 +36,7 @@ func TestHealth_Findings(t *testing.T) {
 			{Name: "b", State: "alive", Version: "1"},
 			{Name: "c", State: "lost", Version: "0", Skew: skew(time.Hour)},
 		}, Ledger: ledger.LedgerStatus{Open: true, Tier: "file, synced always", Replicas: 3, Standbys: 2}}
+		s.Ledger.Level, s.Ledger.HubLevels = 3, []ledger.HubLevel{{Name: "h", Level: 3}, {Name: "h2", Level: 3}, {Name: "h3", Level: 3}}
 		change(s)
 		var h Health
 		h.setStatus(s)

@@ -3,6 +3,9 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -45,6 +48,22 @@ func (a *app) doctorCmd() *cobra.Command {
 	}
 }
 
+// describeLevels returns the feature level of the cluster, and the highest that each hub understands.
+func describeLevels(l *shared.LedgerInfo) string {
+	show := func(level int) string {
+		if level == 0 {
+			return "not known yet"
+		}
+		return strconv.Itoa(level)
+	}
+
+	var hubs []string
+	for _, name := range slices.Sorted(maps.Keys(l.HubLevels)) {
+		hubs = append(hubs, name+": "+show(l.HubLevels[name]))
+	}
+	return fmt.Sprintf("feature level: %s (%s)", show(l.Level), strings.Join(hubs, ", "))
+}
+
 // describeHealth formats the report of "doctor".
 func describeHealth(h *shared.Health) string {
 	var b strings.Builder
@@ -57,6 +76,9 @@ func describeHealth(h *shared.Health) string {
 			fmt.Fprintf(&b, "          replicas: %d; standbys: %d; writer: %s; epoch: %d; record: %d; %.0f records/s\n", l.Replicas, l.Standbys, l.Writer, l.Epoch, l.Record, l.Rate)
 		}
 		fmt.Fprintf(&b, "          sessions: %d; objects: %d\n", l.Sessions, l.Objects)
+		if len(l.HubLevels) > 0 {
+			fmt.Fprintf(&b, "          %s\n", describeLevels(&l))
+		}
 	}
 
 	for _, n := range h.Nodes {

@@ -43,6 +43,7 @@ func (a *app) hubCmd() *cobra.Command {
 	var origins []string
 	var ttl time.Duration
 	var mapMemory int64
+	var maxLevel int
 	c := &cobra.Command{
 		Use:  "hub",
 		Args: cobra.NoArgs,
@@ -57,7 +58,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(name), Cluster: clusterName, Serve: listen, Route: route, Peers: peers, Dir: dir, Token: token, TTL: ttl, Logger: log,
-				MapMemory: mapMemory, TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights,
+				MapMemory: mapMemory, TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
 				return exitErrorf(NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
@@ -113,6 +114,7 @@ func (a *app) hubCmd() *cobra.Command {
 	f.StringVar(&route, "route", "", "`address` where the other hubs connect; required with --peers (default $DISTGEAR_ROUTE)")
 	f.StringVar(&peers, "peers", "", "`routes` of all three hubs, comma separated (default $DISTGEAR_PEERS)")
 	f.StringVar(&rights, "rights", "", "`file` that says who may join and use the gateway; changes apply without a restart (default $DISTGEAR_RIGHTS)")
+	f.IntVar(&maxLevel, "max-level", 0, "highest feature `level` that the cluster may reach, so that hubs of an earlier release can return after an upgrade (default: the highest that this release knows)")
 	f.BoolVar(&tlsOptional, "tls-optional", false, "with --tls, also accept nodes without TLS while a running cluster changes over (default $DISTGEAR_TLS_OPTIONAL)")
 	f.Var((*durationFlag)(&ttl), "ttl", "`time` without a heartbeat after which a node counts as lost (default $DISTGEAR_TTL or 3s)")
 	return c

@@ -23,14 +23,18 @@ func fillSpace(t *testing.T, n *distgear.Node, name string) {
 		}
 	}
 
+	var ids []space.ID
 	for i := range tuples + 3 {
-		must(s.Write(ctx, sampleThing(i), space.TTL(20*365*24*time.Hour)))
+		id, err := s.Write(ctx, sampleThing(i), space.TTL(20*365*24*time.Hour))
+		must(nil, err)
+		ids = append(ids, id)
 	}
+	must(nil, shared.NewCounter(n, name+" first ID").Store(ctx, int64(ids[0])))
 	must(s.Take(ctx, space.Eq("Seen", sampleThing(tuples).Seen), space.Prefix("Name", "thing")))
 	must(s.Claim(ctx, 0)) // it is back when the session ends
 	claim, err := s.Claim(ctx, time.Hour, space.Greater("Count", tuples*tuples))
 	must(nil, err)
-	must(nil, errors.Join(claim.Extend(ctx, 0), s.Renew(ctx, 2, 0), s.Cancel(ctx, tuples+3)))
+	must(nil, errors.Join(claim.Extend(ctx, 0), s.Renew(ctx, ids[1], 0), s.Cancel(ctx, ids[tuples+2])))
 
 	must(nil, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
 		first, _ := s.In(tx).First(1)
@@ -47,7 +51,11 @@ func fillSpace(t *testing.T, n *distgear.Node, name string) {
 // checkSpace finds what fillSpace has stored.
 func checkSpace(t *testing.T, n *distgear.Node, name string) {
 	ctx, s := t.Context(), space.New[thing](n, name)
-	if _, err := s.Read(ctx, space.WithID(1)); err != nil {
+	first, err := shared.NewCounter(n, name+" first ID").Load(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Read(ctx, space.WithID(space.ID(max(first, 1)))); err != nil { // format 5 began with 1
 		t.Fatal(err)
 	}
 	all, err := s.List(ctx)

@@ -121,7 +121,7 @@ var policy = []importRule{
 	// Reads its file as leniently as distgear.yaml is read.
 	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.

@@ -199,6 +199,11 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 		return a, errors.Join(context.Cause(ctx), ErrLost)
 	case lost:
 		return a, ErrLost
+	case isAboveLevel(a.Code, a.Aux):
+		if op.Verb == proto.VerbOpen {
+			o.forgetOpen(of)
+		}
+		return Answer{}, &LevelError{a.Key}
 	case cancelled && a.Code == machine.Refused: // it was abandoned before anything was done
 		return a, context.Cause(ctx)
 	case a.Code == machine.Gone:
@@ -296,7 +301,7 @@ func (w *call) Output(o *proto.Output) (done bool) {
 		return w.returnItems(o)
 	}
 
-	if w.into != nil {
+	if w.into != nil && !isAboveLevel(o.Code, o.Aux) {
 		w.answer.Code = o.Code
 		if !w.into.Collect(w.of, o) {
 			return false

@@ -51,6 +51,8 @@ type NodeStatus struct {
 	State   string `json:"state"`
 	Version string `json:"version"`
 	Skew    *int64 `json:"skew,omitempty"` // ns that its clock is ahead of the hub's; nil: not known
+
+	Level proto.Level `json:"level,omitempty"` // the highest that it understands; 0: it does not say
 }
 
 // LedgerStatus is the state of the ledger, as the hub that answers sees it.
@@ -80,6 +82,16 @@ type LedgerStatus struct {
 	Sync *observe.Durations `json:"sync,omitempty"` // how long the log took to store rounds
 
 	StandbyHubs []string `json:"standby_hubs,omitempty"` // the names of the Standbys
+
+	Level     proto.Level `json:"level,omitempty"`      // of the cluster; 0: none is logged, or the hub does not say
+	HubLevels []HubLevel  `json:"hub_levels,omitempty"` // this hub first, then the others that it has heard
+	Outlived  []string    `json:"outlived,omitempty"`   // nodes whose sessions were of a history that a restore has removed
+}
+
+// HubLevel is the highest feature level that a hub understands.
+type HubLevel struct {
+	Name  string      `json:"name"`
+	Level proto.Level `json:"level"` // 0: not known yet
 }
 
 // WaitsReport is all LockWaits of a node. A node sends one repeatedly while it has

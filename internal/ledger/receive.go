@@ -36,7 +36,7 @@ func (c *Client) receive(s *session, data []byte) {
 		wasOpen := s.open // else the hub does not know the session yet
 		c.mu.Unlock()
 		if wasOpen {
-			c.lose(s, "the hub ended it", true)
+			c.lose(s, "the hub ended it, or was restored or started empty", true)
 		}
 		return
 	case proto.FrameAnswer:
@@ -44,6 +44,19 @@ func (c *Client) receive(s *session, data []byte) {
 		c.mu.Unlock()
 		if r != nil {
 			r.handleAnswer(&f)
+		}
+		return
+	}
+
+	if f.Epoch == 0 { // the frame does not come from the log
+		s.noteRefusal(&f)
+	} else if f.Applied < s.applied {
+		// An earlier writer's frame may be late. A later writer that lacks what was confirmed has
+		// another history. Neither may renew the lease.
+		restored := f.Epoch > s.epoch
+		c.mu.Unlock()
+		if restored {
+			c.lose(s, "the hub lacks operations that it had confirmed: it was restored from a backup", false)
 		}
 		return
 	}
@@ -92,6 +105,9 @@ func (c *Client) updateSession(s *session, f *proto.Frame) {
 	if f.Stamp > 0 {
 		s.leaseEnd = max(s.leaseEnd, s.leaseAfter(int64(f.Stamp)))
 	}
+	if f.Epoch != 0 {
+		s.stored = max(s.stored, f.Stamp)
+	}
 	s.confirm(f.Applied, now)
 
 	if f.Epoch > s.epoch {
@@ -127,6 +143,9 @@ func (c *Client) deliver(s *session, f *proto.Frame) {
 		}
 		s.received = n
 		r := s.receivers[o.Req]
+		if len(s.refusals) > 0 {
+			s.explainRefusal(&o)
+		}
 		c.mu.Unlock()
 
 		if o.Req == 0 {

@@ -165,7 +165,9 @@ func (c *Client) nextEntry(buf []byte) (entry []byte, more bool) {
 		buf = proto.AppendEntry(buf, &e)
 	}
 	s.renew, s.publishedAt, s.acked, s.unackedBytes = false, now, s.received, 0
-	return buf, s.hasUnpublished()
+
+	// Any entry may be the first that a restored hub gets, so each says what the log must have.
+	return proto.AppendStored(buf, s.stored), s.hasUnpublished()
 }
 
 // openingEntry appends the entry that opens a session, unless it was published

@@ -33,6 +33,9 @@ type session struct {
 	progressAt       int64    // when the ledger last confirmed something, or all was sent again
 	resends          int      // since it last confirmed something
 
+	// refusals has, by the number of an operation, why the hub will answer it Invalid.
+	refusals map[uint64]string
+
 	// Outputs are numbered from 1.
 	received     uint64 // the last one that was delivered
 	latest       uint64 // the last one that exists, as far as the hub has said
@@ -47,6 +50,7 @@ type session struct {
 	publishedAt  int64  // when the last entry was; 0: none was
 	latencyStamp uint64 // when the entry was published by which Client.latency was measured
 	epoch        uint64 // of the writing hub
+	stored       uint64 // the highest Stamp that the log is known to have
 	fullAt       int64  // when the hub last said that its disk is full; 0: there is room
 }
 

@@ -22,6 +22,7 @@ type Wording struct {
 // a sentinel of package fault. Other errors, and nil, are returned as they are.
 func UserError(err error, w Wording) error {
 	kind, mismatch := errors.AsType[*KindError](err)
+	_, aboveLevel := errors.AsType[*LevelError](err)
 	switch {
 	case mismatch:
 		if w.Mismatch != nil {
@@ -47,7 +48,7 @@ func UserError(err error, w Wording) error {
 		}
 		return fmt.Errorf("%w: %s: more than %d bytes", fault.ErrInvalid, w.Subject, MaxOpSize)
 
-	case errors.Is(err, errTooManyObjects):
+	case aboveLevel, errors.Is(err, errTooManyObjects):
 		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, w.Subject, err)
 
 	case errors.Is(err, ErrNoAnswer):

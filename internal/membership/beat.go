@@ -32,6 +32,7 @@ type request struct {
 	number      uint64     // of the join
 	rev         uint64     // of the kinds sent with a join
 	loads       *LoadQuery // sent with a beat
+	viewVersion uint64     // when a beat was sent
 	done        bool       // a final report has arrived
 }
 
@@ -53,6 +54,8 @@ type beater struct {
 	session     *Session
 	hub         uint64 // Stamp.Hub of the granted join
 	term        uint64 // of the hub that answered last
+	stored      int64  // the highest Stamp.Stored
+	restored    bool   // the ledger has gone back, so the next join begins a new view
 	incarnation uint64
 	joined      bool // otherwise it asks to join
 	unanswered  int  // requests without a final answer
@@ -109,9 +112,9 @@ func (b *beater) sendNext() time.Duration {
 	if b.joined {
 		now := time.Now()
 		skew := now.UnixNano() - s.HubTime(now).UnixNano()
-		q := BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew, Loads: b.loadQuery(now)}
+		q := BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew, Loads: b.loadQuery(now), Level: s.cfg.Level}
 		q.Resumable = s.Valid(now) && s.currentStatus().admitted
-		b.sendRequest(KindBeat, q, &request{incarnation: b.incarnation, loads: q.Loads})
+		b.sendRequest(KindBeat, q, &request{incarnation: b.incarnation, loads: q.Loads, viewVersion: s.viewVersion.Load()})
 		if b.unanswered > maxUnanswered {
 			return 2 * ttl
 		}
@@ -227,7 +230,7 @@ func (b *beater) handleJoinReply(a answer) bool {
 		b.session.warnOnce("cannot read the hub's answer to a join", err)
 		return false
 	}
-	if b.joined || b.fromDeposedHub(r.Stamp) {
+	if b.joined || b.fromDeposedHub(r.Stamp, a.request) {
 		return false // a stale answer
 	}
 	if r.Refused != "" {
@@ -238,7 +241,8 @@ func (b *beater) handleJoinReply(a answer) bool {
 	s := b.session
 	s.clock.addSample(r.Stamp, a.request.sent, a.received)
 	s.setTTL(max(r.TTL, time.Millisecond))
-	b.hub, b.term, b.incarnation, b.joined, b.state = r.Hub, r.Term, r.Member.Incarnation, true, r.Member.State
+	restart := b.followHistory(r.Stamp) || b.restored
+	b.hub, b.incarnation, b.joined, b.state, b.restored = r.Hub, r.Member.Incarnation, true, r.Member.State, false
 	b.backoff = 50 * time.Millisecond
 
 	s.renewLease(a.request.sent)
@@ -251,7 +255,7 @@ func (b *beater) handleJoinReply(a answer) bool {
 		b.refused = ""
 	}
 
-	s.viewInputs.put(viewInput{follow: true, hub: b.hub})
+	s.viewInputs.put(viewInput{follow: true, restart: restart, hub: b.hub})
 	return true
 }
 
@@ -267,16 +271,21 @@ func (b *beater) handleBeatReply(a answer) bool {
 		return false
 	}
 	s := b.session
-	if b.fromDeposedHub(r.Stamp) || r.Hub < b.hub && s.Valid(time.Now()) {
+	if b.fromDeposedHub(r.Stamp, a.request) || r.Hub < b.hub && s.Valid(time.Now()) {
 		return false
 	}
 
 	s.clock.addSample(r.Stamp, a.request.sent, a.received)
+	if r.Hub == b.hub && r.Term != b.term && r.Version < a.request.viewVersion {
+		b.restored = true // a later term of the same history has all changes of the view
+	}
 	if !r.Again && r.Hub == b.hub {
+		if b.restored = b.followHistory(r.Stamp) || b.restored; b.restored {
+			return b.rejoinRestored(a.request)
+		}
 		if r.TTL > 0 {
 			s.setTTL(max(r.TTL, time.Millisecond))
 		}
-		b.term = r.Term
 		s.renewLease(a.request.sent)
 		if b.state = r.State; b.state == members.Alive {
 			b.refused = ""
@@ -311,10 +320,6 @@ func (b *beater) handleBeatReply(a answer) bool {
 	s.cfg.Logger.Info("joining the hub again", "node", s.cfg.Name, "reason", r.Reason, "newHub", r.Hub != b.hub)
 	return true
 }
-
-// fromDeposedHub reports whether an answer comes from a hub that another has replaced. A hub that
-// was paused may not know that yet.
-func (b *beater) fromDeposedHub(st Stamp) bool { return st.Hub == b.hub && st.Term < b.term }
 
 // recordRefusal records that the hub has refused this node. A node that was once admitted keeps
 // asking.

@@ -22,6 +22,7 @@ type viewInput struct {
 	hub     uint64
 	version uint64
 	follow  bool
+	restart bool        // with follow: what the view has may not be in that ledger, even if it has the same ID
 	loads   *loadAnswer // from the answer to a beat; may be nil
 }
 
@@ -95,8 +96,8 @@ func (s *Session) followLoop() {
 func (f *follower) handleInput(in viewInput) {
 	switch {
 	case in.follow:
-		if in.hub != f.hub {
-			f.hub, f.term, f.version, f.beatVersion = in.hub, 0, 0, 0
+		if in.hub != f.hub || in.restart {
+			f.hub, f.term, f.version, f.beatVersion, f.livesHub = in.hub, 0, 0, 0, 0
 		}
 		f.subscribeJSON(!f.session.getsUpdates())
 		f.catchUp()

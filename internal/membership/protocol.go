@@ -31,6 +31,11 @@ type Stamp struct {
 	// Compact means that the hub publishes on UpdateSubject and answers a LoadQuery. Hubs of the first
 	// release do neither.
 	Compact bool `json:"compact,omitempty"`
+
+	// Began is the ledger's time at the beginning of the term, and Stored that of its last record, in
+	// ms. Both are 0 without a ledger, and from an older hub. See history.go.
+	Began  int64 `json:"began,omitempty"`
+	Stored int64 `json:"stored,omitempty"`
 }
 
 // StampAt stamps an answer of a hub.
@@ -61,6 +66,7 @@ type BeatRequest struct {
 	Skew        int64        `json:"skew"` // the node's estimate of how far its clock is ahead of the hub's, in ns
 	Loads       *LoadQuery   `json:"loads,omitempty"`
 	Resumable   bool         `json:"resumable,omitempty"` // its lease is valid, so a join now could bring its view
+	Level       uint8        `json:"level,omitempty"`     // see Config.Level
 }
 
 // LoadQuery asks for the loads that have changed since an earlier answer.

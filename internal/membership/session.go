@@ -38,6 +38,9 @@ type Config struct {
 	OnGone   func(life uint64)     // a node that left by itself is forgotten: its life never comes back
 	OnTTL    func(time.Duration)   // the hub's time-to-live, when it is known and when it changes; must be quick
 	Logger   *slog.Logger          // nil means slog.Default()
+
+	Level          uint8  // the highest feature level that the node understands
+	OnOtherHistory func() // the hub was restored or has started empty, and lacks what it had; must be quick
 }
 
 // joinWarnAfter is when Open logs that the node is still waiting to join.
@@ -186,6 +189,9 @@ func newSession(cfg Config) *Session {
 	}
 	if cfg.OnGone == nil {
 		cfg.OnGone = func(uint64) {}
+	}
+	if cfg.OnOtherHistory == nil {
+		cfg.OnOtherHistory = func() {}
 	}
 	if cfg.OnTTL == nil {
 		cfg.OnTTL = func(time.Duration) {}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/testport"
 	"github.com/distgear/distgear/shared"
 )
@@ -25,17 +26,22 @@ var (
 	rollBack = flag.Bool("rollback", true, "also return to the hubs of the release before")
 )
 
-const token = "secret of the test"
+const (
+	token         = "secret of the test"
+	previousLevel = 2 // the feature level of the release before
+)
 
 // TestUpgrade takes three hubs and two nodes from the release before to this one and back, one
-// process at a time. Every operation of the nodes must succeed, and have its effect once.
+// process at a time, and then the hubs to this one for good. Every operation of the nodes must
+// succeed, and have its effect once.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	u := newUpgrade(t)
 	u.writeSnapshot()
 
 	u.replaceNode(0, "new")
-	u.replaceHubs("new")
+	u.replaceHubs("new", "--max-level", strconv.Itoa(previousLevel))
+	u.awaitLevel(previousLevel)
 	u.replaceNode(1, "new")
 	u.awaitOwners("new")
 	u.writeSnapshot()
@@ -47,9 +53,14 @@ func TestUpgrade(t *testing.T) {
 	u.replaceNode(1, "old")
 	u.awaitOwners("old")
 
+	u.replaceHubs("new")
+	u.awaitLevel(int(proto.MaxLevel))
+	u.awaitProgress()
+
 	u.finish()
 	u.checkEffects()
 	u.checkSharedState()
+	u.checkOldHubRefuses()
 }
 
 // An upgrade is a cluster of the releases "old" and "new". A node's name begins with its release.
@@ -64,6 +75,7 @@ type upgrade struct {
 	nodes    [2]*process
 	started  int // nodes so far
 	observer *distgear.Node
+	commits  int64 // transactions of the observer so far
 }
 
 // newUpgrade starts a cluster of the old release.
@@ -117,12 +129,54 @@ func (u *upgrade) buildReleases() {
 
 func (u *upgrade) hubURLs() string { return "nats://" + strings.Join(u.listen, ",nats://") }
 
-func (u *upgrade) startHub(i int, release string) {
+func (u *upgrade) startHub(i int, release string, flags ...string) {
+	u.hubs[i] = start(u.t, fmt.Sprint(release, " h", i), []string{"DISTGEAR_TOKEN=" + token}, append(u.hubCommand(i, release), flags...)...)
+}
+
+func (u *upgrade) hubCommand(i int, release string) []string {
 	name := fmt.Sprint("h", i)
-	u.hubs[i] = start(u.t, release+" "+name, []string{"DISTGEAR_TOKEN=" + token}, filepath.Join(u.dir, release, "distgear"), "hub",
+	return []string{
+		filepath.Join(u.dir, release, "distgear"), "hub",
 		"--name", name, "--dir", filepath.Join(u.dir, name), "--listen", u.listen[i], "--http", u.gateways[i],
 		"--route", u.routes[i], "--peers", strings.Join(u.routes, ","),
-		"--ttl", "10s") // a busy machine must not lose nodes
+		"--ttl", "10s", // a busy machine must not lose nodes
+	}
+}
+
+// commit commits a transaction, which must work whatever releases the hubs have, and finds all
+// earlier ones.
+func (u *upgrade) commit() {
+	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+	defer cancel()
+
+	counter := shared.NewCounter(u.observer, "commits")
+	must(u.t, shared.Commit(ctx, u.observer, counter.ThenAdd(1)))
+	u.commits++
+	if got, err := counter.Load(ctx); got != u.commits || err != nil {
+		u.t.Fatalf("%d of %d transactions are there: %v", got, u.commits, err)
+	}
+}
+
+func (u *upgrade) awaitLevel(want int) {
+	await(u.t, func() error {
+		if l := u.ledger(); l.Level != want {
+			return fmt.Errorf("the feature level is %d, want %d; hubs: %v", l.Level, want, l.HubLevels)
+		}
+		return nil
+	})
+}
+
+// checkOldHubRefuses starts the release before in place of a hub, after the level has risen.
+func (u *upgrade) checkOldHubRefuses() {
+	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+	defer cancel()
+
+	u.hubs[0].stop(u.t)
+	_, err := output(ctx, u.dir, []string{"DISTGEAR_TOKEN=" + token}, u.hubCommand(0, "old")...)
+	if err == nil || !strings.Contains(err.Error(), "this version can read") {
+		u.t.Errorf("the old hub did not refuse the ledger: %v", err)
+	}
+	u.commit()
 }
 
 // awaitHub waits as docs/operations.md says.
@@ -144,7 +198,7 @@ func (u *upgrade) awaitHub(i int, release string) {
 }
 
 // replaceHubs replaces a standby, then the writer, then the remaining hub.
-func (u *upgrade) replaceHubs(release string) {
+func (u *upgrade) replaceHubs(release string, flags ...string) {
 	writer, err := strconv.Atoi(strings.TrimPrefix(u.ledger().Writer, "h"))
 	must(u.t, err)
 
@@ -152,10 +206,12 @@ func (u *upgrade) replaceHubs(release string) {
 		began := time.Now()
 		u.hubs[i].stop(u.t)
 		u.awaitProgress()
+		u.commit()
 		u.t.Logf("without h%d: progress after %v; %s writes", i, time.Since(began).Round(time.Millisecond), u.ledger().Writer)
 
-		u.startHub(i, release)
+		u.startHub(i, release, flags...)
 		u.awaitHub(i, release)
+		u.commit()
 	}
 	u.awaitProgress()
 }

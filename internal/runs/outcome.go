@@ -281,6 +281,22 @@ func (t *OutcomeTable) Forget(id string, epoch uint64, now time.Time) {
 	}
 }
 
+// Reset forgets all epochs, and the outcomes of attempts that have ended. It is for a ledger that was
+// restored or has begun anew: that one gives the same IDs and epochs to other runs and owners.
+func (t *OutcomeTable) Reset() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for _, r := range t.runs {
+		r.epoch, r.ended = 0, false
+		for e := range r.entries.all {
+			if !e.running() {
+				t.dropEntry(e)
+			}
+		}
+	}
+}
+
 // outcomeEntries holds the attempts of one run by the keys of their commands. Most runs have only
 // one on a node, which needs no map.
 type outcomeEntries struct {

@@ -16,6 +16,8 @@ type SessionInfo struct {
 	ID   machine.Session
 	Name string // of the node
 	TTL  time.Duration
+
+	Stamp uint64 // the highest of its entries
 }
 
 // Sessions returns the sessions, sorted by ID. The result is not nil.
@@ -23,7 +25,7 @@ func (s *State) Sessions() []SessionInfo {
 	all := make([]SessionInfo, 0, len(s.sessions))
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
 		ses := s.sessions[id]
-		all = append(all, SessionInfo{id, ses.name, proto.TTL(ses.ttl)})
+		all = append(all, SessionInfo{id, ses.name, proto.TTL(ses.ttl), ses.stamp})
 	}
 	return all
 }

@@ -30,6 +30,7 @@ const (
 	recPart               // one such part; the objects of recLarge are numbered from 0
 	recEnd                // how many sessions and objects there were
 	recSpace              // the name of an earlier object, and a part of its space
+	recFields             // an extension; only from proto.LevelHistory on
 )
 
 const recHeadLen = 5
@@ -76,6 +77,7 @@ type snapshot struct {
 	frozen      []frozen // not yet completely written
 	numLarge    uint64
 	bulk        int64 // bulkBytes at the beginning
+	savesLevel  bool  // a level was logged before the beginning
 	ended       bool
 }
 
@@ -93,7 +95,7 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 	}
 
 	s.gen++
-	x := &snapshot{State: s, out: []byte{snapshotVersion}, bulk: s.bulkBytes()}
+	x := &snapshot{State: s, out: []byte{snapshotVersion}, bulk: s.bulkBytes(), savesLevel: s.level != 0}
 	x.nextObject, x.stopObjects = iter.Pull(maps.Values(s.names)) // a map may change while it is walked
 	s.activeSnapshot = x
 	s.pool.Pin()
@@ -158,7 +160,7 @@ func (x *snapshot) writeNext(size int) {
 
 		b := binary.AppendUvarint(x.begin(recEnd), x.sessions)
 		x.end(binary.AppendUvarint(b, x.objects))
-		x.ended, x.peakBytes = true, x.bulk
+		x.ended, x.peakBytes, x.levelSaved = true, x.bulk, x.savesLevel
 	}
 }
 
@@ -206,10 +208,17 @@ func (x *snapshot) writeHead() {
 		floors = x.floors[:proto.KindSpace+1]
 	}
 	b = binary.AppendUvarint(b, uint64(len(floors)))
-	for _, f := range floors {
+	// There is no kind 0. Its place has the level, because hubs of proto.LevelTransactions must still
+	// read the snapshots of that level, and they refuse recFields.
+	b = binary.AppendUvarint(b, uint64(x.level))
+	for _, f := range floors[1:] {
 		b = binary.AppendUvarint(b, f)
 	}
 	x.end(machine.AppendBytes(b, x.roster.AppendBinary(nil)))
+
+	if x.level >= proto.LevelHistory {
+		x.end(proto.AppendClusterFields(x.begin(recFields), x.level, x.termBegan))
+	}
 }
 
 func (x *snapshot) writeSession(ses *session) {
@@ -254,13 +263,15 @@ func (x *snapshot) writeOutputs() {
 	}
 }
 
-// beforeChange saves an object for the running snapshot and for ReadBefore. It must be called before
-// the object changes; saveForSnapshot is enough if no read can see the change.
+// beforeChange saves an object for the running snapshot and for ReadBefore, and raises its numbers to
+// those of this term. It must be called before the object changes; saveForSnapshot is enough if no
+// read can see the change.
 func (s *State) beforeChange(o *object) {
 	if s.undo != nil {
 		s.remember(o)
 	}
 	s.saveForSnapshot(o)
+	s.raiseNumbers(o)
 }
 
 // saveForSnapshot writes an object to the running snapshot, if there is one that still needs it.
@@ -280,9 +291,6 @@ func (s *State) saveForSnapshot(o *object) {
 
 // beforeExecutorsChange calls beforeChange for the executors that a session has open.
 func (s *State) beforeExecutorsChange(ses *session) {
-	if s.activeSnapshot == nil && s.undo == nil {
-		return
-	}
 	for _, o := range ses.handles {
 		if o != nil && o.kind == proto.KindExecutor {
 			s.beforeChange(o)
@@ -437,6 +445,9 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 	switch rec {
 	case recHead:
 		err = x.readHead(&r)
+	case recFields:
+		x.applyCluster(body)
+		return nil
 	case recSession:
 		x.readSession(&r)
 	case recOutputs:
@@ -497,6 +508,8 @@ func (x *restorer) readHead(r *machine.Reader) error {
 	for i := range n {
 		x.floors[i] = r.Uvarint()
 	}
+	x.level, x.floors[0] = proto.Level(x.floors[0]), 0 // see writeHead
+	x.levelSaved = x.level != 0
 	return x.roster.Restore(r.Bytes())
 }
 

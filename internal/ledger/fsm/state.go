@@ -33,6 +33,7 @@
 //   - program.go: woven programs
 //   - disk.go: entries of maps on disk, and a key-value space for any object
 //   - roster.go: the membership
+//   - history.go: the feature level, and numbers that stay unique after a restore
 //   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
 package fsm
@@ -102,6 +103,7 @@ type State struct {
 	roster         members.Roster
 	activeSnapshot *snapshot // the snapshot being written, or nil
 	gen            uint32    // generation of the last snapshot
+	historyState
 	diskState
 	undoState
 
@@ -186,8 +188,8 @@ func (s *State) reset() {
 	s.pool, s.spaces = space.NewPool(s.cfg.Engine), map[*object]*space.Space{}
 }
 
-// nextToken returns a new token. Tokens grow with every call and with the ledger's time, so they
-// keep growing when a lost log is replaced by a new one.
+// nextToken returns a new token. Tokens grow with every call, with the ledger's time and with each
+// term (applyCluster), so they keep growing when a log is restored, or replaced by a new one.
 func (s *State) nextToken() uint64 {
 	s.token = max(s.token+1, uint64(s.now)<<proto.TokenBits)
 	return s.token
@@ -257,9 +259,15 @@ func (s *State) applyEntry(now int64, entry []byte) {
 		}
 	case proto.EntryClock:
 		s.setClock(e.Stamp)
+	case proto.EntryCluster:
+		s.applyCluster(e.Extension())
 	case proto.EntryOps, proto.EntryResend:
 		if ses == nil {
 			s.notifyOver(e.Session)
+			return
+		}
+		if s.isFromOtherHistory(ses, &e) {
+			s.endSession(ses)
 			return
 		}
 		s.applyOps(ses, &e)
@@ -349,6 +357,7 @@ func (c *call) apply() {
 func (c *call) beforeOperation() {
 	if c.undo != nil && c.op.ReadOnly() {
 		c.saveForSnapshot(c.obj) // a read may add a cacher
+		c.raiseNumbers(c.obj)
 		return
 	}
 	c.beforeChange(c.obj)
@@ -670,8 +679,18 @@ func (s *State) Due() int64 {
 
 // Lead makes this the writer's state. The next Cut resends every session's unacknowledged outputs.
 func (s *State) Lead(epoch uint64) {
+	s.LeadSilently(epoch)
+	s.Greet()
+}
+
+// LeadSilently is Lead for a writer that cannot hear the sessions yet. It calls Greet when it can.
+func (s *State) LeadSilently(epoch uint64) {
 	s.epoch = epoch
 	s.beginUndoRound()
+}
+
+// Greet has the next Cut send a frame to every session, with all its unacknowledged outputs.
+func (s *State) Greet() {
 	for _, ses := range s.sessions {
 		ses.out.rewind()
 		ses.confirmNow = true

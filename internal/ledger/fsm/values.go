@@ -18,7 +18,7 @@ func (x *counter) apply(c *call) {
 	case proto.VerbCounterLoad:
 		x.Load(&c.effects, c.who())
 	case proto.VerbCounterAdd:
-		x.Add(&c.effects, c.who(), int64(c.op.A))
+		x.Add(&c.effects, c.who(), int64(c.op.A)+c.reservationGap(x.Value()))
 	case proto.VerbCounterStore:
 		x.Store(&c.effects, c.who(), int64(c.op.A))
 	case proto.VerbCounterCompareAndSet:

@@ -11,11 +11,12 @@ import (
 
 // An entry is what a session sends to the ledger, and what the ledger's log contains:
 //
-//	entry = version ops|resend session(8 bytes) stamp ack first op*
+//	entry = version ops|resend session(8 bytes) stamp ack first op* [trailer]
 //	      | version open session(8 bytes) stamp ttl name [1]          the 1 says KnowsFull, and is not stored
 //	      | version expire|quiet session(8 bytes)
 //	      | version members no-session(8 bytes) decisions
 //	      | version clock no-session(8 bytes) stamp
+//	      | version cluster no-session(8 bytes) extension
 //	      | version read session(8 bytes) stamp open op               never in the log
 //	op    = verb handle req a b key val
 //
@@ -41,6 +42,7 @@ const (
 	EntryQuiet                        // a session that works for executors is silent, and its tasks go to others
 	EntryClock                        // the wall clock of the writer's hub
 	EntryRead                         // while the hub's disk is full: asks for what the log contains; a VerbOpen names the object, and a ReadOnly operation follows
+	EntryCluster                      // the cluster's level, and the beginning of a term; older hubs ignore it
 )
 
 // NoSession is the session of entries that belong to none.
@@ -60,7 +62,7 @@ type Entry struct {
 
 	Decisions []byte // EntryMembers: members.Decisions as JSON
 
-	ops []byte // encoded operations that Next has not returned
+	ops []byte // encoded operations that Next has not returned; EntryCluster: the extension
 }
 
 // TTL returns an entry's time to live. It is at most a day.
@@ -113,6 +115,8 @@ func ParseEntry(b []byte) (e Entry, err error) {
 	case EntryRead:
 		e.Stamp = r.Uvarint()
 		e.ops = r.Rest()
+	case EntryCluster:
+		e.ops = r.Rest()
 	case EntryMembers:
 		e.Decisions = r.Rest()
 	default:
@@ -128,7 +132,7 @@ func ParseEntry(b []byte) (e Entry, err error) {
 // EntryWithOps returns an entry that has nothing but encoded operations, which Next returns.
 func EntryWithOps(ops []byte) Entry { return Entry{ops: ops} }
 
-// Next parses the next operation into o. It returns false at the end, and at a malformed operation.
+// Next parses the next operation into o. It returns false at the end, at a trailer, and at a malformed operation.
 func (e *Entry) Next(o *Op) bool {
 	if len(e.ops) == 0 {
 		return false

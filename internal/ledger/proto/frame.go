@@ -9,7 +9,7 @@ import (
 
 // A frame is what the ledger sends to a session:
 //
-//	frame  = version type epoch stamp applied first output*
+//	frame  = version type epoch stamp applied first output* [trailer]
 //	output = code handle req num aux key val
 //
 // Integers are uvarints; key and val are a uvarint length and as many bytes. A frame that is Full has the byte 0xff instead

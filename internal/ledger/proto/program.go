@@ -32,6 +32,7 @@ type ProgramAnswer struct {
 	TTL     uint64 `json:"ttl"`               // the hub's time-to-live for nodes, ms
 	Refusal string `json:"refusal,omitempty"` // why the program cannot run as asked
 	Store   bool   `json:"store,omitempty"`   // the hub keeps stores and takes reports
+	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands; 0: it is LevelTransactions
 }
 
 // ProgramReport tells all hubs the usage of a running program. It travels as JSON.

@@ -52,7 +52,7 @@ const (
 // The verbs of a counter.
 const (
 	VerbCounterLoad          Verb = Verb(KindCounter)<<4 + iota
-	VerbCounterAdd                // A: the difference, as two's complement
+	VerbCounterAdd                // A: the difference, as two's complement; B: 1 first skips the numbers of earlier terms, from LevelHistory on
 	VerbCounterStore              // A: the new value
 	VerbCounterCompareAndSet      // A: the old value; B: the new one
 	IfCounterIs                   // A: the value

@@ -21,6 +21,8 @@ type beat struct {
 const (
 	beatWriter  = 1
 	beatLeaving = 2 // the writer's last beat: a standby should take over
+
+	beatLevelShift = 2 // the flags above these two are Config.MaxLevel; older replicas ignore them
 )
 
 func (b *beat) append(buf []byte) []byte {
@@ -123,7 +125,7 @@ func (l *Ledger) beatLoop() {
 
 func (l *Ledger) sendBeat(writer bool, flags byte) {
 	l.mu.Lock()
-	b := beat{flags, l.life, l.stats.Epoch, l.stats.Last, l.cfg.Hub}
+	b := beat{flags | l.cfg.MaxLevel<<beatLevelShift, l.life, l.stats.Epoch, l.stats.Last, l.cfg.Hub}
 	l.mu.Unlock()
 
 	if writer {

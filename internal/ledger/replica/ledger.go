@@ -31,6 +31,7 @@
 //   - write.go: taking over, sending rounds, and recovering from an unknown append
 //   - snapshot.go: writing and restoring snapshots, and purging the log
 //   - record.go: the format of records, and which of them count
+//   - level.go: feature levels in records and beats
 //   - room.go: waiting for a State whose disk is full
 //   - beat.go: heartbeats between replicas
 //   - reader.go: a second State that has only what is stored
@@ -150,6 +151,21 @@ type Config struct {
 	// Shrinkage is called like a method of the State, after the writer's rounds. It returns by how many
 	// bytes the State has shrunk since its last snapshot. Nil means none.
 	Shrinkage func() int64
+
+	// NeedsSnapshot is called like Shrinkage, and reports whether a snapshot is due however short the
+	// log is. Nil means never.
+	NeedsSnapshot func() bool
+
+	// FirstEntries is called right after State.Lead. Its entries are applied before any tick or other
+	// entry of the new writer. Nil means none.
+	FirstEntries func() [][]byte
+
+	// MaxLevel is the highest feature level that the State understands, below 64. Zero states none.
+	MaxLevel uint8
+
+	// Level is called like a method of the State, and returns the feature level that it has reached.
+	// Nil means none.
+	Level func() uint8
 
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
 	purgeStep int           // zero: the constant

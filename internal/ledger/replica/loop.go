@@ -219,9 +219,9 @@ func (l *Ledger) readWithRetry(ctx context.Context, from uint64, tries int, f fu
 // them. A record for which f returns an error is not consumed.
 func (l *Ledger) read(ctx context.Context, tries int, f func(r *record) error) error {
 	return l.readWithRetry(ctx, l.next, tries, func(seq uint64, data []byte) error {
-		r, err := parseRecord(data)
+		r, err := l.parse(seq, data)
 		if err != nil {
-			return l.damageError(seq, err)
+			return err
 		}
 
 		if !l.leading.Load() { // the writer reads only what it has applied
@@ -325,9 +325,9 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 	empty, purged := true, false
 	firstSeq := uint64(0) // sequence number of the first record
 	err := l.readWithRetry(ctx, 0, loadTries, func(seq uint64, data []byte) error {
-		r, err := parseRecord(data)
+		r, err := l.parse(seq, data)
 		if err != nil {
-			return l.damageError(seq, err)
+			return err
 		}
 		if empty {
 			empty = false

@@ -20,7 +20,7 @@ const (
 
 // A record is a header of 40 bytes and a body, integers little-endian:
 //
-//	0  'D' 'L'  version 1  kind
+//	0  'D' 'L'  feature level (see level.go)  kind
 //	4  CRC-32C of all that follows
 //	8  epoch
 //	16 index: counts the records of its epoch from 0, the opening
@@ -67,13 +67,16 @@ func seal(b []byte, k kind, epoch, index, nonce uint64, now int64) {
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
 }
 
+// hasMagic reports whether b begins like a record of any level.
+func hasMagic(b []byte) bool { return len(b) > 2 && b[0] == 'D' && b[1] == 'L' }
+
 // parseRecord parses a record. It also validates the entries of a round, so that iterating over
 // them cannot fail.
 func parseRecord(b []byte) (r record, err error) {
 	switch {
-	case len(b) < headLen || b[0] != 'D' || b[1] != 'L':
+	case len(b) < headLen || !hasMagic(b):
 		return r, errRecord
-	case b[2] != version:
+	case b[2] != version && b[2] < firstStatedLevel:
 		return r, fmt.Errorf("%w that this version can read: its format is %d", errRecord, b[2])
 	case binary.LittleEndian.Uint32(b[4:]) != crc32.Checksum(b[8:], castagnoli):
 		return r, fmt.Errorf("%w: its checksum is wrong", errRecord)

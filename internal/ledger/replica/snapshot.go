@@ -44,6 +44,10 @@ func (l *Ledger) snapshotDue() bool {
 		return false
 	}
 
+	if l.cfg.NeedsSnapshot != nil && l.cfg.NeedsSnapshot() {
+		return true
+	}
+
 	// One small entry can delete most of the state. Every start would go on loading all of it.
 	if l.cfg.Shrinkage != nil && l.cfg.Shrinkage() >= max(l.cfg.SnapshotBytes, int64(l.snapSize/2)) {
 		return true

@@ -98,6 +98,7 @@ func (l *Ledger) takeOver(ctx context.Context) error {
 	l.inFlight, l.sendErr = nil, nil
 	l.enterEpoch(seq)
 	l.cfg.State.Lead(l.epoch, l.base)
+	l.sendFirstRound()
 
 	l.submitMu.Lock() // in one step: Submit must not refuse a caller that has seen Writer report true
 	l.leading.Store(true)
@@ -111,6 +112,22 @@ func (l *Ledger) takeOver(ctx context.Context) error {
 	return nil
 }
 
+// sendFirstRound applies and sends Config.FirstEntries. The ledger time stands still for them, so
+// nothing becomes due before them.
+func (l *Ledger) sendFirstRound() {
+	if l.cfg.FirstEntries == nil {
+		return
+	}
+
+	entries := l.cfg.FirstEntries()
+	buf := make([]byte, headLen+1)
+	for _, e := range entries {
+		buf = appendEntry(buf, e)
+		l.cfg.State.Apply(l.lastNow, e)
+	}
+	l.sendRecord(&sentRecord{buf: buf, kind: kindRound, now: l.lastNow, n: len(entries), release: l.cfg.State.Cut()})
+}
+
 // openEpoch sets a new l.epoch and l.nonce, and appends their opening record at l.next.
 func (l *Ledger) openEpoch(ctx context.Context) (seq uint64, err error) {
 	l.mu.Lock()
@@ -118,7 +135,7 @@ func (l *Ledger) openEpoch(ctx context.Context) (seq uint64, err error) {
 	l.mu.Unlock()
 	l.epoch, l.nonce = max(l.chain.epoch, heard)+1, rand.Uint64()
 	b := append(make([]byte, headLen), l.cfg.Hub...)
-	seal(b, kindOpening, l.epoch, 0, l.nonce, l.chain.now)
+	l.sealAtLevel(b, kindOpening, 0, l.chain.now)
 	return l.appendWait(ctx, l.next-1, b)
 }
 
@@ -392,7 +409,7 @@ func (l *Ledger) sendRecord(f *sentRecord) {
 	f.index = l.index
 	l.index++
 	f.sent, f.sentAt, f.seq = l.ticks, time.Now(), 0
-	seal(f.buf, f.kind, l.epoch, f.index, l.nonce, f.now)
+	l.sealAtLevel(f.buf, f.kind, f.index, f.now)
 	l.inFlight = append(l.inFlight, f)
 
 	last, gen := l.head, l.gen
@@ -540,7 +557,7 @@ func (l *Ledger) checkLogExists() error {
 
 // isFatal reports whether retrying after err is useless.
 func isFatal(err error) bool {
-	return errors.Is(err, errRecord) || errors.Is(err, broker.ErrDamaged) || errors.Is(err, broker.ErrGone)
+	return errors.Is(err, errRecord) || errors.Is(err, ErrLevel) || errors.Is(err, broker.ErrDamaged) || errors.Is(err, broker.ErrGone)
 }
 
 var errForeign = errors.New("another writer's epoch")

@@ -1,0 +1,73 @@
+package hub
+
+import (
+	"slices"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+)
+
+// A hub cannot tell a restore from a restart: a copy of a directory looks like the directory. So it
+// treats every term alike. Numbers continue above the clock (fsm/history.go), and each session must
+// show that it knows no more than the log does.
+
+// clockJump is by how much the wall clock must leap ahead for the hub to suspect that its machine was
+// resumed from a snapshot.
+const clockJump = 10 * time.Second
+
+// maxOutlived is how many nodes the hub names that have outlived a restore.
+const maxOutlived = 16
+
+// beginHistory decides the level and the beginning of the term that starts now. The beginning is 0
+// while an older hub may still take over. It runs on the state goroutine.
+func (srv *ledgerServer) beginHistory(base int64) (level proto.Level, began int64) {
+	level = srv.state.Level()
+	if !srv.multiHub {
+		level = max(level, srv.levels.own)
+	}
+	if level < proto.LevelHistory {
+		return level, 0
+	}
+	return level, max(time.Now().UnixMilli(), srv.state.TermBegan()+1, base+1)
+}
+
+// firstEntries implements replica.Config.FirstEntries.
+func (srv *ledgerServer) firstEntries() [][]byte { return [][]byte{srv.termEntry, clockEntry()} }
+
+// hasOutlivedHistory reports whether a session knows of entries that the log does not have, and tells
+// it that it is over. The hub ignores such a session until it expires, so that its node has time to
+// stop using what it holds. It is called with mu held.
+//
+// Only the first entry of a term needs the check: until then, no answer of this term can have raised
+// what the session knows to be stored.
+func (srv *ledgerServer) hasOutlivedHistory(e *proto.Entry, p *liveness) bool {
+	if !p.checked && e.Type != proto.EntryOpen {
+		p.checked, p.outlived = true, p.outlived || e.Stored() > p.stamp
+		if p.outlived {
+			srv.log.Warn("a node knows changes that this ledger does not have: the hub was restored while it ran. Its session ends", "node", p.node)
+			if len(srv.outlived) < maxOutlived && !slices.Contains(srv.outlived, p.node) {
+				srv.outlived = append(srv.outlived, p.node)
+			}
+		}
+	}
+
+	if p.outlived {
+		srv.sendFrame(e.Session, proto.AppendFrame(nil, &proto.Frame{Type: proto.FrameOver}))
+		return true
+	}
+	p.stamp = max(p.stamp, e.Stamp)
+	return false
+}
+
+// checkClockJump does what a new term does, if the wall clock has leapt ahead since the last call. A
+// machine that is resumed from a snapshot goes on in its old term. It is called with mu held.
+func (srv *ledgerServer) checkClockJump(last, now time.Time) {
+	if srv.sessions == nil || now.Round(0).Sub(last.Round(0)) < clockJump {
+		return
+	}
+
+	srv.submit(proto.AppendCluster(nil, 0, now.UnixMilli()))
+	for _, p := range srv.sessions {
+		p.checked = false
+	}
+}

@@ -1,0 +1,85 @@
+package proto
+
+import "github.com/distgear/distgear/internal/binenc"
+
+// A Level is a feature level: it says what a hub understands, or what all hubs of a cluster do. Each
+// level includes those below it. Zero means that it is not known. See docs/adr/feature-level.md.
+type Level uint8
+
+// The levels. A change that an older replica would drop, or apply differently, needs a new one.
+const (
+	// LevelFirst has locks, maps, queues, executors, durable runs and the other objects of the first release.
+	LevelFirst Level = 1 + iota
+	// LevelTransactions adds transactions, tuple spaces, durable woven programs and the traces of tasks.
+	LevelTransactions
+	// LevelHistory adds numbers that stay unique after a restore. It is the first level that hubs state.
+	LevelHistory
+
+	// MaxLevel is the highest level that this program understands.
+	MaxLevel = LevelHistory
+)
+
+// Level returns the level from which hubs know a kind.
+func (k Kind) Level() Level {
+	if k >= KindProgram {
+		return LevelTransactions
+	}
+	return LevelFirst
+}
+
+// Kind returns the kind of object that an operation is for or opens; 0: any.
+func (o *Op) Kind() Kind {
+	if o.Verb == VerbOpen {
+		return Kind(o.A)
+	}
+	return o.Verb.Kind()
+}
+
+// AppendCluster appends an EntryCluster. With a termBegan of 0 it only raises the level.
+func AppendCluster(b []byte, level Level, termBegan int64) []byte {
+	return AppendClusterFields(AppendEntry(b, &Entry{Type: EntryCluster, Session: NoSession}), level, termBegan)
+}
+
+// AppendRefusal appends a frame that says why a request will be answered Invalid. The frame confirms
+// nothing, so an older node ignores it.
+func AppendRefusal(b []byte, req uint64, reason string) []byte {
+	b = AppendFrame(b, &Frame{Type: FrameOutputs, First: 1})
+	return AppendTrailer(b, binenc.AppendField(binenc.AppendUintField(nil, TagRefused, req), TagReason, reason))
+}
+
+// Refusal returns the request and the reason of a frame from AppendRefusal. req is 0 for other frames.
+func (f *Frame) Refusal() (req uint64, reason string) {
+	extension := f.Extension()
+	text, _ := binenc.Field(extension, TagReason)
+	return binenc.UintField(extension, TagRefused), string(text)
+}
+
+// AppendStored ends a session's entry with the highest Stamp that the session knows to be in the log.
+func AppendStored(entry []byte, stamp uint64) []byte {
+	var room [16]byte
+	return AppendTrailer(entry, binenc.AppendUintField(room[:0], TagStored, stamp))
+}
+
+// Stored returns the stamp from AppendStored, or 0 for the entry of an older node.
+func (e *Entry) Stored() uint64 { return binenc.UintField(e.Extension(), TagStored) }
+
+// ClusterFields returns the level and the beginning of a term from an extension.
+func ClusterFields(extension []byte) (level Level, termBegan int64) {
+	return Level(min(binenc.UintField(extension, TagLevel), 255)), int64(min(binenc.UintField(extension, TagTermBegan), maxTermBegan))
+}
+
+// maxTermBegan keeps numbers that are derived from a wrong clock below 1<<53. It is in the year 2090.
+const maxTermBegan = 3_800_000_000_000
+
+// AppendClusterFields is the inverse of ClusterFields.
+func AppendClusterFields(extension []byte, level Level, termBegan int64) []byte {
+	return binenc.AppendUintField(binenc.AppendUintField(extension, TagLevel, uint64(level)), TagTermBegan, uint64(termBegan))
+}
+
+// Features returns what users do with a kind above LevelFirst, for messages.
+func Features(k Kind) string {
+	if k == KindProgram {
+		return "durable woven programs"
+	}
+	return "transactions, tuple spaces and blackboards"
+}

@@ -1,0 +1,59 @@
+package shared
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+)
+
+const staleNumbers = "after a restore, IDs and revisions may be given a second time"
+
+// checkLevels adds findings about hubs that hold the cluster's feature level back.
+func (h *Health) checkLevels() {
+	l := &h.Ledger
+	if len(l.HubLevels) == 0 {
+		what := fmt.Sprintf("hub %s is of a release without feature levels: %s", h.Hub.Name, staleNumbers)
+		if l.Standbys == 0 {
+			h.addNote("level", what, "upgrade it")
+			return
+		}
+		h.addFinding("level", what+", and nothing keeps a still older hub from taking over and losing transactions", "upgrade all hubs, one after the other")
+		return
+	}
+
+	highest := slices.Max(slices.Collect(maps.Values(l.HubLevels)))
+	agree := true
+	for _, name := range slices.Sorted(maps.Keys(l.HubLevels)) {
+		level := l.HubLevels[name]
+		if level == highest {
+			continue
+		}
+
+		agree = false
+		what := fmt.Sprintf("hub %s states a lower feature level than %d, which other hubs understand", name, highest)
+		if level == int(proto.LevelFirst) {
+			what += ": it would lose transactions, tuple spaces, blackboards and durable woven programs, so these are refused"
+		}
+		h.addFinding("level", what, fmt.Sprintf("upgrade hub %s, or start it without --max-level", name))
+	}
+
+	switch {
+	case !agree || l.Level >= int(proto.LevelHistory):
+	case highest < int(proto.LevelHistory):
+		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, staleNumbers),
+			"start them without --max-level when the earlier release need not return")
+	case len(l.HubLevels) < h.Hub.Hubs:
+		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+staleNumbers, "start the hub that is away")
+	}
+}
+
+// checkRestore adds a note about nodes that were not stopped for a restore.
+func (h *Health) checkRestore() {
+	if nodes := h.Ledger.Outlived; len(nodes) > 0 {
+		h.addNote("restored", "the hub was restored while these nodes ran, which ended their sessions: "+strings.Join(nodes, ", "),
+			"look at what they did after the backup: the hub has forgotten it")
+	}
+}
