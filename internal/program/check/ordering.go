@@ -10,6 +10,7 @@ import (
 const (
 	groupAdd  = "sync.(*WaitGroup).Add"
 	groupDone = "sync.(*WaitGroup).Done"
+	groupWait = "sync.(*WaitGroup).Wait"
 )
 
 // checkAwaited reports a goroutine that its starter sleeps for, or that main does not wait for.
@@ -149,7 +150,8 @@ func (c *checker) checkAddInside(s start) {
 	}
 }
 
-// checkEarlyDone reports a Done that is followed by output or a change, and by no other signal.
+// checkEarlyDone reports a Done that is followed by output or a change, and by no other signal, or
+// by a send on a channel that is closed after the Wait.
 func (c *checker) checkEarlyDone(done *ast.CallExpr) {
 	if !c.isCall(done, groupDone) {
 		return
@@ -162,12 +164,17 @@ func (c *checker) checkEarlyDone(done *ast.CallExpr) {
 		return // its caller may signal again
 	}
 
+	early := rule{Luck, "early-done", "make Done the last thing that the goroutine does: defer it first"}
 	later := c.statementsAfterCall(done)
+	if send, closing := c.sendThatWaitCloses(done, later); send != nil {
+		c.report(done, early, "Wait may return, and line %d close %s, before line %d has sent on it",
+			c.line(closing), types.ExprString(send.Chan), c.line(send))
+		return
+	}
 	if slices.ContainsFunc(later, func(s ast.Stmt) bool { return c.executes(s, c.synchronises) }) {
 		return
 	}
 
-	early := rule{Luck, "early-done", "make Done the last thing that the goroutine does: defer it first"}
 	for _, statement := range later {
 		if c.executes(statement, c.prints) {
 			c.report(done, early, "Wait may return before line %d has printed", c.line(statement))
@@ -178,6 +185,46 @@ func (c *checker) checkEarlyDone(done *ast.CallExpr) {
 			return
 		}
 	}
+}
+
+// sendThatWaitCloses returns a send among later, and a close of its channel that waits for nothing
+// but the group of done.
+func (c *checker) sendThatWaitCloses(done *ast.CallExpr, later []ast.Stmt) (*ast.SendStmt, ast.Node) {
+	for _, closing := range c.closesAfterWait(done) {
+		for _, statement := range later {
+			send, ok := statement.(*ast.SendStmt)
+			if ok && c.changedVariable(send.Chan) != nil && c.changedVariable(send.Chan) == c.changedVariable(closing.Args[0]) {
+				return send, closing
+			}
+		}
+	}
+	return nil, nil
+}
+
+// closesAfterWait returns the calls of close that follow a Wait for the group of done, with no other
+// wait between. It searches the declaration around done.
+func (c *checker) closesAfterWait(done *ast.CallExpr) (closes []*ast.CallExpr) {
+	var declaration ast.Node = done
+	for outer := range c.enclosing(done) {
+		if is[*ast.FuncDecl](outer) {
+			declaration = outer
+		}
+	}
+
+	for node := range ast.Preorder(declaration) {
+		wait, ok := node.(*ast.CallExpr)
+		if !ok || !c.isCall(wait, groupWait) || c.changedVariable(wait.Fun) != c.changedVariable(done.Fun) {
+			continue
+		}
+		for _, statement := range c.following(wait) {
+			if e, ok := statement.(*ast.ExprStmt); ok && c.isCall(e.X, "close") {
+				closes = append(closes, ast.Unparen(e.X).(*ast.CallExpr))
+			} else if c.executes(statement, c.waits) {
+				break
+			}
+		}
+	}
+	return closes
 }
 
 // statementsAfterCall returns what a function executes after a call, deferred calls included.
