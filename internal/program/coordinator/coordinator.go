@@ -134,9 +134,14 @@ func (m *Machine) Receive(from uint32, frame []byte) {
 
 // Leave asks a member to exit once nothing would be lost with it. Home cannot leave.
 func (m *Machine) Leave(number uint32) {
-	if p := m.find(number); p != nil && number != wire.Home {
-		m.send(p, &wire.Message{Kind: wire.Leave})
+	p := m.find(number)
+	if p == nil || number == wire.Home {
+		return
 	}
+
+	// The request is not held back: home sends no Snapshot while it waits for other members.
+	p.sent++
+	m.output(number, m.encode(&wire.Message{Kind: wire.Leave}))
 }
 
 // Lose removes a process. Its tokens become free and its goroutines start again at home. The run

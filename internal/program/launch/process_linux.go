@@ -138,7 +138,7 @@ func (p *process) wait() {
 	switch code := p.exitCode(); {
 	case p.number == wire.Home:
 		p.link.End(code, "")
-	case code == 0 || p.status.Signaled():
+	case code == 0 || code == wire.ExitRefused || p.status.Signaled():
 		p.stderr.passAll()
 		p.link.Lost()
 	default:

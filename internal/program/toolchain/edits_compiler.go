@@ -2,18 +2,25 @@ package toolchain
 
 import "github.com/distgear/distgear/internal/program/patch"
 
-// compilerEdits lists, by package, where Go's compiler calls what _src/cmd adds to it.
+// compilerEdits lists, by package, where Go's compiler and assembler call what _src/cmd adds to them.
 func compilerEdits() map[string][]patch.Edit {
 	return map[string][]patch.Edit{
 		"cmd/compile/internal/ssagen": {
 			patch.AtStart("state.storeType", "$0.dgBeforeStore($1, $2)"),
 			patch.Redirect("state.append", "store", "dgStore"),
 			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.exprPtr", "state.exprCheckPtr"),
+			patch.AtStart("state.intrinsicCall", "$0.dgBeforeIntrinsic($1)"),
+			patch.AtStart("SymABIs.GenABIWrappers", "$0.dgNoteAssembly()"),
 			patch.AtStart("findIntrinsic", "if dgIsAtomic($1) { return nil }"),
 
 			// Every allocation must pass runtime.mallocgc, which records its type.
 			patch.Optional(patch.AtStart("state.sizeSpecializedMallocEnabled", "return false")),
 		},
+		"cmd/asm/internal/asm": {
+			patch.AtStart("Parser.instruction", "$1, $2, $4 = $0.dgRewrite($1, $2, $4)"),
+			patch.AtStart("Parser.symDefRef", "$0.dgNote($1, $2, $3)"),
+		},
+		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1)")},
 		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign"), patch.AtStart("Walk", "dgBeforeWalk($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},
 		"cmd/compile/internal/pkginit":     {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},

@@ -32,7 +32,9 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AfterCall("Syscall", "runtime_exitsyscall", "dgAfterSyscall(dgAnnounced)"),
 			patch.AtStart("Syscall6", "dgAnnounced := dgBeforeSyscall($1, $2, $3, $4, $5, $6, $7)"),
 			patch.AfterCall("Syscall6", "runtime_exitsyscall", "dgAfterSyscall(dgAnnounced)"),
-			patch.AtStart("recvmsgRaw", "dgMayFill($2, $3); defer dgMayFill($2, $3)"),
+			patch.Wrap("RawSyscall6"),
+			patch.Redirect("Syscall", "RawSyscall6", "RawSyscall6Native"),
+			patch.Redirect("Syscall6", "RawSyscall6", "RawSyscall6Native"),
 			patch.AtStart("Socket", "dgEffect()"),
 			patch.AtStart("Kill", "dgEffect()"),
 		},
@@ -55,6 +57,9 @@ func libraryEdits() map[string][]patch.Edit {
 		"unique":    {patch.Wrap("Make")},
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
+
+		"crypto/x509":          {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
+		"crypto/internal/rand": {patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`))},
 	})
 }
 
@@ -87,7 +92,7 @@ func runtimeEdits() []patch.Edit {
 		patch.Wrap("bootstrapRand"),
 		patch.Redirect("main", "doInit", "dgInit"),
 		patch.AtStart("syscall_Exit", "dgExit($1)"),
-		patch.BeforeCall("gopanic", "preprintpanics", "dgCrash()"),
+		patch.BeforeCall("gopanic", "preprintpanics", "dgBeforeFatalPanic($1)"),
 		patch.AtStart("sigpanic", "dgFault()"),
 		patch.AtStart("gwrite", "if dgPrint($1) { return }"),
 		patch.Wrap("printunlock"),
@@ -105,6 +110,7 @@ func runtimeEdits() []patch.Edit {
 		// The type of each object.
 		patch.AddField("mspan", "startAddr", "dgTags dgSpanTags"),
 		patch.AtStart("mheap.initSpan", "if !$2.manual() { dgInitTags($1, $3, $5) }"),
+		patch.AtStart("arena_newArena", `if dgCanBlock() { DGUpper.OnlyThisProcess("arena.NewArena") }`), // its objects have none
 		patch.Wrap("mallocgc", "growslice", "makechan", "mapclone"),
 
 		// The collection of shared objects.
@@ -152,7 +158,24 @@ func runtimeEdits() []patch.Edit {
 		writes("Callers", "dgSliceExtent($2)"),
 		writes("Stack", "dgSliceExtent($1)"),
 		writes("vgetrandom", "dgSliceExtent($1)"),
+		writes("reflect_memclrNoHeapPointers", "$1, $2"),
+		writes("mapiterinit", "dgExtent($3)"),
+		writes("mapiternext", "dgExtent($1)"),
+		writes("Pinner.Pin", "dgExtent($0)"),
+		patch.Wrap("Frames.Next"),
+		writesThrough("readMetrics", "$1"),
+		writesThrough("readGCStats", "unsafe.Pointer($1)"),
+		writesThrough("MemProfile", "unsafe.Pointer(unsafe.SliceData($1))"),
+		writesThrough("BlockProfile", "unsafe.Pointer(unsafe.SliceData($1))"),
+		writesThrough("MutexProfile", "unsafe.Pointer(unsafe.SliceData($1))"),
+		writesThrough("ThreadCreateProfile", "unsafe.Pointer(unsafe.SliceData($1))"),
+		writesThrough("GoroutineProfile", "unsafe.Pointer(unsafe.SliceData($1))"),
 	}
+}
+
+// writesThrough makes an unseen call of a function that writes to anything that a pointer leads to.
+func writesThrough(function, pointer string) patch.Edit {
+	return patch.AtStart(function, "DGBeginUnseen(); defer DGEndUnseen(); dgMayWriteThrough("+pointer+")")
 }
 
 // writes puts barriers around a function that writes the memory at extent: an address and a size.
@@ -165,6 +188,8 @@ type renaming struct{ since, now, before string }
 
 func renamings() []renaming {
 	return []renaming{
+		{"go1.27", "maps.UseAeshash", "useAeshash"},
+		{"go1.27", "maps.AlgInit", "alginit"},
 		{"go1.26", "abi.MapType", "abi.SwissMapType"},
 		{"go1.26", `"internal/runtime/syscall/linux"`, `linux "internal/runtime/syscall"`},
 	}

@@ -63,7 +63,9 @@ func (t *Toolchain) Prepare(ctx context.Context, progress io.Writer) error {
 
 	// Compiling finds what the added files use and the release lacks. The packages left out are
 	// large, few programs need them, and their additions use next to nothing.
-	packages := slices.DeleteFunc(slices.Sorted(maps.Keys(libraryEdits())), func(pkg string) bool { return strings.HasPrefix(pkg, "net") })
+	packages := slices.DeleteFunc(slices.Sorted(maps.Keys(libraryEdits())), func(pkg string) bool {
+		return strings.HasPrefix(pkg, "net") || strings.HasPrefix(pkg, "crypto")
+	})
 	if err := t.build(ctx, t.Woven(ctx, append([]string{"build"}, packages...)...)); err != nil {
 		return err
 	}
@@ -103,10 +105,13 @@ func (t *Toolchain) build(ctx context.Context, cmd *exec.Cmd) error {
 	return nil
 }
 
-func (t *Toolchain) compilerPath() string { return filepath.Join(t.compilerDir(), "compile") }
+// wovenTools lists the tools of Go that are built with changes.
+func wovenTools() []string { return []string{"asm", "compile"} }
+
+func (t *Toolchain) toolsDir() string { return filepath.Join(t.compilerDir(), "tools") }
 
 func (t *Toolchain) buildCompiler(ctx context.Context, changed files) error {
-	if exists(t.compilerPath()) {
+	if exists(t.toolsDir()) {
 		return nil
 	}
 
@@ -125,18 +130,23 @@ func (t *Toolchain) buildCompiler(ctx context.Context, changed files) error {
 	}
 
 	// The compiler's profile would make it a little faster and this build much slower.
-	unfinished := t.compilerPath() + ".new"
+	unfinished := t.toolsDir() + ".new"
 	cmd := t.Plain(ctx, "build", "-overlay", filepath.Join(sources, "overlay.json"), "-pgo=off",
-		"-gcflags=cmd/...=-dwarf=false", "-ldflags=-s -w", "-o", unfinished, "cmd/compile")
-	cmd.Env = append(cmd.Env, "GOARCH="+t.hostArch)
+		"-gcflags=cmd/...=-dwarf=false", "-ldflags=-s -w", "-o", unfinished+"/")
+	for _, tool := range wovenTools() {
+		cmd.Args = append(cmd.Args, "cmd/"+tool)
+	}
+
+	// The tools run on this machine and serve all later builds, whatever this one's target is.
+	cmd.Env = append(cmd.Env, "GOARCH="+t.hostArch, "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOFIPS140=off")
 	if err := t.build(ctx, cmd); err != nil {
 		return err
 	}
-	return os.Rename(unfinished, t.compilerPath())
+	return os.Rename(unfinished, t.toolsDir())
 }
 
 // assembleRoot makes the woven GOROOT: a copy of the standard library with the changed files, the
-// woven compiler, and links to all else.
+// woven tools, and links to all else.
 func (t *Toolchain) assembleRoot(changed files) error {
 	root := t.WovenRoot()
 	if err := os.RemoveAll(root); err != nil {
@@ -144,11 +154,12 @@ func (t *Toolchain) assembleRoot(changed files) error {
 	}
 
 	tools := filepath.Join("pkg", "tool", t.hostOS+"_"+t.hostArch)
+	err := errors.Join(t.linkEntries(".", "src", "pkg"), t.linkEntries("pkg", "tool"), t.linkEntries(tools, wovenTools()...))
+	for _, tool := range wovenTools() {
+		err = errors.Join(err, os.Symlink(filepath.Join(t.toolsDir(), tool), filepath.Join(root, tools, tool)))
+	}
 	return errors.Join(
-		t.linkEntries(".", "src", "pkg"),
-		t.linkEntries("pkg", "tool"),
-		t.linkEntries(tools, "compile"),
-		os.Symlink(t.compilerPath(), filepath.Join(root, tools, "compile")),
+		err,
 		copyLibrary(filepath.Join(t.Root, "src"), filepath.Join(root, "src")),
 		changed.writeTo(filepath.Join(root, "src")),
 	)

@@ -40,6 +40,7 @@ type Toolchain struct {
 	dir              string // where commands run
 	targetOS         string
 	hostOS, hostArch string
+	stamps           stamps
 }
 
 // Find returns the Go that the go command chooses in dir. An empty dir is the working directory.
@@ -63,6 +64,7 @@ func Find(ctx context.Context, dir string) (*Toolchain, error) {
 		dir: dir, targetOS: env["GOOS"], hostOS: env["GOHOSTOS"], hostArch: env["GOHOSTARCH"],
 	}
 	t.Version, _, _ = strings.Cut(env["GOVERSION"], " ")
+	t.stamps = readStamps(t.Root)
 	if err := t.makeCache(); err != nil {
 		return nil, fmt.Errorf("no folder for DistGear's copy of Go (%s names another): %w", EnvCache, err)
 	}
@@ -108,11 +110,13 @@ func (t *Toolchain) Woven(ctx context.Context, args ...string) *exec.Cmd {
 
 // WovenRoot returns the GOROOT of woven programs.
 func (t *Toolchain) WovenRoot() string {
-	return filepath.Join(t.compilerDir(), "go-"+t.Arch+"-"+libraryDigest())
+	return filepath.Join(t.compilerDir(), "go-"+t.Arch+"-"+libraryDigest()+t.stamps.library)
 }
 
 // compilerDir returns the folder of the woven compiler and of all that depends on it.
-func (t *Toolchain) compilerDir() string { return filepath.Join(t.Cache, "woven-"+compilerDigest()) }
+func (t *Toolchain) compilerDir() string {
+	return filepath.Join(t.Cache, "woven-"+compilerDigest()+t.stamps.tools)
+}
 
 // wovenCache returns the build cache of the woven compiler. The go command tells compilers apart
 // by their release only, so this one must never share a cache with another.

@@ -51,5 +51,6 @@ const (
 // Exit codes that are not the program's own.
 const (
 	ExitFatal   = 2  // as after a panic
+	ExitRefused = 3  // of a member that cannot take part in the run, which goes on without it
 	ExitFinding = 66 // ModeVerify or ModeRace has found something; the code of Go's race detector
 )

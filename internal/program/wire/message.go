@@ -25,7 +25,7 @@ const (
 	// Snapshot carries the shared memory (Body) from home to the new member Process, where it is
 	// the message after Welcome. It contains home's commits up to the Snapshot, and those of the
 	// others up to the Joined. The hub holds back all else that is meant for the member, and
-	// sends it behind the Snapshot.
+	// sends it behind the Snapshot. Only Leave and End do not wait.
 	Snapshot
 
 	// Commit is a checkpoint of a process and takes effect as a whole, in this order: Body, unless

@@ -17,11 +17,12 @@ import (
 // Pointers may point into the caller's stack and must not be kept.
 type DGUpperHalf interface {
 	// Join connects to the hub. It returns only at home.
-	Join(link int32, packages []*DGPackage)
+	Join(packages []*DGPackage)
 	Exit(code int)
 	Crash()
 	Effect()
 	Fault(address uintptr)
+	OnlyThisProcess(function string)
 	Output(fd int, text []byte)
 
 	// Go reports whether it has taken over the go statement at pc, in a function called from caller.
@@ -64,10 +65,11 @@ var (
 	dgSettings []string // the launcher's environment variables
 )
 
-// dgGoroutine is a part of g. The compiler knows where its first two fields are.
+// dgGoroutine is a part of g. The compiler knows where its first three fields are.
 type dgGoroutine struct {
-	card  uint32 // the card of the store that the goroutine may be about to make
-	level uint8  // the barrier takes its slow path for cards in a state above this
+	card        uint32 // the card of the store that the goroutine may be about to make
+	level       uint8  // the barrier takes its slow path for cards in a state above this
+	unseenDepth uint16 // the number of its calls of assembly or the kernel that are under way
 
 	inside      bool // it runs the upper half, for which hooks do nothing
 	foundClosed bool // a native channel operation returned where it would have panicked
@@ -135,6 +137,12 @@ func dgInit(tasks []*initTask) {
 	}
 	envs = kept
 
+	// The standard library chooses its algorithms, and the form of their state, as it is initialised.
+	link := int32(DGNumberSetting("DISTGEAR_WOVEN_LINK"))
+	if link != 0 && dgAgreeOnFeatures != nil {
+		dgAgreeOnFeatures(link)
+	}
+
 	var packages []*DGPackage
 	for _, task := range tasks {
 		table := dgTakeTable(task)
@@ -146,10 +154,10 @@ func dgInit(tasks []*initTask) {
 		}
 	}
 
-	if link := int32(DGNumberSetting("DISTGEAR_WOVEN_LINK")); link != 0 {
+	if link != 0 {
 		if DGUpper != nil {
 			dgSendPrinted = dgOutputPrinted
-			DGUpper.Join(link, packages)
+			DGUpper.Join(packages)
 		} else {
 			dgRunAtHomeOnly(link)
 		}
@@ -174,13 +182,28 @@ func dgRunAtHomeOnly(link int32) {
 // same key, so that a shared maphash.Seed means the same in each. Seeds stay random.
 var dgHashKey uint64
 
+// dgChooseHashAgain follows a change of the processor's features. No map has an entry yet.
+func dgChooseHashAgain() {
+	dgHashKey, maps.UseAeshash = 1, false
+	maps.AlgInit()
+	dgHashKey = 0
+}
+
 func bootstrapRand() uint64 {
-	if dgHashKey == 0 {
+	if getg().m != &m0 || dgHashKey == 0 { // other threads draw their seeds here
 		return bootstrapRandNative()
 	}
 	dgHashKey = dgHashKey*6364136223846793005 + 1442695040888963407
 	return dgHashKey ^ dgHashKey>>29
 }
+
+// DGClockStart is what package time subtracts from the machine's monotonic clock.
+var DGClockStart = &dgOwnClockStart
+
+var dgOwnClockStart int64 // for a program without package time
+
+// dg_nanotime is the monotonic clock for packages that read it by linkname.
+func dg_nanotime() int64 { return nanotime() - *DGClockStart }
 
 func dgExit(code int) {
 	if DGInMember() {
@@ -200,6 +223,20 @@ func DGFatal(text string) {
 func dgCrash() {
 	if DGInMember() {
 		DGUpper.Crash()
+	}
+}
+
+// dgBeforeFatalPanic precedes the message of a panic that nothing has recovered. Go hides many races
+// that end in one of these panics, because its goroutines are so close together.
+func dgBeforeFatalPanic(value any) {
+	dgCrash()
+
+	text, _ := value.(string)
+	if plain, ok := value.(plainError); ok {
+		text = string(plain)
+	}
+	if dgFirstWindow != nil && (stringslite.HasSuffix(text, " closed channel") || text == "sync: negative WaitGroup counter") {
+		print("distgear: if this panic does not occur in one process, the program probably has a race; distgear check and go run -race can find it\n")
 	}
 }
 

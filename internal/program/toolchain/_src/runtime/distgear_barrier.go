@@ -9,7 +9,8 @@ package runtime
 //
 // Now and then the hot cards are armed again, with the world stopped. A goroutine may then stand
 // between its barrier and its store, so the barrier notes the card in the goroutine, and such
-// cards stay hot. For writes of more than DGSmallWrite bytes see distgear_ranges.go.
+// cards stay hot. For writes of more than DGSmallWrite bytes see distgear_ranges.go, and for those of
+// assembly and the kernel distgear_unseen.go.
 
 import (
 	"internal/runtime/atomic"
@@ -96,22 +97,25 @@ func DGHotCards() []uint32 {
 	return cards
 }
 
-// DGCoolDown arms the hot cards and returns them, to be compared one last time. It is a DGFence.
+// DGCoolDown arms the hot cards as far as it can, and returns them, to be compared one last time.
+// It is a DGFence.
 func DGCoolDown() []uint32 {
 	world := stopTheWorld(stwUnknown)
 	cards := dgCooledCards[:copy(dgCooledCards[:], dgHotCards[:dgHotCount])]
-	for _, card := range cards {
-		dgCards[card] = dgCoolState(card)
-	}
-	dgHotCount = 0
-	clear(dgHotObjects[:])
-
-	forEachGRace(func(gp *g) {
-		if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
-			DGHeat(gp.dg.card)
-			gp.dgArguments.reheat()
+	if dgMayCoolDown() {
+		for _, card := range cards {
+			dgCards[card] = dgCoolState(card)
 		}
-	})
+		dgHotCount = 0
+		clear(dgHotObjects[:])
+
+		forEachGRace(func(gp *g) {
+			if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
+				DGHeat(gp.dg.card)
+			}
+		})
+		dgReheatUnseen()
+	}
 	startTheWorld(world)
 	return cards
 }

@@ -50,8 +50,9 @@ func (t *DGTask) watchingIsCostly() bool {
 }
 
 // DGMarkSeen notes that the goroutine is about to have an effect that a commit may carry.
-func DGMarkSeen() {
-	gp := getg()
+func DGMarkSeen() { getg().dgMarkSeen() }
+
+func (gp *g) dgMarkSeen() {
 	if gp.dg.level != dgWatched {
 		return
 	}

@@ -29,6 +29,11 @@ type DGReference struct {
 const (
 	DGReferenceFrom = iota
 	DGReferenceTo   // a function, a function value or a variable
+
+	// These precede the first function of a package.
+	DGReferenceNamedByAssembly // a variable
+	DGReferenceUnseen          // code that does what no barrier can watch; its reason follows
+	DGReferenceReason          // text with a final zero byte
 )
 
 // Variables returns the shared variables of the package.
@@ -41,6 +46,9 @@ func (p *DGPackage) References() []DGReference {
 	offset := unsafe.Sizeof(*p) + p.variables*unsafe.Sizeof(DGVariable{})
 	return unsafe.Slice((*DGReference)(add(unsafe.Pointer(p), offset)), p.references)
 }
+
+// Text returns the text of a DGReferenceReason.
+func (r DGReference) Text() string { return gostringnocopy((*byte)(r.Address)) }
 
 // DGDropped reports whether an address in a table stands for something that was not linked.
 func DGDropped(p unsafe.Pointer) bool {

@@ -49,18 +49,22 @@ const (
 	dgSysChdir  = 80*goarch.IsAmd64 + 49*goarch.IsArm64
 )
 
-// DGOpenLink makes the caller the goroutine that serves the link.
-func DGOpenLink(fd int32) {
+// DGUseLink prepares the link for DGReadLink and DGWriteLink.
+func DGUseLink(fd int32) {
 	const setFlags, closeOnExec, setStatus = 2, 1, 4
 	fcntl(fd, setFlags, closeOnExec)
 	fcntl(fd, setStatus, _O_NONBLOCK)
+	dgLink.fd = fd
+}
 
+// DGOpenLink makes the caller the goroutine that serves the link.
+func DGOpenLink(fd int32) {
 	netpollGenericInit()
 	poll, errno := poll_runtime_pollOpen(uintptr(fd))
 	if errno != 0 {
 		fatal("distgear: DISTGEAR_WOVEN_LINK is not a socket")
 	}
-	dgLink.fd, dgLink.poll, dgLink.g = fd, poll, getg()
+	dgLink.poll, dgLink.g = poll, getg()
 	sched.ngsys.Add(1) // tests that look for leaked goroutines must not find this one
 	systemstack(func() { newm(dgWatchLink, nil, -1) })
 }

@@ -1,6 +1,6 @@
 package runtime
 
-// This file is the barrier for writes that are large or take long: copies, assembly, system calls.
+// This file is the barrier for large writes of the runtime, such as copies.
 //
 // The goroutine announces such a write and heats its cards, which gives them twins. The cards may
 // cool down meanwhile, so it heats them again afterwards; the announcement keeps the twins until
@@ -14,58 +14,14 @@ import (
 // A dgWrite is memory within one object. Its addresses are numbers, and keep nothing alive.
 type dgWrite struct{ start, size uintptr }
 
-const (
-	// DGWholeObject is the size of a write that may be anywhere in its object.
-	DGWholeObject = ^uintptr(0)
-
-	// dgMostArguments is the number of pointers to the heap or to variables that one call can announce.
-	dgMostArguments = 16
-)
-
-// dgArguments is a part of g: the latest arguments of assembly and of system calls. Those of
-// assembly stay until others take their places.
-type dgArguments struct {
-	next    uint8
-	stayHot bool
-	ring    [dgMostArguments]dgWrite
-}
+// DGWholeObject is the size of a write that may be anywhere in its object.
+const DGWholeObject = ^uintptr(0)
 
 // dgHotObjects holds objects that are hot as a whole, by their first card.
 var dgHotObjects [61]uintptr
 
 func dgHotObjectEntry(start uintptr) *uintptr {
 	return &dgHotObjects[dgCardAt(start)%uint32(len(dgHotObjects))]
-}
-
-//go:nosplit
-func (a *dgArguments) push(start, size uintptr) {
-	a.ring[a.next%dgMostArguments] = dgWrite{start, size}
-	a.next++
-}
-
-// dgKeepArgumentsHot precedes assembly that no barrier can follow.
-func dgKeepArgumentsHot() { getg().dgArguments.stayHot = true }
-
-// reheat is a part of a cool-down.
-func (a *dgArguments) reheat() {
-	for i := 0; a.stayHot && i < len(a.ring); i++ {
-		if dgIsSharedAddress(a.ring[i].start) {
-			a.ring[i].heat()
-		}
-	}
-}
-
-// dgEachAnnounced visits the writes that a goroutine may be making. The world is stopped.
-func dgEachAnnounced(gp *g, visit func(dgWrite)) {
-	visit(gp.dg.copying)
-	if reason := gp.waitreason; readgstatus(gp)&^_Gscan == _Gwaiting &&
-		(dgWaitsForGoroutine(reason) || reason == waitReasonSleep || reason == waitReasonIOWait) {
-		return
-	}
-
-	for _, write := range &gp.dgArguments.ring {
-		visit(write)
-	}
 }
 
 // resolved replaces DGWholeObject, in a write to shared memory, by the object's range.
@@ -133,69 +89,18 @@ func DGAfterRange(p unsafe.Pointer, size uintptr) {
 	KeepAlive(p) // a survey must find the object reached or changed
 }
 
-// DGMayWrite precedes and follows assembly or a raw system call that is given p.
-func DGMayWrite(p unsafe.Pointer, size uintptr) {
-	gp := getg()
-	if p == nil || gp.stack.lo <= uintptr(p) && uintptr(p) < gp.stack.hi {
-		return
-	}
-
-	gp.dgArguments.push(uintptr(p), size)
-	if dgCards[DGCard(p)] != dgPrivate && DGIsShared(p) {
-		DGMarkSeen()
-		dgWrite{uintptr(p), size}.heat()
-	}
-	KeepAlive(p) // a survey must find the object reached or changed
-}
-
-// dgMayWriteThrough is DGMayWrite for a value and for the objects that it points to.
-func dgMayWriteThrough(p unsafe.Pointer, t *_type) {
-	if p == nil {
-		return
-	}
-	DGMayWrite(p, t.Size_)
-
-	pointers := bitvector{bytedata: getGCMask(t)}
-	for i := range t.PtrBytes / 8 {
-		if pointers.ptrbit(i) != 0 {
-			DGMayWrite(*(*unsafe.Pointer)(add(p, 8*i)), DGWholeObject)
-		}
-	}
-}
-
-// DGBeforeSyscall announces an argument of a system call, which need not be an address. The stack
-// must not move, because other arguments may point into it.
-//
-//go:nosplit
-func DGBeforeSyscall(argument, size uintptr) {
-	getg().dgArguments.push(argument, size)
-	if dgCards[uint32(argument)>>dgCardShift] != dgPrivate {
-		systemstack(func() {
-			if dgIsSharedAddress(argument) {
-				dgWrite{argument, size}.heat()
-			}
-		})
-	}
-}
-
-// DGAfterSyscall ends the last n calls of DGBeforeSyscall.
-func DGAfterSyscall(n int) {
-	a := &getg().dgArguments
-	for range n {
-		a.next--
-		write := &a.ring[a.next%dgMostArguments]
-		if dgCards[dgCardAt(write.start)] != dgPrivate && dgIsSharedAddress(write.start) {
-			DGMarkSeen()
-			write.heat()
-		}
-		write.start = 0
-	}
-}
-
 func dgExtent[T any](p *T) (unsafe.Pointer, uintptr) { return unsafe.Pointer(p), unsafe.Sizeof(*p) }
 
 func dgSliceExtent[T any](s []T) (unsafe.Pointer, uintptr) {
 	return unsafe.Pointer(unsafe.SliceData(s)), uintptr(len(s)) * unsafe.Sizeof(s[0])
+}
+
+// Next has no deferred call, because the runtime may call it where those are forbidden.
+func (ci *Frames) Next() (frame Frame, more bool) {
+	dgBeforeRange(dgExtent(ci))
+	frame, more = ci.NextNative()
+	DGAfterRange(dgExtent(ci))
+	return frame, more
 }
 
 // Compiled code calls the following in place of the functions without the prefix. The first two
@@ -225,6 +130,18 @@ func dg_memclrHasPointers(p unsafe.Pointer, size uintptr) {
 	dgBeforeRange(p, size)
 	memclrHasPointers(p, size)
 	DGAfterRange(p, size)
+}
+
+func dg_typedmemmove(t *_type, to, from unsafe.Pointer) {
+	dgBeforeRange(to, t.Size_)
+	typedmemmove(t, to, from)
+	DGAfterRange(to, t.Size_)
+}
+
+func dg_typedmemclr(t *_type, p unsafe.Pointer) {
+	dgBeforeRange(p, t.Size_)
+	typedmemclr(t, p)
+	DGAfterRange(p, t.Size_)
 }
 
 func dg_typedslicecopy(t *_type, to unsafe.Pointer, toLen int, from unsafe.Pointer, fromLen int) int {

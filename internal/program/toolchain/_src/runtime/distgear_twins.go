@@ -168,9 +168,10 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 		} else if DGTwinAll || dgIsWritable(address) {
 			dgUseTwin(address)
 		}
-		if inUse && dgCards[card] != dgHot {
+		if (inUse || dgAlwaysAllHot) && dgCards[card] != dgHot {
 			dgHeatLocked(card)
 		} else if dgCards[card] == dgPrivate {
+			dgAllHot.Store(false)
 			atomic.Store8(&dgCards[card], dgArmed)
 		}
 		unlock(&dgHotLock)
@@ -263,7 +264,7 @@ func DGCoolTwins() int { return int(atomic.Load(&dgTwinCount)) - len(DGHotCards(
 func DGDropTwins() {
 	world := stopTheWorld(stwUnknown)
 	systemstack(func() {
-		forEachGRace(func(gp *g) { dgEachAnnounced(gp, dgKeepTwins) })
+		forEachGRace(func(gp *g) { dgKeepTwins(gp.dg.copying) })
 	})
 	before := dgTwinCount
 	startTheWorld(world)

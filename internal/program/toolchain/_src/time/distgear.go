@@ -4,10 +4,14 @@ package time
 
 import (
 	"internal/distgear/member"
+	"runtime"
 	"unsafe"
 )
 
-func init() { member.SetClock(&startNano) }
+func init() {
+	member.SetClock(&startNano)
+	runtime.DGClockStart = &startNano
+}
 
 func initLocal() { member.AtHome(initLocalNative) }
 

@@ -1,4 +1,4 @@
-// Assembly writes a field through an integer, which no write barrier can see.
+// Assembly writes a field through an address in disguise, which no write barrier can see.
 // The margins keep writes to neighbouring objects from marking the field's card.
 package main
 
@@ -13,10 +13,10 @@ type gauge struct {
 	after   [8192]byte
 }
 
-func store(address uintptr, value int64)
+func store(address, value int64)
 
 //go:noinline
-func addressOf(p *int64) uintptr { return uintptr(unsafe.Pointer(p)) }
+func addressOf(p *int64) int64 { return int64(uintptr(unsafe.Pointer(p))) }
 
 func main() {
 	g, turn := new(gauge), make(chan int64)

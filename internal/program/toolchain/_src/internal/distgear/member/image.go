@@ -11,7 +11,8 @@ import (
 // A variable is a package-level variable that is shared as soon as any goroutine travels.
 type variable struct {
 	*runtime.DGVariable
-	object *object // nil until then
+	object          *object // nil until then
+	namedByAssembly bool    // its cards are always hot
 }
 
 const variablePage = 1024
@@ -38,6 +39,7 @@ func readImage(packages []*runtime.DGPackage) {
 		for i := range p.Variables() {
 			addVariable(&p.Variables()[i])
 		}
+		readUnseen(p.References())
 	}
 
 	image.ownByVariable, image.ownByObject = map[uintptr]unsafe.Pointer{}, map[unsafe.Pointer]uintptr{}

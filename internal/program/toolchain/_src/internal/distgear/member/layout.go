@@ -173,6 +173,8 @@ func anchorOfType(name string) (anchor string, immovable bool) {
 		return "a child process", true
 	case "os.root":
 		return "an os.Root", true
+	case "reflect.MapIter", "internal/runtime/maps.Iter":
+		return "an iterator over a map", true
 	case "runtime.g", "runtime.m", "runtime.synctestBubble", "runtime.pinner":
 		return "a part of Go's runtime", true
 	}

@@ -41,8 +41,8 @@ func configure(modes, home, spread string) {
 	joined = true
 }
 
-func (upperHalf) Join(fd int32, packages []*runtime.DGPackage) {
-	link.fd, paths.origin = fd, ownDirectory()
+func (upperHalf) Join(packages []*runtime.DGPackage) {
+	paths.origin = ownDirectory()
 	readImage(packages)
 	table = newTable()
 	go serveLink()
@@ -77,7 +77,7 @@ func countArrival() {
 func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 	lock()
 	defer unlock()
-	if isOfProgram(caller) {
+	if isOfProgram(caller) && homebound == "" {
 		return allProcessors, allCPUs
 	}
 	return 0, 0

@@ -146,8 +146,10 @@ func handle(m *wire.Message) {
 	case wire.Snapshot:
 		applySnapshot(m.Body)
 	case wire.Commit:
-		AddNews()
-		applyCommit(m.Process, m.Body)
+		if !isFeatures(m) {
+			AddNews()
+			applyCommit(m.Process, m.Body)
+		}
 	case wire.Grant, wire.Recall, wire.Invalidate:
 		AddNews()
 		handleTokenMessage(m)

@@ -109,8 +109,9 @@ func register(o *object) {
 	case channelObject:
 		o.detail = takeChannel(o, index)
 	case variableObject:
-		variableAt(o.address).object = o
-		fallthrough
+		v := variableAt(o.address)
+		v.object = o
+		runtime.DGWatch(o.address, o.size, o.madeHere() || v.namedByAssembly)
 	default:
 		runtime.DGWatch(o.address, o.size, o.madeHere())
 	}

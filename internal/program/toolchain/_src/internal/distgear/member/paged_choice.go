@@ -28,6 +28,9 @@ func configurePagingAtHome() {
 		ceiling = runtime.DGNumberSetting(wire.EnvMachineMemory) / 10 * 6
 	}
 	configurePaging(runtime.DGSetting(wire.EnvPaged), uint64(ceiling))
+	if homebound != "" && len(paging.names) > 0 {
+		runtime.DGWriteOutput(2, []byte("distgear: no map is paged: "+homebound+"\n"))
+	}
 
 	// Only a warning: the same settings serve the tests of all packages.
 	for _, name := range paging.names {
@@ -72,6 +75,9 @@ func isNamedForPaging(name string) bool {
 }
 
 func (pager) Consider(t *runtime.DGMapType, header *maps.Map) {
+	if homebound != "" {
+		return
+	}
 	named := false
 	for _, v := range paging.variables {
 		named = named || *(**maps.Map)(v.Address) == header

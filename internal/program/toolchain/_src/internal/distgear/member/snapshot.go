@@ -13,6 +13,7 @@ func sendSnapshot(to uint32) {
 	commit()
 
 	var w wire.Writer
+	w.Uint(uint64(runFeatures))
 	for _, text := range settings.text {
 		w.Text(text)
 	}
@@ -37,6 +38,7 @@ func sendSnapshot(to uint32) {
 
 func applySnapshot(body []byte) {
 	r := wire.Reader{Rest: body}
+	r.Uint() // the features, which adoptFeatures has read
 	configure(r.Text(), r.Text(), r.Text())
 	configurePaging(r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())

@@ -34,6 +34,9 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
 
+	if staysHomebound() {
+		return false
+	}
 	s := siteOfCaller(pc, caller, *(*uintptr)(closureOf(f)))
 	if s.housekeeping || isHome() && (s.atHome || s.skipsWatching()) {
 		return false

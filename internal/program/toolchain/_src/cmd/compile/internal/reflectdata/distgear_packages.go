@@ -36,6 +36,7 @@ var sharedInLibrary = map[string][]string{
 	"encoding/gob": {},
 	"expvar":       {},
 	"flag":         {},
+	"go/types":     {},
 	"image":        {"formatsMu", "atomicFormats"},
 	"log":          {},
 	"log/slog":     {},
@@ -46,4 +47,5 @@ var sharedInLibrary = map[string][]string{
 	"syscall":      {"envLock", "env", "envs", "copyenv"},
 	"testing":      {},
 	"time":         {"localLoc", "localOnce"},
+	"uuid":         {},
 }

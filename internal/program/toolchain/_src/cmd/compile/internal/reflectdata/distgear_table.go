@@ -3,6 +3,7 @@ package reflectdata
 // This file writes the table that describes a package to the runtime.
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
 	"cmd/compile/internal/types"
+	"cmd/compile/internal/unseen"
 	"cmd/internal/obj"
 	"cmd/internal/objabi"
 	"cmd/internal/src"
@@ -21,6 +23,9 @@ import (
 const (
 	referenceFrom = iota
 	referenceTo
+	referenceNamedByAssembly
+	referenceUnseen
+	referenceReason
 )
 
 type variable struct {
@@ -68,7 +73,7 @@ func DGWriteTable() {
 	var program uint64
 	if ofProgram() {
 		refuseImports()
-		program, references = 1, codeReferences()
+		program, references = 1, append(unseenReferences(table), codeReferences()...)
 	}
 
 	at := objw.Uintptr(table, 0, program)
@@ -87,7 +92,11 @@ func DGWriteTable() {
 	}
 	for _, r := range references {
 		at = objw.Uintptr(table, at, r.kind)
-		at = objw.SymPtrWeak(table, at, r.symbol, 0)
+		if r.kind == referenceReason {
+			at = objw.SymPtr(table, at, r.symbol, 0)
+		} else {
+			at = objw.SymPtrWeak(table, at, r.symbol, 0)
+		}
 	}
 	objw.Global(table, int32(at), obj.RODATA|obj.NOPTR)
 }
@@ -153,6 +162,18 @@ func isVariable(s *obj.LSym) bool {
 		return s.Size > 0 && (strings.Contains(s.Name, "..stmp_") || strings.Contains(s.Name, "..gobytes."))
 	}
 	return s.Size > 0 && s.Gotype != nil
+}
+
+// unseenReferences lists what package unseen has found. The table itself stands for the package.
+func unseenReferences(table *obj.LSym) (references []reference) {
+	for _, v := range unseen.Variables {
+		references = append(references, reference{referenceNamedByAssembly, v})
+	}
+	for _, found := range unseen.Findings() {
+		reason := staticdata.StringSym(src.NoXPos, found.Reason+"\x00")
+		references = append(references, reference{referenceUnseen, cmp.Or(found.Function, table)}, reference{referenceReason, reason})
+	}
+	return references
 }
 
 // codeReferences lists each function, followed by the functions and variables that its code names.

@@ -18,6 +18,7 @@ const (
 	dgSmallWrite  = 64
 	dgCardOffset  = 56 // of g.dg.card
 	dgLevelOffset = 60 // of g.dg.level
+	dgDepthOffset = 62 // of g.dg.unseenDepth
 )
 
 func dgRuntimeFunc(name string) *obj.LSym { return base.PkgLinksym("runtime", name, obj.ABIInternal) }

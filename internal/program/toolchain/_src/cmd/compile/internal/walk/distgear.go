@@ -34,4 +34,7 @@ func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 	return mkcall("racefuncexit", nil, init)
 }
 
-func dgBeforeWalk(fn *ir.Func) { reflectdata.DGNoteConversions(fn) }
+func dgBeforeWalk(fn *ir.Func) {
+	reflectdata.DGNoteConversions(fn)
+	dgJudgeLinknames(fn)
+}

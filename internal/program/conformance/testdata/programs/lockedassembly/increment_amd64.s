@@ -1,0 +1,7 @@
+#include "textflag.h"
+
+TEXT ·increment(SB), NOSPLIT, $0-8
+	MOVQ counter+0(FP), AX
+	LOCK
+	INCQ (AX)
+	RET

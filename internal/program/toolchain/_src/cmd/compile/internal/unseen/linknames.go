@@ -1,0 +1,96 @@
+package unseen
+
+// This file judges the private symbols of the standard library that other packages reach by linkname.
+
+import (
+	"slices"
+	"strings"
+
+	"cmd/compile/internal/ir"
+)
+
+// A Verdict says what a woven program does about a symbol.
+type Verdict int
+
+const (
+	Unknown    Verdict = iota // the program stays at home
+	Harmless                  // it has barriers, or writes nothing that can be shared
+	Writes                    // calls go to a variant with barriers
+	Redirected                // calls go to a variant that knows the other processes
+	Assigns                   // it returns the place of a map's element, and the caller stores the value
+)
+
+var verdicts = map[Verdict][]string{
+	Harmless: strings.Fields(`
+		runtime.add runtime.noescape runtime.zeroVal runtime.throw runtime.fatal runtime.gopanic
+		runtime.mallocgc runtime.newobject runtime.newarray runtime.makeslice runtime.growslice
+		runtime.makemap runtime.makemap_small runtime.convT64 runtime.convTslice runtime.convTstring
+		runtime.mapaccess1 runtime.mapaccess1_fast32 runtime.mapaccess1_fast64 runtime.mapaccess1_faststr
+		runtime.mapaccess2 runtime.mapaccess2_fast32 runtime.mapaccess2_fast64 runtime.mapaccess2_faststr
+		runtime.mapiterinit runtime.mapiternext runtime.getitab runtime.gostring runtime.gostringn runtime.gobytes
+		runtime.memequal runtime.memhash runtime.memhash32 runtime.memhash64 runtime.strhash runtime.stringHash
+		runtime.typehash runtime.nilinterhash runtime.efaceHash runtime.heapObjectsCanMove
+		runtime.rand runtime.randn runtime.fastrand runtime.fastrand64 runtime.fastrandn
+		runtime.cheaprand runtime.cheaprand64 runtime.cheaprandn runtime.vgetrandom
+		runtime.cputicks runtime.walltime runtime.procyield runtime.osyield runtime.goyield runtime.getAuxv
+		runtime.entersyscall runtime.exitsyscall runtime.morestack runtime.morestack_noctxt
+		runtime.FuncForPC runtime.findfunc runtime.funcline1 runtime.funcInfo.entry
+		runtime/pprof.runtime_getProfLabel runtime/pprof.runtime_setProfLabel runtime/pprof.runtime_cyclesPerSecond
+		runtime/pprof.runtime_expandFinalInlineFrame
+		sync.runtime_canSpin sync.runtime_doSpin internal/cpu.X86 internal/cpu.ARM64
+		internal/bytealg.MakeNoZero internal/godebug.New
+		time.absClock time.absDate time.Time.abs`),
+	Writes: strings.Fields(`
+		runtime.memmove runtime.typedmemmove runtime.typedmemclr runtime.typedslicecopy
+		runtime.memclrNoHeapPointers runtime.memclrHasPointers`),
+	Redirected: strings.Fields(`
+		runtime.nanotime runtime.nanotime1
+		runtime.mapdelete runtime.mapdelete_fast32 runtime.mapdelete_fast64 runtime.mapdelete_faststr`),
+	Assigns: strings.Fields(`
+		runtime.mapassign runtime.mapassign_fast32 runtime.mapassign_fast64 runtime.mapassign_fast64ptr runtime.mapassign_faststr`),
+}
+
+// Judge returns the symbol that a function or variable stands for, and the verdict on it. A name
+// that the standard library declares is harmless, also where its code was inlined.
+func Judge(name *ir.Name) (target string, verdict Verdict) {
+	sym := name.Sym()
+	if sym == nil || sym.Linkname == "" || name.Class != ir.PFUNC && name.Class != ir.PEXTERN || IsStandard(sym.Pkg.Path) {
+		return "", Harmless
+	}
+	if sym.Pkg == ir.Pkgs.Runtime || sym.Pkg == ir.Pkgs.InternalMaps { // the compiler's own declarations
+		return "", Harmless
+	}
+	return sym.Linkname, judgeSymbol(sym.Linkname, name.Class == ir.PEXTERN)
+}
+
+func judgeSymbol(symbol string, isVariable bool) Verdict {
+	for verdict, symbols := range verdicts {
+		if slices.Contains(symbols, symbol) {
+			return verdict
+		}
+	}
+
+	// Each process has its own private variables of the standard library.
+	pkg, name := splitSymbol(symbol)
+	if IsStandard(pkg) && (isVariable || restsOnRuntime(pkg) || strings.HasPrefix(name, "runtime")) {
+		return Unknown
+	}
+	return Harmless
+}
+
+// restsOnRuntime reports whether a package's private functions may be the runtime's. Those of
+// reflect are too, but each of them is handled, because reflect itself needs that.
+func restsOnRuntime(pkg string) bool {
+	first, _, _ := strings.Cut(pkg, "/")
+	return pkg == "os/signal" || slices.Contains([]string{"runtime", "internal", "sync", "time", "weak", "unique", "iter", "arena", "plugin"}, first)
+}
+
+func splitSymbol(symbol string) (pkg, name string) {
+	head := symbol
+	if i := strings.IndexAny(head, "(["); i >= 0 {
+		head = head[:i]
+	}
+	folder := strings.LastIndex(head, "/") + 1
+	last, name, _ := strings.Cut(symbol[folder:], ".")
+	return symbol[:folder] + last, name
+}

@@ -1,0 +1,5 @@
+package x509
+
+import "internal/distgear/member"
+
+func dgOnlyThisProcess(function string) { member.OnlyThisProcess(function) }

@@ -1,0 +1,63 @@
+package member
+
+// This file acts on what the compiler has found that no barrier can watch.
+
+import "runtime"
+
+var (
+	// homebound is the reason why no goroutine of the program may travel and no map be paged, or "".
+	homebound string
+
+	saidHomebound bool
+)
+
+// readUnseen reads the start of a package's references. The variables are known by now.
+func readUnseen(references []runtime.DGReference) {
+	for i, r := range references {
+		switch {
+		case r.Kind == runtime.DGReferenceFrom:
+			return
+		case runtime.DGDropped(r.Address):
+		case r.Kind == runtime.DGReferenceUnseen && homebound == "":
+			homebound = references[i+1].Text() + ", which DistGear cannot watch"
+		case r.Kind == runtime.DGReferenceNamedByAssembly:
+			if v := variableAt(r.Address); v != nil {
+				v.namedByAssembly = true
+				runtime.DGKeepHot(v.Address, v.Size)
+			}
+		}
+	}
+}
+
+// staysHomebound reports whether the program must stay at home. The user has asked for several
+// processes, and so is told also without the mode that explains.
+func staysHomebound() bool {
+	if homebound != "" && !saidHomebound && len(others) > 0 {
+		saidHomebound = true
+		runtime.DGWriteOutput(2, []byte("distgear: every goroutine stays at home: "+homebound+"\n"))
+	}
+	return homebound != ""
+}
+
+// OnlyThisProcess precedes a function of the standard library whose setting is meant for the whole
+// program, and reaches only the calling process. Once goroutines have travelled, it is too late to
+// keep them at home.
+func OnlyThisProcess(function string) {
+	if runtime.DGProcess == 0 {
+		return
+	}
+
+	lock()
+	defer unlock()
+	if image.shared || !isHome() {
+		fail(describeCode(callerInProgram()) + " calls " + function + " after goroutines have travelled; call it before the first go statement")
+	}
+	if homebound == "" {
+		homebound = "the program calls " + function + ", which holds for one process only"
+	}
+	for _, s := range sites {
+		s.atHome = true // for the goroutines that wait to be placed
+	}
+}
+
+func (upperHalf) OnlyThisProcess(function string) { OnlyThisProcess(function) }
