@@ -27,6 +27,7 @@ import (
 	"syscall"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // ErrFull is the error of an update for which the disk or the quota has no room.
@@ -61,7 +62,8 @@ type DB struct {
 
 	mu          sync.Mutex // held by Update and Close
 	values      slabs
-	reserved    int64 // bytes that the file system has promised for the tree
+	reserved    int64                  // bytes that the file system has promised for the tree
+	extend      func(size int64) error // nil unless the DB extends the tree's file itself; see growAhead
 	writeBuffer []byte
 }
 
@@ -83,6 +85,9 @@ func OpenTemp(dir string) (*DB, error) {
 	}
 	if err == nil {
 		err = db.createTree(dir)
+	}
+	if err == nil && runtime.GOOS == "windows" {
+		err = db.growAhead(db.file.Truncate)
 	}
 	if err != nil {
 		_ = db.Close() // err says why parts are missing
@@ -220,7 +225,7 @@ func (db *DB) makeRoom(tx *Tx) error {
 		return nil
 	}
 
-	err := classify(reserve(db.file, size, need+headroom))
+	err := classify(db.reserveTree(size, need+headroom))
 	switch {
 	case !errors.Is(err, ErrFull): // also where the file system cannot reserve
 		db.reserved = size + need + headroom
@@ -234,7 +239,7 @@ func (db *DB) makeRoom(tx *Tx) error {
 func classify(err error) error {
 	const windowsDiskFull = syscall.Errno(112)
 
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) ||
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) || errors.Is(err, bolterrors.ErrMaxSizeReached) ||
 		runtime.GOOS == "windows" && errors.Is(err, windowsDiskFull) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
