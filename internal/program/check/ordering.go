@@ -205,10 +205,8 @@ func (c *checker) sendThatWaitCloses(done *ast.CallExpr, later []ast.Stmt) (*ast
 // wait between. It searches the declaration around done.
 func (c *checker) closesAfterWait(done *ast.CallExpr) (closes []*ast.CallExpr) {
 	var declaration ast.Node = done
-	for outer := range c.enclosing(done) {
-		if is[*ast.FuncDecl](outer) {
-			declaration = outer
-		}
+	for !is[*ast.FuncDecl](declaration) && c.parents[declaration] != nil {
+		declaration = c.parents[declaration]
 	}
 
 	for node := range ast.Preorder(declaration) {
