@@ -42,6 +42,7 @@ jitter:
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
 corpus:
 	go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
+	go test -tags simd -run '^TestVectorStores$$' ./internal/program/conformance
 
 bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
