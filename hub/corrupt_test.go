@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
 // A log that was changed on disk: the hub does not go on with a part of it as if nothing was, and says which folder it is about.
@@ -30,7 +31,7 @@ func TestLedger_DamagedOnDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := bytes.Index(data[len(data)/2:], []byte("DL\x01")) + len(data)/2 // a record of the ledger, in the middle
+	at := bytes.Index(data[len(data)/2:], []byte{'D', 'L', byte(proto.MaxLevel)}) + len(data)/2 // a record of the ledger, in the middle
 	data[at+20] ^= 0xff
 	if err := os.WriteFile(blocks[0], data, 0o600); err != nil {
 		t.Fatal(err)

@@ -1,12 +1,16 @@
 package hub
 
 import (
+	"bytes"
+	"log/slog"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
 func TestHubLevels(t *testing.T) {
@@ -54,5 +58,30 @@ func TestHubLevels(t *testing.T) {
 		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+func TestLowerToFirstLevel(t *testing.T) {
+	plain := taskqueue.Spec{ID: "a", Kind: "k"}
+	traced := plain
+	traced.SetTrace("00-1-2-01")
+	entry := func(spec *taskqueue.Spec, write proto.Op) []byte {
+		b := proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryOps, Session: 7, Stamp: 1, Ack: 2, First: 3})
+		b = proto.AppendOp(b, &proto.Op{Verb: proto.VerbTaskSubmit, Handle: 1, Req: 3, Val: taskqueue.AppendSpec(nil, spec, nil, nil)})
+		return proto.AppendOp(proto.AppendOp(b, &write), &proto.Op{Verb: proto.VerbCounterAdd, Handle: 3, A: 1})
+	}
+
+	var log strings.Builder
+	srv := &ledgerServer{log: slog.New(slog.NewTextHandler(&log, nil)), verdict: levelVerdict{first: []string{"h2"}}}
+	e, err := proto.ParseEntry(entry(&traced, proto.Op{Verb: proto.VerbSpaceWrite, Handle: 2, Val: []byte("records")}))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := srv.lowerToFirstLevel(e), entry(&plain, proto.Op{Verb: proto.VerbSpaceWrite}); !bytes.Equal(got, want) {
+		t.Errorf("the log gets %q, want %q", got, want)
+	}
+	if !strings.Contains(log.String(), "without their traces: upgrade hub h2 first") {
+		t.Errorf("the hub logs %q", &log)
 	}
 }
