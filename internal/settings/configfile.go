@@ -167,6 +167,10 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			f.Spread, err = readList(value)
 		case name == "paged":
 			f.Paged, err = readList(value)
+		case name == "local":
+			var folders string
+			folders, err = readValue(value, true)
+			f.Local = SplitFolders(folders)
 		case to == nil:
 			hint := suggestSetting(name, fileKeys)
 			if hint != "" {

@@ -38,6 +38,9 @@ type Settings struct {
 	Paged  []string
 	Memory string
 
+	// Local lists the folders that each machine of a woven program has for itself.
+	Local []string
+
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
@@ -48,7 +51,7 @@ type rawSettings struct {
 	Labels                                                           map[string]string
 	TTL                                                              string
 	Memory, MapMemory                                                string
-	Home, Spread, Paged                                              []string
+	Home, Spread, Paged, Local                                       []string
 }
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
@@ -56,10 +59,10 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory"})
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local"})
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "page_dir", "run", "role", "members", "durable", "modes", "cache"})
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache"})
 
 const envPrefix = "DISTGEAR_"
 
@@ -131,6 +134,7 @@ func (s *Settings) Fill(file string) error {
 		return err
 	}
 	s.warnContradictions()
+	s.warnOddFolders()
 	return nil
 }
 
@@ -139,6 +143,9 @@ func readEnvironment() (*rawSettings, error) {
 	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY")}
 	if paged := os.Getenv(envPrefix + "PAGED"); paged != "" {
 		env.Paged = SplitList(paged)
+	}
+	if local := os.Getenv(envPrefix + "LOCAL"); local != "" {
+		env.Local = SplitFolders(local)
 	}
 
 	for _, name := range settingNames {
@@ -177,6 +184,26 @@ func SplitList(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
 }
 
+// SplitFolders splits a list of folders at commas, semicolons, colons and the ends of lines. A name
+// may contain spaces. It replaces a leading ~ by the user's home, and the word all by the root.
+func SplitFolders(s string) []string {
+	folders := []string{}
+	for folder := range strings.FieldsFuncSeq(s, func(r rune) bool { return strings.ContainsRune(",;:\n", r) }) {
+		folder = strings.TrimSpace(folder)
+		if home, err := os.UserHomeDir(); err == nil && (folder == "~" || strings.HasPrefix(folder, "~/")) {
+			folder = home + folder[1:]
+		}
+
+		if folder == "all" {
+			folder = "/"
+		}
+		if folder != "" {
+			folders = append(folders, folder)
+		}
+	}
+	return folders
+}
+
 // merge sets the zero fields of s from f. from names the source in errors.
 func (s *Settings) merge(f *rawSettings, from string) error {
 	for _, x := range []struct {
@@ -203,6 +230,9 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	}
 	if s.Paged == nil {
 		s.Paged = f.Paged
+	}
+	if s.Local == nil {
+		s.Local = f.Local
 	}
 	if s.Spread == nil {
 		s.Spread = f.Spread
@@ -274,6 +304,15 @@ func (s *Settings) warnMisspelled(file string) {
 	}
 	if _, err := os.Stat(other); err == nil {
 		s.warn("%s is not read: rename it to %s", other, file)
+	}
+}
+
+// warnOddFolders warns of entries of Local that are probably not meant as the name of one folder.
+func (s *Settings) warnOddFolders() {
+	for _, folder := range s.Local {
+		if strings.ContainsAny(folder, "*?$") || strings.Contains(folder, " /") {
+			s.warn("local has %q, which is taken as the name of one folder: separate folders by commas, and use no patterns or variables", folder)
+		}
 	}
 }
 

@@ -44,6 +44,26 @@ func TestFill_Placement(t *testing.T) {
 	}
 }
 
+func TestFill_Local(t *testing.T) {
+	t.Setenv("HOME", "/home/u")
+	t.Setenv("USERPROFILE", "/home/u")
+	file := write(t, "local: [/mnt/my data, ~/.cache]\n")
+	expect := func(s Settings, warnings int, local ...string) {
+		t.Helper()
+		if err := s.Fill(file); err != nil || !slices.Equal(s.Local, local) || len(s.Warnings) != warnings {
+			t.Errorf("filled %+v, %v; want %q and %d warnings", s, err, local, warnings)
+		}
+	}
+	expect(Settings{}, 0, "/mnt/my data", "/home/u/.cache")
+
+	t.Setenv("DISTGEAR_LOCAL", " /tmp:scratch, all,")
+	expect(Settings{}, 0, "/tmp", "scratch", "/")
+	expect(Settings{Local: []string{}}, 0)
+
+	t.Setenv("DISTGEAR_LOCAL", "/a /b,/data/*")
+	expect(Settings{}, 2, "/a /b", "/data/*")
+}
+
 func TestFill_Paging(t *testing.T) {
 	file := write(t, "paged: [main.a, main.B]\nmemory: 1 GB\n")
 	expect := func(s Settings, memory string, paged ...string) {

@@ -18,7 +18,7 @@
 //   - load.go: listing, parsing and type-checking
 //   - index.go, effects.go: what the rules ask about the source
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
-//   - processes.go: what is refused, and what differs between processes
+//   - processes.go, files.go: what is refused, and what differs between processes
 //   - ordering.go, races.go: what is right only by luck
 package check
 
@@ -126,6 +126,7 @@ func (c *checker) checkFile(file *ast.File) {
 		switch node := node.(type) {
 		case *ast.CallExpr:
 			c.checkProcessQuery(node)
+			c.checkSystemCall(node)
 			c.checkKeptAddress(node)
 			c.checkCondWait(node)
 			c.checkEarlyDone(node)

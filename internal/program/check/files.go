@@ -1,0 +1,38 @@
+package check
+
+import (
+	"go/ast"
+	"go/types"
+	"strings"
+)
+
+// checkSystemCall reports a call that a member cannot make for home, or cannot repeat after home.
+func (c *checker) checkSystemCall(call *ast.CallExpr) {
+	name := strings.TrimPrefix(c.calleeName(call), "golang.org/x/sys/")
+	function, ok := strings.CutPrefix(name, "syscall.")
+	if !ok {
+		function, ok = strings.CutPrefix(name, "unix.")
+	}
+	if !ok && name != "os.StartProcess" {
+		return
+	}
+
+	switch function {
+	case "AllThreadsSyscall", "AllThreadsSyscall6":
+		c.report(call, rule{Refused, "all-threads", "call a function such as syscall.Setuid, or run the program as one process"},
+			"%s would change only one of the processes", name)
+	case "Chroot":
+		c.report(call, rule{Differs, "chroot", "run the program on one machine"},
+			"%s holds in the processes that are started with home; a member from elsewhere ends the program", name)
+	case "Exec":
+		if !c.runsOnlyAtHome(call, 0) {
+			c.report(call, rule{Differs, "exec", "keep the goroutine at home"}, "%s works only at home", name)
+		}
+	case "Mmap", "InotifyAddWatch", "Readv", "Writev", "Preadv", "Pwritev", "Preadv2", "Pwritev2", "ForkExec", "StartProcess", "os.StartProcess":
+		anonymous := function == "Mmap" && len(call.Args) > 0 && types.ExprString(call.Args[0]) == "-1"
+		if !anonymous && !c.runsOnlyAtHome(call, 0) {
+			c.report(call, rule{Differs, "home-files", "keep the goroutine at home, or name its folder in the setting local"},
+				"on another machine, %s cannot use home's files: the goroutine starts again at home, or the program ends", name)
+		}
+	}
+}
