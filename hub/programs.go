@@ -36,6 +36,7 @@ type programServer struct {
 	sessions map[machine.Session]*liveness
 	stores   map[machine.Session]*runStore // by home
 	reports  map[string]usageReport        // by program
+	refusals map[string]refusalReport      // by program
 }
 
 // maxProgramQueries is how many queries may wait. Relays repeat those that are dropped.
@@ -45,7 +46,7 @@ func newProgramServer(h *Hub) *programServer {
 	srv := &programServer{
 		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
 		queries: make(chan []byte, maxProgramQueries), sessions: map[machine.Session]*liveness{},
-		stores: map[machine.Session]*runStore{}, reports: map[string]usageReport{},
+		stores: map[machine.Session]*runStore{}, reports: map[string]usageReport{}, refusals: map[string]refusalReport{},
 	}
 	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame})
 	srv.state.Lead(1)
@@ -118,6 +119,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	}
 	srv.mu.Lock()
 	inMemory := srv.state.HasProgram(query.Name)
+	answer.Refused = srv.refusals[query.Name].reason
 	srv.mu.Unlock()
 
 	answer.TTL, answer.Store, answer.Level = uint64(h.cfg.TTL.Milliseconds()), true, h.cfg.level()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 )
@@ -19,6 +20,15 @@ type usageReport struct {
 	received time.Time
 }
 
+// maxRefusal limits what the hub keeps of the reason for which a process was refused, in bytes.
+const maxRefusal = 200
+
+// A refusalReport is the last reason for which a process could not join a program.
+type refusalReport struct {
+	reason   string
+	received time.Time
+}
+
 func (srv *programServer) handleReport(data []byte) {
 	var report proto.ProgramReport
 	if json.Unmarshal(data, &report) != nil {
@@ -27,12 +37,26 @@ func (srv *programServer) handleReport(data []byte) {
 
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
-	srv.reports[report.Name] = usageReport{&report.Usage, time.Now()}
+	if report.Refused == "" {
+		srv.reports[report.Name] = usageReport{&report.Usage, time.Now()}
+		return
+	}
+
+	// The reason goes to the terminal of home, and any process may have sent it.
+	reason := strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, report.Refused[:min(len(report.Refused), maxRefusal)])
+	srv.refusals[report.Name] = refusalReport{reason, time.Now()}
+	srv.hub.log.Warn("a process of a program was refused", "program", report.Name, "reason", reason)
 }
 
 // forgetReports is called with mu held.
 func (srv *programServer) forgetReports(now time.Time) {
 	maps.DeleteFunc(srv.reports, func(_ string, r usageReport) bool { return now.Sub(r.received) > reportLife })
+	maps.DeleteFunc(srv.refusals, func(_ string, r refusalReport) bool { return now.Sub(r.received) > reportLife })
 }
 
 // addPrograms completes a page of the ledger's objects with what the ledger does not know: the runs

@@ -33,6 +33,7 @@ type ConnConfig struct {
 	TLS         string       // a folder of package certs; empty: TLS only as Credentials or URLs say; ignored with Server
 	Claim       string       // the node to be, if the server admits this client only confined; empty: never confined
 	Name        string       // shown by NATS tools
+	OnRetry     func(error)  // called by Dial with each warning that no server answers
 	OnUp        func()       // called after each reconnection; must not block
 	OnDown      func(error)  // called when the connection breaks; must not block
 	OnDenied    func(error)  // called with an ErrDenied when the server refuses a subject; must not block
@@ -236,6 +237,9 @@ func (c *Conn) connect(ctx context.Context, cfg *ConnConfig, id *identity, opts 
 		if time.Since(lastWarning) >= warnInterval {
 			lastWarning = time.Now()
 			c.log.Warn("no NATS server answers: trying again until one does (is the hub running? start one with `distgear hub`)", "urls", urls, "err", err)
+			if cfg.OnRetry != nil {
+				cfg.OnRetry(err)
+			}
 		}
 		select {
 		case <-ctx.Done():

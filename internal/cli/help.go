@@ -40,7 +40,7 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 -home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all". -paged takes a list of package-level maps (main.customers), or of the types that their values point to (main.Customer).
 
-With -hub, other machines can join with the same program from "distgear build". Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
+With -hub, other machines can join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
 The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is untested.`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
@@ -60,6 +60,7 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_MODES    explain, verify, race; by default as built
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
   DISTGEAR_MEMORY   memory of a process, or off; by default as built
+  DISTGEAR_LOCAL    folders that each machine has for itself; by default as built
 
 All processes of a run need the same build. Do not strip or compress the file. A file for another GOARCH needs distgear on the PATH of its machine to take part in a run.`,
 		example: `  distgear build -o render ./cmd/render

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -63,6 +65,20 @@ func (l *listFlag) String() string { return strings.Join(*l, ",") }
 
 // Type implements pflag.Value.
 func (l *listFlag) Type() string { return "list" }
+
+// foldersFlag is a listFlag for folders, whose names may contain spaces.
+type foldersFlag struct{ *listFlag }
+
+// Set implements pflag.Value.
+func (f foldersFlag) Set(text string) error {
+	*f.listFlag = append(append(listFlag{}, *f.listFlag...), settings.SplitFolders(text)...)
+	return nil
+}
+
+// addLocalFlag is for the commands whose programs may run on several machines.
+func addLocalFlag(c *cobra.Command, s *settings.Settings) {
+	c.Flags().Var(foldersFlag{(*listFlag)(&s.Local)}, "local", "folders that each machine has for itself; all other paths mean home's files (default $DISTGEAR_LOCAL, or local in distgear.yaml)")
+}
 
 // programCmd returns a command that takes Go's flags. It fills p before it calls do.
 func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *build.Builder) error) *cobra.Command {
@@ -152,6 +168,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f.StringVar(&run.role, "role", "", "with a hub: the `role` home, member or auto (default $DISTGEAR_ROLE or home)")
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
 	f.Bool("durable", false, "with a hub: keep the run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
+	addLocalFlag(c, &p.settings)
 	return c
 }
 
@@ -164,6 +181,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	options := launch.Options{
 		Args: args, Dir: p.dir, Processes: p.processes, Lease: p.settings.TTL,
 		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
+		Local: p.settings.Local,
 	}
 
 	if p.settings.Hub != "" {
@@ -184,6 +202,12 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		if c.Flags().Changed(name) {
 			return usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
 		}
+	}
+	if strings.EqualFold(strings.TrimSpace(os.Getenv("DISTGEAR_ROLE")), "member") {
+		return usageErrorf(c, "DISTGEAR_ROLE is member, but there is no hub: give its address with -hub, or unset the role to run the whole program here")
+	}
+	if members, _ := strconv.Atoi(strings.TrimSpace(os.Getenv("DISTGEAR_MEMBERS"))); members > 0 {
+		_, _ = fmt.Fprintln(a.errs, "distgear: DISTGEAR_MEMBERS has no effect: without a hub no member can join")
 	}
 
 	if p.processes > 1 && !builder.StartsGoroutines(ctx, targets) {
@@ -225,11 +249,15 @@ func (a *app) buildProgramCmd() *cobra.Command {
 	var p programCall
 	var output string
 	c := a.programCmd("build [flags] [PACKAGES|FILES]", &p, func(c *cobra.Command, builder *build.Builder) error {
-		config := bundle.Config{Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory}
+		config := bundle.Config{
+			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
+			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local,
+		}
 		return builder.Bundle(c.Context(), p.rest, output, config)
 	})
 
 	c.Flags().StringVarP(&output, "output", "o", "", "the `file` or directory to write (default the program's name)")
+	addLocalFlag(c, &p.settings)
 	return c
 }
 

@@ -33,6 +33,7 @@ type remoteHub struct {
 	members  int // elsewhere, to wait for
 	attached []*relay.Process
 	errs     io.Writer // for warnings
+	hasArgs  bool      // the program was given arguments, which only home uses
 }
 
 // newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
@@ -75,17 +76,30 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 // Attach implements launch.Hub.
 func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
 	p, err := relay.Attach(ctx, h.config, conn)
+	if errors.Is(err, relay.ErrOtherBuild) {
+		return nil, fmt.Errorf("%w\n\tcopy one file of `distgear build` to all machines; builds in different folders are the same only with -trimpath, and with the same source, flags, Go and distgear", err)
+	}
 	if err != nil {
 		return nil, err
 	}
 
 	if warning := p.Warning(); warning != "" && len(h.attached) == 0 {
-		_, _ = fmt.Fprintln(h.errs, "distgear:", warning)
+		h.notify(warning)
 	}
+	if h.config.Role == relay.First && p.Number() != wire.Home {
+		line := fmt.Sprintf("the run %q has begun already, so this process joins it as a member", h.config.Name)
+		if h.hasArgs {
+			line += " and ignores its arguments"
+		}
+		h.notify(line + "; for a run of its own, set DISTGEAR_RUN to another name")
+	}
+
 	h.attached = append(h.attached, p)
 	h.config.Role = relay.Member // only the first process of a machine may begin a run
 	return p, nil
 }
+
+func (h *remoteHub) notify(line string) { _, _ = fmt.Fprintln(h.errs, "distgear:", line) }
 
 // close ends all sessions. It reports whether one of them has lost the hub.
 func (h *remoteHub) close() (fenced bool) {
@@ -132,9 +146,15 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 	// A child process that executes the program again must not join, and the program's
 	// environment is shared through the hub, where the secret does not belong.
 	options.Env = slices.DeleteFunc(append(os.Environ(), options.Env...), func(variable string) bool {
-		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=")
+		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=") ||
+			strings.EqualFold(variable, "DISTGEAR_ROLE=member") // without a hub, that child would be refused
 	})
-	options.Hub, options.Members, h.errs = h, h.members, a.errs
+	options.Hub, options.Members = h, h.members
+	options.Modes = append(slices.Clip(options.Modes), wire.ModeUnused)
+	h.errs, h.hasArgs, h.config.Notify = a.errs, len(options.Args) > 0, h.notify
+	if h.members > 0 {
+		h.config.Awaited = h.members + max(options.Processes, 1) - 1
+	}
 
 	err = a.launchProgram(ctx, options)
 	fenced := h.close()
@@ -187,6 +207,9 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if s.Home == nil {
 		s.Home = program.Home
 	}
+	if s.Local == nil {
+		s.Local = program.Local
+	}
 	if s.Spread == nil {
 		s.Spread = program.Spread
 	}
@@ -204,7 +227,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	options := launch.Options{
 		Binary: program.Woven.Name(), Name: args[0], Args: args[1:], Lease: s.TTL,
 		Env:   []string{"DISTGEAR_WOVEN_EXECUTABLE=" + program.Origin},
-		Modes: modes, Home: s.Home, Spread: s.Spread, Paged: s.Paged, Memory: memory,
+		Modes: modes, Home: s.Home, Spread: s.Spread, Paged: s.Paged, Memory: memory, Local: s.Local,
 	}
 	if os.Getenv("DISTGEAR_HUB") == "" {
 		options.Env = append(os.Environ(), options.Env...)

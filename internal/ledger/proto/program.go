@@ -33,12 +33,16 @@ type ProgramAnswer struct {
 	Refusal string `json:"refusal,omitempty"` // why the program cannot run as asked
 	Store   bool   `json:"store,omitempty"`   // the hub keeps stores and takes reports
 	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands; 0: it is LevelTransactions
+	Refused string `json:"refused,omitempty"` // of a recent ProgramReport
 }
 
 // ProgramReport tells all hubs the usage of a running program. It travels as JSON.
 type ProgramReport struct {
 	Name  string       `json:"name"`
 	Usage ProgramUsage `json:"usage"`
+
+	// Refused, unless empty, is why the sender could not join the program. It then has no Usage.
+	Refused string `json:"refused,omitempty"`
 }
 
 // ProgramUsage says how much of a program's memory is where; shared.ProgramInfo explains the fields.

@@ -41,7 +41,7 @@ type Config struct {
 	Version             string // of DistGear
 	Name                string // of the program
 	Modes, Home, Spread []string
-	Paged               []string
+	Paged, Local        []string
 	Memory              int64 // bytes
 }
 

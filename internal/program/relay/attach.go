@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/distgear/distgear/internal/address"
@@ -31,6 +32,9 @@ const (
 
 // ErrRefused is the error of Attach when the hub does not admit the process. The run is unchanged.
 var ErrRefused = errors.New("the hub refuses this process")
+
+// ErrOtherBuild is an ErrRefused for a process whose binary is not that of the run.
+var ErrOtherBuild = fmt.Errorf("%w", ErrRefused)
 
 const (
 	maxName    = 255 // bytes of a name or a build ID
@@ -65,6 +69,11 @@ type Config struct {
 	// ConnectTimeout limits the wait for a hub, but not a Member's wait for home. Zero means 30 s.
 	ConnectTimeout time.Duration
 
+	// Notify, unless nil, receives a line for the user when the start takes long: no hub answers, or
+	// fewer members than Awaited have joined a run of which this process is home.
+	Notify  func(line string)
+	Awaited int
+
 	Logger *slog.Logger // nil means no log
 }
 
@@ -76,6 +85,9 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
 	cfg.ConnectTimeout = cmp.Or(cfg.ConnectTimeout, 30*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Notify == nil {
+		cfg.Notify, cfg.Awaited = func(string) {}, 0
+	}
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
 	client := &storeClient{process: p, config: &cfg}
@@ -90,12 +102,14 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 		err = p.awaitAdmission(ctx, &cfg)
 	}
 	if err != nil {
+		p.reportRefusal(ctx, &cfg, err)
 		p.Close()
 		return nil, fmt.Errorf("program %q: %w", cfg.Name, err)
 	}
 
 	if p.number == wire.Home {
 		p.goroutines.Go(client.forwardHome)
+		p.goroutines.Go(func() { p.watchArrivals(&cfg) })
 	} else {
 		p.goroutines.Go(func() { p.forwardToHub(conn) })
 	}
@@ -138,9 +152,15 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
 	defer cancel()
 
+	var once sync.Once
 	p.hub, err = broker.Dial(ctx, broker.ConnConfig{
 		URLs: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear program " + cfg.Name, Logger: cfg.Logger,
 		TLS: cfg.TLS, Claim: proto.ProgramPrefix + cfg.Name,
+		OnRetry: func(cause error) {
+			once.Do(func() {
+				cfg.Notify(fmt.Sprintf("no hub answers at %s, trying for %v: %v", p.hubName, cfg.ConnectTimeout, cause))
+			})
+		},
 		OnUp: func() {
 			if client := p.client.Load(); client != nil {
 				client.Reconnected()
@@ -150,7 +170,12 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	if err != nil {
 		return err
 	}
+
+	slow := time.AfterFunc(quietWait, func() {
+		cfg.Notify(fmt.Sprintf("the server at %s has no hub of the cluster %q yet, trying for %v", p.hubName, cfg.Cluster, cfg.ConnectTimeout))
+	})
 	place, err := locate(ctx, p.hub, cfg)
+	slow.Stop()
 	if err != nil {
 		return err
 	}

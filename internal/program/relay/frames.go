@@ -13,7 +13,9 @@ type frameWriter struct {
 	to     io.Writer
 	lock   *sync.Mutex
 	locked bool
+	begins func(wire.Kind) // unless nil, is called with the kind of each frame
 
+	atKind  bool   // the next byte is the first behind a header
 	header  []byte // the beginning of the next frame
 	missing int64  // bytes of the present frame, once its header is whole
 }
@@ -33,11 +35,17 @@ func (w *frameWriter) write(data []byte) {
 // advance returns where in data the last frame ends, or zero if none does.
 func (w *frameWriter) advance(data []byte) (end int) {
 	for at := 0; at < len(data); {
+		if w.atKind && w.begins != nil {
+			w.begins(wire.Kind(data[at]))
+		}
+		w.atKind = false
+
 		if w.missing > 0 {
 			n := min(w.missing, int64(len(data)-at))
 			at, w.missing = at+int(n), w.missing-n
 		} else if w.header, at = append(w.header, data[at]), at+1; len(w.header) == wire.HeaderSize {
 			w.header, w.missing = w.header[:0], wire.FrameSize(w.header)-wire.HeaderSize
+			w.atKind = w.missing > 0
 		}
 
 		if w.missing == 0 && len(w.header) == 0 {

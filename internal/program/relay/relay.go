@@ -63,6 +63,8 @@ type Process struct {
 	number  uint32
 	place   proto.ProgramAnswer
 
+	arrivals atomic.Int64 // the members that have joined after this process
+
 	writing sync.Mutex // held while a frame is written to conn
 
 	admitted   chan struct{}
@@ -184,7 +186,7 @@ func (p *Process) takeCredit(size int) bool {
 }
 
 func (p *Process) forwardToProcess() {
-	writer := frameWriter{to: p.conn, lock: &p.writing}
+	writer := frameWriter{to: p.conn, lock: &p.writing, begins: p.countArrival}
 	defer writer.unlock()
 
 	var data []byte
@@ -271,7 +273,7 @@ func (s *sink) Event(o *proto.Output) {
 		p.number = uint32(o.Num)
 		close(p.admitted)
 	case program.Rejected:
-		p.disconnect(fmt.Errorf("%w: %s", ErrRefused, o.Val))
+		p.disconnect(refusal(string(o.Val)))
 	case program.Ended:
 		p.finish(int(o.Num), string(o.Val), nil)
 	case machine.Gone:

@@ -29,6 +29,11 @@ func init() {
 		return
 	}
 
+	if gogetenv("DISTGEAR_HUB") == "" && distgearIsMember(gogetenv("DISTGEAR_ROLE")) {
+		print("distgear: DISTGEAR_ROLE is member, but DISTGEAR_HUB is not set: set it to the hub of the run, or unset the role to run the whole program here\n")
+		exit(2)
+	}
+
 	self := open(distgearText("/proc/self/exe"), _O_RDONLY, 0) // the agent inherits it
 	const size, fromEnd = unsafe.Sizeof(distgearTrailer), 2
 	linux.Syscall6(distgearLseek, uintptr(self), ^(size - 1), fromEnd, 0, 0, 0)
@@ -63,6 +68,17 @@ func init() {
 		}
 	}
 	distgearFail("on this machine the program needs the command distgear on PATH to take part in a run")
+}
+
+// distgearIsMember reports whether a role is member, in any case and between any spaces.
+func distgearIsMember(role string) bool {
+	var letters []byte
+	for i := 0; i < len(role); i++ {
+		if role[i] > ' ' {
+			letters = append(letters, role[i]|('a'-'A'))
+		}
+	}
+	return string(letters) == "member"
 }
 
 // distgearCopyAgent copies the agent to a file in memory.

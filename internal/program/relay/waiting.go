@@ -1,0 +1,74 @@
+package relay
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/program/wire"
+)
+
+// quietWait is how long a start may take before the user is told what it waits for.
+const quietWait = 2 * time.Second
+
+// refusal returns the error for a reason of the hub. The hub has no code for it but its words.
+func refusal(reason string) error {
+	if strings.HasPrefix(reason, "it runs build ") {
+		return fmt.Errorf("%w: %s", ErrOtherBuild, reason)
+	}
+	return fmt.Errorf("%w: %s", ErrRefused, reason)
+}
+
+// reportRefusal tells the hubs if a would-be member has been refused, so that they can tell home.
+// The run's own state cannot do that: it has to be the same at hubs of earlier releases.
+func (p *Process) reportRefusal(ctx context.Context, cfg *Config, err error) {
+	if !errors.Is(err, ErrRefused) || cfg.Role == Home {
+		return
+	}
+	reason := strings.TrimPrefix(err.Error(), ErrRefused.Error()+": ")
+	if errors.Is(err, ErrOtherBuild) {
+		reason = "other build"
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	report, _ := json.Marshal(proto.ProgramReport{Name: cfg.Name, Refused: reason}) // strings and zeroes
+	if p.hub.Publish(ledger.ProgramReportSubject("dg."+cfg.Cluster), report) == nil {
+		_ = p.hub.Flush(ctx) // the refused process reports its own error in any case
+	}
+}
+
+func (p *Process) countArrival(kind wire.Kind) {
+	if kind == wire.Joined {
+		p.arrivals.Add(1)
+	}
+}
+
+// watchArrivals tells the user, at each change, how many of the awaited members have joined.
+func (p *Process) watchArrivals(cfg *Config) {
+	var said, refused string
+	for wait := quietWait; p.arrivals.Load() < int64(cfg.Awaited); wait = reportEvery {
+		select {
+		case <-time.After(wait):
+		case <-p.done:
+			return
+		}
+
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		if answer, err := locate(ctx, p.hub, cfg); err == nil && answer.Refused != "" {
+			refused = "; one refused: " + answer.Refused
+		}
+		cancel()
+
+		joined := p.arrivals.Load()
+		if line := fmt.Sprintf("waiting for members: %d of %d%s", joined, cfg.Awaited, refused); line != said && joined < int64(cfg.Awaited) {
+			said = line
+			cfg.Notify(line)
+		}
+	}
+}
