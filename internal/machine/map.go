@@ -29,7 +29,7 @@ const (
 //     later operation.
 //   - A watcher receives every change of the entries that it watches, in order.
 //
-// Only Tick expires entries; until then, other operations still find them. Entries remain when the
+// Only Tick and the sweeps expire entries; until then, other operations still find them. Entries remain when the
 // session that stored them ends.
 //
 // The map retains keys and values without copying. The caller must not modify them, and a key should
@@ -38,7 +38,7 @@ type Map[V any] struct {
 	rev            uint64 // of the last change
 	index          index  // key → slot
 	slots          slots[V]
-	deadlines      []deadline // min-heap; may contain stale deadlines
+	deadlines      []deadline // see groupSize
 	expiring       int        // how many entries have a time to live
 	cachers        cacherTable
 	keyWatchers    map[string][]Who // watchers of one key, in order
@@ -369,10 +369,9 @@ func (m *Map[V]) set(out *Out[V], s Session, key string, v V, now, ttl int64) {
 	e.rev, e.at = m.rev, expiryTime(now, ttl, ok, e.at)
 	if e.at != 0 {
 		m.expiring++
-		m.pushDeadline(deadline{e.at, e.rev, slot})
 	}
 
-	m.pruneDeadlines()
+	m.updateDeadline(slot)
 	m.notifyChanged(out, s, slot, Stored)
 }
 
@@ -408,9 +407,9 @@ func (m *Map[V]) remove(out *Out[V], s Session, slot uint32, why uint64) {
 	m.index.remove(m.index.hash(m.slots.content(slot).key), slot)
 	m.slots.deleteContent(slot)
 	m.slots.free(slot)
+	m.updateDeadline(slot)
 
 	if m.index.n == 0 && m.slots.n > chunkSize { // the index and the slots never shrink by themselves
 		m.index, m.slots, m.cachers, m.frozen = index{}, m.dropSlots(), cacherTable{}, nil
 	}
-	m.pruneDeadlines()
 }

@@ -1,6 +1,11 @@
 package machine
 
 import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -36,5 +41,44 @@ func TestKeep(t *testing.T) {
 	o.Reset()
 	if x.TTL(&o, who(1), "timed", 110); o.Effects[0].Code != Refused {
 		t.Errorf("it is there after its time: %+v", o.Effects[0])
+	}
+}
+
+// Entries of many groups expire by their times, and then by their revisions, and the heap never has more
+// than one deadline for each group.
+func TestMap_ExpiresInOrder(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	var x Map[string]
+	var o Out[string]
+	x.Watch(&o, who(2), "", true)
+	want := map[string]deadline{}
+
+	for now := int64(1); now < 400; now++ {
+		for range 100 {
+			key, ttl := strconv.Itoa(r.IntN(3000)), r.Int64N(10)*10
+			delete(want, key)
+			if r.IntN(5) == 0 {
+				x.Delete(&o, who(1), key, 0)
+			} else if x.Store(&o, who(1), key, "v", now, ttl); ttl > 0 {
+				want[key] = deadline{at: now + ttl, rev: x.Revision()}
+			}
+		}
+
+		due := slices.DeleteFunc(slices.Collect(maps.Keys(want)), func(key string) bool { return want[key].at > now })
+		slices.SortFunc(due, func(a, b string) int {
+			return cmp.Or(cmp.Compare(want[a].at, want[b].at), cmp.Compare(want[a].rev, want[b].rev))
+		})
+		due = due[:min(len(due), 20+int(now%50))]
+		o.Reset()
+		x.Sweep(&o, now, 20+int(now%50))
+
+		var got []string
+		for _, e := range o.Effects {
+			got = append(got, e.Key)
+			delete(want, e.Key)
+		}
+		if !slices.Equal(got, due) || len(x.deadlines) > x.Slots()/groupSize+1 {
+			t.Fatalf("at %d, %v expire, want %v; the heap has %d deadlines", now, got, due, len(x.deadlines))
+		}
 	}
 }

@@ -26,6 +26,8 @@ type chunk[V any] struct {
 	entries  []entry
 	contents []content[V]
 	table    *space.Table
+
+	heapPlaces [chunkSize / groupSize]int32 // see Map.heapPlace
 }
 
 func newChunk[V any](size, capacity uint32) chunk[V] {

@@ -151,7 +151,6 @@ func (m *Map[V]) restoreEntries(r *binenc.Reader, free map[uint32]bool, parse fu
 		m.index.add(m.index.hash(key), i)
 		if at != 0 {
 			m.expiring++
-			m.deadlines = append(m.deadlines, deadline{at, rev, i})
 		}
 
 		for k := r.Uint(MaxCachersPerKey); k > 0 && !r.Bad(); k-- {
@@ -163,6 +162,6 @@ func (m *Map[V]) restoreEntries(r *binenc.Reader, free map[uint32]bool, parse fu
 		}
 	}
 
-	m.heapify()
+	m.findDeadlines()
 	return nil
 }

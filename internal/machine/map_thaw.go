@@ -46,7 +46,6 @@ func (m *Map[V]) Thaw(part []byte, parse func([]byte) (V, error)) error {
 			m.thawing.add(newCell(m.index.hash(key), slot))
 			if at != 0 {
 				m.expiring++
-				m.deadlines = append(m.deadlines, deadline{at, rev, slot})
 			}
 		case slotCachers:
 			for k := r.Uint(MaxCachersPerKey); k > 0 && !r.Bad(); k-- {
@@ -146,6 +145,6 @@ func (m *Map[V]) Thawed() error {
 		return ErrMalformed
 	}
 
-	m.heapify()
+	m.findDeadlines()
 	return nil
 }

@@ -211,10 +211,26 @@ func (t *cacherTable) filter(slot uint32, keep func(Session) bool) {
 
 // expire removes s as a cacher of all entries.
 func (t *cacherTable) expire(s Session) {
-	if t.bySession[s] == 0 {
+	left := t.bySession[s]
+	if left == t.n {
+		*t = cacherTable{}
 		return
 	}
-	for slot := range t.bySlot { // any order: there are no effects
-		t.drop(slot, s)
+
+	// The hub waits for this loop, which may have MaxCachers steps. So it does less than drop.
+	t.n -= left
+	delete(t.bySession, s)
+	for slot, ks := range t.bySlot { // any order: there are no effects
+		switch i := slices.Index(ks, s); {
+		case left == 0:
+			return
+		case i < 0:
+			continue
+		case len(ks) == 1:
+			delete(t.bySlot, slot)
+		default:
+			t.bySlot[slot] = slices.Delete(ks, i, i+1)
+		}
+		left--
 	}
 }

@@ -41,3 +41,36 @@ func TestRing(t *testing.T) {
 		}
 	}
 }
+
+// A ring that is longer than its slice keeps its order, and never copies more than that slice.
+func TestRing_Pages(t *testing.T) {
+	var r Ring[int]
+	pushed, popped := 0, 0
+	for _, length := range []int{5*maxRingSize + 3, maxRingSize + 1, 3 * maxRingSize, maxRingSize, 2 * maxRingSize, 0} {
+		for ; r.Len() < length; pushed++ {
+			r.Push(pushed)
+		}
+		for ; r.Len() > length; popped++ {
+			if got := r.Pop(); got != popped {
+				t.Fatalf("popped %d, want %d", got, popped)
+			}
+		}
+		for i, got := range ringAll(&r) {
+			if got != popped+i || len(r.buf) > maxRingSize {
+				t.Fatalf("element %d is %d, want %d; the slice has %d", i, got, popped+i, len(r.buf))
+			}
+		}
+	}
+
+	var want []int
+	for _, step := range []int{2, 3, 1000} {
+		for i := range 3 * maxRingSize {
+			r.Push(i)
+			want = append(want, i)
+		}
+		r.Filter(func(i *int) bool { return *i%step == 0 })
+		if want = slices.DeleteFunc(want, func(i int) bool { return i%step != 0 }); !slices.Equal(ringAll(&r), want) {
+			t.Fatalf("the multiples of %d are not kept in order", step)
+		}
+	}
+}
