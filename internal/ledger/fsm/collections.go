@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -105,9 +107,11 @@ func (x *sharedMap) floor() uint64   { return x.Revision() }
 func (x *sharedMap) due() int64      { return x.Due() }
 
 func (x *sharedMap) tick(c *call) {
-	for d := x.Due(); d != 0 && d <= c.now; d = x.Due() {
-		x.Tick(&c.valueEffects, c.now)
+	most := math.MaxInt
+	if c.sweeps() {
+		most = c.share
 	}
+	x.Sweep(&c.valueEffects, c.now, most)
 	c.boundMemory(x)
 }
 

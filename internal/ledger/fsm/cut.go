@@ -32,6 +32,7 @@ const confirmWithin = 50
 // Cut returns the frames for the entries since the last Cut, or nil if there are none.
 func (s *State) Cut() *Release {
 	s.beginUndoRound()
+	s.spent = 0
 
 	late := 0
 	for late < len(s.unconfirmed) && (s.unconfirmed[late].owedSince == 0 || s.unconfirmed[late].owedSince+confirmWithin <= s.now) {

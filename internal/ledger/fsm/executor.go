@@ -54,6 +54,7 @@ type Call struct {
 	Now      int64           // executor time in ms; see State.wallTime
 	Ledger   Ledger
 	Observed bool // lifecycle events have subscribers; see Ledger.Publish
+	Sweeps   bool // ticks are calls of Sweep
 }
 
 func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }
@@ -146,6 +147,7 @@ func (x *Executor) Apply(c *Call) {
 func (x *Executor) advance(c *Call) {
 	x.queue.Advance(c.Now)
 	x.queue.ObserveMoves(c.Observed)
+	x.queue.SetSweeping(c.Sweeps)
 }
 
 // reply answers the operation, if it asked for an answer.
@@ -202,6 +204,7 @@ func (x *Executor) submit(c *Call) {
 	}
 
 	how := taskqueue.SubmitOptions{Wait: c.Op.A&proto.SubmitWaits != 0, Watch: c.Op.A&proto.SubmitWatches != 0}
+	x.queue.CatchUp(&x.out, 2*len(x.items))
 	n, waits := x.queue.Submit(&x.out, c.who(), how, x.items)
 	if c.Op.A&proto.SubmitRuns == 0 {
 		x.flushEffects(c) // refusals of single tasks precede the answer
@@ -359,6 +362,9 @@ func (x *Executor) flushEffects(c *Call) {
 
 	x.out.Reset()
 	x.endState = ""
+	if c.Sweeps {
+		x.queue.PruneTimers()
+	}
 	x.rate.record(c.Now, x.queue.TotalEnded())
 }
 
@@ -429,6 +435,13 @@ func (x *Executor) Tick(c *Call) {
 			return
 		}
 	}
+}
+
+// Sweep does what is due for at most the given number of tasks.
+func (x *Executor) Sweep(c *Call, most int) {
+	x.advance(c)
+	x.queue.Sweep(&x.out, c.Now, most)
+	x.flushEffects(c)
 }
 
 // Idle reports whether the executor could be dropped without a visible effect.

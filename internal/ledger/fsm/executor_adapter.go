@@ -25,7 +25,7 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() Call {
-	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c}
+	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps()}
 	if c.ses != nil {
 		x.By = c.ses.id
 	}
@@ -170,7 +170,11 @@ func (x *executor) due() int64    { return x.Due() }
 
 func (x *executor) tick(c *call) {
 	xc := c.executorCall()
-	x.Tick(&xc)
+	if xc.Sweeps {
+		x.Sweep(&xc, c.share)
+	} else {
+		x.Tick(&xc)
+	}
 }
 
 func (x *executor) opened(c *call) {
@@ -230,10 +234,7 @@ func (ses *session) isWorker() bool {
 // setClock sets the offset of the hub's wall clock from ledger time, and reschedules the ticks.
 func (s *State) setClock(wall uint64) {
 	s.drift = int64(min(wall, MaxDelay)) - s.now
-	s.due = 0
-	for o := range maps.Keys(s.timed) {
-		s.scheduleTick(o)
-	}
+	s.scheduleAllTicks()
 }
 
 // executorState returns an executor's summary, converted to ledger time.

@@ -24,8 +24,9 @@ type SessionInfo struct {
 func (s *State) Sessions() []SessionInfo {
 	all := make([]SessionInfo, 0, len(s.sessions))
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
-		ses := s.sessions[id]
-		all = append(all, SessionInfo{id, ses.name, proto.TTL(ses.ttl), ses.stamp})
+		if ses := s.sessions[id]; !ses.isEnding() {
+			all = append(all, SessionInfo{id, ses.name, proto.TTL(ses.ttl), ses.stamp})
+		}
 	}
 	return all
 }
@@ -42,8 +43,18 @@ const (
 func (s *State) Totals() (sessions, objects int) { return len(s.sessions), len(s.names) }
 
 // Page answers a query; ok is false if q.What is unknown. It visits every name once. With a million
-// objects that takes 0.15 s (BenchmarkPage_OfAMillion), in which the writer does nothing else.
+// objects that takes 0.15 s (BenchmarkPage_OfAMillion), so the writer calls PageInSlices.
 func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
+	return s.PageInSlices(q, func() bool { return true })
+}
+
+// namesPerSlice is how many names PageInSlices visits between two pauses.
+const namesPerSlice = 1 << 14
+
+// PageInSlices is Page, but calls pause now and then, during which the state may change. The page describes
+// its objects as they are at the end, and may lack one that was created meanwhile. If pause returns false,
+// there is no page.
+func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok bool) {
 	if q.Limit <= 0 {
 		q.Limit = defaultListed
 	}
@@ -89,12 +100,18 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 	}
 
 	first := newFirstNames(q)
+	listed := func(o *object) bool { return o != nil && (kind == 0 && o != s.transactions || o.kind == kind) }
+	visited := 0
 	for name, o := range s.names {
-		if first.wants(name) && (kind == 0 && o != s.transactions || o.kind == kind) { // the name first: reading o misses the CPU cache
+		if first.wants(name) && listed(o) { // the name first: reading o misses the CPU cache
 			first.add(name)
+		}
+		if visited++; visited%namesPerSlice == 0 && !pause() {
+			return p, false
 		}
 	}
 
+	p.Now = s.now
 	size := 0
 	for _, name := range first.sorted() {
 		if size > proto.MaxPageBytes {
@@ -104,7 +121,9 @@ func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
 
 		o := s.names[name]
 		size += 128 + 2*len(name)
-		p.Next = name
+		if p.Next = name; !listed(o) {
+			continue // it went during a pause
+		}
 		switch q.What {
 		case proto.QueryLocks:
 			l := s.lockState(o)
@@ -202,7 +221,7 @@ func (f *firstNames) trim() {
 
 func (f *firstNames) sorted() []string {
 	f.trim()
-	return f.names
+	return slices.Compact(f.names) // a walk meets a name twice if its object went and came back
 }
 
 // nodeName returns the name of a session's node, or "" if there is no such session.

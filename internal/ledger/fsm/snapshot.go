@@ -607,6 +607,9 @@ func (x *restorer) finish() error {
 		if ses.isWorker() {
 			x.workers[id] = true
 		}
+		if ses.isEnding() {
+			x.queueEnding(ses)
+		}
 	}
 	return nil
 }

@@ -24,6 +24,8 @@
 // # Files
 //
 //   - state.go, openers.go: entries, sessions, handles and ticks
+//   - admission.go, readiness.go: operations that the writer holds back until they are quick
+//   - sweep.go, ending.go: expiry and the ends of sessions, in slices
 //   - outbox.go, cut.go: outputs on their way to sessions
 //   - kinds.go: the interface of an object's machine
 //   - lock.go, election.go, sync.go, collections.go, values.go, tuples.go, executor_adapter.go: its adapters
@@ -99,13 +101,15 @@ type State struct {
 	due            int64                 // no object is due before; 0: none is
 	drift          int64                 // the hub's wall clock minus now; see proto.EntryClock
 	workers        map[machine.Session]bool
-	transactions   *object // nil while no session has it open
+	ending         []*session // whose objects ticks are still closing, by ID
+	transactions   *object    // nil while no session has it open
 	roster         members.Roster
 	activeSnapshot *snapshot // the snapshot being written, or nil
 	gen            uint32    // generation of the last snapshot
 	historyState
 	diskState
 	undoState
+	admission
 
 	aloneSession  *session                  // see Do
 	aloneCall     call                      // reused by Do, so that it does not allocate
@@ -138,6 +142,7 @@ type session struct {
 	queued     bool // it is in State.unconfirmed
 	confirmNow bool // the next confirmation must not be delayed
 	quiet      bool // its executors have marked it as quiet
+	held       heldOps
 }
 
 // object is a named machine.
@@ -157,6 +162,8 @@ type call struct {
 	ses *session
 	obj *object
 	op  proto.Op
+
+	share int // in a tick: how many elements obj may sweep
 
 	isStep bool // op is a step of a transaction
 	byName bool // that step has no handle, so the machine must not take the session for its author
@@ -215,7 +222,7 @@ func (s *State) Apply(now int64, entry []byte) {
 	for len(s.overflowed) > 0 {
 		ses := s.overflowed[0]
 		s.overflowed = s.overflowed[1:]
-		if s.sessions[ses.id] == ses {
+		if s.sessions[ses.id] == ses && !ses.isEnding() {
 			s.endSession(ses)
 		}
 	}
@@ -223,8 +230,10 @@ func (s *State) Apply(now int64, entry []byte) {
 }
 
 func (s *State) applyEntry(now int64, entry []byte) {
+	// All entries of a round have the same time. So they share one slice of what is due.
+	mayTick := now > s.now || len(entry) == 0 || !s.sweeps()
 	s.now = max(s.now, now)
-	if s.due != 0 && s.due <= s.now {
+	if s.due != 0 && s.due <= s.now && mayTick {
 		s.tick()
 	}
 
@@ -237,6 +246,11 @@ func (s *State) applyEntry(now int64, entry []byte) {
 	}
 
 	ses := s.sessions[e.Session]
+	if ses != nil && ses.isEnding() {
+		s.notifyOver(ses.id)
+		return
+	}
+
 	switch e.Type {
 	case proto.EntryOpen:
 		if ses == nil {
@@ -289,6 +303,11 @@ func (s *State) applyOps(ses *session, e *proto.Entry) {
 		s.setQuiet(ses, false)
 	}
 
+	if s.admitting {
+		s.admitOps(ses, e)
+		return
+	}
+
 	c := call{State: s, ses: ses}
 	for n := e.First; e.Next(&c.op); n++ {
 		if n <= ses.applied {
@@ -305,7 +324,7 @@ func (s *State) applyOps(ses *session, e *proto.Entry) {
 // markDirty queues a session for the next Cut, which sends its new outputs. A standby sends
 // nothing: Lead marks every session when this replica becomes the writer.
 func (s *State) markDirty(ses *session) {
-	if !ses.dirty && s.epoch != 0 {
+	if !ses.dirty && s.epoch != 0 && !ses.isEnding() {
 		ses.dirty = true
 		s.dirty = append(s.dirty, ses)
 	}
@@ -347,6 +366,7 @@ func (c *call) apply() {
 	case c.op.Verb.Kind() != c.obj.kind:
 		c.answer(machine.Invalid, 0, 0)
 	default:
+		c.sweepBefore(c.obj, &c.op)
 		c.obj.apply(c)
 		c.flushEffects()
 		c.scheduleTick(c.obj)
@@ -483,8 +503,12 @@ func (s *State) removeObject(o *object) {
 
 // endSession ends a session and frees what it held.
 func (s *State) endSession(ses *session) {
-	delete(s.sessions, ses.id)
 	s.notifyOver(ses.id)
+	if len(ses.handles) > closedPerTick && s.sweeps() {
+		s.beginEnding(ses)
+		return
+	}
+	delete(s.sessions, ses.id)
 
 	for _, o := range ses.handles {
 		if o == nil || o.handleOf(ses) == 0 {
@@ -637,6 +661,8 @@ func (s *State) dueOf(o *object) int64 {
 
 // tick ticks the objects that are due, in the order of their names.
 func (s *State) tick() {
+	s.continueEnding()
+
 	var ready []*object
 	for o := range s.timed {
 		if s.dueOf(o) <= s.now {
@@ -647,12 +673,19 @@ func (s *State) tick() {
 
 	for _, o := range ready {
 		s.beforeChange(o)
-		c := call{State: s, obj: o}
+		c := call{State: s, obj: o, share: sweepShare(len(ready))}
 		o.tick(&c)
 		c.flushEffects()
 	}
 
-	s.due = 0
+	s.scheduleAllTicks()
+}
+
+// scheduleAllTicks finds out when the state is due.
+func (s *State) scheduleAllTicks() {
+	if s.due = 0; len(s.ending) > 0 {
+		s.due = max(s.now, 1)
+	}
 	for o := range s.timed {
 		s.scheduleTick(o)
 	}
@@ -702,6 +735,7 @@ func (s *State) Greet() {
 func (s *State) Follow() {
 	s.epoch = 0
 	s.beginUndoRound()
+	s.dropAllHeld()
 	for _, ses := range s.unconfirmed {
 		ses.owedSince, ses.queued = 0, false
 	}

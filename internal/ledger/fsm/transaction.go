@@ -23,6 +23,7 @@ func (c *call) transact() {
 
 	failed := len(steps)
 	if verdict == proto.Applied {
+		c.sweepBeforeSteps(steps)
 		failed, verdict = c.checkSteps(steps)
 	}
 	if verdict == proto.Applied {
@@ -124,7 +125,7 @@ func (c *call) checkSteps(steps []step) (failed int, verdict proto.Verdict) {
 func (c *call) checkStep(d *draft, st *step, numSteps int) proto.Verdict {
 	o := &st.op
 	if o.Verb.IsCondition() {
-		return unless(holds(st.obj, o), proto.Overtaken)
+		return unless(c.holds(st.obj, o), proto.Overtaken)
 	}
 
 	switch o.Verb {
@@ -202,7 +203,7 @@ func (c *call) checkSpaceStep(d *draft, st *step, x *tupleSpace) proto.Verdict {
 }
 
 // holds reports whether a condition holds for an object of its kind.
-func holds(obj *object, o *proto.Op) bool {
+func (s *State) holds(obj *object, o *proto.Op) bool {
 	switch x := obj.stateMachine.(type) {
 	case *sharedMap:
 		return x.RevisionOf(string(o.Key)) == o.A
@@ -217,7 +218,7 @@ func holds(obj *object, o *proto.Op) bool {
 		return ok && string(digest[:]) == string(o.Key)
 	case *tupleSpace:
 		var q tuples.Query
-		return q.Parse(o.Val) && x.Answers(&q, o.A, o.Key)
+		return s.parseQuery(&q, o.Val) && x.Answers(&q, o.A, o.Key)
 	}
 	return false
 }
@@ -261,7 +262,7 @@ func (c *call) applySteps(steps []step) {
 // finishStep does for c.obj what had to wait until all steps were applied.
 func (c *call) finishStep() {
 	if x, ok := c.obj.stateMachine.(*tupleSpace); ok {
-		x.Settle(&c.recordEffects, c.now)
+		x.settle(c)
 		c.flushEffects()
 	}
 	c.scheduleTick(c.obj)

@@ -170,7 +170,7 @@ func checkWaitsHold(t *testing.T, s *State) {
 	t.Helper()
 	for who, w := range s.transactions.stateMachine.(*transactions).waits {
 		for _, c := range w.conditions {
-			if o := s.names[c.object]; o != nil && !holds(o, &c.op) {
+			if o := s.names[c.object]; o != nil && !s.holds(o, &c.op) {
 				t.Fatalf("%v still waits, although its condition on %s does not hold", who, c.object)
 			}
 		}

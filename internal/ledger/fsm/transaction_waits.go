@@ -38,6 +38,10 @@ type condition struct {
 	query  tuples.Query // parsed from op, if that has one
 }
 
+// lenientQuery is in op.B of a condition on a space that has begun to wait when patterns were lenient. A wait
+// keeps its meaning when the level rises.
+const lenientQuery = 1
+
 func (c *condition) key() string {
 	if c.op.Verb == proto.IfMapRevision {
 		return string(c.op.Key)
@@ -65,6 +69,7 @@ func (x *transactions) awaitChange(c *call) {
 	steps, verdict := c.parseSteps()
 	defer clear(steps)
 
+	c.sweepBeforeSteps(steps)
 	w := &wait{who: c.who()}
 	changed := verdict == proto.Destroyed
 	for _, st := range steps {
@@ -72,7 +77,12 @@ func (x *transactions) awaitChange(c *call) {
 			verdict = proto.Malformed
 			break
 		}
-		changed = changed || !holds(st.obj, &st.op)
+		changed = changed || !c.holds(st.obj, &st.op)
+		if st.op.Verb == proto.IfSpaceAnswers {
+			if st.op.B = 0; c.readsLeniently() {
+				st.op.B = lenientQuery
+			}
+		}
 		w.conditions = append(w.conditions, condition{wait: w, object: st.obj.name, op: st.op})
 	}
 
@@ -94,6 +104,9 @@ func (x *transactions) add(w *wait) {
 		c := &w.conditions[i]
 		if c.op.Verb == proto.IfSpaceAnswers {
 			c.query.Parse(c.op.Val) // it has held, so it is valid
+			if c.op.B == lenientQuery {
+				c.query.SetLenient()
+			}
 		}
 
 		if x.conditions[c.object] == nil {
@@ -146,7 +159,7 @@ func (c *call) wakeTransactions(changed *object) {
 			if isSpace && !c.recordEffects.Touches(&cond.query.Pattern) {
 				continue
 			}
-			if changed.gone || cond.op.Verb.Kind() != changed.kind || !holds(changed, &cond.op) {
+			if changed.gone || cond.op.Verb.Kind() != changed.kind || !c.stillHolds(changed, cond) {
 				woken = append(woken, cond.wait.who)
 			}
 		}
@@ -166,6 +179,14 @@ func (c *call) wakeTransactions(changed *object) {
 		c.output = proto.Output{Code: machine.OK}
 		c.emit(who, &c.output, "")
 	}
+}
+
+// stillHolds is holds for the condition of a wait, which has held before c.op.
+func (c *call) stillHolds(changed *object, cond *condition) bool {
+	if x, ok := changed.stateMachine.(*tupleSpace); ok {
+		return x.StillAnswers(&c.recordEffects, &cond.query, cond.op.A, cond.op.Key)
+	}
+	return c.holds(changed, &cond.op)
 }
 
 func compareWhos(a, b machine.Who) int {

@@ -9,9 +9,12 @@ import (
 )
 
 // tupleSpace adapts tuples.Space to stateMachine.
-type tupleSpace struct{ tuples.Space }
+type tupleSpace struct {
+	tuples.Space
+	written int // entries since settle
+}
 
-func newTupleSpace(_, floor uint64) stateMachine { return &tupleSpace{*tuples.New(floor)} }
+func newTupleSpace(_, floor uint64) stateMachine { return &tupleSpace{Space: *tuples.New(floor)} }
 
 func (x *tupleSpace) apply(c *call) {
 	o, out, who := &c.op, &c.recordEffects, c.who()
@@ -19,7 +22,9 @@ func (x *tupleSpace) apply(c *call) {
 
 	switch o.Verb {
 	case proto.VerbSpaceWrite:
+		room := x.Room()
 		x.Write(out, who, o.Val, c.now)
+		x.written += room - x.Room()
 	case proto.VerbSpaceFind, proto.VerbSpaceWatch:
 		x.applyQuery(c)
 	case proto.VerbSpaceRemove:
@@ -44,13 +49,22 @@ func (x *tupleSpace) apply(c *call) {
 	}
 
 	if !c.isStep {
-		x.Settle(out, c.now)
+		x.settle(c)
 	}
+}
+
+// settle ends an operation, or the steps of a transaction.
+func (x *tupleSpace) settle(c *call) {
+	if x.written > 0 && c.sweeps() {
+		x.Sweep(&c.recordEffects, c.now, 2*x.written)
+	}
+	x.written = 0
+	x.Settle(&c.recordEffects, c.now)
 }
 
 func (x *tupleSpace) applyQuery(c *call) {
 	var q tuples.Query
-	switch valid := q.Parse(c.op.Val); {
+	switch valid := c.parseQuery(&q, c.op.Val); {
 	case valid && c.op.Verb == proto.VerbSpaceWatch:
 		x.Watch(&c.recordEffects, c.who(), q.Pattern)
 	case valid && (c.op.A != 0 || q.Mode == tuples.Read || q.Mode == tuples.Count): // A decides whether it may bypass the log
@@ -58,6 +72,18 @@ func (x *tupleSpace) applyQuery(c *call) {
 	default:
 		c.invalid()
 	}
+}
+
+// readsLeniently reports whether patterns are lenient, which older hubs do not know.
+func (s *State) readsLeniently() bool { return s.level >= proto.LevelHistory || s.cfg.Deliver != nil }
+
+// parseQuery parses a query as this ledger understands it, and reports whether it is valid.
+func (s *State) parseQuery(q *tuples.Query, encoded []byte) bool {
+	valid := q.Parse(encoded)
+	if s.readsLeniently() {
+		q.SetLenient()
+	}
+	return valid
 }
 
 func (x *tupleSpace) abandon(c *call, who machine.Who) { x.Abandon(&c.recordEffects, who) }
@@ -74,14 +100,22 @@ func (x *tupleSpace) floor() uint64   { return x.Revision() }
 func (x *tupleSpace) due() int64      { return x.Due() }
 
 func (x *tupleSpace) tick(c *call) {
-	x.Tick(&c.recordEffects, c.now)
+	if c.sweeps() {
+		x.Sweep(&c.recordEffects, c.now, c.share)
+	} else {
+		x.Tick(&c.recordEffects, c.now)
+	}
 	x.Settle(&c.recordEffects, c.now)
 }
 
 func (x *tupleSpace) elements() int                   { return x.Info().Entries }
 func (x *tupleSpace) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
 func (x *tupleSpace) thaw(part []byte) error          { return x.Thaw(part) }
-func (x *tupleSpace) thawed() error                   { return nil }
+
+func (x *tupleSpace) thawed() error {
+	x.Thawed()
+	return nil
+}
 
 // Browse implements proto.Browser. The number of an entry is its ID.
 func (x *tupleSpace) Browse(cursor uint64, visit func(key string, number uint64, v Value) bool) (next uint64) {

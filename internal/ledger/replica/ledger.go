@@ -32,6 +32,7 @@
 //   - snapshot.go: writing and restoring snapshots, and purging the log
 //   - record.go: the format of records, and which of them count
 //   - level.go: feature levels in records and beats
+//   - gate.go: entries of which the writer puts off a part
 //   - room.go: waiting for a State whose disk is full
 //   - beat.go: heartbeats between replicas
 //   - reader.go: a second State that has only what is stored
@@ -166,6 +167,9 @@ type Config struct {
 	// Level is called like a method of the State, and returns the feature level that it has reached.
 	// Nil means none.
 	Level func() uint8
+
+	// Gate is usually the State itself. Nil means that the writer applies every entry at once.
+	Gate Gate
 
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
 	purgeStep int           // zero: the constant

@@ -28,6 +28,8 @@ type writerState struct {
 	tickNow  int64     // of the last tick
 	due      *time.Timer
 
+	lastResumed bool // the last round was a resumedRound
+
 	snapshot        *snapshotWriter // the snapshot that is being written
 	nextSnapshotAt  uint64          // no snapshot begins before this tick
 	roundSincePiece bool
@@ -244,6 +246,7 @@ func (l *Ledger) stepWriter(ticked bool) error {
 	if l.noRoom {
 		return l.yieldToStandby()
 	}
+	l.prepare()
 	l.scheduleTick()
 	if leaving && len(l.inFlight) == 0 && l.unreleased.Load() == 0 && l.nothingPending() {
 		l.updateStats(false)
@@ -334,9 +337,10 @@ func (l *Ledger) sendNext() bool {
 	now := max(l.lastNow, l.beganNow+time.Since(l.began).Milliseconds())
 	due := l.nextDue()
 	tick := due != 0 && due <= now && now > l.tickNow
+	c := l.resumedRound()
+	l.lastResumed = c != nil
 	l.submitMu.Lock()
-	var c *pendingRound
-	if len(l.pending) > 0 && (tick || !l.shouldBatch()) {
+	if c == nil && len(l.pending) > 0 && (tick || !l.shouldBatch()) {
 		c = l.pending[0]
 		l.pending[0] = nil
 		l.pending = l.pending[1:]
@@ -360,7 +364,7 @@ func (l *Ledger) sendNext() bool {
 		l.cfg.State.Apply(now, nil)
 	}
 	l.lastNow, l.roundSincePiece = now, true
-	eachEntry(c.buf[headLen+1:], func(e []byte) bool { l.cfg.State.Apply(now, e); return true })
+	c.buf = l.applyRound(now, c.buf)
 	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, release: l.cfg.State.Cut()})
 
 	if l.snapshotDue() {

@@ -65,6 +65,7 @@
 //	schedules.go            tasks that are submitted by the clock
 //	trace.go                the trace context of a task
 //	timers.go               delays and deadlines
+//	sweep.go                the same in slices, between which other operations come
 //	retention.go            keeping and forgetting ended tasks
 //	limits.go               the limits of an executor
 //	dispatcher.go           choosing the next task and its worker
@@ -129,6 +130,7 @@ type Machine[V any] struct {
 	scheduleTime int64 // when fireSchedules is wanted next; 0: never
 
 	observed bool // see ObserveMoves
+	sweeping
 
 	frozen  *Frozen[V]  // the snapshot that is being written; nil: none
 	thawing *thawing[V] // the snapshot that is being read, until Thawed; nil: none
@@ -196,6 +198,9 @@ func (m *Machine[V]) leaseReady(out *Out[V]) {
 	if m.paused != "" {
 		m.dispatch.stopWaitingForRate()
 		return
+	}
+	if m.sweeps && m.hasOverdueTimer() {
+		return // a ready task may be past its deadline, or behind one whose delay is over
 	}
 
 	for t, worker := m.dispatch.leaseNext(); t != nil; t, worker = m.dispatch.leaseNext() {

@@ -103,8 +103,11 @@ func (m *Machine[V]) Tick(out *Out[V], now int64) {
 	for ; left > 0 && len(m.timers) > 0 && m.timers[0].at <= m.now; left-- {
 		m.fireTimer(out, m.timers.pop())
 	}
-	left -= m.dispatch.tick(left)
+	m.finishTick(out, left-m.dispatch.tick(left))
+}
 
+// finishTick does what is due apart from timers. It forgets at most left tasks and batches.
+func (m *Machine[V]) finishTick(out *Out[V], left int) {
 	expired := func(endedAt int64) bool { return addTime(endedAt, m.limits.retain()) <= m.now }
 	for ; left > 0 && m.retained.first != nil && expired(m.retained.first.Since); left-- {
 		m.forgetEnded(m.retained.first)

@@ -46,7 +46,7 @@ func (s *Space) removeClaim(c *claim) {
 // giveBack ends a claim. Its entry is visible at its old place, unless it has expired meanwhile.
 func (s *Space) giveBack(out *Out, c *claim, now int64) {
 	s.removeClaim(c)
-	if c.entry.expires != 0 && c.entry.expires <= now {
+	if c.entry.isOverdue(now) {
 		s.notify(out, Expired, c.entry, nil, now)
 		return
 	}

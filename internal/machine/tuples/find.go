@@ -2,6 +2,7 @@ package tuples
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -17,24 +18,27 @@ const Truncated = 1
 //   - Refused with Aux machine.Empty: there are fewer than q.Min matches, and the caller does not wait.
 //   - Invalid with Aux Truncated: q.Min matches do not fit into an answer. Nothing is changed.
 func (s *Space) Find(out *Out, who machine.Who, q *Query, wait bool, now int64) {
-	missing := s.answer(out, who, q, now)
+	missing := s.answer(out, who, q, nil, now)
 	switch {
 	case missing == 0:
 	case wait && who.Req != 0 && q.Mode != Reserve && q.Mode != Count:
-		s.waiters.add(&listener{who: who, query: *q, missing: missing})
+		w := &listener{who: who, query: *q, missing: missing}
+		s.waiters.add(w)
+		s.noteMatches(w, nil)
 	default:
 		out.Add(machine.Effect[[]byte]{To: who, Code: machine.Refused, Aux: machine.Empty})
 	}
 }
 
-// answer answers a query if it has enough matches. Otherwise it returns how many are missing.
-func (s *Space) answer(out *Out, who machine.Who, q *Query, now int64) (missing int) {
+// answer answers a query if it has enough matches. Otherwise it returns how many are missing. among is
+// as for eachMatch.
+func (s *Space) answer(out *Out, who machine.Who, q *Query, among *index, now int64) (missing int) {
 	if q.Mode == Count {
 		out.Emit(who, machine.OK, uint64(s.count(q)))
 		return 0
 	}
 
-	found, truncated := s.collect(q)
+	found, truncated := s.collect(q, among)
 	defer clear(found)
 	answer := machine.Effect[[]byte]{To: who, Code: machine.OK, Num: uint64(len(found))}
 	if truncated {
@@ -76,20 +80,24 @@ func (s *Space) answer(out *Out, who machine.Who, q *Query, now int64) (missing 
 }
 
 func (s *Space) count(q *Query) (n int) {
-	if len(q.Terms)+len(q.Only)+len(q.Except) == 0 {
+	if q.selectsAll() {
 		return s.entries.len
 	}
-	s.eachMatch(q, func(*entry) bool { n++; return true })
+	if r := s.searchOf(q); r != nil {
+		s.advance(r, math.MaxInt64)
+		return r.found
+	}
+	s.eachMatch(q, nil, func(*entry) bool { n++; return true })
 	return n
 }
 
 // collect returns the matches that answer a query. They are valid until the next call.
-func (s *Space) collect(q *Query) (found []*entry, truncated bool) {
+func (s *Space) collect(q *Query, among *index) (found []*entry, truncated bool) {
 	found = s.found[:0]
 	var stolen *entry
 	size := 0
 
-	s.eachMatch(q, func(e *entry) bool {
+	s.eachMatch(q, among, func(e *entry) bool {
 		if q.Mode == Reserve && s.isReserved(e.id) {
 			if stolen == nil {
 				stolen = e
@@ -117,8 +125,12 @@ func (s *Space) Answers(q *Query, n uint64, versions []byte) bool {
 	if q.Mode == Count {
 		return uint64(s.count(q)) == n
 	}
+	return s.findsVersions(q, nil, n, versions)
+}
 
-	found, truncated := s.collect(q)
+// findsVersions is Answers for a query that does not count. among is as for eachMatch.
+func (s *Space) findsVersions(q *Query, among *index, n uint64, versions []byte) bool {
+	found, truncated := s.collect(q, among)
 	defer clear(found)
 	var room [20]byte
 	for _, e := range found {
@@ -163,7 +175,7 @@ func (s *Space) unreserve(out *Out, ends func(reservation) bool) {
 		}
 		delete(s.reserved, id)
 		if e := s.byID(id); e != nil {
-			out.touched = append(out.touched, e)
+			out.touched = append(out.touched, touch{e, 0})
 		}
 	}
 }

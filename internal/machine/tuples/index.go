@@ -1,6 +1,9 @@
 package tuples
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // MaxIndexes is how many indexes a space keeps. Patterns of further shapes visit every entry.
 const MaxIndexes = 16
@@ -12,13 +15,21 @@ const minIndexed = 16
 //
 // Indexes are not replicated state: a query has the same answer with and without one. The first query
 // of a shape builds its index, and an index goes when keeping it has cost more than building it again.
+//
+// An index is built by ID, while the space keeps changing. Later writes go into it at once, so the
+// building ends however fast they come.
 type index struct {
 	equal   shape
 	order   Field
 	ordered bool
 	items   sorted
 	cost    int // entries that were handled for its sake since its last query
+
+	gapFrom, gapTo uint64 // the IDs that it lacks so far, without gapTo
 }
+
+func (x *index) isComplete() bool      { return x.gapFrom == x.gapTo }
+func (x *index) covers(id uint64) bool { return id < x.gapFrom || id >= x.gapTo }
 
 func newIndex(p *Pattern) *index {
 	x := &index{equal: shapeOf(p.equalities())}
@@ -46,67 +57,91 @@ func (x *index) itemOf(e *entry) (it item, ok bool) {
 	return it, ok
 }
 
-// indexFor returns a list in which the matches of a pattern are adjacent and in their order.
-func (s *Space) indexFor(p *Pattern) *sorted {
+// addTo adds an entry to an index, if it belongs there.
+func (s *Space) addTo(x *index, e *entry) {
+	s.work += indexWork(e)
+	if it, ok := x.itemOf(e); ok {
+		x.items.add(it)
+	}
+}
+
+// indexFor returns the index in which the matches of a pattern are adjacent and in their order. It may
+// be incomplete. It is nil if the pattern needs none, or the space keeps none for it.
+func (s *Space) indexFor(p *Pattern) *index {
+	if len(p.equalities()) == 0 && p.orderTerm() == nil {
+		return nil
+	}
 	for _, x := range s.indexes {
 		if x.serves(p) {
 			x.cost = 0
-			return &x.items
+			return x
 		}
 	}
-
-	// The scan that follows is what the other indexes cost if there is no room for this one.
-	if len(s.indexes) == MaxIndexes {
-		s.ageIndexes(s.entries.len)
-	}
-
-	keep := s.entries.len > minIndexed && len(s.indexes) < MaxIndexes
-	if !keep && p.orderTerm() == nil {
-		return &s.entries
+	if s.entries.len <= minIndexed || len(s.indexes) == MaxIndexes {
+		return nil
 	}
 
 	x := newIndex(p)
-	var items []item
-	if keep {
-		items = make([]item, 0, s.entries.len)
+	x.gapTo = s.revision + 1
+	s.indexes = append(s.indexes, x)
+	return x
+}
+
+// noteScan records that a query visits every entry. That is what the indexes cost if they leave no room
+// for another one.
+func (s *Space) noteScan(p *Pattern) {
+	if len(s.indexes) == MaxIndexes && (len(p.equalities()) > 0 || p.orderTerm() != nil) {
+		s.ageIndexes(s.entries.len)
 	}
-	s.entries.ascend(item{}, func(it *item) bool {
-		if indexed, ok := x.itemOf(it.entry); ok && (keep || p.Matches(it.entry.data)) {
-			items = append(items, indexed)
+}
+
+// build adds the entries that an index lacks, until it is complete or Work reaches the limit.
+func (s *Space) build(x *index, limit int64) {
+	if x.isComplete() {
+		return
+	}
+
+	next := x.gapTo
+	s.entries.ascend(item{id: x.gapFrom}, func(it *item) bool {
+		if it.id >= x.gapTo || s.work >= limit {
+			next = min(it.id, x.gapTo)
+			return false
 		}
+		s.addTo(x, it.entry)
 		return true
 	})
-
-	slices.SortFunc(items, compareItems)
-	for _, it := range items {
-		x.items.add(it)
-	}
-	if keep {
-		s.indexes = append(s.indexes, x)
-	}
-	return &x.items
+	x.gapFrom = next
 }
 
 // link makes an entry visible.
 func (s *Space) link(e *entry) {
+	s.frozen.markChanged(e.id)
 	s.entries.add(item{id: e.id, entry: e})
 	s.bytes += int64(len(e.data))
+	s.work += visitWork
 	if e.expires != 0 {
 		s.expiries.add(item{major: uint64(e.expires), id: e.id, entry: e})
 	}
 
 	for _, x := range s.indexes {
-		if it, ok := x.itemOf(e); ok {
-			x.items.add(it)
+		if x.covers(e.id) {
+			s.addTo(x, e)
+		}
+	}
+	for _, r := range s.searches {
+		if s.work += matchWork(&r.query, e); r.hasPassed(e) {
+			r.add(e)
 		}
 	}
 }
 
 // unlink undoes link.
 func (s *Space) unlink(e *entry) {
+	s.frozen.save(e)
 	e.unlinked = true
 	s.entries.remove(item{id: e.id})
 	s.bytes -= int64(len(e.data))
+	s.work += visitWork
 	if e.expires != 0 {
 		s.expiries.remove(item{major: uint64(e.expires), id: e.id})
 	}
@@ -115,8 +150,17 @@ func (s *Space) unlink(e *entry) {
 	}
 
 	for _, x := range s.indexes {
+		if !x.covers(e.id) {
+			continue
+		}
+		s.work += indexWork(e)
 		if it, ok := x.itemOf(e); ok {
 			x.items.remove(it)
+		}
+	}
+	for _, r := range s.searches {
+		if s.work += matchWork(&r.query, e); r.hasPassed(e) {
+			r.remove(e)
 		}
 	}
 	if len(s.indexes) > 0 {
@@ -124,11 +168,12 @@ func (s *Space) unlink(e *entry) {
 	}
 }
 
-// ageIndexes adds to the cost of each index, and drops those that are not worth theirs.
+// ageIndexes adds to the cost of each index, and drops those that are not worth theirs. An index stays
+// while a search goes through it.
 func (s *Space) ageIndexes(cost int) {
 	s.indexes = slices.DeleteFunc(s.indexes, func(x *index) bool {
 		x.cost += cost
-		return x.cost > 4*s.entries.len+4096
+		return x.cost > 4*s.entries.len+4096 && !slices.ContainsFunc(s.searches, func(r *search) bool { return r.source == x })
 	})
 }
 
@@ -143,33 +188,55 @@ func (s *Space) byID(id uint64) (e *entry) {
 	return e
 }
 
-// eachMatch calls visit for the matches of a query, in their order, until visit returns false.
-func (s *Space) eachMatch(q *Query, visit func(*entry) bool) {
-	try := func(e *entry) bool {
-		_, excepted := slices.BinarySearch(q.Except, e.id)
-		return excepted || !q.Matches(e.data) || visit(e)
-	}
+// eachMatch calls visit for the matches of a query, in their order, until visit returns false. If among is
+// not nil, it is an index of the only entries that can match.
+//
+// Unless Prepare has accepted the query, eachMatch may have to visit every entry.
+func (s *Space) eachMatch(q *Query, among *index, visit func(*entry) bool) {
 	if len(q.Only) > 0 {
-		s.eachListed(q, try)
+		s.eachListed(q, func(e *entry) bool { return !q.accepts(e) || visit(e) })
 		return
 	}
 
-	list, from, order := &s.entries, item{key: q.After.Key, id: q.After.ID + 1}, q.orderTerm()
-	if equalities := q.equalities(); len(equalities) > 0 || order != nil {
-		if list = s.indexFor(&q.Pattern); list != &s.entries {
-			from.major = hashTerms(equalities)
+	x := among
+	if x == nil {
+		if r := s.searchOf(q); r != nil {
+			s.eachFound(r, visit)
+			return
+		}
+		if x = s.indexFor(&q.Pattern); x != nil {
+			s.build(x, math.MaxInt64)
+		} else {
+			s.noteScan(&q.Pattern)
 		}
 	}
-	switch {
-	case order == nil:
-		from.key = ""
-	case from.key < order.From:
-		from.key, from.id = order.From, 0
+
+	if x == nil && q.orderTerm() != nil {
+		r := newSearch(q, nil)
+		r.countsOnly = false
+		s.eachFound(&r, visit)
+		return
+	}
+	s.eachCandidate(q, x, q.start(), func(it *item) bool { return it.entry.unlinked || !q.accepts(it.entry) || visit(it.entry) })
+}
+
+// eachCandidate calls visit for the items of an index that may match a query, from a key and an ID on,
+// until visit returns false. Without an index, the candidates are all entries by their IDs.
+func (s *Space) eachCandidate(q *Query, x *index, from item, visit func(*item) bool) {
+	list, end := &s.entries, ""
+	if x != nil {
+		list, from.major = &x.items, hashTerms(q.equalities())
+		if order := q.orderTerm(); order != nil {
+			end = order.To
+		}
 	}
 
 	list.ascend(from, func(it *item) bool {
-		beyond := it.major != from.major || order != nil && order.To != "" && it.key >= order.To
-		return !beyond && try(it.entry)
+		if it.major != from.major || end != "" && it.key >= end {
+			return false
+		}
+		s.work += matchWork(q, it.entry)
+		return visit(it)
 	})
 }
 

@@ -80,6 +80,19 @@ func appendNumberKey(b []byte, value string) ([]byte, bool) {
 	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(b, ordered), uint16(excess+1<<15)), true
 }
 
+// BetweenFloats returns the key of an integer for a comparison with float64 values. Their JSON has rounded
+// digits, which may be on the other side of an integer that is next to them.
+func BetweenFloats(key string) string {
+	const none = "\x80\x00"
+	switch nearest, excess := key[:8], key[8:]; {
+	case excess < none:
+		return nearest + "\x00\x00"
+	case excess > none:
+		return nearest + "\xff\xff"
+	}
+	return key
+}
+
 // parseInteger reads digits with an optional sign. The empty text is 0.
 func parseInteger(text string) (magnitude uint64, negative, ok bool) {
 	if negative = len(text) > 1 && text[0] == '-'; negative {
@@ -104,7 +117,11 @@ func appendTimeKey(b []byte, value string) ([]byte, bool) {
 			return b, false
 		}
 	}
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, uint64(t.Unix())^1<<63), uint32(t.Nanosecond())), true
+	return appendInstant(b, t), true
+}
+
+func appendInstant(b []byte, t time.Time) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, uint64(t.Unix())^1<<63), uint32(t.Nanosecond()))
 }
 
 // LengthKey returns the key of an array or object with n children.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -84,9 +85,69 @@ func TestSorted_AgreesWithASlice(t *testing.T) {
 		if i%100 == 0 {
 			var got []uint64
 			list.ascend(item{id: id}, func(it *item) bool { got = append(got, it.id); return true })
-			if at, _ := slices.BinarySearch(want, id); !slices.Equal(got, want[at:]) || len(list.blocks) > 2+len(want)/8 {
-				t.Fatalf("step %d: %d items from %d on, want %d; in %d blocks", i, len(got), id, len(want)-at, len(list.blocks))
+			if at, _ := slices.BinarySearch(want, id); !slices.Equal(got, want[at:]) || len(list.front.blocks) > 2+len(want)/8 {
+				t.Fatalf("step %d: %d items from %d on, want %d; in %d blocks", i, len(got), id, len(want)-at, len(list.front.blocks))
 			}
+		}
+	}
+}
+
+// With enough items for many segments, the list keeps its order, and no segment grows beyond its limit.
+func TestSorted_ManySegments(t *testing.T) {
+	const count = 60_000
+	r := rand.New(rand.NewPCG(3, 4))
+	var list sorted
+	has := make([]bool, count)
+	check := func() {
+		t.Helper()
+		from := r.IntN(count)
+		var got, want []uint64
+		list.ascend(item{id: uint64(from)}, func(it *item) bool { got = append(got, it.id); return true })
+		for id := from; id < count; id++ {
+			if has[id] {
+				want = append(want, uint64(id))
+			}
+		}
+		tooLarge := slices.ContainsFunc(list.later, func(s laterSegment) bool { return len(s.blocks) >= maxBlocks })
+		if !slices.Equal(got, want) || tooLarge || list.len > 0 && list.first().id != uint64(slices.Index(has, true)) {
+			t.Fatalf("%d items from %d on, want %d; a segment is too large: %v", len(got), from, len(want), tooLarge)
+		}
+	}
+	toggle := func(ids []int) {
+		for i, id := range ids {
+			if has[id] = !has[id]; has[id] {
+				list.add(item{id: uint64(id)})
+			} else {
+				list.remove(item{id: uint64(id)})
+			}
+			if i%5000 == 0 {
+				check()
+			}
+		}
+	}
+
+	toggle(r.Perm(count))
+	if len(list.later) < 3 {
+		t.Fatalf("only %d segments", len(list.later)+1)
+	}
+	ids := slices.Sorted(slices.Values(r.Perm(count)))
+	toggle(ids[count/2:]) // empties the last segments
+	toggle(ids[:count/4]) // and the first ones
+	toggle(r.Perm(count))
+	check()
+}
+
+func TestLookupDotted(t *testing.T) {
+	const data = `{"a.b": {"c": 1, "d.e": [{"f.g": 2}]}, "a": {"b": {"x": 3}, "b.n": null}, "H.i": 4, "": {"": 5}}`
+	for path, want := range map[string]string{
+		"a.b.c": "1", "a.b.d.e.0.f.g": "2", "a.b.x": "3", "h.i": "4", "a.b.n": "", "a.b.d": "", "a.b.c.d": "", "a.b.d.e.1.f": "",
+	} {
+		f := Field{Path: strings.ReplaceAll(path, ".", PathSeparator), FoldCase: true, lenient: true}
+		if got := f.valueIn(data); got != want {
+			t.Errorf("%s is %q, want %q", path, got, want)
+		}
+		for n := range len(data) { // what is cut off must not panic
+			f.valueIn(data[:n])
 		}
 	}
 }

@@ -13,8 +13,9 @@ type listener struct {
 	who   machine.Who
 	query Query
 
-	missing int    // of a waiter: at least so many entries must arrive before its query is worth a try
-	changes uint64 // of a watcher: how many it was sent
+	missing int      // of a waiter: at least so many entries must arrive before its query is worth a try
+	matched []uint64 // of a waiter for several entries: IDs that include all its matches; not part of snapshots
+	changes uint64   // of a watcher: how many it was sent
 
 	number     uint64 // grows in the order of arrival
 	group      *group
@@ -27,6 +28,8 @@ type listeners struct {
 	byWho  map[machine.Who]*listener
 	groups []*group
 	last   uint64
+
+	forSeveral int // how many have a query whose Min is above 1
 }
 
 type group struct {
@@ -43,6 +46,9 @@ func (ls *listeners) add(l *listener) {
 	ls.remove(l.who)
 	ls.last++
 	ls.byWho[l.who], l.number = l, ls.last
+	if l.query.Min > 1 {
+		ls.forSeveral++
+	}
 
 	equalities := l.query.equalities()
 	i := slices.IndexFunc(ls.groups, func(g *group) bool { return g.shape.is(equalities) })
@@ -67,6 +73,9 @@ func (ls *listeners) remove(who machine.Who) bool {
 		return false
 	}
 	delete(ls.byWho, who)
+	if l.query.Min > 1 {
+		ls.forSeveral--
+	}
 
 	hash := hashTerms(l.query.equalities())
 	switch first := l.group.lines[hash]; {
@@ -150,8 +159,11 @@ func (s *Space) Settle(out *Out, now int64) {
 		w := c.at
 		c.at = w.next
 		if w.countArrivals(c.arrivals); w.missing == 0 {
-			if w.missing = s.answer(out, w.who, &w.query, now); w.missing == 0 {
+			among := s.candidatesOf(w, c.arrivals)
+			if w.missing = s.answer(out, w.who, &w.query, among, now); w.missing == 0 {
 				s.waiters.remove(w.who)
+			} else {
+				s.noteMatches(w, among)
 			}
 		}
 
@@ -164,7 +176,7 @@ func (s *Space) Settle(out *Out, now int64) {
 	clear(s.fresh)
 	clear(s.arrivals)
 	clear(s.cursors)
-	s.fresh = s.fresh[:0]
+	s.fresh, s.freshIndexes = s.fresh[:0], nil
 }
 
 // countArrivals subtracts those that match from what a waiter misses.
@@ -172,6 +184,9 @@ func (l *listener) countArrivals(arrivals []arrival) {
 	for i := 0; i < len(arrivals) && l.missing > 0; i++ {
 		if e := arrivals[i].entry; !e.unlinked && l.query.selects(e) {
 			l.missing--
+			if l.query.Min > 1 {
+				l.matched = append(l.matched, e.id)
+			}
 		}
 	}
 }
@@ -224,9 +239,17 @@ func (s *Space) Unwatch(who machine.Who) { s.watchers.remove(who) }
 
 // notify sends a change to the watchers. old is what a replaced entry was before, and otherwise nil.
 func (s *Space) notify(out *Out, why Change, e, old *entry, now int64) {
-	if out.touched = append(out.touched, e); old != nil {
-		out.touched = append(out.touched, old)
+	growth := 0 // for an entry that was claimed, and so has been hidden before
+	switch {
+	case why <= Replaced:
+		growth = 1
+	case why == Claimed || e.unlinked:
+		growth = -1
 	}
+	if out.touched = append(out.touched, touch{e, growth}); old != nil {
+		out.touched = append(out.touched, touch{old, -1})
+	}
+
 	if s.watchers.len() == 0 {
 		return
 	}

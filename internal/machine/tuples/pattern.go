@@ -17,6 +17,7 @@ type Field struct {
 	Type     Type
 	FoldCase bool   // a name matches in any case, as it does when Go decodes a struct
 	Zero     string // the JSON of the zero value, if that is not the one of the Type
+	lenient  bool   // see Pattern.SetLenient
 }
 
 // A Term is a condition on one field. From and To are keys: see AppendKey.
@@ -71,6 +72,7 @@ func (p *Pattern) Normalize() {
 		return 0
 	})
 	p.Terms = joined
+	p.SetLenient()
 }
 
 // Matches reports whether the terms hold for the JSON of an entry.
@@ -78,12 +80,12 @@ func (p *Pattern) Matches(data string) bool {
 	var room [64]byte
 	for i := range p.Terms {
 		t := &p.Terms[i]
-		value := lookup(data, t.Path, t.FoldCase)
+		value := t.valueIn(data)
 		if value == "" && !t.OrZero && t.Type != Null {
 			return false
 		}
 
-		key, ok := AppendKey(room[:0], t.Type, cmp.Or(value, t.Zero))
+		key, ok := t.appendKeyOf(room[:0], value)
 		switch {
 		case !ok, t.Equal && string(key) != t.From:
 			return false
@@ -133,7 +135,25 @@ func (p *Pattern) equalities() []Term {
 
 // appendKey appends the key of the field in the JSON of an entry.
 func (f *Field) appendKey(b []byte, data string) ([]byte, bool) {
-	return AppendKey(b, f.Type, cmp.Or(lookup(data, f.Path, f.FoldCase), f.Zero))
+	return f.appendKeyOf(b, f.valueIn(data))
+}
+
+// valueIn returns the JSON of the field in an entry, or "" if it is missing or null.
+func (f *Field) valueIn(data string) string {
+	value := lookup(data, f.Path, f.FoldCase)
+	if value == "" && f.lenient {
+		return lookupDotted(data, f.Path, f.FoldCase)
+	}
+	return value
+}
+
+// appendKeyOf appends the key of a result of valueIn.
+func (f *Field) appendKeyOf(b []byte, value string) ([]byte, bool) {
+	key, ok := AppendKey(b, f.Type, cmp.Or(value, f.Zero))
+	if !ok && f.lenient && f.Type == Time {
+		return appendLenientTimeKey(b, value)
+	}
+	return key, ok
 }
 
 // A shape is the fields that a pattern compares for equality.
@@ -187,6 +207,7 @@ const (
 	flagEqual = 1 << iota
 	flagOrZero
 	flagFoldCase
+	flagLenient
 )
 
 func flagIf(set bool, flag byte) byte {
@@ -196,11 +217,12 @@ func flagIf(set bool, flag byte) byte {
 	return 0
 }
 
-func (p *Pattern) appendBinary(b []byte) []byte {
+// appendBinary appends the pattern. lenient is flagLenient, or 0 to leave that flag out.
+func (p *Pattern) appendBinary(b []byte, lenient byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(p.Terms)))
 	for i := range p.Terms {
 		t := &p.Terms[i]
-		b = append(b, byte(t.Type), flagIf(t.Equal, flagEqual)|flagIf(t.OrZero, flagOrZero)|flagIf(t.FoldCase, flagFoldCase))
+		b = append(b, byte(t.Type), flagIf(t.Equal, flagEqual)|flagIf(t.OrZero, flagOrZero)|flagIf(t.FoldCase, flagFoldCase)|flagIf(t.lenient, lenient))
 		for _, text := range [...]string{t.Path, t.Zero, t.From, t.To} {
 			b = binenc.AppendBytes(b, text)
 		}
@@ -218,15 +240,17 @@ func AppendVersion(b []byte, v Version) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, v.ID), v.Revision)
 }
 
-func (p *Pattern) read(r *binenc.Reader) {
+// read reads what appendBinary has appended with the same value of lenient.
+func (p *Pattern) read(r *binenc.Reader, lenient byte) {
 	if n := r.Uint(MaxTerms); n > 0 {
 		p.Terms = make([]Term, n)
 	}
 	for i := range p.Terms {
 		t := &p.Terms[i]
 		t.Type = Type(r.Uint(uint64(typeEnd - 1)))
-		flags := r.Flags(flagEqual | flagOrZero | flagFoldCase)
+		flags := r.Flags(flagEqual | flagOrZero | flagFoldCase | lenient)
 		t.Equal, t.OrZero, t.FoldCase = flags&flagEqual != 0, flags&flagOrZero != 0, flags&flagFoldCase != 0
+		t.lenient = flags&flagLenient != 0
 		t.Path, t.Zero, t.From, t.To = r.Text(), r.Text(), r.Text(), r.Text()
 	}
 

@@ -34,6 +34,26 @@ type Query struct {
 	Except []uint64 // IDs that do not match, in ascending order
 }
 
+// selectsAll reports whether every entry is a match.
+func (q *Query) selectsAll() bool { return len(q.Terms)+len(q.Only)+len(q.Except) == 0 }
+
+// accepts reports whether the terms hold for an entry that is not excepted.
+func (q *Query) accepts(e *entry) bool {
+	_, excepted := slices.BinarySearch(q.Except, e.id)
+	return !excepted && q.Matches(e.data)
+}
+
+// start returns the lowest key and ID that a match can have.
+func (q *Query) start() item {
+	switch order := q.orderTerm(); {
+	case order == nil:
+		return item{id: q.After.ID + 1}
+	case q.After.Key < order.From:
+		return item{key: order.From}
+	}
+	return item{key: q.After.Key, id: q.After.ID + 1}
+}
+
 // A Position is the place of a match in the order of its pattern. The zero value is before all.
 type Position struct {
 	Key string // see Pattern.OrderKey
@@ -41,7 +61,9 @@ type Position struct {
 }
 
 // AppendBinary appends the query to b.
-func (q *Query) AppendBinary(b []byte) []byte {
+func (q *Query) AppendBinary(b []byte) []byte { return q.appendWith(b, 0) }
+
+func (q *Query) appendWith(b []byte, lenient byte) []byte {
 	b = binenc.AppendBool(append(b, byte(q.Mode)), q.Steal)
 	for _, n := range [...]uint64{uint64(q.Min), uint64(q.Max), uint64(q.Lease), q.Tx, q.After.ID, uint64(len(q.Except))} {
 		b = binary.AppendUvarint(b, n)
@@ -49,11 +71,13 @@ func (q *Query) AppendBinary(b []byte) []byte {
 	for _, id := range q.Except {
 		b = binary.AppendUvarint(b, id)
 	}
-	return q.appendBinary(binenc.AppendBytes(b, q.After.Key))
+	return q.appendBinary(binenc.AppendBytes(b, q.After.Key), lenient)
 }
 
 // Parse replaces q by a query that AppendBinary encoded, and reports whether that is valid.
-func (q *Query) Parse(b []byte) bool {
+func (q *Query) Parse(b []byte) bool { return q.parseWith(b, 0) }
+
+func (q *Query) parseWith(b []byte, lenient byte) bool {
 	r := binenc.NewReader(b)
 	*q = Query{Mode: Mode(r.Uint(uint64(modeEnd - 1))), Steal: r.Bool()}
 	q.Min, q.Max, q.Lease = int(r.Uint(MaxEntries)), int(r.Uint(MaxEntries)), int64(r.Uint(MaxLease))
@@ -62,7 +86,7 @@ func (q *Query) Parse(b []byte) bool {
 		q.Except = append(q.Except, r.Uvarint())
 	}
 	q.After.Key = r.Text()
-	q.read(&r)
+	q.read(&r, lenient)
 	return r.End() && q.Min <= q.Max && q.Max > 0 && slices.IsSorted(q.Except)
 }
 

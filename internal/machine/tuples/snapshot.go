@@ -58,7 +58,7 @@ func (ls *listeners) appendBinary(b []byte) []byte {
 	for _, l := range ls.inOrder() {
 		b = binary.AppendUvarint(machine.AppendWho(b, l.who), l.changes)
 		b = binary.AppendUvarint(b, uint64(l.missing))
-		b = binenc.AppendBytes(b, l.query.AppendBinary(nil))
+		b = binenc.AppendBytes(b, l.query.appendWith(nil, flagLenient))
 	}
 	return b
 }
@@ -66,7 +66,7 @@ func (ls *listeners) appendBinary(b []byte) []byte {
 func (ls *listeners) read(r *binenc.Reader) {
 	for range r.Count(4) {
 		l := &listener{who: machine.ReadWho(r), changes: r.Uvarint(), missing: int(r.Uint(MaxEntries))}
-		if !l.query.Parse(r.Bytes()) {
+		if !l.query.parseWith(r.Bytes(), flagLenient) {
 			r.Fail()
 			return
 		}
@@ -105,43 +105,89 @@ func (s *Space) Restore(b []byte) error {
 		return machine.ErrMalformed
 	}
 	*s = restored
+	s.Thawed()
 	return nil
 }
 
 // Frozen encodes a space as it was when Freeze was called, in parts, while the space keeps changing.
+//
+// It has no copy of the entries. Next writes them by ID, and one that leaves before its turn is written
+// at that moment.
 type Frozen struct {
-	sink    machine.Sink
-	entries []*entry // that are still to be written
+	sink       machine.Sink
+	source     *Space
+	entries    *sorted             // those of the space, or the ones that it had when it was destroyed
+	next, last uint64              // the IDs that are still to be written
+	changed    map[uint64]struct{} // the IDs among them that Next must skip
 }
 
-// Freeze writes the head, and notes a pointer to each entry. Next writes the other parts.
+// Freeze writes the head, in time proportional to the number of claims and listeners. Next writes the
+// other parts. A space can have only one open Frozen.
 func (s *Space) Freeze(sink machine.Sink) *Frozen {
 	sink.End(s.appendHead(sink.Begin()))
-
-	f := &Frozen{sink, make([]*entry, 0, s.entries.len)}
-	s.entries.ascend(item{}, func(it *item) bool {
-		f.entries = append(f.entries, it.entry)
-		return true
-	})
-	return f
+	s.frozen = &Frozen{sink: sink, source: s, entries: &s.entries, last: s.revision, changed: map[uint64]struct{}{}}
+	return s.frozen
 }
 
 // Next writes a part of about size bytes, and reports whether it was the last one.
 func (f *Frozen) Next(size int) (last bool) {
 	b := append(f.sink.Begin(), partEntries)
-	for limit := len(b) + size; len(f.entries) > 0 && len(b) <= limit; {
-		b = f.entries[0].appendBinary(b)
-		f.entries[0], f.entries = nil, f.entries[1:]
-	}
+	last = true
+	f.entries.ascend(item{id: f.next}, func(it *item) bool {
+		if it.id > f.last || size < 0 {
+			last = it.id > f.last
+			return false
+		}
+
+		before := len(b)
+		if _, skip := f.changed[it.id]; !skip {
+			b = it.entry.appendBinary(b)
+		}
+		f.next, size = it.id+1, size-max(len(b)-before, 1)
+		return true
+	})
 	f.sink.End(b)
-	return len(f.entries) == 0
+
+	if last {
+		f.Close()
+	}
+	return last
 }
 
-// Close drops the entries that are not written.
-func (f *Frozen) Close() { f.entries = nil }
+// Close detaches f from its space.
+func (f *Frozen) Close() {
+	if f.source.frozen == f {
+		f.source.frozen = nil
+	}
+}
 
-// Thaw restores one part that Freeze or Next wrote. Call it with each part in order. After an error
-// the space is unusable.
+// markChanged has Next skip an ID, and reports whether Next would have written it. f may be nil.
+func (f *Frozen) markChanged(id uint64) bool {
+	if f == nil || id < f.next || id > f.last {
+		return false
+	}
+	_, before := f.changed[id]
+	f.changed[id] = struct{}{}
+	return !before
+}
+
+// save writes an entry that is about to leave, if the snapshot still needs it. f may be nil.
+func (f *Frozen) save(e *entry) {
+	if f.markChanged(e.id) {
+		f.sink.End(e.appendBinary(append(f.sink.Begin(), partEntries)))
+	}
+}
+
+// takeOverEntries keeps the entries of a space that is about to be destroyed. f may be nil.
+func (f *Frozen) takeOverEntries() {
+	if f != nil {
+		entries := f.source.entries
+		f.entries = &entries
+	}
+}
+
+// Thaw restores one part that Freeze or Next wrote. Call it with each part in order, and then
+// call Thawed. After an error the space is unusable.
 func (s *Space) Thaw(part []byte) error {
 	r := binenc.NewReader(part)
 	switch r.Byte() {
@@ -161,4 +207,11 @@ func (s *Space) Thaw(part []byte) error {
 		return machine.ErrMalformed
 	}
 	return nil
+}
+
+// Thawed completes the space after its last part.
+func (s *Space) Thawed() {
+	for _, w := range s.waiters.byWho { // any order: there are no effects
+		s.noteMatches(w, nil)
+	}
 }

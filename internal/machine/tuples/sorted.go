@@ -31,163 +31,73 @@ func compareItems(a, b item) int {
 	return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id))
 }
 
-// sorted is a sorted list of items, in blocks. Adding at the end and removing from the front take
-// constant time; other operations two binary searches. The zero value is empty.
+// sorted is a sorted list of items. The zero value is empty.
+//
+// It consists of segments, because a new block moves all later shelves of its segment. With one segment
+// for millions of items, every 32nd addition would move megabytes.
 type sorted struct {
-	blocks []shelf // none is empty
-	spare  *block  // so that a list which is often empty does not allocate
-	len    int
+	front segment        // is empty only if the list is
+	later []laterSegment // none is empty
+	len   int
 }
 
-// A shelf is a block, and what separates it from the one before. The search for a block reads only shelves,
-// which are adjacent in memory.
-type shelf struct {
-	*block
-	low item // not above its items, and above those of the block before; without an entry
+type laterSegment struct {
+	*segment
+	low item // not above its items, and above those of the segment before; without an entry
 }
 
-const blockSize = 64
-
-// A block has the items room[from:to].
-type block struct {
-	from, to int
-	room     [blockSize]item
-}
-
-func (b *block) len() int { return b.to - b.from }
-
-// moveToFront makes room at the end.
-func (b *block) moveToFront() {
-	n := copy(b.room[:], b.room[b.from:b.to])
-	clear(b.room[n:b.to])
-	b.from, b.to = 0, n
-}
+// maxBlocks is the number of blocks at which a segment is split.
+const maxBlocks = 256
 
 // first returns the lowest item, or nil.
-func (s *sorted) first() *item {
-	if s.len == 0 {
-		return nil
-	}
-	return &s.blocks[0].room[s.blocks[0].from]
-}
+func (s *sorted) first() *item { return s.front.first() }
 
-// seek returns the place of the first item that is not before x: a block, and an index in its room.
-// That may be the end of a block. The list must not be empty.
-func (s *sorted) seek(x *item) (b, i int) {
-	if !s.first().before(x) {
-		return 0, s.blocks[0].from
+// segmentOf returns the segment in which an item belongs, and the position in s.later of the next one.
+func (s *sorted) segmentOf(x *item) (in *segment, next int) {
+	next = sort.Search(len(s.later), func(i int) bool { return x.before(&s.later[i].low) })
+	if next == 0 {
+		return &s.front, 0
 	}
-	if last := s.blocks[len(s.blocks)-1].block; last.room[last.to-1].before(x) {
-		return len(s.blocks) - 1, last.to
-	}
-
-	b = sort.Search(len(s.blocks)-1, func(b int) bool { return x.before(&s.blocks[b+1].low) })
-	in := s.blocks[b].block
-	return b, in.from + sort.Search(in.len(), func(i int) bool { return !in.room[in.from+i].before(x) })
+	return s.later[next-1].segment, next
 }
 
 // ascend calls visit for the items that are not before x, in order, until visit returns false. visit
 // must not change the list.
 func (s *sorted) ascend(x item, visit func(*item) bool) {
-	if s.len == 0 {
-		return
-	}
-
-	b, i := s.seek(&x)
-	for ; b < len(s.blocks); b++ {
-		in := s.blocks[b].block
-		for i = max(i, in.from); i < in.to; i++ {
-			if !visit(&in.room[i]) {
-				return
-			}
-		}
-		i = 0
+	in, next := s.segmentOf(&x)
+	for ; in.ascend(&x, visit) && next < len(s.later); next++ {
+		in = s.later[next].segment
 	}
 }
 
 // add adds an item that the list does not have.
 func (s *sorted) add(x item) {
-	b, i := 0, 0
-	if s.len == 0 {
-		s.addBlock(0, x)
-	} else {
-		b, i = s.seek(&x)
-	}
+	in, next := s.segmentOf(&x)
+	in.add(x)
 	s.len++
-
-	in := s.blocks[b].block
-	switch {
-	case in.to < blockSize:
-	case in.from > 0:
-		i -= in.from
-		in.moveToFront()
-	case i == blockSize && b == len(s.blocks)-1: // the end of the list: blocks that are filled in order stay full
-		in, i = s.addBlock(b+1, x), 0
-	default:
-		const half = blockSize / 2
-		upper := s.addBlock(b+1, in.room[half])
-		upper.to, in.to = copy(upper.room[:], in.room[half:]), half
-		clear(in.room[half:])
-		if i > half {
-			in, i = upper, i-half
-		}
+	if len(in.blocks) < maxBlocks {
+		return
 	}
 
-	if i < in.to {
-		copy(in.room[i+1:], in.room[i:in.to])
+	upper := &segment{blocks: slices.Clone(in.blocks[maxBlocks/2:])}
+	for _, b := range upper.blocks {
+		upper.len += b.len()
 	}
-	in.room[i] = x
-	in.to++
-}
-
-func (s *sorted) addBlock(at int, low item) *block {
-	low.entry = nil
-	in := s.spare
-	if in == nil {
-		in = &block{}
-	}
-	s.spare, s.blocks = nil, slices.Insert(s.blocks, at, shelf{in, low})
-	return in
+	in.blocks, in.len = slices.Delete(in.blocks, maxBlocks/2, len(in.blocks)), in.len-upper.len
+	s.later = slices.Insert(s.later, next, laterSegment{upper, upper.blocks[0].low})
 }
 
 // remove removes an item that the list has.
 func (s *sorted) remove(x item) {
-	b, i := s.seek(&x)
-	in := s.blocks[b].block
+	in, next := s.segmentOf(&x)
+	in.remove(x)
 	s.len--
-
-	if i > in.from {
-		copy(in.room[in.from+1:], in.room[in.from:i])
-	}
-	in.room[in.from] = item{}
-	in.from++
-
-	switch {
-	case in.len() == 0:
-		s.removeBlock(b)
-	case b > 0 && s.blocks[b-1].len()+in.len() <= blockSize/2:
-		s.mergeWithNext(b - 1)
-	case b+1 < len(s.blocks) && in.len()+s.blocks[b+1].len() <= blockSize/2:
-		s.mergeWithNext(b)
-	}
-}
-
-func (s *sorted) mergeWithNext(b int) {
-	in, next := s.blocks[b].block, s.blocks[b+1].block
-	in.moveToFront()
-	in.to += copy(in.room[in.to:], next.room[next.from:next.to])
-	clear(next.room[:])
-	s.removeBlock(b + 1)
-}
-
-// removeBlock removes a block whose room is cleared.
-func (s *sorted) removeBlock(b int) {
-	s.spare = s.blocks[b].block
-	s.spare.from, s.spare.to = 0, 0
-
-	if b == 0 && len(s.blocks) > 1 {
-		s.blocks[0], s.blocks = shelf{}, s.blocks[1:]
+	if in.len > 0 || len(s.later) == 0 {
 		return
 	}
-	s.blocks = slices.Delete(s.blocks, b, b+1)
+
+	if next == 0 {
+		s.front, next = *s.later[0].segment, 1
+	}
+	s.later = slices.Delete(s.later, next-1, next)
 }

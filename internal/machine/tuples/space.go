@@ -11,8 +11,11 @@
 //   - find.go, query.go: queries, their answers, and reservations for transactions
 //   - claims.go: entries that a session works on
 //   - listeners.go: waiting queries and watchers
-//   - pattern.go, key.go, json.go: what matches
-//   - index.go, sorted.go: how matches are found
+//   - pattern.go, key.go, json.go, lenient.go: what matches
+//   - index.go, sorted.go, segment.go: how matches are found
+//   - search.go: queries that are prepared in slices, because they visit many entries
+//   - recheck.go: queries that are asked again after a change
+//   - expiry.go: the ends of leases
 //   - snapshot.go: the encoding of the state
 package tuples
 
@@ -38,7 +41,8 @@ const (
 //   - Each write, replacement, claim and return has a new revision. An entry's ID is the revision of
 //     its write, so IDs grow in the order of writing.
 //   - After Settle, no waiting query has enough matches. So a new query cannot overtake a waiter.
-//   - An entry never changes, it is replaced by a copy. So a snapshot needs only the pointers.
+//   - An entry never changes, it is replaced by a copy.
+//   - Indexes and searches only save time: no effect and no snapshot depends on them.
 //
 // Writes do not serve waiters themselves: the later steps of a transaction would miss the entries that
 // its earlier steps have handed over.
@@ -47,7 +51,10 @@ type Space struct {
 	entries  sorted // by ID
 	expiries sorted // by the time at which they expire
 	indexes  []*index
-	bytes    int64 // of the visible entries
+	searches []*search
+	bytes    int64   // of the visible entries
+	work     int64   // see Work
+	frozen   *Frozen // the snapshot in progress, or nil
 
 	claims    map[uint64]*claim // by the entry's ID
 	claimEnds sorted            // by the end of their leases
@@ -55,7 +62,8 @@ type Space struct {
 
 	waiters, watchers listeners
 
-	fresh []*entry // that have become visible since Settle
+	fresh        []*entry // that have become visible since Settle
+	freshIndexes []*index // of fresh; only during Settle
 
 	// Scratch.
 	found    []*entry
@@ -103,12 +111,18 @@ func endOf(lease, now int64) int64 {
 type Out struct {
 	machine.Out[[]byte]
 	values  []byte
-	touched []*entry // that have come, gone or lost a reservation; in any order
+	touched []touch // in any order
+}
+
+// A touch is an entry that has come, gone or lost a reservation.
+type touch struct {
+	*entry
+	growth int // by how much that has changed the number of visible entries
 }
 
 // Touches reports whether the operations since Reset may have changed the matches of a pattern.
 func (o *Out) Touches(p *Pattern) bool {
-	return slices.ContainsFunc(o.touched, func(e *entry) bool { return p.Matches(e.data) })
+	return slices.ContainsFunc(o.touched, func(t touch) bool { return p.Matches(t.data) })
 }
 
 // Unchanged reports whether Touches is false for all patterns.
@@ -274,28 +288,6 @@ func (s *Space) Renew(out *Out, who machine.Who, id uint64, ttl, now int64) {
 	out.Emit(who, machine.OK, 0)
 }
 
-// Due returns the time at which Tick has something to do, or 0 for never.
-func (s *Space) Due() (due int64) {
-	for _, first := range [...]*item{s.expiries.first(), s.claimEnds.first()} {
-		if first != nil && (due == 0 || int64(first.major) < due) {
-			due = int64(first.major)
-		}
-	}
-	return due
-}
-
-// Tick removes the entries that have expired, and returns those whose claims have ended.
-func (s *Space) Tick(out *Out, now int64) {
-	for it := s.expiries.first(); it != nil && int64(it.major) <= now; it = s.expiries.first() {
-		e := it.entry
-		s.unlink(e)
-		s.notify(out, Expired, e, nil, now)
-	}
-	for it := s.claimEnds.first(); it != nil && int64(it.major) <= now; it = s.claimEnds.first() {
-		s.giveBack(out, s.claims[it.id], now)
-	}
-}
-
 // Expire forgets a session that has ended. The entries that it has claimed are visible again.
 func (s *Space) Expire(out *Out, session machine.Session, now int64) {
 	s.waiters.removeSession(session)
@@ -312,7 +304,8 @@ func (s *Space) Destroy(out *Out) {
 	for _, l := range append(s.waiters.inOrder(), s.watchers.inOrder()...) {
 		out.Emit(l.who, machine.Gone, 0)
 	}
-	*s = Space{revision: s.revision}
+	s.frozen.takeOverEntries()
+	*s = Space{revision: s.revision, work: s.work}
 }
 
 // Idle reports whether the space has no entries, waiters or watchers.
