@@ -1,6 +1,7 @@
 package space
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/userjson"
@@ -25,6 +27,8 @@ type field struct {
 	orZero   bool   // where it is missing, Go reads the zero value
 	foldCase bool   // Go reads it under a name in any case
 	within   string // the path of a struct that must be there for orZero; empty if any may be missing
+
+	beyondStructs bool // its name leads through a pointer, a map, a slice or an unknown type
 }
 
 // A fieldTable finds fields in the type of a space's entries.
@@ -42,21 +46,44 @@ func (t *fieldTable) find(name string) (f field, err error) {
 	}
 
 	f = t.whole()
-	inStructs := true
-	for part := range strings.SplitSeq(name, ".") {
-		if part == "" || strings.Contains(part, tuples.PathSeparator) {
-			return f, fmt.Errorf("%q is not the name of a field", name)
-		}
-		inStructs = inStructs && f.typ != nil && isPlainStruct(f.typ)
-		if f, err = f.child(part); err != nil {
-			return f, err
-		}
+	parts := strings.Split(name, ".")
+	if slices.Contains(parts, "") || strings.Contains(name, tuples.PathSeparator) || !utf8.ValidString(name) {
+		return f, fmt.Errorf("%q is not the name of a field", name)
+	}
+	tries := len(parts) + maxSplits
+	if f, err = f.descend(parts, &tries); err != nil {
+		return f, err
 	}
 
-	if f.name = name; inStructs {
+	if f.name = name; !f.beyondStructs {
 		t.cache.Store(name, f)
 	}
 	return f, nil
+}
+
+// maxSplits limits how many other ways to split a name at its dots are tried.
+const maxSplits = 1000
+
+// descend returns the field to which the parts of a name lead. A key of a map or the JSON name of a member
+// may have dots itself, so where a part leads nowhere, descend joins it with the next ones. Below a field
+// of unknown type the hub does that.
+func (f field) descend(parts []string, tries *int) (found field, err error) {
+	if len(parts) == 0 {
+		return f, nil
+	}
+
+	f.beyondStructs = f.beyondStructs || f.typ == nil || !isPlainStruct(f.typ)
+	for n := 1; n <= len(parts) && (n == 1 || *tries > 0); n++ {
+		*tries--
+		inner, innerErr := f.child(strings.Join(parts[:n], "."))
+		if innerErr == nil {
+			if inner, innerErr = inner.descend(parts[n:], tries); innerErr == nil {
+				return inner, nil
+			}
+		}
+		err = cmp.Or(err, innerErr)
+	}
+	return f, err
 }
 
 // child returns a member or an element of a field.
@@ -112,7 +139,7 @@ func (f field) member(name string, t reflect.Type) (field, error) {
 		i = slices.IndexFunc(members, func(m userjson.Field) bool { return m.Name == name })
 	}
 	if i >= 0 {
-		return f.structField(members[i]), nil
+		return f.structField(members, i), nil
 	}
 
 	names := make([]string, len(members))
@@ -122,7 +149,14 @@ func (f field) member(name string, t reflect.Type) (field, error) {
 	return f, fmt.Errorf("%v has no field %q; it has %s", t, name, strings.Join(names, ", "))
 }
 
-func (f field) structField(m userjson.Field) field {
+// structField returns member i of a struct.
+func (f field) structField(members []userjson.Field, i int) field {
+	m := members[i]
+
+	// Go reads a name in another case only if no other member has that name.
+	f.foldCase = f.foldCase && !slices.ContainsFunc(members, func(other userjson.Field) bool {
+		return other.Name != m.Name && strings.EqualFold(other.Name, m.Name)
+	})
 	if !f.orZero {
 		f.within, f.orZero = f.path, true
 	}
@@ -134,6 +168,20 @@ func (f field) structField(m userjson.Field) field {
 func goName(m userjson.Field) string { return m.Path[strings.LastIndex(m.Path, ".")+1:] }
 
 var timeType = reflect.TypeFor[time.Time]()
+
+// embedsTime reports whether a type is time.Time, or a struct that embeds it, however deeply.
+func embedsTime(t reflect.Type) bool {
+	if t == timeType || t.Kind() != reflect.Struct {
+		return t == timeType
+	}
+	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous && indirect(f.Type) == timeType })
+}
+
+// isInstant reports whether a value with the given type and JSON is compared as a time. A type that embeds
+// time.Time may write something else, such as a date.
+func isInstant(t reflect.Type, text string) bool {
+	return t == timeType || embedsTime(t) && text[0] == '"' && new(time.Time).UnmarshalJSON([]byte(text)) == nil
+}
 
 func marshalsItself(t reflect.Type) bool {
 	p := reflect.PointerTo(t)

@@ -13,9 +13,13 @@ import (
 // with none it finds every entry. The zero value always holds.
 //
 // A field is named as in Go or as in JSON. Dots lead into structs, maps and slices: "Place.X", "Tags.0". A
-// field that the type of the space lacks, or a value of another type than the field, is refused with
-// shared.ErrInvalid. Numbers are compared by their value whatever their types, strings by their bytes, and
-// times by their instant. The patterns of one call compare at most 64 values.
+// key may have dots itself: "Labels.example.org/name". A field that the type of the space lacks, or a value
+// of another type than the field, is refused with shared.ErrInvalid. Numbers are compared by their value
+// whatever their types, strings by their bytes, and times by their instant. Other types with their own JSON
+// are compared by that. The patterns of one call compare at most 64 values.
+//
+// Entries are JSON, so a value that JSON would change is refused too: one with an unexported field that is
+// set, or with text that is not UTF-8. The limit of a range may have any bytes.
 //
 // # Order
 //
@@ -25,9 +29,10 @@ import (
 // # Cost
 //
 // The hub makes an index for the fields of the equalities together with the first range, when they are first
-// used. It visits every entry once for that, and does nothing else meanwhile. From then on a match is found in
-// logarithmic time; further ranges are checked entry by entry. A space keeps 16 indexes, and drops those that
-// are not used. Beyond that, a call visits every entry.
+// used. It visits every entry once for that. From then on a match is found in logarithmic time; further
+// ranges are checked entry by entry. A space keeps 16 indexes, and drops those that are not used. Beyond that,
+// a call visits every entry. The hub does such work in slices, and serves other nodes in between. The later
+// operations of the caller's own node wait for it.
 type Pattern struct {
 	kind   patternKind
 	field  string

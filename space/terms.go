@@ -4,10 +4,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"math/big"
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/userjson"
 )
@@ -44,7 +50,18 @@ func (b *termBuilder) add(p *Pattern) error {
 	if err != nil {
 		return err
 	}
-	return b.addEqual(f, v)
+	return b.addExact(f, v)
+}
+
+// addExact is addEqual for a value that is not checked yet. If JSON changed or cut the value, its terms
+// would match other entries too, and a Take would remove them.
+func (b *termBuilder) addExact(f field, v reflect.Value) error {
+	err := b.addEqual(f, v) // first, because it ends early on a huge value
+	isPlain := v.CanInt() || v.Kind() == reflect.String && utf8.ValidString(v.String())
+	if err != nil || isPlain && v.Type().PkgPath() == "" {
+		return err
+	}
+	return codec.CheckExact(v)
 }
 
 func (b *termBuilder) addTerm(f field, t tuples.Term) error {
@@ -55,7 +72,7 @@ func (b *termBuilder) addTerm(f field, t tuples.Term) error {
 		}
 	}
 	if len(b.terms) >= tuples.MaxTerms {
-		return fmt.Errorf("it compares more than %d values; give entries a key, or use Where", tuples.MaxTerms)
+		return errTooManyTerms
 	}
 	t.Path, t.FoldCase, t.OrZero = f.path, f.foldCase, f.orZero
 	if f.orZero && f.typ != nil && f.typ != timeType && (f.quoted || marshalsItself(f.typ)) {
@@ -74,6 +91,9 @@ func (b *termBuilder) addLike(template any, zeroes []string) error {
 	}
 	first := len(b.terms)
 	err := b.addMembers(b.fields.whole(), v, true)
+	if err == nil {
+		err = codec.CheckExact(v)
+	}
 
 	for _, name := range zeroes {
 		f, fieldErr := b.fields.find(name)
@@ -93,15 +113,17 @@ func (b *termBuilder) addLike(template any, zeroes []string) error {
 // structs that it contains.
 func (b *termBuilder) addMembers(f field, v reflect.Value, isTemplate bool) error {
 	members, _ := userjson.Fields(v.Type())
-	for _, m := range members {
+	for i, m := range members {
 		value, err := v.FieldByIndexErr(m.Index)
-		switch {
-		case err != nil, isTemplate && value.IsZero(): // the error is for a nil embedded pointer
+		switch isAbsent := err != nil; { // it is in an embedded pointer that is nil
+		case isTemplate && (isAbsent || value.IsZero()):
 			continue
+		case isAbsent:
+			err = b.addEqual(f.structField(members, i), reflect.Value{})
 		case isTemplate && isPlainStruct(m.Type):
-			err = b.addMembers(f.structField(m), value, true)
+			err = b.addMembers(f.structField(members, i), value, true)
 		default:
-			err = b.addEqual(f.structField(m), value)
+			err = b.addEqual(f.structField(members, i), value)
 		}
 		if err != nil {
 			return err
@@ -129,7 +151,7 @@ func (b *termBuilder) addTuple(values []any) error {
 		case AnyBool:
 			err = b.addTerm(f, tuples.Term{Field: tuples.Field{Type: tuples.Bool}})
 		default:
-			err = b.addEqual(f, reflect.ValueOf(values[i]))
+			err = b.addExact(f, reflect.ValueOf(values[i]))
 		}
 	}
 	return err
@@ -168,11 +190,31 @@ func fit(f field, value any) (reflect.Value, error) {
 	case indirect(v.Type()) == want:
 		return v, nil
 	case isNumber(v.Kind()) && isNumber(want.Kind()) && !marshalsItself(want) && !marshalsItself(v.Type()):
-		return v, nil // not converted, which might round it
+		return convertIfExact(v, want), nil
 	case (v.Kind() == want.Kind() || isNumber(v.Kind()) && isNumber(want.Kind())) && v.CanConvert(want):
 		return v.Convert(want), nil
 	}
 	return v, fmt.Errorf("field %s is a %v, and is compared with the %T %.40s", f.name, f.typ, value, fmt.Sprint(value))
+}
+
+// convertIfExact returns a number as one of another type, or unchanged if that would round it. The JSON of
+// a large float has only its first digits, so it differs from that of the same integer.
+func convertIfExact(v reflect.Value, t reflect.Type) reflect.Value {
+	converted := v.Convert(t)
+	if v.CanFloat() == converted.CanFloat() || v.CanFloat() && math.IsNaN(v.Float()) || exactValue(v).Cmp(exactValue(converted)) != 0 {
+		return v
+	}
+	return converted
+}
+
+func exactValue(number reflect.Value) *big.Float {
+	switch {
+	case number.CanInt():
+		return new(big.Float).SetInt64(number.Int())
+	case number.CanUint():
+		return new(big.Float).SetUint64(number.Uint())
+	}
+	return big.NewFloat(number.Float())
 }
 
 // addEqual adds the terms for a field that equals v, which may be invalid for nil.
@@ -195,19 +237,24 @@ func (b *termBuilder) addEqual(f field, v reflect.Value) error {
 		return b.addMembers(f, v, false)
 	case isList(v.Type()):
 		return b.addElements(f, v)
+	case v.Kind() == reflect.Map && !marshalsItself(v.Type()):
+		return b.addEntries(f, v)
 	}
 
 	text, err := jsonOf(v, f.quoted)
 	if err != nil {
 		return err
 	}
-	return b.addJSON(f, text, v.Type() == timeType)
+	return b.addJSON(f, text, isInstant(v.Type(), text))
 }
 
 // Values may have cycles, and structs without fields add no terms.
 const maxDepth, maxPathLen = 16, 4096
 
-var errTooDeep = errors.New("a value is nested too deeply")
+var (
+	errTooDeep      = errors.New("a value is nested too deeply")
+	errTooManyTerms = fmt.Errorf("it compares more than %d values; give entries a key, or use Where", tuples.MaxTerms)
+)
 
 // isList reports whether the JSON of a type is an array of its elements.
 func isList(t reflect.Type) bool {
@@ -226,26 +273,60 @@ func (b *termBuilder) addElements(f field, v reflect.Value) (err error) {
 	return err
 }
 
-// jsonOf returns the JSON of a value. That of a nil map or of nil bytes is that of empty ones.
+// addEntries adds the terms for a field that equals a map.
+func (b *termBuilder) addEntries(f field, v reflect.Value) error {
+	if err := b.addLength(f, v.Len()); err != nil {
+		return err
+	}
+	if v.Len() > tuples.MaxTerms {
+		return errTooManyTerms
+	}
+
+	byName := map[string]reflect.Value{}
+	for key, value := range v.Seq2() {
+		name, err := nameOfKey(key)
+		if err != nil {
+			return err
+		}
+		byName[name] = value
+	}
+
+	f.orZero, f.foldCase = false, false
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if err := b.addEqual(f.inner(name, v.Type().Elem()), byName[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nameOfKey returns the name that JSON has for the key of a map.
+func nameOfKey(key reflect.Value) (name string, err error) {
+	single := reflect.MakeMap(reflect.MapOf(key.Type(), reflect.TypeFor[bool]()))
+	single.SetMapIndex(key, reflect.ValueOf(true))
+	data, err := codec.JSON(single.Interface())
+	tuples.EachChild(string(data), func(found, _ string) { name = found })
+
+	if strings.Contains(name, tuples.PathSeparator) {
+		return "", fmt.Errorf("the key %q has a zero byte, which a pattern cannot name; use Where", name)
+	}
+	return name, err
+}
+
+// jsonOf returns the JSON of a value. That of nil bytes is that of empty ones.
 func jsonOf(v reflect.Value, quoted bool) (string, error) {
 	if t := v.Type(); t.PkgPath() == "" && v.CanInt() && !quoted {
 		return strconv.FormatInt(v.Int(), 10), nil
 	}
 
-	addressable := reflect.New(v.Type()) // so that methods with a pointer receiver apply, as for entries
-	addressable.Elem().Set(v)
-	data, err := json.Marshal(addressable.Interface())
+	data, err := codec.JSON(v.Interface())
 	if err == nil && quoted {
-		data, err = json.Marshal(string(data))
+		data, err = codec.JSON(string(data))
 	}
-
-	switch {
-	case err != nil || string(data) != "null" || marshalsItself(v.Type()):
-		return string(data), err
-	case v.Kind() == reflect.Map:
-		return "{}", nil
+	if string(data) == "null" && v.Kind() == reflect.Slice && !marshalsItself(v.Type()) {
+		return `""`, nil
 	}
-	return `""`, nil
+	return string(data), err
 }
 
 // addJSON adds the terms for a field that equals a JSON value.
@@ -292,18 +373,30 @@ func limitOf(f field, value any) (tuples.Type, string, error) {
 		return 0, "", err
 	}
 
+	// The key of a string is its bytes. A limit need not be UTF-8, so it must not pass through JSON.
+	if v.Kind() == reflect.String && !f.quoted && !marshalsItself(v.Type()) && v.Type() != reflect.TypeFor[json.Number]() {
+		return tuples.String, v.String(), nil
+	}
+
 	text := "null"
 	if v.IsValid() {
-		if text, err = jsonOf(v, f.quoted); err != nil {
+		if text, err = jsonOf(v, f.quoted); err == nil {
+			err = codec.CheckExact(v)
+		}
+		if err != nil {
 			return 0, "", err
 		}
 	}
+
 	// A number that is written as a string would be ordered as text.
-	if f.quoted || text == "null" || text[0] == '{' || text[0] == '[' || text[0] == '"' && v.Kind() != reflect.String && v.Type() != timeType {
+	if f.quoted || text == "null" || text[0] == '{' || text[0] == '[' || text[0] == '"' && v.Kind() != reflect.String && !isInstant(v.Type(), text) {
 		return 0, "", fmt.Errorf("field %s has no order by a %T: a range needs what JSON has as a number, a string, a time or a boolean", f.name, value)
 	}
 
-	t, key := keyOf(text, v.Type() == timeType)
+	t, key := keyOf(text, isInstant(v.Type(), text))
+	if f.typ != nil && indirect(f.typ).Kind() == reflect.Float64 && (v.CanInt() || v.CanUint()) && t == tuples.Number {
+		key = tuples.BetweenFloats(key) // fit has found no float that equals it
+	}
 	return t, key, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/userjson"
@@ -27,6 +28,10 @@ func Parse(text string) (tuples.Pattern, error) {
 	text = strings.TrimSpace(text)
 	if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
 		return FromJSON([]byte(text))
+	}
+
+	if !utf8.ValidString(text) { // JSON would make the same letter of all such bytes
+		return tuples.Pattern{}, fmt.Errorf("%.80q is not valid UTF-8, as the text of entries is: check the encoding of the terminal or file", text)
 	}
 
 	var b builder
