@@ -99,6 +99,7 @@ type Board struct {
 	base    *shared.Map[uint64, rawHypothesis] // the board before the oldest record of the trace
 
 	election *shared.Election
+	gate     *shared.RWMutex // see passGate
 }
 
 const stateKey = "board"
@@ -122,6 +123,7 @@ func New(n *distgear.Node, name string) *Board {
 	b.trace = space.New[storedRecord](n, b.objectName("trace"))
 	b.base = shared.NewMap[uint64, rawHypothesis](n, b.objectName("base"))
 	b.election = shared.NewElection(n, b.objectName("controller"))
+	b.gate = shared.NewRWMutex(n, b.objectName("gate"))
 
 	b.jobs.SetCacheSize(0) // an outdated ticket would cost an action its only attempt
 	return b
@@ -170,9 +172,13 @@ func (b *Board) drawSteps(ctx context.Context, count int64) (uint64, error) {
 // person or a sensor knows. All changes of f count together, or none if f returns
 // an error. f runs again if what it has read was changed in the meantime, as in
 // shared.Atomically. The changes trigger sources now, or when the board next runs.
+// Update waits while the controller catches up with earlier updates.
 func (b *Board) Update(ctx context.Context, f func(tx *Tx) error) error {
 	step, err := b.drawSteps(ctx, 1)
 	if err != nil {
+		return err
+	}
+	if err := b.passGate(ctx); err != nil {
 		return err
 	}
 	return b.update(ctx, b.newRecord(Done, step), f)
@@ -256,7 +262,7 @@ func (b *Board) Destroy(ctx context.Context) error {
 
 	// The counter is last, because List finds a board by it.
 	objects = append(objects,
-		b.election, b.fence, b.mail, b.jobs, b.workers, b.inbox, b.agenda,
+		b.election, b.gate, b.fence, b.mail, b.jobs, b.workers, b.inbox, b.agenda,
 		b.hypotheses, b.links, b.widths, b.trace, b.base, b.state, b.steps,
 	)
 	for _, object := range objects {

@@ -49,14 +49,15 @@ type progress struct {
 
 // A controller turns messages into trace and offers, rates the offers, and hands them to
 // workers. It runs on the node that has won Board.election. One goroutine uses it; others only
-// call ratings, and wait for workers to go.
+// call ratings, wait for workers to go, and hold the gate.
 //
 // A round has these steps:
 //
 //  1. Read the oldest messages. Append their records to the trace, make the offers that their
 //     events trigger, and mark the readers that the events concern as stale.
 //  2. Rate the stale offers.
-//  3. If the inbox had no more, check whether to stop, and start the best offers.
+//  3. If the inbox had no more, check whether to stop, and start the best offers. If it was
+//     full again, make updates wait until then.
 //  4. Commit, trim the trace, and wait for the next message.
 //
 // The controller changes its memory at once, and collects the same changes of the ledger in a
@@ -90,10 +91,13 @@ type controller struct {
 
 	wroteMessages bool // this round has caused messages that it has not read
 
+	fullPages   int    // of the inbox, in a row
+	releaseGate func() // nil while the gate is open; see passGate
+
 	batch     []func(stx *shared.Tx)
 	batchSize int // bytes, roughly
 
-	watching sync.WaitGroup // goroutines that wait for workers to go
+	watching sync.WaitGroup // goroutines that wait for workers to go, or hold the gate
 	abort    context.CancelCauseFunc
 }
 
@@ -189,6 +193,7 @@ func (c *controller) round(ctx context.Context) error {
 		return err
 	}
 
+	c.closeGateIfBehind(ctx, len(messages))
 	c.countTime()
 	c.wroteMessages = false
 	for _, m := range messages {
@@ -213,6 +218,7 @@ func (c *controller) round(ctx context.Context) error {
 	if err := c.commit(ctx); err != nil || !settled {
 		return err
 	}
+	c.openGate()
 	return c.waitForMessage(ctx)
 }
 

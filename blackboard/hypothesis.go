@@ -1,8 +1,10 @@
 package blackboard
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -223,10 +225,23 @@ func (l Level[T]) Change(tx *Tx, h Hypothesis[T]) {
 	}
 }
 
+// sameJSON reports whether two values have the same JSON, with the members of objects in
+// any order: that of a struct's fields may differ between versions of a program.
 func sameJSON(a, b any) bool {
 	first, firstErr := json.Marshal(a)
 	second, secondErr := json.Marshal(b)
-	return firstErr == nil && secondErr == nil && slices.Equal(first, second)
+	if firstErr != nil || secondErr != nil || len(first) != len(second) {
+		return false
+	}
+	return bytes.Equal(first, second) || reflect.DeepEqual(parseJSON(first), parseJSON(second))
+}
+
+// parseJSON decodes valid JSON, and keeps its numbers exact.
+func parseJSON(data []byte) (v any) {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	_ = d.Decode(&v) // it was just encoded
+	return v
 }
 
 // Get returns a hypothesis, and reports whether the level has it.

@@ -34,7 +34,7 @@ func TestLevel_ValuesThatWouldBeLost(t *testing.T) {
 		Celsius float64
 	}
 	b := alone(t)
-	wantRefused(t, b, price{}, price{500}, "price would arrive empty")
+	wantRefused(t, b, price{}, price{500}, "price exports no field")
 	wantRefused(t, b, reading{}, reading{time.Now(), 21}, "without Celsius")
 	wantRefused(t, b, nil, errors.New("no room"), "another node")
 }
