@@ -465,8 +465,8 @@ describe("console", () => {
     await page.goto(`${base}#/cluster`);
     await see(".card", "Joins and losses", "worker-1");
 
-    await cluster.api("events/seed", "a/b");
-    await page.goto(`${base}#/objects/${encodeURIComponent("map a/b")}`);
+    await cluster.api("events/seed", "in a/b");
+    await page.goto(`${base}#/objects/${encodeURIComponent("map in a/b")}`);
     await see("td", "a/b");
   });
 
