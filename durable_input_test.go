@@ -109,3 +109,58 @@ func TestDurable_ParkedWithTheCause(t *testing.T) {
 		awaitRun(t, here, r.id, record.OK, "")
 	}
 }
+
+// No handler that is older than the raiser's event begins a run, since it would not see a new field.
+func TestDurable_NotBegunByAnOlderHandler(t *testing.T) {
+	t.Parallel()
+	type before struct{ Amount int }
+	type after struct{ Amount, Discount int }
+	older := &distgear.Event[before, int]{Name: "order", Durable: true, On: func(_ context.Context, _ *distgear.Run, in before) (int, error) {
+		return in.Amount, nil
+	}}
+	newer := &distgear.Event[after, int]{Name: "order", Durable: true, Version: 1, On: func(_ context.Context, r *distgear.Run, in after) (int, error) {
+		if r.Version() != 1 {
+			t.Errorf("run %s has version %d", r.ID(), r.Version())
+		}
+		return in.Amount - in.Discount, nil
+	}}
+
+	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{older} }})
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	here := c.Here()
+	raise := func() *distgear.Future[int] {
+		t.Helper()
+		f, err := newer.Raise(ctx, here, after{Amount: 10, Discount: 3})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	expect := func(f *distgear.Future[int], want int) {
+		t.Helper()
+		if got, err := f.Wait(ctx); err != nil || got != want {
+			t.Fatalf("run %s: got %d, %v, want %d", f.ID(), got, err, want)
+		}
+	}
+
+	// With only the older handler the run waits, unless an operator decides otherwise.
+	waiting, adopted := raise(), raise()
+	awaitRun(t, here, waiting.ID(), record.Parked, "was raised by version 1")
+	awaitRun(t, here, adopted.ID(), record.Parked, "was raised by version 1")
+	if err := here.AdoptRun(ctx, adopted.ID()); err != nil {
+		t.Fatal(err)
+	}
+	expect(adopted, 10)
+
+	joinWith(t, c, newer)
+	expect(waiting, 7)
+
+	var runs []*distgear.Future[int]
+	for range 40 {
+		runs = append(runs, raise())
+	}
+	for _, f := range runs {
+		expect(f, 7)
+	}
+}

@@ -41,6 +41,9 @@ type Event[In, Out any] struct {
 
 	// Version is the version of On. Increase it by one when On is to build different plans, and use
 	// [Run.Version] in On to recognize the runs that an earlier version began.
+	//
+	// Increase it also when In gets a field that On must not miss: no handler of a lower version
+	// begins a durable run that [Event.Raise] has raised.
 	Version int
 }
 

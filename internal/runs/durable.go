@@ -120,9 +120,16 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 
 // loadHandlerVersion determines which version of the handler began the run: the journal's if the
 // run is resumed, and otherwise the current one, which it records. A run that a newer version began
-// is parked for a node that has that version.
+// or raised is parked for a node that has that version.
 func (ds *durableState) loadHandlerVersion() error {
 	current := ds.run.handlerVersion
+	if !ds.resumed && ds.RaisedVersion > current && !ds.Cancelled && !ds.Adopt {
+		ds.run.mu.Lock()
+		defer ds.run.mu.Unlock()
+		return ds.parkUnrecorded(fmt.Sprintf(
+			"run %s was raised by version %d of its event, and this program has version %d, which may not know all of its input: run one that has at least that, or adopt the run", ds.run.id, ds.RaisedVersion, current))
+	}
+
 	if v, ok := ds.past.Value(journal.VersionValue); ok || ds.resumed {
 		ds.run.handlerVersion, _ = strconv.Atoi(string(v)) // no value means 0
 	} else if current != 0 {
@@ -539,7 +546,12 @@ func (ds *durableState) checkAllClaimed(returned error) error {
 // begun, whose raiser is at fault, and undoes one that was cancelled.
 func (r *Run) ParkForInput(cause error) {
 	ds := r.durable
-	if ds == nil || !ds.resumed && ds.Epoch == 1 { // a run that has only waited for a signal has no journal
+	if ds == nil {
+		return
+	}
+
+	// A run of version 0 that has only waited for a signal has no journal.
+	if begun := ds.resumed || ds.Epoch > 1 && ds.RaisedVersion == 0; !begun {
 		return
 	}
 

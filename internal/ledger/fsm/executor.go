@@ -45,6 +45,9 @@ type Ledger interface {
 
 	// Node returns the name of a session's node, or "" if the session ended before this call.
 	Node(of machine.Session) string
+
+	// Level returns the cluster's feature level.
+	Level() proto.Level
 }
 
 // Call is an input of an Executor: an operation, a tick, or a change of a session.
@@ -332,6 +335,7 @@ func (x *Executor) flushEffects(c *Call) {
 			t := e.Task
 			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
 			if r := x.runs[t.Number]; r != nil {
+				x.sendRunFields(c, to, t, r)
 				x.output.Key = r.AppendLease(nil)
 				if in := r.Input(); in != nil {
 					g.Input = in

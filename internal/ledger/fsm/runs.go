@@ -73,7 +73,21 @@ func (x *Executor) beginRuns(c *Call) {
 			if c.Op.A&proto.SubmitForks != 0 {
 				r.Fork(slices.Clone(c.Op.Key))
 			}
+			if c.Op.B != 0 && c.Ledger.Level() >= proto.LevelHistory {
+				r.SetRaisedVersion(c.Op.B)
+			}
 		}
+	}
+}
+
+// sendRunFields sends a run's extension to the session that is about to get its lease. Only an owner
+// that begins the run needs it.
+func (x *Executor) sendRunFields(c *Call, to machine.Who, t *taskqueue.Task[string], r *runlog.Run) {
+	if len(r.Units()) > 0 {
+		return
+	}
+	if extension := r.Extension(); extension != nil {
+		c.Ledger.Emit(to, &proto.Output{Code: machine.Message, Aux: proto.AuxRunFields, Num: t.Number, Val: extension})
 	}
 }
 

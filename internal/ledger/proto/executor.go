@@ -13,6 +13,7 @@ const (
 	VerbExecutorConfigure Verb = Verb(KindExecutor)<<4 + iota
 
 	// VerbTaskSubmit submits the specs in Val, each of which has an ID; A: the Submit… flags.
+	// With SubmitRuns, B is the version of the event that raises them; hubs below LevelHistory ignore it.
 	// Answer: OK, maybe later, when all are accepted. Refused when the executor is full or the wait was abandoned (Aux 0):
 	// Num tasks were accepted.
 	VerbTaskSubmit
@@ -123,6 +124,10 @@ const (
 // AuxRunSignal is Aux, instead of a taskqueue.Code, of the output that brings a signal to the owner of a run. Val is encoded by
 // runlog.AppendSignal.
 const AuxRunSignal = 64
+
+// AuxRunFields is Aux of the output that directly precedes the lease of a run, if the run has fields that a lease has no place
+// for. Num is the number of the run, and Val an extension (runlog.Run.Extension). Older nodes ignore the output.
+const AuxRunFields = 65
 
 // LifecycleSuffix follows the name of an executor in the name of the topic to which the executor publishes the events of its
 // tasks, while that topic has subscribers.

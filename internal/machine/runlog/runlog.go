@@ -22,6 +22,7 @@
 // # Files
 //
 //	runlog.go  the state of a run, its lease and its snapshot
+//	fields.go  the fields of a run that are kept in an extension
 //	entry.go   entries that an owner appends
 //	notes.go   notes of interventions
 //	view.go    the description of a run for inspection
@@ -70,6 +71,7 @@ type Run struct {
 	journal []byte // length-prefixed units
 	panics  uint8  // in a row
 	flags   uint8
+	version uint32    // see SetRaisedVersion
 	extra   *runExtra // nil for most runs
 }
 
@@ -80,6 +82,7 @@ const (
 	unwind
 	ended
 	adopting // like adopt, but only until the run is parked again or waits
+	extended // only in a snapshot: an extension follows
 	allFlags = cancelled | adopt | unwind | ended | adopting
 )
 
@@ -386,7 +389,11 @@ func readSignal(r *binenc.Reader) Signal {
 
 // AppendBinary appends the state.
 func (r *Run) AppendBinary(b []byte) []byte {
-	b = append(b, r.flags, r.panics)
+	if extension := r.Extension(); extension != nil {
+		b = binenc.AppendBytes(append(b, r.flags|extended, r.panics), extension)
+	} else {
+		b = append(b, r.flags, r.panics)
+	}
 	b = binary.LittleEndian.AppendUint64(b, r.sum)
 	b = binenc.AppendBytes(b, r.journal)
 
@@ -408,7 +415,11 @@ func (r *Run) AppendBinary(b []byte) []byte {
 // Restore replaces the state with one that AppendBinary encoded. It does not retain b.
 func (r *Run) Restore(b []byte) error {
 	x := binenc.NewReader(slices.Clone(b))
-	*r = Run{flags: x.Flags(allFlags), panics: x.Byte()}
+	flags := x.Flags(allFlags | extended)
+	*r = Run{flags: flags &^ extended, panics: x.Byte()}
+	if flags&extended != 0 {
+		r.version = uint32(RaisedVersion(x.Bytes()))
+	}
 	r.sum = x.Fixed64()
 	r.journal = nilIfEmpty(x.Bytes())
 

@@ -117,6 +117,7 @@ func TestRun_Snapshot(t *testing.T) {
 		func() { r.Panicked() },
 		func() { r.Cancel(); r.Adopt() },
 		func() { r.Begin(1<<63 | 5) },
+		func() { r.SetRaisedVersion(300) },
 		func() { r.Note(runlog.Note{At: 5, Verb: "cancel", Node: "n", By: "anna", Text: "why"}) },
 		func() { r.End([]byte("summary"), []byte("in"), true) },
 		func() { r.Unwind() },

@@ -124,6 +124,7 @@ type Client struct {
 	isWorker     bool                   // counted by ledger.Client.AddWorkers
 	leaving      bool
 	leases       map[uint64]*ownedRun // by task number
+	nextLease    leaseFields
 	passed       passedRuns
 	retriedKinds []string // kinds at the last retryParked
 
@@ -133,6 +134,12 @@ type Client struct {
 	schedulesEnded atomic.Bool   // see endSchedules
 	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits
 	leasesTaken    atomic.Uint64 // how many leases this node has received
+}
+
+// leaseFields is what the ledger has sent ahead of a lease.
+type leaseFields struct {
+	number        uint64 // of the run
+	raisedVersion int
 }
 
 // New returns the client of a node. It does no I/O.
@@ -241,6 +248,10 @@ func (c *Client) handleMessage(o *proto.Output) error {
 		return c.handleStop(o)
 	case taskqueue.TaskFinished:
 		return c.handleFinished(o)
+	case proto.AuxRunFields:
+		c.mu.Lock()
+		c.nextLease = leaseFields{o.Num, runlog.RaisedVersion(o.Val)}
+		c.mu.Unlock()
 	case proto.AuxRunSignal:
 		return c.handleSignal(o)
 	case taskqueue.AskNextTime:

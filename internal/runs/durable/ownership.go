@@ -154,6 +154,10 @@ func (c *Client) handleLease(o *proto.Output) error {
 	held := c.node.Hold() // before the run is in leases: Drain checks both
 	c.mu.Lock()
 	r.session = c.exec.Session()
+	if c.nextLease.number == grant.Number {
+		r.granted.RaisedVersion = c.nextLease.raisedVersion
+	}
+	c.nextLease = leaseFields{}
 	old := c.leases[grant.Number]
 	c.leases[grant.Number] = r
 	c.leasesTaken.Add(1)

@@ -26,6 +26,8 @@ type RunSpec struct {
 	Input []byte // Raise takes ownership of it
 	Delay time.Duration
 	Trace string // the trace context for its owners
+
+	Version int // of the raiser's event: no handler of a lower version begins the run
 }
 
 // ValidateOptions checks the ID and the delay that a user gives a run.
@@ -130,7 +132,7 @@ func (w *runWatch) send() {
 	if w.spec != nil {
 		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: span.Millis(w.spec.Delay)}
 		s.SetTrace(w.spec.Trace)
-		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
+		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, B: uint64(max(w.spec.Version, 0)), Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
 	}
 
 	switch err := w.client.exec.Request(op, w.handleAnswer); {

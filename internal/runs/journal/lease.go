@@ -56,6 +56,10 @@ type Lease struct {
 	Adopt     bool // an operator allows changed plans to continue in their new shape
 	Unwind    bool // the run has ended and is to be undone: the handler is called for its plans
 
+	// RaisedVersion is the version of the event that has raised the run. It is 0 if that is not known,
+	// and once the run has a journal.
+	RaisedVersion int
+
 	// OnBegun, if not nil, is called once the run can be cancelled and can take signals.
 	OnBegun func()
 

@@ -26,13 +26,14 @@ const (
 const sleepPrefix = "sleep "
 
 // NeedsOtherVersion reports whether the reason why a run is parked, which may be truncated, is that
-// another version of the handler wrote its journal.
+// another version of the handler wrote its journal, or has to begin it.
 func NeedsOtherVersion(reason string) bool {
 	for _, part := range []string{
 		"has another shape than the journal",
 		"cannot go on in another shape",
 		"and this handler returned without coming to it",
 		"was begun by version",
+		"was raised by version",
 	} {
 		if strings.Contains(reason, part) {
 			return true
