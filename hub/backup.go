@@ -9,12 +9,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/ledger/replica"
 )
 
 // backupDialTimeout is how long Backup waits for a hub to answer.
@@ -30,12 +30,13 @@ type BackupConfig struct {
 	TLS         string       // folder of certificates, as a node has it; zero: none
 }
 
-// Backup copies everything that a running cluster stores into dir, which must not exist. To
-// restore it, start a single hub of the same cluster name with a copy of dir as its Dir.
+// Backup copies everything that a running cluster stores into dir, which must not exist. [Restore]
+// makes the directories of one hub or of three from it. A single hub of the same cluster name also
+// starts on a copy of dir.
 //
 // The copy is the state at one moment during the call. Backup only reads from the hubs, which
-// keep serving, and may run on another machine. If it returns nil, the copy is on disk.
-// An incomplete copy never has the name dir.
+// keep serving, and may run on another machine. If it returns nil, the copy has been read through,
+// has checksums for [VerifyBackup], and is on disk. An incomplete copy never has the name dir.
 func Backup(ctx context.Context, dir string, cfg BackupConfig) error {
 	if err := backup(ctx, filepath.Clean(dir), cfg); err != nil {
 		return fmt.Errorf("backup to %q: %w", dir, err)
@@ -43,14 +44,14 @@ func Backup(ctx context.Context, dir string, cfg BackupConfig) error {
 	return nil
 }
 
-func backup(ctx context.Context, dir string, cfg BackupConfig) (err error) {
+func backup(ctx context.Context, dir string, cfg BackupConfig) error {
 	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
 	token, err := address.Token(cfg.Token)
 	if err := errors.Join(CheckCluster(cfg.Cluster), err); err != nil {
 		return err
 	}
-	if _, err := os.Lstat(dir); err == nil {
-		return fmt.Errorf("%w: name a new directory", fs.ErrExist)
+	if err := checkNew(dir); err != nil {
+		return err
 	}
 
 	dialCtx, cancel := context.WithTimeout(ctx, backupDialTimeout)
@@ -63,6 +64,24 @@ func backup(ctx context.Context, dir string, cfg BackupConfig) (err error) {
 	}
 	defer source.Close()
 
+	err = createWhole(dir, func(partial string) error {
+		return writeSingle(ctx, source, partial, cfg.Cluster, time.Now().UTC(), cfg.Logger)
+	})
+	if errors.Is(err, broker.ErrGone) {
+		return fmt.Errorf("%s has no cluster %q: give the name that the hub was started with", address.Redact(cfg.URLs), cfg.Cluster)
+	}
+	return err
+}
+
+func checkNew(dir string) error {
+	if _, err := os.Lstat(dir); err == nil {
+		return fmt.Errorf("%w: name a new directory", fs.ErrExist)
+	}
+	return nil
+}
+
+// createWhole lets fill write a directory under another name, commits it to disk, and renames it to dir.
+func createWhole(dir string, fill func(partial string) error) (err error) {
 	parent := filepath.Dir(dir)
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return err
@@ -73,15 +92,15 @@ func backup(ctx context.Context, dir string, cfg BackupConfig) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(partial)) }()
 
-	if err := copyLedger(ctx, source, partial, cfg); err != nil {
+	if err := fill(partial); err != nil {
 		return err
 	}
 
-	err = filepath.WalkDir(partial, func(path string, entry fs.DirEntry, err error) error {
+	err = filepath.WalkDir(partial, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		return syncPath(path, entry.IsDir())
+		return hubdir.Sync(path)
 	})
 	if err != nil {
 		return err
@@ -89,30 +108,45 @@ func backup(ctx context.Context, dir string, cfg BackupConfig) (err error) {
 	if err := os.Rename(partial, dir); err != nil {
 		return err
 	}
-	return syncPath(parent, true)
+	return hubdir.Sync(parent)
 }
 
-// copyLedger starts a private NATS server on dir, and copies the ledger's log and the large values
-// to it.
-func copyLedger(ctx context.Context, source *broker.Conn, dir string, cfg BackupConfig) error {
-	server, err := broker.StartServer(broker.ServerConfig{Tier: broker.File, Dir: dir, Logger: cfg.Logger})
+// writeSingle makes dir the directory of a single hub, with what source has of a cluster. made is
+// the time of a backup, and otherwise zero.
+func writeSingle(ctx context.Context, source *broker.Conn, dir, cluster string, made time.Time, logger *slog.Logger) error {
+	cfg := broker.ServerConfig{Dir: dir, Logger: logger}
+	store, err := openPrivateStore(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	defer server.Close()
-
-	target, err := broker.Dial(ctx, broker.ConnConfig{Server: server, Logger: cfg.Logger})
+	err = copyLedger(ctx, source, store.conn, cluster)
+	written := storeEnd(store.server, logConfig(cluster).Name)
+	store.close()
 	if err != nil {
 		return err
 	}
-	defer target.Close()
 
-	copier, err := broker.NewCopier(ctx, source, target, broker.LogConfig{
-		Name: ledger.LogName(cfg.Cluster), Subject: Prefix(cfg.Cluster) + logSubject,
-	})
-	if errors.Is(err, broker.ErrGone) {
-		return fmt.Errorf("%s has no cluster %q: give the name that the hub was started with", address.Redact(cfg.URLs), cfg.Cluster)
+	// Another server reads the copy, from the files and not from the first one's memory.
+	if store, err = openPrivateStore(ctx, cfg); err != nil {
+		return err
 	}
+	end, err := store.check(ctx, cluster)
+	store.close()
+	if err == nil && end != written {
+		err = fmt.Errorf("%w: %+v was written, and %+v is read", hubdir.ErrIncomplete, written, end)
+	}
+	if err != nil {
+		return fmt.Errorf("the copy: %w", err)
+	}
+	return hubdir.SealCopy(dir, hubdir.Owner{Cluster: cluster, Hubs: 1}, end, made)
+}
+
+// copyLedger copies the ledger's log and the large values. The stores of durable programs and the
+// snapshots are in the log.
+func copyLedger(ctx context.Context, source, target *broker.Conn, cluster string) error {
+	log := logConfig(cluster)
+	log.Description = hubdir.Recorded
+	copier, err := broker.NewCopier(ctx, source, target, log)
 	if err != nil {
 		return err
 	}
@@ -133,19 +167,49 @@ func copyLedger(ctx context.Context, source *broker.Conn, dir string, cfg Backup
 	}
 }
 
-// syncPath commits a file or a directory to disk.
-func syncPath(path string, isDir bool) error {
-	mode := os.O_RDWR
-	if isDir {
-		if runtime.GOOS == "windows" { // it cannot sync directories
-			return nil
-		}
-		mode = os.O_RDONLY
+// privateStore is a NATS server on a directory that no hub uses, and a connection to it.
+type privateStore struct {
+	server *broker.Server
+	conn   *broker.Conn
+}
+
+func openPrivateStore(ctx context.Context, cfg broker.ServerConfig) (*privateStore, error) {
+	cfg.Tier = broker.File
+	server, err := broker.StartServer(cfg)
+	if err != nil {
+		return nil, err
 	}
 
-	f, err := os.OpenFile(path, mode, 0)
+	conn, err := broker.Dial(ctx, broker.ConnConfig{Server: server, Logger: cfg.Logger})
 	if err != nil {
-		return err
+		server.Close()
+		return nil, err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return &privateStore{server, conn}, nil
+}
+
+func (s *privateStore) close() {
+	s.conn.Close()
+	s.server.Close()
+}
+
+// check reads a cluster's log and large values through, and returns where they end.
+func (s *privateStore) check(ctx context.Context, cluster string) (hubdir.End, error) {
+	log := logConfig(cluster)
+	end := storeEnd(s.server, log.Name)
+	last, err := replica.Check(ctx, s.conn, log)
+	if err == nil && last != end.Record {
+		err = fmt.Errorf("the log can be read up to record %d of %d", last, end.Record)
+	}
+	if err == nil {
+		err = s.server.ReadOwn(broker.ObjectStream(log.Name))
+	}
+	if err == nil {
+		err = s.conn.Objects(log.Name).Check(ctx)
+	}
+
+	if err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w: %w", hubdir.ErrIncomplete, err)
+	}
+	return end, err
 }

@@ -45,13 +45,13 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/hubdir"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/rights"
 )
@@ -98,6 +98,9 @@ type Config struct {
 
 	// Dir is the directory in which the embedded server stores the ledger. Writes are synced
 	// before they are acknowledged. Empty means that the ledger is kept in memory.
+	//
+	// Start refuses a directory that is incomplete, or belongs to another cluster, another hub of
+	// three, or another number of hubs. [Restore] moves data between one hub and three.
 	Dir string
 
 	// Version is the version of the program, for display only.
@@ -150,6 +153,9 @@ type Hub struct {
 	server   *broker.Server // nil with Config.URLs
 	conn     *broker.Conn
 	programs *programServer
+	dir      *hubdir.Dir      // nil unless the server stores in Config.Dir
+	peers    *peerDirectories // nil unless that is one of three
+	started  bool             // Start has succeeded
 
 	ctx        context.Context // of the hub's goroutines
 	cancel     context.CancelCauseFunc
@@ -219,6 +225,7 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 		h.release()
 		return nil, fmt.Errorf("hub: %w", err)
 	}
+	h.started = true
 	return h, nil
 }
 
@@ -242,23 +249,22 @@ func (h *Hub) start(ctx context.Context) (err error) {
 			}
 			sc.Policy = &policy{rights: file, cluster: cfg.Cluster, prefix: h.prefix}
 		}
-		if cfg.Node != 0 {
-			sc.Holder = strconv.FormatUint(cfg.Node, 16)
-		}
-		if cfg.Dir != "" {
-			sc.Tier = broker.Sync
-		}
 		if len(cfg.Peers) > 0 {
 			sc.Cluster = &broker.Cluster{Name: cfg.Cluster, Server: cfg.Name, Listen: cfg.Route, Routes: cfg.Peers}
 			sc.OnTwin = func() {
 				fail(fmt.Errorf("another hub of the cluster has the name %q: give this one a Name of its own, or stop that one", cfg.Name))
 			}
 		}
+		if cfg.Dir != "" {
+			sc.Tier, sc.Locked = broker.Sync, true
+			if err = h.openDirectory(ctx, sc); err != nil {
+				return err
+			}
+		}
 		if h.server, err = broker.StartServer(sc); err != nil {
 			return err
 		}
 		conn.Server = h.server
-		h.formerNode, _ = strconv.ParseUint(h.server.Former(), 16, 64) // 0 if none was recorded
 	}
 	if h.conn, err = broker.Dial(ctx, conn); err != nil {
 		return err
@@ -271,6 +277,9 @@ func (h *Hub) start(ctx context.Context) (err error) {
 		lc.LeadsLog = func() bool { return h.server.Leads(h.logName()) }
 		if cfg.Dir != "" {
 			h.wg.Go(h.reopenStoreLoop)
+			if err = h.watchPeers(fail); err != nil {
+				return err
+			}
 		}
 		if err = h.openLedger(ctx, lc); err != nil {
 			return err
@@ -280,6 +289,10 @@ func (h *Hub) start(ctx context.Context) (err error) {
 		lc.Memory, lc.Eager = cfg.Dir == "", true
 		if cfg.Dir != "" {
 			h.wg.Go(h.reopenStoreLoop)
+			if err = h.checkStoreEnd(ctx); err != nil {
+				return err
+			}
+			h.wg.Go(h.recordEndLoop)
 		}
 		if err = h.openLedger(ctx, lc); err == nil {
 			h.awaitFirstTerm(ctx)
@@ -299,6 +312,9 @@ func (h *Hub) start(ctx context.Context) (err error) {
 		return err
 	}
 	if lc.Replicas > 0 {
+		if err = h.checkNothingHidden(ctx); err != nil {
+			return err
+		}
 		return h.openLedger(ctx, lc)
 	}
 
@@ -561,6 +577,9 @@ func (h *Hub) release() {
 	}
 	if h.server != nil {
 		h.server.Close()
+	}
+	if h.dir != nil {
+		h.closeDirectory()
 	}
 }
 

@@ -142,6 +142,7 @@ func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	if srv == nil {
 		return st
 	}
+	st.Directories = h.directoryProblems()
 
 	s := srv.ledger.Stats()
 	l := ledger.LedgerStatus{

@@ -18,7 +18,6 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/certs"
 	"github.com/distgear/distgear/internal/ledger"
@@ -30,6 +29,7 @@ import (
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
 )
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/replica"
 )
 
@@ -56,6 +57,8 @@ func (h *Hub) checkCopy(stats replica.Stats, goal uint64) error {
 	switch {
 	case h.server != nil && h.server.StoreFailed():
 		return errors.New("this hub cannot store the ledger: its disk may be full")
+	case h.peers != nil && h.peers.hasDiverged():
+		return h.divergedError()
 	case stats.Writer && stats.Trouble != "":
 		return errors.New("the ledger stores nothing now: " + stats.Trouble)
 	case stats.Last < goal, len(h.cfg.Peers) > 0 && !h.server.Full(h.logName()):
@@ -64,4 +67,4 @@ func (h *Hub) checkCopy(stats replica.Stats, goal uint64) error {
 	return nil
 }
 
-func (h *Hub) logName() string { return "distgear-" + h.cfg.Cluster }
+func (h *Hub) logName() string { return ledger.LogName(h.cfg.Cluster) }

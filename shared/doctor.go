@@ -1,6 +1,7 @@
 package shared
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -31,7 +32,7 @@ type Health struct {
 // A Finding is something that is wrong, and what to do about it. Among Notes, it is a property
 // of the cluster, and how to change it.
 type Finding struct {
-	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, level, restored, memory, one-hub, suspect, skew, version, cycle, no-worker, parked, alone
+	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-worker, parked, alone
 	What string `json:"what"`
 	Do   string `json:"do"`
 }
@@ -154,6 +155,11 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 	h.Nodes = convert(s.Nodes, func(n *ledger.NodeStatus) NodeInfo {
 		return NodeInfo{cluster.NodeName(n.Name), n.State, n.Version, (*time.Duration)(n.Skew), int(n.Level)}
 	})
+
+	// Health has no field for these: they are findings as they are.
+	for _, p := range s.Directories {
+		h.addFinding("directory", "the directory of "+cmp.Or(p.Hub, "the hub")+" "+p.What, p.Do)
+	}
 }
 
 func (h *Health) addFinding(code, what, do string) {

@@ -58,7 +58,8 @@ func (h *Health) checkHubs() {
 	switch {
 	case hubs == 1:
 		h.addNote("one-hub", "there is one hub: while it is away nothing shared goes on",
-			"nothing, if that is meant to be; else run three, each with `distgear hub --name NAME --dir DIR --route HOST:PORT --peers ROUTE,ROUTE,ROUTE`")
+			"nothing, if that is meant to be; else run three: stop the programs and this hub, move its data with `distgear restore DIR NEW --hubs h1,h2,h3` "+
+				"(for a hub in memory, DIR is a `distgear backup`), and start each with `distgear hub --name h1 --dir NEW/h1 --route HOST:PORT --peers ROUTE,ROUTE,ROUTE`")
 	case l.Standbys == 0:
 		h.addFinding("no-standby", fmt.Sprintf("no other of the %d hubs is there: when this one ends nothing goes on", hubs), "start the other hubs")
 	case l.Standbys < hubs-1:

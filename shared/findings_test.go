@@ -21,12 +21,15 @@ func TestHealth_Findings(t *testing.T) {
 		"behind":             func(s *ledger.HubStatus) { s.Ledger.Behind = []string{"h3"} },
 		"level":              func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels[2].Level = 0, 1 },
 		"level memory":       func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels, s.Ledger.Tier = 0, nil, "memory" },
-		"restored":           func(s *ledger.HubStatus) { s.Ledger.Outlived = []string{"a"} },
-		"one-hub":            func(s *ledger.HubStatus) { s.Peers, s.Ledger.Standbys = 0, 0 },
-		"memory":             func(s *ledger.HubStatus) { s.Ledger.Tier = "memory" },
-		"skew":               func(s *ledger.HubStatus) { s.Nodes[0].Skew = skew(-501 * time.Millisecond) },
-		"version":            func(s *ledger.HubStatus) { s.Nodes[0].Version = "0.0.9" },
-		"suspect":            func(s *ledger.HubStatus) { s.Nodes[0].State = "suspect" },
+		"directory": func(s *ledger.HubStatus) {
+			s.Directories = []ledger.DirectoryProblem{{Hub: "h2", What: "is wrong", Do: "mend it"}}
+		},
+		"restored": func(s *ledger.HubStatus) { s.Ledger.Outlived = []string{"a"} },
+		"one-hub":  func(s *ledger.HubStatus) { s.Peers, s.Ledger.Standbys = 0, 0 },
+		"memory":   func(s *ledger.HubStatus) { s.Ledger.Tier = "memory" },
+		"skew":     func(s *ledger.HubStatus) { s.Nodes[0].Skew = skew(-501 * time.Millisecond) },
+		"version":  func(s *ledger.HubStatus) { s.Nodes[0].Version = "0.0.9" },
+		"suspect":  func(s *ledger.HubStatus) { s.Nodes[0].State = "suspect" },
 		"suspect skew version": func(s *ledger.HubStatus) {
 			s.Nodes[0] = ledger.NodeStatus{Name: "n", State: "suspect", Version: "2", Skew: skew(time.Hour)}
 		},

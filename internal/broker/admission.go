@@ -170,6 +170,8 @@ func (a *admission) Check(conn server.ClientAuthentication) bool {
 	case err == nil && conn.Kind() == server.CLIENT:
 		a.logger.log.Info("admitted a connection", "identity", c.identity, "as", cmp.Or(c.proof.Claim, strings.TrimSuffix(name, mayClaimSuffix)), "from", from)
 	case err == nil:
+	case conn.Kind() == server.ROUTER:
+		a.warn("refused another hub", c, from, fmt.Errorf("%w: %s", err, routeRightAdvice))
 	case c.identity != "" && c.proof.Claim == "" && strings.HasSuffix(name, mayClaimSuffix): // its next attempt counts
 	default:
 		a.warn("refused a connection", c, from, err)

@@ -40,7 +40,7 @@ func startTrimming(account *server.Account) (stop func()) {
 			}
 
 			for _, store := range streamStores(account) {
-				for _, block := range untrimmedBlocks(store) {
+				for _, block := range untrimmedBlocks(privateOf(reflect.ValueOf(store))) {
 					shortenExpiry(block)
 				}
 			}
@@ -49,24 +49,25 @@ func startTrimming(account *server.Account) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// streamStores returns the stores of an account's streams.
-func streamStores(account *server.Account) (stores []private) {
+// streamStores returns the stores of an account's streams, by the names of the streams.
+func streamStores(account *server.Account) map[string]server.StreamStore {
 	var jetStream private
 	owner := privateOf(reflect.ValueOf(account))
 	owner.read(func() { jetStream = privateOf(owner.field("js")) })
 
-	var streams []reflect.Value
+	streams := map[string]reflect.Value{}
 	jetStream.read(func() {
 		if byName := jetStream.field("streams"); byName.Kind() == reflect.Map {
-			for _, stream := range byName.Seq2() {
-				streams = append(streams, stream)
+			for name, stream := range byName.Seq2() {
+				streams[name.String()] = stream
 			}
 		}
 	})
 
-	for _, stream := range streams {
+	stores := map[string]server.StreamStore{}
+	for name, stream := range streams {
 		if s, ok := reflect.TypeAssert[interface{ Store() server.StreamStore }](stream); ok {
-			stores = append(stores, privateOf(reflect.ValueOf(s.Store())))
+			stores[name] = s.Store()
 		}
 	}
 	return stores

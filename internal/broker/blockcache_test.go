@@ -14,7 +14,7 @@ import (
 func TestServer_ReleasesOldBlocks(t *testing.T) {
 	s, c := startStore(t, ServerConfig{Tier: File, Dir: t.TempDir()})
 	l := openLog(t, c, LogConfig{})
-	store := streamStores(s.nats.GlobalAccount())[0]
+	store := privateOf(reflect.ValueOf(streamStores(s.nats.GlobalAccount())["log"]))
 
 	// Each record gets a block, which NATS would keep for longer than the test takes.
 	mu, cfg := fieldOf[sync.RWMutex](store, "mu"), fieldOf[server.FileStoreConfig](store, "fcfg")

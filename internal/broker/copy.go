@@ -35,10 +35,14 @@ func NewCopier(ctx context.Context, from, to *Conn, cfg LogConfig) (*Copier, err
 		return nil, err
 	}
 	source := &Log{conn: from, cfg: cfg, js: js} // OpenLog would create a missing log
-	if _, err := source.Bounds(ctx); err != nil {
+	bounds, err := source.Bounds(ctx)
+	if err != nil {
 		return nil, err
 	}
 
+	if cfg.Replicas > 1 { // every replica, also one that is added later, then knows where the log begins
+		cfg.First = bounds.First
+	}
 	target, err := OpenLog(ctx, to, cfg)
 	if err != nil {
 		return nil, err
@@ -46,7 +50,7 @@ func NewCopier(ctx context.Context, from, to *Conn, cfg LogConfig) (*Copier, err
 	return &Copier{
 		from: source, fromObjects: from.Objects(cfg.Name),
 		to: target, toObjects: to.Objects(cfg.Name),
-		next: 1, objects: map[string]bool{},
+		next: max(cfg.First, 1), objects: map[string]bool{},
 	}, nil
 }
 
@@ -71,6 +75,18 @@ func (c *Copier) CopyRecords(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// Resume prepares another call of CopyRecords after one that has failed, for example because the
+// replicas of the copy elected another leader. A record that arrives late does no harm: it is
+// stored only under its own number.
+func (c *Copier) Resume(ctx context.Context) error {
+	c.to.js.CleanupPublisher()
+	return c.to.retry(ctx, func() (again bool, err error) {
+		last, err := c.to.Last(ctx)
+		c.next = last + 1
+		return true, err
+	})
 }
 
 // copyThrough copies the records up to and including last.

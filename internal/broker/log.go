@@ -38,6 +38,10 @@ type LogConfig struct {
 	Memory   bool   // keep it in memory only
 	MaxBytes int64  // when it is full, appends fail with ErrStorage; zero: no limit but the server's
 
+	// These two apply when the log is created.
+	First       uint64 // number of its first record; zero: 1
+	Description string // see StoredStream
+
 	fewPeersTimeout, noAnswerTimeout time.Duration // if not zero, they replace fewPeersTimeout and noAnswerTimeout
 }
 
@@ -224,7 +228,7 @@ func (l *Log) ensureStream(ctx context.Context) (s jetstream.Stream, again bool,
 		want := jetstream.StreamConfig{
 			Name: l.cfg.Name, Subjects: []string{l.cfg.Subject}, Replicas: l.cfg.Replicas,
 			MaxMsgs: -1, MaxBytes: -1, MaxConsumers: -1, MaxMsgSize: -1, MaxMsgsPerSubject: -1,
-			Discard: jetstream.DiscardNew, AllowDirect: true,
+			Discard: jetstream.DiscardNew, AllowDirect: true, FirstSeq: l.cfg.First, Description: l.cfg.Description,
 			Duplicates: time.Second, // no record has an ID, so the window is kept small
 		}
 		if l.cfg.MaxBytes > 0 {

@@ -57,6 +57,11 @@ func (o *Objects) Put(ctx context.Context, name string, data []byte) error {
 	})
 }
 
+// Create creates the store if it does not exist, as the first Put does.
+func (o *Objects) Create(ctx context.Context) error {
+	return o.withRetry(ctx, "create", "", true, func(context.Context, jetstream.ObjectStore) error { return nil })
+}
+
 // flushingReader makes a few round trips to the server before it reports EOF. This avoids a leak in
 // nats.go 1.55: the client starts a goroutine with the first chunk, which never ends if it is first
 // scheduled after the whole object has been stored.
@@ -121,14 +126,15 @@ func (o *Objects) Delete(ctx context.Context, name string) error {
 	}
 
 	// Purge the deletion marker, which would otherwise stay for ever.
-	stream, err := o.js.Stream(ctx, objectStreamName(o.log))
+	stream, err := o.js.Stream(ctx, ObjectStream(o.log))
 	if err == nil {
 		err = stream.Purge(ctx, jetstream.WithPurgeSubject("$O."+o.log+".M."+base64.URLEncoding.EncodeToString([]byte(name))))
 	}
 	return o.wrapError("delete", name, err)
 }
 
-func objectStreamName(log string) string { return "OBJ_" + log }
+// ObjectStream returns the name of the stream that holds the objects of a log.
+func ObjectStream(log string) string { return "OBJ_" + log }
 
 // listStallTimeout is how long List waits for the next entry before it starts again. If the last
 // object is deleted during the listing, the end of the list is never signalled.

@@ -79,7 +79,7 @@ func TestObjects(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stream, err := o.js.Stream(t.Context(), objectStreamName("log"))
+	stream, err := o.js.Stream(t.Context(), ObjectStream("log"))
 	if err != nil {
 		t.Fatal(err)
 	}

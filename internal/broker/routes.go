@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -17,8 +18,8 @@ func (s *Server) PeersListening(subject string) map[string]bool {
 
 	peers := map[string]bool{}
 	for _, r := range routes.Routes { // there are several to each server
-		if r.RemoteName != "" {
-			peers[r.RemoteName] = peers[r.RemoteName] || slices.Contains(r.Subs, subject)
+		if name := strings.TrimSuffix(r.RemoteName, scoutSuffix); name != "" {
+			peers[name] = peers[name] || slices.Contains(r.Subs, subject)
 		}
 	}
 	return peers

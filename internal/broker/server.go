@@ -51,11 +51,12 @@ type ServerConfig struct {
 
 	Tier     Tier     // where logs are kept; zero keeps none, and costs nothing
 	Dir      string   // the store directory, exclusive to this server; needed by File and Sync
-	Holder   string   // recorded in Dir for the next server, see Former; at most 256 bytes
+	Locked   bool     // the caller holds LockDir of Dir until the server is closed
 	MaxStore int64    // bytes of all logs on disk; zero: three quarters of what is free
 	Cluster  *Cluster // nil: a standalone server
 	OnTwin   func()   // called when another server of the cluster has this one's name, maybe often; must not block
 
+	scout          bool  // see StartScout
 	maxConnections int   // for tests: replaces the constant
 	nearlyFull     int64 // for tests: the store's limit, as if the disk had been nearly full at the start
 }
@@ -67,7 +68,6 @@ type Server struct {
 	tier        Tier
 	encrypted   bool     // it has a TLS folder
 	lock        *os.File // of the store directory; nil without
-	former      string   // see Former
 	tempDir     string   // directory to remove; empty: none
 	logger      *serverLogger
 	admission   *admission              // nil without a Policy
@@ -133,7 +133,7 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		srv.releaseStore()
 		return nil, err
 	}
-	if warning := clearTextWarning(&cfg); warning != "" {
+	if warning := clearTextWarning(&cfg); warning != "" && !cfg.scout {
 		cfg.Logger.Warn(warning)
 	}
 	if cfg.Policy != nil {

@@ -39,6 +39,10 @@ func newServerLogger(l *slog.Logger, onTwin func()) *serverLogger {
 	return &serverLogger{log: l, fatal: make(chan error, 1), onTwin: onTwin, recent: map[string]loggedMessage{}}
 }
 
+// routeRightAdvice is for both sides of a route that a server with a Policy has refused.
+const routeRightAdvice = "hubs admit each other by the same Token (DISTGEAR_TOKEN) or, without one, by the rights file: " +
+	"give the hubs' certificate `may: hub` in the file of every hub"
+
 // adviceFor returns what the user can do about a message of the pinned server version, or "".
 func adviceFor(msg string) string {
 	switch {
@@ -96,7 +100,11 @@ func (l *serverLogger) logThrottled(log func(string, ...any), msg string) {
 	if s.repeats > 0 {
 		attrs = append(attrs, "again", s.repeats)
 	}
-	if do := adviceFor(msg); do != "" {
+	do := adviceFor(msg)
+	if l.hasAdmission && strings.Contains(msg, "Authorization Violation") {
+		do = routeRightAdvice
+	}
+	if do != "" {
 		attrs = append(attrs, "do", do)
 	}
 	log(msg, attrs...)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/url"
 	"os"
@@ -71,16 +70,17 @@ const catchUpWindow = 8 << 20
 // errLocked is returned by flock for a file that is locked already.
 var errLocked = errors.New("taken")
 
-const lockName = "distgear.lock"
+// LockName is the file that LockDir locks.
+const LockName = "distgear.lock"
 
-// lockDir creates a store directory and locks it. NATS itself lets two servers open one directory,
+// LockDir creates a store directory and locks it. NATS itself lets two servers open one directory,
 // and both would acknowledge writes.
-func lockDir(dir string) (*os.File, error) {
+func LockDir(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store directory: %w", err)
 	}
 
-	f, err := flock(filepath.Join(dir, lockName))
+	f, err := flock(filepath.Join(dir, LockName))
 	switch {
 	case errors.Is(err, errLocked):
 		return nil, fmt.Errorf("store directory %s is used by another process: a hub runs on it already; stop that one or give this one a directory of its own", dir)
@@ -89,29 +89,6 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	return f, nil
 }
-
-// maxHolder is how much of a lock file is read, in bytes.
-const maxHolder = 256
-
-// recordHolder writes the holder into the lock file and returns the previous holder. That one has
-// ended, or the file would still be locked.
-func (s *Server) recordHolder(holder string) (former string, err error) {
-	b := make([]byte, maxHolder)
-	n, err := s.lock.ReadAt(b, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", err
-	}
-
-	if err := s.lock.Truncate(0); err != nil {
-		return "", err
-	}
-	_, err = s.lock.WriteAt([]byte(holder), 0)
-	return string(b[:n]), err
-}
-
-// Former returns the ServerConfig.Holder of the previous server on the store directory. It is empty
-// if there was no such server, or if that server had no Holder.
-func (s *Server) Former() string { return s.former }
 
 // tempDirPrefix begins the names of temporary store directories.
 const tempDirPrefix = "distgear-memory-"
@@ -127,7 +104,7 @@ func removeAbandonedDirs(dir string) {
 		if i, err := os.Stat(other); err != nil || other == dir || time.Since(i.ModTime()) < abandonedAfter {
 			continue
 		}
-		if f, err := flock(filepath.Join(other, lockName)); err == nil {
+		if f, err := flock(filepath.Join(other, LockName)); err == nil {
 			_ = f.Close()
 			_ = os.RemoveAll(other) // another process may have removed it
 		}
@@ -159,11 +136,10 @@ func (s *Server) configureStore(opts *server.Options, cfg *ServerConfig) (err er
 		removeAbandonedDirs(dir)
 	}
 
-	if s.lock, err = lockDir(dir); err != nil {
-		return err
-	}
-	if s.former, err = s.recordHolder(cfg.Holder); err != nil {
-		return fmt.Errorf("store directory %s: %w", dir, err)
+	if !cfg.Locked {
+		if s.lock, err = LockDir(dir); err != nil {
+			return err
+		}
 	}
 
 	opts.JetStream = true
@@ -211,7 +187,9 @@ func configureCluster(opts *server.Options, cfg *ServerConfig) error {
 		user = url.UserPassword("distgear", cfg.Token)
 	}
 
-	if opts.ClientAdvertise = advertisedHost(cfg); opts.ClientAdvertise == "" {
+	if cfg.scout {
+		opts.Cluster.NoAdvertise = true
+	} else if opts.ClientAdvertise = advertisedHost(cfg); opts.ClientAdvertise == "" {
 		opts.Cluster.NoAdvertise = opts.Host == "0.0.0.0" || opts.Host == "::" // the addresses that the server would detect may be unreachable
 	}
 	for _, r := range c.Routes {

@@ -21,7 +21,7 @@ func TestDropLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		if locked {
-			f, err := lockDir(d)
+			f, err := LockDir(d)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,8 +2,11 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,9 +18,13 @@ import (
 // backupCmd returns the command "backup". It connects to the hub itself, not to a gateway.
 func (a *app) backupCmd() *cobra.Command {
 	var urls, clusterName string
+	var verify bool
 	c := &cobra.Command{
 		Use: "backup DIR", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if verify {
+				return a.verifyBackup(c.Context(), args[0])
+			}
 			if c.Flags().Changed("gateway") {
 				return exitErrorf(Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
 			}
@@ -52,5 +59,36 @@ func (a *app) backupCmd() *cobra.Command {
 
 	c.Flags().StringVar(&urls, "hub", "", "`URLs` that nodes join (default $DISTGEAR_HUB or nats://127.0.0.1:4222)")
 	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
+	c.Flags().BoolVar(&verify, "verify", false, "make no backup, but check that the one in DIR is whole")
+	c.MarkFlagsMutuallyExclusive("verify", "hub")
+	c.MarkFlagsMutuallyExclusive("verify", "cluster")
 	return c
+}
+
+func (a *app) verifyBackup(ctx context.Context, dir string) error {
+	info, err := hub.VerifyBackup(ctx, dir)
+	if err != nil {
+		return exitErrorf(Failed, "%w", err)
+	}
+	a.noteUnlisted(info)
+
+	if a.json {
+		b, _ := json.Marshal(info) // plain data cannot fail
+		return a.printResult(string(b))
+	}
+	text := fmt.Sprintf("cluster %s, up to record %d", info.Cluster, info.LastRecord)
+	if !info.Made.IsZero() {
+		text += ", made " + info.Made.Format(time.RFC3339)
+	}
+	if info.Complete {
+		return a.printResult("whole: " + text)
+	}
+	return a.printResult("readable: " + text)
+}
+
+// noteUnlisted says what could not be verified.
+func (a *app) noteUnlisted(info hub.BackupInfo) {
+	if !info.Complete {
+		a.printNote("it has no list of its files, since an earlier release wrote it or its hub was killed: it can be read up to record %d, but later records may be missing", info.LastRecord)
+	}
 }

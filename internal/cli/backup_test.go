@@ -50,6 +50,12 @@ func TestConfigFile_TokenAndBackup(t *testing.T) {
 		{"nodes --gateway " + urls.Gateway, OK, "alive"},
 		{"backup copy --json --hub " + urls.Hub, OK, `{"dir":"copy"}`},
 		{"backup copy --hub " + urls.Hub, NeverRan, "name a new directory"},
+		{"backup copy --verify", OK, "whole: cluster shop, up to record "},
+		{"backup . --verify", Failed, "neither a backup"},
+		{"backup copy --verify --hub " + urls.Hub, Usage, "verify"},
+		{"restore copy restored --json", OK, `"complete":true,"dirs":["restored"]}`},
+		{"restore copy restored", NeverRan, "name a new directory"},
+		{"restore copy two --hubs a,b", NeverRan, "not three"},
 		{"backup other --gateway " + urls.Gateway, Usage, "--hub"},
 	} {
 		var stdout, stderr bytes.Buffer

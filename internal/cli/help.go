@@ -132,9 +132,17 @@ Call it again to add nodes or hosts, or to renew. A folder that exists keeps its
 		short: "Copy the data of a running cluster into a new directory",
 		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway.
 
-To restore, start a single hub of the same --cluster on a copy of the directory.`,
+The copy is read through, and gets checksums. --verify compares a backup with them, and exits with 1 if it is incomplete or damaged. "distgear restore" makes the directories of one hub or of three from it.`,
 		example: `  distgear backup /backups/monday --hub nats://h1.example:4222
-  cp -a /backups/monday restored && distgear hub --dir restored`,
+  distgear backup /backups/monday --verify`,
+	},
+	"restore": {
+		short: "Make the directories of one hub or of three from a backup",
+		long: `Verifies the backup FROM, copies it into the new directory DIR, and prints the directories to start hubs on. FROM may also be the directory of a single hub that has stopped: that is how one hub becomes three. FROM is not changed, and no hub has to run.
+
+With --hubs, DIR gets a folder for each hub. Move each to its machine, and start the hub on it under that name, with any --route and --peers.`,
+		example: `  distgear restore /backups/monday restored && distgear hub --dir restored
+  distgear restore /var/lib/distgear three --hubs h1,h2,h3`,
 	},
 	"ready": {
 		short: "Check that a hub has caught up",
@@ -324,7 +332,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
 	{"Programs", "run build test check"},
-	{"Cluster", "hub console nodes doctor ready backup"},
+	{"Cluster", "hub console nodes doctor ready backup restore"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},
 	{"Shared objects", "objects locks queues spaces"},

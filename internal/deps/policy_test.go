@@ -120,8 +120,10 @@ var policy = []importRule{
 	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
 	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
+	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
+	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
 	// Lends a node's sessions to subsystems, which must not import the root.

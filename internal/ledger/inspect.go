@@ -43,6 +43,8 @@ type HubStatus struct {
 	Dir      string       `json:"dir,omitempty"`
 	Nodes    []NodeStatus `json:"nodes"`
 	Ledger   LedgerStatus `json:"ledger"`
+
+	Directories []DirectoryProblem `json:"directories,omitempty"` // of all hubs
 }
 
 // NodeStatus is what the hub knows of a node.

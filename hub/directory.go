@@ -1,0 +1,130 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/ledger"
+)
+
+// recordEndEvery is how often a single hub records how far its store has come.
+const recordEndEvery = 10 * time.Second
+
+// openDirectory locks the hub's directory, and returns nil if the server of sc may open it.
+func (h *Hub) openDirectory(ctx context.Context, sc broker.ServerConfig) (err error) {
+	cfg := &h.cfg
+	if h.dir, err = hubdir.Open(cfg.Dir, hubdir.Owner{Cluster: cfg.Cluster, Hubs: max(len(cfg.Peers), 1), Hub: cfg.Name}); err != nil {
+		return err
+	}
+	if nested := h.dir.Nested(); nested != "" {
+		h.log.Warn("the hub's directory is empty, but a folder in it has data of this cluster: if that is what the hub should have, start it on that folder", "dir", cfg.Dir, "folder", nested)
+	}
+	if h.dir.NeedsPeers() && sc.Listen != "" { // the server refuses the other case
+		if err := h.awaitAdmission(ctx, sc); err != nil {
+			return err
+		}
+	}
+
+	h.formerNode, _ = strconv.ParseUint(h.dir.Former(), 16, 64) // 0 if none was recorded
+	return h.dir.Begin(strconv.FormatUint(cfg.Node, 16))
+}
+
+// logConfig returns the configuration of a cluster's log, with one replica on disk.
+func logConfig(cluster string) broker.LogConfig {
+	return broker.LogConfig{Name: ledger.LogName(cluster), Subject: Prefix(cluster) + logSubject}
+}
+
+// storeEnd returns how far the store of a server without a cluster has come.
+func storeEnd(server *broker.Server, log string) (end hubdir.End) {
+	_, end.Record, _ = server.OwnBounds(log)
+	_, end.Values, _ = server.OwnBounds(broker.ObjectStream(log))
+	return end
+}
+
+// checkStoreEnd returns an error if a single hub's store lacks its end. To the ledger, a log that is
+// cut looks like an earlier moment.
+func (h *Hub) checkStoreEnd(ctx context.Context) error {
+	cfg := logConfig(h.cfg.Cluster)
+	cfg.Description = h.dir.LogDescription()
+	log, err := broker.OpenLog(ctx, h.conn, cfg)
+	if err != nil {
+		return err
+	}
+
+	if err = log.CheckEnd(ctx); errors.Is(err, broker.ErrDamaged) {
+		return fmt.Errorf("directory %s: %w", h.cfg.Dir, h.dir.Incomplete(err))
+	}
+	if err != nil || h.server.StoreFailed() { // a stream may be closed then, and tell nothing
+		return err
+	}
+
+	end := storeEnd(h.server, cfg.Name)
+	if err := h.dir.CheckEnd(end); err != nil {
+		return fmt.Errorf("directory %s: %w", h.cfg.Dir, err)
+	}
+	h.recordEnd(end)
+	return nil
+}
+
+// recordEndLoop records the end of a single hub's store until the hub ends.
+func (h *Hub) recordEndLoop() {
+	t := time.NewTicker(recordEndEvery)
+	defer t.Stop()
+
+	var before hubdir.End
+	for {
+		select {
+		case <-t.C:
+		case <-h.ctx.Done():
+			return
+		}
+
+		// Only what the store had at the previous tick, and still has, is recorded. So the record is
+		// not ahead of a store that was reopened, or that was copied a moment before the record.
+		now := storeEnd(h.server, h.logName())
+		if h.server.StoreFailed() {
+			now = hubdir.End{}
+		}
+		h.recordEnd(hubdir.End{Record: min(before.Record, now.Record), Values: min(before.Values, now.Values)})
+		before = now
+	}
+}
+
+func (h *Hub) recordEnd(end hubdir.End) {
+	if err := h.dir.Advance(end); err != nil {
+		h.log.Debug("the end of the log is not recorded", "err", err) // the store reports a full disk
+	}
+}
+
+// closeDirectory unlocks the directory, after the server has stopped. It seals the directory of a
+// hub that has served: a refused one must be refused again.
+func (h *Hub) closeDirectory() {
+	if h.started {
+		if err := h.dir.Seal(); err != nil {
+			h.log.Warn("the directory's files are not listed: a copy that lacks some may go unnoticed", "dir", h.cfg.Dir, "err", err)
+		}
+	}
+	h.dir.Close()
+}
+
+// checkNothingHidden returns an error if a hub on an external NATS would begin an empty ledger
+// while its directory has the log from the time when it ran its own server.
+func (h *Hub) checkNothingHidden(ctx context.Context) error {
+	if h.cfg.Dir == "" || !hubdir.HasLog(h.cfg.Dir, h.cfg.Cluster) {
+		return nil
+	}
+
+	log, err := broker.OpenLog(ctx, h.conn, logConfig(h.cfg.Cluster))
+	if err != nil {
+		return err
+	}
+	if last, err := log.Last(ctx); err != nil || last > 0 {
+		return err
+	}
+	return fmt.Errorf("directory %s: it has the cluster's data, which a hub on the NATS at %s would not use: let the hub listen itself, or give it another directory to begin without that data", h.cfg.Dir, h.cfg.URLs)
+}

@@ -1,0 +1,332 @@
+package hub
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/hubdir"
+)
+
+// BackupInfo describes a backup, or the directory of a single hub that has stopped.
+type BackupInfo struct {
+	Cluster    string    `json:"cluster"`
+	Made       time.Time `json:"made,omitzero"` // by the clock of the machine that made the backup; zero: not known
+	LastRecord uint64    `json:"last_record"`   // number of the log's last record
+
+	// Complete reports whether a list of its files shows that none is missing or cut. Backups of
+	// releases without such lists, and the directories of killed hubs, have only been read through:
+	// if their end is missing, they look like an earlier moment.
+	Complete bool `json:"complete"`
+}
+
+// RestoreConfig says what [Restore] makes of a backup.
+type RestoreConfig struct {
+	Hubs    []string     // the names of three hubs; empty: a single hub
+	Cluster string       // zero: the one that the backup has
+	Logger  *slog.Logger // nil means slog.Default()
+
+	// OneOfThree accepts the directory of a hub of three as the source. It is for a cluster whose other
+	// hubs are gone: that directory may lack their last changes.
+	OneOfThree bool
+}
+
+// VerifyBackup returns an error if the backup in dir is incomplete or damaged. It does not change
+// the backup. One without checksums is copied to a temporary directory, and read there.
+func VerifyBackup(ctx context.Context, dir string) (BackupInfo, error) {
+	info, err := verifyBackup(ctx, dir)
+	if err != nil {
+		return BackupInfo{}, fmt.Errorf("backup %q: %w", dir, err)
+	}
+	return info, nil
+}
+
+func verifyBackup(ctx context.Context, dir string) (_ BackupInfo, err error) {
+	source, err := hubdir.OpenSource(dir, "", false)
+	if err != nil {
+		return BackupInfo{}, err
+	}
+	defer source.Close()
+
+	if s := source.Source(); s.Checksums { // these very files were read through when they were made
+		return backupInfo(s, s.End), nil
+	}
+
+	temp, err := os.MkdirTemp("", "distgear-verify-")
+	if err != nil {
+		return BackupInfo{}, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+
+	store, end, err := openCopy(ctx, source, temp, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return BackupInfo{}, err
+	}
+	store.close()
+	return backupInfo(source.Source(), end), nil
+}
+
+func backupInfo(s hubdir.Source, end hubdir.End) BackupInfo {
+	return BackupInfo{Cluster: s.Cluster, Made: s.Backup, LastRecord: end.Record, Complete: s.Listed}
+}
+
+// Restore verifies a backup, and makes the directories of a new cluster from it. from may also be the
+// directory of a single hub that has stopped: that is how one hub becomes three. It is not changed.
+//
+// dir must not exist. It becomes the Dir of a single hub or, with cfg.Hubs, holds a folder for each
+// hub, which has the hub's name. The hubs may run anywhere, but must have those names. Restore needs
+// room for one copy more than there are hubs. If it returns nil, the result has been read through
+// and is on disk. An incomplete result never has the name dir.
+func Restore(ctx context.Context, from, dir string, cfg RestoreConfig) (BackupInfo, error) {
+	info, err := restore(ctx, from, filepath.Clean(dir), cfg)
+	if err != nil {
+		return BackupInfo{}, fmt.Errorf("restore of %q to %q: %w", from, dir, err)
+	}
+	return info, nil
+}
+
+func restore(ctx context.Context, from, dir string, cfg RestoreConfig) (info BackupInfo, err error) {
+	if cfg.Hubs, err = checkHubNames(cfg.Hubs); err != nil {
+		return info, err
+	}
+	if err := checkNew(dir); err != nil {
+		return info, err
+	}
+	source, err := hubdir.OpenSource(from, cfg.Cluster, cfg.OneOfThree)
+	if err != nil {
+		return info, err
+	}
+	defer source.Close()
+	cfg.Cluster = source.Source().Cluster
+
+	err = createWhole(dir, func(partial string) error {
+		// A server changes the store that it opens, so it gets a copy.
+		temp, err := os.MkdirTemp(filepath.Dir(partial), filepath.Base(partial)+"-source-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(temp) }() // its name says what it was
+
+		store, end, err := openCopy(ctx, source, temp, cfg.Logger)
+		if err != nil {
+			return err
+		}
+		defer store.close()
+
+		info = backupInfo(source.Source(), end)
+		if len(cfg.Hubs) == 0 {
+			return writeSingle(ctx, store.conn, partial, cfg.Cluster, time.Time{}, cfg.Logger)
+		}
+		return writeThree(ctx, store, partial, cfg)
+	})
+	return info, err
+}
+
+// checkHubNames returns the names without the blanks around them.
+func checkHubNames(given []string) (names []string, err error) {
+	if n := len(given); n != 0 && n != 3 {
+		return nil, fmt.Errorf("the hubs %q are not three: name three, or none for a single hub", given)
+	}
+
+	unfit := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) || r == '/' || r == '\\' }
+	for _, name := range given {
+		name = strings.TrimSpace(name)
+		switch {
+		case name == "." || !filepath.IsLocal(name) || strings.ContainsFunc(name, unfit):
+			return nil, fmt.Errorf("%q cannot be the name of a hub and of its folder", name)
+		case strings.Contains(name, ":"):
+			return nil, fmt.Errorf("%q looks like an address: give the names that the hubs are started with (--name)", name)
+		case slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }):
+			return nil, fmt.Errorf("two hubs have the name %q", name)
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// openCopy copies a source into dir, opens it there, and reads it through.
+func openCopy(ctx context.Context, source *hubdir.Dir, dir string, logger *slog.Logger) (*privateStore, hubdir.End, error) {
+	if err := source.CopyStore(dir); err != nil {
+		return nil, hubdir.End{}, err
+	}
+	store, err := openPrivateStore(ctx, broker.ServerConfig{Dir: dir, Logger: logger})
+	if err != nil {
+		return nil, hubdir.End{}, err
+	}
+
+	var end hubdir.End
+	if err = store.openStreams(ctx, source.Source()); err == nil {
+		end, err = store.check(ctx, source.Source().Cluster)
+	}
+	if err == nil {
+		err = source.CheckEnd(end)
+	}
+	if err != nil {
+		store.close()
+		return nil, hubdir.End{}, err
+	}
+	return store, end, nil
+}
+
+// openStreams opens the log and the large values. A server without a cluster skips the streams of a
+// hub of three when it starts, and takes their files over when they are created with one replica.
+func (s *privateStore) openStreams(ctx context.Context, source hubdir.Source) error {
+	log := logConfig(source.Cluster)
+	if _, err := broker.OpenLog(ctx, s.conn, log); err != nil || !source.HasValues {
+		return err
+	}
+	return s.conn.Objects(log.Name).Create(ctx)
+}
+
+// writeThree fills a folder of dir for each hub. It runs the three servers on loopback, and lets them
+// replicate the copy. Raft knows servers by their names only, so they go on at any address.
+func writeThree(ctx context.Context, source *privateStore, dir string, cfg RestoreConfig) error {
+	if err := replicate(ctx, source, dir, cfg); err != nil {
+		return err
+	}
+
+	for _, name := range cfg.Hubs {
+		owner := hubdir.Owner{Cluster: cfg.Cluster, Hubs: len(cfg.Hubs), Hub: name}
+		if err := hubdir.SealCopy(filepath.Join(dir, name), owner, hubdir.End{}, time.Time{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replicateTries is how often the copying of records may be interrupted by an election.
+const replicateTries = 10
+
+func replicate(ctx context.Context, source *privateStore, dir string, cfg RestoreConfig) error {
+	routes, err := freeLoopbackAddrs(ctx, len(cfg.Hubs))
+	if err != nil {
+		return err
+	}
+
+	var stores []*privateStore
+	defer func() {
+		for _, s := range stores {
+			s.close()
+		}
+	}()
+	token := rand.Text() // keeps other users of this machine out
+	for i, name := range cfg.Hubs {
+		store, err := openPrivateStore(ctx, broker.ServerConfig{
+			Listen: "127.0.0.1:0", Token: token, Dir: filepath.Join(dir, name),
+			Cluster: &broker.Cluster{Name: cfg.Cluster, Server: name, Listen: routes[i], Routes: routes},
+			Logger:  slog.New(slog.DiscardHandler), // they warn of each other while they start and stop
+		})
+		if err != nil {
+			return err
+		}
+		stores = append(stores, store)
+	}
+
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	stop := watchStores(stores, fail)
+	defer stop()
+
+	log := logConfig(cfg.Cluster)
+	log.Replicas = len(stores)
+	copier, err := broker.NewCopier(ctx, source.conn, stores[0].conn, log)
+	if err != nil {
+		return err
+	}
+	for try := 1; ; try++ {
+		if err = copier.CopyRecords(ctx); err == nil {
+			break
+		}
+		if try == replicateTries || copier.Resume(ctx) != nil {
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
+	if err := copier.CopyObjects(ctx); err != nil {
+		return err
+	}
+	if err := stores[0].conn.Objects(log.Name).Check(ctx); err != nil {
+		return err
+	}
+	return awaitReplicas(ctx, source, stores, log.Name)
+}
+
+// watchStores calls fail if one of the stores cannot be written, until stop is called. Its server
+// would otherwise be waited for.
+func watchStores(stores []*privateStore, fail func(error)) (stop func()) {
+	quit, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		t := time.NewTicker(100 * time.Millisecond)
+		defer t.Stop()
+		for {
+			select {
+			case <-t.C:
+			case <-quit:
+				return
+			}
+			if slices.ContainsFunc(stores, func(s *privateStore) bool { return s.server.StoreFailed() }) {
+				fail(errors.New("a copy cannot be written: is the disk full?"))
+			}
+		}
+	}()
+	return func() { close(quit); <-done }
+}
+
+// awaitReplicas waits until each store has all records and large values, and compares its records
+// with the source's. An acknowledgement says only that two of the three have a record.
+func awaitReplicas(ctx context.Context, source *privateStore, stores []*privateStore, log string) error {
+	first, last, _ := source.server.OwnBounds(log)
+	lags := func(s *privateStore) bool {
+		end := storeEnd(s.server, log)
+		return end != storeEnd(stores[0].server, log) || end.Record != last || !s.server.Full(log) ||
+			end.Values > 0 && !s.server.Full(broker.ObjectStream(log))
+	}
+	for slices.ContainsFunc(stores, lags) {
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for all three copies: %w", context.Cause(ctx))
+		}
+	}
+	if last == 0 {
+		return nil
+	}
+
+	want, _, ok := source.server.OwnChecksum(log, first, last)
+	for _, s := range stores {
+		if got, _, whole := s.server.OwnChecksum(log, first, last); !ok || !whole || got != want {
+			return errors.New("a copy of the log differs from the backup")
+		}
+	}
+	return nil
+}
+
+// freeLoopbackAddrs returns addresses that were free a moment ago. If another process takes one
+// meanwhile, a server does not start.
+func freeLoopbackAddrs(ctx context.Context, n int) (addrs []string, err error) {
+	var listeners []net.Listener
+	defer func() {
+		for _, l := range listeners {
+			l.Close()
+		}
+	}()
+
+	for range n {
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		listeners, addrs = append(listeners, l), append(addrs, l.Addr().String())
+	}
+	return addrs, nil
+}
