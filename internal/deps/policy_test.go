@@ -73,6 +73,7 @@ var policy = []importRule{
 	// Edits Go's source, and copies the messages into the standard library.
 	{path: "internal/program/toolchain", may: "internal/program/patch internal/program/rounds internal/program/wire"},
 	{path: "internal/program/wiretest", may: "internal/program/wire"}, // for tests
+	{path: "internal/program/survey"}, // for tests
 	// Interprets the requests to a run's store.
 	{path: "internal/program/pages", pure: true, may: "internal/program/wire"},
 	// Serves those requests, from a file or through a hub.
