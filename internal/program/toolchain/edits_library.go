@@ -7,7 +7,11 @@ func libraryEdits() map[string][]patch.Edit {
 	return withFileEdits(map[string][]patch.Edit{
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
-		"reflect":               {patch.AtStart("Value.Elem", "$0.dgFollow()")},
+		"internal/godebug":      {patch.AtStart("Setting.Value", "dgRefresh()")},
+		"reflect": {
+			patch.AtStart("Value.Elem", "$0.dgFollow()"),
+			patch.AfterVar("Value.call", "ret", "defer func() { dgDetachResults(ret) }()"),
+		},
 
 		"sync": {
 			patch.ReplaceMethods("Mutex"),
@@ -96,6 +100,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("sigpanic", "dgFault()"),
 		patch.AtStart("gwrite", "if dgPrint($1) { return }"),
 		patch.Wrap("printunlock"),
+		patch.AtStart("godebugNotify", "if $1 && dgCanBlock() { DGGodebugChanged() }"),
 
 		// Goroutines and the scheduler.
 		patch.AddField("g", "m", "dg dgGoroutine"),

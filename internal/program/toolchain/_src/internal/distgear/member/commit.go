@@ -23,6 +23,7 @@ const (
 	recordCollection
 	recordPaging
 	recordChange
+	recordGodebug
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
@@ -185,6 +186,8 @@ func applyRecords(from uint32, r *wire.Reader) {
 			applyDirectory(r.Text())
 		case recordChange:
 			applyChange(r)
+		case recordGodebug:
+			runtime.DGSetGodebug(r.Text())
 		case recordObject:
 			applyObject(r)
 		case recordWrite:

@@ -39,6 +39,13 @@ func staysHomebound() bool {
 	return homebound != ""
 }
 
+// StaysHomebound is staysHomebound for the judge, which must not force such a program to travel.
+func StaysHomebound() bool {
+	lock()
+	defer unlock()
+	return staysHomebound()
+}
+
 // OnlyThisProcess precedes a function of the standard library whose setting is meant for the whole
 // program, and reaches only the calling process. Once goroutines have travelled, it is too late to
 // keep them at home.

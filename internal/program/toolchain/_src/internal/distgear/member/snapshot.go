@@ -24,6 +24,7 @@ func sendSnapshot(to uint32) {
 
 	encodeChangesSoFar()
 	encodeDirectory()
+	encodeGodebug()
 	table.each(func(o *object) {
 		o.declare(&draft.objects)
 		o.encodeContent()

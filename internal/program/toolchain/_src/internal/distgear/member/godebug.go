@@ -1,0 +1,18 @@
+package member
+
+// This file passes GODEBUG on: home's to a member that joins, and later every change.
+
+import "runtime"
+
+func init() {
+	runtime.DGGodebugChanged = func() {
+		lock()
+		encodeGodebug()
+		unlock()
+	}
+}
+
+func encodeGodebug() {
+	draft.output.Byte(recordGodebug)
+	draft.output.Text(runtime.DGGodebug())
+}

@@ -1,0 +1,5 @@
+package godebug
+
+import "runtime"
+
+func dgRefresh() { runtime.DGRefreshGodebug() }
