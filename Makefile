@@ -1,5 +1,5 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check check-release test lint soak jitter corpus bench fuzz api pages release console
+.PHONY: check check-release test lint soak jitter corpus judge bench fuzz api pages release console
 
 STEPS ?=
 SOAK  ?= 10m
@@ -7,6 +7,9 @@ FUZZ  ?= 60s
 RUNS  ?= 100
 BENCHTIME ?= 2s
 JITTER ?= -count=10 ./...
+JUDGE ?= archive/... compress/... container/... crypto crypto/aes crypto/cipher crypto/des crypto/dsa crypto/ecdh crypto/ecdsa \
+	crypto/ed25519 crypto/elliptic crypto/hkdf crypto/hmac crypto/md5 crypto/mlkem crypto/pbkdf2 crypto/rand crypto/rc4 crypto/rsa \
+	crypto/sha1 crypto/sha256 crypto/sha3 crypto/sha512 crypto/subtle encoding/... hash/... image/... math/... regexp/... text/...
 
 check:
 	bash .ci/run $(STEPS)
@@ -42,6 +45,10 @@ jitter:
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
 corpus:
 	go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
+
+# Go's own tests, with objects made in one process and used in another; for a library: make judge JUDGE=MODULE@VERSION
+judge:
+	go run ./internal/program/judge $(JUDGE)
 	go test -tags simd -run '^TestVectorStores$$' ./internal/program/conformance
 
 bench:

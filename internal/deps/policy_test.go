@@ -213,6 +213,8 @@ var policy = []importRule{
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
 	{path: "internal/program/conformance", may: "internal/program/host internal/program/launch internal/program/toolchain internal/program/wire"},
+	// Runs the tests of Go and of other modules as woven programs.
+	{path: "internal/program/judge", may: "internal/program/launch internal/program/toolchain internal/program/wire"},
 	{path: "internal/deps"},
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
