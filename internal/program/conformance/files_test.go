@@ -145,6 +145,18 @@ func TestFiles_CrossTheNetworkOnce(t *testing.T) {
 	}
 }
 
+func TestFiles_LargerThanTheCache(t *testing.T) {
+	content := make([]byte, 5<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
+
+	r := newApartRun(t, buildProbe(t, woven, "files"), "readers")
+	r.Memory = launch.MinMemory // the cache has a tenth of it
+	must(t, os.WriteFile(filepath.Join(r.homeDir, "data"), content, 0o600))
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout(strings.Repeat(fmt.Sprintln(crc32.ChecksumIEEE(content)), 8))
+}
+
 func TestFiles_LocalFolders(t *testing.T) {
 	r := newApartRun(t, buildProbe(t, woven, "files"), "local")
 	r.Local = []string{"./scratch/"}
@@ -152,6 +164,16 @@ func TestFiles_LocalFolders(t *testing.T) {
 	r.wantExit(0)
 	r.wantStdout("rename scratch/note note: invalid cross-device link\nmember's\ntrue\nhome's member's\n")
 	r.wantMemberFiles("/scratch /scratch/note")
+}
+
+// With its working directory local, a member has its own files and can do everything with them.
+func TestFiles_LocalWorkingDirectory(t *testing.T) {
+	r := newApartRun(t, buildProbe(t, woven, "files"), "mmap")
+	r.Local = []string{"."}
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("text false\n")
+	r.wantMemberFiles("/data")
 }
 
 func TestFiles_ReadingIsNoEffect(t *testing.T) {

@@ -15,10 +15,9 @@ func withFileEdits(others map[string][]patch.Edit) map[string][]patch.Edit {
 func fileEdits() map[string][]patch.Edit {
 	return map[string][]patch.Edit{
 		"syscall": {
-			// Syscall and Syscall6 call RawSyscall6 when they can no longer wait.
+			// RawSyscall6 is replaced, and does the same.
 			diverts("Syscall", "0, 0, 0", "0"),
 			diverts("Syscall6", "$5, $6, $7", "$6"),
-			diverts("RawSyscall6", "$5, $6, $7", "$6"),
 			patch.AtStart("BytePtrFromString", "dgBeforePath()"),
 			patch.AtStart("forkExec", "$3 = dgBeforeChild($3)"),
 			patch.AtStart("Exec", "dgBeforeExec()"),

@@ -72,7 +72,7 @@ func dgReachOf(trap uintptr, arguments *[6]uintptr) runtime.DGReach {
 //go:noinline
 func dgBeforeSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (announced bool) {
 	arguments := [...]uintptr{a1, a2, a3, a4, a5, a6}
-	return runtime.DGBeforeSyscall(dgReachOf(trap&^dgJudged, &arguments), &arguments)
+	return runtime.DGBeforeSyscall(dgReachOf(trap, &arguments), &arguments)
 }
 
 //go:nosplit
@@ -87,6 +87,10 @@ func dgAfterSyscall(announced bool) {
 //go:nosplit
 //go:norace
 func RawSyscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
+	if dgDiverts(trap, a1, a2, a3, a5) {
+		return dgDivert(trap, a1, a2, a3, a4, a5, a6)
+	}
+
 	announced := dgBeforeSyscall(trap, a1, a2, a3, a4, a5, a6)
 	r1, r2, err = RawSyscall6Native(trap, a1, a2, a3, a4, a5, a6)
 	dgAfterSyscall(announced)

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing/fstest"
 	"time"
 	"unsafe"
 
@@ -79,6 +80,7 @@ func paths() {
 		fmt.Println(filepath.Glob("in/*"))
 		fmt.Println(must(os.Getwd()) == folder, must(filepath.Abs("in")) == filepath.Join(folder, "in"))
 		fmt.Println(string(must(fs.ReadFile(os.DirFS("in"), "deep/b"))))
+		fmt.Println(fstest.TestFS(os.DirFS("in"), "a", "deep/b"))
 		_, err := os.Open("missing")
 		fmt.Println(err, errors.Is(err, fs.ErrNotExist))
 		fmt.Println(os.Mkdir("in", 0o777), os.Remove("in"), os.WriteFile("in/a/b", nil, 0o666))

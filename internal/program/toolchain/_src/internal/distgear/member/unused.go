@@ -22,12 +22,15 @@ func reportUnusedMembers() {
 	defer unlock()
 
 	// The variables are shared when the first goroutine travels.
-	if len(others) > 0 && !image.shared {
+	if len(others) > 0 && !image.shared && !saidHomebound {
 		runtime.DGWriteOutput(2, []byte("distgear: no member has had any work: "+whyNothingTravelled()+"\n"))
 	}
 }
 
 func whyNothingTravelled() string {
+	if homebound != "" {
+		return homebound
+	}
 	if firstKept != "" {
 		return firstKept
 	}
