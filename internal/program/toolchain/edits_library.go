@@ -62,8 +62,8 @@ func libraryEdits() map[string][]patch.Edit {
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
 
-		"crypto/x509":          {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
-		"crypto/internal/rand": {patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`))},
+		"crypto/x509":                  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
+		"crypto/internal/fips140/drbg": {patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`))},
 	})
 }
 
@@ -115,7 +115,7 @@ func runtimeEdits() []patch.Edit {
 		// The type of each object.
 		patch.AddField("mspan", "startAddr", "dgTags dgSpanTags"),
 		patch.AtStart("mheap.initSpan", "if !$2.manual() { dgInitTags($1, $3, $5) }"),
-		patch.AtStart("arena_newArena", `if dgCanBlock() { DGUpper.OnlyThisProcess("arena.NewArena") }`), // its objects have none
+		patch.AtStart("arena_newArena", `DGOnlyThisProcess("arena.NewArena")`), // its objects have none
 		patch.Wrap("mallocgc", "growslice", "makechan", "mapclone"),
 
 		// The collection of shared objects.

@@ -240,6 +240,13 @@ func dgBeforeFatalPanic(value any) {
 	}
 }
 
+// DGOnlyThisProcess precedes a function whose effect does not reach the other processes.
+func DGOnlyThisProcess(function string) {
+	if dgCanBlock() {
+		DGUpper.OnlyThisProcess(function)
+	}
+}
+
 // dgEffect precedes what may have effects that nothing watches.
 func dgEffect() {
 	if DGInMember() {

@@ -1,6 +1,9 @@
 package runtime
 
-import "internal/cpu"
+import (
+	"internal/cpu"
+	_ "unsafe" // for linkname
+)
 
 // DGCanHideFeatures says that a process can do without features that its processor has.
 const DGCanHideFeatures = true
@@ -65,6 +68,11 @@ var (
 		registers uint8
 	}
 )
+
+// The linkname allows the assembly of other packages to call it. Go code cannot.
+//
+//go:linkname dgCPUID
+func dgCPUID()
 
 func dgRawCPUID(leaf, subleaf uint32) (a, b, c, d uint32)
 func dgXCR0() uint32

@@ -1,5 +1,5 @@
 package x509
 
-import "internal/distgear/member"
+import "runtime"
 
-func dgOnlyThisProcess(function string) { member.OnlyThisProcess(function) }
+func dgOnlyThisProcess(function string) { runtime.DGOnlyThisProcess(function) }

@@ -49,11 +49,7 @@ func StaysHomebound() bool {
 // OnlyThisProcess precedes a function of the standard library whose setting is meant for the whole
 // program, and reaches only the calling process. Once goroutines have travelled, it is too late to
 // keep them at home.
-func OnlyThisProcess(function string) {
-	if runtime.DGProcess == 0 {
-		return
-	}
-
+func (upperHalf) OnlyThisProcess(function string) {
 	lock()
 	defer unlock()
 	if image.shared || !isHome() {
@@ -66,5 +62,3 @@ func OnlyThisProcess(function string) {
 		s.atHome = true // for the goroutines that wait to be placed
 	}
 }
-
-func (upperHalf) OnlyThisProcess(function string) { OnlyThisProcess(function) }

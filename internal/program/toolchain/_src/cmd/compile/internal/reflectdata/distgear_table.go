@@ -13,7 +13,6 @@ import (
 	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
 	"cmd/compile/internal/types"
-	"cmd/compile/internal/unseen"
 	"cmd/internal/obj"
 	"cmd/internal/objabi"
 	"cmd/internal/src"
@@ -164,12 +163,12 @@ func isVariable(s *obj.LSym) bool {
 	return s.Size > 0 && s.Gotype != nil
 }
 
-// unseenReferences lists what package unseen has found. The table itself stands for the package.
+// unseenReferences lists what no barrier can watch. The table itself stands for the package.
 func unseenReferences(table *obj.LSym) (references []reference) {
-	for _, v := range unseen.Variables {
+	for _, v := range staticdata.DGNamedByAssembly {
 		references = append(references, reference{referenceNamedByAssembly, v})
 	}
-	for _, found := range unseen.Findings() {
+	for _, found := range staticdata.DGFindings() {
 		reason := staticdata.StringSym(src.NoXPos, found.Reason+"\x00")
 		references = append(references, reference{referenceUnseen, cmp.Or(found.Function, table)}, reference{referenceReason, reason})
 	}

@@ -9,13 +9,13 @@ import (
 	"cmd/compile/internal/ir"
 	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/ssa"
+	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
 	"cmd/compile/internal/types"
-	"cmd/compile/internal/unseen"
 	"cmd/internal/obj"
 )
 
-func (s *SymABIs) dgNoteAssembly() { unseen.NoteAssembly(s.refs, typecheck.Target.Externs) }
+func (s *SymABIs) dgNoteAssembly() { staticdata.DGNoteAssembly(s.refs, typecheck.Target.Externs) }
 
 // dgAnnounceCall emits the barriers of a direct call, if it is one of assembly, and reports whether
 // dgEndCall must follow. A call through a function value, a method value or a linkname reaches
@@ -29,7 +29,7 @@ func (s *state) dgAnnounceCall(callee *ir.Name, n *ir.CallExpr) bool {
 		return false
 	case dgIsSystemCall(sym), sym.Pkg.Path == "internal/bytealg": // the first have a barrier inside, the others only read
 		return false
-	case unseen.IsStandard(sym.Pkg.Path):
+	case staticdata.DGIsStandard(sym.Pkg.Path):
 		return s.dgAnnounceStandard(callee, n)
 	}
 

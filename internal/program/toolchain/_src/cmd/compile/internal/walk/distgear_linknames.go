@@ -7,8 +7,8 @@ import (
 
 	"cmd/compile/internal/base"
 	"cmd/compile/internal/ir"
+	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
-	"cmd/compile/internal/unseen"
 )
 
 // dgJudgeLinknames completes the assignments to maps that it understands, and notes as unseen what
@@ -21,8 +21,8 @@ func dgJudgeLinknames(fn *ir.Func) {
 	var assignments []*ir.CallExpr
 	ir.VisitList(fn.Body, func(n ir.Node) {
 		if name, ok := n.(*ir.Name); ok {
-			if target, verdict := unseen.Judge(name); verdict == unseen.Unknown {
-				unseen.Note(fn.LSym, name.Sym().Pkg.Path, "uses "+target+" by linkname")
+			if target, verdict := staticdata.DGJudge(name); verdict == staticdata.DGUnknown {
+				staticdata.DGNoteUnseen(fn.LSym, name.Sym().Pkg.Path, "uses "+target+" by linkname")
 			}
 		} else if call := dgAssignmentIn(n); call == n {
 			assignments = append(assignments, call)
@@ -35,7 +35,7 @@ func dgJudgeLinknames(fn *ir.Func) {
 	completed := dgCompleteAssignments(fn)
 	for _, call := range assignments {
 		if callee := call.Fun.(*ir.Name).Sym(); !slices.Contains(completed, call) {
-			unseen.Note(fn.LSym, callee.Pkg.Path, "calls "+callee.Linkname+" by linkname, and stores the element later")
+			staticdata.DGNoteUnseen(fn.LSym, callee.Pkg.Path, "calls "+callee.Linkname+" by linkname, and stores the element later")
 		}
 	}
 }
@@ -116,7 +116,7 @@ func dgCallee(n ir.Node) (*ir.CallExpr, *ir.Name) {
 // dgAssignmentIn returns the call of a variant of mapassign that n is, or nil.
 func dgAssignmentIn(n ir.Node) *ir.CallExpr {
 	if call, callee := dgCallee(n); call != nil {
-		if _, verdict := unseen.Judge(callee); verdict == unseen.Assigns {
+		if _, verdict := staticdata.DGJudge(callee); verdict == staticdata.DGAssigns {
 			return call
 		}
 	}

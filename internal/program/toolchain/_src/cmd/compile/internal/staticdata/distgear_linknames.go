@@ -1,4 +1,4 @@
-package unseen
+package staticdata
 
 // This file judges the private symbols of the standard library that other packages reach by linkname.
 
@@ -9,19 +9,19 @@ import (
 	"cmd/compile/internal/ir"
 )
 
-// A Verdict says what a woven program does about a symbol.
-type Verdict int
+// A DGVerdict says what a woven program does about a symbol.
+type DGVerdict int
 
 const (
-	Unknown    Verdict = iota // the program stays at home
-	Harmless                  // it has barriers, or writes nothing that can be shared
-	Writes                    // calls go to a variant with barriers
-	Redirected                // calls go to a variant that knows the other processes
-	Assigns                   // it returns the place of a map's element, and the caller stores the value
+	DGUnknown    DGVerdict = iota // the program stays at home
+	DGHarmless                    // it has barriers, or writes nothing that can be shared
+	DGWrites                      // calls go to a variant with barriers
+	DGRedirected                  // calls go to a variant that knows the other processes
+	DGAssigns                     // it returns the place of a map's element, and the caller stores the value
 )
 
-var verdicts = map[Verdict][]string{
-	Harmless: strings.Fields(`
+var dgVerdicts = map[DGVerdict][]string{
+	DGHarmless: strings.Fields(`
 		runtime.add runtime.noescape runtime.zeroVal runtime.throw runtime.fatal runtime.gopanic
 		runtime.mallocgc runtime.newobject runtime.newarray runtime.makeslice runtime.growslice
 		runtime.makemap runtime.makemap_small runtime.convT64 runtime.convTslice runtime.convTstring
@@ -40,52 +40,52 @@ var verdicts = map[Verdict][]string{
 		sync.runtime_canSpin sync.runtime_doSpin internal/cpu.X86 internal/cpu.ARM64
 		internal/bytealg.MakeNoZero internal/godebug.New
 		time.absClock time.absDate time.Time.abs`),
-	Writes: strings.Fields(`
+	DGWrites: strings.Fields(`
 		runtime.memmove runtime.typedmemmove runtime.typedmemclr runtime.typedslicecopy
 		runtime.memclrNoHeapPointers runtime.memclrHasPointers`),
-	Redirected: strings.Fields(`
+	DGRedirected: strings.Fields(`
 		runtime.nanotime runtime.nanotime1
 		runtime.mapdelete runtime.mapdelete_fast32 runtime.mapdelete_fast64 runtime.mapdelete_faststr`),
-	Assigns: strings.Fields(`
+	DGAssigns: strings.Fields(`
 		runtime.mapassign runtime.mapassign_fast32 runtime.mapassign_fast64 runtime.mapassign_fast64ptr runtime.mapassign_faststr`),
 }
 
-// Judge returns the symbol that a function or variable stands for, and the verdict on it. A name
+// DGJudge returns the symbol that a function or variable stands for, and the verdict on it. A name
 // that the standard library declares is harmless, also where its code was inlined.
-func Judge(name *ir.Name) (target string, verdict Verdict) {
+func DGJudge(name *ir.Name) (target string, verdict DGVerdict) {
 	sym := name.Sym()
-	if sym == nil || sym.Linkname == "" || name.Class != ir.PFUNC && name.Class != ir.PEXTERN || IsStandard(sym.Pkg.Path) {
-		return "", Harmless
+	if sym == nil || sym.Linkname == "" || name.Class != ir.PFUNC && name.Class != ir.PEXTERN || DGIsStandard(sym.Pkg.Path) {
+		return "", DGHarmless
 	}
 	if sym.Pkg == ir.Pkgs.Runtime || sym.Pkg == ir.Pkgs.InternalMaps { // the compiler's own declarations
-		return "", Harmless
+		return "", DGHarmless
 	}
-	return sym.Linkname, judgeSymbol(sym.Linkname, name.Class == ir.PEXTERN)
+	return sym.Linkname, dgJudgeSymbol(sym.Linkname, name.Class == ir.PEXTERN)
 }
 
-func judgeSymbol(symbol string, isVariable bool) Verdict {
-	for verdict, symbols := range verdicts {
+func dgJudgeSymbol(symbol string, isVariable bool) DGVerdict {
+	for verdict, symbols := range dgVerdicts {
 		if slices.Contains(symbols, symbol) {
 			return verdict
 		}
 	}
 
 	// Each process has its own private variables of the standard library.
-	pkg, name := splitSymbol(symbol)
-	if IsStandard(pkg) && (isVariable || restsOnRuntime(pkg) || strings.HasPrefix(name, "runtime")) {
-		return Unknown
+	pkg, name := dgSplitSymbol(symbol)
+	if DGIsStandard(pkg) && (isVariable || dgRestsOnRuntime(pkg) || strings.HasPrefix(name, "runtime")) {
+		return DGUnknown
 	}
-	return Harmless
+	return DGHarmless
 }
 
-// restsOnRuntime reports whether a package's private functions may be the runtime's. Those of
+// dgRestsOnRuntime reports whether a package's private functions may be the runtime's. Those of
 // reflect are too, but each of them is handled, because reflect itself needs that.
-func restsOnRuntime(pkg string) bool {
+func dgRestsOnRuntime(pkg string) bool {
 	first, _, _ := strings.Cut(pkg, "/")
 	return pkg == "os/signal" || slices.Contains([]string{"runtime", "internal", "sync", "time", "weak", "unique", "iter", "arena", "plugin"}, first)
 }
 
-func splitSymbol(symbol string) (pkg, name string) {
+func dgSplitSymbol(symbol string) (pkg, name string) {
 	head := symbol
 	if i := strings.IndexAny(head, "(["); i >= 0 {
 		head = head[:i]

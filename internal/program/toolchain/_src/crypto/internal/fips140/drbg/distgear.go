@@ -1,0 +1,5 @@
+package drbg
+
+import "runtime"
+
+func dgOnlyThisProcess(function string) { runtime.DGOnlyThisProcess(function) }
