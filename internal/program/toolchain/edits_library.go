@@ -20,6 +20,7 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AddField("WaitGroup", "", "dg dgGroup"),
 			patch.ReplaceMethods("Cond"),
 			patch.AddField("Cond", "", "dg dgTickets"),
+			patch.AtStart("Pool.Put", "if runtime.DGInMember() && $0.dgReturnsHome($1) { return }"),
 			patch.ReplaceMethods("Map"),
 			patch.AddField("Map", "", "dg dgMap"),
 		},

@@ -231,6 +231,10 @@ func NumCPU() int {
 	return NumCPUNative()
 }
 
+// DGChoseOneProcessor reports whether the program has set GOMAXPROCS to 1 in this process, and so
+// wants one goroutine to run at a time.
+func DGChoseOneProcessor() bool { return dgOwnShare.Load() != 0 && gomaxprocs == 1 }
+
 // DGProcessors returns GOMAXPROCS of this process.
 func DGProcessors() int { return int(gomaxprocs) }
 

@@ -43,7 +43,7 @@ func (t *task) place() {
 	case leaving && !s.atHome:
 		t.sendTo(wire.Home, new(anchorSearch))
 		serviceNow()
-	case s.atHome, s.spread && t.guest:
+	case s.atHome, s.spread && t.guest, runtime.DGChoseOneProcessor():
 		t.start()
 	case s.spread:
 		t.deal()

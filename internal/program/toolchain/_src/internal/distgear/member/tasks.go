@@ -177,6 +177,15 @@ func Call(process uint32, what string, f func()) {
 	done.Wait()
 }
 
+// StartAtHome runs f at home, and does not wait for it.
+func StartAtHome(f func()) {
+	lock()
+	runtime.DGMarkSeen()
+	t := &task{run: f, site: siteAt(0, 0), pinned: "a call to home"}
+	t.departTo(wire.Home)
+	unlock()
+}
+
 // HomeIfElsewhere returns the number of home, or 0 at home.
 func HomeIfElsewhere() uint32 {
 	if runtime.DGInMember() {
