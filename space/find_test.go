@@ -261,14 +261,28 @@ func TestAlone_LaneIsInvisible(t *testing.T) {
 	placements(t, func(t *testing.T, n, _ *distgear.Node) {
 		ctx, r := t.Context(), rand.New(rand.NewPCG(1, 1))
 		s, other := space.New[sample](n, "s"), space.New[struct{ Name string }](n, "s")
-		write := func() string { return fmt.Sprintln(s.Write(ctx, sample{"a", r.Float64()})) }
+
+		// The numbers of a hub do not begin at 1, so the log has them relative to the first.
+		first, err := s.Write(ctx, sample{})
+		must(t, err)
+		written := func(id space.ID, err error) string { return fmt.Sprintln(max(id, first)-first, err) }
+		list := func() string {
+			entries, err := s.List(ctx)
+			for i := range entries {
+				entries[i].ID -= first
+				entries[i].Revision -= shared.Revision(first)
+			}
+			return fmt.Sprintln(entries, err)
+		}
+
+		write := func() string { return written(s.Write(ctx, sample{"a", r.Float64()})) }
 		take := func() string { return fmt.Sprintln(s.TryTake(ctx)) }
 		rare := []func() string{
-			func() string { return fmt.Sprintln(s.Write(ctx, sample{"\xff", 0})) },
-			func() string { return fmt.Sprintln(s.Write(ctx, sample{"b", math.NaN()})) },
-			func() string { return fmt.Sprintln(other.Write(ctx, struct{ Name string }{"c"})) },
+			func() string { return written(s.Write(ctx, sample{"\xff", 0})) },
+			func() string { return written(s.Write(ctx, sample{"b", math.NaN()})) },
+			func() string { return written(other.Write(ctx, struct{ Name string }{"c"})) },
 			func() string { return fmt.Sprintln(other.TryTake(ctx)) },
-			func() string { return fmt.Sprintln(s.List(ctx)) },
+			list,
 			func() string { return fmt.Sprintln(shared.Commit(ctx, n, s.ThenWrite(sample{}))) },
 			func() string { page, _ := shared.Values(ctx, n, "s", "", 100); return fmt.Sprintln(len(page.Values)) },
 			func() string { return fmt.Sprintln(s.Destroy(ctx)) },
