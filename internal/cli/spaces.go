@@ -106,7 +106,7 @@ func (a *app) spacesReadCmd() *cobra.Command {
 
 			path := spacePath(args[0]) + "/entries?" + url.Values{"match": args[1:], "limit": {strconv.Itoa(limit)}}.Encode()
 			if watch {
-				return a.watchEntries(c.Context(), cl, path)
+				return a.watchEntries(c.Context(), cl, args[0], path)
 			}
 
 			var raw json.RawMessage
@@ -168,23 +168,44 @@ func (a *app) printEntries(raw json.RawMessage) error {
 	return a.printTable(rows)
 }
 
-// watchEntries prints the matches and then their changes. After a lost connection it begins again.
-func (a *app) watchEntries(ctx context.Context, cl *client, path string) error {
+// watchEntries prints the matches and then their changes. After a lost connection it begins again. It
+// waits for a space that does not exist, which looking must not create.
+func (a *app) watchEntries(ctx context.Context, cl *client, name, path string) error {
 	return a.watchWithReconnect(ctx, func(seen func()) error {
-		printEvent := a.printEntries // the list is the first event
-		for raw, err := range streamValues[json.RawMessage](ctx, cl, path, "entries", "change") {
-			if err != nil {
+		for noted := false; ; noted = true {
+			err := a.streamEntries(ctx, cl, path, seen)
+			if !strings.Contains(err.Error(), fmt.Sprintf("there is no space %q", name)) {
 				return err
 			}
-			seen()
 
-			if err := printEvent(raw); err != nil {
-				return err
+			seen()
+			if !noted {
+				a.printNote("distgear: there is no space %q yet; waiting until there is", name)
 			}
-			printEvent = a.printSpaceChange
+			select {
+			case <-time.After(reconnectDelay):
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
 		}
-		return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
 	})
+}
+
+// streamEntries prints the events of one connection, and returns why that has ended.
+func (a *app) streamEntries(ctx context.Context, cl *client, path string, seen func()) error {
+	printEvent := a.printEntries // the list is the first event
+	for raw, err := range streamValues[json.RawMessage](ctx, cl, path, "entries", "change") {
+		if err != nil {
+			return err
+		}
+		seen()
+
+		if err := printEvent(raw); err != nil {
+			return err
+		}
+		printEvent = a.printSpaceChange
+	}
+	return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
 }
 
 func (a *app) printSpaceChange(raw json.RawMessage) error {

@@ -47,7 +47,7 @@ func TestSpaces(t *testing.T) {
 		{"read a/table 1=3", OK, regexp.QuoteMeta(`["<\u001b[2J\u009b\u202e\n>",3]`)},
 		{"read a/table --json --limit 1", OK, `^there are more.*\n{"id":1,"revision":1,"value":\["fork",1\]}\n$`},
 		{"read a/table fork", Usage, `want FIELD=VALUE`},
-		{"read none --watch", NeverRan, `there is no space "none"`},
+		{"read none", NeverRan, `there is no space "none"`},
 	} {
 		var out strings.Builder
 		code := Run(t.Context(), append([]string{"spaces", "--gateway", url}, strings.Fields(c.args)...), nil, &out, &out)
@@ -57,12 +57,16 @@ func TestSpaces(t *testing.T) {
 	}
 }
 
-func TestSpaces_Watch(t *testing.T) {
-	url, table := serveSpace(t)
+// watchSpace runs a watch of the space of serveSpace until the test ends. It returns a function that
+// compares the end of the next line.
+func watchSpace(t *testing.T, url string) (expect func(want string)) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
 	r, w := io.Pipe()
-	defer r.Close()
+	t.Cleanup(func() {
+		cancel()
+		_, _ = io.Copy(io.Discard, r) // until the command has ended
+	})
 	go func() {
 		defer w.Close()
 		if code := Run(ctx, []string{"spaces", "read", "a/table", "1=2", "--watch", "--gateway", url}, nil, w, w); code != OK {
@@ -71,19 +75,36 @@ func TestSpaces_Watch(t *testing.T) {
 	}()
 
 	lines := bufio.NewScanner(r)
-	expect := func(want string) {
+	return func(want string) {
 		t.Helper()
 		if !lines.Scan() || !strings.HasSuffix(lines.Text(), want) {
-			t.Errorf("got %q, want %q", lines.Text(), want)
+			t.Fatalf("got %q, want %q", lines.Text(), want)
 		}
 	}
+}
+
+func TestSpaces_Watch(t *testing.T) {
+	url, table := serveSpace(t)
+	expect := watchSpace(t, url)
 	expect("VALUE")
 	expect(`["fork",2]`)
-	if _, err := table.TakeUpTo(ctx, 3); err != nil {
+	if _, err := table.TakeUpTo(t.Context(), 3); err != nil {
 		t.Error(err)
 	}
 	expect(`taken      2  ["fork",2]`)
+}
 
-	cancel()
-	_, _ = io.Copy(io.Discard, r) // until the command has ended
+func TestSpaces_WatchWaitsForItsSpace(t *testing.T) {
+	url, table := serveSpace(t)
+	if err := table.Destroy(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	expect := watchSpace(t, url)
+	expect(`there is no space "a/table" yet; waiting until there is`)
+
+	if _, err := table.Write(t.Context(), space.Tuple{"spoon", 2}); err != nil {
+		t.Fatal(err)
+	}
+	expect("VALUE")
+	expect(`["spoon",2]`)
 }
