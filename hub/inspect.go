@@ -3,6 +3,7 @@ package hub
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -89,19 +90,8 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 		return ledger.Inspection{Error: "too many look at the ledger: " + context.Cause(ctx).Error()}
 	}
 
-	var ok bool
-	var took time.Duration
-	err := srv.ledger.Do(ctx, func() {
-		now := time.Now()
-		r.Page, ok = srv.state.Page(q)
-		r.Page.Now += max(now.Sub(srv.lastCut).Milliseconds(), 0)
-		if zero := now.UnixMilli() - r.Page.Now; max(zero-srv.clockZero, srv.clockZero-zero) > 50 {
-			srv.clockZero = zero // smaller jitter is ignored, so that unchanged times look unchanged
-		}
-		r.Zero = srv.clockZero
-		took = time.Since(now)
-	})
-	if err != nil { // the function did not run, and will not
+	r, ok, took, err := srv.pageInSlices(ctx, q)
+	if err != nil {
 		<-h.inspecting
 		return ledger.Inspection{Error: "the ledger: " + err.Error()}
 	}
@@ -114,6 +104,31 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 		h.programs.addPrograms(&r.Page, q)
 	}
 	return r
+}
+
+// pageInSlices answers a query on the state's goroutine, with rounds between its slices. It reports
+// whether the query is known, and how long that goroutine was busy with it.
+func (srv *ledgerServer) pageInSlices(ctx context.Context, q ledger.Query) (r ledger.Inspection, known bool, took time.Duration, err error) {
+	// The coroutine runs only within next. After stop it touches the state no more.
+	next, stop := iter.Pull(func(yield func(struct{}) bool) {
+		r.Page, known = srv.state.PageInSlices(q, func() bool { return yield(struct{}{}) })
+	})
+	defer stop()
+
+	for paused := true; paused && err == nil; {
+		err = srv.ledger.Do(ctx, func() {
+			now := time.Now()
+			if _, paused = next(); !paused {
+				r.Page.Now += max(now.Sub(srv.lastCut).Milliseconds(), 0)
+				if zero := now.UnixMilli() - r.Page.Now; max(zero-srv.clockZero, srv.clockZero-zero) > 50 {
+					srv.clockZero = zero // smaller jitter is ignored, so that unchanged times look unchanged
+				}
+				r.Zero = srv.clockZero
+			}
+			took += time.Since(now)
+		})
+	}
+	return r, known, took, err
 }
 
 // sampleLoop lets the state measure how many entries per second its maps read from disk.
