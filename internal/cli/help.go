@@ -313,7 +313,7 @@ Running programs are named distgear.program/NAME. A second table shows their mem
 	"spaces count": {short: "Count the entries that match a pattern"},
 	"spaces read": {
 		short: "Read or watch the entries that match a pattern",
-		long: `Lists the entries for which every PATTERN holds, and leaves them in the space. With --watch, it then writes each change of such an entry.
+		long: `Lists the entries for which every PATTERN holds, and leaves them in the space. With --watch, it then writes each change of such an entry, and waits if the space does not exist yet.
 
 A PATTERN is FIELD=VALUE, or has one of > >= < <= ^= (prefix) for the =. Put those with < or > in quotes, or the shell redirects the output. Dots lead into objects and lists, and the values of a tuple are named by their positions, from 0.
 
