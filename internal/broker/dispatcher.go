@@ -2,6 +2,7 @@ package broker
 
 import (
 	"reflect"
+	"runtime"
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -61,4 +62,43 @@ func syncWithDispatcher(s *server.Server) {
 	}
 	passLock("jsAPIRoutedReqs")
 	passLock("jsAPIRoutedInfoReqs")
+}
+
+// maxWorkers is how many workers NATS starts at most for the requests that a dispatcher queues.
+const maxWorkers = 16
+
+// endWorkers ends the workers of a removed dispatcher. Each opening of the store starts new ones
+// on new queues, and the old ones would wait on theirs until the server stops. A worker calls the
+// callback of a request, so each gets a request whose callback ends the goroutine.
+func endWorkers(s *server.Server) {
+	queue := privateOf(privateOf(reflect.ValueOf(s)).field("jsAPIRoutedReqs"))
+	mu, wakeup, requests := fieldOf[sync.Mutex](queue, "Mutex"), fieldOf[chan struct{}](queue, "ch"), queue.field("elts")
+	if mu == nil || wakeup == nil || requests.Kind() != reflect.Slice || requests.Type().Elem().Kind() != reflect.Pointer {
+		return
+	}
+
+	request := reflect.New(requests.Type().Elem().Elem())
+	subscription := privateOf(request).field("jsub")
+	if subscription.Kind() != reflect.Pointer {
+		return
+	}
+	subscription.Set(reflect.New(subscription.Type().Elem()))
+	callback := privateOf(subscription).field("icb")
+	if callback.Kind() != reflect.Func {
+		return
+	}
+	callback.Set(reflect.MakeFunc(callback.Type(), func([]reflect.Value) []reflect.Value {
+		runtime.Goexit()
+		return nil
+	}))
+
+	mu.Lock()
+	defer mu.Unlock()
+	for range maxWorkers {
+		requests.Set(reflect.Append(requests, request))
+	}
+	select {
+	case *wakeup <- struct{}{}: // each worker wakes the next
+	default:
+	}
 }

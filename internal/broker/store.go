@@ -306,6 +306,7 @@ func (s *Server) Revive() error {
 		return fmt.Errorf("embedded NATS server: closing the store: %w", err)
 	}
 	syncWithDispatcher(s.nats)
+	endWorkers(s.nats)
 
 	s.logger.storeFailed.Store(false)
 	s.logger.limitReached.Store(false)

@@ -1,9 +1,14 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/pprof"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,6 +133,42 @@ func TestServer_RevivedHandlesRequestsOnce(t *testing.T) {
 	}
 	if _, err := dialClient(t, ConnConfig{Server: s}).nc.RequestWithContext(t.Context(), "$JS.API.INFO", nil); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestServer_RevivedLeavesNoWorkers(t *testing.T) {
+	// Goroutines inherit the label, which tells this server's from those of other tests.
+	pprof.Do(t.Context(), pprof.Labels("server", "revived"), func(context.Context) {
+		s := start(t, ServerConfig{Tier: File, Dir: t.TempDir()})
+		for range 2 {
+			if err := s.Revive(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+
+	countWorkers := func() (n int) {
+		var profile strings.Builder
+		if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
+			t.Fatal(err)
+		}
+		for stack := range strings.SplitSeq(profile.String(), "\n\n") {
+			if strings.Contains(stack, `"revived"`) && strings.Contains(stack, "processJSAPIRoutedRequests") {
+				count, _, _ := strings.Cut(stack, " @")
+				c, _ := strconv.Atoi(count[strings.LastIndex(count, "\n")+1:])
+				n += c
+			}
+		}
+		return n
+	}
+
+	want, late := min(runtime.GOMAXPROCS(0), maxWorkers), time.After(time.Minute)
+	for countWorkers() != want {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-late:
+			t.Fatalf("%d workers, want %d", countWorkers(), want)
+		}
 	}
 }
 
