@@ -90,13 +90,17 @@ func inParallel(n, goroutines int, f func(i int)) {
 //	go test ./hub -run TestLargeObjects -v -timeout 30m -large 3000000
 func TestLargeObjects(t *testing.T) {
 	size := max(*large, 6000) / 2000 * 2000
-	ctx, url := t.Context(), startHub(t, hub.Config{}).URL()
+	ctx, url := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"}).URL()
 	n, other := joinHub(t, url), joinHub(t, url)
 	b := &bystander{t, shared.NewCounter(other, "bystander")}
 	lock := shared.NewMutex(other, "bystander's")
 	held, err := lock.Lock(ctx)
 	if err != nil {
 		t.Fatal(err)
+	}
+
+	if _, taken, err := shared.NewMutex(n, "bystander's").TryLock(ctx); taken || err != nil {
+		t.Fatalf("the nodes do not share one ledger: %v", err)
 	}
 
 	// Everything expires at the same moment, which must be after it is written.
