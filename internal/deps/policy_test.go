@@ -191,7 +191,7 @@ var policy = []importRule{
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
 	// Packs the archives. Its tests join clusters of the built program, and read manifests.
-	{path: "internal/release", may: ". shared internal/certs go.yaml.in/yaml/v4"},
+	{path: "internal/release", may: ". shared internal/certs internal/ledger/proto go.yaml.in/yaml/v4"},
 	// Ordinary programs, which know nothing of DistGear.
 	{path: "examples/unchanged/..."},
 	// Use only what users can import.

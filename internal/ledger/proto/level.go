@@ -12,7 +12,8 @@ const (
 	LevelFirst Level = 1 + iota
 	// LevelTransactions adds transactions, tuple spaces, durable woven programs and the traces of tasks.
 	LevelTransactions
-	// LevelHistory adds numbers that stay unique after a restore. It is the first level that hubs state.
+	// LevelHistory adds numbers that stay unique after a restore, expiry in slices, lenient patterns and
+	// the versions of runs. It is the first level that hubs state.
 	LevelHistory
 
 	// MaxLevel is the highest level that this program understands.
