@@ -50,3 +50,12 @@ func TestFinding_WhatCannotTravelNamesTheLine(t *testing.T) {
 		r.wantStderr(`main\.go:14\) uses a type that package reflect has made`)
 	})
 }
+
+func TestFinding_AHashOfASharedAddressNamesTheLine(t *testing.T) {
+	repeat(t, filepath.Join(build(t, woven, faulty, "hashedlate"), "hashedlate"), 1, func(r *run) {
+		inMode(wire.ModeExplain)(r)
+		r.execute()
+		r.wantExit(wire.ExitFatal)
+		r.wantStderr(`main\.go:17\) hashes the address of an object`)
+	})
+}

@@ -63,6 +63,7 @@ func libraryEdits() map[string][]patch.Edit {
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
 
+		"hash/maphash":                 {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
 		"crypto/x509":                  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
 		"crypto/internal/fips140/drbg": {patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`))},
 	})

@@ -23,6 +23,7 @@ type DGUpperHalf interface {
 	Effect()
 	Fault(address uintptr)
 	OnlyThisProcess(function string)
+	HashesAddress(ofSharedObject bool)
 	Output(fd int, text []byte)
 
 	// Go reports whether it has taken over the go statement at pc, in a function called from caller.

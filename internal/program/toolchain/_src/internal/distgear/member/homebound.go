@@ -55,8 +55,29 @@ func (upperHalf) OnlyThisProcess(function string) {
 	if image.shared || !isHome() {
 		fail(describeCode(callerInProgram()) + " calls " + function + " after goroutines have travelled; call it before the first go statement")
 	}
+	keepProgramAtHome("the program calls " + function + ", which holds for one process only")
+}
+
+// HashesAddress keeps the program at home if it can. Later, only the address of a shared object can
+// give another hash than in another process.
+func (upperHalf) HashesAddress(ofSharedObject bool) {
+	lock()
+	defer unlock()
+	if isHome() && len(others) == 0 {
+		return
+	}
+
+	what := describeCode(callerInProgram()) + " hashes the address of an object, which differs between processes"
+	if isHome() && !image.shared {
+		keepProgramAtHome(what)
+	} else if ofSharedObject {
+		fail(what + "; use a key without pointers, or one of Go's own maps")
+	}
+}
+
+func keepProgramAtHome(reason string) {
 	if homebound == "" {
-		homebound = "the program calls " + function + ", which holds for one process only"
+		homebound = reason
 	}
 	for _, s := range sites {
 		s.atHome = true // for the goroutines that wait to be placed

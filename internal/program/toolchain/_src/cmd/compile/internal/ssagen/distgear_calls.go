@@ -9,6 +9,7 @@ import (
 	"cmd/compile/internal/ir"
 	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/ssa"
+	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/types"
 	"cmd/internal/obj"
 )
@@ -28,6 +29,7 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		if !base.Flag.Std && s.dgHasBarriers() && dgIsSystemCall(callee.Sym()) {
 			s.dgCall("dgEffect")
 		}
+		s.dgBeforeHash(callee, n)
 		announced = s.dgAnnounceCall(callee, n)
 	}
 
@@ -41,6 +43,16 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		s.dgEndCall()
 	}
 	return result
+}
+
+// dgBeforeHash shows the runtime a value that the program hashes by linkname.
+func (s *state) dgBeforeHash(callee *ir.Name, n *ir.CallExpr) {
+	switch target, _ := staticdata.DGJudge(callee); {
+	case (target == "runtime.typehash" || target == "reflect.typehash") && len(n.Args) == 3:
+		s.dgCall("DGBeforeHash", s.expr(n.Args[0]), s.expr(n.Args[1]))
+	case target == "runtime.nilinterhash" && len(n.Args) == 2:
+		s.dgCall("dgBeforeHashOfAny", s.expr(n.Args[0]))
+	}
 }
 
 // dgRedirect returns the function to call in place of callee. A variant that a later release adds

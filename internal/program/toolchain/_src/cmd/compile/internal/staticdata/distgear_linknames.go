@@ -29,7 +29,7 @@ var dgVerdicts = map[DGVerdict][]string{
 		runtime.mapaccess2 runtime.mapaccess2_fast32 runtime.mapaccess2_fast64 runtime.mapaccess2_faststr
 		runtime.mapiterinit runtime.mapiternext runtime.getitab runtime.gostring runtime.gostringn runtime.gobytes
 		runtime.memequal runtime.memhash runtime.memhash32 runtime.memhash64 runtime.strhash runtime.stringHash
-		runtime.typehash runtime.nilinterhash runtime.efaceHash runtime.heapObjectsCanMove
+		runtime.typehash runtime.nilinterhash runtime.heapObjectsCanMove
 		runtime.rand runtime.randn runtime.fastrand runtime.fastrand64 runtime.fastrandn
 		runtime.cheaprand runtime.cheaprand64 runtime.cheaprandn runtime.vgetrandom
 		runtime.cputicks runtime.walltime runtime.procyield runtime.osyield runtime.goyield runtime.getAuxv
