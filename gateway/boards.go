@@ -52,8 +52,9 @@ type boardTrace struct {
 }
 
 type boardOrder struct {
-	Board string          `json:"board"`
-	Order blackboard.Kind `json:"order"`
+	Board string            `json:"board"`
+	Order blackboard.Kind   `json:"order"`
+	Found blackboard.Status `json:"found"` // when the order arrived; its effect depends on that
 }
 
 // findBoard returns the board that a request names. It looks the name up first, because using a
@@ -112,8 +113,8 @@ func (h *handler) listBoards(w http.ResponseWriter, r *http.Request) {
 		list := boardList{[]listedBoard{}, more}
 		for _, name := range names {
 			s, err := h.backend.board(name).Snapshot(ctx, 0)
-			if errors.Is(err, shared.ErrDestroyed) || errors.Is(err, distgear.ErrInvalid) {
-				continue // it is gone, or is a counter whose name only looks like a board's
+			if isNoBoard(err) {
+				continue
 			}
 			if err != nil {
 				return nil, err
@@ -122,6 +123,12 @@ func (h *handler) listBoards(w http.ResponseWriter, r *http.Request) {
 		}
 		return list, err
 	})
+}
+
+// isNoBoard reports whether an error of a listed board means that it is gone, or is a counter whose
+// name only looks like a board's.
+func isNoBoard(err error) bool {
+	return errors.Is(err, shared.ErrDestroyed) || errors.Is(err, distgear.ErrInvalid) || errors.Is(err, shared.ErrMismatch)
 }
 
 // showBoard serves GET /v1/boards/{board}.
@@ -257,7 +264,13 @@ func (h *handler) orderBoard(order blackboard.Kind) http.HandlerFunc {
 		ctx, cancel := context.WithTimeout(r.Context(), boardTimeout)
 		defer cancel()
 
+		// The status is read first, because a stop ends the Run that follows the order.
+		var found blackboard.Snapshot
 		b, err := h.findBoard(ctx, r)
+		if err == nil {
+			found, err = b.Snapshot(ctx, 0)
+		}
+
 		switch {
 		case err != nil:
 		case order == blackboard.Paused:
@@ -276,7 +289,7 @@ func (h *handler) orderBoard(order blackboard.Kind) http.HandlerFunc {
 		case err != nil:
 			h.writeProblem(w, r, problemOfObject(err))
 		default:
-			h.writeJSON(w, r, http.StatusAccepted, boardOrder{r.PathValue("board"), order})
+			h.writeJSON(w, r, http.StatusAccepted, boardOrder{r.PathValue("board"), order, found.Status})
 		}
 	}
 }

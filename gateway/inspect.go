@@ -81,7 +81,7 @@ func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v a
 		l.Sessions, l.More, err = collectUpTo(shared.Sessions(ctx, b.node), q.limit)
 		return l, err
 	case inspectDoctor:
-		return shared.Doctor(ctx, b.node)
+		return b.doctor(ctx)
 	case inspectExecutors:
 		var l executorList
 		l.Executors, l.More, err = collectUpTo(executor.Operate(b.node).List(ctx, q.prefix), q.limit)

@@ -57,7 +57,16 @@ func (a *app) boardOrderCmd(verb, note string) *cobra.Command {
 	c := &cobra.Command{
 		Use: verb + " NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.sendOperation(c.Context(), "POST", boardPath(args[0])+"/"+verb, body, note, args[0])
+			cl, err := a.newClient()
+			if err != nil {
+				return err
+			}
+
+			var raw json.RawMessage
+			if err := cl.call(c.Context(), "POST", boardPath(args[0])+"/"+verb, body, &raw); err != nil {
+				return err
+			}
+			return a.printBoardOrder(raw, args[0], verb, note)
 		},
 	}
 
@@ -65,6 +74,31 @@ func (a *app) boardOrderCmd(verb, note string) *cobra.Command {
 		c.Flags().StringVar(&body.Reason, "reason", "", "why; the board's status and trace keep it")
 	}
 	return c
+}
+
+// printBoardOrder says what follows from an order that is stored. note is its usual effect.
+func (a *app) printBoardOrder(raw json.RawMessage, name, verb, note string) error {
+	if a.json {
+		return a.printResult(string(raw))
+	}
+
+	var answer struct {
+		Found *blackboard.Status `json:"found"`
+	}
+	if err := a.decode(raw, &answer); err != nil {
+		return err
+	}
+
+	switch s := answer.Found; {
+	case s == nil: // the gateway is of an earlier release
+		note = "stored: `distgear boards show %s` shows whether a node follows the order"
+	case s.Controller == "":
+		note = "stored, but no node runs %s: the order waits until a program calls Run or Serve"
+	case verb == "step" && s.State == blackboard.StateStopped && s.Pending == 0:
+		note = "stored, but no offer runs while the board is stopped: `distgear boards resume %s` ends that"
+	}
+	a.printNote(note, show.ShellQuote(name)) // users paste the note's commands into a shell
+	return nil
 }
 
 func (a *app) boardsShowCmd() *cobra.Command {

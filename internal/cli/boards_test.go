@@ -79,6 +79,7 @@ func TestBoards_Commands(t *testing.T) {
 		{"trace riddle --json", 0, `^{"seq":1,`},
 		{"stop riddle --reason enough", 0, `stopped`},
 		{"show riddle --json", 0, `"state":"stopped","reason":"enough"`},
+		{"step riddle", 0, `no offer runs while the board is stopped`},
 		{"show nothing", NeverRan, `board "nothing"`},
 		{"why riddle 3", Usage, `such as 17\.2`},
 	} {
@@ -98,4 +99,38 @@ func TestBoards_Commands(t *testing.T) {
 			t.Errorf("boards %s: exit code %d, output:\n%s", c.args, exit, w)
 		}
 	}
+}
+
+func TestBoards_OrdersWithoutANode(t *testing.T) {
+	n := geartest.Alone(t, geartest.Nodes{}).Here()
+	server := httptest.NewServer(gateway.New(n, gateway.Config{Logger: slog.New(slog.DiscardHandler)}))
+	defer server.Close()
+	want := func(args string, exit Exit, text string) {
+		t.Helper()
+		var out bytes.Buffer
+		if got := Run(t.Context(), strings.Fields("--gateway "+server.URL+" "+args), strings.NewReader(""), &out, &out); got != exit || !strings.Contains(out.String(), text) {
+			t.Errorf("%s: exit code %d, output:\n%s", args, got, &out)
+		}
+	}
+
+	b := blackboard.New(n, "b")
+	runToRest := func() {
+		t.Helper()
+		if _, err := b.Run(t.Context(), blackboard.Config{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := b.Stop(t.Context(), "enough"); err != nil {
+		t.Fatal(err)
+	}
+	runToRest()
+	want("doctor", Failed, "findings: 1") // only that the node is alone
+
+	for _, verb := range []string{"pause", "step", "stop", "resume"} {
+		want("boards "+verb+" b", 0, "stored, but no node runs b")
+	}
+	want("doctor", Failed, `no node runs board "b"; updates and orders that wait: 4`)
+
+	runToRest()
+	want("doctor", Failed, "findings: 1")
 }
