@@ -47,6 +47,7 @@ corpus:
 	go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
 
 # Go's own tests, with objects made in one process and used in another; for a library: make judge JUDGE=MODULE@VERSION
+# crypto/x509 is left out, because its tests generate large RSA keys at the start of every process.
 judge:
 	go run ./internal/program/judge $(JUDGE)
 	go test -tags simd -run '^TestVectorStores$$' ./internal/program/conformance
