@@ -117,6 +117,9 @@ func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 		if err != nil && !errors.Is(err, distgear.ErrNoNode) {
 			return h, err
 		}
+		if errors.Is(err, tasks.ErrSilent) {
+			h.addNote("suspect", err.Error(), "ask again; a node that stays silent is soon lost")
+		}
 		h.checkExecutors(executors)
 		h.checkDurableInMemory(executors)
 	}
