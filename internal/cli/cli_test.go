@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -151,7 +152,7 @@ func TestScripts(t *testing.T) {
 			e.Setenv("HUB_PORT", strings.TrimPrefix(hub, "nats://"))
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "becomes": becomes},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "becomes": becomes, "capture": capture},
 	})
 }
 
@@ -168,6 +169,15 @@ func exits(ts *testscript.TestScript, _ bool, args []string) {
 	if want := args[0]; !strings.ContainsRune(want, rune('0'+code)) {
 		ts.Fatalf("exit code %d, not %s\n%s%s", code, want, out.String(), errs.String())
 	}
+}
+
+// capture VARIABLE PATTERN FILE: the file matches, and the variable gets the pattern's first group.
+func capture(ts *testscript.TestScript, _ bool, args []string) {
+	match := regexp.MustCompile(args[1]).FindStringSubmatch(ts.ReadFile(args[2]))
+	if match == nil {
+		ts.Fatalf("no match for %#q in %s", args[1], args[2])
+	}
+	ts.Setenv(args[0], match[1])
 }
 
 // becomes ID STATE: waits until the run is in that state.
