@@ -105,7 +105,7 @@ func TestSchedule_Bad(t *testing.T) {
 	for want, err := range map[string]error{
 		"is not durable":           schedule.Every(ctx, n, "s", "@daily", plain, ""),
 		"cannot be read":           schedule.Every(ctx, n, "s", "whenever", e, ""),
-		"without / and":            schedule.Every(ctx, n, "a b", "@daily", e, ""),
+		"no / or blank":            schedule.Every(ctx, n, "a b", "@daily", e, ""),
 		"1 to 100 bytes":           schedule.Every(ctx, n, "", "@daily", e, ""),
 		"70001 bytes":              schedule.Every(ctx, n, "s", "@daily", e, strings.Repeat("x", 70_000)),
 		"want CatchUp, CatchUpAll": schedule.Every(ctx, n, "s", "@daily", e, "", "twice"),
