@@ -25,7 +25,7 @@ func restoreSegments(r *http.Request) (*http.Request, *problem) {
 	}
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil || !q.Has(segmentParam) {
-		return r, nil //nolint:nilerr // the route reports a malformed query
+		return r, nil // the route reports a malformed query
 	}
 
 	segments, values, placeholders := strings.Split(r.URL.EscapedPath(), "/"), q[segmentParam], 0

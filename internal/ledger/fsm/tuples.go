@@ -112,7 +112,7 @@ func (x *tupleSpace) elements() int                   { return x.Info().Entries 
 func (x *tupleSpace) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
 func (x *tupleSpace) thaw(part []byte) error          { return x.Thaw(part) }
 
-func (x *tupleSpace) thawed() error {
+func (x *tupleSpace) thawed() error { //nolint:unparam // freezable asks for the result
 	x.Thawed()
 	return nil
 }

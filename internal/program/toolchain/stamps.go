@@ -26,9 +26,11 @@ func readStamps(root string) stamps {
 func stamp(dirs ...string) string {
 	hash := sha256.New()
 	for _, dir := range dirs {
+		// A folder that cannot be read fails the copy too, which then names it.
 		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 			switch {
-			case err != nil: // the build will report what it misses
+			case err != nil:
+				return err
 			case entry.IsDir() && (name == "cmd" || entry.Name() == "testdata"):
 				return fs.SkipDir
 			case !entry.IsDir() && !strings.HasSuffix(name, "_test.go"):
