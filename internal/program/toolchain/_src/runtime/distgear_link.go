@@ -166,8 +166,12 @@ func dgWatchLink() {
 		rounds := dgLink.rounds.Load()
 		if sched.npidle.Load() == 0 && (status == _Gwaiting || status == _Grunnable) {
 			dgLink.urgent.Store(true)
+
+			// A preempted goroutine goes to the end of the queue. A program that has chosen one
+			// processor would see its goroutines interleave far more than in Go, so there the link
+			// waits for the next switch.
 			lock(&allpLock)
-			if pp := allp[turn%len(allp)]; pp != nil {
+			if pp := allp[turn%len(allp)]; pp != nil && !DGChoseOneProcessor() {
 				preemptone(pp)
 			}
 			unlock(&allpLock)

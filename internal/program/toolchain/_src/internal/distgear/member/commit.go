@@ -129,7 +129,7 @@ func takeBody(sections ...*wire.Writer) []byte {
 	}
 	body := bodyBuffer
 	if size > cap(body) {
-		body = make([]byte, 0, 2*size)
+		body = make([]byte, 0, roomFor(size, 2*size))
 	}
 
 	body.Uint(uint64(readClock()))

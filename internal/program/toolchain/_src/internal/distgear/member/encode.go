@@ -105,7 +105,7 @@ func encodeNonZero(w *wire.Writer, p unsafe.Pointer, offset, size uintptr) {
 func beginChange(w *wire.Writer, code byte, offset uintptr) {
 	// append grows a large slice by a quarter, and so touches five times the memory.
 	if len(*w) > readSize && cap(*w)-len(*w) < 2*longString {
-		*w = append(make([]byte, 0, 4*len(*w)), *w...)
+		*w = append(make([]byte, 0, roomFor(len(*w)+2*longString, 4*len(*w))), *w...)
 	}
 	w.Byte(code)
 	w.Uint(uint64(offset))

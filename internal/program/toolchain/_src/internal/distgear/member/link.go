@@ -107,6 +107,15 @@ func receive() {
 	}
 }
 
+// roomFor returns the capacity of a buffer that grows. One that would do at the size that is kept
+// does not get more, or it would be dropped and made again for every commit.
+func roomFor(needed, wanted int) int {
+	if needed <= keptBuffer {
+		return min(wanted, keptBuffer)
+	}
+	return wanted
+}
+
 func emptied(buffer []byte) []byte {
 	if cap(buffer) > keptBuffer {
 		return nil
