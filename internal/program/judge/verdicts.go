@@ -1,6 +1,6 @@
 package main
 
-// This file runs the tests of a package, and says what came of each.
+// This file runs the tests of a package, and reports the outcome of each.
 
 import (
 	"cmp"
