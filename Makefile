@@ -39,7 +39,7 @@ soak:
 
 # The tests with random pauses where goroutines synchronize; for some: make jitter JITTER="-count=100 -run TestMap ./shared"
 jitter:
-	go run ./internal/jitter .bin/jitter
+	go run ./internal/testkit/jitter .bin/jitter
 	go test -overlay .bin/jitter/overlay.json -vet=off -timeout 0 $(JITTER)
 
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -87,7 +87,7 @@ func (a *Action[In, Out]) checkTypes() error {
 
 // checkLimits returns an error if Timeout, Queue or Retries is out of range.
 func (a *Action[In, Out]) checkLimits() error {
-	if uint64(a.Timeout) <= uint64(span.Max32) && a.Queue >= 0 && a.Retries >= 0 { // fast path
+	if uint64(a.Timeout) <= uint64(durations.Max32) && a.Queue >= 0 && a.Retries >= 0 { // fast path
 		return nil
 	}
 
@@ -96,8 +96,8 @@ func (a *Action[In, Out]) checkLimits() error {
 		retries = fmt.Errorf("its Retries %d are negative", a.Retries)
 	}
 	return errors.Join(
-		span.Check("its Timeout", a.Timeout, span.Max32),
-		span.Check("its Queue", a.Queue, math.MaxInt64),
+		durations.Check("its Timeout", a.Timeout, durations.Max32),
+		durations.Check("its Queue", a.Queue, math.MaxInt64),
 		retries,
 	)
 }

@@ -8,12 +8,12 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/plan"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -91,7 +91,7 @@ func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callSt
 	}
 
 	s.cmd.Trace, _ = traceOfCall(ctx)
-	lostAfter := span.Sum(orDefault(a.Queue, defaultQueue), orDefault(a.Timeout, defaultTimeout), wire.LostMargin)
+	lostAfter := durations.Sum(orDefault(a.Queue, defaultQueue), orDefault(a.Timeout, defaultTimeout), wire.LostMargin)
 	if err := n.roundTrip(ctx, &call.at, s, lostAfter, &call.report); err != nil {
 		return err
 	}
@@ -118,8 +118,8 @@ func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *send
 		Kind:    a.Name,
 		Attempt: attempt,
 		Input:   s.buf,
-		Run:     span.Millis32(orDefault(a.Timeout, defaultTimeout)),
-		Start:   span.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
+		Run:     durations.Millis32(orDefault(a.Timeout, defaultTimeout)),
+		Start:   durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
 	}
 	return s, nil
 }
@@ -257,7 +257,7 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
 		return fault.BadInput(a.Name, len(s.buf), err)
 	}
-	s.cmd = wire.Command{Kind: a.Name, Run: span.Millis32(orDefault(a.Timeout, defaultTimeout)), Input: s.buf}
+	s.cmd = wire.Command{Kind: a.Name, Run: durations.Millis32(orDefault(a.Timeout, defaultTimeout)), Input: s.buf}
 	if n.cfg.Tracer != nil {
 		s.cmd.Trace = n.cfg.Tracer.Current(ctx)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/membership"
@@ -24,7 +25,6 @@ import (
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -360,7 +360,7 @@ func (n *Node) newRunHost() *runs.Host {
 		Clock:         func() time.Time { return n.hubTime(time.Now()) },
 		SendCommand: func(at membership.Place, c *wire.Command, begin time.Time, lost time.Duration, r transport.Receiver) (runs.SentCommand, error) {
 			if !begin.IsZero() {
-				c.Start = span.UnixMillis(n.hubTime(begin))
+				c.Start = durations.UnixMillis(n.hubTime(begin))
 			}
 			return n.startCommand(at, c, lost, r)
 		},

@@ -9,12 +9,12 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
@@ -116,7 +116,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		return &r.Future, nil
 	}
 
-	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: span.RunLimit(e.Timeout), Trace: o.trace}
+	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: durations.RunLimit(e.Timeout), Trace: o.trace}
 	release, err := e.reserveID(ctx, n, b, o)
 	if err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -102,7 +102,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1) // the handler may end this goroutine
 	if w.Run > 0 {
-		ctx.SetDeadline(now.Add(span.FromMillis(int64(w.Run))))
+		ctx.SetDeadline(now.Add(durations.FromMillis(int64(w.Run))))
 	}
 
 	c := n.newCommand(ctx, o, w, from)

@@ -8,11 +8,11 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testlength.SetParallel(6) // the tests with faults mostly wait
+	testkit.SetParallel(6) // the tests with faults mostly wait
 	geartest.Main(m, geartest.Roles{"relay": geartest.ScenarioRole(relay), "hubs": geartest.HubsRole, "victim": victim})
 }
 

@@ -55,10 +55,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -168,7 +168,7 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 		return e
 	}
 
-	limits := tasks.Limits{Capacity: c.Capacity, Running: c.Concurrency, KeyRunning: c.KeyConcurrency, Sticky: c.Sticky, Retain: span.Millis(c.Retain)}
+	limits := tasks.Limits{Capacity: c.Capacity, Running: c.Concurrency, KeyRunning: c.KeyConcurrency, Sticky: c.Sticky, Retain: durations.Millis(c.Retain)}
 	if c.Rate > 0 {
 		limits.Rate, limits.RateCost = taskqueue.RateAndCost(c.Rate * 1000)
 	}

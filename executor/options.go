@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/ids"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -93,10 +93,10 @@ func (d ID) set(o *options) {
 }
 
 func (d Delay) set(o *options) {
-	if err := span.Check("Delay", time.Duration(d), longestDelay); err != nil {
+	if err := durations.Check("Delay", time.Duration(d), longestDelay); err != nil {
 		o.faults = append(o.faults, err)
 	}
-	o.spec.NotBefore = span.Millis(time.Duration(d))
+	o.spec.NotBefore = durations.Millis(time.Duration(d))
 }
 
 func (p Priority) set(o *options) {
@@ -112,7 +112,7 @@ func (k Key) set(o *options) {
 func (d Deadline) set(o *options) {
 	left := time.Until(time.Time(d))
 	o.faultIf(left <= 0, "Deadline %v is past", time.Time(d))
-	o.spec.Deadline = span.Millis(left)
+	o.spec.Deadline = durations.Millis(left)
 }
 
 func (l Labels) set(o *options) {
@@ -126,7 +126,7 @@ func (l Labels) set(o *options) {
 
 func (d Retain) set(o *options) {
 	o.faultIf(d < 0, "Retain %v is negative", time.Duration(d))
-	o.spec.Retain = span.Millis(time.Duration(d))
+	o.spec.Retain = durations.Millis(time.Duration(d))
 }
 
 func (b Batch) set(o *options) {

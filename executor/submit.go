@@ -12,7 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -80,7 +80,7 @@ func newPreparedAction[In, Out any](e *core, a *distgear.Action[In, Out]) *prepa
 	}
 	p.spec = tasks.Spec{
 		Kind: a.Name, Idempotent: a.Idempotent, Retries: uint16(min(a.Retries, math.MaxUint16)),
-		Timeout: span.Millis32(timeout), Size: uint32(unsafe.Sizeof(none)) + 16,
+		Timeout: durations.Millis32(timeout), Size: uint32(unsafe.Sizeof(none)) + 16,
 	}
 	return p
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 )
 
 // These errors end the wait for a result. The run or task continues.
@@ -78,7 +78,7 @@ func parseRaiseQuery(r *http.Request) (o raiseOptions, wait time.Duration, p *pr
 			return
 		}
 		var err error
-		if *d, err = span.Parse(q.Get(name)); err != nil || *d < 0 {
+		if *d, err = durations.Parse(q.Get(name)); err != nil || *d < 0 {
 			p = badRequest(fmt.Sprintf("%s=%s is no duration such as 5s", name, q.Get(name)))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 )
 
 // Operations on a task or an executor; see backend.operate.
@@ -252,7 +252,7 @@ func (d *textDuration) UnmarshalJSON(b []byte) error {
 		return errors.New("want a duration such as \"5s\"")
 	}
 
-	v, err := span.Parse(s)
+	v, err := durations.Parse(s)
 	if err != nil || v < 0 {
 		return fmt.Errorf("%q is no duration such as \"5s\"", s)
 	}

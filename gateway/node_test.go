@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -357,7 +357,7 @@ func TestNode_Members(t *testing.T) {
 // TestNode_TenThousand: 10 000 events at once (2000 in the plain run) through HTTP, handled by a node
 // while all of them are in flight: each is answered with its own result.
 func TestNode_TenThousand(t *testing.T) {
-	n := testlength.Of(2_000, 10_000)
+	n := testkit.Sized(2_000, 10_000)
 	var seen sync.Map
 	var in sync.WaitGroup
 	in.Add(n)
@@ -384,7 +384,7 @@ func TestNode_TenThousand(t *testing.T) {
 
 // TestNode_Mixed: 10 000 events at once (2000 in the plain run) of every fate; each has the answer that is due to it.
 func TestNode_Mixed(t *testing.T) {
-	n := testlength.Of(2_000, 10_000)
+	n := testkit.Sized(2_000, 10_000)
 	var ran atomic.Int64
 	b := joined(t, event("e", func(_ context.Context, _ *distgear.Run, v int) (int, error) {
 		ran.Add(1)

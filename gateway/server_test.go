@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -265,7 +265,7 @@ func TestServer_LongWait(t *testing.T) {
 
 // TestServer_TenThousand: 10 000 events at once (2000 in the plain run), each waiting, each answered with its own result.
 func TestServer_TenThousand(t *testing.T) {
-	n := testlength.Of(2_000, 10_000)
+	n := testkit.Sized(2_000, 10_000)
 	var in sync.WaitGroup // until all are in flight
 	in.Add(n)
 	b := &fake{onRaise: func(_ string, v json.RawMessage, _ raiseOptions) (pendingRun, error) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
@@ -228,7 +228,7 @@ func (h *handler) readEntry(w http.ResponseWriter, r *http.Request) (entry json.
 		return nil, nil, p
 	}
 	if q.Has("ttl") {
-		ttl, err := span.Parse(q.Get("ttl"))
+		ttl, err := durations.Parse(q.Get("ttl"))
 		if err != nil {
 			return nil, nil, badRequest("ttl: " + err.Error())
 		}
@@ -326,7 +326,7 @@ func (t *takeRequest) complete(match, wait json.RawMessage) *problem {
 	}
 
 	if wait != nil && string(wait) != "null" {
-		if t.wait, err = span.Parse(strings.Trim(string(wait), `"`)); err != nil {
+		if t.wait, err = durations.Parse(strings.Trim(string(wait), `"`)); err != nil {
 			return badRequest("wait: " + err.Error())
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // Hubs configures hubs that run in child processes: a single one, or three replicas.
@@ -91,7 +91,7 @@ func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 // range, so no outgoing connection takes one while its hub is down.
 func FreeAddrs(t testing.TB, n int) (all []string) {
 	t.Helper()
-	return testport.Free(t, n)
+	return testkit.FreeAddrs(t, n)
 }
 
 func (h *HubProcesses) child(i int) Child {

@@ -19,13 +19,13 @@ import (
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 func TestMain(m *testing.M) {
-	testlength.SetParallel(4)
+	testkit.SetParallel(4)
 	geartest.Main(m, roles)
 }
 

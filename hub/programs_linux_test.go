@@ -18,8 +18,8 @@ import (
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/program/toolchain"
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // TestWoven runs testdata/rounds as real processes, each with a launcher of its own.
@@ -70,7 +70,7 @@ func wovenShortCuts(t *testing.T, h *programHub, binary string) {
 	}
 
 	a, b := startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
-	for range testlength.Of(3, 20) {
+	for range testkit.Sized(3, 20) {
 		home.roundsDuring(func() { link.cut(); link.heal() })
 	}
 	if processes := home.round(); processes != 3 {
@@ -85,24 +85,24 @@ func wovenLastingCut(t *testing.T, h *programHub, binary string) {
 	home, near, far := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, remote, 0)
 	home.round()
 	home.roundsDuring(link.cut)
-	expectExits(t, wire.ExitFatal, far)
+	expectExits(t, protocol.ExitFatal, far)
 
 	if home.round() > 0 {
 		t.Log("the program has outlived the member")
 		expectExits(t, 0, home, near)
 		return
 	}
-	expectExits(t, wire.ExitFatal, home)
+	expectExits(t, protocol.ExitFatal, home)
 	if text := home.stderr.String(); !strings.Contains(text, "process 3 was lost") || !strings.Contains(text, "main.worker (main.go:") {
 		t.Errorf("the program does not say what was lost: %q", text)
 	}
 }
 
 func wovenRestart(t *testing.T, h *programHub, binary string) {
-	restarts, processes, exit := testlength.Of(2, 10), 3, 0
+	restarts, processes, exit := testkit.Sized(2, 10), 3, 0
 	if !h.run.Durable {
 		h.run.TTL = 2 * time.Second
-		restarts, processes, exit = 1, 0, wire.ExitFatal
+		restarts, processes, exit = 1, 0, protocol.ExitFatal
 	}
 	home, a, b := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
 	for range restarts {

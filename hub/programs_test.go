@@ -14,9 +14,9 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/program/wiretest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
 
 // programHub is a hub with a token and a directory, and the configuration of a run on it.
@@ -52,13 +52,13 @@ func inMemoryAndDurable(t *testing.T, test func(*testing.T, *programHub)) {
 }
 
 type relayed struct {
-	*wiretest.Peer
+	*protocoltest.Peer
 	*relay.Process
 }
 
 func attachProcess(t testing.TB, cfg relay.Config) relayed {
 	t.Helper()
-	peer, conn := wiretest.Pipe(t)
+	peer, conn := protocoltest.Pipe(t)
 	p, err := relay.Attach(t.Context(), cfg, conn)
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func attachProcess(t testing.TB, cfg relay.Config) relayed {
 func attachPair(t testing.TB, homeConfig, memberConfig relay.Config) (home, member relayed) {
 	t.Helper()
 	home, member = attachProcess(t, homeConfig), attachProcess(t, memberConfig)
-	home.Expect(wire.Welcome)
+	home.Expect(protocol.Welcome)
 	home.Admit(member.Peer)
 	return home, member
 }
@@ -97,7 +97,7 @@ func exchangeCommits(t *testing.T, home, member relayed, disturbances int, distu
 		for _, p := range []relayed{home, member} {
 			senders.Go(func() {
 				for i := range perRound {
-					p.Send(wire.Message{Kind: wire.Commit, Body: body(round*perRound + i)})
+					p.Send(protocol.Message{Kind: protocol.Commit, Body: body(round*perRound + i)})
 				}
 			})
 		}
@@ -108,7 +108,7 @@ func exchangeCommits(t *testing.T, home, member relayed, disturbances int, distu
 				disturb()
 			}
 			for _, p := range []relayed{home, member} {
-				if !bytes.Equal(p.Expect(wire.Commit).Body, body(round*perRound+i)) {
+				if !bytes.Equal(p.Expect(protocol.Commit).Body, body(round*perRound+i)) {
 					t.Fatalf("process %d: commit %d of round %d is wrong", p.Number(), i, round)
 				}
 			}
@@ -126,14 +126,14 @@ func TestPrograms_NameIsUsedAgain(t *testing.T) {
 			home, member := attachPair(t, h.run, h.run)
 			all = append(all, home, member)
 			member.Leave()
-			member.Expect(wire.Leave)
-			member.Send(wire.Message{Kind: wire.Commit, Body: []byte("last")})
+			member.Expect(protocol.Leave)
+			member.Send(protocol.Message{Kind: protocol.Commit, Body: []byte("last")})
 			member.Conn.Close()
 			<-member.Drained()
 
 			member.End(-1, "over")
-			home.Expect(wire.Commit)
-			home.Expect(wire.End)
+			home.Expect(protocol.Commit)
+			home.Expect(protocol.End)
 			home.expectResult(t, -1, "over", nil)
 		}
 
@@ -164,7 +164,7 @@ func TestPrograms_Refusals(t *testing.T) {
 
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		home := attachProcess(t, h.run)
-		home.Expect(wire.Welcome)
+		home.Expect(protocol.Welcome)
 		for want, change := range map[string]func(*relay.Config){
 			`build "one", and this is build "two"`: func(c *relay.Config) { c.Build = "two" },
 			"running already":                      func(c *relay.Config) { c.Role = relay.Home },
@@ -176,7 +176,7 @@ func TestPrograms_Refusals(t *testing.T) {
 		} {
 			cfg := h.run
 			change(&cfg)
-			peer, conn := wiretest.Pipe(t)
+			peer, conn := protocoltest.Pipe(t)
 			if _, err := relay.Attach(t.Context(), cfg, conn); err == nil || !strings.Contains(err.Error(), want) {
 				t.Fatalf("got %v, want %q", err, want)
 			}
@@ -192,7 +192,7 @@ func TestPrograms_MemberWaitsForHome(t *testing.T) {
 	early.Role = relay.Member
 	results := make(chan error)
 	wait := func(ctx context.Context) {
-		_, conn := wiretest.Pipe(t)
+		_, conn := protocoltest.Pipe(t)
 		p, err := relay.Attach(ctx, early, conn)
 		if err == nil {
 			p.Lost()
@@ -209,12 +209,12 @@ func TestPrograms_MemberWaitsForHome(t *testing.T) {
 	}
 
 	home := attachProcess(t, h.run)
-	if err := <-results; err != nil || home.Number() != wire.Home {
+	if err := <-results; err != nil || home.Number() != protocol.Home {
 		t.Fatalf("home is process %d; the member: %v", home.Number(), err)
 	}
-	home.Expect(wire.Welcome)
-	home.Expect(wire.Joined)
-	home.Expect(wire.Left)
+	home.Expect(protocol.Welcome)
+	home.Expect(protocol.Joined)
+	home.Expect(protocol.Left)
 	home.Sync()
 }
 
@@ -222,14 +222,14 @@ func TestPrograms_MemberWaitsForHome(t *testing.T) {
 func TestPrograms_LargeFrame(t *testing.T) {
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		home, member := attachPair(t, h.run, h.run)
-		body := make([]byte, testlength.Of(9, 80)<<20)
+		body := make([]byte, testkit.Sized(9, 80)<<20)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(body)
-		home.Send(wire.Message{Kind: wire.Commit, Body: body})
+		home.Send(protocol.Message{Kind: protocol.Commit, Body: body})
 		if h.run.Durable {
 			h.Close()
 			h.start(t)
 		}
-		if !bytes.Equal(member.Expect(wire.Commit).Body, body) {
+		if !bytes.Equal(member.Expect(protocol.Commit).Body, body) {
 			t.Error("the frame has changed")
 		}
 	})
@@ -240,7 +240,7 @@ func TestPrograms_OnceAndInOrderAcrossReconnects(t *testing.T) {
 		link := newProxy(t, h.cfg.Listen)
 		h.run.Hub = link.addr()
 		home, member := attachPair(t, h.run, h.run)
-		exchangeCommits(t, home, member, testlength.Of(3, 30), func() { link.cut(); link.heal() })
+		exchangeCommits(t, home, member, testkit.Sized(3, 30), func() { link.cut(); link.heal() })
 	})
 }
 
@@ -249,16 +249,16 @@ func TestPrograms_CutMemberIsLostAndFenced(t *testing.T) {
 		link, remote := newProxy(t, h.cfg.Listen), h.run
 		remote.Hub, remote.TTL = link.addr(), 2*time.Second
 		home, member := attachPair(t, h.run, remote)
-		home.Send(wire.Message{Kind: wire.Commit, Starts: []wire.Goroutine{{ID: 1, To: 2}}})
-		member.Expect(wire.Start)
+		home.Send(protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: 1, To: 2}}})
+		member.Expect(protocol.Start)
 
 		link.cut()
-		member.Send(wire.Message{Kind: wire.Commit, Body: []byte("never seen")})
+		member.Send(protocol.Message{Kind: protocol.Commit, Body: []byte("never seen")})
 		member.ExpectEOF()
-		member.expectResult(t, wire.ExitFatal, "lost contact with the hub", relay.ErrFenced)
+		member.expectResult(t, protocol.ExitFatal, "lost contact with the hub", relay.ErrFenced)
 		<-member.Drained()
-		home.Expect(wire.Left)
-		home.Expect(wire.Start)
+		home.Expect(protocol.Left)
+		home.Expect(protocol.Start)
 
 		link.heal()
 		member.End(1, "never seen")
@@ -274,14 +274,14 @@ func TestPrograms_RunInMemoryEndsWithItsHub(t *testing.T) {
 	h.start(t)
 	for _, p := range []relayed{home, member} {
 		p.ExpectEOF()
-		p.expectResult(t, wire.ExitFatal, "the hub has ended", relay.ErrFenced)
+		p.expectResult(t, protocol.ExitFatal, "the hub has ended", relay.ErrFenced)
 	}
 }
 
 func TestPrograms_DurableRunOutlivesRestarts(t *testing.T) {
 	h := newProgramHub(t, true)
 	home, member := attachPair(t, h.run, h.run)
-	exchangeCommits(t, home, member, testlength.Of(2, 16), func() { h.Close(); h.start(t) })
+	exchangeCommits(t, home, member, testkit.Sized(2, 16), func() { h.Close(); h.start(t) })
 }
 
 func TestPrograms_DurableRunOutlivesATakeOver(t *testing.T) {
@@ -298,7 +298,7 @@ func BenchmarkPrograms_RoundTrip(b *testing.B) {
 	for _, name := range []string{"memory", "durable"} {
 		b.Run(name, func(b *testing.B) {
 			home := attachProcess(b, newProgramHub(b, name == "durable").run)
-			home.Expect(wire.Welcome)
+			home.Expect(protocol.Welcome)
 			for b.Loop() {
 				home.Sync()
 			}

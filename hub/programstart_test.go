@@ -8,8 +8,8 @@ import (
 
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
 
 func TestPrograms_HomeSaysWhatItWaitsFor(t *testing.T) {
@@ -22,7 +22,7 @@ func TestPrograms_HomeSaysWhatItWaitsFor(t *testing.T) {
 
 	stale := h.run
 	stale.Build = "two"
-	_, conn := wiretest.Pipe(t)
+	_, conn := protocoltest.Pipe(t)
 	if _, err := relay.Attach(t.Context(), stale, conn); !errors.Is(err, relay.ErrOtherBuild) || !errors.Is(err, relay.ErrRefused) {
 		t.Fatalf("got %v, want a refusal of the other build", err)
 	}
@@ -34,7 +34,7 @@ func TestPrograms_HomeSaysWhatItWaitsFor(t *testing.T) {
 		t.Log(line)
 	}
 	attachProcess(t, h.run)
-	home.Expect(wire.Joined)
+	home.Expect(protocol.Joined)
 }
 
 func TestPrograms_StartSaysThatNoHubAnswers(t *testing.T) {
@@ -45,7 +45,7 @@ func TestPrograms_StartSaysThatNoHubAnswers(t *testing.T) {
 	for want, config := range map[string]relay.Config{"no hub answers at": wrongPort, `has no hub of the cluster "other"`: wrongCluster} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		config.Notify = func(line string) { cancel(errors.New(line)) }
-		_, conn := wiretest.Pipe(t)
+		_, conn := protocoltest.Pipe(t)
 		_, err := relay.Attach(ctx, config, conn)
 		if line := context.Cause(ctx); err == nil || line == nil || !strings.Contains(line.Error(), want) {
 			t.Errorf("got the line %v and the error %v, want %q", line, err, want)

@@ -15,16 +15,16 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/program/wiretest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 	"github.com/distgear/distgear/shared"
 )
 
 func attachHome(t testing.TB, cfg relay.Config) relayed {
 	t.Helper()
 	home := attachProcess(t, cfg)
-	home.Expect(wire.Welcome)
+	home.Expect(protocol.Welcome)
 	return home
 }
 
@@ -49,8 +49,8 @@ func TestProgramStore_EndsWithItsRun(t *testing.T) {
 
 		second := attachHome(t, h.run)
 		second.ExpectStore(nil)
-		wiretest.Load{Records: 5000, Size: 10}.Write(second.Peer)
-		second.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StoreDrop}, "map:"), wire.StoreDone)
+		protocoltest.Load{Records: 5000, Size: 10}.Write(second.Peer)
+		second.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StoreDrop}, "map:"), protocol.StoreDone)
 		second.ExpectStore(nil)
 
 		first.Close()
@@ -64,7 +64,7 @@ func TestProgramStore_OutlivesReconnects(t *testing.T) {
 	h := newProgramHub(t, false)
 	link := newProxy(t, h.cfg.Listen)
 	h.run.Hub = link.addr()
-	exerciseStore(attachHome(t, h.run), testlength.Of(1, 3), func() { link.cut(); link.heal() })
+	exerciseStore(attachHome(t, h.run), testkit.Sized(1, 3), func() { link.cut(); link.heal() })
 }
 
 // At full length the restart follows enough writes for a snapshot of the ledger.
@@ -73,10 +73,10 @@ func TestProgramStore_DurableOutlivesRestarts(t *testing.T) {
 	h := newProgramHub(t, true)
 	home := attachHome(t, h.run)
 	exerciseStore(home, 1, func() {
-		wiretest.Load{Records: testlength.Of(1, 900), Size: 100_000}.Write(home.Peer)
+		protocoltest.Load{Records: testkit.Sized(1, 900), Size: 100_000}.Write(home.Peer)
 		h.Close()
 		h.start(t)
-		home.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StoreDrop}, "map:"), wire.StoreDone)
+		home.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StoreDrop}, "map:"), protocol.StoreDone)
 	})
 }
 
@@ -101,7 +101,7 @@ func TestProgramStore_AtAnOlderHub(t *testing.T) {
 	}
 
 	home := attachHome(t, h.run)
-	home.Send(wire.Message{Kind: wire.Report, Body: new(wire.Usage).Append(nil)})
+	home.Send(protocol.Message{Kind: protocol.Report, Body: new(protocol.Usage).Append(nil)})
 	exerciseStore(home, 1, home.Sync)
 }
 
@@ -109,18 +109,18 @@ func TestPrograms_AreListedWithTheirUsage(t *testing.T) {
 	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		home := attachHome(t, h.run)
-		home.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StorePut}, "k", strings.Repeat("v", 1<<20)), wire.StoreDone)
+		home.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StorePut}, "k", strings.Repeat("v", 1<<20)), protocol.StoreDone)
 		node, err := distgear.Join(t.Context(), distgear.Config{Hub: h.URL(), Token: h.cfg.Token, Logger: quiet()})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer node.Leave(t.Context())
 
-		usage := wire.Usage{Evicted: 7}
+		usage := protocol.Usage{Evicted: 7}
 		var listed shared.ObjectInfo
 		for late, tick := time.After(time.Minute), time.Tick(50*time.Millisecond); listed.Program == nil || listed.Program.FaultsPerSecond == 0; {
 			usage.Faults++
-			home.Send(wire.Message{Kind: wire.Report, Body: usage.Append(nil)})
+			home.Send(protocol.Message{Kind: protocol.Report, Body: usage.Append(nil)})
 			for listed, err = range shared.Objects(t.Context(), node, "distgear.program/render") {
 				break
 			}
@@ -142,7 +142,7 @@ func BenchmarkProgramStore(b *testing.B) {
 	for _, durable := range []bool{false, true} {
 		b.Run(fmt.Sprint("durable=", durable), func(b *testing.B) {
 			home := attachHome(b, newProgramHub(b, durable).run)
-			wiretest.Load{Records: *storeMiB << 20 / 1000, Size: 1000}.Measure(b, home.Peer, nil)
+			protocoltest.Load{Records: *storeMiB << 20 / 1000, Size: 1000}.Measure(b, home.Peer, nil)
 		})
 	}
 }

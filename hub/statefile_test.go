@@ -15,7 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -60,7 +60,7 @@ func checkPaged(t *testing.T, n *distgear.Node, entries int) {
 
 func TestMapOnDisk_KillAndBackup(t *testing.T) {
 	t.Parallel()
-	entries := testlength.Of(20, 180)
+	entries := testkit.Sized(20, 180)
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "paging hub", Count: 1, Disk: true, TTL: patience})
 	n := joinHub(t, hubs.URLs())
 	fillPaged(t, n, 0, entries)

@@ -12,12 +12,12 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
 func TestMain(m *testing.M) {
-	testlength.SetParallel(4)
+	testkit.SetParallel(4)
 	geartest.Main(m, conformanceRoles())
 }
 

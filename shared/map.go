@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/span"
 )
 
 // A Map is a map that all nodes share. Create it with NewMap. It is safe for
@@ -185,7 +185,7 @@ func (m *Map[K, V]) TTL(ctx context.Context, key K) (left time.Duration, ok bool
 	if err != nil || a.Code != machine.OK {
 		return 0, false, err
 	}
-	return span.FromMillis(int64(a.Aux)), true, nil
+	return durations.FromMillis(int64(a.Aux)), true, nil
 }
 
 // Store sets the value of a key. Without options the entry never expires.

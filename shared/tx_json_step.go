@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/match"
 	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/userjson"
 )
 
@@ -197,7 +197,7 @@ func (st *jsonStep) compileTTL() error {
 		return nil
 	}
 
-	d, err := span.Parse(strings.Trim(string(st.TTL), `"`))
+	d, err := durations.Parse(strings.Trim(string(st.TTL), `"`))
 	switch {
 	case err != nil:
 		return fmt.Errorf("ttl: %w", err)

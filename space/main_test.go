@@ -12,12 +12,12 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/space"
 )
 
 func TestMain(m *testing.M) {
-	testlength.SetParallel(4)
+	testkit.SetParallel(4)
 	geartest.Main(m, geartest.Roles{"scenarios": geartest.ScenarioRole(bagOfTasks), "hoarder": hoarder})
 }
 

@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -148,7 +148,7 @@ func randomLaw(r *rand.Rand) law {
 func TestPattern_AgreesWithGo(t *testing.T) {
 	t.Parallel()
 	placements(t, func(t *testing.T, a, _ *distgear.Node) {
-		for seed := range testlength.Of[uint64](2, 6) {
+		for seed := range testkit.Sized[uint64](2, 6) {
 			r := rand.New(rand.NewPCG(seed, 13))
 			entries := make([]tricky, []int{12, 40}[seed%2]) // only the larger space has indexes
 			for i := range entries {

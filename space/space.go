@@ -56,10 +56,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -111,7 +111,7 @@ func (e *Entry[T]) version() tuples.Version {
 
 func (s *Space[T]) entryOf(r tuples.Record) (Entry[T], error) {
 	v, err := s.entries.decode(r)
-	return Entry[T]{ID(r.ID), shared.Revision(r.Revision), v, span.FromMillis(r.TTL), int(r.Attempts), s.entries.unknownOf(r.Data)}, err
+	return Entry[T]{ID(r.ID), shared.Revision(r.Revision), v, durations.FromMillis(r.TTL), int(r.Attempts), s.entries.unknownOf(r.Data)}, err
 }
 
 // A WriteOption changes how an entry is written. It is a TTL.

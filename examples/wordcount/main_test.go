@@ -16,7 +16,7 @@ import (
 	"unicode"
 
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -89,7 +89,7 @@ func TestPlacements(t *testing.T) {
 // TestLarge counts a file with most of a million different words. With DISTGEAR_TESTS=whole it is larger than all the memory that the process ever has.
 func TestLarge(t *testing.T) {
 	const limit = 64 << 20
-	size := testlength.Of(12, 80) << 20
+	size := testkit.Sized(12, 80) << 20
 	dir := t.TempDir()
 	f, err := os.Create(filepath.Join(dir, "large.txt"))
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 var errInjected = errors.New("injected")
@@ -21,7 +21,7 @@ var turns atomic.Int64
 // some returns one of the values, another one at each call, or all of them where DISTGEAR_TESTS=whole: every point
 // fails in every run of the tests, and every pair of faults in the long ones.
 func some(all ...string) []string {
-	if testlength.Whole() {
+	if testkit.Whole() {
 		return all
 	}
 	return all[turns.Add(1)%int64(len(all)):][:1]

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // confiningPolicy confines every client. Its token is its identity.
@@ -120,7 +120,7 @@ func TestConfined_Objects(t *testing.T) {
 // securedPair starts two servers with TLS and a Policy. It returns the first when that knows the
 // subscriptions of the second, and their TLS folder.
 func securedPair(t *testing.T) (*Server, string) {
-	routes, folder := testport.Free(t, 2), issue(t, t.TempDir(), "hub", 0, "127.0.0.1")
+	routes, folder := testkit.FreeAddrs(t, 2), issue(t, t.TempDir(), "hub", 0, "127.0.0.1")
 	var all []*Server
 	for i, route := range routes {
 		all = append(all, start(t, ServerConfig{

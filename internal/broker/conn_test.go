@@ -24,7 +24,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
@@ -107,7 +107,7 @@ func TestDial_DeadAddresses(t *testing.T) {
 // pair starts a cluster of two servers, and waits until they have met.
 func pair(t *testing.T, token string, tier Tier) []*Server {
 	t.Helper()
-	routes := testport.Free(t, 2)
+	routes := testkit.FreeAddrs(t, 2)
 	var all []*Server
 	for i, route := range routes {
 		all = append(all, start(t, ServerConfig{

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // What processes that were killed have left is dropped, and nothing that a process has, or is
@@ -104,7 +104,7 @@ func TestServer_StoreOutgrown(t *testing.T) {
 // The hub asks its server about a log at any time, also while the store is opened again. With
 // -race, this test finds a question that reads what NATS is still setting up.
 func TestServer_AskedWhileRevived(t *testing.T) {
-	routes := testport.Free(t, 2)
+	routes := testkit.FreeAddrs(t, 2)
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0", Tier: File, Dir: t.TempDir(), Cluster: &Cluster{Server: "s0", Listen: routes[0], Routes: routes}})
 
 	revived := make(chan error, 1)

@@ -19,7 +19,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 )
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == "demo-worker" || os.Args[1] == "program-test") { // the command starts itself again
 		os.Exit(int(Main(os.Args[1:])))
 	}
-	testlength.SetParallel(4)
+	testkit.SetParallel(4)
 	testscript.Main(m, map[string]func(){"distgear": func() { os.Exit(int(Main(os.Args[1:]))) }})
 }
 

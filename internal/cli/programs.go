@@ -15,8 +15,8 @@ import (
 	"github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/wire"
 	"github.com/distgear/distgear/internal/settings"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // The number of processes on one machine. The limit keeps a slip of the finger from filling it.
@@ -37,13 +37,13 @@ type programCall struct {
 
 func (p *programCall) modes() (modes []string) {
 	if p.explain {
-		modes = append(modes, wire.ModeExplain)
+		modes = append(modes, protocol.ModeExplain)
 	}
 	if p.verify {
-		modes = append(modes, wire.ModeVerify)
+		modes = append(modes, protocol.ModeVerify)
 	}
 	if p.race {
-		modes = append(modes, wire.ModeRace)
+		modes = append(modes, protocol.ModeRace)
 	}
 	return modes
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/wire"
 	"github.com/distgear/distgear/internal/settings"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // hubRun holds the flags of a run at a hub, as typed. An empty one is taken from the environment.
@@ -86,7 +86,7 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 	if warning := p.Warning(); warning != "" && len(h.attached) == 0 {
 		h.notify(warning)
 	}
-	if h.config.Role == relay.First && p.Number() != wire.Home {
+	if h.config.Role == relay.First && p.Number() != protocol.Home {
 		line := fmt.Sprintf("the run %q has begun already, so this process joins it as a member", h.config.Name)
 		if h.hasArgs {
 			line += " and ignores its arguments"
@@ -116,7 +116,7 @@ func (h *remoteHub) close() (fenced bool) {
 // run has failed. The members themselves exit with 0 however the run ends. Call it after close.
 func (h *remoteHub) failureElsewhere() error {
 	for _, p := range h.attached {
-		if p.Number() == wire.Home {
+		if p.Number() == protocol.Home {
 			return nil
 		}
 		code, text := p.Result()
@@ -150,7 +150,7 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 			strings.EqualFold(variable, "DISTGEAR_ROLE=member") // without a hub, that child would be refused
 	})
 	options.Hub, options.Members = h, h.members
-	options.Modes = append(slices.Clip(options.Modes), wire.ModeUnused)
+	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused)
 	h.errs, h.hasArgs, h.config.Notify = a.errs, len(options.Args) > 0, h.notify
 	if h.members > 0 {
 		h.config.Awaited = h.members + max(options.Processes, 1) - 1
@@ -219,7 +219,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		modes = settings.SplitList(strings.ToLower(text))
 	}
 	for _, mode := range modes {
-		if mode != wire.ModeExplain && mode != wire.ModeVerify && mode != wire.ModeRace {
+		if mode != protocol.ModeExplain && mode != protocol.ModeVerify && mode != protocol.ModeRace {
 			return exitErrorf(Usage, "DISTGEAR_MODES has %q: want explain, verify or race", mode)
 		}
 	}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestPrograms runs the scripts for run, build, test and check. Those that need a woven toolchain, which
 // takes minutes to prepare, are part of the whole length.
 func TestPrograms(t *testing.T) {
-	scripts, err := filepath.Glob(filepath.Join("testdata", "programs", testlength.Of("plain", "*")+".txtar"))
+	scripts, err := filepath.Glob(filepath.Join("testdata", "programs", testkit.Sized("plain", "*")+".txtar"))
 	if err != nil {
 		t.Fatal(err)
 	}

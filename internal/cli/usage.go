@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 )
 
 // durationFlag is a flag that accepts a duration in the syntax of distgear.yaml: 5s, or 5.
@@ -17,7 +17,7 @@ type durationFlag time.Duration
 
 // Set implements pflag.Value.
 func (d *durationFlag) Set(text string) error {
-	v, err := span.Parse(text)
+	v, err := durations.Parse(text)
 	*d = durationFlag(v)
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // A directory from before there were records goes from one hub to three and back. It has a snapshot,
@@ -25,7 +25,7 @@ func TestStored_MovesToThreeAndBack(t *testing.T) {
 
 	// The hubs stop with the subtest. The one through which Restore has written stays away.
 	t.Run("three", func(t *testing.T) {
-		routes := testport.Free(t, 3)
+		routes := testkit.FreeAddrs(t, 3)
 		hubs, errs := make([]*hub.Hub, 3), make([]error, 3)
 		var starting sync.WaitGroup
 		for i := 1; i < 3; i++ {

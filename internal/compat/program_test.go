@@ -8,8 +8,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -21,8 +21,8 @@ func startHub(t *testing.T, dir string) *hub.Hub {
 	return h
 }
 
-func attach(t *testing.T, h *hub.Hub, name string) (*wiretest.Peer, *relay.Process) {
-	peer, conn := wiretest.Pipe(t)
+func attach(t *testing.T, h *hub.Hub, name string) (*protocoltest.Peer, *relay.Process) {
+	peer, conn := protocoltest.Pipe(t)
 	p, err := relay.Attach(t.Context(), relay.Config{Hub: h.URL(), Name: name, Build: "build", Durable: true, TTL: time.Hour}, conn)
 	if err != nil {
 		t.Fatal(err)
@@ -38,14 +38,14 @@ func fillProgram(t *testing.T, dir, name string) {
 	defer h.Close()
 	home, _ := attach(t, h, name)
 	member, _ := attach(t, h, name)
-	home.Expect(wire.Welcome)
+	home.Expect(protocol.Welcome)
 	home.Admit(member)
 
-	home.Send(wire.Message{Kind: wire.Commit, Starts: []wire.Goroutine{{ID: 1, To: 2, Name: "main.worker", Body: []byte("closure")}}})
-	member.Expect(wire.Start)
-	member.Send(wire.Message{Kind: wire.Want, Key: wire.Key{Object: wire.ID(wire.Home, 1)}})
-	home.Expect(wire.Recall)
-	wiretest.Load{Records: storeRecords, Size: storeRecordSize}.Write(home)
+	home.Send(protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: 1, To: 2, Name: "main.worker", Body: []byte("closure")}}})
+	member.Expect(protocol.Start)
+	member.Send(protocol.Message{Kind: protocol.Want, Key: protocol.Key{Object: protocol.ID(protocol.Home, 1)}})
+	home.Expect(protocol.Recall)
+	protocoltest.Load{Records: storeRecords, Size: storeRecordSize}.Write(home)
 }
 
 const storeRecords, storeRecordSize = 10, 10_000

@@ -25,7 +25,7 @@ const (
 var policy = []importRule{
 	// ── Values and texts.
 
-	{path: "internal/span", pure: true},
+	{path: "internal/durations", pure: true},
 	{path: "internal/bytesize", pure: true},
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
@@ -49,11 +49,11 @@ var policy = []importRule{
 	// ── The pure state machines of what is shared.
 
 	// What machines keep on disk. The engine that does the I/O is handed in.
-	{path: "internal/machine/space", pure: true, may: "internal/binenc"},
-	{path: "internal/machine/space/spacetest", may: "internal/machine/space"}, // for tests
+	{path: "internal/machine/table", pure: true, may: "internal/binenc"},
+	{path: "internal/machine/table/tabletest", may: "internal/machine/table"}, // for tests
 	// Machines write and read their own snapshots.
-	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/space"},
-	{path: "internal/machine/transcript"}, // for tests
+	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/table"},
+	{path: "internal/testkit/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
 	{path: "internal/machine/taskqueue", pure: true, may: "internal/binenc internal/machine"},
 	// The same for tuple spaces.
@@ -66,28 +66,30 @@ var policy = []importRule{
 
 	// ── The protocol of woven programs.
 
-	{path: "internal/program/wire", pure: true},
+	{path: "internal/woven/protocol", pure: true},
 	// Compiled into woven programs, below package sync.
-	{path: "internal/program/rounds", pure: true},
+	{path: "internal/woven/rounds", pure: true},
+	// Embeds the source of all that runs inside a woven process.
+	{path: "internal/woven"},
 	{path: "internal/program/patch"},
 	// Edits Go's source, and copies the messages into the standard library.
-	{path: "internal/program/toolchain", may: "internal/program/patch internal/program/rounds internal/program/wire"},
-	{path: "internal/program/wiretest", may: "internal/program/wire"}, // for tests
-	{path: "internal/program/survey"}, // for tests
+	{path: "internal/program/toolchain", may: "internal/program/patch internal/woven"},
+	{path: "internal/woven/protocol/protocoltest", may: "internal/woven/protocol"}, // for tests
+	{path: "internal/program/survey"},                                              // for tests
 	// Interprets the requests to a run's store.
-	{path: "internal/program/pages", pure: true, may: "internal/program/wire"},
+	{path: "internal/machine/program/pages", pure: true, may: "internal/woven/protocol"},
 	// Serves those requests, from a file or through a hub.
-	{path: "internal/program/store", may: "internal/disk internal/program/pages internal/program/wire"},
+	{path: "internal/program/store", may: "internal/disk internal/machine/program/pages internal/woven/protocol"},
 	// The hub's side of the protocol.
-	{path: "internal/program/coordinator", pure: true, may: "internal/program/wire"},
+	{path: "internal/machine/program/coordinator", pure: true, may: "internal/woven/protocol"},
 	// Admits the sessions of a ledger to a coordinator.
-	{path: "internal/machine/program", pure: true, may: "internal/machine internal/program/coordinator internal/program/wire"},
+	{path: "internal/machine/program", pure: true, may: "internal/machine internal/machine/program/coordinator internal/woven/protocol"},
 	// Serves a coordinator over local sockets.
-	{path: "internal/program/host", may: "internal/program/coordinator internal/program/store internal/program/wire"},
+	{path: "internal/program/host", may: "internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.
-	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/program/wire"},
+	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/woven/protocol"},
 
 	// ── NATS, and commands between nodes over it.
 
@@ -101,7 +103,7 @@ var policy = []importRule{
 	// Sends frames over NATS or directly, and runs their commands.
 	{path: "internal/transport", may: "internal/transport/direct internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Errors name nodes and travel in reports.
-	{path: "internal/fault", may: "cluster internal/span internal/codec internal/transport/wire"},
+	{path: "internal/fault", may: "cluster internal/durations internal/codec internal/transport/wire"},
 	// Talks to the hub by commands, and reports the machine's load.
 	{path: "internal/membership", may: "cluster internal/binenc internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
 
@@ -110,23 +112,23 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/program/pages internal/program/wire internal/ledger/proto internal/machine internal/machine/program internal/machine/space internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// The engine of the machines' spaces.
-	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/space"},
+	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
-	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/span go.yaml.in/yaml/v4"},
+	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
 	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
-	{path: "internal/program/relay", may: "internal/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/program/wire"},
+	{path: "internal/program/relay", may: "internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
@@ -134,20 +136,20 @@ var policy = []importRule{
 
 	{path: "internal/runs/plan", pure: true},
 	// Records hold the outcomes of commands.
-	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/span internal/transport/wire"},
+	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/durations internal/transport/wire"},
 	// Leases runs from the ledger and appends their journals.
 	{path: "internal/runs/durable", may: "audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
-		"internal/runs/journal internal/span internal/transport/wire"},
+		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/span internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
-	{path: "internal/tasks", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/span internal/transport internal/transport/wire"},
+	{path: "internal/tasks", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
 	{path: ".", may: "internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
-		"internal/span internal/transport internal/transport/wire internal/userjson internal/settings"},
+		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: ". record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
 	// Serves a scrape over HTTP.
@@ -161,11 +163,11 @@ var policy = []importRule{
 	// Reads the patterns for tuple spaces that people type.
 	{path: "internal/match", may: "internal/machine/tuples internal/userjson"},
 	// The typed surface of objects. Doctor also looks at tasks.
-	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/span internal/tasks internal/machine/tuples internal/match internal/userjson"},
+	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/durations internal/tasks internal/machine/tuples internal/match internal/userjson"},
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
-	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/span internal/userjson internal/match"},
+	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/durations internal/userjson internal/match"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
-	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/span internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
@@ -180,12 +182,12 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/span internal/userjson space internal/fault"},
-	{path: "internal/program/bundle"},
+	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "internal/program/bundle", may: "internal/woven"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/program/wire internal/schedules internal/span internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
@@ -199,12 +201,11 @@ var policy = []importRule{
 
 	// ── Tests, and what they are written with.
 
-	{path: "internal/testport"},
-	{path: "internal/testlength"},
-	{path: "internal/jitter"},
-	{path: "internal/jitter/pause"},
+	{path: "internal/testkit"},
+	{path: "internal/testkit/jitter"},
+	{path: "internal/testkit/jitter/pause"},
 	// Starts nodes and hubs, and finds leaked goroutines.
-	{path: "geartest", may: ". hub cluster internal/testport go.uber.org/goleak"},
+	{path: "geartest", may: ". hub cluster internal/testkit go.uber.org/goleak"},
 	// Feeds a recorded journal to a handler.
 	{path: "geartest/replay", may: ". record internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner internal/runs/durable internal/runs/journal"},
 	// Stands in for ledger and workers, to stop a run at each point.
@@ -212,16 +213,16 @@ var policy = []importRule{
 	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/program/conformance", may: "internal/program/host internal/program/launch internal/program/toolchain internal/program/wire"},
+	{path: "internal/program/conformance", may: "internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Runs the tests of Go and of other modules as woven programs.
-	{path: "internal/program/judge", may: "internal/program/launch internal/program/toolchain internal/program/wire"},
+	{path: "internal/program/judge", may: "internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	{path: "internal/deps"},
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 }
 
 // instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.
-const instruments = "cluster record internal/machine/space/spacetest internal/machine/transcript internal/program/launch internal/program/toolchain internal/program/wire internal/program/wiretest internal/testlength internal/testport geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
+const instruments = "cluster record internal/machine/table/tabletest internal/testkit/transcript internal/program/launch internal/program/toolchain internal/woven/protocol internal/woven/protocol/protocoltest internal/testkit internal/testkit/... geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
 var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +

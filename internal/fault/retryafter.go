@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -30,12 +30,12 @@ func RetryAfter(w *wire.Error) time.Duration {
 			}
 		}
 	}
-	return span.FromMillis(ms)
+	return durations.FromMillis(ms)
 }
 
 // setRetryAfter stores in w the delay that RetryAfter returns.
 func setRetryAfter(w *wire.Error, d time.Duration) {
-	if w.AfterMS = span.Millis32(d); w.AfterMS == math.MaxUint32 {
-		w.Chain = append(w.Chain, longDelayPrefix+strconv.FormatInt(span.Millis(d), 10))
+	if w.AfterMS = durations.Millis32(d); w.AfterMS == math.MaxUint32 {
+		w.Chain = append(w.Chain, longDelayPrefix+strconv.FormatInt(durations.Millis(d), 10))
 	}
 }

@@ -3,7 +3,7 @@ package machine
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/table"
 )
 
 // A map can evict its keys and values to a table on disk, a chunk of slots at a time. The index,
@@ -29,7 +29,7 @@ const contentOverhead = 48
 // placement is the part of slots that evicts. All but codec is zero if codec is nil.
 type placement[V any] struct {
 	codec         *Codec[V]
-	table         *space.Table // nil before the first eviction
+	table         *table.Table // nil before the first eviction
 	resident      []uint32     // the chunks that are in memory, oldest first
 	residentSlots int64
 	usage         Usage // its DiskReads are those of earlier tables
@@ -54,7 +54,7 @@ func (m *Map[V]) Evictable() int64 {
 
 // Evict moves the oldest chunk that is in memory to a table of pool, and reports whether there was
 // one. Later entries in the chunk's slots go there too.
-func (m *Map[V]) Evict(pool *space.Pool) bool {
+func (m *Map[V]) Evict(pool *table.Pool) bool {
 	s := &m.slots
 	if len(s.resident) == 0 {
 		return false
@@ -113,7 +113,7 @@ func (s *slots[V]) content(i uint32) *content[V] {
 	if c.table == nil {
 		return &c.contents[i%chunkSize]
 	}
-	return s.parseContent(c.table.Get(space.NumberKey(uint64(i))))
+	return s.parseContent(c.table.Get(table.NumberKey(uint64(i))))
 }
 
 // contentInOrder is content for a caller that goes through the slots.
@@ -122,7 +122,7 @@ func (s *slots[V]) contentInOrder(i uint32) *content[V] {
 	if c.table == nil {
 		return &c.contents[i%chunkSize]
 	}
-	return s.parseContent(c.table.GetInOrder(space.NumberKey(uint64(i))))
+	return s.parseContent(c.table.GetInOrder(table.NumberKey(uint64(i))))
 }
 
 // A record in a table is the length of the key in keyLenSize bytes, the key, and the value.
@@ -148,7 +148,7 @@ func (s *slots[V]) putContent(i uint32, e content[V]) {
 
 	var keyLen [keyLenSize]byte
 	binary.LittleEndian.PutUint32(keyLen[:], uint32(len(e.key)))
-	c.table.Put(space.NumberKey(uint64(i)), string(keyLen[:])+e.key+s.codec.Encode(e.v))
+	c.table.Put(table.NumberKey(uint64(i)), string(keyLen[:])+e.key+s.codec.Encode(e.v))
 	s.usage.OnDisk += s.sizeOf(e)
 }
 
@@ -174,6 +174,6 @@ func (s *slots[V]) deleteContent(i uint32) {
 		c.contents[i%chunkSize] = content[V]{}
 	} else {
 		s.usage.OnDisk -= size
-		c.table.Delete(space.NumberKey(uint64(i)))
+		c.table.Delete(table.NumberKey(uint64(i)))
 	}
 }

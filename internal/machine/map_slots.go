@@ -1,6 +1,6 @@
 package machine
 
-import "github.com/distgear/distgear/internal/machine/space"
+import "github.com/distgear/distgear/internal/machine/table"
 
 // content is the part of an entry that may be on disk.
 type content[V any] struct {
@@ -25,7 +25,7 @@ const chunkSize = 256
 type chunk[V any] struct {
 	entries  []entry
 	contents []content[V]
-	table    *space.Table
+	table    *table.Table
 
 	heapPlaces [chunkSize / groupSize]int32 // see Map.heapPlace
 }

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -42,7 +42,7 @@ func newSite(t *testing.T, names ...string) *site {
 	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app")
 
 	for i, name := range names {
-		free := testport.Free(t, 3)
+		free := testkit.FreeAddrs(t, 3)
 		s.hosts[i] = host{name: name, root: t.TempDir(), addresses: map[string]string{"4222": free[0], "6222": free[1], "8422": free[2]}}
 	}
 	return s

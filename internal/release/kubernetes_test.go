@@ -19,7 +19,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/certs"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // An object has the fields of a Kubernetes object that the tests read.
@@ -198,7 +198,7 @@ func TestKubernetes_Valid(t *testing.T) {
 }
 
 func startAPIServer(t *testing.T) (url string, admin client) {
-	dir, free := t.TempDir(), testport.Free(t, 3)
+	dir, free := t.TempDir(), testkit.FreeAddrs(t, 3)
 	keys, err := certs.Issue(t.TempDir(), certs.Request{Name: "api", Hosts: []string{"127.0.0.1"}})
 	must(t, err)
 	writeFile(t, dir+"/tokens", []byte("admin-token,admin,1,system:masters\n"))

@@ -17,7 +17,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -85,7 +85,7 @@ func newUpgrade(t *testing.T) *upgrade {
 	writeFile(t, u.history, nil)
 	u.buildReleases()
 
-	u.listen, u.routes, u.gateways = testport.Free(t, 3), testport.Free(t, 3), testport.Free(t, 3)
+	u.listen, u.routes, u.gateways = testkit.FreeAddrs(t, 3), testkit.FreeAddrs(t, 3), testkit.FreeAddrs(t, 3)
 	for i := range u.hubs {
 		u.startHub(i, "old")
 	}

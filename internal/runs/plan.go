@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -79,7 +79,7 @@ func (p *Plan) Spec(space []plan.Step) plan.Spec {
 
 // Command sets c to the command for an attempt of the step.
 func (s *Step) Command(c *wire.Command, attempt int) {
-	*c = wire.Command{Kind: s.Kind, Key: s.Key, Attempt: uint32(attempt), Run: span.RunLimit(s.Timeout), Input: s.Input}
+	*c = wire.Command{Kind: s.Kind, Key: s.Key, Attempt: uint32(attempt), Run: durations.RunLimit(s.Timeout), Input: s.Input}
 	if s.Event {
 		c.Flags |= wire.Nested | wire.Event
 	}
@@ -114,7 +114,7 @@ func (s *Step) ReportTimeout() time.Duration {
 	if s.Timeout == 0 {
 		return 0
 	}
-	return span.Sum(s.Queue, s.Timeout, wire.LostMargin)
+	return durations.Sum(s.Queue, s.Timeout, wire.LostMargin)
 }
 
 // Failure says how a plan failed, or was cancelled.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -156,7 +156,7 @@ func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time
 		until = ds.run.host.Clock().Add(time.Until(at))
 		ds.deadlines[at.UnixNano()] = until
 	}
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, span.UnixNanos(until))})
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, durations.UnixNanos(until))})
 	return until
 }
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/span"
 )
 
 // Settings holds the fields of distgear.Config that can also be set in the environment or in a file.
@@ -238,7 +238,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		s.Spread = f.Spread
 	}
 	if s.TTL == 0 && f.TTL != "" {
-		d, err := span.Parse(f.TTL)
+		d, err := durations.Parse(f.TTL)
 		if err != nil {
 			return fmt.Errorf("ttl in %s: %w", from, err)
 		}

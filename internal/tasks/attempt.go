@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -131,7 +131,7 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 	}
 
 	if a.Timeout > 0 {
-		a.SetDeadline(now.Add(span.FromMillis(int64(a.Timeout))))
+		a.SetDeadline(now.Add(durations.FromMillis(int64(a.Timeout))))
 	}
 	if a.job == nil {
 		return a.serveEncoded(w, h, a.Input)

@@ -20,12 +20,12 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // chaosSoak is how long the chaos lasts; make soak says longer.
 var (
-	chaosSoak = flag.Duration("soak", testlength.Of(time.Second, 4*time.Second), "how long each TestChaos kills processes")
+	chaosSoak = flag.Duration("soak", testkit.Sized(time.Second, 4*time.Second), "how long each TestChaos kills processes")
 	chaosSeed = flag.Uint64("seed", 0, "of TestChaos; 0: another one each time")
 )
 

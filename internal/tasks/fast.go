@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport"
 )
 
@@ -632,7 +632,7 @@ func (f *FastQueue) endJob(j *Job) bool {
 // setTimer schedules tick for a time of the machine.
 func (f *FastQueue) setTimer(due int64) {
 	f.due = due
-	d := time.Until(f.start.Add(span.FromMillis(due - 1)))
+	d := time.Until(f.start.Add(durations.FromMillis(due - 1)))
 	if f.timer == nil {
 		f.timer = time.AfterFunc(d, f.tick)
 		return

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -191,7 +191,7 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 // 1 ms: the time of queues is rounded down, so the attempt would begin early.
 func retryAfterMillis(e *wire.Error) int64 {
 	if after := fault.RetryAfter(e); after > 0 {
-		return span.Millis(after) + 1
+		return durations.Millis(after) + 1
 	}
 	return 0
 }

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/table"
 )
 
 // diskState is the part of a State that concerns the disk (docs/adr/state-on-disk.md). Only the
-// contents of spaces are replicated.
+// contents of tables are replicated.
 type diskState struct {
-	pool      *space.Pool
-	spaces    map[*object]*space.Space
+	pool      *table.Pool
+	tables    map[*object]*table.Map
 	mapMemory int64        // the sum of sharedMap.counted
 	victims   []*sharedMap // the maps to evict from, largest first
 
@@ -22,18 +22,18 @@ type diskState struct {
 	readSamples map[*sharedMap][]readSample // of the maps that have been on disk, oldest first
 }
 
-// Shrinkage implements replica.Config.Shrinkage, for maps and spaces.
+// Shrinkage implements replica.Config.Shrinkage, for maps and tables.
 func (s *State) Shrinkage() int64 {
 	now := s.bulkBytes()
 	s.peakBytes = max(s.peakBytes, now)
 	return s.peakBytes - now
 }
 
-// bulkBytes returns the size of all maps and spaces.
+// bulkBytes returns the size of all maps and tables.
 func (s *State) bulkBytes() int64 {
 	bytes := s.mapBytes
-	for _, sp := range s.spaces {
-		bytes += sp.Bytes()
+	for _, tbl := range s.tables {
+		bytes += tbl.Bytes()
 	}
 	return bytes
 }
@@ -81,28 +81,28 @@ func (s *State) readRate(x *sharedMap) float64 {
 
 // Pool returns the pool that holds what the state has on disk. Restore replaces it. While it has an
 // error, the caller should apply no further round, because the changes pile up in memory.
-func (s *State) Pool() *space.Pool { return s.pool }
+func (s *State) Pool() *table.Pool { return s.pool }
 
-// space returns the key-value space of c.obj. It is part of the replicated state and of snapshots,
+// table returns the key-value table of c.obj. It is part of the replicated state and of snapshots,
 // and ends with the object. It does not keep an idle object from being dropped.
-func (c *call) space() *space.Space {
-	if c.spaces[c.obj] == nil {
-		c.spaces[c.obj] = c.pool.NewSpace()
+func (c *call) table() *table.Map {
+	if c.tables[c.obj] == nil {
+		c.tables[c.obj] = c.pool.NewMap()
 	}
-	return c.spaces[c.obj]
+	return c.tables[c.obj]
 }
 
-// dropSpace empties the space of an object in constant time.
-func (s *State) dropSpace(o *object) {
-	if sp := s.spaces[o]; sp != nil {
-		sp.Drop()
-		delete(s.spaces, o)
+// dropTable empties the table of an object in constant time.
+func (s *State) dropTable(o *object) {
+	if tbl := s.tables[o]; tbl != nil {
+		tbl.Drop()
+		delete(s.tables, o)
 	}
 }
 
 // freeDisk frees what an object that is removed has on disk.
 func (s *State) freeDisk(o *object) {
-	s.dropSpace(o)
+	s.dropTable(o)
 	if x, ok := o.stateMachine.(*sharedMap); ok {
 		x.DropTable()
 		delete(s.readSamples, x)
@@ -169,7 +169,7 @@ func (s *State) chooseVictims() {
 // backlog is a queue on disk for the bytes of a snapshot that the replica has not taken yet. Entries
 // are written before they change, and they may change much faster than the log takes pieces.
 type backlog struct {
-	table      *space.Table // nil before the first push
+	table      *table.Table // nil before the first push
 	first, end uint64
 }
 
@@ -180,18 +180,18 @@ const (
 
 func (b *backlog) empty() bool { return b.first == b.end }
 
-func (b *backlog) push(pool *space.Pool, data []byte) {
+func (b *backlog) push(pool *table.Pool, data []byte) {
 	if b.table == nil {
 		b.table = pool.NewTable()
 	}
 	for block := range slices.Chunk(data, backlogBlock) {
-		b.table.Put(space.NumberKey(b.end), string(block))
+		b.table.Put(table.NumberKey(b.end), string(block))
 		b.end++
 	}
 }
 
 func (b *backlog) pop() []byte {
-	key := space.NumberKey(b.first)
+	key := table.NumberKey(b.first)
 	b.first++
 	block, ok := b.table.Get(key)
 	if !ok {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/machine/space"
-	"github.com/distgear/distgear/internal/machine/space/spacetest"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/machine/table"
+	"github.com/distgear/distgear/internal/machine/table/tabletest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // mapOpenings open two maps, a counter and a queue.
@@ -26,7 +26,7 @@ var mapOpenings = []proto.Op{
 }
 
 // newDiskState returns a writer's state in which the sessions 7 and 8 have done mapOpenings.
-func newDiskState(engine space.Engine, memory int64) *State {
+func newDiskState(engine table.Engine, memory int64) *State {
 	s := New(Config{Engine: engine, MapMemory: memory, UndoRounds: 4})
 	s.Lead(1)
 	for _, id := range []machine.Session{7, 8} {
@@ -73,8 +73,8 @@ func randomMapOps(r *rand.Rand, keys int) (ops []proto.Op) {
 
 // A replica on a disk that is full at times has the state, the outputs and the snapshots of one in memory.
 func TestDisk_ReplicasAgree(t *testing.T) {
-	for seed := range testlength.Of[uint64](6, 12) {
-		r, engine := rand.New(rand.NewPCG(seed, 5)), &spacetest.Engine{}
+	for seed := range testkit.Sized[uint64](6, 12) {
+		r, engine := rand.New(rand.NewPCG(seed, 5)), &tabletest.Engine{}
 		keys, memory := []int{6, 1200}[seed%2], []int64{1, 300, 20_000}[seed%3]
 		plain, s := newDiskState(nil, 0), newDiskState(engine, memory)
 		var then []byte
@@ -103,7 +103,7 @@ func TestDisk_ReplicasAgree(t *testing.T) {
 				continue
 			}
 			s.activeSnapshot.stop()
-			restored := New(Config{Engine: &spacetest.Engine{}, MapMemory: memory})
+			restored := New(Config{Engine: &tabletest.Engine{}, MapMemory: memory})
 			if err := restored.Restore(slices.Values(parts)); err != nil || !bytes.Equal(restored.whole(), then) || restored.mapMemory > memory {
 				t.Fatalf("seed %d step %d: the snapshot differs, or takes %d bytes: %v", seed, step, restored.mapMemory, err)
 			}
@@ -124,7 +124,7 @@ func (s *State) fillMap(handle uint64, entries int, value []byte) {
 
 func TestDisk_SmallMapsStayInMemory(t *testing.T) {
 	const memory = 200_000
-	s := newDiskState(&spacetest.Engine{}, memory)
+	s := newDiskState(&tabletest.Engine{}, memory)
 	s.fillMap(1, 100, make([]byte, 100))
 	s.fillMap(2, 10_000, make([]byte, 100))
 
@@ -142,7 +142,7 @@ func TestDisk_MemoryPerEntry(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
-	engine := &spacetest.Engine{}
+	engine := &tabletest.Engine{}
 	s := newDiskState(engine, 1)
 	s.fillMap(1, entries, make([]byte, 100)) // with times to live, which cost the most
 	engine.Reset()
@@ -158,10 +158,10 @@ func TestDisk_MemoryPerEntry(t *testing.T) {
 // What changes faster than a snapshot is taken waits on disk. The room of a destroyed object is
 // free when the snapshot has it.
 func TestDisk_SnapshotOfWhatIsDestroyed(t *testing.T) {
-	engine := &spacetest.Engine{}
+	engine := &tabletest.Engine{}
 	s := newDiskState(engine, 1)
 	s.fillMap(1, 100, bytes.Repeat([]byte("old"), 40_000))
-	(&call{State: s, obj: s.names["a"]}).space().Put("k", "v")
+	(&call{State: s, obj: s.names["a"]}).table().Put("k", "v")
 	then := s.whole()
 
 	next, stop := s.Snapshot()
@@ -185,8 +185,8 @@ func TestDisk_SnapshotOfWhatIsDestroyed(t *testing.T) {
 	if err := s.Restore(slices.Values(parts)); err != nil || !bytes.Equal(s.whole(), then) {
 		t.Fatalf("the snapshot differs: %v", err)
 	}
-	if got := maps.Collect(s.spaces[s.names["a"]].From("")); len(got) != 1 || got["k"] != "v" {
-		t.Errorf("the space has %v", got)
+	if got := maps.Collect(s.tables[s.names["a"]].From("")); len(got) != 1 || got["k"] != "v" {
+		t.Errorf("the table has %v", got)
 	}
 }
 
@@ -204,7 +204,7 @@ func (s *State) snapshotParts(meanwhile func()) (parts [][]byte) {
 }
 
 func TestDisk_Shrinkage(t *testing.T) {
-	s := newDiskState(&spacetest.Engine{}, 1)
+	s := newDiskState(&tabletest.Engine{}, 1)
 	want := func(when string, bytes int64) {
 		t.Helper()
 		if got := s.Shrinkage(); got != bytes {
@@ -212,7 +212,7 @@ func TestDisk_Shrinkage(t *testing.T) {
 		}
 	}
 	s.fillMap(1, 10, make([]byte, 99))
-	(&call{State: s, obj: s.names["a"]}).space().Put("k", "v")
+	(&call{State: s, obj: s.names["a"]}).table().Put("k", "v")
 	want("filled", 0)
 
 	full := s.snapshotParts(func() { s.applyNext(1, 7, proto.Op{Verb: proto.VerbMapClear, Handle: 1}) })
@@ -234,7 +234,7 @@ func TestDisk_Shrinkage(t *testing.T) {
 func TestDisk_SnapshotOfFreeSlots(t *testing.T) {
 	const slots = 200
 	for left := range 2 {
-		s := newDiskState(&spacetest.Engine{}, 1)
+		s := newDiskState(&tabletest.Engine{}, 1)
 		s.fillMap(1, slots, nil)
 		for i := range slots - left {
 			s.applyNext(1, 7, proto.Op{Verb: proto.VerbMapDelete, Handle: 1, Key: fmt.Append(nil, i)})
@@ -257,7 +257,7 @@ func TestDisk_SnapshotOfFreeSlots(t *testing.T) {
 }
 
 func TestDisk_ReadRate(t *testing.T) {
-	s := newDiskState(&spacetest.Engine{}, 1)
+	s := newDiskState(&tabletest.Engine{}, 1)
 	forAllKeys := func(verb proto.Verb) {
 		for key := range 50 {
 			s.applyNext(1, 7, proto.Op{Verb: verb, Handle: 1, Req: 1, Key: fmt.Append(nil, key), Val: []byte("value")})

@@ -263,10 +263,10 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		slices.Sort(st.Nodes)
 	}
 
-	if sp := s.spaces[o]; sp != nil && s.cfg.Engine != nil {
-		st.OnDisk, st.DiskReads = sp.Bytes(), sp.Reads()
-	} else if sp != nil {
-		st.InMemory = sp.Bytes()
+	if tbl := s.tables[o]; tbl != nil && s.cfg.Engine != nil {
+		st.OnDisk, st.DiskReads = tbl.Bytes(), tbl.Reads()
+	} else if tbl != nil {
+		st.InMemory = tbl.Bytes()
 	}
 
 	switch x := o.stateMachine.(type) {

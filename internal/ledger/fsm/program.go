@@ -11,7 +11,7 @@ type wovenProgram struct {
 	defaults
 	program.Machine
 
-	writes uint64 // a copy of what the space has under writesKey; zero if not read yet
+	writes uint64 // a copy of what the table has under writesKey; zero if not read yet
 }
 
 func newProgram(uint64, uint64) stateMachine { return &wovenProgram{} }
@@ -57,7 +57,7 @@ func (x *wovenProgram) emitOutputs(c *call) {
 
 	if !x.Running() {
 		x.writes = 0
-		c.dropSpace(c.obj)
+		c.dropTable(c.obj)
 	}
 }
 

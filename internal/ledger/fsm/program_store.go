@@ -5,9 +5,9 @@ import (
 	"strconv"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/machine/space"
-	"github.com/distgear/distgear/internal/program/pages"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/machine/program/pages"
+	"github.com/distgear/distgear/internal/machine/table"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const (
@@ -18,29 +18,29 @@ const (
 	maxDropped = 1024
 )
 
-// writeStore applies a VerbProgramStore to the object's space.
+// writeStore applies a VerbProgramStore to the object's table.
 func (x *wovenProgram) writeStore(c *call) {
 	if !x.IsHome(c.ses.id) {
 		c.invalid()
 		return
 	}
 
-	sp, applied := c.space(), 0
-	for r, budget := (wire.Reader{Rest: c.op.Val}), maxDropped; len(r.Rest) > 0 && budget > 0; {
+	tbl, applied := c.table(), 0
+	for r, budget := (protocol.Reader{Rest: c.op.Val}), maxDropped; len(r.Rest) > 0 && budget > 0; {
 		change, ok := pages.ReadChange(&r)
-		if !ok || len(change.Key) > space.MaxKey {
+		if !ok || len(change.Key) > table.MaxKey {
 			c.invalid()
 			return
 		}
 
-		switch key, before := string(change.Key), sp.Len(); change.Kind {
-		case wire.StorePut:
-			sp.Put(key, string(change.Value))
-		case wire.StoreDelete:
-			sp.Delete(key)
+		switch key, before := string(change.Key), tbl.Len(); change.Kind {
+		case protocol.StorePut:
+			tbl.Put(key, string(change.Value))
+		case protocol.StoreDelete:
+			tbl.Delete(key)
 		default:
-			sp.DeletePrefix(key, budget)
-			budget -= before - sp.Len()
+			tbl.DeletePrefix(key, budget)
+			budget -= before - tbl.Len()
 		}
 		if budget > 0 {
 			applied = len(c.op.Val) - len(r.Rest)
@@ -48,7 +48,7 @@ func (x *wovenProgram) writeStore(c *call) {
 	}
 
 	x.writes = c.op.A
-	sp.Put(writesKey, strconv.FormatUint(x.writes, 10))
+	tbl.Put(writesKey, strconv.FormatUint(x.writes, 10))
 	c.answer(machine.OK, uint64(applied), 0)
 }
 
@@ -61,34 +61,34 @@ func (s *State) ReadProgramStore(e pages.Envelope) []byte {
 		return nil
 	}
 
-	var table pages.Table = pages.Empty{}
-	if sp := s.spaces[o]; sp != nil {
-		table = spaceTable{sp}
+	var store pages.Table = pages.Empty{}
+	if tbl := s.tables[o]; tbl != nil {
+		store = storeTable{tbl}
 		if x.writes == 0 {
-			text, _ := sp.Get(writesKey)
+			text, _ := tbl.Get(writesKey)
 			x.writes, _ = strconv.ParseUint(text, 10, 64)
 		}
 	}
 	if x.writes < e.Writes {
 		return nil
 	}
-	return pages.Read(table, e.Body)
+	return pages.Read(store, e.Body)
 }
 
-// spaceTable is a space as a pages.Table.
-type spaceTable struct{ space *space.Space }
+// storeTable is a table as a pages.Table.
+type storeTable struct{ table *table.Map }
 
 // Get implements pages.Table.
-func (t spaceTable) Get(key []byte) ([]byte, bool) {
-	value, ok := t.space.Get(string(key))
+func (t storeTable) Get(key []byte) ([]byte, bool) {
+	value, ok := t.table.Get(string(key))
 	return []byte(value), ok
 }
 
 // Range implements pages.Table.
-func (t spaceTable) Range(from, to []byte) iter.Seq2[[]byte, []byte] {
+func (t storeTable) Range(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		var entry []byte
-		for key, value := range t.space.From(string(from)) {
+		for key, value := range t.table.From(string(from)) {
 			entry = append(append(entry[:0], key...), value...)
 			if key >= string(to) || !yield(entry[:len(key)], entry[len(key):]) {
 				return

@@ -10,7 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/table"
 )
 
 // snapshotVersion is the format that is written: a byte with this number, followed by records.
@@ -29,7 +29,7 @@ const (
 	recLarge              // an object whose state follows in parts
 	recPart               // one such part; the objects of recLarge are numbered from 0
 	recEnd                // how many sessions and objects there were
-	recSpace              // the name of an earlier object, and a part of its space
+	recTable              // the name of an earlier object, and a part of its table
 	recFields             // an extension; only from proto.LevelHistory on
 )
 
@@ -111,15 +111,15 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 // written already or was created later.
 const maxStepsPerPart = 10_000
 
-// spaceSteps is how many steps a part of a space counts for: it may read much and write nothing.
-const spaceSteps = maxStepsPerPart / 16
+// tableSteps is how many steps a part of a table counts for: it may read much and write nothing.
+const tableSteps = maxStepsPerPart / 16
 
 // next returns the next part; see replica.State.
 func (x *snapshot) next(size int) (part []byte, last bool) {
 	x.out, x.taken = append(x.out[:0], x.out[x.taken:]...), 0
 	for i := 0; len(x.out) < size && x.backlog.empty() && !x.ended && i < maxStepsPerPart; i++ {
-		if x.writesSpace() {
-			i += spaceSteps
+		if x.writesTable() {
+			i += tableSteps
 		}
 		x.writeNext(size - len(x.out))
 	}
@@ -131,12 +131,12 @@ func (x *snapshot) next(size int) (part []byte, last bool) {
 	return x.out[:x.taken], x.ended && x.taken == len(x.out)
 }
 
-// writesSpace reports whether the frozen object whose turn it is is a space.
-func (x *snapshot) writesSpace() bool {
+// writesTable reports whether the frozen object whose turn it is is a table.
+func (x *snapshot) writesTable() bool {
 	if len(x.frozen) == 0 {
 		return false
 	}
-	_, ok := x.frozen[len(x.frozen)-1].(*space.Frozen)
+	_, ok := x.frozen[len(x.frozen)-1].(*table.Frozen)
 	return ok
 }
 
@@ -300,8 +300,8 @@ func (s *State) beforeExecutorsChange(ses *session) {
 
 func (x *snapshot) writeObject(o *object) {
 	x.objects++
-	if sp := x.spaces[o]; sp != nil && sp.Len() > 0 {
-		x.frozen = append(x.frozen, sp.Freeze(&spaceSink{x, o.name}))
+	if tbl := x.tables[o]; tbl != nil && tbl.Len() > 0 {
+		x.frozen = append(x.frozen, tbl.Freeze(&tableSink{x, o.name}))
 	}
 
 	l, big := o.stateMachine.(freezable)
@@ -341,17 +341,17 @@ func (p *partSink) Begin() []byte { return binary.AppendUvarint(p.begin(recPart)
 // End implements machine.Sink.
 func (p *partSink) End(b []byte) { p.end(b) }
 
-// spaceSink is the sink of one frozen space.
-type spaceSink struct {
+// tableSink is the sink of one frozen table.
+type tableSink struct {
 	*snapshot
 	name string
 }
 
-// Begin implements space.Sink.
-func (p *spaceSink) Begin() []byte { return machine.AppendBytes(p.begin(recSpace), p.name) }
+// Begin implements table.Sink.
+func (p *tableSink) Begin() []byte { return machine.AppendBytes(p.begin(recTable), p.name) }
 
-// End implements space.Sink.
-func (p *spaceSink) End(b []byte) { p.end(b) }
+// End implements table.Sink.
+func (p *tableSink) End(b []byte) { p.end(b) }
 
 // Restore replaces the state by a snapshot or, if parts is nil, by the state of a new log; see
 // replica.State. After an error the state is empty.
@@ -479,9 +479,9 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 		}
 		x.boundMemory(o.stateMachine)
 		return nil
-	case recSpace:
+	case recTable:
 		c := call{State: x.State, obj: x.names[r.Text()]}
-		if c.obj == nil || !c.space().Thaw(r.Rest()) {
+		if c.obj == nil || !c.table().Thaw(r.Rest()) {
 			return errSnapshot
 		}
 		return nil

@@ -33,7 +33,7 @@
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
 //   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
 //   - program.go: woven programs
-//   - disk.go: entries of maps on disk, and a key-value space for any object
+//   - disk.go: entries of maps on disk, and a key-value table for any object
 //   - roster.go: the membership
 //   - history.go: the feature level, and numbers that stay unique after a restore
 //   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
@@ -46,7 +46,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/membership/members"
 )
@@ -64,9 +64,9 @@ type Config struct {
 	// A new writer gets the current set from Workers. It may be nil.
 	WorkerChanged func(of machine.Session, works bool)
 
-	// Engine stores the spaces of objects, and the entries of maps beyond MapMemory bytes. If it is
+	// Engine stores the tables of objects, and the entries of maps beyond MapMemory bytes. If it is
 	// nil, everything is in memory. Replicas may differ in both.
-	Engine    space.Engine
+	Engine    table.Engine
 	MapMemory int64
 
 	// UndoRounds is how many rounds ReadBefore can look back at a writer that uses its Engine.
@@ -192,7 +192,7 @@ func (s *State) reset() {
 	}
 	*s = State{cfg: s.cfg, epoch: s.epoch,
 		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
-	s.pool, s.spaces = space.NewPool(s.cfg.Engine), map[*object]*space.Space{}
+	s.pool, s.tables = table.NewPool(s.cfg.Engine), map[*object]*table.Map{}
 }
 
 // nextToken returns a new token. Tokens grow with every call, with the ledger's time and with each

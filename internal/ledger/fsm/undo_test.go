@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine/space/spacetest"
+	"github.com/distgear/distgear/internal/machine/table/tabletest"
 )
 
 // ReadBefore answers as Read did then, unless a map was cleared or destroyed since.
@@ -25,7 +25,7 @@ func TestReadBefore(t *testing.T) {
 	dropsAll := func(op proto.Op) bool { return op.Verb == proto.VerbMapClear || op.Verb == proto.VerbDestroy }
 
 	for seed := range uint64(10) {
-		r, s := rand.New(rand.NewPCG(seed, 6)), newDiskState(&spacetest.Engine{}, 1)
+		r, s := rand.New(rand.NewPCG(seed, 6)), newDiskState(&tabletest.Engine{}, 1)
 		s.fillMap(1, 1, nil)
 		answers := map[[2]int][]byte{} // by round and read
 		dropped := -1                  // the last round that did so

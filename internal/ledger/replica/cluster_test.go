@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // cluster starts three servers that are one.
 func cluster(t testing.TB, tier broker.Tier) []*broker.Server {
 	t.Helper()
 	for range 5 {
-		routes := testport.Free(t, 3)
+		routes := testkit.FreeAddrs(t, 3)
 		var servers []*broker.Server
 		for i := range routes {
 			s, err := broker.StartServer(broker.ServerConfig{

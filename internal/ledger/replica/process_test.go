@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testlength"
-	"github.com/distgear/distgear/internal/testport"
+	"github.com/distgear/distgear/internal/testkit"
+
 	"go.uber.org/goleak"
 )
 
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	testlength.SetParallel(4)
+	testkit.SetParallel(4)
 	goleak.VerifyTestMain(m)
 }
 
@@ -309,7 +309,7 @@ func TestProcess_FrozenThawedKilled(t *testing.T) {
 // A hub is killed, or frozen and thawed, with its server, which is one of three.
 func TestProcess_Hub(t *testing.T) {
 	t.Parallel()
-	addrs := testport.Free(t, 6)
+	addrs := testkit.FreeAddrs(t, 6)
 	routes, clients := addrs[:3], addrs[3:]
 	f := &fleet{told: map[string]int{}}
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // freeze stops a ledger's goroutine, and after stall its beats, as SIGSTOP would.
@@ -262,7 +262,7 @@ func TestUnknownAppends(t *testing.T) {
 // Random histories: writers are cut off, frozen, closed and started again while entries come in.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	for seed := range testlength.Of[uint64](1, 4) {
+	for seed := range testkit.Sized[uint64](1, 4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { history(t, seed) })
 	}
 }

@@ -1,5 +1,5 @@
 // Package statefile keeps the part of a ledger's state that does not fit into memory. It is the
-// engine of internal/machine/space.
+// engine of internal/machine/table.
 //
 // The log remains the only durable copy of the state. The file is created at the first write, is
 // never synced, and ends with the process; a starting hub fills a new one from the log.
@@ -18,7 +18,7 @@ import (
 	"iter"
 
 	"github.com/distgear/distgear/internal/disk"
-	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/table"
 )
 
 // deleteBatch is the number of keys that one DeletePrefix removes.
@@ -29,7 +29,7 @@ var (
 	errChecksum = errors.New("a checksum is wrong")
 )
 
-// File implements space.Engine. Its owner calls Reset in the end.
+// File implements table.Engine. Its owner calls Reset in the end.
 type File struct {
 	dir string
 	db  *disk.DB // nil before the first write
@@ -38,7 +38,7 @@ type File struct {
 // New returns an empty file in dir. It does no I/O.
 func New(dir string) *File { return &File{dir: dir} }
 
-// Get implements space.Engine.
+// Get implements table.Engine.
 func (f *File) Get(key string) (value string, ok bool) {
 	f.view(func(tx *disk.Tx) {
 		var record []byte
@@ -49,7 +49,7 @@ func (f *File) Get(key string) (value string, ok bool) {
 	return value, ok
 }
 
-// From implements space.Engine.
+// From implements table.Engine.
 func (f *File) From(key string) iter.Seq2[string, string] {
 	return func(yield func(key, value string) bool) {
 		f.view(func(tx *disk.Tx) {
@@ -71,8 +71,8 @@ func (f *File) view(read func(*disk.Tx)) {
 	}
 }
 
-// Write implements space.Engine.
-func (f *File) Write(changes []space.Change) (err error) {
+// Write implements table.Engine.
+func (f *File) Write(changes []table.Change) (err error) {
 	if f.db == nil {
 		if f.db, err = disk.OpenTemp(f.dir); err != nil {
 			return err
@@ -94,7 +94,7 @@ func (f *File) Write(changes []space.Change) (err error) {
 	})
 }
 
-// DeletePrefix implements space.Engine.
+// DeletePrefix implements table.Engine.
 func (f *File) DeletePrefix(prefix string) (done bool) {
 	if f.db == nil {
 		return true
@@ -108,7 +108,7 @@ func (f *File) DeletePrefix(prefix string) (done bool) {
 	return err == nil && deleted < deleteBatch
 }
 
-// Reset implements space.Engine. It removes the file.
+// Reset implements table.Engine. It removes the file.
 func (f *File) Reset() {
 	if f.db != nil {
 		_ = f.db.Close() // nothing in it is needed

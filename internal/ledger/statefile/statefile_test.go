@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/disk"
-	"github.com/distgear/distgear/internal/machine/space"
+	"github.com/distgear/distgear/internal/machine/table"
 )
 
 func TestFile(t *testing.T) {
 	f := New(t.TempDir())
 	defer f.Reset()
 	err := errors.Join(
-		f.Write([]space.Change{{Key: "a1", Value: "x"}, {Key: "b1"}, {Key: "b2", Value: "y"}, {Key: "c", Value: "z"}}),
-		f.Write([]space.Change{{Key: "b2", Deleted: true}}),
+		f.Write([]table.Change{{Key: "a1", Value: "x"}, {Key: "b1"}, {Key: "b2", Value: "y"}, {Key: "c", Value: "z"}}),
+		f.Write([]table.Change{{Key: "b2", Deleted: true}}),
 	)
 	done := f.DeletePrefix("a")
 	if got := maps.Collect(f.From("")); err != nil || !done || !maps.Equal(got, map[string]string{"b1": "", "c": "z"}) {

@@ -24,8 +24,8 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/program/coordinator"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // Role says which process of a run a session wants to be. The numbers are stored in the ledger.
@@ -193,7 +193,7 @@ func (m *Machine) Flush(emit func(Output)) {
 			continue
 		}
 		// Held frames wait for a Snapshot, for which home needs credit.
-		if l.phase == running && (congested || l.process != wire.Home && m.run.Held() > maxBacklog) {
+		if l.phase == running && (congested || l.process != protocol.Home && m.run.Held() > maxBacklog) {
 			continue
 		}
 		emit(Output{To: l.session, Code: Credit, Num: l.owed})
@@ -246,7 +246,7 @@ func (m *Machine) Running() bool { return m.run != nil }
 // IsHome reports whether a session is the home of the present run.
 func (m *Machine) IsHome(session machine.Session) bool {
 	l := m.find(session)
-	return l != nil && l.phase == running && l.process == wire.Home
+	return l != nil && l.phase == running && l.process == protocol.Home
 }
 
 // Idle reports whether the machine is like a new one.

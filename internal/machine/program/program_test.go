@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // fixture is a machine that is restored from its snapshot after each flush.
@@ -44,7 +44,7 @@ func (f *fixture) expect(want string) {
 	f.events = nil
 }
 
-func (f *fixture) write(session machine.Session, message wire.Message) {
+func (f *fixture) write(session machine.Session, message protocol.Message) {
 	for chunk := range slices.Chunk(message.Append(nil), Window) {
 		f.Write(session, chunk)
 		f.flush()
@@ -67,7 +67,7 @@ func TestMachine_Admission(t *testing.T) {
 
 	// The sessions of the first run cannot touch the second, which uses their numbers again.
 	f.Attach(4, Home, "b")
-	f.write(3, wire.Message{Kind: wire.End})
+	f.write(3, protocol.Message{Kind: protocol.End})
 	f.End(3, 1, "")
 	f.Detach(3)
 	f.Detach(1)
@@ -84,8 +84,8 @@ func TestMachine_FlowControl(t *testing.T) {
 	f.Attach(1, First, "a")
 	f.Attach(2, First, "a")
 	const size = 2*Window + maxBacklog
-	f.write(1, wire.Message{Kind: wire.Snapshot, Process: 2, Body: make([]byte, size)})
-	f.write(1, wire.Message{Kind: wire.Commit, Body: make([]byte, CreditStep)})
+	f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 2, Body: make([]byte, size)})
+	f.write(1, protocol.Message{Kind: protocol.Commit, Body: make([]byte, CreditStep)})
 	if f.streamed[2] != Window || f.credit[1] != size {
 		t.Fatalf("with a member that does not read: streamed %d, credit %d", f.streamed[2], f.credit[1])
 	}
@@ -110,13 +110,13 @@ func TestMachine_HeldFramesPauseMembersButNotHome(t *testing.T) {
 	for session := range machine.Session(3) {
 		f.Attach(session+1, First, "a")
 	}
-	f.write(1, wire.Message{Kind: wire.Snapshot, Process: 2})
-	f.write(2, wire.Message{Kind: wire.Commit, Body: make([]byte, maxBacklog+CreditStep)})
-	f.write(1, wire.Message{Kind: wire.Commit, Body: make([]byte, CreditStep)})
+	f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 2})
+	f.write(2, protocol.Message{Kind: protocol.Commit, Body: make([]byte, maxBacklog+CreditStep)})
+	f.write(1, protocol.Message{Kind: protocol.Commit, Body: make([]byte, CreditStep)})
 	if f.credit[1] == 0 || f.credit[2] != maxBacklog {
 		t.Fatalf("before the snapshot: credit %v", f.credit)
 	}
-	if f.write(1, wire.Message{Kind: wire.Snapshot, Process: 3}); f.credit[2] == maxBacklog {
+	if f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 3}); f.credit[2] == maxBacklog {
 		t.Error("the member is still paused")
 	}
 }

@@ -5,15 +5,15 @@ import (
 	"errors"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/program/coordinator"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 var errMalformed = errors.New("program: malformed state")
 
 // AppendBinary appends the machine's state to b.
 func (m *Machine) AppendBinary(b []byte) []byte {
-	w := wire.Writer(b)
+	w := protocol.Writer(b)
 	w.Text(m.build)
 	w.Uint(uint64(len(m.links)))
 	for _, l := range m.links {
@@ -34,7 +34,7 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 
 // Restore replaces the state by one that AppendBinary wrote. After an error the machine is unusable.
 func (m *Machine) Restore(state []byte) (err error) {
-	r := wire.Reader{Rest: state}
+	r := protocol.Reader{Rest: state}
 	*m = Machine{build: r.Text()}
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		l := &link{

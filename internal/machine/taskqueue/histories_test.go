@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 var (
 	depth = flag.Int("depth", 6, "how many operations the histories of TestExhaustive have")
-	seeds = flag.Int("seeds", testlength.Of(40, 150), "how many histories TestRandom plays")
+	seeds = flag.Int("seeds", testkit.Sized(40, 150), "how many histories TestRandom plays")
 	from  = flag.Uint64("seed", 1, "the first of them")
 )
 

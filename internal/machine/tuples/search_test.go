@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // randomSearch returns a query with any of the parts that a search must respect.
@@ -71,7 +71,7 @@ func answerOf(s *Space, q *Query) (n uint64, versions []byte) {
 // Queries are prepared a few entries at a time while the space changes. Once ready, each has the answer
 // of that moment. StillAnswers agrees with Answers after each change.
 func TestPrepare_AnswersAsOfItsEnd(t *testing.T) {
-	for seed := range testlength.Of[uint64](4, 12) {
+	for seed := range testkit.Sized[uint64](4, 12) {
 		r := rand.New(rand.NewPCG(seed, 22))
 		var m model
 		var s Space

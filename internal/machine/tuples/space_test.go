@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // The model is a space as a list that is searched from end to end. It shares no code with Space: its
@@ -189,7 +189,7 @@ func (p *partsSink) End(part []byte) { p.parts = append(p.parts, part) }
 // A space answers as the model does. A replica that is restored now and then, and so has other indexes, has
 // the same effects, and a snapshot that is written meanwhile has the state of its beginning.
 func TestSpace_AgreesWithAModelAndItsReplica(t *testing.T) {
-	for seed := range testlength.Of[uint64](9, 60) {
+	for seed := range testkit.Sized[uint64](9, 60) {
 		r := rand.New(rand.NewPCG(seed, 16))
 		var m model
 		var s, replica Space

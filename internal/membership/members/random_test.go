@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 const ttl = time.Second
@@ -280,7 +280,7 @@ func (c *checker) settle() error {
 
 // TestRandom_S19 runs random histories.
 func TestRandom_S19(t *testing.T) {
-	seed, histories := uint64(time.Now().UnixNano()), testlength.Of[uint64](500, 3000)
+	seed, histories := uint64(time.Now().UnixNano()), testkit.Sized[uint64](500, 3000)
 	if raceEnabled {
 		histories = 300
 	}
@@ -303,7 +303,7 @@ func TestRandom_S19(t *testing.T) {
 // TestExhaustive_S19 runs every history of five operations in a small world: two
 // lives of one name and a handler, and all that may happen to them.
 func TestExhaustive_S19(t *testing.T) {
-	depth := testlength.Of(4, 5)
+	depth := testkit.Sized(4, 5)
 	if testing.Short() || raceEnabled { // there is one goroutine here
 		depth = 4
 	}

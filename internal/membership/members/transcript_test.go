@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/machine/transcript"
+	"github.com/distgear/distgear/internal/testkit/transcript"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expectations in testdata")

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 var everything = flag.Bool("everything", false, "explore the large families of worlds completely: eleven million states, three minutes or more")
@@ -185,7 +185,7 @@ func TestProtocol_Triples(t *testing.T) {
 	switch {
 	case *everything:
 		programs = []string{"wu*", "ru", "tu", "qu", "wdu", "wcu*", "wpu"}
-	case raceEnabled, !testlength.Whole():
+	case raceEnabled, !testkit.Whole():
 		programs = []string{"tu", "wcu", "wpu"}
 	}
 	family(t, programs, 3, func(p []string) *config {
@@ -202,7 +202,7 @@ func TestProtocol_PairsOfPairs(t *testing.T) {
 	switch {
 	case *everything:
 		programs = []string{"wu*", "ru", "tu", "wcu*", "wpu"}
-	case raceEnabled, !testlength.Whole():
+	case raceEnabled, !testkit.Whole():
 		programs = []string{"wcu", "wpu"}
 	}
 	family(t, programs, 4, func(p []string) *config {

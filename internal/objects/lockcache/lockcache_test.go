@@ -12,7 +12,7 @@ import (
 
 	"github.com/distgear/distgear/internal/machine"
 
-	"github.com/distgear/distgear/internal/machine/transcript"
+	"github.com/distgear/distgear/internal/testkit/transcript"
 )
 
 // play runs a script and returns its results, without the operations.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/machine"
 
-	"github.com/distgear/distgear/internal/machine/transcript"
+	"github.com/distgear/distgear/internal/testkit/transcript"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expectations in testdata")

@@ -1,20 +1,18 @@
 package bundle
 
 import (
-	_ "embed" // for the stub
 	"os"
 	"path/filepath"
 	"strings"
-)
 
-//go:embed _runtime/stub.go
-var stub string
+	"github.com/distgear/distgear/internal/woven"
+)
 
 // Stub returns the file to add to the standard library in goroot for the plain part.
 func Stub(goroot string) (path string, source []byte) {
 	const syscalls, syscallsBefore126 = "internal/runtime/syscall/linux", "internal/runtime/syscall"
 
-	text := stub
+	text := woven.Stub()
 	if _, err := os.Stat(filepath.Join(goroot, "src", syscalls)); err != nil {
 		text = strings.Replace(text, syscalls, syscallsBefore126, 1)
 	}

@@ -38,7 +38,7 @@ type Options struct {
 	BuildFlags []string                                            // Go's own, each as -name or -name=value
 	Packages   []string                                            // patterns or files; none means "."
 
-	Home, Spread []string // entries as in wire.EnvHome and wire.EnvSpread
+	Home, Spread []string // entries as in protocol.EnvHome and protocol.EnvSpread
 }
 
 // Kind classifies a Finding.

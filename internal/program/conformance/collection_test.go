@@ -13,14 +13,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // A program that makes and drops shared objects has constant memory in every process and at the
 // hub. With -v the test prints the curves.
 func TestCollection_MemoryIsFlat(t *testing.T) {
 	const processes, parcels = 3, 200
-	waves := testlength.Of(12, 32)
+	waves := testkit.Sized(12, 32)
 
 	// Less than it would take to keep one object, the payload, or one token of each parcel.
 	slack := map[string]int{"objects": 3 * parcels, "KiB": 16 * parcels, "bytes": 10 * parcels}

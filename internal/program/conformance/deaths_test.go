@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // A mishap is what happens to a member.
@@ -44,7 +44,7 @@ func TestDeaths(t *testing.T) {
 
 func testMishap(t *testing.T, binary, want string, what mishap) {
 	var missed, survived, ended int
-	repeat(t, binary, testlength.Of(2, 12), func(r *run) {
+	repeat(t, binary, testkit.Sized(2, 12), func(r *run) {
 		// An undisturbed run with the same settings measures the time within which to strike.
 		calm := drawRun(t, binary, r.seed)
 		var began time.Time
@@ -60,7 +60,7 @@ func testMishap(t *testing.T, binary, want string, what mishap) {
 		r.Modes = nil // explanations name goroutines too
 		struck := r.executeWith(what, delays)
 
-		if r.exit == wire.ExitFatal && struck && what != paused && what != left {
+		if r.exit == protocol.ExitFatal && struck && what != paused && what != left {
 			ended++
 			r.wantStderr(`lost`, `main\.\S+ .*main\.go:\d+`)
 			r.wantStdout(want[:min(len(want), r.stdout.Len())])
@@ -85,7 +85,7 @@ func TestRestart(t *testing.T) {
 	for _, what := range []mishap{killed, stopped, cut, left} {
 		t.Run(string(what), func(t *testing.T) {
 			want := loadProgram(t, "death").stdout
-			repeat(t, binary, testlength.Of(1, 5), func(r *run) {
+			repeat(t, binary, testkit.Sized(1, 5), func(r *run) {
 				stdin, input, err := os.Pipe()
 				must(t, err)
 				defer stdin.Close()
@@ -116,11 +116,11 @@ func TestIndirectEffects(t *testing.T) {
 	binary := filepath.Join(build(t, woven, probes, "effects"), "effects")
 	for _, effect := range []string{"iterator", "timer"} {
 		t.Run(effect, func(t *testing.T) {
-			repeat(t, binary, testlength.Of(1, 5), func(r *run) {
+			repeat(t, binary, testkit.Sized(1, 5), func(r *run) {
 				r.spreadAll()
 				r.Args, r.Modes = []string{effect}, nil
 				r.execute()
-				r.wantExit(wire.ExitFatal)
+				r.wantExit(protocol.ExitFatal)
 				r.wantStdout("")
 				r.wantStderr(`process \d was lost`, `main\.go:\d+`)
 			})
@@ -128,7 +128,7 @@ func TestIndirectEffects(t *testing.T) {
 	}
 }
 
-func (r *run) drawMember() int { return wire.Home + 1 + r.random.IntN(r.Processes-1) }
+func (r *run) drawMember() int { return protocol.Home + 1 + r.random.IntN(r.Processes-1) }
 
 // executeWith executes the run, and strikes each member in delays that long after the program's
 // first output. It reports whether any of them was still there to be struck.

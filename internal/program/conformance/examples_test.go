@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // The examples print the same as four processes as they do alone, under either placement.
@@ -34,7 +34,7 @@ func TestExamples(t *testing.T) {
 				reference.fatalf("the output lacks %q", example.excerpt)
 			}
 
-			repeat(t, binary(woven), testlength.Of(2, 4), func(r *run) {
+			repeat(t, binary(woven), testkit.Sized(2, 4), func(r *run) {
 				r.Processes, r.Env, r.Spread = 4, []string{"GOMAXPROCS=1"}, nil
 				if r.seed%2 == 1 {
 					r.spreadAll()

@@ -14,7 +14,7 @@ import (
 
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // withoutAES stands for a processor that lacks the feature. The machine of the tests has it.
@@ -50,7 +50,7 @@ func TestFeatures_ALaterMemberThatLacksOneIsRefused(t *testing.T) {
 	home := f.start(launch.Options{Stdin: stdin, Stdout: onWrite(noteBegun)}, "GODEBUG=")
 	<-begun.Done()
 
-	f.start(launch.Options{}, withoutAES).want(wire.ExitRefused,
+	f.start(launch.Options{}, withoutAES).want(protocol.ExitRefused,
 		"distgear: this processor lacks aes, which the run uses; let home wait for this machine, or start home with GODEBUG=cpu.aes=off\n")
 	must(t, input.Close())
 	home.want(0, "begun\n"+strings.Repeat("secret <nil> true aes true\n", 4)+"1 processes\n")

@@ -17,7 +17,7 @@ import (
 
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // An apartRun has its two members started by another launcher than home, in a folder of their own.
@@ -118,7 +118,7 @@ func TestFiles_AreHomes(t *testing.T) {
 			want.wantExit(0)
 
 			r := newApartRun(t, binary, use)
-			r.Modes = []string{wire.ModeVerify}
+			r.Modes = []string{protocol.ModeVerify}
 			r.execute()
 			r.wantExit(0)
 			r.wantStdout(want.stdout.String())
@@ -184,7 +184,7 @@ func TestFiles_ReadingIsNoEffect(t *testing.T) {
 	}{
 		{"restarted", "text true\n", "^$", 0},
 		{"reader killed", "text\n", "^$", 0},
-		{"writer killed", "", "was lost, and with it goroutines that cannot start again", wire.ExitFatal},
+		{"writer killed", "", "was lost, and with it goroutines that cannot start again", protocol.ExitFatal},
 	} {
 		r := newApartRun(t, binary, test.use)
 		r.execute()
@@ -201,7 +201,7 @@ func TestFiles_RefusesWhatHomeCannotDo(t *testing.T) {
 	} {
 		r := newApartRun(t, binary, use)
 		r.execute()
-		r.wantExit(wire.ExitFatal)
+		r.wantExit(protocol.ExitFatal)
 		r.wantStderr(`\(main.go:\d+\) uses ` + what + `.* keep this goroutine at home`)
 		r.wantMemberFiles("")
 	}
@@ -217,9 +217,9 @@ func TestProcess_ChangesHoldEverywhere(t *testing.T) {
 		{"umask", "0022\n22\n0077\n77\n0007\n0027\n", "^$", 0},
 		{"limits", "<nil>\n200\n<nil>\n100\ninvalid argument\n100\n<nil>\n250\n", "^$", 0},
 		{"users", "true\n", "^$", 0},
-		{"AllThreadsSyscall", "", `main.go:\d+\) calls syscall.AllThreadsSyscall`, wire.ExitFatal},
-		{"Exec", "\n", `main.go:\d+\) uses syscall.Exec`, wire.ExitFatal},
-		{"dup3", "\n", `main.go:\d+\) uses the system call dup3`, wire.ExitFatal},
+		{"AllThreadsSyscall", "", `main.go:\d+\) calls syscall.AllThreadsSyscall`, protocol.ExitFatal},
+		{"Exec", "\n", `main.go:\d+\) uses syscall.Exec`, protocol.ExitFatal},
+		{"dup3", "\n", `main.go:\d+\) uses the system call dup3`, protocol.ExitFatal},
 	} {
 		t.Run(test.change, func(t *testing.T) {
 			apart, together := newApartRun(t, binary, test.change), newApartRun(t, binary, test.change).run
@@ -242,7 +242,7 @@ func TestUnusedMembers_AreReported(t *testing.T) {
 		{"", "all", `^$`},
 	} {
 		r := newApartRun(t, binary, "unused")
-		r.Modes, r.Home, r.Spread = []string{wire.ModeUnused}, strings.Fields(test.home), strings.Fields(test.spread)
+		r.Modes, r.Home, r.Spread = []string{protocol.ModeUnused}, strings.Fields(test.home), strings.Fields(test.spread)
 		r.execute()
 		r.wantExit(0)
 		r.wantStderr(test.stderr)

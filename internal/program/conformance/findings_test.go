@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const faulty = corpus + "/faulty"
@@ -25,37 +25,37 @@ func TestFinding_RaceNamesBothLines(t *testing.T) {
 	}
 
 	repeat(t, filepath.Join(build(t, woven, faulty, "racy"), "racy"), 1, func(r *run) {
-		inMode(wire.ModeRace)(r)
+		inMode(protocol.ModeRace)(r)
 		r.Home = []string{"main.withdraw"}
 		r.execute()
-		r.wantExit(wire.ExitFinding)
+		r.wantExit(protocol.ExitFinding)
 		r.wantStderr(places[0], places[1])
 	})
 }
 
 func TestFinding_VerifyNamesTypeAndField(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, faulty, "unseen"), "unseen"), 1, func(r *run) {
-		inMode(wire.ModeVerify)(r)
+		inMode(protocol.ModeVerify)(r)
 		r.execute()
-		r.wantExit(wire.ExitFinding)
+		r.wantExit(protocol.ExitFinding)
 		r.wantStderr(`main\.gauge\b`, `\breading\b`)
 	})
 }
 
 func TestFinding_WhatCannotTravelNamesTheLine(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, faulty, "madetype"), "madetype"), 1, func(r *run) {
-		inMode(wire.ModeExplain)(r)
+		inMode(protocol.ModeExplain)(r)
 		r.execute()
-		r.wantExit(wire.ExitFatal)
+		r.wantExit(protocol.ExitFatal)
 		r.wantStderr(`main\.go:14\) uses a type that package reflect has made`)
 	})
 }
 
 func TestFinding_AHashOfASharedAddressNamesTheLine(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, faulty, "hashedlate"), "hashedlate"), 1, func(r *run) {
-		inMode(wire.ModeExplain)(r)
+		inMode(protocol.ModeExplain)(r)
 		r.execute()
-		r.wantExit(wire.ExitFatal)
+		r.wantExit(protocol.ExitFatal)
 		r.wantStderr(`main\.go:17\) hashes the address of an object`)
 	})
 }

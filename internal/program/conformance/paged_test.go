@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // littleMemory is the setting of the processes that keep large maps, in MiB. A collector that gets
@@ -29,10 +29,10 @@ func (r *run) keepLargeMaps(way string, megabytes int) {
 func TestPaged_LargerThanMemory(t *testing.T) {
 	binary := filepath.Join(build(t, woven, probes, "large"), "large")
 	ways := []string{"list", "flat", "churn", "dropped", "owned", "sessions", "members"}
-	for _, way := range ways[:testlength.Of(1, len(ways))] {
+	for _, way := range ways[:testkit.Sized(1, len(ways))] {
 		t.Run(way, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
-				r.keepLargeMaps(way, testlength.Of(150, 300))
+				r.keepLargeMaps(way, testkit.Sized(150, 300))
 				if way == "churn" || way == "dropped" || way == "owned" {
 					r.quota = 260e6
 				}
@@ -61,7 +61,7 @@ func TestPaged_FullDisk(t *testing.T) {
 
 // Random graphs in paged maps agree with a model. The memory is so small that the store is swept.
 func TestPaged_Model(t *testing.T) {
-	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testlength.Of(1, 8), func(r *run) {
+	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testkit.Sized(1, 8), func(r *run) {
 		r.Args, r.Paged, r.Memory = []string{fmt.Sprint(r.seed), "60"}, loadProgram(t, "pagedmodel").paged, 1<<20
 		r.execute()
 		r.wantExit(0)
@@ -72,13 +72,13 @@ func TestPaged_Model(t *testing.T) {
 // The loss of a member that uses a paged map is survived or named, and never hangs the others.
 func TestPaged_Deaths(t *testing.T) {
 	p := loadProgram(t, "pagedmodel")
-	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testlength.Of(1, 12), func(r *run) {
+	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testkit.Sized(1, 12), func(r *run) {
 		r.spreadAll()
 		r.Paged = p.paged
 		what := pick(r.random, killed, left)
 		r.executeWith(what, map[int]time.Duration{r.drawMember(): time.Duration(r.random.IntN(80)) * time.Millisecond})
 
-		if r.exit == wire.ExitFatal && what == killed {
+		if r.exit == protocol.ExitFatal && what == killed {
 			r.wantStderr(`process \d was lost`)
 			return
 		}
@@ -91,7 +91,7 @@ func TestPaged_RefusesOtherVariables(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, func(r *run) {
 		r.Paged = []string{"main.models"}
 		r.execute()
-		r.wantExit(wire.ExitFatal)
+		r.wantExit(protocol.ExitFatal)
 		r.wantStderr(`main\.models cannot be paged`)
 	})
 }

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const (
@@ -44,12 +44,12 @@ func TestPrograms(t *testing.T) {
 
 // The write barriers see every change that the programs make.
 func TestVerify(t *testing.T) {
-	testCorpus(t, woven, "writeslices zoo", 1, inMode(wire.ModeVerify))
+	testCorpus(t, woven, "writeslices zoo", 1, inMode(protocol.ModeVerify))
 }
 
 // No race is reported in programs that have none.
 func TestRace(t *testing.T) {
-	testCorpus(t, woven, "neighbours zoo", 1, inMode(wire.ModeRace))
+	testCorpus(t, woven, "neighbours zoo", 1, inMode(protocol.ModeRace))
 }
 
 // What the corpus expects is what the ordinary toolchain gives.
@@ -97,7 +97,7 @@ func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust f
 // programNames returns all programs at whole length, with -runs, or if -run names subtests, and
 // otherwise the sample.
 func programNames(t *testing.T, sample string) []string {
-	if !testlength.Whole() && *runs == 0 && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+	if !testkit.Whole() && *runs == 0 && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		return strings.Fields(sample)
 	}
 

@@ -24,7 +24,7 @@ import (
 
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 var (
@@ -99,7 +99,7 @@ func drawRun(t *testing.T, binary string, seed uint64) *run {
 		Binary:    binary,
 		Processes: 2 + random.IntN(3),
 		Env:       []string{"GOMAXPROCS=" + pick(random, "1", "2", "4"), "GOGC=" + pick(random, "1", "10", "100", "100")},
-		Modes:     []string{wire.ModeExplain},
+		Modes:     []string{protocol.ModeExplain},
 		Stdout:    io.Discard,
 		Stderr:    io.Discard,
 		Started:   func(int, *os.Process) {},
@@ -172,7 +172,7 @@ func (r *run) stacks() (stacks, stderr string) {
 	traces := maps.Clone(r.watchdog.traces)
 	stderr = r.stderr.String()
 	if i := strings.LastIndex(stderr, "SIGQUIT: quit"); i >= 0 {
-		stderr, traces[wire.Home] = stderr[:i], stderr[i:]
+		stderr, traces[protocol.Home] = stderr[:i], stderr[i:]
 	}
 	return compactStacks(traces), stderr
 }
@@ -199,7 +199,7 @@ type link struct {
 
 // End records the stacks of a hung run's member. Ending the program would lose those of the others.
 func (l link) End(code int, text string) {
-	if l.Number() != wire.Home && l.run.watchdog.verdict() != nil {
+	if l.Number() != protocol.Home && l.run.watchdog.verdict() != nil {
 		l.run.watchdog.addTrace(int(l.Number()), text)
 		return
 	}

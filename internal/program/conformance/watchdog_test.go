@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const (
@@ -124,8 +124,8 @@ func (w *watchdog) quitIfHung(ctx context.Context) {
 	w.mu.Lock()
 	members := maps.Clone(w.processes)
 	w.mu.Unlock()
-	home := members[wire.Home]
-	delete(members, wire.Home)
+	home := members[protocol.Home]
+	delete(members, protocol.Home)
 	if home == nil {
 		return
 	}

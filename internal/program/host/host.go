@@ -15,9 +15,9 @@ import (
 	"net"
 	"sync"
 
-	"github.com/distgear/distgear/internal/program/coordinator"
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/program/store"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const (
@@ -43,7 +43,7 @@ type Host struct {
 	dirty     []*Process          // those with output since the last flush
 	ended     bool                // done is closed
 	closed    bool
-	usage     wire.Usage
+	usage     protocol.Usage
 }
 
 // Process is one process of a run, as its launcher sees it.
@@ -100,7 +100,7 @@ func (h *Host) Result() (code int, text string) {
 }
 
 // Usage returns the last Report of home.
-func (h *Host) Usage() wire.Usage {
+func (h *Host) Usage() protocol.Usage {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.usage
@@ -115,12 +115,12 @@ func (h *Host) recordUsage(report []byte) {
 // SetQuota makes the disk of the run's store count as full at so many bytes. Zero means no quota.
 func (h *Host) SetQuota(bytes int64) { h.file.SetQuota(bytes) }
 
-// Close ends the run with wire.ExitFatal unless it has ended, closes all connections, and waits for
+// Close ends the run with protocol.ExitFatal unless it has ended, closes all connections, and waits for
 // the host's goroutines. It drops output that no socket has taken.
 func (h *Host) Close() {
 	h.mu.Lock()
 	h.closed = true
-	h.machine.End(wire.ExitFatal, "distgear: the hub was closed while the program ran\n")
+	h.machine.End(protocol.ExitFatal, "distgear: the hub was closed while the program ran\n")
 	h.flush()
 	for _, p := range h.processes {
 		p.disconnect()
@@ -209,7 +209,7 @@ func (p *Process) disconnect() {
 func (p *Process) read() {
 	h := p.host
 	var stream io.Reader = p.conn
-	if p.number == wire.Home {
+	if p.number == protocol.Home {
 		server := store.NewServer(p.conn, store.Config{Backend: h.file.Answer, Local: true, Send: p.sendAnswers, Report: h.recordUsage})
 		defer server.Wait()
 		stream = server
@@ -270,7 +270,7 @@ func (p *Process) mustPause(destinations []*Process) bool {
 	}
 
 	// Held frames wait for a Snapshot, which has to be read from home.
-	return p.number != wire.Home && p.host.machine.Held() > maxBacklog
+	return p.number != protocol.Home && p.host.machine.Held() > maxBacklog
 }
 
 // write gives the socket what it takes at once, and leaves the rest to a goroutine.

@@ -11,14 +11,14 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// socket is wiretest.Pipe with a real socket, to which the host writes directly.
-func socket(t testing.TB) (*wiretest.Peer, net.Conn) {
+// socket is protocoltest.Pipe with a real socket, to which the host writes directly.
+func socket(t testing.TB) (*protocoltest.Peer, net.Conn) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -32,15 +32,15 @@ func socket(t testing.TB) (*wiretest.Peer, net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wiretest.New(t, ours), theirs
+	return protocoltest.New(t, ours), theirs
 }
 
 type attached struct {
-	*wiretest.Peer
+	*protocoltest.Peer
 	*Process
 }
 
-func startPair(t testing.TB, link func(testing.TB) (*wiretest.Peer, net.Conn)) (h *Host, home, member attached) {
+func startPair(t testing.TB, link func(testing.TB) (*protocoltest.Peer, net.Conn)) (h *Host, home, member attached) {
 	h = New()
 	t.Cleanup(h.Close)
 	attach := func() attached {
@@ -48,7 +48,7 @@ func startPair(t testing.TB, link func(testing.TB) (*wiretest.Peer, net.Conn)) (
 		return attached{peer, h.Attach(conn)}
 	}
 	home, member = attach(), attach()
-	home.Expect(wire.Welcome)
+	home.Expect(protocol.Welcome)
 	home.Admit(member.Peer)
 	return h, home, member
 }
@@ -63,11 +63,11 @@ func TestHost_FramesOfAllSizesKeepTheirOrder(t *testing.T) {
 	defer sender.Wait()
 	sender.Go(func() {
 		for i := range 48 {
-			home.Send(wire.Message{Kind: wire.Commit, Body: body(i)})
+			home.Send(protocol.Message{Kind: protocol.Commit, Body: body(i)})
 		}
 	})
 	for i := range 48 {
-		if !bytes.Equal(member.Expect(wire.Commit).Body, body(i)) {
+		if !bytes.Equal(member.Expect(protocol.Commit).Body, body(i)) {
 			t.Errorf("commit %d has changed", i)
 		}
 	}
@@ -75,15 +75,15 @@ func TestHost_FramesOfAllSizesKeepTheirOrder(t *testing.T) {
 
 func TestHost_DrainedIsNotLost(t *testing.T) {
 	h, home, member := startPair(t, socket)
-	member.Send(wire.Message{Kind: wire.Commit, Body: []byte("last"), Seen: []wire.Goroutine{{ID: 1}}})
+	member.Send(protocol.Message{Kind: protocol.Commit, Body: []byte("last"), Seen: []protocol.Goroutine{{ID: 1}}})
 	member.Conn.Close()
 	<-member.Drained()
-	home.Expect(wire.Commit)
+	home.Expect(protocol.Commit)
 	home.Sync()
 
 	member.End(3, "panic")
 	<-h.Done()
-	if code, text := h.Result(); code != 3 || text != "panic" || home.Expect(wire.End).Count != 3 {
+	if code, text := h.Result(); code != 3 || text != "panic" || home.Expect(protocol.End).Count != 3 {
 		t.Errorf("the result is %d, %q", code, text)
 	}
 }
@@ -91,15 +91,15 @@ func TestHost_DrainedIsNotLost(t *testing.T) {
 func TestHost_LostProcessIsFenced(t *testing.T) {
 	h, home, member := startPair(t, socket)
 	member.Leave()
-	member.Expect(wire.Leave)
+	member.Expect(protocol.Leave)
 	member.Lost()
 	member.End(3, "too late")
 	member.ExpectEOF()
-	home.Expect(wire.Left)
+	home.Expect(protocol.Left)
 	home.Sync()
 
 	h.Close()
-	late, conn := wiretest.Pipe(t)
+	late, conn := protocoltest.Pipe(t)
 	<-h.Attach(conn).Drained()
 	late.ExpectEOF()
 }
@@ -112,17 +112,17 @@ func TestHost_SenderIsPaused(t *testing.T) {
 		"until the run ends":         func(p attached) { p.End(0, "") },
 		"until the receiver reads": func(p attached) {
 			for range commits {
-				p.Expect(wire.Commit)
+				p.Expect(protocol.Commit)
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, home, member := startPair(t, wiretest.Pipe)
+				_, home, member := startPair(t, protocoltest.Pipe)
 				var sent atomic.Int32
 				go func() {
 					for range commits {
-						home.Send(wire.Message{Kind: wire.Commit, Body: make([]byte, 1<<20)})
+						home.Send(protocol.Message{Kind: protocol.Commit, Body: make([]byte, 1<<20)})
 						sent.Add(1)
 					}
 				}()
@@ -141,10 +141,10 @@ func TestHost_SenderIsPaused(t *testing.T) {
 
 // BenchmarkRoundTrip compares a Sync with an echo over the same kind of socket.
 func BenchmarkRoundTrip(b *testing.B) {
-	measure := func(b *testing.B, peer *wiretest.Peer) {
+	measure := func(b *testing.B, peer *protocoltest.Peer) {
 		for b.Loop() {
-			peer.Send(wire.Message{Kind: wire.Sync})
-			peer.Expect(wire.Sync)
+			peer.Send(protocol.Message{Kind: protocol.Sync})
+			peer.Expect(protocol.Sync)
 		}
 	}
 	b.Run("host", func(b *testing.B) {

@@ -12,13 +12,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
 
 var storeMiB = flag.Int("store", 256, "MiB of records in BenchmarkStore")
 
 // socketPair is the kind of link that a launcher makes.
-func socketPair(t testing.TB) (*wiretest.Peer, net.Conn) {
+func socketPair(t testing.TB) (*protocoltest.Peer, net.Conn) {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func socketPair(t testing.TB) (*wiretest.Peer, net.Conn) {
 		}
 		_ = file.Close()
 	}
-	return wiretest.New(t, conns[0]), conns[1]
+	return protocoltest.New(t, conns[0]), conns[1]
 }
 
 // chill removes this process's open files in dir from the kernel's cache.
@@ -62,7 +62,7 @@ func BenchmarkStore(b *testing.B) {
 				b.Setenv("DISTGEAR_PAGE_DIR", dir)
 				h, home, _ := startPair(b, socketPair)
 
-				wiretest.Load{Records: *storeMiB << 20 / size, Size: size, Scattered: scattered}.Measure(b, home.Peer, func() {
+				protocoltest.Load{Records: *storeMiB << 20 / size, Size: size, Scattered: scattered}.Measure(b, home.Peer, func() {
 					b.ReportMetric(float64(h.file.Used()>>20), "file-MiB")
 					chill(b, dir)
 				})

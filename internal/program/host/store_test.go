@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/store"
-	"github.com/distgear/distgear/internal/program/wire"
-	"github.com/distgear/distgear/internal/program/wiretest"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
 
 func put(key, value string) []byte {
-	return wiretest.Request([]byte{wire.StoreWrite, wire.StorePut}, key, value)
+	return protocoltest.Request([]byte{protocol.StoreWrite, protocol.StorePut}, key, value)
 }
 
 func TestStore_BehavesLikeAMap(t *testing.T) {
@@ -26,7 +26,7 @@ func TestStore_BehavesLikeAMap(t *testing.T) {
 	model, random := map[string]string{}, rand.New(rand.NewPCG(1, 2))
 	for range 10 {
 		home.ExpectStore(model)
-		home.Send(wire.Message{Kind: wire.Report, Body: new(wire.Usage).Append(nil)})
+		home.Send(protocol.Message{Kind: protocol.Report, Body: new(protocol.Usage).Append(nil)})
 		home.ChangeStore(model, random, 30)
 		home.Sync()
 	}
@@ -35,7 +35,7 @@ func TestStore_BehavesLikeAMap(t *testing.T) {
 	}
 
 	for key := range model {
-		home.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StoreDelete}, key), wire.StoreDone)
+		home.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StoreDelete}, key), protocol.StoreDone)
 	}
 	if used := h.file.Used(); used > 32<<10 {
 		t.Errorf("the empty store uses %d bytes", used)
@@ -53,26 +53,26 @@ func TestStore_AnswersOverlappingRequests(t *testing.T) {
 		return strconv.FormatUint(i, 2)
 	}
 
-	write, gets := []byte{wire.StoreWrite}, []byte{}
+	write, gets := []byte{protocol.StoreWrite}, []byte{}
 	for i := range uint64(keys) {
 		key := "k" + strconv.FormatUint(i, 10)
 		write = append(write, put(key, value(i))[1:]...)
-		gets = (&wire.Message{Kind: wire.Store, Count: i, Body: wiretest.Request([]byte{wire.StoreGet}, key)}).Append(gets)
-		gets = (&wire.Message{Kind: wire.Commit}).Append(gets)
+		gets = (&protocol.Message{Kind: protocol.Store, Count: i, Body: protocoltest.Request([]byte{protocol.StoreGet}, key)}).Append(gets)
+		gets = (&protocol.Message{Kind: protocol.Commit}).Append(gets)
 	}
-	home.Ask(write, wire.StoreDone)
+	home.Ask(write, protocol.StoreDone)
 
 	var sender sync.WaitGroup
 	defer sender.Wait()
 	sender.Go(func() { _, _ = home.Conn.Write(gets) })
 	for range keys {
-		answer := home.Expect(wire.Store)
-		if r := (wire.Reader{Rest: answer.Body[2:]}); r.Text() != value(answer.Count) {
+		answer := home.Expect(protocol.Store)
+		if r := (protocol.Reader{Rest: answer.Body[2:]}); r.Text() != value(answer.Count) {
 			t.Fatalf("request %d has the answer %.20q", answer.Count, answer.Body)
 		}
 	}
 
-	home.Ask(wiretest.Request([]byte{wire.StoreWrite, wire.StoreDrop}, "k"), wire.StoreDone)
+	home.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StoreDrop}, "k"), protocol.StoreDone)
 	home.ExpectStore(nil)
 }
 
@@ -82,19 +82,19 @@ func TestStore_FullDiskRefusesAndLosesNothing(t *testing.T) {
 	h.SetQuota(1 << 20)
 	value := strings.Repeat("v", 600<<10)
 
-	home.Ask(put("a", value), wire.StoreDone)
-	home.Ask(put("b", value), wire.StoreFull)
+	home.Ask(put("a", value), protocol.StoreDone)
+	home.Ask(put("b", value), protocol.StoreFull)
 	home.ExpectStore(map[string]string{"a": value})
 
-	exchange := wiretest.Request(append(put("b", value), wire.StoreDelete), "a")
-	home.Ask(exchange, wire.StoreFull)
-	home.Ask(exchange, wire.StoreDone)
+	exchange := protocoltest.Request(append(put("b", value), protocol.StoreDelete), "a")
+	home.Ask(exchange, protocol.StoreFull)
+	home.Ask(exchange, protocol.StoreDone)
 	home.ExpectStore(map[string]string{"b": value})
 }
 
 func TestStore_RefusesMalformedRequests(t *testing.T) {
 	_, home, _ := startPair(t, socket)
-	for _, request := range [][]byte{nil, {9}, {wire.StoreGet, 5}, {wire.StoreScan}, {wire.StoreWrite, 9, 0}, {wire.StoreWrite, wire.StorePut, 0}} {
-		home.Ask(request, wire.StoreFailed)
+	for _, request := range [][]byte{nil, {9}, {protocol.StoreGet, 5}, {protocol.StoreScan}, {protocol.StoreWrite, 9, 0}, {protocol.StoreWrite, protocol.StorePut, 0}} {
+		home.Ask(request, protocol.StoreFailed)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // processes is home, the member that makes objects, and the member that uses them.
@@ -126,7 +126,7 @@ func (s suite) judgeTest(ctx context.Context, name string) (one tally) {
 		return one
 	}
 	if first.failure == "" {
-		last, mode = s.execute(ctx, processes, []string{wire.ModeVerify}, args...), " with -verify"
+		last, mode = s.execute(ctx, processes, []string{protocol.ModeVerify}, args...), " with -verify"
 	}
 
 	switch {
@@ -179,7 +179,7 @@ func (s suite) execute(ctx context.Context, count int, modes []string, args ...s
 		Stdout: &stdout, Stderr: &stderr,
 		Lease: time.Minute,
 		Started: func(number int, p *os.Process) {
-			if number == wire.Home {
+			if number == protocol.Home {
 				stopQuit = time.AfterFunc(time.Until(overdue), func() { _ = p.Signal(syscall.SIGQUIT) }).Stop
 			} else {
 				members = append(members, strconv.Itoa(p.Pid))

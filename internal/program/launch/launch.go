@@ -45,10 +45,10 @@ type Options struct {
 	Stdin          io.Reader // nil means no input
 	Stdout, Stderr io.Writer // nil discards
 
-	Modes        []string // see wire.EnvModes
-	Home, Spread []string // see wire.EnvHome
-	Paged        []string // see wire.EnvPaged
-	Local        []string // see wire.EnvLocal
+	Modes        []string // see protocol.EnvModes
+	Home, Spread []string // see protocol.EnvHome
+	Paged        []string // see protocol.EnvPaged
+	Local        []string // see protocol.EnvLocal
 	Memory       int64    // bytes that a process may use; zero means GOMEMLIMIT, or what the machine has
 
 	Hub     Hub           // nil means a hub within this process
@@ -72,7 +72,7 @@ type Hub interface {
 
 // A Link is the hub's side of one process.
 type Link interface {
-	// Number returns the number of the process, which is wire.Home for home.
+	// Number returns the number of the process, which is protocol.Home for home.
 	Number() uint32
 
 	// Drained is closed when the hub has read all that the process has sent.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // outputDelay limits the wait for the output of a process that has exited. A child of the process
@@ -50,14 +50,14 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 		WaitDelay:   outputDelay,
 	}
 
-	p := &process{number: wire.Home, cmd: cmd}
+	p := &process{number: protocol.Home, cmd: cmd}
 	if o.Hub != nil {
 		if err := p.attach(ctx, o.Hub); err != nil {
 			p.closeFiles()
 			return nil, err
 		}
 	}
-	if p.number != wire.Home {
+	if p.number != protocol.Home {
 		p.stderr = &heldOutput{to: o.Stderr}
 		cmd.Stdin, cmd.Stderr = nil, p.stderr
 		cmd.SysProcAttr.Setpgid = true
@@ -87,7 +87,7 @@ func (p *process) attach(ctx context.Context, hub Hub) error {
 		return os.NewSyscallError("socketpair", err)
 	}
 	inherited := inheritedFiles()
-	p.cmd.Env = append(p.cmd.Env, wire.EnvLink+"="+strconv.Itoa(firstExtraFile+len(inherited)))
+	p.cmd.Env = append(p.cmd.Env, protocol.EnvLink+"="+strconv.Itoa(firstExtraFile+len(inherited)))
 	p.cmd.ExtraFiles = append(inherited, os.NewFile(uintptr(pair[0]), "link"))
 
 	ours := os.NewFile(uintptr(pair[1]), "link")
@@ -136,9 +136,9 @@ func (p *process) wait() {
 	<-p.link.Drained()
 
 	switch code := p.exitCode(); {
-	case p.number == wire.Home:
+	case p.number == protocol.Home:
 		p.link.End(code, "")
-	case code == 0 || code == wire.ExitRefused || p.status.Signaled():
+	case code == 0 || code == protocol.ExitRefused || p.status.Signaled():
 		p.stderr.passAll()
 		p.link.Lost()
 	default:

@@ -19,7 +19,7 @@ import (
 
 	"github.com/distgear/distgear/internal/memlimit"
 	"github.com/distgear/distgear/internal/program/host"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // checksPerLease is how often within one lease the members are looked at.
@@ -94,7 +94,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 
 // prepareAll prepares one process after the other, until one fails or ctx ends.
 func prepareAll(ctx context.Context, o *Options, prepared chan<- preparation) {
-	launcher := wire.EnvLauncher + "=" + rand.Text()
+	launcher := protocol.EnvLauncher + "=" + rand.Text()
 	for i := range o.Processes {
 		env := environment(o, i, runtime.GOMAXPROCS(0))
 		if o.Hub != nil {
@@ -132,7 +132,7 @@ func (s *supervisor) start(p *process) error {
 
 	s.started++
 	s.running = append(s.running, p)
-	if p.number == wire.Home {
+	if p.number == protocol.Home {
 		s.home = p
 	}
 	s.goroutines.Go(func() {
@@ -248,14 +248,14 @@ func environment(o *Options, i, processors int) []string {
 	}
 
 	return append(env,
-		wire.EnvMembers+"="+strconv.Itoa(o.Processes-1+o.Members),
-		wire.EnvModes+"="+strings.Join(o.Modes, ","),
-		wire.EnvHome+"="+strings.Join(o.Home, ","),
-		wire.EnvSpread+"="+strings.Join(o.Spread, ","),
-		wire.EnvPaged+"="+strings.Join(o.Paged, ","),
-		wire.EnvLocal+"="+strings.Join(o.Local, ","),
-		wire.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
-		wire.EnvMachineMemory+"="+strconv.FormatInt(memlimit.Read(os.DirFS("/")), 10),
+		protocol.EnvMembers+"="+strconv.Itoa(o.Processes-1+o.Members),
+		protocol.EnvModes+"="+strings.Join(o.Modes, ","),
+		protocol.EnvHome+"="+strings.Join(o.Home, ","),
+		protocol.EnvSpread+"="+strings.Join(o.Spread, ","),
+		protocol.EnvPaged+"="+strings.Join(o.Paged, ","),
+		protocol.EnvLocal+"="+strings.Join(o.Local, ","),
+		protocol.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
+		protocol.EnvMachineMemory+"="+strconv.FormatInt(memlimit.Read(os.DirFS("/")), 10),
 	)
 }
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/host"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const testLease = 300 * time.Millisecond
@@ -45,9 +45,9 @@ func options(script string) Options {
 
 // actAsProgram plays one process of a script. Home exits when it hears of the member's end.
 func actAsProgram(script string) int {
-	fd, _ := strconv.Atoi(os.Getenv(wire.EnvLink))
+	fd, _ := strconv.Atoi(os.Getenv(protocol.EnvLink))
 	link := os.NewFile(uintptr(fd), "link")
-	if receive(link).Process != wire.Home {
+	if receive(link).Process != protocol.Home {
 		return actAsMember(script, link)
 	}
 
@@ -70,14 +70,14 @@ func actAsProgram(script string) int {
 
 	for {
 		switch m := receive(link); m.Kind {
-		case wire.Joined:
-			_, _ = link.Write((&wire.Message{Kind: wire.Snapshot, Process: m.Process}).Append(nil))
-		case wire.Commit:
+		case protocol.Joined:
+			_, _ = link.Write((&protocol.Message{Kind: protocol.Snapshot, Process: m.Process}).Append(nil))
+		case protocol.Commit:
 			fmt.Printf("%s\n", m.Body)
-		case wire.Left:
+		case protocol.Left:
 			fmt.Println("left", m.Process)
 			return 0
-		case wire.End:
+		case protocol.End:
 			fmt.Printf("end: %s", m.Body)
 			return int(m.Count)
 		}
@@ -99,9 +99,9 @@ func actAsMember(script string, link *os.File) int {
 		return 0
 	case "member panics":
 		receive(link)
-		_, _ = link.Write((&wire.Message{Kind: wire.Commit, Body: []byte("last commit")}).Append(nil))
+		_, _ = link.Write((&protocol.Message{Kind: protocol.Commit, Body: []byte("last commit")}).Append(nil))
 		fmt.Fprintln(os.Stderr, "panic: no")
-		return wire.ExitFatal
+		return protocol.ExitFatal
 	}
 
 	for { // deaf to the end of the link, so that only the launcher can end it
@@ -109,12 +109,12 @@ func actAsMember(script string, link *os.File) int {
 	}
 }
 
-func receive(link io.Reader) (m wire.Message) {
+func receive(link io.Reader) (m protocol.Message) {
 	var frame bytes.Buffer
-	if _, err := io.CopyN(&frame, link, wire.HeaderSize); err != nil {
+	if _, err := io.CopyN(&frame, link, protocol.HeaderSize); err != nil {
 		panic(err)
 	}
-	if _, err := io.CopyN(&frame, link, wire.FrameSize(frame.Bytes())-wire.HeaderSize); err != nil || !m.Parse(frame.Bytes()) {
+	if _, err := io.CopyN(&frame, link, protocol.FrameSize(frame.Bytes())-protocol.HeaderSize); err != nil || !m.Parse(frame.Bytes()) {
 		panic(err)
 	}
 	return m

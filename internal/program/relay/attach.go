@@ -17,7 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // Role says which process of a run to be.
@@ -107,7 +107,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 		return nil, fmt.Errorf("program %q: %w", cfg.Name, err)
 	}
 
-	if p.number == wire.Home {
+	if p.number == protocol.Home {
 		p.goroutines.Go(client.forwardHome)
 		p.goroutines.Go(func() { p.watchArrivals(&cfg) })
 	} else {

@@ -4,7 +4,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // A frameWriter writes a stream that comes in arbitrary pieces. It holds a lock from the beginning
@@ -13,7 +13,7 @@ type frameWriter struct {
 	to     io.Writer
 	lock   *sync.Mutex
 	locked bool
-	begins func(wire.Kind) // unless nil, is called with the kind of each frame
+	begins func(protocol.Kind) // unless nil, is called with the kind of each frame
 
 	atKind  bool   // the next byte is the first behind a header
 	header  []byte // the beginning of the next frame
@@ -36,15 +36,15 @@ func (w *frameWriter) write(data []byte) {
 func (w *frameWriter) advance(data []byte) (end int) {
 	for at := 0; at < len(data); {
 		if w.atKind && w.begins != nil {
-			w.begins(wire.Kind(data[at]))
+			w.begins(protocol.Kind(data[at]))
 		}
 		w.atKind = false
 
 		if w.missing > 0 {
 			n := min(w.missing, int64(len(data)-at))
 			at, w.missing = at+int(n), w.missing-n
-		} else if w.header, at = append(w.header, data[at]), at+1; len(w.header) == wire.HeaderSize {
-			w.header, w.missing = w.header[:0], wire.FrameSize(w.header)-wire.HeaderSize
+		} else if w.header, at = append(w.header, data[at]), at+1; len(w.header) == protocol.HeaderSize {
+			w.header, w.missing = w.header[:0], protocol.FrameSize(w.header)-protocol.HeaderSize
 			w.atKind = w.missing > 0
 		}
 

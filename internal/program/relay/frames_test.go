@@ -6,14 +6,14 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 func TestFrameWriter_LocksExactlyWithinFrames(t *testing.T) {
 	var stream []byte
 	ends := map[int]bool{}
 	for _, size := range []int{0, 300, 1, 7} {
-		stream = (&wire.Message{Kind: wire.Commit, Body: make([]byte, size)}).Append(stream)
+		stream = (&protocol.Message{Kind: protocol.Commit, Body: make([]byte, size)}).Append(stream)
 		ends[len(stream)] = true
 	}
 

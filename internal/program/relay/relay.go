@@ -34,7 +34,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // The errors of Process.Err. After each, the run may go on without the process.
@@ -105,7 +105,7 @@ func (p *Process) Drained() <-chan struct{} { return p.drained }
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 // Result returns the run's exit code and text, once Done is closed. If Err is not nil, they are
-// wire.ExitFatal and a line about the error, which the process has not received.
+// protocol.ExitFatal and a line about the error, which the process has not received.
 func (p *Process) Result() (code int, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,7 +235,7 @@ func (p *Process) sendAndWait(ctx context.Context, op proto.Op) {
 
 // disconnect closes the socket, upon which a woven process exits.
 func (p *Process) disconnect(cause error) {
-	p.finish(wire.ExitFatal, "distgear: "+cause.Error()+"\n", cause)
+	p.finish(protocol.ExitFatal, "distgear: "+cause.Error()+"\n", cause)
 	p.update(func() { p.disconnected = true })
 	_ = p.conn.Close()
 }

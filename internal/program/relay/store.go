@@ -9,9 +9,9 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/program/pages"
+	"github.com/distgear/distgear/internal/machine/program/pages"
 	"github.com/distgear/distgear/internal/program/store"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const (
@@ -31,7 +31,7 @@ type storeClient struct {
 	lastID  atomic.Uint64
 	writes  atomic.Uint64 // that the hub has answered
 	waiting sync.Map      // ID → chan []byte
-	usage   atomic.Pointer[wire.Usage]
+	usage   atomic.Pointer[protocol.Usage]
 }
 
 // forwardHome is forwardToHub for home, whose stream also has the frames Store and Report.
@@ -39,7 +39,7 @@ func (c *storeClient) forwardHome() {
 	p := c.process
 	config := store.Config{Backend: c.answer, Send: c.sendToHome, Report: c.recordUsage}
 	if p.place.Store {
-		c.usage.Store(&wire.Usage{})
+		c.usage.Store(&protocol.Usage{})
 		p.goroutines.Go(c.reportLoop)
 	} else { // an older hub: the store is on this machine
 		file := store.NewFile("")
@@ -128,7 +128,7 @@ func (c *storeClient) writeToLedger(changes []byte) []byte {
 			return pages.Failure(ErrClosed.Error())
 		}
 	}
-	return []byte{wire.StoreDone}
+	return []byte{protocol.StoreDone}
 }
 
 // progress is a ledger.Receiver for the Num of an answer. A refusal closes it.
@@ -147,7 +147,7 @@ func (r progress) Output(o *proto.Output) bool {
 func (progress) Lost() {}
 
 func (c *storeClient) recordUsage(report []byte) {
-	if usage := new(wire.Usage); usage.Parse(report) {
+	if usage := new(protocol.Usage); usage.Parse(report) {
 		c.usage.Store(usage)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // quietWait is how long a start may take before the user is told what it waits for.
@@ -43,8 +43,8 @@ func (p *Process) reportRefusal(ctx context.Context, cfg *Config, err error) {
 	}
 }
 
-func (p *Process) countArrival(kind wire.Kind) {
-	if kind == wire.Joined {
+func (p *Process) countArrival(kind protocol.Kind) {
+	if kind == protocol.Joined {
 		p.arrivals.Add(1)
 	}
 }

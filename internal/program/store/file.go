@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/disk"
-	"github.com/distgear/distgear/internal/program/pages"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/machine/program/pages"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // dropStep is the number of keys that one transaction drops.
@@ -81,7 +81,7 @@ func (f *File) Answer(request []byte) (answer []byte) {
 	switch {
 	case err != nil:
 	case writes:
-		answer, err = []byte{wire.StoreDone}, write(db, wire.Reader{Rest: request[1:]})
+		answer, err = []byte{protocol.StoreDone}, write(db, protocol.Reader{Rest: request[1:]})
 	case db == nil:
 		answer = pages.Read(pages.Empty{}, request)
 	default:
@@ -104,7 +104,7 @@ func (f *File) Answer(request []byte) (answer []byte) {
 	return pages.Failure(text)
 }
 
-func write(db *disk.DB, changes wire.Reader) (err error) {
+func write(db *disk.DB, changes protocol.Reader) (err error) {
 	for len(changes.Rest) > 0 && err == nil {
 		err = db.Update(func(tx *disk.Tx) error { return writeSome(tx, &changes) })
 	}
@@ -112,15 +112,15 @@ func write(db *disk.DB, changes wire.Reader) (err error) {
 }
 
 // writeSome applies changes until it has dropped dropStep keys. An unfinished drop stays in changes.
-func writeSome(tx *disk.Tx, changes *wire.Reader) (err error) {
+func writeSome(tx *disk.Tx, changes *protocol.Reader) (err error) {
 	for budget := dropStep; len(changes.Rest) > 0 && budget > 0 && err == nil; {
 		before := *changes
 		switch change, ok := pages.ReadChange(changes); {
 		case !ok:
 			err = errors.New("a change is malformed")
-		case change.Kind == wire.StorePut:
+		case change.Kind == protocol.StorePut:
 			err = tx.Put(change.Key, change.Value)
-		case change.Kind == wire.StoreDelete:
+		case change.Kind == protocol.StoreDelete:
 			err = tx.Delete(change.Key)
 		default:
 			var dropped int

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/distgear/distgear/internal/program/pages"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/machine/program/pages"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // The backend holds an entry of home as
@@ -17,7 +17,7 @@ import (
 //	headSpace name                 → length of tail, length of value, [tail value]
 //	partSpace hex(name) "/" offset → at most partSize bytes of tail or value
 //
-// The tail is what a key has beyond wire.OrderedPrefix, and the name is the key with a hash in
+// The tail is what a key has beyond protocol.OrderedPrefix, and the name is the key with a hash in
 // place of its tail. An entry has parts only if tail and value exceed partSize.
 const (
 	headSpace, partSpace = 'h', 'p'
@@ -39,18 +39,18 @@ type records struct {
 }
 
 func (rs *records) serve(c *call) (refusal []byte) {
-	r := wire.Reader{Rest: c.request}
+	r := protocol.Reader{Rest: c.request}
 	switch r.Byte() {
-	case wire.StoreGet:
+	case protocol.StoreGet:
 		return rs.get(c, r)
-	case wire.StoreScan:
+	case protocol.StoreScan:
 		return rs.scan(c, r)
-	case wire.StoreWrite:
+	case protocol.StoreWrite:
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 
 		// On a full disk the deletions alone may make room for the next attempt.
-		if refusal = rs.write(c, r, true); refusal != nil && refusal[0] == wire.StoreFull {
+		if refusal = rs.write(c, r, true); refusal != nil && refusal[0] == protocol.StoreFull {
 			rs.write(c, r, false)
 		}
 		return refusal
@@ -58,27 +58,27 @@ func (rs *records) serve(c *call) (refusal []byte) {
 	return pages.Malformed()
 }
 
-func (rs *records) ask(request []byte) (result wire.Reader, refusal []byte) {
+func (rs *records) ask(request []byte) (result protocol.Reader, refusal []byte) {
 	switch answer := rs.backend(request); {
-	case len(answer) == 0 || len(answer) == 1 && request[0] == wire.StoreGet:
+	case len(answer) == 0 || len(answer) == 1 && request[0] == protocol.StoreGet:
 		return result, pages.Malformed()
-	case answer[0] != wire.StoreDone:
+	case answer[0] != protocol.StoreDone:
 		return result, answer
 	default:
-		return wire.Reader{Rest: answer[1:]}, nil
+		return protocol.Reader{Rest: answer[1:]}, nil
 	}
 }
 
 func splitKey(key []byte) (name, tail []byte) {
-	if len(key) <= wire.OrderedPrefix {
+	if len(key) <= protocol.OrderedPrefix {
 		return key, nil
 	}
-	tail = key[wire.OrderedPrefix:]
+	tail = key[protocol.OrderedPrefix:]
 	sum := sha256.Sum256(tail)
-	return slices.Concat(key[:wire.OrderedPrefix], sum[:]), tail
+	return slices.Concat(key[:protocol.OrderedPrefix], sum[:]), tail
 }
 
-func appendHeadKey(w *wire.Writer, name []byte) {
+func appendHeadKey(w *protocol.Writer, name []byte) {
 	w.Uint(uint64(1 + len(name)))
 	w.Byte(headSpace)
 	*w = append(*w, name...)
@@ -99,7 +99,7 @@ type entry struct {
 }
 
 func parseEntry(name, head []byte) entry {
-	r := wire.Reader{Rest: head}
+	r := protocol.Reader{Rest: head}
 	tail, value := r.Uint(), r.Uint()
 	return entry{name: name, inline: r.Rest, tail: int(tail), value: int(value)}
 }
@@ -113,7 +113,7 @@ func (rs *records) appendContent(c *call, e entry, offset, length int) (refusal 
 
 	c.grow(length)
 	for done := 0; done < length; done += partSize {
-		request := wire.Writer{wire.StoreGet}
+		request := protocol.Writer{protocol.StoreGet}
 		request.Bytes(partKey(e.name, offset+done))
 		result, refusal := rs.ask(request)
 		if refusal != nil {
@@ -134,9 +134,9 @@ func (rs *records) appendValue(c *call, e entry) (refusal []byte) {
 	return rs.appendContent(c, e, e.tail, e.value)
 }
 
-func (rs *records) get(c *call, keys wire.Reader) (refusal []byte) {
+func (rs *records) get(c *call, keys protocol.Reader) (refusal []byte) {
 	for len(keys.Rest) > 0 {
-		request := append(make(wire.Writer, 0, 64), wire.StoreGet)
+		request := append(make(protocol.Writer, 0, 64), protocol.StoreGet)
 		ahead := keys
 		for n := 0; n < maxChanges && len(ahead.Rest) > 0; n++ {
 			name, _ := splitKey(ahead.Bytes())
@@ -163,8 +163,8 @@ func (rs *records) get(c *call, keys wire.Reader) (refusal []byte) {
 	return nil
 }
 
-func (rs *records) scan(c *call, r wire.Reader) (refusal []byte) {
-	request := wire.Writer{wire.StoreScan}
+func (rs *records) scan(c *call, r protocol.Reader) (refusal []byte) {
+	request := protocol.Writer{protocol.StoreScan}
 	from, _ := splitKey(r.Bytes())
 	appendHeadKey(&request, from)
 	request.Bool(r.Bool())
@@ -184,7 +184,7 @@ func (rs *records) scan(c *call, r wire.Reader) (refusal []byte) {
 	c.grow(len(result.Rest))
 	for n, size := 0, 0; len(result.Rest) > 0 && refusal == nil; n++ {
 		e := parseEntry(result.Bytes()[1:], result.Bytes())
-		ordered := e.name[:min(len(e.name), wire.OrderedPrefix)]
+		ordered := e.name[:min(len(e.name), protocol.OrderedPrefix)]
 		if size += len(ordered) + e.tail + e.value; n > 0 && size > int(maxBytes) {
 			break
 		}
@@ -198,9 +198,9 @@ func (rs *records) scan(c *call, r wire.Reader) (refusal []byte) {
 	return refusal
 }
 
-func (rs *records) write(c *call, r wire.Reader, withPuts bool) (refusal []byte) {
+func (rs *records) write(c *call, r protocol.Reader, withPuts bool) (refusal []byte) {
 	b := batch{records: rs, call: c, request: make([]byte, 1, 64+min(2*len(r.Rest), pages.BatchSize+partSize))}
-	b.request[0] = wire.StoreWrite
+	b.request[0] = protocol.StoreWrite
 
 	for len(r.Rest) > 0 && b.refusal == nil {
 		change, ok := pages.ReadChange(&r)
@@ -208,10 +208,10 @@ func (rs *records) write(c *call, r wire.Reader, withPuts bool) (refusal []byte)
 		switch {
 		case !ok:
 			return pages.Malformed()
-		case change.Kind == wire.StoreDrop:
-			appendHeadKey(b.add(wire.StoreDrop), name)
-			b.add(wire.StoreDrop).Bytes(partsUnder(name))
-		case change.Kind == wire.StoreDelete:
+		case change.Kind == protocol.StoreDrop:
+			appendHeadKey(b.add(protocol.StoreDrop), name)
+			b.add(protocol.StoreDrop).Bytes(partsUnder(name))
+		case change.Kind == protocol.StoreDelete:
 			b.delete(name)
 		case withPuts:
 			b.put(name, tail, change.Value)
@@ -225,13 +225,13 @@ func (rs *records) write(c *call, r wire.Reader, withPuts bool) (refusal []byte)
 type batch struct {
 	*records
 	call    *call
-	request wire.Writer
+	request protocol.Writer
 	changes int
 	refusal []byte
 }
 
 // add begins a change, and returns the writer for its arguments.
-func (b *batch) add(kind byte) *wire.Writer {
+func (b *batch) add(kind byte) *protocol.Writer {
 	if b.changes == maxChanges || len(b.request) >= pages.BatchSize {
 		b.flush()
 	}
@@ -254,9 +254,9 @@ func (b *batch) partsBit(name []byte) (cell *byte, bit byte) {
 }
 
 func (b *batch) delete(name []byte) {
-	appendHeadKey(b.add(wire.StoreDelete), name)
+	appendHeadKey(b.add(protocol.StoreDelete), name)
 	if cell, bit := b.partsBit(name); *cell&bit != 0 {
-		b.add(wire.StoreDrop).Bytes(partsOf(name))
+		b.add(protocol.StoreDrop).Bytes(partsOf(name))
 	}
 }
 
@@ -275,7 +275,7 @@ func (b *batch) put(name, tail, value []byte) {
 		tail, value = nil, nil
 	}
 
-	w := b.add(wire.StorePut)
+	w := b.add(protocol.StorePut)
 	appendHeadKey(w, name)
 	w.Uint(uint64(len(lengths) + len(tail) + len(value)))
 	*w = append(append(append(*w, lengths...), tail...), value...)
@@ -283,7 +283,7 @@ func (b *batch) put(name, tail, value []byte) {
 
 func (b *batch) putParts(name []byte, offset int, content []byte) {
 	for part := range slices.Chunk(content, partSize) {
-		w := b.add(wire.StorePut)
+		w := b.add(protocol.StorePut)
 		w.Bytes(partKey(name, offset))
 		w.Bytes(part)
 		offset += len(part)

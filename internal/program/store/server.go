@@ -1,4 +1,4 @@
-// Package store keeps what the home of a woven program evicts; wire/store.go has the language.
+// Package store keeps what the home of a woven program evicts; protocol/store.go has the language.
 //
 //	file := store.NewFile("")
 //	server := store.NewServer(homeConn, store.Config{Backend: file.Answer, Send: send})
@@ -19,11 +19,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/pages"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/machine/program/pages"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// A Backend answers a request in the language of wire/store.go, and may be called concurrently.
+// A Backend answers a request in the language of protocol/store.go, and may be called concurrently.
 // Requests and answers have less than 1 MiB, so the answer to StoreGet may stop after any key.
 type Backend func(request []byte) (answer []byte)
 
@@ -97,7 +97,7 @@ func (s *Server) Wait() { s.goroutines.Wait() }
 func (s *Server) Read(p []byte) (n int, err error) {
 	defer s.sendAnswers()
 
-	for n < len(p) && err == nil && (n == 0 || s.home.Buffered() > wire.HeaderSize) {
+	for n < len(p) && err == nil && (n == 0 || s.home.Buffered() > protocol.HeaderSize) {
 		if s.passing > 0 {
 			s.expect(1)
 			var more int
@@ -106,13 +106,13 @@ func (s *Server) Read(p []byte) (n int, err error) {
 			continue
 		}
 
-		s.expect(wire.HeaderSize + 1)
+		s.expect(protocol.HeaderSize + 1)
 		var header []byte
-		if header, err = s.home.Peek(wire.HeaderSize + 1); err != nil {
+		if header, err = s.home.Peek(protocol.HeaderSize + 1); err != nil {
 			break
 		}
-		switch size, kind := wire.FrameSize(header), wire.Kind(header[wire.HeaderSize]); {
-		case kind != wire.Store && kind != wire.Report || size == wire.HeaderSize || size > wire.MaxFrame:
+		switch size, kind := protocol.FrameSize(header), protocol.Kind(header[protocol.HeaderSize]); {
+		case kind != protocol.Store && kind != protocol.Report || size == protocol.HeaderSize || size > protocol.MaxFrame:
 			s.passing = size
 		case n > 0:
 			return n, nil
@@ -148,17 +148,17 @@ func (s *Server) receive(size int) error {
 		return err
 	}
 
-	var message wire.Message
+	var message protocol.Message
 	if message.Parse(frame) {
 		c.count, c.request = message.Count, message.Body
 	}
-	if message.Kind == wire.Store && s.ballast == nil {
+	if message.Kind == protocol.Store && s.ballast == nil {
 		s.ballast = make([]byte, ballastSize)
 	}
-	lookup := size <= lookupSize && len(c.request) > 0 && c.request[0] == wire.StoreGet
+	lookup := size <= lookupSize && len(c.request) > 0 && c.request[0] == protocol.StoreGet
 
 	switch {
-	case message.Kind == wire.Report:
+	case message.Kind == protocol.Report:
 		if s.config.Report != nil {
 			s.config.Report(c.request)
 		}
@@ -193,7 +193,7 @@ type call struct {
 	server  *Server
 	count   uint64
 	request []byte
-	answer  wire.Writer
+	answer  protocol.Writer
 	large   bool // it holds server.large
 	moved   int  // bytes to or from the backend since collect has run the collector
 }
@@ -254,19 +254,19 @@ func (c *call) serve() {
 	const room = 48
 
 	c.answer = make([]byte, room+1)
-	c.answer[room] = wire.StoreDone
+	c.answer[room] = protocol.StoreDone
 	refusal := c.server.records.serve(c)
-	if len(c.answer) > wire.MaxFrame {
+	if len(c.answer) > protocol.MaxFrame {
 		refusal = pages.Failure("the answer of the store is larger than 2 GiB")
 	}
 	if refusal != nil {
 		c.answer = append(c.answer[:room], refusal...)
 	}
 
-	head := wire.Writer((&wire.Message{Kind: wire.Store, Count: c.count}).Append(c.answer[:0:room]))
+	head := protocol.Writer((&protocol.Message{Kind: protocol.Store, Count: c.count}).Append(c.answer[:0:room]))
 	head = head[:len(head)-1] // the length of the body
 	head.Uint(uint64(len(c.answer) - room))
 	c.answer = c.answer[room-len(head):]
 	copy(c.answer, head)
-	binary.LittleEndian.PutUint32(c.answer, uint32(len(c.answer)-wire.HeaderSize))
+	binary.LittleEndian.PutUint32(c.answer, uint32(len(c.answer)-protocol.HeaderSize))
 }

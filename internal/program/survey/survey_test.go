@@ -14,7 +14,7 @@ import (
 
 var goroot = flag.String("goroot", "", "the release of Go to read; empty means that of the go command")
 
-const woven = "../toolchain/_src/"
+const woven = "../../woven/_src/"
 
 func TestRelease_HasNothingWithoutAVerdict(t *testing.T) {
 	root := *goroot

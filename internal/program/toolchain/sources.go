@@ -3,13 +3,12 @@ package toolchain
 import (
 	"bytes"
 	"crypto/sha256"
-	"embed"
+	_ "embed" // for the text of the edits
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"go/build"
 	"go/version"
-	"io/fs"
 	"maps"
 	"path"
 	"path/filepath"
@@ -18,12 +17,8 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/program/patch"
-	"github.com/distgear/distgear/internal/program/rounds"
-	"github.com/distgear/distgear/internal/program/wire"
+	"github.com/distgear/distgear/internal/woven"
 )
-
-//go:embed all:_src
-var added embed.FS
 
 // The text of the edits counts towards the digests that name what is kept in the cache.
 var (
@@ -41,26 +36,16 @@ var (
 // files holds the content of files by their paths beneath GOROOT/src.
 type files map[string][]byte
 
-func compilerFiles() files { return embedded(added, "_src/cmd", "cmd") }
-
-func libraryFiles() files {
-	all := embedded(added, "_src", "")
-	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.HasPrefix(name, "cmd/") })
-	maps.Copy(all, embedded(wire.Source, ".", "internal/distgear/wire"))
-	maps.Copy(all, embedded(rounds.Source, ".", "internal/distgear/rounds"))
+func compilerFiles() files {
+	all := woven.Files()
+	maps.DeleteFunc(all, func(name string, _ []byte) bool { return !strings.HasPrefix(name, "cmd/") })
 	return all
 }
 
-// embedded returns the files beneath the folder from as if they lay beneath the folder to.
-func embedded(source embed.FS, from, to string) files {
-	found := files{}
-	_ = fs.WalkDir(source, from, func(name string, _ fs.DirEntry, _ error) error {
-		if text, err := source.ReadFile(name); err == nil { // fails for folders only
-			found[path.Join(to, strings.TrimPrefix(name, from+"/"))] = text
-		}
-		return nil
-	})
-	return found
+func libraryFiles() files {
+	all := woven.Files()
+	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.HasPrefix(name, "cmd/") })
+	return all
 }
 
 func digest(edits []byte, all files) string {

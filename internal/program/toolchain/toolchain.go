@@ -5,8 +5,8 @@
 //	err = t.Prepare(ctx, os.Stderr)
 //	err = t.Woven(ctx, "build", ".").Run()
 //
-// The files that are added lie in _src, laid out like GOROOT/src; edits_*.go list what changes in
-// Go's own files. docs/adr/woven-programs.md gives the reasons.
+// The files that are added come from package woven; edits_*.go list what changes in Go's own
+// files. docs/adr/woven-programs.md gives the reasons.
 //
 // Everything is made once for each release of Go and kept in a folder of its own. The user's
 // GOROOT and build cache are only read. Any number of processes may prepare at the same time.

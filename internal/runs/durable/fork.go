@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/journal"
-	"github.com/distgear/distgear/internal/span"
 )
 
 // ForkSpec describes a run that continues from a part of another run.
@@ -83,7 +83,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxForkBytes)
 	}
 
-	s := taskqueue.Spec{ID: f.ID, Kind: v.Kind, Idempotent: true, NotBefore: span.Millis(f.Delay)}
+	s := taskqueue.Spec{ID: f.ID, Kind: v.Kind, Idempotent: true, NotBefore: durations.Millis(f.Delay)}
 	_, err = c.do(ctx, f.ID, proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitForks, Key: b, Val: taskqueue.AppendSpec(nil, &s, nil, in)}, false)
 	if err == nil { // the fork exists even if the notes fail
 		_ = c.AddNote(ctx, f.ID, "fork", fmt.Sprintf("%s%s, from %s", originPrefix, f.Of, f.From))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -19,7 +20,6 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/record"
 )
 
@@ -399,7 +399,7 @@ func (r *ownedRun) encodeRelease(x *runlog.Entry, release *journal.Release) {
 			until = at
 		}
 		if !until.IsZero() {
-			x.WakeIn = max(span.Millis(until.Sub(r.client.cfg.Now())), 1)
+			x.WakeIn = max(durations.Millis(until.Sub(r.client.cfg.Now())), 1)
 		}
 
 	case journal.Parked:

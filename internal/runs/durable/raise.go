@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ids"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/span"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -33,7 +33,7 @@ type RunSpec struct {
 // ValidateOptions checks the ID and the delay that a user gives a run.
 func ValidateOptions(id string, delay time.Duration) error {
 	const longestDelay = 100 * 366 * 24 * time.Hour // the ledger's limit
-	if err := span.Check("Delay", delay, longestDelay); err != nil {
+	if err := durations.Check("Delay", delay, longestDelay); err != nil {
 		return err
 	}
 	if id == "" {
@@ -130,7 +130,7 @@ func (c *Client) startWatch(ctx context.Context, w *runWatch) error {
 func (w *runWatch) send() {
 	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(w.id)}
 	if w.spec != nil {
-		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: span.Millis(w.spec.Delay)}
+		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: durations.Millis(w.spec.Delay)}
 		s.SetTrace(w.spec.Trace)
 		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, B: uint64(max(w.spec.Version, 0)), Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/span"
+	"github.com/distgear/distgear/internal/durations"
 )
 
 // Names of Value records, and their prefixes.
@@ -56,7 +56,7 @@ func (n *SleepCall) ErrName() string { return sleepPrefix + strconv.Itoa(n.Numbe
 
 // EndAfter returns the Until that the call has if it sleeps for d.
 func (n *SleepCall) EndAfter(d time.Duration) int64 {
-	return span.UnixNanos(time.Unix(0, n.Began).Add(d))
+	return durations.UnixNanos(time.Unix(0, n.Began).Add(d))
 }
 
 // SignalWait is the recorded result of a wait for a signal.
@@ -129,7 +129,7 @@ func (h *History) SleepFor(d time.Duration) *SleepCall {
 // SleepUntil consumes the recorded sleep that ends at about end, or returns nil. It serves handlers
 // that compute the duration from the clock.
 func (h *History) SleepUntil(end time.Time) *SleepCall {
-	return h.takeNearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - span.UnixNanos(end)) })
+	return h.takeNearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - durations.UnixNanos(end)) })
 }
 
 // takeNearestSleep consumes the sleep with the smallest difference, within the tolerances.
@@ -167,7 +167,7 @@ func (h *History) NextSleep(take bool) *SleepCall {
 
 // AddSleep adds a sleep that is not in the journal yet, as already consumed.
 func (h *History) AddSleep(now, until time.Time) *SleepCall {
-	n := &SleepCall{Until: span.UnixNanos(until), Began: now.UnixNano(), Number: len(h.sleeps) + 1, taken: true}
+	n := &SleepCall{Until: durations.UnixNanos(until), Began: now.UnixNano(), Number: len(h.sleeps) + 1, taken: true}
 	h.sleeps = append(h.sleeps, n)
 	return n
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testlength"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // alphabet is what may happen in an exhaustive exploration.
@@ -179,7 +179,7 @@ func TestPlan_Exhaustive(t *testing.T) {
 		{"four: stuck", []int{4}, false, true, alphabet{[]Outcome{OK, Dirty}, nil, []Resolution{RetryUndo, SkipUndo}, false, false}},
 		{"five: order", []int{5}, false, false, alphabet{[]Outcome{OK, NeverRan}, nil, nil, false, false}},
 	}
-	if !testlength.Whole() { // half a minute of a processor
+	if !testkit.Whole() { // half a minute of a processor
 		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 3 || tt.name == "three: late" })
 	}
 	if underRace { // a minute, and nothing to find in one goroutine: go test without -race runs them

@@ -1,0 +1,289 @@
+// Package coordinator is the hub's side of package protocol: a pure state machine that orders the
+// commits of a woven program's processes, passes tokens between them, and decides what the loss
+// of a process means.
+//
+//	m := coordinator.New(send)
+//	home := m.Join()
+//	m.Receive(home, frame)
+//	m.Lose(home)
+//
+// The same calls in the same order send the same frames, so a machine can be replicated. A process
+// that breaks the protocol ends the run with protocol.ExitFatal.
+package coordinator
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// Send takes one frame for a process. The frame is valid only during the call, which must not
+// call the Machine.
+type Send func(to uint32, frame []byte)
+
+// maxScratch is the size in bytes of the largest encoding buffer that a Machine keeps.
+const maxScratch = 1 << 20
+
+// Machine is the state of one run. It is not safe for concurrent use.
+//
+// Between calls, until the run has ended:
+//   - A token has one writer and no readers, or no writer. Only live processes hold or want it.
+//   - The writer of a token has been sent a Recall that covers every Want.
+//   - If a token without a writer meets a Want, an Invalidate is still unanswered.
+//   - Every recorded goroutine is in a live member. Those at home need no record, since the run
+//     does not outlive home.
+//
+// A Grant carries no data. It follows the commits of all earlier writers in the receiver's stream,
+// which is why all processes' messages must pass through one order.
+type Machine struct {
+	output  Send
+	scratch []byte
+
+	lastNumber uint32
+	processes  []*process // the live ones, by number
+	tokens     map[protocol.Key]*packedToken
+	packer     packer
+	goroutines map[uint64]goroutine
+
+	ended bool
+	code  int
+	text  string
+}
+
+// process is a live process.
+type process struct {
+	number  uint32
+	sent    uint64 // messages, including those held back
+	stuckAt uint64 // the Count of its last Stuck
+	idle    uint64 // processors that want goroutines
+	joining bool   // it waits for its Snapshot
+	held    []byte // frames that follow the Snapshot
+	partial []byte // the beginning of its next frame
+}
+
+// New returns a run without processes.
+func New(send Send) *Machine {
+	return &Machine{output: send, tokens: map[protocol.Key]*packedToken{}, goroutines: map[uint64]goroutine{}}
+}
+
+// Next returns the number that the next Join gives out.
+func (m *Machine) Next() uint32 { return m.lastNumber + 1 }
+
+// Join adds a process and returns its number. The first is home. After the end of the run the
+// process receives Welcome and End.
+func (m *Machine) Join() uint32 {
+	m.lastNumber++
+	p := &process{number: m.lastNumber}
+	m.send(p, &protocol.Message{Kind: protocol.Welcome, Process: p.number})
+	if m.ended {
+		m.send(p, m.endMessage())
+		return p.number
+	}
+
+	p.joining = p.number != protocol.Home
+	m.broadcast(&protocol.Message{Kind: protocol.Joined, Process: p.number})
+	for _, other := range m.processes {
+		if other.idle > 0 {
+			m.send(p, &protocol.Message{Kind: protocol.Idle, Process: other.number, Count: other.idle})
+		}
+	}
+	m.processes = append(m.processes, p)
+	return p.number
+}
+
+// Receive applies one whole frame from a process, and keeps no reference to it. It ignores frames
+// of lost processes, and all frames once the run has ended.
+func (m *Machine) Receive(from uint32, frame []byte) {
+	p := m.find(from)
+	if p == nil {
+		return
+	}
+	var message protocol.Message
+	if !message.Parse(frame) {
+		m.fail("process %d sent a malformed message", from)
+		return
+	}
+
+	switch message.Kind {
+	case protocol.Commit:
+		m.commit(p, &message)
+	case protocol.Want:
+		m.want(from, &message)
+	case protocol.Forget:
+		m.forget(message.Finished)
+	case protocol.Snapshot:
+		m.forwardSnapshot(from, message.Process, frame)
+	case protocol.Idle:
+		m.setIdle(p, message.Count)
+	case protocol.Sync:
+		m.send(p, &protocol.Message{Kind: protocol.Sync, Count: message.Count})
+	case protocol.Stuck:
+		p.stuckAt = message.Count
+		if !slices.ContainsFunc(m.processes, func(p *process) bool { return p.stuckAt != p.sent }) {
+			m.End(protocol.ExitFatal, "fatal error: all goroutines are asleep - deadlock!\n")
+		}
+	case protocol.End:
+		m.End(int(message.Count), string(message.Body))
+	default:
+		m.fail("process %d sent a message of kind %d, which only the hub may send", from, message.Kind)
+	}
+}
+
+// Leave asks a member to exit once nothing would be lost with it. Home cannot leave.
+func (m *Machine) Leave(number uint32) {
+	p := m.find(number)
+	if p == nil || number == protocol.Home {
+		return
+	}
+
+	// The request is not held back: home sends no Snapshot while it waits for other members.
+	p.sent++
+	m.output(number, m.encode(&protocol.Message{Kind: protocol.Leave}))
+}
+
+// Lose removes a process. Its tokens become free and its goroutines start again at home. The run
+// ends if the process is home, or if one of the goroutines cannot start again.
+func (m *Machine) Lose(number uint32) {
+	if m.find(number) == nil {
+		return
+	}
+	m.processes = slices.DeleteFunc(m.processes, func(p *process) bool { return p.number == number })
+	if number == protocol.Home {
+		m.fail("process %d was lost, and with it main.main", number)
+		return
+	}
+
+	orphans := m.removeGoroutines(number)
+	if m.failIfIrreplaceable(number, orphans) {
+		return
+	}
+	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: number})
+	m.freeTokens(number)
+	m.restartAtHome(orphans)
+}
+
+// End ends the run, unless it has ended. A member that still waits for its Snapshot receives the
+// End in its place, since home may never send one.
+func (m *Machine) End(code int, text string) {
+	if m.ended {
+		return
+	}
+	m.ended, m.code, m.text = true, code, text
+
+	frame := m.encode(m.endMessage())
+	for _, p := range m.processes {
+		m.output(p.number, frame)
+	}
+	m.processes, m.tokens, m.goroutines = nil, nil, nil
+}
+
+// Ended reports whether the run has ended.
+func (m *Machine) Ended() bool { return m.ended }
+
+// Result returns the exit code of a run that has ended, and the text for its standard error.
+func (m *Machine) Result() (code int, text string) { return m.code, m.text }
+
+// Held returns the number of bytes that are held back until home sends a Snapshot.
+func (m *Machine) Held() (size int) {
+	for _, p := range m.processes {
+		size += len(p.held)
+	}
+	return size
+}
+
+func (m *Machine) commit(from *process, message *protocol.Message) {
+	if len(message.Body) > 0 {
+		frame := m.encode(&protocol.Message{Kind: protocol.Commit, Process: from.number, Body: message.Body})
+		for _, p := range m.processes {
+			inSnapshot := p.joining && from.number == protocol.Home
+			if p != from && !inSnapshot {
+				m.sendFrame(p, frame)
+			}
+		}
+	}
+
+	m.markSeen(from.number, message.Seen)
+	m.start(message.Starts)
+	if m.ended {
+		return
+	}
+	for _, id := range message.Finished {
+		delete(m.goroutines, id)
+	}
+	for _, release := range message.Releases {
+		m.release(from.number, release)
+	}
+}
+
+func (m *Machine) forwardSnapshot(from, to uint32, frame []byte) {
+	p := m.find(to)
+	if from != protocol.Home || p != nil && !p.joining {
+		m.fail("process %d sent a snapshot that nobody asked for", from)
+		return
+	}
+	if p == nil {
+		return
+	}
+
+	held := bytes.NewBuffer(p.held)
+	p.joining, p.held = false, nil
+	m.sendFrame(p, frame)
+	for held.Len() > 0 {
+		m.output(to, held.Next(int(protocol.FrameSize(held.Bytes()))))
+	}
+}
+
+func (m *Machine) setIdle(p *process, processors uint64) {
+	p.idle = processors
+	m.broadcast(&protocol.Message{Kind: protocol.Idle, Process: p.number, Count: processors})
+}
+
+func (m *Machine) fail(format string, args ...any) {
+	m.End(protocol.ExitFatal, "distgear: "+fmt.Sprintf(format, args...)+"\n")
+}
+
+func (m *Machine) endMessage() *protocol.Message {
+	return &protocol.Message{Kind: protocol.End, Count: uint64(m.code), Body: []byte(m.text)}
+}
+
+// find returns a live process, or nil.
+func (m *Machine) find(number uint32) *process {
+	i, ok := slices.BinarySearchFunc(m.processes, number, func(p *process, n uint32) int { return cmp.Compare(p.number, n) })
+	if !ok {
+		return nil
+	}
+	return m.processes[i]
+}
+
+// broadcast sends a message to all but the process that it names.
+func (m *Machine) broadcast(message *protocol.Message) {
+	frame := m.encode(message)
+	for _, p := range m.processes {
+		if p.number != message.Process {
+			m.sendFrame(p, frame)
+		}
+	}
+}
+
+func (m *Machine) send(to *process, message *protocol.Message) { m.sendFrame(to, m.encode(message)) }
+
+func (m *Machine) sendFrame(to *process, frame []byte) {
+	to.sent++
+	if to.joining {
+		to.held = append(to.held, frame...)
+		return
+	}
+	m.output(to.number, frame)
+}
+
+// encode returns a frame that is valid until the next call.
+func (m *Machine) encode(message *protocol.Message) []byte {
+	frame := message.Append(m.scratch[:0])
+	if cap(frame) <= maxScratch {
+		m.scratch = frame
+	}
+	return frame
+}

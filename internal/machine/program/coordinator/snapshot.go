@@ -1,0 +1,158 @@
+package coordinator
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// snapshotVersion is the first byte of a machine's stored state.
+const snapshotVersion = 1
+
+// ErrMalformed is the error for bytes that are not the state of a Machine.
+var ErrMalformed = errors.New("coordinator: malformed state")
+
+// AppendBinary appends the machine's state to b. Equal states give equal bytes.
+func (m *Machine) AppendBinary(b []byte) []byte {
+	w := protocol.Writer(b)
+	w.Byte(snapshotVersion)
+	w.Uint(uint64(m.lastNumber))
+	w.Bool(m.ended)
+	w.Uint(uint64(m.code))
+	w.Text(m.text)
+
+	w.Uint(uint64(len(m.processes)))
+	for _, p := range m.processes {
+		w.Uint(uint64(p.number))
+		w.Uint(p.sent)
+		w.Uint(p.stuckAt)
+		w.Uint(p.idle)
+		w.Bool(p.joining)
+		w.Bytes(p.held)
+		w.Bytes(p.partial)
+	}
+
+	w.Uint(uint64(len(m.tokens)))
+	for _, key := range slices.SortedFunc(maps.Keys(m.tokens), compareKeys) {
+		w.Uint(key.Object)
+		w.Uint(key.Offset)
+		w = append(w, m.tokens[key].encoded...)
+	}
+
+	w.Uint(uint64(len(m.goroutines)))
+	for _, id := range slices.Sorted(maps.Keys(m.goroutines)) {
+		g := m.goroutines[id]
+		w.Uint(id)
+		w.Uint(uint64(g.To))
+		w.Bool(g.Pinned)
+		w.Text(g.Name)
+		w.Bytes(g.Body)
+		w.Bool(g.seen)
+	}
+	return w
+}
+
+func writeToken(w *protocol.Writer, t *token) {
+	w.Uint(uint64(t.writer))
+	w.Uint(uint64(t.lastWriter))
+	w.Byte(byte(t.meets))
+	w.Byte(byte(t.recalledNeeds))
+	w.Bool(t.recalledWrite)
+
+	w.Uint(uint64(len(t.readers)))
+	for _, r := range t.readers {
+		w.Uint(uint64(r.process))
+		w.Bool(r.invalidated)
+	}
+	w.Uint(uint64(len(t.requests)))
+	for _, r := range t.requests {
+		w.Uint(uint64(r.process))
+		w.Bool(r.write)
+		w.Byte(byte(r.needs))
+	}
+}
+
+// Restore returns the machine whose state AppendBinary wrote. It keeps no reference to state.
+func Restore(state []byte, send Send) (*Machine, error) {
+	r := &protocol.Reader{Rest: state}
+	if r.Byte() != snapshotVersion {
+		return nil, ErrMalformed
+	}
+	m := New(send)
+	m.lastNumber, m.ended, m.code, m.text = uint32(r.Uint()), r.Bool(), int(r.Uint()), r.Text()
+
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		m.processes = append(m.processes, &process{
+			number: uint32(r.Uint()), sent: r.Uint(), stuckAt: r.Uint(), idle: r.Uint(),
+			joining: r.Bool(), held: bytes.Clone(r.Bytes()), partial: bytes.Clone(r.Bytes()),
+		})
+	}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		key := protocol.Key{Object: r.Uint(), Offset: r.Uint()}
+		m.storeToken(key, readToken(r))
+	}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		g := protocol.Goroutine{ID: r.Uint(), To: uint32(r.Uint()), Pinned: r.Bool(), Name: r.Text(), Body: bytes.Clone(r.Bytes())}
+		m.goroutines[g.ID] = goroutine{Goroutine: g, seen: r.Bool()}
+	}
+
+	if r.Failed || len(r.Rest) > 0 || !m.processesValid() || !m.referencesValid() {
+		return nil, ErrMalformed
+	}
+	return m, nil
+}
+
+func readToken(r *protocol.Reader) *token {
+	t := &token{
+		writer: uint32(r.Uint()), lastWriter: uint32(r.Uint()), meets: protocol.Needs(r.Byte()),
+		recalledNeeds: protocol.Needs(r.Byte()), recalledWrite: r.Bool(),
+	}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		t.readers = append(t.readers, reader{process: uint32(r.Uint()), invalidated: r.Bool()})
+	}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		t.requests = append(t.requests, request{process: uint32(r.Uint()), write: r.Bool(), needs: protocol.Needs(r.Byte())})
+	}
+	return t
+}
+
+// processesValid reports whether the processes are in order, begin with home, and hold whole frames.
+func (m *Machine) processesValid() bool {
+	if m.ended || m.lastNumber == 0 {
+		return len(m.processes) == 0
+	}
+
+	var previous uint32
+	for _, p := range m.processes {
+		held := p.held
+		for len(held) >= protocol.HeaderSize && protocol.FrameSize(held) <= int64(len(held)) {
+			held = held[protocol.FrameSize(held):]
+		}
+		if p.number <= previous || len(held) > 0 {
+			return false
+		}
+		previous = p.number
+	}
+	return previous <= m.lastNumber && m.find(protocol.Home) != nil
+}
+
+// referencesValid reports whether tokens and goroutines name only live processes.
+func (m *Machine) referencesValid() bool {
+	for _, packed := range m.tokens {
+		t := packed.unpack()
+		if t.writer != 0 && m.find(t.writer) == nil ||
+			slices.ContainsFunc(t.readers, func(r reader) bool { return m.find(r.process) == nil }) ||
+			slices.ContainsFunc(t.requests, func(r request) bool { return m.find(r.process) == nil }) {
+			return false
+		}
+	}
+	for _, g := range m.goroutines {
+		if m.find(g.To) == nil {
+			return false
+		}
+	}
+	return true
+}

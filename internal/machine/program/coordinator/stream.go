@@ -1,0 +1,43 @@
+package coordinator
+
+import "github.com/distgear/distgear/internal/woven/protocol"
+
+// Feed applies the next bytes of a process's stream, which may begin and end within a frame. It
+// keeps no reference to data. An unfinished frame is lost with its process.
+func (m *Machine) Feed(from uint32, data []byte) {
+	p := m.find(from)
+	if p == nil {
+		return
+	}
+	continued := len(p.partial) > 0
+	if continued {
+		// append grows a large slice by a quarter, and so touches five times the memory.
+		if size := len(p.partial) + len(data); size > cap(p.partial) {
+			p.partial = append(make([]byte, 0, 4*size), p.partial...)
+		}
+		p.partial = append(p.partial, data...)
+		data = p.partial
+	}
+
+	rest := data
+	for len(rest) >= protocol.HeaderSize {
+		size := protocol.FrameSize(rest)
+		if size > protocol.MaxFrame {
+			m.fail("process %d sent a message of %d bytes; the limit is %d", from, size, protocol.MaxFrame)
+			return
+		}
+		if size > int64(len(rest)) {
+			break
+		}
+		m.Receive(from, rest[:size])
+		rest = rest[size:]
+	}
+
+	if continued && len(rest) == len(data) {
+		return
+	}
+	if cap(p.partial) > maxScratch {
+		p.partial = nil
+	}
+	p.partial = append(p.partial[:0], rest...)
+}

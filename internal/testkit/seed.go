@@ -1,0 +1,33 @@
+package testkit
+
+import (
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// Seed returns the seed of a random test, and logs it if the test fails. It is the number in
+// DISTGEAR_SEED, or 1 without that variable, so a second run draws what the first one drew. With
+// DISTGEAR_SEED=new, each call returns another seed.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := uint64(1)
+	switch text := os.Getenv("DISTGEAR_SEED"); text {
+	case "":
+	case "new":
+		seed = uint64(rand.Uint32())
+	default:
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf("DISTGEAR_SEED is %q: want a number that is not negative, or new", text)
+		}
+	}
+
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("to repeat this run, set DISTGEAR_SEED=%d", seed)
+		}
+	})
+	return seed
+}

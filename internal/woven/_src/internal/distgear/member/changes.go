@@ -1,0 +1,96 @@
+package member
+
+// This file repeats in every member what the program changes about its process: the umask, limits,
+// users and groups, and the root directory. Home makes each change first, and so orders them. A
+// member that cannot follow ends the program, before any goroutine can have learnt of the change.
+
+import "internal/distgear/protocol"
+
+// A Change is a call of a function of package syscall.
+type Change struct {
+	Function string
+	Numbers  []int
+	Path     string
+}
+
+// ApplyChange is set by package syscall. It changes this process, and is called with the lock held.
+var ApplyChange func(c *Change) (result int, err error)
+
+// changes holds, at home, what a new member has to repeat.
+var changes []*Change
+
+// ChangeProcesses makes a change at home, where it must be called, and then in the members.
+func ChangeProcesses(c *Change) (result int, err error) {
+	lock()
+	defer unlock()
+
+	if result, err = ApplyChange(c); err == nil {
+		c.remember()
+		c.encode()
+		commitNow()
+	}
+	return result, err
+}
+
+// ForbidMembers precedes a change that no member can repeat. It ends the program if that has
+// members, and otherwise when one joins.
+func ForbidMembers(function string) {
+	lock()
+	defer unlock()
+
+	if len(others) > 0 {
+		fail(describeCode(callerInProgram()) + " calls syscall." + function + ", which would change only one of the program's processes; run it as one process")
+	}
+	c := &Change{Function: function}
+	c.remember()
+	c.encode() // a member may have its snapshot, and not be ready yet
+}
+
+// rememberUmask lets the members begin with home's umask. No code of the program has run yet.
+func rememberUmask() {
+	if ApplyChange == nil {
+		return
+	}
+	c := &Change{Function: "Umask", Numbers: []int{0}}
+	c.Numbers[0], _ = ApplyChange(c)
+	ApplyChange(c)
+	c.remember()
+}
+
+func (c *Change) remember() {
+	for i, earlier := range changes {
+		if c.Function == earlier.Function && (c.Function == "Umask" || c.Function == "Setrlimit" && c.Numbers[0] == earlier.Numbers[0]) {
+			changes[i] = c
+			return
+		}
+	}
+	changes = append(changes, c)
+}
+
+func (c *Change) encode() {
+	w := &draft.output
+	w.Byte(recordChange)
+	w.Text(c.Function)
+	w.Text(c.Path)
+	w.Uint(uint64(len(c.Numbers)))
+	for _, n := range c.Numbers {
+		w.Uint(uint64(n))
+	}
+}
+
+func encodeChangesSoFar() {
+	for _, c := range changes {
+		c.encode()
+	}
+}
+
+func applyChange(r *protocol.Reader) {
+	c := &Change{Function: r.Text(), Path: r.Text()}
+	for range r.Uint() {
+		c.Numbers = append(c.Numbers, int(r.Uint()))
+	}
+
+	if _, err := ApplyChange(c); err != nil {
+		fail("the program has called syscall." + c.Function + ", which process " + decimal(int(self)) + " cannot repeat: " + err.Error())
+	}
+}

@@ -1,0 +1,253 @@
+package member
+
+// This file is the state of a shared channel. Every process has a copy of the buffer; the one with
+// the token may change it, and close the channel. Waiting goroutines are known to their own process
+// only. A channel without a buffer needs the token just for closing: see rendezvous.go.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+	"unsafe"
+)
+
+type channel struct {
+	*object
+	token    *token
+	capacity int
+
+	buffer     ring
+	closed     bool
+	closedHere bool
+
+	committed     int  // the number of values at the front that the other processes have
+	bufferChanged bool // since the last commit
+	inChanged     bool
+
+	senders, receivers waitQueue
+	rendezvous
+}
+
+var changedChannels []*channel
+
+// takeChannel moves the state of a native channel into a shared one.
+func takeChannel(o *object, index uint32) *channel {
+	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
+	c.token.channel = c
+	if c.capacity == 0 {
+		table.unbuffered = append(table.unbuffered, c)
+	}
+
+	values, n, closed := runtime.DGTakeChannel(o.address, index)
+	c.buffer, c.closed = ring{layout: o.layout, values: values, room: n, length: n}, closed
+	if n > 0 || closed {
+		c.noteBufferChange()
+		draft.again = true
+	}
+	return c
+}
+
+// channelAt returns nil for a private channel.
+func channelAt(p unsafe.Pointer) *channel {
+	if index := runtime.DGChannelIndex(p); index != 0 {
+		return table.byIndex[index].detail.(*channel)
+	}
+	return nil
+}
+
+func readChannel(r *protocol.Reader) *channel { return readObject(r).detail.(*channel) }
+
+func (c *channel) meets() (met protocol.Needs) {
+	if c.closed || c.buffer.length > 0 {
+		met |= protocol.CanReceive
+	}
+	if c.closed || c.buffer.length < c.capacity {
+		met |= protocol.CanSend
+	}
+	return met
+}
+
+// needs returns what the waiting goroutines want the token for.
+func (c *channel) needs() (needs protocol.Needs) {
+	if c.capacity > 0 && !c.receivers.empty() {
+		needs |= protocol.CanReceive
+	}
+	if c.capacity > 0 && !c.senders.empty() {
+		needs |= protocol.CanSend
+	}
+	return needs
+}
+
+func (c *channel) drained() bool { return c.closed && c.buffer.length == 0 }
+
+func (c *channel) copyValue(to, from unsafe.Pointer) {
+	if to != nil {
+		runtime.DGCopy(c.layout.typ, to, from, 1)
+	}
+}
+
+func (c *channel) newValue() unsafe.Pointer { return runtime.DGNew(c.layout.typ, c.layout.size) }
+
+// push returns the place of a new last value.
+func (c *channel) push() unsafe.Pointer {
+	if c.buffer.length == c.buffer.room {
+		c.buffer.grow()
+		runtime.DGKeepBuffer(c.address, c.buffer.values)
+		noteGrowth(uintptr(c.buffer.room) * c.layout.size)
+	}
+	c.buffer.length++
+	return c.buffer.at(c.buffer.length - 1)
+}
+
+func (c *channel) put(value unsafe.Pointer) {
+	c.copyValue(c.push(), value)
+	c.noteBufferChange()
+}
+
+func (c *channel) take(value unsafe.Pointer) {
+	c.copyValue(value, c.buffer.at(0))
+	c.buffer.pop()
+	c.committed = max(c.committed-1, 0)
+	c.noteBufferChange()
+}
+
+// serveWaiters completes the operations of waiting goroutines, as far as the state allows.
+func (c *channel) serveWaiters() {
+	for c.token.held == mayWrite {
+		if w := c.receivers.claimIf(c.buffer.length > 0); w != nil {
+			c.take(w.value)
+			w.complete(transferred)
+		} else if w := c.senders.claimIf(c.buffer.length < c.capacity && !c.closed); w != nil {
+			c.put(w.value)
+			w.complete(transferred)
+		} else {
+			break
+		}
+	}
+
+	// These find the channel closed when they try again.
+	for w := c.senders.claimIf(c.closed); w != nil; w = c.senders.claimIf(true) {
+		w.complete(tryAgain)
+	}
+	for w := c.receivers.claimIf(c.drained()); w != nil; w = c.receivers.claimIf(true) {
+		w.complete(foundClosed)
+	}
+}
+
+func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
+	lock()
+	defer unlock()
+	c := channelAt(p)
+	c.token.acquire(mayWrite, protocol.Always)
+	c.token.noteUse()
+	if c.closed {
+		return false
+	}
+
+	runtime.DGMarkSeen()
+	c.closed, c.closedHere = true, true
+	c.noteBufferChange()
+	c.serveWaiters()
+	commitNow()
+	return true
+}
+
+func (upperHalf) Len(p unsafe.Pointer) int {
+	lock()
+	defer unlock()
+	refuseStandIn(p)
+	c := channelAt(p)
+	if c.capacity > 0 {
+		c.token.acquire(mayRead, 0)
+		c.token.noteUse()
+	}
+	return c.buffer.length
+}
+
+func (c *channel) noteBufferChange() {
+	c.bufferChanged = true
+	c.noteChange()
+}
+
+// noteChange sees to it that the others learn of a change although none of them waits: a select
+// with another case that is always ready would never ask.
+func (c *channel) noteChange() {
+	if !c.inChanged {
+		c.inChanged = true
+		changedChannels = append(changedChannels, c)
+		commitWithin(soon)
+	}
+}
+
+func encodeChangedChannels() {
+	for i := 0; i < len(changedChannels); i++ { // the values may be channels, which join the list
+		c := changedChannels[i]
+		if c.bufferChanged {
+			c.encodeBuffer(c.committed)
+		}
+		if c.capacity == 0 {
+			c.encodeRendezvous()
+		}
+		c.committed, c.bufferChanged, c.inChanged = c.buffer.length, false, false
+	}
+	changedChannels = changedChannels[:0]
+}
+
+func (c *channel) beginRecord(kind byte) *protocol.Writer {
+	draft.channels.Byte(kind)
+	writeObject(&draft.channels, c.object)
+	return &draft.channels
+}
+
+// encodeBuffer tells the others to keep their last values, and sends those behind them.
+func (c *channel) encodeBuffer(keep int) {
+	w := c.beginRecord(recordBuffer)
+	w.Bool(c.closed)
+	w.Uint(uint64(keep))
+	w.Uint(uint64(c.buffer.length - keep))
+	for i := keep; i < c.buffer.length; i++ {
+		encodeValue(w, c.layout, c.buffer.at(i), c.layout.size)
+	}
+}
+
+func (c *channel) applyBuffer(r *protocol.Reader) {
+	c.closed = r.Bool()
+	for keep := int(r.Uint()); c.buffer.length > keep; {
+		c.buffer.pop()
+	}
+	for range r.Uint() {
+		decodeValue(r, c.push())
+	}
+	c.committed = c.buffer.length
+	c.serveWaiters()
+}
+
+// A ring is a queue of values that grows as needed. Its free places are zero.
+type ring struct {
+	layout              *layout
+	values              unsafe.Pointer
+	room, first, length int
+}
+
+func (r *ring) at(i int) unsafe.Pointer {
+	if i += r.first; i >= r.room {
+		i -= r.room
+	}
+	return unsafe.Add(r.values, uintptr(i)*r.layout.size)
+}
+
+func (r *ring) grow() {
+	grown := ring{layout: r.layout, room: 2*r.room + 1, length: r.length}
+	grown.values = runtime.DGNew(r.layout.typ, uintptr(grown.room)*r.layout.size)
+	for i := range r.length {
+		runtime.DGCopy(r.layout.typ, grown.at(i), r.at(i), 1)
+	}
+	*r = grown
+}
+
+func (r *ring) pop() {
+	runtime.DGZero(r.layout.typ, r.at(0))
+	r.length--
+	if r.first++; r.first == r.room {
+		r.first = 0
+	}
+}

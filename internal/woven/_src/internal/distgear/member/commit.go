@@ -1,0 +1,220 @@
+package member
+
+// This file makes and applies commits. The body of one is the sender's clock and a list of records.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// The kinds of records.
+const (
+	recordOutput byte = iota + 1
+	recordNote
+	recordDirectory
+	recordObject
+	recordWrite
+	recordMemory
+	recordMap
+	recordBuffer
+	recordOffer
+	recordAnswer
+	recordWaiters
+	recordCollection
+	recordPaging
+	recordChange
+	recordGodebug
+)
+
+// draft is the next commit. Its sections are applied in this order: output comes before anything
+// can go on, objects before the pointers to them, memory before maps hash their keys, and all of
+// them before channels wake goroutines.
+var draft struct {
+	output, objects, memory, maps, channels, collection protocol.Writer
+
+	message  protocol.Message // without its Body
+	unfilled []*object        // declared, and without content so far
+
+	// again is set when an object becomes shared that may have released goroutines while it was
+	// private. What they wrote before may lie on cards that were compared already.
+	again bool
+}
+
+// share makes a private object shared, as of the next commit, which must follow at once.
+func share(private object) *object {
+	o := &private
+	if o.kind == mapObject {
+		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
+	}
+	o.id = protocol.ID(self, objectsMade)
+	objectsMade++
+	register(o)
+	o.declare(&draft.objects)
+	draft.unfilled = append(draft.unfilled, o)
+	return o
+}
+
+// shareVariables precedes the first goroutine that travels.
+func shareVariables() {
+	if image.shared {
+		return
+	}
+	image.shared = true
+	for _, v := range image.variables {
+		share(v.describe())
+	}
+}
+
+// commit sends all that has changed.
+func commit() {
+	before := table.bytes
+	encodeDepartures()
+	for {
+		fillNewObjects()
+		if draft.again {
+			draft.again = false
+			fence()
+		}
+		compareHotCards()
+		encodeChangedMaps()
+		if fillNewObjects(); !draft.again {
+			break
+		}
+	}
+	if settings.verify {
+		verifyBarriers()
+	} else if isFrugal() {
+		runtime.DGDropTwins()
+		runtime.DGDropTwins() // the first has found them used
+	}
+	if settings.race {
+		encodeWrites()
+	}
+
+	// Last, because a goroutine is marked before it writes: the commit holds no write of another.
+	listSeenFamilies()
+
+	m := &draft.message
+	m.Kind, m.Body = protocol.Commit, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels, &draft.collection)
+	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 {
+		send(m)
+	}
+	if len(m.Body) > 0 {
+		countCommit(self)
+	}
+	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
+	schedule.commitAt, schedule.commitWhenIdle = 0, false
+
+	// New objects are hot, and keep their twins until a commit cools them down.
+	if table.bytes > before && len(runtime.DGHotCards()) > coolDownAfter {
+		commitWithin(eventually)
+	}
+}
+
+// commitOutputOnly is the last commit of a member that ends the program. Should the member be killed
+// before the end is known, what it has printed must not be printed again.
+func commitOutputOnly() {
+	listSeenFamilies()
+	last := protocol.Goroutine{ID: nextGoroutineID(), Name: "a goroutine that was ending the program"}
+	send(&protocol.Message{Kind: protocol.Commit, Body: takeBody(&draft.output), Seen: append(draft.message.Seen, last)})
+}
+
+var bodyBuffer protocol.Writer
+
+// takeBody empties sections into a body, which is valid until the next call.
+func takeBody(sections ...*protocol.Writer) []byte {
+	size := 2 * wordSize
+	for _, section := range sections {
+		size += len(*section)
+	}
+	body := bodyBuffer
+	if size > cap(body) {
+		body = make([]byte, 0, roomFor(size, 2*size))
+	}
+
+	body.Uint(uint64(readClock()))
+	empty := len(body)
+	for _, section := range sections {
+		body = append(body, *section...)
+		*section = emptied(*section)
+	}
+
+	if bodyBuffer = emptied(body); len(body) == empty {
+		return nil
+	}
+	return body
+}
+
+// fillNewObjects encodes the content of new objects and changed channels, and of all they lead to.
+func fillNewObjects() {
+	for encodeChangedChannels(); len(draft.unfilled) > 0; encodeChangedChannels() {
+		last := len(draft.unfilled) - 1
+		o := draft.unfilled[last]
+		draft.unfilled = draft.unfilled[:last]
+
+		draft.again = draft.again || o.bytesOnCards() > 0 && o.layout.hasCounter
+		o.encodeContent()
+	}
+}
+
+// encodeContent encodes memory or a map as the last commit has left it.
+func (o *object) encodeContent() {
+	if o.bytesOnCards() > 0 {
+		draft.memory.Byte(recordMemory)
+		writeObject(&draft.memory, o)
+		o.encodeCommitted(&draft.memory)
+	} else if m, ok := o.detail.(*sharedMap); ok {
+		m.encodeAll()
+	}
+}
+
+func applyCommit(from uint32, body []byte) {
+	countCommit(from)
+	r := protocol.Reader{Rest: body}
+	advanceClock(int64(r.Uint()))
+	applyRecords(from, &r)
+}
+
+func applyRecords(from uint32, r *protocol.Reader) {
+	for len(r.Rest) > 0 {
+		switch r.Byte() {
+		case recordOutput:
+			applyOutput(r)
+		case recordNote:
+			applyNote(r)
+		case recordDirectory:
+			applyDirectory(r.Text())
+		case recordChange:
+			applyChange(r)
+		case recordGodebug:
+			runtime.DGSetGodebug(r.Text())
+		case recordObject:
+			applyObject(r)
+		case recordWrite:
+			applyWrite(from, r)
+		case recordMemory:
+			decodeChanges(r, readObject(r).address, true)
+		case recordMap:
+			readObject(r).detail.(*sharedMap).apply(r)
+		case recordBuffer:
+			readChannel(r).applyBuffer(r)
+		case recordOffer:
+			readChannel(r).applyOffer(from, r)
+		case recordAnswer:
+			readChannel(r).applyAnswer(from, r)
+		case recordWaiters:
+			readChannel(r).applyWaiters(r)
+		case recordPaging:
+			applyPaging(from, r)
+		case recordCollection:
+			applyCollection(from, r)
+		default:
+			r.Rest, r.Failed = nil, true
+		}
+	}
+	if r.Failed {
+		fail("process " + decimal(int(from)) + " has sent a malformed commit")
+	}
+	markFilledObjects()
+	wakeGroupsAndConditions()
+}

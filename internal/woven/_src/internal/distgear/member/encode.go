@@ -1,0 +1,275 @@
+package member
+
+// This file turns memory into changes. A list of changes ends with changeEnd; each is a code, an
+// offset and a value. Other goroutines may be writing meanwhile, so each leaf is read once, into
+// the twin, and encoded from there.
+
+import (
+	"internal/abi"
+	"internal/distgear/protocol"
+	"runtime"
+	"unsafe"
+)
+
+// The codes of changes.
+const (
+	changeEnd byte = iota
+	changeBytes
+	changePointer
+	changeText   // a string, by value
+	changeString // a string, as a pointer and a length
+	changeMethods
+	changeCounter // by how much
+	changeTickets
+)
+
+// The forms of a pointer.
+const (
+	toImage  byte = iota // or nil
+	toObject             // an ID and an offset
+	toOwn                // a variable of the standard library and an offset
+	toType               // a derived type and an offset
+)
+
+const (
+	// longString is the length from which a string's bytes are an object, which travels once.
+	longString = 1024
+
+	// zeroRun is the size of the blocks of zeroes that are left out of a new object.
+	zeroRun = 512
+)
+
+var zeroes [zeroRun]byte
+
+type stringHeader struct {
+	data   unsafe.Pointer
+	length uintptr
+}
+
+// encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
+// meanwhile.
+func encodeValue(w *protocol.Writer, l *layout, p unsafe.Pointer, size uintptr) {
+	encodePiece(w, l, p, 0, size)
+	w.Byte(changeEnd)
+}
+
+// encodePiece encodes the leaves that begin in a range of a value. p holds the value from low on.
+func encodePiece(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
+	if l.plain {
+		encodeNonZero(w, p, low, high-low)
+		return
+	}
+	l.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
+		if offset < low {
+			return
+		}
+		if at := unsafe.Add(p, offset-low); leaf.kind == kindNumbers {
+			encodeNonZero(w, at, offset, size)
+		} else if !isZero(at, size) {
+			encodeLeaf(w, leaf, at, offset)
+		}
+	})
+}
+
+const pieceSize = 8 * zeroRun
+
+// committedPiece has one more word, for a string that begins in the last.
+var committedPiece [pieceSize/wordSize + 1]uint64
+
+// encodeCommitted is encodeValue for shared memory, without the changes that are yet to be compared.
+func (o *object) encodeCommitted(w *protocol.Writer) {
+	piece := unsafe.Pointer(&committedPiece)
+	for low := uintptr(0); low < o.size; low += pieceSize {
+		runtime.DGReadCommitted(piece, unsafe.Add(o.address, low), min(pieceSize+wordSize, o.size-low))
+		encodePiece(w, o.layout, piece, low, min(low+pieceSize, o.size))
+	}
+	w.Byte(changeEnd)
+}
+
+func isZero(p unsafe.Pointer, size uintptr) bool { return equal(p, unsafe.Pointer(&zeroes), size) }
+
+func equal(a, b unsafe.Pointer, size uintptr) bool {
+	return string(bytesAt(a, size)) == string(bytesAt(b, size))
+}
+
+// encodeNonZero encodes the numbers at p, which belong at an offset.
+func encodeNonZero(w *protocol.Writer, p unsafe.Pointer, offset, size uintptr) {
+	for done := uintptr(0); done < size; done += zeroRun {
+		if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
+			beginChange(w, changeBytes, offset+done)
+			w.Bytes(bytesAt(at, n))
+		}
+	}
+}
+
+func beginChange(w *protocol.Writer, code byte, offset uintptr) {
+	// append grows a large slice by a quarter, and so touches five times the memory.
+	if len(*w) > readSize && cap(*w)-len(*w) < 2*longString {
+		*w = append(make([]byte, 0, roomFor(len(*w)+2*longString, 4*len(*w))), *w...)
+	}
+	w.Byte(code)
+	w.Uint(uint64(offset))
+}
+
+// encodeChanges writes how a range on one card differs from its twin, and updates the twin. It
+// never writes a number that is unchanged: another process may be changing that one.
+func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low, high uintptr) {
+	o.layout.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
+		now := unsafe.Add(o.address, offset)
+		if leaf.kind == kindString {
+			encodeChangedString(w, (*stringHeader)(now), offset)
+			return
+		}
+		twin := unsafe.Add(twinOfLow, offset-low)
+		if equal(now, twin, size) {
+			return
+		}
+
+		switch leaf.kind {
+		case kindNumbers:
+			switch leaf.unit {
+			case 1:
+				encodeRuns[uint8](w, now, twin, offset, size)
+			case 2:
+				encodeRuns[uint16](w, now, twin, offset, size)
+			case 4:
+				encodeRuns[uint32](w, now, twin, offset, size)
+			default:
+				encodeRuns[uint64](w, now, twin, offset, size)
+			}
+			return
+		case kindCounter:
+			delta := *(*uint32)(now) - *(*uint32)(twin)
+			*(*uint32)(twin) += delta
+			beginChange(w, changeCounter, offset)
+			w.Uint(uint64(delta))
+			return
+		case kindTickets, kindMethods:
+			*(*uint64)(twin) = *(*uint64)(now)
+		default:
+			p := *(*unsafe.Pointer)(now)
+			*(*uintptr)(twin) = uintptr(p)
+			runtime.KeepAlive(p)
+		}
+		encodeLeaf(w, leaf, twin, offset)
+	})
+}
+
+// encodeChangedString compares a string, which is the only leaf that can lie on two cards.
+func encodeChangedString(w *protocol.Writer, now *stringHeader, offset uintptr) {
+	data, length := (*uintptr)(runtime.DGTwin(unsafe.Pointer(&now.data))), (*uintptr)(runtime.DGTwin(unsafe.Pointer(&now.length)))
+	if s := (stringHeader{now.data, now.length}); uintptr(s.data) != *data || s.length != *length {
+		*data, *length = uintptr(s.data), s.length
+		encodeString(w, s, offset)
+	}
+}
+
+func encodeRuns[T uint8 | uint16 | uint32 | uint64](w *protocol.Writer, nowAt, twinAt unsafe.Pointer, offset, size uintptr) {
+	unit := unsafe.Sizeof(T(0))
+	now, twin := unsafe.Slice((*T)(nowAt), size/unit), unsafe.Slice((*T)(twinAt), size/unit)
+	for i := 0; i < len(now); i++ {
+		first := i
+		for ; i < len(now) && now[i] != twin[i]; i++ {
+			twin[i] = now[i]
+		}
+		if i > first {
+			beginChange(w, changeBytes, offset+uintptr(first)*unit)
+			w.Bytes(bytesAt(unsafe.Pointer(&twin[first]), uintptr(i-first)*unit))
+		}
+	}
+}
+
+func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintptr) {
+	switch leaf.kind {
+	case kindWeak:
+		if handle := *(*unsafe.Pointer)(p); handle != nil && !isStandIn(uintptr(handle)) && immovables[handle] == nil {
+			share(immovable(handle, weakAnchor))
+		}
+		fallthrough
+	case kindPointer:
+		beginChange(w, changePointer, offset)
+		encodePointer(w, *(*unsafe.Pointer)(p))
+	case kindString:
+		encodeString(w, *(*stringHeader)(p), offset)
+	case kindMethods:
+		beginChange(w, changeMethods, offset)
+		if table := *(**abi.ITab)(p); table == nil {
+			writeType(w, nil)
+		} else {
+			writeType(w, table.Type)
+			writeType(w, &table.Inter.Type)
+		}
+	case kindCounter:
+		beginChange(w, changeCounter, offset)
+		w.Uint(uint64(*(*uint32)(p)))
+	case kindTickets:
+		beginChange(w, changeTickets, offset)
+		w.Uint(*(*uint64)(p))
+	}
+}
+
+// encodeString writes a string whose two words may belong to different strings. It must not read
+// past the object then; the value is of no account, since the next commit corrects it.
+func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
+	found := runtime.DGFind(s.data)
+	onHeap := found.Start != nil
+	if s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data)) || onHeap && s.length >= longString {
+		beginChange(w, changeString, offset)
+		encodePointer(w, s.data)
+		w.Uint(uint64(s.length))
+		return
+	}
+
+	if onHeap {
+		s.length = min(s.length, uintptr(found.Start)+found.Size-uintptr(s.data))
+	}
+	collection.growth += int64(s.length)
+	beginChange(w, changeText, offset)
+	w.Bytes(bytesAt(s.data, s.length))
+}
+
+// encodePointer writes a pointer, and shares its object if that is private.
+func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
+	if p == nil || runtime.DGInImage(p) {
+		w.Byte(toImage)
+		w.Uint(uint64(uintptr(p)))
+		return
+	}
+
+	found := runtime.DGFind(p)
+	o := knownObject(p, found)
+	if o == nil {
+		if variable, own := image.ownByObject[found.Start]; own {
+			w.Byte(toOwn)
+			w.Uint(uint64(variable))
+			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
+			return
+		}
+		if t := derivedTypeAt(found); t != nil {
+			w.Byte(toType)
+			writeType(w, t)
+			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
+			return
+		}
+		o = share(describePrivate(p, found))
+	}
+	w.Byte(toObject)
+	writeObject(w, o)
+	w.Uint(o.offsetOf(p))
+}
+
+func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
+	switch {
+	case found.Index != 0:
+		return table.byIndex[found.Index]
+	case isStandIn(uintptr(p)):
+		return standInAt(uintptr(p))
+	}
+	return immovables[p]
+}
+
+func writeObject(w *protocol.Writer, o *object) {
+	maker := protocol.Maker(o.id)
+	w.Uint(uint64(maker))
+	w.Uint(o.id - protocol.ID(maker, 0))
+}

@@ -1,0 +1,127 @@
+package member
+
+// This file agrees on the features of the processors that a run uses: those that home and all the
+// members that it waits for have.
+//
+// It runs before any package is initialised, this one included. Each member sends its features in
+// a commit, and home puts the result at the start of every snapshot. Until then both sides only
+// look at what arrives, and leave it in the inbox for Join.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+	_ "unsafe" // for linkname
+)
+
+// featuresMark begins the body of a commit that holds features. Any other begins with the sender's
+// clock, which is never 0.
+const featuresMark = 0
+
+var runFeatures runtime.DGFeatures
+
+//go:linkname agreeHook runtime.dgAgreeOnFeatures
+var agreeHook = agreeOnFeatures
+
+func agreeOnFeatures(fd int32) {
+	link.fd = fd
+	runtime.DGUseLink(fd)
+	runFeatures = runtime.DGOwnFeatures()
+
+	var ahead lookAhead
+	if welcome := ahead.next(); welcome == nil {
+		return
+	} else if welcome.Process == protocol.Home {
+		collectFeatures(&ahead)
+	} else {
+		adoptFeatures(&ahead)
+	}
+	runtime.DGUseOnly(runFeatures)
+}
+
+func collectFeatures(ahead *lookAhead) {
+	var arrived []uint32
+	for len(arrived) < runtime.DGNumberSetting(protocol.EnvMembers) {
+		m := ahead.next()
+		if m == nil {
+			return
+		}
+		if isFeatures(m) && runtime.DGCanHideFeatures {
+			r := protocol.Reader{Rest: m.Body[1:]}
+			runFeatures &= runtime.DGFeatures(r.Uint())
+		}
+		if (isFeatures(m) || m.Kind == protocol.Left) && !contains(arrived, m.Process) {
+			arrived = append(arrived, m.Process)
+		}
+	}
+}
+
+func adoptFeatures(ahead *lookAhead) {
+	own := runFeatures
+	body := protocol.Writer{featuresMark}
+	body.Uint(uint64(own))
+	runtime.DGWriteLink((&protocol.Message{Kind: protocol.Commit, Body: body}).Append(nil)) // the socket is empty, so it fits
+
+	snapshot := ahead.next()
+	if snapshot == nil {
+		return
+	}
+	if snapshot.Kind == protocol.Leave {
+		runtime.DGExit(0)
+	}
+	r := protocol.Reader{Rest: snapshot.Body}
+	runFeatures = runtime.DGFeatures(r.Uint())
+
+	if lacking := runFeatures &^ own; lacking != 0 {
+		advice := "start home with GODEBUG=" + listFeatures(lacking, "cpu.", "=off", ",")
+		if runtime.DGCanHideFeatures {
+			advice = "let home wait for this machine, or " + advice
+		}
+		refuseRun("this processor lacks " + listFeatures(lacking, "", "", ", ") + ", which the run uses; " + advice)
+	}
+	if surplus := own &^ runFeatures; surplus != 0 && !runtime.DGCanHideFeatures {
+		refuseRun("this processor has " + listFeatures(surplus, "", "", ", ") + ", and home's has not; use machines of one kind")
+	}
+}
+
+func isFeatures(m *protocol.Message) bool {
+	return m.Kind == protocol.Commit && len(m.Body) > 0 && m.Body[0] == featuresMark
+}
+
+func listFeatures(features runtime.DGFeatures, prefix, suffix, separator string) (list string) {
+	for i, name := range features.Names() {
+		if i > 0 {
+			list += separator
+		}
+		list += prefix + name + suffix
+	}
+	return list
+}
+
+// refuseRun ends a member that cannot take part. The run goes on without it.
+func refuseRun(reason string) {
+	runtime.DGWriteOutput(2, []byte("distgear: "+reason+"\n"))
+	runtime.DGExit(protocol.ExitRefused)
+}
+
+// A lookAhead is the number of bytes of the inbox that were looked at.
+type lookAhead int
+
+// next waits for the next message. It returns nil if the run is over, which Join will find too.
+func (at *lookAhead) next() *protocol.Message {
+	for {
+		rest := link.inbox[*at:]
+		if len(rest) >= protocol.HeaderSize && protocol.FrameSize(rest) <= int64(len(rest)) {
+			m, frame := new(protocol.Message), rest[:protocol.FrameSize(rest)]
+			if *at += lookAhead(len(frame)); !m.Parse(frame) || m.Kind == protocol.End {
+				return nil
+			}
+			return m
+		}
+
+		if link.broken {
+			return nil
+		}
+		runtime.DGPoll(link.fd, runtime.DGReadable)
+		read()
+	}
+}

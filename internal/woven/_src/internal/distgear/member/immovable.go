@@ -1,0 +1,136 @@
+package member
+
+// This file handles objects that cannot be copied. In other processes a pointer to one is a stand-in:
+// an address that can be stored, compared and sent back, and at which every access faults. Such
+// objects are never freed, because Go's collector does not follow these addresses.
+//
+// Programs make timers all day, so the stand-in for the channel of one is a channel on the heap,
+// which is collected like any other. refuseStandIn notices its use.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+	"unsafe"
+)
+
+const (
+	reflectAnchor = "a type that package reflect has made"
+	weakAnchor    = "a weak pointer"
+
+	standInSize = 256
+	standInRoom = 16 << 30
+)
+
+var (
+	immovables = map[unsafe.Pointer]*object{} // those of this process
+
+	standInStart unsafe.Pointer
+	standIns     []*object
+
+	hasChannelStandIns bool
+)
+
+func immovable(p unsafe.Pointer, what string) object {
+	return object{address: p, shape: &shape{kind: immovableObject, detail: what}}
+}
+
+func timerChannel(p unsafe.Pointer, element *layout, capacity uintptr) object {
+	o := immovable(p, "the channel of a timer or ticker")
+	o.layout, o.size = element, capacity
+	return o
+}
+
+func (s *shape) isTimerChannel() bool { return s.kind == immovableObject && s.layout != nil }
+
+func registerImmovable(o *object, index uint32) {
+	if o.isTimerChannel() {
+		if !o.madeHere() {
+			o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
+			runtime.DGTakeChannel(o.address, index)
+			hasChannelStandIns = true
+		}
+		runtime.DGShare(o.address, 0, index)
+		return
+	}
+	if o.madeHere() {
+		immovables[o.address] = o
+		return
+	}
+
+	if standInStart == nil {
+		standInStart = runtime.DGReserve(standInRoom)
+	}
+	if standInStart == nil || len(standIns) == standInRoom/standInSize {
+		fail("no addresses are left for the timers and other objects of other processes")
+	}
+	o.address = unsafe.Add(standInStart, len(standIns)*standInSize)
+	standIns = append(standIns, o)
+}
+
+func isStandIn(address uintptr) bool {
+	return standInStart != nil && address-uintptr(standInStart) < standInRoom
+}
+
+func standInAt(address uintptr) *object {
+	return standIns[min(int(address-uintptr(standInStart))/standInSize, len(standIns)-1)]
+}
+
+// OwnerIfElsewhere returns the process that made the object at p, or 0 for this process.
+func OwnerIfElsewhere(p unsafe.Pointer) uint32 {
+	if !isStandIn(uintptr(p)) && !runtime.DGIsShared(p) {
+		return 0
+	}
+	lock()
+	defer unlock()
+
+	o := objectAt(p)
+	if o == nil {
+		o = standInAt(uintptr(p))
+	}
+	if o.madeHere() {
+		return 0
+	}
+	return protocol.Maker(o.id)
+}
+
+// RequireHere returns only if this process has made the object at p.
+func RequireHere(p unsafe.Pointer, what string) {
+	if owner := OwnerIfElsewhere(p); owner != 0 {
+		lock()
+		misplaced(owner, what)
+	}
+}
+
+func (upperHalf) Fault(address uintptr) {
+	if isStandIn(address) {
+		lock()
+		o := standInAt(address)
+		misplaced(protocol.Maker(o.id), o.detail.(string))
+	}
+}
+
+// refuseStandIn returns unless the channel stands in for that of a timer in another process.
+func refuseStandIn(channel unsafe.Pointer) {
+	if o := table.byIndex[runtime.DGChannelIndex(channel)]; o != nil && o.isTimerChannel() {
+		misplaced(protocol.Maker(o.id), o.detail.(string))
+	}
+}
+
+// misplaced handles a goroutine that needs what only another process has. If it has had no effect
+// yet, it starts again there and sleeps here for ever. Otherwise the program ends.
+func misplaced(owner uint32, what string) {
+	t := currentTask()
+	if t != nil && t.canStartAgain() {
+		t.site.keepAtHome("it uses " + what)
+		t.site.live--
+		t.run = t.family.run
+		t.departTo(owner)
+		park(new(uint32))
+	}
+
+	advice := "keep the goroutine that made it at home, with -home"
+	if t != nil && !isHome() {
+		advice = "keep this goroutine at home, with -home " + t.site.place
+	}
+	fail(describeCode(callerInProgram()) + " uses " + what + " of another process; " + advice)
+}

@@ -1,0 +1,221 @@
+package member
+
+// This file is the link to the hub, and the goroutine that serves it.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+const (
+	readSize   = 64 << 10
+	keptBuffer = 1 << 20 // a larger buffer is not used again
+
+	// stuckAfter is how long nothing must have happened before the process looks for a deadlock.
+	stuckAfter = 100 * millisecond
+)
+
+var link struct {
+	fd     int32
+	inbox  []byte // read, and not handled yet
+	outbox []byte
+	broken bool
+
+	received uint64    // the number of messages
+	stuckAt  uint64    // received, when the hub was last told of being stuck
+	syncing  []*uint32 // semaphores of the goroutines that wait for a Sync, in order
+}
+
+func serveLink() {
+	lock()
+	runtime.DGOpenLink(link.fd)
+
+	for checkAt := int64(0); ; {
+		before := link.received
+		receive()
+
+		now := runtime.DGNow()
+		if link.received != before {
+			checkAt = now + stuckAfter
+		}
+		if schedule.deadline != 0 && schedule.deadline <= now {
+			schedule.deadline = 0
+			runtime.DGWakeLinkAt(0)
+			if now >= checkAt {
+				checkAt = now + stuckAfter
+				reportIfStuck()
+			}
+		}
+		service(true)
+		wakeAt(max(checkAt, now+millisecond))
+
+		release()
+		runtime.DGAwaitLink()
+		lock()
+	}
+}
+
+func reportIfStuck() {
+	if !joined || awaitedMembers > 0 || link.stuckAt == link.received {
+		return
+	}
+
+	thawMaps()
+
+	// A goroutine that waits for the lock must not be taken for a blocked one.
+	runtime.DGUnlock(&mutex.word)
+	blocked := runtime.DGAllBlocked()
+	lock()
+
+	if blocked && !hasWork() {
+		link.stuckAt = link.received
+		send(&protocol.Message{Kind: protocol.Stuck, Count: link.received})
+	}
+}
+
+// receive handles the messages that have arrived.
+func receive() {
+	if !read() {
+		wakeAt(runtime.DGNow()) // the poller does not report twice what is left
+	}
+
+	// Handling a message may write, and writing may append to the inbox.
+	handled := 0
+	for len(link.inbox)-handled >= protocol.HeaderSize {
+		end := handled + int(protocol.FrameSize(link.inbox[handled:]))
+		if end > len(link.inbox) {
+			break
+		}
+		var m protocol.Message
+		if !m.Parse(link.inbox[handled:end]) {
+			die("the hub has sent a malformed message")
+		}
+		handled = end
+		if m.Kind == protocol.Store {
+			handleStoreAnswer(&m)
+			continue
+		}
+		link.received++
+		handle(&m)
+	}
+
+	if handled > 0 {
+		link.inbox = append(emptied(link.inbox), link.inbox[handled:]...)
+	}
+	if link.broken {
+		die("the connection to the hub is lost")
+	}
+}
+
+// roomFor returns the capacity of a buffer that grows. One that would do at the size that is kept
+// does not get more, or it would be dropped and made again for every commit.
+func roomFor(needed, wanted int) int {
+	if needed <= keptBuffer {
+		return min(wanted, keptBuffer)
+	}
+	return wanted
+}
+
+func emptied(buffer []byte) []byte {
+	if cap(buffer) > keptBuffer {
+		return nil
+	}
+	return buffer[:0]
+}
+
+// read appends to the inbox, and reports whether that was all that had arrived.
+func read() bool {
+	for total := 0; total < 4*keptBuffer; {
+		if cap(link.inbox)-len(link.inbox) < readSize/2 {
+			size := 2 * len(link.inbox)
+			if len(link.inbox) >= protocol.HeaderSize {
+				size = max(size, int(protocol.FrameSize(link.inbox)))
+			}
+			link.inbox = append(make([]byte, 0, size+readSize), link.inbox...)
+		}
+		room := link.inbox[len(link.inbox):cap(link.inbox)]
+		n, ok := runtime.DGReadLink(room)
+		link.inbox, link.broken = link.inbox[:len(link.inbox)+n], link.broken || !ok
+		if total += n; n < len(room) {
+			return true
+		}
+	}
+	return false
+}
+
+func handle(m *protocol.Message) {
+	switch m.Kind {
+	case protocol.Welcome:
+		welcome(m.Process)
+	case protocol.Joined:
+		noteMembership(m.Process, true)
+		if isHome() {
+			sendSnapshot(m.Process)
+		}
+	case protocol.Snapshot:
+		applySnapshot(m.Body)
+	case protocol.Commit:
+		if !isFeatures(m) {
+			AddNews()
+			applyCommit(m.Process, m.Body)
+		}
+	case protocol.Grant, protocol.Recall, protocol.Invalidate:
+		AddNews()
+		handleTokenMessage(m)
+	case protocol.Start:
+		for i := range m.Starts {
+			handleStart(&m.Starts[i])
+		}
+	case protocol.Idle:
+		noteIdle(m.Process, int(m.Count))
+	case protocol.Left:
+		noteMembership(m.Process, false)
+		noteLeft(m.Process)
+		closeFilesOf(m.Process)
+	case protocol.Sync:
+		if m.Count != 0 {
+			collection.Synced(m.Count)
+			break
+		}
+		runtime.DGUnpark(link.syncing[0])
+		link.syncing = link.syncing[1:]
+	case protocol.Leave:
+		leaving = !isHome()
+	case protocol.End:
+		exit(int(m.Count), m.Body)
+	}
+}
+
+// send queues a message for the next write.
+func send(m *protocol.Message) {
+	before := len(link.outbox)
+	if link.outbox = m.Append(link.outbox); len(link.outbox)-before > protocol.MaxFrame {
+		link.outbox = link.outbox[:before]
+		fail("more than 2 GiB of shared memory would have to travel at once")
+	}
+}
+
+// write sends the queued messages. It goes on reading while it waits, because the hub may not take
+// more until this process has.
+func write() {
+	for rest := link.outbox; len(rest) > 0 && !link.broken; {
+		n, ok := runtime.DGWriteLink(rest)
+		if rest = rest[n:]; len(rest) == 0 {
+			break
+		}
+		runtime.DGPoll(link.fd, runtime.DGReadable|runtime.DGWritable)
+		read()
+		link.broken = link.broken || !ok
+		wakeAt(runtime.DGNow())
+	}
+	link.outbox = emptied(link.outbox)
+}
+
+// awaitHub waits until the hub has all that was sent.
+func awaitHub() {
+	done := new(uint32)
+	link.syncing = append(link.syncing, done)
+	send(&protocol.Message{Kind: protocol.Sync})
+	write()
+	park(done)
+}

@@ -1,0 +1,172 @@
+package member
+
+// This file shares maps. A map has no twin: each process has a table of its own, and a change is
+// logged by key. Reading is native and takes no lock.
+
+import (
+	"internal/distgear/protocol"
+	"internal/runtime/atomic"
+	"internal/runtime/maps"
+	"runtime"
+	"unsafe"
+)
+
+// mostLogged is the number of deleted keys from which a process commits to be rid of them.
+const mostLogged = 1 << 16
+
+type sharedMap struct {
+	*object
+	typ *runtime.DGMapType // nil until something is assigned
+
+	// The changes since the last commit, which are applied in this order.
+	cleared           bool
+	deleted, assigned *maps.Map // nil if there are no changes
+}
+
+var (
+	changedMaps []*sharedMap
+
+	// assignment is the one under way. Compiled code stores its value.
+	assignment struct {
+		typ             *runtime.DGMapType
+		element, logged unsafe.Pointer
+	}
+)
+
+// settledMapType waits until a private map can be read, which it can until thawMaps.
+func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
+	if !runtime.DGMapsFrozen.Load() {
+		runtime.DGMapsFrozen.Store(true)
+		fence()
+	}
+	for atomic.Load8(&(*maps.Map)(p).DG.Changing) != 0 {
+		runtime.Gosched()
+	}
+
+	if found := runtime.DGFind(p); found.IsMap {
+		return (*runtime.DGMapType)(unsafe.Pointer(found.Type))
+	}
+	return nil
+}
+
+func thawMaps() {
+	if runtime.DGMapsFrozen.Load() {
+		runtime.DGMapsFrozen.Store(false)
+		runtime.DGWakeAll(unsafe.Pointer(&runtime.DGMapsFrozen))
+	}
+}
+
+func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
+	runtime.DGMarkSeen()
+	m := objectAt(unsafe.Pointer(native)).detail.(*sharedMap)
+	if m.assigned == nil {
+		m.typ, m.deleted, m.assigned = t, maps.NewEmptyMap(), maps.NewEmptyMap()
+		changedMaps = append(changedMaps, m)
+	}
+	if settings.race {
+		noteWrite(extent{m.object, 0, 1}, 0)
+	}
+	return m
+}
+
+func (upperHalf) Assigning(t *runtime.DGMapType, native *maps.Map, key, element unsafe.Pointer) {
+	logged := runtime.DGMapAssign(t, changingMap(t, native).assigned, key)
+	assignment.typ, assignment.element, assignment.logged = t, element, logged
+}
+
+func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Pointer) {
+	// The caller's key may point into its stack.
+	if key = native.DGStoredKey(t, key); key == nil {
+		return
+	}
+	m := changingMap(t, native)
+	m.assigned.Delete(t, key)
+	runtime.DGMapAssign(t, m.deleted, key)
+	if m.deleted.Used() == mostLogged {
+		commitNow()
+	}
+}
+
+func (upperHalf) Clearing(t *runtime.DGMapType, native *maps.Map) {
+	m := changingMap(t, native)
+	m.cleared = true
+	m.deleted.Clear(t)
+	m.assigned.Clear(t)
+}
+
+func (upperHalf) EndMapChange() {
+	if a := &assignment; a.typ != nil {
+		runtime.DGCopy(a.typ.Elem, a.logged, a.element, 1)
+		a.typ = nil
+	}
+	endPagedAssignment()
+	unlock()
+}
+
+func eachEntry(t *runtime.DGMapType, m *maps.Map, visit func(key, element unsafe.Pointer)) {
+	var entries maps.Iter
+	entries.DGInit(t, m)
+	for entries.Next(); entries.Key() != nil; entries.Next() {
+		visit(entries.Key(), entries.Elem())
+	}
+}
+
+func encodeChangedMaps() {
+	for _, m := range changedMaps {
+		m.encode(m.cleared, m.deleted, m.assigned)
+		m.cleared, m.deleted, m.assigned = false, nil, nil
+	}
+	changedMaps = changedMaps[:0]
+	encodePaging()
+}
+
+func (m *sharedMap) encodeAll() {
+	if header := (*maps.Map)(m.address); header.DGIsPaged() {
+		encodeNews(header)
+	} else if m.typ != nil {
+		m.encode(false, new(maps.Map), (*maps.Map)(m.address))
+	}
+}
+
+func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
+	w := &draft.maps
+	keys, elements := layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
+	w.Byte(recordMap)
+	writeObject(w, m.object)
+	writeType(w, &m.typ.Type)
+	w.Bool(cleared)
+
+	w.Uint(deleted.Used())
+	eachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) { encodeValue(w, keys, key, keys.size) })
+
+	w.Uint(assigned.Used())
+	eachEntry(m.typ, assigned, func(key, element unsafe.Pointer) {
+		encodeValue(w, keys, key, keys.size)
+		encodeValue(w, elements, element, elements.size)
+		noteGrowth(keys.size + elements.size)
+	})
+}
+
+func (m *sharedMap) apply(r *protocol.Reader) {
+	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
+	t, native := m.typ, (*maps.Map)(m.address)
+	key := runtime.DGNew(t.Key, t.Key.Size())
+	nextKey := func() unsafe.Pointer {
+		runtime.DGZero(t.Key, key)
+		decodeValue(r, key)
+		return key
+	}
+
+	if r.Bool() {
+		native.Clear(t)
+	}
+	for range r.Uint() {
+		native.Delete(t, nextKey())
+	}
+	for range r.Uint() {
+		element := runtime.DGMapAssign(t, native, nextKey())
+		runtime.DGZero(t.Elem, element)
+		decodeValue(r, element)
+		noteGrowth(t.Key.Size() + t.Elem.Size())
+	}
+}

@@ -1,0 +1,197 @@
+package member
+
+// This file is home's side of the run's store. The key of an entry begins with the prefix of its
+// map, and that of a page with a zero byte.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+const (
+	writeSize = keptBuffer * 3 / 4 // bytes of changes in one request
+	scanSize  = 192 << 10          // bytes of one answer: what a socket takes at once
+
+	// retryFullAfter is the pause before a write that the hub had no room for is repeated.
+	retryFullAfter = 500 * millisecond
+
+	// writeNumber is the Count of every write, since only one is under way.
+	writeNumber = 0
+)
+
+var store struct {
+	prefixes uint64
+	lastRead uint64
+	reads    map[uint64]*storeRead
+	spare    []byte // for the next large answer
+
+	changes protocol.Writer // not sent yet
+	writing protocol.Writer // not confirmed yet
+	version uint64          // counts the changes
+	retryAt int64
+	wasFull bool
+}
+
+type storeRead struct {
+	answer    []byte
+	version   uint64
+	semaphore uint32
+}
+
+// nextPrefix returns a string that begins no other, and whose last byte can be incremented.
+func nextPrefix() string {
+	store.prefixes++
+	var w protocol.Writer
+	w.Uint(store.prefixes)
+	return string(w)
+}
+
+func endOfPrefix(prefix string) string {
+	b := []byte(prefix)
+	b[len(b)-1]++
+	return string(b)
+}
+
+func pageKey(number uint64) string { return "\x00" + bigEndian(number) }
+
+func storeIsBusy() bool { return len(store.reads)+len(store.writing) > 0 }
+
+// beginRead sends a request, whose answer sees all earlier changes.
+func beginRead(request []byte) *storeRead {
+	flushStore()
+	if store.reads == nil {
+		store.reads = map[uint64]*storeRead{}
+	}
+	read := &storeRead{version: store.version}
+	store.lastRead++
+	store.reads[store.lastRead] = read
+	send(&protocol.Message{Kind: protocol.Store, Count: store.lastRead, Body: request})
+
+	// Other goroutines are likely to ask too, and then all requests go together.
+	if len(store.reads) == 1 {
+		write()
+	} else {
+		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
+	}
+	return read
+}
+
+func (read *storeRead) wait() []byte {
+	park(&read.semaphore)
+	awaitResidents()
+	return read.answer
+}
+
+// getRecord returns the record of a key, or nil.
+func getRecord(key string) []byte {
+	w := append(make(protocol.Writer, 0, len(key)+wordSize), protocol.StoreGet)
+	w.Text(key)
+	if r := (protocol.Reader{Rest: beginRead(w).wait()}); r.Bool() {
+		return r.Bytes()
+	}
+	return nil
+}
+
+// getPages returns the records of pages, and nil for those that have none.
+func getPages(numbers []uint64) (records [][]byte) {
+	w := protocol.Writer{protocol.StoreGet}
+	for _, number := range numbers {
+		w.Text(pageKey(number))
+	}
+	r := protocol.Reader{Rest: beginRead(w).wait()}
+	records = make([][]byte, len(numbers))
+	for i := range records {
+		if r.Bool() {
+			records[i] = r.Bytes()
+		}
+	}
+	return records
+}
+
+// beginScan asks for keys and records in turn. The caller may give the answer back to store.spare.
+func beginScan(from string, exclusive bool, before string, limit int) *storeRead {
+	w := protocol.Writer{protocol.StoreScan}
+	w.Text(from)
+	w.Bool(exclusive)
+	w.Text(before)
+	w.Uint(uint64(limit))
+	w.Uint(scanSize)
+	return beginRead(w)
+}
+
+// changeStore notes a change. It does not wait: the caller goes on with sendChangesIfMany.
+func changeStore(change byte, prefix, key string, record []byte) {
+	store.version++
+	w := &store.changes
+	if len(*w) == 0 {
+		w.Byte(protocol.StoreWrite)
+	}
+	w.Byte(change)
+	w.Uint(uint64(len(prefix) + len(key)))
+	*w = append(append(*w, prefix...), key...)
+	if change == protocol.StorePut {
+		w.Bytes(record)
+	}
+}
+
+func sendChangesIfMany() {
+	if len(store.changes) >= writeSize {
+		sendChanges()
+	}
+}
+
+// sendChanges lets no write overlap a read, not even one that was made ahead and is of no use now.
+func sendChanges() {
+	for len(store.writing) > 0 || len(store.changes) > 0 && len(store.reads) > 0 {
+		awaitPaging()
+	}
+	if len(store.changes) > 0 {
+		store.writing, store.changes = store.changes, store.writing
+		sendWrite()
+	}
+}
+
+func sendWrite() {
+	send(&protocol.Message{Kind: protocol.Store, Count: writeNumber, Body: store.writing})
+	write()
+}
+
+// flushStore waits until the store has all changes.
+func flushStore() {
+	for len(store.changes)+len(store.writing) > 0 {
+		sendChanges()
+	}
+}
+
+func handleStoreAnswer(m *protocol.Message) {
+	r := protocol.Reader{Rest: m.Body}
+	switch status := r.Byte(); {
+	case status == protocol.StoreFull:
+		if !store.wasFull {
+			runtime.DGWriteOutput(2, []byte("distgear: paged maps wait until the hub has room: "+r.Text()+"\n"))
+		}
+		store.wasFull, store.retryAt = true, runtime.DGNow()+retryFullAfter
+	case status != protocol.StoreDone:
+		fail("the hub cannot keep paged maps: " + r.Text())
+	case m.Count == writeNumber:
+		store.writing, store.wasFull = emptied(store.writing), false
+		wakePaging()
+	default:
+		read := store.reads[m.Count]
+		if delete(store.reads, m.Count); len(store.reads) == 0 && len(store.changes) > 0 {
+			wakePaging()
+		}
+		if len(r.Rest) > scanSize/4 {
+			read.answer, store.spare = store.spare, nil
+		}
+		read.answer = append(read.answer, r.Rest...)
+		runtime.DGUnpark(&read.semaphore)
+	}
+}
+
+func retryWriteIfDue(now int64) {
+	if store.retryAt != 0 && store.retryAt <= now {
+		store.retryAt = 0
+		sendWrite()
+	}
+}

@@ -1,0 +1,159 @@
+package member
+
+// This file is the mode that finds unsynchronised changes in different processes.
+//
+// The horizon of a process is the commits that it had when one of its goroutines last synchronised.
+// A write can be ordered after one of another process only if that lies within its horizon. Home
+// learns of all writes and checks each against the last one of the same byte. So every report is
+// a race; but a race is missed in a run in which some other synchronisation fell between the writes.
+
+import (
+	"internal/distgear/protocol"
+	"internal/stringslite"
+	"unsafe"
+)
+
+// counts has a number of commits for each process. It is never changed, only replaced.
+type counts []uint64
+
+type access struct {
+	extent
+	process uint32
+	commit  uint64
+	pc      uintptr
+	horizon counts
+}
+
+type extent struct {
+	object       *object
+	offset, size uintptr
+}
+
+var (
+	commitCounts, horizon counts
+
+	// unsentWrites holds the first write to each extent since the last commit.
+	unsentWrites  = map[extent]*access{}
+	latestByStore = map[uintptr]*access{}
+)
+
+func (c counts) of(process uint32) uint64 {
+	if int(process) < len(c) {
+		return c[process]
+	}
+	return 0
+}
+
+func (c counts) encode(w *protocol.Writer) {
+	w.Uint(uint64(len(c)))
+	for _, n := range c {
+		w.Uint(n)
+	}
+}
+
+func decodeCounts(r *protocol.Reader) (c counts) {
+	for range r.Uint() {
+		c = append(c, r.Uint())
+	}
+	return c
+}
+
+func countCommit(process uint32) {
+	if settings.race {
+		next := make(counts, max(len(commitCounts), int(process)+1))
+		copy(next, commitCounts)
+		next[process]++
+		commitCounts = next
+	}
+}
+
+func advanceHorizon() {
+	if settings.race {
+		horizon = commitCounts
+	}
+}
+
+func (upperHalf) Wrote(p unsafe.Pointer, size, pc uintptr) {
+	lock()
+	o := objectAt(p)
+
+	// The counters of "go test -cover" race by design.
+	if v := variableAt(p); v == nil || stringslite.Index(v.Name, ".goCover_") < 0 {
+		noteWrite(extent{o, uintptr(o.offsetOf(p)), size}, pc)
+	}
+	unlock()
+}
+
+// noteWrite records a write. store is the address of its instruction, or 0.
+func noteWrite(e extent, store uintptr) {
+	// A loop that fills an array makes one record.
+	a := latestByStore[store]
+	if a != nil && a.object == e.object && unsafe.SliceData(a.horizon) == unsafe.SliceData(horizon) && e.offset-a.offset <= a.size {
+		a.size = max(a.size, e.offset+e.size-a.offset)
+	} else if unsentWrites[e] != nil {
+		return
+	} else {
+		a = &access{extent: e, process: self, commit: commitCounts.of(self) + 1, pc: callerInProgram(), horizon: horizon}
+		unsentWrites[e] = a
+		if store != 0 {
+			latestByStore[store] = a
+		}
+	}
+
+	if isHome() {
+		a.check(e)
+	}
+}
+
+// encodeWrites runs at home too: a write counts as part of the next commit, which must not be empty.
+func encodeWrites() {
+	w := &draft.objects
+	for _, a := range unsentWrites {
+		w.Byte(recordWrite)
+		writeObject(w, a.object)
+		w.Uint(uint64(a.offset))
+		w.Uint(uint64(a.size))
+		w.Uint(uint64(a.pc))
+		a.horizon.encode(w)
+	}
+	unsentWrites, latestByStore = map[extent]*access{}, map[uintptr]*access{}
+}
+
+func applyWrite(from uint32, r *protocol.Reader) {
+	e := extent{readObject(r), uintptr(r.Uint()), uintptr(r.Uint())}
+	a := &access{process: from, commit: commitCounts.of(from), pc: uintptr(r.Uint()), horizon: decodeCounts(r)}
+	if isHome() {
+		a.check(e)
+	}
+}
+
+func (a *access) check(e extent) {
+	var word *[wordSize]*access
+	for offset := e.offset; offset < e.offset+e.size; offset++ {
+		address := uintptr(e.object.address) + offset
+		if word == nil || address%wordSize == 0 {
+			if word = table.lastWrites[address/wordSize]; word == nil {
+				word = new([wordSize]*access)
+				table.lastWrites[address/wordSize] = word
+			}
+		}
+
+		if last := word[address%wordSize]; last != nil && last.process != a.process && last.commit > a.horizon.of(last.process) {
+			end(protocol.ExitFinding, "distgear: data race: "+e.object.describe(offset)+" is changed without synchronisation\n"+last.describe()+a.describe())
+		}
+		word[address%wordSize] = a
+	}
+}
+
+// forgetWrites lets the addresses of freed objects be used again.
+func forgetWrites(garbage []*object) {
+	for _, o := range garbage {
+		for offset := uintptr(0); len(table.lastWrites) > 0 && o.kind != channelObject && offset < max(o.size, 1); offset += wordSize {
+			delete(table.lastWrites, (uintptr(o.address)+offset)/wordSize)
+		}
+	}
+}
+
+func (a *access) describe() string {
+	return "\tby " + describeCode(a.pc) + " in process " + decimal(int(a.process)) + "\n"
+}

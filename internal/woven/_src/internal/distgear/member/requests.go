@@ -1,0 +1,134 @@
+package member
+
+// This file carries a member's requests for files to home, and home's answers back.
+//
+// Both travel like goroutines, in a Start, which the hub hands to one process only. Call would not
+// do: it works through shared memory, so every process would receive every file.
+
+import (
+	"internal/distgear/protocol"
+	"internal/runtime/atomic"
+	"runtime"
+)
+
+// The names that tell requests and answers from goroutines.
+const (
+	requestName = "a request for a file"
+	answerName  = "an answer about a file"
+)
+
+// These are set by package syscall. They run at home, on goroutines of their own.
+var (
+	ServeRequest func(from uint32, request []byte) (answer []byte)
+	CloseFilesOf func(process uint32)
+)
+
+type openRequest struct {
+	answered uint32 // a semaphore
+	answer   []byte
+}
+
+var (
+	openRequests = map[uint64]*openRequest{}
+
+	// news counts the occasions on which this process may have learnt that a file has changed.
+	// Every synchronisation with another process is one, since it begins with a message.
+	news atomic.Uint64
+)
+
+// News returns a number that changes before any goroutine can know of a change of a file.
+func News() uint64 { return news.Load() }
+
+// AddNews changes that number, and returns it.
+//
+//go:nosplit
+func AddNews() uint64 { return news.Add(1) }
+
+// AskHome sends a request and waits for the answer. If the request has an effect, the hub learns
+// that together with it.
+func AskHome(request []byte, hasEffect bool) []byte {
+	lock()
+	defer unlock()
+
+	id, open := nextGoroutineID(), new(openRequest)
+	openRequests[id] = open
+	m := protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: id, To: protocol.Home, Name: requestName, Body: request}}}
+
+	if t := currentTask(); hasEffect && t != nil {
+		if t.family.seen.Store(true); !t.family.reported {
+			m.Seen = []protocol.Goroutine{t.family.report()}
+		}
+	}
+
+	// The file may be standard output, so an effect must not overtake what has been printed.
+	if hasEffect && len(draft.output) > 0 {
+		draft.message.Starts = append(draft.message.Starts, m.Starts...)
+		draft.message.Seen = append(draft.message.Seen, m.Seen...)
+		commitNow()
+	} else {
+		send(&m)
+		write()
+	}
+
+	park(&open.answered)
+	return open.answer
+}
+
+// handleStart takes what the hub has handed to this process.
+func handleStart(g *protocol.Goroutine) {
+	switch g.Name {
+	case requestName:
+		saidIdle = false // the hub takes every Start for work
+		go serveRequest(g.ID, append([]byte(nil), g.Body...))
+	case answerName:
+		saidIdle = false
+		takeAnswer(g)
+	default:
+		AddNews()
+		admit(g)
+	}
+}
+
+func serveRequest(id uint64, request []byte) {
+	from := protocol.Maker(id)
+	answer := ServeRequest(from, request)
+
+	var body protocol.Writer
+	body.Uint(id)
+	body.Bytes(answer)
+
+	lock()
+	send(&protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: nextGoroutineID(), To: from, Name: answerName, Body: body}}})
+	write()
+	unlock()
+}
+
+func takeAnswer(g *protocol.Goroutine) {
+	if isHome() {
+		return // the hub returns what was meant for a member that is gone
+	}
+	send(&protocol.Message{Kind: protocol.Commit, Finished: []uint64{g.ID}})
+
+	r := protocol.Reader{Rest: g.Body}
+	id := r.Uint()
+	open := openRequests[id]
+	delete(openRequests, id)
+	open.answer = append([]byte(nil), r.Bytes()...)
+	runtime.DGUnpark(&open.answered)
+}
+
+// closeFilesOf closes at home what a member that is gone had open.
+func closeFilesOf(process uint32) {
+	if isHome() && CloseFilesOf != nil {
+		go CloseFilesOf(process)
+	}
+}
+
+// RequireHome does not return in a member: the goroutine starts again at home, or the program ends.
+// The message says that it uses what "of another process".
+func RequireHome(what string) {
+	if runtime.DGInMember() {
+		lock()
+		misplaced(protocol.Home, what)
+	}
+}

@@ -1,0 +1,85 @@
+package member
+
+// This file is the mode that looks for changes which no barrier has seen. In it, every commit arms
+// all cards and then compares all shared memory with its twins, which are never dropped.
+
+import (
+	"internal/abi"
+	"internal/distgear/protocol"
+	"runtime"
+	"unsafe"
+)
+
+// barrierPatience is how long a change may precede its barrier, as that of a system call does.
+const barrierPatience = 1000 * millisecond
+
+func verifyBarriers() {
+	table.each(func(o *object) {
+		for low := uintptr(0); low < o.bytesOnCards(); {
+			high := min(low+runtime.DGCardSize-(uintptr(o.address)+low)%runtime.DGCardSize, o.size)
+			if p := unsafe.Add(o.address, low); !equal(p, runtime.DGTwin(p), high-low) {
+				o.verifyRange(low, high)
+			}
+			low = high
+		}
+	})
+}
+
+func (o *object) verifyRange(low, high uintptr) {
+	o.layout.eachLeaf(0, low, high, func(_ *layout, offset, size uintptr) {
+		for end := offset + size; offset < end; offset++ {
+			if p := unsafe.Add(o.address, offset); *(*byte)(p) != *(*byte)(runtime.DGTwin(p)) {
+				o.requireBarrier(offset)
+			}
+		}
+	})
+}
+
+func (o *object) requireBarrier(offset uintptr) {
+	card := runtime.DGCard(unsafe.Add(o.address, offset))
+	before := runtime.DGCard(unsafe.Add(o.address, offset-min(offset, runtime.DGSmallWrite)))
+	for since := runtime.DGNow(); !runtime.DGIsHot(card) && !runtime.DGIsHot(before); runtime.Gosched() {
+		if runtime.DGNow()-since > barrierPatience {
+			end(protocol.ExitFinding, "distgear: "+o.describe(offset)+" has changed, and no write barrier saw it\n")
+		}
+	}
+}
+
+// describe names the type and the field at an offset of the object.
+func (o *object) describe(offset uintptr) string {
+	if m, ok := o.detail.(*sharedMap); ok {
+		if m.typ == nil {
+			return "a map"
+		}
+		name, _ := runtime.DGTypeName(&m.typ.Type)
+		return "a " + name
+	}
+
+	t := o.layout.typ
+	name, _ := runtime.DGTypeName(t)
+	path := pathTo(t, offset%t.Size())
+	if v := variableAt(o.address); v != nil && v.hasName() {
+		return "the variable " + v.Name + path + " (" + name + ")"
+	}
+	if offset >= t.Size() {
+		return "[]" + name + "[" + decimal(int(offset/t.Size())) + "]" + path
+	}
+	if path == "" {
+		return "a value of type " + name
+	}
+	return name + path
+}
+
+func pathTo(t *abi.Type, offset uintptr) string {
+	switch t.Kind() {
+	case abi.Array:
+		return "[" + decimal(int(offset/t.Elem().Size())) + "]" + pathTo(t.Elem(), offset%t.Elem().Size())
+	case abi.Struct:
+		for _, f := range t.StructType().Fields {
+			if offset-f.Offset < f.Typ.Size() {
+				return "." + f.Name.Name() + pathTo(f.Typ, offset-f.Offset)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,153 @@
+// Package protocol defines the messages between the processes of a woven program and their hub.
+//
+// A process has one ordered, reliable stream to the hub. The hub puts the messages of all
+// processes into one order and never looks into a Body: only processes know what memory means.
+//
+// The files in Source import nothing, because they are also compiled into the standard library of
+// woven programs, below package sync.
+package protocol
+
+// Home is the number of the process that runs the program's init functions and main. The other
+// processes are members, numbered from 2. A number is never used twice in one run.
+const Home = 1
+
+// Kind says what a Message means, and which of its fields count.
+type Kind uint8
+
+// The kinds of messages. Their numbers are stored in the ledger.
+const (
+	// Welcome is the first message to a process. Process is its number.
+	Welcome Kind = iota + 1
+
+	// Joined tells every other process that Process has joined. Home answers with a Snapshot.
+	Joined
+
+	// Snapshot carries the shared memory (Body) from home to the new member Process, where it is
+	// the message after Welcome. It contains home's commits up to the Snapshot, and those of the
+	// others up to the Joined. The hub holds back all else that is meant for the member, and
+	// sends it behind the Snapshot. Only Leave and End do not wait.
+	Snapshot
+
+	// Commit is a checkpoint of a process and takes effect as a whole, in this order: Body, unless
+	// empty, goes to all other processes, as a Commit with the sender in Process; then Seen,
+	// Starts, Finished and Releases count. A process that dies leaves nothing but its commits.
+	Commit
+
+	// Want asks for the token Key: to read, or with Write to have it alone. A Want to write waits
+	// until the token meets one of Needs. Repeated Wants of one process add up. The hub ignores a
+	// Want for what the process has: the Want has crossed the Grant.
+	Want
+
+	// Grant gives the token Key. With Write it ends all Wants of the process for that token, and
+	// otherwise the one to read. Process is the token's last writer.
+	Grant
+
+	// Recall asks the writer of Key to release the token once it meets one of Needs; if a process
+	// wants to read, they include Always. Without Write the writer may stay a reader. Recalls add
+	// up, and a process that is not the writer ignores them.
+	Recall
+
+	// Invalidate asks a reader of Key to release the token. A reader never does so unasked, and
+	// is granted nothing for Key until it has answered.
+	Invalidate
+
+	// Start hands the goroutines in Starts to a process.
+	Start
+
+	// Idle says that a process with Count processors wants goroutines, or with Count 0 that it no
+	// longer does. The hub passes it to all others with the sender in Process, and to those that
+	// join later. When the hub sends a Start to an idle process it tells all others Count 0.
+	Idle
+
+	// Left tells every other process that Process is gone, after its last commit.
+	Left
+
+	// Sync comes back to its sender, with its Count, once all earlier messages have taken effect.
+	Sync
+
+	// Stuck says that a process cannot go on unless a message arrives. Count is the number of
+	// messages that it has received, Welcome included. When all processes have said so about all
+	// that was sent to them, the program is deadlocked and ends with exit code 2.
+	Stuck
+
+	// Leave asks a member to exit, with code 0, as soon as nothing would be lost with it.
+	Leave
+
+	// End ends the program with the exit code Count. Any process may send it; the hub sends the
+	// first one to all. Home writes Body to its standard error, and each process exits.
+	End
+
+	// Forget tells the hub that no process will name the objects with the IDs in Finished again.
+	Forget
+
+	// Store is a request of home to the run's store, or the answer with the same Count; see
+	// store.go. Answers are outside the one order, and Stuck does not count them.
+	Store
+
+	// Report carries home's Usage, about once a second while that changes.
+	Report
+)
+
+// Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.
+type Needs uint8
+
+// The conditions.
+const (
+	Always     Needs = 1 << iota // met in every state
+	Unowned                      // met by every token that has no writer
+	Unlocked                     // a mutex is not locked
+	CanReceive                   // a channel has a value or is closed
+	CanSend                      // a channel has room or is closed
+
+	// Everything is what a token meets when its writer has died. A Grant that comes too early is
+	// harmless, since the process looks for itself.
+	Everything Needs = 0xff
+)
+
+// Key names a token: the right to use a channel, or a word of memory atomically. A token has one
+// writer or any number of readers. Its first writer is the maker of the object.
+type Key struct{ Object, Offset uint64 }
+
+// makerShift is the number of bits of an ID that count within one process.
+const makerShift = 40
+
+// ID returns the identity of the nth object or goroutine that a process has made.
+func ID(process uint32, n uint64) uint64 { return uint64(process)<<makerShift | n }
+
+// Maker returns the process that made an ID.
+func Maker(id uint64) uint32 { return uint32(id >> makerShift) }
+
+// Release gives a token back. A writer may do so unasked.
+type Release struct {
+	Key      Key
+	KeepRead bool  // a writer stays a reader
+	Meets    Needs // from a writer: what the token meets until its next writer releases it
+}
+
+// Goroutine describes a goroutine that the hub keeps track of until it is Finished. If its process
+// dies, the hub sends it to home, unless it is Seen or Pinned: then the program ends.
+type Goroutine struct {
+	ID     uint64
+	To     uint32 // the process to run in; if that is gone, it counts as having died there
+	Pinned bool   // it can run nowhere else
+	Name   string // function, file and line
+	Body   []byte
+}
+
+// Message is one message in either direction. Fields that its Kind does not mention are zero.
+type Message struct {
+	Kind    Kind
+	Process uint32
+	Count   uint64
+	Key     Key
+	Write   bool
+	Needs   Needs
+	Body    []byte
+
+	// Seen lists, by ID and Name, goroutines of the sender that have had an effect, so that they
+	// cannot start again. The hub need not have heard of them before.
+	Seen     []Goroutine
+	Starts   []Goroutine
+	Finished []uint64 // IDs; the hub ignores those that it does not know
+	Releases []Release
+}

@@ -1,0 +1,52 @@
+// Package woven holds the source of all that runs inside a woven process. Package toolchain adds it
+// to a copy of the user's Go; docs/runtime.md explains how it works.
+//
+// There are three kinds of source:
+//
+//   - _src is laid out like GOROOT/src. It has the files that are added to Go's compiler, runtime and
+//     library, and package member. They compile only within the woven GOROOT.
+//   - The other folders are ordinary pure packages with unit tests. They are copied to
+//     GOROOT/src/internal/distgear, and lie below package sync there.
+//   - _stub has the one file that is added to the runtime of a bundle's plain part.
+//
+// Nothing here imports another part of DistGear.
+package woven
+
+import (
+	"embed"
+	"io/fs"
+	"path"
+	"strings"
+)
+
+//go:embed all:_src
+var added embed.FS
+
+// The files are named one by one, because a pattern would embed the tests too.
+//
+//go:embed protocol/environment.go protocol/frame.go protocol/message.go protocol/store.go protocol/usage.go protocol/values.go
+//go:embed rounds/rounds.go
+var copied embed.FS
+
+//go:embed _stub/stub.go
+var stub string
+
+// Files returns the content of the files that are added to Go, by their paths beneath GOROOT/src.
+func Files() map[string][]byte {
+	files := map[string][]byte{}
+	eachFile(added, func(name string, text []byte) { files[strings.TrimPrefix(name, "_src/")] = text })
+	eachFile(copied, func(name string, text []byte) { files[path.Join("internal/distgear", name)] = text })
+	return files
+}
+
+// Stub returns the file that is added to package runtime in the plain part of a bundle.
+func Stub() string { return stub }
+
+func eachFile(source embed.FS, visit func(name string, text []byte)) {
+	_ = fs.WalkDir(source, ".", func(name string, _ fs.DirEntry, _ error) error {
+		if text, err := source.ReadFile(name); err == nil { // fails for folders only
+			visit(name, text)
+		}
+		return nil
+	})
+}
