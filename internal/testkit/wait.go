@@ -23,6 +23,10 @@ const Patience = time.Minute
 // TTL is the TTL of hubs in every test that does not ask to lose a node.
 const TTL = 30 * time.Second
 
+// ShortTTL is the TTL, or the lease, in a test that waits for the loss of a node or a process. A
+// session with this TTL survives a stall of over a second.
+const ShortTTL = 2 * time.Second
+
 // Eventually polls until holds reports true, and fails the test if that takes longer than Patience.
 // It also works in a synctest bubble.
 func Eventually(t testing.TB, what string, holds func() bool) {
