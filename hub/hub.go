@@ -241,7 +241,7 @@ func (h *Hub) start(ctx context.Context) (err error) {
 	}
 	if cfg.URLs == "" {
 		sc := broker.ServerConfig{Listen: cfg.Listen, Token: cfg.Token, Logger: cfg.Logger, Tier: broker.Memory, Dir: cfg.Dir}
-		sc.TLS, sc.TLSOptional = cfg.TLS, cfg.TLSOptional
+		sc.Network, sc.TLS, sc.TLSOptional = broker.NetworkOf(ctx), cfg.TLS, cfg.TLSOptional
 		if cfg.Rights != "" {
 			file, err := rights.Open(cfg.Rights, h.log)
 			if err != nil {

@@ -86,7 +86,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 	}
 
 	c.dialer = newDialer(servers, cfg.Logger)
-	c.dialer.certs, c.dialer.clientTLS = set, id.hasCertificates
+	c.dialer.network, c.dialer.certs, c.dialer.clientTLS = NetworkOf(ctx), set, id.hasCertificates
 	ping := pingInterval(len(servers))
 	if watchesSilence(servers) {
 		c.dialer.silenceInterval = cmp.Or(cfg.silenceInterval, silenceInterval)

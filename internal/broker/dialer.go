@@ -63,6 +63,7 @@ func payloadLimitError(address string, payload int) error {
 type dialer struct {
 	configured []*url.URL // the user's addresses, shuffled
 	log        *slog.Logger
+	network    Network    // nil means TCP
 	certs      *certs.Set // nil without ConnConfig.TLS
 	clientTLS  bool       // the NATS client encrypts, with the certificates in Credentials
 
@@ -400,7 +401,11 @@ func (c *replayConn) Read(b []byte) (int, error) {
 // is not enough: the system accepts connections even for a stopped process. A websocket server
 // sends nothing until it gets a request, so its connection is returned unchecked.
 func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster string) (_ net.Conn, err error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	dial := new(net.Dialer).DialContext
+	if d.network != nil {
+		dial = d.network.DialContext
+	}
+	conn, err := dial(ctx, "tcp", address)
 	if err != nil || isWebSocket(u) {
 		return conn, err
 	}

@@ -28,6 +28,7 @@
 //	raft.go         its election timers
 //	conn.go         connections: publish and subscribe
 //	dialer.go       parallel dialing and reconnection
+//	network.go      what replaces TCP in tests
 //	silence.go      pings when the server is silent
 //	credentials.go  tokens, JWTs, nkeys and certificates
 //	tls.go          TLS of servers, routes and clients

@@ -45,6 +45,8 @@ type ServerConfig struct {
 	Token  string       // what connections must present; empty means nothing
 	Logger *slog.Logger // nil means slog.Default()
 
+	Network Network // on which it listens; nil means TCP
+
 	TLS         string // a folder of package certs; empty: nothing is encrypted
 	TLSOptional bool   // with TLS: clients, but not routes, may still connect without it
 	Policy      Policy // admits clients without the Token; nil admits none, or all if there is no Token
@@ -76,6 +78,9 @@ type Server struct {
 
 	stopTrimming func() // nil if no log is on disk
 
+	networkAddress string // where it listens on a Network; empty with TCP
+	stopListening  func() // nil with TCP
+
 	// reopening is held by Revive. NATS reads the state of its cluster without a lock, and replaces
 	// it when the store is opened, so Leads and Full must not ask meanwhile.
 	reopening sync.RWMutex
@@ -89,7 +94,7 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		ServerName:            "distgear-" + strconv.FormatInt(time.Now().UnixNano(), 36),
 		NoSigs:                true,
 		NoLog:                 true,
-		DontListen:            cfg.Listen == "",
+		DontListen:            cfg.Listen == "" || cfg.Network != nil,
 		NoSystemAccount:       true,
 		DisableShortFirstPing: true,
 		MaxPayload:            maxServerPayload,
@@ -162,6 +167,9 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 					break
 				}
 			}
+			if cfg.Network != nil && cfg.Listen != "" {
+				srv.networkAddress, srv.stopListening = cfg.Network.Listen(cfg.Listen, ns.InProcessConn)
+			}
 			return srv, nil
 		}
 		select {
@@ -180,6 +188,9 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 
 // URL returns the address for other processes, or "" if the server does not listen.
 func (s *Server) URL() string {
+	if s.networkAddress != "" {
+		return "nats://" + s.networkAddress
+	}
 	if a, ok := s.nats.Addr().(*net.TCPAddr); ok {
 		host := a.IP.String()
 		if a.IP.IsUnspecified() {
@@ -192,6 +203,9 @@ func (s *Server) URL() string {
 
 // Close stops the server and waits until it has stopped.
 func (s *Server) Close() {
+	if s.stopListening != nil {
+		s.stopListening()
+	}
 	if s.admission != nil {
 		s.admission.close()
 	}

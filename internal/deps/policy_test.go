@@ -206,6 +206,8 @@ var policy = []importRule{
 	{path: "internal/testkit/jitter/pause"},
 	// Starts nodes and hubs, and finds leaked goroutines.
 	{path: "geartest", may: ". hub cluster internal/testkit go.uber.org/goleak"},
+	// Starts geartest's clusters with a long TTL, or in a bubble, for which it prepares NATS.
+	{path: "internal/testkit/testcluster", may: ". cluster geartest internal/broker internal/testkit github.com/nats-io/nats-server/v2"},
 	// Feeds a recorded journal to a handler.
 	{path: "geartest/replay", may: ". record internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner internal/runs/durable internal/runs/journal"},
 	// Stands in for ledger and workers, to stop a run at each point.
