@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -118,7 +119,7 @@ func (s *stage) actor(name string) *geartest.Process {
 // waits waits until so many nodes stand in line for the lock, or on its condition.
 func (s *stage) waits(n *distgear.Node, line, waiting int) {
 	s.t.Helper()
-	geartest.Eventually(s.t, 0, fmt.Sprint(line, " in line and ", waiting, " on the condition"), func() bool {
+	testkit.Eventually(s.t, fmt.Sprint(line, " in line and ", waiting, " on the condition"), func() bool {
 		for l, err := range shared.Locks(within(s.t), n, "m") {
 			return err == nil && l.Queued == line && l.Waiting == waiting
 		}

@@ -2,19 +2,20 @@ package hub
 
 import (
 	"context"
-	"runtime"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // Every request is answered when more of them wait than the loop handles in one batch.
 func TestAuthority_AnswersMoreThanABatch(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	h, err := Start(ctx, Config{})
 	if err != nil {
@@ -23,14 +24,12 @@ func TestAuthority_AnswersMoreThanABatch(t *testing.T) {
 	defer h.Close()
 
 	var a *authority
-	for ; a == nil; runtime.Gosched() {
-		if ctx.Err() != nil {
-			t.Fatal("the hub has not become the authority")
-		}
+	testkit.Eventually(t, "the hub is the authority", func() bool {
 		h.mu.Lock()
+		defer h.mu.Unlock()
 		a = h.authority
-		h.mu.Unlock()
-	}
+		return a != nil
+	})
 
 	// Another endpoint collects the requests, so that the loop finds them all waiting.
 	const requests = 2*maxBatch + 1

@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -40,7 +41,7 @@ func TestBackup(t *testing.T) {
 		backUpAndRestore(t, h.URL())
 	})
 	t.Run("three hubs", func(t *testing.T) {
-		backUpAndRestore(t, geartest.StartHubs(t, geartest.Hubs{Role: "hub", TTL: chaosTTL}).URLs())
+		backUpAndRestore(t, geartest.StartHubs(t, geartest.Hubs{Role: "hub", TTL: testkit.TTL}).URLs())
 	})
 }
 
@@ -67,7 +68,7 @@ func backUpAndRestore(t *testing.T, urls string) {
 		}
 	})
 	var before int64
-	geartest.Eventually(t, 0, "the node writes", func() bool {
+	testkit.Eventually(t, "the node writes", func() bool {
 		before, _ = second.Load(within(t))
 		return before > 20
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -22,9 +23,6 @@ var roles = geartest.Roles{"hub": geartest.HubsRole, "load": loadRole, "actor": 
 
 // chaos is how often what is done to hubs is done; make soak says more.
 var chaos = flag.Int("chaos", 1, "how often hubs are killed, frozen and cut in the tests of a bad day")
-
-// chaosTTL gives sessions with the ledger three times as much: more than a take-over takes.
-const chaosTTL = 3 * time.Second
 
 // day is hubs and three processes that use shared objects all the time.
 type day struct {
@@ -46,7 +44,7 @@ func startDay(t *testing.T, what geartest.Hubs, quick bool) *day {
 
 func (d *day) begin(what geartest.Hubs) {
 	d.t.Helper()
-	what.Role, what.TTL = "hub", chaosTTL
+	what.Role, what.TTL = "hub", testkit.TTL
 	d.hubs, d.fence = geartest.StartHubs(d.t, what), filepath.Join(d.t.TempDir(), "fence")
 	if err := os.WriteFile(d.fence, nil, 0o600); err != nil {
 		d.t.Fatal(err)
@@ -55,7 +53,7 @@ func (d *day) begin(what geartest.Hubs) {
 
 func (d *day) load(a loadArgs) {
 	d.t.Helper()
-	a.TTL, a.Fence, a.Nodes = chaosTTL, d.fence, 3
+	a.TTL, a.Fence, a.Nodes = testkit.TTL, d.fence, 3
 	args, err := json.Marshal(a)
 	if err != nil {
 		d.t.Fatal(err)
@@ -92,7 +90,7 @@ func (d *day) more(n int) (least, most time.Duration) {
 	least = time.Hour
 	for _, p := range d.loads {
 		was, _ := d.gap(p)
-		geartest.Eventually(d.t, 0, "each process is served", func() bool { now, _ := d.gap(p); return now >= was+n })
+		testkit.Eventually(d.t, "each process is served", func() bool { now, _ := d.gap(p); return now >= was+n })
 		_, gap := d.gap(p)
 		least, most = min(least, gap), max(most, gap)
 	}
@@ -139,7 +137,7 @@ func (d *day) judge(check func(n *distgear.Node, all []tally)) {
 		}
 		all = append(all, s)
 	}
-	n, err := distgear.Join(within(t), distgear.Config{Name: "judge", Hub: d.hubs.URLs(), TTL: chaosTTL, Logger: quiet()})
+	n, err := distgear.Join(within(t), distgear.Config{Name: "judge", Hub: d.hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -272,7 +270,7 @@ func (d *day) tokens() {
 func (d *day) sees(n int) {
 	d.t.Helper()
 	for _, p := range d.loads {
-		geartest.Eventually(d.t, 0, fmt.Sprint("each process knows ", n, " nodes"), func() bool {
+		testkit.Eventually(d.t, fmt.Sprint("each process knows ", n, " nodes"), func() bool {
 			p.Say("members")
 			return strings.TrimSpace(p.Line("members")) == fmt.Sprint(n)
 		})

@@ -6,17 +6,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // A log that was changed on disk: the hub does not go on with a part of it as if nothing was, and says which folder it is about.
 func TestLedger_DamagedOnDisk(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir})
-	_, add := counter(t, h.URL(), h.Prefix(), 20*time.Second)
+	_, add := counter(t, h.URL(), h.Prefix(), testkit.TTL)
 	for want := range uint64(100) {
 		if n, err := add(); err != nil || n != want+1 {
 			t.Fatal(n, err)
@@ -36,7 +37,7 @@ func TestLedger_DamagedOnDisk(t *testing.T) {
 	if err := os.WriteFile(blocks[0], data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h, err = hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: dir, TTL: ttl, Logger: quiet()})
+	h, err = hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: dir, TTL: testkit.TTL, Logger: quiet()})
 	if err == nil {
 		h.Close()
 		t.Fatal("it goes on")

@@ -13,9 +13,9 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -295,14 +295,14 @@ func runAsOlderRelease(t *testing.T, dir, cluster string) {
 
 	h := startHub(t, hub.Config{URLs: server.URL(), Cluster: cluster, Name: "alone"})
 	defer h.Close()
-	poll(t, "the hub writes", h.Writer)
+	testkit.Eventually(t, "the hub writes", h.Writer)
 }
 
 // threeConfigs returns the configurations of the hubs h1, h2 and h3.
 func threeConfigs(t *testing.T, dirs ...string) (all []hub.Config) {
-	addrs := geartest.FreeAddrs(t, 6)
+	addrs := testkit.FreeAddrs(t, 6)
 	for i, dir := range dirs {
-		all = append(all, hub.Config{Name: fmt.Sprint("h", i+1), Listen: addrs[i], Route: addrs[3+i], Peers: addrs[3:], Dir: dir, TTL: longTTL, Logger: quiet()})
+		all = append(all, hub.Config{Name: fmt.Sprint("h", i+1), Listen: addrs[i], Route: addrs[3+i], Peers: addrs[3:], Dir: dir, TTL: testkit.TTL, Logger: quiet()})
 	}
 	return all
 }
@@ -370,7 +370,7 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	// Its own directory lags by now, and an older release has used it.
 	usedByOlderRelease(t, h1.Dir)
 	first := startTogether(t, h1)[0]
-	poll(t, "the copies are compared", func() bool {
+	testkit.Eventually(t, "the copies are compared", func() bool {
 		record, _ := os.ReadFile(filepath.Join(h1.Dir, recordFile))
 		return !strings.Contains(string(record), "uncompared")
 	})
@@ -383,7 +383,7 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	runAsOlderRelease(t, ranAlone, "default")
 	if diverged, err := hub.Start(t.Context(), on(ranAlone)); err == nil {
 		t.Cleanup(diverged.Close)
-		poll(t, "doctor names h1", func() bool { return strings.Contains(directoryFindings(t, others), "h1 has other records") })
+		testkit.Eventually(t, "doctor names h1", func() bool { return strings.Contains(directoryFindings(t, others), "h1 has other records") })
 		if err := diverged.Ready(t.Context()); err == nil {
 			t.Error("a hub with other records is ready")
 		}
@@ -394,7 +394,7 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 
 	// An empty directory is filled, and then stands in for another hub.
 	first = startTogether(t, on(t.TempDir()))[0]
-	poll(t, "h1 is ready", func() bool { return first.Ready(t.Context()) == nil })
+	testkit.Eventually(t, "h1 is ready", func() bool { return first.Ready(t.Context()) == nil })
 	hubs[0].Close()
 	checkSample(t, first.URL())
 
@@ -415,7 +415,7 @@ func TestDirectory_OnlyOneIsLeft(t *testing.T) {
 	configs := threeConfigs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	hubs := startTogether(t, configs...)
 	storeSample(t, hubs[0].URL())
-	poll(t, "h1 is ready", func() bool { return hubs[0].Ready(t.Context()) == nil })
+	testkit.Eventually(t, "h1 is ready", func() bool { return hubs[0].Ready(t.Context()) == nil })
 	for _, h := range hubs {
 		h.Close()
 	}

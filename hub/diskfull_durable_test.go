@@ -15,6 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
@@ -23,8 +24,8 @@ import (
 // and end when there is room, also those that the hub was killed with.
 func TestDiskFull_DurableEvents(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: chaosTTL})
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: chaosTTL, Logger: quiet()})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: testkit.TTL})
+	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,20 +65,20 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 		return err
 	}
 	raise := func() error { return raiseWithin(600 * time.Millisecond) }
-	if err := raiseWithin(patience); err != nil {
+	if err := raiseWithin(testkit.Patience); err != nil {
 		t.Fatal(err)
 	}
 	signalTo(t, hubs, syscall.SIGUSR1)
 	var refused error
-	geartest.Eventually(t, 0, "the disk is full", func() bool { refused = raise(); return refused != nil })
+	testkit.Eventually(t, "the disk is full", func() bool { refused = raise(); return refused != nil })
 	atOnce := func() bool {
 		return errors.Is(refused, distgear.ErrOverloaded) && strings.Contains(refused.Error(), "disk is full")
 	}
 	if !atOnce() && (distgear.OutcomeOf(refused) != distgear.Unknown || !strings.Contains(refused.Error(), "doctor tells why")) {
 		t.Errorf("a raise that nobody confirmed: %v", refused)
 	}
-	geartest.Eventually(t, 0, "runs are refused with the reason", func() bool { refused = raise(); return atOnce() })
-	geartest.Eventually(t, 0, "the doctor says why", func() bool {
+	testkit.Eventually(t, "runs are refused with the reason", func() bool { refused = raise(); return atOnce() })
+	testkit.Eventually(t, "the doctor says why", func() bool {
 		h, err := shared.Doctor(t.Context(), n)
 		return err == nil && slices.ContainsFunc(h.Findings, func(f shared.Finding) bool { return f.Code == "trouble" && strings.Contains(f.Do, "a full disk") })
 	})
@@ -95,7 +96,7 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 	}
 	accepted := len(runs)
 	signalTo(t, hubs, syscall.SIGUSR2)
-	geartest.Eventually(t, 0, "there is room", func() bool { return raise() == nil }) // the one of before, or that it was raised after all
+	testkit.Eventually(t, "there is room", func() bool { return raise() == nil }) // the one of before, or that it was raised after all
 	if now := len(runs); now != accepted+1 {
 		t.Fatalf("%d runs, and before %d", now, accepted)
 	}
@@ -106,7 +107,7 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	for i, f := range runs {
 		if out, err := f.Wait(ctx); err != nil || out != fmt.Sprintf("run-%04d", i) {

@@ -15,13 +15,14 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
 // A disk that is full: who beats keeps its lease, who is silent is not lost and who joins is not admitted before there is room; then they are.
 func TestMembership_DiskFull(t *testing.T) {
 	t.Parallel()
-	const ttl = 2 * time.Second
+	const ttl = testkit.ShortTTL
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: ttl})
 	a := newNode(t, hubs.URLs(), "a")
 	var load atomic.Int64
@@ -52,7 +53,7 @@ func TestMembership_DiskFull(t *testing.T) {
 	go func() { opened <- c.open(within(t)) }()
 	for end := load.Load() + 15; load.Load() < end; { // three times-to-live: five beats in each
 		seen := a.s.View().Members["a"].Load.InFlight
-		geartest.Eventually(t, 0, "a beats, and that is told", func() bool { return a.s.View().Members["a"].Load.InFlight != seen })
+		testkit.Eventually(t, "a beats, and that is told", func() bool { return a.s.View().Members["a"].Load.InFlight != seen })
 		if m := a.s.View().Members["b"]; m.State != members.Alive && m.State != members.Suspect {
 			t.Fatalf("b is %v, and the ledger cannot know", m.State)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -29,11 +30,11 @@ func TestDiskFull_ReadsAndRefusals(t *testing.T) {
 
 func readWhileFull(t *testing.T, role string) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: role, Count: 1, Disk: true, TTL: chaosTTL})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: role, Count: 1, Disk: true, TTL: testkit.TTL})
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	join := func(name cluster.NodeName) *distgear.Node {
-		n, err := distgear.Join(ctx, distgear.Config{Name: name, Hub: hubs.URLs(), TTL: chaosTTL, Logger: quiet()})
+		n, err := distgear.Join(ctx, distgear.Config{Name: name, Hub: hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +66,7 @@ func readWhileFull(t *testing.T, role string) {
 	full := func(err error) bool {
 		return errors.Is(err, distgear.ErrOverloaded) && strings.Contains(err.Error(), "disk is full")
 	}
-	geartest.Eventually(t, 0, "changes are refused", func() bool {
+	testkit.Eventually(t, "changes are refused", func() bool {
 		within, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		defer cancel()
 		tried++
@@ -123,7 +124,7 @@ func readWhileFull(t *testing.T, role string) {
 	if err := errors.Join(<-done, work.Wait(ctx)); err != nil {
 		t.Errorf("the work that ended meanwhile: %v", err)
 	}
-	geartest.Eventually(t, 0, "changes are accepted", func() bool { return m.Store(ctx, "other", "later") == nil })
+	testkit.Eventually(t, "changes are accepted", func() bool { return m.Store(ctx, "other", "later") == nil })
 	if v, _, err := m.Load(ctx, "k"); v != "v" || err != nil {
 		t.Errorf("after that: %q, %v", v, err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -43,8 +44,8 @@ func smallRole(ctx context.Context, args []string) error {
 // A disk that is full: nothing is acknowledged, the hub says why, what was acknowledged is there, and all goes on when there is room.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: chaosTTL})
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: chaosTTL, Logger: quiet()})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: testkit.TTL})
+	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func TestDiskFull(t *testing.T) {
 	}
 	signalTo(t, hubs, syscall.SIGUSR1)
 	stored := 0
-	geartest.Eventually(t, 0, "the hub says that its disk is full", func() bool {
+	testkit.Eventually(t, "the hub says that its disk is full", func() bool {
 		if !store(stored + 1) { // a store may also time out while there is room
 			return strings.Contains(hubs.Process(0).Output(), "is the disk full?")
 		}
@@ -76,10 +77,10 @@ func TestDiskFull(t *testing.T) {
 		t.Errorf("%d values of 10 kB were acknowledged, there is room for 30", stored)
 	}
 	signalTo(t, hubs, syscall.SIGUSR2)
-	geartest.Eventually(t, 0, "it goes on", func() bool { return store(-1) })
+	testkit.Eventually(t, "it goes on", func() bool { return store(-1) })
 	select {
 	case <-lease.Lost():
-		t.Error("a session of 9 s was lost by the second that the disk was full")
+		t.Error("the session was lost while the disk was full")
 	default:
 	}
 	check := func(when string) {
@@ -107,8 +108,8 @@ func signalTo(t *testing.T, hubs *geartest.HubProcesses, s syscall.Signal) {
 // Of three hubs one has a full disk: the others go on, and when there is room that one is whole again without a restart.
 func TestDiskFull_OneOfThree(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 3, Disk: true, TTL: chaosTTL})
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: chaosTTL, Logger: quiet()})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 3, Disk: true, TTL: testkit.TTL})
+	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +128,7 @@ func TestDiskFull_OneOfThree(t *testing.T) {
 	if err := syscall.Kill(hubs.Process(1).Pid(), syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, 0, "one says that its disk is full", func() bool {
+	testkit.Eventually(t, "one says that its disk is full", func() bool {
 		store()
 		return strings.Contains(hubs.Process(1).Output(), "is the disk full?")
 	})

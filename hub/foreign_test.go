@@ -5,42 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
-
-	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 )
-
-// foreignNATS is a server as others run it.
-func foreignNATS(t *testing.T, config string) (addr string) {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "nats.conf")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	opts, err := server.ProcessConfigFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts.Host, opts.Port, opts.NoSigs, opts.NoLog = "127.0.0.1", server.RANDOM_PORT, true, true
-	s, err := server.NewServer(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(patience) {
-		t.Fatal("the server does not start")
-	}
-	return s.Addr().String()
-}
 
 // notes is a log that a test reads.
 type notes struct {
@@ -63,6 +36,7 @@ func (n *notes) String() string {
 // A user whose permissions are those that the message of a refusal asks for can do all that a hub does; where one
 // lacks the hub does not start, and names the subject. Nothing that is said has the password in it.
 func TestForeignNATS_Permissions(t *testing.T) {
+	t.Parallel()
 	const all, inbox = `"dg.>", "$JS.API.>", "$JS.ACK.>", "$JS.FC.>", "$O.>"`, `"dg.>", "_INBOX.>"`
 	for _, c := range []struct{ publish, subscribe, want string }{
 		{all, inbox, ""},
@@ -72,11 +46,10 @@ func TestForeignNATS_Permissions(t *testing.T) {
 		{`"$JS.API.>"`, inbox, `Publish to "dg.`},
 	} {
 		t.Run(c.want, func(t *testing.T) {
-			addr := foreignNATS(t, fmt.Sprintf(`jetstream { store_dir: %q }, authorization { users: [ { user: u, password: hush, permissions: { publish: [ %s ], subscribe: [ %s ] } } ] }`,
+			s := testnats.Start(t, fmt.Sprintf(`jetstream { store_dir: %q }, authorization { users: [ { user: u, password: hush, permissions: { publish: [ %s ], subscribe: [ %s ] } } ] }`,
 				t.TempDir(), c.publish, c.subscribe))
 			said := &notes{}
-			began := time.Now()
-			h, err := hub.Start(within(t), hub.Config{URLs: "nats://u:hush@" + addr, TTL: ttl, Logger: slog.New(slog.NewTextHandler(said, nil))})
+			h, err := hub.Start(within(t), hub.Config{URLs: "nats://u:hush@" + s.Addr().String(), TTL: testkit.TTL, Logger: slog.New(slog.NewTextHandler(said, nil))})
 			if err == nil {
 				defer h.Close()
 			}
@@ -84,12 +57,12 @@ func TestForeignNATS_Permissions(t *testing.T) {
 			case c.want == "" && err != nil:
 				t.Fatal(err)
 			case c.want == "":
-				_, add := counter(t, h.URL(), h.Prefix(), patience)
+				_, add := counter(t, h.URL(), h.Prefix(), testkit.TTL)
 				if n, err := add(); err != nil || n != 1 {
 					t.Error(n, err)
 				}
 			case !errors.Is(err, broker.ErrDenied) || !strings.Contains(err.Error(), c.want):
-				t.Errorf("after %v: %v, want %q", time.Since(began), err, c.want)
+				t.Errorf("%v, want %q", err, c.want)
 			}
 			if text := fmt.Sprint(err, said); strings.Contains(text, "hush") {
 				t.Errorf("the password is told: %s", text)

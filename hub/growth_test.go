@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // crowd is a cluster that is too large for each node to hear of each other one's load and leave.
@@ -71,7 +72,7 @@ func (n *node) countMembers(is func(members.Load) bool) (count int) {
 // In a large cluster a node gets only the loads that it needs, and acknowledges no leave.
 func TestGrowth_LoadsAndLeaves(t *testing.T) {
 	t.Parallel()
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: 5 * time.Second})
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: 5 * time.Second}) // loads travel with beats
 	c := joinCrowd(t, h.URL())
 	idle, placer, lister := c.nodes[0], c.nodes[1], c.nodes[2]
 	busy := func(l members.Load) bool { return l.InFlight == 7 }
@@ -79,12 +80,12 @@ func TestGrowth_LoadsAndLeaves(t *testing.T) {
 
 	for _, n := range []*node{idle, placer} { // so that no beat is under way that was sent in a small cluster
 		received := n.end.Counters.MessagesReceived.Load()
-		poll(t, "answer to a beat", func() bool { return n.end.Counters.MessagesReceived.Load() > received })
+		testkit.Eventually(t, "answer to a beat", func() bool { return n.end.Counters.MessagesReceived.Load() > received })
 	}
 	c.load.Store(7)
 	placer.s.NotePlacement()
-	poll(t, "commands in flight at the node that places work", func() bool { return placer.countMembers(busy) == crowdSize })
-	poll(t, "loads at the node that lists members", func() bool {
+	testkit.Eventually(t, "commands in flight at the node that places work", func() bool { return placer.countMembers(busy) == crowdSize })
+	testkit.Eventually(t, "loads at the node that lists members", func() bool {
 		lister.s.RefreshLoads(t.Context())
 		return lister.countMembers(whole) == crowdSize
 	})
@@ -107,7 +108,7 @@ func TestGrowth_LoadsAndLeaves(t *testing.T) {
 func TestGrowth_FewNodesSendTheirView(t *testing.T) {
 	t.Parallel()
 	s := startNATS(t)
-	cfg := hub.Config{URLs: s.URL(), TTL: 10 * time.Second}
+	cfg := hub.Config{URLs: s.URL()}
 	h := startHub(t, cfg)
 	c := joinCrowd(t, s.URL())
 
@@ -120,7 +121,7 @@ func TestGrowth_FewNodesSendTheirView(t *testing.T) {
 
 	witnesses := 0
 	for _, n := range c.nodes {
-		poll(t, "view of the new hub", func() bool { return n.s.View().Hub != old })
+		testkit.Eventually(t, "view of the new hub", func() bool { return n.s.View().Hub != old })
 		if n.end.Counters.BytesSent.Load()-sent[n] > 150*crowdSize {
 			witnesses++
 		}
@@ -132,7 +133,8 @@ func TestGrowth_FewNodesSendTheirView(t *testing.T) {
 
 // Nodes of the first release get changes and loads as JSON, without asking.
 func TestBroadcast_ForTheFirstRelease(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: steadyTTL}) // loads travel with beats
 	var changed, loaded atomic.Bool
 	_, err := newNode(t, h.URL(), "old").conn.Subscribe(membership.ViewSubject(h.Prefix()), func(data []byte) {
 		var b membership.Broadcast
@@ -146,5 +148,5 @@ func TestBroadcast_ForTheFirstRelease(t *testing.T) {
 	}
 
 	join(t, h.URL(), "a")
-	poll(t, "change and load", func() bool { return changed.Load() && loaded.Load() })
+	testkit.Eventually(t, "change and load", func() bool { return changed.Load() && loaded.Load() })
 }

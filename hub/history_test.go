@@ -11,8 +11,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/blackboard"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -26,7 +26,7 @@ type restorable struct {
 
 // newRestorable starts a hub; with an empty dir, in memory.
 func newRestorable(t *testing.T, dir string) *restorable {
-	r := &restorable{t: t, cfg: hub.Config{Listen: geartest.FreeAddrs(t, 1)[0], Dir: dir}}
+	r := &restorable{t: t, cfg: hub.Config{Listen: testkit.FreeAddrs(t, 1)[0], Dir: dir}}
 	r.hub = startHub(t, r.cfg)
 	return r
 }
@@ -80,13 +80,13 @@ func TestHistory_RestoreEndsSessions(t *testing.T) {
 		t.Errorf("the fencing token %d follows %d", second.Token(), lease.Token())
 	}
 
-	await(t, lease.Lost())
-	await(t, kept.Lost())
-	poll(t, "new value at the old node", func() bool { v, _, err := accounts.Load(ctx, "ann"); return v == 7 && err == nil })
+	testkit.Receive(t, "the loss of the later lock", lease.Lost())
+	testkit.Receive(t, "the loss of the lock in the copy", kept.Lost())
+	testkit.Eventually(t, "new value at the old node", func() bool { v, _, err := accounts.Load(ctx, "ann"); return v == 7 && err == nil })
 	succeed(t, accounts.Store(ctx, "bob", 2))
 
 	// The old node's view goes back to the hub's, too.
-	poll(t, "new node in the old node's view", func() bool {
+	testkit.Eventually(t, "new node in the old node's view", func() bool {
 		for m, err := range old.Members(ctx) {
 			if err == nil && m.Name == other.Name() {
 				return true
@@ -179,7 +179,7 @@ func TestHistory_RunIDIsFreeAgain(t *testing.T) {
 		t.Helper()
 		// Once the worker sees a node that has just joined, it follows this hub.
 		late := joinHub(t, r.hub.URL())
-		poll(t, "new node in the worker's view", func() bool {
+		testkit.Eventually(t, "new node in the worker's view", func() bool {
 			for m, err := range worker.Members(ctx) {
 				if err == nil && m.Name == late.Name() {
 					return true

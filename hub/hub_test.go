@@ -25,22 +25,20 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(4)
+	testkit.SetParallel(8)
 	geartest.Main(m, roles)
 }
 
-// patience bounds every wait of a test. It is not how long anything takes.
-const patience = 30 * time.Second
-
-const (
-	ttl     = 400 * time.Millisecond // for tests that wait until a silent node is lost
-	longTTL = 10 * time.Second       // for all others: it outlasts a stall of the machine
-)
+// Hubs have testkit.TTL, unless their test loses a node or waits for its beats.
+//
+// steadyTTL is for such a test if the other nodes must not even become suspect, or must reconnect
+// to a hub meanwhile.
+const steadyTTL = 2 * testkit.ShortTTL
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -51,7 +49,7 @@ func startHub(t testing.TB, cfg hub.Config) *hub.Hub {
 		cfg.Logger = quiet()
 	}
 	if cfg.TTL == 0 {
-		cfg.TTL = longTTL
+		cfg.TTL = testkit.TTL
 	}
 	h, err := hub.Start(within(t), cfg)
 	if err != nil {
@@ -87,13 +85,12 @@ type node struct {
 	lapses, renews atomic.Int32
 	mu             sync.Mutex
 	seen           []members.Member
-	moved          chan struct{} // closed and replaced with each change
 	kinds          []string
 }
 
 func newNode(t testing.TB, url, name string, kinds ...string) *node {
 	t.Helper()
-	n := &node{t: t, name: name, kinds: kinds, moved: make(chan struct{}), pool: runner.New()}
+	n := &node{t: t, name: name, kinds: kinds, pool: runner.New()}
 	var err error
 	n.conn, err = broker.Dial(within(t), broker.ConnConfig{URLs: url, Name: name, Logger: quiet(), OnUp: func() {
 		n.mu.Lock()
@@ -133,19 +130,15 @@ func (n *node) config() membership.Config {
 		Kinds:    func() []string { n.mu.Lock(); defer n.mu.Unlock(); return n.kinds },
 		Load:     func() members.Load { return members.Load{InFlight: len(n.name)} },
 		OnChange: func(m *members.Member) { n.change(*m) },
-		OnLapse:  func() { n.lapses.Add(1); n.change(members.Member{}) },
-		OnRenew:  func() { n.renews.Add(1); n.change(members.Member{}) },
+		OnLapse:  func() { n.lapses.Add(1) },
+		OnRenew:  func() { n.renews.Add(1) },
 	}
 }
 
 func (n *node) change(m members.Member) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if m.Life != 0 {
-		n.seen = append(n.seen, m)
-	}
-	close(n.moved)
-	n.moved = make(chan struct{})
+	n.seen = append(n.seen, m)
 }
 
 func (n *node) open(ctx context.Context) error {
@@ -177,23 +170,18 @@ func join(t testing.TB, url, name string, kinds ...string) *node {
 	return n
 }
 
-// until waits for a condition that changes with what the node is told.
-func (n *node) until(what string, ok func() bool) {
+// until waits for a condition, and describes the node's view if it waits in vain.
+func (n *node) until(what string, holds func() bool) {
 	n.t.Helper()
-	deadline := time.After(patience)
-	for {
-		n.mu.Lock()
-		moved := n.moved
-		n.mu.Unlock()
-		if ok() {
-			return
+	held := false
+	defer func() {
+		if !held {
+			n.t.Logf("%s has the view %v, and has seen %q", n.name, n.s.View().Members, n.sequence())
 		}
-		select {
-		case <-moved:
-		case <-deadline:
-			n.t.Fatalf("%s: no %s; view %v, seen %v", n.name, what, n.s.View().Members, n.seen)
-		}
-	}
+	}()
+
+	testkit.Eventually(n.t, n.name+": "+what, holds)
+	held = true
 }
 
 // sees waits until the node sees a member in a state.
@@ -205,17 +193,6 @@ func (n *node) sees(name string, state members.State) *members.Member {
 		return m != nil && m.State == state
 	})
 	return m
-}
-
-// poll waits for what nobody signals.
-func poll(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !ok(); {
-		if time.Now().After(end) {
-			t.Fatalf("no %s", what)
-		}
-		<-time.After(time.Millisecond)
-	}
 }
 
 func (n *node) history(name string) (states []members.State) {
@@ -230,7 +207,9 @@ func (n *node) history(name string) (states []members.State) {
 }
 
 func TestJoinSeeLeave(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	began := time.Now()
 	a := join(t, h.URL(), "a", "deploy")
 	b := join(t, h.URL(), "b", "deploy", "build")
 	m := a.sees("b", members.Alive)
@@ -240,11 +219,13 @@ func TestJoinSeeLeave(t *testing.T) {
 	if got := a.s.View().Handling("deploy"); len(got) != 2 || got[0].Name != "a" || got[1].Name != "b" {
 		t.Errorf("deploy is handled by %v", got)
 	}
-	if !a.s.Valid(time.Now()) || a.s.Valid(time.Now().Add(patience)) {
+	if !a.s.Valid(time.Now()) || a.s.Valid(time.Now().Add(testkit.TTL)) {
 		t.Error("a fresh lease is valid for less than a time-to-live")
 	}
+
+	// The estimate errs by half a round trip at most, and every round trip so far lies within this test.
 	now := time.Now()
-	if d := now.Sub(a.s.HubTime(now)).Abs(); d > 50*time.Millisecond {
+	if d := now.Sub(a.s.HubTime(now)).Abs(); d > now.Sub(began)/2 {
 		t.Errorf("the hub's time is off by %v on one machine", d)
 	}
 	b.mu.Lock()
@@ -254,7 +235,7 @@ func TestJoinSeeLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.until("test on b", func() bool { return len(a.s.View().Handling("test")) == 1 })
-	poll(t, "load of b at a", func() bool { return a.s.View().Members["b"].Load.InFlight == 1 })
+	testkit.Eventually(t, "load of b at a", func() bool { return a.s.View().Members["b"].Load.InFlight == 1 })
 	if err := b.s.Leave(within(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -280,7 +261,8 @@ func TestJoinSeeLeave(t *testing.T) {
 }
 
 func TestCrash_IsLost(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: testkit.ShortTTL})
 	a := join(t, h.URL(), "a")
 	b := join(t, h.URL(), "b")
 	a.sees("b", members.Alive)
@@ -298,7 +280,8 @@ func TestCrash_IsLost(t *testing.T) {
 }
 
 func TestCrash_RestartAtOnceWaitsForTheName(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: testkit.ShortTTL})
 	a := join(t, h.URL(), "a")
 	b := join(t, h.URL(), "b")
 	a.sees("b", members.Alive)
@@ -310,7 +293,8 @@ func TestCrash_RestartAtOnceWaitsForTheName(t *testing.T) {
 }
 
 func TestName_TakenIsRefused(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: steadyTTL}) // the refusal waits for a beat of the name's owner
 	join(t, h.URL(), "a")
 	n := newNode(t, h.URL(), "a")
 	err := n.open(within(t))
@@ -325,6 +309,7 @@ func TestName_TakenIsRefused(t *testing.T) {
 }
 
 func TestOpen_ObeysItsContext(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
 	n := newNode(t, s.URL(), "a")
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
@@ -335,6 +320,7 @@ func TestOpen_ObeysItsContext(t *testing.T) {
 }
 
 func TestOpen_BeforeTheHub(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
 	n := newNode(t, s.URL(), "a")
 	opened := make(chan error, 1)
@@ -346,7 +332,8 @@ func TestOpen_BeforeTheHub(t *testing.T) {
 }
 
 func TestInit_RunsOnAHandlerAndMayRefuse(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	a := newNode(t, h.URL(), "a", members.KindJoin)
 	var b *node
 	a.serve = func(in *transport.Inbound) {
@@ -393,7 +380,8 @@ func TestInit_RunsOnAHandlerAndMayRefuse(t *testing.T) {
 }
 
 func TestInit_NextHandlerWhenOneIsLost(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: steadyTTL}) // a suspect handler would be passed over
 	began := make(chan *node, 4)
 	var handlers []*node
 	for _, name := range []string{"h", "hh"} { // the second carries more load
@@ -417,7 +405,7 @@ func TestInit_NextHandlerWhenOneIsLost(t *testing.T) {
 	opened := make(chan error, 1)
 	x := newNode(t, h.URL(), "x")
 	go func() { opened <- x.open(within(t)) }()
-	first := <-began
+	first := testkit.Receive(t, "the init event", began)
 	if first != handlers[0] {
 		t.Fatalf("the first handler is %s", first.name)
 	}
@@ -425,14 +413,15 @@ func TestInit_NextHandlerWhenOneIsLost(t *testing.T) {
 	if err := <-opened; err != nil {
 		t.Fatal(err)
 	}
-	if second := <-began; second != handlers[1] {
+	if second := testkit.Receive(t, "the second init event", began); second != handlers[1] {
 		t.Fatalf("the second handler is %s", second.name)
 	}
 	first.end.CancelRunning(func(*transport.Inbound) bool { return true })
 }
 
 func TestLoss_IsToldToAHandler(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: ttl})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: testkit.ShortTTL})
 	told := make(chan string, 8)
 	var failed atomic.Bool
 	for _, name := range []string{"a", "aa"} {
@@ -451,12 +440,7 @@ func TestLoss_IsToldToAHandler(t *testing.T) {
 	}
 	b := join(t, h.URL(), "b")
 	b.crash()
-	select {
-	case s := <-told:
-		if !strings.HasPrefix(s, "node.lostj{") || !strings.Contains(s, `"state":"lost"`) {
-			t.Error(s)
-		}
-	case <-time.After(patience):
-		t.Fatal("nobody was told")
+	if s := testkit.Receive(t, "the loss event", told); !strings.HasPrefix(s, "node.lostj{") || !strings.Contains(s, `"state":"lost"`) {
+		t.Error(s)
 	}
 }

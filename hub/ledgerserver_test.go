@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // counter is a node's handle for a counter of the hub's ledger.
@@ -33,16 +33,17 @@ func counter(t *testing.T, url, prefix string, ttl time.Duration) (*ledger.Clien
 }
 
 func TestLedger_OnDiskSurvivesTheHub(t *testing.T) {
-	dir, addr := t.TempDir(), geartest.FreeAddrs(t, 1)[0]
+	t.Parallel()
+	dir, addr := t.TempDir(), testkit.FreeAddrs(t, 1)[0]
 	h := startHub(t, hub.Config{Listen: addr, Dir: dir})
-	c, add := counter(t, h.URL(), h.Prefix(), 20*time.Second)
+	c, add := counter(t, h.URL(), h.Prefix(), testkit.TTL)
 	for want := range uint64(100) {
 		if n, err := add(); err != nil || n != want+1 {
 			t.Fatal(n, err)
 		}
 	}
 	session, _ := c.Session()
-	if _, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: dir, TTL: time.Second, Logger: quiet()}); err == nil {
+	if _, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: dir, Logger: quiet()}); err == nil {
 		t.Fatal("two hubs keep their ledgers in one directory")
 	}
 	h.Close()
@@ -56,9 +57,10 @@ func TestLedger_OnDiskSurvivesTheHub(t *testing.T) {
 }
 
 func TestLedger_InMemoryEndsWithTheHub(t *testing.T) {
-	addr := geartest.FreeAddrs(t, 1)[0]
+	t.Parallel()
+	addr := testkit.FreeAddrs(t, 1)[0]
 	h := startHub(t, hub.Config{Listen: addr})
-	c, add := counter(t, h.URL(), h.Prefix(), 20*time.Second)
+	c, add := counter(t, h.URL(), h.Prefix(), testkit.TTL)
 	if n, err := add(); err != nil || n != 1 {
 		t.Fatal(n, err)
 	}
@@ -79,17 +81,19 @@ func TestLedger_InMemoryEndsWithTheHub(t *testing.T) {
 
 func TestLedger_ASessionRenewsByItself(t *testing.T) {
 	t.Parallel()
-	const lease = 4 * time.Second // outlasts a stall of the process
+	const lease = 2 * testkit.ShortTTL
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	c, add := counter(t, h.URL(), h.Prefix(), lease)
 	if _, err := add(); err != nil {
 		t.Fatal(err)
 	}
 	before, _ := c.Session()
-	for end := time.Now().Add(lease * 5 / 4); time.Now().Before(end); { // it renews by itself while nothing is done
+	end := time.Now().Add(lease * 5 / 4)
+	testkit.Eventually(t, "the idle session has outlived its first lease", func() bool {
+		outlived := time.Now().After(end)
 		if !c.LeaseValid(before) {
 			t.Fatal("it lapsed while the hub was there")
 		}
-		<-time.After(50 * time.Millisecond)
-	}
+		return outlived
+	})
 }

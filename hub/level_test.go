@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -22,7 +22,7 @@ import (
 // twoOfThree starts two hubs of three, and returns the configuration of the third. Until stopServer
 // is called, a bare server has its place, since it takes three to create the log.
 func twoOfThree(t *testing.T) (urls string, third hub.Config, stopServer func()) {
-	routes := geartest.FreeAddrs(t, 3)
+	routes := testkit.FreeAddrs(t, 3)
 	server, err := broker.StartServer(broker.ServerConfig{
 		Listen: "127.0.0.1:0", Tier: broker.Memory, Logger: quiet(),
 		Cluster: &broker.Cluster{Name: "default", Server: "h3", Listen: routes[2], Routes: routes},
@@ -32,7 +32,7 @@ func twoOfThree(t *testing.T) (urls string, third hub.Config, stopServer func())
 	t.Cleanup(stopServer)
 
 	config := func(i int) hub.Config {
-		return hub.Config{Listen: "127.0.0.1:0", Name: fmt.Sprint("h", i+1), Route: routes[i], Peers: routes, TTL: longTTL, Logger: quiet()}
+		return hub.Config{Listen: "127.0.0.1:0", Name: fmt.Sprint("h", i+1), Route: routes[i], Peers: routes, TTL: testkit.TTL, Logger: quiet()}
 	}
 
 	var hubs [2]*hub.Hub
@@ -71,7 +71,7 @@ func beatAsFirstRelease(t *testing.T, urls, name string) (stop func()) {
 
 func awaitLedger(t *testing.T, n *distgear.Node, what string, ok func(shared.LedgerInfo) bool) (health shared.Health) {
 	t.Helper()
-	poll(t, what, func() bool {
+	testkit.Eventually(t, what, func() bool {
 		var err error
 		health, err = shared.Doctor(t.Context(), n)
 		return err == nil && ok(health.Ledger)

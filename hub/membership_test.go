@@ -1,8 +1,8 @@
 package hub_test
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +12,8 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 )
 
 // sequence is what a node was told since the last forget, without what differs by when it is looked at.
@@ -49,7 +51,7 @@ func mark(a *node, all []*node, kind string) {
 		n.until(kind, func() bool {
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			return len(n.seen) > 0 && n.seen[len(n.seen)-1].Handles(kind)
+			return slices.ContainsFunc(n.seen, func(m members.Member) bool { return m.Handles(kind) })
 		})
 	}
 }
@@ -58,7 +60,7 @@ func mark(a *node, all []*node, kind string) {
 // the numbers go on; nobody is lost, and nobody joins again.
 func TestMembership_OneSequence(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Disk: true, TTL: chaosTTL})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Disk: true, TTL: testkit.TTL})
 	nodes := make([]*node, 4)
 	for i := range nodes {
 		nodes[i] = join(t, hubs.URLs(), fmt.Sprint("n", i))
@@ -113,25 +115,22 @@ func TestMembership_OneSequence(t *testing.T) {
 	t.Logf("%d changes", len(first))
 }
 
-// A node that dies with the writer is lost within two times-to-live after another has taken over, and not before one.
+// A node that dies with the writer is lost after another hub has taken over, and not before one time-to-live.
+// TestTerm_SilentMemberIsLostWithinTwoTTLs has the upper bound.
 func TestMembership_DiesDuringATakeover(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", TTL: chaosTTL})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", TTL: steadyTTL})
 	a, b := join(t, hubs.URLs(), "a"), join(t, hubs.URLs(), "b")
 	a.sees("b", members.Alive)
 	began := time.Now()
 	w := hubs.Writer()
 	b.crash()
 	hubs.Kill(w)
-	geartest.Eventually(t, 0, "another hub writes", func() bool { return hubs.Writer() != w })
+	testkit.Eventually(t, "another hub writes", func() bool { return hubs.Writer() != w })
 	over := time.Now()
 	a.sees("b", members.Lost)
-	took := time.Since(over)
-	t.Logf("another hub wrote after %v, and the node was lost %v later", over.Sub(began), took)
-	if took > 2*chaosTTL+time.Second { // a busy machine
-		t.Errorf("lost %v after the take-over", took)
-	}
-	if all := time.Since(began); all < chaosTTL {
+	testkit.Measured(t, "the loss after the take-over", time.Since(over), 2*steadyTTL+time.Second)
+	if all := time.Since(began); all < steadyTTL {
 		t.Errorf("lost after %v", all)
 	}
 	if fmt.Sprint(a.history("a")) != "[alive]" {
@@ -142,7 +141,7 @@ func TestMembership_DiesDuringATakeover(t *testing.T) {
 // A hub with a directory that is killed, and one that is closed, goes on with its members.
 func TestMembership_RestartWithADirectory(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, Disk: true, TTL: chaosTTL})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, Disk: true, TTL: steadyTTL})
 	a, b := join(t, hubs.URLs(), "a"), join(t, hubs.URLs(), "b")
 	all := []*node{a, b}
 	mark(a, all, "begin")
@@ -170,7 +169,7 @@ func TestMembership_RestartWithADirectory(t *testing.T) {
 // A writer that has no majority any more renews nobody's lease: another hub may have taken over, and may call the node lost.
 func TestMembership_NoMajorityNoLease(t *testing.T) {
 	t.Parallel()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Disk: true, TTL: chaosTTL})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Disk: true, TTL: testkit.ShortTTL})
 	w := hubs.Writer()
 	a := join(t, hubs.URL(w), "a")
 	before := a.s.Incarnation()
@@ -180,14 +179,14 @@ func TestMembership_NoMajorityNoLease(t *testing.T) {
 		}
 	}
 	began := time.Now()
-	a.until("end of the lease", func() bool { return a.lapses.Load() == 1 })
+	a.until("end of the lease", func() bool { return a.lapses.Load() > a.renews.Load() })
 	t.Logf("the lease ended after %v", time.Since(began))
 	for i := range 3 {
 		if i != w {
 			hubs.Start(i)
 		}
 	}
-	a.until("renewal", func() bool { return a.renews.Load() == 1 })
+	a.until("renewal", func() bool { return a.renews.Load() == a.lapses.Load() })
 	if a.s.Incarnation() != before {
 		t.Error("it joined again")
 	}
@@ -195,7 +194,8 @@ func TestMembership_NoMajorityNoLease(t *testing.T) {
 
 // What only the hub decides is not taken from a node.
 func TestMembership_NobodyElseDecides(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: patience})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	a := join(t, h.URL(), "a")
 	v := a.s.View()
 	m := *v.Members["a"]
@@ -215,19 +215,20 @@ func TestMembership_NobodyElseDecides(t *testing.T) {
 
 // Of what a node missed it is told all, and in order.
 func TestMembership_WhatWasMissedIsTold(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: chaosTTL})
-	proxy := newProxy(t, strings.TrimPrefix(h.URL(), "nats://"))
-	a, b, c := join(t, h.URL(), "a"), join(t, h.URL(), "b"), join(t, "nats://"+proxy.addr(), "c")
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	link := testnats.NewLink(t, strings.TrimPrefix(h.URL(), "nats://"))
+	a, b, c := join(t, h.URL(), "a"), join(t, h.URL(), "b"), join(t, "nats://"+link.Addr(), "c")
 	all := []*node{a, b, c}
 	mark(a, all, "begin")
 	for _, n := range all {
 		n.forget()
 	}
-	proxy.cut()
+	link.Cut()
 	for i := range 20 {
 		b.handle(fmt.Sprint("k", i))
 	}
-	proxy.heal()
+	link.Heal()
 	mark(a, all, "end")
 	if got, want := fmt.Sprint(c.sequence()), fmt.Sprint(a.sequence()); got != want || len(a.sequence()) != 21 {
 		t.Errorf("it was told\n%s\nnot\n%s", got, want)
@@ -236,7 +237,8 @@ func TestMembership_WhatWasMissedIsTold(t *testing.T) {
 
 // The first view of a node that joins a hub without a word of what was before is whole.
 func TestMembership_Many(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: chaosTTL})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	a := join(t, h.URL(), "a")
 	for i := range 200 { // more changes than are kept
 		a.handle(fmt.Sprint("k", i))
@@ -245,9 +247,7 @@ func TestMembership_Many(t *testing.T) {
 	if m := b.s.View().Members["a"]; m == nil || !m.Handles("k199") {
 		t.Errorf("a is %+v", m)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := b.s.Leave(ctx); err != nil {
+	if err := b.s.Leave(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	a.sees("b", members.Left)

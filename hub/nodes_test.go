@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
-
-// nodeTTL makes sessions with the ledger of 1.5 s.
-const nodeTTL = 500 * time.Millisecond
 
 // L3, L5: a node that is killed with the lock, and one that is frozen with it: the next gets it after the session's time-to-live and not before; whoever
 // thaws is told that it is lost, and has an older token.
@@ -21,7 +19,7 @@ func TestNode_HolderIsGone(t *testing.T) {
 	for _, kill := range []bool{true, false} {
 		t.Run(map[bool]string{true: "killed", false: "frozen"}[kill], func(t *testing.T) {
 			t.Parallel()
-			s := newStage(t, geartest.Hubs{Count: 1, TTL: nodeTTL})
+			s := newStage(t, geartest.Hubs{Count: 1, TTL: testkit.ShortTTL})
 			n := s.watcher()
 			a, b := s.actor("a"), s.actor("b")
 			asked := time.Now() // the hub hears the holder after this
@@ -36,11 +34,10 @@ func TestNode_HolderIsGone(t *testing.T) {
 				a.Pause()
 			}
 			second := token(t, b, "locked")
-			took := time.Since(began)
-			if time.Since(asked) < s.ttl || took > s.ttl+2*time.Second {
-				t.Errorf("the next one got it after %v, the session's time-to-live is %v", took, s.ttl)
+			if waited := time.Since(asked); waited < s.ttl {
+				t.Errorf("the next one got it after %v, the session's time-to-live is %v", waited, s.ttl)
 			}
-			t.Logf("the next one got it after %v", took)
+			testkit.Measured(t, "the hand-over", time.Since(began), s.ttl+2*time.Second)
 			if second <= first {
 				t.Errorf("token %d after %d", second, first)
 			}
@@ -69,7 +66,7 @@ func TestNode_HolderIsGone(t *testing.T) {
 // A node that is killed while it stands in line: it is granted the lock in its turn, and the one behind gets it a time-to-live later at most.
 func TestNode_WaiterIsKilled(t *testing.T) {
 	t.Parallel()
-	s := newStage(t, geartest.Hubs{Count: 1, TTL: nodeTTL})
+	s := newStage(t, geartest.Hubs{Count: 1, TTL: testkit.ShortTTL})
 	n := s.watcher()
 	a, b, c := s.actor("a"), s.actor("b"), s.actor("c")
 	a.Say("lock")
@@ -94,7 +91,7 @@ func TestNode_NotifiedIsGone(t *testing.T) {
 	for _, kill := range []bool{true, false} {
 		t.Run(map[bool]string{true: "killed", false: "frozen"}[kill], func(t *testing.T) {
 			t.Parallel()
-			s := newStage(t, geartest.Hubs{Count: 1, TTL: nodeTTL})
+			s := newStage(t, geartest.Hubs{Count: 1, TTL: testkit.ShortTTL})
 			n := s.watcher()
 			a, b, c := s.actor("a"), s.actor("b"), s.actor("c")
 			for i, p := range []*geartest.Process{a, b} { // in this order
@@ -134,7 +131,7 @@ func TestTakeover_PlacesAreKept(t *testing.T) {
 	for _, freeze := range []bool{false, true} {
 		t.Run(map[bool]string{true: "frozen", false: "killed"}[freeze], func(t *testing.T) {
 			t.Parallel()
-			s := newStage(t, geartest.Hubs{TTL: chaosTTL})
+			s := newStage(t, geartest.Hubs{TTL: testkit.TTL})
 			n := s.watcher()
 			gone := func() (back func()) {
 				w := s.hubs.Writer()
@@ -194,7 +191,7 @@ func TestTakeover_PlacesAreKept(t *testing.T) {
 // With one hub of three nothing is acknowledged, and nothing is lost when another is back.
 func TestTakeover_NoMajority(t *testing.T) {
 	t.Parallel()
-	s := newStage(t, geartest.Hubs{Disk: true, TTL: 2 * chaosTTL})
+	s := newStage(t, geartest.Hubs{Disk: true, TTL: testkit.TTL})
 	n := s.watcher()
 	c := shared.NewCounter(n, "n")
 	if v, err := c.Add(within(t), 1); v != 1 || err != nil {

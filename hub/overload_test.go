@@ -9,13 +9,15 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
 // Waits for tasks and batches that begin while a node has too much unconfirmed are sent when the
 // hub has caught up.
 func TestOverload_WatchesAreSentLater(t *testing.T) {
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, TTL: time.Minute})
+	t.Parallel()
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, TTL: testkit.TTL})
 	n := joinHub(t, hubs.URLs())
 	pool := executor.Config{Durable: true}.New(n, "work")
 	if _, err := executor.Find[int](within(t), pool, "opens the executor"); !errors.Is(err, executor.ErrNoTask) {

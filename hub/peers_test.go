@@ -3,22 +3,22 @@ package hub_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // threeHubs starts three hubs that are one.
 func threeHubs(t *testing.T) []*hub.Hub {
 	t.Helper()
-	return hubsAt(t, geartest.FreeAddrs(t, 3))
+	return hubsAt(t, testkit.FreeAddrs(t, 3))
 }
 
 // hubsAt starts three hubs that are one at these routes.
@@ -29,10 +29,10 @@ func hubsAt(t *testing.T, routes []string) []*hub.Hub {
 	var wg sync.WaitGroup
 	for i := range hubs {
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			hubs[i], errs[i] = hub.Start(ctx, hub.Config{
-				Listen: "127.0.0.1:0", Name: fmt.Sprint("h", i), Route: routes[i], Peers: routes, TTL: time.Second, Logger: quiet(),
+				Listen: "127.0.0.1:0", Name: fmt.Sprint("h", i), Route: routes[i], Peers: routes, TTL: testkit.TTL, Logger: quiet(),
 			})
 		})
 	}
@@ -47,6 +47,7 @@ func hubsAt(t *testing.T, routes []string) []*hub.Hub {
 }
 
 func TestPeers_AnotherHubTakesOver(t *testing.T) {
+	t.Parallel()
 	hubs := threeHubs(t)
 	urls := hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL()
 	conn, err := broker.Dial(t.Context(), broker.ConnConfig{URLs: urls, Logger: quiet()})
@@ -54,7 +55,7 @@ func TestPeers_AnotherHubTakesOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(conn.Close)
-	c := ledger.New(ledger.Config{Conn: conn, Prefix: hubs[0].Prefix(), Name: "n", TTL: 10 * time.Second, Logger: quiet()})
+	c := ledger.New(ledger.Config{Conn: conn, Prefix: hubs[0].Prefix(), Name: "n", TTL: testkit.TTL, Logger: quiet()})
 	t.Cleanup(c.Close)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	add := func() uint64 {
@@ -68,38 +69,36 @@ func TestPeers_AnotherHubTakesOver(t *testing.T) {
 		t.Fatal(got)
 	}
 	session, _ := c.Session()
-	writers := func() (all []*hub.Hub) {
-		for _, h := range hubs {
-			if h.Writer() {
-				all = append(all, h)
-			}
-		}
-		return all
+	awaitOneWriter := func() *hub.Hub {
+		var writers []*hub.Hub
+		testkit.Eventually(t, "exactly one hub writes", func() bool {
+			writers = slices.DeleteFunc(slices.Clone(hubs), func(h *hub.Hub) bool { return !h.Writer() })
+			return len(writers) == 1
+		})
+		return writers[0]
 	}
-	first := writers()
-	if len(first) != 1 {
-		t.Fatalf("%d writers", len(first))
-	}
-	first[0].Close()
+	first := awaitOneWriter()
+	first.Close()
 	if got := add(); got != 2 { // what was acknowledged is there, and no session was lost
 		t.Fatal(got)
 	}
 	if now, ok := c.Session(); !ok || now != session {
 		t.Fatal("the session was lost")
 	}
-	if second := writers(); len(second) != 1 || second[0] == first[0] {
+	if awaitOneWriter() == first {
 		t.Fatal("no other writer")
 	}
 }
 
 func TestForeignNATS_ASecondHubStandsBy(t *testing.T) {
+	t.Parallel()
 	s, err := broker.StartServer(broker.ServerConfig{Listen: "127.0.0.1:0", Tier: broker.Memory, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
 	first := startHub(t, hub.Config{URLs: s.URL()})
-	c, add := counter(t, s.URL(), first.Prefix(), 20*time.Second)
+	c, add := counter(t, s.URL(), first.Prefix(), testkit.TTL)
 	if n, err := add(); err != nil || n != 1 {
 		t.Fatal(n, err)
 	}
@@ -136,7 +135,8 @@ func TestPeers_AFourthIsRefused(t *testing.T) {
 
 // Two hubs of one name: the later one says so, and does not start.
 func TestPeers_ANameIsOneHubs(t *testing.T) {
-	peers := geartest.FreeAddrs(t, 4)
+	t.Parallel()
+	peers := testkit.FreeAddrs(t, 4)
 	hubs := hubsAt(t, peers[1:])
 	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", Name: "h0", Route: peers[0], Peers: []string{peers[0], peers[2], peers[3]}, Logger: quiet()})
 	if err == nil {
@@ -145,7 +145,7 @@ func TestPeers_ANameIsOneHubs(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), `has the name "h0"`) {
 		t.Fatalf("a second h0: %v", err)
 	}
-	_, add := counter(t, hubs[1].URL(), hubs[0].Prefix(), 10*time.Second)
+	_, add := counter(t, hubs[1].URL(), hubs[0].Prefix(), testkit.TTL)
 	if n, err := add(); err != nil || n != 1 {
 		t.Fatal("the three do not go on:", n, err)
 	}

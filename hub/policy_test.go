@@ -11,12 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/certs"
@@ -27,6 +25,7 @@ import (
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/schedule"
@@ -62,7 +61,7 @@ func newSecuredHub(t *testing.T) *securedHub {
 	h := &securedHub{t: t, root: t.TempDir()}
 	h.cfg = hub.Config{
 		Listen: "127.0.0.1:0", Token: "secret", TLS: h.certificate("hub", "127.0.0.1"), Rights: filepath.Join(h.root, "rights.yaml"),
-		TTL: 10 * time.Second, Logger: slog.New(slog.NewTextHandler(h, nil)),
+		TTL: testkit.TTL, Logger: slog.New(slog.NewTextHandler(h, nil)),
 	}
 	h.setRights(allRights)
 	return h
@@ -81,7 +80,7 @@ func (h *securedHub) Write(p []byte) (int, error) {
 
 func (h *securedHub) awaitLog(text string) {
 	h.t.Helper()
-	poll(h.t, "log line with "+text, func() bool {
+	testkit.Eventually(h.t, "log line with "+text, func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		return strings.Contains(h.log.String(), text)
@@ -207,7 +206,7 @@ func TestRights_OnlyTheHubReportsLossesDurably(t *testing.T) {
 // Three hubs admit each other by their certificate. Two confined nodes and a free one work together.
 func TestRights_ThreeHubsAndTheirNodes(t *testing.T) {
 	t.Parallel()
-	h, routes := newSecuredHub(t), geartest.FreeAddrs(t, 3)
+	h, routes := newSecuredHub(t), testkit.FreeAddrs(t, 3)
 	hubs, errs := make([]*hub.Hub, 3), make([]error, 3)
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -233,7 +232,7 @@ func TestRights_ThreeHubsAndTheirNodes(t *testing.T) {
 
 	for i, n := range nodes {
 		for _, to := range nodes {
-			poll(t, "answer", func() bool {
+			testkit.Eventually(t, "answer", func() bool {
 				got, _ := twice.Call(within(t), n, distgear.On(to.Name()), "a")
 				return got == "aa"
 			})
@@ -273,16 +272,17 @@ func TestRights_ChangesApplyToConnections(t *testing.T) {
 	worker := h.dial("w-1", workersToken)
 
 	h.setRights(lastingRights)
-	poll(t, "end of the connection", func() bool { return !worker.Up() })
+	testkit.Eventually(t, "end of the connection", func() bool { return !worker.Up() })
 	h.awaitLog(`msg="ended a connection" room=nats identity=workers`)
 
 	h.setRights(allRights)
-	poll(t, "new connection", worker.Up)
+	testkit.Eventually(t, "new connection", worker.Up)
 }
 
 func TestRights_ChangesApplyToDirectConnections(t *testing.T) {
+	t.Parallel()
 	h := newSecuredHub(t)
-	h.cfg.TTL = 3 * time.Second
+	h.cfg.TTL = steadyTTL // the connection ends with the lease of the node that has lost its right
 	h.start()
 	echo := &distgear.Action[string, string]{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
 	ann, err := h.join("ann", "", "ann", echo)
@@ -291,14 +291,14 @@ func TestRights_ChangesApplyToDirectConnections(t *testing.T) {
 	succeed(t, err)
 
 	connections := &ann.Room().Links.Counters.Direct
-	poll(t, "a direct connection", func() bool {
+	testkit.Eventually(t, "a direct connection", func() bool {
 		for range 50 {
 			_, _ = echo.Call(within(t), worker, distgear.On("ann"), "x")
 		}
 		return connections.Load() == 1
 	})
 	h.setRights(lastingRights)
-	poll(t, "its end", func() bool { return connections.Load() == 0 })
+	testkit.Eventually(t, "its end", func() bool { return connections.Load() == 0 })
 }
 
 func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
@@ -332,7 +332,7 @@ func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 		succeed(t, c.Publish(subject, data), c.Flush(within(t)), own.Publish(toOther, marker))
 		counts := map[string]int{}
 		for counts[string(marker)] < 2 {
-			counts[string(<-seen)]++
+			counts[string(testkit.Receive(t, "the marker", seen))]++
 		}
 		if counts[string(data)] != 1 {
 			t.Errorf("%q to %s was seen %d times", data, subject, counts[string(data)])
@@ -377,7 +377,7 @@ func TestRights_ConfinedReceiverChecksTheSender(t *testing.T) {
 		return own.Publish(own.PairSubject(other.Life()), wire.AppendSend(wire.AppendHeader(nil, life, name), 1, &wire.Command{Kind: kind}))
 	}
 	succeed(t, send(own.Life(), "ann", "another name"), send(other.Life(), "w-1", "another life"), send(own.Life(), "w-1", "its own"))
-	first := <-served
+	first := testkit.Receive(t, "a command", served)
 	endpoint.Close()
 	pool.Close()
 	if first != "its own" || len(served) > 0 {

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
@@ -27,10 +27,10 @@ type programHub struct {
 }
 
 func newProgramHub(t testing.TB, durable bool) *programHub {
-	h := &programHub{cfg: hub.Config{Listen: geartest.FreeAddrs(t, 1)[0], Token: "secret", Dir: t.TempDir(), Logger: quiet()}}
+	h := &programHub{cfg: hub.Config{Listen: testkit.FreeAddrs(t, 1)[0], Token: "secret", Dir: t.TempDir(), TTL: testkit.TTL, Logger: quiet()}}
 	h.start(t)
 	t.Cleanup(func() { h.Close() })
-	h.run = relay.Config{Hub: h.cfg.Listen, Token: "secret", Name: "render", Build: "one", Durable: durable, TTL: time.Minute}
+	h.run = relay.Config{Hub: h.cfg.Listen, Token: "secret", Name: "render", Build: "one", Durable: durable, TTL: 3 * testkit.TTL}
 	return h
 }
 
@@ -77,7 +77,7 @@ func attachPair(t testing.TB, homeConfig, memberConfig relay.Config) (home, memb
 
 func (p relayed) expectResult(t *testing.T, wantCode int, part string, wantErr error) {
 	t.Helper()
-	<-p.Done()
+	testkit.Receive(t, "the end of the relay", p.Done())
 	if code, text := p.Result(); code != wantCode || !strings.Contains(text, part) || !errors.Is(p.Err(), wantErr) {
 		t.Errorf("the result is %d, %q, %v; want %d, %q, %v", code, text, p.Err(), wantCode, part, wantErr)
 	}
@@ -85,9 +85,7 @@ func (p relayed) expectResult(t *testing.T, wantCode int, part string, wantErr e
 
 // exchangeCommits sends commits both ways, and calls disturb at random moments while they travel.
 func exchangeCommits(t *testing.T, home, member relayed, disturbances int, disturb func()) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 
 	const perRound = 100
 	body := func(i int) []byte { return bytes.Repeat([]byte{byte(i), byte(i >> 8), 0}, 1<<(i%17)) }
@@ -120,6 +118,7 @@ func exchangeCommits(t *testing.T, home, member relayed, disturbances int, distu
 }
 
 func TestPrograms_NameIsUsedAgain(t *testing.T) {
+	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		var all []relayed
 		for _, h.run.Build = range []string{"one", "two"} {
@@ -146,16 +145,11 @@ func TestPrograms_NameIsUsedAgain(t *testing.T) {
 
 func awaitNoPrograms(t *testing.T, h *programHub) {
 	t.Helper()
-	for late, tick := time.After(20*time.Second), time.Tick(5*time.Millisecond); h.ProgramsInMemory() > 0; {
-		select {
-		case <-tick:
-		case <-late:
-			t.Fatalf("the hub keeps %d sessions and objects", h.ProgramsInMemory())
-		}
-	}
+	testkit.Eventually(t, "the hub keeps no sessions and objects", func() bool { return h.ProgramsInMemory() == 0 })
 }
 
 func TestPrograms_Refusals(t *testing.T) {
+	t.Parallel()
 	forgetful, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", Token: "secret", Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
@@ -172,7 +166,7 @@ func TestPrograms_Refusals(t *testing.T) {
 			"nothing outlives this hub":            func(c *relay.Config) { c.Hub, c.Durable = forgetful.URL(), true },
 			"token":                                func(c *relay.Config) { c.Token = "wrong" },
 			"the name has 0 bytes":                 func(c *relay.Config) { c.Name = "" },
-			`no hub of the cluster "other"`:        func(c *relay.Config) { c.Cluster, c.ConnectTimeout = "other", time.Second },
+			`no hub of the cluster "other"`:        func(c *relay.Config) { c.Cluster, c.ConnectTimeout = "other", testkit.ShortTTL },
 		} {
 			cfg := h.run
 			change(&cfg)
@@ -187,6 +181,7 @@ func TestPrograms_Refusals(t *testing.T) {
 }
 
 func TestPrograms_MemberWaitsForHome(t *testing.T) {
+	t.Parallel()
 	h := newProgramHub(t, false)
 	early := h.run
 	early.Role = relay.Member
@@ -220,6 +215,7 @@ func TestPrograms_MemberWaitsForHome(t *testing.T) {
 
 // At full length the frame is larger than a session's outbox, and spans a snapshot of the ledger.
 func TestPrograms_LargeFrame(t *testing.T) {
+	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		home, member := attachPair(t, h.run, h.run)
 		body := make([]byte, testkit.Sized(9, 80)<<20)
@@ -236,23 +232,25 @@ func TestPrograms_LargeFrame(t *testing.T) {
 }
 
 func TestPrograms_OnceAndInOrderAcrossReconnects(t *testing.T) {
+	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
-		link := newProxy(t, h.cfg.Listen)
-		h.run.Hub = link.addr()
+		link := testnats.NewLink(t, h.cfg.Listen)
+		h.run.Hub = link.Addr()
 		home, member := attachPair(t, h.run, h.run)
-		exchangeCommits(t, home, member, testkit.Sized(3, 30), func() { link.cut(); link.heal() })
+		exchangeCommits(t, home, member, testkit.Sized(3, 30), func() { link.Cut(); link.Heal() })
 	})
 }
 
 func TestPrograms_CutMemberIsLostAndFenced(t *testing.T) {
+	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
-		link, remote := newProxy(t, h.cfg.Listen), h.run
-		remote.Hub, remote.TTL = link.addr(), 2*time.Second
+		link, remote := testnats.NewLink(t, h.cfg.Listen), h.run
+		remote.Hub, remote.TTL = link.Addr(), testkit.ShortTTL
 		home, member := attachPair(t, h.run, remote)
 		home.Send(protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: 1, To: 2}}})
 		member.Expect(protocol.Start)
 
-		link.cut()
+		link.Cut()
 		member.Send(protocol.Message{Kind: protocol.Commit, Body: []byte("never seen")})
 		member.ExpectEOF()
 		member.expectResult(t, protocol.ExitFatal, "lost contact with the hub", relay.ErrFenced)
@@ -260,15 +258,16 @@ func TestPrograms_CutMemberIsLostAndFenced(t *testing.T) {
 		home.Expect(protocol.Left)
 		home.Expect(protocol.Start)
 
-		link.heal()
+		link.Heal()
 		member.End(1, "never seen")
 		home.Sync()
 	})
 }
 
 func TestPrograms_RunInMemoryEndsWithItsHub(t *testing.T) {
+	t.Parallel()
 	h := newProgramHub(t, false)
-	h.run.TTL = 2 * time.Second
+	h.run.TTL = testkit.ShortTTL
 	home, member := attachPair(t, h.run, h.run)
 	h.Close()
 	h.start(t)
@@ -279,14 +278,16 @@ func TestPrograms_RunInMemoryEndsWithItsHub(t *testing.T) {
 }
 
 func TestPrograms_DurableRunOutlivesRestarts(t *testing.T) {
+	t.Parallel()
 	h := newProgramHub(t, true)
 	home, member := attachPair(t, h.run, h.run)
 	exchangeCommits(t, home, member, testkit.Sized(2, 16), func() { h.Close(); h.start(t) })
 }
 
 func TestPrograms_DurableRunOutlivesATakeOver(t *testing.T) {
+	t.Parallel()
 	hubs := threeHubs(t)
-	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: time.Minute}
+	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: 3 * testkit.TTL}
 	home, member := attachPair(t, run, run)
 	exerciseStore(home, 1, func() {
 		exchangeCommits(t, home, member, 1, func() { hubs[max(slices.IndexFunc(hubs, (*hub.Hub).Writer), 0)].Close() })

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )
@@ -40,7 +40,7 @@ func TestPrograms_HomeSaysWhatItWaitsFor(t *testing.T) {
 func TestPrograms_StartSaysThatNoHubAnswers(t *testing.T) {
 	t.Parallel()
 	wrongPort, wrongCluster := newProgramHub(t, false).run, newProgramHub(t, false).run
-	wrongPort.Hub, wrongCluster.Cluster = geartest.FreeAddrs(t, 1)[0], "other"
+	wrongPort.Hub, wrongCluster.Cluster = testkit.FreeAddrs(t, 1)[0], "other"
 
 	for want, config := range map[string]relay.Config{"no hub answers at": wrongPort, `has no hub of the cluster "other"`: wrongCluster} {
 		ctx, cancel := context.WithCancelCause(t.Context())

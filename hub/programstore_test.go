@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
@@ -16,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 	"github.com/distgear/distgear/shared"
@@ -42,6 +42,7 @@ func exerciseStore(home relayed, disturbances int, disturb func()) {
 }
 
 func TestProgramStore_EndsWithItsRun(t *testing.T) {
+	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		first := attachHome(t, h.run)
 		exerciseStore(first, 1, first.Sync)
@@ -62,9 +63,9 @@ func TestProgramStore_EndsWithItsRun(t *testing.T) {
 func TestProgramStore_OutlivesReconnects(t *testing.T) {
 	t.Parallel()
 	h := newProgramHub(t, false)
-	link := newProxy(t, h.cfg.Listen)
-	h.run.Hub = link.addr()
-	exerciseStore(attachHome(t, h.run), testkit.Sized(1, 3), func() { link.cut(); link.heal() })
+	link := testnats.NewLink(t, h.cfg.Listen)
+	h.run.Hub = link.Addr()
+	exerciseStore(attachHome(t, h.run), testkit.Sized(1, 3), func() { link.Cut(); link.Heal() })
 }
 
 // At full length the restart follows enough writes for a snapshot of the ledger.
@@ -118,18 +119,14 @@ func TestPrograms_AreListedWithTheirUsage(t *testing.T) {
 
 		usage := protocol.Usage{Evicted: 7}
 		var listed shared.ObjectInfo
-		for late, tick := time.After(time.Minute), time.Tick(50*time.Millisecond); listed.Program == nil || listed.Program.FaultsPerSecond == 0; {
+		testkit.Eventually(t, "the listing has a rate of faults", func() bool {
 			usage.Faults++
 			home.Send(protocol.Message{Kind: protocol.Report, Body: usage.Append(nil)})
 			for listed, err = range shared.Objects(t.Context(), node, "distgear.program/render") {
 				break
 			}
-			select {
-			case <-tick:
-			case <-late:
-				t.Fatalf("listed %+v, %v", listed, err)
-			}
-		}
+			return err == nil && listed.Program != nil && listed.Program.FaultsPerSecond > 0
+		})
 		if listed.Program.Evicted != 7 || listed.OnDisk < 1<<20 || listed.Entries != 1 {
 			t.Errorf("listed %+v with %+v", listed, listed.Program)
 		}

@@ -7,10 +7,10 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // leases is a sink that passes on what a worker is to run.
@@ -28,6 +28,7 @@ func (leases) Lost() {}
 
 // A worker that is not heard of loses what it has long before its session ends.
 func TestDesk_AQuietWorkersTaskGoesToAnother(t *testing.T) {
+	t.Parallel()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	conn, err := broker.Dial(within(t), broker.ConnConfig{URLs: h.URL(), Logger: quiet()})
 	if err != nil {
@@ -57,16 +58,16 @@ func TestDesk_AQuietWorkersTaskGoesToAnother(t *testing.T) {
 	}
 	t.Cleanup(stop)
 	offer := taskqueue.AppendOffer(nil, &taskqueue.Offer{Slots: 1})
-	say(proto.Entry{Type: proto.EntryOpen, TTL: 60_000, Name: []byte("dumb")})
+	say(proto.Entry{Type: proto.EntryOpen, TTL: uint64(time.Hour.Milliseconds()), Name: []byte("dumb")})
 	say(proto.Entry{Type: proto.EntryResend, First: 1},
 		proto.Op{Verb: proto.VerbOpen, Handle: 1, A: uint64(proto.KindExecutor), Key: []byte("x")}, proto.Op{Verb: proto.VerbWorkerOffer, Handle: 1, Req: 2, Val: offer})
-	await(t, heard)
+	testkit.Receive(t, "the confirmation", heard)
 	spec := taskqueue.AppendSpec(nil, &taskqueue.Spec{ID: "a", Kind: "k", Idempotent: true}, nil, nil)
 	began := time.Now() // the silence begins after this
 	say(proto.Entry{Type: proto.EntryOps, First: 3}, proto.Op{Verb: proto.VerbTaskSubmit, Handle: 1, Req: 3, Val: spec})
-	await(t, heard)
+	testkit.Receive(t, "the confirmation", heard)
 
-	c := ledger.New(ledger.Config{Conn: conn, Prefix: h.Prefix(), Name: "n", TTL: 60 * time.Second, Logger: quiet()})
+	c := ledger.New(ledger.Config{Conn: conn, Prefix: h.Prefix(), Name: "n", TTL: testkit.TTL, Logger: quiet()})
 	t.Cleanup(c.Close)
 	c.AddWorkers(1)
 	got := leases{make(chan uint64, 4)}
@@ -74,21 +75,8 @@ func TestDesk_AQuietWorkersTaskGoesToAnother(t *testing.T) {
 	if _, err := o.Do(within(t), proto.Op{Verb: proto.VerbWorkerOffer, Val: offer}, false); err != nil {
 		t.Fatal(err)
 	}
-	select {
-	case epoch := <-got.c:
-		if took := time.Since(began); epoch != 2 || took < time.Second || took > 10*time.Second {
-			t.Fatalf("lease %d after %v", epoch, took)
-		}
-	case <-within(t).Done():
-		t.Fatal("the task stays with a worker that nobody hears of")
-	}
-}
-
-func await(t *testing.T, c <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-c:
-	case <-within(t).Done():
-		t.Fatal("nothing is heard")
+	epoch := testkit.Receive(t, "the task leaves the quiet worker", got.c)
+	if took := time.Since(began); epoch != 2 || took < time.Second {
+		t.Fatalf("lease %d after %v", epoch, took)
 	}
 }

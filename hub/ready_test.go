@@ -3,10 +3,9 @@ package hub_test
 import (
 	"slices"
 	"testing"
-	"time"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestReady_NeedsAMajority(t *testing.T) {
@@ -14,7 +13,7 @@ func TestReady_NeedsAMajority(t *testing.T) {
 	hubs := threeHubs(t)
 	for len(hubs) > 1 {
 		writer := -1
-		geartest.Eventually(t, time.Minute, "the running hubs are ready", func() bool {
+		testkit.Eventually(t, "the running hubs are ready", func() bool {
 			writer = slices.IndexFunc(hubs, (*hub.Hub).Writer)
 			return writer >= 0 && !slices.ContainsFunc(hubs, func(h *hub.Hub) bool { return h.Ready(t.Context()) != nil })
 		})
@@ -26,5 +25,5 @@ func TestReady_NeedsAMajority(t *testing.T) {
 		hubs = slices.Delete(hubs, writer, writer+1)
 	}
 
-	geartest.Eventually(t, time.Minute, "the last hub is not ready", func() bool { return hubs[0].Ready(t.Context()) != nil })
+	testkit.Eventually(t, "the last hub is not ready", func() bool { return hubs[0].Ready(t.Context()) != nil })
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -18,7 +19,7 @@ import (
 // be given it meanwhile.
 func TestDiskFull_LocksAreKept(t *testing.T) {
 	t.Parallel()
-	const ttl = 700 * time.Millisecond // a session lasts three times as long
+	const ttl = testkit.ShortTTL / 2 // the lock depends on the session, which lasts three times as long
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: ttl})
 	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: ttl, Logger: quiet()})
 	if err != nil {
@@ -35,12 +36,12 @@ func TestDiskFull_LocksAreKept(t *testing.T) {
 		defer cancel()
 		return m.Store(ctx, 1, make([]byte, 20_000))
 	}
-	if err := store(10 * time.Second); err != nil {
+	if err := store(testkit.Patience); err != nil {
 		t.Fatal(err)
 	}
 
 	signalTo(t, hubs, syscall.SIGUSR1)
-	geartest.Eventually(t, 0, "the hub says that its disk is full", func() bool {
+	testkit.Eventually(t, "the hub says that its disk is full", func() bool {
 		return store(ttl) != nil && strings.Contains(hubs.Process(0).Output(), "is the disk full?")
 	})
 	for full := time.Now(); time.Since(full) < 9*ttl; { // three times as long as a session
@@ -54,7 +55,7 @@ func TestDiskFull_LocksAreKept(t *testing.T) {
 		}
 	}
 	signalTo(t, hubs, syscall.SIGUSR2)
-	geartest.Eventually(t, 0, "it goes on", func() bool { return store(time.Second) == nil })
+	testkit.Eventually(t, "it goes on", func() bool { return store(time.Second) == nil })
 	select {
 	case <-lease.Lost():
 		t.Error("the lock is lost when there is room again")

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -20,10 +21,9 @@ import (
 // S18: a node whose hub was restarted rejoins by itself, with a new
 // incarnation; others that do not are lost.
 func TestHubRestart_S18(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
-	// The leases must outlive the time the test takes to restart the hub.
-	const long = 3 * time.Second
-	h := startHub(t, hub.Config{URLs: s.URL(), TTL: long})
+	h := startHub(t, hub.Config{URLs: s.URL(), TTL: steadyTTL})
 	a, b, c := join(t, s.URL(), "a"), join(t, s.URL(), "b"), join(t, s.URL(), "c")
 	for _, n := range []*node{a, b} {
 		for _, name := range []string{"a", "b", "c"} {
@@ -33,7 +33,7 @@ func TestHubRestart_S18(t *testing.T) {
 	before := a.s.Incarnation()
 	h.Close()
 	c.crash()
-	startHub(t, hub.Config{URLs: s.URL(), TTL: long})
+	startHub(t, hub.Config{URLs: s.URL(), TTL: steadyTTL})
 	for _, n := range []*node{a, b} {
 		n.until("new incarnations", func() bool {
 			v := n.s.View()
@@ -51,20 +51,21 @@ func TestHubRestart_S18(t *testing.T) {
 // A hub that stays away longer than the leases: they lapse once, and are
 // renewed once it is back.
 func TestHubRestart_LateLapsesAndRenews(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
-	h := startHub(t, hub.Config{URLs: s.URL(), TTL: ttl})
+	h := startHub(t, hub.Config{URLs: s.URL(), TTL: testkit.ShortTTL})
 	a, b := join(t, s.URL(), "a"), join(t, s.URL(), "b")
 	a.sees("b", members.Alive)
 	lapses := a.lapses.Load()
 	h.Close()
-	a.until("lapse", func() bool { return a.lapses.Load() == lapses+1 })
+	a.until("lapse", func() bool { return a.lapses.Load() > lapses })
 	if a.s.Valid(time.Now()) {
 		t.Error("lapsed, and valid")
 	}
 	before := a.s.Incarnation()
-	startHub(t, hub.Config{URLs: s.URL(), TTL: ttl})
+	startHub(t, hub.Config{URLs: s.URL(), TTL: testkit.ShortTTL})
 	a.until("renewal", func() bool { return a.renews.Load() == a.lapses.Load() })
-	poll(t, "new incarnation", func() bool { return a.s.Incarnation() > before })
+	testkit.Eventually(t, "new incarnation", func() bool { return a.s.Incarnation() > before })
 	b.sees("a", members.Alive)
 	a.sees("b", members.Alive)
 }
@@ -72,7 +73,8 @@ func TestHubRestart_LateLapsesAndRenews(t *testing.T) {
 // The hub is in the NATS server's process, as it is by default: both go and
 // come back on the same port.
 func TestHubRestart_WithItsServer(t *testing.T) {
-	addr := geartest.FreeAddrs(t, 1)[0]
+	t.Parallel()
+	addr := testkit.FreeAddrs(t, 1)[0]
 	h := startHub(t, hub.Config{Listen: addr})
 	a, b := join(t, h.URL(), "a"), join(t, h.URL(), "b")
 	a.sees("b", members.Alive)
@@ -90,16 +92,17 @@ func TestHubRestart_WithItsServer(t *testing.T) {
 // Fault 10: a node that was cut off longer than a time-to-live is lost, knows
 // it, and comes back by itself.
 func TestCutOff_Fault10(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
-	startHub(t, hub.Config{URLs: s.URL(), TTL: ttl})
+	startHub(t, hub.Config{URLs: s.URL(), TTL: testkit.ShortTTL})
 	a := join(t, s.URL(), "a")
-	proxy := newProxy(t, strings.TrimPrefix(s.URL(), "nats://"))
-	b := join(t, "nats://"+proxy.addr(), "b")
+	link := testnats.NewLink(t, strings.TrimPrefix(s.URL(), "nats://"))
+	b := join(t, "nats://"+link.Addr(), "b")
 	before := a.sees("b", members.Alive).Incarnation
-	proxy.cut()
+	link.Cut()
 	b.until("lapse", func() bool { return b.lapses.Load() > 0 })
 	a.sees("b", members.Lost)
-	proxy.heal()
+	link.Heal()
 	a.until("b again", func() bool {
 		m := a.s.View().Members["b"]
 		return m.State == members.Alive && m.Incarnation > before
@@ -111,14 +114,14 @@ func TestCutOff_Fault10(t *testing.T) {
 // A new node that takes the name of one that has not come back yet to a new
 // hub does not get it.
 func TestHubRestart_NamesStayTaken(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
-	const long = 3 * time.Second
-	h := startHub(t, hub.Config{URLs: s.URL(), TTL: long})
+	h := startHub(t, hub.Config{URLs: s.URL(), TTL: steadyTTL})
 	a, b := join(t, s.URL(), "a"), join(t, s.URL(), "b")
 	a.sees("b", members.Alive)
 	h.Close()
 	old := a.s.View().Hub
-	startHub(t, hub.Config{URLs: s.URL(), TTL: long})
+	startHub(t, hub.Config{URLs: s.URL(), TTL: steadyTTL})
 	a.until("view of the new hub", func() bool { return a.s.View().Hub != old })
 	n := newNode(t, s.URL(), "b")
 	err := n.open(within(t))
@@ -135,6 +138,7 @@ func TestHubRestart_NamesStayTaken(t *testing.T) {
 // Fault 12: beyond loopback nobody serves without a token, and a wrong one is
 // told.
 func TestToken_Fault12(t *testing.T) {
+	t.Parallel()
 	_, err := hub.Start(within(t), hub.Config{Listen: "0.0.0.0:0", Logger: quiet()})
 	if err == nil || !strings.Contains(err.Error(), "token") {
 		t.Fatal(err)
@@ -163,6 +167,7 @@ func TestConfig_AllFaultsAtOnce(t *testing.T) {
 }
 
 func TestSecondHub_IsRefused(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
 	startHub(t, hub.Config{URLs: s.URL()})
 	_, err := hub.Start(within(t), hub.Config{URLs: s.URL(), Logger: quiet()})
@@ -178,6 +183,7 @@ func TestSecondHub_IsRefused(t *testing.T) {
 
 // Two hubs that start at once do not see each other; the later one ends.
 func TestSecondHub_StartedAtOnceEnds(t *testing.T) {
+	t.Parallel()
 	s := startNATS(t)
 	type result struct {
 		h   *hub.Hub
@@ -186,7 +192,7 @@ func TestSecondHub_StartedAtOnceEnds(t *testing.T) {
 	results := make(chan result, 2)
 	for range 2 {
 		go func() {
-			h, err := hub.Start(within(t), hub.Config{URLs: s.URL(), TTL: ttl, Logger: quiet()})
+			h, err := hub.Start(within(t), hub.Config{URLs: s.URL(), TTL: testkit.ShortTTL, Logger: quiet()})
 			results <- result{h, err}
 		}()
 	}
@@ -203,7 +209,7 @@ func TestSecondHub_StartedAtOnceEnds(t *testing.T) {
 			hubs = hubs[1:]
 		case <-hubs[1].Done():
 			hubs = hubs[:1]
-		case <-time.After(patience):
+		case <-time.After(testkit.Patience):
 			t.Fatal("both serve")
 		}
 	}
@@ -217,6 +223,7 @@ func TestSecondHub_StartedAtOnceEnds(t *testing.T) {
 
 // S17: what is no request is answered as such, and harms nobody.
 func TestMalformed_S17(t *testing.T) {
+	t.Parallel()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	n := newNode(t, h.URL(), "a")
 	for _, kind := range []string{membership.KindJoin, membership.KindBeat, membership.KindKinds, membership.KindLeave, "hub.nonsense"} {
@@ -240,6 +247,7 @@ func TestMalformed_S17(t *testing.T) {
 
 // A protocol of another number is refused and told how to help.
 func TestJoin_OtherProtocol(t *testing.T) {
+	t.Parallel()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	n := newNode(t, h.URL(), "a")
 	rep, err := n.end.Do(within(t), transport.Hub, &wire.Command{Kind: membership.KindJoin, Input: []byte(`{"name":"a","life":1,"protocol":99}`)}, 0)
@@ -250,6 +258,7 @@ func TestJoin_OtherProtocol(t *testing.T) {
 
 // Broadcasts that a node missed are found by its beats.
 func TestView_GapIsClosed(t *testing.T) {
+	t.Parallel()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	a := join(t, h.URL(), "a")
 	v := a.s.View()
@@ -267,6 +276,7 @@ func TestView_GapIsClosed(t *testing.T) {
 
 // Closing at any moment leaves nothing behind; goleak looks.
 func TestClose_AtAnyMoment(t *testing.T) {
+	t.Parallel()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	for i := range 20 {
 		n := newNode(t, h.URL(), fmt.Sprintf("n%d", i))
@@ -284,7 +294,8 @@ func TestClose_AtAnyMoment(t *testing.T) {
 
 // Many nodes at once, each seeing all.
 func TestMany(t *testing.T) {
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: 3 * time.Second})
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	const count = 40
 	nodes := make([]*node, count)
 	errs := make(chan error, count)

@@ -89,6 +89,7 @@ func inParallel(n, goroutines int, f func(i int)) {
 //
 //	go test ./hub -run TestLargeObjects -v -timeout 30m -large 3000000
 func TestLargeObjects(t *testing.T) {
+	t.Parallel()
 	size := max(*large, 6000) / 2000 * 2000
 	ctx, url := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"}).URL()
 	n, other := joinHub(t, url), joinHub(t, url)

@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -23,7 +24,7 @@ func TestChaos_Snapshot(t *testing.T) {
 	t.Parallel()
 	d := startDay(t, geartest.Hubs{Disk: true}, false)
 	d.more(20)
-	n, err := distgear.Join(within(t), distgear.Config{Name: "filler", Hub: d.hubs.URLs(), TTL: chaosTTL, Logger: quiet()})
+	n, err := distgear.Join(within(t), distgear.Config{Name: "filler", Hub: d.hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +61,7 @@ func TestChaos_Snapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, 0, "the log was cut short", func() bool {
+	testkit.Eventually(t, "the log was cut short", func() bool {
 		s, err := js.Stream(within(t), stream)
 		return err == nil && s.CachedInfo().State.FirstSeq > 100
 	})
@@ -75,7 +76,7 @@ func (s slowOpening) WithAttrs([]slog.Attr) slog.Handler     { return s }
 func (s slowOpening) WithGroup(string) slog.Handler          { return s }
 func (s slowOpening) Handle(_ context.Context, r slog.Record) error {
 	if r.Message == "this hub is the writer" { // the ledger says so before it is open
-		<-time.After(time.Duration(s))
+		testkit.Elapse(time.Duration(s))
 	}
 	return nil
 }
@@ -84,8 +85,8 @@ func (s slowOpening) Handle(_ context.Context, r slog.Record) error {
 // a lease.
 func TestLedger_SlowStartEndsNoSession(t *testing.T) {
 	t.Parallel()
-	const lease = 3 * time.Second
-	dir, addr := t.TempDir(), geartest.FreeAddrs(t, 1)[0]
+	const lease = 2 * testkit.ShortTTL
+	dir, addr := t.TempDir(), testkit.FreeAddrs(t, 1)[0]
 	h := startHub(t, hub.Config{Listen: addr, Dir: dir})
 	c, add := counter(t, h.URL(), h.Prefix(), lease)
 	if _, err := add(); err != nil {

@@ -61,14 +61,14 @@ func checkPaged(t *testing.T, n *distgear.Node, entries int) {
 func TestMapOnDisk_KillAndBackup(t *testing.T) {
 	t.Parallel()
 	entries := testkit.Sized(20, 180)
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "paging hub", Count: 1, Disk: true, TTL: patience})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "paging hub", Count: 1, Disk: true, TTL: testkit.TTL})
 	n := joinHub(t, hubs.URLs())
 	fillPaged(t, n, 0, entries)
 
 	hubs.Kill(0)
 	hubs.Start(0)
 	checkPaged(t, n, entries)
-	geartest.Eventually(t, 0, "the hub says that it reads the map from disk", func() (ok bool) {
+	testkit.Eventually(t, "the hub says that it reads the map from disk", func() (ok bool) {
 		checkPaged(t, n, entries) // keeps the rate above zero
 		for o, err := range shared.Objects(within(t), n, "paged") {
 			ok = err == nil && o.InMemory == 0 && o.OnDisk >= int64(entries*len(pagedValue(0))) && o.DiskReads > 0 && o.DiskReadsPerSecond > 0
@@ -80,18 +80,18 @@ func TestMapOnDisk_KillAndBackup(t *testing.T) {
 	if err := hub.Backup(t.Context(), dir, hub.BackupConfig{URLs: hubs.URLs(), Logger: quiet()}); err != nil {
 		t.Fatal(err)
 	}
-	checkPaged(t, joinHub(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir, TTL: patience}).URL()), entries)
+	checkPaged(t, joinHub(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir}).URL()), entries)
 }
 
 // A hub that joins late fills a file of its own, and serves from it.
 func TestMapOnDisk_LateHub(t *testing.T) {
 	t.Parallel()
 	entries, url := 20, startLogServer(t)
-	first := startHub(t, hub.Config{URLs: url, Name: "first", TTL: patience})
+	first := startHub(t, hub.Config{URLs: url, Name: "first"})
 	n := joinHub(t, url)
 	fillPaged(t, n, 0, entries)
 
-	startHub(t, hub.Config{URLs: url, Name: "late", Dir: t.TempDir(), MapMemory: 1, TTL: patience})
+	startHub(t, hub.Config{URLs: url, Name: "late", Dir: t.TempDir(), MapMemory: 1})
 	first.Close()
 	checkPaged(t, n, entries)
 }
@@ -103,12 +103,12 @@ func TestMapOnDisk_FileCannotBeWritten(t *testing.T) {
 	if err := os.WriteFile(dir, nil, 0o600); err != nil { // no file can be created below a file
 		t.Fatal(err)
 	}
-	blocked := startHub(t, hub.Config{URLs: url, Name: "blocked", Dir: dir, MapMemory: 1, TTL: patience})
+	blocked := startHub(t, hub.Config{URLs: url, Name: "blocked", Dir: dir, MapMemory: 1})
 	n := joinHub(t, url)
-	other := startHub(t, hub.Config{URLs: url, Name: "other", TTL: patience})
+	other := startHub(t, hub.Config{URLs: url, Name: "other"})
 
 	fillPaged(t, n, 0, 20)
-	geartest.Eventually(t, 0, "the other hub writes", func() bool { return other.Writer() && !blocked.Writer() })
+	testkit.Eventually(t, "the other hub writes", func() bool { return other.Writer() && !blocked.Writer() })
 
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)

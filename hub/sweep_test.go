@@ -7,21 +7,22 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // TestSweep: what a task refers to stays; what none does goes, when it is old enough.
 func TestSweep(t *testing.T) {
+	t.Parallel()
 	h, err := Start(t.Context(), Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	c := ledger.New(ledger.Config{Conn: h.conn, Prefix: h.Prefix(), Name: "a", TTL: 5 * time.Second})
+	c := ledger.New(ledger.Config{Conn: h.conn, Prefix: h.Prefix(), Name: "a", TTL: testkit.TTL})
 	defer c.Close()
 	ctx := t.Context()
 	store := c.ValueStore()

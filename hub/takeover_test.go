@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // stream is the log of the default cluster, as NATS sees it.
@@ -52,7 +53,7 @@ func (d *day) lead(writer bool) (w int) {
 	}
 	defer nc.Close()
 	tries := 0
-	geartest.Eventually(d.t, 0, "the log has the leader that is wanted", func() bool {
+	testkit.Eventually(d.t, "the log has the leader that is wanted", func() bool {
 		w = d.hubs.Writer()
 		now := d.leader(nc)
 		if now < 0 {
@@ -130,9 +131,7 @@ func TestTakeover(t *testing.T) {
 			slices.Sort(all)
 			t.Logf("first node served after %v, median %v", first, first[len(first)/2])
 			t.Logf("all nodes served after %v, median %v", all, all[len(all)/2])
-			if m := all[len(all)/2]; m > c.bar+4*time.Second { // a busy machine is slower than the bar
-				t.Errorf("median %v", m)
-			}
+			testkit.Measured(t, "the median take-over", all[len(all)/2], c.bar+4*time.Second)
 			d.quick()
 		})
 	}

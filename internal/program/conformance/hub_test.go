@@ -1,12 +1,12 @@
-//go:build amd64 || arm64
+//go:build linux && (amd64 || arm64)
 
-package hub_test
+package conformance
 
 import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -15,34 +15,52 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/toolchain"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// TestWoven runs testdata/rounds as real processes, each with a launcher of its own.
+// TestWoven runs testdata/rounds through a real hub, as processes that each have a launcher of their own.
 func TestWoven(t *testing.T) {
-	tools, err := toolchain.Find(t.Context(), ".")
-	if err == nil {
-		err = tools.Prepare(t.Context(), io.Discard)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary := filepath.Join(t.TempDir(), "rounds")
-	if out, err := tools.Woven(t.Context(), "build", "-o", binary, "./testdata/rounds/main.go").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	binary := filepath.Join(build(t, woven, "testdata", "rounds"), "rounds")
 
 	for name, test := range map[string]func(*testing.T, *programHub, string){
 		"late joiners": wovenLateJoiners, "short cuts": wovenShortCuts, "lasting cut": wovenLastingCut, "restart": wovenRestart,
 	} {
-		t.Run(name, func(t *testing.T) {
-			inMemoryAndDurable(t, func(t *testing.T, h *programHub) { test(t, h, binary) })
-		})
+		for kind, durable := range map[string]bool{"memory": false, "durable": true} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				t.Parallel()
+				test(t, newProgramHub(t, durable), binary)
+			})
+		}
 	}
+}
+
+// A programHub is a hub with a token and a directory, and the configuration of a program run on it.
+type programHub struct {
+	*hub.Hub
+	cfg hub.Config
+	run relay.Config
+}
+
+func newProgramHub(t *testing.T, durable bool) *programHub {
+	address := testkit.FreeAddrs(t, 1)[0]
+	h := &programHub{
+		cfg: hub.Config{Listen: address, Token: "secret", Dir: t.TempDir(), TTL: testkit.TTL, Logger: slog.New(slog.DiscardHandler)},
+		run: relay.Config{Hub: address, Token: "secret", Name: "render", Build: "one", Durable: durable},
+	}
+	h.start(t)
+	t.Cleanup(func() { h.Close() }) // the hub may have been replaced by then
+	return h
+}
+
+func (h *programHub) start(t *testing.T) {
+	started, err := hub.Start(t.Context(), h.cfg)
+	must(t, err)
+	h.Hub = started
 }
 
 func wovenLateJoiners(t *testing.T, h *programHub, binary string) {
@@ -60,8 +78,8 @@ func wovenLateJoiners(t *testing.T, h *programHub, binary string) {
 }
 
 func wovenShortCuts(t *testing.T, h *programHub, binary string) {
-	link := newProxy(t, h.cfg.Listen)
-	h.run.Hub = link.addr()
+	link := testnats.NewLink(t, h.cfg.Listen)
+	h.run.Hub = link.Addr()
 	home := startWoven(t, binary, h.run, 2)
 	select {
 	case <-home.exited:
@@ -71,7 +89,7 @@ func wovenShortCuts(t *testing.T, h *programHub, binary string) {
 
 	a, b := startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
 	for range testkit.Sized(3, 20) {
-		home.roundsDuring(func() { link.cut(); link.heal() })
+		home.roundsDuring(func() { link.Cut(); link.Heal() })
 	}
 	if processes := home.round(); processes != 3 {
 		t.Errorf("%d processes are left", processes)
@@ -80,11 +98,11 @@ func wovenShortCuts(t *testing.T, h *programHub, binary string) {
 }
 
 func wovenLastingCut(t *testing.T, h *programHub, binary string) {
-	link, remote := newProxy(t, h.cfg.Listen), h.run
-	remote.Hub, remote.TTL = link.addr(), 2*time.Second
+	link, remote := testnats.NewLink(t, h.cfg.Listen), h.run
+	remote.Hub, remote.TTL = link.Addr(), testkit.ShortTTL
 	home, near, far := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, remote, 0)
 	home.round()
-	home.roundsDuring(link.cut)
+	home.roundsDuring(link.Cut)
 	expectExits(t, protocol.ExitFatal, far)
 
 	if home.round() > 0 {
@@ -101,7 +119,7 @@ func wovenLastingCut(t *testing.T, h *programHub, binary string) {
 func wovenRestart(t *testing.T, h *programHub, binary string) {
 	restarts, processes, exit := testkit.Sized(2, 10), 3, 0
 	if !h.run.Durable {
-		h.run.TTL = 2 * time.Second
+		h.run.TTL = testkit.ShortTTL
 		restarts, processes, exit = 1, 0, protocol.ExitFatal
 	}
 	home, a, b := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
@@ -120,6 +138,7 @@ type wovenProcess struct {
 	run           relay.Config
 	relay         *relay.Process
 	stdin, stdout *os.File
+	random        *rand.Rand // draws the moments of disturbances
 
 	exited chan struct{} // closed when the fields below are final
 	exit   int
@@ -129,7 +148,7 @@ type wovenProcess struct {
 
 // startWoven starts a process that, if it is home, waits for so many members.
 func startWoven(t *testing.T, binary string, run relay.Config, members int) *wovenProcess {
-	p := &wovenProcess{t: t, run: run, exited: make(chan struct{})}
+	p := &wovenProcess{t: t, run: run, random: rand.New(rand.NewPCG(testkit.Seed(t), 0)), exited: make(chan struct{})}
 	var input, output *os.File
 	input, p.stdin = filePipe(t)
 	p.stdout, output = filePipe(t)
@@ -137,7 +156,7 @@ func startWoven(t *testing.T, binary string, run relay.Config, members int) *wov
 	started := make(chan struct{})
 	go func() {
 		defer close(p.exited)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*testkit.Patience)
 		defer cancel()
 		p.exit, p.err = launch.Run(ctx, launch.Options{
 			Binary: binary, Hub: p, Members: members, Spread: []string{"all"},
@@ -192,7 +211,7 @@ func (p *wovenProcess) roundsDuring(disturb func()) {
 		}
 	}()
 
-	<-time.After(rand.N(50 * time.Millisecond))
+	testkit.Elapse(time.Duration(p.random.Int64N(int64(50 * time.Millisecond))))
 	disturb()
 }
 
