@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/internal/testkit"
 )
@@ -131,9 +130,7 @@ func securedPair(t *testing.T) (*Server, string) {
 		t.Fatal(err)
 	}
 
-	for all[0].nats.GlobalAccount().Interest("marker") == 0 {
-		<-time.After(time.Millisecond)
-	}
+	testkit.Eventually(t, "the first server knows the subscription", func() bool { return all[0].nats.GlobalAccount().Interest("marker") > 0 })
 	return all[0], folder
 }
 

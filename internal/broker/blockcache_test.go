@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"sync"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // This test also fails if a new version of NATS has other private fields.
@@ -45,15 +48,8 @@ func TestServer_ReleasesOldBlocks(t *testing.T) {
 		block.read(func() { held = !block.field("ecache").FieldByName("strong").IsNil() })
 		return held
 	}
-	tick, timeout := time.Tick(trimEvery), time.After(time.Minute)
 	for i := range records - recentBlocks {
-		for held(i) {
-			select {
-			case <-tick:
-			case <-timeout:
-				t.Fatalf("block %d stays in memory", i)
-			}
-		}
+		testkit.Eventually(t, fmt.Sprint("block ", i, " leaves the memory"), func() bool { return !held(i) })
 	}
 
 	if !held(records - recentBlocks) {

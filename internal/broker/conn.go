@@ -39,7 +39,7 @@ type ConnConfig struct {
 	OnDenied    func(error)  // called with an ErrDenied when the server refuses a subject; must not block
 	Logger      *slog.Logger // nil means slog.Default()
 
-	silenceInterval time.Duration // for tests: replaces the constant
+	silenceInterval, dialTimeout time.Duration // for tests: replace the constants
 }
 
 // ErrDenied means that the server's permissions refuse a subject to this user.
@@ -87,6 +87,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 
 	c.dialer = newDialer(servers, cfg.Logger)
 	c.dialer.network, c.dialer.certs, c.dialer.clientTLS = NetworkOf(ctx), set, id.hasCertificates
+	c.dialer.timeout = cmp.Or(cfg.dialTimeout, dialTimeout)
 	ping := pingInterval(len(servers))
 	if watchesSilence(servers) {
 		c.dialer.silenceInterval = cmp.Or(cfg.silenceInterval, silenceInterval)
@@ -206,7 +207,7 @@ func (c *Conn) connect(ctx context.Context, cfg *ConnConfig, id *identity, opts 
 	candidates := c.dialer.configured // the servers that have not refused this user
 	var refused error
 	for {
-		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+		dialCtx, cancel := context.WithTimeout(ctx, c.dialer.timeout)
 		s, err := c.dialer.dialAny(dialCtx, candidates, "")
 		cancel()
 		if err == nil {
@@ -251,7 +252,7 @@ func (c *Conn) connect(ctx context.Context, cfg *ConnConfig, id *identity, opts 
 
 // connectConfined connects with a claim to a server that has refused this client without one.
 func (c *Conn) connectConfined(ctx context.Context, server *url.URL, name string, opts []nats.Option) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.dialer.timeout)
 	defer cancel()
 	s, err := c.dialer.dialAny(ctx, []*url.URL{server}, "")
 	if err != nil {

@@ -22,36 +22,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
-
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
-
-// foreign starts a server as others run it.
-func foreign(t *testing.T, config string) *server.Server {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "nats.conf")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	opts, err := server.ProcessConfigFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts.Host, opts.Port, opts.NoSigs, opts.NoLog = "127.0.0.1", server.RANDOM_PORT, true, true
-	s, err := server.NewServer(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-	if !s.ReadyForConnections(10 * time.Second) {
-		t.Fatal("the server does not start")
-	}
-	return s
-}
 
 // silent is an address that takes connections and never answers, as a hub that stands
 // still does, or a road that loses packets.
@@ -77,31 +52,31 @@ func start(t *testing.T, cfg ServerConfig) *Server {
 }
 
 // Addresses that lead nowhere cost a client nothing that can be felt: neither when it
-// connects nor when its server ends.
+// connects nor when its server ends. A client that waited for one of them would wait for an hour.
 func TestDial_DeadAddresses(t *testing.T) {
 	a, b := start(t, ServerConfig{Listen: "127.0.0.1:0"}), start(t, ServerConfig{Listen: "127.0.0.1:0"})
 	up := make(chan struct{}, 2)
 	began := time.Now()
-	c, err := Dial(t.Context(), ConnConfig{
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	c, err := Dial(ctx, ConnConfig{
 		URLs: strings.Join([]string{silent(t), silent(t), a.URL(), b.URL()}, ","), Logger: quiet(), OnUp: func() { up <- struct{}{} },
+		dialTimeout: time.Hour,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	first := time.Since(began)
+	testkit.Measured(t, "the first connection", time.Since(began), dialTimeout)
+
 	began = time.Now()
 	if c.nc.ConnectedUrl() == a.URL() {
 		a.Close()
 	} else {
 		b.Close()
 	}
-	<-up
-	if second := time.Since(began); first > dialTimeout || second > dialTimeout {
-		t.Errorf("connected after %v, and to another server after %v", first, second)
-	} else {
-		t.Logf("connected after %v, and to another server after %v", first, second)
-	}
+	testkit.Receive(t, "the connection to the other server", up)
+	testkit.Measured(t, "the second connection", time.Since(began), dialTimeout)
 }
 
 // pair starts a cluster of two servers, and waits until they have met.
@@ -114,12 +89,7 @@ func pair(t *testing.T, token string, tier Tier) []*Server {
 			Listen: "127.0.0.1:0", Token: token, Tier: tier, Cluster: &Cluster{Server: fmt.Sprint("s", i), Listen: route, Routes: routes},
 		}))
 	}
-	for all[0].nats.NumRoutes() == 0 || all[1].nats.NumRoutes() == 0 {
-		if t.Context().Err() != nil {
-			t.Fatal("the servers do not meet")
-		}
-		<-time.After(time.Millisecond)
-	}
+	testkit.Eventually(t, "the servers meet", func() bool { return all[0].nats.NumRoutes() > 0 && all[1].nats.NumRoutes() > 0 })
 	return all
 }
 
@@ -135,16 +105,11 @@ func TestDial_OneAddressOfACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	for len(c.nc.DiscoveredServers()) == 0 { // a server tells its clients of another a moment after it has met it
-		if t.Context().Err() != nil {
-			t.Fatal("nobody tells of the other server")
-		}
-		<-time.After(time.Millisecond)
-	}
+	testkit.Eventually(t, "the server announces the other one", func() bool { return len(c.nc.DiscoveredServers()) > 0 })
 
 	began := time.Now()
 	all[0].Close()
-	<-up
+	testkit.Receive(t, "the connection to the other server", up)
 	t.Logf("connected to the other after %v", time.Since(began))
 }
 
@@ -152,10 +117,14 @@ func TestDial_OneAddressOfACluster(t *testing.T) {
 func TestDial_ContextEnds(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	began := time.Now()
-	_, err := Dial(ctx, ConnConfig{URLs: silent(t), Logger: quiet()})
-	if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took > time.Second {
-		t.Errorf("after %v: %v", took, err)
+	cfg, ended := ConnConfig{URLs: silent(t), Logger: quiet(), dialTimeout: time.Hour}, make(chan error, 1)
+	go func() {
+		_, err := Dial(ctx, cfg)
+		ended <- err
+	}()
+
+	if err := testkit.Receive(t, "the end of Dial", ended); !errors.Is(err, context.DeadlineExceeded) {
+		t.Error(err)
 	}
 }
 
@@ -221,7 +190,7 @@ func TestDial_Credentials(t *testing.T) {
 		{name: "another file", credentials: file("notes", "hello"), want: "none that is known"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := foreign(t, c.config)
+			s := testnats.Start(t, c.config)
 			conn, err := Dial(t.Context(), ConnConfig{URLs: "nats://" + c.user + s.Addr().String(), Token: c.token, Credentials: c.credentials, Logger: quiet()})
 			if err == nil {
 				defer conn.Close()
@@ -273,7 +242,7 @@ func certificates(t *testing.T, file func(name, text string) string) (ca, server
 
 // A subject that the server's permissions refuse is named.
 func TestDial_Permissions(t *testing.T) {
-	s := foreign(t, `authorization { users: [ { user: u, password: p, permissions: { publish: "dg.a.>", subscribe: "dg.a.>" } } ] }`)
+	s := testnats.Start(t, `authorization { users: [ { user: u, password: p, permissions: { publish: "dg.a.>", subscribe: "dg.a.>" } } ] }`)
 	refused := make(chan error, 1)
 	c, err := Dial(t.Context(), ConnConfig{URLs: "nats://u:p@" + s.Addr().String(), Logger: quiet(), OnDenied: func(err error) { refused <- err }})
 	if err != nil {
@@ -283,7 +252,7 @@ func TestDial_Permissions(t *testing.T) {
 	if _, err := c.Subscribe("dg.b.hub", func([]byte) {}); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), `Subscription to "dg.b.hub"`) {
 		t.Error(err)
 	}
-	if err := <-refused; !errors.Is(err, ErrDenied) {
+	if err := testkit.Receive(t, "the refusal", refused); !errors.Is(err, ErrDenied) {
 		t.Error(err)
 	}
 	if _, err := c.Subscribe("dg.a.hub", func([]byte) {}); err != nil {
@@ -292,14 +261,14 @@ func TestDial_Permissions(t *testing.T) {
 	if err := c.Publish("dg.b.hub", nil); err != nil {
 		t.Error(err)
 	}
-	if err := <-refused; !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), `Publish to "dg.b.hub"`) {
+	if err := testkit.Receive(t, "the refusal", refused); !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), `Publish to "dg.b.hub"`) {
 		t.Error(err)
 	}
 }
 
 // Who gives up because a subject was refused hears that, whichever of the two the connection tells first.
 func TestMayPublish_RefusedMeanwhile(t *testing.T) {
-	s := foreign(t, `authorization { users: [ { user: u, password: p, permissions: { publish: "dg.a.>" } } ] }`)
+	s := testnats.Start(t, `authorization { users: [ { user: u, password: p, permissions: { publish: "dg.a.>" } } ] }`)
 	var giveUp atomic.Value
 	c, err := Dial(t.Context(), ConnConfig{URLs: "nats://u:p@" + s.Addr().String(), Logger: quiet(), OnDenied: func(err error) { giveUp.Load().(context.CancelCauseFunc)(err) }})
 	if err != nil {
@@ -318,7 +287,7 @@ func TestMayPublish_RefusedMeanwhile(t *testing.T) {
 
 // A server whose messages are too small for what is sent is refused by the name of the setting, at once.
 func TestDial_MaxPayload(t *testing.T) {
-	s := foreign(t, "max_payload: 65536")
+	s := testnats.Start(t, "max_payload: 65536")
 	if _, err := Dial(t.Context(), ConnConfig{URLs: s.ClientURL(), Logger: quiet()}); err == nil || !strings.Contains(err.Error(), "max_payload") {
 		t.Error(err)
 	}

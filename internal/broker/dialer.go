@@ -61,7 +61,8 @@ func payloadLimitError(address string, payload int) error {
 // The client holds its own lock when it calls nextServer and Dial, so neither may block, and mu is
 // taken after that lock. close waits for the search goroutine and for watchSilence.
 type dialer struct {
-	configured []*url.URL // the user's addresses, shuffled
+	configured []*url.URL    // the user's addresses, shuffled
+	timeout    time.Duration // of one attempt to find a server
 	log        *slog.Logger
 	network    Network    // nil means TCP
 	certs      *certs.Set // nil without ConnConfig.TLS
@@ -212,7 +213,7 @@ func (d *dialer) search(discovered []*url.URL, cluster string) {
 		if discovered != nil && time.Since(began) > useDiscoveredAfter {
 			servers, discovered = append(servers, discovered...), nil
 		}
-		ctx, cancel := context.WithTimeout(d.ctx, dialTimeout)
+		ctx, cancel := context.WithTimeout(d.ctx, d.timeout)
 		if discovered != nil {
 			ctx, cancel = context.WithDeadline(d.ctx, began.Add(useDiscoveredAfter+retryWait))
 		}

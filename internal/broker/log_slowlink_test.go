@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // slowLink forwards one connection to a server, whose answers arrive at 8 MB/s at most.
@@ -52,7 +54,7 @@ func TestLog_ReadOverASlowLink(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	far, err := Dial(ctx, ConnConfig{URLs: slowLink(t, strings.TrimPrefix(server.URL(), "nats://")), Logger: quiet()})
 	if err != nil {

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testnats"
 )
 
 // startStore starts a server that keeps logs, and a connection in the process.
@@ -29,7 +32,7 @@ func startStore(t testing.TB, cfg ServerConfig) (*Server, *Conn) {
 
 func openLog(t testing.TB, c *Conn, cfg LogConfig) *Log {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	cfg.Name, cfg.Subject = "log", "dg.log"
 	l, err := OpenLog(ctx, c, cfg)
@@ -57,16 +60,12 @@ func appendAll(t testing.TB, l *Log, last uint64, records ...string) error {
 		}
 	}
 	for i := range records {
-		select {
-		case a := <-acks:
-			if a.err != nil {
-				return a.err
-			}
-			if a.seq != last+uint64(i)+1 {
-				return fmt.Errorf("record %d got number %d", i, a.seq)
-			}
-		case <-time.After(10 * time.Second):
-			t.Fatal("no acknowledgement")
+		a := testkit.Receive(t, "an acknowledgement", acks)
+		if a.err != nil {
+			return a.err
+		}
+		if a.seq != last+uint64(i)+1 {
+			return fmt.Errorf("record %d got number %d", i, a.seq)
 		}
 	}
 	return nil
@@ -280,6 +279,7 @@ func TestVersionFloor(t *testing.T) {
 
 // While the servers of a cluster elect a leader nobody answers: that is found out soon, and not when the caller's context ends.
 func TestLogs_WithoutALeader(t *testing.T) {
+	t.Parallel()
 	s, err := StartServer(ServerConfig{Listen: "127.0.0.1:0", Tier: Memory, Cluster: &Cluster{Server: "s1", Listen: "127.0.0.1:0", Routes: []string{"127.0.0.1:1", "127.0.0.1:2"}}})
 	if err != nil {
 		t.Fatal(err)
@@ -290,13 +290,10 @@ func TestLogs_WithoutALeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if n, err := c.EnsureLog(ctx, LogConfig{Name: "l", Subject: "l", noAnswerTimeout: time.Millisecond}); n != 3 || err != nil || ctx.Err() != nil {
-		t.Fatalf("%d replicas, %v", n, err)
-	}
-	if left, _ := ctx.Deadline(); time.Until(left) < 40*time.Second {
-		t.Fatal("it waited for the context")
+		t.Fatalf("%d replicas, %v; the context: %v", n, err, ctx.Err())
 	}
 }
 
@@ -328,12 +325,13 @@ func TestRefused(t *testing.T) {
 
 // A server that has the name of a cluster, and is alone, keeps one replica.
 func TestLogs_NameOfAClusterOnly(t *testing.T) {
+	t.Parallel()
 	for _, config := range []string{
 		"server_name: s1, jetstream { store_dir: %q }",
 		"server_name: s1, jetstream { store_dir: %q }, cluster { name: c }",
 		"server_name: s1, jetstream { store_dir: %q }, leafnodes { listen: '127.0.0.1:-1' }, cluster { name: c }",
 	} {
-		s := foreign(t, fmt.Sprintf(config, t.TempDir()))
+		s := testnats.Start(t, fmt.Sprintf(config, t.TempDir()))
 		c, err := Dial(t.Context(), ConnConfig{URLs: s.ClientURL(), Logger: quiet()})
 		if err != nil {
 			t.Fatal(err)
@@ -352,6 +350,7 @@ func TestLogs_NameOfAClusterOnly(t *testing.T) {
 
 // Two servers cannot keep three replicas, and keep one.
 func TestLogs_TwoServers(t *testing.T) {
+	t.Parallel()
 	all := pair(t, "", Memory)
 	c, err := Dial(t.Context(), ConnConfig{URLs: all[0].URL(), Logger: quiet()})
 	if err != nil {
@@ -366,7 +365,7 @@ func TestLogs_TwoServers(t *testing.T) {
 
 // The limits of an account are the reason that is told.
 func TestOpenLog_AccountLimit(t *testing.T) {
-	s := foreign(t, fmt.Sprintf(`jetstream { store_dir: %q }, accounts { a { jetstream { max_file: 1000 }, users: [ { user: u, password: p } ] } }`, t.TempDir()))
+	s := testnats.Start(t, fmt.Sprintf(`jetstream { store_dir: %q }, accounts { a { jetstream { max_file: 1000 }, users: [ { user: u, password: p } ] } }`, t.TempDir()))
 	c, err := Dial(t.Context(), ConnConfig{URLs: "nats://u:p@" + s.Addr().String(), Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -24,6 +25,8 @@ const MaxObject = 64 << 20
 type Objects struct {
 	conn *Conn
 	log  string
+
+	attemptTimeout time.Duration // for tests: replaces objectTimeout
 
 	mu           sync.Mutex
 	js           jetstream.JetStream   // nil before the first use
@@ -182,7 +185,7 @@ func (o *Objects) withRetry(ctx context.Context, op, name string, create bool, f
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		s, err := o.openBucket(ctx, create)
 		if err == nil {
-			attemptCtx, cancel := context.WithTimeout(ctx, objectTimeout)
+			attemptCtx, cancel := context.WithTimeout(ctx, cmp.Or(o.attemptTimeout, objectTimeout))
 			err = f(attemptCtx, s)
 			cancel()
 		}

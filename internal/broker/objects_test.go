@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestObjects: what was put is read and listed, also after the server began anew in its directory; what was deleted leaves nothing.
@@ -101,6 +103,7 @@ func TestObjects_ListMeanwhile(t *testing.T) {
 	defer c.Close()
 	openLog(t, c, LogConfig{})
 	o := c.Objects("log")
+	o.attemptTimeout = time.Hour // only the list's own timeout can end a wait
 	for i := range 30 {
 		if err := o.Put(t.Context(), fmt.Sprint(i), []byte("v")); err != nil {
 			t.Fatal(err)
@@ -115,15 +118,13 @@ func TestObjects_ListMeanwhile(t *testing.T) {
 			}
 		}
 	})
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
 	for left := 30; left > 0; {
-		began := time.Now()
-		all, err := o.List(t.Context())
+		all, err := o.List(ctx)
 		if err != nil || len(all) > left {
 			t.Fatalf("%d, then %d: %v", left, len(all), err)
 		}
 		left = len(all)
-		if took := time.Since(began); took > 20*time.Second {
-			t.Errorf("it took %v", took)
-		}
 	}
 }

@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // A server that answers pings keeps its connection. One that stops answering loses it.
 func TestSilence_EndsTheConnection(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +46,7 @@ func TestSilence_EndsTheConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if got := <-pings; got != answered+2 {
+	if got := testkit.Receive(t, "the end of the connection", pings); got != answered+2 {
 		t.Errorf("the connection ended after %d pings, of which %d were answered", got, answered)
 	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -162,14 +163,8 @@ func TestServer_RevivedLeavesNoWorkers(t *testing.T) {
 		return n
 	}
 
-	want, late := min(runtime.GOMAXPROCS(0), maxWorkers), time.After(time.Minute)
-	for countWorkers() != want {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-late:
-			t.Fatalf("%d workers, want %d", countWorkers(), want)
-		}
-	}
+	want := min(runtime.GOMAXPROCS(0), maxWorkers)
+	testkit.Eventually(t, fmt.Sprint("the server has ", want, " workers"), func() bool { return countWorkers() == want })
 }
 
 // What clients are told of a server is what its user wrote, never an address that it found by itself.

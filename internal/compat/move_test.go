@@ -30,7 +30,7 @@ func TestStored_MovesToThreeAndBack(t *testing.T) {
 		var starting sync.WaitGroup
 		for i := 1; i < 3; i++ {
 			starting.Go(func() {
-				cfg := hub.Config{Name: names[i], Dir: filepath.Join(three, names[i]), Listen: "127.0.0.1:0", Route: routes[i], Peers: routes, Logger: quiet}
+				cfg := hub.Config{Name: names[i], Dir: filepath.Join(three, names[i]), Listen: "127.0.0.1:0", Route: routes[i], Peers: routes, TTL: testkit.TTL, Logger: quiet}
 				if hubs[i], errs[i] = hub.Start(t.Context(), cfg); errs[i] == nil {
 					t.Cleanup(hubs[i].Close)
 				}

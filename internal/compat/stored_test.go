@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
@@ -140,7 +141,7 @@ func open(t *testing.T, dir string, filling bool) *world {
 		return fmt.Sprintf("%d bytes; %s; %v by %s; %s", len(a), word, approval.Approved, approval.By, b), nil
 	}}
 
-	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, MapMemory: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
+	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, TTL: testkit.TTL, MapMemory: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
 		Handlers: []distgear.Handler{reserve, ship, w.render, w.nap, w.order}})
 	if err != nil {
 		t.Fatal(err)
@@ -214,7 +215,7 @@ func fill(t *testing.T, w *world) {
 
 // check finds all that fill has stored, and lets what was under way go on to its end.
 func check(t *testing.T, w *world) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	must := func(err error) {
 		t.Helper()

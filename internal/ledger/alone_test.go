@@ -2,7 +2,7 @@ package ledger_test
 
 import (
 	"context"
-	"crypto/rand"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,10 +18,10 @@ func TestAlone_L1_TokensGrowOverRestarts(t *testing.T) {
 	c := ledger.NewAlone()
 	defer c.Close()
 	last := before - 1
-	for range 3 {
+	for round := range 3 {
 		for o, op := range map[*ledger.Object]proto.Op{
-			c.Object(proto.KindSemaphore, "s", 9, nil):        {Verb: proto.VerbSemaphoreAcquire, A: 1},
-			c.Object(proto.KindElection, rand.Text(), 0, nil): {Verb: proto.VerbElectionCampaign, Key: []byte("a")},
+			c.Object(proto.KindSemaphore, "s", 9, nil):                   {Verb: proto.VerbSemaphoreAcquire, A: 1},
+			c.Object(proto.KindElection, fmt.Sprint("e", round), 0, nil): {Verb: proto.VerbElectionCampaign, Key: []byte("a")},
 		} {
 			a, err := o.Wait(t.Context(), op)
 			if err != nil || a.Aux <= last {

@@ -14,16 +14,16 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestClient_EachOperationIsAppliedOnceInOrder(t *testing.T) {
+	t.Parallel()
 	h, s := startTestHub(t)
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	h.drop = func([]byte) bool { return r.IntN(5) == 0 }
 	h.mute = func([]byte) bool { return r.IntN(5) == 0 }
-	c := join(t, s, 30*time.Second)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	var wg sync.WaitGroup
 	const each = 3
@@ -45,8 +45,9 @@ func TestClient_EachOperationIsAppliedOnceInOrder(t *testing.T) {
 }
 
 func TestClient_ASilentHubEndsTheSessionAndAnotherBegins(t *testing.T) {
+	t.Parallel()
 	h, s := startTestHub(t)
-	c := join(t, s, 400*time.Millisecond)
+	c := join(t, s, testkit.ShortTTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	if _, err := o.Do(t.Context(), add(1), false); err != nil {
 		t.Fatal(err)
@@ -69,7 +70,7 @@ func TestClient_ASilentHubEndsTheSessionAndAnotherBegins(t *testing.T) {
 
 func TestClient_AnotherKindUnderTheNameIsAnError(t *testing.T) {
 	_, s := startTestHub(t)
-	c := join(t, s, time.Minute)
+	c := join(t, s, testkit.TTL)
 	if _, err := c.Object(proto.KindCounter, "n", 0, nil).Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +83,7 @@ func TestClient_AnotherKindUnderTheNameIsAnError(t *testing.T) {
 
 func TestClient_ContextEndsAWait(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, time.Minute)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	if _, err := o.Open(t.Context()); err != nil {
 		t.Fatal(err)
@@ -98,7 +99,7 @@ func TestClient_ContextEndsAWait(t *testing.T) {
 
 func TestClient_GivingBackIsNeverRefused(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 30*time.Second)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindTopic, "t", 0, nil)
 	now, err := o.Open(t.Context())
 	if err != nil {
@@ -122,7 +123,7 @@ func TestClient_GivingBackIsNeverRefused(t *testing.T) {
 // still end a watch. Otherwise the hub would send changes to it for ever.
 func TestClient_EndingIsNeverRefused(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 30*time.Second)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindMap, "m", 0, nil)
 	now, err := o.Open(t.Context())
 	if err != nil {
@@ -217,6 +218,7 @@ func (s *sink) Lost()             { s.lost <- struct{}{} }
 // L3: after a session is lost, its node has an eighth of the time-to-live to stop using what the session held. Only then does it tell the
 // hub that the session is over.
 func TestClient_WhatIsLostIsNotFreeAtOnce(t *testing.T) {
+	t.Parallel()
 	h, s := startTestHub(t)
 	var deaf atomic.Bool
 	over := make(chan time.Time, 1)
@@ -230,7 +232,7 @@ func TestClient_WhatIsLostIsNotFreeAtOnce(t *testing.T) {
 		}
 		return deaf.Load() && e.Type != proto.EntryOpen
 	}
-	const ttl = 800 * time.Millisecond
+	const ttl = testkit.ShortTTL
 	c := join(t, s, ttl)
 	if err := c.Ready(t.Context()); err != nil {
 		t.Fatal(err)
@@ -243,15 +245,16 @@ func TestClient_WhatIsLostIsNotFreeAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	deaf.Store(true) // the hub receives nothing but openings
-	<-lost.lost
+	testkit.Receive(t, "the loss of the session", lost.lost)
 	deaf.Store(false)
-	if margin := (<-over).Sub(leaseEnd); margin < ttl/8*9/10 {
+	if margin := testkit.Receive(t, "the entry that ends the session", over).Sub(leaseEnd); margin < ttl/8*9/10 {
 		t.Fatalf("the hub was told %v after the lease had ended, the margin is %v", margin, ttl/8)
 	}
 }
 
 // The entry that opens a session is lost, and then arrives twice.
 func TestClient_OpeningIsLostAndRepeated(t *testing.T) {
+	t.Parallel()
 	h, s := startTestHub(t)
 	var opens, frames atomic.Int32
 	h.drop = func(entry []byte) bool {
@@ -265,7 +268,7 @@ func TestClient_OpeningIsLostAndRepeated(t *testing.T) {
 		return opens.Load() == 1
 	}
 	h.mute = func([]byte) bool { return frames.Add(1) <= 2 }
-	c := join(t, s, 10*time.Second)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	for i := range uint64(3) {
 		if a, err := o.Do(t.Context(), add(1), false); err != nil || a.Num != i+1 {
@@ -292,7 +295,7 @@ func TestClient_EverythingTwice(t *testing.T) {
 		}
 		return false
 	}
-	c := join(t, s, 10*time.Second)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	for i := range uint64(100) {
 		if a, err := o.Do(t.Context(), add(1), false); err != nil || a.Num != i+1 {
@@ -304,7 +307,7 @@ func TestClient_EverythingTwice(t *testing.T) {
 // The hub ends a session while its operations are being sent again: their outcome is unknown, and none of them is done in the next session.
 func TestClient_ExpiredWhileItSendsAgain(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 10*time.Second)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	if _, err := o.Do(t.Context(), add(1), false); err != nil {
 		t.Fatal(err)
@@ -345,7 +348,7 @@ func TestClient_ExpiredWhileItSendsAgain(t *testing.T) {
 // A Loss names the unconfirmed operations, at most MaxLoss of them.
 func TestClient_LossNamesWhatIsUnknown(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, time.Minute)
+	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	if _, err := o.Do(t.Context(), add(1), false); err != nil {
 		t.Fatal(err)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // fill makes the disk of the hub full, or gives it room again.
@@ -40,7 +40,7 @@ func (h *testHub) fill(full bool) {
 // sent before the client knew is done when there is room.
 func TestClient_FullDisk(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 30*time.Second)
+	c := join(t, s, testkit.TTL)
 	load := proto.Op{Verb: proto.VerbCounterLoad}
 	o := c.Object(proto.KindCounter, "n", 0, nil)
 	if _, err := o.Do(t.Context(), add(1), false); err != nil {

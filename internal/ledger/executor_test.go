@@ -6,11 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // executorOwner records the callbacks of an Executor.
@@ -65,13 +65,8 @@ func (o *executorOwner) request(name string) error {
 
 func (o *executorOwner) expect(want string) {
 	o.t.Helper()
-	select {
-	case got := <-o.calls:
-		if got != want {
-			o.t.Fatalf("got callback %q, want %q", got, want)
-		}
-	case <-time.After(30 * time.Second):
-		o.t.Fatalf("no callback %q", want)
+	if got := testkit.Receive(o.t, "the callback "+want, o.calls); got != want {
+		o.t.Fatalf("got callback %q, want %q", got, want)
 	}
 }
 
@@ -93,10 +88,11 @@ func destroyObject(t *testing.T, o *ledger.Object) {
 }
 
 func TestExecutor_ReopensAfterLoss(t *testing.T) {
+	t.Parallel()
 	h, s := startTestHub(t)
 	var deaf atomic.Bool
 	h.drop = func([]byte) bool { return deaf.Load() }
-	o := openExecutor(t, join(t, s, 2*time.Second))
+	o := openExecutor(t, join(t, s, testkit.ShortTTL))
 	o.expectOpen()
 
 	deaf.Store(true)
@@ -113,17 +109,19 @@ func TestExecutor_ReopensAfterLoss(t *testing.T) {
 }
 
 func TestExecutor_ReopensAfterDestruction(t *testing.T) {
+	t.Parallel()
 	_, s := startTestHub(t)
-	o := openExecutor(t, join(t, s, time.Minute))
+	o := openExecutor(t, join(t, s, testkit.TTL))
 	o.expectOpen()
 
-	destroyObject(t, join(t, s, time.Minute).Object(proto.KindExecutor, "e", 0, nil))
+	destroyObject(t, join(t, s, testkit.TTL).Object(proto.KindExecutor, "e", 0, nil))
 	o.expect("destroyed")
 	o.expectOpen()
 }
 
 // The ledger is in this process, so it also answers while the owner holds its mutex.
 func TestExecutor_RetriesOpening(t *testing.T) {
+	t.Parallel()
 	c := ledger.NewAlone()
 	t.Cleanup(c.Close)
 	counter := c.Object(proto.KindCounter, "e", 0, nil)

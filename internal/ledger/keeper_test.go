@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // slowSink handles the loss of its session slowly.
@@ -30,7 +31,7 @@ func (s *slowSink) Lost() {
 // about the next session.
 func TestClient_TheNextSessionBeginsAfterTheLoss(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, time.Minute)
+	c := join(t, s, testkit.TTL)
 	slow := &slowSink{began: make(chan struct{}), wait: make(chan struct{})}
 	if _, err := c.Object(proto.KindLock, "l", 0, slow).Open(t.Context()); err != nil {
 		t.Fatal(err)

@@ -8,13 +8,14 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestObject_Close: operations on a closed object are refused, the ledger has forgotten its handle, and 1024 other objects are closed before
 // the handle is used again.
 func TestObject_Close(t *testing.T) {
 	_, s := startTestHub(t)
-	for what, c := range map[string]*ledger.Client{"cluster": join(t, s, 10*time.Second), "alone": ledger.NewAlone()} {
+	for what, c := range map[string]*ledger.Client{"cluster": join(t, s, testkit.TTL), "alone": ledger.NewAlone()} {
 		t.Run(what, func(t *testing.T) {
 			if what == "alone" {
 				defer c.Close()
@@ -54,7 +55,7 @@ func TestObject_Close(t *testing.T) {
 // same handle.
 func TestObject_CloseIsAnswered(t *testing.T) {
 	h, s := startTestHub(t)
-	c := join(t, s, 10*time.Second)
+	c := join(t, s, testkit.TTL)
 	old := c.Object(proto.KindCounter, "old", 0, nil)
 	if _, err := old.Do(t.Context(), add(1), false); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -12,9 +13,13 @@ import (
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testkit.SetParallel(4)
+	goleak.VerifyTestMain(m)
+}
 
 // testHub is the ledger of a hub without a log: it confirms entries as soon as it
 // has applied them. A test that holds mu has a hub that does not answer.
@@ -109,14 +114,7 @@ func (h *testHub) expire(id machine.Session) {
 // awaitStarted waits until n operations of a client wait for their answers.
 func awaitStarted(t *testing.T, c *ledger.Client, n int) {
 	t.Helper()
-	poll, timeout := time.Tick(time.Millisecond), time.After(30*time.Second)
-	for c.Receivers() < n {
-		select {
-		case <-poll:
-		case <-timeout:
-			t.Fatalf("%d of %d operations have started", c.Receivers(), n)
-		}
-	}
+	testkit.Eventually(t, fmt.Sprint(n, " operations have started"), func() bool { return c.Receivers() >= n })
 }
 
 // join returns a client with a connection of its own.

@@ -4,10 +4,9 @@ import (
 	"runtime"
 	"slices"
 	"testing"
-	"time"
 
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestRoom_Values: a value may be made of another, and what is listed is the values.
@@ -42,7 +41,7 @@ func TestShared(t *testing.T) {
 	if get("a") != a || made != 1001 {
 		t.Fatal(made)
 	}
-	geartest.Eventually(t, 10*time.Second, "the others are forgotten", func() bool {
+	testkit.Eventually(t, "the others are forgotten", func() bool {
 		runtime.GC()
 		return len(r.Values()) == 1
 	})

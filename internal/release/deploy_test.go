@@ -100,7 +100,7 @@ func (s *site) checkCluster(dataDir string) {
 	run(t, root, nil, s.program, "nodes", "--tls", filepath.Join(s.certs, "admin"), "--gateway", "https://"+s.hosts[0].addresses["8422"])
 
 	increment := func() int64 {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		n, err := distgear.Join(ctx, distgear.Config{Name: "app-1", Hub: strings.Join(urls, ","), TLS: filepath.Join(s.certs, "app"), Logger: slog.New(slog.DiscardHandler)})
 		must(t, err)

@@ -228,7 +228,7 @@ func newClient(t *testing.T, dir, token string) client {
 	writeFile(t, trusted+"/ca.crt", readFile(t, dir, "ca.crt"))
 	set, err := certs.Open(trusted, slog.Default())
 	must(t, err)
-	return client{&http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: set.Client()}}, token}
+	return client{&http.Client{Timeout: testkit.Patience, Transport: &http.Transport{TLSClientConfig: set.Client()}}, token}
 }
 
 // send returns an error if the request fails, or the response has a warning.

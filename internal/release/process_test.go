@@ -11,12 +11,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
-const (
-	root     = "../.."
-	patience = 2 * time.Minute
-)
+const root = "../.."
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -46,19 +45,26 @@ func run(t *testing.T, dir string, env []string, args ...string) string {
 	return out
 }
 
-// await waits until check returns nil, and otherwise fails with its last error.
+// await waits until check returns nil. A wait in vain also reports the last error of check.
 func await(t *testing.T, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	for pace := time.Tick(100 * time.Millisecond); ; <-pace {
-		err := check()
-		if err == nil {
-			return
+	var err error
+	defer func() {
+		if err != nil {
+			t.Log("the last attempt:", err)
 		}
-		if time.Now().After(deadline) || t.Failed() {
-			t.Fatal(err)
+	}()
+
+	testkit.Eventually(t, "the check passes", func() bool {
+		if err = check(); err == nil {
+			return true
 		}
-	}
+		if t.Failed() { // a process has failed
+			t.FailNow()
+		}
+		testkit.Elapse(100 * time.Millisecond) // most checks start a process
+		return false
+	})
 }
 
 // A process is a server that runs until stop, or until the end of its test.
@@ -96,9 +102,5 @@ func start(t *testing.T, name string, env []string, args ...string) *process {
 func (p *process) stop(t *testing.T) {
 	t.Helper()
 	must(t, p.cmd.Process.Signal(syscall.SIGTERM))
-	select {
-	case <-p.exited:
-	case <-time.After(patience):
-		t.Fatalf("%s does not end", p.name)
-	}
+	testkit.Receive(t, "the end of "+p.name, p.exited)
 }

@@ -146,7 +146,7 @@ func (u *upgrade) hubCommand(i int, release string) []string {
 // commit commits a transaction, which must work whatever releases the hubs have, and finds all
 // earlier ones.
 func (u *upgrade) commit() {
-	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(u.t.Context(), testkit.Patience)
 	defer cancel()
 
 	counter := shared.NewCounter(u.observer, "commits")
@@ -168,7 +168,7 @@ func (u *upgrade) awaitLevel(want int) {
 
 // checkOldHubRefuses starts the release before in place of a hub, after the level has risen.
 func (u *upgrade) checkOldHubRefuses() {
-	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(u.t.Context(), testkit.Patience)
 	defer cancel()
 
 	u.hubs[0].stop(u.t)
@@ -184,7 +184,7 @@ func (u *upgrade) awaitHub(i int, release string) {
 	env := []string{"DISTGEAR_TOKEN=" + token, "DISTGEAR_GATEWAY=" + u.gateways[i]}
 	program := filepath.Join(u.dir, "new", "distgear")
 	if release == "new" {
-		run(u.t, u.dir, env, program, "ready", "--wait", patience.String())
+		run(u.t, u.dir, env, program, "ready", "--wait", testkit.Patience.String())
 		return
 	}
 
@@ -324,7 +324,7 @@ func (u *upgrade) awaitOwners(release string) {
 
 // finish lets the long runs end, and stops the nodes.
 func (u *upgrade) finish() {
-	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(u.t.Context(), testkit.Patience)
 	defer cancel()
 	writeFile(u.t, u.history+".finish", nil)
 

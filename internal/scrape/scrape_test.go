@@ -13,9 +13,9 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -28,7 +28,7 @@ func must[T any](v T, err error) T {
 }
 
 func join(t *testing.T, cfg distgear.Config) *distgear.Node {
-	cfg.Logger, cfg.TTL = slog.New(slog.DiscardHandler), 30*time.Second
+	cfg.Logger, cfg.TTL = slog.New(slog.DiscardHandler), testkit.TTL
 	n := must(distgear.Join(t.Context(), cfg))
 	t.Cleanup(func() { _ = n.Leave(context.Background()) })
 	n.Room().Meters.Enable()
@@ -93,7 +93,7 @@ func busyScrape(t *testing.T) *Scrape {
 	must(must(executor.Submit(ctx, ex, book, 0)).Wait(ctx))
 
 	var s *Scrape
-	geartest.Eventually(t, time.Minute, "the owner counts the run, and the hub answers in time", func() bool {
+	testkit.Eventually(t, "the owner counts the run, and the hub answers in time", func() bool {
 		s = scrapeOf(ctx, n)
 		return n.Room().RunStates()["running"] == 0 && s.Families["distgear_runs_total"] != nil &&
 			s.Families["distgear_objects"] != nil && s.Families["distgear_ledger_size_bytes"] != nil

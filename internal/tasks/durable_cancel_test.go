@@ -13,17 +13,16 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // TestDurable_CancelChaos: tasks are cancelled and parked by futures and by operators,
 // at any time, while one of the workers is cut off and comes back, and are then retried.
 // Each ends as it should, and all agree how.
 func TestDurable_CancelChaos(t *testing.T) {
-	seed := *chaosSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
+	t.Parallel()
+	seed := testkit.Seed(t)
 	var ran sync.Map // times a task began, by its key
 	act := &distgear.Action[int, int]{Name: "act", Idempotent: true, Do: func(ctx context.Context, n int) (int, error) {
 		times, _ := ran.LoadOrStore(distgear.KeyOf(ctx), new(atomic.Int64))
@@ -39,7 +38,7 @@ func TestDurable_CancelChaos(t *testing.T) {
 	}}
 	var working sync.WaitGroup
 	t.Cleanup(working.Wait)
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Proxied: true, Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := testcluster.NewWithTTL(t, testkit.ShortTTL, geartest.Nodes{Count: 2, Proxied: true, Handlers: func(n *distgear.Node) []distgear.Handler {
 		working.Go(func() {
 			if err := worksDurably(n, slots, act); err != nil {
 				t.Errorf("work: %v", err)
@@ -47,7 +46,7 @@ func TestDurable_CancelChaos(t *testing.T) {
 		})
 		return nil
 	}})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	ex, ops := durably.New(c.Here(), durableName), executor.Operate(c.Here())
 	const each, by = 60, 4
@@ -59,8 +58,7 @@ func TestDurable_CancelChaos(t *testing.T) {
 			return err
 		}
 		if r.IntN(2) == 0 { // it may run by now
-			timer := time.NewTimer(time.Duration(r.IntN(20)) * time.Millisecond)
-			<-timer.C
+			testkit.Elapse(time.Duration(r.IntN(20)) * time.Millisecond)
 		}
 		switch r.IntN(4) {
 		case 0:
@@ -119,10 +117,10 @@ func TestDurable_CancelChaos(t *testing.T) {
 			}
 		})
 	}
-	geartest.Eventually(t, 0, "a few have ended", func() bool { return ended[0].Load()+ended[1].Load()+ended[2].Load() > 20 })
+	testkit.Eventually(t, "a few have ended", func() bool { return ended[0].Load()+ended[1].Load()+ended[2].Load() > 20 })
 	c.Cut(c.Name(1))
 	before := ended[0].Load()
-	geartest.Eventually(t, 0, "others go on", func() bool { return ended[0].Load() > before+5 })
+	testkit.Eventually(t, "others go on", func() bool { return ended[0].Load() > before+5 })
 	c.Heal(c.Name(1))
 	wg.Wait()
 	t.Logf("%d OK, %d cancelled, %d parked", ended[0].Load(), ended[1].Load(), ended[2].Load())

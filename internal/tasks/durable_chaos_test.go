@@ -24,10 +24,7 @@ import (
 )
 
 // chaosSoak is how long the chaos lasts; make soak says longer.
-var (
-	chaosSoak = flag.Duration("soak", testkit.Sized(time.Second, 4*time.Second), "how long each TestChaos kills processes")
-	chaosSeed = flag.Uint64("seed", 0, "of TestChaos; 0: another one each time")
-)
+var chaosSoak = flag.Duration("soak", testkit.Sized(time.Second, 4*time.Second), "how long each TestChaos kills processes")
 
 // note appends a line to a file that processes share: one write, so that a killed
 // process leaves whole lines.
@@ -81,7 +78,7 @@ func chaosWorks(ran note) (again, once *distgear.Action[int, int]) {
 }
 
 func chaosJoin(ctx context.Context, hub, name string) (*distgear.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	return distgear.Join(ctx, distgear.Config{Hub: hub, Name: cluster.NodeName(name), Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 }
@@ -100,7 +97,7 @@ func chaosWorker(ctx context.Context, args []string) error {
 	geartest.Ready()
 	again, once := chaosWorks(ran)
 	err = durably.New(n, durableName).Work(ctx, 4, again, once)
-	left, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	left, cancel := context.WithTimeout(context.WithoutCancel(ctx), testkit.Patience)
 	defer cancel()
 	return errors.Join(err, n.Leave(left))
 }
@@ -151,7 +148,7 @@ func chaosSubmitter(ctx context.Context, args []string) error {
 		})
 	}
 	wg.Wait()
-	left, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	left, cancel := context.WithTimeout(context.WithoutCancel(ctx), testkit.Patience)
 	defer cancel()
 	return n.Leave(left)
 }
@@ -162,6 +159,7 @@ func chaosID(i int) string { return fmt.Sprint("t-", i) }
 // accepted ends once: idempotent ones OK, others OK or parked as unknown, and those ran
 // once at most.
 func TestChaos(t *testing.T) {
+	t.Parallel()
 	for _, hubs := range []int{1, 3} {
 		t.Run(fmt.Sprint(hubs, " hubs"), func(t *testing.T) {
 			t.Parallel()
@@ -171,26 +169,22 @@ func TestChaos(t *testing.T) {
 }
 
 func chaos(t *testing.T, count int) {
-	seed := *chaosSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // to be repeated
 	dir := t.TempDir()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: count, Disk: true, TTL: 3 * time.Second})
+	// The sessions of killed workers must end, and those of the others must outlast a take-over.
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: count, Disk: true, TTL: testkit.ShortTTL * 3 / 2})
 	serial := 0
 	start := func(role string, more ...string) *geartest.Process {
 		serial++
-		return geartest.Start(t, geartest.Child{Role: role, Args: append([]string{hubs.URLs(), fmt.Sprint(role, "-", serial), dir}, more...), Wait: 90 * time.Second})
+		return geartest.Start(t, geartest.Child{Role: role, Args: append([]string{hubs.URLs(), fmt.Sprint(role, "-", serial), dir}, more...), Wait: 2 * testkit.Patience})
 	}
 	workers := []*geartest.Process{start("worker"), start("worker")}
 	submitter := start("submitter", "0")
 	next := 1_000_000
 	kills := map[string]int{}
 	for began := time.Now(); time.Since(began) < *chaosSoak; {
-		wait := time.NewTimer(time.Duration(200+random.IntN(1200)) * time.Millisecond)
-		<-wait.C
+		testkit.Elapse(time.Duration(200+random.IntN(1200)) * time.Millisecond)
 		switch k := random.IntN(6); {
 		case k < 3:
 			i := random.IntN(len(workers))
@@ -221,7 +215,7 @@ func chaos(t *testing.T, count int) {
 	if len(accepted) == 0 {
 		t.Fatal("nothing was accepted")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	var mu sync.Mutex
 	var ok, parked, poisonous int
@@ -295,11 +289,12 @@ func chaos(t *testing.T, count int) {
 	}
 }
 
-// TestRecovery: what a killed worker was leased goes on elsewhere, soon.
+// TestRecovery: what a killed worker was leased goes on elsewhere, long before its session ends:
+// that lasts three TTLs, which is longer than the test waits.
 func TestRecovery(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: 1, Disk: true, TTL: 3 * time.Second})
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: 1, Disk: true, TTL: testkit.TTL})
 	start := func(name string) *geartest.Process {
 		return geartest.Start(t, geartest.Child{Role: "sleeper", Args: []string{hubs.URLs(), name, dir}})
 	}
@@ -314,7 +309,7 @@ func TestRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, 0, "all run", func() bool { return len(read(t, filepath.Join(dir, "ran"))) == 4 })
+	testkit.Eventually(t, "all run", func() bool { return len(read(t, filepath.Join(dir, "ran"))) == 4 })
 	start("other")
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil { // from now on they end at once
 		t.Fatal(err)
@@ -326,11 +321,7 @@ func TestRecovery(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	took := time.Since(began)
-	t.Logf("%v after the worker was killed", took)
-	if took > 3*time.Second {
-		t.Errorf("it took %v", took)
-	}
+	testkit.Measured(t, "the recovery", time.Since(began), 3*time.Second)
 	for task, err := range executor.Operate(n).Tasks(t.Context(), durableName, executor.TaskFilter{}) {
 		if err != nil {
 			t.Fatal(err)

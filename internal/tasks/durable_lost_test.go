@@ -13,6 +13,8 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // TestSessionLost cuts a node off until its session is over: one that submits and
@@ -22,6 +24,7 @@ func TestSessionLost(t *testing.T) {
 	t.Parallel()
 	for _, cut := range []int{0, 1} {
 		t.Run([]string{"a submitter", "a worker"}[cut], func(t *testing.T) {
+			t.Parallel()
 			var wg sync.WaitGroup
 			t.Cleanup(wg.Wait) // when all have left
 			var runs atomic.Int64
@@ -36,7 +39,7 @@ func TestSessionLost(t *testing.T) {
 					return 0, ctx.Err()
 				}
 			}}
-			c := geartest.StartCluster(t, geartest.Nodes{Count: 3, Proxied: true, Handlers: func(n *distgear.Node) []distgear.Handler {
+			c := testcluster.NewWithTTL(t, testkit.ShortTTL, geartest.Nodes{Count: 3, Proxied: true, Handlers: func(n *distgear.Node) []distgear.Handler {
 				if n.Name() != "node-1" {
 					wg.Go(func() {
 						if err := worksDurably(n, slots, short); err != nil {
@@ -47,7 +50,7 @@ func TestSessionLost(t *testing.T) {
 				return nil
 			}})
 			ex := durably.New(c.Node(c.Name(0)), durableName)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			over := make(chan struct{})
 			var unknown, ended atomic.Int64
@@ -76,16 +79,16 @@ func TestSessionLost(t *testing.T) {
 					}
 				})
 			}
-			geartest.Eventually(t, 0, "some ended", func() bool { return ended.Load() > 20 })
+			testkit.Eventually(t, "some ended", func() bool { return ended.Load() > 20 })
 			c.Cut(c.Name(cut))
 			c.Await(c.Name(cut), cluster.Lost)
 			before := ended.Load()
 			if cut == 1 {
-				geartest.Eventually(t, 0, "others go on", func() bool { return ended.Load() > before+20 })
+				testkit.Eventually(t, "others go on", func() bool { return ended.Load() > before+20 })
 			}
 			c.Heal(c.Name(cut))
 			before = ended.Load()
-			geartest.Eventually(t, 0, "it goes on", func() bool { return ended.Load() > before+20 })
+			testkit.Eventually(t, "it goes on", func() bool { return ended.Load() > before+20 })
 			close(over)
 			submitters.Wait()
 			if err := ex.Await(ctx); err != nil {
@@ -93,7 +96,7 @@ func TestSessionLost(t *testing.T) {
 			}
 			t.Logf("%d ended, %d unknown, %d executions", ended.Load(), unknown.Load(), runs.Load())
 			if cut == 1 {
-				geartest.Eventually(t, 0, "both work again", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Workers == 2 })
+				testkit.Eventually(t, "both work again", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Workers == 2 })
 			}
 		})
 	}

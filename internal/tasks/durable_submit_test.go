@@ -9,11 +9,14 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // Callers that wait for the same ID in a full executor each return when their own context ends.
 func TestDurable_SharedWaitEndsWithContext(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	t.Parallel()
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	ex := executor.Config{Durable: true, Capacity: 1}.New(c.Here(), durableName)
 	if _, err := executor.Submit(t.Context(), ex, double, 0); err != nil {
 		t.Fatal(err)
@@ -26,22 +29,17 @@ func TestDurable_SharedWaitEndsWithContext(t *testing.T) {
 	}
 	expect := func(cause error, unknown bool) {
 		t.Helper()
-		select {
-		case err := <-errs:
-			if !errors.Is(err, cause) || errors.Is(err, distgear.ErrUnknown) != unknown {
-				t.Errorf("got %v, want %v; unknown: %t", err, cause, unknown)
-			}
-		case <-time.After(10 * time.Second):
-			t.Fatal("the caller still waits")
+		if err := testkit.Receive(t, "the return of a caller", errs); !errors.Is(err, cause) || errors.Is(err, distgear.ErrUnknown) != unknown {
+			t.Errorf("got %v, want %v; unknown: %t", err, cause, unknown)
 		}
 	}
 
 	first, cancelFirst := context.WithCancel(t.Context())
 	defer cancelFirst()
 	go submit(first)
-	geartest.Eventually(t, 0, "it waits in line", func() bool { s, err := ex.Stats(t.Context()); return err == nil && s.Waiting == 2 })
+	testkit.Eventually(t, "it waits in line", func() bool { s, err := ex.Stats(t.Context()); return err == nil && s.Waiting == 2 })
 
-	second, cancelSecond := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	second, cancelSecond := context.WithTimeout(t.Context(), testkit.ShortTTL) // the caller must have begun to wait by then
 	defer cancelSecond()
 	go submit(second)
 	expect(context.DeadlineExceeded, true)

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 func TestMain(m *testing.M) {
@@ -44,7 +45,7 @@ func wait[T any](t *testing.T, f *executor.Future[T], err error) (T, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	return f.Wait(ctx)
 }
@@ -63,15 +64,12 @@ func worksDurably(n *distgear.Node, concurrency int, actions ...distgear.Handler
 	return err
 }
 
-// longTTL configures a cluster that loses no node: its sessions outlast a stall of the machine.
-func longTTL(c *distgear.Config) { c.TTL = 20 * time.Second }
-
 // durableCluster is a hub and two nodes of this process that work.
 func durableCluster(t *testing.T, actions ...distgear.Handler) (*geartest.Cluster, *executor.Executor) {
 	t.Helper()
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait) // when all have left
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := testcluster.New(t, geartest.Nodes{Count: 2, Handlers: func(n *distgear.Node) []distgear.Handler {
 		wg.Go(func() {
 			if err := worksDurably(n, slots, actions...); err != nil {
 				t.Errorf("work: %v", err)
@@ -84,7 +82,7 @@ func durableCluster(t *testing.T, actions ...distgear.Handler) (*geartest.Cluste
 
 // A task stays in the ledger when its submitter leaves, so its future must not say that it never ran.
 func TestDurable_SubmitterLeaves(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	submitter := c.Node("node-1")
 	f, err := executor.Submit(t.Context(), durably.New(submitter, durableName), double, 4)
 	if err != nil {
@@ -179,9 +177,10 @@ func TestDurable_Large(t *testing.T) {
 
 // TestDurable_Stats: what the hub says of an executor, and a pause.
 func TestDurable_Stats(t *testing.T) {
+	t.Parallel()
 	_, ex := durableCluster(t, works...)
 	ctx := t.Context()
-	geartest.Eventually(t, 0, "workers are there", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Workers == 2 && s.Slots == 2*slots })
+	testkit.Eventually(t, "workers are there", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Workers == 2 && s.Slots == 2*slots })
 	if err := ex.Pause(ctx, "lunch"); err != nil {
 		t.Fatal(err)
 	}
@@ -208,6 +207,7 @@ func TestDurable_Stats(t *testing.T) {
 
 // TestDurable_Cancel: what waits ends at once, what runs when it heeds its context.
 func TestDurable_Cancel(t *testing.T) {
+	t.Parallel()
 	_, ex := durableCluster(t, works...)
 	var fs []*executor.Future[string]
 	for range 2*slots + 3 {
@@ -217,7 +217,7 @@ func TestDurable_Cancel(t *testing.T) {
 		}
 		fs = append(fs, f)
 	}
-	geartest.Eventually(t, 0, "progress", func() bool { done, total := fs[0].Progress(); return done == 1 && total == 60_000 })
+	testkit.Eventually(t, "progress", func() bool { done, total := fs[0].Progress(); return done == 1 && total == 60_000 })
 	for i, f := range fs {
 		f.Cancel()
 		f.Cancel()
@@ -233,7 +233,7 @@ func TestDurable_Cancel(t *testing.T) {
 
 // TestDurable_Full: who submits more waits in line, or gives up, or is refused.
 func TestDurable_Full(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	cfg := executor.Config{Durable: true, Capacity: 3}
 	ex := cfg.New(c.Here(), durableName)
 	ctx := t.Context()
@@ -255,7 +255,7 @@ func TestDurable_Full(t *testing.T) {
 		}
 		all <- err
 	}()
-	geartest.Eventually(t, 0, "four wait in line", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Waiting == 7 })
+	testkit.Eventually(t, "four wait in line", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Waiting == 7 })
 	work, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() { done <- cfg.New(c.Node(c.Name(0)), durableName).Work(work, 1, works...) }()
@@ -283,12 +283,13 @@ func TestDurable_Full(t *testing.T) {
 
 // TestDurable_Schedule: a schedule fires, each time once, whoever reads it.
 func TestDurable_Schedule(t *testing.T) {
+	t.Parallel()
 	c, ex := durableCluster(t, works...)
-	ctx := t.Context()
+	ctx, began := t.Context(), time.Now()
 	if err := executor.Every(ctx, ex, "often", "@every 1s", double, 21); err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, 10*time.Second, "two of its tasks have ended", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Ended >= 2 })
+	testkit.Eventually(t, "two of its tasks have ended", func() bool { s, err := ex.Stats(ctx); return err == nil && s.Ended >= 2 })
 	if err := executor.Every(ctx, ex, "later", "30 9 * * *", slow, 1, executor.LeaveOut); err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +300,7 @@ func TestDurable_Schedule(t *testing.T) {
 	if s := all[0]; s.When != "30 9 * * *" || s.Action != slow.Name || s.Missed != executor.LeaveOut || s.Next.Hour() != 9 || s.Next.Minute() != 30 || !s.Last.IsZero() {
 		t.Errorf("%+v", s)
 	}
-	if s := all[1]; s.Missed != executor.CatchUp || time.Since(s.Last) > time.Minute || s.Last.After(time.Now()) {
+	if s := all[1]; s.Missed != executor.CatchUp || s.Last.Before(began) || s.Last.After(time.Now()) {
 		t.Errorf("%+v", s)
 	}
 	if err := ex.PauseSchedule(ctx, "often"); err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // Workers that leave at the same time leave the session's count of workers at 0. Below that, the
@@ -21,7 +23,7 @@ func TestDurable_WorkersLeaveTogether(t *testing.T) {
 		<-release
 		return 0, nil
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	ex, node := durably.New(c.Here(), durableName), c.Here().Room()
 	q := tasks.NewDurableQueue(node, durableName, tasks.Limits{}, false)
 
@@ -38,7 +40,7 @@ func TestDurable_WorkersLeaveTogether(t *testing.T) {
 	for _, leave := range leaves {
 		wg.Go(func() { leave(t.Context()) })
 	}
-	geartest.Eventually(t, 0, "both are leaving", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Slots == 0 })
+	testkit.Eventually(t, "both are leaving", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Slots == 0 })
 	close(release)
 	wg.Wait()
 
@@ -50,7 +52,7 @@ func TestDurable_WorkersLeaveTogether(t *testing.T) {
 // A task whose lease is on its way to a worker that stops has not started, so it must not be parked.
 func TestDurable_StoppingWorkerLosesNoTask(t *testing.T) {
 	once := &distgear.Action[int, int]{Name: "once", Do: func(_ context.Context, n int) (int, error) { return n, nil }}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	ex, node := durably.New(c.Here(), durableName), c.Here().Room()
 	q := tasks.NewDurableQueue(node, durableName, tasks.Limits{}, false)
 	addWorker := func() func(context.Context) {
@@ -62,7 +64,7 @@ func TestDurable_StoppingWorkerLosesNoTask(t *testing.T) {
 	for _, ctx := range []context.Context{t.Context(), impatient} {
 		f, err := executor.Submit(t.Context(), ex, once, 1)
 		addWorker()(ctx)
-		geartest.Eventually(t, 0, "it has stopped", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Workers == 0 })
+		testkit.Eventually(t, "it has stopped", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Workers == 0 })
 
 		leave := addWorker()
 		if _, err := wait(t, f, err); err != nil {
@@ -88,7 +90,7 @@ func TestDurable_StoppingWorkerLosesNoLargeTask(t *testing.T) {
 				return make([]byte, tc.out), nil
 			}}
 			handlers := map[string]any{"once": once}
-			c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+			c := testcluster.New(t, geartest.Nodes{Count: 1})
 			here, there := c.Here().Room(), c.Node(c.Name(0)).Room()
 			q := tasks.NewDurableQueue(there, durableName, tasks.Limits{}, false)
 			transfers, w := q.DelayTransfers(), tasks.NewWorker(there, 1, handlers, false)
@@ -107,11 +109,11 @@ func TestDurable_StoppingWorkerLosesNoLargeTask(t *testing.T) {
 			} else {
 				leave(impatient)
 			}
-			geartest.Eventually(t, 0, "it is stopping", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Slots == 0 })
+			testkit.Eventually(t, "it is stopping", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Slots == 0 })
 
 			if tc.out == large {
 				transfer.Run()
-				geartest.Eventually(t, 0, "it has stopped", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Workers == 0 })
+				testkit.Eventually(t, "it has stopped", func() bool { s, err := q.Stats(t.Context()); return err == nil && s.Workers == 0 })
 			} else {
 				defer transfer.Run()
 				leaveHere := tasks.NewDurableQueue(here, durableName, tasks.Limits{}, false).AddWorker(tasks.NewWorker(here, 1, handlers, false))

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -22,8 +23,9 @@ import (
 // A stored input that the worker does not find, as after the restart of a hub that keeps its data
 // in memory, is stored again. That does not count as an attempt.
 func TestFast_StoredInputIsGone(t *testing.T) {
+	t.Parallel()
 	size := &distgear.Action[string, int]{Name: "size", Do: func(_ context.Context, s string) (int, error) { return len(s), nil }}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	node := c.Node(c.Name(0)).Room()
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"size": size}, false))()
 
@@ -52,13 +54,14 @@ func TestFast_StoredInputIsGone(t *testing.T) {
 // A task that is cancelled while it waits at a busy worker ends at once, also if the worker's node
 // handles the recall before the attempt.
 func TestFast_RecallOvertakesAttempt(t *testing.T) {
+	t.Parallel()
 	started := make(chan struct{}, 1)
 	block := &distgear.Action[int, int]{Name: "block", Timeout: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
 		started <- struct{}{}
 		<-ctx.Done()
 		return 0, ctx.Err()
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL})
+	c := testcluster.New(t, geartest.Nodes{Count: 2})
 	node := c.Node(c.Name(0)).Room()
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"block": block}, false))()
 
@@ -98,13 +101,14 @@ func TestFast_RecallOvertakesAttempt(t *testing.T) {
 
 // A task that is cancelled while it waits at a busy worker ends, also if its recall is lost.
 func TestFast_RecallIsLost(t *testing.T) {
+	t.Parallel()
 	started := make(chan struct{}, 1)
 	block := &distgear.Action[int, int]{Name: "block", Timeout: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
 		started <- struct{}{}
 		<-ctx.Done()
 		return 0, ctx.Err()
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL})
+	c := testcluster.New(t, geartest.Nodes{Count: 2})
 	node := c.Node(c.Name(0)).Room()
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"block": block}, false))()
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // heldBody is the body of a job that is slow to take its result.
@@ -26,7 +27,7 @@ func (b heldBody) SetResult([]byte) error {
 
 // A task ends before its job does. Await and the watchers of a batch wait for the job.
 func TestQueue_WaitsForJobsToEnd(t *testing.T) {
-	node := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL}).Here().Room()
+	node := testcluster.New(t, geartest.Nodes{Count: 1}).Here().Room()
 	limits := tasks.Limits{Capacity: 1}
 	for name, q := range map[string]tasks.Queue{
 		"fast":    tasks.NewFastQueue(node, "fast", limits, false),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/direct"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -64,11 +65,12 @@ func currentPath(a, b *Endpoint) *directPath {
 // connect calls b until the two have a direct connection.
 func connect(t *testing.T, a, b *Endpoint) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); currentPath(a, b) == nil || currentPath(b, a) == nil; {
-		if mustEcho(t, a, b, []byte("x")); time.Now().After(end) {
-			t.Fatal("no direct connection")
+	testkit.Eventually(t, "a direct connection", func() bool {
+		for range directAfter {
+			mustEcho(t, a, b, []byte("x"))
 		}
-	}
+		return currentPath(a, b) != nil && currentPath(b, a) != nil
+	})
 }
 
 func TestDirect_NeedsNoServer(t *testing.T) {
@@ -84,12 +86,13 @@ func TestDirect_NeedsNoServer(t *testing.T) {
 
 // An endpoint in the process of a server that listens everywhere does not know its own address.
 func TestDirect_OnlyOneCanListen(t *testing.T) {
+	t.Parallel()
 	s, err := broker.StartServer(broker.ServerConfig{Listen: ":0", Token: "only for this test", Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	n := &network{t, s}
+	n := &network{t: t, s: s}
 
 	hosted := func(name string) *Endpoint { return n.openWith(name, broker.ConnConfig{Server: s}, anyPeer, echo) }
 	before := hosted("before")
@@ -100,10 +103,10 @@ func TestDirect_OnlyOneCanListen(t *testing.T) {
 
 // Whenever connections begin and break, in either direction, each message arrives once and in order.
 func TestDirect_NothingIsLostOrReordered(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	a, b := n.openDirect("a", nil), n.openDirect("b", nil)
-	const seed = 1
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 
 	// Reports show the order, since their receivers are called as the frames arrive. The test occupies
 	// the slots at a, and has b report on them one after another.
@@ -144,9 +147,9 @@ func TestDirect_NothingIsLostOrReordered(t *testing.T) {
 			l.startPathLocked(nil)
 		}
 		l.mu.Unlock()
-		eventually(t, func() bool { return sent-next.Load() < 1000 })
+		testkit.Eventually(t, "most reports have arrived", func() bool { return sent-next.Load() < 1000 })
 	}
-	eventually(t, func() bool { return next.Load() == sent })
+	testkit.Eventually(t, "all reports have arrived", func() bool { return next.Load() == sent })
 }
 
 type receiverFunc func(wire.Report)
@@ -173,7 +176,7 @@ func TestDirect_SendsSurviveABreak(t *testing.T) {
 			path.stream.Close()
 		}
 	}
-	eventually(t, func() bool { return count.Load() >= sends })
+	testkit.Eventually(t, "all sends have run", func() bool { return count.Load() >= sends })
 	if mustEcho(t, a, b, nil); count.Load() != sends {
 		t.Fatalf("%d sends ran %d times", sends, count.Load())
 	}
@@ -198,6 +201,7 @@ func plant(a *Endpoint, peer ID, name string, conn net.Conn) *directPath {
 // A connection that swallows everything, as behind a firewall that has forgotten it, delays commands
 // but loses none, and holds up no other link.
 func TestDirect_SilentConnectionIsGivenUp(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	a, b, c := n.openDirect("a", nil), n.open("b", echo), n.open("c", echo)
 	listener, err := net.Listen("tcp", "127.0.0.1:0") // it never reads
@@ -210,7 +214,7 @@ func TestDirect_SilentConnectionIsGivenUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := plant(a, b.ID(), "b", conn)
-	eventually(t, func() bool { return currentPath(a, b) != nil })
+	testkit.Eventually(t, "the planted connection is in use", func() bool { return currentPath(a, b) != nil })
 
 	var calls sync.WaitGroup
 	for range 16 { // more than the sockets hold
@@ -244,6 +248,7 @@ func TestDirect_PeerCannotSpeakForAnother(t *testing.T) {
 }
 
 func TestDirect_Ends(t *testing.T) {
+	t.Parallel()
 	t.Run("when it is no longer allowed", func(t *testing.T) {
 		n := newNetwork(t)
 		var refuse atomic.Bool
@@ -252,7 +257,7 @@ func TestDirect_Ends(t *testing.T) {
 		connect(t, a, b)
 
 		refuse.Store(true)
-		eventually(t, func() bool { return a.Counters.Direct.Load()+b.Counters.Direct.Load() == 0 })
+		testkit.Eventually(t, "the connection has ended", func() bool { return a.Counters.Direct.Load()+b.Counters.Direct.Load() == 0 })
 		mustEcho(t, a, b, nil)
 	})
 
@@ -261,11 +266,11 @@ func TestDirect_Ends(t *testing.T) {
 		a, b := n.openDirect("a", nil), n.openDirect("b", echo)
 		connect(t, a, b)
 
-		eventually(t, func() bool { return !currentPath(a, b).stream.Unconfirmed() })
+		testkit.Eventually(t, "everything is confirmed", func() bool { return !currentPath(a, b).stream.Unconfirmed() })
 		for range idleSweeps + 1 {
 			a.linkTo(b.ID()).sweepDirect(false)
 		}
-		eventually(t, func() bool { return a.directPaths.Load()+b.directPaths.Load() == 0 })
+		testkit.Eventually(t, "the connection has ended", func() bool { return a.directPaths.Load()+b.directPaths.Load() == 0 })
 		connect(t, a, b)
 	})
 }
@@ -330,7 +335,7 @@ func TestDirect_UnwrittenCommandsNeverRan(t *testing.T) {
 	for peer := ID(1); peer <= 20; peer++ { // the writer may find either its signal or the end first
 		ours, theirs := net.Pipe()
 		plant(a, peer, "b", ours)
-		eventually(t, a.linkTo(peer).sendsDirectly)
+		testkit.Eventually(t, "the planted connection is in use", a.linkTo(peer).sendsDirectly)
 
 		if err := a.Send(t.Context(), peer, &wire.Command{Kind: "x"}); err != nil {
 			t.Fatal(err)
@@ -338,7 +343,7 @@ func TestDirect_UnwrittenCommandsNeverRan(t *testing.T) {
 		if _, err := theirs.Read(make([]byte, 1)); err != nil { // the write has begun, and blocks
 			t.Fatal(err)
 		}
-		w, ref, err := a.Ask(peer, &wire.Command{Kind: "x"}, 5*time.Second)
+		w, ref, err := a.Ask(peer, &wire.Command{Kind: "x"}, testkit.Patience)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -55,6 +55,8 @@ type Config struct {
 	// MayConnect reports whether a direct connection to a peer may begin, and go on. It must be quick
 	// and must not call the endpoint. Nil means that all messages pass the server.
 	MayConnect func(ID) bool
+
+	roundInterval time.Duration // for tests: replaces the constant
 }
 
 // Endpoint sends commands to other endpoints and serves theirs. It is safe for concurrent use. It
@@ -558,6 +560,7 @@ func (e *Endpoint) sweepLoop() {
 	t := time.NewTicker(sweepInterval)
 	defer t.Stop()
 
+	betweenRounds := cmp.Or(e.cfg.roundInterval, roundInterval)
 	for round := time.Now(); ; {
 		select {
 		case <-t.C:
@@ -565,7 +568,7 @@ func (e *Endpoint) sweepLoop() {
 			return
 		}
 
-		newRound := time.Since(round) >= roundInterval
+		newRound := time.Since(round) >= betweenRounds
 		if newRound {
 			round = time.Now()
 		}
@@ -573,7 +576,7 @@ func (e *Endpoint) sweepLoop() {
 			continue
 		}
 
-		t.Reset(roundInterval)
+		t.Reset(betweenRounds)
 		for e.coarseNow.Store(0); !e.active.Load(); { // in this order; see keepSweeping
 			select {
 			case <-e.wakeSweep:

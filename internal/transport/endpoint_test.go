@@ -16,10 +16,14 @@ import (
 
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testkit.SetParallel(4)
+	goleak.VerifyTestMain(m)
+}
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 
@@ -27,6 +31,8 @@ var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 type network struct {
 	t testing.TB
 	s *broker.Server
+
+	roundInterval time.Duration // of the endpoints that open returns; zero: the usual one
 }
 
 func newNetwork(t testing.TB) *network {
@@ -35,7 +41,7 @@ func newNetwork(t testing.TB) *network {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	return &network{t, s}
+	return &network{t: t, s: s}
 }
 
 func (n *network) open(name string, serve func(*Inbound)) *Endpoint {
@@ -44,7 +50,7 @@ func (n *network) open(name string, serve func(*Inbound)) *Endpoint {
 		n.t.Fatal(err)
 	}
 	p := runner.New()
-	e, err := Open(Config{ID: NewID(time.Now()), Name: name, Prefix: "dg.test", Conn: c, Runner: p, Serve: serve, Logger: quiet})
+	e, err := Open(Config{ID: NewID(time.Now()), Name: name, Prefix: "dg.test", Conn: c, Runner: p, Serve: serve, Logger: quiet, roundInterval: n.roundInterval})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -100,7 +106,7 @@ func TestCancelReachesTheHandler(t *testing.T) {
 	if _, err := a.Do(ctx, b.ID(), &wire.Command{Kind: "x"}, 0); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { return a.Load(b.ID()) == 0 })
+	testkit.Eventually(t, "the slot is free", func() bool { return a.Load(b.ID()) == 0 })
 }
 
 // A resent command is answered and not run again; what never arrived is
@@ -136,20 +142,20 @@ func TestAtMostOnce(t *testing.T) {
 	cmd := wire.Command{Kind: "x", Input: []byte("hi")}
 	for range 3 {
 		send(func(b []byte) []byte { return wire.AppendCommand(b, 0, 1, &cmd) })
-		if f := <-got; f.Report.Outcome != wire.OK || string(f.Report.Payload) != "hi" {
+		if f := testkit.Receive(t, "a frame", got); f.Report.Outcome != wire.OK || string(f.Report.Payload) != "hi" {
 			t.Fatalf("%+v", f)
 		}
 	}
 	send(func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, 0, 1) })
-	if f := <-got; f.Report.Outcome != wire.OK {
+	if f := testkit.Receive(t, "a frame", got); f.Report.Outcome != wire.OK {
 		t.Fatalf("asked: %+v", f)
 	}
 	send(func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, 0, 2) }) // never arrived
-	if f := <-got; f.Report.Outcome != wire.NeverRan {
+	if f := testkit.Receive(t, "a frame", got); f.Report.Outcome != wire.NeverRan {
 		t.Fatalf("asked for what never arrived: %+v", f)
 	}
 	send(func(b []byte) []byte { return wire.AppendCommand(b, 0, 2, &cmd) }) // too late now
-	if f := <-got; f.Report.Outcome != wire.NeverRan {
+	if f := testkit.Receive(t, "a frame", got); f.Report.Outcome != wire.NeverRan {
 		t.Fatalf("came after it was refused: %+v", f)
 	}
 	if ran.Load() != 1 {
@@ -166,6 +172,7 @@ func TestAtMostOnce(t *testing.T) {
 
 // Reports that were lost on the way are asked for.
 func TestLostReportsAreAskedFor(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	a := n.open("a", nil)
 	b := n.open("b", func(in *Inbound) {
@@ -215,7 +222,7 @@ func TestFreedCommandsAreUsedAgain(t *testing.T) {
 	if _, err := a.Do(ctx, b.ID(), &wire.Command{Kind: "x", Input: []byte("hang")}, 0); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { return a.Load(b.ID()) == 0 })
+	testkit.Eventually(t, "the slot is free", func() bool { return a.Load(b.ID()) == 0 })
 	for i, c := range kept {
 		if last := i == len(kept)-1; (c.Err() != nil) != last {
 			t.Errorf("context %d of %d: %v", i, len(kept), c.Err())
@@ -234,6 +241,7 @@ func (c recorder) Report(r wire.Report) { c <- r }
 // A command that is not reported in time is unknown; what comes later is told
 // as late (S12). The end of a session says that it can no longer be running.
 func TestUnknownThenLate_S12(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	release := make(chan struct{})
 	a := n.open("a", nil)
@@ -242,11 +250,11 @@ func TestUnknownThenLate_S12(t *testing.T) {
 	if _, err := a.Start(b.ID(), &wire.Command{Kind: "x", Input: []byte("1")}, time.Millisecond, rec); err != nil {
 		t.Fatal(err)
 	}
-	if r := <-rec; r.Outcome != wire.Unknown || r.Over {
+	if r := testkit.Receive(t, "a report", rec); r.Outcome != wire.Unknown || r.Over {
 		t.Fatalf("%+v", r)
 	}
 	a.PeerEnded(b.ID())
-	if r := <-rec; r.Outcome != wire.Unknown || !r.Over {
+	if r := testkit.Receive(t, "a report", rec); r.Outcome != wire.Unknown || !r.Over {
 		t.Fatalf("%+v", r)
 	}
 	if _, err := a.Start(b.ID(), &wire.Command{Kind: "x"}, 0, rec); !errors.Is(err, ErrOver) {
@@ -254,7 +262,7 @@ func TestUnknownThenLate_S12(t *testing.T) {
 	}
 	a.PeerRejoined(b.ID())
 	close(release)
-	if r := <-rec; r.Outcome != wire.OK || !r.Late {
+	if r := testkit.Receive(t, "a report", rec); r.Outcome != wire.OK || !r.Late {
 		t.Fatalf("%+v", r)
 	}
 }
@@ -290,12 +298,12 @@ func TestOverload_S13(t *testing.T) {
 	if _, err := a.Start(b.ID(), &wire.Command{Kind: "x", Flags: wire.Undo}, 0, undo); err != nil {
 		t.Fatal(err)
 	}
-	if r := <-undo; r.Outcome != wire.OK {
+	if r := testkit.Receive(t, "a report", undo); r.Outcome != wire.OK {
 		t.Fatalf("%+v", r)
 	}
 	close(release)
 	for range sent {
-		if r := <-rec; r.Outcome != wire.OK {
+		if r := testkit.Receive(t, "a report", rec); r.Outcome != wire.OK {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -348,17 +356,6 @@ func TestTooLarge(t *testing.T) {
 	}
 }
 
-func eventually(t *testing.T, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(10 * time.Second); !ok(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatal("not within 10s")
-		}
-	}
-}
-
 func BenchmarkDo(b *testing.B) {
 	n := newNetwork(b)
 	a, z := n.open("a", nil), n.open("b", echo)
@@ -387,6 +384,7 @@ func BenchmarkDo(b *testing.B) {
 // A destination that refuses a command, or from which nothing comes in time, counts as
 // fuller than one that has commands, until it reports again.
 func TestDoubt(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	outcome := make(chan wire.Outcome, 1)
 	a, b := n.open("a", nil), n.open("b", func(in *Inbound) { in.Reply(wire.Report{Outcome: <-outcome}) })
@@ -404,7 +402,7 @@ func TestDoubt(t *testing.T) {
 		t.Errorf("without a report: %+v, %v, load %d", r, err, a.Load(b.ID()))
 	}
 	outcome <- wire.OK
-	eventually(t, func() bool { return a.Load(b.ID()) == 0 })
+	testkit.Eventually(t, "the slot is free", func() bool { return a.Load(b.ID()) == 0 })
 	a.PeerEnded(b.ID())
 	if a.Load(b.ID()) < doubtPenalty {
 		t.Error("its session is over")
@@ -440,10 +438,13 @@ func TestPeersWithoutTrafficHaveNoLink(t *testing.T) {
 
 // An idle endpoint stops sweeping, and begins again for a command.
 func TestSweepsDoze(t *testing.T) {
-	a := newNetwork(t).open("a", nil)
-	eventually(t, func() bool { return a.coarseNow.Load() == 0 })
+	t.Parallel()
+	n := newNetwork(t)
+	n.roundInterval = time.Hour // so only the command can end the dozing
+	a := n.open("a", nil)
+	testkit.Eventually(t, "the endpoint dozes", func() bool { return a.coarseNow.Load() == 0 })
 
-	ctx, cancel := context.WithTimeout(t.Context(), roundInterval/2)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if r, err := a.Do(ctx, Hub, &wire.Command{Kind: "x"}, time.Millisecond); err != nil || r.Outcome != wire.Unknown {
 		t.Errorf("a command without an answer: %+v, %v", r, err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -45,13 +46,9 @@ func TestUndelivered(t *testing.T) {
 	if r, err := a.Do(t.Context(), b.ID(), &wire.Command{Kind: "echo"}, time.Minute); err != nil || r.Outcome != wire.OK {
 		t.Errorf("when it is back: %v, %v", r.Outcome, err)
 	}
-	select {
-	case r := <-undo: // it is asked for when the endpoint says hello
-		if r.Outcome != wire.NeverRan {
-			t.Errorf("of the undo: %v", r.Outcome)
-		}
-	case <-time.After(10 * time.Second):
-		t.Error("nothing is heard of the undo")
+	// The undo is asked for when the endpoint says hello.
+	if r := testkit.Receive(t, "the report of the undo", undo); r.Outcome != wire.NeverRan {
+		t.Errorf("of the undo: %v", r.Outcome)
 	}
 }
 

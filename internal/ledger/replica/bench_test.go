@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // callers is a State that wakes the caller whose number an entry begins with.
@@ -91,7 +92,7 @@ func benchEntries(b *testing.B, s *broker.Server, cfg Config, n int) {
 		b.Fatal(err)
 	}
 	defer l.Close()
-	eventually(b, "it leads", l.Writer)
+	testkit.Eventually(b, "it leads", l.Writer)
 	was := l.Stats().Rounds
 	b.ReportAllocs()
 	b.ResetTimer()

@@ -16,27 +16,15 @@ import (
 // cluster starts three servers that are one.
 func cluster(t testing.TB, tier broker.Tier) []*broker.Server {
 	t.Helper()
-	for range 5 {
-		routes := testkit.FreeAddrs(t, 3)
-		var servers []*broker.Server
-		for i := range routes {
-			s, err := broker.StartServer(broker.ServerConfig{
-				Listen: "127.0.0.1:0", Token: "secret", Tier: tier, Dir: t.TempDir(), Logger: quiet(),
-				Cluster: &broker.Cluster{Server: fmt.Sprint("hub", i), Listen: routes[i], Routes: routes},
-			})
-			if err != nil {
-				t.Log(err)
-				break
-			}
-			t.Cleanup(s.Close)
-			servers = append(servers, s)
-		}
-		if len(servers) == len(routes) {
-			return servers
-		}
+	routes := testkit.FreeAddrs(t, 3)
+	var servers []*broker.Server
+	for i, route := range routes {
+		servers = append(servers, server(t, broker.ServerConfig{
+			Listen: "127.0.0.1:0", Token: "secret", Tier: tier, Dir: t.TempDir(), Logger: quiet(),
+			Cluster: &broker.Cluster{Server: fmt.Sprint("hub", i), Listen: route, Routes: routes},
+		}))
 	}
-	t.Fatal("no cluster")
-	return nil
+	return servers
 }
 
 // The first writer is the hub whose server leads the log, however patient the hubs are.
@@ -54,7 +42,7 @@ func TestCluster_WriterIsAtTheLeader(t *testing.T) {
 		nodes[i] = start(t, broker.ConnConfig{Server: s}, Config{Hub: fmt.Sprint("hub", i), Replicas: 3, Memory: true, Patience: time.Hour, LeadsLog: leads})
 	}
 
-	eventually(t, "somebody is the writer", func() bool { return slices.ContainsFunc(nodes[:], (*node).Writer) })
+	testkit.Eventually(t, "somebody is the writer", func() bool { return slices.ContainsFunc(nodes[:], (*node).Writer) })
 	for i, n := range nodes {
 		if n.Writer() && !leaders[i].Load() {
 			t.Errorf("hub %d is the writer, and its server does not lead the log", i)
@@ -71,7 +59,7 @@ func TestCluster_HubIsLost(t *testing.T) {
 		nodes[i] = start(t, broker.ConnConfig{Server: s}, Config{Hub: fmt.Sprint("hub", i), Replicas: 3})
 	}
 	var w int
-	eventually(t, "somebody is the writer", func() bool {
+	testkit.Eventually(t, "somebody is the writer", func() bool {
 		for w = range nodes {
 			if nodes[w].Writer() {
 				return true
@@ -100,7 +88,7 @@ func TestCluster_HubIsLost(t *testing.T) {
 		nodes[w].Close()
 	}()
 	var next int
-	eventuallyIn(t, 30*time.Second, "another is the writer", func() bool {
+	testkit.Eventually(t, "another is the writer", func() bool {
 		for next = range nodes {
 			if next != w && nodes[next].Writer() {
 				return true
@@ -114,7 +102,7 @@ func TestCluster_HubIsLost(t *testing.T) {
 	const entry = "first of the next"
 	want := before + 1
 	submitErr := nodes[next].Submit([]byte(entry))
-	eventuallyIn(t, 15*time.Second, "the new writer answers or is replaced", func() bool {
+	testkit.Eventually(t, "the new writer answers or is replaced", func() bool {
 		return len(nodes[next].told) > 0 || !nodes[next].Writer() && nodes[3-w-next].Writer()
 	})
 	if len(nodes[next].told) > 0 {
@@ -143,7 +131,7 @@ func TestFull(t *testing.T) {
 	n.put(t, "kept")
 	big := make([]byte, 30<<10)
 	n.put(t, string(big)) // in a round of its own: one with four such entries would not fit
-	eventually(t, "the log is full", func() bool { return errors.Is(n.Submit(big), ErrStorage) })
+	testkit.Eventually(t, "the log is full", func() bool { return errors.Is(n.Submit(big), ErrStorage) })
 	if st := n.Stats(); st.Trouble == "" {
 		t.Fatalf("%+v", st)
 	}

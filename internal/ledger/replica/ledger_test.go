@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // list is a State that keeps all entries.
@@ -162,27 +164,6 @@ type node struct {
 	told  chan string
 }
 
-// eventually waits until f is true.
-func eventually(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	eventuallyIn(t, 15*time.Second, what, f)
-}
-
-func eventuallyIn(t testing.TB, d time.Duration, what string, f func() bool) {
-	t.Helper()
-	end := time.NewTimer(d)
-	defer end.Stop()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !f() {
-		select {
-		case <-end.C:
-			t.Fatalf("not within %v: %s", d, what)
-		case <-tick.C:
-		}
-	}
-}
-
 func server(t testing.TB, cfg broker.ServerConfig) *broker.Server {
 	t.Helper()
 	s, err := broker.StartServer(cfg)
@@ -200,15 +181,16 @@ func start(t testing.TB, conn broker.ConnConfig, cfg Config) *node {
 	t.Helper()
 	n := openNode(t, conn, cfg)
 	if cfg.Eager {
-		eventually(t, "the eager hub is the writer", n.Writer)
+		testkit.Eventually(t, "the eager hub is the writer", n.Writer)
 	}
 	return n
 }
 
-// openNode opens a ledger on a connection of its own.
+// openNode opens a ledger on a connection of its own. Unless the test sets its Patience, a standby does
+// not take a stall of the machine for the end of the writer.
 func openNode(t testing.TB, conn broker.ConnConfig, cfg Config) *node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	conn.Logger = quiet()
 	c, err := broker.Dial(ctx, conn)
@@ -219,6 +201,7 @@ func openNode(t testing.TB, conn broker.ConnConfig, cfg Config) *node {
 	n := &node{conn: c, told: make(chan string, 1<<16)} // more than any test has told and not taken
 	n.state = &list{told: func(e string) { n.told <- e }}
 	cfg.Conn, cfg.Name, cfg.State = c, "test", n.state
+	cfg.Patience = cmp.Or(cfg.Patience, testkit.ShortTTL)
 	if cfg.Hub == "" {
 		cfg.Hub = "a"
 	}
@@ -243,28 +226,18 @@ func (n *node) put(t testing.TB, entry string) {
 
 func (n *node) wantTold(t testing.TB, entry string) {
 	t.Helper()
-	select {
-	case got := <-n.told:
-		if got != entry {
-			t.Fatalf("told %q, not %q", got, entry)
-		}
-	case <-time.After(15 * time.Second):
-		t.Fatalf("%q was not told", entry)
+	if got := testkit.Receive(t, fmt.Sprintf("the release of %.40q", entry), n.told); got != entry {
+		t.Fatalf("told %q, not %q", got, entry)
 	}
 }
 
 // equal waits until a standby has what the writer has.
 func equal(t testing.TB, a, b *node) {
 	t.Helper()
-	var diff string
-	eventually(t, "states are equal", func() bool {
-		ea, ta := a.state.all()
-		eb, tb := b.state.all()
-		diff = ""
-		if x, y := fmt.Sprint(ea, ta), fmt.Sprint(eb, tb); x != y {
-			diff = fmt.Sprintf("%s: %d entries, %s: %d entries", a.cfg.Hub, len(ea), b.cfg.Hub, len(eb))
-		}
-		return diff == ""
+	testkit.Eventually(t, "the states of "+a.cfg.Hub+" and "+b.cfg.Hub+" are equal", func() bool {
+		entriesA, timesA := a.state.all()
+		entriesB, timesB := b.state.all()
+		return slices.Equal(entriesA, entriesB) && slices.Equal(timesA, timesB)
 	})
 }
 
@@ -273,9 +246,11 @@ func TestSingleWriter(t *testing.T) {
 		t.Run(tier.String(), func(t *testing.T) {
 			s := server(t, broker.ServerConfig{Tier: tier, Dir: t.TempDir()})
 			n := openNode(t, broker.ConnConfig{Server: s}, Config{Memory: tier == broker.Memory, Eager: true})
-			if !n.Writer() {
+			if tier == broker.Memory && !n.Writer() {
 				t.Fatal("alone and not the writer")
 			}
+			testkit.Eventually(t, "the hub is the writer", n.Writer) // on a slow disk, Open leaves that to a later attempt
+
 			const many = 3000
 			for i := range many {
 				if err := n.Submit(fmt.Append(nil, i)); err != nil {
@@ -349,7 +324,7 @@ func TestGroups(t *testing.T) {
 				select {
 				case e := <-n.told:
 					said <- e
-				case <-time.After(15 * time.Second):
+				case <-time.After(testkit.Patience):
 					t.Error("nothing is told")
 					return
 				}
@@ -373,7 +348,7 @@ func TestTick(t *testing.T) {
 	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b"})
 	a.put(t, "alarm")
 	for _, n := range []*node{a, b} {
-		eventually(t, "the tick was applied", func() bool {
+		testkit.Eventually(t, "the tick was applied", func() bool {
 			n.state.mu.Lock()
 			defer n.state.mu.Unlock()
 			return n.state.ticks == 1

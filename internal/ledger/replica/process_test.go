@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,10 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/testkit"
-
-	"go.uber.org/goleak"
 )
 
 // childEnv tells the test's own program to be a hub: url, or the hub's number
@@ -214,12 +215,12 @@ func (f *fleet) drive(t testing.TB, urls ...string) {
 func (f *fleet) more(t testing.TB, n int) {
 	t.Helper()
 	was, _ := f.count()
-	eventuallyIn(t, 40*time.Second, "entries are told", func() bool { now, _ := f.count(); return now >= was+n })
+	testkit.Eventually(t, "entries are told", func() bool { now, _ := f.count(); return now >= was+n })
 }
 
 func (f *fleet) writer(t testing.TB) (w *proc) {
 	t.Helper()
-	eventually(t, "one writer", func() bool {
+	testkit.Eventually(t, "one writer", func() bool {
 		w = nil
 		n := 0
 		for _, p := range f.procs {
@@ -231,6 +232,15 @@ func (f *fleet) writer(t testing.TB) (w *proc) {
 		return n == 1
 	})
 	return w
+}
+
+// awaitSuccessor waits until another process than old is the writer. Further entries alone do not
+// show that: they may be a backlog of the old one.
+func (f *fleet) awaitSuccessor(t testing.TB, old *proc) {
+	t.Helper()
+	testkit.Eventually(t, "another process is the writer", func() bool {
+		return slices.ContainsFunc(f.procs, func(p *proc) bool { _, writer := p.is(); return writer && p != old })
+	})
 }
 
 // check tells what was told twice. That nothing told is lost the log itself is asked by who calls.
@@ -250,7 +260,7 @@ func (f *fleet) in(t testing.TB, n *node) {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	eventually(t, "what was told is in the log", func() bool {
+	testkit.Eventually(t, "what was told is in the log", func() bool {
 		entries, _ := n.state.all()
 		have := map[string]int{}
 		for _, e := range entries {
@@ -279,31 +289,27 @@ func TestProcess_FrozenThawedKilled(t *testing.T) {
 	}
 	f.drive(t, s.URL())
 	f.more(t, 100)
-	var took []time.Duration
 	for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGSTOP, syscall.SIGKILL} {
 		w := f.writer(t)
 		f.reset()
 		if err := w.cmd.Process.Signal(sig); err != nil {
 			t.Fatal(err)
 		}
+		f.awaitSuccessor(t, w)
 		f.more(t, 100)
 		_, gap := f.count()
-		took = append(took, gap)
-		if gap > 2*time.Second {
-			t.Errorf("%v: silent for %v", sig, gap)
-		}
+		testkit.Measured(t, fmt.Sprint("the silence after ", sig), gap, 2*time.Second)
 		if sig == syscall.SIGKILL {
 			break
 		}
 		if err := w.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the thawed writer stepped down", func() bool { _, is := w.is(); return !is })
+		testkit.Eventually(t, "the thawed writer stepped down", func() bool { _, is := w.is(); return !is })
 		f.more(t, 100)
 	}
 	f.check(t)
 	f.in(t, start(t, broker.ConnConfig{Server: s}, Config{Hub: "reader", Patience: time.Hour}))
-	t.Logf("frozen, frozen, killed: silent for %v", took)
 }
 
 // A hub is killed, or frozen and thawed, with its server, which is one of three.
@@ -329,6 +335,7 @@ func TestProcess_Hub(t *testing.T) {
 		if err := w.cmd.Process.Signal(sig); err != nil {
 			t.Fatal(err)
 		}
+		f.awaitSuccessor(t, w)
 		f.more(t, 100)
 		_, gap := f.count()
 		took = append(took, gap)
@@ -336,13 +343,13 @@ func TestProcess_Hub(t *testing.T) {
 			if err := w.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the thawed writer stepped down", func() bool { _, is := w.is(); return !is })
+			testkit.Eventually(t, "the thawed writer stepped down", func() bool { _, is := w.is(); return !is })
 			continue
 		}
 		for i, p := range f.procs {
 			if p == w {
 				f.procs[i] = run(i)
-				eventuallyIn(t, 40*time.Second, "the hub is back", func() bool { up, _ := f.procs[i].is(); return up })
+				testkit.Eventually(t, "the hub is back", func() bool { up, _ := f.procs[i].is(); return up })
 			}
 		}
 		f.more(t, 100)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestReader: a Reader that has caught up has every entry that was released before. It has none that the log refused, though the writer's
@@ -28,7 +29,7 @@ func TestReader(t *testing.T) {
 	}
 
 	big := make([]byte, 30<<10)
-	eventually(t, "the log is full", func() bool { return errors.Is(n.Submit(big), ErrStorage) })
+	testkit.Eventually(t, "the log is full", func() bool { return errors.Is(n.Submit(big), ErrStorage) })
 	if !n.Full() {
 		t.Error("it refuses entries, and is not full")
 	}

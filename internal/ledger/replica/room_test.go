@@ -5,9 +5,9 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // stateDisk is the disk of a State.
@@ -25,17 +25,17 @@ func TestRoom_TheOnlyWriterRefuses(t *testing.T) {
 	var disk stateDisk
 	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
 	a := start(t, conn, Config{Memory: true, Eager: true, Room: disk.room})
-	eventually(t, "a writes", a.Writer)
+	testkit.Eventually(t, "a writes", a.Writer)
 	a.put(t, "before")
 
 	disk.full.Store(true)
-	eventually(t, "the writer notices", a.Full)
+	testkit.Eventually(t, "the writer notices", a.Full)
 	if err := a.Submit([]byte("refused")); !errors.Is(err, ErrStorage) {
 		t.Fatal(err)
 	}
 
 	disk.full.Store(false)
-	eventually(t, "the writer has room", func() bool { return !a.Full() })
+	testkit.Eventually(t, "the writer has room", func() bool { return !a.Full() })
 	a.put(t, "after")
 }
 
@@ -44,13 +44,13 @@ func TestRoom_AStandbyTakesOver(t *testing.T) {
 	var disk stateDisk
 	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
 	a := start(t, conn, Config{Memory: true, Room: disk.room})
-	eventually(t, "a accepts an entry", func() bool { return a.Submit([]byte("before")) == nil })
+	testkit.Eventually(t, "a accepts an entry", func() bool { return a.Submit([]byte("before")) == nil })
 	a.wantTold(t, "before")
 
 	disk.full.Store(true)
-	eventually(t, "a steps down", func() bool { return !a.Writer() })
+	testkit.Eventually(t, "a steps down", func() bool { return !a.Writer() })
 	b := start(t, conn, Config{Memory: true, Hub: "b"})
-	eventually(t, "b accepts an entry", func() bool { return b.Submit([]byte("meanwhile")) == nil })
+	testkit.Eventually(t, "b accepts an entry", func() bool { return b.Submit([]byte("meanwhile")) == nil })
 	b.wantTold(t, "meanwhile")
 	if entries, _ := a.state.all(); len(entries) != 1 {
 		t.Errorf("without room, a has applied %q", entries)
@@ -66,14 +66,14 @@ func TestRoom_AStandbyThatWaitsCanLeave(t *testing.T) {
 	var checks atomic.Int64
 	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
 	a := start(t, conn, Config{Memory: true, Room: func() error { checks.Add(1); return disk.room() }})
-	eventually(t, "a writes", a.Writer)
+	testkit.Eventually(t, "a writes", a.Writer)
 
 	disk.full.Store(true)
-	eventually(t, "a steps down", func() bool { return !a.Writer() })
+	testkit.Eventually(t, "a steps down", func() bool { return !a.Writer() })
 	checks.Store(0)
-	eventually(t, "a waits for room", func() bool { return checks.Load() > 1 })
+	testkit.Eventually(t, "a waits for room", func() bool { return checks.Load() > 1 })
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if a.Leave(ctx); ctx.Err() != nil {
 		t.Error("Leave has waited for room")

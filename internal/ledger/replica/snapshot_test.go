@@ -8,16 +8,17 @@ import (
 	"iter"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/nats-io/nats.go"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // bounds asks what the log holds.
 func (n *node) bounds(t testing.TB) broker.Bounds {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	b, err := n.log.Bounds(ctx)
 	if err != nil {
@@ -28,6 +29,7 @@ func (n *node) bounds(t testing.TB) broker.Bounds {
 
 // Snapshots of several pieces are written between rounds, and the log is purged; who joins, restarts or takes over has it all.
 func TestSnapshots(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := server(t, broker.ServerConfig{Tier: broker.File, Dir: dir})
 	cfg := Config{Eager: true, SnapshotBytes: 200 << 10}
@@ -61,7 +63,7 @@ func TestSnapshots(t *testing.T) {
 		t.Fatalf("%+v", st)
 	}
 	a.Close()
-	eventually(t, "another writes", func() bool { return b.Writer() || c.Writer() })
+	testkit.Eventually(t, "another writes", func() bool { return b.Writer() || c.Writer() })
 	w := b
 	if c.Writer() {
 		w = c
@@ -88,6 +90,7 @@ func TestSnapshots(t *testing.T) {
 // TestSnapshot_LargerThanItsThreshold: the pieces of a snapshot are no reason for the next one. It comes when the log has
 // grown by what the state has, at this writer and at one that took over and only saw the pieces go by.
 func TestSnapshot_LargerThanItsThreshold(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Tier: broker.Memory})
 	cfg := Config{Memory: true, Eager: true, SnapshotBytes: 64 << 10}
 	a := start(t, broker.ConnConfig{Server: s}, cfg)
@@ -104,8 +107,8 @@ func TestSnapshot_LargerThanItsThreshold(t *testing.T) {
 		n.put(t, fmt.Sprint("entry ", written/len(pad), pad))
 		written += len(pad)
 	}
-	eventually(t, "the first snapshot has begun", func() bool { put(a); return a.state.snapshots() > 0 })
-	eventually(t, "it is complete", func() bool { return a.bounds(t).First > 1 }) // entries meanwhile would count towards the next
+	testkit.Eventually(t, "the first snapshot has begun", func() bool { put(a); return a.state.snapshots() > 0 })
+	testkit.Eventually(t, "it is complete", func() bool { return a.bounds(t).First > 1 }) // entries meanwhile would count towards the next
 	for written = 0; written < state/2; {
 		put(a)
 	}
@@ -115,7 +118,7 @@ func TestSnapshot_LargerThanItsThreshold(t *testing.T) {
 
 	equal(t, a, b)
 	a.Close()
-	eventually(t, "the other hub writes", b.Writer)
+	testkit.Eventually(t, "the other hub writes", b.Writer)
 	for written = 0; written < state/4; {
 		put(b)
 	}
@@ -125,11 +128,12 @@ func TestSnapshot_LargerThanItsThreshold(t *testing.T) {
 	for written = 0; written < state/2; {
 		put(b)
 	}
-	eventually(t, "it takes the next snapshot", func() bool { return b.state.snapshots() == 1 })
+	testkit.Eventually(t, "it takes the next snapshot", func() bool { return b.state.snapshots() == 1 })
 }
 
 // The pieces of a writer that died before the last are not taken for a snapshot.
 func TestSnapshot_Incomplete(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Tier: broker.Memory})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true, Window: 1})
 	a.put(t, "one")
@@ -146,8 +150,8 @@ func TestSnapshot_Incomplete(t *testing.T) {
 	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b", SnapshotBytes: 1000})
 	equal(t, a, b)
 	a.Close()
-	eventually(t, "b writes", b.Writer)
-	eventually(t, "b's own snapshot is complete", func() bool { b.put(t, string(make([]byte, 200))); return b.bounds(t).First > 1 })
+	testkit.Eventually(t, "b writes", b.Writer)
+	testkit.Eventually(t, "b's own snapshot is complete", func() bool { b.put(t, string(make([]byte, 200))); return b.bounds(t).First > 1 })
 	c := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "c"})
 	equal(t, b, c)
 }
@@ -155,6 +159,7 @@ func TestSnapshot_Incomplete(t *testing.T) {
 // TestSnapshot_StoppedWhilePurging: the log is purged in steps, and a hub that starts after any of them has the whole state,
 // though for a while the log holds all of the snapshot before the last, and not all the records behind that.
 func TestSnapshot_StoppedWhilePurging(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := server(t, broker.ServerConfig{Tier: broker.File, Dir: dir})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Eager: true, purgeStep: 1}) // each record is a step
@@ -174,15 +179,15 @@ func TestSnapshot_StoppedWhilePurging(t *testing.T) {
 		}
 	}
 	snapshot()
-	eventually(t, "the first snapshot replaces the beginning", func() bool { return a.bounds(t).First > 1 })
-	eventually(t, "its purge has ended", func() (ended bool) {
+	testkit.Eventually(t, "the first snapshot replaces the beginning", func() bool { return a.bounds(t).First > 1 })
+	testkit.Eventually(t, "its purge has ended", func() (ended bool) {
 		do(func() { ended = !a.purging && a.purgeBefore == 0 })
 		return ended
 	})
 	do(func() { a.purging = true }) // by this test, from now on
 	snapshot()
 	var seqs []uint64
-	eventually(t, "the second snapshot is complete", func() bool {
+	testkit.Eventually(t, "the second snapshot is complete", func() bool {
 		do(func() {
 			if a.purgeBefore != 0 {
 				seqs = a.purgePoints.takeUntil(a.purgeBefore)
@@ -242,7 +247,7 @@ func TestSnapshot_ReadOnAfterACut(t *testing.T) {
 	if err := a.Do(t.Context(), func() { a.state.pad = 20 << 20; a.startSnapshot() }); err != nil { // several answers
 		t.Fatal(err)
 	}
-	eventually(t, "the snapshot is complete", func() bool { return a.bounds(t).First > 1 })
+	testkit.Eventually(t, "the snapshot is complete", func() bool { return a.bounds(t).First > 1 })
 	a.put(t, "two")
 
 	p := newProxy(t, s.URL())
@@ -270,7 +275,7 @@ func TestForeignRecord(t *testing.T) {
 	if err := a.conn.Publish(a.cfg.Subject, []byte("hello")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the writer ends", func() bool {
+	testkit.Eventually(t, "the writer ends", func() bool {
 		_ = a.Submit([]byte("two"))
 		select {
 		case <-a.Done():
@@ -283,7 +288,7 @@ func TestForeignRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Log(a.Err())
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if l, err := Open(ctx, Config{Conn: a.conn, Name: "test", Hub: "b", Memory: true, State: &list{}, Logger: quiet()}); !errors.Is(err, errRecord) {
 		if err == nil {
@@ -298,7 +303,7 @@ func TestLogIsGone(t *testing.T) {
 	t.Parallel()
 	s := server(t, broker.ServerConfig{Listen: "127.0.0.1:0", Tier: broker.Memory})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true})
-	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b", Patience: 300 * time.Millisecond})
+	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b"})
 	nc, err := nats.Connect(s.URL())
 	if err != nil {
 		t.Fatal(err)
@@ -306,18 +311,14 @@ func TestLogIsGone(t *testing.T) {
 	defer nc.Close()
 	a.put(t, "one")
 	equal(t, a, b)
-	if _, err := nc.Request("$JS.API.STREAM.DELETE.test", nil, 5*time.Second); err != nil {
+	if _, err := nc.Request("$JS.API.STREAM.DELETE.test", nil, testkit.Patience); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Submit([]byte("two")); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range []*node{a, b} {
-		select {
-		case <-n.Done():
-		case <-time.After(20 * time.Second):
-			t.Fatal("goes on without a log")
-		}
+		testkit.Receive(t, "the end of a ledger without a log", n.Done())
 		if !errors.Is(n.Err(), broker.ErrGone) {
 			t.Fatal(n.Err())
 		}
@@ -440,7 +441,7 @@ func TestSnapshot_WhenTheStateHasShrunk(t *testing.T) {
 	var shrinkage atomic.Int64
 	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
 	a := start(t, conn, Config{Memory: true, Eager: true, SnapshotBytes: 1 << 20, Shrinkage: shrinkage.Load})
-	eventually(t, "a writes", a.Writer)
+	testkit.Eventually(t, "a writes", a.Writer)
 
 	shrinkage.Store(1<<20 - 1)
 	a.put(t, "first")
@@ -451,5 +452,5 @@ func TestSnapshot_WhenTheStateHasShrunk(t *testing.T) {
 
 	shrinkage.Add(1)
 	a.put(t, "third")
-	eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
+	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
 }

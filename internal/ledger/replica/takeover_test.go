@@ -32,6 +32,7 @@ func (n *node) freeze(t testing.TB) (thaw func()) {
 const testStall = beatEvery // a frozen ledger's beats stop after two
 
 func TestStandbyTakesOver(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Tier: broker.Sync, Dir: t.TempDir()})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Eager: true})
 	for i := range 10 {
@@ -46,16 +47,12 @@ func TestStandbyTakesOver(t *testing.T) {
 	}
 	a.put(t, "while b follows")
 	equal(t, a, b)
-	eventually(t, "each knows of the other", func() bool { return a.Stats().Standbys == 1 && b.Stats().WriterHub == "a" })
+	testkit.Eventually(t, "each knows of the other", func() bool { return a.Stats().Standbys == 1 && b.Stats().WriterHub == "a" })
 	a.Close()
 	began := time.Now()
-	eventually(t, "b is the writer", b.Writer)
+	testkit.Eventually(t, "b is the writer", b.Writer)
 	b.put(t, "first of b")
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("took over after %v", took)
-	} else {
-		t.Logf("took over after %v", took)
-	}
+	testkit.Measured(t, "the take-over", time.Since(began), testkit.ShortTTL*3/2+time.Second) // the patience has a jitter of half its length
 	if got, _ := b.state.all(); len(got) != 12 {
 		t.Fatal(got)
 	}
@@ -90,6 +87,7 @@ func TestStandby_RestartedCountsOnce(t *testing.T) {
 
 // A frozen writer that thaws is fenced by the log: what it had not released it drops.
 func TestFrozenWriterIsFenced(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Tier: broker.Sync, Dir: t.TempDir()})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Eager: true, stall: testStall})
 	b := start(t, broker.ConnConfig{Server: s}, Config{Hub: "b", stall: testStall})
@@ -100,11 +98,11 @@ func TestFrozenWriterIsFenced(t *testing.T) {
 	if err := a.Submit([]byte("lost")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "b is the writer", b.Writer)
+	testkit.Eventually(t, "b is the writer", b.Writer)
 	b.put(t, "two")
 	t.Logf("took over after %v", time.Since(began))
 	thaw()
-	eventually(t, "a is a standby", func() bool { return !a.Writer() })
+	testkit.Eventually(t, "a is a standby", func() bool { return !a.Writer() })
 	b.put(t, "three")
 	equal(t, a, b)
 	select {
@@ -125,20 +123,20 @@ func TestFrozenWriterIsFenced(t *testing.T) {
 func TestLeaveHandsOver(t *testing.T) {
 	s := server(t, broker.ServerConfig{Tier: broker.Memory})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true})
-	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b", Patience: time.Minute})
+	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b", Patience: time.Hour})
 	for i := range 1000 {
 		if err := a.Submit(fmt.Append(nil, i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	a.Leave(ctx)
 	if len(a.told) != 1000 {
 		t.Fatalf("%d of 1000 entries were told before it left", len(a.told))
 	}
 	began := time.Now()
-	eventually(t, "b is the writer", b.Writer) // long before its patience ends
+	testkit.Eventually(t, "b is the writer", b.Writer) // long before its patience ends
 	t.Logf("handed over within %v", time.Since(began))
 	equal(t, a, b)
 }
@@ -230,6 +228,7 @@ func (p *proxy) setMute(mute bool) {
 // Appends whose acknowledgements are lost are found in the log: nothing is
 // lost and nothing is there twice.
 func TestUnknownAppends(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Listen: "127.0.0.1:0", Tier: broker.Sync, Dir: t.TempDir()})
 	p := newProxy(t, s.URL())
 	n := start(t, broker.ConnConfig{URLs: p.url()}, Config{Eager: true})
@@ -243,7 +242,7 @@ func TestUnknownAppends(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "the writer noticed", func() bool { return n.Stats().Trouble != "" || n.Stats().Epoch > uint64(i)+1 })
+		testkit.Eventually(t, "the writer noticed", func() bool { return n.Stats().Trouble != "" || n.Stats().Epoch > uint64(i)+1 })
 		p.setMute(false)
 		for _, e := range want[i*20:] {
 			n.wantTold(t, e)
@@ -262,7 +261,8 @@ func TestUnknownAppends(t *testing.T) {
 // Random histories: writers are cut off, frozen, closed and started again while entries come in.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	for seed := range testkit.Sized[uint64](1, 4) {
+	first := testkit.Seed(t)
+	for seed := first; seed < first+testkit.Sized[uint64](1, 4); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { history(t, seed) })
 	}
 }
@@ -301,7 +301,7 @@ func history(t *testing.T, seed uint64) {
 	for range 14 {
 		// Entries go to whoever takes them, for a while.
 		until := len(told) + 40
-		eventually(t, "somebody writes", func() bool {
+		testkit.Eventually(t, "somebody writes", func() bool {
 			for i := range nodes {
 				for range 5 {
 					if nodes[i].Submit(fmt.Append(nil, "e", count)) == nil {
@@ -355,7 +355,7 @@ func history(t *testing.T, seed uint64) {
 		nodes[j].p.setMute(false)
 	}
 	var w *node
-	eventually(t, "one writer that is told its own", func() bool {
+	testkit.Eventually(t, "one writer that is told its own", func() bool {
 		for i := range nodes {
 			if nodes[i].Submit([]byte("last")) == nil {
 				w = nodes[i].node
