@@ -15,12 +15,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
-var (
-	seed   = flag.Uint64("seed", 0, "of TestLikeEncodingJSON; 0 takes a new one")
-	rounds = flag.Int("rounds", 12_000, "of TestLikeEncodingJSON, over all types")
-)
+var rounds = flag.Int("rounds", 12_000, "of TestLikeEncodingJSON, over all types")
 
 // Types of every shape, whichever library they go to.
 type (
@@ -114,10 +112,7 @@ var diffTypes = []reflect.Type{
 // TestLikeEncodingJSON holds the promise that JSON is what encoding/json accepts and means: random values of random shapes are encoded by both, and the JSON,
 // whole and damaged, decoded by both.
 func TestLikeEncodingJSON(t *testing.T) {
-	s := *seed
-	if s == 0 {
-		s = uint64(time.Now().UnixNano())
-	}
+	s := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(s, 0))
 	for i := range *rounds {
 		typ := diffTypes[i%len(diffTypes)]

@@ -3,7 +3,6 @@ package codec_test
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"math/big"
 	"math/rand/v2"
 	"reflect"
@@ -13,9 +12,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/testkit"
 )
-
-var valuesSeed = flag.Uint64("values.seed", 0, "seed of the random values; 0 draws one")
 
 type measured struct {
 	time.Time
@@ -79,11 +77,7 @@ func randomSpecimen(r *rand.Rand, depth int) specimen {
 
 // TestRandomValues_AgreeWithGo compares each check with Go's own equality.
 func TestRandomValues_AgreeWithGo(t *testing.T) {
-	seed := *valuesSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-values.seed %d", seed)
+	seed := testkit.Seed(t)
 	r, values := rand.New(rand.NewPCG(seed, 0)), codec.For[specimen]()
 
 	byIdentity := map[string]specimen{}

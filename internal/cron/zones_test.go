@@ -9,12 +9,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
-var (
-	seed = flag.Uint64("seed", 0, "of the clock changes that TestNext_WhereClocksChange looks at; 0: others each time")
-	all  = flag.Bool("all", false, "look at every clock change from 1900 to 2060: a minute or so")
-)
+var all = flag.Bool("all", false, "look at every clock change from 1900 to 2060: a minute or so")
 
 //go:embed testdata/zones.txt
 var zoneNames string // of the time zone database, 2026
@@ -151,10 +150,7 @@ func TestNext_WhereClocksChange(t *testing.T) {
 			some = append(some, changes(t, zone, 1900, 2060, seen)...)
 		}
 	} else {
-		if *seed == 0 {
-			*seed = rand.Uint64()
-		}
-		r := rand.New(rand.NewPCG(*seed, 0))
+		r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 		for range 25 {
 			year := 2026 + r.IntN(30)
 			some = append(some, changes(t, zones[r.IntN(len(zones))], year, year+1, seen)...)
@@ -179,7 +175,7 @@ func TestNext_WhereClocksChange(t *testing.T) {
 			}
 			w := slices.DeleteFunc(want[i], func(at time.Time) bool { return !at.After(first) })
 			if !slices.EqualFunc(got, w, time.Time.Equal) {
-				t.Errorf("seed %d: TZ=%s %s around %v:\n got %v\nwant %v", *seed, c.zone, s.text, c.at.In(in), local(got, in), local(w, in))
+				t.Errorf("TZ=%s %s around %v:\n got %v\nwant %v", c.zone, s.text, c.at.In(in), local(got, in), local(w, in))
 			}
 		}
 	}

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // samples returns the durations at the edges, and random ones of every size.
 func samples(t *testing.T) []time.Duration {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	ds := []time.Duration{0, 1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, durations.Max32 - 1, durations.Max32, durations.Max32 + 1, durations.Longest, math.MaxInt64, -1, math.MinInt64}
 	for range 1000 {

@@ -139,65 +139,57 @@ func TestBarrier_L10_RandomHistories(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		x, m := NewBarrier(seed), &barriersModel{gen: seed + 1}
 		var got barriersOut
-		var asked []Who
+		h := randomHistory{t: t, seed: seed, got: &got, want: &m.told}
 		parties := 1 + rng.IntN(4)
-		for step := range 300 {
-			got.Reset()
-			m.told.Reset()
-			who := Who{Session: Session(1 + rng.IntN(5)), Req: uint64(step + 1)}
-			var did string
+
+		step := func(req uint64) {
+			who := Who{Session: Session(1 + rng.IntN(5)), Req: req}
 			switch k := rng.IntN(100); {
 			case k < 55:
 				action, named := rng.IntN(2) == 0, parties+rng.IntN(20)/19-rng.IntN(40)/39*parties
-				did = fmt.Sprintf("await %v of %d, action %t", who, named, action)
+				h.describe("await %v of %d, action %t", who, named, action)
 				x.Await(&got, who, named, action)
 				m.await(arrival{who, action}, named)
-				asked = append(asked, who)
-			case k < 80 && len(asked) > 0:
+				h.asked = append(h.asked, who)
+			case k < 80 && len(h.asked) > 0:
 				failed := rng.IntN(4) == 0
-				who = asked[max(0, len(asked)-1-rng.IntN(6))]
+				who = h.recent(rng.IntN(6))
 				if m.acting && rng.IntN(4) > 0 {
 					who = m.here[len(m.here)-1].who
 				}
-				did = fmt.Sprintf("trip %v, failed %t", who, failed)
+				h.describe("trip %v, failed %t", who, failed)
 				x.Trip(&got, who, failed)
 				m.trip(who, failed)
 			case k < 88 || m.why != 0 && k < 94:
-				did = fmt.Sprintf("reset %v", who)
+				h.describe("reset %v", who)
 				x.Reset(&got, who)
 				m.reset(who)
-			case k < 92 && len(asked) > 0:
-				who = asked[max(0, len(asked)-1-rng.IntN(8))]
-				did = fmt.Sprintf("abandon %v", who)
+			case k < 92 && len(h.asked) > 0:
+				who = h.recent(rng.IntN(8))
+				h.describe("abandon %v", who)
 				x.Abandon(&got, who)
 				m.abandon(who)
 			case k < 96:
-				did = fmt.Sprintf("expire %d", who.Session)
+				h.describe("expire %d", who.Session)
 				x.Expire(&got, who.Session)
 				m.expire(who.Session)
 			case k < 97:
-				did = "destroy"
+				h.describe("destroy")
 				x.Destroy(&got)
 				m.destroy()
 			default:
-				did = "restore"
-				b := x.AppendBinary(nil)
-				y := &Barrier{}
-				if err := y.Restore(b); err != nil {
-					t.Fatalf("seed %d step %d: %v: %+v", seed, step, err, x)
-				}
-				if again := y.AppendBinary(nil); !slices.Equal(again, b) {
-					t.Fatalf("seed %d step %d: %x restored as %x", seed, step, b, again)
-				}
-				x = y
-			}
-			if len(got.Effects)+len(m.told.Effects) > 0 && !slices.Equal(got.Effects, m.told.Effects) {
-				t.Fatalf("seed %d step %d, %s:\n got %v\nwant %v", seed, step, did, got.Effects, m.told.Effects)
-			}
-			if !slices.Equal(x.arrivals, append(slices.Clone(m.here), m.early...)) || x.Generation() != m.gen || x.BrokenReason() != m.why || x.acting != m.acting || x.Idle() != (len(m.here)+len(m.early) == 0 && m.why == 0) {
-				t.Fatalf("seed %d step %d, %s: state %+v, want %+v", seed, step, did, x, m)
+				restored := &Barrier{}
+				h.restore(x, restored)
+				x = restored
 			}
 		}
+
+		h.play(300, step, func() error {
+			if !slices.Equal(x.arrivals, append(slices.Clone(m.here), m.early...)) || x.Generation() != m.gen || x.BrokenReason() != m.why || x.acting != m.acting || x.Idle() != (len(m.here)+len(m.early) == 0 && m.why == 0) {
+				return fmt.Errorf("state %+v, want %+v", x, m)
+			}
+			return nil
+		})
 	}
 }
 

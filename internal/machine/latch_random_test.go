@@ -77,66 +77,58 @@ func TestLatch_L10_RandomHistories(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		x, m := &Latch{}, &latchesModel{}
 		var got latchesOut
-		var asked []Who
+		h := randomHistory{t: t, seed: seed, got: &got, want: &m.told}
 		count := rng.Int64N(6)
-		for step := range 100 {
-			got.Reset()
-			m.told.Reset()
-			who := Who{Session: Session(1 + rng.IntN(4)), Req: uint64(step + 1)}
+
+		step := func(req uint64) {
+			who := Who{Session: Session(1 + rng.IntN(4)), Req: req}
 			named := count + rng.Int64N(20)/19 - rng.Int64N(40)/39*7
-			var did string
 			switch k := rng.IntN(100); {
 			case k < 25:
 				id := fmt.Sprint("id", rng.IntN(8))
-				did = fmt.Sprintf("count down %v %d %s", who, named, id)
+				h.describe("count down %v %d %s", who, named, id)
 				x.CountDown(&got, who, named, id)
 				m.down(who, named, id)
 			case k < 55:
-				did = fmt.Sprintf("wait %v %d", who, named)
+				h.describe("wait %v %d", who, named)
 				x.Wait(&got, who, named)
 				m.waits(who, named)
-				asked = append(asked, who)
-			case k < 70 && len(asked) > 0:
-				who = asked[rng.IntN(len(asked))]
-				did = fmt.Sprintf("abandon %v", who)
+				h.asked = append(h.asked, who)
+			case k < 70 && len(h.asked) > 0:
+				who = h.asked[rng.IntN(len(h.asked))]
+				h.describe("abandon %v", who)
 				x.Abandon(&got, who)
 				if i := slices.Index(m.wait, who); i >= 0 {
 					m.told.Emit(who, Refused, uint64(m.missing()))
 					m.wait = slices.Delete(m.wait, i, i+1)
 				}
 			case k < 80:
-				did = fmt.Sprintf("expire %d", who.Session)
+				h.describe("expire %d", who.Session)
 				x.Expire(&got, who.Session)
 				m.wait = slices.DeleteFunc(m.wait, func(w Who) bool { return w.Session == who.Session })
 			case k < 82:
-				did = "destroy"
+				h.describe("destroy")
 				x.Destroy(&got)
 				for _, w := range m.wait {
 					m.told.Emit(w, Gone, 0)
 				}
 				*m = latchesModel{told: m.told}
 			default:
-				did = "restore"
-				b := x.AppendBinary(nil)
-				y := &Latch{}
-				if err := y.Restore(b); err != nil {
-					t.Fatalf("seed %d step %d: %v: %+v", seed, step, err, x)
-				}
-				if again := y.AppendBinary(nil); !slices.Equal(again, b) {
-					t.Fatalf("seed %d step %d: %x restored as %x", seed, step, b, again)
-				}
-				x = y
+				restored := &Latch{}
+				h.restore(x, restored)
+				x = restored
 			}
 			if !m.open && len(m.ids)+len(m.wait) == 0 {
 				m.count = 0
 			}
-			if !slices.Equal(got.Effects, m.told.Effects) {
-				t.Fatalf("seed %d step %d, %s:\n got %v\nwant %v", seed, step, did, got.Effects, m.told.Effects)
-			}
-			if x.Open() != m.open || x.Missing() != m.missing() || !slices.Equal(x.waiters, m.wait) || x.Idle() != (!m.open && len(m.ids)+len(m.wait) == 0) {
-				t.Fatalf("seed %d step %d, %s: state %+v, want %+v", seed, step, did, x, m)
-			}
 		}
+
+		h.play(100, step, func() error {
+			if x.Open() != m.open || x.Missing() != m.missing() || !slices.Equal(x.waiters, m.wait) || x.Idle() != (!m.open && len(m.ids)+len(m.wait) == 0) {
+				return fmt.Errorf("state %+v, want %+v", x, m)
+			}
+			return nil
+		})
 	}
 }
 

@@ -5,7 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // A model says the rules as they are written: a want is granted if it agrees
@@ -47,7 +48,7 @@ func (m *locksModel) find(s Session) int {
 
 // TestRandom_L4_AgainstTheModel compares grants with the model's.
 func TestRandom_L4_AgainstTheModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testkit.Seed(t)
 	for i := range uint64(2000) {
 		if err := locksCompare(rand.New(rand.NewPCG(seed, i))); err != nil {
 			t.Fatalf("seed %d, %d: %v", seed, i, err)
@@ -129,7 +130,7 @@ func locksCompare(r *rand.Rand) error {
 // order, and counts notifications: each is with a waiter, used or handed on as
 // long as there is one to hand it to.
 func TestRandom_L9_NotificationsAreKept(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testkit.Seed(t)
 	for i := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, i))
 		if path, err := anything(r); err != nil {

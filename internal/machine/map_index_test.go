@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestIndex_Random compares the index with a Go map, over sizes at which buckets grow and are split, also unevenly.
 func TestIndex_Random(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var m Map[int]
 	var out Out[int]

@@ -105,57 +105,49 @@ func TestSemaphore_L10_RandomHistories(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		x, m := &Semaphore{}, &semaphoresModel{}
 		var got semaphoresOut
-		var asked []Who
+		h := randomHistory{t: t, seed: seed, got: &got, want: &m.told}
 		size := 1 + rng.Int64N(6)
-		for step := range 300 {
-			got.Reset()
-			m.told.Reset()
-			who := Who{Session: Session(1 + rng.IntN(4)), Req: uint64(step + 1)}
+
+		step := func(req uint64) {
+			who := Who{Session: Session(1 + rng.IntN(4)), Req: req}
 			n := rng.Int64N(size+2) + rng.Int64N(40)/39*1000 // 0, and too many, now and then
-			var did string
 			switch k := rng.IntN(100); {
 			case k < 45:
 				try, named := rng.IntN(4) == 0, size+rng.Int64N(20)/19
-				did = fmt.Sprintf("acquire %v %d of %d, try %t", who, n, named, try)
+				h.describe("acquire %v %d of %d, try %t", who, n, named, try)
 				x.Acquire(&got, who, named, n, try)
 				m.acquire(who, named, n, try)
-				asked = append(asked, who)
+				h.asked = append(h.asked, who)
 			case k < 80:
-				did = fmt.Sprintf("release %v %d", who, n)
+				h.describe("release %v %d", who, n)
 				x.Release(&got, who, n)
 				m.release(who, n)
-			case k < 90 && len(asked) > 0:
-				who = asked[max(0, len(asked)-1-rng.IntN(8))]
-				did = fmt.Sprintf("abandon %v", who)
+			case k < 90 && len(h.asked) > 0:
+				who = h.recent(rng.IntN(8))
+				h.describe("abandon %v", who)
 				x.Abandon(&got, who)
 				m.abandon(who)
 			case k < 97:
-				did = fmt.Sprintf("expire %d", who.Session)
+				h.describe("expire %d", who.Session)
 				x.Expire(&got, who.Session)
 				m.expire(who.Session)
 			case k < 98:
-				did = "destroy"
+				h.describe("destroy")
 				x.Destroy(&got)
 				m.destroy()
 			default:
-				did = "restore"
-				b := x.AppendBinary(nil)
-				y := &Semaphore{}
-				if err := y.Restore(b); err != nil {
-					t.Fatalf("seed %d step %d: %v", seed, step, err)
-				}
-				if again := y.AppendBinary(nil); !slices.Equal(again, b) {
-					t.Fatalf("seed %d step %d: %x restored as %x", seed, step, b, again)
-				}
-				x = y
-			}
-			if !slices.Equal(got.Effects, m.told.Effects) {
-				t.Fatalf("seed %d step %d, %s:\n got %v\nwant %v", seed, step, did, got.Effects, m.told.Effects)
-			}
-			if x.Free() != m.free() || x.Size() != m.size || !reflect.DeepEqual(append([]permitWaiter{}, x.waiters[x.head:]...), append([]permitWaiter{}, m.wait...)) || x.Idle() != (len(m.out)+len(m.wait) == 0) {
-				t.Fatalf("seed %d step %d, %s: state %+v, want %+v", seed, step, did, x, m)
+				restored := &Semaphore{}
+				h.restore(x, restored)
+				x = restored
 			}
 		}
+
+		h.play(300, step, func() error {
+			if x.Free() != m.free() || x.Size() != m.size || !reflect.DeepEqual(append([]permitWaiter{}, x.waiters[x.head:]...), append([]permitWaiter{}, m.wait...)) || x.Idle() != (len(m.out)+len(m.wait) == 0) {
+				return fmt.Errorf("state %+v, want %+v", x, m)
+			}
+			return nil
+		})
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -20,21 +21,22 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // The estimate is within half the shortest of the last round trips, however
 // lopsided the trips are.
 func TestClock(t *testing.T) {
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	start := time.Now()
 	for range 200 {
 		c := newClock(start)
-		truth := time.Duration(rand.Int64N(int64(time.Hour))) - 30*time.Minute // what the hub is ahead
+		truth := time.Duration(random.Int64N(int64(time.Hour))) - 30*time.Minute // what the hub is ahead
 		hub := uint64(1)
 		var trips []time.Duration
 		now := start
 		for range 40 {
-			if rand.IntN(15) == 0 { // another hub with another clock
+			if random.IntN(15) == 0 { // another hub with another clock
 				hub++
-				truth += time.Duration(rand.Int64N(int64(time.Second)))
+				truth += time.Duration(random.Int64N(int64(time.Second)))
 				trips = nil
 			}
-			there, held, back := time.Duration(rand.Int64N(1e7)), time.Duration(rand.Int64N(1e6)), time.Duration(rand.Int64N(1e5))
-			sent := now.Add(time.Duration(rand.Int64N(1e9)))
+			there, held, back := time.Duration(random.Int64N(1e7)), time.Duration(random.Int64N(1e6)), time.Duration(random.Int64N(1e5))
+			sent := now.Add(time.Duration(random.Int64N(1e9)))
 			arrived := sent.Add(there)
 			answered := arrived.Add(held)
 			now = answered.Add(back)
@@ -259,10 +261,11 @@ func BenchmarkHandling(b *testing.B) {
 
 // Nodes of a group beat at the same moments, five times per time-to-live.
 func TestBeat_Groups(t *testing.T) {
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	const period = 600 * time.Millisecond
 	moments := map[int64]bool{}
 	for i := range 1000 {
-		now := time.Unix(1<<31, rand.Int64N(1e9))
+		now := time.Unix(1<<31, random.Int64N(1e9))
 		next := untilNextBeat(now, period, i%beatGroups)
 		if next < period/20 || next > period+period/20 {
 			t.Fatalf("the next beat is due in %v", next)

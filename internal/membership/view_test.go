@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // checkView compares a view with the sessions that it should have.
@@ -36,8 +37,7 @@ func checkView(t *testing.T, v *View, lives map[uint64]*members.Member) {
 
 // A view that is made from the one before has the right members, and leaves that one unchanged.
 func TestLazyView_Random(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 
 	var lazy lazyView

@@ -13,7 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/journal"
-
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
@@ -153,8 +153,7 @@ func TestCrash_EachPoint(t *testing.T) {
 // Crashes at pairs of points, the second one also while the first is recovered
 // from.
 func TestCrash_Pairs(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/journal"
-
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
@@ -163,7 +163,7 @@ func (s *sketch) depends(j, i int) bool {
 // Random plans with random failures and random crashes of owners end as they do
 // without the crashes: no outcome is unknown.
 func TestCrash_Model(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testkit.Seed(t)
 	rounds := 150
 	if *fullReason {
 		rounds = 5000

@@ -15,8 +15,8 @@ import (
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport"
-
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
@@ -305,8 +305,7 @@ func (s *story) check(w *world) {
 // Each story, with deaths at a sample of the points, and of their pairs: at each point what the
 // journal shows is what the owner sees, and the rules hold.
 func TestCrash_Stories(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	kind := func() crash { return crashes[rng.IntN(len(crashes))] }
 	for i := range stories {

@@ -2,7 +2,6 @@ package userjson_test
 
 import (
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -12,10 +11,9 @@ import (
 	"unicode"
 	"unicode/utf16"
 
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/userjson"
 )
-
-var spellingSeed = flag.Uint64("spelling-seed", 0, "seed of TestSpellings; 0 means a random one")
 
 type parcel struct {
 	Label  string           `json:"label"`
@@ -120,11 +118,7 @@ func (s speller) encode(text string) []byte {
 
 // Every spelling of a value decodes to that value, directly and as a marked input.
 func TestSpellings(t *testing.T) {
-	seed := *spellingSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("replay with -spelling-seed=%d", seed)
+	seed := testkit.Seed(t)
 	s := speller{rand.New(rand.NewPCG(seed, 0))}
 
 	for range 500 {

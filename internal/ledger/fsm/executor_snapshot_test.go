@@ -11,12 +11,13 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestSnapshot_WhileRunsGoOn: the journals and signals of runs are written as they were when the snapshot began, while they are
 // raised, go on and end.
 func TestSnapshot_WhileRunsGoOn(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 5))
 	c := newCrew(t, 7, 8)
 	c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1000)})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // manyEntries makes up an entry that gives a map and a queue more than maxWhole elements, if the session has them open.
@@ -43,7 +44,7 @@ func manyEntries(r *rand.Rand, next map[machine.Session]uint64) []byte {
 // TestSnapshot_WhileEntriesAreApplied: what is written in parts, between entries that change it, is the state as it was when
 // that began, whatever there is in it.
 func TestSnapshot_WhileEntriesAreApplied(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 3))
 	snapshots := 0
 	for round := range 40 {

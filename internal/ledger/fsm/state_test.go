@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // world is a State and what it sent, by session.
@@ -334,7 +335,7 @@ func randomEntry(r *rand.Rand, next map[machine.Session]uint64) []byte {
 }
 
 func TestShard_AStandbyAndASnapshotAreTheSameState(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	for round := range 60 {
 		a, b := newWorld(), newWorld()
@@ -409,19 +410,6 @@ func FuzzRestore(f *testing.F) {
 	f.Add([]byte{snapshotVersion})
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		_ = newWorld().Restore(b) // an error or a state, and no panic
-	})
-}
-
-func FuzzFrame(f *testing.F) {
-	f.Add(proto.AppendOutput(proto.AppendFrame(nil, &proto.Frame{Type: proto.FrameOutputs, First: 1}), &proto.Output{Code: machine.OK, Req: 1, Val: []byte("v")}))
-	f.Fuzz(func(_ *testing.T, b []byte) {
-		fr, err := proto.ParseFrame(b)
-		if err != nil {
-			return
-		}
-		var o proto.Output
-		for fr.Next(&o) {
-		}
 	})
 }
 

@@ -14,7 +14,6 @@ import (
 var (
 	depth = flag.Int("depth", 6, "how many operations the histories of TestExhaustive have")
 	seeds = flag.Int("seeds", testkit.Sized(40, 150), "how many histories TestRandom plays")
-	from  = flag.Uint64("seed", 1, "the first of them")
 )
 
 // modelOperation does something to a model. It must not keep parts of the model that it was made for: it is
@@ -99,9 +98,10 @@ func TestExhaustive(t *testing.T) {
 // TestRandom plays long histories of many tasks, keys and workers. Now and then the machine is replaced by
 // one that was read from its snapshot.
 func TestRandom(t *testing.T) {
-	for seed := *from; seed < *from+uint64(*seeds); seed++ {
+	first := testkit.Seed(t)
+	for seed := first; seed < first+uint64(*seeds); seed++ {
 		if err := playRandom(seed); err != nil {
-			t.Fatalf("-seed %d -seeds 1: %v", seed, err)
+			t.Fatalf("replay with DISTGEAR_SEED=%d and -seeds 1: %v", seed, err)
 		}
 	}
 }

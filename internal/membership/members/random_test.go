@@ -280,7 +280,7 @@ func (c *checker) settle() error {
 
 // TestRandom_S19 runs random histories.
 func TestRandom_S19(t *testing.T) {
-	seed, histories := uint64(time.Now().UnixNano()), testkit.Sized[uint64](500, 3000)
+	seed, histories := testkit.Seed(t), testkit.Sized[uint64](500, 3000)
 	if raceEnabled {
 		histories = 300
 	}

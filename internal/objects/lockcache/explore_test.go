@@ -237,7 +237,7 @@ func TestProtocol_SixGoroutines(t *testing.T) {
 
 // TestProtocol_RandomWalks takes random paths through larger worlds.
 func TestProtocol_RandomWalks(t *testing.T) {
-	seed, walks := uint64(time.Now().UnixNano()), uint64(6000)
+	seed, walks := testkit.Seed(t), uint64(6000)
 	if raceEnabled {
 		walks = 600
 	}

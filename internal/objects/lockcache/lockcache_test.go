@@ -8,10 +8,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/internal/machine"
-
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/transcript"
 )
 
@@ -114,7 +113,7 @@ func (m *model) drop(g int) {
 // TestRandom_L4_AgainstTheModel makes random calls and compares who holds the lock after each: in a process
 // that is alone, and with a hub that answers at once.
 func TestRandom_L4_AgainstTheModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testkit.Seed(t)
 	for i := range uint64(1500) {
 		if path, err := compare(rand.New(rand.NewPCG(seed, i)), i%2 == 0); err != nil {
 			t.Fatalf("seed %d, %d: %v\n%v", seed, i, err, path)

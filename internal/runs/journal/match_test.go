@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -122,7 +123,7 @@ func random(r *rand.Rand) *making {
 func TestMatch_AnotherOrder(t *testing.T) {
 	for _, seed := range []uint64{
 		1797711350359748569, 1797711747448765967, // have plans of which large parts look alike
-		uint64(time.Now().UnixNano()),
+		testkit.Seed(t),
 	} {
 		t.Logf("seed %d", seed)
 		anotherOrder(t, rand.New(rand.NewPCG(seed, 1)))

@@ -1,27 +1,22 @@
 package plan
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
-)
 
-var seedFlag = flag.Uint64("seed", 0, "replay one seed of TestPlan_Random and FuzzPlan; 0 means all")
+	"github.com/distgear/distgear/internal/testkit"
+)
 
 // TestPlan_Random compares machine and model on larger plans, and checks every history against the order rules themselves.
 func TestPlan_Random(t *testing.T) {
-	seeds, inputs := uint64(4000), 0
-	if *seedFlag != 0 {
-		inputs = history(t, *seedFlag)
-		seeds = 1
-	} else {
-		for seed := uint64(1); seed <= seeds; seed++ {
-			inputs += history(t, seed)
-		}
+	const plans = 4000
+	first, inputs := testkit.Seed(t), 0
+	for i := range uint64(plans) {
+		inputs += history(t, first+i)
 	}
-	t.Logf("%d plans, %d inputs", seeds, inputs)
+	t.Logf("%d plans, %d inputs", plans, inputs)
 }
 
 func FuzzPlan(f *testing.F) {
@@ -58,11 +53,11 @@ func history(t *testing.T, seed uint64) int {
 		path = append(path, in)
 		before := clone(got)
 		if diff := both(want, got, in); diff != "" {
-			t.Fatalf("replay with -run 'TestPlan_Random$' -seed %d\n%v\nafter %v:\n%s", seed, spec, path, diff)
+			t.Fatalf("replay with DISTGEAR_SEED=%d and -run 'TestPlan_Random$'\n%v\nafter %v:\n%s", seed, spec, path, diff)
 		}
 		fx, _ := feed(before, in) // again, for the order in which the machine gives them
 		if err := tr.check(in, fx); err != nil {
-			t.Fatalf("replay with -run 'TestPlan_Random$' -seed %d\n%v\nafter %v:\n%v", seed, spec, path, err)
+			t.Fatalf("replay with DISTGEAR_SEED=%d and -run 'TestPlan_Random$'\n%v\nafter %v:\n%v", seed, spec, path, err)
 		}
 	}
 	return len(path)
