@@ -52,7 +52,8 @@ func (a Attempts) attempts() int { return int(a) }
 // that is alone, so f may modify them.
 //
 // Transactions do not nest. One that f begins on the same goroutine and node fails with ErrInvalid if it
-// would change anything, and so does Commit. Pass tx to the code that f calls.
+// would change anything, and so does Commit. On another node of the process it fails only while that node
+// runs the function of a transaction too. Pass tx to the code that f calls.
 //
 // The commit takes one round trip to the hub, and so does each read, except that of a map's entry
 // which the node has in memory. A transaction has at most MaxTxReads reads, and 700 KiB of keys and

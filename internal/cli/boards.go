@@ -71,7 +71,7 @@ func (a *app) boardOrderCmd(verb, note string) *cobra.Command {
 	}
 
 	if verb == "stop" {
-		c.Flags().StringVar(&body.Reason, "reason", "", "why; the board's status and trace keep it")
+		c.Flags().StringVar(&body.Reason, "reason", "", "reason, which the board's status and trace keep")
 	}
 	return c
 }
@@ -242,7 +242,7 @@ func (a *app) boardsTraceCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().BoolVarP(&watch, "watch", "w", false, "go on with new records")
+	c.Flags().BoolVarP(&watch, "watch", "w", false, "keep running, and write each new record")
 	c.Flags().Uint64Var(&after, "after", 0, "only records after this `number`")
 	return c
 }

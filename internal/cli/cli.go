@@ -122,8 +122,8 @@ func newRoot(a *app) *cobra.Command {
 	f := root.PersistentFlags()
 	f.BoolVar(&a.json, "json", false, "write JSON, one value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
-	f.StringVar(&a.token, "token", "", "the cluster's secret, or a token of its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
-	f.StringVar(&a.tls, "tls", "", "`folder` with ca.crt and, if there is a certificate to show, tls.crt and tls.key (default $DISTGEAR_TLS, or tls in distgear.yaml)")
+	f.StringVar(&a.token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
+	f.StringVar(&a.tls, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 
 	root.AddCommand(
 		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.testBinaryCmd(), a.agentCmd(),

@@ -49,20 +49,20 @@ The first use of a Go release prepares a toolchain in DistGear's cache, which ta
 	},
 	"build": {
 		short: "Build a program that runs alone or on several machines",
-		long: `Builds a program as "go build" does, with the same flags. Alone, the file is the plain program, unless paged or memory is set. With DISTGEAR_HUB set, it is one process of a run at that hub: the first one to start is home and runs main, the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
+		long: `Builds a program as "go build" does, with the same flags. Without a hub, the file runs as the plain program, unless paged or memory is set. With DISTGEAR_HUB set, it is one process of a program run at that hub. The first process to start is home and runs main; the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
 
 Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
 
-  DISTGEAR_RUN      name of the run; by default the program's name
+  DISTGEAR_RUN      name of the program run; by default the program's name
   DISTGEAR_ROLE     home, member (waits for home), or by default auto
   DISTGEAR_MEMBERS  number of members that home waits for
-  DISTGEAR_DURABLE  true keeps the run in the ledger
+  DISTGEAR_DURABLE  true keeps the program run in the ledger
   DISTGEAR_MODES    explain, verify, race; by default as built
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
   DISTGEAR_MEMORY   memory of a process, or off; by default as built
   DISTGEAR_LOCAL    folders that each machine has for itself; by default as built
 
-All processes of a run need the same build. Do not strip or compress the file. A file for another GOARCH needs distgear on the PATH of its machine to take part in a run.`,
+All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if the same version of distgear is on the PATH of its machine.`,
 		example: `  distgear build -o render ./cmd/render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,
@@ -86,7 +86,7 @@ Short goroutines usually stay at home; -spread all sends them to other processes
   luck     what is right only by luck of scheduling
   refused  cgo, plugins, timers that are sent over channels
 
-The command judges by types, and is silent when in doubt. "distgear run" with -explain or -race shows what happens in a run.
+The command looks only at types, and reports nothing when it is in doubt. To see what really happens, use "distgear run" with -explain or -race.
 
 The exit code is 1 after a finding of the last two kinds, and 3 if the packages cannot be read or have type errors.`,
 		example: `  distgear check ./...
@@ -132,7 +132,7 @@ Call it again to add nodes or hosts, or to renew. A folder that exists keeps its
 		short: "Copy the data of a running cluster into a new directory",
 		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway.
 
-The copy is read through, and gets checksums. --verify compares a backup with them, and exits with 1 if it is incomplete or damaged. "distgear restore" makes the directories of one hub or of three from it.`,
+The command reads the copy back and records its checksums. --verify checks a backup against them, and exits with code 1 if the backup is incomplete or damaged. "distgear restore" turns a backup into the directories of one hub or of three.`,
 		example: `  distgear backup /backups/monday --hub nats://h1.example:4222
   distgear backup /backups/monday --verify`,
 	},
@@ -172,7 +172,7 @@ Later commands use the login for this gateway only, unless flags or the environm
 	"logout": {short: "Forget the login for a gateway"},
 	"whoami": {short: "Show your name and rights at a gateway"},
 	"token": {
-		short:   "Make a token and its entry for the rights file",
+		short:   "Make an access token and its entry for the rights file",
 		long:    `Writes the entry, which has only a hash, to standard output, and the token to standard error.`,
 		example: `  distgear token anna --may operate >> rights.yaml`,
 	},
@@ -258,7 +258,7 @@ Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 
 	"boards": {
 		short: "List and operate blackboards",
-		long:  `Lists the blackboards whose names begin with PREFIX: state, steps that are done, hypotheses, offers, workers, and the node that controls.`,
+		long:  `Lists the blackboards whose names begin with PREFIX: state, finished steps, hypotheses, offers, workers, and the node that is the controller.`,
 	},
 	"boards show": {short: "Show a board: its best hypotheses, its agenda, and the end of its trace"},
 	"boards trace": {
@@ -299,7 +299,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 		short: "List shared objects",
 		long: `Lists the shared objects whose names begin with PREFIX: kind, size, and the nodes that use them.
 
-Running programs are named distgear.program/NAME. A second table shows their memory: the objects that all processes share, the entries of paged maps that are resident at home or evicted to disk, how many come back per second (faults), and the last collection. A third shows the maps that the hub keeps on disk, with their faults since it started and per second. Rates are those of the last five seconds.`,
+Running programs are named distgear.program/NAME. A second table shows their memory: the objects that all processes share, the entries of paged maps that are resident at home or evicted to disk, the entries loaded from disk per second (faults), and the last collection round. A third table shows the maps that the hub keeps on disk, with their faults in total since the hub started, and per second. Rates are those of the last five seconds.`,
 	},
 	"locks": {
 		short: "List locks and deadlocks",
@@ -313,9 +313,9 @@ Running programs are named distgear.program/NAME. A second table shows their mem
 	"spaces count": {short: "Count the entries that match a pattern"},
 	"spaces read": {
 		short: "Read or watch the entries that match a pattern",
-		long: `Lists the entries for which every PATTERN holds, and leaves them in the space. With --watch, it then writes each change of such an entry, and waits if the space does not exist yet.
+		long: `Lists the entries that match every PATTERN, and leaves them in the space. With --watch, it then writes each change of such an entry, and waits if the space does not exist yet.
 
-A PATTERN is FIELD=VALUE, or has one of > >= < <= ^= (prefix) for the =. Put those with < or > in quotes, or the shell redirects the output. Dots lead into objects and lists, and the values of a tuple are named by their positions, from 0.
+A PATTERN is FIELD=VALUE. In place of = it may have > >= < <= or ^= (prefix). Put a pattern with < or > in quotes, or the shell redirects the output. Dots lead into objects and lists, and the values of a tuple are named by their positions, from 0.
 
 A VALUE is a number, true, false, null, a time with a zone, or else a string. Double quotes force a string: 'id="12"'.`,
 	},

@@ -112,11 +112,11 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 	}
 
 	f := c.Flags()
-	f.BoolVar(&p.explain, "explain", false, "say which goroutines travel, and what keeps others from it")
+	f.BoolVar(&p.explain, "explain", false, "say which goroutines travel, and why others stay at home")
 	f.BoolVar(&p.verify, "verify", false, "end the program at a change of shared memory that DistGear has missed")
 	f.BoolVar(&p.race, "race", false, "end the program at unsynchronised changes in different processes")
 	f.Var((*listFlag)(&p.settings.Paged), "paged", "maps whose entries are kept on disk (default $DISTGEAR_PAGED, or paged in distgear.yaml)")
-	f.StringVar(&p.settings.Memory, "memory", "", "`size` within which a process keeps by paging maps, such as 256MiB (default $DISTGEAR_MEMORY, or memory in distgear.yaml)")
+	f.StringVar(&p.settings.Memory, "memory", "", "`size` of memory that a process stays within by paging maps, such as 256MiB (default $DISTGEAR_MEMORY, or memory in distgear.yaml)")
 	addPlacementFlags(c, &p.settings)
 	return c
 }
@@ -164,10 +164,10 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine")
 	f.StringVar(&p.settings.Hub, "hub", "", "`URLs` of a hub, so that other machines can join (default $DISTGEAR_HUB, or no hub)")
 	f.StringVar(&p.settings.Cluster, "cluster", "", "with a hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	f.StringVar(&run.name, "name", "", "with a hub: `name` of the run (default $DISTGEAR_RUN, or the program's name)")
+	f.StringVar(&run.name, "name", "", "with a hub: `name` of the program run (default $DISTGEAR_RUN, or the program's name)")
 	f.StringVar(&run.role, "role", "", "with a hub: the `role` home, member or auto (default $DISTGEAR_ROLE or home)")
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
-	f.Bool("durable", false, "with a hub: keep the run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
+	f.Bool("durable", false, "with a hub: keep the program run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
 	addLocalFlag(c, &p.settings)
 	return c
 }

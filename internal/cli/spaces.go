@@ -117,7 +117,7 @@ func (a *app) spacesReadCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().BoolVarP(&watch, "watch", "w", false, "go on, and write each change of a matching entry")
+	c.Flags().BoolVarP(&watch, "watch", "w", false, "keep running, and write each change of a matching entry")
 	c.Flags().IntVar(&limit, "limit", 100, "maximum `number` of entries to list")
 	return c
 }
