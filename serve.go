@@ -17,6 +17,10 @@ import (
 )
 
 // serveInbound serves a command from another node and sends the report.
+//
+// Keep rarely used code out of this function and of Event.Serve. An event that waits needs about
+// 3 000 B of stack with their frames, and above 3 168 B Go doubles the stack of each to 8 KiB. Only
+// the row "memory" of bench shows that.
 func (n *Node) serveInbound(in *transport.Inbound) {
 	if isBuiltin(in.Kind) { // not counted in n.active: Leave does not wait for watchers
 		n.serveInboundBuiltin(in)
@@ -30,6 +34,9 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 
 	// If the session has lapsed, this node's work may have moved to other nodes. A node that is
 	// still joining has no session, and serves the plan of its NodeJoin event.
+	//
+	// The clock is read for each command. With one reading for each batch, a node that was frozen in
+	// the middle of a batch would start commands after its session has lapsed.
 	now := time.Now()
 	if s := n.session.Load(); s != nil && in.Flags&wire.Undo == 0 && !in.Owner.Attach && !s.Valid(now) {
 		in.Reply(fault.NeverRan(fmt.Errorf("%w: its session with the hub has lapsed", ErrNoNode), fault.Refused))

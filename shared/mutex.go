@@ -21,6 +21,10 @@ import (
 // it, and so do the goroutines of one node. While other nodes wait, a node passes
 // the mutex to at most four of its goroutines before the next node gets it.
 //
+// This order has a price under contention, also in a process that is alone: each
+// Unlock wakes the next goroutine. A sync.Mutex lets the running goroutine lock it
+// again, and is many times faster when several goroutines want it all the time.
+//
 // A mutex that nobody holds and no variable refers to takes no memory, neither on
 // the node nor at the hub.
 type Mutex struct {

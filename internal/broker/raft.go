@@ -8,9 +8,9 @@ import (
 
 // The election timers of nats-server (4 to 9 s) are package variables without an option. Embedded
 // servers use shorter ones; an external NATS keeps its own. Raft is safe with any timers: short ones
-// only cause needless elections when a disk or a process stalls. When a hub is killed together with
-// the leader of its log, the ledger is silent for 1.0 to 1.9 s, against 5.6 s with the stock timers
-// (TestProcess_Hub of internal/ledger/replica, three servers on two cores).
+// only cause needless elections when a disk or a process stalls. When the leader of the log is
+// killed, the ledger is silent until the election has ended. docs/performance.md has that pause with
+// both sets of timers, under "Pauses after a failure".
 //
 //go:linkname minElectionTimeout github.com/nats-io/nats-server/v2/server.minElectionTimeout
 var minElectionTimeout time.Duration

@@ -26,6 +26,8 @@ func (ti *typeInfo) decodeFlat(data []byte, p unsafe.Pointer) (done bool, err er
 	case TagRaw:
 		switch ti.op {
 		case opString:
+			// A view would be a little faster than this copy. But a short string that the program
+			// keeps would then keep its whole message, of up to 64 KiB.
 			*(*string)(p) = string(body)
 			return true, nil
 		case opBytes:
