@@ -1,11 +1,12 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check check-release test lint soak jitter corpus judge bench fuzz api pages release console
+.PHONY: check check-release test lint soak jitter corpus judge bench figures fuzz api pages release console
 
 STEPS ?=
 SOAK  ?= 10m
 FUZZ  ?= 60s
 RUNS  ?= 100
 BENCHTIME ?= 2s
+ROUNDS ?= 3
 JITTER ?= -count=10 ./...
 JUDGE ?= archive/... compress/... container/... crypto crypto/aes crypto/cipher crypto/des crypto/dsa crypto/ecdh crypto/ecdsa \
 	crypto/ed25519 crypto/elliptic crypto/hkdf crypto/hmac crypto/md5 crypto/mlkem crypto/pbkdf2 crypto/rand crypto/rc4 crypto/rsa \
@@ -55,6 +56,10 @@ judge:
 bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
 	cd bench && go run .
+
+# Measures everything, and rewrites docs/performance.md, docs/growth.md and the README's table of speeds. See bench/README.md.
+figures:
+	cd bench && go run ./pages -n $(ROUNDS)
 
 # Each fuzz target in turn, for FUZZ each.
 fuzz:

@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -112,6 +114,27 @@ func TestRows_EveryLineIsLabelled(t *testing.T) {
 		for _, l := range r.lines {
 			if strings.TrimSpace(l.What+l.Unit) == "" {
 				t.Errorf("%s: %q has neither a unit nor a description", r.Name, l.value)
+			}
+		}
+	}
+}
+
+// The pages show a row that a run lacks as not measured. A misspelt name would look the same.
+func TestRows_ThePagesNameOnlyRowsThatExist(t *testing.T) {
+	templates, err := filepath.Glob("pages/templates/*.tmpl")
+	if err != nil || len(templates) == 0 {
+		t.Fatalf("no templates: %v", err)
+	}
+
+	all, use := rows(), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
+	for _, name := range templates {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range use.FindAllStringSubmatch(string(text), -1) {
+			if !slices.ContainsFunc(all, func(r row) bool { return r.Name == match[1] }) {
+				t.Errorf("%s: there is no row %q", name, match[1])
 			}
 		}
 	}

@@ -211,7 +211,7 @@ func durableRows() []row {
 		},
 		{
 			Name:  "durable-recovery",
-			What:  "durable: one of two masters of 64 runs is killed mid-plan: until the last run has ended (fsync)",
+			What:  "durable: one of two owners of 64 runs is killed mid-plan: until the last run has ended (fsync)",
 			sides: []string{"distgear"},
 			trial: recoveryTrial,
 			size:  func(bool) spec { return spec{Count: 1} },

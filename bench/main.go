@@ -7,6 +7,8 @@
 //	go run . -sides nats,grpc    only the rivals
 //	go run . -run commands-string -profile /tmp/p   profiles of caller and worker in /tmp/p
 //
+// The command in pages/ runs this one and the others, and writes docs/performance.md from their output.
+//
 // # How it measures
 //
 // A row is one benchmark. A side is DistGear or a rival. A trial runs one row on one side, and a
@@ -55,18 +57,19 @@ func main() {
 	}
 }
 
-// options is the command line.
+// options is the command line. Paths are left out of the JSON, which is kept in the repository.
 type options struct {
-	Run     string       // rows whose name matches
-	N       int          // rounds
-	JSON    bool         // JSON instead of markdown
-	Quick   bool         // small sizes, for a check that everything works
-	Sides   []string     // which sides run
-	Hub     string       // "own" or "caller": the process that hosts the NATS server
-	Server  string       // "plain" or "hub": the server that the plain NATS side talks to
-	Profile string       // folder for profiles; empty means none
-	Dir     string       // folder on a disk, for durable data
-	Program programPaths // programs of sides that this module does not import
+	Run    string   // rows whose name matches
+	N      int      // rounds
+	JSON   bool     // JSON instead of markdown
+	Quick  bool     // small sizes, for a check that everything works
+	Sides  []string // which sides run
+	Hub    string   // "own" or "caller": the process that hosts the NATS server
+	Server string   // "plain" or "hub": the server that the plain NATS side talks to
+
+	Profile string       `json:"-"` // folder for profiles; empty means none
+	Dir     string       `json:"-"` // folder on a disk, for durable data
+	Program programPaths `json:"-"` // programs of sides that are built already
 
 	programs *programs
 }
@@ -78,8 +81,8 @@ func run(args []string, stdout, stderr io.Writer) error {
 	fs.IntVar(&o.N, "n", 5, "`rounds`; the table shows medians")
 	fs.BoolVar(&o.JSON, "json", false, "print JSON")
 	fs.BoolVar(&o.Quick, "quick", false, "small sizes: shows that it works, measures nothing")
-	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream", "`sides` to run; temporal too, if named")
-	fs.Var(&o.Program, "program", "`SIDE=PATH`: the program of a side that this module does not import (dbos, goworkflows) or that is built already (temporal, rivals); may be repeated")
+	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream", "`sides` to run; dbos, goworkflows and temporal too, if named")
+	fs.Var(&o.Program, "program", "`SIDE=PATH`: a program that is built already (dbos, goworkflows, temporal, rivals); may be repeated")
 	fs.StringVar(&o.Dir, "dir", os.TempDir(), "`folder` on a disk, for what is to be durable")
 	fs.StringVar(&o.Hub, "hub", "own", "the process that hosts the NATS server, for both sides alike: `own|caller`")
 	fs.StringVar(&o.Server, "server", "plain", "the server of the plain NATS side: `plain|hub`, one with default options or DistGear's hub")

@@ -77,7 +77,7 @@ func (p *programs) build(folder string) (bin string, err error) {
 }
 
 // startChild starts a process of a trial. Depending on the side, it runs this binary, the rivals'
-// program, Temporal's, or one given with -program.
+// program, that of a module in durable/, or one given with -program.
 func (p *programs) startChild(sp spec) (*proc.Child, error) {
 	bin, err := p.locate(sp)
 	if err != nil {
@@ -96,31 +96,33 @@ func (p *programs) locate(sp spec) (bin string, err error) {
 	case p.paths[sp.Side] != "":
 		bin = p.paths[sp.Side]
 	case sp.Side == "temporal":
-		bin, err = p.buildDurable()
+		bin, err = p.buildTemporal()
 	case sp.Side == "goworkflows", sp.Side == "dbos":
-		err = fmt.Errorf("no program: name one with -program %s=PATH (see README.md)", sp.Side)
+		bin, err = p.buildModule("durable/"+sp.Side, ".", sp.Side)
 	default:
 		bin, err = p.build("rivals")
 	}
 	return bin, err
 }
 
-// buildDurable builds the program of Temporal's side and, beside it, Temporal's server. They are
-// separate modules, and take minutes and much disk space to build.
-func (p *programs) buildDurable() (bin string, err error) {
+// buildTemporal builds the program of Temporal's side and, beside it, Temporal's server. The server
+// takes minutes and much disk space to build.
+func (p *programs) buildTemporal() (bin string, err error) {
+	if _, err := p.buildModule("durable/server", "github.com/temporalio/cli/cmd/temporal", "temporal"); err != nil {
+		return "", err
+	}
+	return p.buildModule("durable", ".", "durable")
+}
+
+// buildModule builds a package in the folder of another module, once, as a binary of the given name.
+func (p *programs) buildModule(folder, pkg, name string) (bin string, err error) {
 	if err := p.ensureDir(); err != nil {
 		return "", err
 	}
-	bin = filepath.Join(p.dir, "durable")
-	if _, err := os.Stat(bin); err == nil {
-		return bin, nil
-	}
 
-	for _, b := range []struct{ folder, to, what string }{
-		{"durable/server", filepath.Join(p.dir, "temporal"), "github.com/temporalio/cli/cmd/temporal"},
-		{"durable", bin, "."},
-	} {
-		if out, err := exec.Command("go", "build", "-C", b.folder, "-o", b.to, b.what).CombinedOutput(); err != nil {
+	bin = filepath.Join(p.dir, name)
+	if _, err := os.Stat(bin); err != nil {
+		if out, err := exec.Command("go", "build", "-C", folder, "-o", bin, pkg).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("go build (run this in bench/): %w\n%s", err, out)
 		}
 	}

@@ -40,7 +40,7 @@ type machine struct {
 
 func thisMachine() machine {
 	m := machine{
-		Date: time.Now().UTC().Format("2006-01-02 15:04 MST"), Go: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
+		Date: time.Now().UTC().Format(time.DateOnly), Go: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
 		Cores: runtime.NumCPU(), Kernel: firstLine("/proc/sys/kernel/osrelease"), CPU: readField("/proc/cpuinfo", "model name"), Before: loadAverage(), Modules: map[string]string{},
 	}
 	if kb, err := strconv.ParseFloat(strings.TrimSuffix(readField("/proc/meminfo", "MemTotal"), " kB"), 64); err == nil {

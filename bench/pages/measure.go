@@ -1,0 +1,108 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The files of a folder of results.
+const (
+	rowsFile       = "rows.json"
+	growthFile     = "growth.txt"
+	largeMapFile   = "largemap.txt"
+	fleetFile      = "fleet.txt"
+	threeFleetFile = "fleet-three.txt"
+	versionsFile   = "versions.txt" // of the rivals that are modules of their own
+)
+
+const allSides = "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,dbos,goworkflows,temporal"
+
+// A measurement is one run of all programs of bench.
+type measurement struct {
+	to, dir    string
+	rounds     int
+	quick      bool
+	benchFlags []string
+}
+
+// A step is one program of a measurement.
+type step struct {
+	file  string   // receives its standard output
+	args  []string // follow "go run"
+	quick []string // follow args with -quick
+}
+
+func (m measurement) steps() []step {
+	return []step{
+		{rowsFile, append([]string{".", "-json", "-n", strconv.Itoa(m.rounds), "-sides", allSides}, m.benchFlags...), []string{"-quick"}},
+		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}},
+		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}},
+		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000,2000"}, []string{"-nodes", "10", "-idle", "100ms"}},
+		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}},
+	}
+}
+
+// run runs one step after another, also after one has failed.
+func (m measurement) run() error {
+	if _, err := os.Stat("largemap"); err != nil {
+		return fmt.Errorf("run this in bench/: %w", err)
+	}
+	if err := os.MkdirAll(m.to, 0o755); err != nil {
+		return err
+	}
+
+	errs := []error{m.recordVersions()}
+	for _, s := range m.steps() {
+		errs = append(errs, m.runStep(s))
+	}
+	return errors.Join(errs...)
+}
+
+func (m measurement) runStep(s step) error {
+	args := slices.Concat([]string{"run"}, s.args, []string{"-dir", m.dir})
+	if m.quick {
+		args = append(args, s.quick...)
+	}
+	fmt.Fprintln(os.Stderr, "go", strings.Join(args, " "))
+
+	// The file is emptied first, so that no figure of an earlier run stays beside those of this one.
+	out, err := os.Create(filepath.Join(m.to, s.file))
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command("go", args...)
+	cmd.Stdout, cmd.Stderr = out, os.Stderr
+	if err := errors.Join(cmd.Run(), out.Close()); err != nil {
+		return fmt.Errorf("%s: %w", s.file, err)
+	}
+	return nil
+}
+
+// recordVersions writes the versions of the rivals that bench builds from other modules. bench
+// reports the other versions itself.
+func (m measurement) recordVersions() error {
+	var text strings.Builder
+	for _, rival := range []struct{ folder, module string }{
+		{"dbos", "github.com/dbos-inc/dbos-transact-golang"},
+		{"goworkflows", "github.com/cschleiden/go-workflows"},
+		{"server", "go.temporal.io/server"},
+	} {
+		goMod, err := os.ReadFile(filepath.Join("durable", rival.folder, "go.mod"))
+		if err != nil {
+			return err
+		}
+		words := strings.Fields(string(goMod))
+		i := slices.Index(words, rival.module)
+		if i < 0 {
+			return fmt.Errorf("durable/%s/go.mod does not require %s", rival.folder, rival.module)
+		}
+		fmt.Fprintln(&text, rival.module, words[i+1])
+	}
+	return os.WriteFile(filepath.Join(m.to, versionsFile), []byte(text.String()), 0o644)
+}

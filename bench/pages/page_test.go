@@ -1,0 +1,118 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestPagesAreCurrent(t *testing.T) {
+	const root = "../.."
+	pages, err := renderPages("../results", root)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, want := range pages {
+		got, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(got) != want {
+			t.Errorf("%s is not what its template and bench/results give: edit the template, and run `go run ./pages -from results` in bench/", name)
+		}
+	}
+}
+
+// sampleRows has a time, a rate and a size. In each, DistGear has twice the figure of NATS.
+const sampleRows = `{"Options": {"N": 3}, "Rows": [
+	{"Name": "time", "Lines": [{"What": "p50", "Unit": "µs", "Medians": {"distgear": 2000, "nats": 1000, "grpc": 8000, "etcd": 1990}}]},
+	{"Name": "rate", "Lines": [{"Unit": "1/s", "Medians": {"distgear": 2000, "nats": 1000, "grpc": 8000, "etcd": 0, "one-hub": 3000}}]},
+	{"Name": "size", "Lines": [{"Unit": "MiB", "Medians": {"distgear": 20, "nats": 10}, "Trials": {"distgear": [20]}}], "Errors": ["grpc: round 1: lost"]},
+	{"Name": "share", "Lines": [{"Unit": "%", "Medians": {"distgear": 20, "nats": 10}}]}
+]}`
+
+func renderSample(source string) (string, error) {
+	r, err := readResults(fstest.MapFS{
+		rowsFile:  {Data: []byte(sampleRows)},
+		fleetFile: {Data: []byte("   10 nodes  join        0.04 s   processor time: hubs 0.01 s, nodes 0.03 s\n")},
+	})
+	if err != nil {
+		return "", err
+	}
+	return render(r, "sample", source)
+}
+
+func TestRender(t *testing.T) {
+	for _, c := range []struct{ source, want string }{
+		{`{{row "time" "p50" "a" "nats" "grpc=G" "etcd"}}`, "| a | 2 ms | NATS: 1 ms | 2.0 × slower |\n|  |  | G: 8 ms | 4.0 × faster |\n|  |  | etcd: 1.99 ms | equal |"},
+		{`{{row "rate" "" "a" "nats" "grpc"}}`, "| a | 2 000/s | NATS: 1 000/s | 2.0 × faster |\n|  |  | gRPC: 8 000/s | 4.0 × slower |"},
+		{`{{row "rate" "" "a" "etcd"}}`, "| a | 2 000/s | etcd: 0/s | – |"},
+		{`{{row "rate" "" "a" "one-hub"}}`, "| a | 2 000/s | one hub | 1.5 × slower |"},
+		{`{{row "size" "" "a" "nats"}}`, "| a | 20 MiB | NATS: 10 MiB | 2.0 × larger |"},
+		{`{{row "size" "" "a" "grpc" "etcd"}}`, "| a | 20 MiB | gRPC: the trial failed | – |\n|  |  | etcd: not measured | – |"},
+		{`{{row "absent" "" "a"}}`, "| a | not measured | – | – |"},
+		{`{{text "fleet.txt" "10 join" "hub" "s"}}`, "10 ms"},
+		{`{{text "fleet.txt" "100 join" "hub" "s"}}`, "not measured"},
+		{`{{text "largemap.txt" "fill" "rate" "1/s"}}`, "not measured"},
+		{`{{rounds}}`, "Each figure is the median of 3 rounds, in which the sides take turns. These rows of `bench` ran once: `size`."},
+	} {
+		if got, err := renderSample(c.source); err != nil || got != c.want {
+			t.Errorf("%s gives %q, %v; want %q", c.source, got, err, c.want)
+		}
+	}
+}
+
+func TestRender_ListsWhereDistGearIsSlower(t *testing.T) {
+	text, err := renderSample(`{{slower}}END{{section "Locks, maps"}}{{row "time" "" "a time" "nats" "grpc" "etcd"}}{{row "rate" "" "a rate" "nats" "grpc"}}`)
+	got, _, _ := strings.Cut(text, "END")
+
+	want := "| [Locks, maps](#locks-maps) | a time | NATS | 2.0 × slower |\n| [Locks, maps](#locks-maps) | a rate | gRPC | 4.0 × slower |"
+	if err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestRender_RefusesMistakesInTemplates(t *testing.T) {
+	for _, source := range []string{
+		`{{row "time" "p99" "no such line"}}`,
+		`{{row "time" "" "no such side" "natz"}}`,
+		`{{row "share" "" "a unit without a direction" "nats"}}`,
+		`{{text "fleet.txt" "10 join" "no such figure" "s"}}`,
+		`{{text "no such file" "10 join" "hub" "s"}}`,
+	} {
+		if got, err := renderSample(source); err == nil {
+			t.Errorf("%s gives %q, and no error", source, got)
+		}
+	}
+}
+
+func TestReadResults_Refuses(t *testing.T) {
+	for name, folder := range map[string]fstest.MapFS{
+		"no rows":         {},
+		"-quick":          {rowsFile: {Data: []byte(`{"Options": {"Quick": true}}`)}},
+		"an unknown line": {rowsFile: {Data: []byte(sampleRows)}, growthFile: {Data: []byte("| entries | 10 | 5 |\n")}},
+	} {
+		if _, err := readResults(folder); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}
+
+func TestQuantity(t *testing.T) {
+	for q, want := range map[quantity]string{
+		{value: 302644, unit: "1/s"}:  "303 000/s",
+		{value: 999.7, unit: "µs"}:    "1 ms",
+		{value: 0.2534, unit: "s"}:    "253 ms",
+		{value: 1423, unit: "ms"}:     "1.42 s",
+		{value: 0, unit: "ms"}:        "0 ms",
+		{value: -0.0912, unit: "MiB"}: "−0.0912 MiB",
+		{value: 1.754}:                "1.75",
+	} {
+		if got := q.String(); got != want {
+			t.Errorf("%v %s is written %q, not %q", q.value, q.unit, got, want)
+		}
+	}
+}

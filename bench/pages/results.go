@@ -1,0 +1,186 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// results holds the raw outputs of one measurement. Its exported fields are a part of what
+// "bench -json" prints.
+type results struct {
+	Machine struct {
+		Date, CPU, Kernel, Go, Fsync string
+		Cores                        int
+		MemoryGiB                    float64
+		Modules                      map[string]string // path → version
+	}
+	Options struct {
+		N     int // rounds
+		Quick bool
+	}
+	Rows []benchRow
+
+	texts map[string]textFigures // by file
+}
+
+type benchRow struct {
+	Name   string
+	Lines  []benchLine
+	Errors []string // each begins with the side that failed, and a colon
+}
+
+type benchLine struct {
+	What, Unit string
+	Trials     map[string][]float64 // by side
+	Medians    map[string]float64
+}
+
+// textFigures holds the figures of a program that prints lines of text: by the key of the line, such
+// as "1000 join", and then by name.
+type textFigures map[string]map[string]float64
+
+// lineFormats has the forms of the lines in each file of text. Groups with a name are figures. The
+// other groups, joined by blanks, are the key of the line.
+var lineFormats = map[string][]string{
+	growthFile: {
+		`^\| (\w+) \| (\d+) \| (?P<rate>\S+) \| (?P<cpu>\S+) \| (?P<wait>\S+) \| (?P<sync>\S+) \| (?P<memory>\S+) \|$`,
+		`^\| curve |^\|---`, // the head of the table
+	},
+	largeMapFile:   {`^([a-z ]+?) +(?P<seconds>\S+) s +(?P<rate>\S+) entries/s +peak MiB of hubs: \[(?P<memory>\d+)[ \]]`},
+	fleetFile:      fleetFormats,
+	threeFleetFile: fleetFormats,
+}
+
+var fleetFormats = []string{
+	`^(\d+) nodes +(\w+) +(?P<seconds>\S+) s +processor time: hubs (?P<hub>\S+) s, nodes (?P<nodes>\S+) s`,
+	`^(\d+) nodes +(idle) +hubs (?P<hub>\S+) % of a core, the largest (?P<memory>\S+) MiB; a node (?P<node>\S+) %, in a process of its own (?P<single>\S+) %`,
+}
+
+// readResults reads a folder of results. Only the file of the rows must exist, since it describes
+// the machine.
+func readResults(folder fs.FS) (*results, error) {
+	r := &results{texts: map[string]textFigures{}}
+	r.Machine.Modules = map[string]string{}
+
+	data, err := fs.ReadFile(folder, rowsFile)
+	if err == nil {
+		err = json.Unmarshal(data, r)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", rowsFile, err)
+	}
+	if r.Options.Quick {
+		return nil, errors.New("the results are those of -quick, which measures nothing")
+	}
+
+	versions, err := readOptional(folder, versionsFile)
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(versions) {
+		module, version, _ := strings.Cut(strings.TrimSpace(line), " ")
+		r.Machine.Modules[module] = version
+	}
+
+	for file, formats := range lineFormats {
+		text, err := readOptional(folder, file)
+		if err == nil {
+			r.texts[file], err = parseText(text, formats)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return r, nil
+}
+
+// readOptional returns the text of a file, or "" if the file does not exist.
+func readOptional(folder fs.FS, file string) (string, error) {
+	data, err := fs.ReadFile(folder, file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(data), err
+}
+
+// parseText extracts the figures of all lines. A line of no known form is an error: otherwise a
+// change in a program's output would silently turn its figures into missing ones.
+func parseText(text string, formats []string) (textFigures, error) {
+	var patterns []*regexp.Regexp
+	for _, format := range formats {
+		patterns = append(patterns, regexp.MustCompile(format))
+	}
+
+	all := textFigures{}
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		i := slices.IndexFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(line) })
+		if i < 0 {
+			return nil, fmt.Errorf("the line %q has no known form", line)
+		}
+
+		var key []string
+		figures := map[string]float64{}
+		names := patterns[i].SubexpNames()[1:]
+		for group, word := range patterns[i].FindStringSubmatch(line)[1:] {
+			if names[group] == "" {
+				key = append(key, word)
+				continue
+			}
+			v, err := strconv.ParseFloat(word, 64)
+			if err != nil {
+				return nil, err
+			}
+			figures[names[group]] = v
+		}
+		all[strings.Join(key, " ")] = figures
+	}
+	return all, nil
+}
+
+// rowFigure returns the median of one side, in the first line of a row whose description begins with
+// prefix. A row or a side may be missing from a run. A line cannot, so an unknown prefix is an error.
+func (r *results) rowFigure(row, prefix, side string) (quantity, error) {
+	i := slices.IndexFunc(r.Rows, func(b benchRow) bool { return b.Name == row })
+	if i < 0 {
+		return quantity{missing: notMeasured}, nil
+	}
+
+	lines := r.Rows[i].Lines
+	j := slices.IndexFunc(lines, func(l benchLine) bool { return strings.HasPrefix(l.What, prefix) })
+	if j < 0 {
+		return quantity{}, fmt.Errorf("no line of the row %s begins with %q", row, prefix)
+	}
+
+	if v, ok := lines[j].Medians[side]; ok {
+		return quantity{value: v, unit: lines[j].Unit}, nil
+	}
+	if slices.ContainsFunc(r.Rows[i].Errors, func(e string) bool { return strings.HasPrefix(e, side+":") }) {
+		return quantity{missing: trialFailed}, nil
+	}
+	return quantity{missing: notMeasured}, nil
+}
+
+// textFigure returns a figure of a file of text. As in rowFigure, only the line may be missing.
+func (r *results) textFigure(file, key, name, unit string) (quantity, error) {
+	lines, ok := r.texts[file]
+	if !ok {
+		return quantity{}, fmt.Errorf("a measurement has no file %s", file)
+	}
+	figures, ok := lines[key]
+	if !ok {
+		return quantity{missing: notMeasured}, nil
+	}
+
+	v, ok := figures[name]
+	if !ok {
+		return quantity{}, fmt.Errorf("the line %q of %s has no figure %q", key, file, name)
+	}
+	return quantity{value: v, unit: unit}, nil
+}
