@@ -69,6 +69,7 @@ var policy = []importRule{
 	{path: "internal/woven/protocol", pure: true},
 	// Compiled into woven programs, below package sync.
 	{path: "internal/woven/rounds", pure: true},
+	{path: "internal/woven/tenure", pure: true},
 	// Embeds the source of all that runs inside a woven process.
 	{path: "internal/woven"},
 	{path: "internal/program/patch"},

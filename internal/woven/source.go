@@ -26,6 +26,7 @@ var added embed.FS
 //
 //go:embed protocol/environment.go protocol/frame.go protocol/message.go protocol/store.go protocol/usage.go protocol/values.go
 //go:embed rounds/rounds.go
+//go:embed tenure/tenure.go
 var copied embed.FS
 
 //go:embed _stub/stub.go

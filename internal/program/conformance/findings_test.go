@@ -42,6 +42,15 @@ func TestFinding_VerifyNamesTypeAndField(t *testing.T) {
 	})
 }
 
+func TestFinding_VerifyNamesABrokenInvariant(t *testing.T) {
+	repeat(t, filepath.Join(build(t, woven, faulty, "invariant"), "invariant"), 1, func(r *run) {
+		inMode(protocol.ModeVerify)(r)
+		r.execute()
+		r.wantExit(protocol.ExitFinding)
+		r.wantStderr(`internal error in process 1: the variable main\.hits\b.*: the fast path is open, and its token is not cached`)
+	})
+}
+
 func TestFinding_WhatCannotTravelNamesTheLine(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, faulty, "madetype"), "madetype"), 1, func(r *run) {
 		inMode(protocol.ModeExplain)(r)

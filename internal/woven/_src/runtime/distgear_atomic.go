@@ -45,6 +45,12 @@ func DGCacheToken(p unsafe.Pointer, write bool) {
 // DGUncacheToken undoes DGCacheToken, as of the next DGFence.
 func DGUncacheToken(p unsafe.Pointer) { atomic.Storeuintptr(dgTokenEntry(p), 0) }
 
+// DGCachedToken reports which operations on a word the cache of tokens lets take the fast path.
+func DGCachedToken(p unsafe.Pointer) (mayLoad, mayChange bool) {
+	entry := atomic.Loaduintptr(dgTokenEntry(p))
+	return entry&^1 == uintptr(p), entry == uintptr(p)
+}
+
 // dgMayChange reports whether a word may be changed at once, before any call.
 //
 //go:nosplit

@@ -58,16 +58,22 @@ func DGNewChannel(element *abi.Type, capacity int) unsafe.Pointer {
 func DGTakeChannel(channel unsafe.Pointer, index uint32) (values unsafe.Pointer, n int, closed bool) {
 	c := (*hchan)(channel)
 	lock(&c.lock)
-	n, closed = int(c.qcount), c.closed != 0
+	n = int(c.qcount)
+	closed = c.closed != 0
+
+	// The index comes first: an operation that finds the channel closed, without its lock, must
+	// also find it shared.
 	atomic.Store(&c.dgShared, index)
 	atomic.Store(&c.closed, 1)
 	c.qcount = 0
 
+	// Wake all waiting goroutines as close does. The type of elem differs between releases of Go.
 	var waiting gQueue
 	var blank sudog
 	for _, queue := range [...]*waitq{&c.recvq, &c.sendq} {
 		for sg := queue.dequeue(); sg != nil; sg = queue.dequeue() {
-			sg.elem, sg.success = blank.elem, false
+			sg.elem = blank.elem
+			sg.success = false
 			sg.g.param = unsafe.Pointer(sg)
 			waiting.pushBack(sg.g)
 		}
@@ -77,6 +83,7 @@ func DGTakeChannel(channel unsafe.Pointer, index uint32) (values unsafe.Pointer,
 		goready(waiting.pop(), 2)
 	}
 
+	// No native operation uses the buffer any more, so the values can move without the lock.
 	values = newarray(c.elemtype, n)
 	for i := range uint(n) {
 		place := chanbuf(c, (c.recvx+i)%c.dataqsiz)
@@ -91,12 +98,14 @@ func DGTakeChannel(channel unsafe.Pointer, index uint32) (values unsafe.Pointer,
 // in a channel whose values have none.
 func DGKeepBuffer(channel, values unsafe.Pointer) { (*hchan)(channel).dgBuffer = values }
 
+// dgFoundClosed replaces the panic of a native operation, since the channel may only have become shared.
 func dgFoundClosed() { getg().dg.foundClosed = true }
 
 // dgWouldHavePanicked reports whether the last native operation has called dgFoundClosed.
 func dgWouldHavePanicked() (closed bool) {
 	gp := getg()
-	closed, gp.dg.foundClosed = gp.dg.foundClosed, false
+	closed = gp.dg.foundClosed
+	gp.dg.foundClosed = false
 	return closed
 }
 
@@ -114,10 +123,12 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 	if c.dgIsShared() {
 		chosen, _ := dgSelectShared(&scase{c, ep}, 1, 1, block)
 		sent = chosen == 0
-	} else if sent = chansendNative(c, ep, block, callerpc); !sent {
+	} else if chansendNative(c, ep, block, callerpc) {
+		sent = true
+	} else {
 		closed := dgWouldHavePanicked()
 		if c.dgIsShared() {
-			return chansend(c, ep, block, callerpc)
+			return chansend(c, ep, block, callerpc) // it has become shared meanwhile
 		}
 		if closed {
 			dgPanicSendClosed()
@@ -140,7 +151,8 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 	}
 	if mayBeShared && DGIsShared(ep) {
 		value := newobject(c.elemtype)
-		if selected, received = chanrecv(c, value, block); selected {
+		selected, received = chanrecv(c, value, block)
+		if selected {
 			reflect_typedmemmove(c.elemtype, ep, value)
 		}
 		return selected, received
@@ -150,8 +162,11 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 		var chosen int
 		chosen, received = dgSelectShared(&scase{c, ep}, 1, 0, block)
 		selected = chosen == 0
-	} else if selected, received = chanrecvNative(c, ep, block); !received && c.dgIsShared() {
-		return chanrecv(c, ep, block)
+	} else {
+		selected, received = chanrecvNative(c, ep, block)
+		if !received && c.dgIsShared() {
+			return chanrecv(c, ep, block) // it has become shared meanwhile, and only seemed closed
+		}
 	}
 
 	if mayBeShared {
@@ -168,17 +183,23 @@ func closechan(c *hchan) {
 		panic(plainError("close of nil channel"))
 	}
 	if !c.dgIsShared() {
-		if closechanNative(c); !dgWouldHavePanicked() {
+		closechanNative(c)
+		if !dgWouldHavePanicked() {
 			return
 		}
 	}
-	if !c.dgIsShared() || !DGUpper.Close(unsafe.Pointer(c)) {
-		panic(plainError("close of closed channel"))
+
+	// The native channel is closed: by the program, or because it is shared, perhaps only just.
+	if c.dgIsShared() && DGUpper.Close(unsafe.Pointer(c)) {
+		return
 	}
+	panic(plainError("close of closed channel"))
 }
 
 func chanlen(c *hchan) int {
-	if n := chanlenNative(c); !c.dgIsShared() {
+	// The length is read first, because a channel that becomes shared is emptied.
+	n := chanlenNative(c)
+	if !c.dgIsShared() {
 		return n
 	}
 	return DGUpper.Len(unsafe.Pointer(c))
@@ -190,7 +211,12 @@ func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, blo
 	if !shared {
 		chosen, received = selectgoNative(cas0, order0, pc0, nsends, nrecvs, block)
 		closed := dgWouldHavePanicked()
-		shared = (chosen < 0 || chosen >= nsends && !received) && dgAnyShared(cases)
+
+		// A value that has passed counts. Default, or a channel that seems closed, does not count if
+		// a channel has become shared meanwhile.
+		sent := 0 <= chosen && chosen < nsends
+		gotValue := chosen >= nsends && received
+		shared = !sent && !gotValue && dgAnyShared(cases)
 		if closed && !shared {
 			dgPanicSendClosed()
 		}
@@ -232,11 +258,14 @@ func DGSelectPrivate(cases []DGCase, sends int, parked *uint32) (chosen int, rec
 	gp.dg.parked = parked
 	order := make([]uint16, 2*len(cases))
 	chosen, received = selectgoNative((*scase)(unsafe.Pointer(&cases[0])), &order[0], nil, sends, len(cases)-sends, true)
-	dgSelectParks(gp)
-	gp.dg.parked, gp.dg.foundClosed = nil, false
+	dgSelectParks(gp) // a case may have been ready at once
+
+	gp.dg.parked = nil
+	gp.dg.foundClosed = false
 	return chosen, received
 }
 
+// dgSelectParks is called when a native select is in the queues of all its channels.
 func dgSelectParks(gp *g) {
 	if gp.dg.parked != nil {
 		atomic.Store(gp.dg.parked, 1)

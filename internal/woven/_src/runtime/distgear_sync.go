@@ -36,9 +36,12 @@ func DGLock(mutex *uint32) {
 	}
 }
 
+// dgLockSlow waits in one of two places: in dgAcquire while the mutex's token is in another process,
+// and in dgSleep while the token is here and the mutex is locked.
 func dgLockSlow(mutex *uint32) {
 	var sleeper dgSleeper
 	for spins := 0; ; spins++ {
+		// Read before the attempt: if the token leaves after it, DGTokenLeft may find no sleeper yet.
 		departures := dgDepartures.Load()
 		hold := dgAcquire(unsafe.Pointer(mutex), DGTake)
 		locked := atomic.Cas(mutex, 0, 1)
@@ -47,10 +50,14 @@ func dgLockSlow(mutex *uint32) {
 			return
 		}
 
+		// Spin only where an attempt is cheap. Any other takes the lock of the upper half, which the
+		// holder of the mutex needs for its Unlock.
 		if hold == dgPinned && sync_runtime_canSpin(spins) {
 			sync_runtime_doSpin()
 			continue
 		}
+
+		// A goroutine that was woken and has lost again keeps its place in the queue.
 		if sleeper.since == 0 {
 			sleeper = dgSleeper{since: nanotime(), order: dgArrivals.Add(1)}
 		}
@@ -75,10 +82,16 @@ func DGUnlock(mutex *uint32) {
 	if was == 0 {
 		DGFatal("sync: unlock of unlocked mutex")
 	}
-	if dgBucketOf(p).sleepers.Load() != 0 {
-		if since := dgWakeOne(p); since != 0 && nanotime()-since > dgStarving && getg().m.locks == 0 {
-			goyield() // the woken goroutine runs next
-		}
+	if dgBucketOf(p).sleepers.Load() == 0 {
+		return
+	}
+
+	// The mutex is not handed over, so this goroutine could lock it again and again before the woken
+	// one runs. It gives way to one that starves, unless it must not be descheduled.
+	since := dgWakeOne(p)
+	starves := since != 0 && nanotime()-since > dgStarving
+	if starves && getg().m.locks == 0 {
+		goyield() // the woken goroutine runs next
 	}
 }
 
@@ -105,6 +118,7 @@ func (c *DGCounter) Add(delta int32) (count int32) {
 	p := unsafe.Pointer(c)
 	atomic.Load8((*byte)(p)) // a bad address must panic before anything is held
 
+	// The goroutine is pinned, so a commit that shares the counter now waits for the addition.
 	mp := acquirem()
 	shared := DGIsShared(p)
 	if !shared {
@@ -128,7 +142,8 @@ func (c *DGCounter) Wake() {
 
 // Wait waits until the counter is zero.
 func (c *DGCounter) Wait() {
-	if positive := func() bool { return atomic.Loadint32((*int32)(c)) != 0 }; positive() {
+	positive := func() bool { return atomic.Loadint32((*int32)(c)) != 0 }
+	if positive() {
 		reason := waitReasonSyncWaitGroupWait
 		if getg().bubble != nil {
 			reason = waitReasonSynctestWaitGroupWait
@@ -151,7 +166,8 @@ func (t *DGTickets) Draw() uint32 {
 
 // Wait waits until a ticket is called. It needs no token: a commit that changes t calls Wake.
 func (t *DGTickets) Wait(ticket uint32) {
-	for waiting := func() bool { return !t.called(ticket) }; waiting(); {
+	waiting := func() bool { return !t.called(ticket) }
+	for waiting() {
 		dgSleep(unsafe.Pointer(t), dgSleeper{order: ticket}, waitReasonSyncCondWait, waiting)
 	}
 	dgCountSync(DGFullSync)
@@ -166,8 +182,11 @@ func (t *DGTickets) Call(all bool) {
 		if called == drawn {
 			return
 		}
-		if called++; all {
+
+		if all {
 			called = drawn
+		} else {
+			called++
 		}
 		if DGChange64(DGCompareAndSwap, p, old, uint64(drawn)<<32|uint64(called)) != 0 {
 			break

@@ -51,20 +51,39 @@ func rememberUmask() {
 	if ApplyChange == nil {
 		return
 	}
+
+	// The only way to read the umask is to set it, so the second call restores it.
 	c := &Change{Function: "Umask", Numbers: []int{0}}
 	c.Numbers[0], _ = ApplyChange(c)
 	ApplyChange(c)
 	c.remember()
 }
 
+// remember keeps a change for the members that join later.
 func (c *Change) remember() {
 	for i, earlier := range changes {
-		if c.Function == earlier.Function && (c.Function == "Umask" || c.Function == "Setrlimit" && c.Numbers[0] == earlier.Numbers[0]) {
+		if c.replaces(earlier) {
 			changes[i] = c
 			return
 		}
 	}
 	changes = append(changes, c)
+}
+
+// replaces reports whether a member that repeats c can leave out an earlier change. Changes of users
+// and groups cannot be left out: each may be allowed only after the one before.
+func (c *Change) replaces(earlier *Change) bool {
+	if c.Function != earlier.Function {
+		return false
+	}
+
+	switch c.Function {
+	case "Umask":
+		return true
+	case "Setrlimit":
+		return c.Numbers[0] == earlier.Numbers[0] // the same resource
+	}
+	return false
 }
 
 func (c *Change) encode() {

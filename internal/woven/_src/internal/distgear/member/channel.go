@@ -10,6 +10,32 @@ import (
 	"unsafe"
 )
 
+// A channel is this process's copy of a shared channel, with the goroutines that wait at it here.
+//
+// Everything happens under the lock. Goroutines of the program come through select.go, Close and
+// Len; the link's goroutine brings the token and the commits of others. A send into the buffer goes:
+//
+//  1. With the token and with room, the goroutine appends its value (put). Otherwise it joins
+//     senders, and the process asks for the token, to come when the channel has room.
+//  2. The Grant arrives. The link's goroutine performs the waiting operations (serveWaiters), so
+//     the token can leave again before the goroutines have run.
+//  3. A commit carries the new values, at the latest the one that releases the token (encodeBuffer).
+//  4. Every other process updates its copy (applyBuffer). Its receivers still need the token.
+//
+// These invariants hold whenever the lock is free, and channel.check tests them:
+//
+//   - buffer: 0 <= committed <= buffer.length <= capacity.
+//   - closedHere implies closed.
+//   - committed is buffer.length, unless bufferChanged is set.
+//   - bufferChanged implies inChanged, and that the process is the token's writer at least until
+//     its next commit.
+//   - inChanged implies that the channel is in changedChannels, and that a commit is due.
+//   - senders is empty if the channel is closed, and receivers if it is also drained.
+//   - In the token's writer, no receiver waits while the buffer has a value, and no sender while it
+//     has room.
+//   - A channel with a buffer has no visitors and no offers.
+//
+// Go's rule, that a receiver waits only at an empty buffer, does not hold without the token.
 type channel struct {
 	*object
 	token    *token
@@ -17,16 +43,17 @@ type channel struct {
 
 	buffer     ring
 	closed     bool
-	closedHere bool
+	closedHere bool // by a goroutine of this process
 
 	committed     int  // the number of values at the front that the other processes have
-	bufferChanged bool // since the last commit
+	bufferChanged bool // or closed has, since the last commit
 	inChanged     bool
 
 	senders, receivers waitQueue
 	rendezvous
 }
 
+// changedChannels holds the channels that the next commit has to encode.
 var changedChannels []*channel
 
 // takeChannel moves the state of a native channel into a shared one.
@@ -38,7 +65,10 @@ func takeChannel(o *object, index uint32) *channel {
 	}
 
 	values, n, closed := runtime.DGTakeChannel(o.address, index)
-	c.buffer, c.closed = ring{layout: o.layout, values: values, room: n, length: n}, closed
+	c.buffer = ring{layout: o.layout, values: values, room: n, length: n}
+	c.closed = closed
+
+	// What was written before these sends, or before the close, must be in the same commit.
 	if n > 0 || closed {
 		c.noteBufferChange()
 		draft.again = true
@@ -56,6 +86,7 @@ func channelAt(p unsafe.Pointer) *channel {
 
 func readChannel(r *protocol.Reader) *channel { return readObject(r).detail.(*channel) }
 
+// meets returns the operations that would not wait, going by this copy of the buffer.
 func (c *channel) meets() (met protocol.Needs) {
 	if c.closed || c.buffer.length > 0 {
 		met |= protocol.CanReceive
@@ -79,6 +110,7 @@ func (c *channel) needs() (needs protocol.Needs) {
 
 func (c *channel) drained() bool { return c.closed && c.buffer.length == 0 }
 
+// copyValue copies one value, unless to is nil because the receiver discards it.
 func (c *channel) copyValue(to, from unsafe.Pointer) {
 	if to != nil {
 		runtime.DGCopy(c.layout.typ, to, from, 1)
@@ -98,11 +130,13 @@ func (c *channel) push() unsafe.Pointer {
 	return c.buffer.at(c.buffer.length - 1)
 }
 
+// put appends a value. The caller is the token's writer, and has seen that there is room.
 func (c *channel) put(value unsafe.Pointer) {
 	c.copyValue(c.push(), value)
 	c.noteBufferChange()
 }
 
+// take removes the first value. The caller is the token's writer, and has seen that there is one.
 func (c *channel) take(value unsafe.Pointer) {
 	c.copyValue(value, c.buffer.at(0))
 	c.buffer.pop()
@@ -112,6 +146,7 @@ func (c *channel) take(value unsafe.Pointer) {
 
 // serveWaiters completes the operations of waiting goroutines, as far as the state allows.
 func (c *channel) serveWaiters() {
+	// Each receive may make room for a sender, and each send brings a value for a receiver.
 	for c.token.held == mayWrite {
 		if w := c.receivers.claimIf(c.buffer.length > 0); w != nil {
 			c.take(w.value)
@@ -124,7 +159,7 @@ func (c *channel) serveWaiters() {
 		}
 	}
 
-	// These find the channel closed when they try again.
+	// A closed channel stays closed, so this needs no token. The senders panic when they try again.
 	for w := c.senders.claimIf(c.closed); w != nil; w = c.senders.claimIf(true) {
 		w.complete(tryAgain)
 	}
@@ -133,9 +168,12 @@ func (c *channel) serveWaiters() {
 	}
 }
 
+// Close closes a shared channel. It releases the lock while it waits for the token, which decides
+// between two processes that close the channel at once.
 func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 	lock()
 	defer unlock()
+
 	c := channelAt(p)
 	c.token.acquire(mayWrite, protocol.Always)
 	c.token.noteUse()
@@ -147,13 +185,16 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 	c.closed, c.closedHere = true, true
 	c.noteBufferChange()
 	c.serveWaiters()
-	commitNow()
+	commitNow() // goroutines that wait elsewhere learn of the close from the commit alone
 	return true
 }
 
+// Len returns the length of a shared channel. It releases the lock while it waits for the right to
+// read, without which the copy of the buffer may be out of date.
 func (upperHalf) Len(p unsafe.Pointer) int {
 	lock()
 	defer unlock()
+
 	refuseStandIn(p)
 	c := channelAt(p)
 	if c.capacity > 0 {
@@ -187,7 +228,9 @@ func encodeChangedChannels() {
 		if c.capacity == 0 {
 			c.encodeRendezvous()
 		}
-		c.committed, c.bufferChanged, c.inChanged = c.buffer.length, false, false
+
+		c.committed = c.buffer.length
+		c.bufferChanged, c.inChanged = false, false
 	}
 	changedChannels = changedChannels[:0]
 }
@@ -209,6 +252,7 @@ func (c *channel) encodeBuffer(keep int) {
 	}
 }
 
+// applyBuffer applies what the token's writer has sent with encodeBuffer.
 func (c *channel) applyBuffer(r *protocol.Reader) {
 	c.closed = r.Bool()
 	for keep := int(r.Uint()); c.buffer.length > keep; {
@@ -229,7 +273,8 @@ type ring struct {
 }
 
 func (r *ring) at(i int) unsafe.Pointer {
-	if i += r.first; i >= r.room {
+	i += r.first
+	if i >= r.room {
 		i -= r.room
 	}
 	return unsafe.Add(r.values, uintptr(i)*r.layout.size)
@@ -247,7 +292,8 @@ func (r *ring) grow() {
 func (r *ring) pop() {
 	runtime.DGZero(r.layout.typ, r.at(0))
 	r.length--
-	if r.first++; r.first == r.room {
+	r.first++
+	if r.first == r.room {
 		r.first = 0
 	}
 }

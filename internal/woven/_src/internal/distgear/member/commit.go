@@ -65,22 +65,28 @@ func shareVariables() {
 	}
 }
 
-// commit sends all that has changed.
+// commit queues a message with all that has changed. It keeps the lock, but goroutines of the program
+// go on writing meanwhile, and it may stop the world for a moment.
 func commit() {
 	before := table.bytes
 	encodeDepartures()
+
+	// Each pointer that is encoded may share further objects, and some of those call for another
+	// comparison: see draft.again.
 	for {
 		fillNewObjects()
 		if draft.again {
 			draft.again = false
-			fence()
+			fence() // operations that took the object for private must have ended
 		}
 		compareHotCards()
 		encodeChangedMaps()
-		if fillNewObjects(); !draft.again {
+		fillNewObjects()
+		if !draft.again {
 			break
 		}
 	}
+
 	if settings.verify {
 		verifyBarriers()
 	} else if isFrugal() {
@@ -95,13 +101,15 @@ func commit() {
 	listSeenFamilies()
 
 	m := &draft.message
-	m.Kind, m.Body = protocol.Commit, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels, &draft.collection)
+	m.Kind = protocol.Commit
+	m.Body = takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels, &draft.collection)
 	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 {
 		send(m)
 	}
 	if len(m.Body) > 0 {
 		countCommit(self)
 	}
+
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
 
@@ -139,21 +147,27 @@ func takeBody(sections ...*protocol.Writer) []byte {
 		*section = emptied(*section)
 	}
 
-	if bodyBuffer = emptied(body); len(body) == empty {
-		return nil
+	bodyBuffer = emptied(body)
+	if len(body) == empty {
+		return nil // the clock alone is not worth a message
 	}
 	return body
 }
 
 // fillNewObjects encodes the content of new objects and changed channels, and of all they lead to.
 func fillNewObjects() {
-	for encodeChangedChannels(); len(draft.unfilled) > 0; encodeChangedChannels() {
+	encodeChangedChannels()
+	for len(draft.unfilled) > 0 {
 		last := len(draft.unfilled) - 1
 		o := draft.unfilled[last]
 		draft.unfilled = draft.unfilled[:last]
 
-		draft.again = draft.again || o.bytesOnCards() > 0 && o.layout.hasCounter
+		// The content may show a Done of a wait group, so the writes before that Done must follow.
+		if o.bytesOnCards() > 0 && o.layout.hasCounter {
+			draft.again = true
+		}
 		o.encodeContent()
+		encodeChangedChannels()
 	}
 }
 
@@ -168,6 +182,7 @@ func (o *object) encodeContent() {
 	}
 }
 
+// applyCommit applies the commit of another process, on the link's goroutine.
 func applyCommit(from uint32, body []byte) {
 	countCommit(from)
 	r := protocol.Reader{Rest: body}
@@ -209,12 +224,15 @@ func applyRecords(from uint32, r *protocol.Reader) {
 		case recordCollection:
 			applyCollection(from, r)
 		default:
-			r.Rest, r.Failed = nil, true
+			r.Rest = nil
+			r.Failed = true
 		}
 	}
 	if r.Failed {
 		fail("process " + decimal(int(from)) + " has sent a malformed commit")
 	}
+
+	// All changes are in place, so goroutines that read without the lock may go on.
 	markFilledObjects()
 	wakeGroupsAndConditions()
 }

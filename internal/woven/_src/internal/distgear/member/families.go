@@ -12,10 +12,14 @@ import (
 	"runtime"
 )
 
+// A family goes through three steps, each of which implies the one before: seen, reported and
+// confirmed. Its goroutines set seen without the lock, before their first effect. The report leaves
+// no later than the commit that holds the effect. Only an effect outside the program waits for the
+// confirmation, because it takes place whether or not a commit follows.
 type family struct {
 	id   uint64
 	name string
-	live int
+	live int    // its goroutines in this process
 	run  func() // of its first goroutine, for as long as that may start again
 
 	seen      atomic.Bool
@@ -51,9 +55,11 @@ func newSeenFamily(name string) *family {
 
 // leave notes that a goroutine of the family has ended, or has gone to another process.
 func (f *family) leave() {
-	if f.live--; f.live > 0 {
+	f.live--
+	if f.live > 0 {
 		return
 	}
+
 	if f.reported {
 		indispensable--
 	}
@@ -61,23 +67,30 @@ func (f *family) leave() {
 	finish(f.id)
 }
 
+// finish tells the hub, with the next commit, that it can forget a goroutine.
 func finish(id uint64) {
 	draft.message.Finished = append(draft.message.Finished, id)
 	commitWhenIdle(eventually)
 }
 
+// report returns the family's entry for the Seen of a commit, which the caller must send.
 func (f *family) report() protocol.Goroutine {
-	f.reported, f.run = true, nil
+	f.reported = true
+	f.run = nil
 	indispensable++
 	return protocol.Goroutine{ID: f.id, Name: f.name}
 }
 
+// listSeenFamilies adds to the draft the families that have had their first effect.
 func listSeenFamilies() {
 	unreported = filter(unreported, func(f *family) bool {
-		if f.live > 0 && !f.reported && f.seen.Load() {
+		if f.live <= 0 || f.reported {
+			return false // it has finished, or Effect or AskHome has reported it
+		}
+		if f.seen.Load() {
 			draft.message.Seen = append(draft.message.Seen, f.report())
 		}
-		return f.live > 0 && !f.reported
+		return !f.reported
 	})
 }
 
@@ -85,7 +98,7 @@ func listSeenFamilies() {
 func Tracked() bool { return runtime.DGInMember() && currentTask() != nil }
 
 // Effect precedes what a goroutine does to the world outside the program. It returns once the hub
-// knows that the goroutine must not run a second time.
+// knows that the goroutine must not run a second time, and releases the lock while it waits.
 func Effect() {
 	if !runtime.DGInMember() {
 		return
@@ -127,6 +140,7 @@ func HasLeft(process uint32) bool {
 }
 
 // AddTimers adds 1 or -1 to the number of functions that timers of a member have yet to run.
+// To add 1 is an Effect, which may wait for the hub.
 func AddTimers(delta int) {
 	if delta > 0 {
 		Effect() // a restarted goroutine would set the timer a second time

@@ -25,23 +25,27 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	runtime.DGMarkSeen()
 	runtime.DGHeat(runtime.DGCard(unsafe.Pointer(counter)))
 	count := atomic.Xaddint32((*int32)(counter), delta)
-	if count == 0 {
+
+	switch {
+	case count == 0: // a Wait in another process may return
 		commitWhenIdle(millisecond)
-	} else if delta < 0 {
+	case delta < 0: // the count may be zero together with what others have not committed yet
 		commitWhenIdle(eventually)
-	} else {
+	default: // an increase lets no goroutine go on
 		commitWithin(eventually)
 	}
 	unlock()
 	return count
 }
 
+// Signalled follows a Signal or Broadcast. Waiters elsewhere wake by the commit, and ask for no token.
 func (upperHalf) Signalled() {
 	lock()
 	commitWhenIdle(millisecond)
 	unlock()
 }
 
+// Synchronised follows a Wait for a shared wait group, which has taken no token.
 func (upperHalf) Synchronised() {
 	lock()
 	runtime.DGMarkSeen()
@@ -49,6 +53,8 @@ func (upperHalf) Synchronised() {
 	unlock()
 }
 
+// counterChanged applies what another process has added to a counter. A decrease waits for the end
+// of the commit: a Wait reads the counter without the lock, and must find all changes in place.
 func counterChanged(counter *runtime.DGCounter, delta int32) {
 	if delta > 0 {
 		atomic.Xaddint32((*int32)(counter), delta)
@@ -59,9 +65,11 @@ func counterChanged(counter *runtime.DGCounter, delta int32) {
 
 func ticketsChanged(tickets *runtime.DGTickets) { calledTickets = append(calledTickets, tickets) }
 
+// wakeGroupsAndConditions ends the application of a commit.
 func wakeGroupsAndConditions() {
 	for _, d := range decrements {
-		if count := atomic.Xaddint32((*int32)(d.counter), d.delta); count == 0 {
+		count := atomic.Xaddint32((*int32)(d.counter), d.delta)
+		if count == 0 {
 			d.counter.Wake()
 		} else if count < 0 && count > d.delta { // it has skipped zero, and waiters would hang
 			fail("sync: negative WaitGroup counter")
@@ -70,5 +78,7 @@ func wakeGroupsAndConditions() {
 	for _, tickets := range calledTickets {
 		tickets.Wake()
 	}
-	decrements, calledTickets = decrements[:0], calledTickets[:0]
+
+	decrements = decrements[:0]
+	calledTickets = calledTickets[:0]
 }

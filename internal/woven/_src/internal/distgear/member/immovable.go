@@ -117,7 +117,8 @@ func refuseStandIn(channel unsafe.Pointer) {
 }
 
 // misplaced handles a goroutine that needs what only another process has. If it has had no effect
-// yet, it starts again there and sleeps here for ever. Otherwise the program ends.
+// yet, it starts again there, and here it releases the lock and sleeps for ever. Otherwise the
+// program ends.
 func misplaced(owner uint32, what string) {
 	t := currentTask()
 	if t != nil && t.canStartAgain() {

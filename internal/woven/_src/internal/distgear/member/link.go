@@ -15,6 +15,8 @@ const (
 	stuckAfter = 100 * millisecond
 )
 
+// link is the socket that leads to the hub. Any holder of the lock may queue and write messages, but
+// only the link's goroutine handles those that arrive.
 var link struct {
 	fd     int32
 	inbox  []byte // read, and not handled yet
@@ -26,6 +28,8 @@ var link struct {
 	syncing  []*uint32 // semaphores of the goroutines that wait for a Sync, in order
 }
 
+// serveLink is the link's goroutine. It releases the lock only between its turns and in reportIfStuck,
+// so nothing that handles a message may wait for another message.
 func serveLink() {
 	lock()
 	runtime.DGOpenLink(link.fd)
@@ -38,6 +42,8 @@ func serveLink() {
 		if link.received != before {
 			checkAt = now + stuckAfter
 		}
+
+		// The deadline is used up. service sets a new one for all that is still to do.
 		if schedule.deadline != 0 && schedule.deadline <= now {
 			schedule.deadline = 0
 			runtime.DGWakeLinkAt(0)
@@ -46,6 +52,7 @@ func serveLink() {
 				reportIfStuck()
 			}
 		}
+
 		service(true)
 		wakeAt(max(checkAt, now+millisecond))
 
@@ -55,14 +62,23 @@ func serveLink() {
 	}
 }
 
+// reportIfStuck tells the hub if only a message can make this process go on. The hub reports a deadlock
+// once all processes have said so. It may release the lock.
 func reportIfStuck() {
-	if !joined || awaitedMembers > 0 || link.stuckAt == link.received {
-		return
+	if !joined || awaitedMembers > 0 {
+		return // the program has not begun
+	}
+	if link.stuckAt == link.received {
+		return // the hub knows
 	}
 
-	thawMaps()
+	// If the runtime has forgotten a goroutine, that must not pass for a deadlock of the program.
+	if settings.verify && !hasWork() {
+		checkAllTokens()
+	}
 
 	// A goroutine that waits for the lock must not be taken for a blocked one.
+	thawMaps()
 	runtime.DGUnlock(&mutex.word)
 	blocked := runtime.DGAllBlocked()
 	lock()
@@ -86,11 +102,14 @@ func receive() {
 		if end > len(link.inbox) {
 			break
 		}
+
 		var m protocol.Message
 		if !m.Parse(link.inbox[handled:end]) {
 			die("the hub has sent a malformed message")
 		}
 		handled = end
+
+		// Answers of the store are outside the hub's one order, so the hub does not count them.
 		if m.Kind == protocol.Store {
 			handleStoreAnswer(&m)
 			continue
@@ -116,6 +135,7 @@ func roomFor(needed, wanted int) int {
 	return wanted
 }
 
+// emptied returns a buffer to use again, or nil in place of a large one.
 func emptied(buffer []byte) []byte {
 	if cap(buffer) > keptBuffer {
 		return nil
@@ -126,6 +146,7 @@ func emptied(buffer []byte) []byte {
 // read appends to the inbox, and reports whether that was all that had arrived.
 func read() bool {
 	for total := 0; total < 4*keptBuffer; {
+		// Grow to the size of the first frame at once, since a commit may have gigabytes.
 		if cap(link.inbox)-len(link.inbox) < readSize/2 {
 			size := 2 * len(link.inbox)
 			if len(link.inbox) >= protocol.HeaderSize {
@@ -133,16 +154,20 @@ func read() bool {
 			}
 			link.inbox = append(make([]byte, 0, size+readSize), link.inbox...)
 		}
+
 		room := link.inbox[len(link.inbox):cap(link.inbox)]
 		n, ok := runtime.DGReadLink(room)
-		link.inbox, link.broken = link.inbox[:len(link.inbox)+n], link.broken || !ok
-		if total += n; n < len(room) {
+		link.inbox = link.inbox[:len(link.inbox)+n]
+		link.broken = link.broken || !ok
+		if n < len(room) {
 			return true
 		}
+		total += n
 	}
 	return false
 }
 
+// handle acts on a message. Its Body lies in the inbox, and must not be kept.
 func handle(m *protocol.Message) {
 	switch m.Kind {
 	case protocol.Welcome:
@@ -173,6 +198,7 @@ func handle(m *protocol.Message) {
 		noteLeft(m.Process)
 		closeFilesOf(m.Process)
 	case protocol.Sync:
+		// The Sync of a collection round has the round's number, and that of awaitHub has none.
 		if m.Count != 0 {
 			collection.Synced(m.Count)
 			break
@@ -189,29 +215,32 @@ func handle(m *protocol.Message) {
 // send queues a message for the next write.
 func send(m *protocol.Message) {
 	before := len(link.outbox)
-	if link.outbox = m.Append(link.outbox); len(link.outbox)-before > protocol.MaxFrame {
-		link.outbox = link.outbox[:before]
+	link.outbox = m.Append(link.outbox)
+	if len(link.outbox)-before > protocol.MaxFrame {
+		link.outbox = link.outbox[:before] // fail has a message of its own to send
 		fail("more than 2 GiB of shared memory would have to travel at once")
 	}
 }
 
-// write sends the queued messages. It goes on reading while it waits, because the hub may not take
-// more until this process has.
+// write sends the queued messages, and keeps the lock even if it waits. It goes on reading meanwhile,
+// because the hub may not take more until this process has.
 func write() {
 	for rest := link.outbox; len(rest) > 0 && !link.broken; {
 		n, ok := runtime.DGWriteLink(rest)
-		if rest = rest[n:]; len(rest) == 0 {
+		rest = rest[n:]
+		if len(rest) == 0 {
 			break
 		}
+
 		runtime.DGPoll(link.fd, runtime.DGReadable|runtime.DGWritable)
 		read()
 		link.broken = link.broken || !ok
-		wakeAt(runtime.DGNow())
+		wakeAt(runtime.DGNow()) // the link's goroutine must handle what was read
 	}
 	link.outbox = emptied(link.outbox)
 }
 
-// awaitHub waits until the hub has all that was sent.
+// awaitHub releases the lock, and waits until the hub has all that was sent.
 func awaitHub() {
 	done := new(uint32)
 	link.syncing = append(link.syncing, done)

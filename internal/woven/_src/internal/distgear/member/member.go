@@ -16,10 +16,58 @@
 // at every local Unlock, and it misses writes to an object that another goroutine is sharing.
 //
 // One lock guards all variables of the package. Its holder only notes what is to be sent; service
-// sends it, on the link's goroutine or when the lock is released.
+// sends it, on the link's goroutine or when the lock is released. Exported functions and the methods
+// of upperHalf take the lock themselves. The others are called with it held, and keep it unless their
+// comments say that they may release it: after such a call, anything may have changed.
 //
 // The package lies below sync and has no write barriers. It must not use generic code of other
 // packages: the linker would let the program use these instances, too.
+//
+// docs/runtime.md explains the words, and follows a store, a Lock, a send, a go statement and an
+// eviction through the files.
+//
+// # Files
+//
+// The process and its link:
+//
+//   - member.go: the lock
+//   - lifecycle.go, features.go, snapshot.go: the start and the end; what a new member gets
+//   - link.go, service.go: messages from and to the hub; when the process sends
+//   - commit.go: making and applying commits
+//
+// Shared memory:
+//
+//   - objects.go, table.go, image.go: shared objects; finding them; the program's variables and code
+//   - layout.go, types.go: types as commits need them; sending types
+//   - twins.go, encode.go, decode.go, maps.go: finding, encoding and applying changes
+//   - immovable.go: objects that cannot be copied, and their stand-ins
+//   - collection.go, finalizers.go: freeing shared objects
+//
+// Synchronisation:
+//
+//   - tokens.go: ownership tokens, for locks, atomic words and channels
+//   - channel.go, rendezvous.go: the buffer of a channel; channels without one
+//   - select.go, waiters.go: sends, receives and selects; the goroutines that wait in them
+//   - groups.go: wait groups and conditions
+//
+// Goroutines:
+//
+//   - tasks.go, sites.go, placement.go: starting them; what is known of each go statement; where they run
+//   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
+//   - families.go: what would be lost with a member
+//
+// Paged maps are in paged*.go; begin with paged.go.
+//
+// The program's surroundings:
+//
+//   - surroundings.go, godebug.go, changes.go: output and clock; GODEBUG; umask, limits and users
+//   - paths.go, requests.go: whose file a path means; a member's requests for home's files
+//
+// Modes, reports and helpers:
+//
+//   - verify.go, invariants.go, race.go: changes that no barrier saw; broken invariants; races
+//   - usage.go, unused.go: how much memory is where; members that had no work
+//   - text.go, sort.go: what packages strings, strconv and slices would give
 package member
 
 import (
@@ -54,6 +102,8 @@ type paddedMutex struct {
 
 func isHome() bool { return self == protocol.Home }
 
+// lock takes the lock. From then on the runtime's hooks ignore the goroutine, so that the package's
+// own channels, maps and go statements do not lead back into it.
 func lock() {
 	runtime.DGSetInside(true)
 	runtime.DGLock(&mutex.word)
@@ -68,24 +118,29 @@ func unlock() {
 	runtime.DGSetInside(false)
 }
 
+// release is unlock for a goroutine that stays within this package.
 func release() {
 	if schedule.now {
 		service(false)
 	}
 	noteEndOfUse()
 	thawMaps()
+
+	if settings.verify {
+		checkInvariants()
+	}
 	runtime.DGUnlock(&mutex.word)
 }
 
 // releaseToWait releases the lock for a goroutine that is going to wait, and to lock again.
 func releaseToWait() {
 	if this, _ := runtime.DGPanicking(); this {
-		schedule.heldUntil = 0
+		schedule.heldUntil = 0 // what the goroutine waits for may depend on what is held back
 	}
 	release()
 }
 
-// park waits for a semaphore, without the lock.
+// park releases the lock, waits for a semaphore, and takes the lock again.
 func park(semaphore *uint32) {
 	releaseToWait()
 	runtime.DGPark(semaphore)

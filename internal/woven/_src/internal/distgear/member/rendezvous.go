@@ -9,6 +9,7 @@ package member
 
 import (
 	"internal/distgear/protocol"
+	"internal/distgear/tenure"
 	"runtime"
 )
 
@@ -19,19 +20,47 @@ const mostBackOff = millisecond
 // mostRefusals is how often a process may lose against others before they give way.
 const mostRefusals = 8
 
+// A rendezvous is what a channel without a buffer knows of its partners in other processes.
+//
+// Everything happens under the lock, and all records travel in commits. A send goes:
+//
+//  1. A receiver joins its queue, and its process announces that it has receivers (noteWaiter).
+//  2. The link's goroutine of every other process notes that (setWaiters).
+//  3. A sender joins its queue. service claims it, and offers its value (makeOffers).
+//  4. The link's goroutine of the receiver's process completes a receiver, or finds none, and
+//     answers (applyOffer).
+//  5. That of the sender's process completes the sender, or has it try again (settleOffer).
+//
+// These invariants hold whenever the lock is free; checkRendezvous and checkOffers test them:
+//
+//   - remoteReceivers and remoteSenders never list this process.
+//   - A sender visits only while remoteReceivers is not empty, and a receiver likewise.
+//   - hasReceivers is set while a receiver waits.
+//   - toldReceivers is hasReceivers, and toldSenders is set exactly if a sender waits, unless the
+//     channel is in changedChannels.
+//   - offers has at most one to each process. Its sender is claimed, and is not completed. If it is
+//     not sent, the channel is in changedChannels.
+//   - No sender is forgotten: while one waits, each of remoteReceivers has an open offer, or
+//     inOffering is set, and the channel is in offeringChannels.
+//   - A sender and a receiver wait at the same time only if they are cases of one select, or if one
+//     of them is visiting.
 type rendezvous struct {
+	// The other processes that have announced waiting goroutines. These may be gone by now.
 	remoteReceivers, remoteSenders []uint32
 
-	// What the others were told, or will be by the next commit. Receivers are taken back only in
-	// answer to an offer, so that partners within this process cause no messages.
-	hasReceivers, toldReceivers, toldSenders bool
+	// hasReceivers is what the next commit announces. It is taken back only in answer to an offer,
+	// so that partners within this process cause no messages.
+	hasReceivers bool
 
-	offers     []offer // not answered yet; at most one to each process
-	offerAfter int64
+	// What the commits so far have announced.
+	toldReceivers, toldSenders bool
+
+	offers     []offer // not answered yet
+	offerAfter int64   // no offer is made before this time
 	inOffering bool
 	refusals   map[uint32]int // of each process's offers, in a row
 
-	turnOfOthersAt int64
+	turnOfOthersAt int64 // see isTurnOfOthers; 0: the next turn is for a partner in this process
 	metAt          int64 // the last meeting within this process, while others have receivers too
 }
 
@@ -41,19 +70,27 @@ type offer struct {
 	sent   bool
 }
 
+// offeringChannels holds the channels that makeOffers has to look at.
 var offeringChannels []*channel
 
+// noteWaiter is called when a sender or a receiver has joined its queue.
 func (c *channel) noteWaiter(send bool) {
 	if send {
+		// This announcement can wait: a receiver announces itself whether or not it knows of senders.
 		c.noteChange()
 		c.considerOffers()
-	} else if !c.hasReceivers {
+		return
+	}
+
+	// No process makes an offer before it has this announcement.
+	if !c.hasReceivers {
 		c.hasReceivers = true
 		c.noteChange()
 		commitNow()
 	}
 }
 
+// noteMeeting is called when a value has passed between two goroutines of this process.
 func (c *channel) noteMeeting() {
 	if len(c.remoteReceivers) > 0 {
 		c.metAt = runtime.DGNow()
@@ -63,16 +100,22 @@ func (c *channel) noteMeeting() {
 // receiverIsNear reports whether a receiver of this process has just taken a value, and so may be
 // back before an offer is answered.
 func (c *channel) receiverIsNear(now int64) bool {
-	return now < c.metAt+quickGap && c.senders.visitors == 0
+	return now < c.metAt+tenure.QuickGap && c.senders.visitors == 0
 }
 
 // worthOffering reports whether a sender that could also wait should ask another process first.
 func (c *channel) worthOffering() bool {
 	now := runtime.DGNow()
-	return c.offerAfter <= now && (!c.receivers.empty() || !c.receiverIsNear(now))
+	if now < c.offerAfter {
+		return false
+	}
+
+	// If a receiver waits here, the sender has passed it over because it is the turn of the others.
+	return !c.receivers.empty() || !c.receiverIsNear(now)
 }
 
 // isTurnOfOthers reports whether to prefer a partner in another process to one that waits here.
+// Without such turns, partners here would starve those elsewhere.
 func (c *channel) isTurnOfOthers(send bool) bool {
 	here, elsewhere := &c.senders, c.remoteSenders
 	if send {
@@ -91,6 +134,7 @@ func (c *channel) isTurnOfOthers(send bool) bool {
 	return true
 }
 
+// considerOffers has service call makeOffers for the channel, if an offer may be possible.
 func (c *channel) considerOffers() {
 	if !c.inOffering && len(c.remoteReceivers) > 0 && !c.senders.empty() {
 		c.inOffering = true
@@ -99,40 +143,53 @@ func (c *channel) considerOffers() {
 	}
 }
 
-// makeOffers runs on the link's goroutine, or for a goroutine that is about to wait.
+// makeOffers is a part of service. It keeps the channels listed whose offers have to wait.
 func makeOffers(m moment) {
 	offeringChannels = filter(offeringChannels, func(c *channel) bool {
-		// The running goroutine cannot be claimed before it waits in its native select.
-		if m.now < c.offerAfter || aboutToSelect {
-			wakeAt(max(c.offerAfter, m.now))
-			return true
+		c.inOffering = c.postponesOffers(m)
+		if !c.inOffering {
+			c.offerToAll()
 		}
-
-		if c.receiverIsNear(m.now) && !m.allIdle {
-			wakeAt(m.now + workPerSync)
-			runtime.DGWakeLinkWhen(runtime.DGAllIdle)
-			return true
-		}
-
-		for range c.remoteReceivers {
-			to := c.remoteReceivers[0]
-			if c.offerTo(to) < 0 {
-				sender := c.senders.claimIf(true)
-				if sender == nil {
-					break
-				}
-				c.offers = append(c.offers, offer{to: to, sender: sender})
-				sender.markSeen()
-				c.noteChange()
-				commitNow()
-			}
-			c.remoteReceivers = append(without(c.remoteReceivers, to), to) // they take turns
-		}
-		c.inOffering = false
-		return false
+		return c.inOffering
 	})
 }
 
+// postponesOffers reports whether it is too early for offers, and if so has service run again.
+func (c *channel) postponesOffers(m moment) bool {
+	// The running goroutine cannot be claimed before it waits in its native select.
+	if m.now < c.offerAfter || aboutToSelect {
+		wakeAt(max(c.offerAfter, m.now))
+		return true
+	}
+
+	// An offer binds its sender for a round trip, in which a receiver here could take many values.
+	if c.receiverIsNear(m.now) && !m.allIdle {
+		wakeAt(m.now + workPerSync)
+		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
+		return true
+	}
+	return false
+}
+
+// offerToAll makes an offer to each process that has receivers and no open offer, while senders last.
+func (c *channel) offerToAll() {
+	for range c.remoteReceivers {
+		to := c.remoteReceivers[0]
+		if c.offerTo(to) < 0 {
+			sender := c.senders.claimIf(true)
+			if sender == nil {
+				return
+			}
+			c.offers = append(c.offers, offer{to: to, sender: sender})
+			sender.markSeen() // the value may be received, even if this process dies before the answer
+			c.noteChange()
+			commitNow()
+		}
+		c.remoteReceivers = append(without(c.remoteReceivers, to), to) // they take turns
+	}
+}
+
+// offerTo returns the index of the open offer to a process, or -1.
 func (c *channel) offerTo(process uint32) int {
 	for i := range c.offers {
 		if c.offers[i].to == process {
@@ -142,6 +199,7 @@ func (c *channel) offerTo(process uint32) int {
 	return -1
 }
 
+// encodeRendezvous encodes the new offers, and the announcement if that has changed.
 func (c *channel) encodeRendezvous() {
 	for i := range c.offers {
 		if o := &c.offers[i]; !o.sent {
@@ -152,7 +210,8 @@ func (c *channel) encodeRendezvous() {
 		}
 	}
 
-	if hasSenders := !c.senders.empty(); c.hasReceivers != c.toldReceivers || hasSenders != c.toldSenders {
+	hasSenders := !c.senders.empty()
+	if c.hasReceivers != c.toldReceivers || hasSenders != c.toldSenders {
 		c.toldReceivers, c.toldSenders = c.hasReceivers, hasSenders
 		c.encodeWaiters(self, c.toldReceivers, c.toldSenders)
 	}
@@ -165,6 +224,7 @@ func (c *channel) encodeWaiters(process uint32, receivers, senders bool) {
 	w.Bool(senders)
 }
 
+// encodeAllWaiters repeats the announcements of all processes, for a member that joins.
 func (c *channel) encodeAllWaiters() {
 	c.encodeWaiters(self, c.toldReceivers, c.toldSenders)
 	for _, list := range [...][]uint32{c.remoteReceivers, c.remoteSenders} {
@@ -178,8 +238,10 @@ func (c *channel) applyWaiters(r *protocol.Reader) {
 	c.setWaiters(uint32(r.Uint()), r.Bool(), r.Bool())
 }
 
+// setWaiters records the announcement of another process.
 func (c *channel) setWaiters(process uint32, receivers, senders bool) {
-	c.remoteReceivers, c.remoteSenders = without(c.remoteReceivers, process), without(c.remoteSenders, process)
+	c.remoteReceivers = without(c.remoteReceivers, process)
+	c.remoteSenders = without(c.remoteSenders, process)
 	if receivers {
 		c.remoteReceivers = append(c.remoteReceivers, process)
 		c.giveHeadStart()
@@ -197,6 +259,7 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 	c.considerOffers()
 }
 
+// applyOffer answers an offer to this process. It reads past one to another: all get every commit.
 func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	mine := uint32(r.Uint()) == self
 	receiver := c.receivers.claimIf(mine)
@@ -215,11 +278,13 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	w.Bool(receiver != nil)
 
 	// A receiver that has come back quickly so far is likely to be back before the next offer.
-	c.hasReceivers = !c.receivers.empty() || receiver != nil && c.token.streak > 0
+	comesBack := receiver != nil && c.token.pace.InStreak()
+	c.hasReceivers = !c.receivers.empty() || comesBack
 	c.noteChange()
 	commitNow()
 }
 
+// applyAnswer handles the answer to an offer. Every process counts the refusals, for giveHeadStart.
 func (c *channel) applyAnswer(from uint32, r *protocol.Reader) {
 	to, accepted := uint32(r.Uint()), r.Bool()
 	if accepted {
@@ -240,11 +305,12 @@ func (c *channel) applyAnswer(from uint32, r *protocol.Reader) {
 func (c *channel) giveHeadStart() {
 	for _, rival := range c.remoteSenders {
 		if lost := c.refusals[rival] - c.refusals[self]; lost > mostRefusals {
-			c.offerAfter = max(c.offerAfter, runtime.DGNow()+min(int64(lost)*quickGap, eventually))
+			c.offerAfter = max(c.offerAfter, runtime.DGNow()+min(int64(lost)*tenure.QuickGap, eventually))
 		}
 	}
 }
 
+// settleOffer completes the sender of the open offer to a process, if there is one.
 func (c *channel) settleOffer(to uint32, accepted bool) {
 	i := c.offerTo(to)
 	if i < 0 {
@@ -256,7 +322,7 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 	if accepted {
 		sender.complete(transferred)
 	} else {
-		if sender.waiter.alsoReceives {
+		if sender.waiter.alsoReceives { // see mostBackOff
 			c.offerAfter = runtime.DGNow() + int64(runtime.DGRandom(mostBackOff))
 		}
 		sender.complete(tryAgain)

@@ -44,8 +44,8 @@ func News() uint64 { return news.Load() }
 //go:nosplit
 func AddNews() uint64 { return news.Add(1) }
 
-// AskHome sends a request and waits for the answer. If the request has an effect, the hub learns
-// that together with it.
+// AskHome sends a request, and releases the lock while it waits for the answer. If the request has an
+// effect, the hub learns that together with it.
 func AskHome(request []byte, hasEffect bool) []byte {
 	lock()
 	defer unlock()
@@ -55,7 +55,8 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	m := protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: id, To: protocol.Home, Name: requestName, Body: request}}}
 
 	if t := currentTask(); hasEffect && t != nil {
-		if t.family.seen.Store(true); !t.family.reported {
+		t.family.seen.Store(true)
+		if !t.family.reported {
 			m.Seen = []protocol.Goroutine{t.family.report()}
 		}
 	}
@@ -89,6 +90,7 @@ func handleStart(g *protocol.Goroutine) {
 	}
 }
 
+// serveRequest runs at home, on a goroutine of its own: a system call may block, and must not hold the lock.
 func serveRequest(id uint64, request []byte) {
 	from := protocol.Maker(id)
 	answer := ServeRequest(from, request)
@@ -103,10 +105,13 @@ func serveRequest(id uint64, request []byte) {
 	unlock()
 }
 
+// takeAnswer wakes the goroutine that has asked.
 func takeAnswer(g *protocol.Goroutine) {
 	if isHome() {
 		return // the hub returns what was meant for a member that is gone
 	}
+
+	// The hub keeps the answer, like a goroutine, until it is finished.
 	send(&protocol.Message{Kind: protocol.Commit, Finished: []uint64{g.ID}})
 
 	r := protocol.Reader{Rest: g.Body}
@@ -125,7 +130,8 @@ func closeFilesOf(process uint32) {
 }
 
 // RequireHome does not return in a member: the goroutine starts again at home, or the program ends.
-// The message says that it uses what "of another process".
+// The message says that it uses what "of another process". A goroutine that starts again releases the
+// lock, and sleeps here for ever.
 func RequireHome(what string) {
 	if runtime.DGInMember() {
 		lock()

@@ -9,22 +9,44 @@ import (
 	"unsafe"
 )
 
-// A selection is one execution of a select. Its cases may point into the goroutine's stack, so
-// nothing of it may be stored on the heap.
+// A selection is one execution of a select. Only its own goroutine uses it, under the lock. The
+// steps are:
+//
+//  1. It draws an order of the cases, as Go does, so that none starves.
+//  2. It tries each case in this process (tryHere). If the select has a choice, it also asks for
+//     the case where another process seems to have it ready (tryElsewhere). That releases the lock.
+//  3. If the lock was released, it tries all cases here once more, without releasing it.
+//  4. It waits for all cases at once (wait), or chooses default. If it is woken without a result,
+//     it goes back to step 2.
+//
+// Its invariants are:
+//
+//   - cases may point into the goroutine's stack, so nothing of a selection is stored on the heap.
+//     Other goroutines see only its waiter, which has copies of the values.
+//   - waited is set if the lock was released since step 2 began.
+//   - Before step 4, all cases have failed here, and the lock was held since. Otherwise the
+//     goroutine could join a queue that nobody serves any more; channel.check would find that.
+//   - chosen is -1 until one operation has taken effect, and no other is tried afterwards.
+//   - aboutToSelect is not set when the lock is released.
+//
+// The obvious design, to wait for all cases at once and take the first, is not fair. A case that is
+// always ready in this process, or default, would always win against one that needs a message.
 type selection struct {
 	cases []runtime.DGCase // the sends first
 	sends int
-	block bool
+	block bool // it has no default
 
-	waited  bool // the lock was released since the cases were last tried
-	refused bool // it was first in a queue, and its offer came too late
+	waited  bool
+	refused bool // it was first in a queue, and its offer came too late, so it goes back to the front
 	chosen  int
-	closed  bool
+	closed  bool // the channel of the chosen case is closed, and no value has passed
 }
 
 // aboutToSelect is set while the holder of the lock is queued and not yet in its native select.
 var aboutToSelect bool
 
+// Select performs a select, and releases the lock while it waits. chosen is -1 for default. closed
+// means that the chosen case sends on a closed channel, for which the runtime panics.
 func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen int, received, closed bool) {
 	s := selection{cases: cases, sends: sends, block: block, chosen: -1}
 	lock()
@@ -34,17 +56,27 @@ func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen i
 	s.run()
 	advanceHorizon()
 	unlock()
-	return s.chosen, s.chosen >= sends && !s.closed, s.closed && s.chosen < sends
+
+	if s.isSend(s.chosen) {
+		return s.chosen, false, s.closed
+	}
+	return s.chosen, !s.closed, false
 }
 
+// isSend reports whether case i is a send. It reports true for default, which receives nothing either.
+func (s *selection) isSend(i int) bool { return i < s.sends }
+
+// run chooses a case or default. It may release the lock.
 func (s *selection) run() {
+	// Shuffle the cases. One with a nil channel is never ready, and is left out.
 	var small [8]int
 	order := small[:0]
 	for i, c := range s.cases {
 		if c.Channel != nil {
 			order = append(order, i)
 			other := runtime.DGRandom(len(order))
-			order[other], order[len(order)-1] = i, order[other]
+			order[len(order)-1] = order[other]
+			order[other] = i
 		}
 	}
 
@@ -53,11 +85,21 @@ func (s *selection) run() {
 	ask := len(order) > 1 || !s.block
 	for {
 		s.waited = false
-		if s.tryAll(order, ask) || s.waited && s.tryAll(order, false) {
+		if s.tryAll(order, ask) {
 			return
 		}
-		if s.block && s.wait(order, false) || !s.block && !s.seemsReady(order) {
+
+		// Asking another process released the lock, so a case may have become ready here meanwhile.
+		if s.waited && s.tryAll(order, false) {
 			return
+		}
+
+		if s.block {
+			if s.wait(order, false) {
+				return
+			}
+		} else if !s.seemsReady(order) {
+			return // default
 		}
 	}
 }
@@ -65,52 +107,73 @@ func (s *selection) run() {
 // seemsReady reports whether a case has become ready elsewhere while the others were tried.
 func (s *selection) seemsReady(order []int) bool {
 	for _, i := range order {
-		if c := channelAt(s.cases[i].Channel); c != nil && c.meets()&s.need(i) != 0 {
+		if c := channelAt(s.cases[i].Channel); c != nil && s.isReadyInCopy(i, c) {
 			return true
 		}
 	}
 	return false
 }
 
-// tryAll reports whether a case was chosen. With ask it may wait for answers of other processes.
+// isReadyInCopy reports whether a case would not wait, going by this process's copy of the buffer.
+func (s *selection) isReadyInCopy(i int, c *channel) bool {
+	if s.isSend(i) {
+		return c.meets()&protocol.CanSend != 0
+	}
+	return c.meets()&protocol.CanReceive != 0
+}
+
+// tryAll tries the cases in their order, and reports whether one was chosen. It may release the
+// lock, unless s.waited is set and ask is not.
 func (s *selection) tryAll(order []int, ask bool) bool {
 	for _, i := range order {
 		c := channelAt(s.cases[i].Channel)
 		if c == nil {
-			if done, received, closed := runtime.DGTryPrivate(s.cases[i], i < s.sends); done {
-				return s.choose(i, closed || i >= s.sends && !received)
+			if s.tryPrivate(i) {
+				return true
 			}
 			continue
 		}
-
 		c.token.noteAttempt()
-		if !s.waited && c.isTurnOfOthers(i < s.sends) && s.tryElsewhere(i, c) {
+
+		// Now and then a partner in another process comes before one that waits here.
+		if !s.waited && c.isTurnOfOthers(s.isSend(i)) && s.tryElsewhere(i, c) {
 			return true
 		}
-		if s.tryHere(i, c) || ask && s.tryElsewhere(i, c) {
+		if s.tryHere(i, c) {
+			return true
+		}
+		if ask && s.tryElsewhere(i, c) {
 			return true
 		}
 	}
 	return false
 }
 
+// choose records the result, and reports true.
 func (s *selection) choose(i int, closed bool) bool {
 	s.chosen, s.closed = i, closed
 	return true
 }
 
-func (s *selection) need(i int) protocol.Needs {
-	if i < s.sends {
-		return protocol.CanSend
+// tryPrivate tries a case whose channel is not shared. It cannot become so under the lock.
+func (s *selection) tryPrivate(i int) bool {
+	done, received, closed := runtime.DGTryPrivate(s.cases[i], s.isSend(i))
+	if !done {
+		return false
 	}
-	return protocol.CanReceive
+
+	if !s.isSend(i) {
+		closed = !received
+	}
+	return s.choose(i, closed)
 }
 
-// tryHere tries a case without any other process.
+// tryHere tries a case without any other process, and keeps the lock.
 func (s *selection) tryHere(i int, c *channel) bool {
-	send, value := i < s.sends, s.cases[i].Element
+	send, value := s.isSend(i), s.cases[i].Element
 	switch {
-	case send && c.closed || c.drained():
+	case c.closed && (send || c.buffer.length == 0):
+		// This state is final, so the copy is right even without the token.
 		if !send && value != nil {
 			runtime.DGZero(c.layout.typ, value)
 		}
@@ -137,8 +200,11 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		sender.complete(transferred)
 		c.noteMeeting()
 
-	case c.token.held < mayWrite || c.meets()&s.need(i) == 0:
-		return false
+	case c.token.held < mayWrite:
+		return false // only the token's writer may change the buffer
+
+	case !s.isReadyInCopy(i, c):
+		return false // the buffer is full, or empty
 
 	default:
 		if send {
@@ -146,50 +212,82 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		} else {
 			c.take(value)
 		}
+
+		// The new value or the new room goes to a waiter here, unless it is another process's turn.
 		c.token.yieldToRivals()
 		c.serveWaiters()
 		c.token.noteUse()
 	}
+
 	runtime.DGMarkSeen()
 	return s.choose(i, false)
 }
 
-// tryElsewhere tries a case that may be ready in another process.
+// tryElsewhere tries a case that may be ready in another process. It may release the lock, but
+// waits only for answers of other processes, never for an operation of the program.
 func (s *selection) tryElsewhere(i int, c *channel) bool {
 	// To choose default, the copy of the channel must be up to date. Otherwise two processes could
 	// each miss what the other has just done.
-	if !s.block && c.meets()&s.need(i) == 0 && s.tryWithToken(i, c, mayRead, 0) {
-		return true
-	}
-	if c.capacity > 0 {
-		return c.meets()&s.need(i) != 0 && s.tryWithToken(i, c, mayWrite, protocol.Always)
+	if !s.block && !s.isReadyInCopy(i, c) {
+		if s.tryWithToken(i, c, mayRead, 0) {
+			return true
+		}
 	}
 
+	if c.capacity == 0 {
+		return s.visit(i, c)
+	}
+
+	// The token must come in whatever state: another process may be quicker, and then this
+	// goroutine has to go on to its other cases.
+	return s.isReadyInCopy(i, c) && s.tryWithToken(i, c, mayWrite, protocol.Always)
+}
+
+// visit waits at a channel without a buffer for as long as another process announces a partner. It
+// may release the lock.
+func (s *selection) visit(i int, c *channel) bool {
 	partners := &c.remoteSenders
-	if i < s.sends {
+	if s.isSend(i) {
 		partners = &c.remoteReceivers
 	}
-	for len(*partners) > 0 && (!s.block || i >= s.sends || c.worthOffering()) {
-		if s.wait([]int{i}, true) || s.tryHere(i, c) {
+
+	for len(*partners) > 0 {
+		// A sender that can wait for all its cases does so while its offer would be postponed.
+		if s.block && s.isSend(i) && !c.worthOffering() {
+			return false
+		}
+		if s.wait([]int{i}, true) {
+			return true
+		}
+
+		// The visit has failed. Meanwhile a partner may have come here, or the channel was closed.
+		if s.tryHere(i, c) {
 			return true
 		}
 	}
 	return false
 }
 
+// tryWithToken gets a right and then tries a case. It may release the lock.
 func (s *selection) tryWithToken(i int, c *channel, r right, needs protocol.Needs) bool {
-	if !c.token.acquire(r, needs) {
-		return false
+	if waited := c.token.acquire(r, needs); !waited {
+		return false // the lock was held all along, and tryAll tries the case here itself
 	}
+
 	s.waited = true
 	c.token.noteUse()
 	return s.tryHere(i, c)
 }
 
-// wait waits for one of some cases, none of which is ready here. It reports whether one was chosen.
+// wait releases the lock and waits for one of some cases. It reports whether one was chosen.
 func (s *selection) wait(indices []int, visiting bool) bool {
 	s.waited = true
-	w := &waiter{task: currentTask(), visiting: visiting, alsoReceives: s.sends < len(s.cases), cases: make([]waitingCase, 0, len(indices))}
+	w := &waiter{
+		task:         currentTask(),
+		cases:        make([]waitingCase, 0, len(indices)),
+		visiting:     visiting,
+		alsoReceives: s.sends < len(s.cases),
+	}
 	for _, i := range indices {
 		if c := channelAt(s.cases[i].Channel); c != nil {
 			w.cases = append(w.cases, waitingCase{waiter: w, channel: c, index: i, value: c.newValue()})
@@ -197,29 +295,34 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 		}
 	}
 
-	if len(w.cases) == len(indices) {
+	if allShared := len(w.cases) == len(indices); allShared {
 		park(&w.semaphore)
 	} else if claimed, chosen := s.waitWithPrivate(w); !claimed {
 		return chosen
 	}
 
+	// Another goroutine has claimed and completed a shared case.
 	i, c := w.chosen.index, w.chosen.channel
 	switch w.outcome {
 	case tryAgain:
-		s.refused = s.refused || !visiting
+		if !visiting {
+			s.refused = true
+		}
 		return false
 	case foundClosed:
 		return s.tryHere(i, c)
 	}
-	if i >= s.sends {
+
+	if !s.isSend(i) {
 		c.copyValue(s.cases[i].Element, w.chosen.value)
 	}
-	timedToken = c.token
+	timedToken = c.token // the gap until the goroutine's next operation begins now
 	return s.choose(i, false)
 }
 
+// enqueue puts a case into its queue, and sees to it that other processes can end the wait.
 func (s *selection) enqueue(w *waitingCase) {
-	c, send := w.channel, w.index < s.sends
+	c, send := w.channel, s.isSend(w.index)
 	if send {
 		c.copyValue(w.value, s.cases[w.index].Element)
 		c.senders.add(w, s.refused)
@@ -227,6 +330,7 @@ func (s *selection) enqueue(w *waitingCase) {
 		c.receivers.add(w, false)
 	}
 
+	// The writer of a buffered channel asks for the token when it releases it.
 	if c.capacity == 0 {
 		c.noteWaiter(send)
 	} else if c.token.held < mayWrite {
@@ -234,44 +338,63 @@ func (s *selection) enqueue(w *waitingCase) {
 	}
 }
 
-// waitWithPrivate waits in a native select, and reports whether a shared case has claimed the
-// waiter, or else whether a private case was chosen.
+// waitWithPrivate releases the lock and waits in a native select. It reports whether a shared case
+// has claimed the waiter, or else whether a private case was chosen.
 func (s *selection) waitWithPrivate(w *waiter) (claimed, chosen bool) {
 	w.proxy = make(chan struct{})
-	native := make([]runtime.DGCase, len(s.cases)+1)
-	native[len(s.cases)].Channel = *(*unsafe.Pointer)(unsafe.Pointer(&w.proxy))
-	for i, c := range s.cases {
-		if c.Channel == nil || channelAt(c.Channel) != nil {
-			continue
-		}
-		element, _, _, _ := runtime.DGDescribeChannel(c.Channel)
-		native[i] = runtime.DGCase{Channel: c.Channel, Element: runtime.DGNew(element, element.Size())}
-		if i < s.sends {
-			runtime.DGCopy(element, native[i].Element, c.Element, 1)
-		}
-	}
+	native := s.privateCases(w.proxy)
 
+	// service must not claim this waiter: it would wait for ever for the native select to begin.
+	// So it runs here, where it leaves the offers to the link's goroutine, and not in release.
 	if schedule.now {
 		aboutToSelect = true
 		service(false)
-		aboutToSelect, schedule.now = false, false
+		aboutToSelect = false
+		schedule.now = false
 	}
+
 	releaseToWait()
 	i, received := runtime.DGSelectPrivate(native, s.sends, &w.parked)
 	if i == len(s.cases) {
-		runtime.DGPark(&w.semaphore)
+		runtime.DGPark(&w.semaphore) // the proxy: a claim, whose completion may need an answer first
 		lock()
 		return true, false
 	}
 	lock()
 	w.leaveQueues()
 
-	// A channel that seems closed may have become shared.
-	if i < 0 || i >= s.sends && !received && channelAt(native[i].Channel) != nil {
+	// A native channel is closed when it becomes shared, so one that seems closed may be open.
+	switch {
+	case i < 0:
+		return false, false // a send has found its channel closed; the next attempt finds out why
+	case s.isSend(i):
+		return false, s.choose(i, false)
+	case !received && channelAt(native[i].Channel) != nil:
 		return false, false
 	}
-	if element, _, _, _ := runtime.DGDescribeChannel(native[i].Channel); i >= s.sends && s.cases[i].Element != nil {
-		runtime.DGCopy(element, s.cases[i].Element, native[i].Element, 1)
+
+	if to := s.cases[i].Element; to != nil {
+		element, _, _, _ := runtime.DGDescribeChannel(native[i].Channel)
+		runtime.DGCopy(element, to, native[i].Element, 1)
 	}
-	return false, s.choose(i, i >= s.sends && !received)
+	return false, s.choose(i, !received)
+}
+
+// privateCases returns the cases of a native select, with their values on the heap. Each private case
+// keeps its index, each shared one has a nil channel, and a receive from proxy comes last.
+func (s *selection) privateCases(proxy chan struct{}) []runtime.DGCase {
+	native := make([]runtime.DGCase, len(s.cases)+1)
+	native[len(s.cases)].Channel = *(*unsafe.Pointer)(unsafe.Pointer(&proxy))
+
+	for i, c := range s.cases {
+		if c.Channel == nil || channelAt(c.Channel) != nil {
+			continue
+		}
+		element, _, _, _ := runtime.DGDescribeChannel(c.Channel)
+		native[i] = runtime.DGCase{Channel: c.Channel, Element: runtime.DGNew(element, element.Size())}
+		if s.isSend(i) {
+			runtime.DGCopy(element, native[i].Element, c.Element, 1)
+		}
+	}
+	return native
 }

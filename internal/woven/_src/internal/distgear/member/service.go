@@ -13,6 +13,7 @@ const (
 	panicHold = 100 * millisecond
 )
 
+// schedule says when service has to run next, and when it has to commit.
 var schedule struct {
 	now      bool  // service must run before the lock is released
 	deadline int64 // when the link's goroutine wakes; 0: never
@@ -23,9 +24,14 @@ var schedule struct {
 	heldUntil int64 // see holdForPanic
 }
 
+// serviceNow has service run when the lock is released.
 func serviceNow() { schedule.now = true }
 
-func commitNow() { schedule.now, schedule.commitAt = true, 1 }
+// commitNow asks for a commit when the lock is released.
+func commitNow() {
+	schedule.now = true
+	schedule.commitAt = 1 // long past
+}
 
 // commitWithin asks for a commit after a delay at the latest.
 func commitWithin(delay int64) {
@@ -64,34 +70,42 @@ type moment struct {
 	someIdle, allIdle bool
 }
 
-// service sends what is due, and arranges to be called again for the rest.
+// service sends what is due, and arranges to be called again for the rest. It keeps the lock. It runs
+// on the link's goroutine after each batch of messages, and on any other that releases the lock after
+// serviceNow: waking the link's goroutine would delay every hand-over.
 func service(onLink bool) {
 	if !joined {
 		return
 	}
 	m := moment{now: runtime.DGNow()}
-	if _, any := runtime.DGPanicking(); any && m.now < schedule.heldUntil {
+
+	if _, panicking := runtime.DGPanicking(); panicking && m.now < schedule.heldUntil {
 		wakeAt(m.now + millisecond)
 		return
 	}
 	schedule.heldUntil = 0
+
 	if onLink {
 		servePaging(m.now)
 	}
-	if advanceCollection(onLink) {
+
+	// A process that is quiet for a collection round commits nothing. The lists keep what is due.
+	if quiet := advanceCollection(onLink); quiet {
 		write()
 		return
 	}
 
+	// Goroutines, offers and tokens leave in the commit, so they are chosen before it.
 	if onLink {
 		m.someIdle, m.allIdle = runtime.DGIdle()
 		placeWaitingTasks(&m)
 	}
 	makeOffers(m)
 	releaseTokens(m)
-	if schedule.commitAt != 0 && (schedule.commitAt <= m.now || schedule.commitWhenIdle && m.someIdle) {
+	if commitIsDue(m) {
 		commit()
 	}
+
 	requestTokens()
 	if onLink {
 		announceIdleness(m)
@@ -109,8 +123,25 @@ func service(onLink bool) {
 	}
 }
 
+func commitIsDue(m moment) bool {
+	switch {
+	case schedule.commitAt == 0:
+		return false
+	case schedule.commitAt <= m.now:
+		return true
+	}
+	return schedule.commitWhenIdle && m.someIdle
+}
+
 // hasWork reports whether the process is going to act although its goroutines are blocked.
 func hasWork() bool {
-	return schedule.now || storeIsBusy() || schedule.commitAt != 0 || len(link.inbox) > 0 || isHome() && image.shared && collection.Requested ||
-		len(recalledTokens)+len(wantedTokens)+len(offeringChannels)+len(waitingSites) > 0
+	switch {
+	case schedule.now, schedule.commitAt != 0:
+		return true // it has something to send
+	case len(link.inbox) > 0, storeIsBusy():
+		return true // a message has arrived, or an answer that the hub does not count is on its way
+	case isHome() && image.shared && collection.Requested:
+		return true // a collection round may run finalizers
+	}
+	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels)+len(waitingSites) > 0
 }

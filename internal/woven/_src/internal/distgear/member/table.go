@@ -19,6 +19,8 @@ type objectTable struct {
 	unbuffered []*channel
 	residents  *residents                     // during a round that reclaims
 	lastWrites map[uintptr]*[wordSize]*access // in the race mode, at home: to each byte, by words
+
+	checkedTokens []*token // in the verify mode: all, of words and of channels
 }
 
 var table *objectTable
@@ -91,6 +93,7 @@ func (t *objectTable) free(ids []uint64) {
 	}
 
 	t.unbuffered = filter(t.unbuffered, func(c *channel) bool { return objectAt(c.address) != nil })
+	t.checkedTokens = filter(t.checkedTokens, func(checked *token) bool { return !checked.object.isFreed() })
 	for word := range t.wordTokens {
 		if !runtime.DGIsShared(word) {
 			runtime.DGUncacheToken(word)

@@ -1,15 +1,18 @@
 package member
 
-// This file is a process's side of tokens. A token stays where it was last used until another
-// process wants it, so a lock or a channel that one process uses costs no message.
+// This file is a process's side of ownership tokens. A token stays where it was last used until
+// another process wants it, so a lock or a channel that one process uses costs no message. The
+// hub's side is in internal/machine/program/coordinator.
 
 import (
 	"internal/distgear/protocol"
+	"internal/distgear/tenure"
 	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
 )
 
+// A right is what a process may do with a word or channel. Each includes the ones before it.
 type right uint8
 
 const (
@@ -19,62 +22,74 @@ const (
 )
 
 const (
-	// A token that is used in quick succession stays for tenure although another process wants
-	// it: moving it costs as much as a thousand uses.
-	tenure    = 500 * microsecond
-	quickGap  = 20 * microsecond
-	quickUses = 3
-
-	// A loop may need several tokens, as that around an RWMutex does, and then never uses one of
-	// them twice without waiting for another. So all stay once the process does little else.
-	quickUsesOfAny = 24
-	longestTenure  = 8 * tenure
-
 	// cacheAfter is the number of undisturbed uses after which a word gets the fast path. Taking
 	// that away again stops the world.
 	cacheAfter = 32
+
+	// reviewEvery is the number of uses after which service looks at a lingering token anyway.
+	reviewEvery = 64
 )
 
+// A token is this process's record of the right to use a channel, or a word of memory atomically.
+// At the hub, a token has one writer or any number of readers. The state of the word or channel is
+// no part of it: that travels in commits, and a Grant comes behind the last writer's commit.
+//
+// Everything happens under the lock. The steps, and their goroutines, are:
+//
+//  1. A goroutine of the program that lacks the right joins waiters, and parks (acquire). One that
+//     waits at a buffered channel is in the channel's queue instead.
+//  2. service, on whichever goroutine, sends a Want (requestTokens).
+//  3. The link's goroutine gets the Grant, and wakes the waiters (granted).
+//  4. Each of them performs its operation (noteUse). A word that no other process wants is cached
+//     at last, and its operations then take the runtime's fast path, without the lock.
+//  5. The link's goroutine gets a Recall or an Invalidate (recalled, invalidated).
+//  6. service releases the token in a commit, once it meets what the other process needs and its
+//     tenure is over (releaseIfDue). Until then, every use has it reviewed again.
+//
+// These invariants hold whenever the lock is free, and token.check tests them:
+//
+//   - waiters: each needs more than held.
+//   - needs is not 0 exactly if a waiter wants to write, and wantsRead is set exactly if one wants
+//     to read.
+//   - askedNeeds is 0 in the writer, and askedRead implies wantsRead.
+//   - No request is lost: the hub knows all that waiting goroutines need, or inWanted is set.
+//   - recall is 0 without a right. recallWrite implies a recall, and is set if a reader has one.
+//   - No recall is lost: if the token is cached or meets its recall, then inRecalled is set, or a
+//     woken goroutine is going to set it.
+//   - promised implies that woken is not 0.
+//   - passing is set only for a buffered channel, and never in a reader.
+//   - cached is set only for a word, and only with a right. The runtime's fast path knows the word
+//     only while cached is set, and lets it change only in the writer.
+//   - inWanted and inRecalled imply that the token is in wantedTokens or recalledTokens.
+//
+// The obvious design, to release a token as soon as it is recalled, does not work. A token could
+// leave before the goroutine that it came for has run, again and again, and a locked mutex would
+// travel to a process that can only wait for it.
 type token struct {
 	object  *object
-	word    unsafe.Pointer
-	channel *channel // nil for a word
+	word    unsafe.Pointer // of a channel, its address
+	channel *channel       // nil for a word
 	held    right
+	woken   int32 // the goroutines that a grant has woken, and that have not run yet
 
-	// What this process wants, and what of it the hub knows.
+	// What this process wants, and how much of that the hub knows.
 	waiters    []*tokenWaiter
-	needs      protocol.Needs
+	needs      protocol.Needs // of the waiters that want to write; any one of the conditions will do
 	askedNeeds protocol.Needs
 	wantsRead  bool
 	askedRead  bool
 
 	// What other processes want.
-	recall      protocol.Needs
-	recallWrite bool
+	recall      protocol.Needs // the token is to leave once it meets one of these conditions
+	recallWrite bool           // this process may not stay a reader
 
-	promised bool // to a goroutine that has been woken and has not used it yet
+	promised bool // no goroutine has run since a grant woke some, so the token must stay
 	passing  bool // it came from another process, and is likely to be wanted there again
-	cached   bool
-	uses     int // since the grant
-	pace
+	cached   bool // operations on the fast path may be under way, so a fence must precede a release
+	uses     int  // under the lock, since the last grant or release
+	pace     tenure.Token
 
 	inWanted, inRecalled bool
-}
-
-// A pace tells how closely uses follow each other. The clock is read only under contention.
-type pace struct {
-	streak    int // uses in quick succession
-	usedAt    int64
-	grantedAt int64
-}
-
-func (p *pace) noteAttempt() {
-	if p.usedAt != 0 {
-		if p.streak++; runtime.DGNow()-p.usedAt > quickGap {
-			p.streak = 0
-		}
-		p.usedAt = 0
-	}
 }
 
 type tokenWaiter struct {
@@ -89,17 +104,23 @@ var (
 	// timedToken is the contended token that the holder of the lock has used.
 	timedToken *token
 
-	anyToken pace // of all tokens together
+	processPace tenure.Process
 )
 
 func newToken(o *object, word unsafe.Pointer) *token {
 	t := &token{object: o, word: word}
+
+	// The hub assumes the same of a token that it has not heard of.
 	if o.madeHere() {
 		t.held = mayWrite
+	}
+	if settings.verify {
+		table.checkedTokens = append(table.checkedTokens, t)
 	}
 	return t
 }
 
+// tokenOfWord returns the token of a word in a shared object, and makes it at its first use.
 func tokenOfWord(word unsafe.Pointer) *token {
 	t := table.wordTokens[word]
 	if t == nil {
@@ -114,6 +135,7 @@ func handleTokenMessage(m *protocol.Message) {
 	if o == nil {
 		return // a want has outlived its goroutine, and the object
 	}
+
 	var t *token
 	if c, ok := o.detail.(*channel); ok {
 		t = c.token
@@ -146,6 +168,8 @@ func (t *token) meets() protocol.Needs {
 	return protocol.Always
 }
 
+// AcquireWord takes the lock, and releases it while it waits for the word's token. It returns with
+// the lock held: the runtime performs the operation, and then calls Unlock.
 func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	lock()
 	t := tokenOfWord(word)
@@ -166,27 +190,37 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	if t.held == mayWrite {
 		runtime.DGMarkSeen()
 	}
+
+	// The race mode must see every synchronisation, and the fast path would hide them.
 	if t.uses >= cacheAfter && t.recall == 0 && !settings.race {
 		t.cached = true
 		runtime.DGCacheToken(word, t.held == mayWrite)
 	}
 }
 
-// acquire waits until the process has a right, and reports whether it had to release the lock.
-// The caller must call noteUse.
+// acquire waits until the process has a right. It may release the lock, and reports whether it has.
+// In that case the caller must call noteUse, or a recall that arrived meanwhile would be lost.
 func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
+	// A grant wakes all waiters, and the token may leave again after the first has used it.
 	for t.held < r {
 		w := &tokenWaiter{right: r}
 		t.waiters = append(t.waiters, w)
-		t.needs, t.wantsRead = t.needs|needs, t.wantsRead || r == mayRead
+		t.needs |= needs
+		if r == mayRead {
+			t.wantsRead = true
+		}
 		t.want()
+
 		park(&w.semaphore)
-		t.promised, waited, timedToken = false, true, t
+		t.woken--
+		t.promised = false
+		timedToken = t
+		waited = true
 	}
 	return waited
 }
 
-// want has service tell the hub what the waiters need.
+// want has service tell the hub what the waiting goroutines need.
 func (t *token) want() {
 	if !t.inWanted {
 		t.inWanted = true
@@ -195,19 +229,26 @@ func (t *token) want() {
 	serviceNow()
 }
 
-// requestTokens follows the commit that may have released the same tokens.
+// allNeeds returns the conditions under which some waiting goroutine could use the right to write.
+func (t *token) allNeeds() protocol.Needs {
+	if t.channel != nil {
+		return t.needs | t.channel.needs()
+	}
+	return t.needs
+}
+
+// requestTokens sends the Wants that the hub does not have yet. It must follow the commit that may
+// have released the same tokens: the hub ignores a Want of the token's writer.
 func requestTokens() {
 	for _, t := range wantedTokens {
 		t.inWanted = false
-		needs := t.needs
-		if t.channel != nil {
-			needs |= t.channel.needs()
-		}
+		needs := t.allNeeds()
 
 		// What the hub knows of a free token is outdated if the program has overwritten the lock.
 		if needs&t.meets() != 0 {
 			needs |= protocol.Unowned
 		}
+
 		if t.held < mayWrite && needs&^t.askedNeeds != 0 {
 			t.askedNeeds |= needs
 			send(&protocol.Message{Kind: protocol.Want, Key: t.key(), Write: true, Needs: needs})
@@ -220,41 +261,60 @@ func requestTokens() {
 	wantedTokens = wantedTokens[:0]
 }
 
+// granted handles a Grant.
 func (t *token) granted(write bool, lastWriter uint32) {
-	t.held, t.wantsRead, t.askedRead = mayRead, false, false
+	// Every Grant ends the Want to read, and one with write ends the other too.
+	t.held = mayRead
+	t.wantsRead, t.askedRead = false, false
 	if write {
-		t.held, t.needs, t.askedNeeds = mayWrite, 0, 0
+		t.held = mayWrite
+		t.needs, t.askedNeeds = 0, 0
 	}
+
+	// The word is cached for reading only. Loads may be under way, so t.cached stays set.
 	if t.cached {
-		runtime.DGUncacheToken(t.word) // it is cached for reading only
+		runtime.DGUncacheToken(t.word)
 	}
-	t.uses, t.grantedAt = 0, runtime.DGNow()
-	anyToken.grantedAt = t.grantedAt
+
+	t.uses = 0
+	processPace.NoteGrant(&t.pace, runtime.DGNow(), len(t.waiters))
 	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
 
-	t.streak = max(t.streak, len(t.waiters)-1)
-	t.waiters = filter(t.waiters, func(w *tokenWaiter) bool {
-		if w.right <= t.held {
-			t.promised = true
-			runtime.DGUnpark(&w.semaphore)
-		}
-		return w.right > t.held
-	})
+	t.wakeWaiters()
 	if t.channel != nil {
 		t.channel.serveWaiters()
 	}
 	t.review()
 }
 
-func (t *token) recalled(write bool, needs protocol.Needs) {
-	if t.held == mayWrite {
-		t.recall, t.recallWrite = t.recall|needs&^protocol.Unowned, t.recallWrite || write
-		t.review()
-	}
+// wakeWaiters wakes the goroutines for which the right that is held suffices.
+func (t *token) wakeWaiters() {
+	t.waiters = filter(t.waiters, func(w *tokenWaiter) bool {
+		if w.right > t.held {
+			return true
+		}
+		t.promised = true
+		t.woken++
+		runtime.DGUnpark(&w.semaphore)
+		return false
+	})
 }
 
+// recalled handles a Recall.
+func (t *token) recalled(write bool, needs protocol.Needs) {
+	if t.held != mayWrite {
+		return // the Recall has crossed the release
+	}
+
+	t.recall |= needs &^ protocol.Unowned // a token that has a writer never meets that
+	t.recallWrite = t.recallWrite || write
+	t.review()
+}
+
+// invalidated handles an Invalidate, which asks a reader to make way for a writer.
 func (t *token) invalidated() {
-	t.recall, t.recallWrite = protocol.Always, true
+	t.recall = protocol.Always
+	t.recallWrite = true
 	t.review()
 }
 
@@ -266,41 +326,49 @@ func (t *token) review() {
 	}
 }
 
-// noteAttempt begins an operation.
+// noteAttempt begins an operation. It reads the clock only under contention.
 func (t *token) noteAttempt() {
-	t.pace.noteAttempt()
-	anyToken.noteAttempt()
+	if processPace.Measures(&t.pace) {
+		processPace.NoteAttempt(&t.pace, runtime.DGNow())
+	}
 }
 
-func (t *token) busy() bool { return t.streak >= quickUses || anyToken.streak >= quickUsesOfAny }
-
-// noteUse precedes the release of the lock after an operation.
+// noteUse counts an operation, which may make the token due. service runs only when the lock is
+// released, so the caller may perform the operation before or after the call.
 func (t *token) noteUse() {
-	if t.uses++; t.recall == 0 && !t.passing {
+	t.uses++
+	if t.recall == 0 && !t.passing {
 		return
 	}
 
 	// While the token lingers, service has a deadline and need not run for every use.
-	if t.inRecalled && t.busy() && t.uses%64 != 0 {
+	if t.inRecalled && processPace.Busy(&t.pace) && t.uses%reviewEvery != 0 {
 		return
 	}
+
 	timedToken = t
 	t.review()
 	serviceNow()
 }
 
-// noteEndOfUse is called when all that an operation had to send is sent.
+// noteEndOfUse is called when all that an operation had to send is sent. Sending may take longer
+// than a quick gap, and must not count as time between uses.
 func noteEndOfUse() {
 	if timedToken != nil {
-		anyToken.usedAt = runtime.DGNow()
-		timedToken.usedAt, timedToken = anyToken.usedAt, nil
+		processPace.NoteEndOfUse(&timedToken.pace, runtime.DGNow())
+		timedToken = nil
 	}
 }
 
 // yieldToRivals releases a channel before the waiters of this process take what those of another
 // have been waiting for, which they might otherwise do for ever.
 func (t *token) yieldToRivals() {
-	if t.recall != 0 && t.recall&t.channel.needs()&t.meets() != 0 && !t.promised && runtime.DGNow() > t.grantedAt+tenure {
+	if t.recall == 0 || t.promised {
+		return
+	}
+
+	contested := t.recall & t.channel.needs() & t.meets()
+	if contested != 0 && t.pace.HadItsTurn(runtime.DGNow()) {
 		t.release(false)
 	}
 }
@@ -313,43 +381,61 @@ func releaseTokens(m moment) {
 	})
 }
 
-// releaseIfDue reports whether the token lingers. Any other that stays is reviewed at its next use.
+// releaseIfDue reports whether the token lingers, which is to stay only for its tenure. Any other
+// token that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
-	if t.promised || t.held == noRight || t.object.isFreed() {
+	if t.promised {
+		return false // the goroutine that it came for must get one use, or it might starve
+	}
+	if t.held == noRight || t.object.isFreed() {
 		return false
 	}
 
 	// A channel that processes take turns with goes back unasked, which saves the next one the recall.
-	busy := t.busy()
-	unasked := t.passing && !busy && t.channel.needs() == 0
-	if t.passing = false; t.recall == 0 && !unasked {
+	unasked := t.passing && !processPace.Busy(&t.pace) && t.channel.needs() == 0
+	t.passing = false
+	if t.recall == 0 && !unasked {
 		return false
 	}
-	if end := min(anyToken.grantedAt+tenure, t.grantedAt+longestTenure); busy && m.now < end && !m.allIdle {
+
+	if end, stays := processPace.Stays(&t.pace, m.now, m.allIdle); stays {
 		wakeAt(end)
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 		return true
 	}
 
+	// Operations without the lock must have ended before meets reads the word. They are those on
+	// the fast path, and those that began while the object was private. If the token stays after
+	// all, because the mutex is locked, its Unlock now takes the slow path and has it reviewed.
 	if t.channel == nil && (t.cached || t.object.sharedSinceFence()) {
 		t.cached = false
 		runtime.DGUncacheToken(t.word)
 		fence()
 	}
-	if t.recall&t.meets() != 0 || unasked {
-		t.release(!t.recallWrite && !unasked)
+
+	switch {
+	case unasked:
+		t.release(false)
+	case t.recall&t.meets() != 0:
+		t.release(!t.recallWrite)
 	}
 	return false
 }
 
+// release gives the token back in the next commit, behind all changes that were made with it.
 func (t *token) release(keepRead bool) {
-	draft.message.Releases = append(draft.message.Releases, protocol.Release{Key: t.key(), KeepRead: keepRead, Meets: t.meets() | protocol.Unowned})
+	released := protocol.Release{Key: t.key(), KeepRead: keepRead, Meets: t.meets() | protocol.Unowned}
+	draft.message.Releases = append(draft.message.Releases, released)
 	commitNow()
 
-	t.held, t.recall, t.recallWrite, t.uses = noRight, 0, false, 0
+	t.held = noRight
 	if keepRead {
 		t.held = mayRead
 	}
+	t.recall, t.recallWrite = 0, false
+	t.uses = 0
+
+	// Goroutines may be waiting here for a change that only the next writer can make.
 	if t.channel != nil {
 		t.want()
 	} else {

@@ -36,10 +36,15 @@ func (o *object) change(write func()) {
 	write()
 }
 
+// compareHotCards encodes the changes of shared memory since the last commit.
 func compareHotCards() {
+	// A hot card is compared at every commit, written or not. Arming the cards again ends that, but
+	// stops the world, so it waits until the comparisons have cost as much.
 	cards := runtime.DGHotCards()
-	if settings.verify || isFrugal() || comparisons+len(cards) > coolDownAfter+runtime.DGCoolDownCost() {
-		cards, comparisons = runtime.DGCoolDown(), -len(cards)
+	worthCooling := comparisons+len(cards) > coolDownAfter+runtime.DGCoolDownCost()
+	if worthCooling || settings.verify || isFrugal() {
+		comparisons = -len(cards) // the last comparison of these cards does not count
+		cards = runtime.DGCoolDown()
 	}
 
 	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
@@ -81,7 +86,10 @@ func (o *object) compareCard(address uintptr) {
 	}
 
 	low, high := max(address, start)-start, min(end-start, o.size)
-	if o.compare(low, high); high < o.size {
+	o.compare(low, high)
+
+	// A small write may reach into the next card without marking it.
+	if high < o.size {
 		o.compare(high, min(high+runtime.DGSmallWrite, o.size))
 	} else {
 		comparisons++
@@ -101,18 +109,21 @@ func (o *object) compare(low, high uintptr) {
 	w.Byte(recordMemory)
 	writeObject(w, o)
 	empty := len(*w)
-	if o.encodeChanges(w, twin, low, high); len(*w) == empty {
+	o.encodeChanges(w, twin, low, high)
+	if len(*w) == empty {
 		*w = (*w)[:before] // only padding differs, or what each process has for itself
 	} else {
 		w.Byte(changeEnd)
 	}
 }
 
-// dropUnusedTwins runs on the link's goroutine.
+// dropUnusedTwins frees the twins of cards that are no longer written. It runs on the link's goroutine.
 func dropUnusedTwins(now int64) {
 	if now < dropTwinsAt || settings.verify {
 		return
 	}
+
+	// Dropping looks at every goroutine, so a process with many does it less often.
 	dropTwinsAt = now + twinPeriod + int64(runtime.DGCoolDownCost())*10*microsecond
 	if runtime.DGCoolTwins() > fewTwins {
 		runtime.DGDropTwins()

@@ -1,7 +1,8 @@
 package member
 
 // This file is the mode that looks for changes which no barrier has seen. In it, every commit arms
-// all cards and then compares all shared memory with its twins, which are never dropped.
+// all cards and then compares all shared memory with its twins, which are never dropped. The mode also
+// checks the runtime's own state: see invariants.go.
 
 import (
 	"internal/abi"
@@ -13,6 +14,7 @@ import (
 // barrierPatience is how long a change may precede its barrier, as that of a system call does.
 const barrierPatience = 1000 * millisecond
 
+// verifyBarriers ends a commit's comparisons. What still differs from its twin needs a hot card.
 func verifyBarriers() {
 	table.each(func(o *object) {
 		for low := uintptr(0); low < o.bytesOnCards(); {
@@ -35,7 +37,10 @@ func (o *object) verifyRange(low, high uintptr) {
 	})
 }
 
+// requireBarrier ends the program unless a barrier announces the change of a byte, now or soon. It
+// keeps the lock while it waits.
 func (o *object) requireBarrier(offset uintptr) {
+	// A small write marks only the card on which it begins.
 	card := runtime.DGCard(unsafe.Add(o.address, offset))
 	before := runtime.DGCard(unsafe.Add(o.address, offset-min(offset, runtime.DGSmallWrite)))
 	for since := runtime.DGNow(); !runtime.DGIsHot(card) && !runtime.DGIsHot(before); runtime.Gosched() {
@@ -70,6 +75,7 @@ func (o *object) describe(offset uintptr) string {
 	return name + path
 }
 
+// pathTo returns the fields and indices that lead to an offset in a type, such as ".cells[3].next".
 func pathTo(t *abi.Type, offset uintptr) string {
 	switch t.Kind() {
 	case abi.Array:

@@ -8,43 +8,63 @@ import (
 	"unsafe"
 )
 
+// An outcome says why a waiter was woken.
 type outcome uint8
 
 const (
-	tryAgain outcome = iota
-	transferred
-	foundClosed
+	tryAgain    outcome = iota // nothing has happened, and the select tries all its cases again
+	transferred                // the value of the chosen case was sent or received
+	foundClosed                // the chosen case receives from a channel that is closed and drained
 )
 
-// A waiter is a goroutine that waits for one of its cases. A case is first claimed, which only one
-// can be, and then completed.
+// A waiter is a goroutine that waits for one of its cases. Other goroutines perform the operation
+// for it, under the lock: a partner in this process, or the link's goroutine. The steps are:
+//
+//  1. The goroutine puts each shared case into a queue of its channel, and parks (selection.wait).
+//  2. Another goroutine claims one case, which takes all cases out of their queues (claim). So only
+//     one case can be claimed.
+//  3. The claimant copies the value, sets chosen and outcome, and wakes the goroutine (complete).
+//     It does so at once, unless it offers the value to another process; then the answer does.
+//
+// If the select has private channels too, the goroutine waits in a native select, with a receive
+// from proxy for all shared cases. To claim it is to send on proxy, so Go's own select decides
+// between the claim and a private case. After a private case the goroutine leaves the queues itself.
+//
+// These invariants hold whenever the lock is free, and checkQueue tests them:
+//
+//   - cases: all of them are in their queues, or none is.
+//   - chosen is nil while they are.
+//   - visiting implies that the waiter has one case and no proxy.
+//   - alsoReceives is set if a case is among the receivers of a channel.
+//   - Each queue is a doubly linked list of cases that point to it and to its channel, and visitors
+//     is the number of those that are visiting.
 type waiter struct {
-	task      *task
-	cases     []waitingCase
+	task      *task         // nil for a goroutine that is not tracked
+	cases     []waitingCase // the queues point into it, so it never grows beyond its capacity
 	semaphore uint32
 
 	chosen  *waitingCase
 	outcome outcome
 
 	visiting     bool // it waits only while another process says that it has a partner
-	alsoReceives bool
+	alsoReceives bool // its select has a receive, though perhaps not among cases
 
-	// If the select has private channels too, the goroutine waits in a native select, with a
-	// receive from proxy for all shared cases. To claim it is to send on proxy.
-	proxy  chan struct{}
-	parked uint32
+	proxy  chan struct{} // nil if all cases are shared
+	parked uint32        // the runtime sets it to 1, without the lock, once the native select waits
 }
 
+// A waitingCase is a send or a receive of a waiter.
 type waitingCase struct {
 	waiter  *waiter
 	channel *channel
 	index   int            // in the select
-	value   unsafe.Pointer // on the heap
+	value   unsafe.Pointer // on the heap, because the goroutine's stack may move
 
 	queue      *waitQueue // nil once it is removed
 	prev, next *waitingCase
 }
 
+// A waitQueue holds the senders or the receivers of a channel, in the order in which they are served.
 type waitQueue struct {
 	first, last *waitingCase
 	visitors    int
@@ -59,10 +79,15 @@ func (q *waitQueue) add(w *waitingCase, front bool) {
 	case q.empty():
 		q.first, q.last = w, w
 	case front:
-		w.next, q.first.prev, q.first = q.first, w, w
+		w.next = q.first
+		q.first.prev = w
+		q.first = w
 	default:
-		w.prev, q.last.next, q.last = q.last, w, w
+		w.prev = q.last
+		q.last.next = w
+		q.last = w
 	}
+
 	if w.waiter.visiting {
 		q.visitors++
 	}
@@ -85,6 +110,8 @@ func (w *waitingCase) remove() {
 	if w.waiter.visiting {
 		q.visitors--
 	}
+
+	// The announcement that this process has senders may have become untrue.
 	if w.channel.toldSenders {
 		w.channel.noteChange()
 	}
@@ -100,6 +127,7 @@ func (w *waiter) leaveQueues() {
 
 // claimIf claims the first case that can be claimed, if possible is true. Otherwise it returns nil.
 func (q *waitQueue) claimIf(possible bool) *waitingCase {
+	// A claim that fails has removed its case too.
 	for possible && !q.empty() {
 		if w := q.first; w.waiter.claim() {
 			return w
@@ -108,13 +136,15 @@ func (q *waitQueue) claimIf(possible bool) *waitingCase {
 	return nil
 }
 
-// claim reports false if a private case has been chosen.
+// claim takes the waiter out of all queues. It reports false if a private case has been chosen.
 func (w *waiter) claim() bool {
 	w.leaveQueues()
 	if w.proxy == nil {
 		return true
 	}
 
+	// The goroutine has released the lock and is on its way into the native select. Until it is
+	// there, a send that fails would prove nothing. It does not need the lock to get there.
 	for atomic.Load(&w.parked) == 0 {
 		runtime.Gosched()
 	}
@@ -126,6 +156,7 @@ func (w *waiter) claim() bool {
 	}
 }
 
+// complete wakes the goroutine of a case that was claimed.
 func (w *waitingCase) complete(o outcome) {
 	if o == transferred {
 		w.markSeen()
@@ -134,6 +165,7 @@ func (w *waitingCase) complete(o outcome) {
 	runtime.DGUnpark(&w.waiter.semaphore)
 }
 
+// markSeen notes an effect of the waiting goroutine, which cannot do so itself before the next commit.
 func (w *waitingCase) markSeen() {
 	if t := w.waiter.task; t != nil && t.Seen != nil {
 		t.Seen.Store(true)
@@ -143,7 +175,7 @@ func (w *waitingCase) markSeen() {
 // endVisits sends away the goroutines that wait for a partner which turns out not to be there.
 func (q *waitQueue) endVisits() {
 	for w := q.first; q.visitors > 0; {
-		next := w.next
+		next := w.next // a visitor has one case, so its claim removes no other
 		if w.waiter.visiting && w.waiter.claim() {
 			w.complete(tryAgain)
 		}
