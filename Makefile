@@ -1,10 +1,11 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check check-release test lint soak jitter corpus judge bench figures fuzz api pages release console
+.PHONY: check check-release test lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures fuzz api pages release console
 
 STEPS ?=
 SOAK  ?= 10m
 FUZZ  ?= 60s
 RUNS  ?= 100
+COVER ?=
 BENCHTIME ?= 2s
 ROUNDS ?= 3
 JITTER ?= -count=10 ./...
@@ -46,6 +47,17 @@ jitter:
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
 corpus:
 	go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
+
+# A GOROOT in .bin/goroot, in which an editor understands the woven runtime.
+goroot:
+	go run ./internal/program/workbench goroot
+
+runtime-lint:
+	bash .ci/run runtime
+
+# Which statements of the woven runtime the corpus reaches; to add one program: make runtime-coverage COVER="-add -run TestPrograms/zoo"
+runtime-coverage:
+	go run ./internal/program/workbench coverage $(COVER)
 
 # Go's own tests, with objects made in one process and used in another; for a library: make judge JUDGE=MODULE@VERSION
 # crypto/x509 is left out, because its tests generate large RSA keys at the start of every process.

@@ -217,6 +217,8 @@ var policy = []importRule{
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
 	{path: "internal/program/conformance", may: "internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	// Gives the woven runtime an editor, linters and coverage.
+	{path: "internal/program/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.
 	{path: "internal/program/judge", may: "internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	{path: "internal/deps"},

@@ -191,12 +191,13 @@ func writes(function, extent string) patch.Edit {
 }
 
 // A renaming is a name that the added files use, and that was another before some release.
+//
+// Renamings serve only releases that are older than the one in go.mod. An editor shows the added
+// files as they are written, so a difference between later releases needs files with build tags.
 type renaming struct{ since, now, before string }
 
 func renamings() []renaming {
 	return []renaming{
-		{"go1.27", "maps.UseAeshash", "useAeshash"},
-		{"go1.27", "maps.AlgInit", "alginit"},
 		{"go1.26", "abi.MapType", "abi.SwissMapType"},
 		{"go1.26", `"internal/runtime/syscall/linux"`, `linux "internal/runtime/syscall"`},
 	}

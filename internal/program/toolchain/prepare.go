@@ -82,6 +82,17 @@ func (t *Toolchain) supported() error {
 	return nil
 }
 
+// WovenFiles returns the files that the woven Go adds to the user's, and those that it changes, by
+// their paths beneath GOROOT/src. It builds nothing.
+func (t *Toolchain) WovenFiles() (map[string][]byte, error) {
+	compiler, library, err := t.wovenSources()
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(library, compiler)
+	return library, nil
+}
+
 func (t *Toolchain) wovenSources() (compiler, library files, err error) {
 	compiler, compilerErr := t.weave(compilerFiles(), compilerEdits())
 	library, libraryErr := t.weave(libraryFiles(), libraryEdits())
@@ -104,6 +115,10 @@ func (t *Toolchain) build(ctx context.Context, cmd *exec.Cmd) error {
 	}
 	return nil
 }
+
+// ToolsFlag is the flag with which the woven tools are compiled. A go command of [Toolchain.Plain]
+// that has it finds their packages in the build cache.
+const ToolsFlag = "-gcflags=cmd/...=-dwarf=false"
 
 // wovenTools lists the tools of Go that are built with changes.
 func wovenTools() []string { return []string{"asm", "compile"} }
@@ -132,7 +147,7 @@ func (t *Toolchain) buildCompiler(ctx context.Context, changed files) error {
 	// The compiler's profile would make it a little faster and this build much slower.
 	unfinished := t.toolsDir() + ".new"
 	cmd := t.Plain(ctx, "build", "-overlay", filepath.Join(sources, "overlay.json"), "-pgo=off",
-		"-gcflags=cmd/...=-dwarf=false", "-ldflags=-s -w", "-o", unfinished+"/")
+		ToolsFlag, "-ldflags=-s -w", "-o", unfinished+"/")
 	for _, tool := range wovenTools() {
 		cmd.Args = append(cmd.Args, "cmd/"+tool)
 	}

@@ -185,8 +185,8 @@ var dgHashKey uint64
 
 // dgChooseHashAgain follows a change of the processor's features. No map has an entry yet.
 func dgChooseHashAgain() {
-	dgHashKey, maps.UseAeshash = 1, false
-	maps.AlgInit()
+	dgHashKey = 1
+	dgInitHash()
 	dgHashKey = 0
 }
 
