@@ -30,10 +30,11 @@ func joinHub(t *testing.T, urls string) *distgear.Node {
 // task that still waits.
 func TestBackup(t *testing.T) {
 	t.Parallel()
-	t.Run("one hub with a snapshot", func(t *testing.T) {
+	t.Run("one hub", func(t *testing.T) {
+		t.Parallel()
 		h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 		filler := shared.NewMap[int, []byte](joinHub(t, h.URL()), "filler")
-		for i := range 150 { // 75 MB; the log is purged after 64
+		for i := range testkit.Sized(4, 150) { // at full length 75 MB; a snapshot replaces the log after 64
 			if err := filler.Store(within(t), i%4, make([]byte, 500_000)); err != nil {
 				t.Fatal(err)
 			}
@@ -41,6 +42,7 @@ func TestBackup(t *testing.T) {
 		backUpAndRestore(t, h.URL())
 	})
 	t.Run("three hubs", func(t *testing.T) {
+		t.Parallel()
 		backUpAndRestore(t, geartest.StartHubs(t, geartest.Hubs{Role: "hub", TTL: testkit.TTL}).URLs())
 	})
 }

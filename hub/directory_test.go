@@ -199,6 +199,7 @@ func TestDirectory_SingleHub(t *testing.T) {
 	stopped, killed, backup := sampleDirectories(t)
 
 	t.Run("refused", func(t *testing.T) {
+		t.Parallel()
 		for name, c := range map[string]struct{ dir, want string }{
 			"backup, log cut":            {copyOf(t, backup, halved(logBlock)), "1.blk has"},
 			"backup, bit flipped":        {copyOf(t, backup, flipped(logBlock)), "wrong checksum"},
@@ -226,6 +227,7 @@ func TestDirectory_SingleHub(t *testing.T) {
 	})
 
 	t.Run("another's", func(t *testing.T) {
+		t.Parallel()
 		for _, dir := range []string{copyOf(t, stopped), copyOf(t, stopped, unrecorded), copyOf(t, backup)} {
 			before := contents(t, dir)
 			wantRefusal(t, hub.Config{Dir: dir, Cluster: "shop"}, "--cluster default")
@@ -239,6 +241,7 @@ func TestDirectory_SingleHub(t *testing.T) {
 	})
 
 	t.Run("accepted", func(t *testing.T) {
+		t.Parallel()
 		grown := copyOf(t, backup)
 		startHub(t, hub.Config{Dir: grown}).Close()
 		manifest, err := os.ReadFile(filepath.Join(backup, recordFile))
@@ -261,6 +264,7 @@ func TestDirectory_SingleHub(t *testing.T) {
 	})
 
 	t.Run("overruled", func(t *testing.T) {
+		t.Parallel()
 		dir := copyOf(t, killed, halved(logBlock))
 		wantRefusal(t, hub.Config{Dir: dir}, "write {} into distgear.json")
 		with(recordFile, "{}\n")(t, dir)
@@ -272,6 +276,7 @@ func TestDirectory_SingleHub(t *testing.T) {
 	})
 
 	t.Run("two clusters", func(t *testing.T) {
+		t.Parallel()
 		dir := copyOf(t, stopped, unrecorded)
 		runAsOlderRelease(t, dir, "shop")
 		if got := directoryFindings(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir}).URL()); !strings.Contains(got, `cluster "shop"`) {

@@ -50,7 +50,7 @@ func TestProgramStore_EndsWithItsRun(t *testing.T) {
 
 		second := attachHome(t, h.run)
 		second.ExpectStore(nil)
-		protocoltest.Load{Records: 5000, Size: 10}.Write(second.Peer)
+		protocoltest.Load{Records: testkit.Sized(500, 5000), Size: 10}.Write(second.Peer)
 		second.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StoreDrop}, "map:"), protocol.StoreDone)
 		second.ExpectStore(nil)
 
