@@ -66,7 +66,7 @@ linters:
         - name: error-naming
         - name: error-return
         - name: exported
-          arguments: ["disableStutteringCheck"] # gateway.GatewayError would be worse, but link.Link is the plain name
+          arguments: ["disableStutteringCheck"] # executor.Executor and space.Space are the plain names
         - name: identical-branches
         - name: import-shadowing
         - name: increment-decrement

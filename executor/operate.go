@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/spelling"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -289,7 +290,7 @@ func didYouMean(name string, among []string) string {
 	}
 	var candidates []near
 	for _, s := range among {
-		far := editDistance(name, s)
+		far := spelling.Distance(name, s)
 		if name != "" && (strings.HasPrefix(s, name) || strings.HasPrefix(name, s)) {
 			far = min(far, 1)
 		}
@@ -307,26 +308,4 @@ func didYouMean(name string, among []string) string {
 		return ""
 	}
 	return ": did you mean " + strings.Join(words, " or ") + "?"
-}
-
-// editDistance returns the Levenshtein distance of a and b, in bytes.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-
-	for i := range len(a) {
-		before := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := before
-			if a[i] != b[j] {
-				cost++
-			}
-			before = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -1,4 +1,4 @@
-// Package deps has no code: its tests hold what the tree promises about itself: who may import whom, how long files are, what is exported (api.txt),
+// Package deps has no code: its tests hold what the tree promises about itself: who may import whom, what is exported (api.txt),
 // which test holds which sentence of docs/guarantees.md, which constant has each limit there, and why each dependency is there (docs/adr/dependencies.md).
 //
 //	go test ./internal/deps                          compares

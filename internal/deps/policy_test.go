@@ -29,10 +29,11 @@ var policy = []importRule{
 	{path: "internal/bytesize", pure: true},
 	{path: "internal/binenc", pure: true},
 	{path: "internal/ids", pure: true},
+	{path: "internal/spelling", pure: true},
 	{path: "internal/address"},
 	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
 	{path: "internal/certs"},
-	{path: "internal/userjson"},
+	{path: "internal/userjson", may: "internal/spelling"},
 	{path: "internal/observe"},
 	// Decodes JSON that people typed by userjson, and plain types by a faster library.
 	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
@@ -113,7 +114,7 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Keeps a log without knowing the state that it feeds.
@@ -121,7 +122,7 @@ var policy = []importRule{
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
-	{path: "internal/settings", may: "internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
+	{path: "internal/settings", may: "internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
 	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
@@ -139,12 +140,12 @@ var policy = []importRule{
 	// Records hold the outcomes of commands.
 	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/durations internal/transport/wire"},
 	// Leases runs from the ledger and appends their journals.
-	{path: "internal/runs/durable", may: "audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
+	{path: "internal/runs/durable", may: "internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
 	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
-	{path: "internal/tasks", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/tasks", may: "internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
@@ -160,7 +161,7 @@ var policy = []importRule{
 	// The only package that knows OpenTelemetry.
 	{path: "tracing", may: ". internal/observe go.opentelemetry.io/otel"},
 	// Turns calls into operations of the ledger.
-	{path: "internal/objects", may: "internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache internal/userjson"},
+	{path: "internal/objects", may: "internal/binenc internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache internal/userjson"},
 	// Reads the patterns for tuple spaces that people type.
 	{path: "internal/match", may: "internal/machine/tuples internal/userjson"},
 	// The typed surface of objects. Doctor also looks at tasks.
@@ -168,7 +169,7 @@ var policy = []importRule{
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
 	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/durations internal/userjson internal/match"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
-	{path: "executor", may: ". cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	{path: "executor", may: ". internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.

@@ -10,18 +10,6 @@ import (
 // ErrMalformed is returned for bytes that are not the encoding of a possible state.
 var ErrMalformed = errors.New("malformed state")
 
-// Reader is [binenc.Reader].
-type Reader = binenc.Reader
-
-// NewReader is [binenc.NewReader].
-func NewReader(b []byte) Reader { return binenc.NewReader(b) }
-
-// AppendBytes is [binenc.AppendBytes].
-func AppendBytes[B []byte | string](b []byte, s B) []byte { return binenc.AppendBytes(b, s) }
-
-// AppendBool is [binenc.AppendBool].
-func AppendBool(b []byte, v bool) []byte { return binenc.AppendBool(b, v) }
-
 // AppendWho appends a caller's session and request number.
 func AppendWho(b []byte, w Who) []byte {
 	b = binary.AppendUvarint(b, uint64(w.Session))

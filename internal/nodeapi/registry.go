@@ -79,9 +79,9 @@ func (n *Node) OfferedKinds() []string {
 	return slices.Collect(maps.Keys(g.kinds))
 }
 
-// Offer adds or removes one offer of a kind. It reports whether OfferedKinds has changed, in which
-// case the caller must call AnnounceKinds.
-func (n *Node) Offer(kind string, add bool) (changed bool) {
+// AddOffer adds one offer of a kind. It reports whether OfferedKinds has changed, in which case the
+// caller must call AnnounceKinds.
+func (n *Node) AddOffer(kind string) (changed bool) {
 	g := &n.registry
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -89,10 +89,15 @@ func (n *Node) Offer(kind string, add bool) (changed bool) {
 	if g.kinds == nil {
 		g.kinds = map[string]int{}
 	}
-	if add {
-		g.kinds[kind]++
-		return g.kinds[kind] == 1
-	}
+	g.kinds[kind]++
+	return g.kinds[kind] == 1
+}
+
+// RemoveOffer takes back one call of AddOffer, and reports the same.
+func (n *Node) RemoveOffer(kind string) (changed bool) {
+	g := &n.registry
+	g.mu.Lock()
+	defer g.mu.Unlock()
 
 	if g.kinds[kind]--; g.kinds[kind] > 0 {
 		return false
@@ -116,14 +121,6 @@ func (n *Node) AddListener(x Listener) {
 	if state >= stateLeft {
 		x.Left()
 	}
-}
-
-// RemoveListener removes a listener.
-func (n *Node) RemoveListener(x Listener) {
-	g := &n.registry
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.listeners = slices.DeleteFunc(slices.Clone(g.listeners), func(y Listener) bool { return y == x })
 }
 
 // NotifyChanged calls Changed on all listeners. Only the node calls it.

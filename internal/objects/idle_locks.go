@@ -59,7 +59,8 @@ func (o *openLocks) list() []*Lock {
 	return locks
 }
 
-// CloseIdleLocks closes the locks of a node that were not used since the last call. A timer does the same.
+// CloseIdleLocks closes the locks of a node that were not used since the last call. Only tests call it;
+// otherwise a timer does the same.
 func CloseIdleLocks(r *nodeapi.Node) { openLocksOf(r).closeIdle() }
 
 func (o *openLocks) closeIdle() {

@@ -346,13 +346,13 @@ func (m *Map[K, V]) Destroy(ctx context.Context) error {
 	return nil
 }
 
-// SetNearLimit sets how many entries the near cache keeps. Tests call it before the map is used.
+// SetNearLimit sets how many entries the near cache keeps. Only tests call it, before the map is used.
 func (m *Map[K, V]) SetNearLimit(entries int) { m.near.limit = entries }
 
 // SetNearBytes sets how many bytes the near cache keeps, and evicts the excess.
 func (m *Map[K, V]) SetNearBytes(size int) { m.near.resize(m, size) }
 
-// NearLen returns how many entries the near cache has.
+// NearLen returns how many entries the near cache has. Only tests call it.
 func (m *Map[K, V]) NearLen() int { return m.near.len() }
 
 // Size describes the map of a process that is alone.

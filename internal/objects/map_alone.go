@@ -22,13 +22,11 @@ type aloneMap[K comparable, V any] struct {
 	start time.Time
 	front sync.Map // K → *aloneEntry[V]
 
-	mu       sync.Mutex
-	hasName  bool // the ledger knows that the name belongs to this map
-	closed   bool // the node has left
-	machine  *machine.Map[V]
-	out      machine.Out[V] // what the machine reports; empty while mu is free
-	watchers map[uint64]*watcher[K, V]
-	lastWho  uint64 // number of the last watcher
+	aloneLock // its mu guards what follows
+	machine   *machine.Map[V]
+	out       machine.Out[V] // what the machine reports; empty while mu is free
+	watchers  map[uint64]*watcher[K, V]
+	lastWho   uint64 // number of the last watcher
 
 	// Entries that expire.
 	seesExpiry   bool         // expiryWatch is registered
@@ -61,7 +59,10 @@ type aloneValue[V any] struct {
 }
 
 func newAloneMap[K comparable, V any](m *Map[K, V], rank uint64) *aloneMap[K, V] {
-	return &aloneMap[K, V]{m: m, rank: rank, start: time.Now(), machine: machine.NewMap[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{}}
+	return &aloneMap[K, V]{
+		m: m, rank: rank, start: time.Now(), aloneLock: aloneLock{base: m.Base},
+		machine: machine.NewMap[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{},
+	}
 }
 
 // now returns the time for the machine: milliseconds, never 0.
@@ -97,30 +98,6 @@ func (a *aloneMap[K, V]) clearFront() {
 		return true
 	})
 	a.front.Clear()
-}
-
-// lock locks mu, after it has made sure that the name belongs to this map. what names the operation in
-// errors.
-func (a *aloneMap[K, V]) lock(ctx context.Context, what string) error {
-	for {
-		a.mu.Lock()
-		if a.closed {
-			a.mu.Unlock()
-			return fault.ErrLeft
-		}
-		if a.hasName {
-			return nil
-		}
-		a.mu.Unlock()
-
-		hasName, err := a.m.claimName(ctx, what)
-		if err != nil {
-			return err
-		}
-		a.mu.Lock()
-		a.hasName = hasName
-		a.mu.Unlock()
-	}
 }
 
 // call performs an operation.

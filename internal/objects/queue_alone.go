@@ -3,7 +3,6 @@ package objects
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/fault"
@@ -21,13 +20,11 @@ type aloneQueue[T any] struct {
 	numbers *aloneNumbers
 	id      machine.Session
 
-	mu      sync.Mutex
-	hasName bool // the ledger knows that the name belongs to this queue
-	closed  bool // the node has left
-	machine machine.Queue[T]
-	out     machine.Out[T] // what the machine reports; empty while mu is free
-	lastReq uint64
-	waiting map[uint64]*queueWaiter[T] // by the numbers of their requests
+	aloneLock // its mu guards what follows
+	machine   machine.Queue[T]
+	out       machine.Out[T] // what the machine reports; empty while mu is free
+	lastReq   uint64
+	waiting   map[uint64]*queueWaiter[T] // by the numbers of their requests
 
 	dropped      uint64                          // see head
 	transactions map[*queuePart[T]]chan struct{} // that wait until what they have read changes
@@ -53,30 +50,9 @@ func getAloneNumbers(h Host) *aloneNumbers {
 }
 
 func newAloneQueue[T any](q *Queue[T], numbers *aloneNumbers) *aloneQueue[T] {
-	return &aloneQueue[T]{q: q, numbers: numbers, id: machine.Session(numbers.objects.Add(1)), waiting: map[uint64]*queueWaiter[T]{}}
-}
-
-// lock locks mu, after it has made sure that the name belongs to this queue. what names the operation in
-// errors.
-func (a *aloneQueue[T]) lock(ctx context.Context, what string) error {
-	for {
-		a.mu.Lock()
-		if a.closed {
-			a.mu.Unlock()
-			return fault.ErrLeft
-		}
-		if a.hasName {
-			return nil
-		}
-		a.mu.Unlock()
-
-		hasName, err := a.q.claimName(ctx, what)
-		if err != nil {
-			return err
-		}
-		a.mu.Lock()
-		a.hasName = hasName
-		a.mu.Unlock()
+	return &aloneQueue[T]{
+		q: q, numbers: numbers, id: machine.Session(numbers.objects.Add(1)),
+		aloneLock: aloneLock{base: q.Base}, waiting: map[uint64]*queueWaiter[T]{},
 	}
 }
 

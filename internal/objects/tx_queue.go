@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -169,7 +170,7 @@ func (p *queuePart[T]) addChanges(s *steps) {
 
 	var items []byte
 	for i := range p.puts {
-		items = machine.AppendBytes(items, p.puts[i].encoded)
+		items = binenc.AppendBytes(items, p.puts[i].encoded)
 	}
 	s.add(p, proto.Op{Verb: proto.VerbQueueExchange, A: uint64(p.taken), Val: items}, nil)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/spelling"
 )
 
 // Settings holds the fields of distgear.Config that can also be set in the environment or in a file.
@@ -370,31 +371,9 @@ func sharesPort(serve, hub string) bool {
 
 // suggestSetting returns the setting that name is probably a misspelling of, or "".
 func suggestSetting(name string, among []string) string {
-	i := slices.IndexFunc(among, func(f string) bool { return withinOneEdit(name, f) })
+	i := slices.IndexFunc(among, func(f string) bool { return spelling.Distance(name, f) <= 1 })
 	if i < 0 {
 		return ""
 	}
 	return among[i]
-}
-
-// withinOneEdit reports whether two names differ by at most one letter, or by a swap of adjacent
-// letters.
-func withinOneEdit(a, b string) bool {
-	if len(a) > len(b) {
-		a, b = b, a
-	}
-
-	i := 0
-	for i < len(a) && a[i] == b[i] {
-		i++
-	}
-
-	switch len(b) - len(a) {
-	case 0:
-		return i == len(a) || a[i+1:] == b[i+1:] ||
-			i+1 < len(a) && a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
-	case 1:
-		return a[i:] == b[i+1:]
-	}
-	return false
 }

@@ -446,7 +446,7 @@ func (f *FastQueue) Stats(context.Context) (Stats, error) {
 
 	s := f.state.Stats()
 	r := Stats{
-		Waiting: s.Delayed + s.Ready + s.Line, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended,
+		Waiting: s.Delayed + s.Ready + s.Blocked, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended,
 		Workers: s.Workers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved,
 	}
 	if s.Oldest > 0 {

@@ -92,7 +92,7 @@ func (f *FastQueue) used() bool {
 	defer f.unlock()
 	f.closeBypass()
 	s := f.state.Stats()
-	return f.state.LastNumber() > 0 || s.Line > 0 || s.Paused != ""
+	return f.state.LastNumber() > 0 || s.Blocked > 0 || s.Paused != ""
 }
 
 // timeZero returns the machine's time 0 in ms since 1970.

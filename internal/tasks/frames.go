@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -41,7 +42,7 @@ func AppendLease(b []byte, l taskqueue.Lease) []byte {
 
 // ParseLease parses what AppendLease wrote, and returns the bytes that follow.
 func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
-	r := machine.NewReader(b)
+	r := binenc.NewReader(b)
 	l.Number, l.Epoch = r.Uint(math.MaxUint64), uint32(r.Uint(math.MaxUint32))
 	if r.Bad() {
 		return taskqueue.Lease{}, nil, machine.ErrMalformed
@@ -51,7 +52,7 @@ func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
 
 // ParseProgress parses the two numbers that follow the lease in a KindProgress command.
 func ParseProgress(b []byte) (done, total int64, err error) {
-	r := machine.NewReader(b)
+	r := binenc.NewReader(b)
 	done, total = int64(r.Uint(math.MaxInt64)), int64(r.Uint(math.MaxInt64))
 	if !r.End() {
 		return 0, 0, machine.ErrMalformed
@@ -71,12 +72,12 @@ func AppendOffers(version uint64, offers map[uint64]taskqueue.Offer) []byte {
 			b = binary.AppendUvarint(b, n)
 		}
 		for _, k := range o.Kinds {
-			b = machine.AppendBytes(b, k)
+			b = binenc.AppendBytes(b, k)
 		}
 
 		b = binary.AppendUvarint(b, uint64(len(o.Labels)))
 		for _, k := range slices.Sorted(maps.Keys(o.Labels)) {
-			b = machine.AppendBytes(machine.AppendBytes(b, k), o.Labels[k])
+			b = binenc.AppendBytes(binenc.AppendBytes(b, k), o.Labels[k])
 		}
 	}
 	return b
@@ -84,7 +85,7 @@ func AppendOffers(version uint64, offers map[uint64]taskqueue.Offer) []byte {
 
 // ParseOffers parses what AppendOffers wrote.
 func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, err error) {
-	r := machine.NewReader(b)
+	r := binenc.NewReader(b)
 	version = r.Uint(math.MaxUint64)
 	offers = map[uint64]taskqueue.Offer{}
 

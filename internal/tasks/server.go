@@ -91,7 +91,7 @@ func (s *workerServer) addWorker(w *Worker) (leave func()) {
 	}
 	stop := w.OnOfferChange(s.offersChanged)
 	s.offersChanged()
-	if s.node.Offer(MemberKind(s.name), true) {
+	if s.node.AddOffer(MemberKind(s.name)) {
 		s.node.AnnounceKinds()
 	}
 
@@ -105,7 +105,7 @@ func (s *workerServer) addWorker(w *Worker) (leave func()) {
 		for _, kind := range kinds {
 			s.node.SetRawHandler(TaskPrefix(s.name, number)+kind, nil)
 		}
-		if s.node.Offer(MemberKind(s.name), false) {
+		if s.node.RemoveOffer(MemberKind(s.name)) {
 			s.node.AnnounceKinds()
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/distgear/distgear/internal/spelling"
 )
 
 // maxListed is how many names an error lists.
@@ -16,7 +18,7 @@ func unknownFieldReason(name string, fields []Field) string {
 	names := make([]string, len(fields))
 	for i, f := range fields {
 		names[i] = f.Name
-		if d := editDistance(normalizeName(name), normalizeName(f.Name)); best == "" || d < least {
+		if d := spelling.Distance(normalizeName(name), normalizeName(f.Name)); best == "" || d < least {
 			best, least = f.Name, d
 		}
 	}
@@ -37,43 +39,11 @@ func normalizeName(name string) string {
 	return strings.NewReplacer("_", "", "-", "", ".", "", " ", "").Replace(strings.ToLower(name))
 }
 
-// editDistance counts the insertions, deletions, substitutions and swaps of neighbours that turn a
-// into b (optimal string alignment).
-func editDistance(a, b string) int {
-	from, to := []rune(a), []rune(b)
-	if len(from) > 100 {
-		from = from[:100]
-	}
-
-	rows := make([][]int, len(from)+1)
-	for i := range rows {
-		rows[i] = make([]int, len(to)+1)
-		rows[i][0] = i
-	}
-	for j := range rows[0] {
-		rows[0][j] = j
-	}
-
-	for i := 1; i <= len(from); i++ {
-		for j := 1; j <= len(to); j++ {
-			change := 1
-			if from[i-1] == to[j-1] {
-				change = 0
-			}
-			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+change)
-			if i > 1 && j > 1 && from[i-1] == to[j-2] && from[i-2] == to[j-1] {
-				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
-			}
-		}
-	}
-	return rows[len(from)][len(to)]
-}
-
 // isMisspelt reports whether name resembles a field that the object lacks. If the object has that
 // field too, the similar name is taken to mean something else.
 func isMisspelt(name string, fields []Field, members []member) bool {
 	return slices.ContainsFunc(fields, func(f Field) bool {
-		if editDistance(normalizeName(name), normalizeName(f.Name)) > 1+len(f.Name)/5 {
+		if spelling.Distance(normalizeName(name), normalizeName(f.Name)) > 1+len(f.Name)/5 {
 			return false
 		}
 		return !slices.ContainsFunc(members, func(m member) bool {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -454,12 +455,12 @@ func (x *Executor) Idle() bool { return x.queue.Unused() }
 // AppendBinary appends the executor's state to b.
 func (x *Executor) AppendBinary(b []byte) []byte {
 	m := x.queue.AppendBinary(nil, func(b []byte, v string) []byte { return append(b, v...) })
-	return x.appendRuns(machine.AppendBytes(b, m))
+	return x.appendRuns(binenc.AppendBytes(b, m))
 }
 
 // Restore reads the state that AppendBinary wrote.
 func (x *Executor) Restore(b []byte) error {
-	r := machine.NewReader(b)
+	r := binenc.NewReader(b)
 	if err := x.queue.Restore(r.Bytes(), func(b []byte) (string, error) { return string(b), nil }); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -327,13 +328,13 @@ func (x *Executor) appendRuns(b []byte) []byte {
 	var one []byte
 	for _, n := range numbers {
 		one = x.runs[n].AppendBinary(one[:0])
-		b = machine.AppendBytes(binary.AppendUvarint(b, n), one)
+		b = binenc.AppendBytes(binary.AppendUvarint(b, n), one)
 	}
 	return b
 }
 
 // restoreRuns reads what appendRuns wrote.
-func (x *Executor) restoreRuns(r *machine.Reader) error {
+func (x *Executor) restoreRuns(r *binenc.Reader) error {
 	x.runs = nil
 	for n := r.Count(2); n > 0; n-- {
 		number := r.Uvarint()

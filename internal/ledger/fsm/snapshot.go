@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/table"
@@ -214,7 +215,7 @@ func (x *snapshot) writeHead() {
 	for _, f := range floors[1:] {
 		b = binary.AppendUvarint(b, f)
 	}
-	x.end(machine.AppendBytes(b, x.roster.AppendBinary(nil)))
+	x.end(binenc.AppendBytes(b, x.roster.AppendBinary(nil)))
 
 	if x.level >= proto.LevelHistory {
 		x.end(proto.AppendClusterFields(x.begin(recFields), x.level, x.termBegan))
@@ -224,8 +225,8 @@ func (x *snapshot) writeHead() {
 func (x *snapshot) writeSession(ses *session) {
 	x.sessions++
 	b := binary.AppendUvarint(x.begin(recSession), uint64(ses.id))
-	b = machine.AppendBytes(b, ses.name)
-	b = machine.AppendBool(b, ses.quiet)
+	b = binenc.AppendBytes(b, ses.name)
+	b = binenc.AppendBool(b, ses.quiet)
 	for _, v := range []uint64{ses.ttl, ses.stamp, ses.applied, ses.out.last, uint64(len(ses.handles)), uint64(len(ses.unlisted))} {
 		b = binary.AppendUvarint(b, v)
 	}
@@ -236,7 +237,7 @@ func (x *snapshot) writeSession(ses *session) {
 		if o.gone {
 			b = append(b, handleGone, byte(o.kind))
 		} else {
-			b = machine.AppendBytes(append(b, handleSecond), o.name)
+			b = binenc.AppendBytes(append(b, handleSecond), o.name)
 		}
 	}
 	x.end(b)
@@ -254,7 +255,7 @@ func (x *snapshot) writeOutputs() {
 	b := binary.AppendUvarint(x.begin(recOutputs), uint64(held.ses.id))
 	b = binary.AppendUvarint(b, c.first)
 	b = binary.AppendUvarint(b, c.n)
-	x.end(machine.AppendBytes(b, c.bytes))
+	x.end(binenc.AppendBytes(b, c.bytes))
 
 	if held.written++; held.written == len(held.chunks) {
 		held.ses.out.release(held.chunks)
@@ -310,7 +311,7 @@ func (x *snapshot) writeObject(o *object) {
 		rec = recLarge
 	}
 
-	b := machine.AppendBytes(x.begin(rec), o.name)
+	b := binenc.AppendBytes(x.begin(rec), o.name)
 	b = append(b, byte(o.kind))
 	b = binary.AppendUvarint(b, o.param)
 	b = binary.AppendUvarint(b, uint64(o.numOpeners()))
@@ -348,7 +349,7 @@ type tableSink struct {
 }
 
 // Begin implements table.Sink.
-func (p *tableSink) Begin() []byte { return machine.AppendBytes(p.begin(recTable), p.name) }
+func (p *tableSink) Begin() []byte { return binenc.AppendBytes(p.begin(recTable), p.name) }
 
 // End implements table.Sink.
 func (p *tableSink) End(b []byte) { p.end(b) }
@@ -397,7 +398,7 @@ func (s *State) restore(parts iter.Seq[[]byte]) error {
 	}
 
 	if version != snapshotVersion {
-		r := machine.NewReader(whole)
+		r := binenc.NewReader(whole)
 		return s.restoreLegacy(&r)
 	}
 	if len(rest) > 0 {
@@ -440,7 +441,7 @@ func (x *restorer) readRecords(b []byte) (n int, err error) {
 }
 
 func (x *restorer) readRecord(rec byte, body []byte) error {
-	r := machine.NewReader(body)
+	r := binenc.NewReader(body)
 	var err error
 	switch rec {
 	case recHead:
@@ -499,7 +500,7 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 	return err
 }
 
-func (x *restorer) readHead(r *machine.Reader) error {
+func (x *restorer) readHead(r *binenc.Reader) error {
 	x.now, x.token, x.drift = int64(r.Uvarint()), r.Uvarint(), r.Varint()
 	n := r.Count(1)
 	if n > uint64(len(x.floors)) {
@@ -513,7 +514,7 @@ func (x *restorer) readHead(r *machine.Reader) error {
 	return x.roster.Restore(r.Bytes())
 }
 
-func (x *restorer) readSession(r *machine.Reader) {
+func (x *restorer) readSession(r *binenc.Reader) {
 	ses := &session{id: machine.Session(r.Uvarint()), name: string(r.Bytes()), quiet: r.Bool()}
 	ses.ttl, ses.stamp, ses.applied, ses.out.last = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
 
@@ -542,7 +543,7 @@ func (x *restorer) readSession(r *machine.Reader) {
 	x.sessions[ses.id] = ses
 }
 
-func (x *restorer) readOutputs(r *machine.Reader) {
+func (x *restorer) readOutputs(r *binenc.Reader) {
 	ses := x.sessions[machine.Session(r.Uvarint())]
 	c := chunk{first: r.Uvarint(), n: r.Uvarint(), bytes: slices.Clone(r.Bytes())}
 	if ses == nil || r.Bad() || c.n == 0 || c.end() < c.first || c.end() > ses.out.last {
@@ -559,7 +560,7 @@ func (x *restorer) readOutputs(r *machine.Reader) {
 }
 
 // readObject reads an object without its state. If the object is malformed, r.Bad reports true.
-func (x *restorer) readObject(r *machine.Reader) *object {
+func (x *restorer) readObject(r *binenc.Reader) *object {
 	o := &object{name: string(r.Bytes()), kind: proto.Kind(r.Byte()), param: r.Uvarint()}
 	if r.Bad() || !o.kind.Known() || x.names[o.name] != nil {
 		r.Fail()

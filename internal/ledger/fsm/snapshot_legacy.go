@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -25,7 +26,7 @@ const (
 )
 
 // restoreLegacy reads a snapshot in an older format.
-func (s *State) restoreLegacy(r *machine.Reader) error {
+func (s *State) restoreLegacy(r *binenc.Reader) error {
 	v := r.Byte()
 	if v < snapshotFirst || v > snapshotThird {
 		return fmt.Errorf("%w: version %d, and this program knows %d: run the hub with the version that wrote it, or a newer one", errSnapshot, v, snapshotVersion)
@@ -85,7 +86,7 @@ func (s *State) restoreLegacy(r *machine.Reader) error {
 	return nil
 }
 
-func parseLegacySession(r *machine.Reader, version byte, all []*object) (*session, error) {
+func parseLegacySession(r *binenc.Reader, version byte, all []*object) (*session, error) {
 	ses := &session{id: machine.Session(r.Uvarint()), name: string(r.Bytes())}
 	if version > snapshotSecond {
 		ses.quiet = r.Bool()

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine"
 )
 
 // Snapshot is the state in the third format. That what State writes today is the same state is checked each time.
@@ -62,23 +62,23 @@ func (s *State) whole() []byte {
 	for _, name := range slices.Sorted(maps.Keys(s.names)) {
 		o := s.names[name]
 		index[o] = uint64(len(index)) + 1
-		b = machine.AppendBytes(b, o.name)
+		b = binenc.AppendBytes(b, o.name)
 		b = append(b, byte(o.kind))
 		b = binary.AppendUvarint(b, o.param)
 		state = o.AppendBinary(state[:0])
-		b = machine.AppendBytes(b, state)
+		b = binenc.AppendBytes(b, state)
 	}
 	b = binary.AppendUvarint(b, uint64(len(s.sessions)))
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
 		b = s.sessions[id].append(b, index)
 	}
-	return machine.AppendBytes(b, s.roster.AppendBinary(nil))
+	return binenc.AppendBytes(b, s.roster.AppendBinary(nil))
 }
 
 func (ses *session) append(b []byte, index map[*object]uint64) []byte {
 	b = binary.AppendUvarint(b, uint64(ses.id))
-	b = machine.AppendBytes(b, ses.name)
-	b = machine.AppendBool(b, ses.quiet)
+	b = binenc.AppendBytes(b, ses.name)
+	b = binenc.AppendBool(b, ses.quiet)
 	for _, v := range []uint64{ses.ttl, ses.stamp, ses.applied, ses.out.last, uint64(len(ses.handles))} {
 		b = binary.AppendUvarint(b, v)
 	}
@@ -102,7 +102,7 @@ func (ses *session) append(b []byte, index map[*object]uint64) []byte {
 	for _, c := range chunks {
 		b = binary.AppendUvarint(b, c.first)
 		b = binary.AppendUvarint(b, c.n)
-		b = machine.AppendBytes(b, c.bytes)
+		b = binenc.AppendBytes(b, c.bytes)
 	}
 	return b
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"crypto/sha256"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
@@ -160,7 +161,7 @@ func unless(ok bool, verdict proto.Verdict) proto.Verdict {
 func checkExchange(d *draft, st *step) proto.Verdict {
 	x := st.obj.stateMachine.(*queue)
 	puts := 0
-	r := machine.NewReader(st.op.Val)
+	r := binenc.NewReader(st.op.Val)
 	for ; len(r.Rest()) > 0; puts++ {
 		r.Bytes()
 	}
@@ -276,7 +277,7 @@ func (c *call) finishStep() {
 // exchange handles VerbQueueExchange, which checkExchange has accepted.
 func (x *queue) exchange(c *call) {
 	var items []Value
-	for r := machine.NewReader(c.op.Val); len(r.Rest()) > 0; {
+	for r := binenc.NewReader(c.op.Val); len(r.Rest()) > 0; {
 		items = append(items, Value{S: r.Text()})
 	}
 	c.valueEffects.Emit(c.who(), machine.OK, 0)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
@@ -38,7 +39,7 @@ func randomStep(r *rand.Rand, s *State) proto.Op {
 		{Verb: proto.IfMapRevision, Key: key},
 		{Verb: proto.VerbCounterStore, A: r.Uint64N(2)},
 		{Verb: proto.IfCounterIs, A: r.Uint64N(2)},
-		{Verb: proto.VerbQueueExchange, A: r.Uint64N(2), Val: bytes.Repeat(machine.AppendBytes(nil, key), r.IntN(3))},
+		{Verb: proto.VerbQueueExchange, A: r.Uint64N(2), Val: bytes.Repeat(binenc.AppendBytes(nil, key), r.IntN(3))},
 		{Verb: proto.VerbQueueTake, A: 1},
 		{Verb: proto.IfQueueLen, B: r.Uint64N(3)},
 		{Verb: proto.VerbSpaceWrite, Val: bytes.Repeat(tuples.AppendRecord(nil, &tuples.Record{TTL: r.Int64N(2) * 90, Data: key}), 1+r.IntN(3))},

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
@@ -224,7 +225,7 @@ func (x *transactions) AppendBinary(b []byte) []byte {
 		conditions := x.waits[who].conditions
 		b = binary.AppendUvarint(machine.AppendWho(b, who), uint64(len(conditions)))
 		for i := range conditions {
-			b = machine.AppendBytes(machine.AppendBytes(b, conditions[i].object), proto.AppendOp(nil, &conditions[i].op))
+			b = binenc.AppendBytes(binenc.AppendBytes(b, conditions[i].object), proto.AppendOp(nil, &conditions[i].op))
 		}
 	}
 	return b
@@ -232,7 +233,7 @@ func (x *transactions) AppendBinary(b []byte) []byte {
 
 // Restore implements stateMachine.
 func (x *transactions) Restore(b []byte) error {
-	r := machine.NewReader(slices.Clone(b))
+	r := binenc.NewReader(slices.Clone(b))
 	for range r.Count(3) {
 		w := &wait{who: machine.ReadWho(&r)}
 		for range r.Count(2) {

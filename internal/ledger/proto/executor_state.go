@@ -92,8 +92,8 @@ type ScheduleState struct {
 func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState {
 	s := m.Stats()
 	return ExecutorState{
-		Name: name, Line: s.Line, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
-		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.Quiet, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
+		Name: name, Line: s.Blocked, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
+		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
 		Failures: m.Failures(),
 	}
 }

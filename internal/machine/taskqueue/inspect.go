@@ -36,20 +36,20 @@ func (m *Machine[V]) Unused() bool {
 
 // Stats is the state of an executor in numbers.
 type Stats struct {
-	Line      int // tasks that wait for room
-	Delayed   int
-	Ready     int
-	Leased    int
-	Parked    int
-	Ended     int // and still kept
-	Workers   int
-	Slots     int    // of all workers
-	Quiet     int    // workers
-	Total     uint64 // tasks that have ended since the executor began
-	Oldest    int64  // when the oldest ready task was submitted, about, in ms; 0: there is none
-	Paused    string // the reason; empty: the executor is not paused
-	Schedules int
-	Unserved  []string // kinds with ready tasks that no worker offers, sorted, at most 16
+	Blocked      int // tasks that wait for room
+	Delayed      int
+	Ready        int
+	Leased       int
+	Parked       int
+	Ended        int // and still kept
+	Workers      int
+	Slots        int // of all workers
+	QuietWorkers int
+	Total        uint64 // tasks that have ended since the executor began
+	Oldest       int64  // when the oldest ready task was submitted, about, in ms; 0: there is none
+	Paused       string // the reason; empty: the executor is not paused
+	Schedules    int
+	Unserved     []string // kinds with ready tasks that no worker offers, sorted, at most 16
 }
 
 // maxUnserved is how many kinds Stats names.
@@ -59,7 +59,7 @@ const maxUnserved = 16
 func (m *Machine[V]) Stats() Stats {
 	d := m.dispatch
 	s := Stats{
-		Line: m.waiting.tasks, Delayed: m.counts[Delayed], Ready: m.counts[Ready],
+		Blocked: m.waiting.tasks, Delayed: m.counts[Delayed], Ready: m.counts[Ready],
 		Leased: m.counts[Leased], Parked: m.counts[Parked], Ended: m.counts[Ended],
 		Workers: len(d.workers), Slots: d.slots, Total: m.totalEnded,
 		Oldest: d.oldestReady(), Paused: m.paused, Schedules: len(m.schedules),
@@ -67,7 +67,7 @@ func (m *Machine[V]) Stats() Stats {
 
 	for _, w := range d.workers {
 		if w.quiet {
-			s.Quiet++
+			s.QuietWorkers++
 		}
 	}
 
@@ -87,8 +87,8 @@ func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// oldestReady returns when the oldest of the tasks was submitted that are first in their lanes; 0:
-// there are none.
+// oldestReady returns the earliest submission time among the heads of all lanes, or 0 if no task
+// is ready.
 func (d *dispatcher[V]) oldestReady() (at int64) {
 	look := func(l *lane[V]) {
 		if t := l.tasks.first; t != nil {

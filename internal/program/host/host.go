@@ -113,6 +113,7 @@ func (h *Host) recordUsage(report []byte) {
 }
 
 // SetQuota makes the disk of the run's store count as full at so many bytes. Zero means no quota.
+// Only tests call it.
 func (h *Host) SetQuota(bytes int64) { h.file.SetQuota(bytes) }
 
 // Close ends the run with protocol.ExitFatal unless it has ended, closes all connections, and waits for

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/journal"
@@ -77,7 +77,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		if len(kept) < len(u) {
 			kept = journal.ReferTo(u, kept)
 		}
-		b = machine.AppendBytes(b, kept)
+		b = binenc.AppendBytes(b, kept)
 	}
 	if len(b)+len(in) > maxForkBytes && !c.node.Ledger.Alone() {
 		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxForkBytes)

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -150,7 +150,7 @@ func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
 
 	v.Journal = nil
 	for _, u := range units {
-		v.Journal = machine.AppendBytes(v.Journal, u)
+		v.Journal = binenc.AppendBytes(v.Journal, u)
 	}
 	return nil
 }

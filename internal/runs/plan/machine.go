@@ -485,7 +485,7 @@ func (m *Machine) Cancelled() bool { return m.cancelled }
 // retried, and Cancel has no effect.
 func (m *Machine) Pivoted() bool { return m.pivoted }
 
-// StuckCount returns the number of steps whose undo is stuck.
+// StuckCount returns the number of steps whose undo is stuck. Only tests call it.
 func (m *Machine) StuckCount() int { return int(m.stuck) }
 
 // Stuck reports whether the undo of any step is stuck.
