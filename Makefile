@@ -1,7 +1,9 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: check check-release test lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures fuzz api pages release console
+.PHONY: quick check check-release test frozen lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures fuzz api pages release console
 
+BASE  ?=
 STEPS ?=
+FROZEN ?= ./...
 SOAK  ?= 10m
 FUZZ  ?= 60s
 RUNS  ?= 100
@@ -16,6 +18,10 @@ JUDGE ?= archive/... compress/... container/... crypto crypto/aes crypto/cipher 
 check:
 	bash .ci/run $(STEPS)
 
+# What is not committed, or else the last commit, and all that it can affect; for a branch: make quick BASE=main
+quick:
+	@go run ./internal/testkit/quick -base "$(BASE)"
+
 # The same with the long form of every step; CONTRIBUTING.md lists the differences.
 check-release:
 	bash .ci/run --release $(STEPS)
@@ -28,7 +34,7 @@ lint:
 
 # The same tests again and again with other seeds, under the race detector. A failure prints its seed.
 soak:
-	@end=$$(($$(date +%s) + $$(echo $(SOAK) | sed 's/h/*3600/;s/m/*60/;s/s//' | { read e; echo $$(($$e)); }))); \
+	@export DISTGEAR_SEED=new; end=$$(($$(date +%s) + $$(echo $(SOAK) | sed 's/h/*3600/;s/m/*60/;s/s//' | { read e; echo $$(($$e)); }))); \
 	round=0; while [ $$(date +%s) -lt $$end ]; do round=$$((round + 1)); echo "── round $$round"; \
 		go test -race -count=1 -shuffle=on ./... && go test -race -count=1 -run TestHubGone . -hubgone 12s \
 		&& go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
@@ -39,14 +45,19 @@ soak:
 		&& go test -race -count=1 -timeout 20m -run TestBoard_SurvivesFaults ./blackboard -soak \
 		&& go test -race -count=1 -timeout 20m -run TestConformance ./shared -soak 20s || exit 1; done
 
+# The tests ten times, while their processes are stopped at random for up to 400 ms; for some: make frozen FROZEN=./shared
+frozen:
+	go build -o .bin/freeze ./internal/testkit/freeze
+	DISTGEAR_SEED=new go test -exec "'$(CURDIR)/.bin/freeze' -runs 10" -vet=off -count=1 -timeout 0 -p 4 $(FROZEN)
+
 # The tests with random pauses where goroutines synchronize; for some: make jitter JITTER="-count=100 -run TestMap ./shared"
 jitter:
 	go run ./internal/testkit/jitter .bin/jitter
-	go test -overlay .bin/jitter/overlay.json -vet=off -timeout 0 $(JITTER)
+	DISTGEAR_SEED=new go test -overlay .bin/jitter/overlay.json -vet=off -timeout 0 $(JITTER)
 
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
 corpus:
-	go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
+	DISTGEAR_SEED=new go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
 
 # A GOROOT in .bin/goroot, in which an editor understands the woven runtime.
 goroot:

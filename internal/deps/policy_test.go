@@ -205,6 +205,8 @@ var policy = []importRule{
 
 	{path: "internal/testkit"},
 	{path: "internal/testkit/testnats", may: "internal/testkit github.com/nats-io/nats-server/v2"},
+	{path: "internal/testkit/freeze"},
+	{path: "internal/testkit/quick"},
 	{path: "internal/testkit/jitter"},
 	{path: "internal/testkit/jitter/pause"},
 	// Starts nodes and hubs, and finds leaked goroutines.
