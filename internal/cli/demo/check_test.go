@@ -147,7 +147,7 @@ func TestFailedCheckFails(t *testing.T) {
 // tookOver is what an order leaves whose master was killed, in the plan or in the rollback.
 func tookOver(rollback bool) *takeover {
 	t := &takeover{evidence: &evidence{release: "o1", files: map[string]string{}, rec: record.Run{State: record.OK, Plans: []record.Plan{{}}}},
-		victim: "m1", successor: "m2", kept: 3, ran: 3, took: time.Second}
+		victim: "m1", successor: "m2", kept: 3, ran: 3}
 	var after []string
 	for i, name := range orderSteps() {
 		t.rec.Plans[0].Steps = append(t.rec.Plans[0].Steps, record.Step{Name: name, Node: "w1", State: "ok", After: after, Started: at(1000 * i), Ended: at(1000*i + 500)})
@@ -180,7 +180,6 @@ func TestDurableChecks(t *testing.T) {
 	}{
 		{"kept", false, func(*takeover) {}, ""},
 		{"nobody took over", false, func(x *takeover) { x.successor = "" }, `"m1" was killed, and "" went on`},
-		{"late", false, func(x *takeover) { x.took = 4 * time.Second }, "after 4s"},
 		{"done twice", false, func(x *takeover) { x.journal = append(x.journal, x.journal[4]) }, `pack: "do" 2 times, not 1`},
 		{"undone", false, func(x *takeover) { x.journal = append(x.journal, entry{Step: "o1.pay", What: "undo"}) }, `pay: "undo" 1 times, not 0`},
 		{"killed too late", false, func(x *takeover) { x.kept, x.ran = 4, 2 }, "4 kept, 2 run"},

@@ -72,7 +72,7 @@ var ErrChecks = errors.New("the demo did not end as the rules say")
 
 const (
 	clusterName = "demo"
-	ttl         = time.Second // short, so that a killed node is soon declared lost
+	ttl         = 2 * time.Second // a killed node is soon declared lost, and one that stalls for a moment is not
 	demoTimeout = time.Minute
 )
 
@@ -251,7 +251,7 @@ func (d *demo) collectEvidence(release string, rec record.Run) (*evidence, error
 // with every record.
 func (d *demo) showRun(ctx context.Context, id record.RunID, each func(record.Run)) (record.Run, error) {
 	var last record.Run
-	for began := time.Now(); time.Since(began) < time.Second; {
+	for began := time.Now(); time.Since(began) < demoTimeout; {
 		if _, err := d.node.FindRun(ctx, id); !errors.Is(err, distgear.ErrNoRun) {
 			break
 		}
