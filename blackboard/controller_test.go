@@ -16,6 +16,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -155,18 +157,18 @@ func TestRun_LeavesNoMutexesBehind(t *testing.T) {
 			run(t, board, configOf(echo()))
 		}
 		stop := serve(t, b, configOf(echo()))
-		geartest.Eventually(t, 0, "only the present worker has a mutex", func() bool { return mutexes() == 1 })
+		testkit.Eventually(t, "only the present worker has a mutex", func() bool { return mutexes() == 1 })
 		stop()
 
 		check(t, b.Destroy(t.Context()))
-		geartest.Eventually(t, 0, "no worker has a mutex", func() bool { return mutexes() == 0 })
+		testkit.Eventually(t, "no worker has a mutex", func() bool { return mutexes() == 0 })
 	})
 }
 
 // TestController_LargestStepsFit has the most bytes in the controller's own transactions.
 func TestController_LargestStepsFit(t *testing.T) {
 	const texts = Level[string]("text")
-	b := New(geartest.StartCluster(t, geartest.Nodes{Count: 1}).Here(), "test") // alone, transactions have no limit
+	b := New(testcluster.New(t, geartest.Nodes{Count: 1}).Here(), "test") // alone, transactions have no limit
 	var sources []Source
 	for i := range maxSources {
 		sources = append(sources, Source{Name: fmt.Sprint(i, strings.Repeat("<", 120)), On: inputs.On(Posted), Rate: func(*Tx, Event) (float64, error) { return 0, nil }})
@@ -356,11 +358,11 @@ func victim(ctx context.Context, _ []string) error {
 
 func TestBoard_SurvivesItsController(t *testing.T) {
 	t.Parallel()
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: func(c *distgear.Config) { c.TTL = time.Second }})
+	c := testcluster.NewWithTTL(t, testkit.ShortTTL, geartest.Nodes{Count: 1})
 	b := New(c.Here(), "test")
 	post(t, b, inputs, numbers(3)...)
 
-	p := geartest.Start(t, geartest.Child{Role: "victim", Env: []string{"DISTGEAR_NAME=victim", "DISTGEAR_TTL=1s", "DISTGEAR_HUB=" + c.Here().HubURL()}})
+	p := geartest.Start(t, geartest.Child{Role: "victim", Env: []string{"DISTGEAR_NAME=victim", "DISTGEAR_TTL=" + testkit.ShortTTL.String(), "DISTGEAR_HUB=" + c.Here().HubURL()}})
 	if s := snapshot(t, b); s.Status.Controller != "victim" || s.Agenda[0].Node != "victim" {
 		t.Errorf("%+v", s)
 	}
@@ -378,7 +380,7 @@ func TestOffer_ThatOutlivesItsWorkersFails(t *testing.T) {
 	s.Act = nil
 	serve(t, b, configOf(s))
 	post(t, b, inputs, numbers(1)...)
-	geartest.Eventually(t, 0, "the status says why nothing runs", func() bool {
+	testkit.Eventually(t, "the status says why nothing runs", func() bool {
 		return snapshot(t, b).Status.Reason == `no node runs the action of source "echo"`
 	})
 
@@ -402,7 +404,7 @@ func BenchmarkStep(b *testing.B) {
 		return nil
 	}}
 
-	for name, start := range map[string]func(testing.TB, geartest.Nodes) *geartest.Cluster{"alone": geartest.Alone, "node": geartest.StartCluster} {
+	for name, start := range map[string]func(testing.TB, geartest.Nodes) *geartest.Cluster{"alone": geartest.Alone, "node": testcluster.New} {
 		for _, size := range []int{100, 50_000} {
 			b.Run(fmt.Sprint(name, "/", size), func(b *testing.B) {
 				c := start(b, geartest.Nodes{Count: 1})

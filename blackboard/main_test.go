@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 func TestMain(m *testing.M) {
@@ -40,7 +41,7 @@ func everywhere(t *testing.T, test func(t *testing.T, b, other *Board)) {
 		test(t, b, New(b.node, b.name))
 	})
 	t.Run("nodes", func(t *testing.T) {
-		c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+		c := testcluster.New(t, geartest.Nodes{Count: 1})
 		test(t, New(c.Here(), "test"), New(c.Node("node-1"), "test"))
 	})
 }

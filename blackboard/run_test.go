@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -387,7 +387,7 @@ func TestBoard_ListAndDestroy(t *testing.T) {
 			}
 
 			check(t, b.Destroy(t.Context()))
-			geartest.Eventually(t, 0, "the board is gone", func() bool { return len(list()) == 0 })
+			testkit.Eventually(t, "the board is gone", func() bool { return len(list()) == 0 })
 		}
 	})
 }

@@ -11,14 +11,10 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
-// newRand returns a random source whose seed a failing test prints.
-func newRand(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
-	t.Logf("the seed is %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
+func newRand(t *testing.T) *rand.Rand { return rand.New(rand.NewPCG(testkit.Seed(t), 0)) }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 

@@ -6,22 +6,22 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // member joins a cluster; leave may be called early.
 func member(t *testing.T, cfg distgear.Config, hs ...distgear.Handler) (n *distgear.Node, leave func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	n, err := distgear.Join(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	leave = func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		if err := n.Leave(ctx); err != nil {
 			t.Error(err)
@@ -36,7 +36,7 @@ func member(t *testing.T, cfg distgear.Config, hs ...distgear.Handler) (n *distg
 
 // TestCluster: a gateway at the hub's node serves events that another node handles.
 func TestCluster(t *testing.T) {
-	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	url, _ := running(t, nodeBackend{hub}, Config{})
 	resp := get(t, "GET", url+"/v1/members", "", "Accept: text/event-stream")
 	defer resp.Body.Close()

@@ -15,7 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // taskFuture is a pendingTask that a test resolves.
@@ -151,7 +151,7 @@ var half = &distgear.Action[int, int]{Name: "half", Do: func(_ context.Context, 
 // TestTasks_Node: an executor of a node, alone and in a cluster: tasks are submitted,
 // listed, shown, cancelled, retried and parked.
 func TestTasks_Node(t *testing.T) {
-	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	for _, n := range []*distgear.Node{joined(t), hub} {
 		durable := n == hub
 		ctx, cancel := context.WithCancel(t.Context())
@@ -161,7 +161,7 @@ func TestTasks_Node(t *testing.T) {
 		h := newHandler(nodeBackend{n}, Config{}, nil)
 		works := func() {
 			t.Helper()
-			geartest.Eventually(t, 10*time.Second, "somebody works", func() bool {
+			testkit.Eventually(t, "somebody works", func() bool {
 				return strings.Contains(do(t, h, "GET", "/v1/executors", "").body, `"slots":77`)
 			})
 		}
@@ -256,7 +256,7 @@ func operateDurable(t *testing.T, h *handler) {
 	t.Helper()
 	state := func(id, want string) {
 		t.Helper()
-		geartest.Eventually(t, 10*time.Second, id+" is "+want, func() bool {
+		testkit.Eventually(t, id+" is "+want, func() bool {
 			return do(t, h, "GET", "/v1/executors/sums/tasks/"+id, "").json(t)["state"] == want
 		})
 	}
@@ -312,7 +312,7 @@ func TestTasks_WrongInput(t *testing.T) {
 	}
 	count := &distgear.Action[fleet, int]{Name: "count", Do: func(_ context.Context, in fleet) (int, error) { return len(in.Servers), nil }}
 	ping := &distgear.Action[struct{}, int]{Name: "ping", Do: func(context.Context, struct{}) (int, error) { return 7, nil }}
-	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	h := newHandler(nodeBackend{hub}, Config{}, nil)
 
 	for name, cfg := range map[string]executor.Config{"fast": {}, "durable": {Durable: true}} {
@@ -326,7 +326,7 @@ func TestTasks_WrongInput(t *testing.T) {
 			submit := func(query, members string) answer {
 				return do(t, h, "POST", "/v1/executors/"+name+"/tasks"+query, fmt.Sprintf(`{"durable":%t,"retries":3,%s}`, cfg.Durable, members))
 			}
-			geartest.Eventually(t, 30*time.Second, "the worker is known", func() bool { return submit("", `"action":"ping"`).status == 200 })
+			testkit.Eventually(t, "the worker is known", func() bool { return submit("", `"action":"ping"`).status == 200 })
 
 			for _, c := range []struct {
 				query, members string

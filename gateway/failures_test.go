@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func explode(context.Context, int) (int, error) { panic("Boom") }
@@ -52,7 +53,7 @@ func TestFailedRuns_HaveStacksAndAreFound(t *testing.T) {
 }
 
 func TestFailedTasks_HaveStacksAndAreCounted(t *testing.T) {
-	n, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	n, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	h := newHandler(nodeBackend{n}, Config{}, nil)
 	action := &distgear.Action[int, int]{Name: "explode", Do: explode}
 	ex := executor.Config{Durable: true}.New(n, "jobs")

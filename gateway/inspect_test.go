@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
 // TestLook_Documents: what there is comes in the documented shape, alone and of
 // a cluster.
 func TestLook_Documents(t *testing.T) {
-	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	for _, n := range []*distgear.Node{joined(t), hub} {
 		s, err := shared.NewMutex(n, "a-lock").Lock(t.Context())
 		if err != nil {

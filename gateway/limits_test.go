@@ -31,9 +31,9 @@ func TestLimits_InTime(t *testing.T) {
 			}
 
 			first, other := served("small"), served("shop")
-			<-time.After(period / 2)
+			time.Sleep(period / 2)
 			soon := served("small")
-			<-time.After(3 * period)
+			time.Sleep(3 * period)
 			if got := [...]int{first, other, soon, served("small")}; got != [...]int{4, 10, 2, 4} {
 				t.Errorf("%s: served %v", limit, got)
 			}
@@ -94,11 +94,11 @@ func TestLimits_HourlyNamesTheWait(t *testing.T) {
 			t.Fatalf("Retry-After %q: %v", a.header.Get("Retry-After"), a)
 		}
 
-		<-time.After(899 * time.Second)
+		time.Sleep(899 * time.Second)
 		if a := raise(1024); a.status != 429 {
 			t.Errorf("a second early: %v", a)
 		}
-		<-time.After(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		if a := raise(1024); a.status != 200 {
 			t.Errorf("after the wait: %v", a)
 		}

@@ -11,6 +11,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 )
@@ -63,7 +65,7 @@ func TestSchedules(t *testing.T) {
 		if a.status != 202 || !strings.HasPrefix(string(run), "weekly@") || !strings.HasSuffix(string(run), "-now") {
 			t.Fatal(a)
 		}
-		geartest.Eventually(t, 30*time.Second, "the run has ended", func() bool {
+		testkit.Eventually(t, "the run has ended", func() bool {
 			rec, err := n.FindRun(t.Context(), run)
 			return err == nil && rec.State == record.OK && string(rec.Result) == `"all"`
 		})
@@ -72,12 +74,12 @@ func TestSchedules(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }
 
 // Those of executors are listed beside, and are changed below their executor.
 func TestSchedules_OfExecutors(t *testing.T) {
-	n := geartest.StartCluster(t, geartest.Nodes{}).Here()
+	n := testcluster.New(t, geartest.Nodes{}).Here()
 	ctx := t.Context()
 	h := newHandler(nodeBackend{n}, Config{}, nil)
 	render := executor.Config{Durable: true, Retain: time.Minute}.New(n, "render")
@@ -140,7 +142,7 @@ func TestSchedules_OfExecutors(t *testing.T) {
 	if a.status != 202 || !strings.HasPrefix(string(id), "nightly@") || !strings.HasSuffix(string(id), "-now") {
 		t.Fatal(a)
 	}
-	geartest.Eventually(t, 30*time.Second, "the task has ended", func() bool {
+	testkit.Eventually(t, "the task has ended", func() bool {
 		task, err := executor.Operate(n).Task(ctx, "render", id)
 		return err == nil && task.State == "ok" && string(task.Result) == `"all!"` && task.Key == "anna"
 	})

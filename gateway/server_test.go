@@ -232,9 +232,13 @@ func raw(t *testing.T, url, text string) string {
 	return string(all)
 }
 
+// shortTimeout is a timeout of connections that a test can wait for, and that a stall does not reach.
+const shortTimeout = testkit.ShortTTL
+
 // TestServer_SlowClient: header and body have to arrive in time, each.
 func TestServer_SlowClient(t *testing.T) {
-	url, _ := running(t, &fake{onRaise: echo}, Config{Read: 300 * time.Millisecond, Token: "secret"})
+	t.Parallel()
+	url, _ := running(t, &fake{onRaise: echo}, Config{Read: shortTimeout, Token: "secret"})
 	head := "POST /v1/events/e HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n"
 	if got := raw(t, url, "POST /v1/events/e HTTP/1.1\r\nHost"); strings.Contains(got, "200 OK") {
 		t.Error(got)
@@ -251,11 +255,12 @@ func TestServer_SlowClient(t *testing.T) {
 // TestServer_LongWait: a raise may take longer than any timeout of a connection,
 // and the connection is good for more afterwards.
 func TestServer_LongWait(t *testing.T) {
+	t.Parallel()
 	url, _ := running(t, &fake{onRaise: func(_ string, in json.RawMessage, _ raiseOptions) (pendingRun, error) {
 		f := newFuture("run-1")
-		time.AfterFunc(500*time.Millisecond, func() { f.resolve(string(in), nil) })
+		time.AfterFunc(shortTimeout*3/2, func() { f.resolve(string(in), nil) })
 		return f, nil
-	}}, Config{Read: 250 * time.Millisecond, Write: 250 * time.Millisecond})
+	}}, Config{Read: shortTimeout, Write: shortTimeout})
 	for i := range 2 {
 		if a := ask(t, "POST", url+"/v1/events/e", fmt.Sprint(i)); a.status != 200 || a.body != fmt.Sprintln(i) {
 			t.Error(a)

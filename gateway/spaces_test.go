@@ -9,10 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -110,7 +109,7 @@ func TestSpaces_TakeWaits(t *testing.T) {
 		go func() {
 			taken <- do(t, h, "POST", jobsPath+"/take", `{"match": "frame=2", "wait": 300, "create": true}`)
 		}()
-		geartest.Eventually(t, time.Minute, "the take waits", func() bool {
+		testkit.Eventually(t, "the take waits", func() bool {
 			return strings.Contains(do(t, h, "GET", jobsPath, "").body, `"waiting":1`)
 		})
 
@@ -120,7 +119,7 @@ func TestSpaces_TakeWaits(t *testing.T) {
 }
 
 func TestSpaces_NameIsUsedAgain(t *testing.T) {
-	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	program, _ := member(t, distgear.Config{Hub: hub.HubURL()})
 	h := New(hub, Config{})
 

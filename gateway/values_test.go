@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -23,7 +24,7 @@ func (*fake) watchMessages(context.Context, string) iter.Seq2[shared.ValueInfo, 
 // aloneAndAtHub runs a test with a node that is alone, and with one that hosts a hub.
 func aloneAndAtHub(t *testing.T, test func(t *testing.T, n *distgear.Node, h *handler)) {
 	t.Helper()
-	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	for name, n := range map[string]*distgear.Node{"alone": joined(t), "hub": hub} {
 		t.Run(name, func(t *testing.T) { test(t, n, newHandler(nodeBackend{n}, Config{}, nil)) })
 	}

@@ -129,7 +129,7 @@ func TestRights_WithdrawalEndsStreams(t *testing.T) {
 		anna, viewer, page := watchAs(t.Context(), h, "anna", ""), watchAs(t.Context(), h, "viewer", ""), watchAs(t.Context(), h, "", "?ticket="+ticket)
 
 		saveRights(t, cfg, strings.ReplaceAll(someRights, "look", "raise"))
-		<-time.After(h.cfg.Heartbeat + time.Second)
+		time.Sleep(h.cfg.Heartbeat + time.Second)
 		if len(anna) > 0 || len(viewer) == 0 || len(page) == 0 || !strings.Contains(<-viewer, "rights have changed") {
 			t.Error("want the end of the viewer's streams, and no other")
 		}

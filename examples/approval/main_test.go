@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -65,7 +66,7 @@ type office struct {
 func (o *office) start() {
 	o.t.Helper()
 	o.p = geartest.Start(o.t, geartest.Child{Role: "approval", Args: []string{"-serve", "-dir", o.dir}, Ready: "serves as", Dir: o.t.TempDir(), Env: []string{
-		"DISTGEAR_SERVE=" + o.addr, "DISTGEAR_DIR=" + o.ledger, "DISTGEAR_NAME=office", "DISTGEAR_TTL=1s",
+		"DISTGEAR_SERVE=" + o.addr, "DISTGEAR_DIR=" + o.ledger, "DISTGEAR_NAME=office", "DISTGEAR_TTL=" + testkit.ShortTTL.String(),
 	}})
 }
 
@@ -90,7 +91,7 @@ func join(t *testing.T, hub string) *distgear.Node {
 
 func waits(t *testing.T, n *distgear.Node, id record.RunID) {
 	t.Helper()
-	geartest.Eventually(t, 0, string(id)+" waits", func() bool {
+	testkit.Eventually(t, string(id)+" waits", func() bool {
 		r, err := n.FindRun(t.Context(), id)
 		return err == nil && r.State == record.Waiting && len(r.Waits) > 0 // a new run is Waiting too, for a node
 	})
@@ -99,7 +100,7 @@ func waits(t *testing.T, n *distgear.Node, id record.RunID) {
 // TestOffice kills the only process of the cluster while a purchase waits, starts it again,
 // and approves; another one is refused by its deadline.
 func TestOffice(t *testing.T) {
-	o := &office{t: t, dir: t.TempDir(), ledger: t.TempDir(), addr: geartest.FreeAddrs(t, 1)[0]}
+	o := &office{t: t, dir: t.TempDir(), ledger: t.TempDir(), addr: testkit.FreeAddrs(t, 1)[0]}
 	o.start()
 	n := join(t, o.addr)
 	f, err := raised.Raise(t.Context(), n, purchase{"desks-7", time.Hour}, distgear.ID("desks-7"))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -16,7 +17,7 @@ func TestMain(m *testing.M) {
 
 // TestChat lets two processes talk: each hears both, in the same order.
 func TestChat(t *testing.T) {
-	hub := geartest.Start(t, geartest.Child{Role: "hub", Dir: t.TempDir()})
+	hub := geartest.Start(t, geartest.Child{Role: "hub", Dir: t.TempDir(), Env: []string{"DISTGEAR_TTL=" + testkit.TTL.String()}})
 	join := func(name string) *geartest.Process {
 		return geartest.Start(t, geartest.Child{Role: "chat", Env: []string{"DISTGEAR_HUB=" + hub.Ready(), "DISTGEAR_NAME=" + name}, Dir: t.TempDir(), Ready: "joined"})
 	}

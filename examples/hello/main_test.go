@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -13,7 +14,7 @@ func TestMain(m *testing.M) {
 
 // TestHello runs the program alone, as a cluster's hub, and as a node of it: nothing but the environment differs, and what it prints is the same.
 func TestHello(t *testing.T) {
-	addr := geartest.FreeAddrs(t, 1)[0]
+	addr := testkit.FreeAddrs(t, 1)[0]
 	check := func(env ...string) *geartest.Process {
 		t.Helper()
 		p := geartest.Start(t, geartest.Child{Role: "hello", Env: env, Dir: t.TempDir(), Ready: "Oslo:"})
@@ -28,7 +29,7 @@ func TestHello(t *testing.T) {
 	if err := check().Wait(); err != nil {
 		t.Error(err)
 	}
-	hub := check("DISTGEAR_SERVE="+addr, "DISTGEAR_NAME=one")
+	hub := check("DISTGEAR_SERVE="+addr, "DISTGEAR_NAME=one", "DISTGEAR_TTL="+testkit.TTL.String())
 	node := check("DISTGEAR_HUB=nats://"+addr, "DISTGEAR_NAME=two")
 	for _, p := range []*geartest.Process{node, hub} {
 		if err := p.Stop(); err != nil {

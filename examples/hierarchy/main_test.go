@@ -5,10 +5,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -58,7 +58,7 @@ func (h *hierarchy) raise(t *testing.T, version string) *distgear.Future[string]
 // wait waits for the end of a run and returns main's record of it.
 func (h *hierarchy) wait(t *testing.T, f *distgear.Future[string]) (record.Run, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeoutCause(t.Context(), 30*time.Second, errors.New("the rollout does not end"))
+	ctx, cancel := context.WithTimeoutCause(t.Context(), testkit.Patience, errors.New("the rollout does not end"))
 	defer cancel()
 	_, err := f.Wait(ctx)
 	rec, e := h.main.FindRun(ctx, f.ID())
@@ -182,7 +182,7 @@ func TestCancel(t *testing.T) {
 	if err := h.main.CancelRun(t.Context(), f.ID()); err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, 0, "the leaf is told", func() bool { return h.said("cancelled site-a/worker-1/v1/active") })
+	testkit.Eventually(t, "the leaf is told", func() bool { return h.said("cancelled site-a/worker-1/v1/active") })
 	close(goOn)
 	rec, err := h.wait(t, f)
 	if !errors.Is(err, distgear.ErrCancelled) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -38,7 +39,7 @@ func TestPlacements(t *testing.T) {
 
 // TestFile makes a cluster by distgear.yaml alone, twice, and a worker is asked to end while there is work.
 func TestFile(t *testing.T) {
-	hub := geartest.Start(t, geartest.Child{Role: "hub", Env: []string{"DISTGEAR_CLUSTER=masterworker", "DISTGEAR_TOKEN=change-me"}})
+	hub := geartest.Start(t, geartest.Child{Role: "hub", Env: []string{"DISTGEAR_CLUSTER=masterworker", "DISTGEAR_TOKEN=change-me", "DISTGEAR_TTL=" + testkit.TTL.String()}})
 	file, err := os.ReadFile("cluster/distgear.yaml")
 	if err != nil {
 		t.Fatal(err)

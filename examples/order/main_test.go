@@ -15,11 +15,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -171,7 +171,7 @@ func newStreet(t *testing.T) *street {
 			t.Error(err)
 		}
 	})
-	hub := geartest.Start(t, geartest.Child{Role: "hub", Env: []string{"DISTGEAR_CLUSTER=order", "DISTGEAR_TOKEN=change-me", "DISTGEAR_DIR=" + t.TempDir(), "DISTGEAR_TTL=1s"}})
+	hub := geartest.Start(t, geartest.Child{Role: "hub", Env: []string{"DISTGEAR_CLUSTER=order", "DISTGEAR_TOKEN=change-me", "DISTGEAR_DIR=" + t.TempDir(), "DISTGEAR_TTL=" + testkit.ShortTTL.String()}})
 	file, err := os.ReadFile("cluster/distgear.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -211,7 +211,7 @@ func (s *street) start(name string) {
 	c.Env, c.Ready = []string{"DISTGEAR_NAME=" + name}, "serves as"
 	s.all[name] = geartest.Start(s.long, c)
 	kind := map[string]string{"master": "ordered", "work": "ship"}[role]
-	geartest.Eventually(s.t, 0, name+" is known", func() bool {
+	testkit.Eventually(s.t, name+" is known", func() bool {
 		for m, err := range s.n.Members(s.t.Context()) {
 			if err == nil && m.Name == cluster.NodeName(name) && m.State == cluster.Alive {
 				for _, k := range m.Kinds {
@@ -239,7 +239,7 @@ func (s *street) hold(request string) (open func()) {
 // until waits until so many of these requests have come.
 func (s *street) until(request string, times int) {
 	s.t.Helper()
-	geartest.Eventually(s.t, 0, request, func() bool {
+	testkit.Eventually(s.t, request, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.came[request] >= times
@@ -260,7 +260,7 @@ func (s *street) raise(text string) *distgear.Future[string] {
 }
 
 func (s *street) wait(f *distgear.Future[string]) (string, error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Patience)
 	defer cancel()
 	return f.Wait(ctx)
 }
@@ -284,7 +284,7 @@ func (s *street) where(f *distgear.Future[string], step string) (owner, worker s
 // under way at a worker that is killed: nobody knew then whether it was done.
 func (s *street) did(f *distgear.Future[string], kind string) {
 	s.t.Helper()
-	geartest.Eventually(s.t, 0, kind+" is done", func() bool {
+	testkit.Eventually(s.t, kind+" is done", func() bool {
 		rec, err := s.n.FindRun(s.t.Context(), f.ID())
 		return err == nil && len(rec.Plans) == 1 && slices.ContainsFunc(rec.Plans[0].Steps, func(x record.Step) bool { return x.Kind == kind && x.State == "ok" })
 	})

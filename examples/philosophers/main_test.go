@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 func Example() {
@@ -16,7 +17,7 @@ func Example() {
 
 // Two nodes have guests at the same seats, and no fork is ever in two hands.
 func TestDinner(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2})
+	c := testcluster.New(t, geartest.Nodes{Count: 2})
 	var hands [seats]atomic.Int32
 	eat := func(seat int) {
 		for _, fork := range []int{seat, (seat + 1) % seats} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/space"
 )
 
@@ -31,7 +32,7 @@ func TestPlacements(t *testing.T) {
 
 // A worker leaves with a task that it has not finished.
 func TestWorkerLeaves(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 

@@ -8,6 +8,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -16,7 +18,7 @@ func TestMain(m *testing.M) { geartest.Main(m, nil) }
 // TestRollout replaces the program while an order waits: that one ends as it began, and one that
 // begins later has what is new.
 func TestRollout(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	join := func(name string, hs []distgear.Handler) *distgear.Node {
 		n, err := distgear.Join(t.Context(), distgear.Config{Hub: c.Here().HubURL(), Name: cluster.NodeName(name), Handlers: hs, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -35,7 +37,7 @@ func TestRollout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, 0, id+" waits", func() bool {
+		testkit.Eventually(t, id+" waits", func() bool {
 			rec, err := c.Here().FindRun(t.Context(), f.ID())
 			return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 		})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -37,7 +38,7 @@ func TestAlone(t *testing.T) {
 
 // TestCluster: with a hub the processes share their work and what they count, and a rollout survives the death of one.
 func TestCluster(t *testing.T) {
-	hub := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, Disk: true}).URLs()
+	hub := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, Disk: true, TTL: testkit.ShortTTL}).URLs()
 	first := tutorial(t, "serve", hub, "serves as")
 	tutorial(t, "serve", hub, "serves as")
 

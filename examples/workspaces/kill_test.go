@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // process starts a node as a process that dies at a point, if one is given.
@@ -22,7 +23,7 @@ func (w *place) process(name, label, die string) *geartest.Process {
 // lost waits until the hub has given a node up.
 func (w *place) lost(name cluster.NodeName) {
 	w.t.Helper()
-	geartest.Eventually(w.t, 0, string(name)+" is lost", func() bool {
+	testkit.Eventually(w.t, string(name)+" is lost", func() bool {
 		for m := range w.n.Members(w.t.Context()) {
 			if m.Name == name && m.State == cluster.Lost {
 				return true
@@ -35,13 +36,13 @@ func (w *place) lost(name cluster.NodeName) {
 // gone waits until no worker process of the workspace is left: the kernel kills them, a moment after their node.
 func (w *place) gone() {
 	w.t.Helper()
-	geartest.Eventually(w.t, 0, "the worker processes are gone", func() bool { return w.processes() == 0 })
+	testkit.Eventually(w.t, "the worker processes are gone", func() bool { return w.processes() == 0 })
 }
 
 // TestKillWorkerNode kills -9 the process of the node that holds all workers of a workspace.
 func TestKillWorkerNode(t *testing.T) {
 	w := newPlace(t)
-	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "storage"}, w.dir, w.faults, "storage")
+	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "storage"}, w.dir, w.faults, "storage")
 	join(t, distgear.Config{Hub: w.n.HubURL(), Name: "proxy"}, "", w.faults, "proxy")
 	p := w.process("worker-1", "worker", "")
 	w.settle("worker", "worker.stop", "route")
@@ -64,7 +65,7 @@ func TestKillWorkerNode(t *testing.T) {
 // eventuallyHandles waits until the storage node knows that a node is alive and handles a kind.
 func (w *place) eventuallyHandles(name cluster.NodeName, kind string) {
 	w.t.Helper()
-	geartest.Eventually(w.t, 0, string(name)+" handles "+kind, func() bool {
+	testkit.Eventually(w.t, string(name)+" handles "+kind, func() bool {
 		for m := range w.n.Members(w.t.Context()) {
 			for _, k := range m.Kinds {
 				if m.Name == name && m.State == cluster.Alive && k == kind {
@@ -81,7 +82,7 @@ func TestKillInCreate(t *testing.T) {
 	for _, die := range []string{"worker-0:before", "worker-0:after"} {
 		t.Run(die, func(t *testing.T) {
 			w := newPlace(t)
-			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "storage"}, w.dir, w.faults, "storage")
+			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "storage"}, w.dir, w.faults, "storage")
 			join(t, distgear.Config{Hub: w.n.HubURL(), Name: "proxy"}, "", w.faults, "proxy")
 			for _, name := range []string{"worker-1", "worker-2"} { // whichever gets the first worker dies
 				w.process(name, "worker", die)
@@ -103,7 +104,7 @@ func TestKillStorageNode(t *testing.T) {
 	for die, made := range map[string]bool{"makedirs:after": false, "secret:after": false, "record:before": false, "record:after": true} {
 		t.Run(die, func(t *testing.T) {
 			w := newPlace(t)
-			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "hub"}, w.dir, w.faults)
+			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "hub"}, w.dir, w.faults)
 			join(t, distgear.Config{Hub: w.n.HubURL(), Name: "worker-1"}, "", w.faults, "worker")
 			join(t, distgear.Config{Hub: w.n.HubURL(), Name: "proxy"}, "", w.faults, "proxy")
 			p := w.process("storage", "storage", die)
@@ -117,7 +118,7 @@ func TestKillStorageNode(t *testing.T) {
 				t.Errorf("it died too early: %v", err)
 			}
 			w.gone()
-			geartest.Eventually(t, 0, "the proxy is gone", func() bool { return listening(t) == w.ports() })
+			testkit.Eventually(t, "the proxy is gone", func() bool { return listening(t) == w.ports() })
 			w.lost("storage")
 			w.process("storage", "storage", "")
 			w.eventuallyHandles("storage", "workspace.create")

@@ -20,6 +20,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -71,7 +72,7 @@ func join(t *testing.T, cfg distgear.Config, dir string, f *Faults, ls ...string
 	for _, x := range ls {
 		l[x] = "yes"
 	}
-	cfg.Labels, cfg.Logger, cfg.TTL = l, quiet(), cmp.Or(cfg.TTL, time.Second)
+	cfg.Labels, cfg.Logger, cfg.TTL = l, quiet(), cmp.Or(cfg.TTL, testkit.TTL)
 	n, err := distgear.Join(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +82,7 @@ func join(t *testing.T, cfg distgear.Config, dir string, f *Faults, ls ...string
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		if err := n.Leave(ctx); err != nil {
 			t.Error(err)
@@ -104,8 +105,7 @@ func alone(t *testing.T) *place {
 // clustered is a hub with the storage and, over loopback, two worker nodes and a proxy node.
 func clustered(t *testing.T) *place {
 	w := newPlace(t)
-	const ttl = 10 * time.Second // no node is to be lost here, even if the machine stalls
-	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "storage", TTL: ttl}, w.dir, w.faults, "storage")
+	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", Name: "storage"}, w.dir, w.faults, "storage")
 	for name, label := range map[cluster.NodeName]string{"worker-1": "worker", "worker-2": "worker", "proxy": "proxy"} {
 		join(t, distgear.Config{Hub: w.n.HubURL(), Name: name}, "", w.faults, label)
 	}
@@ -116,7 +116,7 @@ func clustered(t *testing.T) *place {
 // settle waits until the storage node knows of who handles the kinds.
 func (w *place) settle(kinds ...string) {
 	w.t.Helper()
-	geartest.Eventually(w.t, 0, "handlers are known", func() bool {
+	testkit.Eventually(w.t, "handlers are known", func() bool {
 		seen := map[string]bool{}
 		for m := range w.n.Members(w.t.Context()) {
 			for _, k := range m.Kinds {
@@ -134,7 +134,7 @@ func (w *place) settle(kinds ...string) {
 
 func raise[In, Out any](w *place, event string, in In, _ Out) (Out, error) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(w.t.Context(), testkit.Patience)
 	defer cancel()
 	f, err := (&distgear.Event[In, Out]{Name: "workspace." + event}).Raise(ctx, w.n, in)
 	if err != nil {

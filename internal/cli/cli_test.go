@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -38,7 +39,7 @@ func serve(t *testing.T) (url, hub string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	n, err := distgear.Join(ctx, distgear.Config{
-		Cluster: "test", Name: "hub", Serve: "127.0.0.1:0", Labels: map[string]string{"zone": "a"}, Logger: slog.New(slog.DiscardHandler),
+		Cluster: "test", Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL, Labels: map[string]string{"zone": "a"}, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -183,21 +184,23 @@ func capture(ts *testscript.TestScript, _ bool, args []string) {
 // becomes ID STATE: waits until the run is in that state.
 func becomes(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.Setenv("DISTGEAR_GATEWAY", ts.Getenv("DISTGEAR_GATEWAY")))
-	late := time.After(30 * time.Second)
-	for {
-		var out, errs bytes.Buffer
-		code := Run(context.Background(), []string{"runs", "show", args[0], "--json"}, strings.NewReader(""), &out, &errs)
+	testkit.Eventually(scriptTest{script: ts}, "run "+args[0]+" is "+args[1], func() bool {
+		var out bytes.Buffer
+		code := Run(context.Background(), []string{"runs", "show", args[0], "--json"}, strings.NewReader(""), &out, io.Discard)
 		var rec record.Run
-		if code == OK && json.Unmarshal(out.Bytes(), &rec) == nil && string(rec.State) == args[1] {
-			return
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-late:
-			ts.Fatalf("run %s is %q, not %s\n%s%s", args[0], rec.State, args[1], &out, &errs)
-		}
-	}
+		return code == OK && json.Unmarshal(out.Bytes(), &rec) == nil && string(rec.State) == args[1]
+	})
 }
+
+// scriptTest lets testkit.Eventually fail a script.
+type scriptTest struct {
+	testing.TB
+	script *testscript.TestScript
+}
+
+func (scriptTest) Helper() {}
+
+func (t scriptTest) Fatalf(format string, args ...any) { t.script.Fatalf(format, args...) }
 
 // TestHub_PortInUse: the error names the flag that gives another port.
 func TestHub_PortInUse(t *testing.T) {

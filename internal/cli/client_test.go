@@ -15,7 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // screen is what a command wrote up to now.
@@ -40,7 +40,7 @@ func (s *screen) String() string {
 func hubAt(t *testing.T, addr, token string) (at string, stop func()) {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Logger: quiet})
+	n, err := distgear.Join(t.Context(), distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func hubAt(t *testing.T, addr, token string) (at string, stop func()) {
 
 // nodes --watch goes on when the hub was gone and is back, and says so; a hub that never was there ends it.
 func TestNodesWatch_HubReturns(t *testing.T) {
-	addr, stop := hubAt(t, geartest.FreeAddrs(t, 1)[0], "")
+	addr, stop := hubAt(t, testkit.FreeAddrs(t, 1)[0], "")
 	defer stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -78,13 +78,13 @@ func TestNodesWatch_HubReturns(t *testing.T) {
 		code <- Run(ctx, []string{"nodes", "--watch", "--gateway", "http://" + addr}, strings.NewReader(""), &out, &errs)
 	}()
 	alive := func() int { return strings.Count(out.String(), "alive    hub") }
-	geartest.Eventually(t, 0, "the hub is listed", func() bool { return alive() > 0 })
+	testkit.Eventually(t, "the hub is listed", func() bool { return alive() > 0 })
 	stop()
-	geartest.Eventually(t, 0, "the command says that the hub is gone", func() bool { return strings.Contains(errs.String(), "waiting until it is back") })
+	testkit.Eventually(t, "the command says that the hub is gone", func() bool { return strings.Contains(errs.String(), "waiting until it is back") })
 	before := alive()
 	_, again := hubAt(t, addr, "")
 	defer again()
-	geartest.Eventually(t, 0, "the hub is listed again", func() bool { return alive() > before })
+	testkit.Eventually(t, "the hub is listed again", func() bool { return alive() > before })
 	cancel()
 	if c := <-code; c != OK || strings.Count(errs.String(), "waiting") != 1 {
 		t.Errorf("interrupted: exit code %d, %s", c, &errs)
@@ -132,7 +132,7 @@ func TestToken_Wrong(t *testing.T) {
 
 // locks --watch goes on as well.
 func TestLocksWatch_HubReturns(t *testing.T) {
-	addr, stop := hubAt(t, geartest.FreeAddrs(t, 1)[0], "")
+	addr, stop := hubAt(t, testkit.FreeAddrs(t, 1)[0], "")
 	defer stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -142,13 +142,13 @@ func TestLocksWatch_HubReturns(t *testing.T) {
 		code <- Run(ctx, []string{"locks", "--watch", "--gateway", "http://" + addr}, strings.NewReader(""), &out, &errs)
 	}()
 	shown := func() int { return strings.Count(out.String(), "CONTENDED") }
-	geartest.Eventually(t, 0, "the locks are listed", func() bool { return shown() > 0 })
+	testkit.Eventually(t, "the locks are listed", func() bool { return shown() > 0 })
 	stop()
-	geartest.Eventually(t, 0, "it says that the hub is away", func() bool { return strings.Contains(errs.String(), "waiting until it is back") })
+	testkit.Eventually(t, "it says that the hub is away", func() bool { return strings.Contains(errs.String(), "waiting until it is back") })
 	before := shown()
 	_, stop2 := hubAt(t, addr, "")
 	defer stop2()
-	geartest.Eventually(t, 0, "the locks are listed again", func() bool { return shown() > before })
+	testkit.Eventually(t, "the locks are listed again", func() bool { return shown() > before })
 	cancel()
 	if c := <-code; c != OK {
 		t.Errorf("exit code %d: %s", c, errs.String())

@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // TestSignal_Misspelt: a signal with a field that its handler does not read is refused, whichever node handles the run, and taken with --lenient.
@@ -25,7 +26,7 @@ func TestSignal_Misspelt(t *testing.T) {
 	}}
 	handlers := func(*distgear.Node) []distgear.Handler { return []distgear.Handler{order} }
 	for name, c := range map[string]*geartest.Cluster{
-		"alone": geartest.Alone(t, geartest.Nodes{Handlers: handlers}), "nodes": geartest.StartCluster(t, geartest.Nodes{Count: 1, Handlers: handlers}),
+		"alone": geartest.Alone(t, geartest.Nodes{Handlers: handlers}), "nodes": testcluster.New(t, geartest.Nodes{Count: 1, Handlers: handlers}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := c.Here()
@@ -54,7 +55,7 @@ func TestSignal_Misspelt(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				geartest.Eventually(t, 30*time.Second, "the run waits for its payment", func() bool {
+				testkit.Eventually(t, "the run waits for its payment", func() bool {
 					rec, err := n.FindRun(t.Context(), f.ID())
 					return err == nil && len(rec.Waits) > 0
 				})

@@ -7,12 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/gateway"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestParkedRuns: commands that cannot help a parked run end with exit code 3, change nothing, and say what to start.
@@ -25,14 +24,14 @@ func TestParkedRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 		return n, func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 			defer cancel()
 			if err := n.Leave(ctx); err != nil {
 				t.Error(err)
 			}
 		}
 	}
-	hub, leaveHub := join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub, leaveHub := join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	defer leaveHub()
 	s, err := gateway.Listen(hub, "127.0.0.1:0", gateway.Config{})
 	if err != nil {
@@ -65,7 +64,7 @@ func TestParkedRuns(t *testing.T) {
 			return in, r.Signal(ctx, "paid", nil)
 		}}
 		_, leave = join(distgear.Config{Hub: hub.HubURL(), Name: cluster.NodeName(name), Handlers: []distgear.Handler{check, reserve, order}})
-		geartest.Eventually(t, 30*time.Second, "the hub knows what "+name+" handles", func() bool {
+		testkit.Eventually(t, "the hub knows what "+name+" handles", func() bool {
 			for m := range hub.Members(t.Context()) {
 				if string(m.Name) == name && slices.Contains(m.Kinds, "order") {
 					return true
@@ -85,7 +84,7 @@ func TestParkedRuns(t *testing.T) {
 	}
 	becomes := func(state string) {
 		t.Helper()
-		geartest.Eventually(t, 30*time.Second, "run o1 is "+state, func() bool {
+		testkit.Eventually(t, "run o1 is "+state, func() bool {
 			rec, err := hub.FindRun(t.Context(), "o1")
 			return err == nil && string(rec.State) == state && (state != "waiting" || len(rec.Waits) > 0)
 		})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -46,7 +46,7 @@ func share(ctx context.Context, t *testing.T, n *distgear.Node) {
 		cancel()
 		ended.Wait()
 	})
-	geartest.Eventually(t, 30*time.Second, "the cycle is found", func() bool {
+	testkit.Eventually(t, "the cycle is found", func() bool {
 		cs, err := shared.Cycles(ctx, n)
 		return err == nil && len(cs) == 1
 	})
@@ -96,7 +96,7 @@ func work(ctx context.Context, t *testing.T, n *distgear.Node) {
 	_, _ = submit(slow, "bad", "frame-3").Wait(ctx)
 	submit(slow, "later", "frame-4", executor.Delay(time.Hour))
 	_, _ = submit(quick, "up", "thumb-1", executor.Retain(time.Hour)).Wait(ctx)
-	geartest.Eventually(t, 30*time.Second, "progress is told", func() bool {
+	testkit.Eventually(t, "progress is told", func() bool {
 		task, err := executor.Operate(n).Task(ctx, "render", "frame-1")
 		return err == nil && task.Done == 1
 	})
@@ -123,7 +123,7 @@ func (u *until) Write(b []byte) (int, error) {
 func TestWatchLocks(t *testing.T) {
 	url, _ := serve(t)
 	for _, flag := range []string{"--watch", "--json"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		out := &until{text: "accounts", stop: cancel}
 		var errs bytes.Buffer
 		if code := Run(ctx, []string{"locks", "--gateway", url, "-w", flag}, strings.NewReader(""), out, &errs); code != OK {
@@ -149,7 +149,7 @@ func TestWatchRuns(t *testing.T) {
 		{"ok           old  build  on hub\n", "waiting      w1  sign\n", "cancelled    w1  sign"},
 		{`{"id":"old"`, `{"id":"w2","event":"sign","node":"","state":"waiting"`, `{"id":"w2","event":"sign","node":"hub","state":"cancelled"`},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		args := []string{"runs", "list", "--watch", "--gateway", url}
 		if i == 1 {
 			cmd("raise", "sign", `"letter"`, "--async", "--id", "w2")
@@ -175,7 +175,7 @@ func TestWatchTasks(t *testing.T) {
 	t.Parallel()
 	url, _ := serve(t)
 	for _, args := range [][]string{{"executors", "-w"}, {"tasks", "render", "-w"}, {"tasks", "show", "render", "frame-1", "-w"}, {"tasks", "list", "render", "-w", "--json"}} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		out := &until{text: "render", stop: cancel}
 		if args[0] == "tasks" {
 			out.text = "frame-1"
@@ -208,7 +208,7 @@ func TestHub_SaysWhereTheLedgerIs(t *testing.T) {
 		"ledger   file, synced always: " + dir:       {"--dir", dir},
 		`"ledger":"memory (lost when the hub ends)"`: {"--json"},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		out := &until{text: want, stop: cancel}
 		var errs bytes.Buffer
 		code := Run(ctx, append([]string{"hub", "--cluster", "tiers", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"}, args...), strings.NewReader(""), out, &errs)

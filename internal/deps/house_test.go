@@ -32,7 +32,7 @@ func TestPackageNames(t *testing.T) {
 	}
 }
 
-// TestNoSleepNoSkip: tests wait on a signal, and run everywhere. A sleep inside synctest.Test costs no time and is how it tells time, so it may stay.
+// TestNoSleepNoSkip: tests wait on a signal, and run everywhere. A sleep inside a synctest bubble costs no time and is how the bubble tells time, so it may stay.
 func TestNoSleepNoSkip(t *testing.T) {
 	tr := load(t)
 	tr.each(func(_ string, f *file) {
@@ -40,27 +40,58 @@ func TestNoSleepNoSkip(t *testing.T) {
 			return
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
-			call, ok := n.(*ast.CallExpr)
-			if !ok {
-				return true
-			}
-			sel, ok := call.Fun.(*ast.SelectorExpr)
-			if !ok {
-				return true
-			}
-			x, ok := sel.X.(*ast.Ident)
-			if !ok {
-				return true
-			}
-			switch {
-			case x.Name == "synctest" && sel.Sel.Name == "Test":
+			called := calledName(n)
+			if called == "synctest.Test" || strings.HasSuffix(called, "Bubble") {
 				return false
-			case x.Name == "time" && sel.Sel.Name == "Sleep":
-				t.Errorf("%s: time.Sleep in a test: wait for what you wait for (geartest.Eventually, a channel, synctest)", tr.fset.Position(n.Pos()))
-			case slices.Contains([]string{"t", "b", "f", "tb"}, x.Name) && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, sel.Sel.Name):
+			}
+
+			receiver, method, _ := strings.Cut(called, ".")
+			if called == "time.Sleep" || sleepsOnChannel(n) {
+				t.Errorf("%s: a test sleeps: wait for what you wait for (testkit.Eventually, a channel, synctest)", tr.fset.Position(n.Pos()))
+			}
+			if slices.Contains([]string{"t", "b", "f", "tb"}, receiver) && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, method) {
 				t.Errorf("%s: a test that skips itself says nothing: use a build tag, or another way where this one is missing", tr.fset.Position(n.Pos()))
 			}
 			return true
 		})
+	})
+}
+
+// calledName returns "f" for a call of f, "x.f" for a call of x.f, and otherwise "".
+func calledName(n ast.Node) string {
+	call, ok := n.(*ast.CallExpr)
+	if !ok {
+		return ""
+	}
+	switch fun := call.Fun.(type) {
+	case *ast.Ident:
+		return fun.Name
+	case *ast.SelectorExpr:
+		if x, ok := fun.X.(*ast.Ident); ok {
+			return x.Name + "." + fun.Sel.Name
+		}
+	}
+	return ""
+}
+
+// sleepsOnChannel reports whether n is a list of statements of which one is `<-time.After(d)`. A case of a select is none.
+func sleepsOnChannel(n ast.Node) bool {
+	var statements []ast.Stmt
+	switch n := n.(type) {
+	case *ast.BlockStmt:
+		statements = n.List
+	case *ast.CaseClause:
+		statements = n.Body
+	case *ast.CommClause:
+		statements = n.Body
+	}
+
+	return slices.ContainsFunc(statements, func(s ast.Stmt) bool {
+		expression, ok := s.(*ast.ExprStmt)
+		if !ok {
+			return false
+		}
+		receive, ok := expression.X.(*ast.UnaryExpr)
+		return ok && calledName(receive.X) == "time.After"
 	})
 }

@@ -46,7 +46,7 @@ func testMishap(t *testing.T, binary, want string, what mishap) {
 	var missed, survived, ended int
 	repeat(t, binary, testkit.Sized(2, 12), func(r *run) {
 		// An undisturbed run with the same settings measures the time within which to strike.
-		calm := drawRun(t, binary, r.seed)
+		calm := drawRun(t, binary, r.seed, r.number)
 		var began time.Time
 		calm.Stdout = onWrite(sync.OnceFunc(func() { began = time.Now() }))
 		calm.execute()
@@ -133,9 +133,8 @@ func (r *run) drawMember() int { return protocol.Home + 1 + r.random.IntN(r.Proc
 // executeWith executes the run, and strikes each member in delays that long after the program's
 // first output. It reports whether any of them was still there to be struck.
 func (r *run) executeWith(what mishap, delays map[int]time.Duration) bool {
-	r.Lease = 300 * time.Millisecond
-	if what == paused {
-		r.Lease = *hang
+	if what == stopped {
+		r.Lease = testkit.ShortTTL
 	}
 
 	var strikers sync.WaitGroup

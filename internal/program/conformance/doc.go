@@ -5,8 +5,9 @@
 //	go test ./internal/program/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
 //	go test ./internal/program/conformance -release go1.27.3              # with another Go
 //
-// Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from its seed. A
-// failure prints the command that draws them again; the order of goroutines is not replayed.
+// Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from the seed and its
+// number. A failure prints the command that draws them again; the order of goroutines is not
+// replayed.
 //
 // A run counts as hung when it has written nothing to standard output for the time of -hang, or
 // still writes after ten times that. The failure has the stacks of all processes, with the program's

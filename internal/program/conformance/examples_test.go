@@ -25,7 +25,7 @@ func TestExamples(t *testing.T) {
 		t.Run(example.name, func(t *testing.T) {
 			binary := func(kind buildKind) string { return filepath.Join(build(t, kind, source, example.name), example.name) }
 
-			reference := drawRun(t, binary(plain), *seed)
+			reference := drawRun(t, binary(plain), testkit.Seed(t), *from)
 			alone(reference)
 			reference.Env = nil
 			reference.execute()
@@ -36,7 +36,7 @@ func TestExamples(t *testing.T) {
 
 			repeat(t, binary(woven), testkit.Sized(2, 4), func(r *run) {
 				r.Processes, r.Env, r.Spread = 4, []string{"GOMAXPROCS=1"}, nil
-				if r.seed%2 == 1 {
+				if (r.seed+r.number)%2 == 1 {
 					r.spreadAll()
 				}
 

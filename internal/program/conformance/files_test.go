@@ -17,6 +17,7 @@ import (
 
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -31,7 +32,7 @@ type apartRun struct {
 }
 
 func newApartRun(t *testing.T, binary string, args ...string) *apartRun {
-	r := &apartRun{run: drawRun(t, binary, *seed), homeDir: t.TempDir(), memberDir: t.TempDir(), homeAttached: make(chan struct{})}
+	r := &apartRun{run: drawRun(t, binary, testkit.Seed(t), *from), homeDir: t.TempDir(), memberDir: t.TempDir(), homeAttached: make(chan struct{})}
 	r.Args, r.Processes, r.Modes = args, 3, nil
 	r.spreadAll()
 	return r
@@ -111,7 +112,7 @@ func TestFiles_AreHomes(t *testing.T) {
 	binary, reference := buildProbe(t, woven, "files"), buildProbe(t, plain, "files")
 	for _, use := range []string{"paths", "descriptors", "changes", "commands"} {
 		t.Run(use, func(t *testing.T) {
-			want := drawRun(t, reference, *seed)
+			want := drawRun(t, reference, testkit.Seed(t), *from)
 			alone(want)
 			want.Args = []string{use, "alone"}
 			want.execute()

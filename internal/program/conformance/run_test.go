@@ -24,20 +24,21 @@ import (
 
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 var (
 	runs = flag.Int("runs", 0, "run every program this many times; 0 leaves it to the length of the tests")
-	seed = flag.Uint64("seed", rand.Uint64N(1e9)*placementCycle, "seed of the first run; later runs count up from it")
+	from = flag.Uint64("from", 0, "number of the first run, which is drawn from that number and the seed")
 	busy = flag.Int("busy", 0, "threads that spin while the tests run")
 	hang = flag.Duration("hang", time.Minute, "time without output after which a run counts as hung")
 
 	release = flag.String("release", "", "the Go that builds the programs: a name for GOTOOLCHAIN, or the absolute path of a GOROOT")
 )
 
-// placementCycle is the number of consecutive seeds of which the last has the default placement.
-// The others, and so a single run without -seed, spread all goroutines.
+// placementCycle is the number of consecutive runs of which the last has the default placement.
+// The others, and so a single run without -from, spread all goroutines.
 const placementCycle = 4
 
 // nearLimit is how many times slower a busy machine may make a run. A run that would then count as
@@ -72,6 +73,7 @@ type run struct {
 	launch.Options
 	t      *testing.T
 	seed   uint64
+	number uint64 // among the runs of its test
 	random *rand.Rand
 
 	patience time.Duration // how long it may print nothing
@@ -84,27 +86,28 @@ type run struct {
 	stdout, stderr strings.Builder
 }
 
-// repeat calls body with as many runs as -runs says, or else with count, each drawn from its seed.
+// repeat calls body with as many runs as -runs says, or else with count.
 func repeat(t *testing.T, binary string, count int, body func(*run)) {
 	count = cmp.Or(*runs, count)
+	seed := testkit.Seed(t)
 	for i := range uint64(count) {
-		body(drawRun(t, binary, *seed+i))
+		body(drawRun(t, binary, seed, *from+i))
 	}
-	t.Logf("%d runs from seed %d", count, *seed)
 }
 
-func drawRun(t *testing.T, binary string, seed uint64) *run {
-	random := rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
-	r := &run{t: t, seed: seed, random: random, patience: *hang, Options: launch.Options{
+func drawRun(t *testing.T, binary string, seed, number uint64) *run {
+	random := rand.New(rand.NewPCG(seed, number<<32|uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
+	r := &run{t: t, seed: seed, number: number, random: random, patience: *hang, Options: launch.Options{
 		Binary:    binary,
 		Processes: 2 + random.IntN(3),
 		Env:       []string{"GOMAXPROCS=" + pick(random, "1", "2", "4"), "GOGC=" + pick(random, "1", "10", "100", "100")},
+		Lease:     testkit.TTL,
 		Modes:     []string{protocol.ModeExplain},
 		Stdout:    io.Discard,
 		Stderr:    io.Discard,
 		Started:   func(int, *os.Process) {},
 	}}
-	if seed%placementCycle != placementCycle-1 {
+	if number%placementCycle != placementCycle-1 {
 		r.spreadAll()
 	}
 	return r
@@ -245,6 +248,6 @@ func (r *run) fatalf(format string, args ...any) {
 // settings describes the run, and how to draw it again.
 func (r *run) settings() string {
 	return fmt.Sprintf("%d processes, %v, spread %v, modes %v\n"+
-		"replay: go test ./internal/program/conformance -run '^%s$' -seed %d -runs 1 -busy %d",
-		r.Processes, r.Env, r.Spread, r.Modes, strings.ReplaceAll(r.t.Name(), "/", "$/^"), r.seed, *busy)
+		"replay: DISTGEAR_SEED=%d go test ./internal/program/conformance -run '^%s$' -from %d -runs 1 -busy %d",
+		r.Processes, r.Env, r.Spread, r.Modes, r.seed, strings.ReplaceAll(r.t.Name(), "/", "$/^"), r.number, *busy)
 }

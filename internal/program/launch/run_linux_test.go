@@ -19,10 +19,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/host"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
-
-const testLease = 300 * time.Millisecond
 
 // TestMain lets the test binary stand in for a woven program, and for a launcher of it.
 func TestMain(m *testing.M) {
@@ -40,7 +39,7 @@ func TestMain(m *testing.M) {
 }
 
 func options(script string) Options {
-	return Options{Binary: os.Args[0], Args: []string{"program", script}, Processes: 2, Lease: testLease}
+	return Options{Binary: os.Args[0], Args: []string{"program", script}, Processes: 2, Lease: testkit.ShortTTL}
 }
 
 // actAsProgram plays one process of a script. Home exits when it hears of the member's end.
@@ -131,8 +130,8 @@ func TestRun(t *testing.T) {
 		{"member is killed", "left 2\n", 0, time.Hour},
 		{"member leaves", "left 2\n", 0, time.Hour},
 		{"member panics", "last commit\nend: panic: no\n", 2, time.Hour},
-		{"member is stopped", "left 2\n", 0, testLease},
-		{"member is cut off", "left 2\n", 0, testLease},
+		{"member is stopped", "left 2\n", 0, testkit.ShortTTL},
+		{"member is cut off", "left 2\n", 0, testkit.ShortTTL},
 	} {
 		t.Run(c.script, func(t *testing.T) {
 			t.Parallel()
@@ -247,14 +246,9 @@ func startLauncher(t *testing.T) (launcher *exec.Cmd, home, member int) {
 
 func awaitState(t *testing.T, pid int, states ...string) {
 	t.Helper()
-	poll, timeout := time.Tick(time.Millisecond), time.After(30*time.Second)
-	for !slices.Contains(states, readStat(pid).state) {
-		select {
-		case <-poll:
-		case <-timeout:
-			t.Fatalf("a process is in state %q, want one of %q", readStat(pid).state, states)
-		}
-	}
+	testkit.Eventually(t, fmt.Sprintf("the state of a process is one of %q", states), func() bool {
+		return slices.Contains(states, readStat(pid).state)
+	})
 }
 
 func send(t *testing.T, pid int, s syscall.Signal) {
@@ -273,6 +267,7 @@ func TestRun_LauncherKilled(t *testing.T) {
 
 // A job that is stopped for longer than a lease goes on with its member, and still gets signals.
 func TestRun_JobStopped(t *testing.T) {
+	t.Parallel()
 	launcher, home, member := startLauncher(t)
 	job := launcher.Process.Pid
 
@@ -280,7 +275,7 @@ func TestRun_JobStopped(t *testing.T) {
 	for _, pid := range []int{job, home, member} {
 		awaitState(t, pid, "T")
 	}
-	<-time.After(2 * testLease)
+	testkit.Elapse(2 * testkit.ShortTTL)
 	send(t, -job, syscall.SIGCONT)
 	awaitState(t, member, "S")
 
