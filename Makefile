@@ -32,12 +32,16 @@ test:
 lint:
 	bash .ci/run gofmt lint
 
+# The tests that measure a time which a page states. Only DISTGEAR_TIMED=1 makes them judge it.
+TIMED = Takeover|Node_HolderIsGone|Membership_DiesDuringATakeover|Recovery|Process_FrozenThawedKilled|StandbyTakesOver|Dial_DeadAddresses
+
 # The same tests again and again with other seeds, under the race detector. A failure prints its seed.
 soak:
 	@export DISTGEAR_SEED=new; end=$$(($$(date +%s) + $$(echo $(SOAK) | sed 's/h/*3600/;s/m/*60/;s/s//' | { read e; echo $$(($$e)); }))); \
 	round=0; while [ $$(date +%s) -lt $$end ]; do round=$$((round + 1)); echo "── round $$round"; \
 		go test -race -count=1 -shuffle=on ./... && go test -race -count=1 -run TestHubGone . -hubgone 12s \
-		&& go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
+		&& DISTGEAR_TIMED=1 go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
+		&& DISTGEAR_TIMED=1 go test -count=1 -p 1 -parallel 1 -run '^Test($(TIMED))$$' ./hub ./internal/tasks ./internal/ledger/replica ./internal/broker \
 		&& go test -count=1 -run TestCrash ./internal/runs -whole \
 		&& go test -count=1 -timeout 20m -run TestChaos ./internal/tasks -soak 60s \
 		&& go test -race -count=1 -timeout 20m -run TestDurable_Chaos . -chaos 60s \
