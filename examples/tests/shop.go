@@ -1,5 +1,6 @@
 // Package tests is a small shop with the tests that docs/testing.md shows: of values that cross
-// the network, of long waits, of crashes, and of new versions.
+// the network, of long waits, of crashes, and of new versions. Its external tests are the code of
+// docs/executors.md and docs/shared.md.
 //
 //	go test ./examples/tests
 package tests
