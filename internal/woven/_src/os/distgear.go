@@ -8,7 +8,7 @@ import (
 
 // dgStandardFiles makes these objects each process's own, like all that a private variable points
 // to at the start. The variables Stdin, Stdout and Stderr are shared.
-var dgStandardFiles [6]any
+var dgStandardFiles [6]any //nolint:unused // package member finds it among the variables
 
 func init() {
 	dgStandardFiles = [...]any{Stdin, Stdout, Stderr, Stdin.file, Stdout.file, Stderr.file}

@@ -72,7 +72,7 @@ var (
 // The linkname allows the assembly of other packages to call it. Go code cannot.
 //
 //go:linkname dgCPUID
-func dgCPUID()
+func dgCPUID() //nolint:unused // the assembler emits its calls
 
 func dgRawCPUID(leaf, subleaf uint32) (a, b, c, d uint32)
 func dgXCR0() uint32

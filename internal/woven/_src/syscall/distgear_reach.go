@@ -102,14 +102,14 @@ func RawSyscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errn
 
 //go:linkname dgSyscallNoError
 //go:nosplit
-func dgSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) {
+func dgSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) { //nolint:unused // the compiler emits its calls
 	r1, r2, _ = Syscall(trap, a1, a2, a3)
 	return r1, r2
 }
 
 //go:linkname dgRawSyscallNoError
 //go:nosplit
-func dgRawSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) {
+func dgRawSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) { //nolint:unused // the compiler emits its calls
 	r1, r2, _ = RawSyscall(trap, a1, a2, a3)
 	return r1, r2
 }

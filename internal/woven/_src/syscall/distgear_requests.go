@@ -151,9 +151,10 @@ func dgServe(from uint32, request []byte) []byte {
 		return w
 	}
 	for i := range len(letters) {
-		if letters[i] == 'o' {
+		switch letters[i] {
+		case 'o':
 			w.Bytes(buffers[i][:min(int(result), len(buffers[i]))])
-		} else if letters[i] == 'O' {
+		case 'O':
 			w.Bytes(buffers[i])
 		}
 	}
