@@ -128,6 +128,9 @@ func runtimeEdits() []patch.Edit {
 		patch.AddField("Cleanup", "", "dgProcess uint32"),
 		patch.Wrap("AddCleanup", "Cleanup.Stop"),
 
+		// Go reads a weak pointer where a fault is fatal. A stand-in must fault before, to be refused.
+		patch.AtStart("internal_weak_runtime_makeStrongFromWeak", "atomic.Loaduintptr((*uintptr)($1))"),
+
 		// Channels.
 		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool; dgBuffer unsafe.Pointer"),
 		patch.AtStart("newTimer", "dgNoteTimer($4)"),

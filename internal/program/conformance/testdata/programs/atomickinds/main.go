@@ -2,6 +2,8 @@
 package main
 
 import (
+	"fmt"
+	"sync"
 	"sync/atomic"
 	"unsafe"
 
@@ -35,5 +37,30 @@ func main() {
 		func() { c.value.CompareAndSwap("first", "second") },
 		func() { *c = counters{raw: c.raw} },
 		func() { steps.Together(4, func(int) { add(&c.small, 1); c.word.Add(2) }) },
+	)
+	rarerKinds()
+}
+
+func rarerKinds() {
+	var (
+		small   atomic.Int32
+		signed  atomic.Int64
+		large   atomic.Uint64
+		word    atomic.Uintptr
+		entries sync.Map
+	)
+	entries.Store("key", 1)
+	fmt.Println(entries.CompareAndDelete("key", 2), entries.CompareAndDelete("other", 1))
+
+	var old []any
+	steps.Watch(func() any {
+		_, found := entries.Load("key")
+		return []any{old, small.Load(), signed.Load(), large.Load(), word.Load(), found}
+	},
+		func() { old = []any{small.Or(-4), signed.Or(-1 << 40), large.Or(7 << 40), word.Or(7 << 40)} },
+		func() { old = []any{small.And(-7), signed.And(-1 << 41), large.And(5 << 40), word.And(6 << 40)} },
+		func() { old = []any{signed.CompareAndSwap(0, 1), word.CompareAndSwap(0, 1)} },
+		func() { old = []any{signed.CompareAndSwap(-1<<41, 1), word.CompareAndSwap(6<<40, 1)} },
+		func() { old = []any{entries.CompareAndDelete("key", 1)} },
 	)
 }

@@ -13,8 +13,10 @@ type key struct {
 	owner any
 }
 
+func (k key) String() string { return k.name }
+
 func main() {
-	seed, k := maphash.MakeSeed(), key{"a", new(int)}
+	seed, k := maphash.MakeSeed(), [1]fmt.Stringer{key{"a", new(int)}}
 	want := maphash.Comparable(seed, k)
 	steps.Together(4, func(int) { fmt.Println(maphash.Comparable(seed, k) == want) })
 }

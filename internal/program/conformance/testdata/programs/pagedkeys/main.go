@@ -138,4 +138,29 @@ func main() {
 	}
 	runtime.GC()
 	fmt.Println(shelves[3].any.(*shelf).values["77"].N)
+
+	deleteMany()
+}
+
+var byByte = map[uint8]*value{}
+
+// deleteMany deletes more evicted entries than a map remembers without telling the store.
+func deleteMany() {
+	m := map[int]*value{}
+	for i := range 4500 {
+		m[i] = &value{i}
+		byByte[uint8(i)] = m[i]
+	}
+	runtime.GC()
+	for i := range 4300 {
+		delete(m, i)
+	}
+	m[5] = &value{-5}
+	runtime.GC()
+
+	sum := 0
+	for _, v := range m {
+		sum += v.N
+	}
+	fmt.Println(len(m), sum, m[4], m[4299], len(byByte), byByte[200].N, byByte[4499%256] == m[4499])
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"corpus/internal/steps"
 )
 
 func main() {
@@ -22,4 +24,7 @@ func main() {
 		syscall.Kill(os.Getpid(), s)
 		fmt.Println(<-seen)
 	}
+
+	steps.InTurn(func() { signal.Ignore(syscall.SIGWINCH) })
+	fmt.Println(signal.Ignored(syscall.SIGWINCH))
 }

@@ -15,5 +15,5 @@ func main() {
 
 	var rw sync.RWMutex
 	read, write := func() { fmt.Println("read", rw.TryRLock()) }, func() { fmt.Println("write", rw.TryLock()) }
-	steps.InTurn(read, read, write, rw.RUnlock, write, rw.RUnlock, write, read, rw.Unlock, read)
+	steps.InTurn(read, read, write, rw.RUnlock, write, rw.RUnlock, write, write, read, rw.Unlock, read)
 }

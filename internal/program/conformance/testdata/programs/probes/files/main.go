@@ -140,6 +140,20 @@ func descriptors() {
 		must(syscall.Read(copied, part[1:]))
 		fmt.Println(string(part[:]), must(syscall.Seek(int(fd), 0, io.SeekCurrent)))
 
+		control := func(command, argument uintptr) uintptr {
+			result, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, command, argument)
+			fmt.Println(errno == 0)
+			return result
+		}
+		control(syscall.F_SETFL, syscall.O_APPEND)
+		fmt.Println(control(syscall.F_GETFL, 0)&syscall.O_APPEND != 0)
+		fmt.Println(syscall.Seek(int(control(syscall.F_DUPFD_CLOEXEC, 0)), 0, io.SeekCurrent))
+		lock := syscall.Flock_t{Type: syscall.F_WRLCK}
+		fmt.Println(syscall.FcntlFlock(fd, syscall.F_GETLK, &lock), lock.Type == syscall.F_UNLCK)
+		_, _, errno = syscall.Syscall(syscall.SYS_IOCTL, fd, syscall.TCGETS, uintptr(unsafe.Pointer(new(syscall.Termios))))
+		fmt.Println(errno)
+		fmt.Println(filepath.Base(must(os.Executable())))
+
 		check(syscall.Flock(int(fd), syscall.LOCK_EX))
 		check(syscall.Futimes(int(fd), []syscall.Timeval{{Sec: 7}, {Sec: 8}}))
 		check(syscall.Mkfifo("pipe", 0o600))
