@@ -72,7 +72,8 @@ func newTestbed(t testing.TB, m *Matrix, placement Placement, mode Mode) *testbe
 // ttl returns the time-to-live of the nodes' sessions. Their ledger sessions last three times that.
 func (bed *testbed) ttl() time.Duration {
 	if bed.mode == Absences || bed.mode == Isolations {
-		return 300 * time.Millisecond
+		// Sessions must end soon here, but that of Setup or Verify must survive a stall of a second.
+		return 500 * time.Millisecond
 	}
 	return fastTTL
 }
@@ -180,7 +181,7 @@ func (bed *testbed) injectFault() {
 	if bed.mode == Isolations {
 		l := bed.links[bed.rand.IntN(len(bed.links))]
 		l.Cut()
-		bed.sleep(5 * bed.ttl()) // ledger sessions last 3 TTLs
+		bed.sleep(4 * bed.ttl()) // ledger sessions last 3 TTLs
 		l.Heal()
 		return
 	}
@@ -201,7 +202,7 @@ func (bed *testbed) injectFault() {
 	bed.hubs.Kill(i)
 	switch bed.mode {
 	case Absences:
-		bed.sleep(5 * bed.ttl()) // ledger sessions last 3 TTLs
+		bed.sleep(4 * bed.ttl()) // ledger sessions last 3 TTLs
 	case Failovers:
 		bed.sleep(bed.matrix.Every + 3*time.Second) // the others work on meanwhile
 	default:
