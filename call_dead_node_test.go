@@ -10,13 +10,15 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // TestDeadNode kills a process that the cluster still takes for a member. What is sent there never ran, and goes elsewhere: no
 // call, step or event fails, though none of them may run twice.
 func TestDeadNode(t *testing.T) {
 	t.Parallel()
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Role: "worker", Handlers: workerHandlers, Configure: func(c *distgear.Config) { c.TTL = 10 * patience }})
+	c := testcluster.NewWithTTL(t, neverLost, geartest.Nodes{Count: 2, Role: "worker", Handlers: workerHandlers})
 	op := workerAction()
 	run := &distgear.Event[int, int]{Name: "steps", On: func(ctx context.Context, r *distgear.Run, n int) (int, error) {
 		p := distgear.Plan{Name: "p", Rollback: true}
@@ -33,7 +35,7 @@ func TestDeadNode(t *testing.T) {
 
 	dead := c.Name(0)
 	c.Process(dead).Kill()
-	geartest.Eventually(t, patience, "the server has seen its connection end", func() bool {
+	testkit.Eventually(t, "the server has seen its connection end", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		_, err := op.Call(ctx, c.Here(), distgear.On(dead), "ok probe")

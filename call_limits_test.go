@@ -12,19 +12,20 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // TestCall_Times: an action has the time that its Timeout says, at another node too, or it is ErrInvalid.
 func TestCall_Times(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	type action = distgear.Action[int, time.Duration]
 	left := &action{Name: "left", Do: func(ctx context.Context, _ int) (time.Duration, error) {
 		at, _ := ctx.Deadline()
 		return time.Until(at), nil
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: func(c *distgear.Config) { c.TTL = slow },
+	c := testcluster.New(t, geartest.Nodes{Count: 1,
 		Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{left} }})
 	const most = 49 * 24 * time.Hour
 	for range 50 {

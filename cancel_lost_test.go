@@ -3,12 +3,15 @@ package distgear_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -24,9 +27,9 @@ func TestCancel_WhileTheWorkerIsAway(t *testing.T) {
 		return 0, ctx.Err()
 	}}
 	echo := &distgear.Action[int, int]{Name: "echo", Do: func(_ context.Context, in int) (int, error) { return in, nil }}
-	c := geartest.StartCluster(t, geartest.Nodes{
+	c := testcluster.New(t, geartest.Nodes{
 		Count: 2, Proxied: true,
-		Configure: func(c *distgear.Config) { c.TTL, c.NoDirect = slow, true },
+		Configure: func(c *distgear.Config) { c.NoDirect = true },
 		Handlers:  func(*distgear.Node) []distgear.Handler { return []distgear.Handler{block, echo} },
 	})
 	n, worker := c.Here(), c.Name(0)
@@ -67,16 +70,9 @@ func TestCancel_WhileTheWorkerIsAway(t *testing.T) {
 
 	receiveAll := func(ch chan string, what string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
 		var got []string
 		for range ways {
-			select {
-			case way := <-ch:
-				got = append(got, way)
-			case <-ctx.Done():
-				t.Fatalf("only %q have %s", got, what)
-			}
+			got = append(got, testkit.Receive(t, fmt.Sprintf("more than %q have %s", got, what), ch))
 		}
 	}
 	receiveAll(started, "started")
@@ -90,7 +86,7 @@ func TestCancel_WhileTheWorkerIsAway(t *testing.T) {
 		if err := n.CancelRun(t.Context(), f.ID()); err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, patience, "the run knows of the cancel", func() bool {
+		testkit.Eventually(t, "the run knows of the cancel", func() bool {
 			rec, err := n.FindRun(t.Context(), f.ID())
 			return err == nil && rec.State == record.Cancelling
 		})

@@ -6,27 +6,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
-
-// joined is a node that leaves when the test is over.
-func joined(t *testing.T, cfg distgear.Config) *distgear.Node {
-	t.Helper()
-	n, err := distgear.Join(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := n.Leave(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
-}
 
 // TestCheckInput: a node that handles an event tells whether it reads an input, here or from elsewhere; nothing is raised.
 func TestCheckInput(t *testing.T) {
@@ -42,8 +25,8 @@ func TestCheckInput(t *testing.T) {
 		&distgear.Event[rollout, int]{Name: "rollout", On: raised},
 		&distgear.Event[struct{}, int]{Name: "tidy", On: func(context.Context, *distgear.Run, struct{}) (int, error) { return 0, nil }},
 	}
-	hub := joined(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Handlers: handlers})
-	other := joined(t, distgear.Config{Name: "other", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Handlers: handlers})
+	other := testcluster.Join(t, distgear.Config{Name: "other", Hub: hub.HubURL()})
 
 	for _, n := range []*distgear.Node{hub, other} {
 		for _, c := range []struct {

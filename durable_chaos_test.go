@@ -19,14 +19,13 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // make soak says longer.
-var (
-	chaosTime = flag.Duration("chaos", 5*time.Second, "for how long TestDurable_Chaos kills and freezes processes")
-	chaosSeed = flag.Uint64("seed", 0, "of TestDurable_Chaos; 0: another one each time")
-)
+var chaosTime = flag.Duration("chaos", testkit.Sized(2*time.Second, 5*time.Second), "for how long TestDurable_Chaos kills and freezes processes")
 
 // storm is a run's input: what it does and what goes wrong, of itself.
 type storm struct {
@@ -151,13 +150,13 @@ func stormRole(ctx context.Context, args []string) error {
 	}
 	geartest.Ready()
 	<-ctx.Done()
-	left, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	left, cancel := context.WithTimeout(context.WithoutCancel(ctx), testkit.Patience)
 	defer cancel()
 	return n.Leave(left)
 }
 
 func stormJoin(ctx context.Context, hubs string, name cluster.NodeName, hs ...distgear.Handler) (*distgear.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	return distgear.Join(ctx, distgear.Config{Hub: hubs, Name: name, Handlers: hs, Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 }
@@ -198,17 +197,14 @@ type stormy struct {
 // random, while runs are raised. What was accepted ends, once (I6, I7); its effects are all there, or none is (I1); what
 // was OK does not run again (I2); undoing keeps its order and does not overlap doing (I3, I4).
 func TestDurable_Chaos(t *testing.T) {
-	seed := *chaosSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
+	t.Parallel()
+	seed := testkit.Seed(t)
 	ctx, cancel := context.WithTimeout(t.Context(), *chaosTime+3*time.Minute)
 	defer cancel()
 	c := &chaos{
 		t: t, ctx: ctx, random: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), all: map[string]*geartest.Process{},
 		frozen: map[string]bool{}, faults: map[string]int{}, runs: map[record.RunID]*stormy{},
-		hubs: geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: 3, Disk: true, TTL: 3 * time.Second}),
+		hubs: testcluster.Hubs(t, geartest.Hubs{Role: "hubs", Count: 3, Disk: true, TTL: 3 * time.Second}),
 	}
 	for _, name := range []string{"master-1", "master-2", "worker-1", "worker-2", "worker-3"} {
 		c.start(name)
@@ -356,7 +352,7 @@ func again[T any](ctx context.Context, try func(ctx context.Context) (T, error))
 // three times in a row leave behind, until all have ended.
 func (c *chaos) help(ended chan struct{}) (helped int) {
 	c.t.Helper()
-	for late := time.After(time.Minute); ; {
+	for late := time.After(testkit.Patience); ; {
 		next := time.NewTimer(500 * time.Millisecond)
 		select {
 		case <-ended:
@@ -367,7 +363,7 @@ func (c *chaos) help(ended chan struct{}) (helped int) {
 					c.t.Errorf("run %s is %s at %q: %s %v", r.ID, r.State, r.Node, r.Error, err)
 				}
 			}
-			c.t.Fatal("a minute after the last fault not all runs have ended")
+			c.t.Fatalf("%v after the last fault not all runs have ended", testkit.Patience)
 		case <-next.C:
 		}
 		for r, err := range c.n.Runs(c.ctx) {

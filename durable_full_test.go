@@ -9,11 +9,14 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
+	t.Parallel()
 	for _, load := range []journalLoad{
 		{plans: 60, steps: 1, in: 30_000, out: 30_000},
 		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
@@ -22,7 +25,7 @@ func TestDurable_FullJournalIsCancelled(t *testing.T) {
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
 	} {
 		t.Run(fmt.Sprintf("alone/%+v", load), func(t *testing.T) { load.fillAndCancel(t, geartest.Alone) })
-		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, geartest.StartCluster) })
+		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, testcluster.New) })
 	}
 }
 
@@ -70,7 +73,7 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 		}
 		return 0, ctx.Err()
 	}}
-	n := start(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
+	n := start(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
 
 	f, err := fill.Raise(t.Context(), n, 0)
 	if err != nil {
@@ -78,7 +81,7 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 	}
 	await := func(state record.RunState) {
 		t.Helper()
-		geartest.Eventually(t, patience, "the run is "+string(state), func() bool {
+		testkit.Eventually(t, "the run is "+string(state), func() bool {
 			rec, err := n.FindRun(t.Context(), f.ID())
 			return err == nil && rec.State == state
 		})

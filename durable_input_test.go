@@ -9,6 +9,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -26,7 +28,7 @@ func joinWith(t *testing.T, c *geartest.Cluster, hs ...distgear.Handler) *distge
 // awaitRun waits until the record of a run is in a state, and its error contains a text.
 func awaitRun(t *testing.T, n *distgear.Node, id record.RunID, state record.RunState, text string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 
 	var last record.Run
@@ -57,7 +59,7 @@ func TestDurable_ParkedWithTheCause(t *testing.T) {
 	order := &distgear.Event[before, int]{Name: "order", Durable: true, On: pay}
 	refund := &distgear.Event[before, int]{Name: "refund", Durable: true, On: pay}
 
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	ctx, here, old := t.Context(), c.Here(), joinWith(t, c, order, refund, charge)
 	runs := []struct {
 		id     record.RunID
@@ -125,8 +127,8 @@ func TestDurable_NotBegunByAnOlderHandler(t *testing.T) {
 		return in.Amount - in.Discount, nil
 	}}
 
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{older} }})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := testcluster.New(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{older} }})
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	here := c.Here()
 	raise := func() *distgear.Future[int] {

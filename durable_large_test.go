@@ -8,12 +8,15 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // Inputs, results and what the journal has of steps may be as large as commands may
 // carry: the ledger has references to them, and another owner goes on with them.
 func TestDurable_D10_LargeValues(t *testing.T) {
+	t.Parallel()
 	const large = 600_000
 	in := strings.Repeat("in", large/2)
 	double := &distgear.Action[string, string]{Name: "double", Do: func(_ context.Context, s string) (string, error) {
@@ -34,15 +37,15 @@ func TestDurable_D10_LargeValues(t *testing.T) {
 		}
 		return b.Result()
 	}}
-	hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{double, event} }}
+	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{double, event} }}
 	body := func(t *testing.T, n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := event.Raise(ctx, n, in, distgear.ID("large-1"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, patience, "the run waits", func() bool {
+		testkit.Eventually(t, "the run waits", func() bool {
 			rec, err := n.FindRun(ctx, f.ID())
 			return err == nil && rec.State == record.Waiting && len(rec.Plans) == 1 && len(rec.Plans[0].Steps) == 2
 		})
@@ -73,5 +76,5 @@ func TestDurable_D10_LargeValues(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // written is what a logger has written.
@@ -35,9 +37,8 @@ func TestRaise_HubInMemory(t *testing.T) {
 	for _, dir := range []string{"", t.TempDir()} {
 		var log written
 		e := &distgear.Event[int, int]{Name: "e", Durable: true, On: func(_ context.Context, _ *distgear.Run, i int) (int, error) { return i, nil }}
-		c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{e} },
+		c := testcluster.New(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{e} },
 			Configure: func(c *distgear.Config) {
-				c.TTL = slow
 				if c.Serve != "" {
 					c.Dir = dir
 				} else {
@@ -58,7 +59,7 @@ func TestRaise_HubInMemory(t *testing.T) {
 		const warning = "the hub keeps them in memory"
 		raise()
 		if dir == "" {
-			geartest.Eventually(t, 0, "a warning", func() bool { return log.count(warning) == 1 })
+			testkit.Eventually(t, "a warning", func() bool { return log.count(warning) == 1 })
 		}
 		raise()
 		if err := n.Leave(t.Context()); err != nil { // it waits for what the node does

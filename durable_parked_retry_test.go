@@ -10,6 +10,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -24,7 +26,7 @@ type triedAgain struct {
 }
 
 // tryAgain returns such a cluster. The attempt stands still before the run's handler is called, or within it.
-func tryAgain(t *testing.T, within bool) *triedAgain {
+func tryAgain(t *testing.T, network *testcluster.Network, within bool) *triedAgain {
 	const last = 2 // a node that joins has parked runs tried again twice: nobody does after this attempt
 	var changed, joined atomic.Bool
 	var attempts atomic.Int64
@@ -56,7 +58,7 @@ func tryAgain(t *testing.T, within bool) *triedAgain {
 		}
 		return in, r.Signal(ctx, "paid", nil)
 	}}
-	s.Cluster = geartest.StartCluster(t, geartest.Nodes{
+	s.Cluster = network.New(geartest.Nodes{
 		Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{check, reserve, s.order} },
 		Configure: func(c *distgear.Config) {
 			c.Wrap = func(h distgear.Handler) distgear.Handler {
@@ -83,14 +85,14 @@ func tryAgain(t *testing.T, within bool) *triedAgain {
 	if err := s.Node(s.Name(0)).Handle(&distgear.Event[string, string]{Name: "other", Durable: true, On: s.order.On}); err != nil {
 		t.Fatal(err)
 	}
-	<-trying
+	testkit.Receive(t, "the run is tried again", trying)
 	s.goOn = func() { close(goOn) }
 	return s
 }
 
 func (s *triedAgain) becomes(t *testing.T, state record.RunState) {
 	t.Helper()
-	geartest.Eventually(t, patience, "the run is "+string(state), func() bool {
+	testkit.Eventually(t, "the run is "+string(state), func() bool {
 		rec, err := s.Here().FindRun(t.Context(), s.run.ID())
 		return err == nil && rec.State == state && (state != record.Waiting || len(rec.Waits) > 0)
 	})
@@ -142,7 +144,9 @@ func TestParked_OperatedWhileItIsTriedAgain(t *testing.T) {
 				}
 			},
 		} {
-			t.Run(fmt.Sprintf("%s/in its handler %v", verb, within), func(t *testing.T) { do(t, tryAgain(t, within)) })
+			t.Run(fmt.Sprintf("%s/in its handler %v", verb, within), func(t *testing.T) {
+				testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { do(t, tryAgain(t, network, within)) })
+			})
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -26,13 +26,13 @@ func TestDurable_D9_APanicParks(t *testing.T) {
 	placements(t, o, func(t *testing.T, n *distgear.Node) {
 		well.Store(false)
 		called.Store(0)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := o.event.Raise(ctx, n, 4, distgear.ID("o-5"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, patience, "the run is parked", func() bool {
+		testkit.Eventually(t, "the run is parked", func() bool {
 			rec, err := n.FindRun(ctx, f.ID())
 			return err == nil && rec.State == record.Parked
 		})

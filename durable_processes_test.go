@@ -15,6 +15,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -76,7 +78,7 @@ func jobHandlers(n *distgear.Node) []distgear.Handler {
 		Name string
 	}
 	mark := &distgear.Action[stepIn, string]{
-		Name: "mark", Timeout: patience,
+		Name: "mark", Timeout: testkit.Patience,
 		Do: func(ctx context.Context, in stepIn) (string, error) {
 			note(in.Job.Dir, "do "+in.Name)
 			if strings.Contains(in.Job.What, "hold "+in.Name+";") {
@@ -142,12 +144,13 @@ type jobs struct {
 	ctx context.Context
 }
 
-func startJobs(t *testing.T) *jobs { return startJobsWithin(t, 3*time.Second) }
+// neverLost is a TTL so long that a test runs out of patience if it has to wait until a node is lost.
+const neverLost = 10 * testkit.Patience
 
-func startJobsWithin(t *testing.T, ttl time.Duration) *jobs {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+func startJobs(t *testing.T, ttl time.Duration) *jobs {
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	t.Cleanup(cancel)
-	return &jobs{geartest.StartCluster(t, geartest.Nodes{Role: "jobs", Handlers: jobHandlers, Configure: func(c *distgear.Config) { c.TTL = ttl }}), t, t.TempDir(), ctx}
+	return &jobs{testcluster.NewWithTTL(t, ttl, geartest.Nodes{Role: "jobs", Handlers: jobHandlers}), t, t.TempDir(), ctx}
 }
 
 func (j *jobs) raise(what string, opts ...distgear.RaiseOption) *distgear.Future[string] {
@@ -163,7 +166,7 @@ func (j *jobs) raise(what string, opts ...distgear.RaiseOption) *distgear.Future
 // until waits for a line.
 func (j *jobs) until(word, rest string) {
 	j.t.Helper()
-	geartest.Eventually(j.t, patience, word+" "+rest, func() bool { return slices.Contains(noted(j.dir, word), rest) })
+	testkit.Eventually(j.t, word+" "+rest, func() bool { return slices.Contains(noted(j.dir, word), rest) })
 }
 
 // owner is the node that owned the run last.
@@ -189,29 +192,43 @@ func (j *jobs) once(word string, rests ...string) {
 
 func TestDurable_D4_AnotherFinishesWhoseOwnerIsKilled(t *testing.T) {
 	t.Parallel()
-	j := startJobs(t)
+	j := startJobs(t, neverLost)
 	f := j.raise("hold c;")
 	j.until("do", "c")
 	j.until("do", "b")
 	first := j.owner()
-	killed := time.Now()
 	j.Process(first).Kill()
 	openGate(t, j.dir, "c")
 	out, err := f.Wait(j.ctx)
-	took := time.Since(killed)
 	if err != nil || out == "e by "+string(first) || !strings.HasPrefix(out, "e by ") {
 		t.Fatalf("%q, %v", out, err)
 	}
 	j.once("do", "a", "b", "c", "d", "e")
-	t.Logf("resumed and ended %v after the kill", took)
-	if took > 6*time.Second {
-		t.Errorf("it took %v", took)
-	}
+}
+
+// To the hub, an owner that is cut off is as silent as one that was killed.
+func TestDurable_D4_AnotherFinishesWithinThreeSeconds(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		j := &jobs{network.New(geartest.Nodes{Handlers: jobHandlers}), t, t.TempDir(), t.Context()}
+		f := j.raise("hold c;")
+		j.until("do", "c")
+		j.until("do", "b")
+
+		first, cutAt := j.owner(), time.Now()
+		network.Cut(first)
+		openGate(t, j.dir, "c")
+
+		out, err := f.Wait(j.ctx)
+		if took := time.Since(cutAt); err != nil || out == "e by "+string(first) || took > 3*time.Second {
+			t.Errorf("after %v: %q, %v", took, out, err)
+		}
+		j.once("do", "a", "b", "c", "d", "e")
+	})
 }
 
 func TestDurable_D6_ARollbackSurvivesItsOwner(t *testing.T) {
 	t.Parallel()
-	j := startJobs(t)
+	j := startJobs(t, neverLost)
 	f := j.raise("fail e;holdundo d;")
 	j.until("undo", "d")
 	first := j.owner()
@@ -233,13 +250,13 @@ func TestDurable_D6_ARollbackSurvivesItsOwner(t *testing.T) {
 // sent late is refused.
 func TestDurable_D3_AFrozenOwnerIsReplaced(t *testing.T) {
 	t.Parallel()
-	j := startJobs(t)
+	j := startJobs(t, testkit.TTL)
 	f := j.raise("hold c;")
 	j.until("do", "c")
 	j.until("do", "b")
 	first := j.owner()
 	j.Process(first).Pause()
-	geartest.Eventually(t, patience, "another owner", func() bool { return len(noted(j.dir, "owner")) == 2 })
+	testkit.Eventually(t, "another owner", func() bool { return len(noted(j.dir, "owner")) == 2 })
 	openGate(t, j.dir, "c")
 	out, err := f.Wait(j.ctx)
 	if err != nil || out == "e by "+string(first) {
@@ -261,14 +278,14 @@ func TestDurable_D3_AFrozenOwnerIsReplaced(t *testing.T) {
 // time-to-live is over.
 func TestDurable_AFrozenOwnerGetsNoStep(t *testing.T) {
 	t.Parallel()
-	j := startJobsWithin(t, slow)
+	j := startJobs(t, neverLost)
 	f := j.raise("hold c;anywhere d;anywhere e;")
 	j.until("do", "c")
 	j.until("do", "b")
 	j.Process(j.owner()).Pause()
-	geartest.Eventually(t, patience, "another owner", func() bool { return len(noted(j.dir, "owner")) == 2 })
+	testkit.Eventually(t, "another owner", func() bool { return len(noted(j.dir, "owner")) == 2 })
 	openGate(t, j.dir, "c")
-	ctx, cancel := context.WithTimeout(j.ctx, patience)
+	ctx, cancel := context.WithTimeout(j.ctx, testkit.Patience)
 	defer cancel()
 	if out, err := f.Wait(ctx); err != nil {
 		t.Fatalf("%q, %v", out, err)
@@ -281,10 +298,11 @@ func TestDurable_TheHubIsKilled(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprint(count, " hubs"), func(t *testing.T) {
-			hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: count, Disk: true, TTL: 3 * time.Second})
+			t.Parallel()
+			hubs := testcluster.Hubs(t, geartest.Hubs{Role: "hubs", Count: count, Disk: true})
 			j := &jobs{t: t, dir: t.TempDir()}
 			var cancel context.CancelFunc
-			j.ctx, cancel = context.WithTimeout(t.Context(), time.Minute)
+			j.ctx, cancel = context.WithTimeout(t.Context(), testkit.Patience)
 			t.Cleanup(cancel)
 			var ns []*distgear.Node
 			for _, name := range []cluster.NodeName{"raiser", "node-1", "node-2", "node-3"} {
@@ -293,7 +311,7 @@ func TestDurable_TheHubIsKilled(t *testing.T) {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() {
-					ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+					ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 					defer cancel()
 					_ = n.Leave(ctx)
 				})
@@ -314,7 +332,7 @@ func TestDurable_TheHubIsKilled(t *testing.T) {
 				t.Fatal(err)
 			}
 			j.until("do", "c")
-			geartest.Eventually(t, patience, "it waits", func() bool {
+			testkit.Eventually(t, "it waits", func() bool {
 				rec, err := ns[0].FindRun(j.ctx, waits.ID())
 				return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 			})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -24,9 +25,9 @@ var (
 )
 
 // customers are in another order each time, as those of a map.
-func customers(n int) []string {
+func customers(random *rand.Rand, n int) []string {
 	all := make([]string, n)
-	for i, k := range rand.Perm(n) {
+	for i, k := range random.Perm(n) {
 		all[i] = fmt.Sprint("customer ", k)
 	}
 	return all
@@ -48,10 +49,11 @@ func finished[In, Out any](t *testing.T, e *distgear.Event[In, Out], in In, more
 
 // TestRecall_Steps: each customer has their own bill, though the plan is made in another order after a sleep.
 func TestRecall_Steps(t *testing.T) {
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	synctest.Test(t, func(t *testing.T) {
 		e := &distgear.Event[int, map[string]string]{Name: "bills", Durable: true, On: func(ctx context.Context, r *distgear.Run, n int) (map[string]string, error) {
 			p, steps := distgear.Plan{Name: "bills"}, map[string]*distgear.Step[string]{}
-			for _, who := range customers(n) {
+			for _, who := range customers(random, n) {
 				b := bill.Step(&p, distgear.Any(), who)
 				steps[who] = post.StepFunc(&p, distgear.Any(), func() (string, error) {
 					text, err := b.Result()
@@ -85,6 +87,7 @@ func TestRecall_Steps(t *testing.T) {
 // TestRecall_Goroutines: goroutines that sleep for different times and make plans without names, begun in another
 // order each time, each get their own.
 func TestRecall_Goroutines(t *testing.T) {
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		e := &distgear.Event[int, map[string]string]{Name: "bills", Durable: true, On: func(ctx context.Context, r *distgear.Run, n int) (map[string]string, error) {
@@ -92,7 +95,7 @@ func TestRecall_Goroutines(t *testing.T) {
 			var wg sync.WaitGroup
 			var errs []error
 			out := map[string]string{}
-			for _, who := range customers(n) {
+			for _, who := range customers(random, n) {
 				wg.Go(func() {
 					text, err := billLater(ctx, r, who)
 					mu.Lock()

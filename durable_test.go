@@ -9,10 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -61,7 +64,7 @@ func TestDurable_FailedAfterItWaited(t *testing.T) {
 		return 0, r.Do(ctx, &p)
 	})
 	placements(t, o, func(t *testing.T, n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := o.event.Raise(ctx, n, 4, distgear.ID("o-9"))
 		if err != nil {
@@ -79,9 +82,9 @@ func TestDurable_FailedAfterItWaited(t *testing.T) {
 
 // placements runs a body alone, and on three nodes of a cluster.
 func placements(t *testing.T, o *order, body func(t *testing.T, n *distgear.Node)) {
-	hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }}
+	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }
 
 func TestDurable_D1_RaisedOnceForItsID(t *testing.T) {
@@ -91,7 +94,7 @@ func TestDurable_D1_RaisedOnceForItsID(t *testing.T) {
 
 func raisedOnce(t *testing.T, n *distgear.Node, o *order) {
 	o.paid.Store(0)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	f, err := o.event.Raise(ctx, n, 4, distgear.ID("o-1"))
 	if err != nil {
@@ -140,13 +143,13 @@ func TestDurable_D7_SignalsAndSleep(t *testing.T) {
 	})
 	placements(t, o, func(t *testing.T, n *distgear.Node) {
 		o.paid.Store(0)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := o.event.Raise(ctx, n, 4, distgear.ID("o-2"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, patience, "the run waits", func() bool {
+		testkit.Eventually(t, "the run waits", func() bool {
 			rec, err := n.FindRun(ctx, f.ID())
 			return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 		})
@@ -181,13 +184,13 @@ func TestDurable_Cancelled(t *testing.T) {
 		return 0, r.Signal(ctx, "never", nil)
 	})
 	placements(t, o, func(t *testing.T, n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := o.event.Raise(ctx, n, 4, distgear.ID("o-3"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, patience, "the run waits", func() bool {
+		testkit.Eventually(t, "the run waits", func() bool {
 			rec, err := n.FindRun(ctx, f.ID())
 			return err == nil && rec.State == record.Waiting && len(rec.Plans) == 1
 		})
@@ -236,43 +239,46 @@ func created() uint64 {
 
 // A run that waits is on no node: there is no goroutine for it.
 func TestDurable_D7_ManyRunsWait(t *testing.T) {
-	const many = 10_000
-	o := newOrder(func(ctx context.Context, _ *order, r *distgear.Run, in int) (int, error) {
-		return in, r.Signal(ctx, "go", nil)
+	synctest.Test(t, func(t *testing.T) {
+		many := testkit.Sized(2000, 10_000)
+		o := newOrder(func(ctx context.Context, _ *order, r *distgear.Run, in int) (int, error) {
+			return in, r.Signal(ctx, "go", nil)
+		})
+		n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.event} }}).Here()
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+		defer cancel()
+		before := runtime.NumGoroutine()
+		fs := make([]*distgear.Future[int], many)
+		for i := range fs {
+			var err error
+			if fs[i], err = o.event.Raise(ctx, n, i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		testkit.Eventually(t, "all wait, and hold nothing", func() bool {
+			rec, err := n.FindRun(ctx, fs[many-1].ID())
+			return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0 && runtime.NumGoroutine() < before+200
+		})
+		// What waits for a signal is never due: nothing looks whether it is.
+		began := created()
+		time.Sleep(100 * time.Millisecond)
+		if n := created() - began; n > 1000 {
+			t.Errorf("%d goroutines began in 100 ms while all wait", n)
+		}
+		for _, i := range []int{0, many / 2, many - 1} {
+			if err := n.SignalRun(ctx, fs[i].ID(), "go", nil); err != nil {
+				t.Fatal(err)
+			}
+			if out, err := fs[i].Wait(ctx); err != nil || out != i {
+				t.Error(out, err)
+			}
+		}
 	})
-	n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.event} }}).Here()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	before := runtime.NumGoroutine()
-	fs := make([]*distgear.Future[int], many)
-	for i := range fs {
-		var err error
-		if fs[i], err = o.event.Raise(ctx, n, i); err != nil {
-			t.Fatal(err)
-		}
-	}
-	geartest.Eventually(t, 0, "all wait, and hold nothing", func() bool {
-		rec, err := n.FindRun(ctx, fs[many-1].ID())
-		return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0 && runtime.NumGoroutine() < before+200
-	})
-	// What waits for a signal is never due: nothing looks whether it is.
-	began := created()
-	<-time.After(100 * time.Millisecond)
-	if n := created() - began; n > 1000 {
-		t.Errorf("%d goroutines began in 100 ms while all wait", n)
-	}
-	for _, i := range []int{0, many / 2, many - 1} {
-		if err := n.SignalRun(ctx, fs[i].ID(), "go", nil); err != nil {
-			t.Fatal(err)
-		}
-		if out, err := fs[i].Wait(ctx); err != nil || out != i {
-			t.Error(out, err)
-		}
-	}
 }
 
 // A durable event may be a step of another, which undoes it when it fails (S16).
 func TestDurable_S16_NestedIsUndone(t *testing.T) {
+	t.Parallel()
 	o := newOrder(payAndShip)
 	bad := &distgear.Action[int, int]{Name: "bad", Do: func(context.Context, int) (int, error) { return 0, errors.New("as it was told") }}
 	for _, durable := range []bool{false, true} {
@@ -287,11 +293,11 @@ func TestDurable_S16_NestedIsUndone(t *testing.T) {
 			}
 			return s.Result()
 		}}
-		hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, bad, outer} }}
+		hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, bad, outer} }}
 		body := func(t *testing.T, n *distgear.Node) {
 			o.paid.Store(0)
 			o.shipped.Store(0)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			for _, fails := range []bool{false, true} {
 				f, err := outer.Raise(ctx, n, fails)
@@ -307,12 +313,13 @@ func TestDurable_S16_NestedIsUndone(t *testing.T) {
 			}
 		}
 		t.Run(fmt.Sprint("durable ", durable, ", alone"), func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-		t.Run(fmt.Sprint("durable ", durable, ", nodes"), func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+		t.Run(fmt.Sprint("durable ", durable, ", nodes"), func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 	}
 }
 
 // A node that leaves gives its runs to others at once.
 func TestDurable_LeavingGivesRunsAway(t *testing.T) {
+	t.Parallel()
 	o := newOrder(nil)
 	owners, open := make(chan *distgear.Node, 10), make(chan struct{})
 	wait := &distgear.Action[int, int]{Name: "wait", Do: func(ctx context.Context, in int) (int, error) {
@@ -322,7 +329,7 @@ func TestDurable_LeavingGivesRunsAway(t *testing.T) {
 		}
 		return int(o.paid.Add(1)), context.Cause(ctx)
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Configure: longTTL, Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := testcluster.New(t, geartest.Nodes{Handlers: func(n *distgear.Node) []distgear.Handler {
 		if n.Name() == "node-3" {
 			return []distgear.Handler{wait}
 		}
@@ -336,7 +343,7 @@ func TestDurable_LeavingGivesRunsAway(t *testing.T) {
 			return s.Result()
 		}}}
 	}})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	f, err := o.event.Raise(ctx, c.Here(), 1)
 	if err != nil {
@@ -366,9 +373,9 @@ func TestDurable_RaiserLeaves(t *testing.T) {
 		}
 		return in, context.Cause(ctx)
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	owner, raiser := c.Here(), c.Node("node-1")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if err := owner.Handle(event); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -66,32 +68,30 @@ func TestPlan_S18_Panics(t *testing.T) {
 
 // A node that was cut off until it was lost rejoins by itself, and serves.
 func TestPlan_S18_Rejoin(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, func(n *geartest.Nodes) {
-		n.Proxied, n.Count, n.Configure = true, 2, nil
+	nodesInBubble(t, 2, testcluster.ShortTTL, func(t *testing.T, w *world) {
+		w.do("long", func(ctx context.Context, _ cluster.NodeName) (string, error) {
+			<-ctx.Done() // its session has lapsed: what it does may be done elsewhere
+			return "", context.Cause(ctx)
+		})
+		answer := make(chan error, 1)
+		go func() {
+			_, err := w.op.Call(t.Context(), w.Here(), w.on(0), "long")
+			answer <- err
+		}()
+		w.saw("do long")
+		w.network.Cut(w.Name(0))
+		w.Await(w.Name(0), cluster.Lost)
+		if err := <-answer; !errors.Is(err, distgear.ErrUnknown) || distgear.OutcomeOf(err) != distgear.Unknown {
+			t.Errorf("what ran on the lost node: %v", err)
+		}
+		w.saw("end long") // without hearing from anybody
+		w.network.Heal(w.Name(0))
+		w.Await(w.Name(0), cluster.Alive)
+		w.Settle()
+		if got, err := w.op.Call(t.Context(), w.Here(), w.on(0), "again"); got != "did again" || err != nil {
+			t.Errorf("got %q, %v", got, err)
+		}
 	})
-	w.do("long", func(ctx context.Context, _ cluster.NodeName) (string, error) {
-		<-ctx.Done() // its session has lapsed: what it does may be done elsewhere
-		return "", context.Cause(ctx)
-	})
-	answer := make(chan error, 1)
-	go func() {
-		_, err := w.op.Call(t.Context(), w.Here(), w.on(0), "long")
-		answer <- err
-	}()
-	w.saw("do long")
-	w.Cut(w.Name(0))
-	w.Await(w.Name(0), cluster.Lost)
-	if err := <-answer; !errors.Is(err, distgear.ErrUnknown) || distgear.OutcomeOf(err) != distgear.Unknown {
-		t.Errorf("what ran on the lost node: %v", err)
-	}
-	w.saw("end long") // without hearing from anybody
-	w.Heal(w.Name(0))
-	w.Await(w.Name(0), cluster.Alive)
-	w.Settle()
-	if got, err := w.op.Call(t.Context(), w.Here(), w.on(0), "again"); got != "did again" || err != nil {
-		t.Errorf("got %q, %v", got, err)
-	}
 }
 
 // Ids of a node's second life are none of its first, nor is its incarnation.
@@ -224,64 +224,64 @@ func TestFault06_RetryIsTheSameCommand(t *testing.T) {
 	})
 }
 
-// A command to an unknown node vanished.
+// A command to an unknown node vanished. This needs a cluster: a node that is alone stands for every node.
 func TestFault09_UnknownNode(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, nil) // one that is alone stands for every node
-	calls := map[string]func() error{
-		"call": func() error { _, err := w.op.Call(t.Context(), w.Here(), distgear.On("nobody"), "a"); return err },
-		"send": func() error { return w.op.Send(t.Context(), w.Here(), distgear.On("nobody"), "a") },
-		"labels": func() error {
-			_, err := w.op.Call(t.Context(), w.Here(), distgear.Any("zone=nowhere"), "a")
-			return err
-		},
-	}
-	for what, call := range calls {
-		if err := call(); !errors.Is(err, distgear.ErrNoNode) || distgear.OutcomeOf(err) != distgear.NeverRan {
-			t.Errorf("%s: got %v", what, err)
+	nodesInBubble(t, 3, testkit.TTL, func(t *testing.T, w *world) {
+		calls := map[string]func() error{
+			"call": func() error { _, err := w.op.Call(t.Context(), w.Here(), distgear.On("nobody"), "a"); return err },
+			"send": func() error { return w.op.Send(t.Context(), w.Here(), distgear.On("nobody"), "a") },
+			"labels": func() error {
+				_, err := w.op.Call(t.Context(), w.Here(), distgear.Any("zone=nowhere"), "a")
+				return err
+			},
 		}
-	}
+		for what, call := range calls {
+			if err := call(); !errors.Is(err, distgear.ErrNoNode) || distgear.OutcomeOf(err) != distgear.NeverRan {
+				t.Errorf("%s: got %v", what, err)
+			}
+		}
+	})
 }
 
 // The heartbeat died with a handler.
 func TestFault11_BeatsOutliveHandlers(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, func(n *geartest.Nodes) { n.Count, n.Configure = 1, nil }) // a TTL of 1 s
-	w.do("wild", func(context.Context, cluster.NodeName) (string, error) { panic("oh") })
-	var before uint64
-	for m := range w.Here().Members(t.Context()) {
-		if m.Name == w.Name(0) {
-			before = m.Incarnation
+	nodesInBubble(t, 1, testcluster.ShortTTL, func(t *testing.T, w *world) {
+		w.do("wild", func(context.Context, cluster.NodeName) (string, error) { panic("oh") })
+		var before uint64
+		for m := range w.Here().Members(t.Context()) {
+			if m.Name == w.Name(0) {
+				before = m.Incarnation
+			}
 		}
-	}
-	for range 50 {
-		if _, err := w.op.Call(t.Context(), w.Here(), w.on(0), "wild"); err == nil {
-			t.Fatal("no error")
+		for range 50 {
+			if _, err := w.op.Call(t.Context(), w.Here(), w.on(0), "wild"); err == nil {
+				t.Fatal("no error")
+			}
 		}
-	}
-	w.do("busy", func(context.Context, cluster.NodeName) (string, error) {
-		<-time.After(2 * time.Second) // longer than the TTL
-		return "", nil
+		w.do("busy", func(context.Context, cluster.NodeName) (string, error) {
+			time.Sleep(2 * testcluster.ShortTTL)
+			return "", nil
+		})
+		if _, err := w.op.Call(t.Context(), w.Here(), w.on(0), "busy"); err != nil {
+			t.Error(err)
+		}
+		for m := range w.Here().Members(t.Context()) {
+			if m.Name == w.Name(0) && (m.State == cluster.Lost || m.Incarnation != before) {
+				t.Errorf("the node is %v, incarnation %d, was %d", m.State, m.Incarnation, before)
+			}
+		}
 	})
-	if _, err := w.op.Call(t.Context(), w.Here(), w.on(0), "busy"); err != nil {
-		t.Error(err)
-	}
-	for m := range w.Here().Members(t.Context()) {
-		if m.Name == w.Name(0) && (m.State == cluster.Lost || m.Incarnation != before) {
-			t.Errorf("the node is %v, incarnation %d, was %d", m.State, m.Incarnation, before)
-		}
-	}
 }
 
 // No authentication: beyond loopback a hub needs a token, and a node without it is not let in.
 func TestFault12_Token(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	if n, err := distgear.Join(ctx, distgear.Config{Serve: "0.0.0.0:0"}); err == nil {
 		_ = n.Leave(ctx)
 		t.Error("a hub without a token listens to the world")
 	}
-	hub, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Token: "secret"})
+	hub, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Token: "secret", TTL: testkit.TTL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
@@ -265,12 +267,7 @@ func TestLeft_EveryOperationSaysSo(t *testing.T) {
 	join := func(t *testing.T, cfg distgear.Config) *distgear.Node {
 		t.Helper()
 		cfg.Handlers = append(cfg.Handlers, handlers(nil)...)
-		n, err := distgear.Join(t.Context(), cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = n.Leave(context.Background()) })
-		return n
+		return testcluster.Join(t, cfg)
 	}
 	others := []distgear.Handler{&action{Name: "there", Do: same}, &event{Name: "elsewhere", On: func(context.Context, *distgear.Run, string) (string, error) { return "", nil }}}
 	cases := map[string]func(t *testing.T) *distgear.Node{
@@ -303,7 +300,7 @@ func TestLeft_EveryOperationSaysSo(t *testing.T) {
 			}
 			for when, os := range map[string][]operation{"used": used, "new": operations()} {
 				for _, o := range os {
-					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+					ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 					if err := o.do(ctx); !errors.Is(err, distgear.ErrLeft) {
 						t.Errorf("%s, %s: %v", o.name, when, err)
 					}

@@ -9,22 +9,21 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(4)
+	testkit.SetParallel(8)
 	geartest.Main(m, geartest.Roles{"worker": geartest.NodeRole(workerHandlers), "hub": hubRole, "slow": geartest.NodeRole(slowHandlers), "jobs": geartest.NodeRole(jobHandlers), "hubs": geartest.HubsRole, "storm": stormRole})
 }
-
-// patience is how long a test waits for what should come at once.
-const patience = 30 * time.Second
 
 type (
 	action = distgear.Action[string, string]
@@ -42,6 +41,7 @@ type (
 type world struct {
 	*geartest.Cluster
 	t        *testing.T
+	network  *testcluster.Network // nil unless the world is a cluster in a bubble
 	op, bare *action
 	event    *event
 
@@ -53,13 +53,6 @@ type world struct {
 	changed chan struct{}
 	raised  int
 }
-
-// slow is a time-to-live that a busy machine does not exceed, for tests that lose no node.
-const slow = 20 * time.Second
-
-// longTTL configures a cluster that loses no node. With geartest's own time-to-live, a stall of a
-// second makes nodes suspect, and ends their leases and the actions that they run.
-func longTTL(c *distgear.Config) { c.TTL = slow }
 
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, does: map[string]doFunc{}, undoes: map[string]undoFunc{}, plans: map[string]planFunc{}, changed: make(chan struct{})}
@@ -77,11 +70,11 @@ func alone(t *testing.T) *world {
 // nodes is a world of a hub and three nodes; change may change what it is made of.
 func nodes(t *testing.T, change func(*geartest.Nodes)) *world {
 	w := newWorld(t)
-	ns := geartest.Nodes{Handlers: w.handlers, Configure: longTTL}
+	ns := geartest.Nodes{Handlers: w.handlers}
 	if change != nil {
 		change(&ns)
 	}
-	w.Cluster = geartest.StartCluster(t, ns)
+	w.Cluster = testcluster.New(t, ns)
 	return w
 }
 
@@ -92,12 +85,29 @@ func both(t *testing.T, body func(t *testing.T, w *world)) {
 	t.Run("nodes", func(t *testing.T) { body(t, nodes(t, nil)) })
 }
 
+// nodesInBubble runs a body in a bubble, on a hub and count nodes.
+func nodesInBubble(t *testing.T, count int, ttl time.Duration, body func(t *testing.T, w *world)) {
+	t.Helper()
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		w := newWorld(t)
+		w.network, w.Cluster = network, network.NewWithTTL(ttl, geartest.Nodes{Count: count, Handlers: w.handlers})
+		body(t, w)
+	})
+}
+
+// bothInBubble is both on the clock of a bubble.
+func bothInBubble(t *testing.T, body func(t *testing.T, w *world)) {
+	t.Helper()
+	t.Run("alone", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { body(t, alone(t)) }) })
+	t.Run("nodes", func(t *testing.T) { nodesInBubble(t, 3, testkit.TTL, body) })
+}
+
 func (w *world) handlers(n *distgear.Node) []distgear.Handler {
 	return []distgear.Handler{w.action("op", n), w.action("bare", n), w.events("run", n), w.events("inner", n)}
 }
 
 func (w *world) action(kind string, n *distgear.Node) *action {
-	a := &action{Name: kind, Timeout: patience, Queue: patience, Do: func(ctx context.Context, in string) (string, error) {
+	a := &action{Name: kind, Timeout: testkit.Patience, Queue: testkit.Patience, Do: func(ctx context.Context, in string) (string, error) {
 		w.log("do " + in)
 		defer w.log("end " + in)
 		w.mu.Lock()
@@ -203,7 +213,7 @@ func (w *world) raiseAs(e *event, f planFunc, opts ...distgear.RaiseOption) *dis
 // wait waits for the end of a run.
 func (w *world) wait(f *distgear.Future[string]) (string, error) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeoutCause(w.t.Context(), patience, errors.New("the run does not end"))
+	ctx, cancel := context.WithTimeoutCause(w.t.Context(), testkit.Patience, errors.New("the run does not end"))
 	defer cancel()
 	out, err := f.Wait(ctx)
 	if ctx.Err() != nil {
@@ -245,7 +255,7 @@ func (w *world) record(id record.RunID) record.Run {
 // until waits until the run's record is as ok wants it.
 func (w *world) until(id record.RunID, what string, ok func(record.Run) bool) record.Run {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), testkit.Patience)
 	defer cancel()
 	var last record.Run
 	for rec, err := range w.Here().WatchRun(ctx, id) {
@@ -288,7 +298,7 @@ func (w *world) journal() []string {
 
 // saw waits until the journal has a line. It may be called on any goroutine.
 func (w *world) saw(line string) bool {
-	late := time.NewTimer(patience)
+	late := time.NewTimer(testkit.Patience)
 	defer late.Stop()
 	for {
 		w.mu.Lock()
@@ -339,16 +349,6 @@ func (w *world) count(line string) (n int) {
 		}
 	}
 	return n
-}
-
-// expect waits for the channel.
-func expect(t *testing.T, what string, c <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-c:
-	case <-time.After(patience):
-		t.Fatalf("after %v still not: %s", patience, what)
-	}
 }
 
 // workerHandlers are what a child process offers: "op" prints what it does. Its input is a verb and a name.

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // history collects what a watcher of one node is told of another: states, and lives counted from 1, without what repeats (other handlers, say).
@@ -43,7 +44,9 @@ func (h *history) String() string {
 func TestWatch_Sequence(t *testing.T) {
 	t.Parallel()
 	handlers := workerHandlers
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Role: "worker", Handlers: handlers, Configure: func(c *distgear.Config) { c.TTL = 4 * time.Second }})
+
+	// A node is suspect after half the TTL. The history below has no room for a stall that long.
+	c := testcluster.NewWithTTL(t, 2*testcluster.ShortTTL, geartest.Nodes{Count: 1, Role: "worker", Handlers: handlers})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	other, err := distgear.Join(ctx, distgear.Config{Name: "other", Hub: c.Here().HubURL()})
@@ -86,7 +89,7 @@ func TestWatch_Sequence(t *testing.T) {
 	await := func(want string) {
 		t.Helper()
 		for i, h := range seen {
-			geartest.Eventually(t, patience, fmt.Sprintf("watcher %d of %v is told %s", i, h, want), func() bool { return h.String() == want })
+			testkit.Eventually(t, fmt.Sprintf("watcher %d of %v is told %s", i, h, want), func() bool { return h.String() == want })
 		}
 	}
 	await("[alive 1] true")

@@ -1,13 +1,13 @@
 package distgear_test
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func directConnections(n *distgear.Node) int64 { return n.Room().Links.Counters.Direct.Load() }
@@ -26,7 +26,7 @@ func TestDirect_BusyNodesConnect(t *testing.T) {
 	t.Parallel()
 	w := nodes(t, nil)
 	for _, from := range []*distgear.Node{w.Here(), w.Node(w.Name(1))} {
-		geartest.Eventually(t, patience, "a direct connection", func() bool {
+		testkit.Eventually(t, "a direct connection", func() bool {
 			callOften(t, w, from)
 			return directConnections(from) == 1
 		})
@@ -39,7 +39,7 @@ func TestDirect_BusyNodesConnect(t *testing.T) {
 func TestDirect_NotWithNoDirect(t *testing.T) {
 	t.Parallel()
 	w := nodes(t, func(ns *geartest.Nodes) {
-		ns.Configure = func(c *distgear.Config) { c.TTL, c.NoDirect = slow, c.Name == "node-1" }
+		ns.Configure = func(c *distgear.Config) { c.NoDirect = c.Name == "node-1" }
 	})
 	if callOften(t, w, w.Here()); directConnections(w.Here()) != 0 {
 		t.Fatal("they have connected")
@@ -54,9 +54,10 @@ func TestDirect_NotPastAProxy(t *testing.T) {
 
 	w.Cut(w.Name(0))
 	defer w.Heal(w.Name(0))
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if _, err := w.bare.Call(ctx, w.Here(), distgear.On(w.Name(0)), "x"); !errors.Is(err, distgear.ErrUnknown) {
+
+	// The action's own limits end the call. A short context could end before the command is sent.
+	brief := w.with(func(a *action) { a.Queue, a.Timeout = 100*time.Millisecond, 100*time.Millisecond })
+	if _, err := brief.Call(t.Context(), w.Here(), distgear.On(w.Name(0)), "x"); !errors.Is(err, distgear.ErrUnknown) {
 		t.Fatalf("a call to a node that is cut off: %v", err)
 	}
 }

@@ -1,30 +1,19 @@
 package distgear_test
 
 import (
-	"context"
 	"log/slog"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // A process that hosts the only hub and was killed has its name again at once when it is started on the same directory,
 // however long silent nodes count as members.
 func TestJoin_AfterTheOnlyHubWasKilled(t *testing.T) {
 	host := func(dir string) {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		defer cancel()
-		n, err := distgear.Join(ctx, distgear.Config{Name: "n", Serve: "127.0.0.1:0", Dir: dir, TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-			defer cancel()
-			_ = n.Leave(ctx) // the test is over
-		})
+		testcluster.Join(t, distgear.Config{Name: "n", Serve: "127.0.0.1:0", Dir: dir, TTL: neverLost, Logger: slog.New(slog.DiscardHandler)})
 	}
 	first, copied := t.TempDir(), t.TempDir()
 	host(first)

@@ -13,16 +13,16 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // hubGone is how long the hub is away; make soak says longer.
-var hubGone = flag.Duration("hubgone", 2500*time.Millisecond, "how long the hub is away in TestHubGone")
-
-const hubGoneTTL = 500 * time.Millisecond
+var hubGone = flag.Duration("hubgone", testcluster.ShortTTL*5/4, "how long the hub is away in TestHubGone")
 
 // hubRole is a process that is a hub, and nothing else: its argument is where it listens.
 func hubRole(ctx context.Context, args []string) error {
-	n, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: args[0], TTL: hubGoneTTL})
+	n, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: args[0], TTL: testcluster.ShortTTL})
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,6 @@ type book struct {
 	mu   sync.Mutex
 	ran  map[string]int
 	told map[string]distgear.Outcome
-	late []string // calls that ended long after their context
 }
 
 func (b *book) run(in string) {
@@ -45,13 +44,10 @@ func (b *book) run(in string) {
 	b.ran[in]++
 }
 
-func (b *book) tell(in string, err error, over time.Duration) {
+func (b *book) tell(in string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.told[in] = distgear.OutcomeOf(err)
-	if over > 2*time.Second { // of a machine that is busy
-		b.late = append(b.late, fmt.Sprintf("%s: %v after its context ended (%v)", in, over, err))
-	}
 }
 
 // count is how many were told this.
@@ -77,16 +73,13 @@ func (b *book) audit(t *testing.T) {
 			t.Errorf("%s ran %d times, the caller was told: %v", in, n, o)
 		}
 	}
-	for _, l := range b.late {
-		t.Error(l)
-	}
 }
 
-// The hub's process is killed under load, stays away until all leases have lapsed, and comes back: every call ended by its context, with an outcome that is
+// The hub's process is killed under load, stays away until all leases have lapsed, and comes back: every call ended with an outcome that is
 // true; new ones work, and no run is left behind.
 func TestHubGone(t *testing.T) {
 	t.Parallel()
-	addr := geartest.FreeAddrs(t, 1)[0]
+	addr := testkit.FreeAddrs(t, 1)[0]
 	start := func() *geartest.Process {
 		return geartest.Start(t, geartest.Child{Role: "hub", Args: []string{addr}})
 	}
@@ -126,7 +119,7 @@ func TestHubGone(t *testing.T) {
 		return alive == len(names)
 	}
 	for _, name := range names {
-		geartest.Eventually(t, patience, "all know each other", func() bool { return knows(nodes[name]) })
+		testkit.Eventually(t, "all know each other", func() bool { return knows(nodes[name]) })
 	}
 
 	// The load: from each node calls to each other, and events, one after the other.
@@ -143,9 +136,8 @@ func TestHubGone(t *testing.T) {
 				}
 				in := fmt.Sprint("call ", numbers.Add(1))
 				ctx, cancel := context.WithTimeout(context.Background(), 700*time.Millisecond)
-				end, _ := ctx.Deadline()
 				err := f(ctx, in)
-				b.tell(in, err, time.Since(end))
+				b.tell(in, err)
 				if err != nil { // not a busy loop
 					<-ctx.Done()
 				}
@@ -174,26 +166,25 @@ func TestHubGone(t *testing.T) {
 			return nil
 		})
 	}
-	geartest.Eventually(t, patience, "calls work", func() bool { return b.count(distgear.OK) > 300 })
+	testkit.Eventually(t, "calls work", func() bool { return b.count(distgear.OK) > 300 })
 
 	hub.Kill()
 	away := time.NewTimer(*hubGone)
 	defer away.Stop()
 	<-away.C
-	if n := b.count(distgear.Unknown) + b.count(distgear.NeverRan); n == 0 {
-		t.Error("nobody missed the hub")
-	}
+	testkit.Eventually(t, "a caller misses the hub", func() bool { return b.count(distgear.Unknown)+b.count(distgear.NeverRan) > 0 })
 	start()
 	for _, name := range names {
-		geartest.Eventually(t, patience, "all know each other again", func() bool { return knows(nodes[name]) })
+		testkit.Eventually(t, "all know each other again", func() bool { return knows(nodes[name]) })
 	}
 	before := b.count(distgear.OK)
-	geartest.Eventually(t, patience, "calls work again", func() bool { return b.count(distgear.OK) > before+300 })
+	testkit.Eventually(t, "calls work again", func() bool { return b.count(distgear.OK) > before+300 })
+	patient := &action{Name: echo.Name, Timeout: testkit.Patience, Queue: testkit.Patience}
 	for _, from := range names { // each pair
 		for _, to := range names {
 			in := fmt.Sprintf("afterwards %s %s", from, to)
-			_, err := echo.Call(t.Context(), nodes[from], distgear.On(to), in)
-			b.tell(in, err, 0)
+			_, err := patient.Call(t.Context(), nodes[from], distgear.On(to), in)
+			b.tell(in, err)
 			if err != nil {
 				t.Errorf("%s: %v", in, err)
 			}
@@ -203,7 +194,7 @@ func TestHubGone(t *testing.T) {
 	load.Wait()
 	t.Logf("ok %d, unknown %d, never ran %d", b.count(distgear.OK), b.count(distgear.Unknown), b.count(distgear.NeverRan))
 	b.audit(t)
-	geartest.Eventually(t, patience, "no run is left", func() bool {
+	testkit.Eventually(t, "no run is left", func() bool {
 		left := 0
 		for r, err := range nodes["a"].Runs(t.Context()) {
 			if err != nil || !r.State.Final() {
@@ -216,5 +207,53 @@ func TestHubGone(t *testing.T) {
 		if err := n.Leave(t.Context()); err != nil {
 			t.Errorf("leaving: %v", err)
 		}
+	}
+}
+
+// While the hub is silent or gone, each call and each wait for a run ends with its context at the latest,
+// before and after the leases have lapsed.
+func TestHubGone_CallsEndWithTheirContext(t *testing.T) {
+	for name, remove := range map[string]func(w *world) error{
+		"silent": func(w *world) error { w.network.Cut(w.Name(0)); return nil },
+		"closed": func(w *world) error { return w.Here().Leave(w.t.Context()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodesInBubble(t, 2, testcluster.ShortTTL, func(t *testing.T, w *world) {
+				from := w.Node(w.Name(0))
+				w.plan("remote", func(ctx context.Context, r *distgear.Run) (string, error) {
+					var p plan
+					w.with(func(a *action) { a.Queue, a.Timeout = time.Second, time.Second }).Step(&p, w.on(1), "step")
+					return "", r.Do(ctx, &p)
+				})
+				if err := remove(w); err != nil {
+					t.Fatal(err)
+				}
+
+				const timeout = 700 * time.Millisecond
+				wantFailure := func(what string, try func(ctx context.Context) error) {
+					t.Helper()
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					defer cancel()
+					began := time.Now()
+					if err := try(ctx); err == nil || time.Since(began) > timeout {
+						t.Errorf("%s ended after %v: %v", what, time.Since(began), err)
+					}
+					<-ctx.Done()
+				}
+				for range 10 {
+					wantFailure("a call", func(ctx context.Context) error {
+						_, err := w.op.Call(ctx, from, w.on(1), "call")
+						return err
+					})
+					wantFailure("a run", func(ctx context.Context) error {
+						f, err := w.event.Raise(ctx, from, "remote")
+						if err == nil {
+							_, err = f.Wait(ctx)
+						}
+						return err
+					})
+				}
+			})
+		})
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -177,24 +179,20 @@ func TestLeave(t *testing.T) {
 
 // Without a hub there is nobody to tell: Leave does not wait for one.
 func TestLeave_HubGone(t *testing.T) {
-	hub, err := distgear.Join(t.Context(), distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "n", Hub: hub.HubURL()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := hub.Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	if err := n.Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if d := time.Since(began); d > 1500*time.Millisecond { // 0.4 s, on a machine that is not busy
-		t.Errorf("it took %v", d)
-	}
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+		n := network.Join(distgear.Config{Name: "n", Hub: hub.HubURL()})
+		if err := hub.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if err := n.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if d := time.Since(began); d > 500*time.Millisecond {
+			t.Errorf("it took %v", d)
+		}
+	})
 }
 
 // When its context ends Leave cancels what runs, and says so.
@@ -217,13 +215,13 @@ func TestLeaveHard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, "the handler runs", began)
+	testkit.Receive(t, "the handler runs", began)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := n.Leave(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("Leave: %v", err)
 	}
-	expect(t, "the handler ended", ended)
+	testkit.Receive(t, "the handler ended", ended)
 	if _, err := f.Wait(t.Context()); !errors.Is(err, distgear.ErrCancelled) {
 		t.Errorf("the run: %v", err)
 	}
@@ -362,9 +360,9 @@ func TestRuns(t *testing.T) {
 
 // A handler of NodeJoin runs a plan on the node that joins, and may refuse it.
 func TestNodeJoin(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	hub, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: slow})
+	hub, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -402,9 +400,9 @@ func TestNodeJoin(t *testing.T) {
 // reaches it until then.
 func TestNodeJoin_RunsAPlanThere(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	hub, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: slow})
+	hub, err := distgear.Join(ctx, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -446,55 +444,49 @@ func TestNodeJoin_RunsAPlanThere(t *testing.T) {
 
 // The hub goes and comes back on the same port: the nodes find each other again.
 func TestHubComesBack(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	join := func(c distgear.Config) *distgear.Node {
-		n, err := distgear.Join(ctx, c)
-		if err != nil {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*testkit.Patience)
+		defer cancel()
+		const addr = "127.0.0.1:4222"
+		echo := func(n *distgear.Node) *action {
+			return &action{Name: "echo", Timeout: time.Second, Queue: time.Second, Do: func(_ context.Context, in string) (string, error) { return in, nil }}
+		}
+		hub := network.Join(distgear.Config{Name: "hub", Serve: addr, TTL: testcluster.ShortTTL})
+		a, b := network.Join(distgear.Config{Name: "a", Hub: "nats://" + addr}), network.Join(distgear.Config{Name: "b", Hub: "nats://" + addr})
+		if err := b.Handle(echo(b)); err != nil {
 			t.Fatal(err)
 		}
-		return n
-	}
-	addr := geartest.FreeAddrs(t, 1)[0] // no other socket takes it while the hub is away
-	echo := func(n *distgear.Node) *action {
-		return &action{Name: "echo", Timeout: time.Second, Queue: time.Second, Do: func(_ context.Context, in string) (string, error) { return in, nil }}
-	}
-	hub := join(distgear.Config{Name: "hub", Serve: addr, TTL: time.Second})
-	a, b := join(distgear.Config{Name: "a", Hub: "nats://" + addr}), join(distgear.Config{Name: "b", Hub: "nats://" + addr})
-	if err := b.Handle(echo(b)); err != nil {
-		t.Fatal(err)
-	}
-	if err := hub.Leave(ctx); err != nil {
-		t.Fatal(err)
-	}
-	hub = join(distgear.Config{Name: "hub", Serve: addr, TTL: time.Second})
-	missing := map[cluster.NodeName]bool{"a": true, "b": true}
-	for m := range hub.Watch(ctx) { // they rejoin by themselves
-		if m.State == cluster.Alive {
-			delete(missing, m.Name)
+		if err := hub.Leave(ctx); err != nil {
+			t.Fatal(err)
 		}
-		if len(missing) == 0 {
-			break
+		hub = network.Join(distgear.Config{Name: "hub", Serve: addr, TTL: testcluster.ShortTTL})
+		missing := map[cluster.NodeName]bool{"a": true, "b": true}
+		for m := range hub.Watch(ctx) { // they rejoin by themselves
+			if m.State == cluster.Alive {
+				delete(missing, m.Name)
+			}
+			if len(missing) == 0 {
+				break
+			}
 		}
-	}
-	call := echo(nil)
-	geartest.Eventually(t, patience, "a reaches b", func() bool {
-		got, err := call.Call(ctx, a, distgear.On("b"), "hi")
-		return got == "hi" && err == nil
-	})
-	if err := hub.Leave(ctx); err != nil {
-		t.Error(err)
-	}
-	start := time.Now()
-	for _, n := range []*distgear.Node{a, b} { // without a hub that could be told
-		if err := n.Leave(ctx); err != nil {
+		call := echo(nil)
+		testkit.Eventually(t, "a reaches b", func() bool {
+			got, err := call.Call(ctx, a, distgear.On("b"), "hi")
+			return got == "hi" && err == nil
+		})
+		if err := hub.Leave(ctx); err != nil {
 			t.Error(err)
 		}
-	}
-	if d := time.Since(start); d > patience {
-		t.Errorf("leaving without a hub took %v", d)
-	}
+		start := time.Now()
+		for _, n := range []*distgear.Node{a, b} { // without a hub that could be told
+			if err := n.Leave(ctx); err != nil {
+				t.Error(err)
+			}
+		}
+		if d := time.Since(start); d > 5*time.Second {
+			t.Errorf("leaving without a hub took %v", d)
+		}
+	})
 }
 
 // A node that must leave while an undo is stuck leaves nothing behind in the

@@ -5,12 +5,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // fit is what hubs take as a node's name.
 var fit = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
 
 func TestNodeName(t *testing.T) {
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	for host, want := range map[string]string{
 		"alpha":                 "alpha",
 		"api-6d9f7-x2":          "api-6d9f7-x2",
@@ -26,7 +29,7 @@ func TestNodeName(t *testing.T) {
 		"":                      "node",
 		strings.Repeat("a", 70): strings.Repeat("a", 63),
 	} {
-		name := defaultNodeName(host, rand.Uint64())
+		name := defaultNodeName(host, random.Uint64())
 		i := strings.LastIndexByte(name, '-')
 		if i < 0 || name[:i] != want || len(name)-i-1 != 10 {
 			t.Errorf("host %q: %q, want %q and ten letters", host, name, want)
@@ -39,7 +42,7 @@ func TestNodeName(t *testing.T) {
 
 // Of 16 random bits, as there were once, 300 nodes had two alike half the time.
 func TestNodeName_Differs(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	seen := map[string]bool{}
 	for range 10_000 {

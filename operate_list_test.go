@@ -10,14 +10,17 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // All durable runs are listed, once each and the newest first, however many pages of the ledger that takes.
 func TestRuns_Pages(t *testing.T) {
+	t.Parallel()
 	const many = 1200 // a page has about 500
 	event := &distgear.Event[int, int]{Name: "later", Durable: true, On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
-	hs := geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}
+	hs := geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}
 	body := func(t *testing.T, n *distgear.Node) {
 		raise := func(id string, opts ...distgear.RaiseOption) {
 			f, err := event.Raise(t.Context(), n, 7, append(opts, distgear.ID(id))...)
@@ -61,11 +64,12 @@ func TestRuns_Pages(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }
 
 // A run that had ended OK, and was undone since by the rollback of the run that raised it, is listed as what it is now.
 func TestRuns_ListedWhenUndoneByTheirParent(t *testing.T) {
+	t.Parallel()
 	o := newOrder(payAndShip)
 	bad := &distgear.Action[int, int]{Name: "bad", Do: func(context.Context, int) (int, error) { return 0, errors.New("as it was told") }}
 	outer := &distgear.Event[int, int]{Name: "outer", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
@@ -74,7 +78,7 @@ func TestRuns_ListedWhenUndoneByTheirParent(t *testing.T) {
 		return 0, r.Do(ctx, &p)
 	}}
 	body := func(t *testing.T, n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := outer.Raise(ctx, n, 4)
 		if err != nil {
@@ -111,44 +115,45 @@ func TestRuns_ListedWhenUndoneByTheirParent(t *testing.T) {
 		event := *o.event
 		event.Durable = durable
 		o.event = &event
-		hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, &event, bad, outer} }}
+		hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, &event, bad, outer} }}
 		t.Run(fmt.Sprint("durable ", durable, ", alone"), func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-		t.Run(fmt.Sprint("durable ", durable, ", nodes"), func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+		t.Run(fmt.Sprint("durable ", durable, ", nodes"), func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 	}
 }
 
 // A run that only the ledger has is found, listed and cancelled also when the ledger is slow.
 func TestRuns_SlowLedger(t *testing.T) {
-	t.Parallel()
-	event := &distgear.Event[int, int]{Name: "later", Durable: true, On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Proxied: true, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler {
-		return []distgear.Handler{event}
-	}})
-	n := c.Node(c.Name(0))
-	f, err := event.Raise(t.Context(), n, 7, distgear.Delay(time.Hour))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	c.Proxy(c.Name(0)).Delay(550 * time.Millisecond) // each way: an answer takes over a second
-	defer c.Proxy(c.Name(0)).Delay(0)
-
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		if _, err := n.FindRun(t.Context(), f.ID()); err != nil {
-			t.Errorf("FindRun: %v", err)
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		event := &distgear.Event[int, int]{Name: "later", Durable: true, On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
+		c := network.New(geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler {
+			return []distgear.Handler{event}
+		}})
+		n := c.Node(c.Name(0))
+		f, err := event.Raise(t.Context(), n, 7, distgear.Delay(time.Hour))
+		if err != nil {
+			t.Fatal(err)
 		}
-	})
-	wg.Go(func() {
-		for r, err := range n.Runs(t.Context()) {
-			if err == nil && r.ID == f.ID() {
-				return
+
+		network.Delay(c.Name(0), 550*time.Millisecond) // each way: an answer takes over a second
+		defer network.Delay(c.Name(0), 0)
+
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			if _, err := n.FindRun(t.Context(), f.ID()); err != nil {
+				t.Errorf("FindRun: %v", err)
 			}
+		})
+		wg.Go(func() {
+			for r, err := range n.Runs(t.Context()) {
+				if err == nil && r.ID == f.ID() {
+					return
+				}
+			}
+			t.Error("the run is not listed")
+		})
+		if err := n.CancelRun(t.Context(), f.ID()); err != nil {
+			t.Errorf("CancelRun: %v", err)
 		}
-		t.Error("the run is not listed")
+		wg.Wait()
 	})
-	if err := n.CancelRun(t.Context(), f.ID()); err != nil {
-		t.Errorf("CancelRun: %v", err)
-	}
-	wg.Wait()
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -44,13 +46,13 @@ func resolveStuck(t *testing.T, owned bool) {
 		bad.Step(&p, distgear.Any(), 0, keep.Step(&p, distgear.Any(), in))
 		return 0, r.Do(ctx, &p)
 	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(n *distgear.Node) []distgear.Handler {
+	c := testcluster.New(t, geartest.Nodes{Count: 2, Handlers: func(n *distgear.Node) []distgear.Handler {
 		if n.Name() == "node-1" {
 			return []distgear.Handler{event}
 		}
 		return []distgear.Handler{keep, bad}
 	}})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	n := c.Here()
 	f, err := event.Raise(ctx, n, 1)
@@ -63,11 +65,11 @@ func resolveStuck(t *testing.T, owned bool) {
 			return err == nil && rec.State == record.Stuck && (rec.Node != "") == owner
 		}
 	}
-	geartest.Eventually(t, patience, "the undo is stuck", stuck(true))
+	testkit.Eventually(t, "the undo is stuck", stuck(true))
 	if err := c.Node("node-1").Leave(ctx); err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, patience, "nobody owns it", stuck(false))
+	testkit.Eventually(t, "nobody owns it", stuck(false))
 	if owned {
 		c.Start("node-1")
 		<-calledAgain
@@ -95,6 +97,7 @@ func resolveStuck(t *testing.T, owned bool) {
 
 // A run that failed, or is over, goes on as another from the step that it is forked at.
 func TestDurable_D5_Fork(t *testing.T) {
+	t.Parallel()
 	var fails atomic.Bool
 	o := newOrder(nil)
 	check := &distgear.Action[int, int]{Name: "check", Do: func(_ context.Context, in int) (int, error) {
@@ -112,12 +115,12 @@ func TestDurable_D5_Fork(t *testing.T) {
 		}
 		return s.Result()
 	}
-	hs := geartest.Nodes{Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, check} }}
+	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event, check} }}
 	body := func(t *testing.T, n *distgear.Node) {
 		fails.Store(true)
 		o.paid.Store(0)
 		o.shipped.Store(0)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		f, err := o.event.Raise(ctx, n, 4, distgear.ID("o-1"))
 		if err != nil {
@@ -172,13 +175,14 @@ func TestDurable_D5_Fork(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }
 
 func second(_ int, err error) error { return err }
 
 // A list tells how durable runs have ended that no node remembers any more.
 func TestRuns_ListedWhenTheirNodeHasLeft(t *testing.T) {
+	t.Parallel()
 	o := newOrder(func(ctx context.Context, o *order, r *distgear.Run, in int) (int, error) {
 		if in == 1 {
 			return 0, r.Signal(ctx, "never", nil)
@@ -191,8 +195,8 @@ func TestRuns_ListedWhenTheirNodeHasLeft(t *testing.T) {
 		}
 		return in, nil
 	}
-	w := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	w := testcluster.New(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.pay, o.ship, o.event} }})
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	want := map[record.RunID]record.RunState{"waits": record.Cancelled, "fails": record.RolledBack, "ends": record.OK}
 	for id, in := range map[string]int{"waits": 1, "fails": 2, "ends": 4} {

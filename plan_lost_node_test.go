@@ -11,13 +11,15 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
-// processes is a cluster of workers that are processes, and the test's own node, which drives.
+// processes is a cluster of workers that are processes, and the test's own node, which drives. It soon loses a worker that is silent.
 func processes(t *testing.T, count int) *world {
 	w := newWorld(t)
-	w.Cluster = geartest.StartCluster(t, geartest.Nodes{Count: count, Role: "worker", Handlers: workerHandlers})
+	w.Cluster = testcluster.NewWithTTL(t, testcluster.ShortTTL, geartest.Nodes{Count: count, Role: "worker", Handlers: workerHandlers})
 	w.driveHere()
 	return w
 }
@@ -33,7 +35,7 @@ func TestPlan_S03_QueueTimeout(t *testing.T) {
 		t.Errorf("from a frozen worker: %v", err)
 	}
 	p.Resume()
-	geartest.Eventually(t, patience, "the worker serves again", func() bool {
+	testkit.Eventually(t, "the worker serves again", func() bool {
 		_, err := w.op.Call(t.Context(), w.Here(), w.on(0), "ok now")
 		return err == nil
 	})
@@ -44,6 +46,7 @@ func TestPlan_S03_QueueTimeout(t *testing.T) {
 
 // Commands to a node that is killed: unknown. Without Idempotent they are not tried elsewhere; with it they are.
 func TestPlan_S04_LostNode(t *testing.T) {
+	t.Parallel()
 	for _, idempotent := range []bool{false, true} {
 		t.Run(fmt.Sprint("idempotent ", idempotent), func(t *testing.T) {
 			t.Parallel()
@@ -145,13 +148,8 @@ func TestNodeLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Process(w.Name(0)).Kill()
-	select {
-	case m := <-told:
-		if m.Name != w.Name(0) || m.State != cluster.Lost || len(m.Kinds) == 0 {
-			t.Errorf("told of %+v", m)
-		}
-	case <-time.After(patience):
-		t.Fatal("NodeLost was not raised")
+	if m := testkit.Receive(t, "NodeLost is raised", told); m.Name != w.Name(0) || m.State != cluster.Lost || len(m.Kinds) == 0 {
+		t.Errorf("told of %+v", m)
 	}
 	w.Process(w.Name(1)).Line("do took-over")
 }

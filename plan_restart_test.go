@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // TestPlan_S04_RestartedNode: what is Idempotent and ends its own node, as an upgrade does, is done again by the node that comes back,
@@ -33,7 +33,7 @@ func TestPlan_S04_RestartedNode(t *testing.T) {
 	p.Kill()
 	w.Start(w.Name(0))
 	p = w.Process(w.Name(0))
-	geartest.Eventually(t, patience, "both are done again", func() bool {
+	testkit.Eventually(t, "both are done again", func() bool {
 		return strings.Contains(p.Output(), "do step") && strings.Contains(p.Output(), "do call")
 	})
 

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -89,44 +90,46 @@ func TestPlan_S10_Stuck(t *testing.T) {
 
 // An undo that fails is tried again, eight times.
 func TestPlan_S10_UndoRetries(t *testing.T) {
-	t.Parallel()
-	w := alone(t)
-	w.fails("last", distgear.Clean(errBoom))
-	var tries atomic.Int32
-	key := make(chan string, 8)
-	w.undo("a", func(_ context.Context, d did) error {
-		key <- d.Key
-		tries.Add(1)
-		return errBoom
-	})
-	f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
-		p := plan{Rollback: true}
-		w.op.Step(&p, w.on(0), "last", w.op.Step(&p, w.on(0), "a").Named("a"))
-		return "", r.Do(ctx, &p)
-	})
-	w.until(f.ID(), "stuck", func(r record.Run) bool { return r.State == record.Stuck })
-	if got := w.record(f.ID()).Plans[0].Steps[0].UndoAttempt; tries.Load() != 8 || got != 8 {
-		t.Errorf("%d attempts, %d in the record", tries.Load(), got)
-	}
-	first := <-key
-	for range 7 {
-		if k := <-key; k != first {
-			t.Errorf("keys %q and %q", first, k)
+	synctest.Test(t, func(t *testing.T) {
+		w := alone(t)
+		w.fails("last", distgear.Clean(errBoom))
+		var tries atomic.Int32
+		key := make(chan string, 8)
+		w.undo("a", func(_ context.Context, d did) error {
+			key <- d.Key
+			tries.Add(1)
+			return errBoom
+		})
+		f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
+			p := plan{Rollback: true}
+			w.op.Step(&p, w.on(0), "last", w.op.Step(&p, w.on(0), "a").Named("a"))
+			return "", r.Do(ctx, &p)
+		})
+		w.until(f.ID(), "stuck", func(r record.Run) bool { return r.State == record.Stuck })
+		if got := w.record(f.ID()).Plans[0].Steps[0].UndoAttempt; tries.Load() != 8 || got != 8 {
+			t.Errorf("%d attempts, %d in the record", tries.Load(), got)
 		}
-	}
-	w.undo("a", nil)
-	if err := w.Here().ResolveUndo(t.Context(), f.ID(), "a", record.Retry, ""); err != nil {
-		t.Fatal(err)
-	}
-	_, _ = w.wait(f)
-	if rec := w.record(f.ID()); rec.State != record.RolledBack {
-		t.Errorf("the run is %s", rec.State)
-	}
+		first := <-key
+		for range 7 {
+			if k := <-key; k != first {
+				t.Errorf("keys %q and %q", first, k)
+			}
+		}
+		w.undo("a", nil)
+		if err := w.Here().ResolveUndo(t.Context(), f.ID(), "a", record.Retry, ""); err != nil {
+			t.Fatal(err)
+		}
+		_, _ = w.wait(f)
+		if rec := w.record(f.ID()); rec.State != record.RolledBack {
+			t.Errorf("the run is %s", rec.State)
+		}
+	})
 }
 
 // Each attempt to undo a step learns why the step failed, and the record says so when it is undone.
 func TestUndo_KnowsWhyTheStepFailed(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	for _, durable := range []bool{false, true} {
 		var whys []string
@@ -250,7 +253,7 @@ func TestPlan_S11_Deadline(t *testing.T) {
 
 		var planned error
 		brief := w.events("run", nil)
-		brief.Timeout = patience / 2
+		brief.Timeout = testkit.Patience / 2
 		f := w.raiseAs(brief, func(ctx context.Context, r *distgear.Run) (string, error) {
 			if at, ok := ctx.Deadline(); !ok || time.Until(at) > brief.Timeout {
 				t.Errorf("the run's deadline is %v", at)
@@ -282,159 +285,161 @@ func TestPlan_S11_Deadline(t *testing.T) {
 
 // A handler that outlives its timeout and the time its report may take: the outcome is unknown, and what it says later is adopted.
 func TestPlan_S12_Late(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, nil)
-	release := make(chan struct{})
-	var d did
-	w.do("slow", func(context.Context, cluster.NodeName) (string, error) { <-release; return "late", nil })
-	w.undo("slow", func(_ context.Context, got did) error { d = got; return nil })
-	var forward, back error
-	run := func(rollback bool, err *error) *distgear.Future[string] {
-		return w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
-			p := plan{Name: "p", Rollback: rollback}
-			to := w.on(0)
-			if r.Node().Name() == w.Name(0) {
-				to = w.on(1) // a command to the own node is never lost
-			}
-			w.with(func(a *action) { a.Timeout, a.Queue = 10*time.Millisecond, 500*time.Millisecond }).Step(&p, to, "slow").Named("slow")
-			*err = r.Do(ctx, &p)
-			return "", *err
-		})
-	}
-	f, b := run(false, &forward), run(true, &back)
-	if _, err := w.wait(f); !errors.Is(err, distgear.ErrUnknown) || !errors.Is(forward, distgear.ErrUnknown) {
-		t.Errorf("without rollback: %v from %v", err, forward)
-	}
-	w.until(b.ID(), "unknown", func(r record.Run) bool { return state(r, "slow") == "unknown" })
-	w.never("undo slow") // it may be running still (S9)
-	close(release)
-	_, _ = w.wait(b)
-	w.order("end slow", "undo slow", "undone slow")
-	if d.Outcome != distgear.OK || d.Out != "late" {
-		t.Errorf("undone with %+v", d)
-	}
-	geartest.Eventually(t, patience, "the late result is in the record", func() bool { return state(w.record(f.ID()), "slow") == "ok" })
-	if rec := w.record(b.ID()); rec.State != record.RolledBack {
-		t.Errorf("the run is %s", rec.State)
-	}
+	nodesInBubble(t, 3, testkit.TTL, func(t *testing.T, w *world) {
+		release := make(chan struct{})
+		var d did
+		w.do("slow", func(context.Context, cluster.NodeName) (string, error) { <-release; return "late", nil })
+		w.undo("slow", func(_ context.Context, got did) error { d = got; return nil })
+		var forward, back error
+		run := func(rollback bool, err *error) *distgear.Future[string] {
+			return w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
+				p := plan{Name: "p", Rollback: rollback}
+				to := w.on(0)
+				if r.Node().Name() == w.Name(0) {
+					to = w.on(1) // a command to the own node is never lost
+				}
+				w.with(func(a *action) { a.Timeout, a.Queue = 10*time.Millisecond, 500*time.Millisecond }).Step(&p, to, "slow").Named("slow")
+				*err = r.Do(ctx, &p)
+				return "", *err
+			})
+		}
+		f, b := run(false, &forward), run(true, &back)
+		if _, err := w.wait(f); !errors.Is(err, distgear.ErrUnknown) || !errors.Is(forward, distgear.ErrUnknown) {
+			t.Errorf("without rollback: %v from %v", err, forward)
+		}
+		w.until(b.ID(), "unknown", func(r record.Run) bool { return state(r, "slow") == "unknown" })
+		w.never("undo slow") // it may be running still (S9)
+		close(release)
+		_, _ = w.wait(b)
+		w.order("end slow", "undo slow", "undone slow")
+		if d.Outcome != distgear.OK || d.Out != "late" {
+			t.Errorf("undone with %+v", d)
+		}
+		testkit.Eventually(t, "the late result is in the record", func() bool { return state(w.record(f.ID()), "slow") == "ok" })
+		if rec := w.record(b.ID()); rec.State != record.RolledBack {
+			t.Errorf("the run is %s", rec.State)
+		}
+	})
 }
 
 // A node that takes nothing new still undoes.
 func TestPlan_S13_UndoWhileDraining(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, nil)
-	fail, hold := make(chan struct{}), make(chan struct{})
-	w.do("b", func(context.Context, cluster.NodeName) (string, error) { <-fail; return "", errBoom })
-	w.do("hold", func(context.Context, cluster.NodeName) (string, error) { <-hold; return "", nil })
-	w.driveHere()
-	held := make(chan error, 1)
-	go func() {
-		_, err := w.op.Call(t.Context(), w.Here(), w.on(1), "hold")
-		held <- err
-	}()
-	f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
-		p := plan{Rollback: true}
-		w.op.Step(&p, w.on(0), "b", w.op.Step(&p, w.on(1), "a"))
-		return "", r.Do(ctx, &p)
+	nodesInBubble(t, 3, testkit.TTL, func(t *testing.T, w *world) {
+		fail, hold := make(chan struct{}), make(chan struct{})
+		w.do("b", func(context.Context, cluster.NodeName) (string, error) { <-fail; return "", errBoom })
+		w.do("hold", func(context.Context, cluster.NodeName) (string, error) { <-hold; return "", nil })
+		w.driveHere()
+		held := make(chan error, 1)
+		go func() {
+			_, err := w.op.Call(t.Context(), w.Here(), w.on(1), "hold")
+			held <- err
+		}()
+		f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
+			p := plan{Rollback: true}
+			w.op.Step(&p, w.on(0), "b", w.op.Step(&p, w.on(1), "a"))
+			return "", r.Do(ctx, &p)
+		})
+		w.saw("do hold")
+		w.saw("do b")
+		left := make(chan error, 1)
+		go func() { left <- w.Node(w.Name(1)).Leave(t.Context()) }()
+		testkit.Eventually(t, "the node refuses what is new", func() bool {
+			_, err := w.op.Call(t.Context(), w.Here(), w.on(1), "new")
+			return errors.Is(err, distgear.ErrLeft) && distgear.OutcomeOf(err) == distgear.NeverRan
+		})
+		close(fail)
+		if _, err := w.wait(f); !errors.Is(err, errBoom) {
+			t.Errorf("got %v", err)
+		}
+		w.order("undone b", "undone a")
+		close(hold)
+		if err := <-held; err != nil {
+			t.Errorf("what was in flight when the node began to leave: %v", err)
+		}
+		if err := <-left; err != nil {
+			t.Errorf("Leave: %v", err)
+		}
 	})
-	w.saw("do hold")
-	w.saw("do b")
-	left := make(chan error, 1)
-	go func() { left <- w.Node(w.Name(1)).Leave(t.Context()) }()
-	geartest.Eventually(t, patience, "the node refuses what is new", func() bool {
-		_, err := w.op.Call(t.Context(), w.Here(), w.on(1), "new")
-		return errors.Is(err, distgear.ErrLeft) && distgear.OutcomeOf(err) == distgear.NeverRan
-	})
-	close(fail)
-	if _, err := w.wait(f); !errors.Is(err, errBoom) {
-		t.Errorf("got %v", err)
-	}
-	w.order("undone b", "undone a")
-	close(hold)
-	if err := <-held; err != nil {
-		t.Errorf("what was in flight when the node began to leave: %v", err)
-	}
-	if err := <-left; err != nil {
-		t.Errorf("Leave: %v", err)
-	}
 }
 
 // A named node that is gone is waited for.
 func TestPlan_S14_ComesBack(t *testing.T) {
-	w := nodes(t, nil)
-	back := w.Name(0)
-	if err := w.Node(back).Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	w.Await(back, cluster.Left)
-	w.driveHere()
-	f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
-		p := plan{Name: "p", Rollback: true}
-		w.op.Step(&p, distgear.On(back), "a").Named("a")
-		return "", r.Do(ctx, &p)
+	nodesInBubble(t, 3, testkit.TTL, func(t *testing.T, w *world) {
+		back := w.Name(0)
+		if err := w.Node(back).Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.Await(back, cluster.Left)
+		w.driveHere()
+		f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
+			p := plan{Name: "p", Rollback: true}
+			w.op.Step(&p, distgear.On(back), "a").Named("a")
+			return "", r.Do(ctx, &p)
+		})
+		w.until(f.ID(), "waiting for the node", func(r record.Run) bool { return state(r, "a") == "running" })
+		w.Start(back)
+		if _, err := w.wait(f); err != nil || w.count("do a") != 1 {
+			t.Errorf("got %v, %q", err, w.journal())
+		}
 	})
-	w.until(f.ID(), "waiting for the node", func(r record.Run) bool { return state(r, "a") == "running" })
-	w.Start(back)
-	if _, err := w.wait(f); err != nil || w.count("do a") != 1 {
-		t.Errorf("got %v, %q", err, w.journal())
-	}
 }
 
 // A node that is back is waited for until it has added its handlers.
 func TestPlan_S14_HandlersComeLater(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, nil)
-	back := w.Name(0)
-	if err := w.Node(back).Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	w.Await(back, cluster.Left)
+	nodesInBubble(t, 3, testkit.TTL, func(t *testing.T, w *world) {
+		back := w.Name(0)
+		if err := w.Node(back).Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.Await(back, cluster.Left)
 
-	w.driveHere()
-	f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
-		p := plan{Name: "p"}
-		w.op.Step(&p, distgear.On(back), "a").Named("a")
-		return "", r.Do(ctx, &p)
+		w.driveHere()
+		f := w.raise(func(ctx context.Context, r *distgear.Run) (string, error) {
+			p := plan{Name: "p"}
+			w.op.Step(&p, distgear.On(back), "a").Named("a")
+			return "", r.Do(ctx, &p)
+		})
+		w.until(f.ID(), "waiting for the node", func(r record.Run) bool { return state(r, "a") == "running" })
+
+		n := w.network.Join(distgear.Config{Name: back, Hub: w.Here().HubURL()})
+		w.until(f.ID(), "waiting for the handler", func(r record.Run) bool { return strings.Contains(r.Plans[0].Steps[0].Error, "does not handle") })
+		if err := n.Handle(w.action("op", n)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := w.wait(f); err != nil || w.count("do a") != 1 {
+			t.Errorf("got %v, %q", err, w.journal())
+		}
 	})
-	w.until(f.ID(), "waiting for the node", func(r record.Run) bool { return state(r, "a") == "running" })
-
-	n := joined(t, distgear.Config{Name: back, Hub: w.Here().HubURL()})
-	w.until(f.ID(), "waiting for the handler", func(r record.Run) bool { return strings.Contains(r.Plans[0].Steps[0].Error, "does not handle") })
-	if err := n.Handle(w.action("op", n)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.wait(f); err != nil || w.count("do a") != 1 {
-		t.Errorf("got %v, %q", err, w.journal())
-	}
 }
 
 // One that does not come back: it never ran.
 func TestPlan_S14_DoesNotComeBack(t *testing.T) {
-	t.Parallel()
-	w := nodes(t, nil)
-	if err := w.Node(w.Name(0)).Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	w.Await(w.Name(0), cluster.Left)
-	w.driveHere()
-	rec, err := w.run(func(p *plan) {
-		a := w.op.Step(p, w.on(1), "a").Named("a")
-		w.op.Step(p, w.on(0), "b", a).Named("b")
+	nodesInBubble(t, 3, testkit.TTL, func(t *testing.T, w *world) {
+		if err := w.Node(w.Name(0)).Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.Await(w.Name(0), cluster.Left)
+		w.driveHere()
+		rec, err := w.run(func(p *plan) {
+			a := w.op.Step(p, w.on(1), "a").Named("a")
+			w.op.Step(p, w.on(0), "b", a).Named("b")
+		})
+		if !errors.Is(err, distgear.ErrNoNode) || distgear.OutcomeOf(errors.Unwrap(err)) != distgear.NeverRan {
+			t.Errorf("got %v", err)
+		}
+		if state(rec, "b") != "never ran" || rec.State != record.RolledBack {
+			t.Errorf("b is %s, the run %s", state(rec, "b"), rec.State)
+		}
+		w.order("undone a")
+		w.never("do b", "undo b")
+		if got, err := w.op.Call(t.Context(), w.Here(), distgear.Any(), "any"); err != nil || got != "did any" { // another node will do
+			t.Errorf("Any: %q, %v", got, err)
+		}
 	})
-	if !errors.Is(err, distgear.ErrNoNode) || distgear.OutcomeOf(errors.Unwrap(err)) != distgear.NeverRan {
-		t.Errorf("got %v", err)
-	}
-	if state(rec, "b") != "never ran" || rec.State != record.RolledBack {
-		t.Errorf("b is %s, the run %s", state(rec, "b"), rec.State)
-	}
-	w.order("undone a")
-	w.never("do b", "undo b")
-	if got, err := w.op.Call(t.Context(), w.Here(), distgear.Any(), "any"); err != nil || got != "did any" { // another node will do
-		t.Errorf("Any: %q, %v", got, err)
-	}
 }
 
 func TestPlan_S15_Pivot(t *testing.T) {
+	t.Parallel()
 	both(t, func(t *testing.T, w *world) {
 		var tries atomic.Int32
 		w.do("c", func(context.Context, cluster.NodeName) (string, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -123,6 +124,7 @@ func TestPlan_S03_RunTimeout(t *testing.T) {
 
 // What is retried, how often, under which key.
 func TestPlan_S04_Retry(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name       string
 		err        error
@@ -176,7 +178,7 @@ func TestPlan_S04_Retry(t *testing.T) {
 
 // Never two live attempts: the second waits until the first has ended, however long that takes after its timeout.
 func TestPlan_S04_OneLiveAttempt(t *testing.T) {
-	both(t, func(t *testing.T, w *world) {
+	bothInBubble(t, func(t *testing.T, w *world) {
 		var live, tries atomic.Int32
 		w.do("a", func(ctx context.Context, _ cluster.NodeName) (string, error) {
 			if live.Add(1) > 1 {
@@ -185,7 +187,7 @@ func TestPlan_S04_OneLiveAttempt(t *testing.T) {
 			defer live.Add(-1)
 			if tries.Add(1) < 3 {
 				<-ctx.Done()
-				<-time.After(200 * time.Millisecond) // it is slow to stop
+				time.Sleep(200 * time.Millisecond) // it is slow to stop
 				return "", errBoom
 			}
 			return "fine", nil
@@ -406,7 +408,7 @@ func TestPlan_S09_Barrier(t *testing.T) {
 		if err := w.Here().CancelRun(t.Context(), f.ID()); err != nil {
 			t.Fatal(err)
 		}
-		expect(t, "b is told to stop", told)
+		testkit.Receive(t, "b is told to stop", told)
 		w.never("undo b", "undo a", "undo c")
 		close(release)
 		if _, err := w.wait(f); !errors.Is(err, distgear.ErrCancelled) {

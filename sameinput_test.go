@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/internal/userjson"
 )
 
@@ -24,7 +25,7 @@ type pair struct {
 func TestRaise_SameInput(t *testing.T) {
 	on := func(_ context.Context, _ *distgear.Run, p pair) (int, error) { return p.A, nil }
 	typed := map[bool]*distgear.Event[pair, int]{false: {Name: "pair", On: on}, true: {Name: "lasting", On: on, Durable: true}}
-	nodes := geartest.Nodes{Count: 2, Configure: func(c *distgear.Config) { c.TTL = slow },
+	nodes := geartest.Nodes{Count: 2,
 		Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{typed[false], typed[true]} }}
 	body := func(t *testing.T, n *distgear.Node) {
 		for durable, e := range typed {
@@ -50,7 +51,7 @@ func TestRaise_SameInput(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, nodes).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, nodes).Here()) }) // raised where nobody handles it
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, nodes).Here()) }) // raised where nobody handles it
 }
 
 // TestRaise_SameInput_Large: inputs that are too large for a record to display are compared by
@@ -61,7 +62,7 @@ func TestRaise_SameInput_Large(t *testing.T) {
 			err = r.Signal(ctx, "result", &out)
 			return out, err
 		}}
-	nodes := geartest.Nodes{Count: 1, Configure: func(c *distgear.Config) { c.TTL = slow },
+	nodes := geartest.Nodes{Count: 1,
 		Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{e} }}
 
 	body := func(t *testing.T, n *distgear.Node) {
@@ -100,7 +101,7 @@ func TestRaise_SameInput_Large(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, nodes).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, nodes).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, nodes).Here()) })
 }
 
 // An input that only the decoder for typed JSON reads, as the gateway sends it, is compared by value

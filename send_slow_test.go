@@ -12,7 +12,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // What a frozen node is sent: more one-way commands than there is credit for, and as many goroutines that wait as the race detector can bear.
@@ -56,18 +59,19 @@ func slowHandlers(*distgear.Node) []distgear.Handler {
 func TestSlowConsumer(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("lost %v", lost), func(t *testing.T) {
-			c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Role: "slow", Handlers: slowHandlers, Configure: func(c *distgear.Config) {
-				if !lost {
-					c.TTL = slow
-				}
-			}})
+			ttl, waitFor := neverLost, testkit.Sized(time.Second, 3*time.Second)
+			if lost { // the callers still wait when that happens
+				ttl, waitFor = testcluster.ShortTTL, testcluster.ShortTTL*3/2
+			}
+			c := testcluster.NewWithTTL(t, ttl, geartest.Nodes{Count: 1, Role: "slow", Handlers: slowHandlers})
 			take, taken := slowHandlers(nil)[0].(*action), slowHandlers(nil)[1].(*event)
+			take.Timeout = neverLost // only its context ends a call in time
 			to := distgear.On(c.Name(0))
 			body := " " + strings.Repeat("x", 2000)
 			c.Process(c.Name(0)).Pause()
 			before := heap()
 
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), waitFor)
 			defer cancel()
 			var mu sync.Mutex
 			told := map[string][]distgear.Outcome{"call": make([]distgear.Outcome, slowCalls), "send": make([]distgear.Outcome, slowSends), "event": make([]distgear.Outcome, slowCalls)}
@@ -98,10 +102,9 @@ func TestSlowConsumer(t *testing.T) {
 			})
 			done := make(chan struct{})
 			go func() { all.Wait(); close(done) }()
-			select {
-			case <-done:
-			case <-time.After(patience):
-				t.Fatal("callers wait past their context")
+			testkit.Receive(t, "the callers return, since their context has ended", done)
+			if lost {
+				c.Await(c.Name(0), cluster.Lost)
 			}
 			if grown := int64(heap()) - int64(before); grown > 300<<20 {
 				t.Errorf("the sender holds %d MiB more", grown>>20)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -31,6 +32,7 @@ func (s silent) Error() string { return *s.text }
 // TestUnreturned: a function of the user that ends its goroutine has failed, dirty, as one that
 // panics: who waits is told at once, what was done is undone, and the node can leave.
 func TestUnreturned(t *testing.T) {
+	t.Parallel()
 	var undone, durable atomic.Int32
 	do := &distgear.Action[string, string]{Name: "do",
 		Do: func(_ context.Context, how string) (string, error) {
@@ -116,7 +118,7 @@ func TestUnreturned(t *testing.T) {
 		body(t, geartest.Alone(t, geartest.Nodes{Handlers: hs, Configure: wrap}).Here(), distgear.Any())
 	})
 	t.Run("nodes", func(t *testing.T) {
-		c := geartest.StartCluster(t, geartest.Nodes{Handlers: hs, Configure: func(c *distgear.Config) { c.TTL = slow }})
+		c := testcluster.New(t, geartest.Nodes{Handlers: hs})
 		body(t, c.Node(c.Name(1)), distgear.On(c.Name(0)))
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // A result that cannot be delivered is not made again: the next one would be as bad. So it is with an input that is computed late.
@@ -95,7 +96,7 @@ func TestUndeliverableValues(t *testing.T) {
 		}
 	})
 	t.Run("nodes", func(t *testing.T) {
-		body(t, geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: longTTL, Handlers: handlers}))
+		body(t, testcluster.New(t, geartest.Nodes{Count: 1, Handlers: handlers}))
 	})
 }
 
@@ -171,7 +172,7 @@ func TestEncodeAll(t *testing.T) {
 	read := &distgear.Action[string, reading]{Name: "read", Do: func(context.Context, string) (reading, error) { return reading{20, now}, nil }}
 	page := &distgear.Action[string, string]{Name: "page", Do: func(context.Context, string) (string, error) { return strings.Repeat("x", distgear.MaxPayload+1), nil }}
 	broken := &distgear.Action[float64, bool]{Name: "broken", Do: func(_ context.Context, x float64) (bool, error) { return math.IsNaN(x), nil }}
-	nodes := geartest.Nodes{Count: 1, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{read, page, broken} }}
+	nodes := geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{read, page, broken} }}
 	encoded := nodes
 	encoded.EncodeAll = true
 
@@ -179,7 +180,7 @@ func TestEncodeAll(t *testing.T) {
 		cluster *geartest.Cluster
 		works   bool
 	}{
-		"alone": {geartest.Alone(t, nodes), true}, "alone, with EncodeAll": {geartest.Alone(t, encoded), false}, "nodes": {geartest.StartCluster(t, nodes), false},
+		"alone": {geartest.Alone(t, nodes), true}, "alone, with EncodeAll": {geartest.Alone(t, encoded), false}, "nodes": {testcluster.New(t, nodes), false},
 	} {
 		ctx, here, on := t.Context(), c.cluster.Here(), distgear.On(c.cluster.Name(0))
 		got, err := read.Call(ctx, here, on, "")

@@ -6,17 +6,18 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 func TestMain(m *testing.M) { geartest.Main(m, nil) }
-
-const patience = 30 * time.Second
 
 // What is done to a durable run from outside is in its journal: by whom, and why.
 func TestAudit(t *testing.T) {
@@ -42,7 +43,7 @@ func TestAudit(t *testing.T) {
 	}}
 	hs := geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{keep, bad, event} }}
 	body := func(t *testing.T, n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		anna := audit.By(ctx, "anna")
 		ok := func(err error) {
@@ -59,7 +60,7 @@ func TestAudit(t *testing.T) {
 		}
 		becomes := func(id record.RunID, s record.RunState) {
 			t.Helper()
-			geartest.Eventually(t, patience, fmt.Sprintf("%s is %s", id, s), func() bool {
+			testkit.Eventually(t, fmt.Sprintf("%s is %s", id, s), func() bool {
 				rec, err := n.FindRun(ctx, id)
 				return err == nil && rec.State == s
 			})
@@ -98,14 +99,14 @@ func TestAudit(t *testing.T) {
 		id = raise("panics")
 		becomes(id, record.Parked)
 		ok(n.AdoptRun(ctx, id))
-		geartest.Eventually(t, patience, "it goes on", func() bool { rec, err := n.FindRun(ctx, id); return err == nil && rec.State != record.Parked })
+		testkit.Eventually(t, "it goes on", func() bool { rec, err := n.FindRun(ctx, id); return err == nil && rec.State != record.Parked })
 		ok(n.TerminateRun(anna, id, "no use"))
 		check(id, "adopt", "terminate  anna no use")
 
 		id = raise("undo")
 		becomes(id, record.Stuck)
 		ok(n.ResolveUndo(anna, id, "keep", record.MarkDone, "by hand"))
-		geartest.Eventually(t, patience, "it has ended", func() bool { rec, err := n.FindRun(ctx, id); return err == nil && rec.State.Final() })
+		testkit.Eventually(t, "it has ended", func() bool { rec, err := n.FindRun(ctx, id); return err == nil && rec.State.Final() })
 		fork, err := n.ForkRun(anna, id, "keep", nil, distgear.ID("fork"))
 		ok(err)
 		check(id, "stuck  keep", "undo  anna keep: done, by hand", "fork  anna as fork, from keep")
@@ -113,6 +114,10 @@ func TestAudit(t *testing.T) {
 		ok(n.TerminateRun(anna, fork, "seen"))
 		check(fork, "fork  anna of "+string(id)+", from keep", "stuck  keep", "terminate  anna seen")
 	}
-	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("alone", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
+	})
+	t.Run("nodes", func(t *testing.T) {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { body(t, network.New(hs).Here()) })
+	})
 }

@@ -12,12 +12,14 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // TestMap_DurableTakesInputsAhead: Map does not wait until the ledger has taken each task up.
 // Here it cannot take more than three, as nobody works yet.
 func TestMap_DurableTakesInputsAhead(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	cfg := executor.Config{Durable: true, Capacity: 3}
 	ex := cfg.New(c.Here(), "ahead")
 	const ahead = 10
@@ -88,7 +90,7 @@ func TestMap_DurableTakesInputsAhead(t *testing.T) {
 // durableHere is a durable executor of a process that hosts its hub, which has a
 // directory, and works with four slots.
 func durableHere(t testing.TB) *executor.Executor {
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "one", Serve: "127.0.0.1:0", Dir: t.TempDir()})
+	n, err := distgear.Join(t.Context(), distgear.Config{Name: "one", Serve: "127.0.0.1:0", TTL: testkit.TTL, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +138,7 @@ func BenchmarkDurable(b *testing.B) {
 
 // A Map over an executor that refuses tasks when it is full is not refused because of its own, however many there are.
 func TestDurable_MapWithRefuse(t *testing.T) {
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "one", Serve: "127.0.0.1:0"})
+	n, err := distgear.Join(t.Context(), distgear.Config{Name: "one", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 var (
@@ -65,7 +67,7 @@ func cancelledOutcomes(t *testing.T, p *pool) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, 0, "its last progress", func() bool { done, _ := f.Progress(); return done == 2 })
+		testkit.Eventually(t, "its last progress", func() bool { done, _ := f.Progress(); return done == 2 })
 		f.Cancel()
 
 		out, err := wait(t, f, nil)
@@ -109,7 +111,7 @@ func foundErrors(t *testing.T, p *pool) {
 
 // A future of Find has the progress of another node's task at once, also if the action reports no more.
 func TestFind_KnowsTheProgress(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1})
+	c := testcluster.New(t, geartest.Nodes{Count: 1})
 	cfg := executor.Config{Durable: true}
 	here, there := cfg.New(c.Here(), "far"), cfg.New(c.Node(c.Name(0)), "far")
 	end := make(chan struct{})
@@ -126,7 +128,7 @@ func TestFind_KnowsTheProgress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, 0, "it is told", func() bool { done, _ := f.Progress(); return done == 3 })
+	testkit.Eventually(t, "it is told", func() bool { done, _ := f.Progress(); return done == 3 })
 	found, err := executor.Find[int](t.Context(), there, "it")
 	if err != nil {
 		t.Fatal(err)

@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // stored is how many values of tasks that are not durable are in the object store.
@@ -72,7 +73,7 @@ func TestLarge(t *testing.T) {
 			}
 			waits = append(waits, f)
 		}
-		geartest.Eventually(t, 0, "all slots run one", func() bool {
+		testkit.Eventually(t, "all slots run one", func() bool {
 			begun := 0
 			for _, f := range waits { // in whatever order their inputs are there
 				if n, _ := f.Progress(); n == 1 {
@@ -89,7 +90,7 @@ func TestLarge(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		geartest.Eventually(t, 0, "nothing is stored any more", func() bool { return stored(t, p.n) == 0 })
+		testkit.Eventually(t, "nothing is stored any more", func() bool { return stored(t, p.n) == 0 })
 		if !strings.HasSuffix(t.Name(), "nodes") { // alone it stays where it is, and processes are no other than nodes
 			return
 		}
@@ -108,7 +109,7 @@ func TestLarge(t *testing.T) {
 // which are fetched after the ledger has reported the end.
 func TestLarge_AwaitWaitsForResults(t *testing.T) {
 	large := &distgear.Action[int, []byte]{Name: "large", Do: func(_ context.Context, size int) ([]byte, error) { return make([]byte, size), nil }}
-	n := geartest.StartCluster(t, geartest.Nodes{Count: 1, Configure: func(c *distgear.Config) { c.TTL = time.Minute }}).Here()
+	n := testcluster.New(t, geartest.Nodes{Count: 1}).Here()
 	ex := executor.Config{Durable: true}.New(n, "large")
 
 	working, stop := context.WithCancel(t.Context())

@@ -15,12 +15,15 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 func TestMain(m *testing.M) {
 	role := func(cfg executor.Config) func(context.Context, []string) error {
 		return geartest.NodeRole(func(n *distgear.Node) []distgear.Handler { return workAt(n, cfg) })
 	}
+	testkit.SetParallel(4)
 	geartest.Main(m, geartest.Roles{"worker": role(executor.Config{}), "durable": role(executor.Config{Durable: true}), "submitter": geartest.NodeRole(submitAt)})
 }
 
@@ -37,8 +40,9 @@ func workAt(n *distgear.Node, cfg executor.Config) []distgear.Handler {
 // submitAt submits more long tasks than a worker has slots.
 func submitAt(n *distgear.Node) []distgear.Handler {
 	ex := executor.New(n, poolName)
+	endless := &distgear.Action[int, string]{Name: slow.Name, Idempotent: true, Timeout: time.Hour, Do: slow.Do}
 	for range 2 * slots {
-		if _, err := executor.Submit(context.Background(), ex, slow, 60_000); err != nil {
+		if _, err := executor.Submit(context.Background(), ex, endless, 3_600_000); err != nil {
 			fmt.Fprintln(os.Stderr, "submit:", err)
 			os.Exit(1)
 		}
@@ -74,18 +78,17 @@ func placements(t *testing.T, cfg executor.Config, body func(t *testing.T, p *po
 		})
 		return nil
 	}, Role: "worker", Configure: func(c *distgear.Config) {
-		c.EncodeAll = false      // alone, values stay as they are: see TestEncodeAll
-		c.TTL = 10 * time.Second // nobody is lost here, however long large values take on a busy machine
+		c.EncodeAll = false // alone, values stay as they are: see TestEncodeAll
 	}}
 	if cfg.Durable {
 		here.Role = "durable"
 	}
-	geartest.Placements(t, here, func(t *testing.T, c *geartest.Cluster) {
+	testcluster.Placements(t, here, func(t *testing.T, c *geartest.Cluster) {
 		p := &pool{Executor: cfg.New(c.Here(), poolName), c: c, n: c.Here(), workers: 2, durable: cfg.Durable}
 		if strings.HasSuffix(t.Name(), "alone") {
 			p.workers, p.durable = 1, false
 		}
-		geartest.Eventually(t, 0, "the workers are there", func() bool {
+		testkit.Eventually(t, "the workers are there", func() bool {
 			s, err := p.Stats(t.Context())
 			return err == nil && s.Slots == p.workers*slots
 		})

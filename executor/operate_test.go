@@ -6,31 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
-
-// memberOf joins a cluster, and leaves when the test is over.
-func memberOf(t *testing.T, cfg distgear.Config) *distgear.Node {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	n, err := distgear.Join(ctx, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := n.Leave(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
-}
 
 func infos(t *testing.T, o executor.Ops, prefix string) (all []executor.Info) {
 	t.Helper()
@@ -46,11 +27,11 @@ func infos(t *testing.T, o executor.Ops, prefix string) (all []executor.Info) {
 // TestOps_ElsewhereInMemory: what is in the memory of one node can be seen, paused
 // and cancelled from another that has no executors.
 func TestOps_ElsewhereInMemory(t *testing.T) {
-	hub := memberOf(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	n := memberOf(t, distgear.Config{Name: "submitter", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	n := testcluster.Join(t, distgear.Config{Name: "submitter", Hub: hub.HubURL()})
 	o := executor.Operate(hub)
 	ctx := t.Context()
-	geartest.Eventually(t, 10*time.Second, "the hub's own node has heard of the other", func() bool {
+	testkit.Eventually(t, "the hub's own node has heard of the other", func() bool {
 		known := 0
 		for _, err := range hub.Members(ctx) {
 			if err == nil {
@@ -125,7 +106,7 @@ func TestOps_ElsewhereInMemory(t *testing.T) {
 
 // TestOps_Parked: what runs is parked by hand, retried and cancelled; its history stays.
 func TestOps_Parked(t *testing.T) {
-	hub := memberOf(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	hub := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
 	cfg := executor.Config{Durable: true}
 	ctx := t.Context()
 	began := make(chan struct{}, 1)
@@ -145,7 +126,7 @@ func TestOps_Parked(t *testing.T) {
 	if err := o.Park(ctx, "jobs", "j", "by hand"); err != nil {
 		t.Error(err)
 	}
-	geartest.Eventually(t, 10*time.Second, "it is parked", func() bool {
+	testkit.Eventually(t, "it is parked", func() bool {
 		task, err := o.Task(ctx, "jobs", "j")
 		return err == nil && task.State == "parked" && task.Reason == "by hand" && len(task.History) == 1 && task.History[0].Node == "hub" && task.History[0].Outcome == "clean"
 	})
@@ -156,7 +137,7 @@ func TestOps_Parked(t *testing.T) {
 	if err := o.Cancel(ctx, "jobs", "j"); err != nil {
 		t.Error(err)
 	}
-	geartest.Eventually(t, 10*time.Second, "it is cancelled", func() bool {
+	testkit.Eventually(t, "it is cancelled", func() bool {
 		task, err := o.Task(ctx, "jobs", "j")
 		return err == nil && task.State == "cancelled"
 	})

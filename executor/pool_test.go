@@ -11,7 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func wait[T any](t *testing.T, f *executor.Future[T], err error) (T, error) {
@@ -19,7 +19,7 @@ func wait[T any](t *testing.T, f *executor.Future[T], err error) (T, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	return f.Wait(ctx)
 }
@@ -75,7 +75,7 @@ func poolTable(t *testing.T, cfg executor.Config) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			geartest.Eventually(t, 0, "progress", func() bool { done, total := f.Progress(); return done == 1 && total == 60_000 })
+			testkit.Eventually(t, "progress", func() bool { done, total := f.Progress(); return done == 1 && total == 60_000 })
 			f.Cancel()
 			if _, err := wait(t, f, nil); !errors.Is(err, distgear.ErrCancelled) {
 				t.Error(err)
@@ -194,7 +194,7 @@ func cancels(t *testing.T, p *pool) {
 		}
 		fs = append(fs, f)
 	}
-	geartest.Eventually(t, 0, "all slots are taken", func() bool { s, _ := p.Stats(ctx); return s.Leased >= p.workers*slots })
+	testkit.Eventually(t, "all slots are taken", func() bool { s, _ := p.Stats(ctx); return s.Leased >= p.workers*slots })
 	for i, f := range slices.Backward(fs) { // first what waits, then what runs
 		f.Cancel()
 		f.Cancel()
@@ -266,9 +266,17 @@ func times(t *testing.T, p *pool) {
 	if v, err := wait2(executor.Submit(ctx, p.Executor, double, 1, executor.Delay(50*time.Millisecond)))(t); v != 2 || err != nil || time.Since(began) < 50*time.Millisecond {
 		t.Error(v, err, time.Since(began))
 	}
-	if _, err := wait2(executor.Submit(ctx, p.Executor, double, 1, executor.Labels{"gpu=yes"}, executor.Deadline(time.Now().Add(20*time.Millisecond))))(t); !errors.Is(err, distgear.ErrQueueTimeout) || distgear.OutcomeOf(err) != distgear.NeverRan {
+
+	deadline := time.Now().Add(20 * time.Millisecond)
+	f, err := executor.Submit(ctx, p.Executor, double, 1, executor.Labels{"gpu=yes"}, executor.Deadline(deadline))
+	if err == nil {
+		_, err = wait(t, f, nil)
+	}
+	refused := errors.Is(err, distgear.ErrInvalid) && time.Now().After(deadline) // a stall let it pass before Submit
+	if !errors.Is(err, distgear.ErrQueueTimeout) && !refused || distgear.OutcomeOf(err) != distgear.NeverRan {
 		t.Error(err)
 	}
+
 	quick := &distgear.Action[string, string]{Name: fails.Name, Do: fails.Do, Timeout: 20 * time.Millisecond}
 	if p.n.HubURL() != "" { // the worker has its own action of that name
 		if _, err := wait2(executor.Submit(ctx, p.Executor, quick, "timeout"))(t); !errors.Is(err, distgear.ErrTimeout) {

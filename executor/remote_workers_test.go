@@ -12,16 +12,14 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
-// longTTL configures a cluster that loses no node. With geartest's own time-to-live, a stall of a
-// second ends the leases of nodes, which cancels the tasks that they run.
-func longTTL(c *distgear.Config) { c.TTL = 20 * time.Second }
-
 // workers starts a cluster with processes that work, and the pool of the hub's node.
-func workers(t testing.TB, count int, configure func(*distgear.Config)) *pool {
+func workers(t testing.TB, count int, ttl time.Duration) *pool {
 	t.Helper()
-	c := geartest.StartCluster(t, geartest.Nodes{Count: count, Role: "worker", Configure: configure})
+	c := testcluster.NewWithTTL(t, ttl, geartest.Nodes{Count: count, Role: "worker"})
 	p := &pool{Executor: executor.New(c.Here(), poolName), c: c, n: c.Here(), workers: count}
 	p.await(t, count)
 	return p
@@ -29,7 +27,7 @@ func workers(t testing.TB, count int, configure func(*distgear.Config)) *pool {
 
 func (p *pool) await(t testing.TB, count int) {
 	t.Helper()
-	geartest.Eventually(t, 0, fmt.Sprintf("%d workers", count), func() bool {
+	testkit.Eventually(t, fmt.Sprintf("%d workers", count), func() bool {
 		s, err := p.Stats(t.Context())
 		return err == nil && s.Slots == count*slots
 	})
@@ -37,7 +35,8 @@ func (p *pool) await(t testing.TB, count int) {
 
 // TestWorkerKilled: idempotent tasks go to another worker, others are unknown.
 func TestWorkerKilled(t *testing.T) {
-	p := workers(t, 2, nil)
+	t.Parallel()
+	p := workers(t, 2, testcluster.ShortTTL)
 	ctx := t.Context()
 	var again, once []*executor.Future[string]
 	for range 4 { // two in each worker
@@ -48,7 +47,7 @@ func TestWorkerKilled(t *testing.T) {
 		again = append(again, f)
 	}
 	for _, f := range again { // all run
-		geartest.Eventually(t, 0, "it runs", func() bool { n, _ := f.Progress(); return n == 1 })
+		testkit.Eventually(t, "it runs", func() bool { n, _ := f.Progress(); return n == 1 })
 	}
 	p.c.Process(p.c.Name(0)).Kill()
 	for _, f := range again {
@@ -66,7 +65,7 @@ func TestWorkerKilled(t *testing.T) {
 		once = append(once, f)
 	}
 	for _, f := range once {
-		geartest.Eventually(t, 0, "it runs", func() bool { n, _ := f.Progress(); return n == 1 })
+		testkit.Eventually(t, "it runs", func() bool { n, _ := f.Progress(); return n == 1 })
 	}
 	waits, err := executor.Submit(ctx, p.Executor, double, 5)
 	if err != nil {
@@ -88,41 +87,42 @@ func TestWorkerKilled(t *testing.T) {
 
 // TestSuspectWorker: tasks go to others as soon as a worker's node is suspect, not only when it is lost.
 func TestSuspectWorker(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{
-		Count: 2, Proxied: true, Handlers: func(*distgear.Node) []distgear.Handler { return nil },
-		Configure: func(c *distgear.Config) { c.TTL = 4 * time.Second }, // a node is suspect for half of it
-	})
-	const name, slots = "suspect", 8
-	once := &distgear.Action[int, int]{Name: "once", Do: func(_ context.Context, i int) (int, error) { return i, nil }}
-	for i := range 2 {
-		ctx, stop := context.WithCancel(t.Context())
-		worked := make(chan error, 1)
-		go func() { worked <- executor.New(c.Node(c.Name(i)), name).Work(ctx, slots, once) }()
-		t.Cleanup(func() { stop(); t.Log(<-worked) })
-	}
-	ex := executor.New(c.Here(), name)
-	geartest.Eventually(t, 0, "both work", func() bool {
-		s, err := ex.Stats(t.Context())
-		return err == nil && s.Slots == 2*slots
-	})
-
-	c.Cut(c.Name(0))
-	geartest.Eventually(t, 0, "one works", func() bool { // the executor learns it a moment after the node
-		s, err := ex.Stats(t.Context())
-		return err == nil && s.Slots == slots
-	})
-	c.Await(c.Name(0), cluster.Suspect) // and not lost yet
-
-	for i := range slots {
-		f, err := executor.Submit(t.Context(), ex, once, i)
-		if err != nil {
-			t.Fatal(err)
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{
+			Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return nil },
+		})
+		const name, slots = "suspect", 8
+		once := &distgear.Action[int, int]{Name: "once", Do: func(_ context.Context, i int) (int, error) { return i, nil }}
+		for i := range 2 {
+			ctx, stop := context.WithCancel(t.Context())
+			worked := make(chan error, 1)
+			go func() { worked <- executor.New(c.Node(c.Name(i)), name).Work(ctx, slots, once) }()
+			t.Cleanup(func() { stop(); t.Log(<-worked) })
 		}
-		if out, err := f.Wait(t.Context()); out != i || err != nil { // unknown, had the lost one been asked
-			t.Error(out, err)
+		ex := executor.New(c.Here(), name)
+		testkit.Eventually(t, "both work", func() bool {
+			s, err := ex.Stats(t.Context())
+			return err == nil && s.Slots == 2*slots
+		})
+
+		network.Cut(c.Name(0))
+		testkit.Eventually(t, "one works", func() bool { // the executor learns it a moment after the node
+			s, err := ex.Stats(t.Context())
+			return err == nil && s.Slots == slots
+		})
+		c.Await(c.Name(0), cluster.Suspect) // and not lost yet
+
+		for i := range slots {
+			f, err := executor.Submit(t.Context(), ex, once, i)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if out, err := f.Wait(t.Context()); out != i || err != nil { // unknown, had the lost one been asked
+				t.Error(out, err)
+			}
 		}
-	}
-	c.Heal(c.Name(0)) // so that it need not wait when it ends
+		network.Heal(c.Name(0)) // so that it need not wait when it ends
+	})
 }
 
 // notifying returns an action like a that calls began before each attempt.
@@ -135,7 +135,7 @@ func notifying[Out any](a *distgear.Action[int, Out], began func()) *distgear.Ac
 
 // TestWorkersComeAndGo: nodes that work join and leave while tasks run; none is lost.
 func TestWorkersComeAndGo(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: longTTL, Handlers: func(*distgear.Node) []distgear.Handler { return nil }})
+	c := testcluster.New(t, geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return nil }})
 	ex := executor.New(c.Here(), "come-and-go")
 	var wg sync.WaitGroup
 	working, stop := context.WithCancel(t.Context())
@@ -191,7 +191,7 @@ func TestWorkersComeAndGo(t *testing.T) {
 
 // TestWorkerLeaves: a node that leaves finishes what runs and gives back the rest.
 func TestWorkerLeaves(t *testing.T) {
-	p := workers(t, 2, longTTL)
+	p := workers(t, 2, testkit.TTL)
 	var fs []*executor.Future[string]
 	for range 40 {
 		f, err := executor.Submit(t.Context(), p.Executor, slowOnce, 20)
@@ -213,12 +213,17 @@ func TestWorkerLeaves(t *testing.T) {
 // TestSubmitterGone: the tasks of a process that was killed, or has left, are cancelled
 // where they run, and leave their slots to others.
 func TestSubmitterGone(t *testing.T) {
+	t.Parallel()
 	for state, end := range map[cluster.State]func(*geartest.Process) error{
 		cluster.Lost: func(p *geartest.Process) error { p.Kill(); return nil },
 		cluster.Left: (*geartest.Process).Stop,
 	} {
 		t.Run(state.String(), func(t *testing.T) {
-			c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Role: "submitter"})
+			ttl := testkit.TTL
+			if state == cluster.Lost {
+				ttl = testcluster.ShortTTL
+			}
+			c := testcluster.NewWithTTL(t, ttl, geartest.Nodes{Count: 1, Role: "submitter"})
 			ex := executor.New(c.Here(), poolName)
 			ctx, stop := context.WithCancel(t.Context())
 			var wg sync.WaitGroup
@@ -229,7 +234,7 @@ func TestSubmitterGone(t *testing.T) {
 			})
 			defer wg.Wait()
 			defer stop()
-			geartest.Eventually(t, 0, "they run", func() bool { return running.Load() == slots })
+			testkit.Eventually(t, "they run", func() bool { return running.Load() == slots })
 			if err := end(c.Process(c.Name(0))); err != nil {
 				t.Error(err)
 			}
@@ -237,14 +242,14 @@ func TestSubmitterGone(t *testing.T) {
 			if v, err := wait2(executor.Submit(ctx, ex, double, 4))(t); v != 8 || err != nil {
 				t.Error(v, err)
 			}
-			geartest.Eventually(t, 0, "none runs", func() bool { return running.Load() == 0 })
+			testkit.Eventually(t, "none runs", func() bool { return running.Load() == 0 })
 		})
 	}
 }
 
 // TestUnreadable: an input that the worker's action does not take is an error.
 func TestUnreadable(t *testing.T) {
-	p := workers(t, 1, longTTL)
+	p := workers(t, 1, testkit.TTL)
 	text := &distgear.Action[string, string]{Name: double.Name, Do: func(context.Context, string) (string, error) { return "", nil }}
 	_, err := wait2(executor.Submit(t.Context(), p.Executor, text, "seven"))(t)
 	if !errors.Is(err, distgear.ErrInvalid) || distgear.OutcomeOf(err) != distgear.NeverRan {
@@ -257,7 +262,7 @@ func TestUnreadable(t *testing.T) {
 
 // BenchmarkAway is one submitter and two processes that work.
 func BenchmarkAway(b *testing.B) {
-	p := workers(b, 2, longTTL)
+	p := workers(b, 2, testkit.TTL)
 	ctx := context.Background()
 	const window = 20_000
 	fs := make([]*executor.Future[int], window)

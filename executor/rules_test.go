@@ -15,7 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // alone is a node alone.
@@ -66,7 +66,7 @@ func worksOn(t *testing.T, ex *executor.Executor, slots int, actions ...distgear
 	done := make(chan error, 1)
 	before, _ := ex.Stats(ctx)
 	go func() { done <- ex.Work(ctx, slots, actions...) }()
-	geartest.Eventually(t, 0, "somebody works", func() bool { s, _ := ex.Stats(ctx); return s.Workers > before.Workers })
+	testkit.Eventually(t, "somebody works", func() bool { s, _ := ex.Stats(ctx); return s.Workers > before.Workers })
 	stop = sync.OnceValue(func() error { cancel(); return <-done })
 	t.Cleanup(func() { _ = stop() })
 	return stop
@@ -169,7 +169,7 @@ func TestCapacity(t *testing.T) {
 		done <- err
 	}()
 	inLine := func() bool { s, _ := waits.Stats(t.Context()); return s.Waiting == 1 }
-	geartest.Eventually(t, 0, "it waits in line", inLine)
+	testkit.Eventually(t, "it waits in line", inLine)
 	cancel(errTold)
 	if err := <-done; !errors.Is(err, executor.ErrFull) || !errors.Is(err, errTold) {
 		t.Error(err)
@@ -187,7 +187,7 @@ func TestCapacity(t *testing.T) {
 		}
 		all <- len(fs)
 	}()
-	geartest.Eventually(t, 0, "they wait in line", func() bool { s, _ := waits.Stats(t.Context()); return s.Waiting == 5 })
+	testkit.Eventually(t, "they wait in line", func() bool { s, _ := waits.Stats(t.Context()); return s.Waiting == 5 })
 	close(g.open)
 	if n := <-all; n != 5 {
 		t.Error(n)
@@ -213,7 +213,7 @@ func TestShutdownNow(t *testing.T) {
 		_, err := executor.Submit(t.Context(), ex, g.act, "in line")
 		line <- err
 	}()
-	geartest.Eventually(t, 0, "it waits in line", func() bool { s, _ := ex.Stats(t.Context()); return s.Waiting == 4 })
+	testkit.Eventually(t, "it waits in line", func() bool { s, _ := ex.Stats(t.Context()); return s.Waiting == 4 })
 	short, cancel := context.WithCancelCause(t.Context())
 	cancel(errTold)
 	if n, err := ex.ShutdownNow(short); n != 4 || !errors.Is(err, errTold) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // whereami answers with the name of the node it runs on; relay asks the nodes it is given, in a plan.
@@ -47,10 +48,23 @@ func handlers(n *distgear.Node) []distgear.Handler {
 	return []distgear.Handler{where, over}
 }
 
+// steady and losing set the TTLs of package testcluster, which these tests cannot import.
+func steady(cfg *distgear.Config) { cfg.TTL = testkit.TTL }
+func losing(cfg *distgear.Config) { cfg.TTL = testkit.ShortTTL }
+
+// Users' tests rely on it that a cluster loses a silent node after a second.
+func TestClusterDefaultTTL(t *testing.T) {
+	var ttl time.Duration
+	Alone(t, Nodes{Configure: func(cfg *distgear.Config) { ttl = cfg.TTL }})
+	if ttl != time.Second {
+		t.Errorf("the TTL is %v", ttl)
+	}
+}
+
 func TestPlacements(t *testing.T) {
 	Leaks(t)
 	bodies := map[string]bool{}
-	Placements(t, Nodes{Handlers: handlers, Role: "node"}, func(t *testing.T, c *Cluster) {
+	Placements(t, Nodes{Handlers: handlers, Role: "node", Configure: steady}, func(t *testing.T, c *Cluster) {
 		bodies[t.Name()] = true
 		f, err := relay.Raise(t.Context(), c.Here(), []cluster.NodeName{c.Name(0), c.Name(1), c.Name(2)})
 		if err != nil {
@@ -74,7 +88,7 @@ func TestPlacements(t *testing.T) {
 
 func TestClusterCut(t *testing.T) {
 	Leaks(t)
-	c := StartCluster(t, Nodes{Count: 2, Handlers: handlers, Proxied: true})
+	c := StartCluster(t, Nodes{Count: 2, Handlers: handlers, Proxied: true, Configure: losing})
 	c.Cut("node-1")
 	c.Await("node-1", cluster.Lost)
 	if got, err := whereami.Call(t.Context(), c.Here(), distgear.On("node-2"), "hello"); got != "hello at node-2" || err != nil {
@@ -84,7 +98,7 @@ func TestClusterCut(t *testing.T) {
 	c.Await("node-1", cluster.Alive)
 	c.Settle()
 	// Its lease counts from when it asked for it, which may have been before the cut ended: until the next beat it may refuse, and say that nothing ran.
-	Eventually(t, 0, "the node that came back answers", func() bool {
+	testkit.Eventually(t, "the node that came back answers", func() bool {
 		got, err := whereami.Call(t.Context(), c.Here(), distgear.On("node-1"), "hello")
 		if err == nil && got != "hello at node-1" || err != nil && distgear.OutcomeOf(err) != distgear.NeverRan {
 			t.Fatalf("the node that came back answers %q, %v", got, err)
@@ -97,6 +111,7 @@ func TestClusterCut(t *testing.T) {
 func TestClusterLeave(t *testing.T) {
 	Leaks(t)
 	c := StartCluster(t, Nodes{Count: 2, Handlers: handlers, Configure: func(cfg *distgear.Config) {
+		steady(cfg)
 		if cfg.Name != "hub" {
 			cfg.Labels = map[string]string{"zone": string(cfg.Name)}
 		}
@@ -115,6 +130,7 @@ func TestClusterLeave(t *testing.T) {
 func TestClusterKill(t *testing.T) {
 	Leaks(t)
 	c := StartCluster(t, Nodes{Count: 2, Handlers: handlers, Role: "node", Proxied: true, Configure: func(cfg *distgear.Config) {
+		losing(cfg)
 		cfg.Token, cfg.Cluster, cfg.Labels = "a secret", "test", map[string]string{"zone": string(cfg.Name), "ssd": "yes"}
 	}})
 	c.Process("node-1").Kill()
@@ -151,7 +167,7 @@ func TestClusterFailures(t *testing.T) {
 
 // TestSettle: who does not know all is not settled, and says whom it lacks.
 func TestSettle(t *testing.T) {
-	n := StartCluster(t, Nodes{Count: 1, Handlers: handlers}).Here()
+	n := StartCluster(t, Nodes{Count: 1, Handlers: handlers, Configure: steady}).Here()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 10*time.Millisecond, errors.New("enough"))
 	defer cancel()
 	err := awaitRoster(ctx, n, roster{"node-1": {Kinds: []string{"whereami", "nothing"}}})

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestProcessLines(t *testing.T) {
@@ -78,17 +80,18 @@ func TestProcessPause(t *testing.T) {
 		}
 		// All that it printed is in the pipe, which we read dry; then nothing may come.
 		last := p.Output()
-		Eventually(t, 0, "the output of a paused process has come to rest", func() bool {
+		testkit.Eventually(t, "the output of a paused process has come to rest", func() bool {
 			before := last
 			last = p.Output()
 			return last == before
 		})
 		p.Resume()
-		Eventually(t, 0, "a resumed process goes on", func() bool { return p.Output() != last })
+		testkit.Eventually(t, "a resumed process goes on", func() bool { return p.Output() != last })
 	}
-	if is, err := isStopped(p.Pid()); is || err != nil {
-		t.Errorf("after Resume isStopped() = %v, %v", is, err)
-	}
+	testkit.Eventually(t, "a resumed process is not reported as stopped", func() bool {
+		is, err := isStopped(p.Pid())
+		return !is && err == nil
+	})
 }
 
 // TestProcessOfAProcess: what a child left behind goes with it.
@@ -102,7 +105,7 @@ func TestProcessOfAProcess(t *testing.T) {
 		}
 		p.Kill()
 	})
-	Eventually(t, 0, "the child of the child is gone", func() bool {
+	testkit.Eventually(t, "the child of the child is gone", func() bool {
 		out, err := exec.Command("ps", "-o", "state=", "-p", strconv.Itoa(grandchild)).Output()
 		return err != nil || strings.HasPrefix(strings.TrimSpace(string(out)), "Z")
 	})

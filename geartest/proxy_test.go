@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // echoServer serves an echo until the test is over.
@@ -63,7 +65,7 @@ func (c *talk) hear(d time.Duration) (string, error) {
 
 func (c *talk) expect(want string) {
 	c.t.Helper()
-	if got, err := c.hear(defaultTimeout); got != want+"\n" || err != nil {
+	if got, err := c.hear(testkit.Patience); got != want+"\n" || err != nil {
 		c.t.Fatalf("heard %q, %v; want %q", got, err, want)
 	}
 }
@@ -117,7 +119,7 @@ func TestProxyCutHidesTheEnd(t *testing.T) {
 	far.Close()
 	c.expectNothing()
 	p.Heal()
-	if got, err := c.hear(defaultTimeout); got != "" || !errors.Is(err, io.EOF) {
+	if got, err := c.hear(testkit.Patience); got != "" || !errors.Is(err, io.EOF) {
 		t.Errorf("after Heal heard %q, %v; want the end", got, err)
 	}
 }
@@ -149,7 +151,7 @@ func TestProxyCutInterruptsWrites(t *testing.T) {
 			t.Errorf("closing: %v", err)
 		}
 	})
-	Eventually(t, 0, "the proxy is stuck in a write", func() bool {
+	testkit.Eventually(t, "the proxy is stuck in a write", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.writing > 0
@@ -172,7 +174,7 @@ func TestProxyReset(t *testing.T) {
 	old.say("before")
 	old.expect("before")
 	p.Reset()
-	if got, err := old.hear(defaultTimeout); !errors.Is(err, syscall.ECONNRESET) {
+	if got, err := old.hear(testkit.Patience); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("heard %q, %v; want a reset", got, err)
 	}
 	young := newTalk(t, p.Addr())
@@ -182,8 +184,8 @@ func TestProxyReset(t *testing.T) {
 
 func TestProxyDelay(t *testing.T) {
 	Leaks(t)
-	const d = 20 * time.Millisecond
-	const lines = 1000 // so many that no stall of the machine takes as long as a delay for each
+	const d = 100 * time.Millisecond
+	const lines = 1000 // so many that a delay for each would take longer than Patience
 	p := NewProxy(t, echoServer(t))
 	c := newTalk(t, p.Addr())
 	p.Delay(d)
@@ -198,7 +200,7 @@ func TestProxyDelay(t *testing.T) {
 	if took < 2*d {
 		t.Errorf("there and back took %v, less than twice %v", took, d)
 	}
-	if took > lines*d {
+	if took > testkit.Patience {
 		t.Errorf("%d lines took %v: each waits for the one before it", lines, took)
 	}
 	p.Delay(0)

@@ -10,14 +10,14 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
 
 func TestMain(m *testing.M) { geartest.Main(m, nil) }
-
-const patience = 30 * time.Second
 
 // story is what a subscription hears of one run up to its end, or up to a word, a line
 // each.
@@ -80,7 +80,7 @@ func TestLifecycle(t *testing.T) {
 	body := func(t *testing.T, n *distgear.Node) {
 		panics.Store(0)
 		fixed.Store(false)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		s, err := lifecycle.Subscribe(ctx, n, 0)
 		if err != nil {
@@ -137,71 +137,73 @@ func TestLifecycle(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }
 
 // It is told that an owner was lost, and who owns the run then; who is far behind is cut off.
 func TestLifecycle_TakeOver(t *testing.T) {
-	var owners atomic.Int64
-	hanging := make(chan bool, 1)
-	event := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
-		if in == "hangs" && owners.Add(1) == 1 {
-			hanging <- true
-			<-ctx.Done()
-			return "", context.Cause(ctx)
-		}
-		return string(r.Node().Name()), nil
-	}}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Proxied: true, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	s, err := lifecycle.Subscribe(ctx, c.Here(), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	slow, err := lifecycle.Subscribe(ctx, c.Here(), 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer slow.Close()
-	f, err := event.Raise(ctx, c.Here(), "hangs", distgear.ID("hangs"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var whats []string
-	var lost, next string
-	for e, err := range s.All(ctx) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		var owners atomic.Int64
+		hanging := make(chan bool, 1)
+		event := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+			if in == "hangs" && owners.Add(1) == 1 {
+				hanging <- true
+				<-ctx.Done()
+				return "", context.Cause(ctx)
+			}
+			return string(r.Node().Name()), nil
+		}}
+		c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }})
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+		defer cancel()
+		s, err := lifecycle.Subscribe(ctx, c.Here(), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		whats = append(whats, string(e.What))
-		switch e.What {
-		case lifecycle.Owned:
-			if next = string(e.Node); lost == "" {
-				lost = next
-				<-hanging
-				c.Cut(e.Node)
+		defer s.Close()
+		slow, err := lifecycle.Subscribe(ctx, c.Here(), 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer slow.Close()
+		f, err := event.Raise(ctx, c.Here(), "hangs", distgear.ID("hangs"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var whats []string
+		var lost, next string
+		for e, err := range s.All(ctx) {
+			if err != nil {
+				t.Fatal(err)
 			}
-		case lifecycle.OwnerGone:
-			if string(e.Node) != lost {
-				t.Errorf("%s was cut off, and %s is told gone", lost, e.Node)
+			whats = append(whats, string(e.What))
+			switch e.What {
+			case lifecycle.Owned:
+				if next = string(e.Node); lost == "" {
+					lost = next
+					<-hanging
+					network.Cut(e.Node)
+				}
+			case lifecycle.OwnerGone:
+				if string(e.Node) != lost {
+					t.Errorf("%s was cut off, and %s is told gone", lost, e.Node)
+				}
+			}
+			if e.What == lifecycle.Finished {
+				break
 			}
 		}
-		if e.What == lifecycle.Finished {
-			break
+		if got := strings.Join(whats, ", "); got != "accepted, owned, owner gone, owned, finished" || next == lost {
+			t.Errorf("%s, by %s, then %s", got, lost, next)
 		}
-	}
-	if got := strings.Join(whats, ", "); got != "accepted, owned, owner gone, owned, finished" || next == lost {
-		t.Errorf("%s, by %s, then %s", got, lost, next)
-	}
-	if out, err := f.Wait(ctx); err != nil || out != next {
-		t.Errorf("%q %v", out, err)
-	}
-	for err == nil {
-		_, err = slow.Next(ctx)
-	}
-	if !errors.Is(err, shared.ErrSlow) {
-		t.Errorf("too slow: %v", err)
-	}
+		if out, err := f.Wait(ctx); err != nil || out != next {
+			t.Errorf("%q %v", out, err)
+		}
+		for err == nil {
+			_, err = slow.Next(ctx)
+		}
+		if !errors.Is(err, shared.ErrSlow) {
+			t.Errorf("too slow: %v", err)
+		}
+	})
 }

@@ -7,17 +7,18 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 )
 
 func TestMain(m *testing.M) { geartest.Main(m, nil) }
-
-const patience = 30 * time.Second
 
 // A schedule raises one run for each of its times, unless it is paused, whichever node
 // reads the timetable.
@@ -40,7 +41,7 @@ func TestSchedule(t *testing.T) {
 		mu.Lock()
 		ids = nil
 		mu.Unlock()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		if err := schedule.Every(ctx, n, "tick", "@every 1s", event, "in", schedule.CatchUpAll); err != nil {
 			t.Fatal(err)
@@ -48,7 +49,7 @@ func TestSchedule(t *testing.T) {
 		if err := schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", event, "in", schedule.LeaveOut); err != nil {
 			t.Fatal(err)
 		}
-		geartest.Eventually(t, patience, "it comes due twice", func() bool { return len(raised()) >= 2 })
+		testkit.Eventually(t, "it comes due twice", func() bool { return len(raised()) >= 2 })
 		got := raised()
 		if got[0] == got[1] || !strings.HasPrefix(string(got[0]), "tick@") {
 			t.Errorf("%v", got)
@@ -77,7 +78,7 @@ func TestSchedule(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := len(raised())
-		geartest.Eventually(t, patience, "it goes on", func() bool { return len(raised()) > before })
+		testkit.Eventually(t, "it goes on", func() bool { return len(raised()) > before })
 		if err := schedule.Remove(ctx, n, "tick"); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +95,7 @@ func TestSchedule(t *testing.T) {
 		}
 	}
 	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
 }
 
 func TestSchedule_Bad(t *testing.T) {
@@ -125,7 +126,7 @@ func TestDelayedRaise(t *testing.T) {
 	}}
 	hs := geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}
 	body := func(t *testing.T, n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		raised := time.Now()
 		f, err := event.Raise(ctx, n, "in", distgear.Delay(300*time.Millisecond))
@@ -133,7 +134,7 @@ func TestDelayedRaise(t *testing.T) {
 			t.Fatal(err)
 		}
 		rec, err := n.FindRun(ctx, f.ID())
-		if err != nil || time.Since(raised) < 250*time.Millisecond && (rec.State != record.Waiting || rec.Node != "" || rec.Until.IsZero()) {
+		if err != nil || rec.State != record.Waiting || rec.Node != "" || rec.Until.IsZero() {
 			t.Errorf("%+v %v", rec, err)
 		}
 		if out, err := f.Wait(ctx); err != nil || out != "in" {
@@ -146,6 +147,10 @@ func TestDelayedRaise(t *testing.T) {
 			t.Error("it ran twice")
 		}
 	}
-	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, geartest.StartCluster(t, hs).Here()) })
+	t.Run("alone", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
+	})
+	t.Run("nodes", func(t *testing.T) {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { body(t, network.New(hs).Here()) })
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -66,7 +67,7 @@ func awaitAll(ctx context.Context, nodes []*distgear.Node, action func(context.C
 }
 
 func TestBarrier_L24_BreaksForAll(t *testing.T) {
-	placements(t, func(t *testing.T, nodes []*distgear.Node) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
 		ctx := t.Context()
 		b := shared.NewBarrier(nodes[0], "b", 3)
 		broken := func(what string, err error, reason shared.BrokenReason) {
@@ -187,8 +188,8 @@ func TestBarrier_L24_BreaksForAll(t *testing.T) {
 
 // A node that leaves breaks the barrier for those who wait (L10).
 func TestBarrier_L10_LeavingBreaks(t *testing.T) {
-	hub := join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	other := join(t, distgear.Config{Name: "other", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	other := testcluster.Join(t, distgear.Config{Name: "other", Hub: hub.HubURL()})
 	b := shared.NewBarrier(hub, "b", 3)
 	errs := make(chan error, 2)
 	acting := make(chan struct{})

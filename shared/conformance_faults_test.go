@@ -6,21 +6,23 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
 // hubsAndNodes are hubs in processes, one on disk or three, and a node for each name.
 func hubsAndNodes(t *testing.T, hubs int, names ...cluster.NodeName) (*geartest.HubProcesses, []*distgear.Node) {
 	t.Helper()
-	h := geartest.StartHubs(t, geartest.Hubs{Role: "hubs", Count: hubs, Disk: hubs == 1, TTL: 3 * time.Second})
+	h := testcluster.Hubs(t, geartest.Hubs{Role: "hubs", Count: hubs, Disk: hubs == 1})
 	var nodes []*distgear.Node
 	for _, name := range names {
-		nodes = append(nodes, join(t, distgear.Config{Name: name, Hub: h.URLs()}))
+		nodes = append(nodes, testcluster.Join(t, distgear.Config{Name: name, Hub: h.URLs()}))
 	}
 	return h, nodes
 }
@@ -38,7 +40,7 @@ func killWriter(h *geartest.HubProcesses, hubs int) {
 func leaveAll(t *testing.T, nodes []*distgear.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		if err := n.Leave(ctx); err != nil {
 			t.Error(err)
 		}
@@ -97,7 +99,7 @@ func TestObjects_C05_MutateKillValidate(t *testing.T) {
 			killWriter(h, hubs)
 
 			validators := []*distgear.Node{
-				join(t, distgear.Config{Name: "v0", Hub: h.URLs()}), join(t, distgear.Config{Name: "v1", Hub: h.URLs()}),
+				testcluster.Join(t, distgear.Config{Name: "v0", Hub: h.URLs()}), testcluster.Join(t, distgear.Config{Name: "v1", Hub: h.URLs()}),
 			}
 			for _, v := range validators {
 				seen := 0
@@ -198,51 +200,52 @@ func TestCond_L14_WaitingAndNotifiedOverAKilledHub(t *testing.T) {
 // C27: blocked in each wait of locks and queues, a node loses its session, comes back and is blocked again;
 // twice.
 func TestLocksAndQueues_C27_RejoinWhileBlocked(t *testing.T) {
-	const ttl = 300 * time.Millisecond // of the membership; the ledger's is three times that
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Proxied: true, Configure: func(cfg *distgear.Config) { cfg.TTL = ttl }})
-	ctx, here, there := t.Context(), c.Here(), c.Node(c.Name(0))
-	held, err := shared.NewMutex(here, "lock").Lock(ctx)
-	must(t, err)
-	writing, err := shared.NewRWMutex(here, "rw").Lock(ctx)
-	must(t, err)
-	empty, full := shared.NewQueue[int](there, "empty", 1), shared.NewQueue[int](there, "full", 1)
-	must(t, full.Put(ctx, 7))
-	cm := shared.NewMutex(there, "c")
-	for round := range 2 {
-		woken := make(chan int, 1)
-		waits := map[string]<-chan error{
-			"lock":       later(func() error { _, err := shared.NewMutex(there, "lock").Lock(ctx); return err }),
-			"write lock": later(func() error { _, err := shared.NewRWMutex(there, "rw").Lock(ctx); return err }),
-			"read lock":  later(func() error { _, err := shared.NewRWMutex(there, "rw").RLock(ctx); return err }),
-			"take":       later(func() error { _, err := empty.Take(ctx); return err }),
-			"put":        later(func() error { return full.Put(ctx, 8) }),
-			"transfer":   later(func() error { _, err := empty.Transfer(ctx, full); return err }),
-			"condition":  waitOn(ctx, t, cm, shared.NewCond(cm, "never"), 0, woken).err,
-		}
-		mine, err := shared.NewMutex(there, "mine").Lock(ctx)
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{Count: 1})
+		ctx, here, there := t.Context(), c.Here(), c.Node(c.Name(0))
+		held, err := shared.NewMutex(here, "lock").Lock(ctx)
 		must(t, err)
-		roundTrips(t, there)
-		c.Cut(c.Name(0))
-		<-mine.Lost()
-		is(t, "unlock", mine.Unlock(), shared.ErrSessionLost)
-		for what, w := range waits {
-			is(t, fmt.Sprint(what, " in round ", round), <-w, shared.ErrSessionLost)
+		writing, err := shared.NewRWMutex(here, "rw").Lock(ctx)
+		must(t, err)
+		empty, full := shared.NewQueue[int](there, "empty", 1), shared.NewQueue[int](there, "full", 1)
+		must(t, full.Put(ctx, 7))
+		cm := shared.NewMutex(there, "c")
+		for round := range 2 {
+			woken := make(chan int, 1)
+			waits := map[string]<-chan error{
+				"lock":       later(func() error { _, err := shared.NewMutex(there, "lock").Lock(ctx); return err }),
+				"write lock": later(func() error { _, err := shared.NewRWMutex(there, "rw").Lock(ctx); return err }),
+				"read lock":  later(func() error { _, err := shared.NewRWMutex(there, "rw").RLock(ctx); return err }),
+				"take":       later(func() error { _, err := empty.Take(ctx); return err }),
+				"put":        later(func() error { return full.Put(ctx, 8) }),
+				"transfer":   later(func() error { _, err := empty.Transfer(ctx, full); return err }),
+				"condition":  waitOn(ctx, t, cm, shared.NewCond(cm, "never"), 0, woken).err,
+			}
+			mine, err := shared.NewMutex(there, "mine").Lock(ctx)
+			must(t, err)
+			synctest.Wait()
+			network.Cut(c.Name(0))
+			<-mine.Lost()
+			is(t, "unlock", mine.Unlock(), shared.ErrSessionLost)
+			for what, w := range waits {
+				is(t, fmt.Sprint(what, " in round ", round), <-w, shared.ErrSessionLost)
+			}
+			must(t, shared.NewMutex(here, "mine").Do(ctx, nothing)) // free, when the hub has seen the loss
+			must(t, shared.NewMutex(here, "c").Do(ctx, nothing))
+			network.Heal(c.Name(0))
+			must(t, shared.NewMutex(there, "mine").Do(ctx, nothing)) // in the new session
 		}
-		must(t, shared.NewMutex(here, "mine").Do(ctx, nothing)) // free, when the hub has seen the loss
-		must(t, shared.NewMutex(here, "c").Do(ctx, nothing))
-		c.Heal(c.Name(0))
-		must(t, shared.NewMutex(there, "mine").Do(ctx, nothing)) // in the new session
-	}
-	must(t, errors.Join(held.Unlock(), writing.Unlock()))
-	must(t, shared.NewMutex(there, "lock").Do(ctx, nothing))
-	must(t, shared.NewRWMutex(there, "rw").Do(ctx, nothing))
-	// What was put by a session that was lost may be in or not; nobody took.
-	items, err := full.Drain(ctx)
-	if err != nil || len(items) < 1 || items[0] != 7 {
-		t.Error(items, err)
-	}
-	must(t, empty.Put(ctx, 9))
-	if v, err := empty.Take(ctx); v != 9 || err != nil {
-		t.Error(v, err)
-	}
+		must(t, errors.Join(held.Unlock(), writing.Unlock()))
+		must(t, shared.NewMutex(there, "lock").Do(ctx, nothing))
+		must(t, shared.NewRWMutex(there, "rw").Do(ctx, nothing))
+		// What was put by a session that was lost may be in or not; nobody took.
+		items, err := full.Drain(ctx)
+		if err != nil || len(items) < 1 || items[0] != 7 {
+			t.Error(items, err)
+		}
+		must(t, empty.Put(ctx, 9))
+		if v, err := empty.Take(ctx); v != 9 || err != nil {
+			t.Error(v, err)
+		}
+	})
 }

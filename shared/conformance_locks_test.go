@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -76,7 +76,7 @@ func TestRWMutex_L02_ReadersTogetherWritersAlone(t *testing.T) {
 // queued waits until so many stand in line for a lock, as the hub sees it: nodes, or alone goroutines.
 func queued(t *testing.T, n *distgear.Node, lock string, want int) {
 	t.Helper()
-	geartest.Eventually(t, 0, fmt.Sprint(want, " stand in line"), func() bool {
+	testkit.Eventually(t, fmt.Sprint(want, " stand in line"), func() bool {
 		for _, l := range collect(t, shared.Locks(t.Context(), n, lock)) {
 			return l.Queued == want
 		}
@@ -257,7 +257,7 @@ func waitOn(ctx context.Context, t *testing.T, m *shared.Mutex, c *shared.Cond, 
 }
 
 func TestCond_L10_SignalBroadcastTimed(t *testing.T) {
-	placements(t, func(t *testing.T, nodes []*distgear.Node) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
 		ctx := t.Context()
 		woken := make(chan int, 10) // more than there are
 		var ws []waiting

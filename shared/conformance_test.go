@@ -13,18 +13,16 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/history"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
 // The suite over all objects: each is used at random by six clients at three nodes, in every placement and
 // mode, and what they were answered is checked against the object's model. make soak says for longer.
-var (
-	conformanceSeed = flag.Uint64("seed", 0, "of the choices in TestConformance; 0: others each time")
-	conformanceSoak = flag.Duration("soak", 0, "how long TestConformance lets bad days last, each; 0: a few seconds")
-)
+var conformanceSoak = flag.Duration("soak", 0, "how long TestConformance lets bad days last, each; 0: a few seconds")
 
-func conformanceMatrix() geartest.Matrix {
-	m := geartest.Matrix{Seed: *conformanceSeed, Faults: 2, Every: 300 * time.Millisecond}
+func conformanceMatrix(t *testing.T) geartest.Matrix {
+	m := geartest.Matrix{Seed: testkit.Seed(t), Faults: testkit.Sized(1, 2), Every: 300 * time.Millisecond}
 	if *conformanceSoak > 0 {
 		m.Every = 2 * time.Second
 		m.Least = *conformanceSoak
@@ -35,7 +33,7 @@ func conformanceMatrix() geartest.Matrix {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	m := conformanceMatrix()
+	m := conformanceMatrix(t)
 	m.Placements = []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}
 	m.Modes = []geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Isolations, geartest.Restarts, geartest.Absences}
 	geartest.RunScenarios(t, m, conformance()...)
@@ -43,7 +41,7 @@ func TestConformance(t *testing.T) {
 
 func TestConformance_Failovers(t *testing.T) {
 	t.Parallel() // mostly it waits for elections
-	m := conformanceMatrix()
+	m := conformanceMatrix(t)
 	m.Faults = max(1, m.Faults/2)
 	m.Placements, m.Modes = []geartest.Placement{geartest.OnNodes}, []geartest.Mode{geartest.Failovers}
 	geartest.RunScenarios(t, m, conformance()...)
@@ -51,7 +49,8 @@ func TestConformance_Failovers(t *testing.T) {
 
 // Those scenarios whose parts know of each other by shared objects only, in processes of their own.
 func TestConformance_Processes(t *testing.T) {
-	m := conformanceMatrix()
+	t.Parallel()
+	m := conformanceMatrix(t)
 	m.Role, m.Placements, m.Faults = "conformance", []geartest.Placement{geartest.InProcesses}, max(1, m.Faults/2)
 	if *conformanceSoak == 0 {
 		m.Modes = []geartest.Mode{geartest.Calm, geartest.Restarts} // TestConformance has had the others

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -36,13 +36,14 @@ func doctor(t *testing.T, n *distgear.Node) shared.Health {
 }
 
 func TestDoctor_OneHub(t *testing.T) {
-	if h := doctor(t, join(t, distgear.Config{Name: "alone"})); codes(h) != "alone" || !h.Alone {
+	t.Parallel()
+	if h := doctor(t, testcluster.Join(t, distgear.Config{Name: "alone"})); codes(h) != "alone" || !h.Alone {
 		t.Errorf("%+v", h)
 	}
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	n := join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	n := testcluster.Join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()})
 	var h shared.Health
-	geartest.Eventually(t, 10*time.Second, "the clocks are known", func() bool {
+	testkit.Eventually(t, "the clocks are known", func() bool {
 		h = doctor(t, n)
 		return len(h.Nodes) == 2 && h.Nodes[0].Skew != nil && h.Nodes[1].Skew != nil
 	})
@@ -56,7 +57,7 @@ func TestDoctor_OneHub(t *testing.T) {
 		t.Errorf("one that was refused counts as a node: %+v", h.Nodes)
 	}
 	dir := t.TempDir()
-	if h := doctor(t, join(t, distgear.Config{Name: "n0", Cluster: "kept", Serve: "127.0.0.1:0", Dir: dir})); !h.Well || notes(h) != "one-hub" || h.Ledger.Tier != "file, synced always" || h.Ledger.Dir != dir {
+	if h := doctor(t, testcluster.Join(t, distgear.Config{Name: "n0", Cluster: "kept", Serve: "127.0.0.1:0", Dir: dir})); !h.Well || notes(h) != "one-hub" || h.Ledger.Tier != "file, synced always" || h.Ledger.Dir != dir {
 		t.Errorf("%+v", h)
 	}
 }
@@ -64,13 +65,13 @@ func TestDoctor_OneHub(t *testing.T) {
 // TestDoctor_ThreeHubs: all is well, and not when one is away.
 func TestDoctor_ThreeHubs(t *testing.T) {
 	t.Parallel()
-	routes := geartest.FreeAddrs(t, 3)
+	routes := testkit.FreeAddrs(t, 3)
 	hubs := make([]*distgear.Node, 3)
 	var wg sync.WaitGroup
 	for i := range hubs {
 		wg.Go(func() {
 			n, err := distgear.Join(t.Context(), distgear.Config{
-				Name: cluster.NodeName(fmt.Sprint("h", i)), Serve: "127.0.0.1:0", Route: routes[i], Peers: strings.Join(routes, ","), Dir: t.TempDir(),
+				Name: cluster.NodeName(fmt.Sprint("h", i)), Serve: "127.0.0.1:0", Route: routes[i], Peers: strings.Join(routes, ","), Dir: t.TempDir(), TTL: testkit.TTL,
 			})
 			if err != nil {
 				t.Error(err)
@@ -81,7 +82,7 @@ func TestDoctor_ThreeHubs(t *testing.T) {
 	}
 	wg.Wait()
 	leave := func(n *distgear.Node) {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		_ = n.Leave(ctx) // the last ones leave without a hub
 	}
@@ -94,7 +95,7 @@ func TestDoctor_ThreeHubs(t *testing.T) {
 		}
 	}()
 	var h shared.Health
-	geartest.Eventually(t, 30*time.Second, "all is well", func() bool {
+	testkit.Eventually(t, "all is well", func() bool {
 		h = doctor(t, hubs[0])
 		return h.Well
 	})
@@ -103,11 +104,11 @@ func TestDoctor_ThreeHubs(t *testing.T) {
 	}
 	i := slices.IndexFunc(hubs, func(n *distgear.Node) bool { return string(n.Name()) != h.Ledger.Writer })
 	leave(hubs[i])
-	geartest.Eventually(t, 30*time.Second, "one is missed", func() bool {
+	testkit.Eventually(t, "one is missed", func() bool {
 		return codes(doctor(t, hubs[(i+1)%3])) == "no-standby"
 	})
 	leave(hubs[(i+2)%3])
-	geartest.Eventually(t, 60*time.Second, "nothing goes on", func() bool {
+	testkit.Eventually(t, "nothing goes on", func() bool {
 		c := codes(doctor(t, hubs[(i+1)%3]))
 		return strings.HasPrefix(c, "trouble") || strings.HasPrefix(c, "no-hub")
 	})

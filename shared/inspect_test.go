@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -45,7 +46,7 @@ func TestLocks_TellsWhoHoldsAndWaits(t *testing.T) {
 			got <- errors.Join(err, s.Unlock())
 		}()
 		var ls []shared.LockInfo
-		geartest.Eventually(t, 10*time.Second, "one waits", func() bool {
+		testkit.Eventually(t, "one waits", func() bool {
 			ls = collect(t, shared.Locks(t.Context(), nodes[0], "insp"))
 			return len(ls) == 1 && ls[0].Queued == 1
 		})
@@ -83,7 +84,7 @@ func TestQueues_TellsLengthsAndWhoWaits(t *testing.T) {
 		put := make(chan error)
 		go func() { put <- q.Put(ctx, "c") }()
 		want := shared.QueueInfo{Name: "jobs", Length: 2, Capacity: 2, Putters: 1}
-		geartest.Eventually(t, 10*time.Second, "one waits to put", func() bool {
+		testkit.Eventually(t, "one waits to put", func() bool {
 			all := collect(t, shared.Queues(t.Context(), nodes[1], ""))
 			return len(all) == 1 && all[0] == want
 		})
@@ -140,11 +141,12 @@ func transfer(ctx context.Context, n *distgear.Node, first, second string, has c
 
 // TestCycles_TwoLocksInTwoOrders: they are found, named, and logged where the hub is.
 func TestCycles_TwoLocksInTwoOrders(t *testing.T) {
+	t.Parallel()
 	var log logs
 	logger := slog.New(slog.NewTextHandler(&log, nil))
-	alone := join(t, distgear.Config{Name: "alone", Logger: logger})
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0", Logger: logger})
-	other := join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()})
+	alone := testcluster.Join(t, distgear.Config{Name: "alone", Logger: logger})
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0", Logger: logger})
+	other := testcluster.Join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()})
 	for _, nodes := range [][2]*distgear.Node{{alone, alone}, {hub, other}} {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel() //nolint:revive // two rounds
@@ -155,7 +157,7 @@ func TestCycles_TwoLocksInTwoOrders(t *testing.T) {
 		<-has
 		close(goOn)
 		var cs []shared.Cycle
-		geartest.Eventually(t, 20*time.Second, "the cycle is found", func() bool {
+		testkit.Eventually(t, "the cycle is found", func() bool {
 			var err error
 			if cs, err = shared.Cycles(t.Context(), nodes[1]); err != nil {
 				t.Fatal(err)
@@ -173,14 +175,14 @@ func TestCycles_TwoLocksInTwoOrders(t *testing.T) {
 			t.Errorf("%+v", cs)
 		}
 		name := string(nodes[1].Name())
-		geartest.Eventually(t, 20*time.Second, "it is logged", func() bool {
+		testkit.Eventually(t, "it is logged", func() bool {
 			return log.has("transfer.func1 on " + name + " holds right and waits for left")
 		})
 		cancel()
 		if a, b := <-ended, <-ended; !errors.Is(a, context.Canceled) || b != nil && !errors.Is(b, context.Canceled) {
 			t.Error(a, b)
 		}
-		geartest.Eventually(t, 20*time.Second, "it is over", func() bool {
+		testkit.Eventually(t, "it is over", func() bool {
 			cs, err := shared.Cycles(t.Context(), nodes[1])
 			return err == nil && len(cs) == 0
 		})
@@ -190,12 +192,12 @@ func TestCycles_TwoLocksInTwoOrders(t *testing.T) {
 // TestCycles_NoFalseAlarm: a goroutine that a function under a lock started does
 // not hold it: the function may return.
 func TestCycles_NoFalseAlarm(t *testing.T) {
-	n := join(t, distgear.Config{Name: "alone"})
+	n := testcluster.Join(t, distgear.Config{Name: "alone"})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	has, goOn, ended := make(chan struct{}), make(chan struct{}), make(chan error)
 	waits := func(name string) {
-		geartest.Eventually(t, 10*time.Second, "one waits", func() bool {
+		testkit.Eventually(t, "one waits", func() bool {
 			ls := collect(t, shared.Locks(t.Context(), n, name))
 			return len(ls) == 1 && ls[0].Queued == 1
 		})
@@ -273,7 +275,7 @@ func TestSessions_DestroyedObjectsAreClosed(t *testing.T) {
 					}
 				}
 			}
-			geartest.Eventually(t, 10*time.Second, "nothing is open", func() bool { return open() == 0 })
+			testkit.Eventually(t, "nothing is open", func() bool { return open() == 0 })
 		}
 	})
 }
@@ -284,9 +286,16 @@ func TestLatch_WaitOutlivesItsHandle(t *testing.T) {
 		ctx := t.Context()
 		done := make(chan error, 1) // one answer
 		go func() { done <- shared.NewLatch(nodes[1], "latch", 1).Wait(ctx) }()
-		for range 20 {
+		testkit.Eventually(t, "the latch has a waiter", func() bool {
+			all := collect(t, shared.Objects(ctx, nodes[0], "latch"))
+			return len(all) == 1 && all[0].Waiting == 1
+		})
+
+		for range 5 { // a handle is closed by a cleanup, which runs some time after a collection
+			cleaned := make(chan struct{})
+			runtime.AddCleanup(new([64]byte), func(c chan struct{}) { close(c) }, cleaned)
 			runtime.GC()
-			<-time.After(time.Millisecond)
+			testkit.Receive(t, "cleanups run", cleaned)
 		}
 		_, err := shared.NewLatch(nodes[2], "latch", 1).CountDown(ctx, "a")
 		must(t, errors.Join(err, <-done))

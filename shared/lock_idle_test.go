@@ -6,11 +6,10 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -59,11 +58,11 @@ func TestMutex_IdleIsForgotten(t *testing.T) {
 		}
 		use()
 		objects.CloseIdleLocks(n.Room())
-		geartest.Eventually(t, 10*time.Second, "what was used since, or is held, is open", func() bool { return open() == 2 })
-		geartest.Eventually(t, 10*time.Second, "the others are forgotten", func() bool { runtime.GC(); return locksOf(n) == 2 })
+		testkit.Eventually(t, "what was used since, or is held, is open", func() bool { return open() == 2 })
+		testkit.Eventually(t, "the others are forgotten", func() bool { runtime.GC(); return locksOf(n) == 2 })
 		objects.CloseIdleLocks(n.Room())
 		objects.CloseIdleLocks(n.Room())
-		geartest.Eventually(t, 10*time.Second, "what is held is open", func() bool { return open() == 1 })
+		testkit.Eventually(t, "what is held is open", func() bool { return open() == 1 })
 		use()
 		must(t, held.Unlock())
 	})

@@ -3,55 +3,53 @@ package shared_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(4)
+	testkit.SetParallel(8)
 	geartest.Main(m, conformanceRoles())
-}
-
-func join(t testing.TB, cfg distgear.Config) *distgear.Node {
-	t.Helper()
-	n, err := distgear.Join(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		if err := n.Leave(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
 }
 
 // placements runs a body alone (all nodes are the same one) and in a cluster of
 // three nodes.
 func placements(t *testing.T, body func(t *testing.T, nodes []*distgear.Node)) {
+	t.Run("alone", func(t *testing.T) { body(t, oneNodeThrice(t)) })
+	t.Run("cluster", func(t *testing.T) {
+		body(t, threeNodes(func(cfg distgear.Config) *distgear.Node { return testcluster.Join(t, cfg) }))
+	})
+}
+
+// placementsInBubble is placements on the clock of a bubble. A test needs it if it relies on the hub
+// to confirm a cancelled wait, which the caller waits for only briefly.
+func placementsInBubble(t *testing.T, body func(t *testing.T, nodes []*distgear.Node)) {
 	t.Run("alone", func(t *testing.T) {
-		n := join(t, distgear.Config{Name: "alone"})
-		body(t, []*distgear.Node{n, n, n})
+		synctest.Test(t, func(t *testing.T) { body(t, oneNodeThrice(t)) })
 	})
 	t.Run("cluster", func(t *testing.T) {
-		hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-		nodes := []*distgear.Node{hub}
-		for i := range 2 {
-			nodes = append(nodes, join(t, distgear.Config{Name: cluster.NodeName(fmt.Sprint("n", i+1)), Hub: hub.HubURL()}))
-		}
-		body(t, nodes)
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { body(t, threeNodes(network.Join)) })
 	})
+}
+
+func oneNodeThrice(t *testing.T) []*distgear.Node {
+	n := testcluster.Join(t, distgear.Config{Name: "alone"})
+	return []*distgear.Node{n, n, n}
+}
+
+// threeNodes returns n0, which hosts the hub, n1 and n2.
+func threeNodes(join func(distgear.Config) *distgear.Node) []*distgear.Node {
+	hub := join(distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	return []*distgear.Node{hub, join(distgear.Config{Name: "n1", Hub: hub.HubURL()}), join(distgear.Config{Name: "n2", Hub: hub.HubURL()})}
 }
 
 func TestMutex_L01_MutualExclusion(t *testing.T) {
@@ -183,7 +181,7 @@ func TestMutex_BadUse(t *testing.T) {
 		must(t, next.Unlock())
 		// L11: it recalls the idle holder, as soon as the hub knows that the one above waits no more: tries
 		// do not pass who waits.
-		geartest.Eventually(t, 10*time.Second, "the lock is free for a try", func() (ok bool) {
+		testkit.Eventually(t, "the lock is free for a try", func() (ok bool) {
 			if s, ok, err = shared.NewMutex(nodes[1], "m").TryLock(ctx); err != nil {
 				t.Fatal("try", err)
 			}
@@ -266,7 +264,7 @@ func BenchmarkMutex(b *testing.B) {
 // TestMutex_DestroyedElsewhere: also who has a handle, and neither holds it nor waits, is told.
 func TestMutex_DestroyedElsewhere(t *testing.T) {
 	placements(t, func(t *testing.T, nodes []*distgear.Node) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		a, b := shared.NewMutex(nodes[1], "m"), shared.NewMutex(nodes[2], "m")
 		for range 3 {

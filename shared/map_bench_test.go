@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
 func alone(b *testing.B) *distgear.Node {
 	b.Helper()
-	return join(b, distgear.Config{Name: "alone"})
+	return testcluster.Join(b, distgear.Config{Name: "alone"})
 }
 
 // BenchmarkMapAlone is a Map of a process that is alone beside a sync.Map; both
@@ -112,7 +113,7 @@ func BenchmarkQueueAlone(b *testing.B) {
 
 // BenchmarkMapNear reads what the node keeps, at a hub's node.
 func BenchmarkMapNear(b *testing.B) {
-	n := join(b, distgear.Config{Name: "a", Serve: "127.0.0.1:0"})
+	n := testcluster.Join(b, distgear.Config{Name: "a", Serve: "127.0.0.1:0"})
 	ints := shared.NewMap[int, int](n, "ints")
 	slices := shared.NewMap[string, []int](n, "slices")
 	if err := ints.Store(b.Context(), 1, 1); err != nil {
@@ -143,8 +144,8 @@ func BenchmarkMapNear(b *testing.B) {
 // in the same process.
 func BenchmarkMapStore(b *testing.B) {
 	for _, dir := range []string{"", b.TempDir()} {
-		hub := join(b, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Dir: dir})
-		n := join(b, distgear.Config{Name: "n", Hub: hub.HubURL()})
+		hub := testcluster.Join(b, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Dir: dir})
+		n := testcluster.Join(b, distgear.Config{Name: "n", Hub: hub.HubURL()})
 		m := shared.NewMap[int, string](n, "m")
 		for _, callers := range []int{1, 256} {
 			b.Run(fmt.Sprintf("disk=%t/%d", dir != "", callers), func(b *testing.B) {
@@ -177,9 +178,9 @@ func BenchmarkMapStore(b *testing.B) {
 // that puts and takes many at once, or 256 that put and take one.
 func BenchmarkQueueNodes(b *testing.B) {
 	for _, dir := range []string{"", b.TempDir()} {
-		hub := join(b, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Dir: dir})
-		from := shared.NewQueue[string](join(b, distgear.Config{Name: "from", Hub: hub.HubURL()}), "q", 100_000)
-		to := shared.NewQueue[string](join(b, distgear.Config{Name: "to", Hub: hub.HubURL()}), "q", 100_000)
+		hub := testcluster.Join(b, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Dir: dir})
+		from := shared.NewQueue[string](testcluster.Join(b, distgear.Config{Name: "from", Hub: hub.HubURL()}), "q", 100_000)
+		to := shared.NewQueue[string](testcluster.Join(b, distgear.Config{Name: "to", Hub: hub.HubURL()}), "q", 100_000)
 		const item = "an item of some sixty-four bytes, which is what they are made of"
 		many := make([]string, 2000)
 		for i := range many {

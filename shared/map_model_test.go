@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -105,8 +106,7 @@ func (x *mapModel) step(r *rand.Rand, i int) {
 
 func TestMap_DoesWhatAGoMapDoes(t *testing.T) {
 	placements(t, func(t *testing.T, nodes []*distgear.Node) {
-		seed := rand.Uint64()
-		t.Log("seed", seed)
+		seed := testkit.Seed(t)
 		r := rand.New(rand.NewPCG(seed, 0))
 		x := &mapModel{t: t, is: map[string]int{}, revs: map[string]shared.Revision{}, last: map[string]int{}}
 		for _, n := range nodes {
@@ -120,8 +120,7 @@ func TestMap_DoesWhatAGoMapDoes(t *testing.T) {
 
 func TestQueue_DoesWhatASliceDoes(t *testing.T) {
 	placements(t, func(t *testing.T, nodes []*distgear.Node) {
-		seed := rand.Uint64()
-		t.Log("seed", seed)
+		seed := testkit.Seed(t)
 		r := rand.New(rand.NewPCG(seed, 0))
 		const capacity = 12
 		var is []int

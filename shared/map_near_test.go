@@ -3,7 +3,6 @@ package shared_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -11,55 +10,60 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
 // TestMap_GivenUpUnderALock: who gives up a change under a lock, and unlocks, has made it or not; whoever of
 // the same node has the lock next sees which, and it stays so while it has the lock.
 func TestMap_GivenUpUnderALock(t *testing.T) {
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 1, Proxied: true})
-	there, here := c.Node(c.Name(0)), c.Here()
-	m, lock := shared.NewMap[string, int](there, "m"), shared.NewMutex(there, "l")
-	for name, change := range map[string]func(ctx context.Context, k string) error{
-		"store":  func(ctx context.Context, k string) error { return m.Store(ctx, k, 2) },
-		"delete": func(ctx context.Context, k string) error { _, err := m.Delete(ctx, k); return err },
-		"clear":  func(ctx context.Context, _ string) error { _, err := m.Clear(ctx); return err },
-		"compute": func(ctx context.Context, k string) error {
+	type numbers = shared.Map[string, int]
+	for name, change := range map[string]func(ctx context.Context, m *numbers, k string) error{
+		"store":  func(ctx context.Context, m *numbers, k string) error { return m.Store(ctx, k, 2) },
+		"delete": func(ctx context.Context, m *numbers, k string) error { _, err := m.Delete(ctx, k); return err },
+		"clear":  func(ctx context.Context, m *numbers, _ string) error { _, err := m.Clear(ctx); return err },
+		"compute": func(ctx context.Context, m *numbers, k string) error {
 			_, _, err := m.Compute(ctx, k, func(v int, _ bool) (int, bool) { return v + 1, true })
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			noError(t, m.Store(t.Context(), name, 1))
-			wantLoad(t, m, name, 1, true) // it is kept
-			held, err := lock.Lock(t.Context())
-			noError(t, err)
-			c.Proxy(c.Name(0)).Delay(50 * time.Millisecond)
-			if err := change(brief(t, 10), name); !errors.Is(err, context.DeadlineExceeded) {
-				t.Fatal(err)
-			}
-			noError(t, held.Unlock())
-			held, err = lock.Lock(t.Context())
-			noError(t, err)
-			first, had, err := m.Load(t.Context(), name)
-			noError(t, err)
-			c.Proxy(c.Name(0)).Delay(0)
-			roundTrips(t, there) // the change is with the hub now, if it was made
-			v, _, err := shared.NewMap[string, int](here, "m").LoadLatest(t.Context(), name)
-			noError(t, err)
-			if v != first || had != (v != 0) {
-				t.Errorf("%d, %t is read, and then it is %d, under one lock", first, had, v)
-			}
-			wantLoad(t, m, name, v, v != 0)
-			noError(t, held.Unlock())
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				c := network.New(geartest.Nodes{Count: 1})
+				there, here := c.Node(c.Name(0)), c.Here()
+				m, lock := shared.NewMap[string, int](there, "m"), shared.NewMutex(there, "l")
+
+				noError(t, m.Store(t.Context(), name, 1))
+				wantLoad(t, m, name, 1, true) // it is kept
+				held, err := lock.Lock(t.Context())
+				noError(t, err)
+				network.Delay(c.Name(0), 50*time.Millisecond)
+				if err := change(brief(t, 10), m, name); !errors.Is(err, context.DeadlineExceeded) {
+					t.Fatal(err)
+				}
+				noError(t, held.Unlock())
+				held, err = lock.Lock(t.Context())
+				noError(t, err)
+				first, had, err := m.Load(t.Context(), name)
+				noError(t, err)
+				network.Delay(c.Name(0), 0)
+				roundTrips(t, there) // the change is with the hub now, if it was made
+				v, _, err := shared.NewMap[string, int](here, "m").LoadLatest(t.Context(), name)
+				noError(t, err)
+				if v != first || had != (v != 0) {
+					t.Errorf("%d, %t is read, and then it is %d, under one lock", first, had, v)
+				}
+				wantLoad(t, m, name, v, v != 0)
+				noError(t, held.Unlock())
+			})
 		})
 	}
 }
 
 func TestMap_SetCacheSize(t *testing.T) {
-	m := shared.NewMap[int, string](join(t, distgear.Config{Serve: "127.0.0.1:0"}), "m")
+	m := shared.NewMap[int, string](testcluster.Join(t, distgear.Config{Serve: "127.0.0.1:0"}), "m")
 	m.SetCacheSize(100_000)
 	for key := range 100 {
 		noError(t, m.Store(t.Context(), key, "small"))
@@ -89,14 +93,9 @@ func TestMap_SetCacheSize(t *testing.T) {
 // and read again all the time, many goroutines at once, while under each key's lock what
 // is read is what was written last.
 func TestMap_NearCacheStorm(t *testing.T) {
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	nodes := []*distgear.Node{hub}
-	for i := range 2 {
-		nodes = append(nodes, join(t, distgear.Config{Name: cluster.NodeName(fmt.Sprint("n", i+1)), Hub: hub.HubURL()}))
-	}
+	nodes := threeNodes(func(cfg distgear.Config) *distgear.Node { return testcluster.Join(t, cfg) })
 	const keys, most, each = 24, 8, 120
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testkit.Seed(t)
 	var model [keys]struct {
 		sync.Mutex // for the race detector; the key's lock is what counts
 		v          int

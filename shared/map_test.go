@@ -12,10 +12,11 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -36,7 +37,7 @@ func loseSession(t *testing.T, n *distgear.Node, hub string) {
 		t.Fatal(err)
 	}
 	c.Settle()
-	geartest.Eventually(t, 20*time.Second, "another session", func() bool {
+	testkit.Eventually(t, "another session", func() bool {
 		now, ok := n.Room().Ledger.Session()
 		return ok && now != was
 	})
@@ -550,8 +551,8 @@ func TestMap_LocksOfKeys(t *testing.T) {
 }
 
 func TestMap_SessionLost(t *testing.T) {
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	n := join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	n := testcluster.Join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()})
 	ctx := t.Context()
 	far, m := shared.NewMap[string, int](hub, "m"), shared.NewMap[string, int](n, "m")
 	noError(t, far.Store(ctx, "k", 0))

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -48,11 +48,11 @@ type (
 
 // versions returns a function that joins a further node to one cluster.
 func versions(t *testing.T) func(distgear.Config) *distgear.Node {
-	hub, joined := join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"}), 0
+	hub, joined := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"}), 0
 	return func(cfg distgear.Config) *distgear.Node {
 		joined++
 		cfg.Name, cfg.Hub = cluster.NodeName(fmt.Sprint("n", joined)), hub.HubURL()
-		return join(t, cfg)
+		return testcluster.Join(t, cfg)
 	}
 }
 
@@ -107,14 +107,14 @@ func TestMap_KeysOfAnotherVersion(t *testing.T) {
 
 	// When it has left, its entries still count, and an empty map is free.
 	must(t, first.Leave(ctx))
-	geartest.Eventually(t, time.Minute, "the empty map is free", func() bool {
+	testkit.Eventually(t, "the empty map is free", func() bool {
 		return shared.NewMap[reorderedKey, string](later, "empty-reordered").Store(ctx, reorderedKey{0, "a"}, "bob") == nil
 	})
 	refuseAll("")
 
 	// The refusal keeps neither the first version out, nor the later one from clearing the map.
 	again := shared.NewMap[seatKey, string](next(distgear.Config{}), "longer")
-	geartest.Eventually(t, time.Minute, "the first version is back", func() bool {
+	testkit.Eventually(t, "the first version is back", func() bool {
 		v, _, _ := again.Load(ctx, seatKey{"a", 0})
 		return v == "ann"
 	})
@@ -126,7 +126,7 @@ func TestMap_KeysOfAnotherVersion(t *testing.T) {
 
 	// After Destroy the name is free, although a node that has used it stays.
 	must(t, again.Destroy(ctx))
-	geartest.Eventually(t, time.Minute, "the destroyed map is free", func() bool {
+	testkit.Eventually(t, "the destroyed map is free", func() bool {
 		return shared.NewMap[longerKey, string](later, "longer").Store(ctx, longerKey{}, "bob") == nil
 	})
 }

@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -82,7 +81,7 @@ func TestNames_ListsHaveThoseOfTheProgram(t *testing.T) {
 			}
 			return all
 		}
-		geartest.Eventually(t, 10*time.Second, "one waits", func() bool { return slices.Contains(locks(""), "schema once 1") })
+		testkit.Eventually(t, "one waits", func() bool { return slices.Contains(locks(""), "schema once 1") })
 		for prefix, want := range map[string][]string{
 			"": {"schema once 1", "schools[mit] mutex 0"}, "sch": {"schema once 1", "schools[mit] mutex 0"},
 			"sche": {"schema once 1"}, "schools[m": {"schools[mit] mutex 0"}, "schools[x": nil,

@@ -10,7 +10,8 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -141,7 +142,7 @@ func TestQueue_Q02_IdsThroughTwoQueues(t *testing.T) {
 }
 
 func TestQueue_Q07_BackPressure(t *testing.T) {
-	placements(t, func(t *testing.T, nodes []*distgear.Node) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
 		ctx := t.Context()
 		a, b := shared.NewQueue[int](nodes[0], "q", 2), shared.NewQueue[int](nodes[1], "q", 2)
 		if n, err := a.PutAll(ctx, 0, 1); n != 2 || err != nil {
@@ -181,8 +182,8 @@ func TestQueue_Q07_BackPressure(t *testing.T) {
 
 // TestQueue_Q08_ConsumerDies loses the session of a node whose takers wait or take.
 func TestQueue_Q08_ConsumerDies(t *testing.T) {
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	dies, lives := join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()}), join(t, distgear.Config{Name: "n2", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	dies, lives := testcluster.Join(t, distgear.Config{Name: "n1", Hub: hub.HubURL()}), testcluster.Join(t, distgear.Config{Name: "n2", Hub: hub.HubURL()})
 	const n, losses = 3000, 4
 	var got ids
 	var unknown atomic.Int64 // takes whose outcome is unknown
@@ -225,10 +226,13 @@ func TestQueue_Q08_ConsumerDies(t *testing.T) {
 		loseSession(t, dies, hub.HubURL())
 	}
 	putters.Wait()
-	geartest.Eventually(t, 0, "the queue to be empty", func() bool {
+	testkit.Eventually(t, "the queue to be empty", func() bool {
 		n, err := q.Len(t.Context())
 		return err == nil && n == 0
 	})
+
+	// A take that is cancelled while its item is on the way may give the item back.
+	testkit.Eventually(t, "each item has arrived, or its take is unknown", func() bool { return int64(got.check(t, n)) <= unknown.Load() })
 	cancel()
 	takers.Wait()
 	if m := got.check(t, n); int64(m) > unknown.Load() {
@@ -243,7 +247,7 @@ func TestQueue_Q08_ConsumerDies(t *testing.T) {
 
 // TestQueue_TakeEndsAsAnItemComes takes back waits while items come: no item is lost.
 func TestQueue_TakeEndsAsAnItemComes(t *testing.T) {
-	placements(t, func(t *testing.T, nodes []*distgear.Node) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
 		const n = 300
 		var got ids
 		a, b := shared.NewQueue[int](nodes[0], "q", 0), shared.NewQueue[int](nodes[1], "q", 0)

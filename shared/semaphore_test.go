@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -17,8 +19,7 @@ import (
 func TestSemaphore_L25_NeverMoreThanTheSize(t *testing.T) {
 	placements(t, func(t *testing.T, nodes []*distgear.Node) {
 		const size = 7
-		seed := rand.Uint64()
-		t.Log("seed", seed)
+		seed := testkit.Seed(t)
 		var held, most atomic.Int64
 		var mu sync.Mutex
 		var tokens []shared.Token
@@ -164,8 +165,8 @@ func TestSemaphore_L03_InOrder(t *testing.T) {
 
 // A node that leaves gives back what it held, and waits no more (L10).
 func TestSemaphore_L10_LeavingReturnsPermits(t *testing.T) {
-	hub := join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	other := join(t, distgear.Config{Name: "other", Hub: hub.HubURL()})
+	hub := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	other := testcluster.Join(t, distgear.Config{Name: "other", Hub: hub.HubURL()})
 	ctx := t.Context()
 	s, o := shared.NewSemaphore(hub, "s", 3), shared.NewSemaphore(other, "s", 3)
 	held, err := s.Acquire(ctx, 1)

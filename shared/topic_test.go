@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -222,7 +222,7 @@ func TestElection_OneLeaderAtATime(t *testing.T) {
 }
 
 func TestElection_Observe(t *testing.T) {
-	placements(t, func(t *testing.T, nodes []*distgear.Node) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
 		ctx := t.Context()
 		a, b, c := shared.NewElection(nodes[0], "e"), shared.NewElection(nodes[1], "e"), shared.NewElection(nodes[2], "e")
 		seen := make(chan shared.Leader)
@@ -295,8 +295,7 @@ func TestElection_Observe(t *testing.T) {
 // More is published than the node of many subscribers can hear: they hear it, or are cut off and told, each
 // behind what it heard in order; nobody's session is lost over it.
 func TestTopic_L12_ANodeIsFlooded(t *testing.T) {
-	ttl := func(c *distgear.Config) { c.TTL = 10 * time.Second } // under the race detector 350 MB take as long on a busy machine
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Configure: ttl})
+	c := testcluster.New(t, geartest.Nodes{Count: 2})
 	from, to := c.Node(c.Name(0)), c.Node(c.Name(1))
 	const subscribers, publishers, each = 6, 24, 8
 	var wg sync.WaitGroup

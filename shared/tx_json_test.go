@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -26,12 +27,7 @@ type script struct {
 func joinForScript(t *testing.T, cfg distgear.Config) *distgear.Node {
 	t.Helper()
 	cfg.Logger = slog.New(slog.DiscardHandler)
-	n, err := distgear.Join(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = n.Leave(context.Background()) })
-	return n
+	return testcluster.Join(t, cfg)
 }
 
 // withScripts runs a test in each relation that a script's node can have to the program's node.

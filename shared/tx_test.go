@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -170,14 +172,14 @@ func TestAtomically_RunsAgainWhenOvertaken(t *testing.T) {
 func TestAtomically_ReadsAreOneState(t *testing.T) {
 	placements(t, func(t *testing.T, nodes []*distgear.Node) {
 		const total, clients, moves = 1000, 6, 150
-		ctx := t.Context()
+		ctx, seed := t.Context(), testkit.Seed(t)
 		must(t, newTxObjects(nodes[0]).a.Store(ctx, "k", total))
 
 		var wg sync.WaitGroup
 		var committed atomic.Int64
 		for i := range clients {
 			wg.Go(func() {
-				o, r := newTxObjects(nodes[i%len(nodes)]), rand.New(rand.NewPCG(1, uint64(i)))
+				o, r := newTxObjects(nodes[i%len(nodes)]), rand.New(rand.NewPCG(seed, uint64(i)))
 				for range moves {
 					err := shared.Atomically(ctx, o.n, func(tx *shared.Tx) error { return o.audit(t, tx, r, total) }, shared.Attempts(1000))
 					if err != nil {
@@ -383,7 +385,7 @@ func TestAtomically_GivesUp(t *testing.T) {
 
 func TestAtomically_BadInput(t *testing.T) {
 	txPlacements(t, func(t *testing.T, o, _ txObjects) {
-		ctx, stranger := t.Context(), newTxObjects(join(t, distgear.Config{Name: "stranger"}))
+		ctx, stranger := t.Context(), newTxObjects(testcluster.Join(t, distgear.Config{Name: "stranger"}))
 		commit := func(steps ...shared.Step) error { return shared.Commit(ctx, o.n, append(steps, o.sum.ThenAdd(1))...) }
 		must(t, o.sum.Store(ctx, 0))
 

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
 func TestAtomically_ValuesAreCopies(t *testing.T) {
 	type cart struct{ Items map[string]int }
-	hub := join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
-	for _, n := range []*distgear.Node{join(t, distgear.Config{Name: "alone"}), hub} {
+	hub := testcluster.Join(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+	for _, n := range []*distgear.Node{testcluster.Join(t, distgear.Config{Name: "alone"}), hub} {
 		ctx, errNoMoney := t.Context(), errors.New("no money")
 		carts, queue := shared.NewMap[string, cart](n, "carts"), shared.NewQueue[*cart](n, "queue", 0)
 		must(t, errors.Join(carts.Store(ctx, "ann", cart{map[string]int{"tea": 1}}), queue.Put(ctx, &cart{map[string]int{"tea": 1}})))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -24,9 +25,9 @@ type (
 // TestValuesThatCannotTravel: they are refused by name. A process that is alone may have them, and is warned.
 func TestValuesThatCannotTravel(t *testing.T) {
 	log := &strings.Builder{}
-	alone := join(t, distgear.Config{Name: "alone", Logger: slog.New(slog.NewTextHandler(log, nil))})
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	encoded := join(t, distgear.Config{Name: "encoded", EncodeAll: true})
+	alone := testcluster.Join(t, distgear.Config{Name: "alone", Logger: slog.New(slog.NewTextHandler(log, nil))})
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	encoded := testcluster.Join(t, distgear.Config{Name: "encoded", EncodeAll: true})
 	for _, n := range []*distgear.Node{alone, hub, encoded} {
 		ctx := t.Context()
 		_, published := shared.NewTopic[price](n, "topic").Publish(ctx, price{500})
@@ -68,8 +69,8 @@ func TestValuesThatCannotTravel(t *testing.T) {
 
 // TestEncodeAll: objects of a process that is alone show what nodes would see.
 func TestEncodeAll(t *testing.T) {
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	for name, n := range map[cluster.NodeName]*distgear.Node{"cluster": hub, "encoded": join(t, distgear.Config{Name: "encoded", EncodeAll: true})} {
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	for name, n := range map[cluster.NodeName]*distgear.Node{"cluster": hub, "encoded": testcluster.Join(t, distgear.Config{Name: "encoded", EncodeAll: true})} {
 		ctx, a := t.Context(), &article{"a", []string{"new"}, true}
 		check := func(what string, got *article, err error) {
 			t.Helper()
@@ -123,8 +124,8 @@ func TestFieldsThatCannotTravel(t *testing.T) {
 		Price price
 		Err   error
 	}
-	hub := join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
-	encoded := join(t, distgear.Config{Name: "encoded", EncodeAll: true})
+	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
+	encoded := testcluster.Join(t, distgear.Config{Name: "encoded", EncodeAll: true})
 	for _, n := range []*distgear.Node{hub, encoded} {
 		ctx := t.Context()
 		q := shared.NewQueue[item](n, "queue", 0)

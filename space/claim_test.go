@@ -9,6 +9,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -62,7 +64,7 @@ func hoarder(ctx context.Context, args []string) error {
 
 func TestClaim_WorkerDies(t *testing.T) {
 	t.Parallel()
-	n := geartest.StartCluster(t, geartest.Nodes{Count: 1}).Here()
+	n := testcluster.NewWithTTL(t, testcluster.ShortTTL, geartest.Nodes{Count: 1}).Here()
 	ctx, s := t.Context(), space.New[item](n, "s")
 	_, err := s.WriteAll(ctx, []item{{"claimed", 1}, {"reserved", 2}})
 	must(t, err)
@@ -106,7 +108,7 @@ func TestEval(t *testing.T) {
 		}
 
 		// Once its result is forgotten, a task with the same ID runs again, as after a lost worker.
-		geartest.Eventually(t, 30*time.Second, "the task is forgotten", func() bool {
+		testkit.Eventually(t, "the task is forgotten", func() bool {
 			_, err := executor.Find[struct{}](ctx, ex, "three")
 			return errors.Is(err, executor.ErrNoTask)
 		})

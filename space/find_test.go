@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -23,7 +24,7 @@ import (
 func TestTake_OneWinsAmongMany(t *testing.T) {
 	t.Parallel()
 	placements(t, func(t *testing.T, a, b *distgear.Node) {
-		const rounds = 2000
+		rounds := testkit.Sized(500, 2000)
 		ctx := t.Context()
 		takers := func(n *distgear.Node) []func() (bool, error) {
 			s := space.New[item](n, "s")
@@ -258,8 +259,9 @@ func TestAlone_LaneIsInvisible(t *testing.T) {
 	}
 
 	var logs []string
+	seed := testkit.Seed(t)
 	placements(t, func(t *testing.T, n, _ *distgear.Node) {
-		ctx, r := t.Context(), rand.New(rand.NewPCG(1, 1))
+		ctx, r := t.Context(), rand.New(rand.NewPCG(seed, 1))
 		s, other := space.New[sample](n, "s"), space.New[struct{ Name string }](n, "s")
 
 		// The numbers of a hub do not begin at 1, so the log has them relative to the first.

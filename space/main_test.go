@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/space"
 )
 
@@ -24,16 +25,7 @@ func TestMain(m *testing.M) {
 func join(t testing.TB, cfg distgear.Config) *distgear.Node {
 	t.Helper()
 	cfg.Logger = slog.New(slog.DiscardHandler)
-	n, err := distgear.Join(t.Context(), cfg)
-	must(t, err)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := n.Leave(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
+	return testcluster.Join(t, cfg)
 }
 
 // placements runs body with two nodes of a cluster, and with one that is alone in the place of both.
@@ -101,7 +93,7 @@ func later[T any](f func() (T, error)) func() (T, error) {
 // awaitState waits until the hub describes a space as wanted.
 func awaitState(t testing.TB, n *distgear.Node, name, what string, wanted func(proto.SpaceState) bool) {
 	t.Helper()
-	geartest.Eventually(t, 30*time.Second, what, func() bool {
+	testkit.Eventually(t, what, func() bool {
 		in, err := n.Room().Inspect(t.Context(), proto.Query{What: proto.QuerySpaces, Prefix: name, Limit: 1})
 		return err == nil && len(in.Page.Spaces) == 1 && wanted(in.Page.Spaces[0])
 	})

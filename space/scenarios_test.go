@@ -14,19 +14,20 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/history"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
 
 func TestScenarios(t *testing.T) {
 	t.Parallel()
-	m := geartest.Matrix{Placements: []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}, Faults: 2, Every: 300 * time.Millisecond}
+	m := geartest.Matrix{Placements: []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}, Seed: testkit.Seed(t), Faults: testkit.Sized(1, 2), Every: 300 * time.Millisecond}
 	geartest.RunScenarios(t, m, randomHistories, bagOfTasks)
 }
 
 func TestScenarios_Processes(t *testing.T) {
 	t.Parallel()
-	m := geartest.Matrix{Role: "scenarios", Placements: []geartest.Placement{geartest.InProcesses}, Faults: 1, Every: 300 * time.Millisecond}
+	m := geartest.Matrix{Role: "scenarios", Placements: []geartest.Placement{geartest.InProcesses}, Seed: testkit.Seed(t), Faults: 1, Every: 300 * time.Millisecond}
 	geartest.RunScenarios(t, m, bagOfTasks)
 }
 

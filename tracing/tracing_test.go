@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -23,7 +22,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/gateway"
-	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/tracing"
 )
 
@@ -49,7 +48,7 @@ func must[T any](v T, err error) T {
 
 // join starts a node, which traces unless it hosts the hub.
 func (w *world) join(cfg distgear.Config, handlers ...distgear.Handler) *distgear.Node {
-	cfg.Handlers, cfg.TTL = handlers, 30*time.Second
+	cfg.Handlers, cfg.TTL = handlers, testkit.TTL
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -91,7 +90,7 @@ func attributeOf(s sdktrace.ReadOnlySpan, name string) string {
 // expect waits until all spans have ended, and compares them as a tree of one trace.
 func (w *world) expect(want string) {
 	w.t.Helper()
-	geartest.Eventually(w.t, time.Minute, "all spans end", func() bool { return len(w.Ended()) == len(w.Started()) })
+	testkit.Eventually(w.t, "all spans end", func() bool { return len(w.Ended()) == len(w.Started()) })
 
 	spans := w.Started()
 	var draw func(parent trace.SpanID, indent string) string
@@ -248,7 +247,7 @@ event order b ok
 			hub := w.hub()
 			a := w.join(distgear.Config{Name: "a", Hub: hub.HubURL()}, order, book, pay)
 			id := must(order.Raise(t.Context(), map[string]*distgear.Node{"traced": a, "untraced": hub}[name], 0)).ID()
-			geartest.Eventually(t, time.Minute, "the first plan ends", booked.Load)
+			testkit.Eventually(t, "the first plan ends", booked.Load)
 			must(0, a.Leave(t.Context()))
 
 			must(0, hub.SignalRun(t.Context(), id, "go", nil))
@@ -274,7 +273,7 @@ func TestTrace_ThroughAGatewayThatDoesNotTrace(t *testing.T) {
 	ex, task := executor.Config{Durable: true}.New(a, "x"), &distgear.Action[int, string]{Name: "task", Do: describe}
 	w.work(ex, task)
 	must(must(executor.Submit(t.Context(), ex, task, 0)).Wait(t.Context()))
-	geartest.Eventually(t, time.Minute, "the hub sees the node", func() bool { return len(hub.Room().MembersHandling("plain")) > 0 })
+	testkit.Eventually(t, "the hub sees the node", func() bool { return len(hub.Room().MembersHandling("plain")) > 0 })
 
 	g := gateway.New(hub, gateway.Config{Token: "t"})
 	for path, input := range map[string]string{"/v1/events/plain": "1", "/v1/events/durable": "1", "/v1/executors/x/tasks": `{"action": "task", "input": 1}`} {

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -350,7 +351,7 @@ func TestChosen(t *testing.T) {
 func TestEverywhere_Faulty(t *testing.T) {
 	for name, x := range faulty {
 		t.Run(name, func(t *testing.T) {
-			c := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestChosen$", "-test.timeout=30s")
+			c := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestChosen$", "-test.timeout="+testkit.Patience.String())
 			c.Env = append(os.Environ(), faultyName+"="+name)
 			b, err := c.CombinedOutput()
 			out := string(b)

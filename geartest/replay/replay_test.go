@@ -13,13 +13,11 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/replay"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
 func TestMain(m *testing.M) { geartest.Main(m, nil) }
-
-// patience is how long a test waits for what should come at once.
-const patience = 30 * time.Second
 
 type (
 	action  = distgear.Action[int, int]
@@ -81,7 +79,7 @@ func recordBoth(t *testing.T) (waits, ended *replay.Journal) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	geartest.Eventually(t, patience, "it waits", func() bool {
+	testkit.Eventually(t, "it waits", func() bool {
 		rec, err := n.FindRun(t.Context(), f.ID())
 		return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 	})

@@ -21,7 +21,7 @@ import (
 
 // ShortTTL is the TTL of a test that waits until a node is lost. The other nodes keep their leases
 // through a stall of three fifths of it.
-const ShortTTL = 2 * time.Second
+const ShortTTL = testkit.ShortTTL
 
 // New is [geartest.StartCluster] with testkit.TTL.
 func New(t testing.TB, nodes geartest.Nodes) *geartest.Cluster {
