@@ -18,13 +18,18 @@ import (
 const (
 	// resumeTimeout is how long to wait for a parked run to make progress or be parked again.
 	resumeTimeout = 3 * time.Second
-	// joinTimeout is how long to wait for a node that handles the event.
-	joinTimeout = 300 * time.Millisecond
 	// pollInterval is the time between two checks during these waits.
 	pollInterval = 20 * time.Millisecond
-	// cancelGrace is how long a cancelled run may be parked and still be retried: its owner may
+)
+
+// These waits end in an error, and are short. They count polls rather than time, so that one stall
+// of this process does not use them up.
+const (
+	// joinPolls is how long to wait for a node that handles the event.
+	joinPolls = 15
+	// cancelPolls is how long a cancelled run may be parked and still be retried: its owner may
 	// have parked it before it learned of the cancellation.
-	cancelGrace = 10 * pollInterval
+	cancelPolls = 10
 )
 
 // The errors of OperateAndWait: the run stays parked, or has ended before.
@@ -96,8 +101,7 @@ func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what ui
 // awaitResumed waits up to resumeTimeout for the effect of an operation on a parked run. It returns
 // ErrParked if a new owner parks the run again.
 func (c *Client) awaitResumed(ctx context.Context, id string, what uint64, before *runlog.View) error {
-	var parkedAt time.Time // when it was first seen parked again
-	epoch := before.Epoch  // by which owner
+	epoch, polls := before.Epoch, 0 // the latest owner, and the polls since it was first seen
 	for end := time.Now().Add(resumeTimeout); time.Now().Before(end); {
 		t := time.NewTimer(pollInterval)
 		select {
@@ -108,13 +112,14 @@ func (c *Client) awaitResumed(ctx context.Context, id string, what uint64, befor
 		}
 
 		current, err := c.Inspect(ctx, id)
+		polls++
 		if err == nil && current.Epoch != epoch {
-			epoch, parkedAt = current.Epoch, time.Now()
+			epoch, polls = current.Epoch, 0
 		}
 		switch {
 		case err != nil:
 			return nil //nolint:nilerr // the ledger has recorded the operation
-		case current.State == taskqueue.Parked && current.Epoch != before.Epoch && (what != Cancel || time.Since(parkedAt) > cancelGrace):
+		case current.State == taskqueue.Parked && current.Epoch != before.Epoch && (what != Cancel || polls >= cancelPolls):
 			return fault.CleanPermanent(fmt.Errorf("%w again: run %s: %s", ErrParked, id, ParkedReason(&current)))
 		case current.State == taskqueue.Ended, current.State == taskqueue.Delayed, current.State == taskqueue.Leased && len(current.Journal) > len(before.Journal):
 			return nil
@@ -145,11 +150,11 @@ func (c *Client) awaitRetry(ctx context.Context, id string, v runlog.View) (runl
 	return v, nil
 }
 
-// awaitHandler is hasHandler, but waits up to joinTimeout: a node that has just joined may not be
+// awaitHandler is hasHandler, but polls up to joinPolls times: a node that has just joined may not be
 // known here yet.
 func (c *Client) awaitHandler(ctx context.Context, kind string) bool {
-	for end := time.Now().Add(joinTimeout); !c.hasHandler(kind); {
-		if time.Now().After(end) || ctx.Err() != nil {
+	for polls := 0; !c.hasHandler(kind); polls++ {
+		if polls == joinPolls || ctx.Err() != nil {
 			return false
 		}
 		time.Sleep(pollInterval)
