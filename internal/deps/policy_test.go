@@ -70,6 +70,11 @@ var policy = []importRule{
 	{path: "internal/woven/protocol", pure: true},
 	// Compiled into woven programs, below package sync.
 	{path: "internal/woven/rounds", pure: true},
+	{path: "internal/woven/placement", pure: true},
+	{path: "internal/woven/pacer", pure: true},
+	{path: "internal/woven/keyfilter", pure: true},
+	{path: "internal/woven/readahead", pure: true},
+	{path: "internal/woven/pathmap", pure: true},
 	{path: "internal/woven/tenure", pure: true},
 	// Embeds the source of all that runs inside a woven process.
 	{path: "internal/woven"},

@@ -26,6 +26,9 @@ var added embed.FS
 //
 //go:embed protocol/environment.go protocol/frame.go protocol/message.go protocol/store.go protocol/usage.go protocol/values.go
 //go:embed rounds/rounds.go
+//go:embed keyfilter/keyfilter.go pathmap/pathmap.go readahead/readahead.go
+//go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
+//go:embed placement/placement.go placement/site.go placement/statement.go
 //go:embed tenure/tenure.go
 var copied embed.FS
 

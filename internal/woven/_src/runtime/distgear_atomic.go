@@ -89,7 +89,7 @@ func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
 
 	hold := dgPinned
 	if *dgTokenEntry(p) == uintptr(p) {
-		DGMarkSeen()
+		DGNoteEffect()
 	} else {
 		releasem(mp)
 		DGUpper.AcquireWord(noescape(p), access)

@@ -47,6 +47,7 @@ const (
 var (
 	dgCards [DGCardCount]uint8
 
+	// dgHotLock guards the list of hot cards, which has each of them once, and the making of twins.
 	dgHotLock  mutex
 	dgHotCards [DGCardCount]uint32
 	dgHotCount int
@@ -75,12 +76,16 @@ func DGHeat(card uint32) {
 	unlock(&dgHotLock)
 }
 
+// dgHeatLocked makes a card hot that is not. dgHotLock must be held.
 func dgHeatLocked(card uint32) {
 	DGEachAddress(card, func(address uintptr) {
-		if dgUseTwin(address); dgHoldsShared(address + DGCardSize) {
-			dgUseTwin(address + DGCardSize)
+		dgUseTwin(address)
+		if dgHoldsShared(address + DGCardSize) {
+			dgUseTwin(address + DGCardSize) // a small write may reach into the next card
 		}
 	})
+
+	// The state comes last, because it lets writes through on the fast path.
 	dgHotCards[dgHotCount] = card
 	dgHotCount++
 	atomic.Store8(&dgCards[card], dgHot)
@@ -109,6 +114,8 @@ func DGCoolDown() []uint32 {
 		dgHotCount = 0
 		clear(dgHotObjects[:])
 
+		// A goroutine may stand between its barrier and its store, unless it is within the upper half or
+		// waits for something: both take a call.
 		forEachGRace(func(gp *g) {
 			if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
 				DGHeat(gp.dg.card)
@@ -148,13 +155,18 @@ func dgWatchWrite(p unsafe.Pointer, size, pc uintptr) {
 	switch task := gp.dg.task; {
 	case gp.dg.level != dgWatched || size == 0:
 	case DGReportWrites:
+		// The mode that looks for races keeps every goroutine watched, and wants each write.
 		if DGIsShared(p) {
-			DGMarkSeen()
+			DGNoteEffect()
 			if dgCanBlock() && gp.dg.privateMap == nil {
 				DGUpper.Wrote(noescape(p), size, pc)
 			}
 		}
-	case task == nil || task.Seen == nil || DGIsShared(p) || task.watchingIsCostly():
-		DGMarkSeen()
+	case task == nil || task.Seen == nil:
+		DGNoteEffect() // it cannot start again anyway, and this ends the watching
+	case DGIsShared(p):
+		DGNoteEffect()
+	case task.watchingIsCostly():
+		DGNoteEffect() // the object is private, but watching on would slow the goroutine down
 	}
 }

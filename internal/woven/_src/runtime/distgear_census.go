@@ -9,17 +9,21 @@ import "unsafe"
 // dgArenaMarks holds the mark bits of each span, at the span's first page.
 type dgArenaMarks [pagesPerArena][pageSize / dgGranule / 8]uint8
 
+// dgCensus is set by the holder of the upper half's lock, which then waits in GC. The collector
+// advances it with the world stopped.
 var dgCensus struct {
-	table uintptr // 0: nothing is hidden
+	table uintptr // a number, so that it is no root; 0: nothing is hidden
 	cycle uint32  // the first that has begun without the table
 
-	specialsMarked, done bool
+	specialsMarked bool // dgMarkWatchedObjects has run in that cycle
+	done           bool // the marks of that cycle are kept
 }
 
 // DGCensus finds out what the process reaches by other ways than *table, for DGWasReached.
 func DGCensus(table *unsafe.Pointer) {
 	mp := acquirem() // no cycle begins or ends meanwhile
-	dgCensus.cycle, dgCensus.specialsMarked, dgCensus.done = work.cycles.Load()+1, false, false
+	dgCensus.cycle = work.cycles.Load() + 1
+	dgCensus.specialsMarked, dgCensus.done = false, false
 	dgCensus.table, *table = uintptr(*table), nil
 	releasem(mp)
 
@@ -56,6 +60,8 @@ func dgAdvanceCensus() {
 			dgCensus.specialsMarked = true
 			dgMarkWatchedObjects()
 		}
+
+		// While work is left, the marks are not final. The collector goes on, and comes here again.
 		for _, pp := range allp {
 			if wbBufFlush1(pp); !pp.gcw.empty() {
 				return
@@ -69,6 +75,8 @@ func dgAdvanceCensus() {
 		}
 		dgCensus.done = true
 	}
+
+	// No cycle may end without the table, also not an earlier or a later one: it would free the entries.
 	shade(dgCensus.table)
 }
 

@@ -49,10 +49,10 @@ func (t *DGTask) watchingIsCostly() bool {
 	return t.falseAlarmsAt-last < 20e3
 }
 
-// DGMarkSeen notes that the goroutine is about to have an effect that a commit may carry.
-func DGMarkSeen() { getg().dgMarkSeen() }
+// DGNoteEffect notes that the goroutine is about to have an effect that a commit may carry.
+func DGNoteEffect() { getg().dgNoteEffect() }
 
-func (gp *g) dgMarkSeen() {
+func (gp *g) dgNoteEffect() {
 	if gp.dg.level != dgWatched {
 		return
 	}
@@ -69,7 +69,7 @@ func dg_newproc(fn *funcval) {
 	pc := sys.GetCallerPC()
 	f := *(*func())(unsafe.Pointer(&fn))
 	if fn == nil || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc, dgCallersCaller()) {
-		DGMarkSeen()
+		DGNoteEffect()
 		DGGo(f, pc)
 	}
 }

@@ -20,6 +20,7 @@ type dgArenaHollow [heapArenaBytes / goarch.PtrSize / 8]uint8
 // dgAnyHollow is set for good when the first object becomes hollow.
 var dgAnyHollow bool
 
+// dgArenaAt returns the arena of the heap at an address, which may be any number, or nil.
 func dgArenaAt(address uintptr) *heapArena {
 	index := arenaIndex(address)
 	if index >= 1<<arenaBits {
@@ -35,10 +36,13 @@ func DGIsHollow(p unsafe.Pointer) bool {
 }
 
 // DGSetHollow marks an object or takes the mark away, which must happen before the object is freed.
+// Only the holder of the upper half's lock calls it; any goroutine reads the marks.
 func DGSetHollow(start unsafe.Pointer, size uintptr, hollow bool) {
-	if !dgAnyHollow {
+	if !dgAnyHollow { // all processors read the flag all the time, so it is written once
 		dgAnyHollow = true
 	}
+
+	// Readers must see the content before the mark goes, and the mark before a pointer to the object.
 	publicationBarrier()
 	for address := uintptr(start); address < uintptr(start)+size; address += goarch.PtrSize {
 		word := address % heapArenaBytes / goarch.PtrSize

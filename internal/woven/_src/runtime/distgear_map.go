@@ -18,20 +18,25 @@ type DGMapType = abi.MapType
 // until it is cleared and its sleepers are woken.
 var DGMapsFrozen atomic.Bool
 
-// dgBeginMapChange reports whether the map is shared or paged. dgEndMapChange must follow.
+// dgBeginMapChange reports whether the map is shared or paged, and then has taken the upper half's lock.
+// dgEndMapChange must follow in either case.
 func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 	if m == nil {
 		return false
 	}
-	if (m.DGIsPaged() || m.Used()%DGConsiderEvery == DGConsiderEvery-1 && t.Elem.Kind() == abi.Pointer) && dgBeginPagedChange(t, m) {
+
+	// A map of pointers may become paged, but asking at every change would cost too much.
+	timeToConsider := m.Used()%DGConsiderEvery == DGConsiderEvery-1 && t.Elem.Kind() == abi.Pointer
+	if (timeToConsider || m.DGIsPaged()) && dgBeginPagedChange(t, m) {
 		return true
 	}
 
 	gp := getg()
 	if address := uintptr(unsafe.Pointer(m)); gp.stack.lo <= address && address < gp.stack.hi {
-		return false
+		return false // nothing that is shared can lead to a stack
 	}
 
+	// While maps are frozen, this one may become shared.
 	for (DGMapsFrozen.Load() || m.DG.Shared) && dgCanBlock() {
 		if m.DG.Shared {
 			DGUpper.Lock()
@@ -41,6 +46,7 @@ func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 		dgSleep(unsafe.Pointer(&DGMapsFrozen), dgSleeper{}, waitReasonSyncMutexLock, func() bool { return DGMapsFrozen.Load() })
 	}
 
+	// No call lies between the last check and this mark, so a DGFence sees both or neither.
 	m.DG.Changing = 1
 	gp.dg.privateMap = m
 	if !m.DG.Tagged {
@@ -49,11 +55,12 @@ func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 	return false
 }
 
+// dgEndMapChange undoes what dgBeginMapChange has done: it takes the mark away, or releases the lock.
 func dgEndMapChange() {
 	gp := getg()
 	if m := gp.dg.privateMap; m != nil {
 		if GOARCH != "amd64" {
-			publicationBarrier()
+			publicationBarrier() // the upper half must see the change before the mark goes
 		}
 		m.DG.Changing = 0
 		gp.dg.privateMap = nil
@@ -69,6 +76,7 @@ func DGTagMap(t *DGMapType, m *maps.Map) {
 	*dgTagAt(uintptr(unsafe.Pointer(m))) = dgTagMap | dgTagFor(&t.Type)
 }
 
+// mapclone is maps.Clone. The clone of a paged map is paged, and that of a shared one is private.
 func mapclone(m any) any {
 	if e := efaceOf(&m); (*maps.Map)(e.data).DGIsPaged() {
 		e.data = unsafe.Pointer(DGPager.Clone((*maps.Map)(e.data)))
@@ -96,6 +104,7 @@ func DGMapAssign(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	return mapassign(t, m, key)
 }
 
+// dgAssignShared is mapassign for a shared or paged map. The upper half's lock is held.
 func dgAssignShared(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	if m.DGIsPaged() {
 		return DGPager.Assign(dgUnescaped(m), noescape(key))
@@ -143,6 +152,7 @@ func dg_mapassign_faststr(t *DGMapType, m *maps.Map, key string) unsafe.Pointer 
 	return mapassign_faststr(t, m, key)
 }
 
+// dg_mapdelete lets the upper half log the key of a shared map first, while the map still has it.
 func dg_mapdelete(t *DGMapType, m *maps.Map, key unsafe.Pointer) {
 	switch shared := dgBeginMapChange(t, m); {
 	case m.DGIsPaged():
@@ -168,6 +178,7 @@ func dg_mapdelete_faststr(t *DGMapType, m *maps.Map, key string) {
 	dg_mapdelete(t, m, unsafe.Pointer(&key))
 }
 
+// dg_mapclear is like dg_mapdelete, for all keys.
 func dg_mapclear(t *DGMapType, m *maps.Map) {
 	switch shared := dgBeginMapChange(t, m); {
 	case m.DGIsPaged():

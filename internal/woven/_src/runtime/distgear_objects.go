@@ -49,9 +49,10 @@ func dgInitTags(span *mspan, class spanClass, pages uintptr) {
 	}
 	tags, spare := &span.dgTags, &dgSpareTags
 	if tags.order == order {
-		return
+		return // the array from the span's last use fits
 	}
 
+	// Memory from persistentalloc cannot be freed, so the old array goes into a list.
 	lock(&spare.lock)
 	if tags.first != 0 {
 		*(*uintptr)(add(nil, tags.first)), spare.lists[tags.order] = spare.lists[tags.order], tags.first
@@ -93,6 +94,7 @@ func DGIndexOnCards(tag uint32) uint32 {
 	return tag &^ dgTagShared
 }
 
+// dgTagFor returns the tag of a private object with elements of a type.
 func dgTagFor(t *_type) uint32 {
 	if offset := uintptr(unsafe.Pointer(t)) - firstmoduledata.types; offset < firstmoduledata.etypes-firstmoduledata.types {
 		return dgTagType + uint32(offset)
@@ -100,6 +102,7 @@ func dgTagFor(t *_type) uint32 {
 	return dgTagForOther(t)
 }
 
+// dgTagForOther is dgTagFor for nil and for the types that are not in the image.
 func dgTagForOther(t *_type) uint32 {
 	if t == nil || !t.Pointers() {
 		return dgTagBytes
@@ -117,6 +120,7 @@ func dgTagForOther(t *_type) uint32 {
 	return dgTagUnknown
 }
 
+// mallocgc wraps Go's allocator, and tags each new object with its type.
 func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {
 	if size == 0 {
 		return unsafe.Pointer(&zerobase)
@@ -132,12 +136,15 @@ func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {
 	}
 
 	*spanOfUnchecked(uintptr(p)).dgTagAt(uintptr(p)) = dgTagFor(typ)
+
+	// Another processor that gets a pointer to the object must see the tag.
 	if GOARCH != "amd64" {
 		publicationBarrier()
 	}
 	return p
 }
 
+// growslice restores the type of elements without pointers, which Go does not pass to mallocgc.
 func growslice(oldPtr unsafe.Pointer, newLen, oldCap, num int, et *_type) slice {
 	grown := growsliceNative(oldPtr, newLen, oldCap, num, et)
 	if et.Size_ > 1 && !et.Pointers() {
@@ -166,6 +173,8 @@ func DGFind(p unsafe.Pointer) (object DGObject) {
 
 	start := span.base() + span.objIndex(uintptr(p))*span.elemsize
 	object.Start, object.Size = add(p, start-uintptr(p)), min(span.elemsize, span.limit-start)
+
+	// An object of middle size with pointers lies behind a header of the allocator.
 	if !span.spanclass.noscan() && !heapBitsInSpan(span.elemsize) && span.spanclass.sizeclass() != 0 {
 		object.Start, object.Size = add(object.Start, gc.MallocHeaderSize), object.Size-gc.MallocHeaderSize
 	}
@@ -213,6 +222,7 @@ func DGShare(start unsafe.Pointer, size uintptr, index uint32) {
 		return
 	}
 
+	// A variable has no tag, but a bit for each of its bytes.
 	for address, end := uintptr(start), uintptr(start)+size; address < end; {
 		n := min(8-address%8, end-address)
 		*(*byte)(add(dgSharedStatics, address/8)) |= (1<<n - 1) << (address % 8)
@@ -226,7 +236,8 @@ func DGUnshare(start unsafe.Pointer, t *abi.Type) { *dgTagAt(uintptr(start)) = d
 // DGUnshareMap makes a map private again. t is nil if nothing was ever assigned.
 func DGUnshareMap(t *DGMapType, m *maps.Map) {
 	m.DG.Shared, m.DG.Tagged = false, false
-	if DGUnshare(unsafe.Pointer(m), abi.TypeFor[maps.Map]()); t != nil {
+	DGUnshare(unsafe.Pointer(m), abi.TypeFor[maps.Map]())
+	if t != nil {
 		DGTagMap(t, m)
 	}
 }

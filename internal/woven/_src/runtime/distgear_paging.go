@@ -13,10 +13,15 @@ import (
 var DGPager interface {
 	// Consider precedes a change of a map, and may make the map a paged one.
 	Consider(t *DGMapType, m *maps.Map)
+
+	// Clone copies a paged map.
 	Clone(m *maps.Map) *maps.Map
+
+	// Fill returns when a hollow object has its content.
 	Fill(hollow unsafe.Pointer)
 
-	// These are called with the lock held, and EndMapChange releases it.
+	// Unlike those above, these are called with the lock held. They may release it while they wait,
+	// and EndMapChange releases it in the end.
 	Assign(m *maps.Map, key unsafe.Pointer) (element unsafe.Pointer)
 	Delete(m *maps.Map, key unsafe.Pointer)
 	Clear(m *maps.Map)
@@ -40,16 +45,19 @@ func DGMemoryIsShort() bool {
 	return DGPaging.Ceiling != 0 && now > DGPaging.Ceiling && live > DGPaging.Ceiling/2
 }
 
+// dgUnescaped hides a map from escape analysis, which would move every map to the heap.
 func dgUnescaped(m *maps.Map) *maps.Map { return (*maps.Map)(noescape(unsafe.Pointer(m))) }
 
 // dgBeginPagedChange reports whether a map with pointers as elements is paged, and then takes the lock.
 func dgBeginPagedChange(t *DGMapType, m *maps.Map) bool {
+	// Most programs have no reason to page, and never call the upper half here.
 	if !m.DGIsPaged() && (DGPaging.Named || DGMemoryIsShort()) && dgCanBlock() {
 		DGPager.Consider(t, dgUnescaped(m))
 	}
 	if !m.DGIsPaged() {
 		return false
 	}
+
 	DGUpper.Lock()
 	getg().dg.sharedMap = true
 	return true

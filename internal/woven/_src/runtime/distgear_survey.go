@@ -13,14 +13,16 @@ import (
 // DGAddressInRecord is the offset at which the upper half's record of an object has its address.
 const DGAddressInRecord = 8
 
+// dgSurvey is set by the holder of the upper half's lock, which then waits in GC. The collector
+// advances it with the world stopped.
 var dgSurvey struct {
-	table   uintptr // 0: nothing is hidden
-	records uintptr
+	table   uintptr // a number, so that it is no root; 0: nothing is hidden
+	records uintptr // as given to DGSurvey
 	reached []bool
 	cycle   uint32 // the first that has begun without the table
-	done    bool
+	done    bool   // reached is final
 
-	markWatched bool
+	markWatched bool // dgMarkWatchedObjects has yet to run
 }
 
 // DGSurvey sets reached for the objects that anything but *table leads to. records is the address of
@@ -51,6 +53,8 @@ func dgBeforeMarkingEnds() {
 			dgSurvey.markWatched = false
 			dgMarkWatchedObjects()
 		}
+
+		// While work is left, the marks are not final. The collector goes on, and comes here again.
 		for _, pp := range allp {
 			if wbBufFlush1(pp); !pp.gcw.empty() {
 				return
@@ -58,10 +62,13 @@ func dgBeforeMarkingEnds() {
 		}
 		dgSurvey.done = !dgSurveyStep()
 	}
+
+	// No cycle may end without the table, also not an earlier or a later one: it would free the objects.
 	shade(dgSurvey.table)
 }
 
-// dgSurveyStep reports whether it has marked anything.
+// dgSurveyStep sets reached for the objects that are marked, and marks those that must stay. It reports
+// whether it has marked any, since what those lead to is then reached too.
 func dgSurveyStep() (marked bool) {
 	for i, reached := range dgSurvey.reached {
 		if reached {
@@ -72,7 +79,8 @@ func dgSurveyStep() (marked bool) {
 			dgSurvey.reached[i] = true
 		} else if dgMustStay(address) {
 			shade(address)
-			dgSurvey.reached[i], marked = true, true
+			dgSurvey.reached[i] = true
+			marked = true
 		}
 	}
 	return marked
@@ -120,12 +128,14 @@ func DGCollectorState() (liveBytes int64, percent int64) {
 	return int64(gcController.heapMarked), percent
 }
 
+// dgCollectionRequested is a part of GC. The upper half's own calls of GC do not count.
 func dgCollectionRequested() {
 	if dgCanBlock() {
 		DGUpper.Collect()
 	}
 }
 
+// AddCleanup notes in the Cleanup which process has it, so that any process can stop it.
 func AddCleanup[T, S any](ptr *T, cleanup func(S), arg S) Cleanup {
 	c := AddCleanupNative(ptr, cleanup, arg)
 	c.dgProcess = DGProcess

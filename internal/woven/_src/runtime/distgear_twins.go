@@ -117,6 +117,8 @@ func dgUseTwin(address uintptr) {
 	address &^= DGCardSize - 1
 	*dgHeaderOf(twin) = dgTwinHeader{address, true}
 	dgCopyCard(dgInTwin(twin, 0), address)
+
+	// The number comes last, because others read it without dgHotLock.
 	dgTwinCount = twin
 	dgWindows[address>>32].inBlock[dgCardAt(address)/dgCardsPerBlock]++
 	atomic.Store(number, twin)
@@ -156,18 +158,24 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 		w, card := dgWindows[address>>32], dgCardAt(address)
 		if w == nil {
 			w = (*dgWindow)(dgMustHave(sysAllocOS(unsafe.Sizeof(*w), "distgear")))
-			w.start, w.next = address>>32<<32, dgFirstWindow
+			w.start = address >> 32 << 32
+			w.next = dgFirstWindow
 			dgWindows[address>>32], dgFirstWindow = w, w
 		}
+
+		// A card may have more variables than the counter holds, and they stay shared for good.
 		if address >= firstmoduledata.end || w.objects[card] == 0 {
 			w.objects[card]++
 		}
 
+		// A twin that the card has for other objects holds nothing of meaning for this one.
 		if twin := w.twins[card]; twin != 0 {
 			memmove(dgInTwin(twin, address), add(nil, address), dgOnCard(address, end))
 		} else if DGTwinAll || dgIsWritable(address) {
 			dgUseTwin(address)
 		}
+
+		// A write that is past its barrier will not heat the card, so that is done here.
 		if (inUse || dgAlwaysAllHot) && dgCards[card] != dgHot {
 			dgHeatLocked(card)
 		} else if dgCards[card] == dgPrivate {
@@ -183,7 +191,8 @@ func DGUnwatch(p unsafe.Pointer) {
 	lock(&dgHotLock)
 	for address, end := dgSlotOf(p, 0); address < end; address += dgOnCard(address, end) {
 		w, card := dgWindows[address>>32], dgCardAt(address)
-		if w.objects[card]--; w.objects[card] == 0 && dgCards[card] == dgArmed {
+		w.objects[card]--
+		if w.objects[card] == 0 && dgCards[card] == dgArmed {
 			dgCards[card] = dgCoolState(card)
 		}
 	}
@@ -262,6 +271,7 @@ func DGCoolTwins() int { return int(atomic.Load(&dgTwinCount)) - len(DGHotCards(
 // DGDropTwins drops the twins that were not used since its last call. The cards of the last
 // DGCoolDown must have been compared.
 func DGDropTwins() {
+	// A goroutine may be amid a large write that it announced before its cards cooled down.
 	world := stopTheWorld(stwUnknown)
 	systemstack(func() {
 		forEachGRace(func(gp *g) { dgKeepTwins(gp.dg.copying) })
@@ -269,6 +279,7 @@ func DGDropTwins() {
 	before := dgTwinCount
 	startTheWorld(world)
 
+	// Downwards, so that the twin which moves into a gap is new or has been looked at.
 	for twin := before; twin > 0; twin-- {
 		lock(&dgHotLock)
 		if header := dgHeaderOf(twin); header.used || dgIsWritable(header.address) {
@@ -287,6 +298,7 @@ func DGDropTwins() {
 	}
 }
 
+// dgKeepTwins marks as used the twins of a write that a goroutine has announced.
 func dgKeepTwins(write dgWrite) {
 	if !dgIsSharedAddress(write.start) {
 		return
@@ -299,12 +311,13 @@ func dgKeepTwins(write dgWrite) {
 	}
 }
 
-// dgDropTwin moves the last twin into the place of another.
+// dgDropTwin moves the last twin into the place of another. dgHotLock must be held.
 func dgDropTwin(twin uint32) {
 	header, last := dgHeaderOf(twin), dgTwinCount
 	*dgTwinNumber(header.address) = 0
 	w, block := dgWindows[header.address>>32], dgCardAt(header.address)/dgCardsPerBlock
-	if w.inBlock[block]--; w.inBlock[block] == 0 {
+	w.inBlock[block]--
+	if w.inBlock[block] == 0 {
 		dgReleasePages(w.twins[block*dgCardsPerBlock:][:dgCardsPerBlock])
 	}
 
@@ -314,13 +327,15 @@ func dgDropTwin(twin uint32) {
 		dgCopyCard(dgInTwin(twin, 0), uintptr(dgInTwin(last, 0)))
 	}
 
-	if dgTwinCount--; last%dgTwinsPerChunk == 0 {
+	dgTwinCount--
+	if last%dgTwinsPerChunk == 0 {
 		chunk := &dgTwinChunks[last/dgTwinsPerChunk]
 		sysFree(unsafe.Pointer(*chunk), unsafe.Sizeof(**chunk), &memstats.other_sys)
 		*chunk = nil
 	}
 }
 
+// dgReleasePages gives the whole pages within a slice back to the system. They read as zeroes afterwards.
 func dgReleasePages(unused []uint32) {
 	p, size := dgSliceExtent(unused)
 	if start, end := alignUp(uintptr(p), physPageSize), alignDown(uintptr(p)+size, physPageSize); start < end {
@@ -344,13 +359,20 @@ func dgMarkTwins(gcw *gcWork) {
 	}
 }
 
+// dgOverwrittenWords lists the words of a twin that may be pointers and that its card no longer has,
+// and returns their number. dgHotLock must be held.
 func dgOverwrittenWords(twin uint32, words *[DGCardSize / 8]uintptr) (n uintptr) {
 	if twin > dgTwinCount {
-		return 0
+		return 0 // dropped meanwhile
 	}
 	start := dgHeaderOf(twin).address
-	span := spanOfHeap(start)
-	if !dgHoldsShared(start) || span != nil && span.spanclass.noscan() || memequal(add(nil, start), dgInTwin(twin, 0), DGCardSize) {
+	if !dgHoldsShared(start) {
+		return 0 // its objects were freed, and the twin has outlived them
+	}
+	if span := spanOfHeap(start); span != nil && span.spanclass.noscan() {
+		return 0 // its objects have no pointers
+	}
+	if memequal(add(nil, start), dgInTwin(twin, 0), DGCardSize) {
 		return 0
 	}
 

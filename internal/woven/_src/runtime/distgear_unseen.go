@@ -69,7 +69,7 @@ func DGEndUnseen() { getg().dg.unseenDepth-- }
 func dgBeginAssembly() {
 	DGBeginUnseen()
 	if gp := getg(); len(dgNamedByAssembly) > 0 && gp.dg.level == dgWatched {
-		systemstack(func() { gp.dgMarkSeen() })
+		systemstack(func() { gp.dgNoteEffect() })
 	}
 }
 
@@ -86,7 +86,7 @@ func (gp *g) dgAnnounce(w dgWrite) {
 		a.count = dgMostAnnounced + 1
 	}
 	if dgCards[dgCardAt(w.start)] != dgPrivate && dgIsSharedAddress(w.start) {
-		gp.dgMarkSeen()
+		gp.dgNoteEffect()
 		w.heat()
 	}
 }
@@ -98,7 +98,7 @@ func (gp *g) dgAnnounceAll() {
 		return
 	}
 
-	gp.dgMarkSeen()
+	gp.dgNoteEffect()
 	if dgAllHot.Load() {
 		return
 	}

@@ -11,15 +11,18 @@ import (
 	"unsafe"
 )
 
-// An anchorSearch remembers what it has found harmless, for the next goroutine.
+// An anchorSearch walks all that a goroutine leads to. It remembers what it has found harmless, for the
+// next goroutine, and is of no further use once it has found an anchor. It never releases the lock,
+// but the program's goroutines may change what it reads.
 type anchorSearch struct {
-	visited  map[unsafe.Pointer]bool
+	visited  map[unsafe.Pointer]bool // starts of objects, variables and functions
 	pending  []lead
 	thorough bool
-	through  string // the variable that has led to the object at hand
-	anchor   string
+	through  string // the variable that has led to the object at hand, or ""
+	anchor   string // what it has found, or ""
 }
 
+// A lead is a pointer that the search has yet to follow.
 type lead struct {
 	pointer unsafe.Pointer
 	through string
@@ -36,7 +39,8 @@ func (s *anchorSearch) find(run func(), thorough bool) string {
 
 	for len(s.pending) > 0 && s.anchor == "" {
 		next := s.pending[len(s.pending)-1]
-		s.pending, s.through = s.pending[:len(s.pending)-1], next.through
+		s.pending = s.pending[:len(s.pending)-1]
+		s.through = next.through
 		if runtime.DGInImage(next.pointer) {
 			s.visitImage(next.pointer)
 		} else {
@@ -56,18 +60,21 @@ func (s *anchorSearch) follow(p unsafe.Pointer) {
 	}
 }
 
+// followCode follows a function, unless it belongs to the standard library.
 func (s *anchorSearch) followCode(entry uintptr) {
 	if _, ofProgram := referencesOf(entry); ofProgram {
 		s.follow(fromImage(uint64(entry)))
 	}
 }
 
+// firstVisit marks p as visited, and reports whether it was not before.
 func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
 	before := len(s.visited)
 	s.visited[p] = true
 	return len(s.visited) > before
 }
 
+// visitImage follows what a variable holds, or what the code of a function names.
 func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	if v := variableAt(p); v != nil {
 		if v.hasName() {
@@ -91,11 +98,16 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	}
 }
 
+// visitHeap looks at the object that p points into, which may also be a stand-in or foreign memory.
 func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	found := runtime.DGFind(p)
-	if _, own := image.ownByObject[found.Start]; own || derivedTypeAt(found) != nil || found.Start != nil && !s.firstVisit(found.Start) {
+	if _, own := image.ownByObject[found.Start]; own || derivedTypeAt(found) != nil {
+		return // every process has such an object of its own
+	}
+	if found.Start != nil && !s.firstVisit(found.Start) {
 		return
 	}
+
 	o := knownObject(p, found)
 	private := o == nil
 	if private {
@@ -105,10 +117,12 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 
 	switch {
 	case o.kind == immovableObject:
+		// Staying here would not help a goroutine that uses an object of another process.
 		if private || o.madeHere() {
 			s.anchor = o.detail.(string)
 		}
 	case !private && !s.thorough:
+		// Sharing the closure would stop here too.
 	case o.kind == mapObject && private:
 		s.visitMap(settledMapType(o.address), o.address)
 	case o.kind == mapObject:
@@ -121,6 +135,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	}
 }
 
+// visitMap visits the keys and elements of a map. It skips a paged one, whose entries may be on disk.
 func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
 	if t == nil || (*maps.Map)(m).DGIsPaged() || !t.Key.Pointers() && !t.Elem.Pointers() {
 		return
@@ -132,6 +147,7 @@ func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
 	})
 }
 
+// visitMemory follows the pointers in a row of elements, unless their type is an anchor itself.
 func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr) {
 	if l.anchor != "" {
 		s.anchor = l.anchor
@@ -151,6 +167,7 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 		case kindWeak:
 			s.anchor = weakAnchor
 		case kindMethods:
+			// The goroutine may call any method of the interface.
 			if table := *(**abi.ITab)(p); table != nil && s.thorough {
 				for _, method := range unsafe.Slice(&table.Fun[0], len(table.Inter.Methods)) {
 					s.followCode(method)

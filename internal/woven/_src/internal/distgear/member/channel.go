@@ -181,7 +181,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 		return false
 	}
 
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	c.closed, c.closedHere = true, true
 	c.noteBufferChange()
 	c.serveWaiters()

@@ -1,51 +1,45 @@
 package member
 
-// This file frees the shared objects that no process reaches. Package rounds has the protocol; here
-// is when a round begins, and what its steps do to the process. A freed object becomes private, and
-// Go's collector does the rest, finalizers included.
+// This file frees the shared objects that no process reaches. Package rounds has the protocol, and
+// package pacer says when a round begins; here is what its steps do to the process. A freed object
+// becomes private, and Go's collector does the rest, finalizers included.
+//
+// No step releases the lock, not even the survey with its garbage collection.
 
 import (
+	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"internal/distgear/rounds"
 	"runtime"
 	"unsafe"
 )
 
-const (
-	// leastGrowth is how many bytes must have become shared before a round begins, at GOGC=100.
-	leastGrowth = 32 << 20
+// overhead is roughly what an object or an entry of a map takes beside its content, in bytes.
+const overhead = 128
 
-	// overhead is roughly what an object or an entry of a map takes beside its content, in bytes.
-	overhead = 128
-
-	// Home rests for so many times the length of a round: before one that the program has requested,
-	// and before one that only follows a garbage collection.
-	shortRest, longRest = 3, 40
-)
-
+// collection is this process's part in the rounds. Any goroutine that calls service may begin a round
+// or fall quiet; only the link's goroutine surveys and frees.
 var collection struct {
 	rounds.State
 
-	// At home only.
-	growth, earlierGrowth int64 // bytes shared since the latest round began, and before
-	beganAt               int64
-	completed             uint64
-
-	// Of the last completed round.
-	endedAt, took int64
-	cycles        uint32   // of Go's collector, at its end
-	lastFreed     []uint64 // of these, the hub may still get messages until the next round has ended
+	// At home only; members count the growth too, and never look at it.
+	pace      pacer.Collections
+	completed uint64
+	lastFreed []uint64 // by the last round; the hub may get messages about them until the next has ended
 }
 
 // collectionUsage fills in what home knows of shared objects and their collection. Bytes leaves out
 // the content of maps and channels, and short strings.
 func collectionUsage(u *protocol.Usage) {
-	c := &collection
-	u.Objects, u.Bytes = uint64(table.count()), table.bytes
-	u.Collections, u.LastCollection, u.LastFreed = c.completed, uint64(c.took), uint64(len(c.lastFreed))
+	u.Objects = uint64(table.count())
+	u.Bytes = table.bytes
+	u.Collections = collection.completed
+	u.LastCollection = uint64(collection.pace.Took())
+	u.LastFreed = uint64(len(collection.lastFreed))
 }
 
-// Collect is called by runtime.GC.
+// Collect is called by runtime.GC. It asks for a round, and does not wait for it. At home it evicts
+// first, and does wait for that.
 func (upperHalf) Collect() {
 	lock()
 	if isHome() {
@@ -59,53 +53,53 @@ func (upperHalf) Collect() {
 	unlock()
 }
 
-func noteGrowth(bytes uintptr) { collection.growth += int64(bytes) + overhead }
+// noteGrowth counts an object or an entry that has become shared.
+func noteGrowth(bytes uintptr) { collection.pace.Grow(int64(bytes) + overhead) }
 
-func collectionIsDue() bool {
+// collectionIsDue reports whether this process is to begin a round now.
+func collectionIsDue(now int64) bool {
 	c := &collection
-	if !isHome() || !image.shared || !c.Resting() || eviction.underWay {
+	switch {
+	case !isHome() || !c.Resting():
 		return false
-	}
-
-	// The least growth falls steeply with GOGC, so that a small one tries the collection hard.
-	live, percent := runtime.DGCollectorState()
-	needed := max(live/2-c.growth, leastGrowth) * percent / 100 * min(percent, 100) / 100
-	if percent >= 0 && c.growth > needed || reclaimingIsDue(c.growth) {
+	case !image.shared:
+		return false // no goroutine has travelled, so nothing is shared
+	case eviction.underWay:
+		return false // it needs the residents, and calls service when it has ended
+	case len(resident.maps) > 0 && eviction.IsReclaimingDue(c.pace.Growth()):
 		return true
 	}
 
-	if c.Requested {
-		restUntil := c.endedAt + shortRest*c.took
-		if runtime.DGNow() >= restUntil {
-			return true
-		}
-		wakeAt(restUntil)
-		return false
+	live, percent := runtime.DGCollectorState()
+	due, askAgainAt := c.pace.IsDue(now, pacer.Heap{Live: live, Percent: percent, Cycles: runtime.DGCycles()}, c.Requested)
+	if askAgainAt != 0 {
+		wakeAt(askAgainAt)
 	}
-
-	// A program may drop much and share nothing new.
-	return min(live, c.earlierGrowth+c.growth) > leastGrowth && runtime.DGCycles() != c.cycles && runtime.DGNow() > c.endedAt+longRest*c.took
+	return due
 }
 
 // advanceCollection does this process's next step, and reports whether it must stay quiet.
-func advanceCollection(onLink bool) bool {
+func advanceCollection(now int64, onLink bool) bool {
 	c := &collection
-	if collectionIsDue() {
+	if collectionIsDue(now) {
 		beginRoundForPaging(c.Requested)
 		c.Begin()
-		c.earlierGrowth, c.growth, c.beganAt = c.earlierGrowth+c.growth, 0, runtime.DGNow()
+		c.pace.Begin(runtime.DGNow())
 	}
 	c.FallQuiet(collector{})
 
-	if c.MayReport() && onLink {
-		c.Report(collector{})
-	} else if c.MayReport() {
-		wakeAt(runtime.DGNow())
+	// A goroutine of the program may be amid an operation, with pointers into the table on its stack.
+	if c.MayReport() {
+		if onLink {
+			c.Report(collector{})
+		} else {
+			wakeAt(runtime.DGNow())
+		}
 	}
 	return c.Quiet()
 }
 
-// noteMembership is called when a process has joined or left.
+// noteMembership is called when a process has joined or left, which calls off a round.
 func noteMembership(process uint32, present bool) {
 	collection.SetMember(collector{}, process, present)
 	if isHome() {
@@ -136,6 +130,8 @@ func (collector) Queue(step rounds.Step) {
 
 func (collector) Sync(round uint64) { send(&protocol.Message{Kind: protocol.Sync, Count: round}) }
 
+// Survey returns the IDs of the objects that this process does not reach. In a round that reclaims,
+// home's residents stay hidden afterwards, until endRoundForPaging.
 func (collector) Survey() []uint64 {
 	defer traceCollection("surveyed", table.count(), runtime.DGProcessorTime())
 	commitNow()
@@ -151,19 +147,23 @@ func (collector) Survey() []uint64 {
 	return ids
 }
 
+// Free makes objects private. At home it completes the round.
 func (collector) Free(ids []uint64) {
 	defer traceCollection("freed", len(ids), runtime.DGProcessorTime())
-	if table.free(ids); !isHome() {
+	table.free(ids)
+	if !isHome() {
 		return
 	}
 
+	// Every process has freed the objects of the round before, so the hub may forget their tokens.
 	c := &collection
 	if len(c.lastFreed) > 0 {
 		send(&protocol.Message{Kind: protocol.Forget, Finished: c.lastFreed})
 	}
+	c.lastFreed = ids
+
 	c.completed++
-	c.lastFreed, c.cycles, c.endedAt = ids, runtime.DGCycles(), runtime.DGNow()
-	c.took = c.endedAt - c.beganAt
+	c.pace.Ended(runtime.DGNow(), runtime.DGCycles())
 	endRoundForPaging()
 }
 
@@ -184,10 +184,12 @@ func traceCollection(verb string, objects int, since int64) {
 	draft.output.Text(line)
 }
 
-// survey returns the objects that this process does not reach.
+// survey returns the objects that this process does not reach, in the order of their IDs.
 func survey() (unreached []*object) {
 	// Lists that were emptied by cutting them still point to objects.
-	draft.unfilled, decrements, calledTickets = nil, nil, nil
+	draft.unfilled = nil
+	decrements = nil
+	calledTickets = nil
 	assignment.element, assignment.logged = nil, nil
 	clear(changedMaps[len(changedMaps):cap(changedMaps)])
 	clear(changedChannels[len(changedChannels):cap(changedChannels)])
@@ -213,9 +215,11 @@ func survey() (unreached []*object) {
 	return unreached
 }
 
+// The runtime reads the address of an object at a fixed offset.
 var _ [runtime.DGAddressInRecord]byte = [unsafe.Offsetof(object{}.address)]byte{}
 
-// listForSurvey leaves no pointer into the table on the caller's stack.
+// listForSurvey returns the arguments of DGSurvey, with reached set for what is never freed. It leaves
+// no pointer into the table on the caller's stack.
 //
 //go:noinline
 func listForSurvey() (records uintptr, reached []bool) {
@@ -226,6 +230,7 @@ func listForSurvey() (records uintptr, reached []bool) {
 	return uintptr(unsafe.Pointer(&table.byIndex[0])), reached
 }
 
+// encodeStep adds a step to the next commit. Its list ascends, so the differences are short.
 func encodeStep(step rounds.Step) {
 	w := &draft.collection
 	w.Byte(recordCollection)
@@ -240,6 +245,7 @@ func encodeStep(step rounds.Step) {
 	}
 }
 
+// applyCollection reads what encodeStep writes, and passes the step on.
 func applyCollection(from uint32, r *protocol.Reader) {
 	step := rounds.Step{Kind: rounds.Kind(r.Byte()), Round: r.Uint()}
 	step.List = make([]uint64, r.Uint())

@@ -11,7 +11,8 @@ import (
 // decodeValue fills zeroed memory that no goroutine can see yet.
 func decodeValue(r *protocol.Reader, p unsafe.Pointer) { decodeChanges(r, p, false) }
 
-// decodeChanges applies a list of changes to memory, and if that is shared to its twins.
+// decodeChanges applies a list of changes to memory. If that is shared, it applies them to the twins
+// too, or the next commit would send them back as changes of this process.
 func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 	for code := r.Byte(); code != changeEnd; code = r.Byte() {
 		p := unsafe.Add(start, r.Uint())
@@ -19,7 +20,8 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 		switch code {
 		case changeBytes:
 			b := r.Bytes()
-			if copy(bytesAt(p, uintptr(len(b))), b); shared {
+			copy(bytesAt(p, uintptr(len(b))), b)
+			if shared {
 				runtime.DGUpdateTwins(p, unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b)))
 			}
 		case changePointer:
@@ -27,10 +29,11 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 		case changeText:
 			text := r.Text()
 			storeLeaf(p, text, shared)
-			collection.growth += int64(len(text))
+			collection.pace.Grow(int64(len(text)))
 		case changeString:
 			storeLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
 		case changeMethods:
+			// A method table may be made at run time, so it travels as its two types.
 			var table uintptr
 			if t := readType(r); t != nil {
 				table = uintptr(unsafe.Pointer(runtime.DGItab(readType(r).InterfaceType(), t)))
@@ -51,11 +54,13 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 }
 
 func storeLeaf[T any](p unsafe.Pointer, v T, shared bool) {
-	if *(*T)(p) = v; shared {
+	*(*T)(p) = v
+	if shared {
 		runtime.DGUpdateTwins(p, unsafe.Pointer(&v), unsafe.Sizeof(v))
 	}
 }
 
+// decodePointer reads what encodePointer writes, and returns the pointer for this process.
 func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch r.Byte() {
@@ -66,7 +71,8 @@ func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	case toType:
 		start = unsafe.Pointer(readType(r))
 	case toOwn:
-		if start = image.ownByVariable[uintptr(r.Uint())]; start == nil {
+		start = image.ownByVariable[uintptr(r.Uint())]
+		if start == nil {
 			fail("the standard library was initialised differently in two processes")
 		}
 	}

@@ -61,7 +61,7 @@ func encodePiece(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uint
 	}
 	l.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
 		if offset < low {
-			return
+			return // a string that the piece before has encoded
 		}
 		if at := unsafe.Add(p, offset-low); leaf.kind == kindNumbers {
 			encodeNonZero(w, at, offset, size)
@@ -92,7 +92,7 @@ func equal(a, b unsafe.Pointer, size uintptr) bool {
 	return string(bytesAt(a, size)) == string(bytesAt(b, size))
 }
 
-// encodeNonZero encodes the numbers at p, which belong at an offset.
+// encodeNonZero encodes the numbers at p, which belong at an offset, without their blocks of zeroes.
 func encodeNonZero(w *protocol.Writer, p unsafe.Pointer, offset, size uintptr) {
 	for done := uintptr(0); done < size; done += zeroRun {
 		if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
@@ -102,6 +102,7 @@ func encodeNonZero(w *protocol.Writer, p unsafe.Pointer, offset, size uintptr) {
 	}
 }
 
+// beginChange writes the code and the offset of a change.
 func beginChange(w *protocol.Writer, code byte, offset uintptr) {
 	// append grows a large slice by a quarter, and so touches five times the memory.
 	if len(*w) > readSize && cap(*w)-len(*w) < 2*longString {
@@ -139,6 +140,7 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 			}
 			return
 		case kindCounter:
+			// Several processes may add to a counter at once, so the difference travels.
 			delta := *(*uint32)(now) - *(*uint32)(twin)
 			*(*uint32)(twin) += delta
 			beginChange(w, changeCounter, offset)
@@ -147,6 +149,7 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 		case kindTickets, kindMethods:
 			*(*uint64)(twin) = *(*uint64)(now)
 		default:
+			// Twins lie outside the heap, and hold pointers as numbers.
 			p := *(*unsafe.Pointer)(now)
 			*(*uintptr)(twin) = uintptr(p)
 			runtime.KeepAlive(p)
@@ -164,6 +167,8 @@ func encodeChangedString(w *protocol.Writer, now *stringHeader, offset uintptr) 
 	}
 }
 
+// encodeRuns writes the runs of numbers that differ from their twins, and updates the twins. It
+// compares whole numbers, so that no process ever sees a part of a new one.
 func encodeRuns[T uint8 | uint16 | uint32 | uint64](w *protocol.Writer, nowAt, twinAt unsafe.Pointer, offset, size uintptr) {
 	unit := unsafe.Sizeof(T(0))
 	now, twin := unsafe.Slice((*T)(nowAt), size/unit), unsafe.Slice((*T)(twinAt), size/unit)
@@ -179,9 +184,11 @@ func encodeRuns[T uint8 | uint16 | uint32 | uint64](w *protocol.Writer, nowAt, t
 	}
 }
 
+// encodeLeaf writes the value at p of any leaf but numbers, as a change at an offset.
 func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintptr) {
 	switch leaf.kind {
 	case kindWeak:
+		// The handle is known to this process's collector only, so others get a stand-in.
 		if handle := *(*unsafe.Pointer)(p); handle != nil && !isStandIn(uintptr(handle)) && immovables[handle] == nil {
 			share(immovable(handle, weakAnchor))
 		}
@@ -213,6 +220,8 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	found := runtime.DGFind(s.data)
 	onHeap := found.Start != nil
+
+	// The bytes do not travel if every process has them, or may be given them once as an object.
 	if s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data)) || onHeap && s.length >= longString {
 		beginChange(w, changeString, offset)
 		encodePointer(w, s.data)
@@ -223,7 +232,7 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	if onHeap {
 		s.length = min(s.length, uintptr(found.Start)+found.Size-uintptr(s.data))
 	}
-	collection.growth += int64(s.length)
+	collection.pace.Grow(int64(s.length))
 	beginChange(w, changeText, offset)
 	w.Bytes(bytesAt(s.data, s.length))
 }
@@ -258,6 +267,7 @@ func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 	w.Uint(o.offsetOf(p))
 }
 
+// knownObject returns the shared object that p points into or stands in for, or nil. found is DGFind(p).
 func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 	switch {
 	case found.Index != 0:
@@ -268,6 +278,7 @@ func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 	return immovables[p]
 }
 
+// writeObject writes the ID of an object, as two numbers that are short.
 func writeObject(w *protocol.Writer, o *object) {
 	maker := protocol.Maker(o.id)
 	w.Uint(uint64(maker))

@@ -127,7 +127,7 @@ func BeginTimer() {
 	lock()
 	t := &task{site: siteAt(0, 0), family: timers}
 	t.Seen = &timers.seen
-	t.site.live++
+	t.site.Live++
 	runtime.DGBegin(&t.DGTask, false)
 	unlock()
 }

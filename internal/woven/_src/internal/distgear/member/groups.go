@@ -22,7 +22,7 @@ var (
 // AddToCounter takes the lock so that no commit holds the addition without the writes before it.
 func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	lock()
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	runtime.DGHeat(runtime.DGCard(unsafe.Pointer(counter)))
 	count := atomic.Xaddint32((*int32)(counter), delta)
 
@@ -48,7 +48,7 @@ func (upperHalf) Signalled() {
 // Synchronised follows a Wait for a shared wait group, which has taken no token.
 func (upperHalf) Synchronised() {
 	lock()
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	advanceHorizon()
 	unlock()
 }

@@ -80,6 +80,6 @@ func keepProgramAtHome(reason string) {
 		homebound = reason
 	}
 	for _, s := range sites {
-		s.atHome = true // for the goroutines that wait to be placed
+		s.AtHome = true // for the goroutines that wait to be placed
 	}
 }

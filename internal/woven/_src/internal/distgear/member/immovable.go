@@ -24,8 +24,8 @@ const (
 var (
 	immovables = map[unsafe.Pointer]*object{} // those of this process
 
-	standInStart unsafe.Pointer
-	standIns     []*object
+	standInStart unsafe.Pointer // of the reserved addresses; nil until the first stand-in
+	standIns     []*object      // in the order of their addresses, standInSize apart
 
 	hasChannelStandIns bool
 )
@@ -42,6 +42,8 @@ func timerChannel(p unsafe.Pointer, element *layout, capacity uintptr) object {
 
 func (s *shape) isTimerChannel() bool { return s.kind == immovableObject && s.layout != nil }
 
+// registerImmovable makes an immovable object known by its address here: its own in the process that
+// made it, and that of a new stand-in elsewhere.
 func registerImmovable(o *object, index uint32) {
 	if o.isTimerChannel() {
 		if !o.madeHere() {
@@ -75,7 +77,8 @@ func standInAt(address uintptr) *object {
 	return standIns[min(int(address-uintptr(standInStart))/standInSize, len(standIns)-1)]
 }
 
-// OwnerIfElsewhere returns the process that made the object at p, or 0 for this process.
+// OwnerIfElsewhere returns the process that made the object at p, or 0 for this process. The caller
+// does not hold the lock.
 func OwnerIfElsewhere(p unsafe.Pointer) uint32 {
 	if !isStandIn(uintptr(p)) && !runtime.DGIsShared(p) {
 		return 0
@@ -101,6 +104,7 @@ func RequireHere(p unsafe.Pointer, what string) {
 	}
 }
 
+// Fault is called for a bad access. It returns unless the address is a stand-in.
 func (upperHalf) Fault(address uintptr) {
 	if isStandIn(address) {
 		lock()
@@ -109,7 +113,8 @@ func (upperHalf) Fault(address uintptr) {
 	}
 }
 
-// refuseStandIn returns unless the channel stands in for that of a timer in another process.
+// refuseStandIn returns unless the channel stands in for that of a timer in another process. It
+// releases the lock only if it does not return.
 func refuseStandIn(channel unsafe.Pointer) {
 	if o := table.byIndex[runtime.DGChannelIndex(channel)]; o != nil && o.isTimerChannel() {
 		misplaced(protocol.Maker(o.id), o.detail.(string))
@@ -123,7 +128,7 @@ func misplaced(owner uint32, what string) {
 	t := currentTask()
 	if t != nil && t.canStartAgain() {
 		t.site.keepAtHome("it uses " + what)
-		t.site.live--
+		t.site.Live-- // it will never finish here
 		t.run = t.family.run
 		t.departTo(owner)
 		park(new(uint32))

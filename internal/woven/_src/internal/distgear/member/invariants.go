@@ -3,6 +3,7 @@ package member
 // This file is the part of the verify mode that checks the runtime's own state. The invariants stand
 // above the types token, channel, rendezvous, waiter and selection. Most of them say that nothing
 // is forgotten, so a fault that would hang the program ends it with a message instead.
+// paged_invariants.go has the checks of paged maps.
 
 import (
 	"internal/distgear/protocol"
@@ -23,6 +24,7 @@ var checks struct {
 func checkInvariants() {
 	require(!aboutToSelect, "a goroutine releases the lock while it is about to select")
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
+	checkPaging()
 
 	checks.steps = max(checks.steps-stepsPerRelease, 0)
 	for left := len(table.checkedTokens); left > 0 && checks.steps < stepsPerRelease; left-- {

@@ -25,17 +25,19 @@ const (
 
 const wordSize = 8
 
+// A layout is a tree whose inner nodes are structs and arrays. Each type has one, which is constant once
+// it is made, but for shapes. The parts of slices and interfaces have layouts without a type.
 type layout struct {
 	typ     *abi.Type
 	kind    layoutKind
 	size    uintptr
-	unit    uintptr // of numbers
-	fields  []field
-	element *layout
+	unit    uintptr  // of numbers
+	fields  []field  // of a struct, by ascending offset, without those that each process has for itself
+	element *layout  // of an array
 	shapes  []*shape // of the small memory objects with such elements
 
 	plain      bool // nothing but numbers
-	hasCounter bool
+	hasCounter bool // a DGCounter lies somewhere in it
 	isClosure  bool // its first word is the address of code
 	isType     bool // it begins with the description of a type
 
@@ -71,6 +73,7 @@ func layoutOf(t *abi.Type) *layout {
 	return l
 }
 
+// newLayout describes a type. It does not follow pointers, so it ends for recursive types too.
 func newLayout(t *abi.Type) *layout {
 	l := &layout{typ: t, size: t.Size()}
 	name := qualifiedName(t)
@@ -82,7 +85,7 @@ func newLayout(t *abi.Type) *layout {
 		l.kind = kindTickets
 	case name == "weak.Pointer":
 		l.kind = kindWeak
-	case kind <= abi.Complex128:
+	case isNumberOrBool(kind):
 		l.kind, l.unit, l.plain = kindNumbers, uintptr(t.Align()), true
 	case kind == abi.String:
 		l.kind = kindString
@@ -101,7 +104,9 @@ func newLayout(t *abi.Type) *layout {
 		l.kind = kindPointer
 	}
 
-	if l.isType = name == "internal/abi.Type" || len(l.fields) > 0 && l.fields[0].isType; l.isType {
+	// The description of a type is on the heap only if package reflect has made it.
+	l.isType = name == "internal/abi.Type" || len(l.fields) > 0 && l.fields[0].isType
+	if l.isType {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
 	if anchor, immovable := anchorOfType(name); anchor != "" {
@@ -110,23 +115,29 @@ func newLayout(t *abi.Type) *layout {
 	return l
 }
 
+func isNumberOrBool(kind abi.Kind) bool { return abi.Bool <= kind && kind <= abi.Complex128 }
+
+// addFields makes l the layout of a struct.
 func (l *layout) addFields(typeName string) {
 	l.kind, l.plain = kindStruct, true
 	for i, f := range l.typ.StructType().Fields {
 		switch {
 		case f.Typ.Size() == 0:
 		case isOwnField(typeName, f.Name.Name()):
-			l.plain = false
+			l.plain = false // or the field would be copied with the others
 		default:
 			l.fields = append(l.fields, field{f.Offset, layoutOf(f.Typ)})
 			l.inherit(layoutOf(f.Typ))
 		}
+
+		// This is how the compiler declares a closure.
 		if i == 0 && typeName == "" && f.Name.Name() == "F" && f.Typ.Kind() == abi.Uintptr {
 			l.isClosure = true
 		}
 	}
 }
 
+// inherit gives a struct or an array the properties of one of its parts.
 func (l *layout) inherit(part *layout) {
 	l.plain = l.plain && part.plain
 	l.hasCounter = l.hasCounter || part.hasCounter
@@ -159,6 +170,7 @@ func isOwnField(typeName, name string) bool {
 	return false
 }
 
+// anchorOfType returns the fields anchor and immovable for a type of the standard library.
 func anchorOfType(name string) (anchor string, immovable bool) {
 	switch name {
 	case "internal/poll.FD":

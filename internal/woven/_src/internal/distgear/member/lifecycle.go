@@ -8,11 +8,11 @@ import (
 )
 
 var (
-	joined  bool // the process has its number and the shared memory
-	leaving bool
+	joined  bool // the process has its number and the shared memory; never cleared
+	leaving bool // the hub has asked this member to leave; never cleared, and never set at home
 
 	// Home waits for some members before it runs the program.
-	awaitedMembers int
+	awaitedMembers int    // counts home too, and falls below 0 with those that come later
 	mayBegin       uint32 // a semaphore
 
 	// allProcessors is the sum over the processes with which the program began. It stays the same,
@@ -22,11 +22,12 @@ var (
 
 // settings are those of home's launcher.
 var settings struct {
-	text                  [3]string
+	text                  [3]string // the arguments of configure, for snapshots
 	explain, verify, race bool
 	home, spread          []string
 }
 
+// configure applies home's settings: at home when the hub has welcomed it, in a member from the snapshot.
 func configure(modes, home, spread string) {
 	list := splitList(modes)
 	settings.text = [...]string{modes, home, spread}
@@ -37,22 +38,28 @@ func configure(modes, home, spread string) {
 
 	runtime.DGReportWrites = settings.race
 	runtime.DGTwinAll = settings.verify
-	runtime.DGProcess, collection.Self = self, self
+	runtime.DGProcess = self
+	collection.Self = self
 	joined = true
 }
 
+// Join starts the link's goroutine, before any code of the program has run. At home it returns when
+// the awaited members have come. In a member it never returns.
 func (upperHalf) Join(packages []*runtime.DGPackage) {
-	paths.origin = ownDirectory()
+	origin = ownDirectory()
 	readImage(packages)
 	table = newTable()
 	go serveLink()
 	runtime.DGPark(&mayBegin)
 }
 
+// welcome takes the number that the hub has given this process. A member then waits for its snapshot.
 func welcome(process uint32) {
-	if self = process; !isHome() {
+	self = process
+	if !isHome() {
 		return
 	}
+
 	configure(runtime.DGSetting(protocol.EnvModes), runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread))
 	configurePagingAtHome()
 	rememberUmask()
@@ -61,19 +68,21 @@ func welcome(process uint32) {
 	countArrival()
 }
 
+// countArrival counts a process that is ready, and lets the program begin after the last awaited one.
 func countArrival() {
-	if awaitedMembers--; awaitedMembers != 0 {
+	awaitedMembers--
+	if awaitedMembers != 0 {
 		return
 	}
-	allProcessors = runtime.DGProcessors()
-	for _, idle := range idleProcesses {
-		allProcessors += idle.processors
-	}
+
+	// Nothing has run yet, so all members are idle.
+	allProcessors = runtime.DGProcessors() + placer.IdleProcessors()
 	allCPUs = max(runtime.NumCPU(), allProcessors)
 	runtime.DGUnpark(&mayBegin)
 }
 
 // Processors lets a program that starts a worker for each processor use the other processes too.
+// It returns zeroes if the caller is to see this process alone.
 func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 	lock()
 	defer unlock()
@@ -90,6 +99,7 @@ func noteReady(process uint32) {
 	}
 }
 
+// noteLeft forgets a process that has left or was lost.
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	others = without(others, process)
@@ -104,6 +114,8 @@ func leaveIfPossible() {
 	if !leaving {
 		return
 	}
+
+	// The commit may report another family as seen, and then the member must stay for that.
 	if indispensable == 0 {
 		commit()
 	}
@@ -113,6 +125,7 @@ func leaveIfPossible() {
 	}
 }
 
+// Exit is os.Exit, in any process. It does not return.
 func (upperHalf) Exit(code int) {
 	lock()
 	end(code&0xff, "")
@@ -139,6 +152,7 @@ func end(code int, text string) {
 	exit(code, []byte(text))
 }
 
+// exit ends this process. The program's exit code is home's, so a member has nothing to report.
 func exit(code int, text []byte) {
 	if !isHome() {
 		runtime.DGExit(0)

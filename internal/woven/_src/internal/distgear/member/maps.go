@@ -14,13 +14,16 @@ import (
 // mostLogged is the number of deleted keys from which a process commits to be rid of them.
 const mostLogged = 1 << 16
 
+// A sharedMap is the log of a shared map. The goroutine that changes the map holds the lock from before
+// the change until EndMapChange, so a commit never meets half a change.
 type sharedMap struct {
 	*object
 	typ *runtime.DGMapType // nil until something is assigned
 
-	// The changes since the last commit, which are applied in this order.
+	// The changes since the last commit, which are applied in this order. A key that was deleted and
+	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
 	cleared           bool
-	deleted, assigned *maps.Map // nil if there are no changes
+	deleted, assigned *maps.Map
 }
 
 var (
@@ -33,8 +36,10 @@ var (
 	}
 )
 
-// settledMapType waits until a private map can be read, which it can until thawMaps.
+// settledMapType waits until a private map can be read, which it can until thawMaps, and returns its
+// type, or nil if nothing was ever assigned. It keeps the lock while it waits.
 func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
+	// After the fence no change of any map begins, and one that has begun has marked its map.
 	if !runtime.DGMapsFrozen.Load() {
 		runtime.DGMapsFrozen.Store(true)
 		fence()
@@ -49,6 +54,7 @@ func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
 	return nil
 }
 
+// thawMaps lets private maps change again. That happens whenever the lock is released.
 func thawMaps() {
 	if runtime.DGMapsFrozen.Load() {
 		runtime.DGMapsFrozen.Store(false)
@@ -56,11 +62,13 @@ func thawMaps() {
 	}
 }
 
+// changingMap precedes a change of a shared map, and returns its log.
 func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	m := objectAt(unsafe.Pointer(native)).detail.(*sharedMap)
 	if m.assigned == nil {
-		m.typ, m.deleted, m.assigned = t, maps.NewEmptyMap(), maps.NewEmptyMap()
+		m.typ = t
+		m.deleted, m.assigned = maps.NewEmptyMap(), maps.NewEmptyMap()
 		changedMaps = append(changedMaps, m)
 	}
 	if settings.race {
@@ -69,16 +77,20 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 	return m
 }
 
+// Assigning logs the key of an assignment. EndMapChange copies the element, once that is stored.
 func (upperHalf) Assigning(t *runtime.DGMapType, native *maps.Map, key, element unsafe.Pointer) {
 	logged := runtime.DGMapAssign(t, changingMap(t, native).assigned, key)
 	assignment.typ, assignment.element, assignment.logged = t, element, logged
 }
 
+// Deleting logs the deletion of a key, if the map has it.
 func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Pointer) {
 	// The caller's key may point into its stack.
-	if key = native.DGStoredKey(t, key); key == nil {
+	key = native.DGStoredKey(t, key)
+	if key == nil {
 		return
 	}
+
 	m := changingMap(t, native)
 	m.assigned.Delete(t, key)
 	runtime.DGMapAssign(t, m.deleted, key)
@@ -94,6 +106,7 @@ func (upperHalf) Clearing(t *runtime.DGMapType, native *maps.Map) {
 	m.assigned.Clear(t)
 }
 
+// EndMapChange completes a change of a shared or paged map, and releases the lock.
 func (upperHalf) EndMapChange() {
 	if a := &assignment; a.typ != nil {
 		runtime.DGCopy(a.typ.Elem, a.logged, a.element, 1)
@@ -111,6 +124,7 @@ func eachEntry(t *runtime.DGMapType, m *maps.Map, visit func(key, element unsafe
 	}
 }
 
+// encodeChangedMaps empties the logs into the draft.
 func encodeChangedMaps() {
 	for _, m := range changedMaps {
 		m.encode(m.cleared, m.deleted, m.assigned)
@@ -120,6 +134,7 @@ func encodeChangedMaps() {
 	encodePaging()
 }
 
+// encodeAll encodes the whole map, for processes that have an empty copy.
 func (m *sharedMap) encodeAll() {
 	if header := (*maps.Map)(m.address); header.DGIsPaged() {
 		encodeNews(header)
@@ -128,6 +143,7 @@ func (m *sharedMap) encodeAll() {
 	}
 }
 
+// encode adds changes of the map to the draft, and shares what their keys and elements lead to.
 func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 	w := &draft.maps
 	keys, elements := layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
@@ -147,9 +163,12 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 	})
 }
 
+// apply reads what encode writes, from the type on. It changes the map without logging.
 func (m *sharedMap) apply(r *protocol.Reader) {
 	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
 	t, native := m.typ, (*maps.Map)(m.address)
+
+	// The map copies its keys, so one buffer serves for all.
 	key := runtime.DGNew(t.Key, t.Key.Size())
 	nextKey := func() unsafe.Pointer {
 		runtime.DGZero(t.Key, key)

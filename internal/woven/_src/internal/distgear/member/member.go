@@ -52,7 +52,7 @@
 //
 // Goroutines:
 //
-//   - tasks.go, sites.go, placement.go: starting them; what is known of each go statement; where they run
+//   - tasks.go, sites.go, placement.go: starting them; their go statements; the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
 //   - families.go: what would be lost with a member
 //

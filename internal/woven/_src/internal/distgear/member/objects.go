@@ -22,8 +22,8 @@ const (
 
 // An object is the record of a shared object. Every process has one for each, so it is small.
 type object struct {
-	id      uint64
-	address unsafe.Pointer
+	id      uint64         // the same in all processes, and never used again; it names the maker
+	address unsafe.Pointer // of this process's copy or stand-in
 	*shape
 }
 
@@ -41,6 +41,7 @@ type shape struct {
 // largestClass is the size up to which Go's allocator has only a few sizes.
 const largestClass = 32 << 10
 
+// memoryShape returns the shape of a memory object. Large ones have too many sizes to keep them all.
 func memoryShape(l *layout, size uintptr) *shape {
 	for _, s := range l.shapes {
 		if s.size == size {
@@ -64,7 +65,7 @@ func (s *shape) bytesOnCards() uintptr {
 }
 
 var (
-	objectsMade   uint64
+	objectsMade   uint64 // the number of objects that this process has shared
 	objectsFenced uint64 // objectsMade at the last fence
 )
 
@@ -95,7 +96,7 @@ func (o *object) offsetOf(p unsafe.Pointer) uint64 { return uint64(uintptr(p) - 
 
 func (o *object) madeHere() bool { return protocol.Maker(o.id) == self }
 
-// register enters an object into the table, and tells the runtime.
+// register enters an object into the table, and makes the runtime treat it as shared.
 func register(o *object) {
 	index := table.add(o)
 	noteGrowth(o.size)
@@ -104,6 +105,7 @@ func register(o *object) {
 		return
 	}
 
+	// Goroutines may be amid a write to an object that was private here, so DGWatch heats its cards.
 	runtime.DGShare(o.address, o.bytesOnCards(), index)
 	switch o.kind {
 	case mapObject:
@@ -152,6 +154,7 @@ func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 	return object{address: found.Start, shape: memoryShape(l, found.Size/l.size*l.size)}
 }
 
+// describeChannel is describePrivate for a channel.
 func describeChannel(p unsafe.Pointer) object {
 	element, capacity, ofTimer, inBubble := runtime.DGDescribeChannel(p)
 	switch {
@@ -177,7 +180,8 @@ func (o *object) declare(w *protocol.Writer) {
 	case variableObject:
 		w.Uint(uint64(uintptr(o.address)))
 	case immovableObject:
-		if w.Bool(o.isTimerChannel()); o.isTimerChannel() {
+		w.Bool(o.isTimerChannel())
+		if o.isTimerChannel() {
 			writeType(w, o.layout.typ)
 			w.Uint(uint64(o.size))
 		} else {
@@ -187,6 +191,8 @@ func (o *object) declare(w *protocol.Writer) {
 	declareIfHollow(w, o)
 }
 
+// applyObject reads what object.declare writes, and makes the empty copy. Its content follows later in
+// the same commit.
 func applyObject(r *protocol.Reader) {
 	id, o := readID(r), new(object)
 	switch kind := r.Byte(); kind {
@@ -195,10 +201,11 @@ func applyObject(r *protocol.Reader) {
 		o.address = runtime.DGNew(o.layout.typ, o.size)
 	case variableObject:
 		*o = variableAt(fromImage(r.Uint())).describe()
-		o.clear()
+		o.clear() // the content arrives as changes to zeroes
 		image.shared = true
 	case mapObject:
-		o.address, o.shape = unsafe.Pointer(maps.NewEmptyMap()), &shape{kind: kind, detail: &sharedMap{object: o}}
+		o.shape = &shape{kind: kind, detail: &sharedMap{object: o}}
+		o.address = unsafe.Pointer(maps.NewEmptyMap())
 	case channelObject:
 		o.shape = &shape{kind: kind, layout: layoutOf(readType(r)), size: uintptr(r.Uint())}
 		o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
@@ -224,6 +231,8 @@ func (o *object) clear() {
 		if leaf.kind == kindPointer || leaf.kind == kindWeak || leaf.kind == kindString {
 			*(*unsafe.Pointer)(p) = nil // the collector must see this store
 		}
+
+		// A page that is only read takes no memory, and a variable may be huge.
 		for done := uintptr(0); done < size; done += zeroRun {
 			if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
 				clear(bytesAt(at, n))

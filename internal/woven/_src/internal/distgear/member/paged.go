@@ -11,33 +11,46 @@ package member
 // In a program without races no change of a map overlaps another use of it, in any process. Lookups
 // and ranges overlap each other, and they do change what is resident.
 //
+// Whatever waits for the store or for home releases the lock, and its comment says so. Meanwhile other
+// goroutines may load entries, so a function looks for its key again afterwards. paged_gate.go says
+// what cannot happen meanwhile.
+//
 // The obvious design, stand-ins in the slots of Go's own map, keeps every key in every process.
 
 import (
+	"internal/distgear/keyfilter"
 	"internal/runtime/atomic"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
 
-// A pagedMap has no pointer to its header, which may lie on a stack.
+// A pagedMap is the state of a paged map in one process. It has no pointer to its header, which may
+// lie on a stack. A map stays paged for good.
+//
+// Any goroutine may use buckets and the constant fields without the lock. The others need it.
+//
+// At home, between operations, each key of the map is either resident or counted in evicted. An
+// evicted key has a record in the store, passes the filter, and is not in deleted. A member has
+// copies of some entries, without their bookkeeping.
 type pagedMap struct {
 	maps.DGPaged
-	keyCodec
-	typ *runtime.DGMapType
+	keyCodec                    // constant
+	typ      *runtime.DGMapType // constant
 
-	buckets    atomic.UnsafePointer // a *buckets, or nil
-	resident   *residentMap         // nil while that is hidden, or empty in a member
-	rangeStart string
+	buckets    atomic.UnsafePointer // a *buckets; nil if resident is, and may be nil for no entries
+	resident   *residentMap         // nil while the entries are withdrawn, and in a member without any
+	rangeStart string               // the key at which the next range begins
 
 	// At home only.
-	prefix  string // of its keys in the store
-	evicted uint64
-	filter  keyFilter
-	deleted map[string]bool // keys that the store still has
+	prefix  string           // of its keys in the store; constant, and no other map has it
+	evicted uint64           // the number of entries that only the store has
+	filter  keyfilter.Filter // has every key that was evicted since the map was last cleared
+	deleted map[string]bool  // keys that the store still has; they go before any later record is put
 	ahead   readAhead
-	guests  int // lookups and listings under way for members
-	news    mapNews
+	guests  int // lookups and listings under way for members; a change waits for them
+
+	news mapNews // in a member only while it reports that it has made the map a paged one
 }
 
 // pager receives the calls of package runtime.
@@ -45,6 +58,8 @@ type pager struct{}
 
 func pagedOf(header *maps.Map) *pagedMap { return (*pagedMap)(header.DGState()) }
 
+// beginPaging makes an ordinary map a paged one. Home takes over the entries. A member drops them,
+// since home has the same ones when it learns of this.
 func beginPaging(t *runtime.DGMapType, header *maps.Map) {
 	m := &pagedMap{typ: t, keyCodec: newKeyCodec(t.Key)}
 	if isHome() {
@@ -57,12 +72,13 @@ func beginPaging(t *runtime.DGMapType, header *maps.Map) {
 		if isHome() {
 			m.add(m.encodeKey(key), *(*unsafe.Pointer)(element))
 		}
-		*(*unsafe.Pointer)(element) = nil
+		*(*unsafe.Pointer)(element) = nil // a range under way keeps the old table, which must not keep the value
 	})
 	header.DGPage(&m.DGPaged, new(maps.Map))
 }
 
-// lookUp takes no lock if the entry is resident.
+// lookUp returns the place of a key's value, or nil if the map lacks the key. The caller does not hold
+// the lock. lookUp takes it only if the entry is not resident.
 func lookUp(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	m := pagedOf(header)
 	var e *entry
@@ -88,6 +104,7 @@ func lookUp(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	return unsafe.Pointer(&e.value)
 }
 
+// fetchEntry returns the entry of an encoded key, or nil. The caller does not hold the lock.
 func fetchEntry(header *maps.Map, key string) *entry {
 	lock()
 	defer unlock()
@@ -103,6 +120,8 @@ func fetchEntry(header *maps.Map, key string) *entry {
 // pagedAssignment is the one under way in a member. Compiled code stores its value.
 var pagedAssignment *request
 
+// Assign returns the place in which the caller stores the value, before it calls EndMapChange.
+// It may release the lock.
 func (pager) Assign(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	encoded := pagedOf(header).encodeKey(key)
 	if isHome() {
@@ -112,6 +131,8 @@ func (pager) Assign(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	return unsafe.Pointer(&pagedAssignment.value)
 }
 
+// endPagedAssignment sends a member's assignment to home, now that it has its value, and waits for the
+// answer. It may release the lock.
 func endPagedAssignment() {
 	if q := pagedAssignment; q != nil {
 		pagedAssignment = nil
@@ -119,14 +140,17 @@ func endPagedAssignment() {
 	}
 }
 
+// Delete deletes a key. It may release the lock.
 func (pager) Delete(header *maps.Map, key unsafe.Pointer) {
-	if encoded := pagedOf(header).encodeKey(key); isHome() {
+	encoded := pagedOf(header).encodeKey(key)
+	if isHome() {
 		deleteEntry(header, encoded)
 	} else {
 		askHome(&request{operation: requestDelete, object: unsafe.Pointer(header), key: encoded})
 	}
 }
 
+// Clear deletes all keys. It may release the lock.
 func (pager) Clear(header *maps.Map) {
 	if isHome() {
 		clearEntries(header)
@@ -135,6 +159,7 @@ func (pager) Clear(header *maps.Map) {
 	}
 }
 
+// Clone returns a paged map with the same entries. The caller does not hold the lock.
 func (pager) Clone(header *maps.Map) *maps.Map {
 	t, clone := pagedOf(header).typ, maps.NewEmptyMap()
 	runtime.DGTagMap(t, clone)
@@ -146,6 +171,8 @@ func (pager) Clone(header *maps.Map) *maps.Map {
 	return clone
 }
 
+// copyEntries pages an empty map and fills it from another. It runs at home, without the lock, like a
+// loop of the program. So evictions go on, and the maps may be larger than the memory.
 func copyEntries(empty, from *maps.Map) {
 	lock()
 	beginPaging(pagedOf(from).typ, empty)
@@ -163,6 +190,8 @@ func copyEntries(empty, from *maps.Map) {
 	}
 }
 
+// Fill returns when the hollow object that p points into has its content. The caller does not hold
+// the lock.
 func (pager) Fill(p unsafe.Pointer) {
 	lock()
 	defer unlock()

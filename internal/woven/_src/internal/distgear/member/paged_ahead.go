@@ -1,55 +1,31 @@
 package member
 
-// This file loads runs of entries: for ranges, and for lookups whose keys ascend. During a long run
-// the hub reads the next batch while the program works on this one.
+// This file loads the spans of entries that package readahead names: for ranges, and for lookups
+// whose keys ascend. During a long run the hub reads the next span while the program works on this one.
 
-import "internal/distgear/protocol"
-
-const (
-	// A map reads ahead once so many faults have had ascending keys.
-	ascentsToReadAhead = 8
-
-	// The numbers of entries that a map reads ahead.
-	leastAhead = 4
-	mostAhead  = 1024
+import (
+	"internal/distgear/protocol"
+	"internal/distgear/readahead"
 )
 
 type readAhead struct {
-	lastFault string
-	ascents   int
-	window    int    // grows while the program uses what is read
-	weight    int    // the bytes of the pages that an entry has brought along
-	lastRead  string // the last key of the window
+	readahead.Window
 
-	next     *storeRead // under way or answered
-	nextSpan span
-}
-
-// A span is a part of a map, in the store's order.
-type span struct {
-	from      string
-	exclusive bool // of from
-	before    string
-	bounded   bool // before counts
-	limit     int
+	// next is a scan that was begun before anybody asked for it, or nil. Its answer is of use only for
+	// exactly nextSpan, and only if the store has not changed since.
+	next     *storeRead
+	nextSpan readahead.Span
 }
 
 // readAheadFor is called for each fault, and reports whether it has loaded the key's entry.
+// It may release the lock.
 func (m *pagedMap) readAheadFor(key string) bool {
-	a := &m.ahead
-	if a.ascents++; key <= a.lastFault || a.window > 0 && m.isUnused(a.lastRead) {
-		a.ascents, a.window = 0, 0
-	}
-	if a.lastFault = key; a.ascents < ascentsToReadAhead {
+	s, readsAhead := m.ahead.Fault(key, m.isUnused)
+	if !readsAhead {
 		return false
 	}
-
-	s := span{from: key, limit: min(max(2*a.window, leastAhead), mostAhead)}
-	if a.window == mostAhead && key > a.lastRead {
-		s.from, s.exclusive = a.lastRead, true
-	}
 	if entries := m.loadSpan(s); len(entries) > 0 {
-		a.window, a.lastRead = s.limit, entries[len(entries)-1].key
+		m.ahead.Loaded(s, entries[len(entries)-1].key)
 	}
 	return m.find(key) != nil
 }
@@ -59,11 +35,14 @@ func (m *pagedMap) isUnused(key string) bool {
 	return e != nil && e.uses == 0
 }
 
-// loadSpan returns the first entries of a span, among those that the store has.
-func (m *pagedMap) loadSpan(s span) []*entry {
-	m.writeDeletions()
+// loadSpan returns the first entries of a span, among those that the store has, and makes them
+// resident. It may release the lock.
+func (m *pagedMap) loadSpan(s readahead.Span) []*entry {
+	m.writeDeletions() // or the scan would bring deleted keys back
+
 	read := m.ahead.next
-	if m.ahead.next = nil; read == nil || read.version != store.version || m.ahead.nextSpan != s {
+	m.ahead.next = nil // only one goroutine can wait for a read
+	if read == nil || read.version != store.version || m.ahead.nextSpan != s {
 		read = m.beginScan(s)
 	}
 
@@ -72,12 +51,14 @@ func (m *pagedMap) loadSpan(s span) []*entry {
 	for r := (protocol.Reader{Rest: answer}); len(r.Rest) > 0; {
 		stored = append(stored, storedEntry{key: string(r.Bytes()[len(m.prefix):]), record: r.Bytes()})
 	}
-	if s.limit == mostAhead && len(stored) > 0 {
-		s.from, s.exclusive = stored[len(stored)-1].key, true
-		m.ahead.next, m.ahead.nextSpan = m.beginScan(s), s
+	if len(stored) > 0 {
+		if following, worthwhile := s.Following(stored[len(stored)-1].key); worthwhile {
+			m.ahead.next, m.ahead.nextSpan = m.beginScan(following), following
+		}
 	}
+
 	m.loadEntries(stored)
-	store.spare = emptied(answer)
+	store.spare = emptied(answer) // the records pointed into it
 
 	entries := make([]*entry, len(stored))
 	for i := range stored {
@@ -86,10 +67,11 @@ func (m *pagedMap) loadSpan(s span) []*entry {
 	return entries
 }
 
-func (m *pagedMap) beginScan(s span) *storeRead {
+// beginScan asks the store for a span. It may release the lock.
+func (m *pagedMap) beginScan(s readahead.Span) *storeRead {
 	before := endOfPrefix(m.prefix)
-	if s.bounded {
-		before = m.prefix + s.before
+	if s.Bounded {
+		before = m.prefix + s.Before
 	}
-	return beginScan(m.prefix+s.from, s.exclusive, before, min(s.limit, 1+batchSize/(1+m.ahead.weight)))
+	return beginScan(m.prefix+s.From, s.Exclusive, before, m.ahead.Affordable(s, batchSize))
 }

@@ -5,6 +5,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"internal/stringslite"
@@ -15,19 +16,23 @@ import (
 // mostly parts of values, and are evicted with those.
 const leastPaged = 1000
 
+// paging is constant once the process has joined.
 var paging struct {
-	variables []*variable // that the settings name
-	names     []string
-	limited   bool // the user has set the memory
+	names     []string     // of variables and types, from the settings
+	variables []*variable  // that those name
+	memory    pacer.Memory // at home only
 }
 
+// configurePagingAtHome reads the settings for paged maps, and warns of those that have no effect.
 func configurePagingAtHome() {
-	// The rest is for the collector's own tables, stacks, code, and the work of an eviction.
-	ceiling := runtime.DGNumberSetting(protocol.EnvMemory) / 10 * 4
-	if paging.limited = ceiling != 0; !paging.limited {
-		ceiling = runtime.DGNumberSetting(protocol.EnvMachineMemory) / 10 * 6
+	names := runtime.DGSetting(protocol.EnvPaged)
+	paging.memory = pacer.Memory{
+		Limit:     uint64(runtime.DGNumberSetting(protocol.EnvMemory)),
+		Machine:   uint64(runtime.DGNumberSetting(protocol.EnvMachineMemory)),
+		NamedMaps: names != "",
 	}
-	configurePaging(runtime.DGSetting(protocol.EnvPaged), uint64(ceiling))
+	configurePaging(names, paging.memory.Ceiling())
+
 	if homebound != "" && len(paging.names) > 0 {
 		runtime.DGWriteOutput(2, []byte("distgear: no map is paged: "+homebound+"\n"))
 	}
@@ -40,6 +45,7 @@ func configurePagingAtHome() {
 	}
 }
 
+// programHas reports whether a name from the settings is that of a variable or a type.
 func programHas(name string) (found bool) {
 	note := func(candidate string) { found = found || candidate == name || afterLastSlash(candidate) == name }
 	for _, v := range paging.variables {
@@ -54,10 +60,17 @@ func encodePagingSettings(w *protocol.Writer) {
 	w.Uint(runtime.DGPaging.Ceiling)
 }
 
+// configurePaging applies home's settings, in any process. It ends the program if they name a variable
+// that cannot be paged.
 func configurePaging(names string, ceiling uint64) {
-	runtime.DGPager, maps.DGLookUp, maps.DGAdvance = pager{}, lookUp, advanceRange
-	runtime.DGPaging.Named, runtime.DGPaging.Ceiling = names != "", ceiling
-	paging.names, resident = splitList(names), newResidents()
+	runtime.DGPager = pager{}
+	maps.DGLookUp = lookUp
+	maps.DGAdvance = advanceRange
+
+	runtime.DGPaging.Named = names != ""
+	runtime.DGPaging.Ceiling = ceiling
+	paging.names = splitList(names)
+	resident = newResidents()
 
 	for _, v := range image.variables {
 		if !isNamedForPaging(v.Name) {
@@ -74,24 +87,11 @@ func isNamedForPaging(name string) bool {
 	return len(paging.names) > 0 && (contains(paging.names, name) || contains(paging.names, afterLastSlash(name)))
 }
 
+// Consider makes a map a paged one if there is a reason. The caller does not hold the lock.
 func (pager) Consider(t *runtime.DGMapType, header *maps.Map) {
-	if homebound != "" {
+	reason := whyToPage(t, header)
+	if reason == "" {
 		return
-	}
-	named := false
-	for _, v := range paging.variables {
-		named = named || *(**maps.Map)(v.Address) == header
-	}
-	if !named && header.Used() < leastPaged || !isHome() && !header.DG.Shared || !canEncodeKey(t.Key) || !canTravel(&t.Type) {
-		return
-	}
-
-	reason := "the settings name it"
-	if !named && !isNamedForPaging(qualifiedName(t.Elem.Elem())) {
-		if !runtime.DGMemoryIsShort() || !programChangesMap() {
-			return
-		}
-		reason = "memory is short"
 	}
 
 	lock()
@@ -104,11 +104,44 @@ func (pager) Consider(t *runtime.DGMapType, header *maps.Map) {
 	noteNews(header)
 }
 
-// programChangesMap tells the program's maps from those that the standard library keeps for itself.
+// whyToPage returns the reason to page a map of pointers, or "". The caller does not hold the lock.
+func whyToPage(t *runtime.DGMapType, header *maps.Map) string {
+	if homebound != "" {
+		return "" // the program may rely on addresses, which an eviction changes
+	}
+
+	inNamedVariable := isInNamedVariable(header)
+	switch {
+	case !inNamedVariable && header.Used() < leastPaged:
+		return ""
+	case !isHome() && !header.DG.Shared:
+		return "" // home would own the map, and does not know it
+	case !canEncodeKey(t.Key) || !canTravel(&t.Type):
+		return ""
+	case inNamedVariable || isNamedForPaging(qualifiedName(t.Elem.Elem())):
+		return "the settings name it"
+	case runtime.DGMemoryIsShort() && programChangesMap():
+		return "memory is short"
+	}
+	return ""
+}
+
+func isInNamedVariable(header *maps.Map) bool {
+	for _, v := range paging.variables {
+		if *(**maps.Map)(v.Address) == header {
+			return true
+		}
+	}
+	return false
+}
+
+// programChangesMap reports whether the change under way is the program's, and not one of a map that
+// the standard library keeps for itself. The caller does not hold the lock.
 func programChangesMap() bool {
 	lock()
 	defer unlock()
 
+	// The first frame outside the runtime is the code that changes the map.
 	var pcs [16]uintptr
 	for _, pc := range pcs[:runtime.Callers(2, pcs[:])] {
 		if name := frameAt(pc).Function; !stringslite.HasPrefix(name, "runtime.") && !stringslite.HasPrefix(name, "internal/") {

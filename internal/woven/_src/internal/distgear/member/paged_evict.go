@@ -5,56 +5,54 @@ package member
 // written to the store at leisure, and they are dropped once the hub has confirmed them.
 
 import (
+	"internal/distgear/keyfilter"
+	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
 
-const (
-	// namedFloor is the heap's size at which named maps are evicted if the user has set no memory.
-	namedFloor = 48 << 20
+// mostCensuses bounds one eviction, in which the program may go on dropping unstorable objects.
+const mostCensuses = 6
 
-	// leastRoom is by how many bytes the heap may grow between evictions, whatever the settings.
-	leastRoom = 4 << 20
-
-	// mostCensuses bounds one eviction, in which the program may go on dropping unstorable objects.
-	mostCensuses = 6
-
-	// hotShare is the part of a map's resident entries that may stay because they are used often.
-	hotShare = 3
-)
-
+// eviction is used at home only. gate says how an eviction is kept apart from operations and rounds.
 var eviction struct {
-	floor    uint64 // the least value of at; 0 until a map is paged
-	at       uint64 // the heap's size at which the next is due
+	pacer.Evictions
+
+	// underWay is set from the decision to evict until the end of evict, so also while that waits for
+	// its turn. There is one eviction at a time.
 	underWay bool
-	dropsHot bool // the last one has freed too little
 
-	kept []unsafe.Pointer // during a census
+	// kept has what a census is to take as reached. It is nil whenever the lock is released.
+	kept []unsafe.Pointer
+
+	filters keyfilter.Budget // of all maps
 }
 
+// hashForFilter needs no seed: keys that collide cost a read, and are never mistaken for each other.
+func hashForFilter(key string) uint64 { return runtime.DGHash(key, 0) }
+
+// beginEvictions is called whenever home pages a map.
 func beginEvictions() {
-	if eviction.floor != 0 {
-		return
-	}
-	if eviction.floor = runtime.DGPaging.Ceiling; runtime.DGPaging.Named && !paging.limited {
-		eviction.floor = namedFloor
-	}
-	eviction.at = eviction.floor
+	eviction.Begin(paging.memory)
+	eviction.filters.Bytes = eviction.FilterBytes()
 }
 
-// evictForProgram is a part of runtime.GC at home.
+// evictForProgram evicts all that can be evicted. It is a part of runtime.GC at home.
+// It may release the lock.
 func evictForProgram() {
-	if eviction.floor == 0 {
+	if !eviction.Begun() {
 		return
 	}
 	for eviction.underWay {
 		awaitPaging()
 	}
-	eviction.dropsHot = true
+	eviction.DropHot()
 	evict()
 }
 
+// evict moves to the store what only paged maps lead to, and sweeps the store if that is due. No other
+// eviction may be under way, and the caller must not be within an operation. It may release the lock.
 func evict() {
 	eviction.underWay = true
 	for gate.users > 0 || !collection.Resting() {
@@ -72,10 +70,10 @@ func evict() {
 	}
 	resident.restore()
 
+	// Only a garbage collection frees what was dropped, and shows how much is left.
 	runtime.GC()
 	_, live := runtime.DGHeapSize()
-	eviction.dropsHot = live > eviction.at/3*2
-	eviction.at = max(eviction.floor, live/2*3, live+leastRoom)
+	eviction.Ended(live)
 	if sweepIsDue(live) {
 		sweepStore(live)
 	}
@@ -86,7 +84,8 @@ func evict() {
 	serviceNow() // a round of collection may have waited
 }
 
-// takeCensus returns nil if it gives up.
+// takeCensus finds what can be evicted, and divides it into records. It returns nil if it gives up. It
+// keeps the lock during its garbage collections.
 func takeCensus() *partition {
 	defer func() { eviction.kept = nil }()
 	keepHotAndPinned()
@@ -102,6 +101,9 @@ func takeCensus() *partition {
 	return nil
 }
 
+// keepHotAndPinned fills eviction.kept with what must stay or had better stay, and begins a new count
+// of uses. It is not inlined, so that it leaves no pointer to other values on the stack of the census.
+//
 //go:noinline
 func keepHotAndPinned() {
 	for _, p := range resident.pages {
@@ -111,13 +113,10 @@ func keepHotAndPinned() {
 	}
 
 	for _, r := range resident.maps {
-		// A linked value would keep all that was followed from it.
-		room := r.count / hotShare
-		if eviction.dropsHot || r.typ.Elem.Elem().TFlag&runtime.DGLinkedFlag != 0 {
-			room = 0
-		}
+		room := eviction.HotRoom(r.count, r.typ.Elem.Elem().TFlag&runtime.DGLinkedFlag != 0)
 		for _, e := range r.entries {
-			if e.hot = e.uses >= hotUses && room > 0; e.hot || e.lent {
+			e.hot = e.uses >= hotUses && room > 0
+			if e.hot || e.lent {
 				eviction.kept = append(eviction.kept, e.value)
 				room--
 			}
@@ -126,7 +125,8 @@ func keepHotAndPinned() {
 	}
 }
 
-// writeEntries writes those that leave and have changed, in the store's order.
+// writeEntries marks the entries that leave as removed, and writes those whose records have changed,
+// in the store's order. It may release the lock.
 func writeEntries(w *recordWriter) {
 	for _, r := range resident.maps {
 		if r.isDead() {
@@ -136,18 +136,22 @@ func writeEntries(w *recordWriter) {
 
 		var changed []*entry
 		for _, e := range r.entries {
-			if e.removed = e.leaves; e.removed && (e.sum == checksum{} || e.sum != sumOf(w.ofEntry(e))) {
+			e.removed = e.leaves
+			if e.leaves && !e.isStored(w) {
 				changed = append(changed, e)
 			}
 		}
 		sortBy(changed, func(a, b *entry) bool { return a.key < b.key })
 
-		r.writeDeletions()
+		r.writeDeletions() // first, because a deleted key may have been added again
 		for _, e := range changed {
 			record := w.ofEntry(e)
-			if !e.listed || !r.filter.mayHave(e.key) {
-				r.filter.add(e.key, r.count)
-				sweep.entryBytes += uint64(len(record))
+
+			// A key that leaves again must not use up the filter's room. A range lists keys without
+			// adding them, so listed alone does not tell.
+			if !e.listed || !r.filter.MayHave(e.key, hashForFilter) {
+				r.filter.Add(e.key, hashForFilter, r.count, &eviction.filters)
+				sweep.pace.AddEntryRecord(len(record))
 			}
 			changeStore(protocol.StorePut, r.prefix, e.key, record)
 			sendChangesIfMany()
@@ -155,6 +159,13 @@ func writeEntries(w *recordWriter) {
 	}
 }
 
+// isStored reports whether the store has the entry's record as it would be written now.
+func (e *entry) isStored(w *recordWriter) bool {
+	return e.sum != checksum{} && e.sum == sumOf(w.ofEntry(e))
+}
+
+// writePages writes the pages that leave and have changed, in the store's order.
+// It may release the lock.
 func writePages(w *recordWriter) {
 	leaving := leavingPages()
 	sortBy(leaving, func(a, b *page) bool { return a.number < b.number })
@@ -162,7 +173,7 @@ func writePages(w *recordWriter) {
 	for _, p := range leaving {
 		if record := w.ofPage(p); sumOf(record) != p.sum {
 			if p.sum == (checksum{}) {
-				sweep.newBytes += uint64(len(record))
+				sweep.pace.AddPageRecord(len(record))
 			}
 			changeStore(protocol.StorePut, "", pageKey(p.number), record)
 			sendChangesIfMany()
@@ -170,6 +181,7 @@ func writePages(w *recordWriter) {
 	}
 }
 
+// dropEvicted forgets the entries and pages that the store has confirmed, and the maps that are dead.
 func dropEvicted() {
 	resident.maps = filter(resident.maps, func(r *residentMap) bool { return !r.isDead() })
 	for _, r := range resident.maps {
@@ -185,7 +197,7 @@ func dropEvicted() {
 		if runtime.DGWasReached(p.address) {
 			resident.pages[p.number], resident.pageAt[p.address] = p, p
 		} else {
-			markFilled(p.address)
+			markFilled(p.address) // the mark must not pass to the next object at this address
 		}
 	}
 }

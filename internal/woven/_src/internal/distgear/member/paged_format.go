@@ -10,11 +10,12 @@ import (
 	"unsafe"
 )
 
+// A format says where the values of a type have pointers and strings. It is constant once it is made.
 type format struct {
 	typ    *abi.Type
 	size   uintptr
-	slots  []slot
-	pinned bool // objects of this type stay in memory
+	slots  []slot // by ascending offset
+	pinned bool   // objects of this type stay in memory
 }
 
 // A slot is the place of a pointer or a string.
@@ -46,10 +47,13 @@ func formatOf(t *abi.Type) *format {
 	return s
 }
 
+// addSlots adds the slots of a part of the type, which lies at an offset.
 func (s *format) addSlots(t *abi.Type, offset uintptr) {
 	if !t.Pointers() {
 		return
 	}
+
+	// Objects of these types are tied to structures of the runtime, which a record cannot hold.
 	switch qualifiedName(t) {
 	case "runtime.timeTimer", "runtime.hchan", "sync.Pool", "internal/runtime/maps.Iter":
 		s.pinned = true
@@ -80,11 +84,12 @@ func pieceOf(found runtime.DGObject) (p piece, storable bool) {
 	p.address = found.Start
 	switch {
 	case found.Unknown:
-		return p, false
+		return p, false // its type was made by package reflect, and was not recorded
 	case found.IsMap:
 		p.mapType = (*runtime.DGMapType)(unsafe.Pointer(found.Type))
 		return p, !(*maps.Map)(p.address).DGIsPaged() && !formatOf(p.mapType.Key).pinned && !formatOf(p.mapType.Elem).pinned
 	case found.Type == abi.TypeOf((*maps.Map)(nil)).Elem():
+		// A map gets its type with the first assignment. Without one, only an empty map can be stored.
 		return p, (*maps.Map)(p.address).Used() == 0 && !(*maps.Map)(p.address).DGIsPaged()
 	}
 

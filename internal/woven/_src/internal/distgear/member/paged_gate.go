@@ -8,39 +8,58 @@ package member
 // only paged maps lead to is then freed in the members, and at home becomes private again.
 
 import (
+	"internal/distgear/pacer"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
 
-// plainRoundEvery says how often a round does not reclaim, and so frees what those others keep.
-const plainRoundEvery = 8
-
+// gate orders the operations, evictions and rounds at home. A member uses only reclaims.Reclaiming.
+//
+// An operation runs on a goroutine of the program, or on one that serves a member, between enterPaging
+// and leavePaging. Any number may be under way. An eviction runs on the goroutine that finds it due.
+// Rounds are advanced by service, which cannot wait. So the others wait for a round:
+//
+//   - No operation begins while an eviction is under way, and an eviction first waits until users is 0
+//     and no round is under way. So it has the residents to itself, and may release the lock.
+//   - No round begins while an eviction is under way, even one that still waits.
+//   - A round does not wait for operations. It may hide the residents from one that waits for the store.
+//     Therefore every wait ends only when they are back: see awaitPaging and storeRead.wait.
 var gate struct {
-	users   int  // operations under way
-	hidden  bool // a round has hidden the residents
+	users int // operations under way
+
+	// hidden is set from home's survey in a round that reclaims until that round ends or is called off.
+	// Exactly then resident is nil, and table.residents has its value.
+	hidden bool
+
+	// waiters has a semaphore for each goroutine in awaitPaging. They wait for different things, so all
+	// are woken at any change, and each looks at its own condition again.
 	waiters []*uint32
 
-	rounds       int
-	reclaiming   bool // the round under way does
-	plainFollows bool // the program has requested it, and may wait for a finalizer
+	reclaims pacer.Reclaims // the kind of the latest round
 }
 
 // awaitPaging waits until the gate or the store has changed, and the residents are not hidden.
+// It releases the lock.
 func awaitPaging() {
-	for waited := false; !waited || gate.hidden; waited = true {
+	for {
 		semaphore := new(uint32)
 		gate.waiters = append(gate.waiters, semaphore)
 		park(semaphore)
+		if !gate.hidden {
+			return
+		}
 	}
 }
 
+// awaitResidents returns when the residents are not hidden. It may release the lock.
 func awaitResidents() {
 	if gate.hidden {
 		awaitPaging()
 	}
 }
 
+// wakePaging follows any change for which a goroutine may be in awaitPaging.
 func wakePaging() {
 	for _, semaphore := range gate.waiters {
 		runtime.DGUnpark(semaphore)
@@ -48,24 +67,26 @@ func wakePaging() {
 	gate.waiters = nil
 }
 
-// enterPaging begins an operation, after an eviction if one is due.
+// enterPaging begins an operation, after an eviction if one is due. It may release the lock.
 func enterPaging() {
 	for eviction.underWay || gate.hidden {
 		awaitPaging()
 	}
-	if size, _ := runtime.DGHeapSize(); size > eviction.at {
+	if size, _ := runtime.DGHeapSize(); eviction.IsDue(size) {
 		evict()
 	}
 	gate.users++
 }
 
 func leavePaging() {
-	if gate.users--; gate.users == 0 && eviction.underWay {
+	gate.users--
+	if gate.users == 0 && eviction.underWay {
 		wakePaging()
 	}
 }
 
-// servePaging is called by the link's goroutine, several times a second at least.
+// servePaging does what is due without any operation on a map. The link's goroutine calls it, several
+// times a second at least.
 func servePaging(now int64) {
 	if !isHome() {
 		return
@@ -73,8 +94,12 @@ func servePaging(now int64) {
 	reportUsage(now)
 	retryWriteIfDue(now)
 
-	// Values may grow without any operation on their map.
-	if _, live := runtime.DGHeapSize(); live > eviction.at/4*3 && !eviction.underWay && !gate.hidden && len(resident.maps) > 0 {
+	if eviction.underWay || gate.hidden || len(resident.maps) == 0 {
+		return
+	}
+	if _, live := runtime.DGHeapSize(); eviction.IsDueUnasked(live) {
+		// An eviction waits for messages, which only this goroutine can receive. The flag keeps a second
+		// one from beginning before the new goroutine has the lock.
 		eviction.underWay = true
 		go func() {
 			lock()
@@ -84,17 +109,9 @@ func servePaging(now int64) {
 	}
 }
 
-// reclaimingIsDue is given the bytes that have become shared since the last round.
-func reclaimingIsDue(growth int64) bool {
-	return len(resident.maps) > 0 && uint64(growth) > eviction.at/4
-}
-
-// beginRoundForPaging precedes home's last commit before a round.
+// beginRoundForPaging chooses the kind of a round. It precedes home's last commit before the round.
 func beginRoundForPaging(requested bool) {
-	gate.rounds++
-	if plain := gate.rounds%plainRoundEvery == 0 || requested && gate.reclaiming; len(resident.maps) > 0 || gate.reclaiming {
-		gate.reclaiming = !plain && len(resident.maps) > 0
-		gate.plainFollows = requested && gate.reclaiming
+	if tellMembers := gate.reclaims.Begin(requested, len(resident.maps) > 0); tellMembers {
 		recallEntries()
 	}
 }
@@ -104,7 +121,7 @@ func beginRoundForPaging(requested bool) {
 //
 //go:noinline
 func hideResidents() (kept []unsafe.Pointer) {
-	if !gate.reclaiming {
+	if !gate.reclaims.Reclaiming {
 		return nil
 	}
 	table.each(func(o *object) {
@@ -113,13 +130,17 @@ func hideResidents() (kept []unsafe.Pointer) {
 		}
 	})
 
+	// A member has forgotten its entries at the recall. Home's go into the table, which the survey hides.
 	if isHome() {
 		resident.withdraw()
-		table.residents, resident, gate.hidden = resident, nil, true
+		table.residents, resident = resident, nil
+		gate.hidden = true
 	}
 	return kept
 }
 
+// canBeReclaimed reports whether a shared object still works after it has become private at home and
+// was freed elsewhere.
 func (o *object) canBeReclaimed() bool {
 	switch o.kind {
 	case memoryObject:
@@ -133,10 +154,13 @@ func (o *object) canBeReclaimed() bool {
 // endRoundForPaging is called at home when a round has ended, or was called off.
 func endRoundForPaging() {
 	if gate.hidden {
-		resident, table.residents, gate.hidden = table.residents, nil, false
+		gate.hidden = false
+		resident, table.residents = table.residents, nil
 		resident.restore()
 		resident.adoptNewMaps()
-		collection.Requested = collection.Requested || gate.plainFollows
+		if gate.reclaims.PlainFollows {
+			collection.Requested = true
+		}
 	}
-	wakePaging()
+	wakePaging() // an eviction waits for the end of any round
 }

@@ -4,29 +4,35 @@ package member
 
 import (
 	"internal/distgear/protocol"
+	"internal/distgear/readahead"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
 
-// mostDeleted is the number of deleted keys from which a map tells the store.
+// mostDeleted is the number of deleted keys from which a map sends the deletions to the store.
 const mostDeleted = 4096
 
 // entriesMade lets a range leave out the entries that are added meanwhile, so that it ends.
 var entriesMade uint64
 
+// mayBeEvicted reports whether the store must be asked for a key that is not resident.
 func (m *pagedMap) mayBeEvicted(key string) bool {
-	return m.evicted > 0 && m.filter.mayHave(key) && !m.deleted[key]
+	return m.evicted > 0 && m.filter.MayHave(key, hashForFilter) && !m.deleted[key]
 }
 
-// get returns the entry of a key, or nil.
+// get returns the entry of a key, or nil, and makes it resident. It may release the lock.
 func (m *pagedMap) get(key string) *entry {
 	enterPaging()
 	defer leavePaging()
 
-	if e := m.find(key); e != nil || !m.mayBeEvicted(key) {
+	if e := m.find(key); e != nil {
 		return e
 	}
+	if !m.mayBeEvicted(key) {
+		return nil
+	}
+
 	if !m.readAheadFor(key) {
 		if record := getRecord(m.prefix + key); record != nil {
 			m.loadEntries([]storedEntry{{key: key, record: record}})
@@ -35,16 +41,19 @@ func (m *pagedMap) get(key string) *entry {
 	return m.find(key)
 }
 
-// list returns the first entries of a span.
-func (m *pagedMap) list(s span) []*entry {
+// list returns the first entries of a span, and makes them resident. It may release the lock.
+func (m *pagedMap) list(s readahead.Span) []*entry {
 	enterPaging()
 	defer leavePaging()
 
-	// With all keys in the store, evictions do not change the order of a range.
+	// With all keys in the store, evictions do not change the order of a range. The records are empty,
+	// since a resident entry overrides its record. The place in the list is kept in the map, because
+	// other goroutines list too while this one waits.
 	m.writeDeletions()
 	for m.resident.checked < len(m.resident.entries) {
 		e := m.resident.entries[m.resident.checked]
-		if m.resident.checked++; !e.listed && !e.removed {
+		m.resident.checked++
+		if !e.listed && !e.removed {
 			e.listed = true
 			changeStore(protocol.StorePut, m.prefix, e.key, nil)
 			sendChangesIfMany()
@@ -53,6 +62,7 @@ func (m *pagedMap) list(s span) []*entry {
 	return m.loadSpan(s)
 }
 
+// writeDeletions adds the deleted keys to the store's next write.
 func (m *pagedMap) writeDeletions() {
 	for key := range m.deleted {
 		changeStore(protocol.StoreDelete, m.prefix, key, nil)
@@ -60,7 +70,8 @@ func (m *pagedMap) writeDeletions() {
 	m.deleted = nil
 }
 
-// enterToChange is enterPaging for a change. The lookups of a dead member may still be under way.
+// enterToChange is enterPaging for a change. No lookup of the program overlaps a change, but that of a
+// dead member may still be under way, and could bring a deleted entry back. It may release the lock.
 func (m *pagedMap) enterToChange() {
 	for m.guests > 0 {
 		awaitPaging()
@@ -68,7 +79,8 @@ func (m *pagedMap) enterToChange() {
 	enterPaging()
 }
 
-// findToChange returns the entry of a key, or nil. It does not load the value of an evicted one.
+// findToChange returns the entry of a key, or nil, and takes it back from the members. It does not load
+// the value of an evicted one, which the caller replaces or deletes. It may release the lock.
 func (m *pagedMap) findToChange(key string) *entry {
 	e := m.find(key)
 	if e == nil && m.mayBeEvicted(key) {
@@ -79,18 +91,23 @@ func (m *pagedMap) findToChange(key string) *entry {
 		if record == nil {
 			return nil
 		}
+
+		// The entry keeps its age, or a range under way would take it for a new one.
 		e = m.add(key, nil)
-		e.listed, e.serial = true, (&protocol.Reader{Rest: skipReferences(record)}).Uint()
+		e.listed = true
+		e.serial = (&protocol.Reader{Rest: skipReferences(record)}).Uint()
 		m.evicted--
 	}
 
 	if e != nil && e.lent {
-		e.lent, m.news.stale = false, append(m.news.stale, key)
+		e.lent = false
+		m.news.stale = append(m.news.stale, key)
 	}
 	return e
 }
 
-// assignEntry returns the entry whose value the caller must set before it releases the lock.
+// assignEntry returns the entry of a key, which it adds if need be. It may release the lock. After that,
+// the caller must set the value before it releases the lock itself.
 func assignEntry(header *maps.Map, key string) *entry {
 	m := pagedOf(header)
 	m.enterToChange()
@@ -107,6 +124,7 @@ func assignEntry(header *maps.Map, key string) *entry {
 	return e
 }
 
+// deleteEntry deletes a key, if the map has it. It may release the lock.
 func deleteEntry(header *maps.Map, key string) {
 	m := pagedOf(header)
 	m.enterToChange()
@@ -120,18 +138,21 @@ func deleteEntry(header *maps.Map, key string) {
 	header.DGSetLen(header.Used() - 1)
 	noteNews(header)
 
+	// The store learns of deletions in batches.
 	if !e.listed {
 		return
 	}
 	if m.deleted == nil {
 		m.deleted = map[string]bool{}
 	}
-	if m.deleted[key] = true; len(m.deleted) == mostDeleted {
+	m.deleted[key] = true
+	if len(m.deleted) == mostDeleted {
 		m.writeDeletions()
 		sendChanges()
 	}
 }
 
+// clearEntries deletes all keys, in memory and in the store. It may release the lock.
 func clearEntries(header *maps.Map) {
 	m := pagedOf(header)
 	m.enterToChange()
@@ -140,17 +161,23 @@ func clearEntries(header *maps.Map) {
 	m.removeAll()
 	m.dropRecords()
 	header.DGSetLen(0)
-	m.news.cleared, m.news.stale = true, nil
+	m.news.cleared = true
+	m.news.stale = nil
 	noteNews(header)
 	sendChanges()
 }
 
+// dropRecords adds the deletion of all the map's records to the store's next write. The pages that they
+// lead to stay until a sweep.
 func (m *pagedMap) dropRecords() {
 	changeStore(protocol.StoreDrop, m.prefix, "", nil)
-	m.evicted, m.deleted = 0, nil
-	m.filter.reset()
+	m.evicted = 0
+	m.deleted = nil
+	m.filter.Reset(&eviction.filters)
 }
 
+// fillHollow loads the content of an object, unless another goroutine has done so.
+// It may release the lock.
 func fillHollow(start unsafe.Pointer) {
 	enterPaging()
 	defer leavePaging()

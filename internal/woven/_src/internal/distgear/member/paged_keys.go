@@ -20,6 +20,7 @@ const (
 	fieldsKey // any other
 )
 
+// A keyCodec encodes and hashes the keys of one map. It is constant, and is used without the lock.
 type keyCodec struct {
 	keyKind keyKind
 	keySize uintptr
@@ -33,6 +34,8 @@ type keyField struct {
 	isString     bool
 }
 
+// canEncodeKey reports whether a type is made of strings, integers and booleans only. Equal values of
+// other types may differ in their bytes, or have other bytes in another process.
 func canEncodeKey(t *abi.Type) bool {
 	switch t.Kind() {
 	case abi.Array:
@@ -45,13 +48,16 @@ func canEncodeKey(t *abi.Type) bool {
 		}
 		return true
 	}
-	return t.Kind() <= abi.Uintptr || t.Kind() == abi.String
+	return isIntegerOrBool(t) || t.Kind() == abi.String
 }
 
+func isIntegerOrBool(t *abi.Type) bool { return abi.Bool <= t.Kind() && t.Kind() <= abi.Uintptr }
+
+// newKeyCodec chooses the cheapest encoding for a type that canEncodeKey accepts.
 func newKeyCodec(t *abi.Type) keyCodec {
 	c := keyCodec{keySize: t.Size(), seed: runtime.DGSeed()}
 	switch {
-	case t.Kind() <= abi.Uintptr:
+	case isIntegerOrBool(t):
 		c.keyKind = numberKey
 	case t.Kind() == abi.String:
 		c.keyKind = stringKey
@@ -82,6 +88,7 @@ func (c *keyCodec) addFields(t *abi.Type, offset uintptr) {
 	}
 }
 
+// number returns the bits of a numberKey, without extending its sign.
 func (c *keyCodec) number(key unsafe.Pointer) uint64 {
 	switch c.keySize {
 	case 8:
@@ -117,6 +124,7 @@ func (c *keyCodec) encodeKey(key unsafe.Pointer) string {
 	return string(c.appendFields(make([]byte, 0, 128), key))
 }
 
+// appendFields appends the encoding of a fieldsKey: numbers as they are, and strings behind their lengths.
 func (c *keyCodec) appendFields(b []byte, key unsafe.Pointer) []byte {
 	for _, f := range c.fields {
 		p := unsafe.Add(key, f.offset)
@@ -135,11 +143,12 @@ func (c *keyCodec) appendFields(b []byte, key unsafe.Pointer) []byte {
 	return b
 }
 
+// decodeKey undoes encodeKey, into zeroed memory.
 func (c *keyCodec) decodeKey(encoded string, key unsafe.Pointer) {
 	switch c.keyKind {
 	case numberKey:
 		n := fromBigEndian(encoded)
-		copy(bytesAt(key, c.keySize), bytesAt(unsafe.Pointer(&n), wordSize))
+		copy(bytesAt(key, c.keySize), bytesAt(unsafe.Pointer(&n), wordSize)) // amd64 and arm64 have the low bytes first
 	case stringKey:
 		*(*string)(key) = encoded
 	case bytesKey:

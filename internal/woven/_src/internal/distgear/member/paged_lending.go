@@ -2,9 +2,17 @@ package member
 
 // This file lets members use paged maps. Requests, answers and news travel in commits, so they are
 // ordered with the memory that they point to, and with the tokens that guard the maps.
+//
+//  1. A goroutine of a member calls askHome, and waits.
+//  2. Home's link goroutine gets the request in applyPaging, and starts a goroutine for serve.
+//  3. Home's next commit has the answer. It shares the values, and marks their entries as lent.
+//  4. The member keeps the entries, so that the next lookup takes no message.
+//  5. When a lent entry changes, home's next commit names it as stale, and all members drop it. Before
+//     a round of collection, home recalls all entries.
 
 import (
 	"internal/distgear/protocol"
+	"internal/distgear/readahead"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
@@ -16,11 +24,11 @@ const (
 	pagingRequest
 	pagingAnswer
 	pagingRecall // of all entries, before a round of collection
-	pagingHollow
-	pagingFilled
+	pagingHollow // an object that was just declared has no content yet
+	pagingFilled // a hollow object has its content, as of this commit
 )
 
-// The operations of requests. Those from requestAssign on change the map.
+// The operations of requests.
 const (
 	requestGet byte = iota
 	requestList
@@ -30,39 +38,58 @@ const (
 	requestClear
 )
 
+// A request is an operation of a member on a paged map. The member and home each have a copy.
 type request struct {
-	process   uint32
-	number    uint64
+	process   uint32 // the member
+	number    uint64 // unique within the member
 	operation byte
 	object    unsafe.Pointer // the header of a shared map, or a hollow object
-	key       string
-	value     unsafe.Pointer
-	span      span
+	key       string         // encoded
+	value     unsafe.Pointer // of requestAssign
+	span      readahead.Span // of requestList
 
-	entries   []*entry // the answer
-	recalls   uint64   // lending.recalls when it arrived
+	entries []*entry // the answer
+
+	// In the member only.
+	recalls   uint64 // lending.recalls when the answer arrived
 	semaphore uint32
 }
 
-// mapNews is what home has yet to tell the members about a map.
-type mapNews struct {
-	noted, cleared bool
-	stale          []string
+// changesMap reports whether the request must not be served twice.
+func (q *request) changesMap() bool {
+	return q.operation == requestAssign || q.operation == requestDelete || q.operation == requestClear
 }
 
+// readsMap reports whether the request is a lookup or a listing.
+func (q *request) readsMap() bool { return q.operation == requestGet || q.operation == requestList }
+
+// mapNews is what home has yet to tell the members about a map.
+type mapNews struct {
+	noted   bool     // the map is in lending.changed
+	cleared bool     // all entries are out of date
+	stale   []string // the keys of lent entries that have changed since then
+}
+
+// lending has the messages about paged maps that are under way. Goroutines that use a map or serve a
+// member add to it, any goroutine that commits empties its lists, and the link's goroutine applies
+// what arrives. All hold the lock.
+//
+// One rule keeps members up to date: home takes the mark lent from an entry only together with news or
+// a recall that makes the members drop it. Those leave with the next commit, and so no later than the
+// token or value by which a member could learn of a change.
 var lending struct {
 	// For the next commit.
-	changed  []*maps.Map
-	outgoing []*request // at home, answered ones
+	changed  []*maps.Map // shared maps with news, each once
+	outgoing []*request  // in a member new ones, which are in waiting too; at home answered ones
 
-	// filled has the shared objects that are no longer hollow: at home for the next commit, and in a
-	// member once the present one is applied.
+	// filled has the shared objects that are no longer hollow. Home keeps them for its next commit. A
+	// member keeps them only while it applies a commit, so there it is empty when the lock is released.
 	filled []unsafe.Pointer
 
 	// In members only.
 	lastRequest uint64
-	waiting     map[uint64]*request
-	recalls     uint64
+	waiting     map[uint64]*request // by number: those without an answer, each with a parked goroutine
+	recalls     uint64              // the number of recalls that have arrived
 }
 
 func beginPagingRecord(w *protocol.Writer, kind byte) *protocol.Writer {
@@ -71,51 +98,67 @@ func beginPagingRecord(w *protocol.Writer, kind byte) *protocol.Writer {
 	return w
 }
 
-// noteNews follows a change of a paged map.
+// noteNews follows a change of a paged map, and lets the next commit report it. Of a private map no
+// member knows.
 func noteNews(header *maps.Map) {
-	if news := &pagedOf(header).news; header.DG.Shared && !news.noted {
-		news.noted, lending.changed = true, append(lending.changed, header)
+	news := &pagedOf(header).news
+	if !header.DG.Shared || news.noted {
+		return
 	}
+	news.noted = true
+	lending.changed = append(lending.changed, header)
 }
 
-// askHome waits for the answer to a request, and keeps its entries.
+// askHome sends a request, waits for the answer, and returns its entries. It releases the lock.
 func askHome(q *request) []*entry {
-	if q.operation >= requestAssign {
-		runtime.DGMarkSeen()
+	if q.changesMap() {
+		runtime.DGNoteEffect() // from here on, the goroutine cannot start again elsewhere
 	}
+
 	if lending.waiting == nil {
 		lending.waiting = map[uint64]*request{}
 	}
 	lending.lastRequest++
 	q.process, q.number = self, lending.lastRequest
-	lending.waiting[q.number], lending.outgoing = q, append(lending.outgoing, q)
+	lending.waiting[q.number] = q
+	lending.outgoing = append(lending.outgoing, q)
 	commitNow()
 	park(&q.semaphore)
 
+	// After a recall home no longer takes the entries for lent, and would not report their changes. They
+	// are still good for this one operation.
 	if len(q.entries) > 0 && q.recalls == lending.recalls {
-		m := pagedOf((*maps.Map)(q.object))
-		if m.resident == nil {
-			m.becomeResident()
-		}
-		for _, e := range q.entries {
-			if m.find(e.key) == nil {
-				m.add(e.key, e.value)
-			}
-		}
+		pagedOf((*maps.Map)(q.object)).keepLent(q.entries)
 	}
 	return q.entries
 }
 
-func (q *request) countGuests(delta int) {
-	if q.operation == requestGet || q.operation == requestList {
-		m := pagedOf((*maps.Map)(q.object))
-		if m.guests += delta; m.guests == 0 {
-			wakePaging()
+// keepLent makes entries that home has lent resident in a member.
+func (m *pagedMap) keepLent(entries []*entry) {
+	if m.resident == nil {
+		m.becomeResident()
+	}
+	for _, e := range entries {
+		if m.find(e.key) == nil {
+			m.add(e.key, e.value)
 		}
 	}
 }
 
-// serve runs at home, in a goroutine of its own.
+// countGuests adds 1 when a request arrives at home, and -1 when it is served. See enterToChange.
+func (q *request) countGuests(delta int) {
+	if !q.readsMap() {
+		return
+	}
+	m := pagedOf((*maps.Map)(q.object))
+	m.guests += delta
+	if m.guests == 0 {
+		wakePaging()
+	}
+}
+
+// serve does what a member has requested, and puts the answer into the next commit. It runs at home,
+// in a goroutine of its own, because it may wait for the store.
 func (q *request) serve() {
 	lock()
 	defer unlock()
@@ -138,6 +181,7 @@ func (q *request) serve() {
 		clearEntries(header)
 	}
 
+	// A lent entry is not evicted. Only a round of collection recalls it, so it counts towards the next.
 	for _, e := range q.entries {
 		e.lent = true
 		noteGrowth(uintptr(len(e.key)))
@@ -147,8 +191,10 @@ func (q *request) serve() {
 	commitNow()
 }
 
+// recallEntries makes all members forget their entries with the next commit, which also says whether
+// the round that follows reclaims.
 func recallEntries() {
-	beginPagingRecord(&draft.maps, pagingRecall).Bool(gate.reclaiming)
+	beginPagingRecord(&draft.maps, pagingRecall).Bool(gate.reclaims.Reclaiming)
 	for _, r := range resident.maps {
 		for _, e := range r.entries {
 			e.lent = false
@@ -156,8 +202,10 @@ func recallEntries() {
 	}
 }
 
-// encodePaging is a part of each commit, behind the changes of ordinary maps.
+// encodePaging empties the lists of lending into the draft. It is a part of each commit, behind the
+// changes of ordinary maps.
 func encodePaging() {
+	// News come first: a goroutine that an answer wakes must not find stale entries.
 	for _, header := range lending.changed {
 		encodeNews(header)
 	}
@@ -181,6 +229,7 @@ func declareIfHollow(w *protocol.Writer, o *object) {
 	}
 }
 
+// encodeNews writes that a map is paged, its length, and its news, which it then forgets.
 func encodeNews(header *maps.Map) {
 	m, w := pagedOf(header), beginPagingRecord(&draft.maps, pagingNews)
 	encodePointer(w, unsafe.Pointer(header))
@@ -194,26 +243,35 @@ func encodeNews(header *maps.Map) {
 	m.news = mapNews{}
 }
 
+// encode writes a request, and shares its object and its value.
 func (q *request) encode(w *protocol.Writer) {
 	w.Uint(q.number)
 	w.Byte(q.operation)
 	encodePointer(w, q.object)
 	w.Text(q.key)
 	encodePointer(w, q.value)
-	w.Text(q.span.from)
-	w.Bool(q.span.exclusive)
-	w.Text(q.span.before)
-	w.Bool(q.span.bounded)
-	w.Uint(uint64(q.span.limit))
+	w.Text(q.span.From)
+	w.Bool(q.span.Exclusive)
+	w.Text(q.span.Before)
+	w.Bool(q.span.Bounded)
+	w.Uint(uint64(q.span.Limit))
 }
 
+// decodeRequest reads what request.encode writes.
 func decodeRequest(from uint32, r *protocol.Reader) *request {
 	return &request{
-		process: from, number: r.Uint(), operation: r.Byte(), object: decodePointer(r), key: r.Text(), value: decodePointer(r),
-		span: span{from: r.Text(), exclusive: r.Bool(), before: r.Text(), bounded: r.Bool(), limit: int(r.Uint())},
+		process:   from,
+		number:    r.Uint(),
+		operation: r.Byte(),
+		object:    decodePointer(r),
+		key:       r.Text(),
+		value:     decodePointer(r),
+		span:      readahead.Span{From: r.Text(), Exclusive: r.Bool(), Before: r.Text(), Bounded: r.Bool(), Limit: int(r.Uint())},
 	}
 }
 
+// encodeAnswer writes an answer, and shares the values of its entries. Those have a length before
+// them, so that the other members can skip them.
 func (q *request) encodeAnswer(w *protocol.Writer) {
 	var entries protocol.Writer
 	for _, e := range q.entries {
@@ -228,6 +286,8 @@ func (q *request) encodeAnswer(w *protocol.Writer) {
 	w.Bytes(entries)
 }
 
+// applyPaging applies one record. Every process gets every commit, also requests and answers that are
+// meant for another.
 func applyPaging(from uint32, r *protocol.Reader) {
 	switch r.Byte() {
 	case pagingNews:
@@ -240,7 +300,7 @@ func applyPaging(from uint32, r *protocol.Reader) {
 	case pagingAnswer:
 		applyAnswer(r)
 	case pagingRecall:
-		gate.reclaiming = r.Bool()
+		gate.reclaims.Reclaiming = r.Bool()
 		lending.recalls++
 		resident.withdraw()
 		resident.maps = nil
@@ -252,6 +312,8 @@ func applyPaging(from uint32, r *protocol.Reader) {
 	}
 }
 
+// applyNews reads what encodeNews writes. It pages the map if this process has not yet, and drops the
+// entries that are out of date.
 func applyNews(r *protocol.Reader) {
 	header, t := (*maps.Map)(decodePointer(r)), (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
 	if !header.DGIsPaged() {
@@ -270,6 +332,7 @@ func applyNews(r *protocol.Reader) {
 	}
 }
 
+// applyAnswer reads what encodeAnswer writes, and wakes the goroutine that has asked, if that is here.
 func applyAnswer(r *protocol.Reader) {
 	entriesMade = r.Uint()
 	process, number, entries := uint32(r.Uint()), r.Uint(), protocol.Reader{Rest: r.Bytes()}
@@ -286,7 +349,8 @@ func applyAnswer(r *protocol.Reader) {
 	runtime.DGUnpark(&q.semaphore)
 }
 
-// markFilledObjects is called when all changes of a commit are in place.
+// markFilledObjects is called when all changes of a commit are in place. Goroutines use an object
+// without the lock as soon as it is not hollow, so its maps must be complete too.
 func markFilledObjects() {
 	if !isHome() {
 		for _, start := range lending.filled {

@@ -18,44 +18,53 @@ const (
 	batchSize    = 512 << 10
 )
 
+// A storedEntry is a record on its way to being an entry. The caller of loadEntries sets key and record.
 type storedEntry struct {
 	key    string
-	record []byte
+	record []byte // empty for a key that is only listed, whose entry is resident
 	serial uint64
 	value  unsafe.Pointer
 	entry  *entry
 }
 
+// A loader serves one operation at home, on its goroutine. Its steps are need, fetchPages, decodePages,
+// the records of entries if any, and finish. Only fetchPages may release the lock. So another loader may
+// load the same pages meanwhile, and the first to decode a page wins.
 type loader struct {
-	needed  map[uint64]bool
-	numbers []uint64
-	records [][]byte // of numbers, as far as they are fetched
+	needed  map[uint64]bool // the set of numbers
+	numbers []uint64        // of the pages that were not loaded when they were met
+	records [][]byte        // of numbers, as far as they are fetched
 
+	// Of the record at hand.
 	protocol.Reader
-	pieces []piece // of the record at hand
+	pieces []piece // in the order of their declarations
 
 	// Maps are filled last, because the hash of a key may depend on other objects.
 	fillings []mapFilling
 	filled   []unsafe.Pointer // objects that were hollow
 }
 
+// A mapFilling is an ordinary map within a record, with its keys and elements in two arrays.
 type mapFilling struct {
 	piece
 	count          uintptr
 	keys, elements unsafe.Pointer
 }
 
-// loadEntries makes entries resident, and sets their field entry.
+// loadEntries makes entries resident, and sets their field entry. An entry that is resident already
+// overrides its record. It may release the lock.
 func (m *pagedMap) loadEntries(stored []storedEntry) {
 	var l loader
 	for i := range stored {
 		s := &stored[i]
-		if s.entry = m.find(s.key); s.entry == nil {
+		s.entry = m.find(s.key)
+		if s.entry == nil {
 			l.needReferences(s.record)
 		}
 	}
-	if l.fetchPages(); len(l.records) > 0 {
-		m.ahead.weight = sizeOf(l.records) / len(stored)
+	l.fetchPages()
+	if len(l.records) > 0 {
+		m.ahead.Weigh(len(stored), sizeOf(l.records))
 	}
 	l.decodePages()
 
@@ -66,16 +75,20 @@ func (m *pagedMap) loadEntries(stored []storedEntry) {
 		}
 		if s.entry == nil {
 			l.begin(s.record)
-			s.serial, s.value = l.Uint(), l.pointer(l.Byte())
+			s.serial = l.Uint()
+			s.value = l.pointer(l.Byte())
 			l.fillPieces()
 		}
 	}
 	l.finish()
 
+	// Last, because lookups find an entry without the lock, and must find its value complete.
 	for i := range stored {
 		if s := &stored[i]; s.entry == nil {
 			s.entry = m.add(s.key, s.value)
-			s.entry.sum, s.entry.serial, s.entry.listed = sumOf(s.record), s.serial, true
+			s.entry.sum = sumOf(s.record)
+			s.entry.serial = s.serial
+			s.entry.listed = true
 			m.evicted--
 			usage.Faults++
 		}
@@ -94,6 +107,7 @@ func isLoaded(number uint64) bool {
 	return p != nil && !runtime.DGIsHollow(p.address)
 }
 
+// need notes that a page must be fetched, unless it has its content.
 func (l *loader) need(number uint64) {
 	if isLoaded(number) || l.needed[number] {
 		return
@@ -101,9 +115,11 @@ func (l *loader) need(number uint64) {
 	if l.needed == nil {
 		l.needed = map[uint64]bool{}
 	}
-	l.needed[number], l.numbers = true, append(l.numbers, number)
+	l.needed[number] = true
+	l.numbers = append(l.numbers, number)
 }
 
+// needReferences needs the pages that a record points to, but for those that may stay hollow.
 func (l *loader) needReferences(record []byte) {
 	eachReference(record, func(number uint64, linked *abi.Type) {
 		if linked == nil {
@@ -112,6 +128,8 @@ func (l *loader) needReferences(record []byte) {
 	})
 }
 
+// fetchPages reads the records of the needed pages, and of all that those need in turn.
+// It may release the lock.
 func (l *loader) fetchPages() {
 	for done := 0; done < len(l.numbers); done = len(l.records) {
 		for _, record := range getPages(l.numbers[done:min(done+pagesPerRead, len(l.numbers))]) {
@@ -124,11 +142,12 @@ func (l *loader) fetchPages() {
 	}
 }
 
+// decodePages gives the fetched pages their content. A hollow one keeps its mark until finish.
 func (l *loader) decodePages() {
 	// All get their addresses first, since they may point to each other.
 	for i, number := range l.numbers {
 		if isLoaded(number) {
-			l.records[i] = nil
+			l.records[i] = nil // another loader was faster, and the program may have changed the page since
 		} else if resident.pages[number] == nil {
 			l.Rest = skipReferences(l.records[i])
 			resident.addPage(number, l.declared(l.Byte(), nil))
@@ -143,6 +162,8 @@ func (l *loader) decodePages() {
 		p.sum = sumOf(record)
 		l.begin(record)
 		l.declared(l.Byte(), p.address)
+
+		// A hollow object may have become shared, and then the members need its content too.
 		if o := objectAt(p.address); o != nil {
 			o.change(l.fillPieces)
 			lending.filled = append(lending.filled, p.address)
@@ -157,7 +178,7 @@ func (l *loader) decodePages() {
 	}
 }
 
-// begin makes hollow objects for the pages of a record that are still missing.
+// begin makes a record the one at hand, and hollow objects for those of its pages that are still missing.
 func (l *loader) begin(record []byte) {
 	l.pieces = l.pieces[:0]
 	l.Rest = eachReference(record, func(number uint64, linked *abi.Type) {
@@ -177,15 +198,18 @@ func (l *loader) declared(form byte, address unsafe.Pointer) unsafe.Pointer {
 		p.format, p.size = formatOf((*abi.Type)(typ)), uintptr(l.Uint())
 	}
 
-	if address == nil && p.format == nil {
+	switch {
+	case address != nil:
+	case p.format == nil:
 		p.address = unsafe.Pointer(maps.NewEmptyMap())
-	} else if address == nil {
+	default:
 		p.address = runtime.DGNew(p.format.typ, p.size)
 	}
 	l.pieces = append(l.pieces, p)
 	return p.address
 }
 
+// pointer reads what recordWriter.pointer writes. The caller has read the form.
 func (l *loader) pointer(form byte) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch form {
@@ -201,6 +225,7 @@ func (l *loader) pointer(form byte) unsafe.Pointer {
 	return unsafe.Add(start, l.Uint())
 }
 
+// fillPieces reads the rest of the record at hand: the contents of its pieces, which may declare more.
 func (l *loader) fillPieces() {
 	for i := 0; i < len(l.pieces); i++ {
 		if p := l.pieces[i]; p.format != nil {
@@ -214,6 +239,7 @@ func (l *loader) fillPieces() {
 	}
 }
 
+// value reads what recordWriter.value writes, into a row of elements.
 func (l *loader) value(s *format, start unsafe.Pointer, size uintptr) {
 	memory, done := bytesAt(start, size), uintptr(0)
 	s.eachSlot(size, func(_ *slot, offset uintptr) {
@@ -229,6 +255,7 @@ func (l *loader) value(s *format, start unsafe.Pointer, size uintptr) {
 	copy(memory[done:], l.Take(uint64(size-done)))
 }
 
+// readMap reads the entries of an ordinary map, which finish puts into it.
 func (l *loader) readMap(p piece) {
 	keys, elements, count := formatOf(p.mapType.Key), formatOf(p.mapType.Elem), uintptr(l.Uint())
 	f := mapFilling{p, count, runtime.DGNew(keys.typ, count*keys.size), runtime.DGNew(elements.typ, count*elements.size)}
@@ -239,6 +266,7 @@ func (l *loader) readMap(p piece) {
 	l.fillings = append(l.fillings, f)
 }
 
+// finish fills the maps, and only then lets the program into the objects that were hollow.
 func (l *loader) finish() {
 	for _, f := range l.fillings {
 		t, native := f.mapType, (*maps.Map)(f.address)

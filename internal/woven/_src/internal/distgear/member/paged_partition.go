@@ -16,13 +16,17 @@ import (
 // largeRecord is the size in bytes from which a record takes no more objects of linked types.
 const largeRecord = 32 << 10
 
+// A partition is made by the evicting goroutine after a census, without releasing the lock. It looks
+// only at objects that the census has not reached, which no goroutine can change.
 type partition struct {
-	owners  map[uintptr]int32 // the walk that has taken an object
-	tangled []bool            // by walk
-	joins   map[unsafe.Pointer]int
-	pending []piece
-	size    uintptr // of what this walk has taken
-	pages   []*page // still to be walked from
+	owners  map[uintptr]int32      // by address: the walk that has taken an object; pages have none
+	tangled []bool                 // by walk: a later walk has met one of its objects
+	joins   map[unsafe.Pointer]int // the objects in owners that were met again; see recordWriter.joins
+	pages   []*page                // that leave; each gets a walk after the entries
+
+	// Of the walk under way, which is the last in tangled.
+	pending []piece // taken, and not looked into yet
+	size    uintptr // of all that it has taken
 
 	// unstorable objects stay, and so must all that they lead to. That takes another census.
 	unstorable []unsafe.Pointer
@@ -35,15 +39,24 @@ func (r *residentMap) chooseLeaving() {
 
 	keys := map[unsafe.Pointer]int{}
 	for _, e := range r.entries {
-		if e.leaves = !e.lent && !e.hot; e.leaves && runtime.DGWasReached(e.value) {
+		switch {
+		case e.lent || e.hot:
+			e.leaves = false
+		case runtime.DGWasReached(e.value):
 			keys[e.value]++
 			e.leaves = keys[e.value] >= manyKeys
+		default:
+			e.leaves = true
 		}
 	}
 }
 
+// isDead reports whether the last census has not reached the map.
 func (r *residentMap) isDead() bool { return !runtime.DGWasReached(unsafe.Pointer(r.pagedMap)) }
 
+// newPartition walks from all entries and pages that leave. It is not inlined, so that it leaves no
+// pointer to their objects on the stack of the next census.
+//
 //go:noinline
 func newPartition() *partition {
 	entries, _ := countEntries()
@@ -62,6 +75,7 @@ func newPartition() *partition {
 		}
 	}
 
+	// A walk may add pages.
 	for i := 0; i < len(p.pages); i++ {
 		p.beginWalk()
 		p.pages[i].pinned = !p.take(runtime.DGFind(p.pages[i].address))
@@ -80,12 +94,22 @@ func leavingPages() (leaving []*page) {
 	return leaving
 }
 
-func (p *partition) beginWalk() { p.tangled, p.size = append(p.tangled, false), 0 }
+func (p *partition) beginWalk() {
+	p.tangled = append(p.tangled, false)
+	p.size = 0
+}
 
+// meet follows a pointer for the walk under way. linked is the type that it points to, if objects of
+// that type may be hollow.
 func (p *partition) meet(pointer unsafe.Pointer, linked *abi.Type) {
 	found := runtime.DGFind(pointer)
-	if found.Start == nil || runtime.DGWasReached(pointer) || resident.pageAt[found.Start] != nil {
-		return
+	switch {
+	case found.Start == nil:
+		return // outside the heap, so the address itself is stored
+	case runtime.DGWasReached(pointer):
+		return // it stays in memory, and becomes a page when the record is written
+	case resident.pageAt[found.Start] != nil:
+		return // it has a record of its own
 	}
 
 	walk := int32(len(p.tangled) - 1)
@@ -94,6 +118,8 @@ func (p *partition) meet(pointer unsafe.Pointer, linked *abi.Type) {
 		p.tangled[owner] = p.tangled[owner] || owner != walk
 		return
 	}
+
+	// Cut a long list or a large tree, so that it can be loaded in parts.
 	if linked != nil && p.size > largeRecord && isSingle(found, linked) {
 		p.pages = append(p.pages, newPage(found.Start))
 		return
@@ -102,16 +128,19 @@ func (p *partition) meet(pointer unsafe.Pointer, linked *abi.Type) {
 	p.take(found)
 }
 
+// take adds an object to the record of the walk under way, and reports whether it can be stored.
 func (p *partition) take(found runtime.DGObject) bool {
 	taken, storable := pieceOf(found)
 	if storable {
-		p.pending, p.size = append(p.pending, taken), p.size+found.Size
+		p.pending = append(p.pending, taken)
+		p.size += found.Size
 	} else {
 		p.unstorable = append(p.unstorable, found.Start)
 	}
 	return storable
 }
 
+// walk meets all that the pending objects point to. It does not recurse, since a list may be long.
 func (p *partition) walk() {
 	for len(p.pending) > 0 {
 		next := p.pending[len(p.pending)-1]

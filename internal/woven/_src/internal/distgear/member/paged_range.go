@@ -8,17 +8,21 @@ package member
 // "any" entry would otherwise always drop the one with the least key.
 
 import (
+	"internal/distgear/readahead"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
 
+// A cursor is the state of one range. Only the goroutine that runs the loop uses it.
 type cursor struct {
-	rest   span // what follows the batch
-	batch  []string
-	newest uint64 // entriesMade when the range began
+	spans  readahead.Range
+	batch  []string // the keys of the latest span whose turn has not come
+	newest uint64   // entriesMade when the range began
 }
 
+// advanceRange returns the next key and the place of its value, or nil at the end. It keeps its cursor
+// in *state. The caller does not hold the lock.
 func advanceRange(header *maps.Map, state *unsafe.Pointer) (key, element unsafe.Pointer) {
 	m := pagedOf(header)
 	if *state == nil {
@@ -35,12 +39,17 @@ func advanceRange(header *maps.Map, state *unsafe.Pointer) (key, element unsafe.
 	return key, unsafe.Pointer(&e.value)
 }
 
-// next returns nil at the end. The caller does not hold the lock.
+// next returns the next entry, or nil at the end. The caller does not hold the lock.
 func (c *cursor) next(header *maps.Map) *entry {
-	for header.Used() > 0 && (len(c.batch) > 0 || c.refill(header)) {
+	for header.Used() > 0 {
 		if len(c.batch) == 0 {
-			continue
+			if !c.refill(header) {
+				return nil
+			}
+			continue // all keys of the span may be too new
 		}
+
+		// Since the key was listed, its entry may have been evicted again, or deleted.
 		key := c.batch[0]
 		c.batch = c.batch[1:]
 		if e := pagedOf(header).find(key); e != nil {
@@ -53,29 +62,35 @@ func (c *cursor) next(header *maps.Map) *entry {
 	return nil
 }
 
+// refill takes the keys of the next span, and reports whether there was one. The caller does not hold
+// the lock.
 func (c *cursor) refill(header *maps.Map) bool {
 	lock()
 	defer unlock()
 
-	m, s := pagedOf(header), &c.rest
-	first := s.limit == 0
+	m, first := pagedOf(header), !c.spans.Begun()
+	var entries []*entry
 	if first {
-		s.from, s.before = m.rangeStart, m.rangeStart
+		entries = listSpan(header, c.spans.Begin(m.rangeStart))
+	} else {
+		entries = listSpan(header, c.spans.Next())
 	}
-	s.limit = min(max(4*s.limit, leastAhead), mostAhead)
-
-	entries := listSpan(header, *s)
-	if len(entries) == 0 && !s.bounded {
-		s.from, s.exclusive, s.bounded = "", false, true
-		entries = listSpan(header, *s)
+	if len(entries) == 0 {
+		if s, more := c.spans.Wrap(); more {
+			entries = listSpan(header, s)
+		}
 	}
 	if len(entries) == 0 {
 		return false
 	}
 
-	if s.from, s.exclusive = entries[len(entries)-1].key, true; first {
-		m.rangeStart, c.newest = entries[0].key, entriesMade
+	c.spans.Loaded(entries[len(entries)-1].key)
+	if first {
+		m.rangeStart = entries[0].key
+		c.newest = entriesMade // a member has just learnt it from home's answer
 	}
+
+	// A loop that adds an entry in each turn must end.
 	c.batch = make([]string, 0, len(entries))
 	for _, e := range entries {
 		if e.serial <= c.newest {
@@ -85,7 +100,8 @@ func (c *cursor) refill(header *maps.Map) bool {
 	return true
 }
 
-func listSpan(header *maps.Map, s span) []*entry {
+// listSpan returns the first entries of a span. It may release the lock.
+func listSpan(header *maps.Map, s readahead.Span) []*entry {
 	if isHome() {
 		return pagedOf(header).list(s)
 	}

@@ -52,8 +52,10 @@ type recordWriter struct {
 	// record at hand has it there.
 	joins map[unsafe.Pointer]int
 
-	head, body protocol.Writer
-	pieces     []piece
+	// Of the record at hand.
+	head   protocol.Writer // the pages that it points to
+	body   protocol.Writer
+	pieces []piece // in the order of their declarations
 }
 
 // ofEntry returns a record that is valid until the next.
@@ -64,6 +66,7 @@ func (w *recordWriter) ofEntry(e *entry) []byte {
 	return w.finish()
 }
 
+// ofPage returns a record that is valid until the next.
 func (w *recordWriter) ofPage(p *page) []byte {
 	w.reset()
 	w.declare(runtime.DGFind(p.address))
@@ -72,6 +75,7 @@ func (w *recordWriter) ofPage(p *page) []byte {
 
 func (w *recordWriter) reset() { w.head, w.body, w.pieces = w.head[:0], w.body[:0], w.pieces[:0] }
 
+// finish writes the contents of the pieces, which may declare more, and returns the whole record.
 func (w *recordWriter) finish() []byte {
 	for i := 0; i < len(w.pieces); i++ {
 		if p := w.pieces[i]; p.mapType != nil {
@@ -83,10 +87,12 @@ func (w *recordWriter) finish() []byte {
 	return w.head
 }
 
+// value writes a row of elements: each slot in its form, and the bytes between the slots as they are.
 func (w *recordWriter) value(s *format, start unsafe.Pointer, size uintptr) {
 	memory, done := bytesAt(start, size), uintptr(0)
 	s.eachSlot(size, func(at *slot, offset uintptr) {
-		w.body, done = append(w.body, memory[done:offset]...), offset+wordSize
+		w.body = append(w.body, memory[done:offset]...)
+		done = offset + wordSize
 		if p := unsafe.Add(start, offset); at.holdsText(p) {
 			w.body.Byte(slotText)
 			w.body.Text(*(*string)(p))
@@ -98,6 +104,8 @@ func (w *recordWriter) value(s *format, start unsafe.Pointer, size uintptr) {
 	w.body = append(w.body, memory[done:]...)
 }
 
+// pointer writes the form of a pointer and what follows that. linked is the type that it points to, if
+// objects of that type may be hollow.
 func (w *recordWriter) pointer(p unsafe.Pointer, linked *abi.Type) {
 	found := runtime.DGFind(p)
 	if found.Start == nil {
@@ -106,12 +114,14 @@ func (w *recordWriter) pointer(p unsafe.Pointer, linked *abi.Type) {
 		return
 	}
 
+	// An object that stays in memory needs a number too, so that the loaded value leads to the same one.
 	target := resident.pageAt[found.Start]
 	if target == nil && runtime.DGWasReached(p) {
 		target = newPage(found.Start)
 	}
 	switch index, isJoin := w.joins[found.Start]; {
 	case target != nil:
+		// A hollow object is allocated from its type alone, so it must be exactly one value of that.
 		if linked != nil && (p != found.Start || !isSingle(found, linked)) {
 			linked = nil
 		}
@@ -134,11 +144,12 @@ func (w *recordWriter) pointer(p unsafe.Pointer, linked *abi.Type) {
 // isSingle reports whether an object was allocated for one value of a type.
 func isSingle(found runtime.DGObject, t *abi.Type) bool {
 	if o := objectAt(found.Start); o != nil && o.kind == memoryObject {
-		found.Type = o.layout.typ
+		found.Type = o.layout.typ // the tag of a shared object has its index instead
 	}
 	return found.Type == t && found.Size < 2*t.Size()
 }
 
+// declare makes an object the next piece of the record, and writes what a loader needs to allocate it.
 func (w *recordWriter) declare(found runtime.DGObject) {
 	p, _ := pieceOf(found)
 	w.pieces = append(w.pieces, p)

@@ -12,54 +12,60 @@ import (
 // hotUses is the number of lookups from which an entry may outlast an eviction.
 const hotUses = 3
 
+// An entry is a key of a paged map with its value, in memory. Lookups read the first four fields and
+// write uses without the lock; the others need it. A member sets none of the flags but removed.
 type entry struct {
-	next  *entry
+	next  *entry // in its bucket
 	hash  uint64
-	key   string
+	key   string // encoded
 	value unsafe.Pointer
 
-	uses        uint8
-	listed      bool // the store has its key
-	lent        bool // a member may have it
-	hot, leaves bool // in the eviction under way
-	removed     bool
+	uses        uint8 // lookups since the last eviction, up to about hotUses
+	listed      bool  // the store has its key, perhaps with an empty or an older record
+	lent        bool  // a member may have it; it is not evicted then
+	hot, leaves bool  // in the eviction under way; never both
+	removed     bool  // it is in no bucket, and waits for compact
 
 	serial uint64   // entriesMade when its key was added
-	sum    checksum // of its record in the store; zero if that has no value
+	sum    checksum // of its record in the store; zero if that is not known to have a value
 }
 
 // A page is an object with a record of its own, because more than one record leads to it, or a
 // record and the program.
 type page struct {
-	number  uint64
-	address unsafe.Pointer
-	sum     checksum
-	pinned  bool // it cannot be stored
+	number  uint64         // never 0; records name the page by it
+	address unsafe.Pointer // of its start; the object may be hollow
+	sum     checksum       // of the record from which it was loaded, or zero
+	pinned  bool           // it cannot be stored
 }
 
+// buckets is a hash table with chains. It is never resized, only replaced.
 type buckets struct {
-	shift uint8
+	shift uint8 // that leaves of a hash the index in heads
 	heads []atomic.UnsafePointer
 }
 
+// A residentMap lists the resident entries of a map. withdraw cuts the pointer from the pagedMap to it,
+// so a census that reaches the map does not reach the entries.
 type residentMap struct {
 	*pagedMap
 	entries []*entry // in the order of their arrival, with some that were removed
-	count   int
-	checked int // the entries before this index are listed
+	count   int      // of the entries that are not removed; only writeEntries leaves it behind
+	checked int      // the entries before this index are listed or removed
 }
 
 // residents holds every pointer to paged values that must not keep them in memory.
 type residents struct {
-	maps   []*residentMap
-	pages  map[uint64]*page
-	pageAt map[unsafe.Pointer]*page
+	maps   []*residentMap           // all but those in newlyPaged
+	pages  map[uint64]*page         // by number; at home only
+	pageAt map[unsafe.Pointer]*page // the same pages, by address
 }
 
 var (
-	resident *residents
+	resident *residents // nil while gate.hidden, and within a census
 
-	// newlyPaged has the maps that were paged while the others were withdrawn.
+	// newlyPaged has the maps that were paged during an eviction, or while the residents were hidden.
+	// The census knows nothing of them, so they join the others afterwards. At other times it is empty.
 	newlyPaged []*residentMap
 )
 
@@ -67,17 +73,21 @@ func newResidents() *residents {
 	return &residents{pages: map[uint64]*page{}, pageAt: map[unsafe.Pointer]*page{}}
 }
 
+// becomeResident gives the map an empty list of entries.
 func (m *pagedMap) becomeResident() {
 	m.resident = &residentMap{pagedMap: m}
-	if newlyPaged = append(newlyPaged, m.resident); !gate.hidden && !eviction.underWay {
+	newlyPaged = append(newlyPaged, m.resident)
+	if !gate.hidden && !eviction.underWay {
 		resident.adoptNewMaps()
 	}
 }
 
 func (all *residents) adoptNewMaps() {
-	all.maps, newlyPaged = append(all.maps, newlyPaged...), nil
+	all.maps = append(all.maps, newlyPaged...)
+	newlyPaged = nil
 }
 
+// chain returns the first entry in the bucket of a hash, or nil.
 func (m *pagedMap) chain(hash uint64) *entry {
 	b := (*buckets)(m.buckets.Load())
 	if b == nil {
@@ -86,6 +96,7 @@ func (m *pagedMap) chain(hash uint64) *entry {
 	return (*entry)(b.heads[hash>>(b.shift&63)].Load())
 }
 
+// findNumber need not compare keys, because different numbers have different hashes.
 func (m *pagedMap) findNumber(hash uint64) *entry {
 	e := m.chain(hash)
 	for e != nil && e.hash != hash {
@@ -107,6 +118,7 @@ func (m *pagedMap) findFields(key unsafe.Pointer) *entry {
 	return m.findText(asText(m.appendFields(make([]byte, 0, 128), key)))
 }
 
+// find returns the resident entry of an encoded key, or nil. Without the lock it may miss one.
 func (m *pagedMap) find(key string) *entry {
 	if m.keyKind == numberKey {
 		return m.findNumber(m.hash(key))
@@ -133,6 +145,7 @@ func (b *buckets) link(e *entry) {
 	head.Store(unsafe.Pointer(e))
 }
 
+// remove drops a resident entry. That is a change of the map, so no lookup overlaps it.
 func (m *pagedMap) remove(e *entry) {
 	b := (*buckets)(m.buckets.Load())
 	if before := m.chain(e.hash); before == e {
@@ -145,8 +158,10 @@ func (m *pagedMap) remove(e *entry) {
 	}
 
 	r := m.resident
-	e.removed, e.value = true, nil
-	if r.count--; r.count < len(r.entries)/2 {
+	e.removed = true
+	e.value = nil // the entry may stay in the list for long
+	r.count--
+	if r.count < len(r.entries)/2 {
 		r.compact()
 	}
 }
@@ -158,11 +173,15 @@ func (m *pagedMap) removeAll() {
 	}
 }
 
+// compact drops the removed entries from the list.
 func (r *residentMap) compact() {
 	r.entries = filter(r.entries, func(e *entry) bool { return !e.removed })
-	r.count, r.checked = len(r.entries), 0
+	r.count = len(r.entries)
+	r.checked = 0 // the indices have changed
 }
 
+// rebuild makes new buckets, at least three for each entry. It relinks the entries, so a lookup in the
+// old buckets may miss one.
 func (r *residentMap) rebuild() {
 	r.compact()
 	b := &buckets{shift: 61}
@@ -176,7 +195,8 @@ func (r *residentMap) rebuild() {
 	r.buckets.Store(unsafe.Pointer(b))
 }
 
-// withdraw cuts all ways from the program to the entries. A lookup under way keeps one entry at most.
+// withdraw cuts all ways from the program to the entries. It also cuts the chains, so a lookup under
+// way keeps one entry at most. It is not inlined, so that it leaves no pointer on the caller's stack.
 //
 //go:noinline
 func (all *residents) withdraw() {

@@ -19,22 +19,28 @@ const (
 	writeNumber = 0
 )
 
+// store is used at home only. Goroutines within an operation or an eviction send requests and wait; the
+// link's goroutine takes the answers, and repeats a write that was refused.
+//
+// Either one write is under way, or any number of reads, never both: reads and writes may take
+// different ways to the store, and a write is not atomic.
 var store struct {
-	prefixes uint64
-	lastRead uint64
-	reads    map[uint64]*storeRead
-	spare    []byte // for the next large answer
+	prefixes uint64                // the number of maps that have got one
+	lastRead uint64                // reads are numbered from 1
+	reads    map[uint64]*storeRead // without an answer, by number
+	spare    []byte                // for the next large answer
 
 	changes protocol.Writer // not sent yet
-	writing protocol.Writer // not confirmed yet
+	writing protocol.Writer // sent, and not confirmed yet
 	version uint64          // counts the changes
-	retryAt int64
-	wasFull bool
+	retryAt int64           // when writing is sent again; 0 unless the hub has refused it
+	wasFull bool            // the user has been told that the hub refuses it
 }
 
+// A storeRead is a request for records. At most one goroutine waits for it.
 type storeRead struct {
 	answer    []byte
-	version   uint64
+	version   uint64 // store.version when it was sent
 	semaphore uint32
 }
 
@@ -56,7 +62,7 @@ func pageKey(number uint64) string { return "\x00" + bigEndian(number) }
 
 func storeIsBusy() bool { return len(store.reads)+len(store.writing) > 0 }
 
-// beginRead sends a request, whose answer sees all earlier changes.
+// beginRead sends a request, whose answer sees all earlier changes. It may release the lock.
 func beginRead(request []byte) *storeRead {
 	flushStore()
 	if store.reads == nil {
@@ -76,13 +82,14 @@ func beginRead(request []byte) *storeRead {
 	return read
 }
 
+// wait returns the answer, at a time when the residents are not hidden. It releases the lock.
 func (read *storeRead) wait() []byte {
 	park(&read.semaphore)
 	awaitResidents()
 	return read.answer
 }
 
-// getRecord returns the record of a key, or nil.
+// getRecord returns the record of a key, or nil. It releases the lock.
 func getRecord(key string) []byte {
 	w := append(make(protocol.Writer, 0, len(key)+wordSize), protocol.StoreGet)
 	w.Text(key)
@@ -92,7 +99,7 @@ func getRecord(key string) []byte {
 	return nil
 }
 
-// getPages returns the records of pages, and nil for those that have none.
+// getPages returns the records of pages, and nil for those that have none. It releases the lock.
 func getPages(numbers []uint64) (records [][]byte) {
 	w := protocol.Writer{protocol.StoreGet}
 	for _, number := range numbers {
@@ -109,6 +116,7 @@ func getPages(numbers []uint64) (records [][]byte) {
 }
 
 // beginScan asks for keys and records in turn. The caller may give the answer back to store.spare.
+// It may release the lock.
 func beginScan(from string, exclusive bool, before string, limit int) *storeRead {
 	w := protocol.Writer{protocol.StoreScan}
 	w.Text(from)
@@ -134,21 +142,31 @@ func changeStore(change byte, prefix, key string, record []byte) {
 	}
 }
 
+// sendChangesIfMany bounds the memory that changes take. It may release the lock.
 func sendChangesIfMany() {
 	if len(store.changes) >= writeSize {
 		sendChanges()
 	}
 }
 
-// sendChanges lets no write overlap a read, not even one that was made ahead and is of no use now.
+// sendChanges sends the changes as one write, and does not wait for its answer. It may release the lock.
 func sendChanges() {
-	for len(store.writing) > 0 || len(store.changes) > 0 && len(store.reads) > 0 {
+	for mustWaitToWrite() {
 		awaitPaging()
 	}
 	if len(store.changes) > 0 {
-		store.writing, store.changes = store.changes, store.writing
+		store.writing, store.changes = store.changes, store.writing // the empty buffer is used again
 		sendWrite()
 	}
+}
+
+func mustWaitToWrite() bool {
+	if len(store.writing) > 0 {
+		return true // even without further changes: flushStore relies on that
+	}
+
+	// No write overlaps a read, not even one that was made ahead and is of no use now.
+	return len(store.changes) > 0 && len(store.reads) > 0
 }
 
 func sendWrite() {
@@ -156,13 +174,14 @@ func sendWrite() {
 	write()
 }
 
-// flushStore waits until the store has all changes.
+// flushStore waits until the store has all changes. It may release the lock.
 func flushStore() {
 	for len(store.changes)+len(store.writing) > 0 {
 		sendChanges()
 	}
 }
 
+// handleStoreAnswer runs on the link's goroutine, and wakes the goroutines that the answer lets go on.
 func handleStoreAnswer(m *protocol.Message) {
 	r := protocol.Reader{Rest: m.Body}
 	switch status := r.Byte(); {
@@ -170,17 +189,22 @@ func handleStoreAnswer(m *protocol.Message) {
 		if !store.wasFull {
 			runtime.DGWriteOutput(2, []byte("distgear: paged maps wait until the hub has room: "+r.Text()+"\n"))
 		}
-		store.wasFull, store.retryAt = true, runtime.DGNow()+retryFullAfter
+		store.wasFull = true
+		store.retryAt = runtime.DGNow() + retryFullAfter
 	case status != protocol.StoreDone:
 		fail("the hub cannot keep paged maps: " + r.Text())
 	case m.Count == writeNumber:
-		store.writing, store.wasFull = emptied(store.writing), false
+		store.writing = emptied(store.writing)
+		store.wasFull = false
 		wakePaging()
 	default:
 		read := store.reads[m.Count]
-		if delete(store.reads, m.Count); len(store.reads) == 0 && len(store.changes) > 0 {
-			wakePaging()
+		delete(store.reads, m.Count)
+		if len(store.reads) == 0 && len(store.changes) > 0 {
+			wakePaging() // a write may have waited for the last read
 		}
+
+		// The answer is copied, because the message lies in the link's inbox.
 		if len(r.Rest) > scanSize/4 {
 			read.answer, store.spare = store.spare, nil
 		}

@@ -6,22 +6,18 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
 
-// pageWeight is what a record counts as beside its bytes.
-const pageWeight = 128
-
+// sweep is used at home only, by the evicting goroutine.
 var sweep struct {
-	inUse bitset
+	inUse bitset // the numbers of all pages, in memory and in the store
 	next  uint64 // no lesser number is free
-
-	newBytes, entryBytes uint64 // of the new pages and entries since the last sweep
-	lastCost             uint64 // the bytes that the last sweep has read
-	leastHeap            uint64 // after an eviction, since the last sweep
+	pace  pacer.Sweeps
 }
 
 type bitset []uint64
@@ -35,12 +31,13 @@ func (s *bitset) add(n uint64) {
 	(*s)[n/64] |= 1 << (n % 64)
 }
 
+// newPage makes an object a page, with the least free number. 0 is none: it ends the list in a record.
 func newPage(start unsafe.Pointer) *page {
 	for sweep.next == 0 || sweep.inUse.has(sweep.next) {
 		sweep.next++
 	}
 	sweep.inUse.add(sweep.next)
-	sweep.newBytes += pageWeight
+	sweep.pace.AddPage()
 
 	p := resident.addPage(sweep.next, start)
 	if objectAt(start) == nil {
@@ -50,27 +47,27 @@ func newPage(start unsafe.Pointer) *page {
 	return p
 }
 
+// A sweeper is the state of one sweep. That is a part of an eviction, so no operation changes the store
+// while it waits for records.
 type sweeper struct {
-	live    bitset
-	pending []uint64
-	batch   int // the number of pages to read at once
+	live    bitset   // the pages that were found in use
+	pending []uint64 // those of them whose records are not read yet
+	batch   int      // the number of pages to read at once
 
-	unread []*pagedMap
+	unread []*pagedMap        // in use, and their records are not read yet
 	buried map[*pagedMap]bool // maps that only records can lead to, and none has so far
 }
 
-// sweepIsDue is given the size of the heap after an eviction.
+// sweepIsDue reports whether to sweep. It is given the size of the heap after an eviction.
 func sweepIsDue(heap uint64) bool {
-	sweep.leastHeap = min(sweep.leastHeap, heap)
-	worth := max(sweep.lastCost, eviction.floor/8)
-
-	// A pinned page may keep any amount: in memory, and on disk if it is a paged map.
+	var pinned pacer.Pinned
 	for _, p := range resident.pages {
-		if p.pinned && (heap > max(eviction.floor/2, sweep.leastHeap/2*3) || p.asMap() != nil && sweep.entryBytes >= worth) {
-			return true
+		if p.pinned {
+			pinned.Any = true
+			pinned.Map = pinned.Map || p.asMap() != nil
 		}
 	}
-	return sweep.newBytes >= worth
+	return sweep.pace.IsDue(heap, eviction.Floor(), pinned)
 }
 
 // asMap returns the paged map whose header the page is, or nil.
@@ -97,14 +94,16 @@ func keepAllButMaps() {
 	}
 }
 
-// markAll begins at the maps and the hollow pages that are in use. A page that has its content needs
-// no number for the program's sake.
+// markAll finds the pages and maps in use. It begins at the maps that the program reaches, and at the
+// hollow pages. A page that has its content needs no number for the program's sake.
+// It may release the lock.
 func (s *sweeper) markAll() {
 	keepAllButMaps()
 	runtime.DGCensus((*unsafe.Pointer)(unsafe.Pointer(&resident)))
 	eviction.kept = nil
 	for _, r := range resident.maps {
-		if s.buried[r.pagedMap] = r.isDead(); !r.isDead() {
+		s.buried[r.pagedMap] = r.isDead()
+		if !r.isDead() {
 			s.unread = append(s.unread, r.pagedMap)
 		}
 	}
@@ -125,8 +124,9 @@ func (s *sweeper) markAll() {
 	}
 }
 
+// sweepStore deletes the pages and maps that nothing leads to. It may release the lock.
 func sweepStore(heap uint64) {
-	sweep.newBytes, sweep.entryBytes, sweep.lastCost, sweep.leastHeap = 0, 0, 0, heap
+	sweep.pace.Begin(heap)
 	s := sweeper{batch: 1, buried: map[*pagedMap]bool{}}
 	s.markAll()
 
@@ -146,9 +146,12 @@ func sweepStore(heap uint64) {
 		}
 	}
 	flushStore()
-	sweep.inUse, sweep.next = s.live, 0
+
+	sweep.inUse = s.live
+	sweep.next = 0
 }
 
+// mark notes that a page is in use. If it is the header of a buried map, that map is in use too.
 func (s *sweeper) mark(number uint64, _ *abi.Type) {
 	if s.live.has(number) {
 		return
@@ -156,15 +159,17 @@ func (s *sweeper) mark(number uint64, _ *abi.Type) {
 	s.live.add(number)
 	s.pending = append(s.pending, number)
 	if p := resident.pages[number]; p != nil && s.buried[p.asMap()] {
-		s.buried[p.asMap()], s.unread = false, append(s.unread, p.asMap())
+		s.buried[p.asMap()] = false
+		s.unread = append(s.unread, p.asMap())
 	}
 }
 
 func (s *sweeper) read(record []byte) {
-	sweep.lastCost += uint64(len(record)) + pageWeight
+	sweep.pace.Read(len(record))
 	eachReference(record, s.mark)
 }
 
+// readEntries marks the pages that the records of a map point to. It releases the lock.
 func (s *sweeper) readEntries(prefix string) {
 	for from, exclusive := prefix, false; ; exclusive = true {
 		answer := beginScan(from, exclusive, endOfPrefix(prefix), scanSize).wait()
@@ -177,7 +182,8 @@ func (s *sweeper) readEntries(prefix string) {
 			key = r.Bytes()
 			s.read(r.Bytes())
 		}
-		from, store.spare = string(key), emptied(answer)
+		from = string(key)
+		store.spare = emptied(answer)
 
 		// Only full requests for now: following a list to its end takes one for each element.
 		for len(s.pending) >= pagesPerRead {
@@ -186,10 +192,13 @@ func (s *sweeper) readEntries(prefix string) {
 	}
 }
 
+// readSome reads a batch of the pending pages, and marks those that they point to. It releases the lock.
 func (s *sweeper) readSome() {
 	rest := max(len(s.pending)-s.batch, 0)
 	records := getPages(s.pending[rest:])
 	s.pending = s.pending[:rest]
+
+	// The sizes of pages are not known beforehand, so the next batch goes by those of this one.
 	s.batch = min(2*s.batch, pagesPerRead, 1+batchSize*len(records)/(1+sizeOf(records)))
 	for _, record := range records {
 		s.read(record)

@@ -1,15 +1,13 @@
 package member
 
-// This file says whose file a path means, and gives all processes one working directory.
+// This file gives all processes one working directory, and asks package pathmap whose file a path means.
 //
 // The members that home's launcher has started see what home sees, and use paths themselves. Any
 // other member is apart, even on home's machine: it may have other mounts or another user. It sends
 // its system calls to home, but for paths in local folders and those that describe its machine.
-//
-// The name of a file is its absolute path at home, cleaned without looking at links.
 
 import (
-	"internal/bytealg"
+	"internal/distgear/pathmap"
 	"internal/distgear/protocol"
 	"internal/stringslite"
 	"runtime"
@@ -18,71 +16,31 @@ import (
 // Apart is set in a member that does not share home's files, before it runs any goroutine.
 var Apart bool
 
-// A localFolder is each machine's own. A relative one lies in the directory that each process was
-// started in, so its path here may differ from its name.
-type localFolder struct{ name, path string }
-
-var paths struct {
-	origin    string // the directory that this process was started in
-	directory string // if Apart, the name of the working directory
-	local     []localFolder
-}
-
 var (
-	// machineFolders describe a machine. Most are what the standard library reads for name lookup,
-	// certificates and time zones.
-	machineFolders = []string{
-		"/proc", "/sys", "/dev",
-		"/etc/hostname", "/etc/machine-id", "/etc/os-release",
-		"/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf", "/etc/mdns.allow", "/etc/services", "/etc/protocols",
-		"/etc/ssl/certs", "/etc/ssl/cert.pem", "/etc/ssl/ca-bundle.pem", "/etc/pki/tls/certs", "/etc/pki/tls/cacert.pem", "/etc/pki/ca-trust",
-		"/etc/localtime", "/etc/zoneinfo", "/usr/share/zoneinfo", "/usr/share/lib/zoneinfo", "/usr/lib/locale/TZ",
-	}
-
-	// programFolders lie within those, and yet belong to the program.
-	programFolders = []string{
-		"/dev/shm", "/dev/fd", "/dev/stdin", "/dev/stdout", "/dev/stderr", "/dev/tty",
-		"/proc/self/cwd", "/proc/self/root", "/proc/self/fd/0", "/proc/self/fd/1", "/proc/self/fd/2",
-	}
+	origin string      // the directory that this process was started in
+	paths  pathmap.Map // counts only if Apart
 )
 
 // encodePathSettings writes home's part of the snapshot.
 func encodePathSettings(w *protocol.Writer) {
 	w.Text(runtime.DGSetting(protocol.EnvLauncher))
 	w.Text(runtime.DGSetting(protocol.EnvLocal))
-	w.Text(paths.origin)
+	w.Text(origin)
 }
 
+// configurePaths applies what encodePathSettings has written.
 func configurePaths(launcher, local, homeOrigin string) {
 	Apart = launcher != runtime.DGSetting(protocol.EnvLauncher)
 	for _, folder := range splitList(local) {
-		paths.local = append(paths.local, localFolder{joinPath(homeOrigin, folder), joinPath(paths.origin, folder)})
+		paths.AddLocal(folder, homeOrigin, origin)
 	}
 }
 
-// Locate returns the name of a path that begins in the folder base, or if that is empty in the
-// working directory. If the file is this machine's own, it also returns the path to use here.
+// Locate is pathmap.Map.Locate for this process. The caller does not hold the lock.
 func Locate(base, path string) (name, here string) {
 	lock()
 	defer unlock()
-
-	absolute := stringslite.HasPrefix(path, "/")
-	if base == "" {
-		name = joinPath(paths.directory, path)
-	} else {
-		name = joinPath(base, path)
-	}
-
-	folder, isOwn := ownFolderOf(name)
-	switch {
-	case !isOwn:
-		return name, ""
-	case path != "" && (absolute && folder.name == folder.path || !absolute && base == "" && liesIn(paths.directory, folder.name)):
-		return name, path
-	case stringslite.HasSuffix(path, "/"):
-		return name, movePath(name, folder.name, folder.path) + "/"
-	}
-	return name, movePath(name, folder.name, folder.path)
+	return paths.Locate(base, path)
 }
 
 // MeansHomesFile reports whether this process must leave a path to home.
@@ -92,56 +50,6 @@ func MeansHomesFile(path string) bool {
 	}
 	_, here := Locate("", path)
 	return here == ""
-}
-
-func ownFolderOf(name string) (folder localFolder, found bool) {
-	for _, folder := range paths.local {
-		if liesIn(name, folder.name) {
-			return folder, true
-		}
-	}
-	for _, folder := range programFolders {
-		if liesIn(name, folder) {
-			return localFolder{}, false
-		}
-	}
-	for _, folder := range machineFolders {
-		if liesIn(name, folder) {
-			return localFolder{folder, folder}, true
-		}
-	}
-	return localFolder{}, false
-}
-
-// liesIn reports whether a name is that of a folder, or of something in it.
-func liesIn(name, folder string) bool {
-	rest, ok := stringslite.CutPrefix(name, folder)
-	return ok && (rest == "" || rest[0] == '/' || folder == "/")
-}
-
-// movePath returns where a name that lies in one folder would lie in another.
-func movePath(name, from, to string) string { return joinPath(to, "./"+name[len(from):]) }
-
-// joinPath returns the clean, absolute form of a path that begins in a clean, absolute folder.
-func joinPath(folder, path string) string {
-	if folder == "/" || stringslite.HasPrefix(path, "/") {
-		folder = ""
-	}
-	for path != "" {
-		var part string
-		switch part, path, _ = stringslite.Cut(path, "/"); part {
-		case "", ".":
-		case "..":
-			folder = folder[:max(bytealg.LastIndexByteString(folder, '/'), 0)]
-		default:
-			folder += "/" + part
-		}
-	}
-
-	if folder == "" {
-		return "/"
-	}
-	return folder
 }
 
 // ownDirectory returns the working directory of this process, or "" if it has been removed.
@@ -156,25 +64,25 @@ func DirectoryChanged() {
 	}
 }
 
+// encodeDirectory adds the name of this process's working directory to the next commit.
 func encodeDirectory() {
 	name := ownDirectory()
-	for _, folder := range paths.local {
-		if Apart && liesIn(name, folder.path) {
-			name = movePath(name, folder.path, folder.name)
-			break
-		}
+	if Apart {
+		name = paths.NameOf(name)
 	}
 
-	paths.directory = name
+	paths.Directory = name
 	draft.output.Byte(recordDirectory)
 	draft.output.Text(name)
 }
 
+// applyDirectory follows another process into a working directory. A member that is apart cannot
+// enter a directory of home's, and only remembers its name.
 func applyDirectory(name string) {
-	paths.directory = name
-	if folder, isOwn := ownFolderOf(name); !Apart {
+	paths.Directory = name
+	if !Apart {
 		runtime.DGSetDirectory([]byte(name + "\x00"))
-	} else if isOwn {
-		runtime.DGSetDirectory([]byte(movePath(name, folder.name, folder.path) + "\x00"))
+	} else if path, isOwn := paths.PathOf(name); isOwn {
+		runtime.DGSetDirectory([]byte(path + "\x00"))
 	}
 }

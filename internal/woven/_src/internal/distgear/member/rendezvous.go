@@ -20,6 +20,9 @@ const mostBackOff = millisecond
 // mostRefusals is how often a process may lose against others before they give way.
 const mostRefusals = 8
 
+// postponeFor is the time after which offers are considered again while a receiver is near.
+const postponeFor = 100 * microsecond
+
 // A rendezvous is what a channel without a buffer knows of its partners in other processes.
 //
 // Everything happens under the lock, and all records travel in commits. A send goes:
@@ -164,7 +167,7 @@ func (c *channel) postponesOffers(m moment) bool {
 
 	// An offer binds its sender for a round trip, in which a receiver here could take many values.
 	if c.receiverIsNear(m.now) && !m.allIdle {
-		wakeAt(m.now + workPerSync)
+		wakeAt(m.now + postponeFor)
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 		return true
 	}

@@ -178,7 +178,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 			runtime.DGZero(c.layout.typ, value)
 		}
 		if c.closedHere {
-			runtime.DGMarkSeen() // for the reason in AcquireWord
+			runtime.DGNoteEffect() // for the reason in AcquireWord
 		}
 		return s.choose(i, true)
 
@@ -219,7 +219,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		c.token.noteUse()
 	}
 
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	return s.choose(i, false)
 }
 

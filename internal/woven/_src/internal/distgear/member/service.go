@@ -90,7 +90,7 @@ func service(onLink bool) {
 	}
 
 	// A process that is quiet for a collection round commits nothing. The lists keep what is due.
-	if quiet := advanceCollection(onLink); quiet {
+	if quiet := advanceCollection(m.now, onLink); quiet {
 		write()
 		return
 	}
@@ -143,5 +143,5 @@ func hasWork() bool {
 	case isHome() && image.shared && collection.Requested:
 		return true // a collection round may run finalizers
 	}
-	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels)+len(waitingSites) > 0
+	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting()
 }

@@ -1,27 +1,12 @@
 package member
 
-// This file has what a process knows of each go statement. Goroutines of one statement tend to be
-// alike, so those that run tell whether it pays to send the others away.
+// This file finds the go statement that a goroutine comes from, and what the settings say about it.
+// None of it releases the lock.
 
 import (
+	"internal/distgear/placement"
 	"internal/stringslite"
 	"runtime"
-)
-
-const (
-	// workPerSync is the least work between synchronisations that makes travelling worth while.
-	workPerSync = 100 * microsecond
-
-	// probation is how long a goroutine that keeps working is watched before it counts.
-	probation = millisecond
-)
-
-type verdict uint8
-
-const (
-	undecided verdict = iota
-	chatty            // or short
-	heavy             // or nothing speaks against it
 )
 
 type siteKey struct {
@@ -29,31 +14,22 @@ type siteKey struct {
 	code uintptr // of the function that it starts
 }
 
+// A site is a go statement. Its key means the same in every process, since all run one binary. The
+// site with the zero key has the goroutines that this package starts for the program.
 type site struct {
+	placement.Site
 	siteKey
-	name, place string
+	name, place string // for messages: "function (file:line)", and "file:line"
 
-	forCaller    bool // it lies in a method like WaitGroup.Go
-	housekeeping bool // its goroutines serve the process, not the program
-	atHome       bool // its goroutines stay in the process that starts them
-	spread       bool
-	searched     bool // for anchors, through code and shared objects too
-
-	live         int
-	waiting      []*task // not begun, the oldest first
-	waitingSince int64
-	startedAt    int64
-	lastStarted  *task
-	inWaiting    bool
-
-	probes           [4]*task
-	arrived, started int
-	verdict          verdict
+	forCaller    bool // it lies in a method like WaitGroup.Go, whose callers are told apart instead
+	housekeeping bool // its goroutines serve the process, not the program; implies AtHome
 }
 
+// sites never loses an entry.
 var sites = map[siteKey]*site{}
 
-// siteOfCaller returns the site of the go statement that the goroutine is executing.
+// siteOfCaller returns the site of the go statement that the goroutine is executing. Only
+// upperHalf.Go may call it, because it counts frames.
 func siteOfCaller(pc, caller, code uintptr) *site {
 	s := siteAt(pc, code)
 	if s.forCaller {
@@ -63,6 +39,7 @@ func siteOfCaller(pc, caller, code uintptr) *site {
 		return s
 	}
 
+	// One such method has called another, which is rare enough to walk the stack.
 	// Skip Callers, this function, Go, the runtime's go, and the method with the go statement.
 	var callers [3]uintptr
 	for _, caller := range callers[:runtime.Callers(5, callers[:])] {
@@ -83,13 +60,15 @@ func siteAt(pc, code uintptr) *site {
 	return s
 }
 
+// newSite names a go statement, and applies the settings to it.
 func newSite(key siteKey) *site {
 	s := &site{siteKey: key}
-	if key.pc == 0 { // of Call
-		s.atHome = true
+	if key.pc == 0 {
+		s.AtHome = true // its goroutines are sent to a certain process, and must not travel on
 		return s
 	}
 
+	// The closure within a method like WaitGroup.Go has a name that says nothing to the user.
 	frame := frameAt(key.pc)
 	started := runtime.FuncForPC(runtime.DGUnwrap(key.code)).Name()
 	if stringslite.Index(started, ").Go.") >= 0 || stringslite.Index(started, ").TryGo.") >= 0 {
@@ -99,41 +78,25 @@ func newSite(key siteKey) *site {
 	s.name = started + " (" + s.place + ")"
 	s.forCaller = stringslite.HasSuffix(frame.Function, ").Go") || stringslite.HasSuffix(frame.Function, ").TryGo")
 
-	listedIn := func(list []string) bool {
-		for _, entry := range list {
-			if entry == "all" || isWithin(started, entry) || isWithin(frame.Function, entry) ||
-				stringslite.HasSuffix("/"+frame.File+":"+decimal(frame.Line), "/"+stringslite.TrimPrefix(entry, "./")) {
-				return true
-			}
-		}
-		return false
-	}
+	statement := placement.Statement{Starter: frame.Function, Started: started, Position: frame.File + ":" + decimal(frame.Line)}
 	switch {
 	case s.forCaller:
+		// The settings apply to the site of its caller.
 	case !isOfProgram(key.pc):
-		s.atHome = true
-		s.housekeeping = isWithin(frame.Function, "net") || isWithin(frame.Function, "net/http")
-	case listedIn(settings.home):
+		// The standard library keeps its state in each process.
+		s.AtHome = true
+		s.housekeeping = placement.IsWithin(frame.Function, "net") || placement.IsWithin(frame.Function, "net/http")
+	case statement.IsListedIn(settings.home):
 		s.keepAtHome("the configuration says so")
 	default:
-		s.spread = listedIn(settings.spread)
+		s.Spread = statement.IsListedIn(settings.spread)
 	}
 	return s
 }
 
-// isWithin reports whether a function is, or lies in, a function or package. The package may be
-// named by its path or by the last part of that.
-func isWithin(function, outer string) bool {
-	for _, name := range [...]string{function, afterLastSlash(function)} {
-		if rest, ok := stringslite.CutPrefix(name, outer); ok && (rest == "" || rest[0] == '.' || rest[0] == '[' || rest == "-fm") {
-			return true
-		}
-	}
-	return false
-}
-
+// keepAtHome keeps all further goroutines of the site in the process that starts them, and says why.
 func (s *site) keepAtHome(reason string) {
-	s.atHome = true
+	s.AtHome = true
 	line := s.name + " stays at home: " + reason
 	if firstKept == "" {
 		firstKept = line
@@ -141,55 +104,6 @@ func (s *site) keepAtHome(reason string) {
 	explain(line)
 }
 
-// skipsWatching reports whether a goroutine is one of a flood of short ones, of which a sample will do.
-func (s *site) skipsWatching() bool {
-	s.arrived++
-	return s.verdict == chatty && s.started > 64 && s.arrived%16 != 0
-}
-
-// adoptProbe reports whether a task that starts here is to be measured.
-func (s *site) adoptProbe(t *task) bool {
-	s.startedAt = runtime.DGNow()
-	if s.started++; s.atHome || s.spread || s.started > len(s.probes) && s.started%7 != 0 {
-		return false
-	}
-
-	s.judge(s.startedAt)
-	probe := &s.probes[s.started%len(s.probes)]
-	if *probe != nil && (*probe).judge(s.startedAt) == undecided {
-		return false
-	}
-	*probe = t
-	return true
-}
-
-// judge updates the verdict from the probes. A tie keeps goroutines at home, where they lose least.
-func (s *site) judge(now int64) verdict {
-	var votes [heavy + 1]int
-	for _, probe := range s.probes {
-		if probe != nil {
-			votes[probe.judge(now)]++
-		}
-	}
-	if votes[heavy] > votes[chatty] {
-		s.verdict = heavy
-	} else if votes[chatty] > 0 {
-		s.verdict = chatty
-	}
-	return s.verdict
-}
-
-func (t *task) judge(now int64) verdict {
-	worked, since, syncs := t.Worked, t.WorkingSince, t.Syncs/runtime.DGFullSync
-	if since != 0 {
-		worked += now - since
-	}
-
-	switch {
-	case worked == 0 && !t.done, since != 0 && worked < probation && syncs < probation/workPerSync:
-		return undecided
-	case worked < syncs*workPerSync:
-		return chatty
-	}
-	return heavy
+func (s *site) whyChatty() string {
+	return s.name + " stays at home: its goroutines are short, or synchronise too often"
 }

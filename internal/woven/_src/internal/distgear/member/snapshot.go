@@ -12,6 +12,7 @@ import (
 func sendSnapshot(to uint32) {
 	commit()
 
+	// First the settings, and the state that no commit carries.
 	var w protocol.Writer
 	w.Uint(uint64(runFeatures))
 	for _, text := range settings.text {
@@ -22,6 +23,7 @@ func sendSnapshot(to uint32) {
 	encodeProcesses(&w, others)
 	commitCounts.encode(&w)
 
+	// Then a commit that makes all objects from nothing. The draft is empty, and lends its sections.
 	encodeChangesSoFar()
 	encodeDirectory()
 	encodeGodebug()
@@ -37,6 +39,7 @@ func sendSnapshot(to uint32) {
 	send(&protocol.Message{Kind: protocol.Snapshot, Process: to, Body: w})
 }
 
+// applySnapshot reads what sendSnapshot writes. Afterwards the member has joined.
 func applySnapshot(body []byte) {
 	r := protocol.Reader{Rest: body}
 	r.Uint() // the features, which adoptFeatures has read

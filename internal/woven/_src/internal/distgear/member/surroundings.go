@@ -14,7 +14,7 @@ const mostOutput = 32 << 10
 // order of the program's synchronisation.
 func Output(fd int, text []byte) {
 	lock()
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	draft.output.Byte(recordOutput)
 	draft.output.Byte(byte(fd))
 	draft.output.Bytes(text)

@@ -10,8 +10,8 @@ import (
 
 // objectTable holds every pointer to shared objects that must not keep them alive: a survey hides it.
 type objectTable struct {
-	byMaker     [][]uint32 // indices, each list in the order of IDs
-	byIndex     []*object  // nil at 0
+	byMaker     [][]uint32 // the index of each object, once; each list is in the order of IDs
+	byIndex     []*object  // nil at 0, and at the free indices
 	freeIndices []uint32
 	bytes       uint64 // of memory objects and variables
 
@@ -23,7 +23,7 @@ type objectTable struct {
 	checkedTokens []*token // in the verify mode: all, of words and of channels
 }
 
-var table *objectTable
+var table *objectTable // nil before Join, and within a survey
 
 func newTable() *objectTable {
 	return &objectTable{byIndex: []*object{nil}, wordTokens: map[unsafe.Pointer]*token{}, lastWrites: map[uintptr]*[wordSize]*access{}}
@@ -37,7 +37,8 @@ func (t *objectTable) add(o *object) (index uint32) {
 		index, t.freeIndices = t.freeIndices[last], t.freeIndices[:last]
 		t.byIndex[index] = o
 	} else {
-		index, t.byIndex = uint32(len(t.byIndex)), append(t.byIndex, o)
+		index = uint32(len(t.byIndex))
+		t.byIndex = append(t.byIndex, o)
 	}
 
 	maker := protocol.Maker(o.id)
@@ -49,7 +50,7 @@ func (t *objectTable) add(o *object) (index uint32) {
 	return index
 }
 
-// find returns nil for an object that was freed.
+// find returns the object with an ID, or nil if it was freed.
 func (t *objectTable) find(id uint64) *object {
 	list := t.byMaker[protocol.Maker(id)]
 	if len(list) == 0 {
@@ -87,8 +88,9 @@ func (t *objectTable) free(ids []uint64) {
 	forgetWrites(garbage)
 	runFinalizers(garbage)
 	for _, o := range garbage {
-		if o.unshare(); !isHome() {
-			markFilled(o.address)
+		o.unshare()
+		if !isHome() {
+			markFilled(o.address) // at home a hollow object is a page, and stays one
 		}
 	}
 
@@ -102,6 +104,8 @@ func (t *objectTable) free(ids []uint64) {
 	}
 }
 
+// remove takes objects out of the table, and returns them. The IDs ascend as the lists do, so one pass
+// finds all.
 func (t *objectTable) remove(ids []uint64) []*object {
 	removed := make([]*object, 0, len(ids))
 	for maker, list := range t.byMaker {
@@ -110,9 +114,12 @@ func (t *objectTable) remove(ids []uint64) []*object {
 			if len(ids) == 0 || o.id != ids[0] {
 				return true
 			}
-			t.byIndex[index], t.freeIndices = nil, append(t.freeIndices, index)
+
+			t.byIndex[index] = nil
+			t.freeIndices = append(t.freeIndices, index)
 			t.bytes -= uint64(o.bytesOnCards())
-			removed, ids = append(removed, o), ids[1:]
+			removed = append(removed, o)
+			ids = ids[1:]
 			return false
 		})
 	}

@@ -9,16 +9,20 @@ import (
 	"unsafe"
 )
 
+// A task is a goroutine that this package knows of, from its go statement on. It either starts here,
+// once, or departs. Only misplaced lets one depart that has started. All fields but DGTask are used
+// with the lock held, except that the goroutine itself takes run when it begins.
 type task struct {
 	runtime.DGTask // first: the runtime passes a pointer to it
 
-	run    func()
-	site   *site
+	run    func()  // nil once it has begun
+	site   *site   // never nil
 	family *family // nil at home
 	first  bool    // of its family
 	guest  bool    // it came from another process
-	done   bool
+	done   bool    // it has run here to its end
 
+	// Of a task in departures.
 	to     uint32
 	pinned string // not empty: it must run in that process, and this is what it does
 }
@@ -30,6 +34,8 @@ func currentTask() *task { return (*task)(unsafe.Pointer(runtime.DGCurrentTask()
 
 func closureOf(f func()) unsafe.Pointer { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
 
+// Go is a go statement at pc, in a function that returns to caller. It reports whether it has taken
+// the goroutine; otherwise the runtime starts an ordinary one.
 func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
@@ -38,7 +44,12 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 		return false
 	}
 	s := siteOfCaller(pc, caller, *(*uintptr)(closureOf(f)))
-	if s.housekeeping || isHome() && (s.atHome || s.skipsWatching()) {
+	if s.housekeeping {
+		return false
+	}
+
+	// A member needs a task even for a goroutine that stays: the hub must know what would die with it.
+	if isHome() && (s.AtHome || s.SkipsWatching()) {
 		return false
 	}
 
@@ -57,13 +68,11 @@ func (t *task) joinFamily(f *family) {
 	f.live++
 }
 
+// canStartAgain reports whether no other process could tell that the task has begun here.
 func (t *task) canStartAgain() bool { return t.first && t.family.live == 1 && !t.Seen.Load() }
 
-// start runs the task in this process.
-func (t *task) start() {
-	t.site.live++
-	t.site.lastStarted = t
-	measure := t.site.adoptProbe(t)
+// start runs the task in this process. Only the placer calls it.
+func (t *task) start(measure bool) {
 	runtime.DGGo(func() {
 		runtime.DGBegin(&t.DGTask, measure)
 		run := t.run
@@ -72,42 +81,37 @@ func (t *task) start() {
 	}, t.site.pc)
 }
 
+// Finished is the last thing that the goroutine of a task does.
 func (upperHalf) Finished(finished *runtime.DGTask) {
 	t := (*task)(unsafe.Pointer(finished))
 	lock()
 	t.done = true
-	t.site.live--
 	if t.family != nil {
 		t.family.leave()
 	}
-	if s := t.site; len(s.waiting) > 0 && s.live < runtime.DGProcessors() && !leaving {
-		s.next().start()
-	}
+	placer.Finished(placementHost{}, &t.site.Site, leaving)
 	unlock()
 }
 
-// sendTo sends the task to another process, or starts it here if something keeps it.
-func (t *task) sendTo(process uint32, search *anchorSearch) {
-	if s := t.site; !s.atHome {
-		if anchor := search.find(t.run, !s.searched); anchor != "" {
-			s.keepAtHome("it uses " + anchor)
-		}
-		s.searched = true
-	}
+// mayTravel reports whether the task has no anchor. If it has one, its whole site stays from now on.
+func (t *task) mayTravel(search *anchorSearch) bool {
+	// All tasks of a site have the same code and variables, so one thorough search will do.
+	s := t.site
+	anchor := search.find(t.run, !s.Searched)
+	s.Searched = true
 
-	if t.site.atHome {
-		t.start()
-		return
+	if anchor != "" {
+		s.keepAtHome("it uses " + anchor)
 	}
-	if settings.explain {
-		explain(t.site.name + " runs in other processes")
-	}
-	t.departTo(process)
+	return anchor == ""
 }
 
+// departTo lets the task leave with the next commit, and asks for that commit.
 func (t *task) departTo(process uint32) {
 	t.to = process
 	departures = append(departures, t)
+
+	// If the family started again, it would send this goroutine a second time.
 	if t.family != nil {
 		t.Seen.Store(true)
 		t.family.leave()
@@ -115,6 +119,8 @@ func (t *task) departTo(process uint32) {
 	commitNow()
 }
 
+// encodeDepartures is the first step of a commit. It shares the closures of the departing tasks, and
+// so all that those lead to.
 func encodeDepartures() {
 	for _, t := range departures {
 		shareVariables()
@@ -122,7 +128,7 @@ func encodeDepartures() {
 		var w protocol.Writer
 		w.Uint(uint64(t.site.pc))
 		w.Uint(uint64(t.site.code))
-		w.Bool(t.site.atHome)
+		w.Bool(t.site.AtHome)
 		w.Uint(uint64(allProcessors))
 		w.Uint(uint64(allCPUs))
 		encodePointer(&w, closureOf(t.run))
@@ -136,29 +142,31 @@ func encodeDepartures() {
 	departures = nil
 }
 
-// admit takes a goroutine that the hub has sent.
+// admit takes a goroutine that the hub has sent, and places it. It reads what encodeDepartures writes.
 func admit(g *protocol.Goroutine) {
 	r := protocol.Reader{Rest: g.Body}
 	t := &task{site: siteAt(uintptr(r.Uint()), uintptr(r.Uint())), guest: true}
-	t.site.atHome = r.Bool() || t.site.atHome
-	t.site.searched = true
+	t.site.AtHome = r.Bool() || t.site.AtHome
+	t.site.Searched = true
 	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
 	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)
 
 	if isHome() {
-		finish(g.ID)
+		finish(g.ID) // the program does not outlive home, so the hub need not keep the goroutine
 	} else {
 		t.joinFamily(newFamily(g.ID, g.Name))
-		t.first, t.family.run = true, t.run
-		t.Seen.Store(g.Pinned)
+		t.first = true
+		t.family.run = t.run
+		t.Seen.Store(g.Pinned) // a pinned one cannot start again elsewhere
 	}
+
 	saidIdle = false
 	advanceHorizon()
 	t.place()
 }
 
 // Call runs f in another process and waits for it. If that process is lost, the program ends, and
-// the message names the call by what.
+// the message names the call by what. The caller does not hold the lock.
 func Call(process uint32, what string, f func()) {
 	done := &struct {
 		runtime.DGCounter
@@ -170,8 +178,9 @@ func Call(process uint32, what string, f func()) {
 	}}
 
 	lock()
-	runtime.DGMarkSeen()
-	t.site, t.pinned = siteAt(0, 0), "the "+what+" in "+describeCode(callerInProgram())
+	runtime.DGNoteEffect()
+	t.site = siteAt(0, 0)
+	t.pinned = "the " + what + " in " + describeCode(callerInProgram())
 	t.departTo(process)
 	unlock()
 	done.Wait()
@@ -180,7 +189,7 @@ func Call(process uint32, what string, f func()) {
 // StartAtHome runs f at home, and does not wait for it.
 func StartAtHome(f func()) {
 	lock()
-	runtime.DGMarkSeen()
+	runtime.DGNoteEffect()
 	t := &task{run: f, site: siteAt(0, 0), pinned: "a call to home"}
 	t.departTo(protocol.Home)
 	unlock()

@@ -188,7 +188,7 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	// Even a load may lead to objects that this process has not shared yet, and no barrier would
 	// see the goroutine change those.
 	if t.held == mayWrite {
-		runtime.DGMarkSeen()
+		runtime.DGNoteEffect()
 	}
 
 	// The race mode must see every synchronisation, and the fast path would hide them.

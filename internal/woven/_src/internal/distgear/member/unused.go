@@ -3,6 +3,7 @@ package member
 // This file tells a user who has started members that they were of no use, and why.
 
 import (
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/runtime/exithook"
 	"runtime"
@@ -27,6 +28,7 @@ func reportUnusedMembers() {
 	}
 }
 
+// whyNothingTravelled returns the most telling reason why all goroutines have stayed at home.
 func whyNothingTravelled() string {
 	if homebound != "" {
 		return homebound
@@ -37,15 +39,15 @@ func whyNothingTravelled() string {
 
 	var busiest *site
 	for _, s := range sites {
-		if !s.atHome && !s.forCaller && (busiest == nil || s.arrived > busiest.arrived) {
+		if !s.AtHome && !s.forCaller && (busiest == nil || s.Arrived() > busiest.Arrived()) {
 			busiest = s
 		}
 	}
 	switch {
 	case busiest == nil:
 		return "the program has started no goroutine of its own"
-	case busiest.arrived > runtime.DGProcessors() && busiest.verdict == chatty:
-		return busiest.name + " stays at home: its goroutines are short, or synchronise too often"
+	case busiest.Arrived() > runtime.DGProcessors() && busiest.Verdict() == placement.Chatty:
+		return busiest.whyChatty()
 	}
 	return "home had processors for all goroutines of " + busiest.name + "; the setting spread sends them away"
 }

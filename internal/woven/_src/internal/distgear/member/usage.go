@@ -7,11 +7,12 @@ import "internal/distgear/protocol"
 const reportEvery = 1000 * millisecond
 
 var (
-	usage      protocol.Usage
+	usage      protocol.Usage // Faults is counted where they happen; reportUsage fills in the rest
 	reported   protocol.Usage
 	reportedAt int64
 )
 
+// reportUsage runs on the link's goroutine at home. It sends a report if one is due and has news.
 func reportUsage(now int64) {
 	if now < reportedAt+reportEvery {
 		return
@@ -19,7 +20,7 @@ func reportUsage(now int64) {
 	reportedAt = now
 
 	collectionUsage(&usage)
-	if !gate.hidden {
+	if !gate.hidden { // otherwise the last numbers stand
 		usage.PagedMaps = uint64(len(resident.maps))
 		usage.Resident, usage.Evicted = countEntries()
 	}

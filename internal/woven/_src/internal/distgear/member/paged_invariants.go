@@ -1,0 +1,57 @@
+package member
+
+// This file checks what the comments on gate, eviction, store and lending promise.
+
+// checkPaging is the part of checkInvariants for paged maps. It runs whenever the lock is released, so
+// it looks at no entry.
+func checkPaging() {
+	if !joined {
+		return
+	}
+	checkGate()
+	checkLending()
+
+	if len(store.writing) > 0 && len(store.reads) > 0 {
+		violated("a write to the store overlaps a read")
+	}
+	if store.retryAt != 0 && len(store.writing) == 0 {
+		violated("a write is to be repeated that the store has confirmed")
+	}
+}
+
+// checkGate checks that operations, evictions and rounds of collection are kept apart.
+func checkGate() {
+	switch {
+	case gate.users < 0:
+		violated("more operations on paged maps have ended than begun")
+	case !isHome() && (gate.users > 0 || gate.hidden || len(gate.waiters) > 0 || eviction.underWay):
+		violated("a member uses the gate of paged maps")
+	case gate.hidden != (resident == nil) || gate.hidden != (table.residents != nil):
+		violated("the resident entries are not where the gate says")
+	case gate.hidden && (!gate.reclaims.Reclaiming || collection.Resting()):
+		violated("the resident entries are hidden outside a round that reclaims")
+	case len(newlyPaged) > 0 && !gate.hidden && !eviction.underWay:
+		violated("a paged map is not among the residents")
+	case eviction.kept != nil:
+		violated("objects are kept for a census that has ended")
+	}
+}
+
+// checkLending checks that no request or filled object can be forgotten.
+func checkLending() {
+	if isHome() {
+		if len(lending.waiting) > 0 {
+			violated("home waits for an answer about a paged map")
+		}
+		return
+	}
+
+	if len(lending.filled) > 0 {
+		violated("an object is still hollow after the commit that has filled it")
+	}
+	for _, q := range lending.outgoing {
+		if lending.waiting[q.number] != q {
+			violated("no goroutine waits for a request about a paged map")
+		}
+	}
+}

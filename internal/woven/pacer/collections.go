@@ -1,0 +1,125 @@
+package pacer
+
+const (
+	// leastGrowth is how many bytes must have become shared before a round begins, at GOGC=100.
+	leastGrowth = 32 << 20
+
+	// Home rests for so many times the length of a round: before one that the program has requested,
+	// and before one that only follows a garbage collection.
+	shortRest, longRest = 3, 40
+
+	// plainRoundEvery says how often a round is plain although maps are paged.
+	plainRoundEvery = 8
+)
+
+// Heap is the state of Go's own collector at home.
+type Heap struct {
+	Live    int64  // what the last garbage collection has left
+	Percent int64  // GOGC; negative for off
+	Cycles  uint32 // the number of garbage collections that have begun
+}
+
+// Collections paces the rounds of collection by how much has become shared.
+type Collections struct {
+	growth        int64 // since the latest round began
+	earlierGrowth int64 // in all the time before
+	beganAt       int64 // of the latest round, which may have been called off
+
+	// Of the last completed round.
+	endedAt, took int64
+	cycles        uint32 // Heap.Cycles at its end
+}
+
+// Grow notes that so many bytes have become shared.
+func (c *Collections) Grow(bytes int64) { c.growth += bytes }
+
+// Growth returns the bytes that have become shared since the latest round began.
+func (c *Collections) Growth() int64 { return c.growth }
+
+// Took returns the duration of the last completed round.
+func (c *Collections) Took() int64 { return c.took }
+
+// IsDue reports whether to begin a round. If the program has requested one and home must rest first,
+// askAgainAt is the end of that rest; otherwise it is 0.
+func (c *Collections) IsDue(now int64, heap Heap, requested bool) (due bool, askAgainAt int64) {
+	if c.hasGrownEnough(heap) {
+		return true, 0
+	}
+
+	// A program that calls runtime.GC in a loop must not spend all its time in rounds.
+	if requested {
+		if restUntil := c.endedAt + shortRest*c.took; now < restUntil {
+			return false, restUntil
+		}
+		return true, 0
+	}
+
+	// A program may drop much and share nothing new. Only a garbage collection hints at that.
+	muchIsShared := min(heap.Live, c.earlierGrowth+c.growth) > leastGrowth
+	return muchIsShared && heap.Cycles != c.cycles && now > c.endedAt+longRest*c.took, 0
+}
+
+// hasGrownEnough reports whether the growth alone calls for a round. At GOGC=100 that takes a quarter
+// of the live heap, and leastGrowth at least.
+func (c *Collections) hasGrownEnough(heap Heap) bool {
+	if heap.Percent < 0 {
+		return false
+	}
+
+	// Below 100 the need falls with the square of GOGC, so that a small one tries the collection hard.
+	needed := max(heap.Live/2-c.growth, leastGrowth) * heap.Percent / 100 * min(heap.Percent, 100) / 100
+	return c.growth > needed
+}
+
+// Begin notes the beginning of a round.
+func (c *Collections) Begin(now int64) {
+	c.earlierGrowth += c.growth
+	c.growth = 0
+	c.beganAt = now
+}
+
+// Ended notes that the latest round is complete, and Heap.Cycles at this time.
+func (c *Collections) Ended(now int64, cycles uint32) {
+	c.endedAt, c.took = now, now-c.beganAt
+	c.cycles = cycles
+}
+
+// Reclaims chooses between the two kinds of rounds of collection.
+//
+// A value of a paged map that a member has had is shared, and a shared object is never evicted. So
+// most rounds reclaim: they ignore the entries of paged maps, and thereby make private again what
+// only those lead to. Such a round cannot tell that from garbage, so it must spare every object that
+// could not be used once it is private: one with a finalizer, for example. A plain round counts the
+// entries as in use, and frees all garbage.
+type Reclaims struct {
+	// Reclaiming says that the latest round reclaims. In a member it is set by home's message.
+	Reclaiming bool
+
+	// PlainFollows says that a plain round must follow the latest at once. The program has requested
+	// a round, by runtime.GC, and may now wait for a finalizer that a reclaiming round does not run.
+	PlainFollows bool
+
+	rounds int
+}
+
+// Begin chooses the kind of a round, and reports whether the members must be told. They need not be
+// in a program without paged maps, once they know that its rounds are plain.
+func (r *Reclaims) Begin(requested, hasPagedMaps bool) (tellMembers bool) {
+	r.rounds++
+	if !hasPagedMaps && !r.Reclaiming {
+		return false
+	}
+
+	switch {
+	case !hasPagedMaps:
+		r.Reclaiming = false
+	case r.rounds%plainRoundEvery == 0:
+		r.Reclaiming = false // to free what the others spare
+	case requested && r.Reclaiming:
+		r.Reclaiming = false // this may be the round that PlainFollows has asked for
+	default:
+		r.Reclaiming = true
+	}
+	r.PlainFollows = requested && r.Reclaiming
+	return true
+}
