@@ -322,14 +322,18 @@ func TestRecovery(t *testing.T) {
 		}
 	}
 	testkit.Measured(t, "the recovery", time.Since(began), 3*time.Second)
-	for task, err := range executor.Operate(n).Tasks(t.Context(), durableName, executor.TaskFilter{}) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		if task, err = executor.Operate(n).Task(t.Context(), durableName, task.ID); err != nil || len(task.History) != 1 || !task.History[0].Lost || task.History[0].Node != "victim" {
-			t.Errorf("%+v, %v", task.History, err)
-		}
+
+	// Each question also goes to the victim, which is still a member, and waits for its answer in vain.
+	var asking sync.WaitGroup
+	for _, f := range fs {
+		asking.Go(func() {
+			task, err := executor.Operate(n).Task(t.Context(), durableName, f.ID())
+			if err != nil || len(task.History) != 1 || !task.History[0].Lost || task.History[0].Node != "victim" {
+				t.Errorf("%+v, %v", task.History, err)
+			}
+		})
 	}
+	asking.Wait()
 }
 
 // retried has a task run again that is parked because three workers were lost with it.

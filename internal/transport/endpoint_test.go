@@ -270,11 +270,12 @@ func TestUnknownThenLate_S12(t *testing.T) {
 // The credits are an error, not a drop; undoing has room of its own (S13).
 func TestOverload_S13(t *testing.T) {
 	n := newNetwork(t)
-	release := make(chan struct{})
+	held := make(chan *Inbound, Slots) // unanswered commands; a goroutine for each would take a gigabyte
 	a := n.open("a", nil)
 	b := n.open("b", func(in *Inbound) {
 		if in.Flags&wire.Undo == 0 {
-			<-release
+			held <- in
+			return
 		}
 		echo(in)
 	})
@@ -301,9 +302,14 @@ func TestOverload_S13(t *testing.T) {
 	if r := testkit.Receive(t, "a report", undo); r.Outcome != wire.OK {
 		t.Fatalf("%+v", r)
 	}
-	close(release)
+
+	testkit.Eventually(t, "all commands have arrived", func() bool { return len(held) == sent })
 	for range sent {
-		if r := testkit.Receive(t, "a report", rec); r.Outcome != wire.OK {
+		echo(<-held)
+	}
+	testkit.Eventually(t, "all commands are reported", func() bool { return len(rec) >= sent })
+	for range sent {
+		if r := <-rec; r.Outcome != wire.OK {
 			t.Fatalf("%+v", r)
 		}
 	}
