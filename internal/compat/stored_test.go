@@ -141,7 +141,8 @@ func open(t *testing.T, dir string, filling bool) *world {
 		return fmt.Sprintf("%d bytes; %s; %v by %s; %s", len(a), word, approval.Approved, approval.By, b), nil
 	}}
 
-	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, TTL: testkit.TTL, MapMemory: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
+	// The oldest directory has a member of this name, and the node must wait until that one is lost.
+	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, TTL: 2 * testkit.ShortTTL, MapMemory: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
 		Handlers: []distgear.Handler{reserve, ship, w.render, w.nap, w.order}})
 	if err != nil {
 		t.Fatal(err)
