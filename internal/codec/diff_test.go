@@ -16,6 +16,7 @@ import (
 
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/userjson"
 )
 
 var rounds = flag.Int("rounds", 12_000, "of TestLikeEncodingJSON, over all types")
@@ -326,20 +327,23 @@ func FuzzDecode(f *testing.F) {
 	for _, m := range members {
 		f.Add([]byte("j{" + m + "}"))
 	}
-	for _, s := range []string{"", "j", "r", "b", "z", "rtext", "b\x01\x02", "j\"AQI=\"", `j{"id":"a","count":1,"price":2.5,"tags":["x"]}`, "j" + strings.Repeat("[", 20_000)} {
+	for _, s := range []string{"", "j", "r", "b", "z", "rtext", "j\r\t \n", "b\x01\x02", "j\"AQI=\"", `j{"id":"a","count":1,"price":2.5,"tags":["x"]}`, "j" + strings.Repeat("[", 20_000)} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, v := range []any{new(order), new(wide), new(special), new(string), new([]byte), new(int8), new(uint64), new(float64), new(bool), new(point), new(any),
 			new(json.RawMessage), new(struct{}), new(*grown)} {
-			if err := codec.DecodeAny(data, v); err != nil && !strings.HasPrefix(err.Error(), "codec: ") {
+			err := codec.DecodeAny(data, v)
+			if _, forPerson := errors.AsType[*codec.InputError](err); err != nil && !forPerson && !strings.HasPrefix(err.Error(), "codec: ") {
 				t.Errorf("%T: %v", v, err)
 			}
 		}
 		if b, err := codec.ToJSON(data); err == nil && !json.Valid(b) {
 			t.Errorf("ToJSON(%q) = %q", data, b)
 		}
-		if len(data) > 1 && data[0] == codec.TagJSON {
+
+		// What a person has typed is read by other rules than those of encoding/json.
+		if len(data) > 1 && data[0] == codec.TagJSON && !userjson.IsInput(data[1:]) {
 			for _, typ := range []reflect.Type{reflect.TypeFor[order](), reflect.TypeFor[simple](), reflect.TypeFor[wide](), reflect.TypeFor[int64](), reflect.TypeFor[float32](), reflect.TypeFor[string]()} {
 				compare(t, typ, data[1:], 0)
 			}

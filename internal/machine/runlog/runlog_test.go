@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -169,6 +170,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(r.AppendBinary(nil))
 	r.Note(runlog.Note{At: 5, Verb: "cancel", By: "anna"})
 	f.Add(r.AppendBinary(nil))
+	f.Add(append([]byte{extendedFlag, 0, 3, 99, 1, 7}, r.AppendBinary(nil)[2:]...)) // with an unknown field
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if e, err := runlog.ParseEntry(b); err == nil {
 			if !bytes.Equal(runlog.AppendEntry(nil, &e), b) {
@@ -178,10 +180,23 @@ func FuzzParse(f *testing.F) {
 		_, _ = runlog.ParseLease(b)
 		_, _ = runlog.ParseSignal(b)
 		var r runlog.Run
-		if r.Restore(b) == nil && !bytes.Equal(r.AppendBinary(nil), b) {
+		if r.Restore(b) == nil && !bytes.Equal(withoutExtension(r.AppendBinary(nil)), withoutExtension(b)) {
 			t.Errorf("state %x is written otherwise", b)
 		}
 	})
+}
+
+// extendedFlag, in the first byte of a state, says that an extension follows the second.
+const extendedFlag = 1 << 5
+
+// withoutExtension returns a valid state without its extension, whose unknown fields Restore skips.
+func withoutExtension(state []byte) []byte {
+	if state[0]&extendedFlag == 0 {
+		return state
+	}
+	rest := binenc.NewReader(state[2:])
+	rest.Bytes()
+	return append([]byte{state[0] &^ extendedFlag, state[1]}, rest.Rest()...)
 }
 
 // Entries of older logs ask for no reserve, and are refused as they were then.
