@@ -62,7 +62,7 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_MEMORY   memory of a process, or off; by default as built
   DISTGEAR_LOCAL    folders that each machine has for itself; by default as built
 
-All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if the same version of distgear is on the PATH of its machine.`,
+All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if distgear, in the same or a later version, is on the PATH of its machine.`,
 		example: `  distgear build -o render ./cmd/render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,

@@ -187,9 +187,13 @@ func (a *app) agentCmd() *cobra.Command {
 	}
 }
 
+// canRunBundleOf reports whether this command can run the woven part of a file that the given
+// version has built. Version 0.2.0 calls itself 0.1.0, and its processes speak today's protocol.
+func canRunBundleOf(version string) bool { return version == distgear.Version || version == "0.1.0" }
+
 // runBundle runs a built program as one process of a run. args begins with the program's name.
 func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []string) error {
-	if program.Version != distgear.Version {
+	if !canRunBundleOf(program.Version) {
 		return exitErrorf(NeverRan, "%s was built by distgear %s, but the one on PATH is %s: use the same version", args[0], program.Version, distgear.Version)
 	}
 
