@@ -33,7 +33,7 @@ lint:
 	bash .ci/run gofmt lint
 
 # The tests that measure a time which a page states. Only DISTGEAR_TIMED=1 makes them judge it.
-TIMED = Takeover|Node_HolderIsGone|Membership_DiesDuringATakeover|Recovery|Process_FrozenThawedKilled|StandbyTakesOver|Dial_DeadAddresses
+TIMED = Takeover|Node_HolderIsGone|Membership_DiesDuringATakeover|Recovery|Process_FrozenThawedKilled|StandbyTakesOver|Dial_DeadAddresses|Match_Many
 
 # The same tests again and again with other seeds, under the race detector. A failure prints its seed.
 soak:
@@ -41,7 +41,7 @@ soak:
 	round=0; while [ $$(date +%s) -lt $$end ]; do round=$$((round + 1)); echo "── round $$round"; \
 		go test -race -count=1 -shuffle=on ./... && go test -race -count=1 -run TestHubGone . -hubgone 12s \
 		&& DISTGEAR_TIMED=1 go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
-		&& DISTGEAR_TIMED=1 go test -count=1 -p 1 -parallel 1 -run '^Test($(TIMED))$$' ./hub ./internal/tasks ./internal/ledger/replica ./internal/broker \
+		&& DISTGEAR_TIMED=1 go test -count=1 -p 1 -parallel 1 -run '^Test($(TIMED))$$' ./hub ./internal/tasks ./internal/ledger/replica ./internal/broker ./internal/runs/journal \
 		&& go test -count=1 -run TestCrash ./internal/runs -whole \
 		&& go test -count=1 -timeout 20m -run TestChaos ./internal/tasks -soak 60s \
 		&& go test -race -count=1 -timeout 20m -run TestDurable_Chaos . -chaos 60s \

@@ -177,9 +177,7 @@ func TestMatch_Many(t *testing.T) {
 	if f := x.Match(&CurrentPlan{Plan: p.plan}, false); !f.Same() {
 		t.Error("it is not known again")
 	}
-	if d := time.Since(began); d > 5*time.Second {
-		t.Errorf("it took %v", d)
-	}
+	testkit.Measured(t, "matching 20 000 steps", time.Since(began), 5*time.Second)
 }
 
 // A step that was not sent may run elsewhere than it was to: nothing is recorded of it.
