@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -386,7 +387,9 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 
 	// A copy with records of its own is found out, during the start or soon after it.
 	runAsOlderRelease(t, ranAlone, "default")
-	if diverged, err := hub.Start(t.Context(), on(ranAlone)); err == nil {
+	logged := on(ranAlone)
+	logged.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})) // shown only after a failure
+	if diverged, err := hub.Start(t.Context(), logged); err == nil {
 		t.Cleanup(diverged.Close)
 		testkit.Eventually(t, "doctor names h1", func() bool { return strings.Contains(directoryFindings(t, others), "h1 has other records") })
 		if err := diverged.Ready(t.Context()); err == nil {
