@@ -61,7 +61,16 @@ func (p *peerDirectories) hasDiverged() bool {
 // records that neither gets. While one of them is away or of an older release, it waits.
 func (p *peerDirectories) compareCopies(ctx context.Context) error {
 	log := p.hub.logName()
-	_, last, _ := p.server.OwnBounds(log)
+
+	// NATS may be reopening the copy, which must not pass for an empty one.
+	_, last, open := p.server.OwnBounds(log)
+	for ; !open; _, last, open = p.server.OwnBounds(log) {
+		select {
+		case <-time.After(compareRetry):
+		case <-ctx.Done():
+			return nil
+		}
+	}
 	begins := uint64(1) // the first record that all three have
 
 	for compared, ahead := 0, 0; compared < compareBytes; {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -376,29 +377,14 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	// Its own directory lags by now, and an older release has used it.
 	usedByOlderRelease(t, h1.Dir)
 	first := startTogether(t, h1)[0]
-	testkit.Eventually(t, "the copies are compared", func() bool {
-		record, _ := os.ReadFile(filepath.Join(h1.Dir, recordFile))
-		return !strings.Contains(string(record), "uncompared")
-	})
+	testkit.Eventually(t, "the copies are compared", func() bool { return isCompared(h1.Dir) })
 	if got := directoryFindings(t, others); got != "" {
 		t.Errorf("doctor: %s", got)
 	}
 	first.Close()
 
-	// A copy with records of its own is found out, during the start or soon after it.
 	runAsOlderRelease(t, ranAlone, "default")
-	logged := on(ranAlone)
-	logged.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})) // shown only after a failure
-	if diverged, err := hub.Start(t.Context(), logged); err == nil {
-		t.Cleanup(diverged.Close)
-		testkit.Eventually(t, "doctor names h1", func() bool { return strings.Contains(directoryFindings(t, others), "h1 has other records") })
-		if err := diverged.Ready(t.Context()); err == nil {
-			t.Error("a hub with other records is ready")
-		}
-		diverged.Close()
-	} else if !strings.Contains(err.Error(), "has other records") {
-		t.Error(err)
-	}
+	wantNoSilentDivergence(t, on(ranAlone), others)
 
 	// An empty directory is filled, and then stands in for another hub.
 	first = startTogether(t, on(t.TempDir()))[0]
@@ -410,6 +396,55 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	again := filepath.Join(t.TempDir(), "again")
 	must(t, hub.Backup(within(t), again, hub.BackupConfig{URLs: first.URL(), Logger: quiet()}))
 	checkSample(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: again}).URL())
+}
+
+// wantNoSilentDivergence starts h1 on a directory that runAsOlderRelease has used. Its own records must
+// be found out, during the start or soon after it, unless NATS has replaced them by then.
+func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
+	t.Helper()
+	if !hasRecordsOfLoneHub(t, cfg.Dir) {
+		t.Fatal("the hub that ran alone has left no records")
+	}
+
+	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)) // shown only after a failure
+	diverged, err := hub.Start(t.Context(), cfg)
+	if err != nil {
+		if !strings.Contains(err.Error(), "has other records") {
+			t.Error(err)
+		}
+		return
+	}
+	defer diverged.Close()
+
+	var named bool
+	testkit.Eventually(t, "doctor names h1, or its copy counts as good", func() bool {
+		named = strings.Contains(directoryFindings(t, others), "h1 has other records")
+		return named || isCompared(cfg.Dir)
+	})
+	if named && diverged.Ready(t.Context()) == nil {
+		t.Error("a hub with other records is ready")
+	}
+
+	diverged.Close()
+	if !named && hasRecordsOfLoneHub(t, cfg.Dir) {
+		t.Error("a copy with other records counts as good")
+	}
+}
+
+func isCompared(dir string) bool {
+	record, err := os.ReadFile(filepath.Join(dir, recordFile))
+	return err == nil && !strings.Contains(string(record), "uncompared")
+}
+
+// hasRecordsOfLoneHub reports whether the log in a directory has the name of the hub of runAsOlderRelease.
+func hasRecordsOfLoneHub(t *testing.T, dir string) bool {
+	blocks, err := filepath.Glob(filepath.Join(dir, logFolder, "msgs", "*.blk"))
+	must(t, err)
+	return slices.ContainsFunc(blocks, func(block string) bool {
+		data, err := os.ReadFile(block)
+		must(t, err)
+		return strings.Contains(string(data), "alone")
+	})
 }
 
 // anotherStamp makes a record one that its hub has written at another time.
