@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -399,13 +398,9 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 }
 
 // wantNoSilentDivergence starts h1 on a directory that runAsOlderRelease has used. Its own records must
-// be found out, during the start or soon after it, unless NATS has replaced them by then.
+// be found out, during the start or soon after it.
 func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
 	t.Helper()
-	if !hasRecordsOfLoneHub(t, cfg.Dir) {
-		t.Fatal("the hub that ran alone has left no records")
-	}
-
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)) // shown only after a failure
 	diverged, err := hub.Start(t.Context(), cfg)
 	if err != nil {
@@ -416,35 +411,15 @@ func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
 	}
 	defer diverged.Close()
 
-	var named bool
-	testkit.Eventually(t, "doctor names h1, or its copy counts as good", func() bool {
-		named = strings.Contains(directoryFindings(t, others), "h1 has other records")
-		return named || isCompared(cfg.Dir)
-	})
-	if named && diverged.Ready(t.Context()) == nil {
+	testkit.Eventually(t, "doctor names h1", func() bool { return strings.Contains(directoryFindings(t, others), "h1 has other records") })
+	if diverged.Ready(t.Context()) == nil {
 		t.Error("a hub with other records is ready")
-	}
-
-	diverged.Close()
-	if !named && hasRecordsOfLoneHub(t, cfg.Dir) {
-		t.Error("a copy with other records counts as good")
 	}
 }
 
 func isCompared(dir string) bool {
 	record, err := os.ReadFile(filepath.Join(dir, recordFile))
 	return err == nil && !strings.Contains(string(record), "uncompared")
-}
-
-// hasRecordsOfLoneHub reports whether the log in a directory has the name of the hub of runAsOlderRelease.
-func hasRecordsOfLoneHub(t *testing.T, dir string) bool {
-	blocks, err := filepath.Glob(filepath.Join(dir, logFolder, "msgs", "*.blk"))
-	must(t, err)
-	return slices.ContainsFunc(blocks, func(block string) bool {
-		data, err := os.ReadFile(block)
-		must(t, err)
-		return strings.Contains(string(data), "alone")
-	})
 }
 
 // anotherStamp makes a record one that its hub has written at another time.
