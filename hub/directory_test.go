@@ -382,7 +382,6 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	}
 	first.Close()
 
-	runAsOlderRelease(t, ranAlone, "default")
 	wantNoSilentDivergence(t, on(ranAlone), others)
 
 	// An empty directory is filled, and then stands in for another hub.
@@ -397,10 +396,31 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	checkSample(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: again}).URL())
 }
 
-// wantNoSilentDivergence starts h1 on a directory that runAsOlderRelease has used. Its own records must
-// be found out, during the start or soon after it.
+// wantNoSilentDivergence lets h1 run alone, and then starts it as one of three. The records that it has
+// written alone must be found out, during the start or soon after it, unless NATS drops them.
+//
+// NATS does that if h1's Raft log had entries behind its last snapshot: it cuts the copy back to the
+// snapshot, and replays them. Whether a server stops with such entries is a race within its shutdown.
 func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
 	t.Helper()
+	records := func() (all string) {
+		blocks, err := fs.Glob(os.DirFS(cfg.Dir), logFolder+"/msgs/*.blk")
+		must(t, err)
+		for _, name := range blocks {
+			block, _ := os.ReadFile(filepath.Join(cfg.Dir, name)) // NATS may have deleted it meanwhile
+			all += string(block)
+		}
+		return all
+	}
+
+	common := records()
+	runAsOlderRelease(t, cfg.Dir, "default")
+	own, appended := strings.CutPrefix(records(), common)
+	if !appended || own == "" {
+		t.Fatal("the hub has appended nothing to its log while it ran alone")
+	}
+	firstOwn := own[:min(len(own), 32)] // its length, number and time
+
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)) // shown only after a failure
 	diverged, err := hub.Start(t.Context(), cfg)
 	if err != nil {
@@ -411,8 +431,12 @@ func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
 	}
 	defer diverged.Close()
 
-	testkit.Eventually(t, "doctor names h1", func() bool { return strings.Contains(directoryFindings(t, others), "h1 has other records") })
-	if diverged.Ready(t.Context()) == nil {
+	named := false
+	testkit.Eventually(t, "doctor names h1, or its own records are gone", func() bool {
+		named = strings.Contains(directoryFindings(t, others), "h1 has other records")
+		return named || isCompared(cfg.Dir) && !strings.Contains(records(), firstOwn)
+	})
+	if named && diverged.Ready(t.Context()) == nil {
 		t.Error("a hub with other records is ready")
 	}
 }
