@@ -174,7 +174,7 @@ type privateStore struct {
 }
 
 func openPrivateStore(ctx context.Context, cfg broker.ServerConfig) (*privateStore, error) {
-	cfg.Tier = broker.File
+	cfg.Tier, cfg.CallerSyncs = broker.File, true // see createWhole
 	server, err := broker.StartServer(cfg)
 	if err != nil {
 		return nil, err

@@ -204,33 +204,20 @@ func writeThree(ctx context.Context, source *privateStore, dir string, cfg Resto
 	return nil
 }
 
-// replicateTries is how often the copying of records may be interrupted by an election.
-const replicateTries = 10
+const (
+	replicateTries = 10 // how often the copying of records may be interrupted by an election
+	portTries      = 5  // how often another socket may take a port before its server listens on it
+)
 
 func replicate(ctx context.Context, source *privateStore, dir string, cfg RestoreConfig) error {
-	routes, err := freeLoopbackAddrs(ctx, len(cfg.Hubs))
+	stores, err := openReplicas(ctx, dir, cfg)
+	for try := 1; err != nil && strings.Contains(err.Error(), "address already in use") && try < portTries; try++ {
+		stores, err = openReplicas(ctx, dir, cfg)
+	}
 	if err != nil {
 		return err
 	}
-
-	var stores []*privateStore
-	defer func() {
-		for _, s := range stores {
-			s.close()
-		}
-	}()
-	token := rand.Text() // keeps other users of this machine out
-	for i, name := range cfg.Hubs {
-		store, err := openPrivateStore(ctx, broker.ServerConfig{
-			Listen: "127.0.0.1:0", Token: token, Dir: filepath.Join(dir, name),
-			Cluster: &broker.Cluster{Name: cfg.Cluster, Server: name, Listen: routes[i], Routes: routes},
-			Logger:  slog.New(slog.DiscardHandler), // they warn of each other while they start and stop
-		})
-		if err != nil {
-			return err
-		}
-		stores = append(stores, store)
-	}
+	defer closeStores(stores)
 
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -254,10 +241,44 @@ func replicate(ctx context.Context, source *privateStore, dir string, cfg Restor
 	if err := copier.CopyObjects(ctx); err != nil {
 		return err
 	}
-	if err := stores[0].conn.Objects(log.Name).Check(ctx); err != nil {
+
+	// Any replica may answer a read. One that still lacks the last parts of a value would make it look damaged.
+	if err := awaitReplicas(ctx, source, stores, log.Name); err != nil {
 		return err
 	}
-	return awaitReplicas(ctx, source, stores, log.Name)
+	return stores[0].conn.Objects(log.Name).Check(ctx)
+}
+
+// openReplicas starts a cluster of empty stores, one in dir for each hub. If it fails, it leaves none.
+func openReplicas(ctx context.Context, dir string, cfg RestoreConfig) (stores []*privateStore, err error) {
+	routes, err := freeLoopbackAddrs(ctx, len(cfg.Hubs))
+	if err != nil {
+		return nil, err
+	}
+
+	token := rand.Text() // keeps other users of this machine out
+	for i, name := range cfg.Hubs {
+		store, err := openPrivateStore(ctx, broker.ServerConfig{
+			Listen: "127.0.0.1:0", Token: token, Dir: filepath.Join(dir, name),
+			Cluster: &broker.Cluster{Name: cfg.Cluster, Server: name, Listen: routes[i], Routes: routes},
+			Logger:  slog.New(slog.DiscardHandler), // they warn of each other while they start and stop
+		})
+		if err != nil {
+			closeStores(stores)
+			for _, name := range cfg.Hubs {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+			}
+			return nil, err
+		}
+		stores = append(stores, store)
+	}
+	return stores, nil
+}
+
+func closeStores(stores []*privateStore) {
+	for _, s := range stores {
+		s.close()
+	}
 }
 
 // watchStores calls fail if one of the stores cannot be written, until stop is called. Its server

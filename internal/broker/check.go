@@ -30,7 +30,7 @@ func (l *Log) CheckEnd(ctx context.Context) error {
 }
 
 // Check reads every object, and returns an error if one is incomplete or has changed. Nobody may
-// change the objects meanwhile.
+// change the objects meanwhile, and all replicas must be up to date.
 func (o *Objects) Check(ctx context.Context) error {
 	all, err := o.List(ctx)
 	if err != nil {

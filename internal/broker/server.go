@@ -58,6 +58,8 @@ type ServerConfig struct {
 	Cluster  *Cluster // nil: a standalone server
 	OnTwin   func()   // called when another server of the cluster has this one's name, maybe often; must not block
 
+	CallerSyncs bool // with File: the caller syncs Dir after Close, or discards it, so the server need not sync often
+
 	scout          bool  // see StartScout
 	maxConnections int   // for tests: replaces the constant
 	nearlyFull     int64 // for tests: the store's limit, as if the disk had been nearly full at the start

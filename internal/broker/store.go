@@ -145,7 +145,7 @@ func (s *Server) configureStore(opts *server.Options, cfg *ServerConfig) (err er
 	opts.JetStream = true
 	opts.StoreDir = dir
 	opts.DisableJetStreamBanner = true
-	if opts.SyncInterval = upkeepInterval; cfg.Tier == File {
+	if opts.SyncInterval = upkeepInterval; cfg.Tier == File && !cfg.CallerSyncs {
 		opts.SyncInterval = syncInterval
 	}
 	opts.SyncAlways = cfg.Tier == Sync
