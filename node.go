@@ -67,6 +67,12 @@ const (
 	unreachableHubTimeout = 200 * time.Millisecond
 )
 
+// hostedHub is a *hub.Hub. As an interface it hides that type from the compiler: see TestNode_HidesGenericTypes.
+type hostedHub interface {
+	Ready(ctx context.Context) error
+	Close()
+}
+
 // A Node is a process's membership of a cluster, or a process that is alone. [Join] creates it and
 // [Node.Leave] ends it. It is safe for concurrent use.
 type Node struct {
@@ -88,7 +94,8 @@ type Node struct {
 	pool        *runner.Pool
 	placement   *membership.Placer                 // chooses the node for a command
 	api         nodeapi.Node                       // this node as objects, tasks and durable runs see it
-	hub         *hub.Hub                           // nil unless this process hosts it
+	hub         hostedHub                          // nil unless this process hosts it
+	hostedURL   string                             // the address of that hub
 	conn        *broker.Conn                       // nil when alone
 	endpoint    *transport.Endpoint                // nil when alone
 	session     atomic.Pointer[membership.Session] // nil when alone, and while joining
@@ -223,10 +230,14 @@ func (n *Node) connect(ctx context.Context) (err error) {
 			h.URLs, h.Listen, conn.URLs = h.Listen, "", h.Listen
 			h.Credentials = n.cfg.Credentials
 		}
-		if n.hub, err = hub.Start(ctx, h); err != nil {
+		started, err := hub.Start(ctx, h)
+		if err != nil {
 			return err
 		}
-		conn.Server = n.hub.Server()
+		n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, started.Server()
+		if conn.Server != nil {
+			n.hostedURL = started.URL()
+		}
 	}
 
 	// OnUp uses the endpoint, which can be opened only after Dial has returned.
@@ -313,11 +324,8 @@ func (n *Node) Name() cluster.NodeName { return n.name }
 // HubURL returns the address that other processes set as [Config.Hub] to join this node's cluster.
 // It is empty if the node is alone.
 func (n *Node) HubURL() string {
-	if n.hub != nil && n.hub.Server() != nil {
-		return n.hub.URL()
-	}
 	if n.hub != nil {
-		return n.cfg.Serve
+		return n.hostedURL
 	}
 	return n.cfg.Hub
 }

@@ -46,13 +46,17 @@ type ConnConfig struct {
 var ErrDenied = errors.New("the NATS server's permissions refuse")
 
 // Conn is a connection to a NATS server, which reconnects by itself. It is safe for concurrent use.
+//
+// No field or method mentions a Server or a ConnConfig. Otherwise each package that uses a node would
+// compile the NATS server's generic types again: see TestNode_HidesGenericTypes.
 type Conn struct {
 	nc     *nats.Conn
 	dialer *dialer // nil for a server in this process
-	server *Server // nil unless it is in this process
 	claim  *claim  // nil unless confined
 	log    *slog.Logger
 	closed chan struct{} // closed when the NATS client has shut down
+
+	serverPosition func() (Position, bool) // nil unless the server is in this process
 
 	optional       atomic.Pointer[string] // the subject of SubscribeOptional
 	optionalDenied atomic.Bool
@@ -65,10 +69,11 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		cfg.Logger = slog.Default()
 	}
 
-	c := &Conn{server: cfg.Server, log: cfg.Logger, closed: make(chan struct{})}
-	opts := c.options(&cfg)
+	c := &Conn{log: cfg.Logger, closed: make(chan struct{})}
+	opts := connOptions(c, &cfg)
 	if cfg.Server != nil {
-		return c, c.connectInProcess(ctx, cfg.Server, opts)
+		c.serverPosition = cfg.Server.position
+		return c, connectInProcess(ctx, c, cfg.Server, opts)
 	}
 
 	servers, err := address.Servers(cfg.URLs)
@@ -101,7 +106,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		nats.SkipHostLookup(),
 		nats.ReconnectToServer(c.dialer.nextServer),
 	)
-	if err := c.connect(ctx, &cfg, id, opts); err != nil {
+	if err := connect(ctx, c, &cfg, id, opts); err != nil {
 		c.dialer.close()
 		return nil, err
 	}
@@ -115,8 +120,8 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 	return c, nil
 }
 
-// options returns the client options that in-process and network connections share.
-func (c *Conn) options(cfg *ConnConfig) []nats.Option {
+// connOptions returns the client options that in-process and network connections share.
+func connOptions(c *Conn, cfg *ConnConfig) []nats.Option {
 	return []nats.Option{
 		nats.Name(cfg.Name),
 		nats.MaxReconnects(-1),
@@ -176,7 +181,7 @@ func (c *Conn) deniedError(err error) error {
 }
 
 // connectInProcess connects to a server in this process.
-func (c *Conn) connectInProcess(ctx context.Context, s *Server, opts []nats.Option) (err error) {
+func connectInProcess(ctx context.Context, c *Conn, s *Server, opts []nats.Option) (err error) {
 	opts = append(opts, nats.PingInterval(pingInterval(1)), nats.InProcessServer(s.nats))
 	if s.token != "" {
 		opts = append(opts, nats.Token(s.token))
@@ -195,7 +200,7 @@ func (c *Conn) connectInProcess(ctx context.Context, s *Server, opts []nats.Opti
 }
 
 // connect connects to the first server that answers and admits this user.
-func (c *Conn) connect(ctx context.Context, cfg *ConnConfig, id *identity, opts []nats.Option) error {
+func connect(ctx context.Context, c *Conn, cfg *ConnConfig, id *identity, opts []nats.Option) error {
 	// The first attempt has no claim: an external NATS would take it for an unknown user.
 	mayClaim := cfg.Claim != "" && cfg.mayMeetPolicy()
 	if mayClaim {
@@ -223,7 +228,7 @@ func (c *Conn) connect(ctx context.Context, cfg *ConnConfig, id *identity, opts 
 				return nil
 			}
 			if !isTransient(err) {
-				refused = c.explainRefusal(cfg, id, err)
+				refused = explainRefusal(c, cfg, id, err)
 				candidates = without(candidates, s.url)
 			}
 		}

@@ -141,7 +141,7 @@ func isTransient(err error) bool {
 }
 
 // explainRefusal extends identity.explainRefusal by the causes that TLS and a rights file add.
-func (c *Conn) explainRefusal(cfg *ConnConfig, id *identity, err error) error {
+func explainRefusal(c *Conn, cfg *ConnConfig, id *identity, err error) error {
 	urls, set := address.Redact(cfg.URLs), c.dialer.certs
 	if !errors.Is(err, nats.ErrAuthorization) || !cfg.mayMeetPolicy() {
 		if set != nil {

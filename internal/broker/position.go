@@ -21,7 +21,7 @@ type Position struct {
 // one way for all traffic.
 func (c *Conn) Position() (Position, bool) {
 	if c.dialer == nil {
-		return c.server.position()
+		return c.serverPosition()
 	}
 
 	c.dialer.mu.Lock()

@@ -24,7 +24,7 @@ import (
 // and queues of a process that is alone have their own state, in internal/objects.
 type alone struct {
 	mu         sync.Mutex
-	state      *fsm.State
+	state      stateMachine
 	lastOp     uint64 // number of the last operation
 	receivers  map[uint64]Receiver
 	outputs    []proto.Output  // to be delivered
@@ -39,6 +39,18 @@ type alone struct {
 	collector Collector
 
 	lanes []openLane
+}
+
+// stateMachine is a *fsm.State. As an interface it hides that type from the compiler, which would
+// otherwise compile the generic machines again in each package that uses a node: see TestNode_HidesGenericTypes.
+type stateMachine interface {
+	Do(op *proto.Op)
+	Apply(now int64, entry []byte)
+	Due() int64
+	Page(q proto.Query) (proto.Page, bool)
+	Totals() (sessions, objects int)
+	IdleSpace(handle uint64) (revision uint64, idle bool)
+	SkipRevisions(handle, revision uint64)
 }
 
 // NewAlone returns a client whose ledger is in this process.
