@@ -89,7 +89,7 @@ func TestHubRestart_WithItsServer(t *testing.T) {
 	}
 }
 
-// Fault 10: a node that was cut off longer than a time-to-live is lost, knows
+// A node that was cut off longer than a time-to-live is lost, knows
 // it, and comes back by itself.
 func TestCutOff_Fault10(t *testing.T) {
 	t.Parallel()
@@ -135,7 +135,7 @@ func TestHubRestart_NamesStayTaken(t *testing.T) {
 	a.sees("b", members.Alive)
 }
 
-// Fault 12: beyond loopback nobody serves without a token, and a wrong one is
+// Beyond loopback no hub starts without a token, and a wrong one is
 // told.
 func TestToken_Fault12(t *testing.T) {
 	t.Parallel()

@@ -18,8 +18,7 @@ var errInjected = errors.New("injected")
 // turns counts the calls of some.
 var turns atomic.Int64
 
-// some returns one of the values, another one at each call, or all of them where DISTGEAR_TESTS=whole: every point
-// fails in every run of the tests, and every pair of faults in the long ones.
+// some returns one of the values, another one at each call, or all of them where DISTGEAR_TESTS=whole.
 func some(all ...string) []string {
 	if testkit.Whole() {
 		return all
@@ -100,9 +99,9 @@ func TestFaults_Start(t *testing.T) {
 // TestFaults_Down fails every step of workspace.stop and workspace.destroy, before and after its effect, once and every time: once is made up for by
 // another attempt; every time is an error, and the same event again finishes the work. Nothing is left.
 func TestFaults_Down(t *testing.T) {
-	for name, at := range placements {
+	for _, name := range some("alone", "cluster") {
 		t.Run(name, func(t *testing.T) {
-			w := at(t)
+			w := placements[name](t)
 			for event, ops := range map[string][]string{
 				"stop":    {"route.stop", "worker.stop-0", "worker.stop-1", "record"},
 				"destroy": {"route.stop", "worker.stop-0", "worker.stop-1", "remove"},

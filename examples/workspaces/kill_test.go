@@ -79,7 +79,7 @@ func (w *place) eventuallyHandles(name cluster.NodeName, kind string) {
 
 // TestKillInCreate kills -9 a worker node's process in the midst of workspace.create, before and after its worker process started: all is rolled back.
 func TestKillInCreate(t *testing.T) {
-	for _, die := range []string{"worker-0:before", "worker-0:after"} {
+	for _, die := range some("worker-0:after", "worker-0:before") {
 		t.Run(die, func(t *testing.T) {
 			w := newPlace(t)
 			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "storage"}, w.dir, w.faults, "storage")
@@ -101,7 +101,8 @@ func TestKillInCreate(t *testing.T) {
 // TestKillStorageNode kills -9 the storage node's process at points of workspace.create: the others stop what they hold for it, and when it is back
 // there is either nothing, or a workspace that is stopped.
 func TestKillStorageNode(t *testing.T) {
-	for die, made := range map[string]bool{"makedirs:after": false, "secret:after": false, "record:before": false, "record:after": true} {
+	for _, die := range some("makedirs:after", "secret:after", "record:before", "record:after") {
+		made := die == "record:after"
 		t.Run(die, func(t *testing.T) {
 			w := newPlace(t)
 			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "hub"}, w.dir, w.faults)

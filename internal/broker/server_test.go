@@ -44,7 +44,6 @@ func TestPublishSubscribe(t *testing.T) {
 	}
 }
 
-// Fault 12 of the original: no authentication.
 func TestFault12_TokenIsRequired(t *testing.T) {
 	if _, err := StartServer(ServerConfig{Listen: "0.0.0.0:0"}); err == nil || !strings.Contains(err.Error(), "token") {
 		t.Fatalf("served on every address without a token: %v", err)

@@ -16,6 +16,7 @@ import (
 
 // TestSignal_Misspelt: a signal with a field that its handler does not read is refused, whichever node handles the run, and taken with --lenient.
 func TestSignal_Misspelt(t *testing.T) {
+	t.Parallel()
 	type payment struct {
 		Amount int `json:"amount"`
 	}

@@ -17,6 +17,7 @@ import (
 // The page also shows that the goroutines of the first version stay at home. That verdict comes from
 // measured times, which a stalled machine changes, so it is not checked here.
 func TestProgramsTutorial(t *testing.T) {
+	t.Parallel()
 	root := filepath.Join("..", "..")
 	page, err := os.ReadFile(filepath.Join(root, "docs", "programs-tutorial.md"))
 	if err != nil {

@@ -39,12 +39,15 @@ func TestStored(t *testing.T) {
 		}
 		return
 	}
+
+	t.Parallel()
 	stored, err := filepath.Glob("testdata/*.tgz")
 	if err != nil || len(stored) == 0 {
 		t.Fatalf("no stored directories: %v", err)
 	}
 	for _, file := range stored {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".tgz"), func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			unpack(t, file, dir)
 			if !slices.Contains([]string{"format-1.tgz", "format-2.tgz"}, filepath.Base(file)) { // these have no programs

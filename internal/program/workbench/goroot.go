@@ -6,7 +6,7 @@ package main
 //     whole folder would catch new files too, but the go command finds no packages in one.
 //   - Go's own files, with the edits of package toolchain, are read-only copies.
 //
-// So a file that is regular and writable is somebody's work, and is never deleted.
+// So a file that is regular and writable was written by a person, and is never deleted.
 //
 // The tools are the user's, and not the woven ones. An editor keeps the user's build cache, and the
 // go command would mistake what the woven compiler has left there for the work of the plain one.

@@ -465,7 +465,7 @@ func TestFault02_AncestorsAreNotSkippedWhenAnUndoFails(t *testing.T) {
 		is rolled back`)
 }
 
-// Fault 3: a cycle cannot be written.
+// A cycle cannot be written.
 func TestFault03_ACycleIsRefused(t *testing.T) {
 	for _, after := range [][]int{{1}, {2}, {-1}, {0, 7}} {
 		func() {
