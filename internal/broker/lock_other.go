@@ -11,3 +11,6 @@ import (
 func flock(string) (*os.File, error) {
 	return nil, errors.New("this system has no lock on files that distgear knows")
 }
+
+// unlock does nothing on this system, where closing the file is enough.
+func unlock(*os.File) {}

@@ -25,3 +25,9 @@ func flock(path string) (*os.File, error) {
 	}
 	return f, nil
 }
+
+// unlock releases the lock of flock. Closing the file is not enough: a child process that another
+// goroutine is starting has the file open too, until it executes its program.
+func unlock(f *os.File) {
+	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // fails only if the file is closed already
+}

@@ -24,3 +24,6 @@ func flock(path string) (*os.File, error) {
 	}
 	return os.NewFile(uintptr(h), path), nil
 }
+
+// unlock does nothing on this system, where closing the file is enough.
+func unlock(*os.File) {}

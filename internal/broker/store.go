@@ -90,6 +90,12 @@ func LockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
+// UnlockDir releases the lock of LockDir, and closes its file. The caller has synced what it wrote there.
+func UnlockDir(lock *os.File) {
+	unlock(lock)
+	_ = lock.Close()
+}
+
 // tempDirPrefix begins the names of temporary store directories.
 const tempDirPrefix = "distgear-memory-"
 
@@ -245,7 +251,7 @@ func isUnspecified(host string) bool {
 // releaseStore unlocks the store directory and removes a temporary one. The server must not be running.
 func (s *Server) releaseStore() {
 	if s.lock != nil {
-		_ = s.lock.Close() // closing releases the lock
+		UnlockDir(s.lock)
 	}
 	if s.tempDir != "" {
 		_ = os.RemoveAll(s.tempDir) // at worst it stays in the system's temporary folder

@@ -207,7 +207,7 @@ func (d *Dir) seal(checksums bool) (err error) {
 // Close unlocks the directory.
 func (d *Dir) Close() {
 	if d.lock != nil {
-		_ = d.lock.Close() // all writes were synced
+		broker.UnlockDir(d.lock)
 	}
 }
 
