@@ -17,7 +17,7 @@ import (
 // A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
 	t.Parallel()
-	for _, load := range []journalLoad{
+	for i, load := range []journalLoad{
 		{plans: 60, steps: 1, in: 30_000, out: 30_000},
 		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
 		{plans: 60, steps: 1, in: 60_000, rollback: true},  // a plan is refused
@@ -25,7 +25,9 @@ func TestDurable_FullJournalIsCancelled(t *testing.T) {
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
 	} {
 		t.Run(fmt.Sprintf("alone/%+v", load), func(t *testing.T) { load.fillAndCancel(t, geartest.Alone) })
-		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, testcluster.New) })
+		if i == 1 || testkit.Whole() {
+			t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, testcluster.New) })
+		}
 	}
 }
 

@@ -44,6 +44,7 @@ func shares(ctx context.Context, args []string) error {
 }
 
 func TestSame(t *testing.T) {
+	t.Parallel()
 	p := Program{
 		Role: "shares",
 		Args: func(i, of int) []string { return []string{strconv.Itoa(i), strconv.Itoa(of)} },

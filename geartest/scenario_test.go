@@ -56,6 +56,7 @@ func calls(done *atomic.Int64) func() Scenario {
 
 // Package shared runs its scenarios in the other modes too.
 func TestRunScenarios_PlacementsAndModes(t *testing.T) {
+	t.Parallel()
 	var done atomic.Int64
 	m := Matrix{Role: "calls", Faults: 1, Every: 100 * time.Millisecond, Least: 50 * time.Millisecond, Seed: 7, Modes: []Mode{Calm, Tiny, Cuts, Restarts}}
 	ran := 0

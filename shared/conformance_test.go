@@ -35,7 +35,10 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	m := conformanceMatrix(t)
 	m.Placements = []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}
-	m.Modes = []geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Isolations, geartest.Restarts, geartest.Absences}
+	m.Modes = []geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Restarts}
+	if testkit.Whole() || *conformanceSoak > 0 { // these outlast a session
+		m.Modes = append(m.Modes, geartest.Isolations, geartest.Absences)
+	}
 	geartest.RunScenarios(t, m, conformance()...)
 }
 

@@ -82,6 +82,7 @@ func TestMutex_TidyWhileInUse(t *testing.T) {
 						return
 					default:
 						objects.CloseIdleLocks(n.Room())
+						runtime.Gosched() // or the three would starve the package's other tests
 					}
 				}
 			})

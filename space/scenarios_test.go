@@ -22,12 +22,14 @@ import (
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	m := geartest.Matrix{Placements: []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}, Seed: testkit.Seed(t), Faults: testkit.Sized(1, 2), Every: 300 * time.Millisecond}
+	m.Modes = testkit.Sized([]geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Restarts}, nil)
 	geartest.RunScenarios(t, m, randomHistories, bagOfTasks)
 }
 
 func TestScenarios_Processes(t *testing.T) {
 	t.Parallel()
 	m := geartest.Matrix{Role: "scenarios", Placements: []geartest.Placement{geartest.InProcesses}, Seed: testkit.Seed(t), Faults: 1, Every: 300 * time.Millisecond}
+	m.Modes = testkit.Sized([]geartest.Mode{geartest.Failovers}, nil)
 	geartest.RunScenarios(t, m, bagOfTasks)
 }
 

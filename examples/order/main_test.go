@@ -338,6 +338,9 @@ func TestProcesses(t *testing.T) {
 		sent = append(sent, "desk-5")
 		again()
 	})
+	if !testkit.Whole() { // each kill is waited for
+		return
+	}
 	part("the master is killed in the rollback", func(s *street) {
 		open := s.hold("/refunds lamp-6")
 		f := s.raise("lamp-6@Atlantis")

@@ -61,9 +61,9 @@ func (w *place) stopped(what string, ws Workspace) {
 // TestFaults_Start fails every step of workspace.start, before and after its effect, and then an undo once: what had started is gone, the files stay, and
 // the next start works.
 func TestFaults_Start(t *testing.T) {
-	for name, at := range placements {
+	for _, name := range some("alone", "cluster") {
 		t.Run(name, func(t *testing.T) {
-			w := at(t)
+			w := placements[name](t)
 			ws := w.must("create", 2)
 			w.must("stop", 0)
 			for _, op := range []string{"worker-0", "worker-1", "route", "record"} {

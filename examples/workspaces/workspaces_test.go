@@ -55,9 +55,9 @@ func TestLife(t *testing.T) {
 // undos fails once, too.
 func TestFaults(t *testing.T) {
 	fault := errors.New("injected")
-	for name, at := range placements {
+	for _, name := range some("alone", "cluster") {
 		t.Run(name, func(t *testing.T) {
-			w := at(t)
+			w := placements[name](t)
 			for _, op := range []string{"makedirs", "secret", "worker-0", "worker-1", "worker-2", "route", "record"} {
 				for _, when := range []string{"before", "after"} {
 					for _, undo := range some("", "makedirs", "secret", "worker-1") {

@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
+	testkit.SetParallel(4)
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/nats-io/nats.go/jetstream.(*jetStream).resetPendingAcksOnReconnect")) // see patient: now and then one is left all the same
 }
 

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == "demo-worker" || os.Args[1] == "program-test") { // the command starts itself again
 		os.Exit(int(Main(os.Args[1:])))
 	}
-	testkit.SetParallel(4)
+	testkit.SetParallel(6)
 	testscript.Main(m, map[string]func(){"distgear": func() { os.Exit(int(Main(os.Args[1:]))) }})
 }
 

@@ -313,7 +313,7 @@ func TestCrash_Stories(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			n := s.run(t, nil)
 			if !*fullReason {
-				for range 100 {
+				for range testkit.Sized(25, 100) {
 					at := 1 + rng.IntN(n)
 					s.run(t, map[int]crash{at: kind()})
 					s.run(t, map[int]crash{at: kind(), at + 1 + rng.IntN(n): kind()})

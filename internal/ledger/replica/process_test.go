@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	testkit.SetParallel(4)
+	testkit.SetParallel(6)
 	goleak.VerifyTestMain(m)
 }
 

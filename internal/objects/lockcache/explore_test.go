@@ -219,7 +219,7 @@ func TestProtocol_SixGoroutines(t *testing.T) {
 		{programs: [][]string{{"wu", "ru"}, {"wu", "ru"}, {"wu"}}},
 		{programs: [][]string{{"wcu", "tu"}, {"wpu"}, {"wpu", "ru"}}},
 	}
-	if !raceEnabled {
+	if testkit.Whole() && !raceEnabled {
 		configs = append(configs,
 			config{programs: [][]string{{"wu", "ru"}, {"wu", "ru"}, {"wu", "ru"}}},
 			config{programs: [][]string{{"wu", "ru"}, {"ru", "wu"}, {"wdu", "qu"}}, turn: 2},
@@ -238,7 +238,7 @@ func TestProtocol_SixGoroutines(t *testing.T) {
 // TestProtocol_RandomWalks takes random paths through larger worlds.
 func TestProtocol_RandomWalks(t *testing.T) {
 	seed, walks := testkit.Seed(t), uint64(6000)
-	if raceEnabled {
+	if raceEnabled || !testkit.Whole() {
 		walks = 600
 	}
 	for i := range walks {

@@ -62,7 +62,7 @@ func TestPaged_FullDisk(t *testing.T) {
 // Random graphs in paged maps agree with a model. The memory is so small that the store is swept.
 func TestPaged_Model(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testkit.Sized(1, 8), func(r *run) {
-		r.Args, r.Paged, r.Memory = []string{fmt.Sprint(r.seed + r.number), "60"}, loadProgram(t, "pagedmodel").paged, 1<<20
+		r.Args, r.Paged, r.Memory = []string{fmt.Sprint(r.seed + r.number), testkit.Sized("20", "60")}, loadProgram(t, "pagedmodel").paged, 1<<20
 		r.execute()
 		r.wantExit(0)
 		r.wantStderr(isPaged)

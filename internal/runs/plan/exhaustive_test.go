@@ -180,7 +180,7 @@ func TestPlan_Exhaustive(t *testing.T) {
 		{"five: order", []int{5}, false, false, alphabet{[]Outcome{OK, NeverRan}, nil, nil, false, false}},
 	}
 	if !testkit.Whole() { // half a minute of a processor
-		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 3 || tt.name == "three: late" })
+		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 2 && tt.name != "three: failures, pivots, cancel" })
 	}
 	if underRace { // a minute, and nothing to find in one goroutine: go test without -race runs them
 		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 3 })

@@ -11,9 +11,9 @@ import (
 
 // TestPlan_Random compares machine and model on larger plans, and checks every history against the order rules themselves.
 func TestPlan_Random(t *testing.T) {
-	const plans = 4000
+	plans := testkit.Sized[uint64](1000, 4000)
 	first, inputs := testkit.Seed(t), 0
-	for i := range uint64(plans) {
+	for i := range plans {
 		inputs += history(t, first+i)
 	}
 	t.Logf("%d plans, %d inputs", plans, inputs)
