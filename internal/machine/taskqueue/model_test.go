@@ -491,6 +491,11 @@ func (x *model) configure(l Limits) error {
 			x.leaseTimes = append(x.leaseTimes, -1<<40)
 		}
 	}
+
+	// Turns are not counted under these limits, and the keys line up anew when they end.
+	if x.limits.Sticky || x.limits.KeyRate > 0 {
+		clear(x.passedOver)
+	}
 	x.limits = l
 	x.m.Configure(&x.out, l)
 	return x.check()
