@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -185,6 +186,8 @@ func TestLeave_HubGone(t *testing.T) {
 		if err := hub.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait() // until the node has noticed that its connection has ended
+
 		began := time.Now()
 		if err := n.Leave(t.Context()); err != nil {
 			t.Fatal(err)
