@@ -492,7 +492,8 @@ func (x *model) configure(l Limits) error {
 		}
 	}
 
-	// Turns are not counted under these limits, and the keys line up anew when they end.
+	// checkFairness counts no turns while Sticky or KeyRate is set, and the machine may reorder the
+	// keys when such a limit is lifted. So the counts from before say nothing about what follows.
 	if x.limits.Sticky || x.limits.KeyRate > 0 {
 		clear(x.passedOver)
 	}
