@@ -136,7 +136,7 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 	}
 
 	if sent {
-		dgCountSync(DGFullSync)
+		dgCountMeeting(unsafe.Pointer(c))
 	}
 	return sent
 }
@@ -173,7 +173,7 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 		DGAfterRange(ep, c.elemtype.Size_) // it may have become shared meanwhile
 	}
 	if received {
-		dgCountSync(DGFullSync)
+		dgCountMeeting(unsafe.Pointer(c))
 	}
 	return selected, received
 }
@@ -226,7 +226,7 @@ func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, blo
 	}
 
 	if chosen >= 0 {
-		dgCountSync(DGFullSync)
+		dgCountMeeting(unsafe.Pointer(cases[chosen].c))
 	}
 	return chosen, received
 }

@@ -128,6 +128,16 @@ func dgCountSync(weight int64) {
 	}
 }
 
+// dgCountLock counts a change of a lock or atomic word that would need the word's token.
+//
+//go:nosplit
+func dgCountLock(unsafe.Pointer) { dgCountSync(dgLightSync) }
+
+// dgCountMeeting counts an operation on a channel or condition.
+//
+//go:nosplit
+func dgCountMeeting(unsafe.Pointer) { dgCountSync(DGFullSync) }
+
 func (t *DGTask) pause() {
 	since := t.WorkingSince
 	t.WorkingSince = 0
