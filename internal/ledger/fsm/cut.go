@@ -29,6 +29,29 @@ type pendingFrame struct {
 // would hold up the frames that callers wait for.
 const confirmWithin = 50
 
+// emitDeferred adds an output that the session does not wait for. Like a confirmation it leaves with
+// the next other output, or after confirmWithin. Only the writer sends, so the state is that of emit.
+func (c *call) emitDeferred(to machine.Session, o *proto.Output) {
+	ses := c.sessions[to]
+	if ses == nil {
+		return
+	}
+
+	before := ses.out.cur.n
+	c.emit(machine.Who{Session: to}, o, "")
+	if ses.out.cur.n > before {
+		ses.out.cur.deferred++
+	}
+}
+
+// sendDeferred has the next Cut send a session's deferred outputs.
+func (s *State) sendDeferred(to machine.Session) {
+	if ses := s.sessions[to]; ses != nil {
+		ses.out.cur.deferred = 0
+		s.markDirty(ses)
+	}
+}
+
 // Cut returns the frames for the entries since the last Cut, or nil if there are none.
 func (s *State) Cut() *Release {
 	s.beginUndoRound()
@@ -60,7 +83,10 @@ func (s *State) Cut() *Release {
 		s.dirty[i] = nil
 		ses.dirty = false
 		p := pendingFrame{to: ses.id, stamp: ses.stamp, applied: ses.applied}
-		chunks := ses.out.takeUnsent()
+		var chunks []chunk
+		if ses.confirmNow || !ses.out.mayWait() {
+			chunks = ses.out.takeUnsent()
+		}
 		if len(chunks) == 0 && !ses.confirmNow {
 			if ses.owedSince == 0 {
 				ses.owedSince = max(s.now, 1)

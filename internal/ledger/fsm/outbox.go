@@ -19,6 +19,8 @@ type chunk struct {
 	first uint64
 	n     uint64
 	bytes []byte
+
+	deferred uint64 // how many of them may wait; not stored
 }
 
 func (c *chunk) end() uint64 { return c.first + c.n - 1 }
@@ -112,6 +114,9 @@ func (o *outbox) takeUnsent() []chunk {
 	}
 	return o.chunks[first:o.next]
 }
+
+// mayWait reports whether all unsent outputs are deferred, and fill less than a chunk.
+func (o *outbox) mayWait() bool { return o.next == len(o.chunks) && o.cur.deferred == o.cur.n }
 
 // rewind makes takeUnsent start over at the first unacknowledged chunk.
 func (o *outbox) rewind() { o.next, o.inFlight = 0, 0 }

@@ -50,8 +50,17 @@ func (x *wovenProgram) destroy(c *call)            { c.notifyGone() }
 
 func (x *wovenProgram) emitOutputs(c *call) {
 	x.Flush(func(o program.Output) {
+		if o.Code == program.Stream && len(o.Data) == 0 {
+			c.sendDeferred(o.To)
+			return
+		}
+
 		c.output = proto.Output{Code: o.Code, Num: o.Num, Val: o.Data}
-		c.emit(machine.Who{Session: o.To}, &c.output, "")
+		if o.MayWait {
+			c.emitDeferred(o.To, &c.output)
+		} else {
+			c.emit(machine.Who{Session: o.To}, &c.output, "")
+		}
 	})
 	c.output.Val = nil // it may be part of a large backlog
 

@@ -61,6 +61,12 @@ type Output struct {
 	Code machine.Code
 	Num  uint64
 	Data []byte
+
+	// MayWait is set for a Stream that the process does not wait for: see coordinator.Send. A Stream
+	// without Data is not for the session, and only ends the wait of those before it.
+	//
+	// Neither changes what a session receives, so replicas need not agree on them.
+	MayWait bool
 }
 
 // Machine is the state of one name. The zero value has no run. A Machine must not be copied, and
@@ -90,6 +96,10 @@ type link struct {
 	backlog  []byte // for the process, beyond the window
 	inFlight uint64 // bytes put out that the session has not reported as consumed
 	owed     uint64 // bytes written by the session for which it has no new credit yet
+
+	// These are not part of the stored state.
+	awaited bool // the process waits for what the next Flush puts out
+	heldUp  bool // the last Flush has left a backlog
 }
 
 // Attach adds a session, which receives Admitted or Rejected. It ignores one that is attached.
@@ -202,13 +212,20 @@ func (m *Machine) Flush(emit func(Output)) {
 }
 
 func (l *link) flushBacklog(emit func(Output)) {
+	if l.awaited && (len(l.backlog) == 0 || l.inFlight >= Window) {
+		emit(Output{To: l.session, Code: Stream})
+	}
+
+	// What the window has held up may have been awaited, and is late already.
+	mayWait := !l.awaited && !l.heldUp
+	l.awaited = false
 	for len(l.backlog) > 0 && l.inFlight < Window {
 		n := min(uint64(len(l.backlog)), MaxChunk, Window-l.inFlight)
-		emit(Output{To: l.session, Code: Stream, Data: l.backlog[:n]})
+		emit(Output{To: l.session, Code: Stream, Data: l.backlog[:n], MayWait: mayWait})
 		l.backlog = l.backlog[n:]
 		l.inFlight += n
 	}
-	if len(l.backlog) == 0 {
+	if l.heldUp = len(l.backlog) > 0; !l.heldUp {
 		l.backlog = nil
 	}
 }
@@ -253,10 +270,11 @@ func (m *Machine) IsHome(session machine.Session) bool {
 func (m *Machine) Idle() bool { return len(m.links) == 0 }
 
 // enqueue takes a frame from the coordinator.
-func (m *Machine) enqueue(to uint32, frame []byte) {
+func (m *Machine) enqueue(to uint32, frame []byte, mayWait bool) {
 	for _, l := range m.links {
 		if l.process == to && l.phase == running {
 			l.backlog = append(l.backlog, frame...)
+			l.awaited = l.awaited || !mayWait
 			return
 		}
 	}

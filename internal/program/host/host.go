@@ -14,6 +14,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/program/store"
@@ -23,6 +24,10 @@ import (
 const (
 	readSize   = 256 << 10 // bytes; about what a socket holds
 	maxBacklog = 4 << 20   // bytes that may wait for one process before its senders are paused
+
+	// Frames that a process does not wait for are kept back, up to so many bytes and for so long.
+	maxDeferred = 64 << 10
+	deferFor    = 50 * time.Millisecond
 )
 
 // Host connects a coordinator to the sockets of its processes. It is safe for concurrent use.
@@ -60,6 +65,11 @@ type Process struct {
 	writing bool // writeBacklog runs
 	broken  bool // its output is dropped
 	lost    bool
+
+	// deferredAt is when the oldest frame of backlog was kept back, or zero if none is. The timer is not
+	// stopped when the backlog leaves: it fires in vain, and is set again for the frames since then.
+	deferredAt time.Time
+	timer      *time.Timer // nil unless it is set
 }
 
 // New returns the host of a run that has no processes yet.
@@ -106,6 +116,13 @@ func (h *Host) Usage() protocol.Usage {
 	return h.usage
 }
 
+// Traffic returns the counts of the frames so far, without those of the store.
+func (h *Host) Traffic() coordinator.Traffic {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.machine.Traffic()
+}
+
 func (h *Host) recordUsage(report []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -133,23 +150,49 @@ func (h *Host) Close() {
 }
 
 // enqueue takes a frame from the machine.
-func (h *Host) enqueue(to uint32, frame []byte) {
+func (h *Host) enqueue(to uint32, frame []byte, mayWait bool) {
 	p := h.processes[to]
 	if p.broken {
 		return
 	}
 	p.backlog = append(p.backlog, frame...)
-	if !p.dirty {
-		p.dirty = true
-		h.dirty = append(h.dirty, p)
+	if p.dirty {
+		return
 	}
+
+	if mayWait && len(p.backlog) < maxDeferred {
+		p.deferBacklog()
+		return
+	}
+	p.dirty, p.deferredAt = true, time.Time{}
+	h.dirty = append(h.dirty, p)
+}
+
+// deferBacklog sees to it that the backlog leaves within deferFor.
+func (p *Process) deferBacklog() {
+	if p.deferredAt.IsZero() {
+		p.deferredAt = time.Now()
+	}
+	if p.timer == nil {
+		p.timer = time.AfterFunc(deferFor-time.Since(p.deferredAt), p.sendDeferred)
+	}
+}
+
+// sendDeferred runs when the timer fires.
+func (p *Process) sendDeferred() {
+	p.apply(func(*coordinator.Machine) {
+		p.timer = nil
+		if !p.deferredAt.IsZero() {
+			p.host.enqueue(p.number, nil, time.Since(p.deferredAt) < deferFor)
+		}
+	})
 }
 
 // flush sends what the machine has put out, and returns the destinations whose backlog is too long.
 func (h *Host) flush() (congested []*Process) {
 	for _, p := range h.dirty {
 		p.dirty = false
-		if !p.writing {
+		if !p.writing && len(p.backlog) > 0 {
 			p.write()
 		}
 		if len(p.backlog) > maxBacklog {
@@ -202,6 +245,9 @@ func (p *Process) apply(change func(*coordinator.Machine)) {
 
 func (p *Process) disconnect() {
 	p.lost, p.broken, p.backlog = true, true, nil
+	if p.timer != nil {
+		p.timer.Stop()
+	}
 	delete(p.host.processes, p.number)
 	p.host.room.Broadcast()
 	_ = p.conn.Close()
@@ -242,6 +288,10 @@ func (p *Process) sendAnswers(frames []byte) {
 	defer h.mu.Unlock()
 
 	large := len(frames) > store.Large
+	if large && !p.broken {
+		h.enqueue(p.number, nil, false) // frames that are kept back would hold up the answer
+		h.flush()
+	}
 	for len(p.backlog) > maxBacklog || large && len(p.backlog) > 0 {
 		h.room.Wait()
 	}
@@ -252,7 +302,7 @@ func (p *Process) sendAnswers(frames []byte) {
 	if large {
 		p.backlog, frames = frames, nil
 	}
-	h.enqueue(p.number, frames)
+	h.enqueue(p.number, frames, false)
 	h.flush()
 	for large && p.writing {
 		h.room.Wait()

@@ -31,6 +31,7 @@ const (
 	// Commit is a checkpoint of a process and takes effect as a whole, in this order: Body, unless
 	// empty, goes to all other processes, as a Commit with the sender in Process; then Seen,
 	// Starts, Finished and Releases count. A process that dies leaves nothing but its commits.
+	// Its Write, Count and Needs say how soon the others must get it: see SetWakes and Listen.
 	Commit
 
 	// Want asks for the token Key: to read, or with Write to have it alone. A Want to write waits
@@ -151,3 +152,31 @@ type Message struct {
 	Finished []uint64 // IDs; the hub ignores those that it does not know
 	Releases []Release
 }
+
+// SetWakes says that a Commit lets goroutines go on only in some processes, which may include the
+// sender. The hub sends those all that it has for them. For the others it may keep the Body back for
+// a moment, until it has a message that they wait for. Without SetWakes a Commit wakes all.
+//
+// The list travels at the end of Finished, which must be complete. Process numbers are no IDs, so
+// a hub that does not know of the list ignores it, and sends everything at once.
+func (m *Message) SetWakes(processes []uint32) {
+	m.Write, m.Count = true, uint64(len(processes))
+	for _, process := range processes {
+		m.Finished = append(m.Finished, uint64(process))
+	}
+}
+
+// Wakes returns the list of SetWakes, or reports that the Commit wakes all.
+func (m *Message) Wakes() (processes []uint64, all bool) {
+	if !m.Write || m.Count > uint64(len(m.Finished)) {
+		return nil, true
+	}
+	return m.Finished[uint64(len(m.Finished))-m.Count:], false
+}
+
+// The Needs of a Commit. With neither, the hub goes on as before.
+const (
+	// Listen makes every message wake the sender, who waits for something that others cannot know of.
+	Listen Needs = 1 + iota
+	StopListening
+)

@@ -22,7 +22,11 @@ import (
 
 // Send takes one frame for a process. The frame is valid only during the call, which must not
 // call the Machine.
-type Send func(to uint32, frame []byte)
+//
+// With mayWait the process does not wait for the frame, and waking it would be wasted. The frame may
+// then be kept back until the next one without mayWait, but for no more than a fraction of a second.
+// That next frame is empty if the process only needs what was kept back. The order never changes.
+type Send func(to uint32, frame []byte, mayWait bool)
 
 // maxScratch is the size in bytes of the largest encoding buffer that a Machine keeps.
 const maxScratch = 1 << 20
@@ -51,6 +55,8 @@ type Machine struct {
 	ended bool
 	code  int
 	text  string
+
+	traffic Traffic // not part of the stored state
 }
 
 // process is a live process.
@@ -62,6 +68,10 @@ type process struct {
 	joining bool   // it waits for its Snapshot
 	held    []byte // frames that follow the Snapshot
 	partial []byte // the beginning of its next frame
+
+	// These decide only when frames leave, so they are not part of the stored state.
+	listens bool // every frame is to wake the process
+	behind  bool // its last frame may have been kept back
 }
 
 // New returns a run without processes.
@@ -101,6 +111,8 @@ func (m *Machine) Receive(from uint32, frame []byte) {
 	if p == nil {
 		return
 	}
+	m.traffic.In.add(frame)
+
 	var message protocol.Message
 	if !message.Parse(frame) {
 		m.fail("process %d sent a malformed message", from)
@@ -141,7 +153,7 @@ func (m *Machine) Leave(number uint32) {
 
 	// The request is not held back: home sends no Snapshot while it waits for other members.
 	p.sent++
-	m.output(number, m.encode(&protocol.Message{Kind: protocol.Leave}))
+	m.emit(number, m.encode(&protocol.Message{Kind: protocol.Leave}), false)
 }
 
 // Lose removes a process. Its tokens become free and its goroutines start again at home. The run
@@ -175,7 +187,7 @@ func (m *Machine) End(code int, text string) {
 
 	frame := m.encode(m.endMessage())
 	for _, p := range m.processes {
-		m.output(p.number, frame)
+		m.emit(p.number, frame, false)
 	}
 	m.processes, m.tokens, m.goroutines = nil, nil, nil
 }
@@ -195,15 +207,18 @@ func (m *Machine) Held() (size int) {
 }
 
 func (m *Machine) commit(from *process, message *protocol.Message) {
+	woken, wakesAll := message.Wakes()
 	if len(message.Body) > 0 {
 		frame := m.encode(&protocol.Message{Kind: protocol.Commit, Process: from.number, Body: message.Body})
 		for _, p := range m.processes {
 			inSnapshot := p.joining && from.number == protocol.Home
 			if p != from && !inSnapshot {
-				m.sendFrame(p, frame)
+				m.sendFrame(p, frame, !wakesAll)
 			}
 		}
 	}
+	m.wake(woken)
+	m.setListening(from, message.Needs)
 
 	m.markSeen(from.number, message.Seen)
 	m.start(message.Starts)
@@ -230,15 +245,27 @@ func (m *Machine) forwardSnapshot(from, to uint32, frame []byte) {
 
 	held := bytes.NewBuffer(p.held)
 	p.joining, p.held = false, nil
-	m.sendFrame(p, frame)
+	m.sendFrame(p, frame, false)
 	for held.Len() > 0 {
-		m.output(to, held.Next(int(protocol.FrameSize(held.Bytes()))))
+		m.emit(to, held.Next(int(protocol.FrameSize(held.Bytes()))), false)
 	}
 }
 
 func (m *Machine) setIdle(p *process, processors uint64) {
 	p.idle = processors
-	m.broadcast(&protocol.Message{Kind: protocol.Idle, Process: p.number, Count: processors})
+
+	// A process that is idle itself has no goroutines to give away. Home may be waiting for members.
+	frame := m.encode(&protocol.Message{Kind: protocol.Idle, Process: p.number, Count: processors})
+	for _, other := range m.processes {
+		if other != p {
+			m.sendFrame(other, frame, other.idle > 0 && other.number != protocol.Home)
+		}
+	}
+
+	// It may have goroutines to give away now, and must know who is idle.
+	if processors == 0 {
+		m.wakeProcess(p)
+	}
 }
 
 func (m *Machine) fail(format string, args ...any) {
@@ -263,20 +290,25 @@ func (m *Machine) broadcast(message *protocol.Message) {
 	frame := m.encode(message)
 	for _, p := range m.processes {
 		if p.number != message.Process {
-			m.sendFrame(p, frame)
+			m.sendFrame(p, frame, false)
 		}
 	}
 }
 
-func (m *Machine) send(to *process, message *protocol.Message) { m.sendFrame(to, m.encode(message)) }
+func (m *Machine) send(to *process, message *protocol.Message) {
+	m.sendFrame(to, m.encode(message), false)
+}
 
-func (m *Machine) sendFrame(to *process, frame []byte) {
+func (m *Machine) sendFrame(to *process, frame []byte, mayWait bool) {
 	to.sent++
 	if to.joining {
 		to.held = append(to.held, frame...)
 		return
 	}
-	m.output(to.number, frame)
+
+	mayWait = mayWait && !to.listens
+	to.behind = mayWait
+	m.emit(to.number, frame, mayWait)
 }
 
 // encode returns a frame that is valid until the next call.

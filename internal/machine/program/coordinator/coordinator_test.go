@@ -32,7 +32,10 @@ func newFixture(t testing.TB, processes int) *fixture {
 	return f
 }
 
-func (f *fixture) record(to uint32, frame []byte) {
+func (f *fixture) record(to uint32, frame []byte, _ bool) {
+	if len(frame) == 0 {
+		return
+	}
 	var message protocol.Message
 	if !message.Parse(bytes.Clone(frame)) {
 		f.t.Fatalf("sent the malformed frame %x", frame)
@@ -202,7 +205,7 @@ func FuzzMachine(f *testing.F) {
 	f.Add(seed.AppendBinary(nil), (&protocol.Message{Kind: protocol.Snapshot, Process: 4}).Append(nil))
 
 	f.Fuzz(func(t *testing.T, state, stream []byte) {
-		m, err := Restore(state, func(uint32, []byte) {})
+		m, err := Restore(state, func(uint32, []byte, bool) {})
 		if err != nil {
 			return
 		}

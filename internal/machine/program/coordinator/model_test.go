@@ -218,7 +218,7 @@ func (e *explorer) optionalSteps(w world, n uint32) {
 }
 
 func (e *explorer) atHub(w *world, change func(*Machine)) {
-	m, err := Restore([]byte(w.machine), func(to uint32, frame []byte) {
+	m, err := Restore([]byte(w.machine), func(to uint32, frame []byte, _ bool) {
 		e.require(w.peers[to].alive, "a message to a lost process")
 		w.peers[to].down += string(frame)
 	})

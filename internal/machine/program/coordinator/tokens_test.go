@@ -10,7 +10,7 @@ import (
 // silentMachine returns a machine with home and two members that discards what it sends.
 func silentMachine(t testing.TB) *Machine {
 	m := newFixture(t, 3).Machine
-	m.output = func(uint32, []byte) {}
+	m.output = func(uint32, []byte, bool) {}
 	return m
 }
 

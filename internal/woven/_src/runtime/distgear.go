@@ -42,7 +42,8 @@ type DGUpperHalf interface {
 	AcquireWord(word unsafe.Pointer, access DGAccess)
 	AddToCounter(counter *DGCounter, delta int32) int32
 	Signalled()
-	Synchronised()
+	Awaiting(counter unsafe.Pointer) (listens bool)
+	Synchronised(listened bool)
 	Wrote(address unsafe.Pointer, size, pc uintptr)
 
 	Select(cases []DGCase, sends int, block bool) (chosen int, received, closed bool)

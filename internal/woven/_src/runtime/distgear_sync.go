@@ -143,7 +143,12 @@ func (c *DGCounter) Wake() {
 // Wait waits until the counter is zero.
 func (c *DGCounter) Wait() {
 	positive := func() bool { return atomic.Loadint32((*int32)(c)) != 0 }
+	listens := false
 	if positive() {
+		if DGIsShared(unsafe.Pointer(c)) {
+			listens = DGUpper.Awaiting(noescape(unsafe.Pointer(c)))
+		}
+
 		reason := waitReasonSyncWaitGroupWait
 		if getg().bubble != nil {
 			reason = waitReasonSynctestWaitGroupWait
@@ -151,7 +156,7 @@ func (c *DGCounter) Wait() {
 		dgSleep(unsafe.Pointer(c), dgSleeper{}, reason, positive)
 	}
 	if DGIsShared(unsafe.Pointer(c)) {
-		DGUpper.Synchronised()
+		DGUpper.Synchronised(listens)
 	}
 }
 

@@ -185,7 +185,10 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 	c.closed, c.closedHere = true, true
 	c.noteBufferChange()
 	c.serveWaiters()
-	commitNow() // goroutines that wait elsewhere learn of the close from the commit alone
+
+	// Goroutines that wait elsewhere learn of the close from the commit alone.
+	wakeAll()
+	commitNow()
 	return true
 }
 
@@ -235,6 +238,7 @@ func encodeChangedChannels() {
 	changedChannels = changedChannels[:0]
 }
 
+// beginRecord begins a record that wakes no process. The caller names those that wait for it.
 func (c *channel) beginRecord(kind byte) *protocol.Writer {
 	draft.channels.Byte(kind)
 	writeObject(&draft.channels, c.object)

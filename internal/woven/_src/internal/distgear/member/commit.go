@@ -102,8 +102,9 @@ func commit() {
 
 	m := &draft.message
 	m.Kind = protocol.Commit
+	addressCommit(m)
 	m.Body = takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels, &draft.collection)
-	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 {
+	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 || m.Needs != 0 {
 		send(m)
 	}
 	if len(m.Body) > 0 {

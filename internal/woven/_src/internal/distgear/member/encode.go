@@ -143,6 +143,7 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 			// Several processes may add to a counter at once, so the difference travels.
 			delta := *(*uint32)(now) - *(*uint32)(twin)
 			*(*uint32)(twin) += delta
+			o.wakeForCounter(int32(delta))
 			beginChange(w, changeCounter, offset)
 			w.Uint(uint64(delta))
 			return
@@ -210,6 +211,7 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 		beginChange(w, changeCounter, offset)
 		w.Uint(uint64(*(*uint32)(p)))
 	case kindTickets:
+		wakeAll() // any process may have a waiter
 		beginChange(w, changeTickets, offset)
 		w.Uint(*(*uint64)(p))
 	}

@@ -3,6 +3,7 @@ package member
 // This file is what wait groups and conditions need beyond shared memory.
 
 import (
+	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
@@ -45,9 +46,30 @@ func (upperHalf) Signalled() {
 	unlock()
 }
 
-// Synchronised follows a Wait for a shared wait group, which has taken no token.
-func (upperHalf) Synchronised() {
+// wakeForCounter is called for a change of a wait group's counter in the object. A decrease wakes the
+// object's maker, where a Wait may have begun while the object was private. Other waiters listen.
+func (o *object) wakeForCounter(delta int32) {
+	if delta < 0 {
+		wake(protocol.Maker(o.id))
+	}
+}
+
+// Awaiting precedes the sleep in a Wait for a shared wait group. It reports whether it listens.
+func (upperHalf) Awaiting(counter unsafe.Pointer) (listens bool) {
 	lock()
+	if listens = !objectAt(counter).madeHere(); listens {
+		beginListening()
+	}
+	unlock()
+	return listens
+}
+
+// Synchronised follows a Wait for a shared wait group, which has taken no token.
+func (upperHalf) Synchronised(listened bool) {
+	lock()
+	if listened {
+		endListening()
+	}
 	runtime.DGNoteEffect()
 	advanceHorizon()
 	unlock()

@@ -33,7 +33,7 @@
 //   - member.go: the lock
 //   - lifecycle.go, features.go, snapshot.go: the start and the end; what a new member gets
 //   - link.go, service.go: messages from and to the hub; when the process sends
-//   - commit.go: making and applying commits
+//   - commit.go, wakes.go: making and applying commits; which processes get one at once
 //
 // Shared memory:
 //

@@ -214,8 +214,10 @@ func encodePaging() {
 	}
 	for _, q := range lending.outgoing {
 		if isHome() {
+			wake(q.process)
 			q.encodeAnswer(beginPagingRecord(&draft.maps, pagingAnswer))
 		} else {
+			wake(protocol.Home)
 			q.encode(beginPagingRecord(&draft.maps, pagingRequest))
 		}
 	}

@@ -55,6 +55,10 @@ type rendezvous struct {
 	// so that partners within this process cause no messages.
 	hasReceivers bool
 
+	// knownSenders has the processes that have ever announced a sender or made an offer, and may include
+	// this one. An announcement of receivers wakes these: remoteSenders may be out of date.
+	knownSenders []uint32
+
 	// What the commits so far have announced.
 	toldReceivers, toldSenders bool
 
@@ -82,6 +86,11 @@ func (c *channel) noteWaiter(send bool) {
 		// This announcement can wait: a receiver announces itself whether or not it knows of senders.
 		c.noteChange()
 		c.considerOffers()
+
+		// But it may not have woken this process, unless it knows that senders wait here at times.
+		if !contains(c.knownSenders, self) {
+			commitWhenIdle(soon)
+		}
 		return
 	}
 
@@ -209,14 +218,52 @@ func (c *channel) encodeRendezvous() {
 			o.sent = true
 			w := c.beginRecord(recordOffer)
 			w.Uint(uint64(o.to))
+			wake(o.to)
 			encodeValue(w, c.layout, o.sender.value, c.layout.size)
 		}
 	}
 
 	hasSenders := !c.senders.empty()
 	if c.hasReceivers != c.toldReceivers || hasSenders != c.toldSenders {
+		c.wakeForAnnouncement(c.hasReceivers && !c.toldReceivers, hasSenders && !c.toldSenders)
 		c.toldReceivers, c.toldSenders = c.hasReceivers, hasSenders
 		c.encodeWaiters(self, c.toldReceivers, c.toldSenders)
+	}
+}
+
+// wakeForAnnouncement names the processes that need to know of new receivers or senders here. The end
+// of an announcement concerns only visitors: receivers listen, and senders get an answer.
+func (c *channel) wakeForAnnouncement(receivers, senders bool) {
+	if receivers || senders {
+		wake(protocol.Maker(c.id)) // the likeliest partner
+	}
+	if receivers {
+		for _, process := range c.knownSenders {
+			wake(process)
+		}
+	}
+
+	// Any process may have announced receivers without waking this one. See noteSender.
+	if senders && !contains(c.knownSenders, self) {
+		c.knownSenders = append(c.knownSenders, self)
+		wakeAll()
+	}
+	if receivers && len(c.knownSenders) == 0 {
+		wakeAll()
+	}
+}
+
+// noteSender is called when another process shows that it sends on the channel. If that is news, the
+// hub may be keeping this process's announcement back from it.
+func (c *channel) noteSender(process uint32) {
+	if contains(c.knownSenders, process) {
+		return
+	}
+
+	c.knownSenders = append(c.knownSenders, process)
+	if c.toldReceivers {
+		wake(process)
+		commitNow()
 	}
 }
 
@@ -251,6 +298,7 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 	}
 	if senders {
 		c.remoteSenders = append(c.remoteSenders, process)
+		c.noteSender(process)
 	}
 
 	if len(c.remoteReceivers) == 0 {
@@ -278,6 +326,8 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 
 	w := c.beginRecord(recordAnswer)
 	w.Uint(uint64(from))
+	wake(from)
+	c.noteSender(from)
 	w.Bool(receiver != nil)
 
 	// A receiver that has come back quickly so far is likely to be back before the next offer.
@@ -337,4 +387,5 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 func (c *channel) forget(process uint32) {
 	c.setWaiters(process, false, false)
 	c.settleOffer(process, false)
+	c.knownSenders = without(c.knownSenders, process)
 }

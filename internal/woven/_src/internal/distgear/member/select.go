@@ -99,6 +99,7 @@ func (s *selection) run() {
 				return
 			}
 		} else if !s.seemsReady(order) {
+			s.listenForSenders(order)
 			return // default
 		}
 	}
@@ -112,6 +113,16 @@ func (s *selection) seemsReady(order []int) bool {
 		}
 	}
 	return false
+}
+
+// listenForSenders is for a select that chooses default. It has announced no receiver, so a sender in
+// another process would not wake this one.
+func (s *selection) listenForSenders(order []int) {
+	for _, i := range order {
+		if c := channelAt(s.cases[i].Channel); c != nil && !s.isSend(i) && len(c.knownSenders) > 0 {
+			listenForPolls()
+		}
+	}
 }
 
 // isReadyInCopy reports whether a case would not wait, going by this process's copy of the buffer.
@@ -249,6 +260,9 @@ func (s *selection) visit(i int, c *channel) bool {
 	partners := &c.remoteSenders
 	if s.isSend(i) {
 		partners = &c.remoteReceivers
+	} else if len(*partners) > 0 {
+		beginListening() // for the news that the senders are gone
+		defer endListening()
 	}
 
 	for len(*partners) > 0 {

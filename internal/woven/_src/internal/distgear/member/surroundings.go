@@ -15,9 +15,12 @@ const mostOutput = 32 << 10
 func Output(fd int, text []byte) {
 	lock()
 	runtime.DGNoteEffect()
+	offset := len(draft.output)
 	draft.output.Byte(recordOutput)
 	draft.output.Byte(byte(fd))
 	draft.output.Bytes(text)
+	noteOutputForHome(offset)
+
 	if len(draft.output) >= mostOutput {
 		commitNow()
 	} else {

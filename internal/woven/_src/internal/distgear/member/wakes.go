@@ -1,0 +1,86 @@
+package member
+
+// This file says whom a commit wakes.
+//
+// Every process gets every commit, in one order. But it needs a commit only before the next thing
+// that lets one of its goroutines go on, and waking a process costs a hundred times as much as
+// applying a commit. So a commit names the processes that may be waiting for it. For the others
+// the hub keeps it back, until it has another message for them or 50 to 100 ms have passed.
+//
+// A process that is not named in error is late, and no more. Grants and Starts wake their receivers
+// by themselves, so objects, memory and maps wake nobody. Any other record wakes all, unless the
+// code that writes it knows better.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// wakes is a part of the draft.
+var wakes struct {
+	all       bool
+	processes []uint32
+	forHome   int // the bytes of draft.output that concern home alone
+}
+
+// wake has the next commit reach a process at once. It does not ask for that commit.
+func wake(process uint32) {
+	if process != self && !contains(wakes.processes, process) {
+		wakes.processes = append(wakes.processes, process)
+	}
+}
+
+// wakeAll has the next commit reach all processes at once.
+func wakeAll() { wakes.all = true }
+
+// noteOutputForHome follows a record that began at an offset in draft.output, and that members skip.
+func noteOutputForHome(offset int) {
+	wakes.forHome += len(draft.output) - offset
+	wake(protocol.Home)
+}
+
+// addressCommit completes the draft's message with whom it wakes. The sections are not taken yet.
+func addressCommit(m *protocol.Message) {
+	if settings.race && len(draft.objects) > 0 {
+		wake(protocol.Home) // it checks the writes
+	}
+	if !wakes.all && len(draft.output) == wakes.forHome && len(draft.collection) == 0 {
+		m.SetWakes(wakes.processes)
+	}
+	wakes.all, wakes.processes, wakes.forHome = false, wakes.processes[:0], 0
+
+	if listening.told && listening.goroutines == 0 && runtime.DGNow() >= listening.until {
+		listening.told = false
+		m.Needs = protocol.StopListening
+	}
+}
+
+// listening is for goroutines that wait for a commit whose sender cannot know of them. Meanwhile the
+// hub keeps nothing back from this process.
+var listening struct {
+	goroutines int
+	until      int64 // for goroutines that poll
+	told       bool  // the hub knows; the first commit after the need has ended takes it back
+}
+
+// beginListening precedes such a wait, and endListening follows it.
+func beginListening() {
+	listening.goroutines++
+	tellListening()
+}
+
+func endListening() { listening.goroutines-- }
+
+// listenForPolls follows an operation that has not waited, and may be tried again soon.
+func listenForPolls() {
+	listening.until = runtime.DGNow() + eventually
+	tellListening()
+}
+
+func tellListening() {
+	if !listening.told {
+		listening.told = true
+		send(&protocol.Message{Kind: protocol.Commit, Needs: protocol.Listen})
+		serviceNow()
+	}
+}
