@@ -126,7 +126,7 @@ func TestRows_ThePagesNameOnlyRowsThatExist(t *testing.T) {
 		t.Fatalf("no templates: %v", err)
 	}
 
-	all, use := rows(), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
+	all, use := append(rows(), row{Name: realSummary}), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
 	for _, name := range templates {
 		text, err := os.ReadFile(name)
 		if err != nil {

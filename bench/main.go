@@ -27,6 +27,7 @@
 //   - rows.go, sharedrows.go, execrows.go, programrows.go: the rows, with their sizes and targets
 //   - threerows.go: rows of durable work again, with three servers
 //   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
+//   - realrows.go, realtrials.go: programs that others wrote, and the figures that sum them up
 //   - takeover.go, foreign.go: trials that kill a hub, on embedded and on external NATS servers
 //   - programs.go: building and starting the programs of the sides
 //   - report.go: the description of the machine, and the tables
@@ -70,6 +71,7 @@ type options struct {
 	Profile string       `json:"-"` // folder for profiles; empty means none
 	Dir     string       `json:"-"` // folder on a disk, for durable data
 	Program programPaths `json:"-"` // programs of sides that are built already
+	Real    []string     `json:"-"` // folders with lists of further real programs
 
 	programs *programs
 }
@@ -81,8 +83,12 @@ func run(args []string, stdout, stderr io.Writer) error {
 	fs.IntVar(&o.N, "n", 5, "`rounds`; the table shows medians")
 	fs.BoolVar(&o.JSON, "json", false, "print JSON")
 	fs.BoolVar(&o.Quick, "quick", false, "small sizes: shows that it works, measures nothing")
-	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream", "`sides` to run; dbos, goworkflows and temporal too, if named")
+	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one", "`sides` to run; dbos, goworkflows and temporal too, if named")
 	fs.Var(&o.Program, "program", "`SIDE=PATH`: a program that is built already (dbos, goworkflows, temporal, rivals); may be repeated")
+	fs.Func("real", "a `folder` whose programs.json lists further real programs; may be repeated", func(folder string) error {
+		o.Real = append(o.Real, folder)
+		return nil
+	})
 	fs.StringVar(&o.Dir, "dir", os.TempDir(), "`folder` on a disk, for what is to be durable")
 	fs.StringVar(&o.Hub, "hub", "own", "the process that hosts the NATS server, for both sides alike: `own|caller`")
 	fs.StringVar(&o.Server, "server", "plain", "the server of the plain NATS side: `plain|hub`, one with default options or DistGear's hub")
@@ -100,13 +106,18 @@ func run(args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 
+	listed, err := realRows(o)
+	if err != nil {
+		return err
+	}
+
 	o.programs = &programs{paths: o.Program}
 	defer o.programs.removeAll()
 
 	start := time.Now()
 	m := thisMachine()
 	var results []rowResult
-	for _, r := range rows() {
+	for _, r := range append(rows(), listed...) {
 		if !match.MatchString(r.Name) || !slices.ContainsFunc(r.sides, func(s string) bool { return slices.Contains(o.Sides, s) }) {
 			continue
 		}
@@ -121,7 +132,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 	}
 
 	m.After = loadAverage()
-	rep := report{Machine: m, Options: o, Took: time.Since(start).Round(time.Second).String(), Rows: results}
+	rep := report{Machine: m, Options: o, Took: time.Since(start).Round(time.Second).String(), Rows: withRealSummary(results)}
 	if o.JSON {
 		enc := json.NewEncoder(stdout)
 		enc.SetIndent("", "  ")

@@ -74,7 +74,7 @@ func render(r *results, name, source string) (string, error) {
 			"section": p.beginSection, "table": tableHead, "row": p.row, "rowByQuotient": p.rowByQuotient,
 			"figure": p.figure, "text": r.textFigure, "curve": p.curve, "list": list, "number": formatCount,
 			"slower": func() string { return strings.Join(slower, "\n") },
-			"rounds": p.rounds, "versions": p.versions,
+			"rounds": p.rounds, "versions": p.versions, "realPrograms": p.realPrograms,
 		}).Parse(source)
 		if err != nil {
 			return "", err

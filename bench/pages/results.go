@@ -30,9 +30,9 @@ type results struct {
 }
 
 type benchRow struct {
-	Name   string
-	Lines  []benchLine
-	Errors []string // each begins with the side that failed, and a colon
+	Name, What string
+	Lines      []benchLine
+	Errors     []string // each begins with the side that failed, and a colon
 }
 
 type benchLine struct {

@@ -23,7 +23,7 @@ func main() {
 	_, _, generator, _ := bn254.Generators()
 	points := bn254.BatchScalarMultiplicationG1(&generator, scalars)
 
-	for range 4 {
+	for range 2 {
 		for i := range scalars {
 			scalars[i].Square(&scalars[i])
 		}

@@ -25,7 +25,7 @@ func main() {
 	case "shorttext":
 		writeFile(path, text(8<<20, " "))
 	case "paths":
-		writeFile(path, text(48<<20, "/"))
+		writeFile(path, text(32<<20, "/"))
 	case "javascript":
 		writeJavaScript(path)
 	case "gosource":
@@ -72,7 +72,7 @@ func text(size int, separator string) []byte {
 
 // writeJavaScript writes 2 000 modules that import each other as a binary tree, from m1.js.
 func writeJavaScript(dir string) {
-	const modules, functions = 2000, 20
+	const modules, functions = 2000, 7
 	word := newWords()
 
 	for m := 1; m <= modules; m++ {

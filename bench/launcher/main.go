@@ -1,0 +1,105 @@
+//go:build linux
+
+// Command launcher does the two halves of "distgear run" separately, so that the rows about real
+// programs time no build. It also gives each process processors of its own.
+//
+//	launcher weave OUTPUT PACKAGE                       build a woven program
+//	launcher run PROCESSES PROCESSORS BINARY [ARGS]     run it, or a plain one as one process
+//
+// PROCESSORS is the number for each process. The hub runs in the launcher, on any processor.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"runtime"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/distgear/distgear/internal/program/build"
+	"github.com/distgear/distgear/internal/program/launch"
+)
+
+func main() {
+	log.SetFlags(0)
+
+	var exit int
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) == 3 && args[0] == "weave":
+		err = weave(args[1], args[2])
+	case len(args) >= 4 && args[0] == "run":
+		processes, _ := strconv.Atoi(args[1]) // run refuses 0
+		processors, _ := strconv.Atoi(args[2])
+		exit, err = run(processes, processors, args[3], args[4:])
+	default:
+		err = errors.New("usage: launcher weave OUTPUT PACKAGE | run PROCESSES PROCESSORS BINARY [ARGS]")
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(exit)
+}
+
+func weave(output, pkg string) error {
+	ctx := context.Background()
+	builder, err := build.New(ctx, build.Config{Stdout: os.Stdout, Stderr: os.Stderr})
+	if err != nil {
+		return err
+	}
+	defer builder.Close()
+
+	temporary, err := builder.Executable(ctx, build.Woven, []string{pkg})
+	if err != nil {
+		return err
+	}
+	binary, err := os.ReadFile(temporary)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(output, binary, 0o755)
+}
+
+// run runs a program to its end. GOMAXPROCS alone would not confine its processes: a program can
+// raise it, and system calls run beside it.
+func run(processes, processors int, binary string, args []string) (exit int, err error) {
+	var allowed unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
+		return 0, err
+	}
+	if processes < 1 || processors < 1 || processes*processors > allowed.Count() {
+		return 0, fmt.Errorf("cannot give %d processors each to %d processes: there are %d", processors, processes, allowed.Count())
+	}
+
+	// A process inherits the processors of the thread that starts it, and launch.Run starts all
+	// on this one. After the last process, the thread gets all processors back.
+	runtime.LockOSThread()
+	sets := append(divide(allowed, processes, processors), allowed)
+	errs := []error{unix.SchedSetaffinity(0, &sets[0])}
+
+	exit, err = launch.Run(context.Background(), launch.Options{
+		Binary: binary, Args: args, Processes: processes, Env: append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(processors)),
+		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Started: func(int, *os.Process) {
+			sets = sets[1:]
+			errs = append(errs, unix.SchedSetaffinity(0, &sets[0]))
+		},
+	})
+	return exit, errors.Join(append(errs, err)...)
+}
+
+// divide returns count disjoint sets of size processors each.
+func divide(allowed unix.CPUSet, count, size int) []unix.CPUSet {
+	sets := make([]unix.CPUSet, count)
+	for cpu, given := 0, 0; given < count*size; cpu++ {
+		if allowed.IsSet(cpu) {
+			sets[given/size].Set(cpu)
+			given++
+		}
+	}
+	return sets
+}
