@@ -11,7 +11,7 @@ func compilerEdits() map[string][]patch.Edit {
 			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.exprPtr", "state.exprCheckPtr"),
 			patch.AtStart("state.intrinsicCall", "$0.dgBeforeIntrinsic($1)"),
 			patch.AtStart("SymABIs.GenABIWrappers", "$0.dgNoteAssembly()"),
-			patch.AtStart("findIntrinsic", "if dgIsAtomic($1) { return nil }"),
+			patch.Wrap("findIntrinsic", "state.insertPhis"),
 
 			// Every allocation must pass runtime.mallocgc, which records its type.
 			patch.Optional(patch.AtStart("state.sizeSpecializedMallocEnabled", "return false")),

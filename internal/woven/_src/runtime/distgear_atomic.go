@@ -160,7 +160,7 @@ func DGLoadPointer(p unsafe.Pointer) unsafe.Pointer {
 //
 //go:noinline
 func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
-	dgCountSync(dgLightSync)
+	dgCountLock(p)
 	hold := dgNotHeld
 	if !dgMayChange(p) {
 		hold = dgAcquire(p, DGWrite)
@@ -186,7 +186,7 @@ func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
 //
 //go:noinline
 func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
-	dgCountSync(dgLightSync)
+	dgCountLock(p)
 	hold := dgNotHeld
 	if !dgMayChange(p) {
 		hold = dgAcquire(p, DGWrite)
@@ -212,7 +212,7 @@ func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
 //
 //go:noinline
 func DGCompareAndSwapPointer(p *unsafe.Pointer, old, v unsafe.Pointer) bool {
-	dgCountSync(dgLightSync)
+	dgCountLock(unsafe.Pointer(p))
 	hold := dgNotHeld
 	if !dgMayChange(unsafe.Pointer(p)) {
 		hold = dgAcquire(unsafe.Pointer(p), DGWrite)
@@ -226,7 +226,7 @@ func DGCompareAndSwapPointer(p *unsafe.Pointer, old, v unsafe.Pointer) bool {
 //
 //go:noinline
 func DGSwapPointer(p *unsafe.Pointer, v unsafe.Pointer) unsafe.Pointer {
-	dgCountSync(dgLightSync)
+	dgCountLock(unsafe.Pointer(p))
 	hold := dgNotHeld
 	if !dgMayChange(unsafe.Pointer(p)) {
 		hold = dgAcquire(unsafe.Pointer(p), DGWrite)

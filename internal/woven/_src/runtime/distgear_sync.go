@@ -30,7 +30,7 @@ func DGTokenLeft(word unsafe.Pointer) {
 //
 //go:noinline
 func DGLock(mutex *uint32) {
-	dgCountSync(dgLightSync)
+	dgCountLock(unsafe.Pointer(mutex))
 	if !dgMayChange(unsafe.Pointer(mutex)) || !atomic.Cas(mutex, 0, 1) {
 		dgLockSlow(mutex)
 	}
@@ -175,7 +175,7 @@ func (t *DGTickets) Wait(ticket uint32) {
 	for waiting() {
 		dgSleep(unsafe.Pointer(t), dgSleeper{order: ticket}, waitReasonSyncCondWait, waiting)
 	}
-	dgCountSync(DGFullSync)
+	dgCountMeeting(unsafe.Pointer(t))
 }
 
 // Call calls the next ticket, or all that were drawn.

@@ -14,11 +14,6 @@ import (
 	"cmd/internal/obj"
 )
 
-// dgIsAtomic reports whether sym is an atomic operation, which must not become an instruction.
-func dgIsAtomic(sym *types.Sym) bool {
-	return sym != nil && sym.Pkg != nil && sym.Pkg.Path == "sync/atomic"
-}
-
 func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExtra ir.Expr) *ssa.Value {
 	if !reflectdata.DGBarriers() {
 		return s.callNative(n, k, returnResultAddr, deferExtra)
