@@ -24,9 +24,9 @@ var added embed.FS
 
 // The files are named one by one, because a pattern would embed the tests too.
 //
-//go:embed protocol/environment.go protocol/frame.go protocol/message.go protocol/store.go protocol/usage.go protocol/values.go
+//go:embed protocol/environment.go protocol/frame.go protocol/message.go protocol/queue.go protocol/store.go protocol/usage.go protocol/values.go
 //go:embed rounds/rounds.go
-//go:embed keyfilter/keyfilter.go pathmap/pathmap.go readahead/readahead.go
+//go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
 //go:embed placement/placement.go placement/site.go placement/statement.go
 //go:embed tenure/tenure.go

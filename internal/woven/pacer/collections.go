@@ -8,6 +8,9 @@ const (
 	// and before one that only follows a garbage collection.
 	shortRest, longRest = 3, 40
 
+	// A round is in vain if it frees less than one in so many of the bytes that had become shared.
+	leastYield = 16
+
 	// plainRoundEvery says how often a round is plain although maps are paged.
 	plainRoundEvery = 8
 )
@@ -23,11 +26,13 @@ type Heap struct {
 type Collections struct {
 	growth        int64 // since the latest round began
 	earlierGrowth int64 // in all the time before
+	surveyed      int64 // the growth that the latest round has begun with
 	beganAt       int64 // of the latest round, which may have been called off
 
 	// Of the last completed round.
 	endedAt, took int64
 	cycles        uint32 // Heap.Cycles at its end
+	keptInVain    int64  // Heap.Live at its end, if it has freed next to nothing; otherwise 0
 }
 
 // Grow notes that so many bytes have become shared.
@@ -60,21 +65,22 @@ func (c *Collections) IsDue(now int64, heap Heap, requested bool) (due bool, ask
 }
 
 // hasGrownEnough reports whether the growth alone calls for a round. At GOGC=100 that takes a quarter
-// of the live heap, and leastGrowth at least.
+// of the live heap, and leastGrowth at least. A program that keeps what it shares would be surveyed over
+// and over, so after a round in vain it takes the whole live heap, as for Go's own collector.
 func (c *Collections) hasGrownEnough(heap Heap) bool {
 	if heap.Percent < 0 {
 		return false
 	}
 
 	// Below 100 the need falls with the square of GOGC, so that a small one tries the collection hard.
-	needed := max(heap.Live/2-c.growth, leastGrowth) * heap.Percent / 100 * min(heap.Percent, 100) / 100
+	needed := max(heap.Live/2-c.growth, leastGrowth, c.keptInVain) * heap.Percent / 100 * min(heap.Percent, 100) / 100
 	return c.growth > needed
 }
 
 // Begin notes the beginning of a round.
 func (c *Collections) Begin(now int64) {
 	c.earlierGrowth += c.growth
-	c.growth = 0
+	c.surveyed, c.growth = c.growth, 0
 	c.beganAt = now
 }
 
@@ -82,6 +88,14 @@ func (c *Collections) Begin(now int64) {
 func (c *Collections) Ended(now int64, cycles uint32) {
 	c.endedAt, c.took = now, now-c.beganAt
 	c.cycles = cycles
+}
+
+// Freed follows Ended. It notes the bytes that the round has freed, counted as for Grow, and Heap.Live.
+func (c *Collections) Freed(bytes, live int64) {
+	c.keptInVain = 0
+	if bytes < c.surveyed/leastYield {
+		c.keptInVain = live
+	}
 }
 
 // Reclaims chooses between the two kinds of rounds of collection.

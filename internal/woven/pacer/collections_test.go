@@ -33,6 +33,24 @@ func TestCollections_GrowthMakesARoundDue(t *testing.T) {
 	}
 }
 
+func TestCollections_ARoundInVainDelaysTheNext(t *testing.T) {
+	heap := Heap{Live: 400 * mib, Percent: 100}
+	var c Collections
+	c.Grow(100 * mib)
+	for _, round := range []struct{ freed, needed int64 }{{0, 400 * mib}, {mib, 400 * mib}, {100 * mib, 100 * mib}} {
+		c.Begin(1)
+		c.Ended(2, heap.Cycles)
+		c.Freed(round.freed, heap.Live)
+
+		c.Grow(round.needed)
+		early, _ := c.IsDue(3, heap, false)
+		c.Grow(1)
+		if due, _ := c.IsDue(3, heap, false); early || !due {
+			t.Errorf("after %d bytes were freed: due at %d bytes: %v; at one more: %v", round.freed, round.needed, early, due)
+		}
+	}
+}
+
 func TestCollections_IsDueAfterARound(t *testing.T) {
 	const began, took, ended, cycles = 1000, 10, 1010, 7
 	const afterShortRest, afterLongRest = ended + shortRest*took, ended + longRest*took + 1

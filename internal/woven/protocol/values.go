@@ -58,14 +58,17 @@ func (r *Reader) Bool() bool { return r.Byte() != 0 }
 
 // Uint reads a number.
 func (r *Reader) Uint() (v uint64) {
-	for shift := 0; shift < 64; shift += 7 {
-		b := r.Byte()
-		v |= uint64(b&0x7f) << shift
+	const longest = 10 // bytes
+
+	// Rest changes once, because each store of a pointer costs while the garbage collector runs.
+	for i, b := range r.Rest[:min(len(r.Rest), longest)] {
+		v |= uint64(b&0x7f) << (7 * i)
 		if b < 0x80 {
+			r.Rest = r.Rest[i+1:]
 			return v
 		}
 	}
-	r.Failed = true
+	r.Rest, r.Failed = nil, true
 	return 0
 }
 

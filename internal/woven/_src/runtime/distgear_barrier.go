@@ -113,18 +113,23 @@ func DGCoolDown() []uint32 {
 		}
 		dgHotCount = 0
 		clear(dgHotObjects[:])
-
-		// A goroutine may stand between its barrier and its store, unless it is within the upper half or
-		// waits for something: both take a call.
-		forEachGRace(func(gp *g) {
-			if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
-				DGHeat(gp.dg.card)
-			}
-		})
-		dgReheatUnseen()
+		dgHeatWritesUnderWay()
 	}
 	startTheWorld(world)
 	return cards
+}
+
+// dgHeatWritesUnderWay follows the arming of cards. It heats those that may yet get a write whose
+// barrier has passed. The world is stopped, and dgMayCoolDown holds.
+func dgHeatWritesUnderWay() {
+	// A goroutine may stand between its barrier and its store, unless it is within the upper half or
+	// waits for something: both take a call.
+	forEachGRace(func(gp *g) {
+		if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
+			DGHeat(gp.dg.card)
+		}
+	})
+	dgReheatUnseen()
 }
 
 // DGCoolDownCost returns the number of goroutines that DGCoolDown looks at.

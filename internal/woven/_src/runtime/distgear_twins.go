@@ -28,7 +28,7 @@ type dgWindow struct {
 
 const (
 	dgCardsPerBlock = 1024 // the numbers of their twins fill a page
-	dgTwinsPerChunk = 2048
+	dgTwinsPerChunk = DGBlockSize / DGCardSize
 )
 
 type dgTwinChunk struct {
@@ -112,7 +112,8 @@ func dgUseTwin(address uintptr) {
 
 	twin := dgTwinCount + 1
 	if chunk := &dgTwinChunks[twin/dgTwinsPerChunk]; *chunk == nil {
-		*chunk = (*dgTwinChunk)(dgMustHave(sysAlloc(unsafe.Sizeof(**chunk), &memstats.other_sys, "distgear")))
+		// Most programs use only a small part of the first chunk.
+		*chunk = (*dgTwinChunk)(DGMapBlock(unsafe.Sizeof(**chunk), twin >= dgTwinsPerChunk))
 	}
 	address &^= DGCardSize - 1
 	*dgHeaderOf(twin) = dgTwinHeader{address, true}
@@ -153,8 +154,36 @@ func dgSlotOf(p unsafe.Pointer, size uintptr) (start, end uintptr) {
 // DGWatch puts an object on its cards, and takes its present content for what the others know.
 // inUse says that goroutines may be writing to it, past a barrier that found it private.
 func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
-	for address, end := dgSlotOf(p, size); address < end; address += dgOnCard(address, end) {
-		lock(&dgHotLock)
+	// Stopping the world costs about as much as so many twins, for each processor.
+	const twinsPerStop = 64
+
+	start, end := dgSlotOf(p, size)
+	if cards := int((end - start) / DGCardSize); !inUse || cards < twinsPerStop*int(gomaxprocs)+DGCoolDownCost() {
+		dgWatchRange(start, end, inUse)
+		return
+	}
+
+	// Most large objects are not being written. With the world stopped, the goroutines can tell.
+	world := stopTheWorld(stwUnknown)
+	mayArm := dgMayCoolDown()
+	dgWatchRange(start, end, !mayArm)
+	if mayArm {
+		dgHeatWritesUnderWay()
+
+		// A large write needs its twins from now on, and has not made any while the object was private.
+		forEachGRace(func(gp *g) {
+			if write := gp.dg.copying; start <= write.start && write.start < end {
+				write.heat()
+			}
+		})
+	}
+	startTheWorld(world)
+}
+
+// dgWatchRange puts an object on its cards, and either heats them or arms the private ones.
+func dgWatchRange(start, end uintptr, heat bool) {
+	lock(&dgHotLock)
+	for address := start; address < end; address += dgOnCard(address, end) {
 		w, card := dgWindows[address>>32], dgCardAt(address)
 		if w == nil {
 			w = (*dgWindow)(dgMustHave(sysAllocOS(unsafe.Sizeof(*w), "distgear")))
@@ -176,14 +205,22 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 		}
 
 		// A write that is past its barrier will not heat the card, so that is done here.
-		if (inUse || dgAlwaysAllHot) && dgCards[card] != dgHot {
+		if (heat || dgAlwaysAllHot) && dgCards[card] != dgHot {
 			dgHeatLocked(card)
 		} else if dgCards[card] == dgPrivate {
-			dgAllHot.Store(false)
-			atomic.Store8(&dgCards[card], dgArmed)
+			if dgAllHot.Load() {
+				dgAllHot.Store(false)
+			}
+			dgCards[card] = dgArmed // nobody can write to the object before the lock's release
 		}
-		unlock(&dgHotLock)
+
+		// The barriers of other goroutines must not wait for the whole of a large object.
+		if card%dgCardsPerBlock == 0 {
+			unlock(&dgHotLock)
+			lock(&dgHotLock)
+		}
 	}
+	unlock(&dgHotLock)
 }
 
 // DGUnwatch takes an object on the heap off its cards.
@@ -227,6 +264,35 @@ func DGUpdateTwins(p, value unsafe.Pointer, size uintptr) {
 		}
 		if twin != 0 {
 			memmove(dgInTwin(twin, address), add(value, address-uintptr(p)), dgOnCard(address, end))
+		}
+	}
+}
+
+// DGFreezeTwins keeps barriers from making twins until DGThawTwins. Meanwhile the caller must neither
+// allocate nor wait, and can write to shared memory and to what DGTwinIfAny returns.
+func DGFreezeTwins() { lock(&dgHotLock) }
+
+// DGThawTwins ends DGFreezeTwins.
+func DGThawTwins() { unlock(&dgHotLock) }
+
+// DGTwinIfAny is DGTwin, but returns nil if the card has no twin.
+func DGTwinIfAny(p unsafe.Pointer) unsafe.Pointer {
+	if twin := *dgTwinNumber(uintptr(p)); twin != 0 {
+		return dgInTwin(twin, uintptr(p))
+	}
+	return nil
+}
+
+// DGPrefetchCard begins to load a card and its twin, so that the waits for scattered cards overlap.
+func DGPrefetchCard(card uint32) {
+	const line = 64
+	for w := dgFirstWindow; w != nil; w = w.next {
+		if twin := atomic.Load(&w.twins[card]); twin != 0 {
+			address, copied := w.start+uintptr(card)*DGCardSize, uintptr(dgInTwin(twin, 0))
+			for offset := uintptr(0); offset < DGCardSize+DGSmallWrite; offset += line {
+				sys.Prefetch(address + offset)
+				sys.Prefetch(copied + offset)
+			}
 		}
 	}
 }
@@ -330,7 +396,7 @@ func dgDropTwin(twin uint32) {
 	dgTwinCount--
 	if last%dgTwinsPerChunk == 0 {
 		chunk := &dgTwinChunks[last/dgTwinsPerChunk]
-		sysFree(unsafe.Pointer(*chunk), unsafe.Sizeof(**chunk), &memstats.other_sys)
+		DGUnmapBlock(unsafe.Pointer(*chunk), unsafe.Sizeof(**chunk))
 		*chunk = nil
 	}
 }

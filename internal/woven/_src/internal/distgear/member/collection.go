@@ -150,6 +150,7 @@ func (collector) Survey() []uint64 {
 // Free makes objects private. At home it completes the round.
 func (collector) Free(ids []uint64) {
 	defer traceCollection("freed", len(ids), runtime.DGProcessorTime())
+	before := table.bytes
 	table.free(ids)
 	if !isHome() {
 		return
@@ -164,6 +165,8 @@ func (collector) Free(ids []uint64) {
 
 	c.completed++
 	c.pace.Ended(runtime.DGNow(), runtime.DGCycles())
+	live, _ := runtime.DGCollectorState()
+	c.pace.Freed(int64(before-table.bytes)+overhead*int64(len(ids)), live)
 	endRoundForPaging()
 }
 

@@ -13,6 +13,8 @@ const (
 	recordNote
 	recordDirectory
 	recordObject
+	recordNextObject
+	recordContent
 	recordWrite
 	recordMemory
 	recordMap
@@ -24,6 +26,9 @@ const (
 	recordPaging
 	recordChange
 	recordGodebug
+	recordPiece
+	recordPieces
+	recordAhead
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
@@ -66,7 +71,8 @@ func shareVariables() {
 }
 
 // commit queues a message with all that has changed. It keeps the lock, but goroutines of the program
-// go on writing meanwhile, and it may stop the world for a moment.
+// go on writing meanwhile, and it may stop the world for a moment. Of a large commit it writes most
+// itself, and waits for the hub to take that: see pieces.go.
 func commit() {
 	before := table.bytes
 	encodeDepartures()
@@ -90,12 +96,12 @@ func commit() {
 	if settings.verify {
 		verifyBarriers()
 	} else if isFrugal() {
-		runtime.DGDropTwins()
-		runtime.DGDropTwins() // the first has found them used
+		dropAllIdleTwins()
 	}
 	if settings.race {
 		encodeWrites()
 	}
+	finishPieces()
 
 	// Last, because a goroutine is marked before it writes: the commit holds no write of another.
 	listSeenFamilies()
@@ -169,15 +175,14 @@ func fillNewObjects() {
 		}
 		o.encodeContent()
 		encodeChangedChannels()
+		sendFullSections()
 	}
 }
 
 // encodeContent encodes memory or a map as the last commit has left it.
 func (o *object) encodeContent() {
 	if o.bytesOnCards() > 0 {
-		draft.memory.Byte(recordMemory)
-		writeObject(&draft.memory, o)
-		o.encodeCommitted(&draft.memory)
+		o.encodeCommitted()
 	} else if m, ok := o.detail.(*sharedMap); ok {
 		m.encodeAll()
 	}
@@ -192,6 +197,14 @@ func applyCommit(from uint32, body []byte) {
 }
 
 func applyRecords(from uint32, r *protocol.Reader) {
+	applyEachRecord(from, r)
+
+	// All changes are in place, so goroutines that read without the lock may go on.
+	markFilledObjects()
+	wakeGroupsAndConditions()
+}
+
+func applyEachRecord(from uint32, r *protocol.Reader) {
 	for len(r.Rest) > 0 {
 		switch r.Byte() {
 		case recordOutput:
@@ -206,6 +219,16 @@ func applyRecords(from uint32, r *protocol.Reader) {
 			runtime.DGSetGodebug(r.Text())
 		case recordObject:
 			applyObject(r)
+		case recordNextObject:
+			applyNextObject(r)
+		case recordContent:
+			readObject(r).decodeContent(r)
+		case recordPiece:
+			keepPiece(r)
+		case recordPieces:
+			applyPieces(from, r)
+		case recordAhead:
+			applyAhead(r)
 		case recordWrite:
 			applyWrite(from, r)
 		case recordMemory:
@@ -232,8 +255,4 @@ func applyRecords(from uint32, r *protocol.Reader) {
 	if r.Failed {
 		fail("process " + decimal(int(from)) + " has sent a malformed commit")
 	}
-
-	// All changes are in place, so goroutines that read without the lock may go on.
-	markFilledObjects()
-	wakeGroupsAndConditions()
 }

@@ -11,6 +11,13 @@ import (
 // decodeValue fills zeroed memory that no goroutine can see yet.
 func decodeValue(r *protocol.Reader, p unsafe.Pointer) { decodeChanges(r, p, false) }
 
+// decodeContent fills a small object that the commit has declared. No goroutine can see it yet, so its
+// twins can follow all at once.
+func (o *object) decodeContent(r *protocol.Reader) {
+	decodeValue(r, o.address)
+	runtime.DGUpdateTwins(o.address, o.address, o.size)
+}
+
 // decodeChanges applies a list of changes to memory. If that is shared, it applies them to the twins
 // too, or the next commit would send them back as changes of this process.
 func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
@@ -18,11 +25,12 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 		p := unsafe.Add(start, r.Uint())
 
 		switch code {
-		case changeBytes:
-			b := r.Bytes()
-			copy(bytesAt(p, uintptr(len(b))), b)
+		case changeBytes, changeMasked:
 			if shared {
-				runtime.DGUpdateTwins(p, unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b)))
+				decodeSharedNumbers(r, code, start, p)
+			} else {
+				mask, values := readNumbers(r, code)
+				storeNumbers(p, mask, values)
 			}
 		case changePointer:
 			storeLeaf(p, decodePointer(r), shared)

@@ -15,6 +15,7 @@ import (
 const (
 	changeEnd byte = iota
 	changeBytes
+	changeMasked // words, and which of their bytes count
 	changePointer
 	changeText   // a string, by value
 	changeString // a string, as a pointer and a length
@@ -49,19 +50,19 @@ type stringHeader struct {
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.
 func encodeValue(w *protocol.Writer, l *layout, p unsafe.Pointer, size uintptr) {
-	encodePiece(w, l, p, 0, size)
+	encodeChunk(w, l, p, 0, size)
 	w.Byte(changeEnd)
 }
 
-// encodePiece encodes the leaves that begin in a range of a value. p holds the value from low on.
-func encodePiece(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
+// encodeChunk encodes the leaves that begin in a range of a value. p holds the value from low on.
+func encodeChunk(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
 	if l.plain {
 		encodeNonZero(w, p, low, high-low)
 		return
 	}
 	l.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
 		if offset < low {
-			return // a string that the piece before has encoded
+			return // a string that the chunk before has encoded
 		}
 		if at := unsafe.Add(p, offset-low); leaf.kind == kindNumbers {
 			encodeNonZero(w, at, offset, size)
@@ -71,43 +72,62 @@ func encodePiece(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uint
 	})
 }
 
-const pieceSize = 8 * zeroRun
+// chunkSize is how much of a shared object is read at a time.
+const chunkSize = 8 * zeroRun
 
-// committedPiece has one more word, for a string that begins in the last.
-var committedPiece [pieceSize/wordSize + 1]uint64
+// committedChunk has one more word, for a string that begins in the last.
+var committedChunk [chunkSize/wordSize + 1]uint64
 
-// encodeCommitted is encodeValue for shared memory, without the changes that are yet to be compared.
-func (o *object) encodeCommitted(w *protocol.Writer) {
-	piece := unsafe.Pointer(&committedPiece)
-	for low := uintptr(0); low < o.size; low += pieceSize {
-		runtime.DGReadCommitted(piece, unsafe.Add(o.address, low), min(pieceSize+wordSize, o.size-low))
-		encodePiece(w, o.layout, piece, low, min(low+pieceSize, o.size))
+// readCommitted returns a chunk of shared memory without the changes that are yet to be compared. It is
+// valid until the next call.
+func (o *object) readCommitted(low uintptr) unsafe.Pointer {
+	chunk := unsafe.Pointer(&committedChunk)
+	runtime.DGReadCommitted(chunk, unsafe.Add(o.address, low), min(chunkSize+wordSize, o.size-low))
+	return chunk
+}
+
+// encodeCommitted adds the content of a memory object or variable to the draft, for processes that have
+// an empty copy.
+func (o *object) encodeCommitted() {
+	if o.goesAhead() {
+		o.sendAhead(o.readCommitted)
+		return
 	}
-	w.Byte(changeEnd)
+
+	kind := recordMemory
+	if o.kind == memoryObject && o.size <= chunkSize {
+		kind = recordContent
+	}
+
+	// Each chunk has its own record, so that a piece can end behind it.
+	w := &draft.memory
+	for low := uintptr(0); low < o.size; low += chunkSize {
+		before := len(*w)
+		w.Byte(kind)
+		writeObject(w, o)
+
+		empty := len(*w)
+		encodeChunk(w, o.layout, o.readCommitted(low), low, min(low+chunkSize, o.size))
+		if len(*w) == empty {
+			*w = (*w)[:before]
+			continue
+		}
+		w.Byte(changeEnd)
+		sendFullSections()
+	}
 }
 
 func isZero(p unsafe.Pointer, size uintptr) bool { return equal(p, unsafe.Pointer(&zeroes), size) }
 
 func equal(a, b unsafe.Pointer, size uintptr) bool {
-	return string(bytesAt(a, size)) == string(bytesAt(b, size))
-}
-
-// encodeNonZero encodes the numbers at p, which belong at an offset, without their blocks of zeroes.
-func encodeNonZero(w *protocol.Writer, p unsafe.Pointer, offset, size uintptr) {
-	for done := uintptr(0); done < size; done += zeroRun {
-		if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
-			beginChange(w, changeBytes, offset+done)
-			w.Bytes(bytesAt(at, n))
-		}
+	if size == wordSize {
+		return *(*[wordSize]byte)(a) == *(*[wordSize]byte)(b) // without a call
 	}
+	return string(bytesAt(a, size)) == string(bytesAt(b, size))
 }
 
 // beginChange writes the code and the offset of a change.
 func beginChange(w *protocol.Writer, code byte, offset uintptr) {
-	// append grows a large slice by a quarter, and so touches five times the memory.
-	if len(*w) > readSize && cap(*w)-len(*w) < 2*longString {
-		*w = append(make([]byte, 0, roomFor(len(*w)+2*longString, 4*len(*w))), *w...)
-	}
 	w.Byte(code)
 	w.Uint(uint64(offset))
 }
@@ -128,16 +148,7 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 
 		switch leaf.kind {
 		case kindNumbers:
-			switch leaf.unit {
-			case 1:
-				encodeRuns[uint8](w, now, twin, offset, size)
-			case 2:
-				encodeRuns[uint16](w, now, twin, offset, size)
-			case 4:
-				encodeRuns[uint32](w, now, twin, offset, size)
-			default:
-				encodeRuns[uint64](w, now, twin, offset, size)
-			}
+			encodeChangedNumbers(w, now, twin, offset, size, leaf.unit)
 			return
 		case kindCounter:
 			// Several processes may add to a counter at once, so the difference travels.
@@ -165,23 +176,6 @@ func encodeChangedString(w *protocol.Writer, now *stringHeader, offset uintptr) 
 	if s := (stringHeader{now.data, now.length}); uintptr(s.data) != *data || s.length != *length {
 		*data, *length = uintptr(s.data), s.length
 		encodeString(w, s, offset)
-	}
-}
-
-// encodeRuns writes the runs of numbers that differ from their twins, and updates the twins. It
-// compares whole numbers, so that no process ever sees a part of a new one.
-func encodeRuns[T uint8 | uint16 | uint32 | uint64](w *protocol.Writer, nowAt, twinAt unsafe.Pointer, offset, size uintptr) {
-	unit := unsafe.Sizeof(T(0))
-	now, twin := unsafe.Slice((*T)(nowAt), size/unit), unsafe.Slice((*T)(twinAt), size/unit)
-	for i := 0; i < len(now); i++ {
-		first := i
-		for ; i < len(now) && now[i] != twin[i]; i++ {
-			twin[i] = now[i]
-		}
-		if i > first {
-			beginChange(w, changeBytes, offset+uintptr(first)*unit)
-			w.Bytes(bytesAt(unsafe.Pointer(&twin[first]), uintptr(i-first)*unit))
-		}
 	}
 }
 
@@ -220,11 +214,15 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 // encodeString writes a string whose two words may belong to different strings. It must not read
 // past the object then; the value is of no account, since the next commit corrects it.
 func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
-	found := runtime.DGFind(s.data)
+	var found runtime.DGObject
+	everywhere := s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data))
+	if !everywhere {
+		found = runtime.DGFind(s.data)
+	}
 	onHeap := found.Start != nil
 
 	// The bytes do not travel if every process has them, or may be given them once as an object.
-	if s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data)) || onHeap && s.length >= longString {
+	if everywhere || onHeap && s.length >= longString {
 		beginChange(w, changeString, offset)
 		encodePointer(w, s.data)
 		w.Uint(uint64(s.length))

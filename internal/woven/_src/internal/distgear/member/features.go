@@ -23,7 +23,7 @@ var runFeatures runtime.DGFeatures
 var agreeHook = agreeOnFeatures
 
 func agreeOnFeatures(fd int32) {
-	link.fd = fd
+	link.fd, link.inbox.Memory = fd, blockMemory{}
 	runtime.DGUseLink(fd)
 	runFeatures = runtime.DGOwnFeatures()
 
@@ -103,16 +103,24 @@ func refuseRun(reason string) {
 	runtime.DGExit(protocol.ExitRefused)
 }
 
-// A lookAhead is the number of bytes of the inbox that were looked at.
+// A lookAhead is the number of messages in the inbox that were looked at.
 type lookAhead int
 
 // next waits for the next message. It returns nil if the run is over, which Join will find too.
 func (at *lookAhead) next() *protocol.Message {
 	for {
-		rest := link.inbox[*at:]
-		if len(rest) >= protocol.HeaderSize && protocol.FrameSize(rest) <= int64(len(rest)) {
-			m, frame := new(protocol.Message), rest[:protocol.FrameSize(rest)]
-			if *at += lookAhead(len(frame)); !m.Parse(frame) || m.Kind == protocol.End {
+		var frame []byte
+		index := lookAhead(0)
+		link.inbox.Each(func(f []byte) {
+			if index == *at {
+				frame = f
+			}
+			index++
+		})
+
+		if frame != nil {
+			m := new(protocol.Message)
+			if *at++; !m.Parse(frame) || m.Kind == protocol.End {
 				return nil
 			}
 			return m

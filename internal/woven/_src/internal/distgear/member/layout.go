@@ -7,6 +7,7 @@ import (
 	"internal/abi"
 	"internal/stringslite"
 	"runtime"
+	"unsafe"
 )
 
 type layoutKind uint8
@@ -27,6 +28,9 @@ const wordSize = 8
 
 // A layout is a tree whose inner nodes are structs and arrays. Each type has one, which is constant once
 // it is made, but for shapes. The parts of slices and interfaces have layouts without a type.
+//
+// The tree is as flat as can be. A struct has the fields of the structs in it, and adjacent numbers of one
+// size are one leaf, so that a slice of pixels or vectors is compared as a row of numbers.
 type layout struct {
 	typ     *abi.Type
 	kind    layoutKind
@@ -53,7 +57,8 @@ type field struct {
 }
 
 var (
-	layouts = map[*abi.Type]*layout{}
+	layouts       = map[*abi.Type]*layout{}
+	recentLayouts [127]*layout // some of them, by the address of the type; quicker than the map
 
 	pointerLayout = &layout{kind: kindPointer, size: wordSize}
 	methodsLayout = &layout{kind: kindMethods, size: wordSize}
@@ -65,11 +70,17 @@ func layoutOf(t *abi.Type) *layout {
 	if t == nil {
 		t = abi.TypeOf(byte(0))
 	}
+	recent := &recentLayouts[uintptr(unsafe.Pointer(t))/32%uintptr(len(recentLayouts))]
+	if l := *recent; l != nil && l.typ == t {
+		return l
+	}
+
 	l := layouts[t]
 	if l == nil {
 		l = newLayout(t)
 		layouts[t] = l
 	}
+	*recent = l
 	return l
 }
 
@@ -98,6 +109,9 @@ func newLayout(t *abi.Type) *layout {
 	case kind == abi.Array:
 		l.kind, l.element, l.plain = kindArray, layoutOf(t.Elem()), true
 		l.inherit(l.element)
+		if l.element.kind == kindNumbers {
+			l.kind, l.unit = kindNumbers, l.element.unit
+		}
 	case kind == abi.Struct:
 		l.addFields(name)
 	default:
@@ -105,7 +119,7 @@ func newLayout(t *abi.Type) *layout {
 	}
 
 	// The description of a type is on the heap only if package reflect has made it.
-	l.isType = name == "internal/abi.Type" || len(l.fields) > 0 && l.fields[0].isType
+	l.isType = l.isType || name == "internal/abi.Type"
 	if l.isType {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
@@ -126,8 +140,10 @@ func (l *layout) addFields(typeName string) {
 		case isOwnField(typeName, f.Name.Name()):
 			l.plain = false // or the field would be copied with the others
 		default:
-			l.fields = append(l.fields, field{f.Offset, layoutOf(f.Typ)})
-			l.inherit(layoutOf(f.Typ))
+			part := layoutOf(f.Typ)
+			l.isType = l.isType || len(l.fields) == 0 && part.isType
+			l.addField(f.Offset, part)
+			l.inherit(part)
 		}
 
 		// This is how the compiler declares a closure.
@@ -135,6 +151,28 @@ func (l *layout) addFields(typeName string) {
 			l.isClosure = true
 		}
 	}
+
+	if len(l.fields) == 1 && l.fields[0].kind == kindNumbers && l.fields[0].size == l.size {
+		l.kind, l.unit, l.fields = kindNumbers, l.fields[0].unit, nil
+	}
+}
+
+// addField adds the leaves and arrays of a struct's next field.
+func (l *layout) addField(offset uintptr, part *layout) {
+	if part.kind == kindStruct {
+		for _, f := range part.fields {
+			l.addField(offset+f.offset, f.layout)
+		}
+		return
+	}
+
+	if n := len(l.fields); n > 0 && part.kind == kindNumbers {
+		if last := &l.fields[n-1]; last.kind == kindNumbers && last.unit == part.unit && last.offset+last.size == offset {
+			last.layout = &layout{kind: kindNumbers, size: last.size + part.size, unit: part.unit, plain: true}
+			return
+		}
+	}
+	l.fields = append(l.fields, field{offset, part})
 }
 
 // inherit gives a struct or an array the properties of one of its parts.
@@ -213,8 +251,12 @@ func (l *layout) eachLeaf(start, low, high uintptr, visit func(leaf *layout, off
 			visit(l, start, l.size)
 		}
 		for _, f := range l.fields {
-			if at := start + f.offset; at < high && at+f.size > low {
+			switch at := start + f.offset; {
+			case at >= high || at+f.size <= low:
+			case f.kind == kindArray || f.kind == kindNumbers:
 				f.eachLeaf(at, max(low, at), min(high, at+f.size), visit)
+			default:
+				visit(f.layout, at, f.size)
 			}
 		}
 	}

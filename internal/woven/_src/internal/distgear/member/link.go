@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	readSize   = 64 << 10
+	mostRead   = 1 << 20 // in one turn of the link's goroutine
 	keptBuffer = 1 << 20 // a larger buffer is not used again
 
 	// stuckAfter is how long nothing must have happened before the process looks for a deadlock.
@@ -19,7 +19,7 @@ const (
 // only the link's goroutine handles those that arrive.
 var link struct {
 	fd     int32
-	inbox  []byte // read, and not handled yet
+	inbox  protocol.Queue // read, and not handled yet
 	outbox []byte
 	broken bool
 
@@ -96,18 +96,11 @@ func receive() {
 	}
 
 	// Handling a message may write, and writing may append to the inbox.
-	handled := 0
-	for len(link.inbox)-handled >= protocol.HeaderSize {
-		end := handled + int(protocol.FrameSize(link.inbox[handled:]))
-		if end > len(link.inbox) {
-			break
-		}
-
+	for frame := link.inbox.Next(); frame != nil; frame = link.inbox.Next() {
 		var m protocol.Message
-		if !m.Parse(link.inbox[handled:end]) {
+		if !m.Parse(frame) {
 			die("the hub has sent a malformed message")
 		}
-		handled = end
 
 		// Answers of the store are outside the hub's one order, so the hub does not count them.
 		if m.Kind == protocol.Store {
@@ -115,12 +108,11 @@ func receive() {
 			continue
 		}
 		link.received++
-		handle(&m)
+		if !postpone(&m, frame) {
+			handle(&m)
+		}
 	}
 
-	if handled > 0 {
-		link.inbox = append(emptied(link.inbox), link.inbox[handled:]...)
-	}
 	if link.broken {
 		die("the connection to the hub is lost")
 	}
@@ -145,19 +137,10 @@ func emptied(buffer []byte) []byte {
 
 // read appends to the inbox, and reports whether that was all that had arrived.
 func read() bool {
-	for total := 0; total < 4*keptBuffer; {
-		// Grow to the size of the first frame at once, since a commit may have gigabytes.
-		if cap(link.inbox)-len(link.inbox) < readSize/2 {
-			size := 2 * len(link.inbox)
-			if len(link.inbox) >= protocol.HeaderSize {
-				size = max(size, int(protocol.FrameSize(link.inbox)))
-			}
-			link.inbox = append(make([]byte, 0, size+readSize), link.inbox...)
-		}
-
-		room := link.inbox[len(link.inbox):cap(link.inbox)]
+	for total := 0; total < mostRead; {
+		room := link.inbox.Room()
 		n, ok := runtime.DGReadLink(room)
-		link.inbox = link.inbox[:len(link.inbox)+n]
+		link.inbox.Fill(n)
 		link.broken = link.broken || !ok
 		if n < len(room) {
 			return true
@@ -178,7 +161,7 @@ func handle(m *protocol.Message) {
 			sendSnapshot(m.Process)
 		}
 	case protocol.Snapshot:
-		applySnapshot(m.Body)
+		// It has only the features, which adoptFeatures has read.
 	case protocol.Commit:
 		if !isFeatures(m) {
 			AddNews()
@@ -196,6 +179,7 @@ func handle(m *protocol.Message) {
 	case protocol.Left:
 		noteMembership(m.Process, false)
 		noteLeft(m.Process)
+		dropPiecesOf(m.Process)
 		closeFilesOf(m.Process)
 	case protocol.Sync:
 		// The Sync of a collection round has the round's number, and that of awaitHub has none.
@@ -218,7 +202,7 @@ func send(m *protocol.Message) {
 	link.outbox = m.Append(link.outbox)
 	if len(link.outbox)-before > protocol.MaxFrame {
 		link.outbox = link.outbox[:before] // fail has a message of its own to send
-		fail("more than 2 GiB of shared memory would have to travel at once")
+		fail("more than 2 GiB of output, or of values in a channel, would have to travel at once")
 	}
 }
 

@@ -14,6 +14,13 @@ import (
 // mostLogged is the number of deleted keys from which a process commits to be rid of them.
 const mostLogged = 1 << 16
 
+// What comes next in the record of a map.
+const (
+	entriesEnd byte = iota
+	entryDeleted
+	entryAssigned
+)
+
 // A sharedMap is the log of a shared map. The goroutine that changes the map holds the lock from before
 // the change until EndMapChange, so a commit never meets half a change.
 type sharedMap struct {
@@ -147,20 +154,38 @@ func (m *sharedMap) encodeAll() {
 func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 	w := &draft.maps
 	keys, elements := layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
+	m.beginRecord(cleared)
+	eachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) {
+		w.Byte(entryDeleted)
+		encodeValue(w, keys, key, keys.size)
+		m.splitLongRecord()
+	})
+
+	eachEntry(m.typ, assigned, func(key, element unsafe.Pointer) {
+		w.Byte(entryAssigned)
+		encodeValue(w, keys, key, keys.size)
+		encodeValue(w, elements, element, elements.size)
+		noteGrowth(keys.size + elements.size)
+		m.splitLongRecord()
+	})
+	w.Byte(entriesEnd)
+}
+
+func (m *sharedMap) beginRecord(cleared bool) {
+	w := &draft.maps
 	w.Byte(recordMap)
 	writeObject(w, m.object)
 	writeType(w, &m.typ.Type)
 	w.Bool(cleared)
+}
 
-	w.Uint(deleted.Used())
-	eachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) { encodeValue(w, keys, key, keys.size) })
-
-	w.Uint(assigned.Used())
-	eachEntry(m.typ, assigned, func(key, element unsafe.Pointer) {
-		encodeValue(w, keys, key, keys.size)
-		encodeValue(w, elements, element, elements.size)
-		noteGrowth(keys.size + elements.size)
-	})
+// splitLongRecord lets a large map travel in pieces.
+func (m *sharedMap) splitLongRecord() {
+	if len(draft.maps) >= pieceSize {
+		draft.maps.Byte(entriesEnd)
+		sendFullSections()
+		m.beginRecord(false)
+	}
 }
 
 // apply reads what encode writes, from the type on. It changes the map without logging.
@@ -179,10 +204,12 @@ func (m *sharedMap) apply(r *protocol.Reader) {
 	if r.Bool() {
 		native.Clear(t)
 	}
-	for range r.Uint() {
-		native.Delete(t, nextKey())
-	}
-	for range r.Uint() {
+	for next := r.Byte(); next != entriesEnd; next = r.Byte() {
+		if next == entryDeleted {
+			native.Delete(t, nextKey())
+			continue
+		}
+
 		element := runtime.DGMapAssign(t, native, nextKey())
 		runtime.DGZero(t.Elem, element)
 		decodeValue(r, element)

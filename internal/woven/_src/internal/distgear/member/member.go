@@ -34,12 +34,13 @@
 //   - lifecycle.go, features.go, snapshot.go: the start and the end; what a new member gets
 //   - link.go, service.go: messages from and to the hub; when the process sends
 //   - commit.go, wakes.go: making and applying commits; which processes get one at once
+//   - pieces.go, blocks.go: large commits; the memory in which messages wait
 //
 // Shared memory:
 //
 //   - objects.go, table.go, image.go: shared objects; finding them; the program's variables and code
 //   - layout.go, types.go: types as commits need them; sending types
-//   - twins.go, encode.go, decode.go, maps.go: finding, encoding and applying changes
+//   - twins.go, encode.go, decode.go, numbers.go, maps.go: finding, encoding and applying changes
 //   - immovable.go: objects that cannot be copied, and their stand-ins
 //   - collection.go, finalizers.go: freeing shared objects
 //

@@ -105,7 +105,7 @@ func register(o *object) {
 		return
 	}
 
-	// Goroutines may be amid a write to an object that was private here, so DGWatch heats its cards.
+	// Goroutines may be amid a write to an object that was private here, and DGWatch must know that.
 	runtime.DGShare(o.address, o.bytesOnCards(), index)
 	switch o.kind {
 	case mapObject:
@@ -168,8 +168,45 @@ func describeChannel(p unsafe.Pointer) object {
 	return object{address: p, shape: &shape{kind: channelObject, size: uintptr(capacity), layout: layoutOf(element)}}
 }
 
+// declarations lets most memory objects be declared in two bytes: as the successor of the one before,
+// with one of the shapes that the commit has declared. A process has one for the commit that it makes,
+// and one for the commit that it applies.
+type declarations struct {
+	latest uint64 // the ID of a memory object; 0 at the start of a commit
+	shapes [61]*shape
+}
+
+var declared, applied declarations
+
+// place returns the index in declarations.shapes. It depends on the type, whose address is the same in
+// all processes only if it lies in the image, so the index travels.
+func (s *shape) place() byte {
+	return byte((uintptr(unsafe.Pointer(s.layout.typ))/32 + s.size/wordSize) % uintptr(len(declared.shapes)))
+}
+
 // declare writes what another process needs to make an empty copy of the object.
 func (o *object) declare(w *protocol.Writer) {
+	if o.kind != memoryObject {
+		o.declareInFull(w)
+		return
+	}
+
+	if declared.latest == 0 {
+		clear(declared.shapes[:])
+	}
+	place := o.place()
+	if o.id == declared.latest+1 && declared.shapes[place] == o.shape {
+		w.Byte(recordNextObject)
+	} else {
+		o.declareInFull(w)
+		declared.shapes[place] = o.shape
+	}
+	w.Byte(place)
+	declared.latest = o.id
+	declareIfHollow(w, o)
+}
+
+func (o *object) declareInFull(w *protocol.Writer) {
 	w.Byte(recordObject)
 	writeObject(w, o)
 	w.Byte(o.kind)
@@ -188,17 +225,24 @@ func (o *object) declare(w *protocol.Writer) {
 			w.Text(o.detail.(string))
 		}
 	}
-	declareIfHollow(w, o)
 }
 
-// applyObject reads what object.declare writes, and makes the empty copy. Its content follows later in
-// the same commit.
+// applyNextObject is applyObject for the short form of a declaration.
+func applyNextObject(r *protocol.Reader) {
+	applied.latest++
+	s := applied.shapes[r.Byte()]
+	register(&object{id: applied.latest, address: newCopy(applied.latest, s), shape: s})
+}
+
+// applyObject reads what object.declare writes, and makes the copy. Its content follows later in the same
+// commit, unless it has come ahead.
 func applyObject(r *protocol.Reader) {
 	id, o := readID(r), new(object)
 	switch kind := r.Byte(); kind {
 	case memoryObject:
 		o.shape = memoryShape(layoutOf(readType(r)), uintptr(r.Uint()))
-		o.address = runtime.DGNew(o.layout.typ, o.size)
+		o.address = newCopy(id, o.shape)
+		applied.latest, applied.shapes[r.Byte()] = id, o.shape
 	case variableObject:
 		*o = variableAt(fromImage(r.Uint())).describe()
 		o.clear() // the content arrives as changes to zeroes

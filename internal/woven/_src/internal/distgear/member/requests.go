@@ -84,6 +84,9 @@ func handleStart(g *protocol.Goroutine) {
 	case answerName:
 		saidIdle = false
 		takeAnswer(g)
+	case snapshotPieceName, snapshotEndName:
+		saidIdle = false
+		takePartOfSnapshot(g)
 	default:
 		AddNews()
 		admit(g)

@@ -138,7 +138,7 @@ func hasWork() bool {
 	switch {
 	case schedule.now, schedule.commitAt != 0:
 		return true // it has something to send
-	case len(link.inbox) > 0, storeIsBusy():
+	case !link.inbox.Empty(), storeIsBusy():
 		return true // a message has arrived, or an answer that the hub does not count is on its way
 	case isHome() && image.shared && collection.Requested:
 		return true // a collection round may run finalizers

@@ -13,15 +13,28 @@ const (
 	// coolDownAfter is the number of comparisons that are worth as much as stopping the world.
 	coolDownAfter = 4096
 
+	// prefetchDistance is how many cards before its comparison a card begins to be loaded.
+	prefetchDistance = 4
+
 	// A twin is dropped when it was not used for a whole twinPeriod, unless there are only fewTwins.
 	twinPeriod = 250 * millisecond
 	fewTwins   = 512
 )
 
 var (
-	comparisons int // since the last cool-down
+	// Since the last cool-down.
+	comparisons int // that have found no change
+	cardsSeen   int // the hot cards that the last commit has compared
+
 	dropTwinsAt int64
 )
+
+// latestChange describes the last record that compare has written, so that it can go on with it.
+var latestChange struct {
+	object uint64 // the ID, or 0
+	end    int    // in draft.memory
+	count  int    // of all so far
+}
 
 // isFrugal reports whether GOGC is so small that every commit is to drop all the twins it can.
 func isFrugal() bool {
@@ -39,25 +52,44 @@ func (o *object) change(write func()) {
 // compareHotCards encodes the changes of shared memory since the last commit.
 func compareHotCards() {
 	// A hot card is compared at every commit, written or not. Arming the cards again ends that, but
-	// stops the world, so it waits until the comparisons have cost as much.
+	// stops the world, so it waits until the comparisons in vain have cost as much. A card that has just
+	// become hot is expected to add to those; one that changes again and again stays hot.
 	cards := runtime.DGHotCards()
-	worthCooling := comparisons+len(cards) > coolDownAfter+runtime.DGCoolDownCost()
-	if worthCooling || settings.verify || isFrugal() {
-		comparisons = -len(cards) // the last comparison of these cards does not count
+	worthCooling := comparisons+len(cards)-cardsSeen > coolDownAfter+runtime.DGCoolDownCost()
+	cools := worthCooling || settings.verify || isFrugal()
+	if cools {
 		cards = runtime.DGCoolDown()
 	}
 
 	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
 	firstNew := protocol.ID(self, objectsMade)
-	for _, card := range cards {
-		comparisons++
+	latestChange.object = 0
+	for i, card := range cards {
+		if ahead := i + prefetchDistance; ahead < len(cards) {
+			runtime.DGPrefetchCard(cards[ahead])
+		}
+
+		nextFollows := i+1 < len(cards) && cards[i+1] == card+1
+		before, work := latestChange.count, 1
 		runtime.DGEachAddress(card, func(address uintptr) {
 			eachChangedOnCard(address, func(o *object) {
+				work++
 				if !o.madeHere() || o.id < firstNew {
-					o.compareCard(address)
+					o.compareCard(address, nextFollows)
 				}
 			})
 		})
+
+		if latestChange.count == before {
+			comparisons += work
+		} else {
+			sendFullSections()
+		}
+	}
+
+	cardsSeen = len(cards)
+	if cools {
+		comparisons, cardsSeen = 0, 0
 	}
 }
 
@@ -66,12 +98,16 @@ func eachChangedOnCard(address uintptr, visit func(*object)) {
 	if !runtime.DGCardDiffers(address) {
 		return
 	}
-	for _, v := range image.byPage[address/variablePage] {
-		if v.object != nil {
-			visit(v.object)
+
+	tags := runtime.DGTagsOnCard(address)
+	if tags == nil {
+		for _, v := range image.byPage[address/variablePage] {
+			if v.object != nil {
+				visit(v.object)
+			}
 		}
 	}
-	for _, tag := range runtime.DGTagsOnCard(address) {
+	for _, tag := range tags {
 		if index := runtime.DGIndexOnCards(tag); index != 0 {
 			visit(table.byIndex[index])
 		}
@@ -79,7 +115,8 @@ func eachChangedOnCard(address uintptr, visit func(*object)) {
 }
 
 // compareCard encodes what the writes that began on a card have changed in the object.
-func (o *object) compareCard(address uintptr) {
+// nextFollows says that the commit compares the next card too.
+func (o *object) compareCard(address uintptr, nextFollows bool) {
 	start, end := uintptr(o.address), address+runtime.DGCardSize
 	if start >= end || start+o.size <= address {
 		return
@@ -89,10 +126,8 @@ func (o *object) compareCard(address uintptr) {
 	o.compare(low, high)
 
 	// A small write may reach into the next card without marking it.
-	if high < o.size {
+	if high < o.size && !nextFollows {
 		o.compare(high, min(high+runtime.DGSmallWrite, o.size))
-	} else {
-		comparisons++
 	}
 }
 
@@ -104,24 +139,44 @@ func (o *object) compare(low, high uintptr) {
 		return
 	}
 
+	// The changes of many cards of an object make one record.
 	w := &draft.memory
 	before := len(*w)
-	w.Byte(recordMemory)
-	writeObject(w, o)
+	continues := latestChange.object == o.id && latestChange.end == before
+	if continues {
+		*w = (*w)[:before-1]
+	} else {
+		w.Byte(recordMemory)
+		writeObject(w, o)
+	}
+
 	empty := len(*w)
 	o.encodeChanges(w, twin, low, high)
-	if len(*w) == empty {
-		*w = (*w)[:before] // only padding differs, or what each process has for itself
-	} else {
-		w.Byte(changeEnd)
+	changed := len(*w) > empty // not if only padding differs, or what each process has for itself
+	w.Byte(changeEnd)
+	if !changed {
+		*w = (*w)[:before]
+		return
+	}
+	latestChange.object, latestChange.end = o.id, len(*w)
+	latestChange.count++
+}
+
+// dropAllIdleTwins frees the twins of all cards that are not hot.
+func dropAllIdleTwins() {
+	if !settings.verify {
+		runtime.DGDropTwins()
+		runtime.DGDropTwins() // the first has found them used
 	}
 }
 
-// dropUnusedTwins frees the twins of cards that are no longer written. It runs on the link's goroutine.
+// dropUnusedTwins frees the twins of cards that are no longer written, and spare blocks. It runs
+// on the link's goroutine.
 func dropUnusedTwins(now int64) {
 	if now < dropTwinsAt || settings.verify {
 		return
 	}
+	dropSpareBlocks()
 
 	// Dropping looks at every goroutine, so a process with many does it less often.
 	dropTwinsAt = now + twinPeriod + int64(runtime.DGCoolDownCost())*10*microsecond
