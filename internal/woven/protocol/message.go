@@ -100,6 +100,10 @@ const (
 	CanReceive                   // a channel has a value or is closed
 	CanSend                      // a channel has room or is closed
 
+	// Every word meets these. They tell its writer what the token is wanted for.
+	Adding  // an addition whose result is unused
+	Loading // a load of a word to which the token's readers may add
+
 	// Everything is what a token meets when its writer has died. A Grant that comes too early is
 	// harmless, since the process looks for itself.
 	Everything Needs = 0xff

@@ -13,31 +13,80 @@ import (
 //go:nosplit
 func dgChangesAtOnce(p unsafe.Pointer) bool { return getg().dg.probe == nil && dgMayChange(p) }
 
+// dgIsPrivateNeighbour is dgChangesAtOnce for a private word on a card with shared objects.
+//
+//go:nosplit
+func dgIsPrivateNeighbour(p unsafe.Pointer) bool { return getg().dg.probe == nil && !DGIsShared(p) }
+
+// The kinds of access with which several processes can change a word at once: see member/sums.go.
+const (
+	DGAddTo32 = DGTake + 1 + iota
+	DGAddTo64
+	DGCountReader // DGAddTo32 for the readers of a DGRWMutex
+)
+
+// dgAdditionEntry is the entry of dgTokens that allows only additions without a result, to an aligned
+// word of 4 or 8 bytes.
+//
+//go:nosplit
+func dgAdditionEntry(p unsafe.Pointer, width uint8) uintptr { return uintptr(p) | 2 | uintptr(width/8) }
+
+// DGCacheAddition lets additions without a result take the fast path, and no other operation.
+func DGCacheAddition(p unsafe.Pointer, width uint8) {
+	if uintptr(p)%4 == 0 {
+		atomic.Storeuintptr(dgTokenEntry(p), dgAdditionEntry(p, width))
+	}
+}
+
+// DGCachedAddition returns the width that DGCacheAddition has cached for a word, or 0.
+func DGCachedAddition(p unsafe.Pointer) (width uint8) {
+	if entry := atomic.Loaduintptr(dgTokenEntry(p)); entry&^1 == uintptr(p)+2 {
+		return 4 << (entry & 1)
+	}
+	return 0
+}
+
+// dgMayAdd reports whether an addition without a result may be made at once, before any call.
+//
+//go:nosplit
+func dgMayAdd(p unsafe.Pointer, width uint8) bool {
+	state := dgCards[DGCard(p)]
+	if state == dgPrivate {
+		return true
+	}
+	entry := *dgTokenEntry(p)
+	return state <= getg().dg.level && (entry == dgAdditionEntry(p, width) || entry == uintptr(p))
+}
+
 // DGAdd32 adds to a word and returns the result.
 //
 //go:noinline
 func DGAdd32(p unsafe.Pointer, delta uint32) uint32 {
-	if dgChangesAtOnce(p) {
+	if dgChangesAtOnce(p) || dgIsPrivateNeighbour(p) {
 		return atomic.Xadd((*uint32)(p), int32(delta))
 	}
 	return DGChange32(DGAdd, p, 0, delta)
 }
 
-// DGAddOnly32 is DGAdd32 for a caller that does not use the result.
+// DGAddOnly32 is DGAdd32 for a caller that does not use the result, which means nothing.
 //
 //go:noinline
 func DGAddOnly32(p unsafe.Pointer, delta uint32) uint32 {
-	if dgMayChange(p) {
+	if dgMayAdd(p, 4) || !DGIsShared(p) {
 		return atomic.Xadd((*uint32)(p), int32(delta))
 	}
-	return DGChange32(DGAdd, p, 0, delta)
+
+	hold := dgAcquire(p, DGAddTo32)
+	atomic.Xadd((*uint32)(p), int32(delta))
+	hold.release()
+	return 0
 }
 
 // DGSwap32 stores a word and returns the old value.
 //
 //go:noinline
 func DGSwap32(p unsafe.Pointer, v uint32) uint32 {
-	if dgChangesAtOnce(p) {
+	if dgChangesAtOnce(p) || dgIsPrivateNeighbour(p) {
 		return atomic.Xchg((*uint32)(p), v)
 	}
 	return DGChange32(DGSwap, p, 0, v)
@@ -47,7 +96,7 @@ func DGSwap32(p unsafe.Pointer, v uint32) uint32 {
 //
 //go:noinline
 func DGCompareAndSwap32(p unsafe.Pointer, old, v uint32) bool {
-	if dgChangesAtOnce(p) {
+	if dgChangesAtOnce(p) || dgIsPrivateNeighbour(p) {
 		return atomic.Cas((*uint32)(p), old, v)
 	}
 	return DGChange32(DGCompareAndSwap, p, old, v) != 0
@@ -57,27 +106,31 @@ func DGCompareAndSwap32(p unsafe.Pointer, old, v uint32) bool {
 //
 //go:noinline
 func DGAdd64(p unsafe.Pointer, delta uint64) uint64 {
-	if dgChangesAtOnce(p) {
+	if dgChangesAtOnce(p) || dgIsPrivateNeighbour(p) {
 		return atomic.Xadd64((*uint64)(p), int64(delta))
 	}
 	return DGChange64(DGAdd, p, 0, delta)
 }
 
-// DGAddOnly64 is DGAdd64 for a caller that does not use the result.
+// DGAddOnly64 is DGAdd64 for a caller that does not use the result, which means nothing.
 //
 //go:noinline
 func DGAddOnly64(p unsafe.Pointer, delta uint64) uint64 {
-	if dgMayChange(p) {
+	if dgMayAdd(p, 8) || !DGIsShared(p) {
 		return atomic.Xadd64((*uint64)(p), int64(delta))
 	}
-	return DGChange64(DGAdd, p, 0, delta)
+
+	hold := dgAcquire(p, DGAddTo64)
+	atomic.Xadd64((*uint64)(p), int64(delta))
+	hold.release()
+	return 0
 }
 
 // DGSwap64 stores a word and returns the old value.
 //
 //go:noinline
 func DGSwap64(p unsafe.Pointer, v uint64) uint64 {
-	if dgChangesAtOnce(p) {
+	if dgChangesAtOnce(p) || dgIsPrivateNeighbour(p) {
 		return atomic.Xchg64((*uint64)(p), v)
 	}
 	return DGChange64(DGSwap, p, 0, v)
@@ -87,7 +140,7 @@ func DGSwap64(p unsafe.Pointer, v uint64) uint64 {
 //
 //go:noinline
 func DGCompareAndSwap64(p unsafe.Pointer, old, v uint64) bool {
-	if dgChangesAtOnce(p) {
+	if dgChangesAtOnce(p) || dgIsPrivateNeighbour(p) {
 		return atomic.Cas64((*uint64)(p), old, v)
 	}
 	return DGChange64(DGCompareAndSwap, p, old, v) != 0

@@ -95,20 +95,6 @@ func DGUnlock(mutex *uint32) {
 	}
 }
 
-// DGAwaitChange waits until a word is not old. One goroutine at a time may wait, and the goroutine
-// that changes the word calls DGWakeAll.
-func DGAwaitChange(word *uint32, old uint32) {
-	for {
-		departures := dgDepartures.Load()
-		if DGLoad32(unsafe.Pointer(word)) != old {
-			return
-		}
-		dgSleep(unsafe.Pointer(word), dgSleeper{}, waitReasonSyncRWMutexLock, func() bool {
-			return atomic.Load(word) == old && dgDepartures.Load() == departures
-		})
-	}
-}
-
 // DGCounter is the count of a sync.WaitGroup. It needs no token, because additions commute: a
 // commit carries the sum of those that its process has made.
 type DGCounter int32

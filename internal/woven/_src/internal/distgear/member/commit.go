@@ -29,6 +29,8 @@ const (
 	recordPiece
 	recordPieces
 	recordAhead
+	recordSummed
+	recordDifference
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
@@ -233,6 +235,10 @@ func applyEachRecord(from uint32, r *protocol.Reader) {
 			applyWrite(from, r)
 		case recordMemory:
 			decodeChanges(r, readObject(r).address, true)
+		case recordSummed:
+			applySummed(r)
+		case recordDifference:
+			applyDifference(r)
 		case recordMap:
 			readObject(r).detail.(*sharedMap).apply(r)
 		case recordBuffer:

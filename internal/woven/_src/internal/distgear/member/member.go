@@ -47,6 +47,7 @@
 // Synchronisation:
 //
 //   - tokens.go: ownership tokens, for locks, atomic words and channels
+//   - sums.go: words to which several processes add at once
 //   - channel.go, rendezvous.go: the buffer of a channel; channels without one
 //   - select.go, waiters.go: sends, receives and selects; the goroutines that wait in them
 //   - groups.go: wait groups and conditions

@@ -57,6 +57,7 @@ func sendSnapshot(to uint32) {
 		}
 		sendFullSections()
 	})
+	encodeSummedWords()
 	finishPieces()
 	w = append(w, takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels)...)
 	sendToJoiner(snapshotEndName, w)

@@ -16,6 +16,7 @@ type objectTable struct {
 	bytes       uint64 // of memory objects and variables
 
 	wordTokens map[unsafe.Pointer]*token
+	sums       map[uintptr][]*token // of the summed words, by cardOf, in the order of their addresses
 	unbuffered []*channel
 	residents  *residents                     // during a round that reclaims
 	lastWrites map[uintptr]*[wordSize]*access // in the race mode, at home: to each byte, by words
@@ -26,7 +27,12 @@ type objectTable struct {
 var table *objectTable // nil before Join, and within a survey
 
 func newTable() *objectTable {
-	return &objectTable{byIndex: []*object{nil}, wordTokens: map[unsafe.Pointer]*token{}, lastWrites: map[uintptr]*[wordSize]*access{}}
+	return &objectTable{
+		byIndex:    []*object{nil},
+		wordTokens: map[unsafe.Pointer]*token{},
+		sums:       map[uintptr][]*token{},
+		lastWrites: map[uintptr]*[wordSize]*access{},
+	}
 }
 
 func (t *objectTable) count() int { return len(t.byIndex) - 1 - len(t.freeIndices) }
@@ -96,8 +102,9 @@ func (t *objectTable) free(ids []uint64) {
 
 	t.unbuffered = filter(t.unbuffered, func(c *channel) bool { return objectAt(c.address) != nil })
 	t.checkedTokens = filter(t.checkedTokens, func(checked *token) bool { return !checked.object.isFreed() })
-	for word := range t.wordTokens {
+	for word, freed := range t.wordTokens {
 		if !runtime.DGIsShared(word) {
+			freed.setSummed(0)
 			runtime.DGUncacheToken(word)
 			delete(t.wordTokens, word)
 		}

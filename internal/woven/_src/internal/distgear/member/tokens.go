@@ -17,7 +17,7 @@ type right uint8
 
 const (
 	noRight right = iota
-	mayRead
+	mayRead       // or, if the word is summed, to add to it: see sums.go
 	mayWrite
 )
 
@@ -28,6 +28,9 @@ const (
 
 	// reviewEvery is the number of uses after which service looks at a lingering token anyway.
 	reviewEvery = 64
+
+	// metByWords are the conditions that a word meets whatever its value is.
+	metByWords = protocol.Always | protocol.Adding | protocol.Loading
 )
 
 // A token is this process's record of the right to use a channel, or a word of memory atomically.
@@ -59,7 +62,7 @@ const (
 //   - promised implies that woken is not 0.
 //   - passing is set only for a buffered channel, and never in a reader.
 //   - cached is set only for a word, and only with a right. The runtime's fast path knows the word
-//     only while cached is set, and lets it change only in the writer.
+//     only while cached is set, and lets only the writer change it at will.
 //   - inWanted and inRecalled imply that the token is in wantedTokens or recalledTokens.
 //
 // The obvious design, to release a token as soon as it is recalled, does not work. A token could
@@ -88,6 +91,7 @@ type token struct {
 	cached   bool // operations on the fast path may be under way, so a fence must precede a release
 	uses     int  // under the lock, since the last grant or release
 	pace     tenure.Token
+	sum      tenure.Sum
 
 	inWanted, inRecalled bool
 }
@@ -163,9 +167,9 @@ func (t *token) meets() protocol.Needs {
 	case t.channel != nil:
 		return protocol.Always | t.channel.meets()
 	case atomic.Load((*uint32)(t.word)) == 0:
-		return protocol.Always | protocol.Unlocked
+		return metByWords | protocol.Unlocked
 	}
-	return protocol.Always
+	return metByWords
 }
 
 // AcquireWord takes the lock, and releases it while it waits for the word's token. It returns with
@@ -174,27 +178,19 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	lock()
 	t := tokenOfWord(word)
 	t.noteAttempt()
-	switch access {
-	case runtime.DGRead:
-		t.acquire(mayRead, 0)
-	case runtime.DGWrite:
-		t.acquire(mayWrite, protocol.Always)
-	case runtime.DGTake:
-		t.acquire(mayWrite, protocol.Unlocked)
-	}
-	t.noteUse()
+	t.acquireFor(access)
 	advanceHorizon()
 
 	// Even a load may lead to objects that this process has not shared yet, and no barrier would
 	// see the goroutine change those.
-	if t.held == mayWrite {
+	if t.held == mayWrite || access != runtime.DGRead {
 		runtime.DGNoteEffect()
 	}
 
 	// The race mode must see every synchronisation, and the fast path would hide them.
 	if t.uses >= cacheAfter && t.recall == 0 && !settings.race {
 		t.cached = true
-		runtime.DGCacheToken(word, t.held == mayWrite)
+		t.openFastPath()
 	}
 }
 
@@ -271,7 +267,7 @@ func (t *token) granted(write bool, lastWriter uint32) {
 		t.needs, t.askedNeeds = 0, 0
 	}
 
-	// The word is cached for reading only. Loads may be under way, so t.cached stays set.
+	// The word is cached for a reader only. Its operations may be under way, so t.cached stays set.
 	if t.cached {
 		runtime.DGUncacheToken(t.word)
 	}
@@ -424,6 +420,10 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 
 // release gives the token back in the next commit, behind all changes that were made with it.
 func (t *token) release(keepRead bool) {
+	if t.channel == nil {
+		t.decideOnSum()
+	}
+
 	released := protocol.Release{Key: t.key(), KeepRead: keepRead, Meets: t.meets() | protocol.Unowned}
 	draft.message.Releases = append(draft.message.Releases, released)
 	commitNow()

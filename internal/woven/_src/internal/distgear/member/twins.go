@@ -133,6 +133,16 @@ func (o *object) compareCard(address uintptr, nextFollows bool) {
 
 // compare encodes the changes in a range that lies on one card.
 func (o *object) compare(low, high uintptr) {
+	if len(table.sums) > 0 {
+		low = o.compareSums(low, high)
+	}
+	if low < high {
+		o.compareValues(low, high)
+	}
+}
+
+// compareValues is compare for a range without summed words.
+func (o *object) compareValues(low, high uintptr) {
 	now := unsafe.Add(o.address, low)
 	twin := runtime.DGTwin(now)
 	if equal(now, twin, high-low) {

@@ -1,0 +1,253 @@
+package member
+
+// This file lets several processes add to one atomic word at once, if nothing uses their results.
+//
+// Such a word is summed. The processes that share its token may then add to it, where they may load
+// any other word. Every other atomic operation needs the writer's right, so it follows the commits
+// with which the adders have released theirs. That keeps atomics sequentially consistent: additions
+// commute, and nothing can tell their order. The hub knows nothing of this.
+//
+// An addition changes the process's own copy, so a plain read that is ordered after it sees it. A commit
+// carries how much a summed word differs from its twin, whatever has changed it. That is right for a
+// plain write too, which in a program without races follows all additions that were made before.
+//
+// Only the writer changes whether a word is summed, in the commit that releases the token; package
+// tenure says when. So all who share a token agree on what it allows. The count of an RWMutex's
+// readers needs no such agreement: nothing ever loads it with a shared token, and each process takes
+// it for summed before it first adds to it.
+//
+// These invariants hold whenever the lock is free, and token.checkSum tests them:
+//
+//   - A word is in table.sums exactly if it is summed.
+//   - With a shared token, the runtime's fast path adds only to a summed word, and loads only others.
+
+import (
+	"internal/distgear/protocol"
+	"internal/distgear/tenure"
+	"internal/runtime/atomic"
+	"runtime"
+	"unsafe"
+)
+
+// widthOfAddition returns the size of the word if the access is an addition without a result, and else 0.
+func widthOfAddition(access runtime.DGAccess) uint8 {
+	switch access {
+	case runtime.DGAddTo32, runtime.DGCountReader:
+		return 4
+	case runtime.DGAddTo64:
+		return 8
+	}
+	return 0
+}
+
+// acquireFor waits until the process may access the word, and counts the use. It may release the lock.
+func (t *token) acquireFor(access runtime.DGAccess) {
+	if access == runtime.DGCountReader && !t.isSummed() && t.canBeSummed(4) {
+		t.setSummed(4)
+	}
+
+	// The word may begin or cease to be summed during a wait, and the right that comes be of no use.
+	for !t.allows(access) {
+		t.acquire(t.rightFor(access))
+		if !t.allows(access) {
+			t.noteUse()
+		}
+	}
+
+	if width := widthOfAddition(access); width != 0 {
+		t.sum.NoteAddition(width)
+	} else {
+		t.sum.NoteOther()
+	}
+	t.noteUse()
+}
+
+func (t *token) isSummed() bool { return t.sum.Width() != 0 }
+
+// allows reports whether the right that is held suffices for an access.
+func (t *token) allows(access runtime.DGAccess) bool {
+	switch {
+	case t.held != mayRead:
+		return t.held == mayWrite
+	case t.isSummed():
+		return widthOfAddition(access) == t.sum.Width()
+	}
+	return access == runtime.DGRead
+}
+
+// rightFor returns the arguments of acquire for an access. The needs tell the writer what the word
+// is wanted for.
+func (t *token) rightFor(access runtime.DGAccess) (right, protocol.Needs) {
+	switch access {
+	case runtime.DGRead:
+		if t.isSummed() {
+			return mayWrite, protocol.Loading
+		}
+		return mayRead, 0
+	case runtime.DGAddTo32, runtime.DGAddTo64:
+		if t.sum.AsksToShare(widthOfAddition(access)) {
+			return mayRead, 0
+		}
+		return mayWrite, protocol.Adding
+	case runtime.DGCountReader:
+		if t.isSummed() {
+			return mayRead, 0
+		}
+	case runtime.DGTake:
+		return mayWrite, protocol.Unlocked
+	}
+	return mayWrite, protocol.Always
+}
+
+// openFastPath lets the runtime do what the right allows. A writer that has only added may do no more
+// than that, or its first other use would go unnoticed.
+func (t *token) openFastPath() {
+	width := t.sum.Width()
+	if t.held == mayWrite {
+		width = t.sum.OnlyAdded()
+	}
+
+	if width != 0 {
+		runtime.DGCacheAddition(t.word, width)
+	} else {
+		runtime.DGCacheToken(t.word, t.held == mayWrite)
+	}
+}
+
+// decideOnSum precedes the release of a word's token, and lets its writer change whether it is summed.
+func (t *token) decideOnSum() {
+	width := t.sum.EndTenure(tenure.Rivals{OnlyAdd: t.recall == protocol.Adding, Load: t.recall&protocol.Loading != 0})
+	if t.held == mayWrite && width != t.sum.Width() && (width == 0 || t.canBeSummed(width)) {
+		t.setSummed(width)
+		t.beginSumRecord(recordSummed)
+	}
+}
+
+// canBeSummed reports whether comparisons can leave the word out. They cannot if package unsafe has
+// made it of a part of a number, or of something else. All processes get the same answer.
+func (t *token) canBeSummed(width uint8) bool {
+	size, low := uintptr(width), uintptr(t.object.offsetOf(t.word))
+	if uintptr(t.word)%size != 0 || low+size > t.object.size {
+		return false
+	}
+
+	var covered uintptr
+	t.object.layout.eachLeaf(0, low, low+size, func(leaf *layout, _, n uintptr) {
+		if leaf.kind == kindNumbers && leaf.unit <= size {
+			covered += n
+		}
+	})
+	return covered == size
+}
+
+func cardOf(p unsafe.Pointer) uintptr { return uintptr(p) / runtime.DGCardSize }
+
+// setSummed makes the word summed with a width, or with 0 ordinary, in this process.
+func (t *token) setSummed(width uint8) {
+	card := cardOf(t.word)
+	list := without(table.sums[card], t)
+	t.sum.Become(width)
+
+	if width != 0 {
+		list = append(list, t)
+		for i := len(list) - 1; i > 0 && uintptr(list[i-1].word) > uintptr(t.word); i-- {
+			list[i-1], list[i] = t, list[i-1]
+		}
+	}
+	if len(list) > 0 {
+		table.sums[card] = list
+	} else {
+		delete(table.sums, card)
+	}
+}
+
+// compareSums encodes the changes in a range on one card, up to the end of its last summed word. It
+// returns the offset at which the rest begins.
+func (o *object) compareSums(low, high uintptr) (rest uintptr) {
+	for _, t := range table.sums[cardOf(unsafe.Add(o.address, low))] {
+		offset := uintptr(o.offsetOf(t.word))
+		if t.object != o || offset < low || offset >= high {
+			continue
+		}
+
+		if low < offset {
+			o.compareValues(low, offset)
+		}
+		t.encodeDifference()
+		low = offset + uintptr(t.sum.Width())
+	}
+	return low
+}
+
+// encodeDifference encodes what this process has added to a summed word, and updates its twin.
+// Goroutines go on adding meanwhile.
+func (t *token) encodeDifference() {
+	var difference uint64
+	if twin := runtime.DGTwin(t.word); t.sum.Width() == 4 {
+		narrow := atomic.Load((*uint32)(t.word)) - *(*uint32)(twin)
+		*(*uint32)(twin) += narrow
+		difference = uint64(narrow)
+	} else {
+		difference = atomic.Load64((*uint64)(t.word)) - *(*uint64)(twin)
+		*(*uint64)(twin) += difference
+	}
+
+	if difference != 0 {
+		t.beginSumRecord(recordDifference).Uint(difference)
+		latestChange.count++ // the card is worth staying hot
+	}
+}
+
+// beginSumRecord writes the kind of a record, the word, and its width.
+func (t *token) beginSumRecord(kind byte) *protocol.Writer {
+	w := &draft.memory
+	w.Byte(kind)
+	writeObject(w, t.object)
+	w.Uint(t.object.offsetOf(t.word))
+	w.Byte(t.sum.Width())
+	return w
+}
+
+// encodeSummedWords tells a new member which words are summed.
+func encodeSummedWords() {
+	for _, list := range table.sums {
+		for _, t := range list {
+			t.beginSumRecord(recordSummed)
+		}
+		sendFullSections()
+	}
+}
+
+func applySummed(r *protocol.Reader) {
+	o, offset, width := readObject(r), r.Uint(), r.Byte()
+	if o != nil { // a recall may outlive the object
+		tokenOfWord(unsafe.Add(o.address, offset)).setSummed(width)
+	}
+}
+
+// applyDifference adds to a word what another process has added, while goroutines here do the same.
+func applyDifference(r *protocol.Reader) {
+	word := unsafe.Add(readObject(r).address, r.Uint())
+	width, difference := r.Byte(), r.Uint()
+
+	// The twin comes first. A barrier that made it later might copy the word before or after the change.
+	if twin := runtime.DGTwin(word); width == 4 {
+		*(*uint32)(twin) += uint32(difference)
+		atomic.Xadd((*uint32)(word), int32(difference))
+	} else {
+		*(*uint64)(twin) += difference
+		atomic.Xadd64((*uint64)(word), int64(difference))
+	}
+}
+
+func (t *token) checkSum() {
+	t.require(t.isSummed() == isListed(table.sums[cardOf(t.word)], t), "it is summed or in table.sums, and not both")
+
+	mayLoad, _ := runtime.DGCachedToken(t.word)
+	width := runtime.DGCachedAddition(t.word)
+	t.require(width == 0 || t.cached, "the fast path adds, and its token is not cached")
+	if t.held != mayWrite {
+		t.require(width == 0 || width == t.sum.Width(), "the fast path lets a reader add to a word that is not summed")
+		t.require(!mayLoad || !t.isSummed(), "the fast path lets a reader load a summed word")
+	}
+}
