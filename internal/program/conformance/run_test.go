@@ -79,8 +79,9 @@ type run struct {
 	patience time.Duration // how long it may print nothing
 	watchdog *watchdog
 	host     *host.Host
-	quota    int64    // bytes at which its disk is full
-	links    sync.Map // of link, by number of the process; Attach adds while others start
+	quota    int64                   // bytes at which its disk is full
+	wrap     func(net.Conn) net.Conn // unless nil, stands between the hub and each process
+	links    sync.Map                // of link, by number of the process; Attach adds while others start
 
 	exit           int
 	stdout, stderr strings.Builder
@@ -188,6 +189,9 @@ func lastLines(text string) string {
 
 // Attach implements launch.Hub.
 func (r *run) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
+	if r.wrap != nil {
+		conn = r.wrap(conn)
+	}
 	l := link{Link: r.host.Attach(conn), conn: conn, run: r}
 	r.links.Store(int(l.Number()), l)
 	return l, nil

@@ -25,13 +25,21 @@ func (m *Mask) Bytes() *[Words]byte { return (*[Words]byte)(unsafe.Pointer(m)) }
 // into twin. Others may be writing to now: what twin gets is what was compared.
 func (m *Mask) Compare(now, twin []uint64, unit uintptr) {
 	*m = Mask{}
-	bytes := m.Bytes()[:len(now)]
-	twin = twin[:len(now)]
-	for i, word := range now {
-		if difference := word ^ twin[i]; difference != 0 {
-			twin[i] = word
-			bytes[i] = nonZeroBytes(difference)
+	for group := 0; 8*group < len(now); group++ {
+		now, twin := now[8*group:], twin[8*group:]
+
+		// A scattered write leaves most groups of eight words as they are.
+		if len(now) >= 8 && len(twin) >= 8 && (now[0]^twin[0])|(now[1]^twin[1])|(now[2]^twin[2])|(now[3]^twin[3])|
+			(now[4]^twin[4])|(now[5]^twin[5])|(now[6]^twin[6])|(now[7]^twin[7]) == 0 {
+			continue
 		}
+
+		var bits uint64
+		for i, word := range now[:min(len(now), 8)] {
+			bits |= uint64(nonZeroBytes(word^twin[i])) << (8 * i)
+			twin[i] = word
+		}
+		m[group] = bits
 	}
 
 	// A number counts as a whole, so that no process ever sees a part of a new one.
