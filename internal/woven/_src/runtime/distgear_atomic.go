@@ -16,6 +16,11 @@ const (
 	DGRead  DGAccess = iota
 	DGWrite          // whatever the value is
 	DGTake           // to lock a mutex: the token is of no use while another process has it locked
+
+	// With these, several processes can change a word at once: see member/sums.go.
+	DGAddTo32 // an addition whose result is unused
+	DGAddTo64
+	DGCountReader // DGAddTo32 for the readers of a DGRWMutex
 )
 
 // DGOp is an operation that changes a word.
@@ -30,8 +35,9 @@ const (
 	DGOr
 )
 
-// dgTokens caches the addresses of words whose tokens are here and wanted nowhere else. The lowest
-// bit is set if the token allows reading only.
+// dgTokens caches the addresses of words whose tokens are here and wanted nowhere else. The two
+// lowest bits say what is allowed: 0 everything, 1 loads, 2 and 3 additions (dgAdditionEntry). So a word
+// that package unsafe has left unaligned is never cached.
 var dgTokens [1 << 16]uintptr
 
 //go:nosplit
@@ -39,7 +45,9 @@ func dgTokenEntry(p unsafe.Pointer) *uintptr { return &dgTokens[uint16(uintptr(p
 
 // DGCacheToken lets operations on a word take the fast path.
 func DGCacheToken(p unsafe.Pointer, write bool) {
-	atomic.Storeuintptr(dgTokenEntry(p), uintptr(p)|uintptr(bool2int(!write)))
+	if uintptr(p)%4 == 0 {
+		atomic.Storeuintptr(dgTokenEntry(p), uintptr(p)|uintptr(bool2int(!write)))
+	}
 }
 
 // DGUncacheToken undoes DGCacheToken, as of the next DGFence.
@@ -57,6 +65,39 @@ func DGCachedToken(p unsafe.Pointer) (mayLoad, mayChange bool) {
 func dgMayChange(p unsafe.Pointer) bool {
 	state := dgCards[DGCard(p)]
 	return state == dgPrivate || state <= getg().dg.level && *dgTokenEntry(p) == uintptr(p)
+}
+
+// dgAdditionEntry is the entry of dgTokens that allows only additions without a result, to an aligned
+// word of 4 or 8 bytes.
+//
+//go:nosplit
+func dgAdditionEntry(p unsafe.Pointer, width uint8) uintptr { return uintptr(p) | 2 | uintptr(width/8) }
+
+// DGCacheAddition lets additions without a result take the fast path, and no other operation.
+func DGCacheAddition(p unsafe.Pointer, width uint8) {
+	if uintptr(p)%4 == 0 {
+		atomic.Storeuintptr(dgTokenEntry(p), dgAdditionEntry(p, width))
+	}
+}
+
+// DGCachedAddition returns the width that DGCacheAddition has cached for a word, or 0.
+func DGCachedAddition(p unsafe.Pointer) (width uint8) {
+	if entry := atomic.Loaduintptr(dgTokenEntry(p)); entry&^1 == uintptr(p)+2 {
+		return 4 << (entry & 1)
+	}
+	return 0
+}
+
+// dgMayAdd reports whether an addition without a result may be made at once, before any call.
+//
+//go:nosplit
+func dgMayAdd(p unsafe.Pointer, width uint8) bool {
+	state := dgCards[DGCard(p)]
+	if state == dgPrivate {
+		return true
+	}
+	entry := *dgTokenEntry(p)
+	return state <= getg().dg.level && (entry == dgAdditionEntry(p, width) || entry == uintptr(p))
 }
 
 // dgMayLoad reports whether a word may be loaded at once, before any call.
@@ -77,18 +118,20 @@ const (
 
 // dgAcquire is the slow path of an atomic operation.
 func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
-	atomic.Load8((*byte)(p)) // a bad address must panic before anything is held
+	if !DGIsShared(p) {
+		return dgNotHeld // a private word on a card with shared ones, or a bad address
+	}
 
 	// Of the code that cannot block, only sync.Pool uses shared objects, and in them only
 	// fields that each process has for itself.
 	canBlock := dgCanBlock()
 	mp := acquirem()
-	if !canBlock || !DGIsShared(p) {
+	if !canBlock {
 		return dgPinned
 	}
 
 	hold := dgPinned
-	if *dgTokenEntry(p) == uintptr(p) {
+	if dgIsCachedFor(p, access) {
 		DGNoteEffect()
 	} else {
 		releasem(mp)
@@ -99,6 +142,20 @@ func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
 		DGHeat(DGCard(p))
 	}
 	return hold
+}
+
+// dgIsCachedFor reports whether the cache of tokens allows an access that may have an effect.
+//
+//go:nosplit
+func dgIsCachedFor(p unsafe.Pointer, access DGAccess) bool {
+	switch entry := *dgTokenEntry(p); {
+	case entry == uintptr(p):
+		return true
+	case access == DGAddTo32, access == DGCountReader:
+		return entry == dgAdditionEntry(p, 4)
+	default:
+		return access == DGAddTo64 && entry == dgAdditionEntry(p, 8)
+	}
 }
 
 func (hold dgHold) release() {

@@ -18,46 +18,6 @@ func dgChangesAtOnce(p unsafe.Pointer) bool { return getg().dg.probe == nil && d
 //go:nosplit
 func dgIsPrivateNeighbour(p unsafe.Pointer) bool { return getg().dg.probe == nil && !DGIsShared(p) }
 
-// The kinds of access with which several processes can change a word at once: see member/sums.go.
-const (
-	DGAddTo32 = DGTake + 1 + iota
-	DGAddTo64
-	DGCountReader // DGAddTo32 for the readers of a DGRWMutex
-)
-
-// dgAdditionEntry is the entry of dgTokens that allows only additions without a result, to an aligned
-// word of 4 or 8 bytes.
-//
-//go:nosplit
-func dgAdditionEntry(p unsafe.Pointer, width uint8) uintptr { return uintptr(p) | 2 | uintptr(width/8) }
-
-// DGCacheAddition lets additions without a result take the fast path, and no other operation.
-func DGCacheAddition(p unsafe.Pointer, width uint8) {
-	if uintptr(p)%4 == 0 {
-		atomic.Storeuintptr(dgTokenEntry(p), dgAdditionEntry(p, width))
-	}
-}
-
-// DGCachedAddition returns the width that DGCacheAddition has cached for a word, or 0.
-func DGCachedAddition(p unsafe.Pointer) (width uint8) {
-	if entry := atomic.Loaduintptr(dgTokenEntry(p)); entry&^1 == uintptr(p)+2 {
-		return 4 << (entry & 1)
-	}
-	return 0
-}
-
-// dgMayAdd reports whether an addition without a result may be made at once, before any call.
-//
-//go:nosplit
-func dgMayAdd(p unsafe.Pointer, width uint8) bool {
-	state := dgCards[DGCard(p)]
-	if state == dgPrivate {
-		return true
-	}
-	entry := *dgTokenEntry(p)
-	return state <= getg().dg.level && (entry == dgAdditionEntry(p, width) || entry == uintptr(p))
-}
-
 // DGAdd32 adds to a word and returns the result.
 //
 //go:noinline

@@ -52,7 +52,7 @@ func dgLockSlow(mutex *uint32) {
 
 		// Spin only where an attempt is cheap. Any other takes the lock of the upper half, which the
 		// holder of the mutex needs for its Unlock.
-		if hold == dgPinned && sync_runtime_canSpin(spins) {
+		if hold != dgLocked && sync_runtime_canSpin(spins) {
 			sync_runtime_doSpin()
 			continue
 		}

@@ -88,6 +88,19 @@ func (t *token) check() {
 	t.require(!t.cached || t.held != noRight, "its token is cached, and not held")
 	t.require(!mayLoad || t.cached, "the fast path is open, and its token is not cached")
 	t.require(!mayChange || t.held == mayWrite, "the fast path lets a reader write")
+	t.checkSum()
+}
+
+func (t *token) checkSum() {
+	t.require(t.isSummed() == isListed(table.sums[cardOf(t.word)], t), "it is summed or in table.sums, and not both")
+
+	mayLoad, _ := runtime.DGCachedToken(t.word)
+	width := runtime.DGCachedAddition(t.word)
+	t.require(width == 0 || t.cached, "the fast path adds, and its token is not cached")
+	if t.held != mayWrite {
+		t.require(width == 0 || width == t.sum.Width(), "the fast path lets a reader add to a word that is not summed")
+		t.require(!mayLoad || !t.isSummed(), "the fast path lets a reader load a summed word")
+	}
 }
 
 func (t *token) checkWants() {
@@ -127,7 +140,7 @@ func (t *token) checkRecall() {
 	}
 
 	// A word's value does not count: the program may overwrite a mutex without any lock.
-	met := protocol.Always
+	met := metByWords
 	if t.channel != nil {
 		met = t.meets()
 	}

@@ -239,15 +239,3 @@ func applyDifference(r *protocol.Reader) {
 		atomic.Xadd64((*uint64)(word), int64(difference))
 	}
 }
-
-func (t *token) checkSum() {
-	t.require(t.isSummed() == isListed(table.sums[cardOf(t.word)], t), "it is summed or in table.sums, and not both")
-
-	mayLoad, _ := runtime.DGCachedToken(t.word)
-	width := runtime.DGCachedAddition(t.word)
-	t.require(width == 0 || t.cached, "the fast path adds, and its token is not cached")
-	if t.held != mayWrite {
-		t.require(width == 0 || width == t.sum.Width(), "the fast path lets a reader add to a word that is not summed")
-		t.require(!mayLoad || !t.isSummed(), "the fast path lets a reader load a summed word")
-	}
-}
