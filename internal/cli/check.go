@@ -71,6 +71,9 @@ func (a *app) printFindings(findings []check.Finding) error {
 
 	if !a.json {
 		a.printNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
+		if counts[check.Travels] > 0 {
+			a.printNote("whether goroutines do travel is decided while they run: see `distgear run -explain`")
+		}
 	}
 	if counts[check.Refused]+counts[check.Luck] > 0 {
 		return exitErrorf(Failed, "refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck])
@@ -88,7 +91,11 @@ func describeFinding(f check.Finding) string {
 	if f.File != "" {
 		place = fmt.Sprintf("%s:%d:%d: ", f.File, f.Line, f.Column)
 	}
-	text := show.OneLine(fmt.Sprintf("%s%s: %s", place, f.Kind, f.What))
+	kind := string(f.Kind)
+	if f.Kind == check.Travels {
+		kind = "may travel" // JSON keeps the name by which scripts filter
+	}
+	text := show.OneLine(fmt.Sprintf("%s%s: %s", place, kind, f.What))
 	if f.Do != "" {
 		text += "\n\tdo: " + f.Do
 	}

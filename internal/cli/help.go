@@ -77,16 +77,16 @@ Short goroutines usually stay at home; -spread all sends them to other processes
 	},
 	"check": {
 		short: "Tell how a Go program will behave as several processes",
-		long: `Reads packages, and what they import from their module, without running them. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
+		long: `Reads packages, and what they import from their module, without running them. Of other modules it reports cgo, plugins, and the go statements that the packages can reach. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
 
-  travels  goroutines that may run in other processes
-  home     goroutines that stay where they are started, and why
-  differs  what each process has for itself, such as os.Getpid
-  unused   an entry of home or spread that matches no go statement
-  luck     what is right only by luck of scheduling
-  refused  cgo, plugins, timers that are sent over channels
+  may travel  goroutines for which it finds no reason to stay at home; "travels" in JSON
+  home        goroutines that stay where they are started, and why
+  differs     what each process has for itself, such as os.Getpid
+  unused      an entry of home or spread that matches no go statement
+  luck        what is right only by luck of scheduling
+  refused     cgo, plugins, timers that are sent over channels
 
-The command looks only at types, and reports nothing when it is in doubt. To see what really happens, use "distgear run" with -explain or -race.
+The command looks only at types, and reports nothing when it is in doubt. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
 
 The exit code is 1 after a finding of the last two kinds, and 3 if the packages cannot be read or have type errors.`,
 		example: `  distgear check ./...

@@ -7,16 +7,19 @@
 // # What is promised
 //
 // Findings are about the named packages, and about what they import from the main modules. Of other
-// packages only cgo and plugins are reported. Test files are not read, and nothing is compiled.
+// modules it reports cgo, plugins, and the go statements that those packages can reach. Test files
+// are not read, and nothing is compiled.
 //
-// The package judges by types and assignments, the running program by values: a goroutine whose
-// *os.File is nil travels after all. The rules about scheduling are silent when in doubt, so a
-// program without findings may still have races.
+// The package judges by types and assignments, the running program by values. It never says that
+// a goroutine will travel: that depends on what interfaces hold, and on the gain that the running
+// program measures. The rules about scheduling are silent when in doubt, so a program without
+// findings may still have races.
 //
 // # Files
 //
 //   - load.go: listing, parsing and type-checking
 //   - index.go, effects.go: what the rules ask about the source
+//   - libraries.go: the go statements of other modules
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
 //   - processes.go, files.go: what is refused, and what differs between processes
 //   - ordering.go, races.go: what is right only by luck
@@ -46,7 +49,7 @@ type Kind string
 
 // The kinds of findings. Each go statement has one of the first two.
 const (
-	Travels Kind = "travels" // the goroutines may run in other processes
+	Travels Kind = "travels" // no rule keeps the goroutines at home; whether they travel is decided at run time
 	Home    Kind = "home"    // the goroutines stay in the process that starts them
 	Differs Kind = "differs" // each process has its own value
 	Luck    Kind = "luck"    // right only by luck of scheduling
@@ -89,6 +92,12 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 			c.checkAwaited(s)
 			c.checkUnlockedWrites(s)
 		}
+	}
+
+	// The rules above take the index for that of the user's own code, so libraries come last.
+	for _, s := range c.libraryStarts() {
+		c.starts = append(c.starts, s)
+		c.checkPlacement(s, o.Home, o.Spread)
 	}
 
 	// Several go statements may lead a rule to the same place.

@@ -42,9 +42,9 @@ func checkArchive(t *testing.T, archive *txtar.Archive, o Options) ([]Finding, e
 }
 
 // TestRules compares the findings in each archive with its comments "// want CODE: part of the text".
-// A line without one has no finding, except that its goroutine may travel.
+// A line without one has no finding, except that its goroutine may travel, if it is outside lib/.
 func TestRules(t *testing.T) {
-	for _, name := range []string{"placement", "processes", "ordering", "races"} {
+	for _, name := range []string{"placement", "libraries", "processes", "ordering", "races"} {
 		t.Run(name, func(t *testing.T) {
 			archive, err := txtar.ParseFile(filepath.Join("testdata", name+".txtar"))
 			if err != nil {
@@ -68,7 +68,7 @@ func TestRules(t *testing.T) {
 				code, text, _ := strings.Cut(wanted[place], ": ")
 				if f.Code == code && strings.Contains(f.What, text) {
 					delete(wanted, place)
-				} else if f.Kind != Travels {
+				} else if f.Kind != Travels || strings.HasPrefix(f.File, "lib/") {
 					t.Errorf("%s: unexpected %s: %s", place, f.Code, f.What)
 				}
 			}
@@ -105,7 +105,7 @@ func main() {
 			switch {
 			case f.Kind == Home:
 				got = append(got, "home")
-			case strings.Contains(f.What, "dealt out"):
+			case strings.Contains(f.What, "the setting spread"):
 				got = append(got, "spread")
 			default:
 				got = append(got, f.Code)
@@ -114,6 +114,17 @@ func main() {
 		if err != nil || strings.Join(got, " ") != c.want {
 			t.Errorf("home %q, spread %q: got %v, %v; want %s", c.home, c.spread, got, err, c.want)
 		}
+	}
+}
+
+func TestSettings_CoverOtherModules(t *testing.T) {
+	archive, err := txtar.ParseFile(filepath.Join("testdata", "libraries.txtar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	findings, err := checkArchive(t, archive, Options{Home: []string{"lib"}})
+	if err != nil || len(findings) == 0 || slices.ContainsFunc(findings, func(f Finding) bool { return f.Code != "setting" }) {
+		t.Errorf("got %v, %v; want all go statements at home", findings, err)
 	}
 }
 

@@ -16,6 +16,7 @@ type index struct {
 	bodies map[types.Object]*ast.BlockStmt // of the functions outside the standard library
 
 	// These cover the user's own packages only: a library's variables would mix all its callers.
+	// Only libraryStarts adds to them from other modules.
 	parents   map[ast.Node]ast.Node
 	values    map[*types.Var][]ast.Expr // what is assigned to a variable or field, or passed for it
 	writes    map[*types.Var][]ast.Node // the statements that change it
@@ -70,22 +71,38 @@ func (x *index) record(node ast.Node) {
 	if s, ok := x.asStart(node); ok {
 		x.starts = append(x.starts, s)
 	}
+	for v, value := range x.assignedValues(node) {
+		x.recordValue(v, value)
+	}
 
 	switch node := node.(type) {
-	case *ast.AssignStmt:
-		for i, target := range node.Lhs {
-			x.recordValue(x.variable(target), node.Rhs[min(i, len(node.Rhs)-1)])
-		}
-	case *ast.ValueSpec:
-		for i, name := range node.Names {
-			if len(node.Values) > 0 {
-				x.recordValue(x.variable(name), node.Values[min(i, len(node.Values)-1)])
-			}
-		}
 	case *ast.CompositeLit:
 		x.recordFields(node)
 	case *ast.CallExpr:
 		x.recordCall(node)
+	}
+}
+
+// assignedValues yields the targets of an assignment or declaration, with their values. A target
+// that is no variable or field is nil.
+func (x *index) assignedValues(node ast.Node) iter.Seq2[*types.Var, ast.Expr] {
+	var targets, values []ast.Expr
+	switch node := node.(type) {
+	case *ast.AssignStmt:
+		targets, values = node.Lhs, node.Rhs
+	case *ast.ValueSpec:
+		for _, name := range node.Names {
+			targets = append(targets, name)
+		}
+		values = node.Values
+	}
+
+	return func(yield func(*types.Var, ast.Expr) bool) {
+		for i, target := range targets {
+			if len(values) == 0 || !yield(x.variable(target), values[min(i, len(values)-1)]) {
+				return
+			}
+		}
 	}
 }
 
@@ -127,14 +144,15 @@ func (x *index) recordCall(call *ast.CallExpr) {
 	}
 }
 
-func (x *index) asStart(node ast.Node) (start, bool) {
-	const errgroup = "golang.org/x/sync/errgroup.(*Group)."
+// groupStarters are the methods whose calls count as go statements.
+var groupStarters = []string{"sync.(*WaitGroup).Go", "golang.org/x/sync/errgroup.(*Group).Go", "golang.org/x/sync/errgroup.(*Group).TryGo"}
 
+func (x *index) asStart(node ast.Node) (start, bool) {
 	switch node := node.(type) {
 	case *ast.GoStmt:
 		return start{node: node, function: node.Call.Fun, args: node.Call.Args}, true
 	case *ast.CallExpr:
-		if len(node.Args) > 0 && x.isCall(node, "sync.(*WaitGroup).Go", errgroup+"Go", errgroup+"TryGo") {
+		if len(node.Args) > 0 && x.isCall(node, groupStarters...) {
 			return start{node: node, function: node.Args[len(node.Args)-1]}, true
 		}
 	}

@@ -18,21 +18,18 @@ func (c *checker) checkPlacement(s start, home, spread []string) {
 		return
 	}
 
-	search := c.newSearch()
-	if found := search.inExprs(append([]ast.Expr{s.function}, s.args...)); found != nil {
+	found := c.newSearch().inExprs(append([]ast.Expr{s.function}, s.args...))
+	entry, isSpread := c.matchingEntry(s, spread)
+	switch {
+	case found != nil && found.optional:
+		c.report(s.node, rule{kind: Home, code: "resource"}, "%s stays at home if it has %s", name, found)
+	case found != nil:
 		c.report(s.node, rule{kind: Home, code: "resource"}, "%s stays at home: it uses %s", name, found)
-		return
+	case isSpread:
+		c.report(s.node, rule{kind: Travels, code: "free"}, "%s, which the setting spread lists as %s", name, entry)
+	default:
+		c.report(s.node, rule{kind: Travels, code: "free"}, "%s", name)
 	}
-
-	verdict := "may run in other processes"
-	if entry, ok := c.matchingEntry(s, spread); ok {
-		verdict = "is dealt out to all processes (the setting spread lists " + entry + ")"
-	}
-	if search.opaque != "" {
-		c.report(s.node, rule{kind: Travels, code: "by-value"}, "%s %s, unless %s holds a file, socket or timer", name, verdict, search.opaque)
-		return
-	}
-	c.report(s.node, rule{kind: Travels, code: "free"}, "%s %s", name, verdict)
 }
 
 func (c *checker) startedName(s start) string {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"go/ast"
+	"go/constant"
 	"go/types"
 	"slices"
 )
@@ -12,11 +13,12 @@ const (
 	aTicker = "a ticker"
 )
 
-// resourceOfType names the resource that the values of a type are, or returns "".
+// resourceOfType names the resource that the values of a type are, or returns "". An os.File is
+// none, because regular files keep no goroutine at home.
 func resourceOfType(name string) string {
 	switch name {
-	case "os.File", "os.Root":
-		return "a file"
+	case "os.Root":
+		return "an os.Root"
 	case "net.Conn", "net.PacketConn", "net.Listener", "net.TCPConn", "net.UDPConn", "net.UnixConn", "net.IPConn",
 		"net.TCPListener", "net.UnixListener", "crypto/tls.Conn", "net/http.ResponseWriter", "net/http/httptest.Server":
 		return "a socket"
@@ -45,18 +47,36 @@ func resourceOfCall(name string) string {
 		return "an iterator of iter.Pull"
 	case "reflect.StructOf", "reflect.MapOf", "reflect.FuncOf", "reflect.ChanOf": // pointer, slice and array types travel
 		return "a type that package reflect has made"
-	case "syscall.Mmap", "golang.org/x/sys/unix.Mmap":
-		return "mapped memory"
-	case "os/exec.(*Cmd).StdinPipe", "os/exec.(*Cmd).StdoutPipe", "os/exec.(*Cmd).StderrPipe":
-		return "a file"
+	case "os.Pipe", "os/exec.(*Cmd).StdinPipe", "os/exec.(*Cmd).StdoutPipe", "os/exec.(*Cmd).StderrPipe":
+		return "a pipe"
 	}
 	return ""
 }
 
+// mapsPrivateMemory reports whether a call is known to map memory that other processes cannot read
+// from a file: memory that is writable, or that has no file.
+func (x *index) mapsPrivateMemory(call *ast.CallExpr) bool {
+	const protWrite = 2 // on Linux
+
+	if !x.isCall(call, "syscall.Mmap", "golang.org/x/sys/unix.Mmap") || len(call.Args) != 5 {
+		return false
+	}
+	constantOrZero := func(e ast.Expr) (n int64) {
+		if value := x.info.Types[e].Value; value != nil {
+			n, _ = constant.Int64Val(constant.ToInt(value))
+		}
+		return n
+	}
+	descriptor, protection := constantOrZero(call.Args[0]), constantOrZero(call.Args[3])
+	return descriptor < 0 || protection&protWrite != 0
+}
+
 // resource is something that belongs to one process.
 type resource struct {
-	what string // "a file"
-	path string // how the source reaches it: "server.log"; empty if it has no name
+	what string // "a socket"
+	path string // how the source reaches it: "server.conn"; empty if it has no name
+
+	optional bool // it is in a field, which may never be set
 }
 
 func (r *resource) String() string {
@@ -73,7 +93,6 @@ type search struct {
 	visited    map[any]bool // variables, named types and function bodies
 	timersOnly bool         // ignore other resources, and the package variables that code names
 	depth      int          // the number of structs that the search is within
-	opaque     string       // the first interface or function variable whose values are unknown
 }
 
 func (x *index) newSearch() *search { return &search{index: x, visited: map[any]bool{}} }
@@ -88,7 +107,7 @@ func (s *search) found(what, path string) *resource {
 	if what == "" || s.timersOnly && what != aTimer && what != aTicker {
 		return nil
 	}
-	return &resource{what, path}
+	return &resource{what: what, path: path, optional: s.depth > 0}
 }
 
 func (s *search) inExprs(list []ast.Expr) *resource {
@@ -164,11 +183,6 @@ func (s *search) inVariable(v *types.Var, path string) *resource {
 		}
 		return r
 	}
-
-	known := len(values) > 0 && !slices.ContainsFunc(values, func(e ast.Expr) bool { return is[*ast.CallExpr](e) })
-	if s.opaque == "" && !known && !v.IsField() && v.Kind() != types.PackageVar && (is[*types.Interface](t) || is[*types.Signature](t)) {
-		s.opaque = path
-	}
 	return nil
 }
 
@@ -228,6 +242,9 @@ func (s *search) inFields(t *types.Struct, path string) *resource {
 }
 
 func (s *search) inResult(call *ast.CallExpr) *resource {
+	if s.mapsPrivateMemory(call) {
+		return s.found("mapped memory", "")
+	}
 	name := s.calleeName(call)
 	if r := s.found(resourceOfCall(name), ""); r != nil {
 		return r
