@@ -20,6 +20,7 @@
 package program
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -53,6 +54,8 @@ const (
 	CreditStep = Window / 4 // the least for which credit is returned
 	MaxChunk   = 128 << 10  // the data of one operation or output
 	maxBacklog = 4 << 20    // may wait for one process before the run's credit is withheld
+
+	keptBacklog = 1 << 20 // the largest buffer that is kept for the next backlog
 )
 
 // Output is a message to a session.
@@ -93,9 +96,9 @@ type link struct {
 	build   string
 	process uint32
 
-	backlog  []byte // for the process, beyond the window
-	inFlight uint64 // bytes put out that the session has not reported as consumed
-	owed     uint64 // bytes written by the session for which it has no new credit yet
+	backlog  bytes.Buffer // for the process, beyond the window
+	inFlight uint64       // bytes put out that the session has not reported as consumed
+	owed     uint64       // bytes written by the session for which it has no new credit yet
 
 	// These are not part of the stored state.
 	awaited bool // the process waits for what the next Flush puts out
@@ -195,7 +198,7 @@ func (m *Machine) Flush(emit func(Output)) {
 	congested := false
 	for _, l := range m.links {
 		l.flushBacklog(emit)
-		congested = congested || l.phase == running && len(l.backlog) > maxBacklog
+		congested = congested || l.phase == running && l.backlog.Len() > maxBacklog
 	}
 
 	for _, l := range m.links {
@@ -212,21 +215,20 @@ func (m *Machine) Flush(emit func(Output)) {
 }
 
 func (l *link) flushBacklog(emit func(Output)) {
-	if l.awaited && (len(l.backlog) == 0 || l.inFlight >= Window) {
+	if l.awaited && (l.backlog.Len() == 0 || l.inFlight >= Window) {
 		emit(Output{To: l.session, Code: Stream})
 	}
 
 	// What the window has held up may have been awaited, and is late already.
 	mayWait := !l.awaited && !l.heldUp
 	l.awaited = false
-	for len(l.backlog) > 0 && l.inFlight < Window {
-		n := min(uint64(len(l.backlog)), MaxChunk, Window-l.inFlight)
-		emit(Output{To: l.session, Code: Stream, Data: l.backlog[:n], MayWait: mayWait})
-		l.backlog = l.backlog[n:]
+	for l.backlog.Len() > 0 && l.inFlight < Window {
+		n := min(uint64(l.backlog.Len()), MaxChunk, Window-l.inFlight)
+		emit(Output{To: l.session, Code: Stream, Data: l.backlog.Next(int(n)), MayWait: mayWait})
 		l.inFlight += n
 	}
-	if l.heldUp = len(l.backlog) > 0; !l.heldUp {
-		l.backlog = nil
+	if l.heldUp = l.backlog.Len() > 0; !l.heldUp && l.backlog.Cap() > keptBacklog {
+		l.backlog = bytes.Buffer{}
 	}
 }
 
@@ -273,7 +275,7 @@ func (m *Machine) Idle() bool { return len(m.links) == 0 }
 func (m *Machine) enqueue(to uint32, frame []byte, mayWait bool) {
 	for _, l := range m.links {
 		if l.process == to && l.phase == running {
-			l.backlog = append(l.backlog, frame...)
+			l.backlog.Write(frame)
 			l.awaited = l.awaited || !mayWait
 			return
 		}

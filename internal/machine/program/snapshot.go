@@ -21,7 +21,7 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 		w.Byte(byte(l.phase))
 		w.Text(l.build)
 		w.Uint(uint64(l.process))
-		w.Bytes(l.backlog)
+		w.Bytes(l.backlog.Bytes())
 		w.Uint(l.inFlight)
 		w.Uint(l.owed)
 	}
@@ -39,7 +39,7 @@ func (m *Machine) Restore(state []byte) (err error) {
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		l := &link{
 			session: machine.Session(r.Uint()), phase: phase(r.Byte()), build: r.Text(), process: uint32(r.Uint()),
-			backlog: bytes.Clone(r.Bytes()), inFlight: r.Uint(), owed: r.Uint(),
+			backlog: *bytes.NewBuffer(bytes.Clone(r.Bytes())), inFlight: r.Uint(), owed: r.Uint(),
 		}
 		if l.phase > draining {
 			return errMalformed

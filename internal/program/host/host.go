@@ -25,6 +25,9 @@ const (
 	readSize   = 256 << 10 // bytes; about what a socket holds
 	maxBacklog = 4 << 20   // bytes that may wait for one process before its senders are paused
 
+	// keptBacklog is the size in bytes of the largest buffer that is kept once its backlog is written.
+	keptBacklog = 1 << 20
+
 	// Frames that a process does not wait for are kept back, up to so many bytes and for so long.
 	maxDeferred = 64 << 10
 	deferFor    = 50 * time.Millisecond
@@ -340,9 +343,11 @@ func (p *Process) writeBacklog() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
+	// Two buffers take turns. A new one for each write would grow by copying, again and again.
+	var spare []byte
 	for len(p.backlog) > 0 {
 		data := p.backlog
-		p.backlog = nil
+		p.backlog = spare
 		h.room.Broadcast()
 
 		h.mu.Unlock()
@@ -354,6 +359,13 @@ func (p *Process) writeBacklog() {
 			p.broken, p.backlog = true, nil
 			h.room.Broadcast()
 		}
+		if spare = data[:0]; cap(spare) > 2*maxBacklog {
+			spare = nil // it was a large answer of the store
+		}
+	}
+
+	if cap(p.backlog) > keptBacklog {
+		p.backlog = nil
 	}
 	p.writing = false
 	h.room.Broadcast()
