@@ -13,6 +13,10 @@
 //	process.NoteEndOfUse(token, now)       // it ends, and another process wants the token
 //	end, stays := process.Stays(token, now, allIdle)
 //
+// A token that is neither busy nor left alone would visit one process after the other, for one use
+// each. Then it is better that it stays at home, and that members send their operations there:
+// Process.PrefersHome decides that.
+//
 // Times are nanoseconds of a monotonic clock, and positive. Only the ends of contended uses are
 // noted, so a process reads no clock for a token that no other process wants.
 //
@@ -43,6 +47,13 @@ const (
 	// loop may need several tokens, as that around an RWMutex does, and then never uses one of
 	// them twice without waiting for another.
 	quickUsesOfAny = 24
+
+	// missesToServe is the number of operations in a row that must have needed a message, before a
+	// member sends the next one to home.
+	missesToServe = 2
+
+	// soleUses is the number of operations in a row after which home leaves a token to their member.
+	soleUses = 16
 )
 
 // A pace records how closely uses follow each other.
@@ -66,7 +77,15 @@ func (p *pace) noteAttempt(now int64) {
 }
 
 // A Token is the pace of one token in one process. The zero value has not been used.
-type Token struct{ pace }
+type Token struct {
+	pace
+
+	misses uint8 // in a member: the messages that operations have needed since one has needed none
+
+	// At home: the member whose operations were the last ones, and how many in a row.
+	servedInRow uint8
+	lastServed  uint32
+}
 
 // A Process is the pace of all tokens of a process together. The zero value has used none.
 type Process struct{ pace }
@@ -75,6 +94,8 @@ type Process struct{ pace }
 func (p *Process) NoteGrant(t *Token, now int64, waiters int) {
 	t.grantedAt = now
 	p.grantedAt = now
+	t.NoteMiss()
+	t.servedInRow = 0
 
 	// The waiters are going to use the token one right after the other. A streak outlasts the
 	// token's absence: the gap ends when a goroutine attempts a use, not when it gets the token.
@@ -113,3 +134,27 @@ func (t *Token) HadItsTurn(now int64) bool { return now > t.grantedAt+Length }
 
 // InStreak reports whether the token's latest use has followed quickly on the one before.
 func (t *Token) InStreak() bool { return t.streak > 0 }
+
+// PrefersHome reports whether a member is to send an operation to home, and not to fetch the token.
+func (p *Process) PrefersHome(t *Token) bool { return t.misses >= missesToServe && !p.Busy(t) }
+
+// NoteMiss records that an operation has needed a message. NoteGrant includes it.
+func (t *Token) NoteMiss() { t.misses = min(t.misses+1, missesToServe) }
+
+// NoteRival records that another member has sent an operation to home. Fetching the token would hold
+// up both.
+func (t *Token) NoteRival() { t.misses = missesToServe }
+
+// NoteOwnUse records that the token is of use in this process: in a member an operation has needed no
+// message, or need not have; at home a goroutine has performed one.
+func (t *Token) NoteOwnUse() { t.misses, t.servedInRow = 0, 0 }
+
+// NoteServed records at home that a member has sent an operation. It reports whether that member has
+// long been the only user, and would need no messages if it had the token.
+func (t *Token) NoteServed(member uint32) (sole bool) {
+	if member != t.lastServed {
+		t.lastServed, t.servedInRow = member, 0
+	}
+	t.servedInRow = min(t.servedInRow+1, soleUses)
+	return t.servedInRow == soleUses
+}

@@ -188,3 +188,47 @@ func TestHadItsTurn_CountsFromTheTokensOwnGrant(t *testing.T) {
 		t.Error("the turn does not end just after Length")
 	}
 }
+
+func TestPrefersHome(t *testing.T) {
+	var process tenure.Process
+	var token tenure.Token
+	expect := func(want bool, when string) {
+		t.Helper()
+		if got := process.PrefersHome(&token); got != want {
+			t.Fatalf("%s: PrefersHome is %v", when, got)
+		}
+	}
+
+	process.NoteGrant(&token, 1, 1)
+	expect(false, "after one message")
+	token.NoteMiss()
+	expect(true, "after two")
+	token.NoteOwnUse()
+	expect(false, "after a use without a message")
+	token.NoteRival()
+	expect(true, "while others are served")
+
+	for now := range int64(3) {
+		process.NoteEndOfUse(&token, now+1)
+		process.NoteAttempt(&token, now+2)
+	}
+	expect(false, "in a tight loop")
+}
+
+func TestNoteServed_FindsTheSoleUser(t *testing.T) {
+	for name, disturb := range map[string]func(*tenure.Token){
+		"another member":      func(token *tenure.Token) { token.NoteServed(3) },
+		"a goroutine at home": (*tenure.Token).NoteOwnUse,
+		"a grant":             func(token *tenure.Token) { new(tenure.Process).NoteGrant(token, 1, 0) },
+	} {
+		var token tenure.Token
+		for range 2 {
+			for i := 1; i < 300; i++ {
+				if sole := token.NoteServed(2); sole != (i >= 16) {
+					t.Fatalf("operation %d after %s: sole is %v", i, name, sole)
+				}
+			}
+			disturb(&token)
+		}
+	}
+}

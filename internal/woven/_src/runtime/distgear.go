@@ -40,6 +40,7 @@ type DGUpperHalf interface {
 
 	// AcquireWord returns with the lock held and the word's token in this process.
 	AcquireWord(word unsafe.Pointer, access DGAccess)
+	ChangeAtHome(word unsafe.Pointer, change DGWordChange) (result uint64, performed bool)
 	AddToCounter(counter *DGCounter, delta int32) int32
 	Signalled()
 	Awaiting(counter unsafe.Pointer) (listens bool)

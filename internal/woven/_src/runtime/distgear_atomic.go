@@ -220,6 +220,9 @@ func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
 	dgCountLock(p)
 	hold := dgNotHeld
 	if !dgMayChange(p) {
+		if result, performed := dgChangeAtHome(p, DGWordChange{Op: op, Old: uint64(old), Value: uint64(v)}); performed {
+			return uint32(result)
+		}
 		hold = dgAcquire(p, DGWrite)
 	}
 
@@ -246,6 +249,9 @@ func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
 	dgCountLock(p)
 	hold := dgNotHeld
 	if !dgMayChange(p) {
+		if result, performed := dgChangeAtHome(p, DGWordChange{Op: op, Wide: true, Old: old, Value: v}); performed {
+			return result
+		}
 		hold = dgAcquire(p, DGWrite)
 	}
 

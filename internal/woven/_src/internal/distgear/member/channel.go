@@ -50,6 +50,9 @@ type channel struct {
 	inChanged     bool
 
 	senders, receivers waitQueue
+
+	servedSends, servedReceives int32 // of this member, that wait at home
+
 	rendezvous
 }
 
@@ -223,6 +226,7 @@ func (c *channel) noteChange() {
 }
 
 func encodeChangedChannels() {
+	encodeServing()
 	for i := 0; i < len(changedChannels); i++ { // the values may be channels, which join the list
 		c := changedChannels[i]
 		if c.bufferChanged {

@@ -26,6 +26,7 @@ const (
 	recordPaging
 	recordChange
 	recordGodebug
+	recordServing
 	recordPiece
 	recordPieces
 	recordAhead
@@ -249,6 +250,8 @@ func applyEachRecord(from uint32, r *protocol.Reader) {
 			readChannel(r).applyAnswer(from, r)
 		case recordWaiters:
 			readChannel(r).applyWaiters(r)
+		case recordServing:
+			applyServing(from, r)
 		case recordPaging:
 			applyPaging(from, r)
 		case recordCollection:

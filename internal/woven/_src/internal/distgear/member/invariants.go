@@ -25,6 +25,7 @@ func checkInvariants() {
 	require(!aboutToSelect, "a goroutine releases the lock while it is about to select")
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
 	checkPaging()
+	checkServing()
 
 	checks.steps = max(checks.steps-stepsPerRelease, 0)
 	for left := len(table.checkedTokens); left > 0 && checks.steps < stepsPerRelease; left-- {

@@ -103,6 +103,7 @@ func noteReady(process uint32) {
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	others = without(others, process)
+	forgetServed(process)
 	for _, c := range table.unbuffered {
 		c.forget(process)
 	}

@@ -50,6 +50,7 @@
 //   - sums.go: words to which several processes add at once
 //   - channel.go, rendezvous.go: the buffer of a channel; channels without one
 //   - select.go, waiters.go: sends, receives and selects; the goroutines that wait in them
+//   - served.go, served_select.go, served_words.go: operations that home performs for members
 //   - groups.go: wait groups and conditions
 //
 // Goroutines:

@@ -317,6 +317,7 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	if receiver != nil {
 		decodeValue(r, receiver.value)
 		receiver.complete(transferred)
+		c.token.pace.NoteMiss()
 	} else {
 		decodeValue(r, c.newValue())
 	}
@@ -374,6 +375,7 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 
 	if accepted {
 		sender.complete(transferred)
+		c.token.pace.NoteMiss()
 	} else {
 		if sender.waiter.alsoReceives { // see mostBackOff
 			c.offerAfter = runtime.DGNow() + int64(runtime.DGRandom(mostBackOff))

@@ -12,7 +12,8 @@ import (
 // A selection is one execution of a select. Only its own goroutine uses it, under the lock. The
 // steps are:
 //
-//  1. It draws an order of the cases, as Go does, so that none starves.
+//  1. It draws an order of the cases, as Go does, so that none starves. A member may then leave
+//     the rest to home (runAtHome).
 //  2. It tries each case in this process (tryHere). If the select has a choice, it also asks for
 //     the case where another process seems to have it ready (tryElsewhere). That releases the lock.
 //  3. If the lock was released, it tries all cases here once more, without releasing it.
@@ -54,6 +55,7 @@ func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen i
 		refuseStandIn(cases[i].Channel)
 	}
 	s.run()
+	s.noteChoice()
 	advanceHorizon()
 	unlock()
 
@@ -66,11 +68,9 @@ func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen i
 // isSend reports whether case i is a send. It reports true for default, which receives nothing either.
 func (s *selection) isSend(i int) bool { return i < s.sends }
 
-// run chooses a case or default. It may release the lock.
-func (s *selection) run() {
-	// Shuffle the cases. One with a nil channel is never ready, and is left out.
-	var small [8]int
-	order := small[:0]
+// shuffle fills an empty list with the indices of the cases. One with a nil channel is never ready, and
+// is left out.
+func (s *selection) shuffle(order []int) []int {
 	for i, c := range s.cases {
 		if c.Channel != nil {
 			order = append(order, i)
@@ -78,6 +78,16 @@ func (s *selection) run() {
 			order[len(order)-1] = order[other]
 			order[other] = i
 		}
+	}
+	return order
+}
+
+// run chooses a case or default. It may release the lock.
+func (s *selection) run() {
+	var small [8]int
+	order := s.shuffle(small[:0])
+	if s.runAtHome(order) {
+		return
 	}
 
 	// A case that is ready in another process must have its chance against the others and against

@@ -43,6 +43,8 @@ type waiter struct {
 	cases     []waitingCase // the queues point into it, so it never grows beyond its capacity
 	semaphore uint32
 
+	served *servedOperation // not nil if the goroutine is in a member, and home waits for it
+
 	chosen  *waitingCase
 	outcome outcome
 
@@ -162,6 +164,11 @@ func (w *waitingCase) complete(o outcome) {
 		w.markSeen()
 	}
 	w.waiter.chosen, w.waiter.outcome = w, o
+
+	if op := w.waiter.served; op != nil {
+		op.finishSelect(w.index, o == transferred)
+		return
+	}
 	runtime.DGUnpark(&w.waiter.semaphore)
 }
 

@@ -1,0 +1,85 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// A task takes two operations. Home performs each, which takes a request and an outcome, and each of
+// those wakes one process. With tokens or offers a task takes at least twice as many messages, and if
+// commits woke all processes, each would count eleven times.
+func TestPools_MessagesForATask(t *testing.T) {
+	const (
+		processes, tasks      = 12, 600
+		mostFrames, mostWakes = 6, 6
+	)
+	binary := filepath.Join(build(t, woven, corpus+"/probes", "pool"), "pool")
+
+	for _, kind := range []string{"unbuffered", "buffered", "atomic"} {
+		t.Run(kind, func(t *testing.T) {
+			repeat(t, binary, 1, func(r *run) {
+				r.spreadAll()
+				r.Processes, r.Env, r.Args = processes, []string{"GOMAXPROCS=1"}, []string{kind, strconv.Itoa(tasks)}
+				var warm coordinator.Traffic
+				r.Stdout = onWrite(sync.OnceFunc(func() { warm = r.host.Traffic() }))
+				r.execute()
+				r.wantExit(0)
+
+				end := r.host.Traffic()
+				frames, wakes := float64(end.In.Frames-warm.In.Frames)/tasks, float64(end.Wakes-warm.Wakes)/tasks
+				t.Logf("for each task: %.1f frames to the hub, %.1f wakes", frames, wakes)
+				if frames > mostFrames || wakes > mostWakes {
+					r.fatalf("a task takes %.1f frames to the hub and %.1f wakes, want at most %d and %d", frames, wakes, mostFrames, mostWakes)
+				}
+			})
+		})
+	}
+}
+
+// Home may have taken a task for the worker, so the program must not go on without it.
+func TestPools_LossOfAServedWorkerEndsTheProgram(t *testing.T) {
+	binary := filepath.Join(build(t, woven, corpus+"/probes", "pool"), "pool")
+	repeat(t, binary, 1, func(r *run) {
+		r.spreadAll()
+		r.Processes, r.Env, r.Args = 2, []string{"GOMAXPROCS=1"}, []string{"unbuffered", "forever"}
+
+		member := make(chan *os.Process, 1)
+		r.Started = func(number int, p *os.Process) {
+			if number != protocol.Home {
+				member <- p
+			}
+		}
+
+		// On a busy machine home's worker may have done the warm-up alone, and the member's may start
+		// again. Each task of the member takes four frames.
+		stop := make(chan struct{})
+		var killer sync.WaitGroup
+		r.Stdout = onWrite(sync.OnceFunc(func() {
+			killer.Go(func() {
+				for ticks := time.Tick(time.Millisecond); r.host.Traffic().In.Frames < 200; {
+					select {
+					case <-ticks:
+					case <-stop:
+						return
+					}
+				}
+				_ = (<-member).Kill()
+			})
+		}))
+		r.execute()
+		close(stop)
+		killer.Wait()
+
+		r.wantExit(protocol.ExitFatal)
+		r.wantStderr("process 2 was lost, and with it goroutines that cannot start again")
+	})
+}

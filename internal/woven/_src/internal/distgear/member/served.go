@@ -1,0 +1,213 @@
+package member
+
+// This file lets home perform the operations of members on channels and atomic words.
+//
+// A token visits one process after the other, and an offer binds its sender for a round trip. So a
+// pool of workers would do one task for each round trip, however many processes it has. Instead the
+// token stays at home and the operations go there, where those of all members overlap. Package tenure
+// decides when. served_select.go and served_words.go have the two kinds of operations.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// What follows recordServing.
+const (
+	servingSelect byte = iota
+	servingWord
+	servingOutcome
+)
+
+// A servedOperation is a select or a change of a word that home performs for a member. Each of the two
+// has a copy. Everything happens under the lock, and the steps are:
+//
+//  1. A goroutine of the member lists the operation for the next commit, and parks (sendToHome).
+//  2. Home's link goroutine performs it, or queues it as it would a goroutine of its own (applyServing).
+//  3. Once it is performed, or turns out to be better left to the member, home's next commit has the
+//     outcome (answer).
+//  4. The member's link goroutine wakes the goroutine (applyOutcome). If home has not performed the
+//     operation, the goroutine does so in the ordinary way.
+//
+// The request follows the member's writes and the outcome follows home's, so the memory model holds.
+// Nothing is taken ahead of time, so a channel keeps its order and its capacity.
+//
+// These invariants hold whenever the lock is free, and checkServing tests them:
+//
+//   - A commit is due while serving.outgoing is not empty.
+//   - The goroutine's family is seen, and the hub knows that no later than the request. So the program
+//     ends if the member is lost, and a member that is to leave stays. Home never has to take back
+//     an operation, which it could not do once a value has left its channel.
+//   - Only members have serving.waiting, and only home has serving.open.
+type servedOperation struct {
+	process uint32 // the member
+	number  uint64 // unique within the member
+
+	// A select has the values of its cases on the heap. For a change of a word, cases is nil.
+	cases  []runtime.DGCase
+	sends  int
+	word   *token
+	change runtime.DGWordChange
+
+	performed bool
+	result    uint64 // of the change, or the index of the chosen case
+	sole      bool   // no other process uses the token, so the member had better fetch it
+
+	semaphore uint32
+}
+
+var serving struct {
+	outgoing []*servedOperation // for the next commit: requests of a member, or outcomes of home
+	value    protocol.Writer    // scratch
+
+	// In a member.
+	lastNumber uint64
+	waiting    map[uint64]*servedOperation // by number: those without an outcome
+	woken      int                         // goroutines that have an outcome, and have not run yet
+
+	open map[uint32]int // at home, by member: the number of its operations without an outcome
+}
+
+// mayBeServed reports whether the running goroutine may send an operation to home.
+func mayBeServed() bool {
+	t := currentTask()
+	return !isHome() && t != nil && t.Seen != nil && t.Seen.Load()
+}
+
+// sendToHome releases the lock, and waits for the outcome.
+func (op *servedOperation) sendToHome() {
+	if serving.waiting == nil {
+		serving.waiting = map[uint64]*servedOperation{}
+	}
+	serving.lastNumber++
+	op.process, op.number = self, serving.lastNumber
+	serving.waiting[op.number] = op
+	serving.outgoing = append(serving.outgoing, op)
+
+	// Workers that have got their outcomes together come back one after the other. If they share a
+	// commit, they interrupt home once.
+	if serving.woken > 0 {
+		commitWhenIdle(soon)
+	} else {
+		commitNow()
+	}
+
+	park(&op.semaphore)
+	serving.woken--
+}
+
+// answer puts the outcome into home's next commit.
+func (op *servedOperation) answer(performed bool, result uint64) {
+	op.performed, op.result = performed, result
+	serving.open[op.process]--
+	serving.outgoing = append(serving.outgoing, op)
+	commitNow()
+}
+
+// encodeServing empties serving.outgoing into the draft, and shares what the values lead to.
+func encodeServing() {
+	for _, op := range serving.outgoing {
+		w := &draft.channels
+		w.Byte(recordServing)
+		switch {
+		case isHome():
+			op.encodeOutcome(w)
+		case op.cases != nil:
+			op.encodeSelect(w)
+		default:
+			op.encodeChange(w)
+		}
+	}
+	clear(serving.outgoing)
+	serving.outgoing = serving.outgoing[:0]
+}
+
+func (op *servedOperation) beginRequest(w *protocol.Writer, kind byte) {
+	wake(protocol.Home)
+	w.Byte(kind)
+	w.Uint(op.number)
+}
+
+func (op *servedOperation) encodeOutcome(w *protocol.Writer) {
+	wake(op.process)
+	w.Byte(servingOutcome)
+	w.Uint(uint64(op.process))
+	w.Uint(op.number)
+	w.Bool(op.performed)
+	w.Bool(op.sole)
+	w.Uint(op.result)
+
+	if op.hasReceived() {
+		encodeCaseValue(w, op.cases[op.result])
+	} else {
+		w.Bytes(nil)
+	}
+}
+
+// applyServing applies one record. Every process gets them all, also those that are meant for another.
+func applyServing(from uint32, r *protocol.Reader) {
+	kind := r.Byte()
+	if kind == servingOutcome {
+		applyOutcome(r)
+		return
+	}
+
+	op := servedOperation{process: from, number: r.Uint()}
+	switch {
+	case isHome():
+		op.serve(kind, r)
+	case kind == servingSelect:
+		skipSelect(r)
+	default:
+		skipChange(r)
+	}
+}
+
+// serve reads the rest of a request at home. Its receiver is a copy, so that only home allocates.
+func (op servedOperation) serve(kind byte, r *protocol.Reader) {
+	if serving.open == nil {
+		serving.open = map[uint32]int{}
+	}
+	serving.open[op.process]++
+
+	if kind == servingSelect {
+		op.decodeSelect(r)
+		op.serveSelect()
+	} else {
+		op.decodeChange(r)
+		op.serveChange()
+	}
+}
+
+// applyOutcome reads what encodeOutcome writes, and wakes the goroutine if that is in this process.
+func applyOutcome(r *protocol.Reader) {
+	process, number, performed, sole, result, value := uint32(r.Uint()), r.Uint(), r.Bool(), r.Bool(), r.Uint(), r.Bytes()
+	if process != self {
+		return
+	}
+
+	op := serving.waiting[number]
+	delete(serving.waiting, number)
+	op.performed, op.sole, op.result = performed, sole, result
+	if op.hasReceived() {
+		decodeValue(&protocol.Reader{Rest: value}, op.cases[result].Element)
+	}
+
+	serving.woken++
+	runtime.DGUnpark(&op.semaphore)
+}
+
+// forgetServed handles the end of a process. Going on with an operation of it would lose a value.
+func forgetServed(process uint32) {
+	if serving.open[process] > 0 {
+		violated("process " + decimal(int(process)) + " is gone, and home still has an operation of it")
+	}
+	delete(serving.open, process)
+}
+
+func checkServing() {
+	require(len(serving.outgoing) == 0 || schedule.commitAt != 0, "an operation for home or its outcome is listed, and no commit is due")
+	require(len(serving.waiting) == 0 || indispensable > 0 || schedule.commitAt != 0, "home has an operation of a member that the hub could do without")
+	require(serving.woken >= 0, "more goroutines have taken an outcome than were woken")
+	require(serving.waiting == nil || serving.open == nil, "a process serves and is served")
+}
