@@ -73,6 +73,7 @@ var policy = []importRule{
 	{path: "internal/woven/placement", pure: true},
 	{path: "internal/woven/pacer", pure: true},
 	{path: "internal/woven/keyfilter", pure: true},
+	{path: "internal/woven/masks"}, // stores parts of words, which takes unsafe
 	{path: "internal/woven/readahead", pure: true},
 	{path: "internal/woven/pathmap", pure: true},
 	{path: "internal/woven/tenure", pure: true},
