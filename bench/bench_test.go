@@ -60,6 +60,10 @@ func leftOut(row, side string) string {
 		if _, err := proc.Postgres(); err != nil {
 			return err.Error()
 		}
+	case dask:
+		if exec.Command("python3", "-c", "import distributed").Run() != nil {
+			return "Dask is not installed (see README.md)"
+		}
 	case "dbos", "goworkflows", "temporal":
 		return "not of this module (see README.md)"
 	}
