@@ -118,7 +118,7 @@ const (
 
 // dgAcquire is the slow path of an atomic operation.
 func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
-	if !DGIsShared(p) {
+	if dgIsPrivateWord(p) {
 		return dgNotHeld // a private word on a card with shared ones, or a bad address
 	}
 

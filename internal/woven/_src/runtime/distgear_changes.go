@@ -16,7 +16,7 @@ func dgChangesAtOnce(p unsafe.Pointer) bool { return getg().dg.probe == nil && d
 // dgIsPrivateNeighbour is dgChangesAtOnce for a private word on a card with shared objects.
 //
 //go:nosplit
-func dgIsPrivateNeighbour(p unsafe.Pointer) bool { return getg().dg.probe == nil && !DGIsShared(p) }
+func dgIsPrivateNeighbour(p unsafe.Pointer) bool { return getg().dg.probe == nil && dgIsPrivateWord(p) }
 
 // DGAdd32 adds to a word and returns the result.
 //
@@ -32,7 +32,7 @@ func DGAdd32(p unsafe.Pointer, delta uint32) uint32 {
 //
 //go:noinline
 func DGAddOnly32(p unsafe.Pointer, delta uint32) uint32 {
-	if dgMayAdd(p, 4) || !DGIsShared(p) {
+	if dgMayAdd(p, 4) || dgIsPrivateWord(p) {
 		return atomic.Xadd((*uint32)(p), int32(delta))
 	}
 
@@ -76,7 +76,7 @@ func DGAdd64(p unsafe.Pointer, delta uint64) uint64 {
 //
 //go:noinline
 func DGAddOnly64(p unsafe.Pointer, delta uint64) uint64 {
-	if dgMayAdd(p, 8) || !DGIsShared(p) {
+	if dgMayAdd(p, 8) || dgIsPrivateWord(p) {
 		return atomic.Xadd64((*uint64)(p), int64(delta))
 	}
 

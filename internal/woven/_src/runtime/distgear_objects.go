@@ -199,9 +199,11 @@ func DGIsShared(p unsafe.Pointer) bool {
 
 // dgIsSharedAddress is DGIsShared for any number.
 func dgIsSharedAddress(address uintptr) bool {
-	if !dgHoldsShared(address) {
-		return false
-	}
+	return dgHoldsShared(address) && dgIsMarkedShared(address)
+}
+
+// dgIsMarkedShared reports whether DGShare has marked an address. Some object must be shared already.
+func dgIsMarkedShared(address uintptr) bool {
 	if address < firstmoduledata.end {
 		return *(*byte)(add(dgSharedStatics, address/8))>>(address%8)&1 != 0
 	}
@@ -219,6 +221,7 @@ func DGShare(start unsafe.Pointer, size uintptr, index uint32) {
 	}
 	if !DGInImage(start) {
 		atomic.Store(dgTagAt(uintptr(start)), dgTagShared|index)
+		dgForgetPrivateWords()
 		return
 	}
 
@@ -228,6 +231,7 @@ func DGShare(start unsafe.Pointer, size uintptr, index uint32) {
 		*(*byte)(add(dgSharedStatics, address/8)) |= (1<<n - 1) << (address % 8)
 		address += n
 	}
+	dgForgetPrivateWords()
 }
 
 // DGUnshare makes an object on the heap private again.

@@ -27,7 +27,7 @@ const (
 //go:noinline
 func (m *DGRWMutex) RLock() {
 	readers, state := unsafe.Pointer(&m.readers), unsafe.Pointer(&m.state)
-	if dgMayAdd(readers, 4) && dgMayLoad(state) || !DGIsShared(readers) {
+	if dgMayAdd(readers, 4) && dgMayLoad(state) || dgIsPrivateWord(readers) {
 		atomic.Xadd(&m.readers, 1)
 		if atomic.Load(&m.state)&dgWriter == 0 {
 			return
@@ -61,7 +61,7 @@ func (m *DGRWMutex) RUnlock() {
 	var left uint32
 	var writerWaits bool
 	readers, state := unsafe.Pointer(&m.readers), unsafe.Pointer(&m.state)
-	if dgMayAdd(readers, 4) && dgMayLoad(state) || !DGIsShared(readers) {
+	if dgMayAdd(readers, 4) && dgMayLoad(state) || dgIsPrivateWord(readers) {
 		left = atomic.Xadd(&m.readers, -1)
 		writerWaits = atomic.Load(&m.state)&dgWriter != 0
 	} else {

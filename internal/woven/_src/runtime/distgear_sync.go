@@ -30,11 +30,25 @@ func DGTokenLeft(word unsafe.Pointer) {
 //
 //go:noinline
 func DGLock(mutex *uint32) {
-	dgCountLock(unsafe.Pointer(mutex))
-	if !dgMayChange(unsafe.Pointer(mutex)) || !atomic.Cas(mutex, 0, 1) {
-		dgLockSlow(mutex)
+	p := unsafe.Pointer(mutex)
+	dgCountLock(p)
+	if dgMayChange(p) || dgIsPrivateWord(p) {
+		if dgRunsAlone() && *mutex == 0 {
+			*mutex = 1
+			return
+		}
+		if atomic.Cas(mutex, 0, 1) {
+			return
+		}
 	}
+	dgLockSlow(mutex)
 }
+
+// dgRunsAlone reports whether no other goroutine can run before the next call. A mutex then needs no
+// atomic instruction, which pays for the call that Go's own does without.
+//
+//go:nosplit
+func dgRunsAlone() bool { return gomaxprocs == 1 }
 
 // dgLockSlow waits in one of two places: in dgAcquire while the mutex's token is in another process,
 // and in dgSleep while the token is here and the mutex is locked.
@@ -72,12 +86,17 @@ func dgLockSlow(mutex *uint32) {
 //go:noinline
 func DGUnlock(mutex *uint32) {
 	p := unsafe.Pointer(mutex)
-	hold := dgNotHeld
-	if !dgMayChange(p) {
-		hold = dgAcquire(p, DGWrite)
+	var was uint32
+	switch {
+	case !dgMayChange(p) && !dgIsPrivateWord(p):
+		hold := dgAcquire(p, DGWrite)
+		was = atomic.Xchg(mutex, 0)
+		hold.release()
+	case dgRunsAlone():
+		was, *mutex = *mutex, 0
+	default:
+		was = atomic.Xchg(mutex, 0)
 	}
-	was := atomic.Xchg(mutex, 0)
-	hold.release()
 
 	if was == 0 {
 		DGFatal("sync: unlock of unlocked mutex")
