@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -92,4 +93,15 @@ func TestCommuting_ALateMemberTakesPart(t *testing.T) {
 		r.wantExit(0)
 		r.wantStdout("join\ntrue true true\n")
 	})
+}
+
+// No sum lacks the additions of a member that was killed or has left, unless the program ends for the loss.
+func TestCommuting_ALostMemberLeavesNoWrongSum(t *testing.T) {
+	binary := filepath.Join(build(t, woven, corpus, "sums"), "sums")
+	for _, what := range []mishap{killed, left} {
+		t.Run(string(what), func(t *testing.T) {
+			t.Parallel()
+			testMishap(t, binary, loadProgram(t, "sums").stdout, what)
+		})
+	}
 }
