@@ -1,73 +1,61 @@
 // Large arrays become shared while a goroutine is writing to them, by single stores and by large copies.
-// Their cards start armed, so the writes that are past their barriers must be found.
+// Their cards start armed, so the writes that are past their barriers must be found. Each card is written
+// once, so that no later write makes up for a missed one.
 package main
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-const length = 32 << 10
+const (
+	pages = 512
+	page  = 4096 / 8 // a store to a new page faults, and so stands long between its barrier and its effect
+)
 
-type cell struct {
-	pass int
-	text *string
-}
-
-// writeWhileShared returns the number of elements that other goroutines find different from the last pass.
-func writeWhileShared[T comparable](valueOf func(pass int) T, write func(array []T, value T)) int64 {
-	array := make([]T, length)
-	var stop atomic.Bool
-	var last T
+// writeWhileShared returns the number of pages in which other goroutines miss the write.
+func writeWhileShared(write func(to *[page]int, value int)) int64 {
+	array := make([][page]int, pages)
 
 	// The function of a timer stays in its process, and does not share the array.
 	began, ended := make(chan bool), make(chan bool)
 	time.AfterFunc(0, func() {
 		close(began)
-		for pass := 1; pass == 1 || pass < 50 && !stop.Load(); pass++ {
-			last = valueOf(pass)
-			write(array, last)
+		for i := range array {
+			write(&array[i], i+1)
 		}
 		close(ended)
 	})
 	<-began
 
-	var wrong atomic.Int64
+	var missed atomic.Int64
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
 			<-ended
-			if slices.ContainsFunc(array, func(v T) bool { return v != last }) {
-				wrong.Add(1)
+			for i := range array {
+				if array[i][0] != i+1 {
+					missed.Add(1)
+				}
 			}
 		})
 	}
-	stop.Store(true)
 	wg.Wait()
-	return wrong.Load()
+	return missed.Load()
 }
 
-func byStores[T any](array []T, value T) {
-	for i := range array {
-		array[i] = value
-	}
-}
+func byStore(to *[page]int, value int) { to[0] = value }
 
-func byCopies[T any](array []T, value T) {
-	array[0] = value
-	for done := 1; done < len(array); done *= 2 {
-		copy(array[done:], array[:done])
-	}
+func byCopy(to *[page]int, value int) {
+	var from [page]int
+	from[0] = value
+	*to = from
 }
 
 func main() {
-	number := func(pass int) int { return pass }
-	withPointer := func(pass int) cell { return cell{pass, new(string)} }
 	for range 3 {
-		fmt.Println(writeWhileShared(number, byStores), writeWhileShared(number, byCopies),
-			writeWhileShared(withPointer, byStores), writeWhileShared(withPointer, byCopies))
+		fmt.Println(writeWhileShared(byStore), writeWhileShared(byCopy))
 	}
 }

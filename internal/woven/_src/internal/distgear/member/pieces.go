@@ -42,7 +42,7 @@ var incoming struct {
 
 // sendFullSections is called between two records of a commit. It keeps the lock, but may wait for the hub.
 func sendFullSections() {
-	for i, section := range largeSections {
+	for i, section := range &largeSections {
 		if len(*section) >= pieceSize {
 			sendSection(i)
 		}
@@ -80,7 +80,7 @@ func sendPiece(body []byte) {
 func finishPieces() {
 	declared.latest = 0 // a member that joins next knows no earlier declaration
 
-	for i, section := range largeSections {
+	for i, section := range &largeSections {
 		if !outgoing.sentAhead[i] {
 			continue
 		}
