@@ -44,7 +44,7 @@ func TestPrograms(t *testing.T) {
 
 // The write barriers see every change that the programs make.
 func TestVerify(t *testing.T) {
-	testCorpus(t, woven, "writeslices zoo", 1, inMode(protocol.ModeVerify))
+	testCorpus(t, woven, "sharedlarge writeslices zoo", 1, inMode(protocol.ModeVerify))
 }
 
 // No race is reported in programs that have none.
