@@ -6,7 +6,7 @@
 //   - _src is laid out like GOROOT/src. It has the files that are added to Go's compiler, runtime and
 //     library, and package member. They compile only within the woven GOROOT.
 //   - The other folders are ordinary pure packages with unit tests. They are copied to
-//     GOROOT/src/internal/distgear, and lie below package sync there.
+//     GOROOT/src/internal/distgear, and lie below package sync there. Package asm goes into the assembler.
 //   - _stub has the one file that is added to the runtime of a bundle's plain part.
 //
 // Nothing here imports another part of DistGear.
@@ -25,6 +25,7 @@ var added embed.FS
 // The files are named one by one, because a pattern would embed the tests too.
 //
 //go:embed protocol/environment.go protocol/frame.go protocol/message.go protocol/queue.go protocol/store.go protocol/usage.go protocol/values.go
+//go:embed asm/distgear_bounds.go asm/distgear_decode.go asm/distgear_origins.go asm/distgear_verdict.go
 //go:embed rounds/rounds.go
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
@@ -39,8 +40,16 @@ var stub string
 func Files() map[string][]byte {
 	files := map[string][]byte{}
 	eachFile(added, func(name string, text []byte) { files[strings.TrimPrefix(name, "_src/")] = text })
-	eachFile(copied, func(name string, text []byte) { files[path.Join("internal/distgear", name)] = text })
+	eachFile(copied, func(name string, text []byte) { files[placeOfCopy(name)] = text })
 	return files
+}
+
+// placeOfCopy returns the path beneath GOROOT/src for a file of an ordinary package.
+func placeOfCopy(name string) string {
+	if path.Dir(name) == "asm" {
+		return path.Join("cmd/asm/internal", name)
+	}
+	return path.Join("internal/distgear", name)
 }
 
 // Stub returns the file that is added to package runtime in the plain part of a bundle.

@@ -1,7 +1,6 @@
 package woven
 
 import (
-	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,7 +14,7 @@ func TestFiles_HasEveryOrdinaryPackageWithoutItsTests(t *testing.T) {
 
 	files := Files()
 	for _, name := range names {
-		_, embedded := files[path.Join("internal/distgear", filepath.ToSlash(name))]
+		_, embedded := files[placeOfCopy(filepath.ToSlash(name))]
 		if want := !strings.HasSuffix(name, "_test.go"); embedded != want {
 			t.Errorf("%s: embedded is %t, want %t; see the list in source.go", name, embedded, want)
 		}

@@ -6,8 +6,9 @@ import "github.com/distgear/distgear/internal/program/patch"
 func compilerEdits() map[string][]patch.Edit {
 	return map[string][]patch.Edit{
 		"cmd/compile/internal/ssagen": {
-			patch.AtStart("state.storeType", "$0.dgBeforeStore($1, $2)"),
-			patch.Redirect("state.append", "store", "dgStore"),
+			patch.Redirect("genssa", "SSAGenValue", "dgGenValue"),
+			patch.BeforeCall("genssa", "defframe", "s.dgEmitSlowPaths()"),
+			patch.AddField("State", "", "dgSlowPaths []dgSlowPath"),
 			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.exprPtr", "state.exprCheckPtr"),
 			patch.AtStart("state.intrinsicCall", "$0.dgBeforeIntrinsic($1)"),
 			patch.AtStart("SymABIs.GenABIWrappers", "$0.dgNoteAssembly()"),
@@ -18,8 +19,13 @@ func compilerEdits() map[string][]patch.Edit {
 		},
 		"cmd/asm/internal/asm": {
 			patch.AtStart("Parser.instruction", "$1, $2, $4 = $0.dgRewrite($1, $2, $4)"),
-			patch.AtStart("Parser.symDefRef", "$0.dgNote($1, $2, $3)"),
+			patch.AtStart("Parser.symDefRef", "$0.dgNote($1, $2, $3); $0.dgCollect($1, $2, $3)"),
+			patch.AddField("Parser", "", "dg dgText"),
+			patch.Wrap("Parser.ParseSymABIs"),
 		},
+		"cmd/asm/internal/lex":             {patch.Redirect("Input.ifdef", "macroName", "dgConditionName")},
+		"cmd/compile/internal/ssa":         {patch.AtStart("writebarrier", "dgInsertBarriers($1)")},
+		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks")},
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1)")},
 		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign"), patch.AtStart("Walk", "dgBeforeWalk($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},

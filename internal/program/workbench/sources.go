@@ -36,6 +36,11 @@ func sourceOf(repository, name string) string {
 	if name == stubName {
 		return stubSource
 	}
+	if rest, ok := strings.CutPrefix(name, "cmd/asm/internal/"); ok {
+		if _, err := os.Stat(filepath.Join(repository, wovenDir, rest)); err == nil {
+			return path.Join(wovenDir, rest)
+		}
+	}
 	if rest, ok := strings.CutPrefix(name, "internal/distgear/"); ok {
 		ordinary := path.Join(wovenDir, rest)
 		if _, err := os.Stat(filepath.Join(repository, path.Dir(ordinary))); err == nil {

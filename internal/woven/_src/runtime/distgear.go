@@ -8,6 +8,7 @@ package runtime
 // This file has the contract between the halves, and the start and end of a process.
 
 import (
+	"internal/runtime/exithook"
 	"internal/runtime/maps"
 	"internal/stringslite"
 	"unsafe"
@@ -45,7 +46,7 @@ type DGUpperHalf interface {
 	Signalled()
 	Awaiting(counter unsafe.Pointer) (listens bool)
 	Synchronised(listened bool)
-	Wrote(address unsafe.Pointer, size, pc uintptr)
+	CheckWrites() // takes the writes that -race has logged
 
 	Select(cases []DGCase, sends int, block bool) (chosen int, received, closed bool)
 	Close(channel unsafe.Pointer) (wasOpen bool)
@@ -68,11 +69,15 @@ var (
 	dgSettings []string // the launcher's environment variables
 )
 
-// dgGoroutine is a part of g. The compiler knows where its first three fields are.
+// dgGoroutine is a part of g. The compiler knows where its fields up to leafWrites are.
 type dgGoroutine struct {
 	card        uint32 // the card of the store that the goroutine may be about to make
 	level       uint8  // the barrier takes its slow path for cards in a state above this
+	leafCount   uint8  // the number of leafWrites that are under way
 	unseenDepth uint16 // the number of its calls of assembly or the kernel that are under way
+
+	store      dgStore // the argument of dgBeforeStore
+	leafWrites [dgMostLeafWrites]dgWrite
 
 	inside      bool // it runs the upper half, for which hooks do nothing
 	foundClosed bool // a native channel operation returned where it would have panicked
@@ -87,7 +92,10 @@ type dgGoroutine struct {
 	copying dgWrite // announced by dgBeforeRange
 }
 
-var _ [56]byte = [unsafe.Offsetof(g{}.dg)]byte{}
+var (
+	_ [56]byte = [unsafe.Offsetof(g{}.dg)]byte{}
+	_ [24]byte = [unsafe.Offsetof(dgGoroutine{}.leafWrites)]byte{}
+)
 
 // dgCanBlock reports whether a hook may call the upper half.
 //
@@ -161,6 +169,7 @@ func dgInit(tasks []*initTask) {
 		if DGUpper != nil {
 			dgSendPrinted = dgOutputPrinted
 			DGUpper.Join(packages)
+			exithook.Add(exithook.Hook{F: dgCheckLastWrites, RunOnFailure: true})
 		} else {
 			dgRunAtHomeOnly(link)
 		}
@@ -232,6 +241,7 @@ func dgCrash() {
 // dgBeforeFatalPanic precedes the message of a panic that nothing has recovered. Go hides many races
 // that end in one of these panics, because its goroutines are so close together.
 func dgBeforeFatalPanic(value any) {
+	dgCheckLastWrites()
 	dgCrash()
 
 	text, _ := value.(string)

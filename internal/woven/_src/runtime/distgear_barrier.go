@@ -14,7 +14,6 @@ package runtime
 
 import (
 	"internal/runtime/atomic"
-	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -55,7 +54,7 @@ var (
 	// dgCooledCards is the result of DGCoolDown, which must not allocate while the world is stopped.
 	dgCooledCards [DGCardCount]uint32
 
-	// DGReportWrites makes the barrier pass each write to shared memory to the upper half.
+	// DGReportWrites makes the barrier log each write to shared memory for the upper half.
 	DGReportWrites bool
 )
 
@@ -140,38 +139,5 @@ func DGCoolDownCost() int { return int(atomic.Loaduintptr(&allglen)) }
 func DGFence() {
 	if gomaxprocs > 1 {
 		startTheWorld(stopTheWorld(stwUnknown))
-	}
-}
-
-// dgBeforeStore is the slow path of the barrier that the compiler emits.
-func dgBeforeStore(p unsafe.Pointer, size uintptr) {
-	gp := getg()
-	if gp.dg.level == dgWatched {
-		dgWatchWrite(p, size, sys.GetCallerPC())
-	}
-	gp.dg.card = DGCard(p)
-	DGHeat(DGCard(p))
-}
-
-// dgWatchWrite looks at a write to a card with shared memory, if the goroutine is watched. pc is
-// that of a single store, or 0.
-func dgWatchWrite(p unsafe.Pointer, size, pc uintptr) {
-	gp := getg()
-	switch task := gp.dg.task; {
-	case gp.dg.level != dgWatched || size == 0:
-	case DGReportWrites:
-		// The mode that looks for races keeps every goroutine watched, and wants each write.
-		if DGIsShared(p) {
-			DGNoteEffect()
-			if dgCanBlock() && gp.dg.privateMap == nil {
-				DGUpper.Wrote(noescape(p), size, pc)
-			}
-		}
-	case task == nil || task.Seen == nil:
-		DGNoteEffect() // it cannot start again anyway, and this ends the watching
-	case DGIsShared(p):
-		DGNoteEffect()
-	case task.watchingIsCostly():
-		DGNoteEffect() // the object is private, but watching on would slow the goroutine down
 	}
 }

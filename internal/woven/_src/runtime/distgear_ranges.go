@@ -73,7 +73,9 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 
 	// An object that is just being shared gets all its cards hot anyway.
 	if dgCards[DGCard(p)] != dgPrivate {
-		dgWatchWrite(p, size, 0)
+		if gp, w := getg(), (dgWrite{uintptr(p), size}); gp.dg.level == dgWatched && size > 0 {
+			systemstack(func() { gp.dgWatchWrite(w, 0) })
+		}
 		DGHeatRange(uintptr(p), size)
 	}
 }

@@ -139,6 +139,7 @@ func dgReheatUnseen() {
 		if gp.dg.unseenDepth > 0 {
 			reheat(gp.dgArguments.writes[:min(gp.dgArguments.count, dgMostAnnounced)])
 		}
+		reheat(gp.dg.leafWrites[:gp.dg.leafCount])
 	})
 }
 
@@ -147,13 +148,9 @@ func DGMayWrite(p unsafe.Pointer, size uintptr) { getg().dgAnnounce(dgWrite{uint
 
 func dgMayWriteAnywhere() { getg().dgAnnounceAll() }
 
-// dgMayWriteSlice announces a slice up to its capacity. The rest of a large buffer may be far more
-// than the slice, and the whole object is quicker to announce again than that range.
-func dgMayWriteSlice(p unsafe.Pointer, length, capacity uintptr) {
-	if capacity > 2*length+8*DGCardSize {
-		capacity = DGWholeObject
-	}
-	DGMayWrite(p, capacity)
+// dgMayWriteRange announces a range that may be long, such as a slice up to its capacity.
+func dgMayWriteRange(p unsafe.Pointer, size uintptr) {
+	getg().dgAnnounce(dgWrite{uintptr(p), size}.widened())
 }
 
 // dgMayWriteAt announces a number that may be an address. The number keeps nothing alive, so the
@@ -161,6 +158,9 @@ func dgMayWriteSlice(p unsafe.Pointer, length, capacity uintptr) {
 //
 //go:nosplit
 func dgMayWriteAt(address uintptr) {
+	if address < firstmoduledata.noptrdata { // most are lengths or strides
+		return
+	}
 	gp := getg()
 	systemstack(func() {
 		if span := spanOfHeap(address); span != nil && !span.spanclass.noscan() || dgIsSharedVariableWithPointers(address) {

@@ -10,6 +10,9 @@ func fillAt(address uintptr, size int)
 func fillInterface(job any)
 func fillLast(list *link)
 func setNamed(value byte)
+func fillWords(pattern, b []byte)
+func fillBeyond(b, rounds []byte)
+func fillBackwards(b []byte, size int)
 
 //go:noescape
 func fillOrder(o *order)

@@ -81,3 +81,44 @@ TEXT ·setNamed(SB), NOSPLIT, $0-1
 	MOVB value+0(FP), AX
 	MOVB AX, ·named+3000(SB)
 	RET
+
+// The assembler understands the following. It finds a bound for the first two, and none for the third.
+TEXT ·fillWords(SB), NOSPLIT, $0-48
+	MOVQ  pattern_base+0(FP), SI
+	MOVQ  b_base+24(FP), DI
+	MOVQ  b_len+32(FP), CX
+	MOVQ  (SI), AX
+	XORQ  BX, BX
+	SHRQ  $3, CX
+	JZ    done
+next:
+	MOVQ  AX, (DI)(BX*8)
+	INCQ  BX
+	DECQ  CX
+	JNZ   next
+done:
+	RET
+
+// fillBeyond writes 64 bytes for each element of another slice, whatever the length of b is.
+TEXT ·fillBeyond(SB), NOSPLIT, $0-48
+	MOVQ    b_base+0(FP), DI
+	MOVQ    rounds_len+32(FP), CX
+	PCMPEQB X0, X0
+next:
+	MOVOU   X0, (DI)
+	MOVOU   X0, 16(DI)
+	MOVOU   X0, 32(DI)
+	MOVOU   X0, 48(DI)
+	ADDQ    $64, DI
+	DECQ    CX
+	JG      next
+	RET
+
+TEXT ·fillBackwards(SB), NOSPLIT, $0-32
+	MOVQ b_base+0(FP), DI
+	MOVQ size+24(FP), CX
+next:
+	MOVB $1, -1(DI)(CX*1)
+	DECQ CX
+	JNZ  next
+	RET

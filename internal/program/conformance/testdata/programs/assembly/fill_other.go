@@ -36,3 +36,7 @@ func fillLast(list *link) {
 	}
 	fill(list.out)
 }
+
+func fillWords(_, b []byte)            { fill(b) }
+func fillBeyond(b, rounds []byte)      { fill(b[:64*len(rounds)]) }
+func fillBackwards(b []byte, size int) { fill(b[:size]) }

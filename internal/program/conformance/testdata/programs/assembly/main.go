@@ -30,6 +30,13 @@ func main() {
 	steps.Filled("a deferred call", func(b []byte) { defer fill(b) })
 	steps.Filled("a large result", func(b []byte) { _ = fillAndReturn(b) })
 	steps.Filled("the capacity of a slice", func(b []byte) { fillCapacity(b[:1]) })
+	steps.Filled("a bounded loop", func(b []byte) {
+		for ; len(b) > 0; b = b[2048:] {
+			fillWords([]byte("patterns"), b[:2048])
+		}
+	})
+	steps.Filled("a loop beyond the length", func(b []byte) { fillBeyond(b[:1], make([]byte, len(b)/64)) })
+	steps.Filled("a loop without a bound", func(b []byte) { fillBackwards(b[:1], len(b)) })
 	steps.Filled("a row of arrays", func(b []byte) { fillRow((*[8]byte)(b), len(b)) })
 	steps.Filled("a number", func(b []byte) { fillAt(addressOf(b), len(b)) })
 	steps.Filled("a chain on the stack", func(b []byte) { fillOrder(&order{&job{b}}) })

@@ -10,6 +10,7 @@ package member
 import (
 	"internal/distgear/protocol"
 	"internal/stringslite"
+	"runtime"
 	"unsafe"
 )
 
@@ -69,23 +70,56 @@ func countCommit(process uint32) {
 
 func advanceHorizon() {
 	if settings.race {
+		noteLoggedWrites()
 		horizon = commitCounts
 	}
 }
 
-func (upperHalf) Wrote(p unsafe.Pointer, size, pc uintptr) {
+func (upperHalf) CheckWrites() {
 	lock()
-	o := objectAt(p)
-
-	// The counters of "go test -cover" race by design.
-	if v := variableAt(p); v == nil || stringslite.Index(v.Name, ".goCover_") < 0 {
-		noteWrite(extent{o, uintptr(o.offsetOf(p)), size}, pc)
-	}
+	noteLoggedWrites()
 	unlock()
 }
 
-// noteWrite records a write. store is the address of its instruction, or 0.
-func noteWrite(e extent, store uintptr) {
+// noteLoggedWrites takes the writes that the barrier has logged. It must run before the horizon or
+// the number of this process's commits changes, since a write is noted with both.
+func noteLoggedWrites() {
+	runtime.DGTakeWrites(func(w runtime.DGLoggedWrite) {
+		for done := uintptr(0); done < w.Size; {
+			p := unsafe.Add(nil, w.Start+done)
+			o := objectAt(p)
+			if o == nil || uintptr(o.offsetOf(p)) >= o.size {
+				return
+			}
+			e := extent{o, uintptr(o.offsetOf(p)), min(w.Size-done, o.size-uintptr(o.offsetOf(p)))}
+			done += e.size
+
+			// The counters of "go test -cover" race by design.
+			if v := variableAt(p); v == nil || stringslite.Index(v.Name, ".goCover_") < 0 {
+				noteWriteAt(e, w.Store, func() uintptr { return placeOfWrite(&w) })
+			}
+		}
+	})
+}
+
+// placeOfWrite returns the innermost caller that is code of the program, or else the outermost.
+func placeOfWrite(w *runtime.DGLoggedWrite) (pc uintptr) {
+	for _, caller := range w.Callers {
+		if caller == 0 {
+			break
+		}
+		if pc = uintptr(caller); isOfProgram(pc) && !stringslite.HasPrefix(frameAt(pc).File, libraryFolder) {
+			break
+		}
+	}
+	return pc
+}
+
+// noteWrite records a write of the calling goroutine. store is the address of its instruction, or 0.
+func noteWrite(e extent, store uintptr) { noteWriteAt(e, store, callerInProgram) }
+
+// noteWriteAt records a write, and calls place if it needs the write's place in the program.
+func noteWriteAt(e extent, store uintptr, place func() uintptr) {
 	// A loop that fills an array makes one record.
 	a := latestByStore[store]
 	if a != nil && a.object == e.object && unsafe.SliceData(a.horizon) == unsafe.SliceData(horizon) && e.offset-a.offset <= a.size {
@@ -93,7 +127,7 @@ func noteWrite(e extent, store uintptr) {
 	} else if unsentWrites[e] != nil {
 		return
 	} else {
-		a = &access{extent: e, process: self, commit: commitCounts.of(self) + 1, pc: callerInProgram(), horizon: horizon}
+		a = &access{extent: e, process: self, commit: commitCounts.of(self) + 1, pc: place(), horizon: horizon}
 		unsentWrites[e] = a
 		if store != 0 {
 			latestByStore[store] = a
@@ -107,6 +141,7 @@ func noteWrite(e extent, store uintptr) {
 
 // encodeWrites runs at home too: a write counts as part of the next commit, which must not be empty.
 func encodeWrites() {
+	noteLoggedWrites()
 	w := &draft.objects
 	for _, a := range unsentWrites {
 		w.Byte(recordWrite)

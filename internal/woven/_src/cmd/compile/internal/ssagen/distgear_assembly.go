@@ -4,6 +4,7 @@ package ssagen
 // what the runtime does with that.
 
 import (
+	"slices"
 	"strings"
 
 	"cmd/compile/internal/ir"
@@ -17,44 +18,102 @@ import (
 
 func (s *SymABIs) dgNoteAssembly() { staticdata.DGNoteAssembly(s.refs, typecheck.Target.Externs) }
 
-// dgAnnounceCall emits the barriers of a direct call, if it is one of assembly, and reports whether
-// dgEndCall must follow. A call through a function value, a method value or a linkname reaches
-// assembly by its ABI wrapper, which makes a direct call.
-func (s *state) dgAnnounceCall(callee *ir.Name, n *ir.CallExpr) bool {
+// dgAnnounceCall emits the barriers of a direct call, if it is one of assembly. It returns what must
+// be emitted after the call, or nil; that emits no call, which would overwrite results. A call through
+// a function value, a method value or a linkname reaches assembly by its ABI wrapper, which makes a
+// direct call.
+func (s *state) dgAnnounceCall(callee *ir.Name, n *ir.CallExpr) (endCall func()) {
 	sym := callee.Sym()
 	isAssembly := callee.Func != nil && callee.Func.ABI == obj.ABI0 || sym.Pkg.Path == "internal/chacha8rand" && sym.Name == "block"
 	isWrapper := s.curfn.ABIWrapper() && s.curfn.ABI == obj.ABIInternal
 	switch {
 	case !isAssembly, !s.dgHasBarriers() && !isWrapper:
-		return false
+		return nil
 	case dgIsSystemCall(sym), sym.Pkg.Path == "internal/bytealg": // the first have a barrier inside, the others only read
-		return false
-	case staticdata.DGIsStandard(sym.Pkg.Path):
-		return s.dgAnnounceStandard(callee, n)
+		return nil
 	}
 
 	// Arguments have no side effects here and can be evaluated twice.
-	s.dgCall("dgBeginAssembly")
-	for _, pointer := range n.KeepAlive {
-		s.dgCall("dgMayWriteThrough", s.expr(pointer))
+	verdict, isLeaf := staticdata.DGLeafOf(callee)
+	arguments := dgJudgeArguments(n, &verdict)
+	isStandard := staticdata.DGIsStandard(sym.Pkg.Path)
+	var writes []dgWrite
+	var others []ir.Node // they may lead to further memory
+	if isStandard {
+		writes, others = s.dgWritesOfStandard(callee, arguments)
+	} else {
+		writes, others = s.dgWritesOfForeign(verdict, arguments)
 	}
-	for _, arg := range n.Args {
-		switch t := arg.Type(); {
-		case !t.IsUintptr() && dgHidesAddress(t, map[*types.Type]bool{}), t.HasPointers() && !ssa.CanSSA(t):
+	writes = slices.DeleteFunc(writes, func(w dgWrite) bool { return ssa.IsStackAddr(w.start) })
+
+	if isLeaf && len(others) == 0 && len(n.KeepAlive) == 0 && len(writes) <= dgMostLeafWrites {
+		if !isStandard && verdict.Written == ^uint64(0) {
+			s.dgCall("dgMayWriteNamed")
+		}
+		if len(writes) == 0 {
+			return nil
+		}
+		s.dgBeginLeaf(writes)
+		return s.dgEndLeaf
+	}
+
+	switch {
+	case !isStandard:
+		s.dgCall("dgBeginAssembly")
+		for _, pointer := range n.KeepAlive {
+			s.dgCall("dgMayWriteThrough", s.expr(pointer))
+		}
+	case len(writes)+len(others) > 0:
+		s.dgCall("DGBeginUnseen")
+	default:
+		return nil
+	}
+	for _, w := range writes {
+		s.dgCall("dgMayWriteRange", w.start, w.size)
+	}
+	for _, arg := range others {
+		if t := arg.Type(); !isStandard && !t.IsUintptr() && dgHidesAddress(t, map[*types.Type]bool{}) || !ssa.CanSSA(t) {
 			s.dgCall("dgMayWriteAnywhere")
-		case t.HasPointers() || t.IsUintptr():
+		} else {
 			s.dgAnnounceValue(t, s.expr(arg))
 		}
 	}
-	return true
+	return s.dgEndUnseen
 }
 
-// dgEndCall ends what dgAnnounceCall has begun. It emits no call, which would overwrite results.
-func (s *state) dgEndCall() {
+func (s *state) dgEndUnseen() {
 	u16 := types.Types[types.TUINT16]
-	g := s.newValue1(ssa.OpGetG, s.f.Config.Types.BytePtr, s.mem())
-	depth := s.newValue1I(ssa.OpOffPtr, types.NewPtr(u16), dgDepthOffset, g)
+	depth := s.dgFieldOfG(u16, dgDepthOffset)
 	s.store(u16, depth, s.newValue2(ssa.OpSub16, u16, s.rawLoad(u16, depth), s.constInt16(u16, 1)))
+}
+
+// dgWritesOfForeign sorts the arguments of others' assembly, and drops those that it only reads.
+func (s *state) dgWritesOfForeign(verdict staticdata.DGLeaf, arguments []dgArgument) (writes []dgWrite, others []ir.Node) {
+	pointer, word := s.f.Config.Types.BytePtr, types.Types[types.TUINTPTR]
+	for _, a := range arguments {
+		t := a.Type()
+		hidesAddress := dgHidesAddress(t, map[*types.Type]bool{})
+		isFlat := (t.IsSlice() || t.IsPtr()) && !t.Elem().HasPointers() && !hidesAddress
+
+		switch {
+		case !t.HasPointers() && !hidesAddress, !a.isWritten && (isFlat || !t.HasPointers()):
+		case !a.isWritten && (t.IsPtr() || t.IsUnsafePtr()) && !hidesAddress:
+			s.dgCall("dgMayReadThrough", s.expr(a.Node))
+		case !isFlat:
+			others = append(others, a.Node)
+		case t.IsPtr():
+			writes = append(writes, dgWrite{s.expr(a.Node), s.constInt(word, -1)})
+		default:
+			slice := s.expr(a.Node)
+			size := s.dgSliceBytes(ssa.OpSliceCap, t, slice)
+			if verdict.Extra > 0 {
+				bound := s.dgBound(verdict, arguments)
+				size = s.newValue3(ssa.OpCondSelect, word, bound, size, s.newValue2(ssa.OpLess64U, types.Types[types.TBOOL], bound, size))
+			}
+			writes = append(writes, dgWrite{s.newValue1(ssa.OpSlicePtr, pointer, slice), size})
+		}
+	}
+	return writes, others
 }
 
 // dgAnnounceValue assumes the worst of others' assembly: a pointer may be the start of a row, a
@@ -68,7 +127,7 @@ func (s *state) dgAnnounceValue(t *types.Type, value *ssa.Value) {
 		s.dgCall("dgMayWriteThrough", s.newValue1(ssa.OpSlicePtr, pointer, value))
 	case t.IsSlice():
 		start := s.newValue1(ssa.OpSlicePtr, pointer, value)
-		s.dgCall("dgMayWriteSlice", start, s.dgSliceBytes(ssa.OpSliceLen, t, value), s.dgSliceBytes(ssa.OpSliceCap, t, value))
+		s.dgCall("dgMayWriteRange", start, s.dgSliceBytes(ssa.OpSliceCap, t, value))
 	case t.IsPtr() && !t.Elem().HasPointers():
 		s.dgCall("DGMayWrite", value, s.constInt(word, -1))
 	case t.IsPtr(), t.IsUnsafePtr():
@@ -112,35 +171,33 @@ func dgHidesAddress(t *types.Type, visited map[*types.Type]bool) bool {
 	return t.IsUintptr()
 }
 
-// dgAnnounceStandard relies on the types: the standard library's assembly stays within them, as
+// dgWritesOfStandard relies on the types: the standard library's assembly stays within them, as
 // its own tests under -verify show. Only a pointer to a number is the start of a buffer.
-func (s *state) dgAnnounceStandard(callee *ir.Name, n *ir.CallExpr) (begun bool) {
+func (s *state) dgWritesOfStandard(callee *ir.Name, arguments []dgArgument) (writes []dgWrite, others []ir.Node) {
 	pkg := callee.Sym().Pkg.Path
 	hashes := strings.HasPrefix(pkg, "crypto/") || strings.HasPrefix(pkg, "hash/")
 
-	for i, arg := range n.Args {
-		t, name := arg.Type(), callee.Type().Param(i).Sym
+	for i, a := range arguments {
+		t, name := a.Type(), callee.Type().Param(i).Sym
 		isInput := hashes && t.IsSlice() && name != nil && (name.Name == "p" || name.Name == "src") // they name it alike
 		if isInput || !t.IsSlice() && !t.IsPtr() && !t.IsUnsafePtr() {
 			continue
 		}
-		if !begun {
-			begun = true
-			s.dgCall("DGBeginUnseen")
-		}
 
-		switch value := s.expr(arg); {
+		switch {
 		case !t.IsUnsafePtr() && t.Elem().HasPointers():
-			s.dgAnnounceValue(t, value)
+			others = append(others, a.Node)
+		case !a.isWritten:
 		case t.IsSlice():
-			s.dgCall("DGMayWrite", s.newValue1(ssa.OpSlicePtr, s.f.Config.Types.BytePtr, value), s.dgSliceBytes(ssa.OpSliceLen, t, value))
+			slice := s.expr(a.Node)
+			writes = append(writes, dgWrite{s.newValue1(ssa.OpSlicePtr, s.f.Config.Types.BytePtr, slice), s.dgSliceBytes(ssa.OpSliceLen, t, slice)})
 		case t.IsPtr() && (t.Elem().IsStruct() || t.Elem().IsArray()):
-			s.dgCall("DGMayWrite", value, s.dgSize(t.Elem()))
+			writes = append(writes, dgWrite{s.expr(a.Node), s.dgSize(t.Elem())})
 		default:
-			s.dgCall("DGMayWrite", value, s.constInt(types.Types[types.TUINTPTR], -1))
+			writes = append(writes, dgWrite{s.expr(a.Node), s.constInt(types.Types[types.TUINTPTR], -1)})
 		}
 	}
-	return begun
+	return writes, others
 }
 
 // dgBeforeIntrinsic emits the barrier of a vector store, which bypasses the compiler's own stores.
@@ -150,8 +207,9 @@ func (s *state) dgBeforeIntrinsic(n *ir.CallExpr) {
 		return
 	}
 	for _, arg := range n.Args {
-		if t := arg.Type(); t.IsPtr() {
-			s.dgBeforeStore(t.Elem(), s.expr(arg))
+		if t := arg.Type(); t.IsPtr() && t.Elem().Size() > 0 && s.dgHasBarriers() {
+			address := s.expr(arg)
+			s.vars[memVar] = ssa.DGNewBarrier(s.curBlock, s.peekPos(), address, min(t.Elem().Size(), ssa.DGSmallWrite), s.mem())
 		}
 	}
 }

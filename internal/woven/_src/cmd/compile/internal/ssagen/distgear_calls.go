@@ -19,13 +19,13 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		return s.callNative(n, k, returnResultAddr, deferExtra)
 	}
 
-	announced := false
+	var endCall func()
 	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC && k == callNormal {
 		if !base.Flag.Std && s.dgHasBarriers() && dgIsSystemCall(callee.Sym()) {
 			s.dgCall("dgEffect")
 		}
 		s.dgBeforeHash(callee, n)
-		announced = s.dgAnnounceCall(callee, n)
+		endCall = s.dgAnnounceCall(callee, n)
 	}
 
 	result := s.callNative(n, k, returnResultAddr, deferExtra)
@@ -34,8 +34,8 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 			aux.Fn = s.dgRedirect(aux.Fn)
 		}
 	}
-	if announced {
-		s.dgEndCall()
+	if endCall != nil {
+		endCall()
 	}
 	return result
 }

@@ -34,21 +34,9 @@ func (s *state) exprCheckPtr(n ir.Node, checkPtrOK bool) *ssa.Value {
 //		dgFollow(p)
 //	}
 func (s *state) dgFollow(p *ssa.Value) {
-	if object := dgObjectOf(p); !s.dgHasBarriers() || ssa.IsStackAddr(object) || s.dgIsFresh(object) {
+	if !s.dgHasBarriers() || ssa.DGIsPrivate(p, s.mem()) {
 		return
 	}
 	flag := s.entryNewValue1A(ssa.OpAddr, s.f.Config.Types.BytePtr, base.PkgLinksym("runtime", "dgAnyHollow", obj.ABI0), s.sb)
-	anyHollow := s.rawLoad(types.Types[types.TBOOL], flag)
-
-	slow, done := s.f.NewBlock(ssa.BlockPlain), s.f.NewBlock(ssa.BlockPlain)
-	test := s.endBlock()
-	test.Kind, test.Likely = ssa.BlockIf, ssa.BranchUnlikely
-	test.SetControl(anyHollow)
-	test.AddEdgeTo(slow)
-	test.AddEdgeTo(done)
-
-	s.startBlock(slow)
-	s.dgCall("dgFollow", p)
-	s.endBlock().AddEdgeTo(done)
-	s.startBlock(done)
+	s.dgRarely(s.rawLoad(types.Types[types.TBOOL], flag), func() { s.dgCall("dgFollow", p) })
 }

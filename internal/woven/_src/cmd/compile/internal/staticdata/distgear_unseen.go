@@ -88,6 +88,7 @@ func dgNoteValue(function *ir.Name) {
 
 // DGNoteAssembly judges the symbols that the assembly of the package refers to.
 func DGNoteAssembly(references map[string]obj.ABISet, variables []*ir.Name) {
+	dgNoteLeaves(references)
 	pkg := base.Ctxt.Pkgpath
 	if base.Flag.Std {
 		return
@@ -95,6 +96,7 @@ func DGNoteAssembly(references map[string]obj.ABISet, variables []*ir.Name) {
 
 	for symbol := range references {
 		switch {
+		case strings.HasPrefix(symbol, dgLeafPrefix):
 		case symbol == "distgear:atomic":
 			DGNoteUnseen(nil, pkg, "has atomic instructions in its assembly")
 		case symbol == "distgear:syscall":

@@ -1,0 +1,5 @@
+//go:build go1.27
+
+package ssa
+
+func dgWithout(registers, others regMask) regMask { return registers.minus(others) }

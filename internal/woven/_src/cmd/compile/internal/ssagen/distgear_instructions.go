@@ -1,0 +1,113 @@
+package ssagen
+
+// This file emits the instructions of ssa.OpDGBarrier:
+//
+//	g.dg.card = uint32(address) >> dgCardShift
+//	if dgCards[g.dg.card] > g.dg.level {
+//		g.dg.store = dgStore{address, bytes}
+//		dgBeforeStore()
+//	}
+//
+// The slow paths lie behind the function's code. They keep the registers, and are never preempted.
+
+import (
+	"cmd/compile/internal/base"
+	"cmd/compile/internal/ssa"
+	"cmd/internal/obj"
+	"cmd/internal/obj/arm64"
+	"cmd/internal/obj/x86"
+	"cmd/internal/sys"
+)
+
+// A dgSlowPath is still to be emitted.
+type dgSlowPath struct {
+	barrier      *ssa.Value
+	branch, next *obj.Prog
+}
+
+func dgRegister(register int16) obj.Addr { return obj.Addr{Type: obj.TYPE_REG, Reg: register} }
+func dgNumber(n int64) obj.Addr          { return obj.Addr{Type: obj.TYPE_CONST, Offset: n} }
+
+func dgMemory(register int16, offset int64) obj.Addr {
+	return obj.Addr{Type: obj.TYPE_MEM, Reg: register, Offset: offset}
+}
+
+func dgSymbol(kind obj.AddrType, name string, abi obj.ABI) obj.Addr {
+	return obj.Addr{Type: kind, Name: obj.NAME_EXTERN, Sym: base.PkgLinksym("runtime", name, abi)}
+}
+
+func (s *State) dgEmit(as obj.As, from, to obj.Addr) *obj.Prog {
+	p := s.Prog(as)
+	p.From, p.To = from, to
+	return p
+}
+
+// dgGenValue stands in for SSAGenValue.
+func (arch *ArchInfo) dgGenValue(s *State, v *ssa.Value) {
+	if v.Op != ssa.OpDGBarrier {
+		arch.SSAGenValue(s, v)
+		return
+	}
+
+	var branch *obj.Prog
+	if arch.LinkArch.Family == sys.ARM64 {
+		branch = s.dgTestCardARM64(v)
+	} else {
+		branch = s.dgTestCardAMD64(v)
+	}
+	s.dgSlowPaths = append(s.dgSlowPaths, dgSlowPath{v, branch, s.pp.Next})
+}
+
+func (s *State) dgTestCardAMD64(v *ssa.Value) (branch *obj.Prog) {
+	const g = x86.REG_R14
+	if s.ABI != obj.ABIInternal {
+		s.dgEmit(x86.AMOVQ, dgMemory(x86.REG_TLS, 0), dgRegister(g))
+	}
+
+	temporary := dgRegister(v.RegTmp())
+	s.dgEmit(x86.ALEAL, dgMemory(v.Args[0].Reg(), v.AuxInt), temporary)
+	s.dgEmit(x86.ASHRL, dgNumber(dgCardShift), temporary)
+	s.dgEmit(x86.AMOVL, temporary, dgMemory(g, dgCardOffset))
+	s.dgEmit(x86.AADDQ, dgSymbol(obj.TYPE_MEM, "dgCardsAddress", obj.ABI0), temporary)
+	s.dgEmit(x86.AMOVBLZX, dgMemory(v.RegTmp(), 0), temporary)
+	s.dgEmit(x86.ACMPB, temporary, dgMemory(g, dgLevelOffset))
+	return s.dgEmit(x86.AJHI, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
+}
+
+// dgTestCardARM64 leaves the address in R16.
+func (s *State) dgTestCardARM64(v *ssa.Value) (branch *obj.Prog) {
+	const g, address, card, other = arm64.REGG, arm64.REG_R16, arm64.REG_R17, arm64.REG_R30
+	s.dgEmit(arm64.AADD, dgNumber(v.AuxInt), dgRegister(address)).Reg = v.Args[0].Reg()
+	s.dgEmit(arm64.ALSRW, dgNumber(dgCardShift), dgRegister(card)).Reg = address
+	s.dgEmit(arm64.AMOVW, dgRegister(card), dgMemory(g, dgCardOffset))
+	s.dgEmit(arm64.AMOVD, dgSymbol(obj.TYPE_ADDR, "dgCards", obj.ABI0), dgRegister(other))
+	s.dgEmit(arm64.AMOVBU, obj.Addr{Type: obj.TYPE_MEM, Reg: other, Index: card}, dgRegister(card))
+	s.dgEmit(arm64.AMOVBU, dgMemory(g, dgLevelOffset), dgRegister(other))
+	s.dgEmit(arm64.ACMPW, dgRegister(other), obj.Addr{}).Reg = card
+	return s.dgEmit(arm64.ABHI, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
+}
+
+// dgEmitSlowPaths follows the last instruction of a function.
+func (s *State) dgEmitSlowPaths() {
+	s.pp.NextUnsafe = true
+	for _, path := range s.dgSlowPaths {
+		v := path.barrier
+		bytes := dgNumber(int64(v.Aux.(ssa.DGBytes)))
+		s.SetPos(v.Pos)
+		path.branch.To.SetTarget(s.pp.Next)
+
+		if Arch.LinkArch.Family == sys.ARM64 {
+			s.dgEmit(arm64.AMOVD, dgRegister(arm64.REG_R16), dgMemory(arm64.REGG, dgStoreOffset))
+			s.dgEmit(arm64.AMOVD, bytes, dgRegister(arm64.REG_R16))
+			s.dgEmit(arm64.AMOVD, dgRegister(arm64.REG_R16), dgMemory(arm64.REGG, dgStoreOffset+8))
+		} else {
+			temporary := dgRegister(v.RegTmp())
+			s.dgEmit(x86.ALEAQ, dgMemory(v.Args[0].Reg(), v.AuxInt), temporary)
+			s.dgEmit(x86.AMOVQ, temporary, dgMemory(x86.REG_R14, dgStoreOffset))
+			s.dgEmit(x86.AMOVQ, bytes, temporary)
+			s.dgEmit(x86.AMOVQ, temporary, dgMemory(x86.REG_R14, dgStoreOffset+8))
+		}
+		s.dgEmit(obj.ACALL, obj.Addr{}, dgSymbol(obj.TYPE_MEM, "dgBeforeStore", obj.ABIInternal))
+		s.dgEmit(obj.AJMP, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH}).To.SetTarget(path.next)
+	}
+}
