@@ -63,7 +63,7 @@ var serving struct {
 	// In a member.
 	lastNumber uint64
 	waiting    map[uint64]*servedOperation // by number: those without an outcome
-	woken      int                         // goroutines that have an outcome, and have not run yet
+	latest     [8]*task                    // the goroutines of the last operations, by number
 
 	open map[uint32]int // at home, by member: the number of its operations without an outcome
 }
@@ -84,16 +84,26 @@ func (op *servedOperation) sendToHome() {
 	serving.waiting[op.number] = op
 	serving.outgoing = append(serving.outgoing, op)
 
-	// Workers that have got their outcomes together come back one after the other. If they share a
-	// commit, they interrupt home once.
-	if serving.woken > 0 {
+	// Workers that share a processor come back one after the other. If they share a commit too, they
+	// interrupt home once, and no outcome interrupts them.
+	serving.latest[op.number%uint64(len(serving.latest))] = currentTask()
+	if otherWorkerRuns() {
 		commitWhenIdle(soon)
 	} else {
 		commitNow()
 	}
 
 	park(&op.semaphore)
-	serving.woken--
+}
+
+// otherWorkerRuns reports whether another goroutine that was served lately has or wants a processor.
+func otherWorkerRuns() bool {
+	for _, t := range serving.latest {
+		if t != nil && t != currentTask() && !t.done && !t.DGTask.Sleeps() {
+			return true
+		}
+	}
+	return false
 }
 
 // answer puts the outcome into home's next commit.
@@ -193,7 +203,6 @@ func applyOutcome(r *protocol.Reader) {
 		decodeValue(&protocol.Reader{Rest: value}, op.cases[result].Element)
 	}
 
-	serving.woken++
 	runtime.DGUnpark(&op.semaphore)
 }
 
@@ -208,6 +217,5 @@ func forgetServed(process uint32) {
 func checkServing() {
 	require(len(serving.outgoing) == 0 || schedule.commitAt != 0, "an operation for home or its outcome is listed, and no commit is due")
 	require(len(serving.waiting) == 0 || indispensable > 0 || schedule.commitAt != 0, "home has an operation of a member that the hub could do without")
-	require(serving.woken >= 0, "more goroutines have taken an outcome than were woken")
 	require(serving.waiting == nil || serving.open == nil, "a process serves and is served")
 }
