@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -29,13 +28,16 @@ func TestPools_MessagesForATask(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
 				r.spreadAll()
 				r.Processes, r.Env, r.Args = processes, []string{"GOMAXPROCS=1"}, []string{kind, strconv.Itoa(tasks)}
-				var warm coordinator.Traffic
-				r.Stdout = onWrite(sync.OnceFunc(func() { warm = r.host.Traffic() }))
+				var warmFrames, warmWakes uint64
+				r.Stdout = onWrite(sync.OnceFunc(func() {
+					warm := r.host.Traffic()
+					warmFrames, warmWakes = warm.In.Frames, warm.Wakes
+				}))
 				r.execute()
 				r.wantExit(0)
 
 				end := r.host.Traffic()
-				frames, wakes := float64(end.In.Frames-warm.In.Frames)/tasks, float64(end.Wakes-warm.Wakes)/tasks
+				frames, wakes := float64(end.In.Frames-warmFrames)/tasks, float64(end.Wakes-warmWakes)/tasks
 				t.Logf("for each task: %.1f frames to the hub, %.1f wakes", frames, wakes)
 				if frames > mostFrames || wakes > mostWakes {
 					r.fatalf("a task takes %.1f frames to the hub and %.1f wakes, want at most %d and %d", frames, wakes, mostFrames, mostWakes)
