@@ -75,6 +75,7 @@ var policy = []importRule{
 	{path: "internal/woven/keyfilter", pure: true},
 	{path: "internal/woven/masks"}, // stores parts of words, which takes unsafe
 	{path: "internal/woven/readahead", pure: true},
+	{path: "internal/woven/asm", pure: true},
 	{path: "internal/woven/pathmap", pure: true},
 	{path: "internal/woven/tenure", pure: true},
 	// Embeds the source of all that runs inside a woven process.
