@@ -30,7 +30,7 @@ const (
 )
 
 // explanation matches a line of ModeExplain.
-var explanation = regexp.MustCompile(`(?m)^distgear: .*(` + ranElsewhere + `|` + stayedHome + `|` + isPaged + `).*\n`)
+var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + isPaged + `)).*\n`)
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {

@@ -20,6 +20,7 @@ func fileEdits() map[string][]patch.Edit {
 			diverts("Syscall6", "$5, $6, $7", "$6"),
 			patch.AtStart("BytePtrFromString", "dgBeforePath()"),
 			patch.AtStart("forkExec", "$3 = dgBeforeChild($3)"),
+			patch.AtStart("Munmap", "if dgUnmapsAtHome($1) { return dgUnmapAtHome($1) }"),
 			patch.AtStart("Exec", "dgBeforeExec()"),
 
 			patch.Wrap("Umask", "Setuid", "Setgid", "Seteuid", "Setegid", "Setreuid", "Setregid", "Setresuid", "Setresgid", "Setgroups"),

@@ -44,8 +44,10 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("Kill", "dgEffect()"),
 		},
 		"internal/poll": {
-			patch.Forward("FD", "$0.dgOwner()", "dgCall", "Init", "Write"),
-			patch.Wrap("FD.Write"),
+			patch.Forward("FD", "$0.dgPlace()", "dgCall", "Init", "Write", "Pread"),
+			patch.Wrap("FD.Write", "FD.Pread"),
+			patch.AtStart("FD.Read", "$0.dgCountBytes($1)"),
+			patch.AtStart("FD.Pwrite", "$0.dgCountBytes($1)"),
 
 			// These report that they have not handled the copy, and the caller reads and writes.
 			patch.AtStart("SendFile", "if $1.dgOwner() != 0 { return }"),
@@ -96,6 +98,7 @@ func runtimeEdits() []patch.Edit {
 		patch.BeforeCall("schedinit", "alginit|AlgInit", "dgHashKey = 1"),
 		patch.AfterCall("schedinit", "alginit|AlgInit", "dgHashKey = 0"),
 		patch.Wrap("bootstrapRand"),
+		patch.AtStart("mallocinit", "dgReserveMappings()"),
 		patch.Redirect("main", "doInit", "dgInit"),
 		patch.AtStart("syscall_Exit", "dgExit($1)"),
 		patch.BeforeCall("gopanic", "preprintpanics", "dgBeforeFatalPanic($1)"),
@@ -112,6 +115,9 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("newcoro", "dgEffect()"),
 		patch.AtStart("isSystemGoroutine", "if $1 == dgLink.g { return true }"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
+		patch.AtStart("goschedImpl", "dgDescheduled($1)"),
+		patch.AtStart("execute", "dgScheduled($1)"),
+		patch.AtStart("Gosched", "dgYield()"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),
 
 		// The type of each object.

@@ -7,9 +7,11 @@
 //  1. As many goroutines of a go statement as there are processors start at once, where they are.
 //     So the stages of a pipeline and other partners stay together.
 //  2. Further ones wait, while a few of those that run are measured.
-//  3. If those prove chatty, the waiting ones start here. Otherwise idle processes get their share,
-//     and the rest start as processors become idle.
+//  3. If those are short or synchronise often, the waiting ones start here. Otherwise idle processes
+//     get their share, as far as the site's work pays for moving their data (account.go), and the
+//     rest start as processors become idle.
 //  4. Goroutines may depend on each other, so each starts in the end, even if no processor is idle.
+//  5. Home goes on weighing the work of other processes against what they cost it (governor.go).
 //
 // The user's settings override this for the go statements that they name: see Statement.
 //
@@ -32,12 +34,20 @@ const (
 	// more slowly, to leave some for members that come late.
 	timeSlice   = 10 * millisecond
 	longestWait = 500 * millisecond
+
+	// A goroutine waits for longer while a sibling keeps a processor busy and its own chance may still
+	// come: for the verdict to change, or for the site to earn the cost of sending it.
+	longestDoubt  = 150 * millisecond
+	longestSaving = 1000 * millisecond
 )
 
 // Goroutine is what a Placer needs to know of a goroutine.
 type Goroutine interface {
-	// Measure returns what was observed so far of a goroutine that was started with measure set.
-	Measure() Measurement
+	// Measure returns what was observed so far of a goroutine that was started here.
+	Measure(now int64) Measurement
+
+	// HasBegun reports whether the goroutine has had a processor.
+	HasBegun() bool
 
 	// Sleeps reports whether the goroutine has begun, has not ended, and needs no processor now.
 	Sleeps() bool
@@ -55,20 +65,21 @@ type Process interface {
 	Processors() int
 
 	// Start runs a goroutine in this process. The process calls Placer.Finished when it has ended.
-	Start(g Goroutine, measure bool)
+	Start(g Goroutine, probe bool)
 
-	// Send sends goroutines of one site to another process, in order, and returns how many it has
-	// sent. It stops at one that cannot travel, and sets AtHome in the site then.
-	Send(to uint32, goroutines []Goroutine) (sent int)
+	// Send sends goroutines of one site to another process, in order, for as long as their cost is within
+	// a budget. It also stops at one that cannot travel, and sets AtHome in the site then.
+	Send(to uint32, goroutines []Goroutine, budget int64) Shipment
+
+	// Inspect searches what a waiting goroutine leads to, unless sending it would cost more than a budget.
+	// From then on its site's probes do not count what it cannot reach. Inspect returns Shipment.Search.
+	Inspect(g Goroutine, budget int64) (search int64)
 
 	// WakeAt asks for a call of Placer.PlaceWaiting at a time, or earlier.
 	WakeAt(time int64)
 
 	// WakeWhenIdle asks for a call of Placer.PlaceWaiting as soon as a processor is idle.
 	WakeWhenIdle()
-
-	// ExplainChatty says that a goroutine and its siblings stay because they are chatty.
-	ExplainChatty(g Goroutine)
 }
 
 // A Situation is the state of the process at a go statement.
@@ -82,12 +93,21 @@ type Situation struct {
 type Moment struct {
 	Now      int64
 	Leaving  bool
+	AtHome   bool // this process is home
 	SomeIdle bool // a processor has nothing to do
 	AllIdle  bool
 }
 
 // A Placer places the goroutines of one process. Its zero value is ready to use.
 type Placer struct {
+	// Resting is set while spreading does not pay; see SetResting. rests counts how often it was set.
+	Resting bool
+	rests   int
+
+	firstAt  int64 // the time of the first Place
+	debt     int64 // the sum of the sites' debts
+	searched int64 // the time of the searches after which nothing was sent
+
 	// waitingSites has each site with waiting goroutines once. A site whose last one was started by
 	// Finished stays in the list until the next PlaceWaiting.
 	waitingSites []*Site
@@ -105,9 +125,20 @@ type idleProcess struct {
 	processors int // at least 1
 }
 
+// SetResting begins or ends a rest. During one, no goroutine leaves but for home, and those of spread sites.
+func (pl *Placer) SetResting(resting bool) {
+	if resting && !pl.Resting {
+		pl.rests++
+	}
+	pl.Resting = resting
+}
+
 // Place starts a new goroutine, sends it away, or lets it wait for PlaceWaiting.
 func (pl *Placer) Place(p Process, s *Site, g Goroutine, here Situation) {
-	if s.Live == 0 && s.verdict == Chatty && p.Now()-s.startedAt > timeSlice {
+	if pl.firstAt == 0 {
+		pl.firstAt = p.Now()
+	}
+	if s.Live == 0 && s.verdict.Stays() && p.Now()-s.startedAt > timeSlice {
 		s.forgetVerdict() // a new phase of the program may use the same statement for other work
 	}
 
@@ -115,16 +146,14 @@ func (pl *Placer) Place(p Process, s *Site, g Goroutine, here Situation) {
 	case s.AtHome:
 		s.start(p, g)
 	case here.Leaving:
-		s.send(p, Home, []Goroutine{g})
+		s.force(p, Home, g)
 	case here.Serial:
 		s.start(p, g)
 	case s.Spread && g.IsGuest():
 		s.start(p, g) // it has been dealt already
 	case s.Spread:
 		pl.deal(p, s, g, here.Others)
-	case s.verdict == Chatty:
-		s.start(p, g)
-	case s.Live < p.Processors() && len(s.waiting) == 0:
+	case len(s.waiting) == 0 && (s.Live < p.Processors() || s.startsAtOnce()):
 		s.start(p, g)
 	default:
 		pl.hold(p, s, g)
@@ -145,28 +174,29 @@ func (pl *Placer) deal(p Process, s *Site, g Goroutine, others []uint32) {
 	if turn == ownTurn {
 		s.start(p, g)
 	} else {
-		s.send(p, others[turn], []Goroutine{g})
+		s.force(p, others[turn], g)
 	}
 }
 
 // hold lets a goroutine wait at its site.
 func (pl *Placer) hold(p Process, s *Site, g Goroutine) {
 	s.waiting = append(s.waiting, g)
-	if s.listed {
+	if s.Waits {
 		return
 	}
 
-	s.listed = true
+	s.Waits, s.Held = true, true
 	s.waitingSince = p.Now()
 	pl.waitingSites = append(pl.waitingSites, s)
 	p.WakeAt(s.waitingSince + probation)
 	p.WakeWhenIdle()
 }
 
-// Finished notes the end of a goroutine that ran here, and gives its processor to a waiting sibling.
-// A process that is leaving starts none: PlaceWaiting sends them home.
-func (pl *Placer) Finished(p Process, s *Site, leaving bool) {
+// Finished notes the end of a goroutine that has worked here for some time, and gives its processor to a
+// waiting sibling, unless that is to go home.
+func (pl *Placer) Finished(p Process, s *Site, worked int64, leaving bool) {
 	s.Live--
+	s.noteFinished(worked)
 	if len(s.waiting) > 0 && s.Live < p.Processors() && !leaving {
 		s.start(p, s.next())
 	}
@@ -181,8 +211,8 @@ func (pl *Placer) PlaceWaiting(p Process, m *Moment) {
 	stillWaiting := pl.waitingSites[:0]
 	for _, s := range pl.waitingSites {
 		pl.placeWaitingAt(p, s, m)
-		s.listed = len(s.waiting) > 0
-		if s.listed {
+		s.Waits = len(s.waiting) > 0
+		if s.Waits {
 			stillWaiting = append(stillWaiting, s)
 		}
 	}
@@ -191,47 +221,60 @@ func (pl *Placer) PlaceWaiting(p Process, m *Moment) {
 
 // placeWaitingAt is PlaceWaiting for one site.
 func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
-	startNext := func() {
-		s.start(p, s.next())
-		m.SomeIdle, m.AllIdle = false, false
-	}
-
-	if m.Leaving {
-		s.give(p, Home, len(s.waiting))
-	}
-
-	// Starting a goroutine judges the site again, so the verdict may change within the loop.
-	s.judge(m.Now)
-	if s.verdict == Chatty && len(s.waiting) > 0 {
-		p.ExplainChatty(s.waiting[0])
-	}
-	for len(s.waiting) > 0 && (s.verdict == Chatty || s.AtHome) {
-		startNext()
+	// In a rest, guests that have not begun go back: their results would cost more than their work.
+	for len(s.waiting) > 0 && (m.Leaving || pl.Resting && !m.AtHome && s.waiting[0].IsGuest()) {
+		s.force(p, Home, s.next())
 	}
 	if len(s.waiting) == 0 {
 		return
 	}
 
+	live := s.judge(m.Now)
+	if len(pl.idle) > 0 && !s.AtHome && pl.inspect(p, s, live, m.Now) {
+		live = s.judge(m.Now)
+	}
+
 	// A guest does not travel on while there is room for it here.
 	guestHasRoom := m.SomeIdle && s.waiting[0].IsGuest()
-	if len(pl.idle) > 0 && !guestHasRoom {
+	mayShare, only := pl.mayShare(s, live)
+	if mayShare && !guestHasRoom && !s.AtHome {
 		if s.isTooEarlyToShare(m) {
 			p.WakeAt(m.Now + probation/2)
 			return
 		}
-		pl.shareWithIdle(p, s)
+		pl.shareWithIdle(p, s, live, only)
 	}
 
-	if len(s.waiting) > 0 && m.SomeIdle {
-		startNext()
-	}
-	for range s.overdue(m.Now, p.Processors()) {
-		s.start(p, s.next())
+	n, lookAgain := pl.due(p, s, live, m)
+	if n > 0 && len(s.waiting) > 0 {
+		s.startWaiting(p, n)
+		m.SomeIdle, m.AllIdle = false, false
 	}
 	if len(s.waiting) > 0 {
-		p.WakeAt(m.Now + timeSlice)
+		p.WakeAt(m.Now + lookAgain)
 		p.WakeWhenIdle()
 	}
+}
+
+// due returns how many waiting goroutines start here now, and after what time to look at the others.
+func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, lookAgain int64) {
+	// To start a sibling of a goroutine that keeps its processor busy gains nothing, and is final.
+	mayStillTravel := !m.SomeIdle && live.longest > 0 && (len(pl.idle) > 0 || s.trial.process != 0)
+
+	switch {
+	case s.AtHome:
+		return len(s.waiting), 0
+	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
+		return 0, timeSlice / 2
+	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:
+		return 0, min(live.longest+probation, timeSlice/2)
+	case s.verdict.Stays() && s.trial.process == 0:
+		// They start in batches, in case heavier ones follow. Those that block double each time.
+		return max(min(s.watched, floodSize), s.Live), probation
+	case m.SomeIdle:
+		return max(s.overdue(m.Now, p.Processors()), 1), timeSlice
+	}
+	return s.overdue(m.Now, p.Processors()), timeSlice
 }
 
 // isTooEarlyToShare reports whether the waiting goroutines must not be sent to idle processes yet.
@@ -265,19 +308,35 @@ func (s *Site) overdue(now int64, processors int) int {
 }
 
 // shareWithIdle gives each idle process its part of the site's goroutines, by processors. A process
-// that gets any no longer counts as idle.
-func (pl *Placer) shareWithIdle(p Process, s *Site) {
+// that gets any no longer counts as idle. Unless only is 0, no other process gets any.
+func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting, only uint32) {
 	goroutines := s.Live + len(s.waiting)
 	processors := p.Processors() + pl.IdleProcessors()
 
 	stillIdle := pl.idle[:0]
 	for _, idle := range pl.idle {
-		share := max(goroutines*idle.processors/processors, 1)
-		if sent := s.give(p, idle.number, min(share, mostGiven*idle.processors)); sent == 0 {
+		share := min(max(goroutines*idle.processors/processors, 1), mostGiven*idle.processors)
+		if only != 0 && only != idle.number || !pl.give(p, s, live, idle.number, share) {
 			stillIdle = append(stillIdle, idle)
 		}
 	}
 	pl.idle = stillIdle
+}
+
+// give sends up to n of the goroutines that have waited longest, and reports whether any has left.
+func (pl *Placer) give(p Process, s *Site, live sighting, to uint32, n int) bool {
+	n = min(n, len(s.waiting))
+	budget := pl.budget(s, live, n, p.Now())
+	if n == 0 || s.AtHome || budget < s.lacking {
+		return false
+	}
+
+	shipped := p.Send(to, s.waiting[:n], budget)
+	pl.book(s, shipped, budget)
+	for range shipped.Goroutines {
+		s.next()
+	}
+	return shipped.Goroutines > 0
 }
 
 // NoteIdle records that a process with so many processors asks for goroutines. With 0 it no longer does.

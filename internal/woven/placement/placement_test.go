@@ -59,7 +59,7 @@ func TestPlace_ANewPhaseForgetsTheVerdict(t *testing.T) {
 	for pause, want := range map[int64]string{timeSlice: "here:12", timeSlice + 1: "here:10"} {
 		p, s := newProcess(2), new(Site)
 		for range p.launch(s, 8, chatty) {
-			p.Finished(p, s, false)
+			p.Finished(p, s, 0, false)
 		}
 
 		p.now += pause
@@ -72,13 +72,13 @@ func TestFinished_StartsTheOldestThatWaits(t *testing.T) {
 	p, s := newProcess(1), new(Site)
 	launched := p.launch(s, 3, heavy)
 
-	p.Finished(p, s, false)
+	p.Finished(p, s, 0, false)
 	if !slices.Equal(p.started, launched[:2]) {
 		t.Fatalf("%d goroutines have started, or the wrong ones", len(p.started))
 	}
 
 	p.Leaving = true
-	p.Finished(p, s, true)
+	p.Finished(p, s, 0, true)
 	p.after(0, Moment{SomeIdle: true})
 	wantPlaces(t, p, "here:2 1:1")
 }
@@ -108,7 +108,7 @@ func TestPlaceWaiting(t *testing.T) {
 		{"an idle processor takes one", heavy, 12, nil, 0, someIdle, "here:2"},
 		{"a guest stays if there is room", heavyGuest, 12, []int{1}, probation, someIdle, "here:2"},
 		{"a guest travels on if there is none", heavyGuest, 12, []int{1}, probation, busy, "here:1 2:6"},
-		{"a share with an anchor starts here", anchored, 12, []int{1}, probation, busy, "here:7"},
+		{"an anchor keeps all here", anchored, 12, []int{1}, probation, busy, "here:12"},
 		{"none is overdue", heavy, 12, nil, timeSlice - 1, busy, "here:1"},
 		{"one is overdue", heavy, 12, nil, timeSlice, busy, "here:2"},
 	} {
@@ -125,16 +125,59 @@ func TestPlaceWaiting(t *testing.T) {
 	}
 }
 
-func TestPlaceWaiting_ChattyOnesStayAndAreExplained(t *testing.T) {
+func TestPlaceWaiting_ChattyOnesStay(t *testing.T) {
 	p := newProcess(1)
 	p.NoteIdle(2, 4)
 	p.launch(new(Site), 12, chatty)
 
-	p.after(probation, Moment{})
-	wantPlaces(t, p, "here:12")
-	if p.explained != 1 || p.HasWaiting() || p.IdleProcessors() != 4 {
-		t.Errorf("explained %d times, waiting: %v, %d idle processors", p.explained, p.HasWaiting(), p.IdleProcessors())
+	for _, want := range []string{"here:2", "here:4", "here:8", "here:12"} {
+		p.after(probation, Moment{})
+		wantPlaces(t, p, want)
 	}
+	if p.HasWaiting() || p.IdleProcessors() != 4 {
+		t.Errorf("waiting: %v, %d idle processors", p.HasWaiting(), p.IdleProcessors())
+	}
+}
+
+func TestPlaceWaiting_TinyOnesDoNotKeepHeavyOnesAtHome(t *testing.T) {
+	p, s := newProcess(1), new(Site)
+	p.NoteIdle(2, 1)
+	launched := p.launch(s, 30, goroutine{})
+	for _, g := range launched[:10] {
+		g.measurement = tiny.measurement
+		p.Finished(p, s, microsecond, false)
+	}
+
+	for range 3 {
+		launched[10].work(probation/2, 0)
+		p.after(probation/2, Moment{})
+	}
+	wantPlaces(t, p, "here:11 2:10")
+}
+
+func TestPlaceWaiting_ABusyStartIsForgotten(t *testing.T) {
+	p := newProcess(1)
+	p.NoteIdle(2, 1)
+	first := p.launch(new(Site), 2, goroutine{})[0]
+	first.measurement.Counted.Meetings = 100_000
+
+	for range 6 {
+		first.work(timeSlice/2, 0)
+		p.after(timeSlice/2, Moment{})
+	}
+	wantPlaces(t, p, "here:1 2:1")
+}
+
+func TestPlaceWaiting_GuestsGoHomeInARest(t *testing.T) {
+	p, guest := newProcess(1), heavy
+	guest.guest = true
+	p.NoteIdle(3, 1)
+	p.launch(new(Site), 5, guest)
+	p.launch(new(Site), 5, heavy)
+
+	p.SetResting(true)
+	p.after(probation, Moment{})
+	wantPlaces(t, p, "here:2 1:4")
 }
 
 func TestPlaceWaiting_AnIdleProcessorServesOneSite(t *testing.T) {
@@ -200,18 +243,22 @@ func TestPlacer_PlacesEachGoroutineOnce(t *testing.T) {
 	for range 300 {
 		p := newProcess(1 + random.IntN(3))
 		p.Others = []uint32{2, 3}
-		sites := []*Site{{}, {}, {Spread: true}, {AtHome: true}}
+		sites := []*Site{{}, {FewLocks: true}, {Spread: true}, {AtHome: true}}
 
 		finished := 0
 		for range 100 {
 			switch random.IntN(5) {
 			case 0:
-				model := []goroutine{heavy, heavy, chatty, {}}[random.IntN(4)]
+				model := []goroutine{heavy, heavy, chatty, tiny, {}}[random.IntN(5)]
+				if random.IntN(3) == 0 {
+					model.work(firstTrial, random.Int64N(2)*1e6)
+				}
+				model.cost = random.Int64N(2) * random.Int64N(4*firstFund)
 				model.sleeps, model.guest, model.anchored = random.IntN(4) == 0, random.IntN(4) == 0, random.IntN(30) == 0
 				p.launch(sites[random.IntN(len(sites))], 1+random.IntN(8), model)
 			case 1:
 				if finished < len(p.started) {
-					p.Finished(p, p.started[finished].site, p.Leaving)
+					p.Finished(p, p.started[finished].site, random.Int64N(timeSlice), p.Leaving)
 					finished++
 				}
 			case 2:
@@ -221,11 +268,12 @@ func TestPlacer_PlacesEachGoroutineOnce(t *testing.T) {
 				p.after(random.Int64N(timeSlice), Moment{SomeIdle: idleness > 0, AllIdle: idleness > 1})
 			case 4:
 				p.Leaving = p.Leaving || random.IntN(100) == 0
+				p.SetResting(random.IntN(4) == 0)
 			}
 			checkSites(t, p, sites, finished)
 		}
 
-		for deadline := p.now + int64(p.made+1)*2*longestWait; p.HasWaiting(); checkSites(t, p, sites, finished) {
+		for deadline := p.now + int64(p.made+1)*2*longestSaving; p.HasWaiting(); checkSites(t, p, sites, finished) {
 			if p.now > deadline {
 				t.Fatalf("%d of %d goroutines never start", p.made-len(p.placed), p.made)
 			}

@@ -8,12 +8,14 @@ type goroutine struct {
 	site *Site
 
 	measurement                       Measurement
+	cost                              int64 // of sending it
 	sleeps, guest, anchored, measured bool
 }
 
-func (g *goroutine) Measure() Measurement { return g.measurement }
-func (g *goroutine) Sleeps() bool         { return g.sleeps }
-func (g *goroutine) IsGuest() bool        { return g.guest }
+func (g *goroutine) Measure(int64) Measurement { return g.measurement }
+func (g *goroutine) HasBegun() bool            { return g.measurement != Measurement{} }
+func (g *goroutine) Sleeps() bool              { return g.sleeps }
+func (g *goroutine) IsGuest() bool             { return g.guest }
 
 // process is a Process that records what its Placer does.
 type process struct {
@@ -28,17 +30,18 @@ type process struct {
 	placed    []*goroutine // started or sent
 	wakeAt    int64        // the earliest request since the last PlaceWaiting, or 0
 	wakesIdle bool
-	explained int
+
+	searches, inspections int
+	locksArePrivate       bool // Inspect finds that
 }
 
 func newProcess(processors int) *process {
 	return &process{now: millisecond, processors: processors, sent: map[uint32][]*goroutine{}}
 }
 
-func (p *process) Now() int64              { return p.now }
-func (p *process) Processors() int         { return p.processors }
-func (p *process) WakeWhenIdle()           { p.wakesIdle = true }
-func (p *process) ExplainChatty(Goroutine) { p.explained++ }
+func (p *process) Now() int64      { return p.now }
+func (p *process) Processors() int { return p.processors }
+func (p *process) WakeWhenIdle()   { p.wakesIdle = true }
 
 func (p *process) WakeAt(time int64) {
 	if p.wakeAt == 0 || time < p.wakeAt {
@@ -53,7 +56,18 @@ func (p *process) Start(started Goroutine, measure bool) {
 	p.placed = append(p.placed, g)
 }
 
-func (p *process) Send(to uint32, goroutines []Goroutine) (sent int) {
+func (p *process) Inspect(g Goroutine, _ int64) int64 {
+	p.inspections++
+	g.(*goroutine).site.EachProbe(func(probe Goroutine) {
+		if p.locksArePrivate {
+			probe.(*goroutine).measurement.Counted.Locks = 0
+		}
+	})
+	return 0
+}
+
+func (p *process) Send(to uint32, goroutines []Goroutine, budget int64) (shipped Shipment) {
+	p.searches++
 	for _, leaving := range goroutines {
 		g := leaving.(*goroutine)
 		g.site.Searched = true
@@ -61,11 +75,16 @@ func (p *process) Send(to uint32, goroutines []Goroutine) (sent int) {
 			g.site.AtHome = true
 			break
 		}
+		if shipped.Cost+g.cost > budget {
+			shipped.Search, shipped.Lacking = budget/searchShare, budget+1
+			break
+		}
+		shipped.Cost += g.cost
 		p.sent[to] = append(p.sent[to], g)
 		p.placed = append(p.placed, g)
-		sent++
+		shipped.Goroutines++
 	}
-	return sent
+	return shipped
 }
 
 // launch executes a go statement n times, for goroutines like the model.
@@ -100,8 +119,23 @@ func (p *process) where() string {
 	return text
 }
 
-// Goroutines whose verdict does not change with time. The zero goroutine stays undecided.
+// having returns a goroutine that has done something, and now waits for another.
+func having(done Counts) goroutine {
+	return goroutine{measurement: Measurement{Worked: done.Work, Counted: done}}
+}
+
+// work lets a goroutine keep its processor busy for some time, and use so many locks in it.
+func (g *goroutine) work(time, locks int64) {
+	m := &g.measurement
+	m.Working = true
+	m.Worked += time
+	m.Counted.Work += time
+	m.Counted.Locks += locks
+}
+
+// Goroutines whose verdict does not change with time. The zero goroutine has not begun.
 var (
-	heavy  = goroutine{measurement: Measurement{Worked: 5 * millisecond, Syncs: 1}}
-	chatty = goroutine{measurement: Measurement{Worked: 5 * microsecond, Syncs: 1}}
+	heavy  = having(Counts{Work: 5 * millisecond, Meetings: 1})
+	chatty = having(Counts{Work: 5 * microsecond, Meetings: 1})
+	tiny   = goroutine{measurement: Measurement{Worked: microsecond, Counted: Counts{Work: microsecond}, Done: true}}
 )

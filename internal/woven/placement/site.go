@@ -1,63 +1,20 @@
 package placement
 
-// This file has what a process knows of each go statement. Goroutines of one statement tend to be
-// alike, so those that run show whether it pays to send the others away.
+// This file has what a process knows of each go statement.
 
 const (
-	// workPerSync is the least work between synchronisations that makes travelling worth while.
-	workPerSync = 100 * microsecond
-
-	// probation is how long a goroutine that keeps working is watched before it counts.
-	probation = millisecond
-
-	// The first goroutines of a site become its probes, and after them one in probeEvery. That number
-	// has no factor in common with probeCount, so each probe is replaced in turn.
+	// The first goroutines of a site become its probes, and after them one in probeEvery, or each while
+	// others wait.
 	probeCount = 4
 	probeEvery = 7
 
-	// Once a chatty site has started floodSize goroutines, one in floodSample is watched.
+	// Once a site whose goroutines stay has started floodSize of them, one in floodSample is watched.
 	floodSize   = 64
 	floodSample = 16
 )
 
-// A Verdict says whether it pays to send a goroutine to another process.
-type Verdict uint8
-
-// The verdicts.
-const (
-	Undecided Verdict = iota
-	Chatty            // it is short, or synchronises too often
-	Heavy             // nothing speaks against sending it
-)
-
-// A Measurement is what was observed of one goroutine.
-type Measurement struct {
-	Worked       int64 // the time before WorkingSince in which it did not wait for another goroutine
-	WorkingSince int64 // 0 while it waits, before it has begun and after its end
-	Syncs        int64 // the number of its synchronisations; its end is one
-	Done         bool
-}
-
-// Verdict judges the goroutine by its work for each synchronisation.
-func (m Measurement) Verdict(now int64) Verdict {
-	worked, working := m.Worked, m.WorkingSince != 0
-	if working {
-		worked += now - m.WorkingSince
-	}
-
-	switch {
-	case worked == 0 && !m.Done:
-		return Undecided // it has not begun
-	case working && worked < probation && m.Syncs < probation/workPerSync:
-		return Undecided // by the end of its probation it may have worked enough for these
-	case worked < m.Syncs*workPerSync:
-		return Chatty
-	}
-	return Heavy
-}
-
 // A Site is the state of one go statement in one process. Its zero value is ready to use. The
-// process sets AtHome, Spread and Searched; AtHome and Searched are never cleared.
+// process sets AtHome, Spread, Searched and FewLocks; AtHome and Searched are never cleared.
 type Site struct {
 	AtHome bool // its goroutines stay in the process that starts them; this overrides Spread
 	Spread bool // its goroutines go to all processes in turn, unmeasured
@@ -66,40 +23,86 @@ type Site struct {
 	// process that it came from.
 	Searched bool
 
+	// FewLocks is set if its probes use the same few locks and atomic words again and again.
+	FewLocks bool
+
 	// Live counts its goroutines that were started here and have not finished. The process corrects
 	// it for goroutines that begin or stop without the Placer.
 	Live int
 
+	// Waits is set while the site is in Placer.waitingSites, and so always while goroutines wait.
+	Waits bool
+
+	// Held is set once any of its goroutines has had to wait.
+	Held bool
+
 	waiting      []Goroutine // not begun, the oldest first
-	listed       bool        // in Placer.waitingSites; always so while goroutines wait
-	waitingSince int64       // when it was listed
+	waitingSince int64       // when Waits was set
 
 	lastStarted Goroutine
 	startedAt   int64 // of lastStarted
 
 	arrived int // the calls of SkipsWatching
-	started int // since the verdict was last forgotten
-	probes  [probeCount]Goroutine
-	verdict Verdict
+	started int // since the verdict was last forgotten, with those that were not watched
+	begun   int // started, when lastStarted was last seen to have begun
+	watched int // the part of started that went through the Placer
+
+	probes    [probeCount]probe
+	nextProbe int
+	verdict   Verdict
+	counts    Counts // on which the verdict rests
+
+	account
 }
 
-// Verdict returns the verdict on the site's goroutines, as of the last look at its probes.
-func (s *Site) Verdict() Verdict { return s.verdict }
+// Verdict returns the verdict on the site's goroutines, as of the last look at its probes, and what it
+// rests on.
+func (s *Site) Verdict() (Verdict, Counts) { return s.verdict, s.counts }
 
 // Arrived returns the number of goroutines for which SkipsWatching was called.
 func (s *Site) Arrived() int { return s.arrived }
+
+// EachProbe visits the goroutines on which the verdict rests.
+func (s *Site) EachProbe(visit func(Goroutine)) {
+	for _, p := range s.probes {
+		if p.Goroutine != nil {
+			visit(p.Goroutine)
+		}
+	}
+}
 
 // SkipsWatching counts a new goroutine, and reports whether the process may start it without the
 // Placer: it is one of a flood of short ones, of which a sample will do.
 func (s *Site) SkipsWatching() bool {
 	s.arrived++
-	return s.verdict == Chatty && s.started > floodSize && s.arrived%floodSample != 0
+	if s.started <= floodSize || s.arrived%floodSample == 0 || !s.startsAtOnce() {
+		return false
+	}
+	s.started++
+	return true
+}
+
+// startsAtOnce reports whether the verdict is enough to start a new goroutine here. A loop may start
+// many before any has run, and these may be heavier than the earlier ones. So the verdict holds only for
+// a number that is in proportion to the goroutines that have confirmed it.
+func (s *Site) startsAtOnce() bool {
+	if !s.verdict.Stays() || s.verdict == Locking {
+		return false
+	}
+	s.noteBegun()
+	return s.started-s.begun < max(min(s.begun, floodSize/2), s.begun/4)
+}
+
+func (s *Site) noteBegun() {
+	if s.lastStarted != nil && s.lastStarted.HasBegun() {
+		s.begun = s.started
+	}
 }
 
 func (s *Site) forgetVerdict() {
 	s.verdict = Undecided
-	s.probes = [probeCount]Goroutine{}
-	s.started = 0
+	s.probes = [probeCount]probe{}
+	s.started, s.begun, s.watched = 0, 0, 0
 }
 
 // next takes the goroutine that has waited longest.
@@ -112,72 +115,83 @@ func (s *Site) next() Goroutine {
 
 // start runs a goroutine in this process.
 func (s *Site) start(p Process, g Goroutine) {
+	s.noteBegun()
 	s.Live++
 	s.started++
+	s.watched++
 	s.lastStarted, s.startedAt = g, p.Now()
 	p.Start(g, s.adoptProbe(g))
 }
 
-// send sends goroutines to another process, starts those here that cannot travel, and returns how
-// many have left.
-func (s *Site) send(p Process, to uint32, goroutines []Goroutine) (sent int) {
-	if !s.AtHome && len(goroutines) > 0 {
-		sent = p.Send(to, goroutines)
+// startWaiting starts the n goroutines that have waited longest, or all if fewer wait.
+func (s *Site) startWaiting(p Process, n int) {
+	for ; n > 0 && len(s.waiting) > 0; n-- {
+		s.start(p, s.next())
 	}
-	for _, g := range goroutines[sent:] {
+}
+
+// force sends a goroutine to another process whatever that costs, or starts it here if it cannot travel.
+func (s *Site) force(p Process, to uint32, g Goroutine) {
+	if s.AtHome || p.Send(to, []Goroutine{g}, Unlimited).Goroutines == 0 {
 		s.start(p, g)
 	}
-	return sent
 }
 
-// give is send for the n goroutines that have waited longest, or for all if fewer wait.
-func (s *Site) give(p Process, to uint32, n int) (sent int) {
-	given := s.waiting[:min(n, len(s.waiting))]
-	s.waiting = s.waiting[len(given):]
-	sent = s.send(p, to, given)
-	clear(given) // as in next
-	return sent
-}
-
-// adoptProbe reports whether the goroutine that is being started is to be measured.
+// adoptProbe reports whether the goroutine that is being started is to be a probe.
 func (s *Site) adoptProbe(g Goroutine) bool {
 	if s.AtHome || s.Spread {
 		return false // no verdict would change its place
 	}
-	if s.started > probeCount && s.started%probeEvery != 0 {
+	if s.watched > probeCount && s.watched%probeEvery != 0 && len(s.waiting) == 0 {
 		return false
 	}
 
 	// The probe that is replaced votes one last time. One that cannot vote yet stays, or a fast loop
 	// would replace every probe before it has begun.
 	s.judge(s.startedAt)
-	probe := &s.probes[s.started%probeCount]
-	if *probe != nil && (*probe).Measure().Verdict(s.startedAt) == Undecided {
+	oldest := &s.probes[s.nextProbe]
+	if oldest.Goroutine != nil && !oldest.Measure(s.startedAt).canVote() {
 		return false
 	}
-	*probe = g
+	*oldest = probe{Goroutine: g}
+	s.nextProbe = (s.nextProbe + 1) % probeCount
 	return true
 }
 
-// judge updates the verdict from the probes. A tie keeps goroutines at home, where they lose least.
-// Without votes the verdict stays as it is.
-func (s *Site) judge(now int64) {
-	var chatty, heavy int
-	for _, probe := range s.probes {
-		if probe == nil {
+// A sighting is what the probes that have not ended are doing.
+type sighting struct {
+	worked  int64 // by all of them
+	longest int64 // the most that one has worked which is still working
+}
+
+// judge updates the verdict from the work of all probes together, so one heavy goroutine outweighs
+// several tiny ones. Without votes the verdict stays as it is.
+func (s *Site) judge(now int64) (live sighting) {
+	var sum Counts
+	var votes, ends int64
+	for i := range s.probes {
+		p := &s.probes[i]
+		if p.Goroutine == nil {
 			continue
 		}
-		switch probe.Measure().Verdict(now) {
-		case Chatty:
-			chatty++
-		case Heavy:
-			heavy++
+
+		m := p.Measure(now)
+		if m.Done {
+			ends++
+		} else {
+			live.worked += m.Worked
+		}
+		if m.Working {
+			live.longest = max(live.longest, m.Worked)
+		}
+		if m.canVote() {
+			votes++
+			sum = sum.plus(p.recent(m), 1)
 		}
 	}
 
-	if heavy > chatty {
-		s.verdict = Heavy
-	} else if chatty > 0 {
-		s.verdict = Chatty
+	if votes > 0 {
+		s.verdict, s.counts = sum.verdict(ends), sum
 	}
+	return live
 }

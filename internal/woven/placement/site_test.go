@@ -5,32 +5,18 @@ import (
 	"testing"
 )
 
-func TestMeasurement_Verdict(t *testing.T) {
-	const now = 100 * millisecond
-	for _, test := range []struct {
-		name string
-		Measurement
-		want Verdict
-	}{
-		{"not begun", Measurement{}, Undecided},
-		{"too short for the clock", Measurement{Syncs: 1, Done: true}, Chatty},
-		{"short", Measurement{Worked: workPerSync - 1, Syncs: 1, Done: true}, Chatty},
-		{"long enough", Measurement{Worked: workPerSync, Syncs: 1, Done: true}, Heavy},
-		{"on probation", Measurement{WorkingSince: now - probation + 1, Syncs: 9}, Undecided},
-		{"begun after the clock was read", Measurement{WorkingSince: now + 1}, Undecided},
-		{"probation cannot save it", Measurement{WorkingSince: now - probation + 1, Syncs: 10}, Chatty},
-		{"past probation", Measurement{WorkingSince: now - probation, Syncs: 10}, Heavy},
-		{"earlier work counts", Measurement{Worked: probation - 1, WorkingSince: now - 1}, Heavy},
-		{"waits for a partner", Measurement{Worked: microsecond, Syncs: 1}, Chatty},
-		{"much work in small pieces", Measurement{Worked: 50 * millisecond, Syncs: 501}, Chatty},
-	} {
-		if got := test.Verdict(now); got != test.want {
-			t.Errorf("%s: the verdict is %d, want %d", test.name, got, test.want)
-		}
-	}
-}
-
 func TestSite_Judge(t *testing.T) {
+	ended := func(work int64) goroutine {
+		g := having(Counts{Work: work})
+		g.measurement.Done = true
+		return g
+	}
+	working := func(done Counts) goroutine {
+		g := having(done)
+		g.measurement.Working = true
+		return g
+	}
+
 	for _, test := range []struct {
 		name         string
 		probes       []goroutine
@@ -38,17 +24,42 @@ func TestSite_Judge(t *testing.T) {
 	}{
 		{"no probes", nil, Undecided, Undecided},
 		{"no votes change nothing", []goroutine{{}, {}}, Heavy, Heavy},
-		{"one vote decides", []goroutine{{}, heavy}, Chatty, Heavy},
-		{"a tie stays at home", []goroutine{heavy, chatty, heavy, chatty}, Heavy, Chatty},
-		{"most are heavy", []goroutine{heavy, chatty, heavy}, Chatty, Heavy},
+		{"one vote decides", []goroutine{{}, heavy}, Meeting, Heavy},
+		{"too short for the clock", []goroutine{ended(0)}, Undecided, Short},
+		{"short", []goroutine{ended(workPerSync - 1)}, Undecided, Short},
+		{"long enough", []goroutine{ended(workPerSync)}, Undecided, Heavy},
+		{"one heavy outweighs several tiny", []goroutine{tiny, tiny, heavy, tiny}, Short, Heavy},
+		{"on probation", []goroutine{working(Counts{Work: probation - 1, Meetings: 9})}, Undecided, Undecided},
+		{"probation cannot save it", []goroutine{working(Counts{Work: probation - 1, Meetings: 10})}, Undecided, Meeting},
+		{"past probation", []goroutine{working(Counts{Work: probation, Meetings: 10})}, Undecided, Heavy},
+		{"waits for a partner", []goroutine{chatty}, Undecided, Meeting},
+		{"much work in small pieces", []goroutine{having(Counts{Work: 5 * millisecond, Meetings: 51})}, Heavy, Meeting},
+		{"files", []goroutine{having(Counts{Work: 5 * millisecond, Meetings: 1, Calls: 50})}, Heavy, Calling},
+		{"a few locks are free", []goroutine{having(Counts{Work: microsecond, Locks: freeLocks})}, Undecided, Heavy},
+		{"locks", []goroutine{having(Counts{Work: millisecond, Locks: freeLocks + 11})}, Heavy, Locking},
 	} {
 		s := Site{verdict: test.before}
 		for i := range test.probes {
-			s.probes[i] = &test.probes[i]
+			s.probes[i].Goroutine = &test.probes[i]
 		}
-		s.judge(millisecond)
-		if s.Verdict() != test.want {
-			t.Errorf("%s: the verdict is %d, want %d", test.name, s.Verdict(), test.want)
+		if s.judge(millisecond); s.verdict != test.want {
+			t.Errorf("%s: the verdict is %d, want %d", test.name, s.verdict, test.want)
+		}
+	}
+}
+
+// A verdict on few goroutines does not decide for a long loop, whose goroutines may be heavier.
+func TestSite_AVerdictHoldsInProportion(t *testing.T) {
+	for before, want := range map[int]int{3: 3, 40: 32, 400: 100} {
+		p, s := newProcess(1), new(Site)
+		for range before {
+			p.launch(s, 1, tiny)
+			p.Finished(p, s, microsecond, false)
+		}
+
+		p.launch(s, 1000, goroutine{})
+		if got := len(p.started) - before; got != want {
+			t.Errorf("after %d tiny goroutines %d start at once, want %d", before, got, want)
 		}
 	}
 }
@@ -99,7 +110,7 @@ func TestSite_SamplesAFlood(t *testing.T) {
 	}
 
 	flood((probeCount+1)*probeEvery*floodSample, heavy)
-	if s.Verdict() != Heavy || s.SkipsWatching() {
-		t.Errorf("after %d goroutines the verdict is %d, and not all are watched", s.Arrived(), s.Verdict())
+	if s.verdict != Heavy || s.SkipsWatching() {
+		t.Errorf("after %d goroutines the verdict is %d, and not all are watched", s.Arrived(), s.verdict)
 	}
 }

@@ -1,7 +1,7 @@
 package runtime
 
 // This file passes go statements to the upper half, and observes goroutines for it: whether they
-// have had an effect, how much they work between synchronisations, and whether all are blocked.
+// have had an effect, and whether all are blocked. distgear_measure.go measures their work.
 
 import (
 	"internal/runtime/atomic"
@@ -9,24 +9,12 @@ import (
 	"unsafe"
 )
 
-// The weights of synchronisations. Locks and atomic operations count less than what always has a
-// partner, because many of them concern one process only.
-const (
-	dgLightSync = 1
-	DGFullSync  = 16
-
-	dgEnoughSyncs = 1000 * DGFullSync // measuring ends here
-)
-
 // DGTask is the runtime's part of what the upper half knows of a goroutine.
 type DGTask struct {
 	// Seen is set before the goroutine's first effect, unless it is nil.
 	Seen *atomic.Bool
 
-	// The goroutine updates these without a lock: they only guide placement.
-	Syncs        int64
-	Worked       int64 // nanoseconds in which it did not wait for another goroutine
-	WorkingSince int64 // 0 while it waits
+	dgMeasurement
 
 	g             *g
 	falseAlarms   uint8
@@ -98,66 +86,22 @@ func DGGo(f func(), pc uintptr) {
 }
 
 // DGBegin ties the goroutine to a task.
-func DGBegin(task *DGTask, measure bool) {
+func DGBegin(task *DGTask) {
 	gp := getg()
 	gp.dg.task, task.g = task, gp
-	if measure {
-		gp.dg.probe, task.WorkingSince = task, nanotime()
-	}
+	task.beginMeasuring()
 }
+
+// HasBegun reports whether the goroutine has had a processor.
+func (t *DGTask) HasBegun() bool { return t.g != nil }
 
 // DGCurrentTask returns the task of the goroutine, or nil.
 func DGCurrentTask() *DGTask { return getg().dg.task }
 
 func dgGoexit() {
-	gp := getg()
-	if probe := gp.dg.probe; probe != nil {
-		probe.Syncs += DGFullSync
-		probe.pause()
-		gp.dg.probe = nil
-	}
-	if gp.dg.task != nil {
-		DGUpper.Finished(gp.dg.task)
-	}
-}
-
-//go:nosplit
-func dgCountSync(weight int64) {
-	if gp := getg(); gp.dg.probe != nil && !gp.dg.inside && gp.m.locks == 0 {
-		gp.dg.probe.Syncs += weight
-	}
-}
-
-// dgCountLock counts a change of a lock or atomic word that would need the word's token.
-//
-//go:nosplit
-func dgCountLock(unsafe.Pointer) { dgCountSync(dgLightSync) }
-
-// dgCountMeeting counts an operation on a channel or condition.
-//
-//go:nosplit
-func dgCountMeeting(unsafe.Pointer) { dgCountSync(DGFullSync) }
-
-func (t *DGTask) pause() {
-	since := t.WorkingSince
-	t.WorkingSince = 0
-	t.Worked += nanotime() - since
-}
-
-func gopark(unlockf func(*g, unsafe.Pointer) bool, lock unsafe.Pointer, reason waitReason, traceReason traceBlockReason, traceskip int) {
-	gp := getg()
-	probe := gp.dg.probe
-	if probe == nil || !dgWaitsForGoroutine(reason) {
-		goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
-		return
-	}
-
-	probe.pause()
-	goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
-	if probe.Syncs < dgEnoughSyncs {
-		probe.WorkingSince = nanotime()
-	} else {
-		*(*uintptr)(unsafe.Pointer(&gp.dg.probe)) = 0 // no write barrier is allowed here; dg.task keeps it
+	if task := getg().dg.task; task != nil {
+		task.endMeasuring()
+		DGUpper.Finished(task)
 	}
 }
 
@@ -207,11 +151,17 @@ func DGIdle() (some, all bool) {
 	return nothingQueued, nothingQueued && sched.npidle.Load()+sched.nmspinning.Load() >= gomaxprocs-1
 }
 
-// dgOwnShare is what GOMAXPROCS was before the program chose another number, or 0.
-var dgOwnShare atomic.Int32
+var (
+	// dgChosen is the number that the program has passed to GOMAXPROCS in this process, or 0.
+	dgChosen atomic.Int32
 
-// GOMAXPROCS shows the program the processors of all processes. Another number holds for the
-// calling process, until the first is set again.
+	// dgOwnShare is what GOMAXPROCS was before that.
+	dgOwnShare atomic.Int32
+)
+
+// GOMAXPROCS shows the program the processors of all processes. Another number holds for the calling
+// process, until the first is set again. It is meant for the whole program, so a process that has
+// others beside it takes no more than its own share.
 //
 //go:noinline
 func GOMAXPROCS(n int) int {
@@ -219,16 +169,29 @@ func GOMAXPROCS(n int) int {
 	if dgCanBlock() {
 		all, _ = DGUpper.Processors(sys.GetCallerPC())
 	}
-
-	switch chosen := dgOwnShare.Load() != 0; {
-	case all == 0, chosen && n != all:
+	if all == 0 {
 		return GOMAXPROCSNative(n)
-	case chosen:
-		return GOMAXPROCSNative(int(dgOwnShare.Swap(0)))
-	case n > 0 && n != all:
-		dgOwnShare.Store(int32(GOMAXPROCSNative(n)))
 	}
-	return all
+
+	before := int(dgChosen.Load())
+	if before == 0 {
+		before = all
+		dgOwnShare.Store(int32(GOMAXPROCSNative(0)))
+	}
+
+	switch share := int(dgOwnShare.Load()); {
+	case n <= 0 || n == before:
+	case n == all:
+		GOMAXPROCSNative(share)
+		dgChosen.Store(0)
+	case share == all:
+		dgChosen.Store(int32(n))
+		GOMAXPROCSNative(n)
+	default:
+		dgChosen.Store(int32(n))
+		GOMAXPROCSNative(min(n, share))
+	}
+	return before
 }
 
 //go:noinline
@@ -243,7 +206,7 @@ func NumCPU() int {
 
 // DGChoseOneProcessor reports whether the program has set GOMAXPROCS to 1 in this process, and so
 // wants one goroutine to run at a time.
-func DGChoseOneProcessor() bool { return dgOwnShare.Load() != 0 && gomaxprocs == 1 }
+func DGChoseOneProcessor() bool { return dgChosen.Load() == 1 }
 
 // DGProcessors returns GOMAXPROCS of this process.
 func DGProcessors() int { return int(gomaxprocs) }

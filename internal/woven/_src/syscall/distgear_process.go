@@ -66,6 +66,9 @@ func dgApplyChange(c *member.Change) (int, error) {
 		return 0, SetgroupsNative(n)
 	case "Setrlimit":
 		return 0, dgApplyLimit(n[0], Rlimit{Cur: uint64(n[1]), Max: uint64(n[2])})
+	case "Mmap", "Munmap", "Mprotect":
+		dgFollowMapping(c)
+		return 0, nil
 	case "Chroot":
 		if member.Apart {
 			return 0, errorspkg.New("it does not share home's files")

@@ -210,7 +210,6 @@ func dgListRules() []dgRule {
 	addSpecial("ioctl", 16, 29, "f", 0, 0, (*dgSyscall).control)
 
 	// These tie a file to this process or its machine, or have arguments that lead further.
-	add("mmap", 9, 222, "----f", 0, refused)
 	add("readv", 19, 65, "f", 0, refused)
 	add("writev", 20, 66, "f", 0, refused)
 	add("preadv", 295, 69, "f", 0, refused)
@@ -250,6 +249,14 @@ func dgListRules() []dgRule {
 	addSpecial("setfsgid", 123, 152, "", 0, 0, (*dgSyscall).refuse)
 	addSpecial("landlock_restrict_self", 446, 446, "", 0, 0, (*dgSyscall).refuse)
 	addSpecial("io_uring_setup", 425, 425, "", 0, 0, (*dgSyscall).refuse)
+
+	// Mapped memory. A member that is apart cannot map a file of home's.
+	addSpecial("mmap", 9, 222, "----f", 0, dgOfProcess, (*dgSyscall).mapMemory)
+	addSpecial("munmap", 11, 215, "--", 0, dgOfProcess, (*dgSyscall).unmapMemory)
+	addSpecial("mprotect", 10, 226, "---", 0, dgOfProcess, (*dgSyscall).changeMemory)
+	addSpecial("pkey_mprotect", 329, 288, "----", 0, dgOfProcess, (*dgSyscall).changeMemory)
+	addSpecial("mremap", 25, 216, "-----", 0, dgOfProcess, (*dgSyscall).changeMemory)
+	addSpecial("remap_file_pages", 216, 234, "-----", 0, dgOfProcess, (*dgSyscall).changeMemory)
 
 	// The process.
 	addSpecial("chdir", 80, 49, "p", 0, dgOfProcess, (*dgSyscall).changeDirectory)

@@ -5,8 +5,20 @@ package poll
 import (
 	"internal/distgear/member"
 	"runtime"
+	"syscall"
 	"unsafe"
 )
+
+func init() {
+	member.IsStream = func(descriptor unsafe.Pointer) bool {
+		var status syscall.Stat_t
+		if syscall.Fstat((*FD)(descriptor).Sysfd, &status) != nil {
+			return false
+		}
+		kind := status.Mode & syscall.S_IFMT
+		return kind != syscall.S_IFREG && kind != syscall.S_IFDIR
+	}
+}
 
 // dgOwner returns the process that has the descriptor open, or 0 for this one.
 func (fd *FD) dgOwner() uint32 {
@@ -16,10 +28,21 @@ func (fd *FD) dgOwner() uint32 {
 	return member.OwnerIfElsewhere(unsafe.Pointer(fd))
 }
 
+// dgPlace is dgOwner for a method that is about to run there. Placement counts those.
+func (fd *FD) dgPlace() uint32 {
+	runtime.DGCountCalls(unsafe.Pointer(fd), 1, 0)
+	return fd.dgOwner()
+}
+
+func (fd *FD) dgCountBytes(p []byte) { runtime.DGCountCalls(unsafe.Pointer(fd), 0, len(p)) }
+
 func dgCall(owner uint32, f func()) { member.Call(owner, "use of a file or socket", f) }
 
 func (fd *FD) Write(p []byte) (int, error) {
 	// Output travels with the next commit: package syscall sees to that.
+	if fd.Sysfd != 1 && fd.Sysfd != 2 {
+		runtime.DGCountCalls(unsafe.Pointer(fd), 1, len(p))
+	}
 	owner := fd.dgOwner()
 	if owner == 0 || (fd.Sysfd == 1 || fd.Sysfd == 2) && !runtime.DGIsShared(unsafe.Pointer(fd)) {
 		return fd.WriteNative(p)
@@ -30,6 +53,38 @@ func (fd *FD) Write(p []byte) (int, error) {
 	data := append([]byte(nil), p...) // so that p may stay on the caller's stack
 	dgCall(owner, func() { n, err = fd.WriteNative(data) })
 	return n, err
+}
+
+func (fd *FD) Pread(p []byte, offset int64) (int, error) {
+	owner := fd.dgOwner()
+	if owner == 0 {
+		member.CountBorrowedBytes(unsafe.Pointer(fd), len(p))
+		return fd.PreadNative(p, offset)
+	}
+
+	// A file that has been closed has the descriptor -1.
+	if object := member.IDIfMadeAtHome(unsafe.Pointer(fd)); object != 0 && fd.Sysfd > 2 {
+		if n, ok := syscall.DGReadBorrowed(object, fd.dgLoan, p, offset); ok {
+			return n, fd.eofError(n, nil)
+		}
+	}
+
+	var n int
+	var err error
+	data := make([]byte, len(p)) // as in Write
+	dgCall(owner, func() { n, err = fd.PreadNative(data, offset) })
+	return copy(p, data[:n]), err
+}
+
+// dgLoan asks home how this process can read the file by itself.
+func (fd *FD) dgLoan() (loan syscall.DGLoan) {
+	fd.DGAtOwner(func() {
+		if fd.incref() == nil {
+			loan = syscall.DGLend(fd.Sysfd)
+			fd.decref()
+		}
+	})
+	return loan
 }
 
 // DGAtOwner runs f in the process that has the descriptor open.

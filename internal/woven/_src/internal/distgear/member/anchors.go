@@ -1,25 +1,54 @@
 package member
 
-// This file finds what keeps a goroutine in its process: a file, a ticker or the like that its
-// closure leads to, or a variable that its code names. The search may miss something. A file then
-// works by calls to its process, and for the rest see misplaced.
+// This file searches what a goroutine leads to, before it travels: for what keeps it in its process, and
+// for what it would cost to share all that.
+//
+// An anchor is a socket, a ticker or the like that the closure leads to, or a variable that its code
+// names. The search may miss one. A socket then works by calls to its process, and for the rest see
+// misplaced. An ordinary file is no anchor, since it is so often only at hand: its use is a cost.
 
 import (
 	"internal/abi"
+	"internal/distgear/placement"
+	"internal/distgear/protocol"
 	"internal/runtime/maps"
+	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
 
-// An anchorSearch walks all that a goroutine leads to. It remembers what it has found harmless, for the
-// next goroutine, and is of no further use once it has found an anchor. It never releases the lock,
-// but the program's goroutines may change what it reads.
+// What it takes to share an object and a byte with one other process, and to search an object: the
+// processor time of both processes and the hub, in nanoseconds. Estimates are better than a clock here,
+// which would make placement depend on the machine's load.
+const (
+	shareObjectCost = 600
+	shareBytesCost  = 1500 // of a thousand
+	searchCost      = 150
+	mostOfString    = 1 << 30 // the length of a string that is being written may be any number
+	wordsPerObject  = 16      // so many pointers take as long to search as an object
+)
+
+// An anchorSearch walks all that goroutines of one site lead to. It remembers what it has found
+// harmless, for the next goroutine, and is of no further use once find has reported false. It never
+// releases the lock, but the program's goroutines may change what it reads.
 type anchorSearch struct {
-	visited  map[unsafe.Pointer]bool // starts of objects, variables and functions
-	pending  []lead
+	site   *site
+	budget int64
+
+	visited map[uintptr]bool // starts of objects, variables and functions
+	pending []lead
+
+	// thorough makes the search follow code and variables too. All goroutines of a site have the same, so
+	// that is needed once.
 	thorough bool
-	through  string // the variable that has led to the object at hand, or ""
-	anchor   string // what it has found, or ""
+	weighing bool // the search is among variables that the goroutine does not name, where no anchor counts
+
+	through string // the variable that has led to the object at hand, or ""
+	anchor  string // what it has found, or ""
+	sawFile bool
+
+	objects, bytes int64 // that would become shared
+	steps, words   int64 // the objects that it has visited, and the pointers in them
 }
 
 // A lead is a pointer that the search has yet to follow.
@@ -28,16 +57,61 @@ type lead struct {
 	through string
 }
 
-// find returns what anchors a goroutine, or "". Only a thorough search follows code, variables and
-// shared objects; the other costs no more than sharing the closure does.
-func (s *anchorSearch) find(run func(), thorough bool) string {
-	if s.visited == nil {
-		s.visited = map[unsafe.Pointer]bool{}
-	}
-	s.thorough, s.through = thorough, ""
-	s.follow(closureOf(run))
+func newSearch(s *site, budget int64) *anchorSearch {
+	return &anchorSearch{site: s, budget: budget, thorough: !s.Searched, visited: map[uintptr]bool{}}
+}
 
-	for len(s.pending) > 0 && s.anchor == "" {
+func (s *anchorSearch) time() int64 { return (s.steps + s.words/wordsPerObject) * searchCost }
+
+// cost returns what it takes to share the objects that the search has found, or to find them.
+func (s *anchorSearch) cost() int64 {
+	return max(s.objects*shareObjectCost+s.bytes*shareBytesCost/1000, s.time())
+}
+
+func (s *anchorSearch) isOver() bool { return s.anchor != "" || s.cost() > s.budget }
+
+// find reports whether a goroutine can travel within the budget. If it has an anchor, its whole site
+// stays from now on.
+func (s *anchorSearch) find(run func()) bool {
+	s.through = ""
+	s.follow(closureOf(run))
+	s.visitPending()
+
+	if s.anchor == "" && s.site.usesDescriptors && (s.sawFile || s.thorough && hasSharedFiles()) {
+		s.anchor, s.through = "the descriptor of a file", ""
+	}
+	if s.anchor != "" {
+		if s.through != "" {
+			s.anchor += ", through the variable " + s.through
+		}
+		s.site.keepAtHome("it uses " + s.anchor)
+		return false
+	}
+	if s.isOver() {
+		s.site.heaviest = "what its goroutines lead to"
+		if s.through != "" {
+			s.site.heaviest = "what the variable " + s.through + " leads to"
+		}
+		return false
+	}
+	s.site.Searched = true
+
+	// The first goroutine that travels takes all variables with it.
+	if !image.shared && len(departures) == 0 && s.budget != placement.Unlimited {
+		s.site.heaviest = "the program's variables"
+		s.weighing = true
+		for _, v := range image.variables {
+			s.visitVariable(v)
+		}
+		s.visitPending()
+		s.weighing = false
+	}
+	s.thorough = false
+	return !s.isOver()
+}
+
+func (s *anchorSearch) visitPending() {
+	for len(s.pending) > 0 && !s.isOver() {
 		next := s.pending[len(s.pending)-1]
 		s.pending = s.pending[:len(s.pending)-1]
 		s.through = next.through
@@ -47,15 +121,26 @@ func (s *anchorSearch) find(run func(), thorough bool) string {
 			s.visitHeap(next.pointer)
 		}
 	}
+}
 
-	if s.anchor != "" && s.through != "" {
-		return s.anchor + ", through the variable " + s.through
+// reaches reports whether another process would have the memory at an address, after a complete search.
+func (s *anchorSearch) reaches(address uintptr) bool {
+	start, index, _ := runtime.DGDescribeAddress(address)
+	if start == 0 {
+		return variableAt(fromImage(uint64(address))) != nil
 	}
-	return s.anchor
+	return index != 0 || s.visited[start]
+}
+
+func (s *anchorSearch) noteAnchor(what string) {
+	if !s.weighing {
+		s.anchor = what
+	}
 }
 
 func (s *anchorSearch) follow(p unsafe.Pointer) {
-	if p != nil && (s.thorough || !runtime.DGInImage(p)) {
+	s.words++
+	if p != nil && (s.thorough && !s.weighing || !runtime.DGInImage(p)) {
 		s.pending = append(s.pending, lead{p, s.through})
 	}
 }
@@ -70,7 +155,8 @@ func (s *anchorSearch) followCode(entry uintptr) {
 // firstVisit marks p as visited, and reports whether it was not before.
 func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
 	before := len(s.visited)
-	s.visited[p] = true
+	s.visited[uintptr(p)] = true
+	s.steps++
 	return len(s.visited) > before
 }
 
@@ -80,9 +166,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 		if v.hasName() {
 			s.through = v.Name
 		}
-		if s.firstVisit(v.Address) {
-			s.visitMemory(layoutOf(v.Type), v.Address, v.Size)
-		}
+		s.visitVariable(v)
 		return
 	}
 	if !s.firstVisit(p) {
@@ -93,9 +177,40 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	for _, r := range references {
 		s.follow(r.Address)
 	}
+	if !isFunction && asksForDescriptors(uintptr(p)) {
+		s.site.usesDescriptors = true
+	}
 	if !isFunction && uintptr(p)%wordSize == 0 && runtime.DGImageRest(p) > wordSize {
 		s.followCode(*(*uintptr)(p)) // if p is a function value
 	}
+}
+
+func (s *anchorSearch) visitVariable(v *variable) {
+	if !s.firstVisit(v.Address) || v.object != nil && !hasSharedAnchors() {
+		return
+	}
+	if v.object == nil {
+		s.objects++
+		s.bytes += int64(v.Size)
+	}
+	s.visitMemory(layoutOf(v.Type), v.Address, v.Size)
+}
+
+// asksForDescriptors reports whether a function of the standard library needs a file's descriptor, which
+// only the process that opened the file has.
+func asksForDescriptors(entry uintptr) bool {
+	f := runtime.FuncForPC(entry)
+	if f == nil {
+		return false
+	}
+
+	name := f.Name()
+	for _, prefix := range [...]string{"os.(*File).Fd", "os.(*File).dgRequireHere", "os.StartProcess", "os/exec.", "net.File"} {
+		if stringslite.HasPrefix(name, prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // visitHeap looks at the object that p points into, which may also be a stand-in or foreign memory.
@@ -107,39 +222,67 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	if found.Start != nil && !s.firstVisit(found.Start) {
 		return
 	}
+	if found.Start == nil && mappingTravels(p) {
+		return
+	}
 
 	o := knownObject(p, found)
 	private := o == nil
 	if private {
 		described := describePrivate(p, found)
 		o = &described
+		s.objects++
+		s.bytes += int64(o.bytesOnCards())
 	}
 
 	switch {
 	case o.kind == immovableObject:
 		// Staying here would not help a goroutine that uses an object of another process.
 		if private || o.madeHere() {
-			s.anchor = o.detail.(string)
+			s.noteAnchor(o.detail.(string))
 		}
-	case !private && !s.thorough:
+	case !private && !(s.thorough && hasSharedAnchors()):
 		// Sharing the closure would stop here too.
 	case o.kind == mapObject && private:
 		s.visitMap(settledMapType(o.address), o.address)
 	case o.kind == mapObject:
 		s.visitMap(o.detail.(*sharedMap).typ, o.address)
+	case o.isStream() && (private || o.madeHere()):
+		s.noteAnchor("a file that is a pipe or device")
 	case o.kind == memoryObject:
 		s.visitMemory(o.layout, o.address, o.size)
-		if s.anchor == "" && private && runtime.DGHasFinalizer(o.address) && qualifiedName(o.layout.typ) != "os.File" {
-			s.anchor = "an object with a finalizer or cleanup"
+
+		// The finalizer of a file only closes it.
+		if s.anchor == "" && private && runtime.DGHasFinalizer(o.address) && !o.layout.hasFile && qualifiedName(o.layout.typ) != "os.File" {
+			s.noteAnchor("an object with a finalizer or cleanup")
 		}
 	}
 }
 
+// IsStream is set by package internal/poll. It reports whether a descriptor is open, and is no ordinary
+// file or folder.
+var IsStream func(descriptor unsafe.Pointer) bool
+
+// isStream reports whether the object is a pipe or device of package os, which begins with its descriptor.
+func (o *object) isStream() bool {
+	return o.kind == memoryObject && o.layout.hasFile && qualifiedName(o.layout.typ) == "os.file" && IsStream(o.address)
+}
+
 // visitMap visits the keys and elements of a map. It skips a paged one, whose entries may be on disk.
 func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
-	if t == nil || (*maps.Map)(m).DGIsPaged() || !t.Key.Pointers() && !t.Elem.Pointers() {
+	if t == nil || (*maps.Map)(m).DGIsPaged() {
 		return
 	}
+
+	// An entry costs about half as much as an object.
+	if entries := int64((*maps.Map)(m).Used()); !(*maps.Map)(m).DG.Shared {
+		s.objects += entries / 2
+		s.bytes += entries * int64(t.Key.Size()+t.Elem.Size())
+	}
+	if s.isOver() || !t.Key.Pointers() && !t.Elem.Pointers() {
+		return
+	}
+
 	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)
 	eachEntry(t, (*maps.Map)(m), func(key, element unsafe.Pointer) {
 		s.visitMemory(keys, key, keys.size)
@@ -149,14 +292,15 @@ func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
 
 // visitMemory follows the pointers in a row of elements, unless their type is an anchor itself.
 func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr) {
-	if l.anchor != "" {
+	if l.anchor != "" && !s.weighing {
 		s.anchor = l.anchor
 		return
 	}
+	s.sawFile = s.sawFile || l.hasFile && !s.weighing
 	if l.isClosure {
 		s.followCode(*(*uintptr)(start))
 	}
-	if l.plain {
+	if l.plain || s.isOver() {
 		return
 	}
 
@@ -165,7 +309,9 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 		case kindPointer:
 			s.follow(*(*unsafe.Pointer)(p))
 		case kindWeak:
-			s.anchor = weakAnchor
+			s.noteAnchor(weakAnchor)
+		case kindString:
+			s.bytes += int64(min((*stringHeader)(p).length, mostOfString))
 		case kindMethods:
 			// The goroutine may call any method of the interface.
 			if table := *(**abi.ITab)(p); table != nil && s.thorough {
@@ -175,4 +321,30 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 			}
 		}
 	})
+}
+
+// sharedAnchors says whether the objects that this process has shared include an anchor or a file. If
+// they do not, a search need not walk the shared heap, which may be far larger than the goroutine's work.
+var sharedAnchors struct {
+	looked       uint64 // objectsMade at the last look
+	anchor, file bool
+}
+
+func hasSharedAnchors() bool {
+	for known := &sharedAnchors; known.looked < objectsMade; known.looked++ {
+		switch o := table.find(protocol.ID(self, known.looked)); {
+		case o == nil:
+		case o.kind == immovableObject, o.isStream():
+			known.anchor = true
+		case o.layout != nil:
+			known.anchor = known.anchor || o.layout.anchor != ""
+			known.file = known.file || o.layout.hasFile
+		}
+	}
+	return sharedAnchors.anchor
+}
+
+func hasSharedFiles() bool {
+	hasSharedAnchors()
+	return sharedAnchors.file
 }

@@ -26,6 +26,7 @@ const (
 	recordPaging
 	recordChange
 	recordGodebug
+	recordPlacement
 	recordServing
 	recordPiece
 	recordPieces
@@ -137,6 +138,14 @@ func commitOutputOnly() {
 	send(&protocol.Message{Kind: protocol.Commit, Body: takeBody(&draft.output), Seen: append(draft.message.Seen, last)})
 }
 
+// commitRecordsOnly sends records that concern no memory, and wakes only home for them.
+func commitRecordsOnly(records protocol.Writer) {
+	m := protocol.Message{Kind: protocol.Commit, Body: takeBody(&records)}
+	m.SetWakes([]uint32{protocol.Home})
+	send(&m)
+	countCommit(self)
+}
+
 var bodyBuffer protocol.Writer
 
 // takeBody empties sections into a body, which is valid until the next call.
@@ -220,6 +229,8 @@ func applyEachRecord(from uint32, r *protocol.Reader) {
 			applyChange(r)
 		case recordGodebug:
 			runtime.DGSetGodebug(r.Text())
+		case recordPlacement:
+			applyPlacement(r)
 		case recordObject:
 			applyObject(r)
 		case recordNextObject:

@@ -215,7 +215,7 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 // past the object then; the value is of no account, since the next commit corrects it.
 func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	var found runtime.DGObject
-	everywhere := s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data))
+	everywhere := isSameEverywhere(s.data) || isStandIn(uintptr(s.data))
 	if !everywhere {
 		found = runtime.DGFind(s.data)
 	}
@@ -239,7 +239,7 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 
 // encodePointer writes a pointer, and shares its object if that is private.
 func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
-	if p == nil || runtime.DGInImage(p) {
+	if isSameEverywhere(p) {
 		w.Byte(toImage)
 		w.Uint(uint64(uintptr(p)))
 		return

@@ -128,7 +128,7 @@ func BeginTimer() {
 	t := &task{site: siteAt(0, 0), family: timers}
 	t.Seen = &timers.seen
 	t.site.Live++
-	runtime.DGBegin(&t.DGTask, false)
+	runtime.DGBegin(&t.DGTask)
 	unlock()
 }
 

@@ -124,12 +124,20 @@ func describeCode(pc uintptr) string {
 func callerInProgram() uintptr {
 	var pcs [32]uintptr
 	n := runtime.Callers(2, pcs[:])
-	for _, pc := range pcs[:n] {
-		if isOfProgram(pc) && !stringslite.HasPrefix(frameAt(pc).File, libraryFolder) {
+	if pc := firstInProgram(pcs[:n]); pc != 0 {
+		return pc
+	}
+	return pcs[n-1]
+}
+
+// firstInProgram returns the innermost of some return addresses that is in the program's own code, or 0.
+func firstInProgram(pcs []uintptr) uintptr {
+	for _, pc := range pcs {
+		if pc != 0 && isOfProgram(pc) && !stringslite.HasPrefix(frameAt(pc).File, libraryFolder) {
 			return pc
 		}
 	}
-	return pcs[n-1]
+	return 0
 }
 
 // libraryFolder tells the code of the standard library that was inlined into the program's.

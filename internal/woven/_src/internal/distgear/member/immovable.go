@@ -16,6 +16,7 @@ import (
 const (
 	reflectAnchor = "a type that package reflect has made"
 	weakAnchor    = "a weak pointer"
+	foreignAnchor = "memory outside Go's heap"
 
 	standInSize = 256
 	standInRoom = 16 << 30
@@ -96,6 +97,28 @@ func OwnerIfElsewhere(p unsafe.Pointer) uint32 {
 	return protocol.Maker(o.id)
 }
 
+// IDIfMadeAtHome returns, in a member, the ID of an object that home has made. Otherwise it returns 0. The
+// caller does not hold the lock.
+func IDIfMadeAtHome(p unsafe.Pointer) uint64 {
+	if !runtime.DGInMember() || !runtime.DGIsShared(p) {
+		return 0
+	}
+	lock()
+	defer unlock()
+
+	if id := objectAt(p).id; protocol.Maker(id) == protocol.Home {
+		return id
+	}
+	return 0
+}
+
+// CountBorrowedBytes counts, for placement, a read that a member could make by itself, unless it is apart.
+func CountBorrowedBytes(file unsafe.Pointer, bytes int) {
+	if anyApart {
+		runtime.DGCountCalls(file, 0, bytes)
+	}
+}
+
 // RequireHere returns only if this process has made the object at p.
 func RequireHere(p unsafe.Pointer, what string) {
 	if owner := OwnerIfElsewhere(p); owner != 0 {
@@ -104,12 +127,16 @@ func RequireHere(p unsafe.Pointer, what string) {
 	}
 }
 
-// Fault is called for a bad access. It returns unless the address is a stand-in.
+// Fault is called for a bad access. It returns unless the address is a stand-in, or mapped at home only.
 func (upperHalf) Fault(address uintptr) {
 	if isStandIn(address) {
 		lock()
 		o := standInAt(address)
 		misplaced(protocol.Maker(o.id), o.detail.(string))
+	}
+	if !isHome() && runtime.DGInMappings(fromImage(uint64(address))) {
+		lock()
+		misplaced(protocol.Home, foreignAnchor)
 	}
 }
 

@@ -43,6 +43,7 @@ type layout struct {
 	plain      bool // nothing but numbers
 	hasCounter bool // a DGCounter lies somewhere in it
 	isClosure  bool // its first word is the address of code
+	hasFile    bool // a descriptor lies somewhere in it
 	isType     bool // it begins with the description of a type
 
 	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
@@ -123,6 +124,7 @@ func newLayout(t *abi.Type) *layout {
 	if l.isType {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
+	l.hasFile = l.hasFile || name == "internal/poll.FD"
 	if anchor, immovable := anchorOfType(name); anchor != "" {
 		l.anchor, l.immovable = anchor, immovable
 	}
@@ -179,6 +181,7 @@ func (l *layout) addField(offset uintptr, part *layout) {
 func (l *layout) inherit(part *layout) {
 	l.plain = l.plain && part.plain
 	l.hasCounter = l.hasCounter || part.hasCounter
+	l.hasFile = l.hasFile || part.hasFile
 	if l.anchor == "" {
 		l.anchor = part.anchor
 	}
@@ -211,8 +214,8 @@ func isOwnField(typeName, name string) bool {
 // anchorOfType returns the fields anchor and immovable for a type of the standard library.
 func anchorOfType(name string) (anchor string, immovable bool) {
 	switch name {
-	case "internal/poll.FD":
-		return "a file or socket", false
+	case "net.netFD":
+		return "a socket", false
 	case "net/http.Transport":
 		return "an http.Transport, which keeps sockets", false
 	case "database/sql.DB":

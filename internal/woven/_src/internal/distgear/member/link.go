@@ -35,12 +35,13 @@ func serveLink() {
 	runtime.DGOpenLink(link.fd)
 
 	for checkAt := int64(0); ; {
-		before := link.received
+		before, began := link.received, runtime.DGNow()
 		receive()
 
 		now := runtime.DGNow()
 		if link.received != before {
 			checkAt = now + stuckAfter
+			began -= messageCost
 		}
 
 		// The deadline is used up. service sets a new one for all that is still to do.
@@ -54,6 +55,7 @@ func serveLink() {
 		}
 
 		service(true)
+		chargeTime(began)
 		wakeAt(max(checkAt, now+millisecond))
 
 		release()
@@ -200,6 +202,7 @@ func handle(m *protocol.Message) {
 func send(m *protocol.Message) {
 	before := len(link.outbox)
 	link.outbox = m.Append(link.outbox)
+	noteSent(len(link.outbox) - before)
 	if len(link.outbox)-before > protocol.MaxFrame {
 		link.outbox = link.outbox[:before] // fail has a message of its own to send
 		fail("more than 2 GiB of output, or of values in a channel, would have to travel at once")

@@ -57,6 +57,7 @@
 //
 //   - tasks.go, sites.go, placement.go: starting them; their go statements; the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
+//   - tally.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
 //   - families.go: what would be lost with a member
 //
 // Paged maps are in paged*.go; begin with paged.go.
@@ -64,6 +65,7 @@
 // The program's surroundings:
 //
 //   - surroundings.go, godebug.go, changes.go: output and clock; GODEBUG; umask, limits and users
+//   - mappings.go: read-only mappings, which all processes have at one address
 //   - paths.go, requests.go: whose file a path means; a member's requests for home's files
 //
 // Modes, reports and helpers:
@@ -124,7 +126,9 @@ func unlock() {
 // release is unlock for a goroutine that stays within this package.
 func release() {
 	if schedule.now {
+		began := runtime.DGNow()
 		service(false)
+		chargeTime(began)
 	}
 	noteEndOfUse()
 	thawMaps()

@@ -32,15 +32,27 @@ func placeWaitingTasks(m *moment) {
 	if !placer.HasWaiting() {
 		return
 	}
-	at := placement.Moment{Now: m.now, Leaving: leaving, SomeIdle: m.someIdle, AllIdle: m.allIdle}
+	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: isHome(), SomeIdle: m.someIdle, AllIdle: m.allIdle}
 	placer.PlaceWaiting(placementHost{}, &at)
 	m.someIdle, m.allIdle = at.SomeIdle, at.AllIdle
 }
 
-// Measure is a part of placement.Goroutine. The goroutine updates its numbers without the lock, so
-// they may not fit together; they only guide placement.
-func (t *task) Measure() placement.Measurement {
-	return placement.Measurement{Worked: t.Worked, WorkingSince: t.WorkingSince, Syncs: t.Syncs / runtime.DGFullSync, Done: t.done}
+// Measure is a part of placement.Goroutine.
+func (t *task) Measure(now int64) placement.Measurement {
+	m := placement.Measurement{Worked: t.WorkedUntil(now), Working: t.IsWorking(), Done: t.done}
+	if p := t.Probe; p != nil {
+		m.Counted = placement.Counts{
+			Work:     p.Work(m.Worked),
+			Meetings: p.Syncs[runtime.DGMeeting].Count,
+			Locks:    p.Syncs[runtime.DGLocking].Count * (runtime.DGSampleCount - t.site.privateLocks) / runtime.DGSampleCount,
+		}
+
+		// A member that is apart needs home even for the files that it opens itself.
+		if !t.site.privateFiles || anyApart {
+			m.Counted.Calls = p.Syncs[runtime.DGCalling].Count
+		}
+	}
+	return m
 }
 
 // Sleeps is a part of placement.Goroutine. The runtime uses the g of a finished task for others.
@@ -56,32 +68,59 @@ func (placementHost) Processors() int { return runtime.DGProcessors() }
 func (placementHost) WakeAt(at int64) { wakeAt(at) }
 func (placementHost) WakeWhenIdle()   { runtime.DGWakeLinkWhen(runtime.DGSomeIdle) }
 
-func (placementHost) Start(g placement.Goroutine, measure bool) { g.(*task).start(measure) }
+func (placementHost) Start(g placement.Goroutine, probe bool) { g.(*task).start(probe) }
 
-// Send lets tasks depart with the next commit, until it finds an anchor in one.
-func (placementHost) Send(to uint32, goroutines []placement.Goroutine) (sent int) {
+// Send lets tasks depart with the next commit, until it finds an anchor in one or the budget is used up.
+func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget int64) (shipped placement.Shipment) {
 	serviceNow()
 
 	// Siblings lead to the same objects, so they share one search.
-	var search anchorSearch
+	s := goroutines[0].(*task).site
+	search := newSearch(s, budget)
 	for _, g := range goroutines {
 		t := g.(*task)
-		if !t.mayTravel(&search) {
+		complete := search.find(t.run)
+		shipped.Search = search.time()
+		if !complete {
+			if !s.AtHome {
+				shipped.Lacking = search.cost()
+			}
 			break
 		}
-		if settings.explain {
-			explain(t.site.name + " runs in other processes")
-		}
+
+		explainDeparture(s)
 		t.departTo(to)
-		sent++
+		shipped.Goroutines++
+		shipped.Cost = search.cost()
 	}
-	return sent
+	return shipped
 }
 
-func (placementHost) ExplainChatty(g placement.Goroutine) {
-	if settings.explain {
-		explain(g.(*task).site.whyChatty())
-	}
+// Inspect finds out which of the locks and files that the site's probes use a sibling can reach.
+func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime int64) {
+	t := g.(*task)
+	s, search := t.site, newSearch(t.site, budget)
+	search.thorough = true
+	complete := search.find(t.run)
+
+	// The latest samples of each probe stand for all its uses of locks.
+	var samples, private int64
+	words := map[uintptr]bool{}
+	s.EachProbe(func(g placement.Goroutine) {
+		for _, sample := range g.(*task).Probe.Syncs[runtime.DGLocking].Samples() {
+			samples++
+			if complete && !search.reaches(sample.Address) {
+				private++
+			} else {
+				words[sample.Address] = true
+			}
+		}
+	})
+
+	s.privateLocks = private * runtime.DGSampleCount / max(samples, 1)
+	s.FewLocks = 2*int64(len(words)) <= samples
+	s.privateFiles = complete && !search.sawFile && !hasSharedFiles()
+	return search.time()
 }
 
 // noteIdle records that a process with so many processors asks for goroutines, or with 0 that it no

@@ -54,6 +54,9 @@ func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen i
 	for i := 0; hasChannelStandIns && i < len(cases); i++ {
 		refuseStandIn(cases[i].Channel)
 	}
+	if block && sends < len(cases) {
+		restIfTold()
+	}
 	s.run()
 	s.noteChoice()
 	advanceHorizon()

@@ -15,8 +15,12 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	lock()
 	defer unlock()
 
-	// A process that has a right to read is likely to load the word again.
 	t := tokenOfWord(word)
+	if t.held == noRight {
+		restIfTold()
+	}
+
+	// A process that has a right to read is likely to load the word again.
 	if t.held != noRight {
 		t.pace.NoteOwnUse()
 		return 0, false

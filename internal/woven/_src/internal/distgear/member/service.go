@@ -99,10 +99,13 @@ func service(onLink bool) {
 	if onLink {
 		m.someIdle, m.allIdle = runtime.DGIdle()
 		placeWaitingTasks(&m)
+		reviewRest(m)
 	}
 	makeOffers(m)
 	releaseTokens(m)
-	if commitIsDue(m) {
+	commits := commitIsDue(m)
+	reportWork(m.now, commits)
+	if commits {
 		commit()
 	}
 
@@ -143,5 +146,5 @@ func hasWork() bool {
 	case isHome() && image.shared && collection.Requested:
 		return true // a collection round may run finalizers
 	}
-	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting()
+	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting() || governor.Rests()
 }

@@ -23,7 +23,19 @@ type site struct {
 
 	forCaller    bool // it lies in a method like WaitGroup.Go, whose callers are told apart instead
 	housekeeping bool // its goroutines serve the process, not the program; implies AtHome
+
+	reason string // why it is AtHome, if that was not so from the start
+
+	// What the searches for anchors have found; see anchors.go.
+	heaviest        string // what was too costly to share
+	usesDescriptors bool   // its code may ask for the descriptor of a file
+	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach
+	privateFiles    bool   // no sibling can reach the files of its probes
+
+	here, away tally // of its goroutines in this process, and at home of those in the others
 }
+
+const byConfiguration = "the configuration says so"
 
 // sites never loses an entry.
 var sites = map[siteKey]*site{}
@@ -87,7 +99,7 @@ func newSite(key siteKey) *site {
 		s.AtHome = true
 		s.housekeeping = placement.IsWithin(frame.Function, "net") || placement.IsWithin(frame.Function, "net/http")
 	case statement.IsListedIn(settings.home):
-		s.keepAtHome("the configuration says so")
+		s.keepAtHome(byConfiguration)
 	default:
 		s.Spread = statement.IsListedIn(settings.spread)
 	}
@@ -96,14 +108,10 @@ func newSite(key siteKey) *site {
 
 // keepAtHome keeps all further goroutines of the site in the process that starts them, and says why.
 func (s *site) keepAtHome(reason string) {
-	s.AtHome = true
+	s.AtHome, s.reason = true, reason
 	line := s.name + " stays at home: " + reason
 	if firstKept == "" {
 		firstKept = line
 	}
 	explain(line)
-}
-
-func (s *site) whyChatty() string {
-	return s.name + " stays at home: its goroutines are short, or synchronise too often"
 }

@@ -123,6 +123,7 @@ func applySnapshot(body []byte) {
 
 	*clockStart = runtime.DGNow() - int64(r.Uint())
 	applyRecords(protocol.Home, &r)
+	announceIfApart()
 }
 
 func encodeProcesses(w *protocol.Writer, processes []uint32) {

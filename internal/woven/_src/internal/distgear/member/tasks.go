@@ -22,6 +22,8 @@ type task struct {
 	guest  bool    // it came from another process
 	done   bool    // it has run here to its end
 
+	booked int64 // the part of its work that is in its site's tally
+
 	// Of a task in departures.
 	to     uint32
 	pinned string // not empty: it must run in that process, and this is what it does
@@ -49,7 +51,9 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	}
 
 	// A member needs a task even for a goroutine that stays: the hub must know what would die with it.
-	if isHome() && (s.AtHome || s.SkipsWatching()) {
+	// Nothing could come of measuring such a goroutine at home, but an explanation.
+	if isHome() && (s.AtHome && !settings.explain || s.SkipsWatching()) {
+		s.here.goroutines++
 		return false
 	}
 
@@ -72,9 +76,10 @@ func (t *task) joinFamily(f *family) {
 func (t *task) canStartAgain() bool { return t.first && t.family.live == 1 && !t.Seen.Load() }
 
 // start runs the task in this process. Only the placer calls it.
-func (t *task) start(measure bool) {
+func (t *task) start(probe bool) {
+	t.watch(probe)
 	runtime.DGGo(func() {
-		runtime.DGBegin(&t.DGTask, measure)
+		runtime.DGBegin(&t.DGTask)
 		run := t.run
 		t.run = nil // the site may keep the task, and must not keep the program's objects
 		run()
@@ -89,27 +94,16 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 	if t.family != nil {
 		t.family.leave()
 	}
-	placer.Finished(placementHost{}, &t.site.Site, leaving)
+	t.unwatch()
+	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && !isHome())
 	unlock()
-}
-
-// mayTravel reports whether the task has no anchor. If it has one, its whole site stays from now on.
-func (t *task) mayTravel(search *anchorSearch) bool {
-	// All tasks of a site have the same code and variables, so one thorough search will do.
-	s := t.site
-	anchor := search.find(t.run, !s.Searched)
-	s.Searched = true
-
-	if anchor != "" {
-		s.keepAtHome("it uses " + anchor)
-	}
-	return anchor == ""
 }
 
 // departTo lets the task leave with the next commit, and asks for that commit.
 func (t *task) departTo(process uint32) {
 	t.to = process
 	departures = append(departures, t)
+	noteDeparture(t)
 
 	// If the family started again, it would send this goroutine a second time.
 	if t.family != nil {
@@ -161,6 +155,7 @@ func admit(g *protocol.Goroutine) {
 	}
 
 	saidIdle = false
+	noteGuest(t)
 	advanceHorizon()
 	t.place()
 }
@@ -179,6 +174,7 @@ func Call(process uint32, what string, f func()) {
 
 	lock()
 	runtime.DGNoteEffect()
+	noteCall()
 	t.site = siteAt(0, 0)
 	t.pinned = "the " + what + " in " + describeCode(callerInProgram())
 	t.departTo(process)

@@ -177,6 +177,9 @@ func (t *token) meets() protocol.Needs {
 func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	lock()
 	t := tokenOfWord(word)
+	if t.held == noRight {
+		restIfTold()
+	}
 	t.noteAttempt()
 	t.acquireFor(access)
 	advanceHorizon()
@@ -207,7 +210,7 @@ func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
 		}
 		t.want()
 
-		park(&w.semaphore)
+		t.await(&w.semaphore)
 		t.woken--
 		t.promised = false
 		timedToken = t

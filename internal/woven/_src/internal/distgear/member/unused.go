@@ -3,7 +3,6 @@ package member
 // This file tells a user who has started members that they were of no use, and why.
 
 import (
-	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/runtime/exithook"
 	"runtime"
@@ -13,7 +12,9 @@ import (
 var firstKept string
 
 func watchForUnusedMembers(modes string) {
-	if contains(splitList(modes), protocol.ModeUnused) && !settings.explain {
+	if settings.explain {
+		exithook.Add(exithook.Hook{F: explainSites, RunOnFailure: true})
+	} else if contains(splitList(modes), protocol.ModeUnused) {
 		exithook.Add(exithook.Hook{F: reportUnusedMembers})
 	}
 }
@@ -43,11 +44,11 @@ func whyNothingTravelled() string {
 			busiest = s
 		}
 	}
-	switch {
-	case busiest == nil:
+	if busiest == nil {
 		return "the program has started no goroutine of its own"
-	case busiest.Arrived() > runtime.DGProcessors() && busiest.Verdict() == placement.Chatty:
-		return busiest.whyChatty()
+	}
+	if obstacle, _ := busiest.obstacle(); obstacle != "" && busiest.Arrived() > runtime.DGProcessors() {
+		return busiest.name + " stays at home: " + obstacle
 	}
 	return "home had processors for all goroutines of " + busiest.name + "; the setting spread sends them away"
 }

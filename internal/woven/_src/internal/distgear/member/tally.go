@@ -1,0 +1,274 @@
+package member
+
+// This file keeps the tally of each go statement: the work of its goroutines, and what it has cost to move
+// them. Members report theirs with their commits. None of it releases the lock.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+const (
+	// A member reports at most once in reportGap, and less often if it has many goroutines to look at.
+	reportGap        = millisecond
+	reportGapPerTask = 2 * microsecond
+
+	// A guest that makes no commit reports after firstReport anyway, which is the best news of all.
+	firstReport = 40 * millisecond
+)
+
+// The kinds of recordPlacement.
+const (
+	placementReport byte = iota
+	placementRest
+	placementApart
+)
+
+// A tally has times in nanoseconds.
+type tally struct {
+	goroutines, work        int64
+	moving, bytes, objects  int64 // the time of commits, and what they carried
+	handOvers, waited       int64 // of tokens for locks and atomic words
+	calls, rested, messages int64
+
+	hindrance string // the lock or word that was waited for most, with the place of its use
+}
+
+func (t *tally) numbers() [10]*int64 {
+	return [...]*int64{&t.goroutines, &t.work, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
+}
+
+// take adds another tally, and empties that.
+func (t *tally) take(other *tally) {
+	if other.hindrance != "" && (t.hindrance == "" || other.waited*8 > t.waited) {
+		t.hindrance = other.hindrance
+	}
+	theirs := other.numbers()
+	for i, n := range t.numbers() {
+		*n += *theirs[i]
+	}
+	*other = tally{}
+}
+
+var (
+	// timedTasks holds the tasks whose work is reported or explained before they end.
+	timedTasks = map[*task]bool{}
+
+	// uncharged is what this process has spent and no site has been charged with. A commit belongs to the
+	// process, so it goes to the site that has worked most at the next report.
+	uncharged       tally
+	objectsCharged  uint64
+	departingSite   *site // of the goroutines that leave in this turn of service
+	unreportedSites []*site
+
+	reports struct {
+		wanted bool  // home weighs or explains this member's work
+		notAt  int64 // no report is made before this time
+		dueAt  int64 // unless 0, one is made at this time even without a commit
+	}
+
+	anyApart bool // some member does not share home's files
+)
+
+// watch prepares the measuring of a task that starts here.
+func (t *task) watch(probe bool) {
+	s := t.site
+	if s.pc == 0 {
+		return
+	}
+	s.here.goroutines++
+	if probe {
+		t.Probe, t.Needed = &runtime.DGProbe{Callers: settings.explain}, &s.Waits
+	}
+
+	t.Lasting = settings.explain || reports.wanted
+	t.Timed = t.Lasting || !s.Spread && !s.AtHome
+	if t.Lasting {
+		timedTasks[t] = true
+	}
+}
+
+// unwatch follows the end of a task.
+func (t *task) unwatch() {
+	if t.Lasting {
+		delete(timedTasks, t)
+		t.bookWork(t.Worked())
+	}
+}
+
+func (t *task) bookWork(worked int64) {
+	if worked > t.booked {
+		t.site.ownTally().work += worked - t.booked
+		t.booked = worked
+	}
+}
+
+// bookAllWork brings the tallies up to date with the tasks that have not ended.
+func bookAllWork(now int64) {
+	for t := range timedTasks {
+		t.bookWork(t.WorkedUntil(now))
+	}
+}
+
+// ownTally returns the tally of this process, for a change that a member is going to report.
+func (s *site) ownTally() *tally {
+	if !isHome() && reports.wanted && !contains(unreportedSites, s) {
+		unreportedSites = append(unreportedSites, s)
+	}
+	return &s.here
+}
+
+func noteDeparture(t *task) {
+	if t.site.pc != 0 {
+		departingSite = t.site
+	}
+}
+
+func noteGuest(t *task) {
+	if isHome() || t.site.pc == 0 || t.site.Spread && !settings.explain {
+		return
+	}
+	reports.wanted = true
+	if reports.dueAt == 0 {
+		reports.dueAt = runtime.DGNow() + firstReport
+		wakeAt(reports.dueAt)
+	}
+}
+
+// noteCall counts a call of the running goroutine to another process.
+func noteCall() {
+	if t := currentTask(); t != nil {
+		t.site.ownTally().calls++
+	}
+}
+
+// noteSent counts a message of this process.
+func noteSent(bytes int) {
+	uncharged.messages++
+	uncharged.bytes += int64(bytes)
+}
+
+// chargeTime books the time since began, in which this process has sent or handled messages.
+func chargeTime(began int64) {
+	time := runtime.DGNow() - began
+	if t := currentTask(); t != nil {
+		t.Discount(time)
+	}
+	uncharged.moving += time
+	uncharged.objects += int64(objectsMade - objectsCharged)
+	objectsCharged = objectsMade
+
+	// The placer has allowed for the cost of a departure already.
+	if departingSite != nil {
+		departingSite.ownTally().take(&uncharged)
+		departingSite = nil
+	} else if isHome() {
+		governor.NoteMoving(time)
+	}
+}
+
+// reportWork is a part of service in a member. It adds a report to the commit that follows, or sends one
+// by itself if that is due.
+func reportWork(now int64, commitFollows bool) {
+	isDue := reports.dueAt != 0 && now >= reports.dueAt
+	if reports.dueAt != 0 && !isDue {
+		wakeAt(reports.dueAt)
+	}
+
+	// For an explanation, the last commit before the program's end must have the last report.
+	mayReport := reports.wanted && (now >= reports.notAt || settings.explain && len(timedTasks) < 64)
+	if !isDue && !(commitFollows && mayReport) {
+		return
+	}
+	reports.notAt = now + reportGap + int64(len(timedTasks))*reportGapPerTask
+	reports.dueAt = 0
+	if settings.explain && len(timedTasks) > 0 {
+		reports.dueAt = now + 4*firstReport
+		wakeAt(reports.dueAt)
+	}
+
+	if commitFollows {
+		encodeReports(&draft.channels, now)
+		return
+	}
+
+	// A whole commit would send memory that is yet to be written again.
+	var records protocol.Writer
+	if encodeReports(&records, now); len(records) > 0 {
+		commitRecordsOnly(records)
+	}
+}
+
+func encodeReports(w *protocol.Writer, now int64) {
+	bookAllWork(now)
+	var busiest *site
+	for _, s := range unreportedSites {
+		if busiest == nil || s.here.work > busiest.here.work {
+			busiest = s
+		}
+	}
+	if busiest != nil {
+		busiest.here.take(&uncharged)
+	}
+
+	for _, s := range unreportedSites {
+		w.Byte(recordPlacement)
+		w.Byte(placementReport)
+		w.Uint(uint64(s.pc))
+		w.Uint(uint64(s.code))
+		w.Uint(uint64(s.here.work / microsecond))
+		if settings.explain {
+			for _, n := range s.here.numbers() {
+				w.Uint(uint64(*n))
+			}
+			w.Text(s.here.hindrance)
+		}
+		s.here = tally{}
+	}
+	unreportedSites = unreportedSites[:0]
+}
+
+// applyReport reads one site's part of what encodeReports writes.
+func applyReport(r *protocol.Reader) {
+	key, work := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, int64(r.Uint())*microsecond
+	var reported tally
+	if settings.explain {
+		for _, n := range reported.numbers() {
+			*n = int64(r.Uint())
+		}
+		reported.hindrance = r.Text()
+	}
+
+	// A member that does not know the site has sent none of its goroutines.
+	if sites[key] == nil && !isHome() {
+		return
+	}
+	s := siteAt(key.pc, key.code)
+	placer.NoteWorkAway(&s.Site, work)
+	if isHome() {
+		s.away.take(&reported)
+		s.here.take(&uncharged)
+		weighWork(s, work)
+	}
+}
+
+// announceIfApart follows the snapshot. Home places no goroutine here before it has that commit.
+func announceIfApart() {
+	if Apart {
+		anyApart = true
+		draft.channels.Byte(recordPlacement)
+		draft.channels.Byte(placementApart)
+		commitNow()
+	}
+}
+
+func applyPlacement(r *protocol.Reader) {
+	switch r.Byte() {
+	case placementReport:
+		applyReport(r)
+	case placementRest:
+		setResting(r.Bool())
+	case placementApart:
+		anyApart = true
+	}
+}

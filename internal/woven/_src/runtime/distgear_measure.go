@@ -1,0 +1,266 @@
+package runtime
+
+// This file measures goroutines for placement: how long they work, and how often and on what a few of
+// them synchronise. A goroutine and its scheduler update the numbers without a lock, and the upper half
+// reads them at any time. So they may not fit together; they only guide placement.
+
+import "unsafe"
+
+const (
+	// Measuring slows a goroutine down that synchronises all the time. Unless its numbers are needed, the
+	// timing ends after dgEnoughWaits, and the counting after dgEnoughWork nanoseconds.
+	dgEnoughWaits = 1024
+	dgEnoughWork  = 10e6
+
+	// DGSampleCount is the number of operations of each kind that a probe remembers.
+	DGSampleCount = 8
+
+	// dgSampleEvery bounds the mean distance between two samples.
+	dgSampleEvery = 256
+
+	// dgBytesPerCall is the number of bytes that take as long to move as a call of another process does.
+	dgBytesPerCall = 64 << 10
+)
+
+// DGYields counts the calls of Gosched.
+var DGYields int64
+
+// A dgMeasurement is a part of DGTask. The upper half sets the exported fields before the goroutine begins.
+type dgMeasurement struct {
+	Timed   bool
+	Lasting bool     // the timing goes on until the goroutine ends
+	Needed  *bool    // unless nil, timing and counting go on while this is set
+	Probe   *DGProbe // nil unless synchronisations are counted
+
+	worked    int64 // nanoseconds before since
+	since     int64 // 0 unless it works
+	preempted bool
+	waits     int32
+}
+
+// DGSyncKind is a kind of operation that would need another process.
+type DGSyncKind uint8
+
+// The kinds.
+const (
+	DGLocking DGSyncKind = iota // a change of a lock or an atomic word
+	DGMeeting                   // an operation on a channel or a condition, or a Gosched
+	DGCalling                   // a use of a file
+)
+
+// A DGProbe counts the synchronisations of one goroutine.
+type DGProbe struct {
+	Syncs   [DGCalling + 1]DGSyncs
+	Callers bool // the samples say where they were taken
+
+	endedAfter int64 // the goroutine's work when the counting ended, or 0
+}
+
+// DGSyncs are the operations of one kind.
+type DGSyncs struct {
+	Count int64
+
+	sampleAt int64 // the Count at which the next sample is taken
+	sampled  int
+	samples  *[DGSampleCount]DGSample
+}
+
+// A DGSample is one operation. Its address keeps nothing alive, and may be 0.
+type DGSample struct {
+	Address uintptr
+	Callers *[8]uintptr
+}
+
+// Samples returns operations that were drawn from the latest ones.
+func (s *DGSyncs) Samples() []DGSample {
+	if samples := s.samples; samples != nil {
+		return samples[:min(s.sampled, DGSampleCount)]
+	}
+	return nil
+}
+
+// Work returns the part of a goroutine's work in which its synchronisations were counted.
+func (p *DGProbe) Work(worked int64) int64 {
+	if p.endedAfter != 0 {
+		return p.endedAfter
+	}
+	return worked
+}
+
+// Worked returns the work of a goroutine that has ended, in nanoseconds.
+func (m *dgMeasurement) Worked() int64 { return m.worked }
+
+// WorkedUntil returns the time in which the goroutine has run, slept or been in a system call.
+func (m *dgMeasurement) WorkedUntil(now int64) int64 {
+	worked, since := m.worked, m.since
+	if since != 0 && now > since {
+		worked += now - since
+	}
+	return worked
+}
+
+// IsWorking reports whether the goroutine works, or only waits for a processor to go on.
+func (m *dgMeasurement) IsWorking() bool { return m.since != 0 || m.preempted }
+
+// Discount takes time out of the calling goroutine's work, which the upper half has used.
+func (m *dgMeasurement) Discount(time int64) {
+	if m.since != 0 {
+		m.since += time
+	}
+}
+
+func (m *dgMeasurement) isNeeded() bool { return m.Needed != nil && *m.Needed }
+
+func (m *dgMeasurement) pause() {
+	if since := m.since; since != 0 {
+		m.since = 0
+		m.worked += max(nanotime()-since, 1)
+	}
+}
+
+func (t *DGTask) beginMeasuring() {
+	if t.Timed {
+		t.since = nanotime()
+	}
+	if t.Probe != nil {
+		getg().dg.probe = t
+	}
+}
+
+func (t *DGTask) endMeasuring() {
+	t.pause()
+	t.Timed = false
+	getg().dg.probe = nil
+}
+
+// endCounting has no write barrier, which is not allowed everywhere. dg.task keeps the task alive.
+func (t *DGTask) endCounting() {
+	if gp := getg(); gp.dg.probe != nil {
+		t.Probe.endedAfter = t.WorkedUntil(nanotime())
+		*(*uintptr)(unsafe.Pointer(&gp.dg.probe)) = 0
+	}
+}
+
+func gopark(unlockf func(*g, unsafe.Pointer) bool, lock unsafe.Pointer, reason waitReason, traceReason traceBlockReason, traceskip int) {
+	task := getg().dg.task
+	if task == nil || !task.Timed || !dgWaitsForGoroutine(reason) {
+		goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
+		return
+	}
+
+	task.pause()
+	goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
+	if task.waits < dgEnoughWaits {
+		task.waits++
+	} else if !task.isNeeded() {
+		task.endCounting()
+		task.Timed = task.Lasting
+	}
+	if task.Timed {
+		task.since = nanotime()
+	}
+}
+
+// dgDescheduled is called for a goroutine that loses its processor although it could go on.
+func dgDescheduled(gp *g) {
+	if task := gp.dg.task; task != nil && task.since != 0 {
+		task.preempted = true
+		task.pause()
+	}
+}
+
+// dgScheduled is called for every goroutine that gets a processor.
+func dgScheduled(gp *g) {
+	if task := gp.dg.task; task != nil && task.preempted {
+		task.since = nanotime()
+		task.preempted = false
+	}
+}
+
+// dgYield counts a Gosched as a synchronisation: a loop around it waits for another goroutine.
+//
+//go:nosplit
+func dgYield() {
+	if gp := getg(); !gp.dg.inside && gp.m.curg == gp && DGProcess == 1 {
+		DGYields++
+		if task := gp.dg.probe; task != nil {
+			task.Probe.Syncs[DGMeeting].Count++
+		}
+	}
+}
+
+// dgCountLock counts a change of a lock or atomic word that would need the word's token.
+//
+//go:nosplit
+func dgCountLock(word unsafe.Pointer) {
+	if getg().dg.probe != nil {
+		dgCount(DGLocking, uintptr(word), 1)
+	}
+}
+
+// dgCountMeeting counts an operation on a channel or condition.
+//
+//go:nosplit
+func dgCountMeeting(p unsafe.Pointer) {
+	if getg().dg.probe != nil {
+		dgCount(DGMeeting, uintptr(p), 1)
+	}
+}
+
+// DGCountCalls counts the calls and bytes of a use of a file, for which another process would need this one.
+func DGCountCalls(file unsafe.Pointer, calls, bytes int) {
+	if n := calls + bytes/dgBytesPerCall; n > 0 && getg().dg.probe != nil {
+		dgCount(DGCalling, uintptr(file), int64(n))
+	}
+}
+
+func dgCount(kind DGSyncKind, address uintptr, n int64) {
+	gp := getg()
+	task := gp.dg.probe
+	if task == nil || gp.dg.inside || gp.m.locks != 0 {
+		return
+	}
+
+	// The first operation is not sampled, since most short goroutines have one.
+	syncs := &task.Probe.Syncs[kind]
+	if syncs.Count += n; syncs.Count >= syncs.sampleAt && (syncs.Count > 1 || task.Probe.Callers) && dgCanBlock() {
+		task.sample(syncs, address)
+	}
+}
+
+// sample remembers an operation in place of the oldest. The distances are random, or they could fall in
+// step with a loop of the program.
+func (t *DGTask) sample(syncs *DGSyncs, address uintptr) {
+	syncs.sampleAt = syncs.Count + 1 + int64(cheaprandn(uint32(2*min(syncs.Count/DGSampleCount, dgSampleEvery)+1)))
+	if syncs.samples == nil {
+		syncs.samples = new([DGSampleCount]DGSample)
+	}
+
+	sample := &syncs.samples[syncs.sampled%DGSampleCount]
+	sample.Address = address
+	if t.Probe.Callers {
+		if sample.Callers == nil {
+			sample.Callers = new([8]uintptr)
+		}
+		clear(sample.Callers[callers(2, sample.Callers[:]):])
+	}
+	syncs.sampled++
+
+	if syncs.Count > dgSampleEvery && !t.isNeeded() && t.WorkedUntil(nanotime()) > dgEnoughWork {
+		t.endCounting()
+	}
+}
+
+// DGDescribeAddress is DGFind for a number that was a pointer once, and may lead to garbage by now. start
+// is 0 outside the heap.
+func DGDescribeAddress(address uintptr) (start uintptr, index uint32, t *_type) {
+	// The goroutine is pinned, so the span stays and no collector sees the pointer.
+	mp := acquirem()
+	if span := spanOfHeap(address); span != nil {
+		span.ensureSwept()
+		object := DGFind(add(nil, address))
+		start, index, t = uintptr(object.Start), object.Index, object.Type
+	}
+	releasem(mp)
+	return start, index, t
+}

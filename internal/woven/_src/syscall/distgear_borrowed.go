@@ -1,0 +1,152 @@
+package syscall
+
+// This file lets a member read, at an offset, an ordinary file that a goroutine at home has opened. A call
+// to home would send the bytes to every process, as shared memory. Instead, a member that shares home's
+// files opens the same file, and one that is apart reads it through its cache.
+
+import (
+	"internal/distgear/member"
+	"runtime"
+	"sync"
+	"unsafe"
+)
+
+// dgMostBorrowed is the number of files that a member keeps open in this way.
+const dgMostBorrowed = 32
+
+// A DGLoan describes a file that is open at home. Its zero value means that it cannot be borrowed.
+type DGLoan struct {
+	process, fd int
+	file        dgFileID
+}
+
+// A dgBorrowed is a member's way to such a file. It has neither if it could not be opened.
+type dgBorrowed struct {
+	object uint64 // the ID of the shared object that has home's descriptor
+	own    int    // a descriptor of this process, or -1
+	atHome *dgDescriptor
+
+	next, streak int64 // where the last read ended, and how much was read in a row; atHome.mu guards them
+}
+
+// dgBorrowing has the oldest file first. Its read lock keeps a descriptor open.
+var dgBorrowing struct {
+	sync.RWMutex
+	files []*dgBorrowed
+}
+
+// DGLend runs at home. The kernel's own files have the size 0, and may differ for each reader.
+func DGLend(fd int) DGLoan {
+	var status Stat_t
+	flags, _, err := Syscall(SYS_FCNTL, uintptr(fd), F_GETFL, 0)
+	isReadable := err == 0 && flags&O_ACCMODE != O_WRONLY && flags&(O_DIRECT|dgOnlyPath) == 0
+	if !isReadable || Fstat(fd, &status) != nil || status.Mode&S_IFMT != S_IFREG || status.Size == 0 {
+		return DGLoan{}
+	}
+	return DGLoan{process: Getpid(), fd: fd, file: dgFileID{status.Dev, status.Ino}}
+}
+
+// DGReadBorrowed reads like pread, and asks for the loan at a file's first use. If it reports false, home
+// has to read, and so finds any error.
+func DGReadBorrowed(object uint64, ask func() DGLoan, p []byte, offset int64) (n int, ok bool) {
+	for {
+		dgBorrowing.RLock()
+		if b := dgFindBorrowed(object); b != nil {
+			defer dgBorrowing.RUnlock()
+			return b.readAt(p, offset)
+		}
+		dgBorrowing.RUnlock()
+		dgBorrow(object, ask())
+	}
+}
+
+func dgFindBorrowed(object uint64) *dgBorrowed {
+	for _, b := range dgBorrowing.files {
+		if b.object == object {
+			return b
+		}
+	}
+	return nil
+}
+
+func dgBorrow(object uint64, loan DGLoan) {
+	dgBorrowing.Lock()
+	defer dgBorrowing.Unlock()
+
+	if dgFindBorrowed(object) != nil {
+		return // another goroutine has asked at the same time
+	}
+	if len(dgBorrowing.files) == dgMostBorrowed {
+		if oldest := dgBorrowing.files[0]; oldest.own >= 0 {
+			Close(oldest.own)
+		}
+		dgBorrowing.files = dgBorrowing.files[1:]
+	}
+
+	b := &dgBorrowed{object: object, own: -1}
+	if loan.process != 0 && !member.Apart {
+		b.own = dgOpenHomesFile(loan.process, loan.fd, loan.file)
+	}
+	if loan.process != 0 && b.own < 0 {
+		b.atHome = &dgDescriptor{atHome: loan.fd, ordinary: true, cached: true, file: loan.file, view: new(dgView)}
+	}
+	dgBorrowing.files = append(dgBorrowing.files, b)
+}
+
+func (b *dgBorrowed) readAt(p []byte, offset int64) (n int, ok bool) {
+	d := b.atHome
+	if b.own >= 0 {
+		n, err := Pread(b.own, p, offset)
+		return n, err == nil
+	}
+	if d == nil || offset < 0 {
+		return 0, false
+	}
+
+	// The more has been read in a row, the more is fetched ahead.
+	d.mu.Lock()
+	if offset != b.next {
+		b.streak = 0
+	}
+	ahead := min(b.streak, dgMostAhead)
+	b.next, b.streak = offset+int64(len(p)), b.streak+int64(len(p))
+	d.mu.Unlock()
+
+	// If the program has closed the file meanwhile, home's descriptor may stand for another.
+	n, err := d.readAt(p, offset, ahead)
+	status := &d.latestView().status
+	return n, err == 0 && d.file == dgFileID{status.Dev, status.Ino}
+}
+
+// dgOpenHomesFile opens for reading what home has open, or returns -1. That works also for a file that has
+// been renamed or removed.
+func dgOpenHomesFile(process, fd int, file dgFileID) int {
+	// By now the descriptor may stand for another file, even a pipe, which must not make this call wait.
+	own := dgReopen(dgDecimal(process), fd, O_RDONLY|O_NONBLOCK|O_NOCTTY)
+	var status Stat_t
+	if own >= 0 && (Fstat(own, &status) != nil || file != dgFileID{status.Dev, status.Ino}) {
+		Close(own)
+		return -1
+	}
+	return own
+}
+
+// dgReopen opens a descriptor of a process on this machine anew, or returns -1.
+func dgReopen(process string, fd, flags int) int {
+	path := []byte("/proc/" + process + "/fd/" + dgDecimal(fd) + "\x00")
+	workingDirectory := _AT_FDCWD
+	opened, _, err := Syscall6(SYS_OPENAT|dgJudged, uintptr(workingDirectory), uintptr(unsafe.Pointer(&path[0])), uintptr(flags|O_CLOEXEC), 0, 0, 0)
+	runtime.KeepAlive(path)
+	if err != 0 {
+		return -1
+	}
+	return int(opened)
+}
+
+func dgDecimal(n int) string {
+	digit := string(rune('0' + n%10))
+	if n < 10 {
+		return digit
+	}
+	return dgDecimal(n/10) + digit
+}

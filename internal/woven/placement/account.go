@@ -1,0 +1,149 @@
+package placement
+
+// This file decides how much a process may spend on sending goroutines away.
+//
+// To send a goroutine is a bet: all that it leads to must be shared first, and nobody knows how long it
+// is going to work. A go statement that has worked for long is likely to go on. So it may bet a part of
+// its work so far, and the program loses at most that part if the bet fails. Work in other processes
+// pays the bet back.
+
+// Unlimited is the budget of a goroutine that travels whatever it costs.
+const Unlimited = 1 << 62
+
+const (
+	// A site may bet one part in stakeShare of its work. What it has not won back counts stakeShare
+	// times, so a site that keeps losing loses a sixteenth of its work.
+	stakeShare = 4
+
+	// The workers of a pool must be placed before they have had any work. For them a process has a fund
+	// of firstFund, and of one part in fundShare of its time.
+	firstFund = 20 * millisecond
+	fundShare = 16
+
+	// searchShare is how many times as long it takes to share an object as to search it.
+	searchShare = 4
+
+	// A site whose probes use locks tries another process after firstTrial of work. The trial has
+	// succeeded after trialLength of work there.
+	firstTrial  = 50 * millisecond
+	trialLength = 25 * millisecond
+)
+
+// A Shipment is the result of an attempt to send goroutines.
+type Shipment struct {
+	Goroutines int   // the number that were sent
+	Cost       int64 // an estimate of the processor time that it takes to share what they lead to
+	Search     int64 // an estimate of the time that it took to find that out
+
+	// Lacking is not 0 if the budget was too small for the next goroutine. It is a lower bound of the
+	// budget that would have done.
+	Lacking int64
+}
+
+// An account has the work and the bets of a site.
+type account struct {
+	workHere int64 // of the goroutines that have finished here
+	typical  int64 // the work of one of them, with more weight for the latest
+	workAway int64
+	spent    int64
+
+	lacking   int64 // see Shipment; no attempt is made with a smaller budget
+	inspectAt int64 // the work from which Process.Inspect is due again
+
+	trial trial
+}
+
+// A trial finds out whether the locks that a site's goroutines use are really contended. That cannot be
+// seen in one process, where each may have its own part of a common structure.
+type trial struct {
+	process  uint32 // 0 unless the trial is under way or has succeeded
+	workAway int64  // of the site, at its start
+	rests    int    // Placer.rests at its start; another rest means that it has failed
+	notUntil int64  // the site's work before which no new trial begins
+}
+
+// Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
+func (a *account) Lacking() int64 { return a.lacking }
+
+// WorkHere returns the work of the goroutines that have finished in this process.
+func (a *account) WorkHere() int64 { return a.workHere }
+
+func (a *account) debt() int64 { return max(a.spent-a.workAway, 0) }
+
+func (a *account) noteFinished(work int64) {
+	a.workHere += work
+	if a.typical == 0 {
+		a.typical = work
+	}
+	a.typical += (work - a.typical) / 4
+}
+
+// NoteWorkAway records work that goroutines of a site have done in another process.
+func (pl *Placer) NoteWorkAway(s *Site, work int64) {
+	pl.debt -= min(work, s.debt())
+	s.workAway += work
+}
+
+// budget returns what it may cost to send n goroutines of a site now.
+func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
+	fund := max(firstFund+(now-pl.firstAt)/fundShare-pl.debt-searchShare*pl.searched, 0)
+	earned := max((s.workHere+live.worked)/stakeShare-stakeShare*s.debt(), 0)
+	expected := int64(n) * max(s.typical, live.longest) / stakeShare
+	return max(fund, earned, expected)
+}
+
+// book enters an attempt to send, which had a budget.
+func (pl *Placer) book(s *Site, shipped Shipment, budget int64) {
+	before := s.debt()
+	s.spent += shipped.Cost
+	pl.debt += s.debt() - before
+
+	// A search is repeated from its start, so the budget must grow until that is worth it.
+	s.lacking = 0
+	if shipped.Goroutines == 0 {
+		pl.searched += shipped.Search
+		if shipped.Lacking != 0 {
+			s.lacking = max(shipped.Lacking, budget+searchShare*shipped.Search)
+		}
+	}
+}
+
+// inspect has the process find out which synchronisations of a site's probes are private. It does so
+// each time that the site's work has doubled, and reports whether it has.
+func (pl *Placer) inspect(p Process, s *Site, live sighting, now int64) bool {
+	work := s.workHere + live.worked
+	if s.verdict != Locking && s.verdict != Calling || work < s.inspectAt {
+		return false
+	}
+	s.inspectAt = 2*work + probation
+	pl.searched += p.Inspect(s.waiting[0], pl.budget(s, live, 1, now))
+	return true
+}
+
+// mayShare reports whether goroutines of a site may go to idle processes. If only one process may get
+// any, it returns that too.
+func (pl *Placer) mayShare(s *Site, live sighting) (may bool, only uint32) {
+	if pl.Resting || len(pl.idle) == 0 {
+		return false, 0
+	}
+	if s.verdict != Locking {
+		return !s.verdict.Stays(), 0
+	}
+
+	t, work := &s.trial, s.workHere+live.worked
+	if t.process != 0 && t.rests != pl.rests {
+		*t = trial{notUntil: stakeShare * work}
+	}
+	if t.process == 0 {
+		// Many different words would each need a token, which costs time even if nobody else wants it.
+		if !s.FewLocks || work < max(t.notUntil, firstTrial) {
+			return false, 0
+		}
+		*t = trial{process: pl.idle[0].number, workAway: s.workAway, rests: pl.rests}
+	}
+
+	if s.workAway-t.workAway >= trialLength {
+		return true, 0
+	}
+	return true, t.process
+}

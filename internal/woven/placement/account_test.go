@@ -1,0 +1,103 @@
+package placement
+
+import "testing"
+
+// runUntilPlaced lets the first goroutine work until its siblings are placed, and returns how long that took.
+func runUntilPlaced(p *process, first *goroutine, locksPerMillisecond int64) (took int64) {
+	for ; p.HasWaiting(); took += millisecond {
+		first.work(millisecond, locksPerMillisecond)
+		p.after(millisecond, Moment{})
+	}
+	return took
+}
+
+func TestAccount_AGoroutineTravelsOnceItsSiteHasEarnedTheCost(t *testing.T) {
+	for _, test := range []struct {
+		cost, earliest, latest int64 // in milliseconds
+		want                   string
+	}{
+		{10, 1, 1, "here:1 2:1"},
+		{60, 240, 480, "here:1 2:1"},
+		{500, 1000, 1000, "here:2"},
+	} {
+		p := newProcess(1)
+		p.NoteIdle(2, 1)
+		first := p.launch(new(Site), 2, goroutine{cost: test.cost * millisecond})[0]
+
+		took := runUntilPlaced(p, first, 0) / millisecond
+		wantPlaces(t, p, test.want)
+		if took < test.earliest || took > test.latest || p.searches > 8 {
+			t.Errorf("at a cost of %d ms it is placed after %d ms and %d searches", test.cost, took, p.searches)
+		}
+	}
+}
+
+// Each round has two goroutines of 10 ms, and it costs 10 ms to send one.
+func TestAccount_BetsGoOnOnlyIfTheyAreWonBack(t *testing.T) {
+	const rounds, work = 1000, 10 * millisecond
+	for wonBack, want := range map[int64][2]int{0: {50, 140}, work: {rounds - 20, rounds}} {
+		p, s, model := newProcess(1), new(Site), having(Counts{Work: work})
+		model.measurement.Done, model.cost = true, work
+
+		for range rounds {
+			p.NoteIdle(2, 1)
+			before := len(p.sent[2])
+			p.launch(s, 2, model)
+			p.after(probation, Moment{})
+			for s.Live > 0 {
+				p.now += work
+				p.Finished(p, s, work, false)
+			}
+			p.after(0, Moment{})
+			p.NoteWorkAway(s, wonBack*int64(len(p.sent[2])-before))
+		}
+
+		if sent := len(p.sent[2]); sent < want[0] || sent > want[1] {
+			t.Errorf("%d goroutines were sent that win back %d ns each, want %d to %d", sent, wonBack, want[0], want[1])
+		}
+	}
+}
+
+func TestAccount_Locks(t *testing.T) {
+	for _, test := range []struct {
+		name              string
+		private, fewLocks bool
+		took              int64
+		want              string
+	}{
+		{"private ones do not count", true, false, probation, "here:1 2:1"},
+		{"few common ones get a trial", false, true, firstTrial, "here:1 2:1"},
+		{"many common ones stay", false, false, longestDoubt, "here:2"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			p := newProcess(1)
+			p.locksArePrivate = test.private
+			p.NoteIdle(2, 1)
+			first := p.launch(&Site{FewLocks: test.fewLocks}, 2, goroutine{})[0]
+
+			took := runUntilPlaced(p, first, 1000)
+			wantPlaces(t, p, test.want)
+			if took != test.took || p.inspections > 8 {
+				t.Errorf("it is placed after %d ns and %d inspections, want %d ns", took, p.inspections, test.took)
+			}
+		})
+	}
+}
+
+func TestAccount_OthersFollowOnlyATrialThatHasSucceeded(t *testing.T) {
+	for fails, want := range map[bool]string{false: "here:1 2:1 3:1", true: "here:2 2:1"} {
+		p, s := newProcess(1), &Site{FewLocks: true}
+		p.NoteIdle(2, 1)
+		p.NoteIdle(3, 1)
+		first := p.launch(s, 3, goroutine{})[0]
+		first.work(firstTrial, 1e6)
+		p.after(firstTrial, Moment{})
+		wantPlaces(t, p, "here:1 2:1")
+
+		p.NoteWorkAway(s, trialLength)
+		p.SetResting(fails)
+		p.SetResting(false)
+		runUntilPlaced(p, first, 1000)
+		wantPlaces(t, p, want)
+	}
+}

@@ -1,0 +1,110 @@
+package placement
+
+// This file stops the spreading when it does not pay.
+//
+// A goroutine that has travelled cannot come back. But it can rest before it takes its next job or lock,
+// as a slow goroutine might. Then the jobs and the tokens stay at home, which works at full speed. Once
+// home has nothing to do, any work elsewhere is a gain, and the rest ends. So goroutines that hinder
+// each other take turns, and no rest can block the program.
+
+const (
+	// period is the least sum of gain and loss that is judged.
+	period = 4 * millisecond
+
+	// A rest needs so many periods with a loss, and in sum at least leastLoss. One large input is no
+	// reason for it.
+	badPeriods = 3
+	leastLoss  = 10 * millisecond
+
+	// mostSaved bounds the gain that makes up for later losses.
+	mostSaved = 50 * millisecond
+
+	// A rest is restShare times as long as the loss, and then the members get another chance.
+	restShare   = 24
+	longestRest = 2000 * millisecond
+
+	// Home is idle for a moment whenever it waits for a token, so it looks again after idleFor.
+	idleFor = 500 * microsecond
+
+	// A program that yields its processor more than mostYields times in a time slice is polling.
+	mostYields = 16
+)
+
+// A Governor weighs, at home, the work that other processes do against the time that home loses by
+// them. Its zero value is ready to use.
+type Governor struct {
+	gain, moving, waiting int64 // in this period
+
+	balance int64
+	bad     int // the periods with a loss since the balance was last positive
+
+	restUntil int64 // 0 unless the members rest
+	contended bool  // the rest is more due to waits than to moving data
+	idleSince int64 // 0 unless home was idle at the last look
+
+	yields, yieldsAt int64 // of an earlier look
+}
+
+// NoteMoving records time that home has spent on making and applying commits.
+func (g *Governor) NoteMoving(time int64) { g.moving += time }
+
+// NoteWaiting records time that a processor of home has lost in waiting for a token.
+func (g *Governor) NoteWaiting(time int64) { g.waiting += time }
+
+// NoteWork records work that another process has reported, and may begin or end a rest.
+func (g *Governor) NoteWork(work, now int64) {
+	// The hub and the network have their part of the cost too, which home does not see.
+	g.gain += work
+	loss := (g.moving + g.waiting) * 3 / 2
+	if g.gain+loss < period {
+		return
+	}
+
+	result, contended := g.gain-loss, g.waiting > g.moving
+	g.gain, g.moving, g.waiting = 0, 0, 0
+	g.balance = min(g.balance+result, mostSaved)
+
+	switch {
+	case g.balance >= 0:
+		g.bad, g.restUntil = 0, 0
+	case result < 0 && !g.Rests():
+		if g.bad++; g.bad >= badPeriods && g.balance <= -leastLoss {
+			g.restUntil = now + min(restShare*min(-g.balance, -badPeriods*result), longestRest)
+			g.contended, g.idleSince, g.yieldsAt = contended, 0, 0
+		}
+	}
+}
+
+// Rests reports whether the goroutines in other processes are to rest.
+func (g *Governor) Rests() bool { return g.restUntil != 0 }
+
+// Review ends a rest that is over. yields counts the program's calls of Gosched at home. While the rest
+// lasts, Review returns the time by which it must be called again, and whether also at the next idle
+// moment.
+func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
+	if !g.Rests() {
+		return 0, false
+	}
+
+	// Goroutines that contend for a lock leave processors idle, and more of them would not help.
+	idle := m.AllIdle || m.SomeIdle && !g.contended
+	if !idle {
+		g.idleSince = 0
+	} else if g.idleSince == 0 {
+		g.idleSince = m.Now
+	}
+
+	polls := g.yieldsAt != 0 && yields-g.yields > mostYields
+	if m.Now >= g.yieldsAt+timeSlice || g.yieldsAt == 0 {
+		g.yields, g.yieldsAt = yields, m.Now
+	}
+
+	switch {
+	case m.Now >= g.restUntil, polls, idle && m.Now >= g.idleSince+idleFor:
+		*g = Governor{bad: 1}
+		return 0, false
+	case idle:
+		return g.idleSince + idleFor, false
+	}
+	return min(g.restUntil, m.Now+timeSlice), !m.SomeIdle
+}

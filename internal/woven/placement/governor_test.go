@@ -1,0 +1,77 @@
+package placement
+
+import "testing"
+
+// govern lets a member do jobs of 2 ms for ten seconds, and returns how long it has rested.
+func govern(g *Governor, lossOfJob func(job int) int64) (rested int64) {
+	const work = 2 * millisecond
+	for now, job := int64(1), 0; now < 10_000*millisecond; {
+		if again, _ := g.Review(Moment{Now: now}, 0); again != 0 {
+			rested += again - now
+			now = again
+			continue
+		}
+
+		loss := lossOfJob(job)
+		job++
+		now += work + loss
+		g.NoteMoving(loss)
+		g.NoteWork(work, now)
+	}
+	return rested
+}
+
+func TestGovernor_RestsOnlyWhileSpreadingDoesNotPay(t *testing.T) {
+	for _, test := range []struct {
+		name        string
+		loss        func(job int) int64
+		least, most int64 // of the time, in percent
+	}{
+		{"cheap jobs", func(int) int64 { return millisecond }, 0, 0},
+		{"one large input", func(job int) int64 { return int64(max(1-job, 0)) * 300 * millisecond }, 0, 0},
+		{"costly jobs", func(int) int64 { return 10 * millisecond }, 95, 100},
+		{"costly jobs at first", func(job int) int64 { return int64(max(min(5-job, 1), 0)) * 10 * millisecond }, 5, 20},
+	} {
+		rested := govern(new(Governor), test.loss)
+		if percent := rested / (100 * millisecond); percent < test.least || percent > test.most || test.most == 0 && rested != 0 {
+			t.Errorf("%s: the member rests for %d %% of the time, want %d to %d", test.name, percent, test.least, test.most)
+		}
+	}
+}
+
+func TestGovernor_ARestEnds(t *testing.T) {
+	const now = millisecond
+	someIdle, allIdle := Moment{SomeIdle: true}, Moment{SomeIdle: true, AllIdle: true}
+	for _, test := range []struct {
+		name          string
+		contended     bool
+		first, second Moment
+		yields        int64
+		ends          bool
+	}{
+		{"not while home is busy", false, Moment{}, Moment{}, mostYields, false},
+		{"not at one idle moment", false, Moment{}, allIdle, 0, false},
+		{"when a processor stays idle", false, someIdle, someIdle, 0, true},
+		{"not when a contended lock leaves one idle", true, someIdle, someIdle, 0, false},
+		{"when all stay idle", true, allIdle, allIdle, 0, true},
+		{"when home polls", false, Moment{}, Moment{}, mostYields + 1, true},
+	} {
+		var g Governor
+		for range badPeriods {
+			if test.contended {
+				g.NoteWaiting(leastLoss)
+			} else {
+				g.NoteMoving(leastLoss)
+			}
+			g.NoteWork(0, now)
+		}
+
+		test.first.Now, test.second.Now = now, now+idleFor
+		if again, _ := g.Review(test.first, 0); again <= now || !g.Rests() {
+			t.Fatalf("%s: no rest has begun, or nothing will end it", test.name)
+		}
+		if g.Review(test.second, test.yields); g.Rests() == test.ends {
+			t.Errorf("%s: the rest goes on: %v", test.name, g.Rests())
+		}
+	}
+}
