@@ -35,13 +35,16 @@ func TestProgramsTutorial(t *testing.T) {
 		runIn(t, dir, "go mod init collatz")
 
 		for _, command := range commands {
-			output := runIn(t, dir, command)
-			if !strings.Contains(string(page), "$ "+command+"\n"+output+"```") {
+			output := measured.ReplaceAllString(runIn(t, dir, command), "")
+			if !strings.Contains(measured.ReplaceAllString(string(page), ""), "$ "+command+"\n"+output+"```") {
 				t.Errorf("%s: the page does not show what %q prints:\n%s", version, command, output)
 			}
 		}
 	}
 }
+
+// measured matches the rows of an explanation, whose figures differ from run to run.
+var measured = regexp.MustCompile(`distgear:   .*\n`)
 
 // preparing matches the line that only the first command on a machine prints.
 var preparing = regexp.MustCompile(`distgear: preparing .*\n`)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 const probes = corpus + "/probes"
@@ -25,6 +27,74 @@ func TestPlacement_Default(t *testing.T) {
 			})
 		})
 	}
+}
+
+// runMeasured runs a use of the probe gain on two processes. Placement rests on measured times, which a
+// process that stands still distorts. So the run is repeated, a few times, until it is as expected.
+func runMeasured(t *testing.T, binary, use string, isExpected func(*run) bool) (r *run) {
+	t.Helper()
+	for attempt := range uint64(5) {
+		r = drawRun(t, binary, testkit.Seed(t), attempt)
+		r.Args, r.Processes, r.Env, r.Spread = []string{use}, 2, []string{"GOMAXPROCS=1"}, nil
+		r.execute()
+		if r.wantExit(0); isExpected(r) {
+			break
+		}
+	}
+	return r
+}
+
+// Without configuration a goroutine travels if that pays. Otherwise the explanation names the reason.
+func TestPlacement_ByGain(t *testing.T) {
+	binary := buildProbe(t, woven, "gain")
+	for use, limit := range map[string]string{
+		"tiny first": "", "private lock": "", "own processors": "", "file at hand": "", "read at": "", "mapping": "",
+		"many locks":   `it uses a lock or atomic word in the variable main.shards at main.go:\d+, once in `,
+		"small writes": `it uses a file at main.go:\d+, once in `,
+		"descriptor":   `it uses the descriptor of a file`,
+		"large heap":   `sharing what its goroutines lead to would take `,
+	} {
+		t.Run(use, func(t *testing.T) {
+			want := fmt.Sprintln(limit == "")
+			r := runMeasured(t, binary, use, func(r *run) bool { return r.stdout.String() == want })
+			r.wantStdout(want)
+			if limit != "" {
+				r.wantStderr(`go statement main.run \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `)
+			}
+
+			// The file has 8 MiB, and none of it passes the hub.
+			if sent := r.host.Traffic().Out.Bytes; sent > 100<<10 {
+				r.fatalf("the hub has sent %d bytes", sent)
+			}
+		})
+	}
+}
+
+// A member that is apart reads home's open file in large pieces, and once. It cannot have its mapping.
+func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
+	binary := buildProbe(t, woven, "gain")
+
+	r := newApartRun(t, binary, "read at")
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("true\n")
+	if frames, bytes := r.host.Traffic().In.Frames, r.toMembers.Load(); frames > 2048/4 || bytes > 17<<20 {
+		r.fatalf("twice 2048 reads of 8 MiB in all take %d frames and %d bytes", frames, bytes)
+	}
+
+	r = newApartRun(t, binary, "mapping")
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("false\n")
+}
+
+// Two workers that contend for one lock get a trial in two processes. Then they take turns.
+func TestPlacement_ContendersTakeTurns(t *testing.T) {
+	r := runMeasured(t, buildProbe(t, woven, "gain"), "one lock", func(r *run) bool {
+		r.wantStdout("40000000\n")
+		return strings.Contains(r.stderr.String(), "rested for")
+	})
+	r.wantStderr(`1 at home, 1 in members`, `rested for`)
 }
 
 // An entry of spread sends away exactly the goroutines that it names, and one of home keeps them.

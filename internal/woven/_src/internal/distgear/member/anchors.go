@@ -21,8 +21,8 @@ import (
 // processor time of both processes and the hub, in nanoseconds. Estimates are better than a clock here,
 // which would make placement depend on the machine's load.
 const (
-	shareObjectCost = 600
-	shareBytesCost  = 1500 // of a thousand
+	shareObjectCost = 1000
+	shareBytesCost  = 2000 // of a thousand
 	searchCost      = 150
 	mostOfString    = 1 << 30 // the length of a string that is being written may be any number
 	wordsPerObject  = 16      // so many pointers take as long to search as an object

@@ -134,6 +134,9 @@ func (s *site) obstacleAway() (obstacle, advice string) {
 
 	here, away := &s.here, &s.away
 	moving, waited, calling := here.moving+away.moving, here.waited+away.waited, away.calls*callCost
+
+	// A wait for a token includes the commits that go before it, so only the rest is the token's fault.
+	waited -= moving
 	switch most := max(moving, waited, calling); {
 	case most < away.work/4 || most < 5*millisecond:
 		if s.Lacking() != 0 && away.work < here.work/4 {

@@ -19,6 +19,7 @@ var (
 	wordWaits struct {
 		goroutines int
 		since      int64
+		lost       int64 // the processor time that no goroutine has booked yet
 	}
 )
 
@@ -91,10 +92,12 @@ func (t *token) await(semaphore *uint32) {
 		return
 	}
 
-	began := countWordWaits(1)
+	countWordWaits(1)
 	park(semaphore)
-	waited := countWordWaits(-1) - began
+	countWordWaits(-1)
 
+	waited := wordWaits.lost
+	wordWaits.lost = 0
 	if task := currentTask(); task != nil && settings.explain {
 		tally := task.site.ownTally()
 		tally.handOvers++
@@ -107,14 +110,16 @@ func (t *token) await(semaphore *uint32) {
 	}
 }
 
-// countWordWaits changes the number of waiting goroutines, and returns the time. Each of them has kept a
-// processor from working, as far as there are any.
-func countWordWaits(delta int) (now int64) {
-	now = runtime.DGNow()
+// countWordWaits changes the number of waiting goroutines. Each of them has kept a processor from working,
+// as far as there are any.
+func countWordWaits(delta int) {
+	now := runtime.DGNow()
+	lost := int64(min(wordWaits.goroutines, runtime.DGProcessors())) * (now - wordWaits.since)
 	if isHome() {
-		governor.NoteWaiting(int64(min(wordWaits.goroutines, runtime.DGProcessors())) * (now - wordWaits.since))
+		governor.NoteWaiting(lost)
 	}
+
+	wordWaits.lost += lost
 	wordWaits.goroutines += delta
 	wordWaits.since = now
-	return now
 }
