@@ -116,6 +116,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("isSystemGoroutine", "if $1 == dgLink.g { return true }"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
 		patch.AtStart("goschedImpl", "dgDescheduled($1)"),
+		patch.AtStart("goyield_m", "dgDescheduled($1)"),
 		patch.AtStart("execute", "dgScheduled($1)"),
 		patch.AtStart("Gosched", "dgYield()"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),

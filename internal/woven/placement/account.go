@@ -24,9 +24,11 @@ const (
 	searchShare = 4
 
 	// A site whose probes use locks tries another process after firstTrial of work. The trial has
-	// succeeded after trialLength of work there.
+	// succeeded after trialLength of work there, unless this process has waited for tokens for more than
+	// one part in waitShare of that.
 	firstTrial  = 50 * millisecond
 	trialLength = 25 * millisecond
+	waitShare   = 4
 )
 
 // A Shipment is the result of an attempt to send goroutines.
@@ -58,6 +60,7 @@ type account struct {
 type trial struct {
 	process  uint32 // 0 unless the trial is under way or has succeeded
 	workAway int64  // of the site, at its start
+	waited   int64  // Placer.waited at its start
 	rests    int    // Placer.rests at its start; another rest means that it has failed
 	notUntil int64  // the site's work before which no new trial begins
 }
@@ -83,6 +86,9 @@ func (pl *Placer) NoteWorkAway(s *Site, work int64) {
 	pl.debt -= min(work, s.debt())
 	s.workAway += work
 }
+
+// NoteWaiting records time that a processor of this process has lost in waiting for a token.
+func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
@@ -131,7 +137,8 @@ func (pl *Placer) mayShare(s *Site, live sighting) (may bool, only uint32) {
 	}
 
 	t, work := &s.trial, s.workHere+live.worked
-	if t.process != 0 && t.rests != pl.rests {
+	isContended := pl.waited-t.waited > max(s.workAway-t.workAway, trialLength)/waitShare
+	if t.process != 0 && (isContended || t.rests != pl.rests) {
 		*t = trial{notUntil: stakeShare * work}
 	}
 	if t.process == 0 {
@@ -139,7 +146,7 @@ func (pl *Placer) mayShare(s *Site, live sighting) (may bool, only uint32) {
 		if !s.FewLocks || work < max(t.notUntil, firstTrial) {
 			return false, 0
 		}
-		*t = trial{process: pl.idle[0].number, workAway: s.workAway, rests: pl.rests}
+		*t = trial{process: pl.idle[0].number, workAway: s.workAway, waited: pl.waited, rests: pl.rests}
 	}
 
 	if s.workAway-t.workAway >= trialLength {

@@ -85,7 +85,7 @@ func TestAccount_Locks(t *testing.T) {
 }
 
 func TestAccount_OthersFollowOnlyATrialThatHasSucceeded(t *testing.T) {
-	for fails, want := range map[bool]string{false: "here:1 2:1 3:1", true: "here:2 2:1"} {
+	for outcome, want := range map[string]string{"success": "here:1 2:1 3:1", "a rest": "here:2 2:1", "waits": "here:2 2:1"} {
 		p, s := newProcess(1), &Site{FewLocks: true}
 		p.NoteIdle(2, 1)
 		p.NoteIdle(3, 1)
@@ -95,7 +95,10 @@ func TestAccount_OthersFollowOnlyATrialThatHasSucceeded(t *testing.T) {
 		wantPlaces(t, p, "here:1 2:1")
 
 		p.NoteWorkAway(s, trialLength)
-		p.SetResting(fails)
+		if outcome == "waits" {
+			p.NoteWaiting(trialLength / 2)
+		}
+		p.SetResting(outcome == "a rest")
 		p.SetResting(false)
 		runUntilPlaced(p, first, 1000)
 		wantPlaces(t, p, want)

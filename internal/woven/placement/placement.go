@@ -106,6 +106,7 @@ type Placer struct {
 
 	firstAt  int64 // the time of the first Place
 	debt     int64 // the sum of the sites' debts
+	waited   int64 // see NoteWaiting
 	searched int64 // the time of the searches after which nothing was sent
 
 	// waitingSites has each site with waiting goroutines once. A site whose last one was started by
@@ -308,7 +309,7 @@ func (s *Site) overdue(now int64, processors int) int {
 }
 
 // shareWithIdle gives each idle process its part of the site's goroutines, by processors. A process
-// that gets any no longer counts as idle. Unless only is 0, no other process gets any.
+// that gets any no longer counts as idle. Unless only is 0, no other process gets any, and that one few.
 func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting, only uint32) {
 	goroutines := s.Live + len(s.waiting)
 	processors := p.Processors() + pl.IdleProcessors()
@@ -316,6 +317,9 @@ func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting, only uint32) 
 	stillIdle := pl.idle[:0]
 	for _, idle := range pl.idle {
 		share := min(max(goroutines*idle.processors/processors, 1), mostGiven*idle.processors)
+		if only != 0 {
+			share = min(share, idle.processors)
+		}
 		if only != 0 && only != idle.number || !pl.give(p, s, live, idle.number, share) {
 			stillIdle = append(stillIdle, idle)
 		}

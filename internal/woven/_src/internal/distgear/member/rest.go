@@ -8,8 +8,14 @@ import (
 	"runtime"
 )
 
-// messageCost is the time that a wake-up by a message takes from a process, beyond handling it.
-const messageCost = 15 * microsecond
+const (
+	// messageCost is the time that a wake-up by a message takes from a process, beyond handling it.
+	messageCost = 15 * microsecond
+
+	// slowPathCost is about the time of an operation on a word whose token is not cached, in nanoseconds.
+	// To read the clock would take as long again.
+	slowPathCost = 80
+)
 
 var (
 	governor placement.Governor // at home
@@ -85,6 +91,20 @@ func restIfTold() {
 	t.site.ownTally().rested += runtime.DGNow() - began
 }
 
+// beforeSlowPath precedes an operation on a word under the lock, which is no work but a cost. It may
+// release the lock.
+func (t *token) beforeSlowPath() {
+	if isHome() {
+		governor.NoteMoving(slowPathCost)
+	} else if task := currentTask(); task != nil {
+		task.Discount(slowPathCost)
+	}
+
+	if t.held == noRight {
+		restIfTold()
+	}
+}
+
 // await parks a goroutine that waits for a token, and books the wait if that is a word's.
 func (t *token) await(semaphore *uint32) {
 	if t.channel != nil {
@@ -115,6 +135,7 @@ func (t *token) await(semaphore *uint32) {
 func countWordWaits(delta int) {
 	now := runtime.DGNow()
 	lost := int64(min(wordWaits.goroutines, runtime.DGProcessors())) * (now - wordWaits.since)
+	placer.NoteWaiting(lost)
 	if isHome() {
 		governor.NoteWaiting(lost)
 	}

@@ -16,9 +16,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	defer unlock()
 
 	t := tokenOfWord(word)
-	if t.held == noRight {
-		restIfTold()
-	}
+	t.beforeSlowPath()
 
 	// A process that has a right to read is likely to load the word again.
 	if t.held != noRight {

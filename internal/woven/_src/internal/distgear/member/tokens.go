@@ -177,9 +177,7 @@ func (t *token) meets() protocol.Needs {
 func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	lock()
 	t := tokenOfWord(word)
-	if t.held == noRight {
-		restIfTold()
-	}
+	t.beforeSlowPath()
 	t.noteAttempt()
 	t.acquireFor(access)
 	advanceHorizon()
