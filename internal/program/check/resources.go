@@ -53,22 +53,20 @@ func resourceOfCall(name string) string {
 	return ""
 }
 
-// mapsPrivateMemory reports whether a call is known to map memory that other processes cannot read
-// from a file: memory that is writable, or that has no file.
-func (x *index) mapsPrivateMemory(call *ast.CallExpr) bool {
+// mapsWritableMemory reports whether a call is known to map memory for writing. A read-only mapping
+// keeps no goroutine at home.
+func (x *index) mapsWritableMemory(call *ast.CallExpr) bool {
 	const protWrite = 2 // on Linux
 
 	if !x.isCall(call, "syscall.Mmap", "golang.org/x/sys/unix.Mmap") || len(call.Args) != 5 {
 		return false
 	}
-	constantOrZero := func(e ast.Expr) (n int64) {
-		if value := x.info.Types[e].Value; value != nil {
-			n, _ = constant.Int64Val(constant.ToInt(value))
-		}
-		return n
+	value := x.info.Types[call.Args[3]].Value
+	if value == nil {
+		return false
 	}
-	descriptor, protection := constantOrZero(call.Args[0]), constantOrZero(call.Args[3])
-	return descriptor < 0 || protection&protWrite != 0
+	protection, _ := constant.Int64Val(constant.ToInt(value))
+	return protection&protWrite != 0
 }
 
 // resource is something that belongs to one process.
@@ -242,7 +240,7 @@ func (s *search) inFields(t *types.Struct, path string) *resource {
 }
 
 func (s *search) inResult(call *ast.CallExpr) *resource {
-	if s.mapsPrivateMemory(call) {
+	if s.mapsWritableMemory(call) {
 		return s.found("mapped memory", "")
 	}
 	name := s.calleeName(call)
