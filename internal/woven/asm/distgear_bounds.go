@@ -171,12 +171,12 @@ func (s *dgStep) comparesWithZero() (register int, ok bool) {
 		return 0, false
 	}
 	first, last := s.operands[0], s.destination()
-	switch {
-	case s.word == "CMPQ":
+	switch s.word {
+	case "CMPQ":
 		return first.base, first.kind == dgRegister && last.isConstant() && last.number == 0
-	case s.word == "TESTQ":
+	case "TESTQ":
 		return first.base, first.kind == dgRegister && first == last
-	case s.word == "SHRQ": // a shift by 0 leaves the flags as they were
+	case "SHRQ": // a shift by 0 leaves the flags as they were
 		return last.base, last.kind == dgRegister && first.isConstant() && 0 < first.number && first.number < 64
 	}
 	return last.base, last.kind == dgRegister && dgIsAmong(s.word, "INCQ DECQ ADDQ SUBQ ANDQ")

@@ -12,16 +12,21 @@ const Unlimited = 1 << 62
 
 const (
 	// A site may bet one part in stakeShare of its work. What it has not won back counts stakeShare
-	// times, so a site that keeps losing loses a sixteenth of its work.
-	stakeShare = 4
+	// times, so a site that keeps losing loses little.
+	stakeShare = 8
 
 	// The workers of a pool must be placed before they have had any work. For them a process has a fund
 	// of firstFund, and of one part in fundShare of its time.
-	firstFund = 20 * millisecond
+	firstFund = 40 * millisecond
 	fundShare = 16
 
 	// searchShare is how many times as long it takes to share an object as to search it.
-	searchShare = 4
+	searchShare = 8
+
+	// Goroutines that are saving up may leave a processor idle for firstIdle, and for one part in idleShare
+	// of their site's work. Their sibling may only be reading its input.
+	firstIdle = 50 * millisecond
+	idleShare = 32
 
 	// A site whose probes use locks tries another process after firstTrial of work. The trial has
 	// succeeded after trialLength of work there, unless this process has waited for tokens for more than
@@ -44,12 +49,16 @@ type Shipment struct {
 
 // An account has the work and the bets of a site.
 type account struct {
-	workHere int64 // of the goroutines that have finished here
-	typical  int64 // the work of one of them, with more weight for the latest
-	workAway int64
-	spent    int64
+	workHere  int64 // of the goroutines that have finished here
+	typical   int64 // the work of one of them, with more weight for the latest
+	workAway  int64
+	spent     int64
+	prepaid   int64 // the part of spent that is an estimate, and that NoteCost has not met yet
+	workAtBet int64 // its work here at its last bet
+	largest   int64 // of its bets
 
 	lacking   int64 // see Shipment; no attempt is made with a smaller budget
+	idled     int64 // see firstIdle
 	inspectAt int64 // the work from which Process.Inspect is due again
 
 	trial trial
@@ -87,22 +96,53 @@ func (pl *Placer) NoteWorkAway(s *Site, work int64) {
 	s.workAway += work
 }
 
+// NoteCost records time that this process has spent on commits since it has sent goroutines of a site.
+// ofDeparture means that the commit has taken them away.
+func (pl *Placer) NoteCost(s *Site, time int64, ofDeparture bool) {
+	if ofDeparture {
+		s.largest = max(s.largest, time)
+	}
+
+	foreseen := min(time, s.prepaid)
+	s.prepaid -= foreseen
+	pl.spend(s, time-foreseen)
+}
+
+func (pl *Placer) spend(s *Site, time int64) {
+	before := s.debt()
+	s.spent += time
+	pl.debt += s.debt() - before
+}
+
 // NoteWaiting records time that a processor of this process has lost in waiting for a token.
 func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
+	// Goroutines may be cheap to send and costly afterwards. Then the site waits until it has earned that.
+	if s.debt() > max((s.workHere+live.worked)/(2*stakeShare), s.largest+s.largest/2+firstFund) {
+		return 0
+	}
+
 	fund := max(firstFund+(now-pl.firstAt)/fundShare-pl.debt-searchShare*pl.searched, 0)
 	earned := max((s.workHere+live.worked)/stakeShare-stakeShare*s.debt(), 0)
+
+	// What an earlier bet has cost is gone, and must not keep the site from using the data that it has moved.
 	expected := int64(n) * max(s.typical, live.longest) / stakeShare
+	if s.workAtBet != 0 {
+		expected += max(s.workHere-s.workAtBet, 0) / stakeShare
+	}
 	return max(fund, earned, expected)
 }
 
 // book enters an attempt to send, which had a budget.
 func (pl *Placer) book(s *Site, shipped Shipment, budget int64) {
-	before := s.debt()
-	s.spent += shipped.Cost
-	pl.debt += s.debt() - before
+	pl.spend(s, shipped.Cost)
+	s.prepaid += shipped.Cost
+	s.largest = max(s.largest, shipped.Cost)
+	if shipped.Goroutines > 0 {
+		s.workAtBet = s.workHere
+	}
 
 	// A search is repeated from its start, so the budget must grow until that is worth it.
 	s.lacking = 0

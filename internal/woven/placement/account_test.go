@@ -17,7 +17,7 @@ func TestAccount_AGoroutineTravelsOnceItsSiteHasEarnedTheCost(t *testing.T) {
 		want                   string
 	}{
 		{10, 1, 1, "here:1 2:1"},
-		{60, 240, 480, "here:1 2:1"},
+		{60, 300, 960, "here:1 2:1"},
 		{500, 1000, 1000, "here:2"},
 	} {
 		p := newProcess(1)
@@ -55,6 +55,34 @@ func TestAccount_BetsGoOnOnlyIfTheyAreWonBack(t *testing.T) {
 		if sent := len(p.sent[2]); sent < want[0] || sent > want[1] {
 			t.Errorf("%d goroutines were sent that win back %d ns each, want %d to %d", sent, wonBack, want[0], want[1])
 		}
+	}
+}
+
+func TestAccount_SavingLeavesAProcessorIdleOnlyBriefly(t *testing.T) {
+	p := newProcess(1)
+	p.NoteIdle(2, 1)
+	p.launch(new(Site), 2, goroutine{cost: longestSaving})[0].work(probation, 0)
+
+	began := p.now
+	for p.after(probation, Moment{SomeIdle: true}); p.HasWaiting(); {
+		p.after(p.wakeAt-p.now, Moment{SomeIdle: true})
+	}
+	if took := p.now - began; took != probation+firstIdle {
+		t.Errorf("the goroutine has started after %d ns", took)
+	}
+}
+
+func TestAccount_CostsAfterADepartureCount(t *testing.T) {
+	for cost, want := range map[int64]string{firstFund: "here:2 2:2", 10 * firstFund: "here:2 2:1"} {
+		p, s := newProcess(1), new(Site)
+		for range 2 {
+			p.NoteIdle(2, 1)
+			p.launch(s, 2, heavy)
+			p.after(probation, Moment{})
+			p.Finished(p, s, timeSlice, true)
+			p.NoteCost(s, cost, false)
+		}
+		wantPlaces(t, p, want)
 	}
 }
 

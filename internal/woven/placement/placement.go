@@ -253,7 +253,11 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 	}
 	if len(s.waiting) > 0 {
 		p.WakeAt(m.Now + lookAgain)
-		p.WakeWhenIdle()
+
+		// A processor that is left idle on purpose would end the wait at once.
+		if !m.SomeIdle {
+			p.WakeWhenIdle()
+		}
 	}
 }
 
@@ -265,6 +269,9 @@ func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, look
 	switch {
 	case s.AtHome:
 		return len(s.waiting), 0
+	case m.SomeIdle && live.longest > 0 && s.lacking != 0 && s.idled < firstIdle+s.workHere/idleShare:
+		s.idled += timeSlice / 2
+		return 0, timeSlice / 2
 	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
 		return 0, timeSlice / 2
 	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:
@@ -331,7 +338,7 @@ func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting, only uint32) 
 func (pl *Placer) give(p Process, s *Site, live sighting, to uint32, n int) bool {
 	n = min(n, len(s.waiting))
 	budget := pl.budget(s, live, n, p.Now())
-	if n == 0 || s.AtHome || budget < s.lacking {
+	if n == 0 || s.AtHome || budget == 0 || budget < s.lacking {
 		return false
 	}
 

@@ -18,11 +18,12 @@ import (
 )
 
 // What it takes to share an object and a byte with one other process, and to search an object: the
-// processor time of both processes and the hub, in nanoseconds. Estimates are better than a clock here,
+// processor time of both processes and the hub, in nanoseconds. Most of it goes into fresh pages, for the
+// copy and for twins. Estimates are better than a clock here,
 // which would make placement depend on the machine's load.
 const (
-	shareObjectCost = 1000
-	shareBytesCost  = 2000 // of a thousand
+	shareObjectCost = 2000
+	shareBytesCost  = 6000 // of a thousand
 	searchCost      = 150
 	mostOfString    = 1 << 30 // the length of a string that is being written may be any number
 	wordsPerObject  = 16      // so many pointers take as long to search as an object
@@ -58,7 +59,18 @@ type lead struct {
 }
 
 func newSearch(s *site, budget int64) *anchorSearch {
-	return &anchorSearch{site: s, budget: budget, thorough: !s.Searched, visited: map[uintptr]bool{}}
+	search := &anchorSearch{site: s, budget: budget, thorough: !s.Searched, visited: map[uintptr]bool{}}
+
+	// The commit that takes a goroutine away also takes all that this process has changed.
+	if len(departures) == 0 {
+		search.bytes = changedBytes()
+	}
+	return search
+}
+
+// changedBytes returns how much shared memory the next commit has to compare, and may have to send.
+func changedBytes() int64 {
+	return int64(len(runtime.DGHotCards())) * runtime.DGCardSize
 }
 
 func (s *anchorSearch) time() int64 { return (s.steps + s.words/wordsPerObject) * searchCost }

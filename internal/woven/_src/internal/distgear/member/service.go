@@ -10,6 +10,10 @@ const (
 	soon       = 5 * millisecond
 	eventually = 25 * millisecond
 
+	// See postponeCostlyCommit.
+	commitShare      = 16
+	longestPostponed = 2000 * millisecond
+
 	panicHold = 100 * millisecond
 )
 
@@ -20,6 +24,7 @@ var schedule struct {
 
 	commitAt       int64 // 0: no commit is due
 	commitWhenIdle bool
+	committedAt    int64 // when service last did
 
 	heldUntil int64 // see holdForPanic
 }
@@ -103,10 +108,12 @@ func service(onLink bool) {
 	}
 	makeOffers(m)
 	releaseTokens(m)
+	postponeCostlyCommit(m)
 	commits := commitIsDue(m)
 	reportWork(m.now, commits)
 	if commits {
 		commit()
+		schedule.committedAt = m.now
 	}
 
 	requestTokens()
@@ -123,6 +130,21 @@ func service(onLink bool) {
 	}
 	if schedule.commitWhenIdle {
 		runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
+	}
+}
+
+// postponeCostlyCommit is for a busy home that fills a shared array. A commit that no process is known to
+// wait for would send all those writes, again and again, perhaps to members that have no work. So such
+// commits get one part in commitShare of home's time.
+func postponeCostlyCommit(m moment) {
+	isUrgent := schedule.commitAt == 1
+	if !isHome() || lastPlaced == nil || isUrgent || m.someIdle || !commitIsDue(m) {
+		return
+	}
+
+	pause := min(commitShare*changedBytes()*shareBytesCost/1000, longestPostponed)
+	if pause > eventually && m.now < schedule.committedAt+pause {
+		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, true
 	}
 }
 

@@ -59,6 +59,7 @@ var (
 	uncharged       tally
 	objectsCharged  uint64
 	departingSite   *site // of the goroutines that leave in this turn of service
+	lastPlaced      *site // of the last goroutine that has left because the placer saw a gain
 	unreportedSites []*site
 
 	reports struct {
@@ -122,6 +123,9 @@ func noteDeparture(t *task) {
 	if t.site.pc != 0 {
 		departingSite = t.site
 	}
+	if t.site.pc != 0 && !t.site.Spread && !t.guest {
+		lastPlaced = t.site
+	}
 }
 
 func noteGuest(t *task) {
@@ -157,6 +161,10 @@ func chargeTime(began int64) {
 	uncharged.moving += time
 	uncharged.objects += int64(objectsMade - objectsCharged)
 	objectsCharged = objectsMade
+
+	if lastPlaced != nil {
+		placer.NoteCost(&lastPlaced.Site, time, departingSite != nil)
+	}
 
 	// The placer has allowed for the cost of a departure already.
 	if departingSite != nil {

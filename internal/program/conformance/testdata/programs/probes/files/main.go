@@ -277,7 +277,8 @@ func commands() {
 func readers() {
 	sums := make(chan uint32, 8)
 	inMember(func() {
-		anchor := must(os.Open("."))
+		anchor, _, err := os.Pipe()
+		check(err)
 		for i := range cap(sums) {
 			go func() {
 				defer anchor.Name()
