@@ -72,6 +72,13 @@ func (s *state) zero(t *types.Type, dst *ssa.Value) {
 }
 
 func (s *state) moveWhichMayOverlap(t *types.Type, dst, src *ssa.Value, mayOverlap bool) {
+	// For small arrays that may overlap Go would call memmove, which gets no barrier as a store does.
+	if mayOverlap && s.dgHasBarriers() && t.IsArray() && t.Size() <= ssa.DGSmallWrite {
+		_, saved := s.temp(s.peekPos(), t)
+		s.moveWhichMayOverlapNative(t, saved, src, false)
+		src, mayOverlap = saved, false
+	}
+
 	// The barrier's call would overwrite the result of another call.
 	if op := ssa.DGObjectOf(src).Op; (op == ssa.OpSelectNAddr || op == ssa.OpSP) && s.dgIsLargeWrite(t, dst) {
 		_, saved := s.temp(s.peekPos(), t)

@@ -45,8 +45,12 @@ func dgJudgeArguments(n *ir.CallExpr, verdict *staticdata.DGLeaf) (arguments []d
 		arguments = append(arguments, a)
 	}
 
+	// Otherwise the proof is void, also of which argument is the base of a store.
 	if bits.OnesCount64(counts) > 0 {
 		verdict.Extra = 0
+		for i := range arguments {
+			arguments[i].isWritten = true
+		}
 	}
 	return arguments
 }
