@@ -10,7 +10,6 @@ package member
 import (
 	"internal/abi"
 	"internal/distgear/placement"
-	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"internal/stringslite"
 	"runtime"
@@ -39,7 +38,7 @@ type anchorSearch struct {
 	visited map[uintptr]bool // starts of objects, variables and functions
 	pending []lead
 
-	// thorough makes the search follow code and variables too. All goroutines of a site have the same, so
+	// thorough makes the search follow code, variables and shared objects too. All goroutines of a site have the same, so
 	// that is needed once.
 	thorough bool
 	weighing bool // the search is among variables that the goroutine does not name, where no anchor counts
@@ -89,7 +88,7 @@ func (s *anchorSearch) find(run func()) bool {
 	s.follow(closureOf(run))
 	s.visitPending()
 
-	if s.anchor == "" && s.site.usesDescriptors && (s.sawFile || s.thorough && hasSharedFiles()) {
+	if s.anchor == "" && s.site.usesDescriptors && s.sawFile {
 		s.anchor, s.through = "the descriptor of a file", ""
 	}
 	if s.anchor != "" {
@@ -198,7 +197,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 }
 
 func (s *anchorSearch) visitVariable(v *variable) {
-	if !s.firstVisit(v.Address) || v.object != nil && !hasSharedAnchors() {
+	if !s.firstVisit(v.Address) {
 		return
 	}
 	if v.object == nil {
@@ -253,7 +252,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 		if private || o.madeHere() {
 			s.noteAnchor(o.detail.(string))
 		}
-	case !private && !(s.thorough && hasSharedAnchors()):
+	case !private && !s.thorough:
 		// Sharing the closure would stop here too.
 	case o.kind == mapObject && private:
 		s.visitMap(settledMapType(o.address), o.address)
@@ -333,30 +332,4 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 			}
 		}
 	})
-}
-
-// sharedAnchors says whether the objects that this process has shared include an anchor or a file. If
-// they do not, a search need not walk the shared heap, which may be far larger than the goroutine's work.
-var sharedAnchors struct {
-	looked       uint64 // objectsMade at the last look
-	anchor, file bool
-}
-
-func hasSharedAnchors() bool {
-	for known := &sharedAnchors; known.looked < objectsMade; known.looked++ {
-		switch o := table.find(protocol.ID(self, known.looked)); {
-		case o == nil:
-		case o.kind == immovableObject, o.isStream():
-			known.anchor = true
-		case o.layout != nil:
-			known.anchor = known.anchor || o.layout.anchor != ""
-			known.file = known.file || o.layout.hasFile
-		}
-	}
-	return sharedAnchors.anchor
-}
-
-func hasSharedFiles() bool {
-	hasSharedAnchors()
-	return sharedAnchors.file
 }

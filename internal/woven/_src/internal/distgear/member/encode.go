@@ -215,7 +215,9 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 // past the object then; the value is of no account, since the next commit corrects it.
 func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	var found runtime.DGObject
-	everywhere := isSameEverywhere(s.data) || isStandIn(uintptr(s.data))
+
+	// A string in a mapping travels by value: a process may have to hash it, and lack the mapping.
+	everywhere := s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data))
 	if !everywhere {
 		found = runtime.DGFind(s.data)
 	}

@@ -119,7 +119,7 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 
 	s.privateLocks = private * runtime.DGSampleCount / max(samples, 1)
 	s.FewLocks = 2*int64(len(words)) <= samples
-	s.privateFiles = complete && !search.sawFile && !hasSharedFiles()
+	s.privateFiles = complete && !search.sawFile
 	return search.time()
 }
 
