@@ -14,7 +14,7 @@ import (
 // TestProgramsTutorial: commands of docs/programs-tutorial.md print what the page shows. Those that
 // need a woven toolchain are part of the whole length.
 //
-// The page also shows that the goroutines of the first version stay at home. That verdict comes from
+// The page also shows that the goroutines of the first version wait for a lock. That verdict comes from
 // measured times, which a stalled machine changes, so it is not checked here.
 func TestProgramsTutorial(t *testing.T) {
 	t.Parallel()

@@ -41,11 +41,13 @@ func (m *Machine) wakeProcess(p *process) {
 
 // setListening applies the Needs of a commit.
 func (m *Machine) setListening(p *process, needs protocol.Needs) {
-	if needs == protocol.Listen {
+	switch needs {
+	case protocol.Listen:
 		p.listens = true
 		m.wakeProcess(p)
-	} else if needs == protocol.StopListening {
+	case protocol.StopListening:
 		p.listens = false
+	default: // the commit leaves that as it is
 	}
 }
 
