@@ -114,7 +114,7 @@ func ones(x uint64) int {
 }
 
 // Store writes those bytes of words that a mask names. It neither reads nor writes the others, which
-// somebody else may be changing, and it writes each aligned number in one store.
+// another goroutine may be changing, and it writes each aligned number in one store.
 func Store(to []uint64, mask, words []byte) {
 	to = to[:len(mask)]
 	for i, bits := range mask {

@@ -2,8 +2,8 @@ package placement
 
 // This file decides how much a process may spend on sending goroutines away.
 //
-// To send a goroutine is a bet: all that it leads to must be shared first, and nobody knows how long it
-// is going to work. A go statement that has worked for long is likely to go on. So it may bet a part of
+// To send a goroutine is a bet: all that it leads to must be shared first, and its remaining work is
+// unknown. A go statement that has worked for long is likely to go on. So it may bet a part of
 // its work so far, and the program loses at most that part if the bet fails. Work in other processes
 // pays the bet back.
 
@@ -76,9 +76,6 @@ type trial struct {
 
 // Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
 func (a *account) Lacking() int64 { return a.lacking }
-
-// WorkHere returns the work of the goroutines that have finished in this process.
-func (a *account) WorkHere() int64 { return a.workHere }
 
 func (a *account) debt() int64 { return max(a.spent-a.workAway, 0) }
 
@@ -182,7 +179,7 @@ func (pl *Placer) mayShare(s *Site, live sighting) (may bool, only uint32) {
 		*t = trial{notUntil: stakeShare * work}
 	}
 	if t.process == 0 {
-		// Many different words would each need a token, which costs time even if nobody else wants it.
+		// Many different words would each need a token, which costs time even without contention.
 		if !s.FewLocks || work < max(t.notUntil, firstTrial) {
 			return false, 0
 		}

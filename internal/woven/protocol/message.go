@@ -180,7 +180,7 @@ func (m *Message) Wakes() (processes []uint64, all bool) {
 
 // The Needs of a Commit. With neither, the hub goes on as before.
 const (
-	// Listen makes every message wake the sender, who waits for something that others cannot know of.
+	// Listen makes every message wake the sender. Other processes cannot know what the sender waits for.
 	Listen Needs = 1 + iota
 	StopListening
 )

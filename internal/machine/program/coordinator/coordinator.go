@@ -262,7 +262,7 @@ func (m *Machine) setIdle(p *process, processors uint64) {
 		}
 	}
 
-	// It may have goroutines to give away now, and must know who is idle.
+	// The process may have goroutines to give away now, and must know which others are idle.
 	if processors == 0 {
 		m.wakeProcess(p)
 	}

@@ -7,8 +7,8 @@ package member
 // applying a commit. So a commit names the processes that may be waiting for it. For the others
 // the hub keeps it back, until it has another message for them or 50 to 100 ms have passed.
 //
-// A process that is not named in error is late, and no more. Grants and Starts wake their receivers
-// by themselves, so objects, memory and maps wake nobody. Any other record wakes all, unless the
+// If a commit fails to name a process, that is only a delay. Grants and Starts wake their receivers
+// by themselves, so objects, memory and maps wake no process. Any other record wakes all, unless the
 // code that writes it knows better.
 
 import (
