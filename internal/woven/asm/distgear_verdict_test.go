@@ -96,3 +96,22 @@ func TestJudge_BoundsOnlyWhatItCanProve(t *testing.T) {
 		}
 	}
 }
+
+// A pointer whose name ends in _len passes for a length, and the number that is added to it for the pointer.
+// The verdict must then have the word among its Counts: that is how the compiler finds the proof void.
+func TestJudge_ReportsEachWordThatItTookForALength(t *testing.T) {
+	const (
+		misnamed    = "MOVQ out_len+0(FP), DI; MOVQ offset+8(FP), BX;"
+		out, offset = DGWords(1), DGWords(1 << 1)
+	)
+	for text, want := range map[string]DGVerdict{
+		"MOVB AL, (DI)(BX*1)":        {offset, out, 1, 8},
+		"ADDQ BX, DI; MOVB AL, (DI)": {offset, out, 1, 8},
+		"MOVB AL, (DI)":              {Written: out},
+		"MOVB AL, (DI)(BX*8)":        {Written: out | offset},
+	} {
+		if got, _ := DGJudge(0, linesOf(misnamed+text+"; RET")); got != want {
+			t.Errorf("%s: the verdict is %+v, want %+v", text, got, want)
+		}
+	}
+}

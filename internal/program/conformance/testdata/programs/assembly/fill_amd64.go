@@ -13,6 +13,7 @@ func setNamed(value byte)
 func fillWords(pattern, b []byte)
 func fillBeyond(b, rounds []byte)
 func fillBackwards(b []byte, size int)
+func fillMisnamed(out_len *byte, offset int, rounds []byte)
 
 //go:noescape
 func fillOrder(o *order)

@@ -122,3 +122,15 @@ next:
 	DECQ CX
 	JNZ  next
 	RET
+
+// The assembler takes out_len for a length, and so offset for the pointer. The compiler knows better.
+TEXT ·fillMisnamed(SB), NOSPLIT, $0-40
+	MOVQ out_len+0(FP), DI
+	MOVQ offset+8(FP), BX
+	MOVQ rounds_len+24(FP), CX
+next:
+	MOVB $1, (DI)(BX*1)
+	INCQ BX
+	DECQ CX
+	JG   next
+	RET

@@ -40,3 +40,7 @@ func fillLast(list *link) {
 func fillWords(_, b []byte)            { fill(b) }
 func fillBeyond(b, rounds []byte)      { fill(b[:64*len(rounds)]) }
 func fillBackwards(b []byte, size int) { fill(b[:size]) }
+
+func fillMisnamed(out *byte, offset int, rounds []byte) {
+	fill(unsafe.Slice(out, offset+len(rounds))[offset:])
+}

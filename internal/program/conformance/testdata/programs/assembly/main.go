@@ -37,6 +37,7 @@ func main() {
 	})
 	steps.Filled("a loop beyond the length", func(b []byte) { fillBeyond(b[:1], make([]byte, len(b)/64)) })
 	steps.Filled("a loop without a bound", func(b []byte) { fillBackwards(b[:1], len(b)) })
+	steps.Filled("a pointer that is named like a length", func(b []byte) { fillMisnamed(&b[0], 0, b) })
 	steps.Filled("a row of arrays", func(b []byte) { fillRow((*[8]byte)(b), len(b)) })
 	steps.Filled("a number", func(b []byte) { fillAt(addressOf(b), len(b)) })
 	steps.Filled("a chain on the stack", func(b []byte) { fillOrder(&order{&job{b}}) })
