@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 
@@ -57,6 +58,53 @@ func TestMembers_WaitersOfALostOneStartAgain(t *testing.T) {
 		r.wantExit(0)
 		r.wantStdout("f ffff\n")
 	})
+}
+
+// A member that is asked to leave stays for a goroutine whose operation home has, or that rests, and
+// leaves afterwards. If it is killed, the program ends and names that goroutine.
+func TestMembers_OneGoesWhileItsWorkerWaitsForHome(t *testing.T) {
+	binary := buildProbe(t, woven, "members")
+	for state, result := range map[string]string{"served unbuffered": "285\n", "served buffered": "285\n", "rests": "0\n"} {
+		for _, what := range []mishap{left, killed} {
+			t.Run(state+"/"+string(what), func(t *testing.T) {
+				repeat(t, binary, 1, func(r *run) {
+					r.spreadAll()
+					r.Args, r.Processes, r.Modes = strings.Fields(state), 2, []string{protocol.ModeVerify}
+					if state == "rests" { // the checks of invariants would count as work
+						r.Spread, r.Modes, r.Env = nil, nil, []string{"GOMAXPROCS=1"}
+					}
+					r.executeAndStrikeWhenReady(what)
+
+					if what == left {
+						r.wantExit(0)
+						r.wantStdout("ready\n" + result)
+						return
+					}
+					r.wantExit(protocol.ExitFatal)
+					r.wantStdout("ready\n")
+					r.wantStderr(`process 2 was lost`, `main\.`+r.Args[0]+`\.func\d \(leaves\.go:\d+\)`)
+				})
+			})
+		}
+	}
+}
+
+// executeAndStrikeWhenReady gives the program the id of its only member. At the first output it strikes
+// that member, and lets the program go on.
+func (r *run) executeAndStrikeWhenReady(what mishap) {
+	input, member := r.openInput(), make(chan *os.Process, 1)
+	r.Started = func(number int, p *os.Process) {
+		if number != protocol.Home {
+			member <- p
+			fmt.Fprintln(input, p.Pid)
+		}
+	}
+	r.Stdout = onWrite(sync.OnceFunc(func() {
+		l, _ := r.links.Load(protocol.Home + 1)
+		what.strike(r.t.Context(), <-member, l.(link))
+		fmt.Fprintln(input, "on")
+	}))
+	r.execute()
 }
 
 // Home does not go on alone, with the locks and values of the others missing.

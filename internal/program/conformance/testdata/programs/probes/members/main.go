@@ -1,5 +1,5 @@
-// A member joins or dies while the program has state of every kind. The argument says which, and
-// the id of that member is on standard input.
+// A member joins, dies or leaves while the program has state of every kind. The argument says which,
+// and the id of that member is on standard input.
 package main
 
 import (
@@ -13,5 +13,5 @@ func readPid() (pid int) {
 }
 
 func main() {
-	map[string]func(){"joins": joins, "dies": dies}[os.Args[1]]()
+	map[string]func(){"joins": joins, "dies": dies, "served": served, "rests": rests}[os.Args[1]]()
 }
