@@ -24,13 +24,14 @@ const (
 	// What ModeExplain says of a go statement.
 	ranElsewhere = "runs in other processes"
 	stayedHome   = "stays at home"
+	stayedLater  = "stay where they are started"
 
 	// What it says of a map.
 	isPaged = "is paged"
 )
 
 // explanation matches a line of ModeExplain.
-var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + isPaged + `)).*\n`)
+var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `)).*\n`)
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
@@ -157,7 +158,7 @@ func (p program) check(r *run) {
 	case r.Spread == nil: // the default placement depends on timing
 	case len(p.explain) > 0:
 		r.wantStderr(p.explain...)
-	case strings.Contains(r.stderr.String(), stayedHome):
+	case strings.Contains(r.stderr.String(), stayedHome), strings.Contains(r.stderr.String(), stayedLater):
 		r.fatalf("a goroutine stayed at home, and the program has no file explain that expects it")
 	default:
 		r.wantStderr(ranElsewhere)

@@ -102,6 +102,8 @@ func runtimeEdits() []patch.Edit {
 		patch.Redirect("main", "doInit", "dgInit"),
 		patch.AtStart("syscall_Exit", "dgExit($1)"),
 		patch.BeforeCall("gopanic", "preprintpanics", "dgBeforeFatalPanic($1)"),
+		patch.BeforeCall("gopanic", "fatalpanic", "dgLastWordsOfPanic()"),
+		patch.BeforeCall("sighandler", "dieFromSignal", "dgLastWordsOfSignal()"),
 		patch.AtStart("sigpanic", "dgFault()"),
 		patch.AtStart("gwrite", "if dgPrint($1) { return }"),
 		patch.Wrap("printunlock"),

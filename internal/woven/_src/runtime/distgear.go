@@ -21,6 +21,7 @@ type DGUpperHalf interface {
 	Join(packages []*DGPackage)
 	Exit(code int)
 	Crash()
+	PrepareLastWords()
 	Effect()
 	Fault(address uintptr)
 	OnlyThisProcess(function string)
@@ -218,6 +219,7 @@ var dgOwnClockStart int64 // for a program without package time
 func dg_nanotime() int64 { return nanotime() - *DGClockStart }
 
 func dgExit(code int) {
+	DGStopIfDying()
 	if DGInMember() {
 		DGUpper.Exit(code)
 	}
@@ -229,6 +231,7 @@ func DGExit(code int) { exit(int32(code)) }
 // DGFatal ends this process as the runtime does for a misused lock.
 func DGFatal(text string) {
 	dgCrash()
+	dgLastWordsOfPanic()
 	fatal(text)
 }
 

@@ -5,23 +5,75 @@ package member
 import (
 	"internal/abi"
 	"internal/distgear/placement"
+	"internal/distgear/protocol"
 	"runtime"
 )
 
-// mostExplained is the number of go statements that get a table: those with the most work.
-const mostExplained = 12
+const (
+	// mostExplained is the number of go statements that get a table: those with the most work.
+	mostExplained = 12
+
+	// The tables for a signal are renewed after renewalGap, and with one part in renewalShare of home's time
+	// at most.
+	renewalGap   = 50 * millisecond
+	renewalShare = 100
+)
+
+// renewAt is when the tables for a signal are out of date.
+var renewAt int64
 
 // explainDeparture says at once that a site's goroutines travel, since a server may never end.
 func explainDeparture(s *site) {
 	if settings.explain {
-		explain(s.name + " runs in other processes")
+		explain(s.departureLine())
 	}
 }
 
-// explainSites runs at home, when the program exits.
-func explainSites() {
+func (s *site) departureLine() string { return s.name + " runs in other processes" }
+
+// explainAtExit runs at home, when main returns or os.Exit is called there.
+func explainAtExit() {
+	runtime.DGStopIfDying()
 	lock()
-	defer unlock()
+	if runtime.DGTakeLastWords() {
+		runtime.DGWriteOutput(2, siteTables())
+	}
+	unlock()
+	runtime.DGStopIfDying()
+}
+
+// renewLastWords gives the runtime the tables that it prints if the program ends in any other way.
+func renewLastWords() {
+	if settings.explain && isHome() {
+		began := runtime.DGNow()
+		tables := siteTables()
+		runtime.DGSetLastWords(&tables)
+		renewAt = began + max(renewalGap, renewalShare*(runtime.DGNow()-began))
+	}
+}
+
+// PrepareLastWords renews the tables for a panic at home, and keeps the lock, so that nothing else leaves
+// the process. If the lock's holder is stuck, the earlier tables must do.
+func (upperHalf) PrepareLastWords() {
+	runtime.DGSetInside(true)
+	if runtime.DGLockWithin(&mutex.word, 1000*millisecond) {
+		renewLastWords()
+	}
+}
+
+// reportLastWork lets the tables count the goroutine with which a member ends the program.
+func reportLastWork() {
+	if !settings.explain {
+		return
+	}
+
+	var records protocol.Writer
+	if encodeReports(&records, runtime.DGNow()); len(records) > 0 {
+		commitRecordsOnly(records)
+	}
+}
+
+func siteTables() []byte {
 	bookAllWork(runtime.DGNow())
 
 	var left []*site
@@ -45,7 +97,7 @@ func explainSites() {
 	if len(left) > 0 {
 		text += "distgear: go statements with less work: " + decimal(len(left)) + "\n"
 	}
-	runtime.DGWriteOutput(2, []byte(text))
+	return []byte(text)
 }
 
 func (s *site) work() int64 { return s.here.work + s.away.work }

@@ -129,6 +129,7 @@ func leaveIfPossible() {
 // Exit is os.Exit, in any process. It does not return.
 func (upperHalf) Exit(code int) {
 	lock()
+	reportLastWork()
 	end(code&0xff, "")
 }
 
@@ -136,6 +137,7 @@ func (upperHalf) Exit(code int) {
 // nothing else leaves the process.
 func (upperHalf) Crash() {
 	lock()
+	reportLastWork()
 	commitOutputOnly()
 	write()
 }
@@ -158,12 +160,15 @@ func exit(code int, text []byte) {
 	if !isHome() {
 		runtime.DGExit(0)
 	}
+	runtime.DGStopIfDying()
+	runtime.DGSayLastWords()
 	runtime.DGWriteOutput(2, text)
 	runtime.DGExit(code)
 }
 
 // die ends a process that cannot tell the others.
 func die(reason string) {
+	runtime.DGSayLastWords()
 	runtime.DGWriteOutput(2, []byte("distgear: "+reason+"\n"))
 	runtime.DGExit(protocol.ExitFatal)
 }

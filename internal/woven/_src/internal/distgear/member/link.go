@@ -56,6 +56,9 @@ func serveLink() {
 
 		service(true)
 		chargeTime(began)
+		if now >= renewAt {
+			renewLastWords()
+		}
 		wakeAt(max(checkAt, now+millisecond))
 
 		release()
@@ -194,6 +197,7 @@ func handle(m *protocol.Message) {
 	case protocol.Leave:
 		leaving = !isHome()
 	case protocol.End:
+		renewLastWords()
 		exit(int(m.Count), m.Body)
 	}
 }

@@ -110,6 +110,10 @@ func newSite(key siteKey) *site {
 func (s *site) keepAtHome(reason string) {
 	s.AtHome, s.reason = true, reason
 	line := s.name + " stays at home: " + reason
+	if reason != byConfiguration && (!isHome() || explained[s.departureLine()]) {
+		line = "further goroutines of " + s.name + " stay where they are started: " + reason
+	}
+
 	if firstKept == "" {
 		firstKept = line
 	}

@@ -123,6 +123,7 @@ func encodeDepartures() {
 		w.Uint(uint64(t.site.pc))
 		w.Uint(uint64(t.site.code))
 		w.Bool(t.site.AtHome)
+		w.Text(t.site.reason)
 		w.Uint(uint64(allProcessors))
 		w.Uint(uint64(allCPUs))
 		encodePointer(&w, closureOf(t.run))
@@ -141,6 +142,9 @@ func admit(g *protocol.Goroutine) {
 	r := protocol.Reader{Rest: g.Body}
 	t := &task{site: siteAt(uintptr(r.Uint()), uintptr(r.Uint())), guest: true}
 	t.site.AtHome = r.Bool() || t.site.AtHome
+	if reason := r.Text(); t.site.reason == "" {
+		t.site.reason = reason
+	}
 	t.site.Searched = true
 	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
 	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)

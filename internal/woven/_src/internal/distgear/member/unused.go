@@ -13,7 +13,8 @@ var firstKept string
 
 func watchForUnusedMembers(modes string) {
 	if settings.explain {
-		exithook.Add(exithook.Hook{F: explainSites, RunOnFailure: true})
+		renewLastWords()
+		exithook.Add(exithook.Hook{F: explainAtExit, RunOnFailure: true})
 	} else if contains(splitList(modes), protocol.ModeUnused) {
 		exithook.Add(exithook.Hook{F: reportUnusedMembers})
 	}

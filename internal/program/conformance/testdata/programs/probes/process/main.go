@@ -84,6 +84,8 @@ func main() {
 		"AllThreadsSyscall": func() { syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_KEEPCAPS, 0, 0) },
 		"Exec":              func() { inMember(func() { fmt.Println(); syscall.Exec("/bin/true", []string{"true"}, nil) }) },
 		"dup3":              func() { inMember(func() { fmt.Println(); syscall.Dup3(2, 1, 0) }) },
+		"ending":            ending,
+		"anchor":            anchor,
 		"unused":            func() { steps.Together(1, func(int) {}) },
 	}[os.Args[1]]()
 }
