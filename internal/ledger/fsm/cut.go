@@ -58,7 +58,7 @@ func (s *State) Cut() *Release {
 	s.spent = 0
 
 	late := 0
-	for late < len(s.unconfirmed) && (s.unconfirmed[late].owedSince == 0 || s.unconfirmed[late].owedSince+confirmWithin <= s.now) {
+	for late < len(s.unconfirmed) && (!s.unconfirmed[late].owed || s.unconfirmed[late].queuedAt+confirmWithin <= s.now) {
 		late++
 	}
 	if len(s.dirty) == 0 && len(s.over) == 0 && late == 0 {
@@ -71,8 +71,8 @@ func (s *State) Cut() *Release {
 
 	// Delayed confirmations that are due go out with this round.
 	for _, ses := range s.unconfirmed[:late] {
-		ses.queued = false
-		if ses.owedSince != 0 {
+		ses.queuedAt = 0
+		if ses.owed {
 			ses.confirmNow = true
 			s.markDirty(ses)
 		}
@@ -88,17 +88,17 @@ func (s *State) Cut() *Release {
 			chunks = ses.out.takeUnsent()
 		}
 		if len(chunks) == 0 && !ses.confirmNow {
-			if ses.owedSince == 0 {
-				ses.owedSince = max(s.now, 1)
-				if !ses.queued {
-					ses.queued = true
-					s.unconfirmed = append(s.unconfirmed, ses)
-				}
+			// A session that is still queued keeps its earlier time. With a later one it would hold up
+			// the sessions behind it.
+			ses.owed = true
+			if ses.queuedAt == 0 {
+				ses.queuedAt = max(s.now, 1)
+				s.unconfirmed = append(s.unconfirmed, ses)
 			}
 			continue
 		}
 
-		ses.owedSince, ses.confirmNow = 0, false
+		ses.owed, ses.confirmNow = false, false
 		if len(chunks) == 0 {
 			p.outputs.first = ses.out.firstUnsent()
 			r.frames = append(r.frames, p)

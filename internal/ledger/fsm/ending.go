@@ -24,7 +24,7 @@ func (ses *session) isEnding() bool { return ses.applied == endingMark }
 // beginEnding has ticks end a session.
 func (s *State) beginEnding(ses *session) {
 	// The mark must not reach the node, which would take all its operations for applied.
-	ses.applied, ses.dirty, ses.owedSince = endingMark, false, 0
+	ses.applied, ses.dirty, ses.owed = endingMark, false, false
 	s.dirty = slices.DeleteFunc(s.dirty, func(other *session) bool { return other == ses })
 	s.dropHeld(ses)
 

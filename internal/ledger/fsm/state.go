@@ -115,7 +115,7 @@ type State struct {
 	aloneCall     call                      // reused by Do, so that it does not allocate
 	output        proto.Output              // scratch
 	dirty         []*session                // have outputs or a confirmation for the next Cut
-	unconfirmed   []*session                // have a delayed confirmation, oldest first; stale if owedSince is 0
+	unconfirmed   []*session                // have a delayed confirmation, in the order of queuedAt; stale unless owed
 	over          []machine.Session         // ended sessions that the next Cut notifies
 	slow          []machine.Who             // scratch; see cutOffSlow
 	overflowed    []*session                // sessions that Apply must end; may have duplicates
@@ -137,9 +137,9 @@ type session struct {
 	open       int                 // objects that have it among their openers
 	duplicates int                 // number of further handles for objects that it has open already
 	unlisted   map[uint64]struct{} // those handles, and handles of destroyed objects; see markUnlisted
-	owedSince  int64               // ledger ms since when a confirmation is delayed; 0: none is
+	queuedAt   int64               // ledger ms at which it entered State.unconfirmed; 0: it is not there
 	dirty      bool
-	queued     bool // it is in State.unconfirmed
+	owed       bool // a confirmation or a deferred output is delayed
 	confirmNow bool // the next confirmation must not be delayed
 	quiet      bool // its executors have marked it as quiet
 	held       heldOps
@@ -694,8 +694,8 @@ func (s *State) scheduleAllTicks() {
 // Due returns the ledger time in ms at which the state needs its next tick, or 0 for never.
 func (s *State) Due() int64 {
 	i := 0
-	for i < len(s.unconfirmed) && s.unconfirmed[i].owedSince == 0 { // another frame has confirmed it
-		s.unconfirmed[i].queued = false
+	for i < len(s.unconfirmed) && !s.unconfirmed[i].owed { // another frame has confirmed it
+		s.unconfirmed[i].queuedAt = 0
 		i++
 	}
 	s.unconfirmed = slices.Delete(s.unconfirmed, 0, i)
@@ -703,7 +703,7 @@ func (s *State) Due() int64 {
 	if len(s.unconfirmed) == 0 {
 		return s.due
 	}
-	d := s.unconfirmed[0].owedSince + confirmWithin
+	d := s.unconfirmed[0].queuedAt + confirmWithin
 	if s.due != 0 {
 		d = min(d, s.due)
 	}
@@ -737,7 +737,7 @@ func (s *State) Follow() {
 	s.beginUndoRound()
 	s.dropAllHeld()
 	for _, ses := range s.unconfirmed {
-		ses.owedSince, ses.queued = 0, false
+		ses.owed, ses.queuedAt = false, 0
 	}
 	for _, ses := range s.dirty {
 		ses.dirty = false

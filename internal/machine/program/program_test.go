@@ -131,3 +131,18 @@ func TestRestore_RefusesTruncatedStates(t *testing.T) {
 		}
 	}
 }
+
+// What the window has held up is late already, so it must not wait again, not even in a restored machine.
+func TestMachine_ABacklogIsNeverDeferred(t *testing.T) {
+	f := &fixture{t: t}
+	f.Attach(1, First, "a")
+	f.Attach(2, First, "a")
+	f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 2, Body: make([]byte, Window)})
+
+	f.Consumed(2, Window)
+	var rest []Output
+	f.Flush(func(o Output) { rest = append(rest, o) })
+	if len(rest) != 1 || rest[0].Code != Stream || rest[0].MayWait {
+		t.Errorf("the rest of the snapshot leaves as %+v", rest)
+	}
+}

@@ -44,6 +44,7 @@ func (m *Machine) Restore(state []byte) (err error) {
 		if l.phase > draining {
 			return errMalformed
 		}
+		l.heldUp = l.backlog.Len() > 0
 		m.links = append(m.links, l)
 	}
 
