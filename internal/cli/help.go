@@ -86,7 +86,7 @@ Short goroutines usually stay at home; -spread all sends them to other processes
   luck        what is right only by luck of scheduling
   refused     cgo, plugins, timers that are sent over channels
 
-The command looks only at types, and reports nothing when it is in doubt. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
+The command looks only at types, and reports nothing when it is in doubt. It does not read assembly or linknames, some of which keep a whole program at home. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
 
 The exit code is 1 after a finding of the last two kinds, and 3 if the packages cannot be read or have type errors.`,
 		example: `  distgear check ./...

@@ -128,6 +128,29 @@ func TestSettings_CoverOtherModules(t *testing.T) {
 	}
 }
 
+// The running program matches the settings with functions, so a variable or an interface must not match here.
+func TestSettings_NameOnlyFunctions(t *testing.T) {
+	const source = `-- main.go --
+package main
+var hook func()
+type Runner interface{ Run() }
+func start(r Runner, local func()) {
+	go hook()
+	go r.Run()
+	go local()
+}
+func main() {}
+`
+	findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Home: []string{"main.hook", "main.Runner.Run"}})
+	var kinds []Kind
+	for _, f := range findings {
+		kinds = append(kinds, f.Kind)
+	}
+	if err != nil || !slices.Equal(kinds, []Kind{Unused, Unused, Travels, Travels, Travels}) || findings[4].What != "local in main.start" {
+		t.Errorf("got %v, %v", findings, err)
+	}
+}
+
 func TestBuildFlags(t *testing.T) {
 	const source = `-- main.go --
 package main

@@ -26,13 +26,24 @@ func (s Statement) IsListedIn(entries []string) bool {
 // IsWithin reports whether a function is, or lies in, a function or package. The package may be
 // named by its path or by the last part of that.
 func IsWithin(function, outer string) bool {
-	for _, name := range [...]string{function, afterLastSlash(function)} {
+	plain := unescapeDots(function)
+	for _, name := range [...]string{function, afterLastSlash(function), plain, afterLastSlash(plain)} {
 		// What may follow is a closure or method, type arguments, or the mark of a method value.
 		if rest, ok := cutPrefix(name, outer); ok && (rest == "" || rest[0] == '.' || rest[0] == '[' || rest == "-fm") {
 			return true
 		}
 	}
 	return false
+}
+
+// unescapeDots undoes what the compiler does to the last part of a path such as gopkg.in/yaml.v3.
+func unescapeDots(function string) string {
+	for i := range len(function) {
+		if rest, ok := cutPrefix(function[i:], "%2e"); ok {
+			return function[:i] + "." + unescapeDots(rest)
+		}
+	}
+	return function
 }
 
 func afterLastSlash(path string) string {
