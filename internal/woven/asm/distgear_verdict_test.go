@@ -82,14 +82,16 @@ func TestJudge_BoundsOnlyWhatItCanProve(t *testing.T) {
 		store + "DECQ CX; JNZ top":                                    unbounded, // the length may be 0
 		"TESTQ CX, CX; JZ end;" + store + "SUBQ $2, CX; JNZ top":      unbounded, // it may be odd
 		"TESTQ CX, CX; INCQ AX; JZ end;" + store + "DECQ CX; JNZ top": unbounded,
+		"TESTQ CX, CX; JNZ end;" + store + "DECQ CX; JNZ top":         unbounded,
+		"SHRQ $0, CX; JZ end;" + store + "DECQ CX; JNZ top":           unbounded,
 		store + "SHLQ $1, CX; DECQ CX; JG top":                        unbounded,
 		store + "JE top; DECQ CX; JG top":                             unbounded,
 		store + "CMPB (SI), $0; JNE top":                              unbounded,
 		"JMP in;" + store + "in: DECQ CX; JG top":                     unbounded,
 		"MOVQ y_cap+40(FP), CX;" + store + "DECQ CX; JG top":          unbounded,
 		"top: MOVQ AX, (DI); SUBQ $8, DI; DECQ CX; JG top":            unbounded,
-		"MOVQ AX, -8(DI)":                                             unbounded,
-		"MOVQ AX, const_offset(DI)":                                   unbounded,
+		"MOVQ AX, -8(DI)":           unbounded,
+		"MOVQ AX, const_offset(DI)": unbounded,
 	} {
 		if got, _ := DGJudge(0, linesOf(load+text+"; end: RET")); got != want {
 			t.Errorf("%s: the verdict is %+v, want %+v", text, got, want)

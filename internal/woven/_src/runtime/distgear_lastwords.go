@@ -29,14 +29,10 @@ func DGSetLastWords(text *[]byte) {
 }
 
 // DGTakeLastWords reports whether the caller is the one to print the last words.
-//
-//go:nosplit
 func DGTakeLastWords() bool { return dgLastWords.taken.CompareAndSwap(0, 1) }
 
 // DGSayLastWords prints the text, unless another caller has taken it. It gives up if standard error
 // fails or stays full, and does not die of a broken pipe.
-//
-//go:nosplit
 func DGSayLastWords() {
 	const (
 		patience = 200e6 // nanoseconds
