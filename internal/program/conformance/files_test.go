@@ -110,7 +110,7 @@ func buildProbe(t *testing.T, kind buildKind, name string) string {
 // A program that uses files in members prints what the ordinary toolchain makes it print.
 func TestFiles_AreHomes(t *testing.T) {
 	binary, reference := buildProbe(t, woven, "files"), buildProbe(t, plain, "files")
-	for _, use := range []string{"paths", "descriptors", "changes", "commands"} {
+	for _, use := range []string{"paths", "descriptors", "changes", "changes at offsets", "positions", "commands"} {
 		t.Run(use, func(t *testing.T) {
 			want := drawRun(t, reference, testkit.Seed(t), *from)
 			alone(want)
@@ -143,6 +143,35 @@ func TestFiles_CrossTheNetworkOnce(t *testing.T) {
 	t.Logf("%d bytes for a file of %d", sent, len(content))
 	if sent < len(content) || sent > len(content)*5/4 {
 		t.Errorf("the members were sent %d bytes for a file of %d", sent, len(content))
+	}
+}
+
+// Members that share home's files keep the position in one of them right too.
+func TestFiles_HaveOnePosition(t *testing.T) {
+	want := drawRun(t, buildProbe(t, plain, "files"), testkit.Seed(t), *from)
+	alone(want)
+	want.Args = []string{"positions", "alone"}
+	want.execute()
+	want.wantExit(0)
+
+	r := newApartRun(t, buildProbe(t, woven, "files"), "positions").run
+	r.Modes = []string{protocol.ModeVerify, protocol.ModeRace}
+	r.execute()
+	r.wantOutcome(outcome{stdout: want.stdout.String()})
+}
+
+// A member that reads home's open file in small pieces does not make a call for each.
+func TestFiles_AreScannedInLargePieces(t *testing.T) {
+	const line, lines = "fifteen letters\n", 1 << 19
+	r := newApartRun(t, buildProbe(t, woven, "files"), "scanned")
+	must(t, os.WriteFile(filepath.Join(r.homeDir, "data"), []byte(strings.Repeat(line, lines)), 0o600))
+	r.execute()
+	r.wantOutcome(outcome{stdout: fmt.Sprintf("%d\n%d\n", crc32.ChecksumIEEE([]byte(strings.Repeat(line[:15], lines))), len(line)*lines)})
+
+	frames, sent := r.host.Traffic().In.Frames, r.toMembers.Load()
+	t.Logf("%d frames and %d bytes", frames, sent)
+	if frames > 2048/4 || sent > 10<<20 {
+		t.Errorf("2048 reads of 8 MiB in all take %d frames and %d bytes", frames, sent)
 	}
 }
 

@@ -27,8 +27,26 @@ func fileEdits() map[string][]patch.Edit {
 			patch.AtStart("AllThreadsSyscall", "dgBeforeAllThreads()"),
 			patch.AtStart("AllThreadsSyscall6", "dgBeforeAllThreads()"),
 		},
-		"internal/poll": {patch.AtStart("Splice", "if syscall.DGIsOfHome($1.Sysfd) { return }")},
+		"internal/poll": {
+			patch.AtStart("Splice", "if syscall.DGIsOfHome($1.Sysfd) { return }"),
+
+			// These use the position in a file, which home may have lent.
+			patch.AddField("FD", "", "dgPosition dgPosition"),
+			patch.AtStart("FD.Read", "if n, ok := $0.dgReadAtLentPosition($1); ok { return n, $0.eofError(n, nil) }"),
+			usesPosition("FD.Read", "$0"),
+			usesPosition("FD.Write", "$0"),
+			usesPosition("FD.Seek", "$0"),
+			usesPosition("Splice", "$1"),
+			usesPosition("CopyFileRange", "$1"),
+			usesPosition("CopyFileRange", "$2"),
+			patch.AtStart("FD.Close", "$0.DGKeepPosition()"),
+			patch.AtStart("FD.Dup", "$0.DGKeepPosition()"),
+			patch.AtStart("FD.RawControl", "$0.DGKeepPosition()"),
+			patch.AtStart("FD.RawRead", "$0.DGKeepPosition()"),
+			patch.AtStart("FD.RawWrite", "$0.DGKeepPosition()"),
+		},
 		"os": {
+			patch.Wrap("newFile"),
 			patch.AtStart("newFile", "if dgIsOfHome($1) { $3, $4 = kindNoPoll, false }"),
 			patch.Redirect("startProcess", "Fd", "dgFdForChild"),
 			patch.Forward("Process", "$0.dgOwner()", "dgCallForChild"),
@@ -36,6 +54,11 @@ func fileEdits() map[string][]patch.Edit {
 		"os/exec": {patch.Forward("Cmd", "$0.dgPlace()", "dgCall", "String", "Environ")},
 		"net":     {patch.Wrap("unixSocket")},
 	}
+}
+
+// usesPosition lets a function of package poll have the kernel's position of a file until it returns.
+func usesPosition(function, file string) patch.Edit {
+	return patch.AtStart(function, "defer "+file+".dgUsePosition().release()")
 }
 
 // diverts lets a function that makes any system call hand it to dgDivert. last are the call's

@@ -14,11 +14,20 @@ func init() {
 	dgStandardFiles = [...]any{Stdin, Stdout, Stderr, Stdin.file, Stdout.file, Stderr.file}
 }
 
-// dgRequireHere ends the program if the file's descriptor belongs to another process.
+// dgRequireHere precedes Fd. It ends the program if the file's descriptor belongs to another process.
 func (f *File) dgRequireHere() {
 	if f != nil && f.pfd.Sysfd > 2 {
 		member.RequireHere(unsafe.Pointer(f.file), "the descriptor of a file")
+		f.pfd.DGKeepPosition()
 	}
+}
+
+func newFile(fd int, name string, kind newFileKind, nonBlocking bool) *File {
+	f := newFileNative(fd, name, kind, nonBlocking)
+	if kind == kindOpenFile {
+		f.pfd.DGOpenedByPath()
+	}
+	return f
 }
 
 // Executable returns the file of a built program, whose woven half runs from memory.

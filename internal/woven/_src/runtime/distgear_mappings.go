@@ -3,7 +3,11 @@ package runtime
 // This file reserves the addresses at which all processes have the same files mapped. A pointer to them
 // means the same everywhere, and so travels as a number. syscall/distgear_mappings.go uses them.
 
-import "unsafe"
+import (
+	"internal/goarch"
+	"internal/runtime/syscall/linux"
+	"unsafe"
+)
 
 // The range lies above the program, and below what the kernel chooses by itself.
 const (
@@ -27,4 +31,20 @@ func dgReserveMappings() {
 // DGInMappings reports whether p points into the range.
 func DGInMappings(p unsafe.Pointer) bool {
 	return uintptr(p)-DGMappingsStart < DGMappingsEnd-DGMappingsStart && (DGHasMappings || spanOfHeap(uintptr(p)) == nil)
+}
+
+// DGIsReadable reports whether memory outside the heap can be read without a fault. The kernel reads a set of
+// signals before it rejects a call that does not say what to do with them, so that call tests an address.
+func DGIsReadable(p unsafe.Pointer, size uintptr) bool {
+	const setSignalMask, invalidAction, setSize = 14*goarch.IsAmd64 + 135*goarch.IsArm64, 99, 8
+	const badAddress = 14 // EFAULT
+
+	for checked := uintptr(0); checked < size; {
+		address := uintptr(p) + checked
+		if _, _, err := linux.Syscall6(setSignalMask, invalidAction, address&^(setSize-1), 0, setSize, 0, 0); err == badAddress {
+			return false
+		}
+		checked += physPageSize - address%physPageSize
+	}
+	return true
 }

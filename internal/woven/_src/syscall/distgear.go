@@ -10,6 +10,7 @@ func dgOutput(fd int, p []byte) bool {
 	if fd != 1 && fd != 2 || !runtime.DGInMember() {
 		return false
 	}
+	member.RequireMapping(p)
 	member.Output(fd, p)
 	return true
 }

@@ -6,9 +6,7 @@ package syscall
 
 import (
 	"internal/distgear/member"
-	"runtime"
 	"sync"
-	"unsafe"
 )
 
 // dgMostBorrowed is the number of files that a member keeps open in this way.
@@ -23,7 +21,7 @@ type DGLoan struct {
 // A dgBorrowed is a member's way to such a file. It has neither if it could not be opened.
 type dgBorrowed struct {
 	object uint64 // the ID of the shared object that has home's descriptor
-	own    int    // a descriptor of this process, or -1
+	own    *dgOwnFile
 	atHome *dgDescriptor
 
 	next, streak int64 // where the last read ended, and how much was read in a row; atHome.mu guards them
@@ -77,17 +75,21 @@ func dgBorrow(object uint64, loan DGLoan) {
 		return // another goroutine has asked at the same time
 	}
 	if len(dgBorrowing.files) == dgMostBorrowed {
-		if oldest := dgBorrowing.files[0]; oldest.own >= 0 {
-			Close(oldest.own)
+		if oldest := dgBorrowing.files[0]; oldest.own != nil {
+			member.Exclusively(oldest.own.close)
 		}
 		dgBorrowing.files = dgBorrowing.files[1:]
 	}
 
-	b := &dgBorrowed{object: object, own: -1}
+	b := &dgBorrowed{object: object}
 	if loan.process != 0 && !member.Apart {
-		b.own = dgOpenHomesFile(loan.process, loan.fd, loan.file)
+		member.Exclusively(func() {
+			if own, ok := dgOpenOwn(dgDecimal(loan.process), loan.fd, loan.file); ok {
+				b.own = &own
+			}
+		})
 	}
-	if loan.process != 0 && b.own < 0 {
+	if loan.process != 0 && b.own == nil {
 		b.atHome = &dgDescriptor{atHome: loan.fd, ordinary: true, cached: true, file: loan.file, view: new(dgView)}
 	}
 	dgBorrowing.files = append(dgBorrowing.files, b)
@@ -95,8 +97,8 @@ func dgBorrow(object uint64, loan DGLoan) {
 
 func (b *dgBorrowed) readAt(p []byte, offset int64) (n int, ok bool) {
 	d := b.atHome
-	if b.own >= 0 {
-		n, err := Pread(b.own, p, offset)
+	if b.own != nil {
+		n, err := Pread(b.own.fd, p, offset)
 		return n, err == nil
 	}
 	if d == nil || offset < 0 {
@@ -116,37 +118,4 @@ func (b *dgBorrowed) readAt(p []byte, offset int64) (n int, ok bool) {
 	n, err := d.readAt(p, offset, ahead)
 	status := &d.latestView().status
 	return n, err == 0 && d.file == dgFileID{status.Dev, status.Ino}
-}
-
-// dgOpenHomesFile opens for reading what home has open, or returns -1. That works also for a file that has
-// been renamed or removed.
-func dgOpenHomesFile(process, fd int, file dgFileID) int {
-	// By now the descriptor may stand for another file, even a pipe, which must not make this call wait.
-	own := dgReopen(dgDecimal(process), fd, O_RDONLY|O_NONBLOCK|O_NOCTTY)
-	var status Stat_t
-	if own >= 0 && (Fstat(own, &status) != nil || file != dgFileID{status.Dev, status.Ino}) {
-		Close(own)
-		return -1
-	}
-	return own
-}
-
-// dgReopen opens a descriptor of a process on this machine anew, or returns -1.
-func dgReopen(process string, fd, flags int) int {
-	path := []byte("/proc/" + process + "/fd/" + dgDecimal(fd) + "\x00")
-	workingDirectory := _AT_FDCWD
-	opened, _, err := Syscall6(SYS_OPENAT|dgJudged, uintptr(workingDirectory), uintptr(unsafe.Pointer(&path[0])), uintptr(flags|O_CLOEXEC), 0, 0, 0)
-	runtime.KeepAlive(path)
-	if err != 0 {
-		return -1
-	}
-	return int(opened)
-}
-
-func dgDecimal(n int) string {
-	digit := string(rune('0' + n%10))
-	if n < 10 {
-		return digit
-	}
-	return dgDecimal(n/10) + digit
 }

@@ -46,7 +46,8 @@ func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
 	}
 
 	rule := dgRules[trap]
-	if rule != nil && rule.traits&dgOfProcess != 0 {
+	takesLock := trap == SYS_FCNTL && (a2 == F_SETLK || a2 == F_SETLKW)
+	if rule != nil && rule.traits&dgOfProcess != 0 || takesLock || dgWritesMapping(trap, a2) {
 		return runtime.DGMayDivert()
 	}
 	if !member.Apart {
@@ -91,7 +92,7 @@ func dgDivert(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 
 //go:nosplit
 func dgRuleOf(trap, a2 uintptr) *dgRule {
-	const getOwnLock, setOwnLock, awaitOwnLock = 36, 37, 38 // F_OFD_GETLK and its kin
+	const setOwnLock, awaitOwnLock = 37, 38 // F_OFD_SETLK and F_OFD_SETLKW
 
 	if trap > dgLastCall {
 		return dgUnknownCall
@@ -100,7 +101,7 @@ func dgRuleOf(trap, a2 uintptr) *dgRule {
 		switch a2 {
 		case F_GETFD, F_SETFD, F_GETFL, F_SETFL:
 			return dgFcntlFlags
-		case F_GETLK, F_SETLK, F_SETLKW, getOwnLock, setOwnLock, awaitOwnLock:
+		case F_GETLK, F_SETLK, F_SETLKW, dgGetOwnLock, setOwnLock, awaitOwnLock:
 			return dgFcntlLock
 		case F_DUPFD, F_DUPFD_CLOEXEC:
 			return dgFcntlDup
@@ -111,6 +112,9 @@ func dgRuleOf(trap, a2 uintptr) *dgRule {
 
 //go:noinline
 func (c *dgSyscall) run() (uintptr, Errno) {
+	if dgWritesMapping(c.rule.trap, uintptr(c.pointers[1])) {
+		member.RequireMapping(c.bytes(1, c.numbers[2]))
+	}
 	if c.rule.special != nil {
 		return c.rule.special(c)
 	}

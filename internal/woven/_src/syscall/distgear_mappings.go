@@ -4,7 +4,7 @@ package syscall
 //
 // Home maps the file into a range of addresses that every process has reserved, and each member that shares
 // home's files maps it at the same address. The kernel then shows them all the same pages. A member that is
-// apart has nothing there, so its first access faults, and is refused.
+// apart may get a copy; see member/mapping_copies.go. Where a member has nothing, an access faults, and is refused.
 //
 // Home keeps the file open for the members, as a path only. To close any other descriptor would release the
 // program's locks on the file.
@@ -22,7 +22,7 @@ const (
 	dgMostMappings = 64
 )
 
-// The numbers of the Change "Mmap". "Munmap" has the first two.
+// The numbers of the Change "Mmap". "Munmap" has the first two. Package member reads some of them too.
 const (
 	dgMapStart = iota
 	dgMapSize
@@ -33,7 +33,7 @@ const (
 	dgMapInode
 )
 
-// dgMapped is what home knows. It is used within member.ChangeProcesses only.
+// dgMapped is what home knows. It is used within member.ChangeMappings only.
 var dgMapped struct {
 	used uintptr // of the range; no address is given out twice
 	live []*member.Change
@@ -126,44 +126,87 @@ func (c *dgSyscall) unmapMemory() (uintptr, Errno) {
 		return c.runHere()
 	}
 
+	// A commit may be reading a string in the mapping, so that goes only with the lock held.
 	var err Errno
 	member.AtHome(func() {
-		if err = dgReserveAgain(start, size); err == 0 {
-			dgWithdraw(start, size, "Munmap")
-		}
+		member.ChangeMappings(func() *member.Change {
+			if err = dgReserveAgain(start, size); err != 0 {
+				return nil
+			}
+			return dgWithdraw(start, size, "Munmap")
+		})
 	})
 	return 0, err
 }
 
 // changeMemory is a call after which mapped memory may differ from its file. Then only home can have it.
 func (c *dgSyscall) changeMemory() (uintptr, Errno) {
-	start, size := c.numbers[0], c.numbers[1]
-	if !dgInMappings(start) {
-		return c.runHere()
-	}
-
-	member.RequireHome("the system call " + c.rule.name + " on the mapped memory")
-	if isProtect := c.rule.trap == SYS_MPROTECT; !isProtect || c.numbers[2] != PROT_READ {
-		dgWithdraw(start, size, "Mprotect")
+	isHarmless := c.rule.trap == SYS_MPROTECT && c.numbers[2] == PROT_READ
+	if start := c.numbers[0]; dgInMappings(start) && isHarmless {
+		c.requireHome()
+	} else {
+		c.keepAtHome(start, c.numbers[1])
 	}
 	return c.runHere()
 }
 
-// dgWithdraw takes a range out of the members, and forgets the mappings that lie within it.
-func dgWithdraw(start, size uintptr, function string) {
+// remapMemory is mremap, which may also replace the memory at its destination.
+func (c *dgSyscall) remapMemory() (uintptr, Errno) {
+	const toFixedAddress, keepsSource = 2, 4 // MREMAP_FIXED and MREMAP_DONTUNMAP
+
+	start, size, newSize, flags := c.numbers[0], dgPagesOf(c.numbers[1]), dgPagesOf(c.numbers[2]), c.numbers[3]
+	if flags&toFixedAddress != 0 {
+		c.keepAtHome(c.numbers[4], newSize)
+	}
+	c.keepAtHome(start, size)
+	newStart, err := c.runHere()
+
+	// Neither the heap nor the kernel may get the addresses that have become free.
+	switch {
+	case err != 0 || !dgInMappings(start) || flags&keepsSource != 0:
+	case newStart != start:
+		dgReserveAgain(start, size)
+	case newSize < size:
+		dgReserveAgain(start+newSize, size-newSize)
+	}
+	return newStart, err
+}
+
+func (c *dgSyscall) requireHome() {
+	member.RequireHome("the system call " + c.rule.name + " on the mapped memory")
+}
+
+// keepAtHome takes a range out of the members, if it belongs to the mappings that they have.
+func (c *dgSyscall) keepAtHome(start, size uintptr) {
+	if dgInMappings(start) {
+		c.requireHome()
+		member.ChangeMappings(func() *member.Change { return dgWithdraw(start, size, "Mprotect") })
+	}
+}
+
+// dgWithdraw forgets the mappings that lie within a range, and returns the change that takes the range out
+// of the members.
+func dgWithdraw(start, size uintptr, function string) *member.Change {
 	low, high := int(start), int(start+dgPagesOf(size))
-	member.ChangeMappings(func() *member.Change {
-		kept := dgMapped.live[:0]
-		for _, mapping := range dgMapped.live {
-			if n := mapping.Numbers; n[dgMapStart] < low || n[dgMapStart]+n[dgMapSize] > high {
-				kept = append(kept, mapping)
-			} else if n[dgMapFile] >= 0 {
-				Close(n[dgMapFile])
-			}
+	kept := dgMapped.live[:0]
+	for _, mapping := range dgMapped.live {
+		if n := mapping.Numbers; n[dgMapStart] < low || n[dgMapStart]+n[dgMapSize] > high {
+			kept = append(kept, mapping)
+		} else if n[dgMapFile] >= 0 {
+			Close(n[dgMapFile])
 		}
-		dgMapped.live = kept
-		return &member.Change{Function: function, Numbers: []int{low, high - low}}
-	})
+	}
+	dgMapped.live = kept
+	return &member.Change{Function: function, Numbers: []int{low, high - low}}
+}
+
+// dgWritesMapping reports whether a member is about to hand mapped memory to the kernel, which would answer
+// with an error where the member has none.
+//
+//go:nosplit
+func dgWritesMapping(trap, a2 uintptr) bool {
+	return a2-runtime.DGMappingsStart < runtime.DGMappingsEnd-runtime.DGMappingsStart && runtime.DGProcess > 1 &&
+		(trap == SYS_WRITE || trap == SYS_PWRITE64 || trap == SYS_SENDTO)
 }
 
 // dgUnmapsAtHome reports whether Munmap must run at home, whose list of mappings has b.
@@ -188,9 +231,9 @@ func dgFollowMapping(c *member.Change) {
 	case n[dgMapFile] < 0:
 		dgMapAt(start, size, MAP_ANON|MAP_PRIVATE, -1, 0)
 	case !member.Apart:
-		if fd := dgOpenHomesFile(n[dgMapProcess], n[dgMapFile], dgFileID{uint64(n[dgMapDevice]), uint64(n[dgMapInode])}); fd >= 0 {
-			dgMapAt(start, size, MAP_SHARED, fd, uintptr(n[dgMapOffset]))
-			Close(fd)
+		if own, ok := dgOpenOwn(dgDecimal(n[dgMapProcess]), n[dgMapFile], dgFileID{uint64(n[dgMapDevice]), uint64(n[dgMapInode])}); ok {
+			dgMapAt(start, size, MAP_SHARED, own.fd, uintptr(n[dgMapOffset]))
+			own.close()
 		}
 	}
 }

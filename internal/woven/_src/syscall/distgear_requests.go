@@ -140,10 +140,7 @@ func dgServe(from uint32, request []byte) []byte {
 		c.pointers[i] = unsafe.Pointer(unsafe.SliceData(buffers[i]))
 	}
 
-	if c.rule.trap == SYS_CLOSE {
-		dgNoteClosing(int(c.numbers[0]))
-	}
-	result, err := c.runHere()
+	result, err := c.runForMember()
 
 	var w protocol.Writer
 	w.Uint(uint64(result))
@@ -166,6 +163,16 @@ func dgServe(from uint32, request []byte) []byte {
 		dgNoteOpened(int(result), from)
 	}
 	return w
+}
+
+func (c *dgSyscall) runForMember() (uintptr, Errno) {
+	if c.rule == dgFcntlLock {
+		return c.lockHere()
+	}
+	if c.rule.trap == SYS_CLOSE {
+		dgNoteClosing(int(c.numbers[0]))
+	}
+	return c.runHere()
 }
 
 func dgEncodeStatus(w *protocol.Writer, fd int) {

@@ -79,7 +79,7 @@ func init() {
 	}
 
 	dgFcntlFlags = (&dgRule{name: "fcntl", amd64: 72, arm64: 25, arguments: "f--", traits: dgHarmless}).complete()
-	dgFcntlLock = (&dgRule{name: "fcntl", amd64: 72, arm64: 25, arguments: "f-O", size: unsafe.Sizeof(Flock_t{}), traits: dgPositioned}).complete()
+	dgFcntlLock = (&dgRule{name: "fcntl", amd64: 72, arm64: 25, arguments: "f-O", size: unsafe.Sizeof(Flock_t{}), traits: dgPositioned, special: (*dgSyscall).lock}).complete()
 	dgFcntlDup = (&dgRule{name: "fcntl", amd64: 72, arm64: 25, arguments: "f--", traits: dgHarmless | dgOpens | dgPositioned}).complete()
 	dgUnknownCall = &dgRule{name: "of a later Linux", hasPath: true, special: (*dgSyscall).refuse}
 }
@@ -255,7 +255,7 @@ func dgListRules() []dgRule {
 	addSpecial("munmap", 11, 215, "--", 0, dgOfProcess, (*dgSyscall).unmapMemory)
 	addSpecial("mprotect", 10, 226, "---", 0, dgOfProcess, (*dgSyscall).changeMemory)
 	addSpecial("pkey_mprotect", 329, 288, "----", 0, dgOfProcess, (*dgSyscall).changeMemory)
-	addSpecial("mremap", 25, 216, "-----", 0, dgOfProcess, (*dgSyscall).changeMemory)
+	addSpecial("mremap", 25, 216, "-----", 0, dgOfProcess, (*dgSyscall).remapMemory)
 	addSpecial("remap_file_pages", 216, 234, "-----", 0, dgOfProcess, (*dgSyscall).changeMemory)
 
 	// The process.

@@ -71,7 +71,45 @@ func readsMappings() {
 	}
 }
 
+// gone has strings whose mappings no longer exist when the variables are first shared. Nothing reads them.
+var gone [2]string
+
+func leavesStringsBehind() {
+	for i, protection := range []int{syscall.PROT_READ, syscall.PROT_READ | syscall.PROT_WRITE} {
+		mapped := must(syscall.Mmap(-1, 0, 1<<20, protection, syscall.MAP_ANON|syscall.MAP_PRIVATE))
+		gone[i] = unsafe.String(&mapped[0], 4)
+		defer syscall.Munmap(mapped)
+	}
+}
+
+// passesStrings has goroutines cut strings out of a mapping, and others use them as values and as keys.
+func passesStrings() {
+	os.WriteFile("words", []byte(strings.Repeat("one two six two ", 1000)), 0o600)
+	mapped := must(syscall.Mmap(must(syscall.Open("words", syscall.O_RDONLY, 0)), 0, 16_000, syscall.PROT_READ, syscall.MAP_SHARED))
+
+	words, counts, long := make(chan string, 12), map[string]int{}, make([]string, 3)
+	steps.Together(3, func(i int) {
+		long[i] = unsafe.String(&mapped[4*i], 5000)
+		for _, word := range strings.Fields(long[i])[:4] {
+			words <- word
+		}
+	})
+	for range cap(words) {
+		steps.InTurn(func() { counts[<-words]++ })
+	}
+	show := func() { fmt.Println(counts, counts["two"], strings.Count(long[2], "six"), len(gone[0])) }
+	steps.InTurn(show, show, show)
+
+	// The last commit before the end of the mapping has yet to be made.
+	long[0] = unsafe.String(&mapped[8], 3)
+	clear(counts)
+	syscall.Munmap(mapped)
+	steps.InTurn(func() { fmt.Println(len(long[0])) })
+}
+
 func main() {
+	leavesStringsBehind()
 	readsAtOffsets()
 	readsMappings()
+	passesStrings()
 }

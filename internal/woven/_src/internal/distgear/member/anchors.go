@@ -34,6 +34,7 @@ const (
 type anchorSearch struct {
 	site   *site
 	budget int64
+	to     uint32 // the process that the goroutines are for, or 0
 
 	visited map[uintptr]bool // starts of objects, variables and functions
 	pending []lead
@@ -47,6 +48,8 @@ type anchorSearch struct {
 	anchor  string // what it has found, or ""
 	sawFile bool
 
+	uncopied []*Change // the mapped files that the destination lacks; see mappings.go
+
 	objects, bytes int64 // that would become shared
 	steps, words   int64 // the objects that it has visited, and the pointers in them
 }
@@ -58,7 +61,7 @@ type lead struct {
 }
 
 func newSearch(s *site, budget int64) *anchorSearch {
-	search := &anchorSearch{site: s, budget: budget, thorough: !s.Searched, visited: map[uintptr]bool{}}
+	search := &anchorSearch{site: s, budget: budget, thorough: !s.Searched || s.mayMeetNewMapping(), visited: map[uintptr]bool{}}
 
 	// The commit that takes a goroutine away also takes all that this process has changed.
 	if len(departures) == 0 {
@@ -117,7 +120,7 @@ func (s *anchorSearch) find(run func()) bool {
 		s.visitPending()
 		s.weighing = false
 	}
-	s.thorough = false
+	s.thorough = s.site.mayMeetNewMapping()
 	return !s.isOver()
 }
 
@@ -233,7 +236,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	if found.Start != nil && !s.firstVisit(found.Start) {
 		return
 	}
-	if found.Start == nil && mappingTravels(p) {
+	if found.Start == nil && s.visitMapping(p) {
 		return
 	}
 

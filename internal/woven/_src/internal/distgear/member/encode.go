@@ -223,8 +223,11 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	}
 	onHeap := found.Start != nil
 
+	// A string may outlive its mapping, and a member may make one from a mapping that it lacks.
+	isMissing := !everywhere && !onHeap && !runtime.DGIsReadable(s.data, s.length)
+
 	// The bytes do not travel if every process has them, or may be given them once as an object.
-	if everywhere || onHeap && s.length >= longString {
+	if everywhere || isMissing || onHeap && s.length >= longString {
 		beginChange(w, changeString, offset)
 		encodePointer(w, s.data)
 		w.Uint(uint64(s.length))

@@ -206,7 +206,7 @@ func isOwnField(typeName, name string) bool {
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":
-		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF"
+		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF" && name != "dgPosition"
 	}
 	return false
 }

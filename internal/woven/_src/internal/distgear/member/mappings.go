@@ -4,9 +4,37 @@ package member
 // changes of the process, like a new umask, and their numbers begin with the range of addresses.
 
 import (
+	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
+
+var (
+	// apartMembers are the members that do not share home's files. Only home is sure to know all of them.
+	apartMembers []uint32
+
+	// crampedMembers are those of them that could not reserve the addresses for mappings.
+	crampedMembers []uint32
+
+	// anyWithdrawn is set at home once a mapping that members had may have come to differ from its file.
+	anyWithdrawn bool
+)
+
+// applyApart reads what announceIfApart writes.
+func applyApart(r *protocol.Reader) {
+	process, hasMappings := uint32(r.Uint()), r.Bool()
+	anyApart, apartMembers = true, append(apartMembers, process)
+	if !hasMappings {
+		crampedMembers = append(crampedMembers, process)
+	}
+}
+
+// Exclusively runs f with the lock held. The caller does not hold the lock.
+func Exclusively(f func()) {
+	lock()
+	defer unlock()
+	f()
+}
 
 // IsHomeOfOthers reports whether this process is home, and has members. The caller does not hold the lock.
 func IsHomeOfOthers() bool {
@@ -25,13 +53,15 @@ func ChangeMappings(change func() *Change) {
 		return
 	}
 
+	anyWithdrawn = anyWithdrawn || c.Function == "Mprotect"
+
 	// A member that joins later need not hear of what is gone. It must hear of a hole in a mapping.
 	isNeeded := c.Function != "Munmap"
 	changes = filter(changes, func(earlier *Change) bool {
 		if !earlier.isOfMapping() || c.covers(earlier) {
 			return !earlier.isOfMapping()
 		}
-		isNeeded = isNeeded || earlier.has(c.Numbers[0]) || c.has(earlier.Numbers[0])
+		isNeeded = isNeeded || earlier.overlaps(c)
 		return true
 	})
 	if isNeeded {
@@ -47,23 +77,95 @@ func (c *Change) isOfMapping() bool {
 	return c.Function == "Mmap" || c.Function == "Munmap" || c.Function == "Mprotect"
 }
 
-func (c *Change) has(address int) bool { return uint(address-c.Numbers[0]) < uint(c.Numbers[1]) }
+func (c *Change) start() int     { return c.Numbers[0] }
+func (c *Change) size() int      { return c.Numbers[1] }
+func (c *Change) mapsFile() bool { return c.Function == "Mmap" && c.Numbers[4] >= 0 }
+
+func (c *Change) has(address int) bool { return uint(address-c.start()) < uint(c.size()) }
+
+func (c *Change) overlaps(other *Change) bool { return c.has(other.start()) || other.has(c.start()) }
 
 func (c *Change) covers(other *Change) bool {
-	return c.has(other.Numbers[0]) && c.has(other.Numbers[0]+other.Numbers[1]-1)
+	return c.has(other.start()) && c.has(other.start()+other.size()-1)
 }
 
-// mappingTravels reports whether every member can read what p points to, outside the heap.
-func mappingTravels(p unsafe.Pointer) bool {
+// isWhole reports whether no part of a mapping has been withdrawn.
+func (c *Change) isWhole() bool {
+	for _, other := range changes {
+		if other != c && other.isOfMapping() && other.overlaps(c) {
+			return false
+		}
+	}
+	return true
+}
+
+// latestChangeAt returns nil in a member, or if nothing is mapped at p any more.
+func latestChangeAt(p unsafe.Pointer) *Change {
+	for i := len(changes) - 1; i >= 0; i-- {
+		if c := changes[i]; c.isOfMapping() && c.has(int(uintptr(p))) {
+			return c
+		}
+	}
+	return nil
+}
+
+// mayMeetNewMapping reports whether the site's goroutines need a thorough search every time. A shared object
+// may have come to lead to a mapping that the next process lacks.
+func (s *site) mayMeetNewMapping() bool {
+	return s.readsMappings && isHome() && (anyApart || anyWithdrawn)
+}
+
+// visitMapping reports whether p points into a mapping, which it has then dealt with. A file of which the
+// destination needs a copy counts with all its mapped bytes.
+func (s *anchorSearch) visitMapping(p unsafe.Pointer) bool {
 	if !runtime.DGInMappings(p) {
 		return false
 	}
-	for i := len(changes) - 1; i >= 0; i-- {
-		if c := changes[i]; c.isOfMapping() && c.has(int(uintptr(p))) {
-			return c.Function != "Mprotect" && !anyApart
+	if s.weighing {
+		return true
+	}
+	s.site.readsMappings = true
+
+	switch c := latestChangeAt(p); {
+	case c == nil || c.Function == "Munmap":
+	case c.Function == "Mprotect" || !c.isWhole() && anyWithdrawn:
+		s.anchor = "mapped memory that the program has protected or mapped anew"
+	case contains(crampedMembers, s.to):
+		s.anchor = "mapped memory for which a member has no addresses"
+	case needsCopy(s.to, c) && !contains(s.uncopied, c):
+		if hindrance := copyHindrance(s.to, c, s.uncopied); hindrance != "" {
+			s.anchor = "a mapped file " + hindrance
+		}
+		s.uncopied = append(s.uncopied, c)
+		s.bytes += int64(c.size())
+	}
+	return true
+}
+
+// provideMappings follows a successful find. It reports whether the destination is going to have the mappings
+// that the goroutine leads to.
+func (s *anchorSearch) provideMappings() bool {
+	if !isHome() {
+		return !s.site.readsMappings || !anyApart || s.to == protocol.Home // only home sends copies
+	}
+
+	for _, mapping := range s.uncopied {
+		if hindrance := sendCopy(s.to, mapping); hindrance != "" {
+			s.site.keepAtHome("it uses a mapped file " + hindrance)
+			return false
 		}
 	}
-	return true // this is a member, or nothing is mapped there any more
+	s.uncopied = nil
+	return true
+}
+
+// RequireMapping precedes a use of b in a member that must not fault, or in which a fault would go unnoticed.
+// It returns unless b lies in a mapping that the member lacks. The caller does not hold the lock.
+func RequireMapping(b []byte) {
+	p := unsafe.Pointer(unsafe.SliceData(b))
+	if runtime.DGInMappings(p) && !runtime.DGIsReadable(p, uintptr(len(b))) {
+		upperHalf{}.Fault(uintptr(p))
+	}
 }
 
 // isSameEverywhere reports whether a pointer means the same in all processes, and so travels as a number.

@@ -29,6 +29,7 @@ type site struct {
 	// What the searches for anchors have found; see anchors.go.
 	heaviest        string // what was too costly to share
 	usesDescriptors bool   // its code may ask for the descriptor of a file
+	readsMappings   bool   // one of its goroutines has led to a read-only mapping
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach
 	privateFiles    bool   // no sibling can reach the files of its probes
 

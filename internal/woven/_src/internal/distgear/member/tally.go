@@ -266,6 +266,8 @@ func announceIfApart() {
 		anyApart = true
 		draft.channels.Byte(recordPlacement)
 		draft.channels.Byte(placementApart)
+		draft.channels.Uint(uint64(self))
+		draft.channels.Bool(runtime.DGHasMappings)
 		commitNow()
 	}
 }
@@ -277,6 +279,6 @@ func applyPlacement(r *protocol.Reader) {
 	case placementRest:
 		setResting(r.Bool())
 	case placementApart:
-		anyApart = true
+		applyApart(r)
 	}
 }

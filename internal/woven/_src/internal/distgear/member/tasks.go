@@ -124,6 +124,7 @@ func encodeDepartures() {
 		w.Uint(uint64(t.site.code))
 		w.Bool(t.site.AtHome)
 		w.Text(t.site.reason)
+		w.Bool(t.site.readsMappings)
 		w.Uint(uint64(allProcessors))
 		w.Uint(uint64(allCPUs))
 		encodePointer(&w, closureOf(t.run))
@@ -145,6 +146,7 @@ func admit(g *protocol.Goroutine) {
 	if reason := r.Text(); t.site.reason == "" {
 		t.site.reason = reason
 	}
+	t.site.readsMappings = r.Bool() || t.site.readsMappings
 	t.site.Searched = true
 	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
 	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)

@@ -361,6 +361,14 @@ func main() {
 		"paths": paths, "descriptors": descriptors, "changes": changes, "commands": commands,
 		"readers": readers, "local": local, "restarted": restarted,
 		"reader killed": killed(os.O_RDONLY), "writer killed": killed(os.O_RDWR),
+		"scanned": scanned, "positions": positions, "changes at offsets": changesAtOffsets,
+		"copied": copied, "replaced": replaced, "many": many, "locked": locked, "locked at home": lockedAtHome,
+		"rewritten": rewritten, "rewritten, read": rewrittenUnderReader, "withdrawn": withdrawn,
+
+		"withdrawn, read":    withdrawnUnderReader(printBytes),
+		"withdrawn, printed": withdrawnUnderReader(writeBytes),
+		"withdrawn, sent":    withdrawnUnderReader(sendBytes),
+
 		"mmap":     refusedAfterEffect(mapFile),
 		"inotify":  refusedAfterEffect(func() { syscall.InotifyAddWatch(must(syscall.InotifyInit()), "data", syscall.IN_OPEN) }),
 		"ForkExec": refusedAfterEffect(func() { syscall.ForkExec("/bin/true", nil, nil) }),
