@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -26,6 +27,7 @@ import (
 type apartRun struct {
 	*run
 	homeDir, memberDir string
+	lateMembers        int // these start at the first output
 
 	homeAttached chan struct{}
 	toMembers    atomic.Int64 // bytes
@@ -66,20 +68,30 @@ func (r *apartRun) execute() {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*r.patience)
 	defer cancel()
 
+	printed, early := make(chan struct{}), r.Processes-1-r.lateMembers
 	home := r.Options
 	home.Hub, home.Env = r, append(os.Environ(), r.Env...)
 	members := home
-	home.Dir, home.Processes, home.Members, home.Stdout, home.Stderr = r.homeDir, 1, r.Processes-1, &r.stdout, &r.stderr
-	members.Dir, members.Processes, members.Local = r.memberDir, r.Processes-1, nil
+	home.Dir, home.Processes, home.Members, home.Stderr = r.homeDir, 1, early, &r.stderr
+	home.Stdout = io.MultiWriter(&r.stdout, onWrite(sync.OnceFunc(func() { close(printed) })))
+	members.Dir, members.Local = r.memberDir, nil
 
 	var started sync.WaitGroup
-	started.Go(func() {
-		select {
-		case <-r.homeAttached:
-			_, _ = launch.Run(ctx, members) // home reports what becomes of them
-		case <-ctx.Done():
-		}
-	})
+	startMembers := func(count int, after chan struct{}) {
+		members := members
+		members.Processes = count
+		started.Go(func() {
+			select {
+			case <-after:
+				_, _ = launch.Run(ctx, members) // home reports what becomes of them
+			case <-ctx.Done():
+			}
+		})
+	}
+	startMembers(early, r.homeAttached)
+	if r.lateMembers > 0 {
+		startMembers(r.lateMembers, printed)
+	}
 
 	var err error
 	r.exit, err = launch.Run(ctx, home)

@@ -70,6 +70,12 @@ func TestMappings_NeverDiffer(t *testing.T) {
 				"map[old. old.:true] true\nmap[kid. old.:true] false\nmap[old. old.:true] false\nmap[mem. old.:true] false\n"},
 		},
 		{use: "rewritten, read", together: outcome{stdout: "old.\nnew.\n"}, apart: refused("old.\n", "the mapping of a changing file")},
+		{use: "children", together: outcome{stdout: "read text\nread text\nread text\n"}},
+		{
+			use:      "holder killed",
+			together: outcome{stdout: "old.\nmap[new. old.:true] true\n"},
+			apart:    outcome{stdout: "old.\nmap[new. old.:true] false\n"},
+		},
 		{use: "locked at home", together: outcome{stdout: "map[text text:true] true\ntrue\n"}},
 	} {
 		t.Run(test.use, func(t *testing.T) {
@@ -102,6 +108,13 @@ func TestMappings_GoOnlyWhereTheyAreUsed(t *testing.T) {
 	if sent < len(content) || sent > len(content)*5/4 {
 		t.Errorf("the members were sent %d bytes for a file of %d", sent, len(content))
 	}
+}
+
+func TestMappings_ReachAMemberThatJoinsLater(t *testing.T) {
+	r := newLeasingRun(t, buildProbe(t, woven, "files"), "latecomer")
+	r.lateMembers = 1
+	r.execute()
+	r.wantOutcome(outcome{stdout: "ready\n[text text]\n"})
 }
 
 // A member opens home's file for a mapping and for ReadAt. It keeps one such descriptor while it has a lock on

@@ -364,6 +364,7 @@ func main() {
 		"scanned": scanned, "positions": positions, "changes at offsets": changesAtOffsets,
 		"copied": copied, "replaced": replaced, "many": many, "locked": locked, "locked at home": lockedAtHome,
 		"rewritten": rewritten, "rewritten, read": rewrittenUnderReader, "withdrawn": withdrawn,
+		"children": children, "holder killed": holderKilled, "latecomer": latecomer,
 
 		"withdrawn, read":    withdrawnUnderReader(printBytes),
 		"withdrawn, printed": withdrawnUnderReader(writeBytes),

@@ -3,9 +3,12 @@ package main
 import (
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"corpus/internal/steps"
@@ -129,6 +132,50 @@ func replaced() {
 		read()
 		check(syscall.Munmap(current))
 	}
+}
+
+// children has a goroutine in a member start others, which read its mapping when it is too late to start again.
+func children() {
+	mapped := mapText("data", "text", syscall.MAP_SHARED)
+	reader(func() {
+		for range 3 {
+			done := make(chan bool)
+			go func() {
+				fmt.Print("read ")
+				fmt.Println(string(mapped[:4]))
+				done <- true
+			}()
+			<-done
+		}
+	})()
+}
+
+// holderKilled loses a member that has a mapping. A writer must not wait for that member.
+func holderKilled() {
+	mapped := mapText("data", "old.", syscall.MAP_SHARED)
+	steps.InTurn(func() {
+		word := string(mapped[:4])
+		if os.Getpid() != home {
+			syscall.Tgkill(os.Getpid(), syscall.Gettid(), syscall.SIGKILL)
+		}
+		fmt.Println(word)
+	})
+	must(must(os.OpenFile("data", os.O_WRONLY, 0)).WriteString("new."))
+	look[[1]int](mapped)
+}
+
+// latecomer prints a line, at which the test starts the second member, and reads until that has read too.
+func latecomer() {
+	mapped, readers := mapText("data", "text", syscall.MAP_SHARED), map[int]string{}
+	read := func() { readers[os.Getpid()] = string(mapped[page:][:4]) }
+	inMember(read)
+	fmt.Println("ready")
+
+	for len(readers) < 2 {
+		inMember(read)
+		time.Sleep(time.Millisecond)
+	}
+	fmt.Println(slices.Collect(maps.Values(readers)))
 }
 
 // withdrawn changes mappings that members have had, so that they differ from their files.
