@@ -20,7 +20,7 @@ func newLeasingRun(t *testing.T, binary, use string) *apartRun {
 	r := newApartRun(t, binary, use)
 	r.Modes = []string{protocol.ModeVerify}
 
-	folder, err := os.MkdirTemp("/dev/shm", "distgear")
+	folder, err := os.MkdirTemp("/dev/shm", "distgear") //nolint:usetesting // t.TempDir cannot choose the file system
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(folder)) })
 	r.homeDir = folder
