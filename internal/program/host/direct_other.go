@@ -1,8 +1,12 @@
-//go:build !unix
+//go:build !linux
 
 package host
 
-import "net"
+import (
+	"io"
+	"net"
+)
 
-// directWriter leaves all writing to a goroutine on this system.
 func directWriter(net.Conn) func([]byte) int { return writeNothing }
+
+func directReader(conn net.Conn) io.Reader { return conn }

@@ -11,7 +11,6 @@
 package host
 
 import (
-	"io"
 	"net"
 	"sync"
 	"time"
@@ -22,7 +21,7 @@ import (
 )
 
 const (
-	readSize   = 256 << 10 // bytes; about what a socket holds
+	readSize   = 256 << 10 // bytes
 	maxBacklog = 4 << 20   // bytes that may wait for one process before its senders are paused
 
 	// keptBacklog is the size in bytes of the largest buffer that is kept once its backlog is written.
@@ -258,9 +257,9 @@ func (p *Process) disconnect() {
 
 func (p *Process) read() {
 	h := p.host
-	var stream io.Reader = p.conn
+	stream := directReader(p.conn)
 	if p.number == protocol.Home {
-		server := store.NewServer(p.conn, store.Config{Backend: h.file.Answer, Local: true, Send: p.sendAnswers, Report: h.recordUsage})
+		server := store.NewServer(stream, store.Config{Backend: h.file.Answer, Local: true, Send: p.sendAnswers, Report: h.recordUsage})
 		defer server.Wait()
 		stream = server
 	}

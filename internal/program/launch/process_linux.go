@@ -80,12 +80,22 @@ func (p *process) abandon() {
 	}
 }
 
+// linkBuffer is the number of bytes that each direction of a link is to hold.
+const linkBuffer = 2 << 20
+
 // attach makes a socket, and gives one end to the hub and the other to the command.
 func (p *process) attach(ctx context.Context, hub Hub) error {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return os.NewSyscallError("socketpair", err)
 	}
+
+	// While the processors compute, each refill of a full socket waits for the kernel's scheduler. The
+	// system may grant less, which is only slower.
+	for _, end := range pair {
+		_ = syscall.SetsockoptInt(end, syscall.SOL_SOCKET, syscall.SO_SNDBUF, linkBuffer)
+	}
+
 	inherited := inheritedFiles()
 	p.cmd.Env = append(p.cmd.Env, protocol.EnvLink+"="+strconv.Itoa(firstExtraFile+len(inherited)))
 	p.cmd.ExtraFiles = append(inherited, os.NewFile(uintptr(pair[0]), "link"))

@@ -36,7 +36,7 @@ func serveLink() {
 
 	for checkAt := int64(0); ; {
 		before, began := link.received, runtime.DGNow()
-		receive()
+		readAll := receive()
 
 		now := runtime.DGNow()
 		if link.received != before {
@@ -60,6 +60,9 @@ func serveLink() {
 			renewLastWords()
 		}
 		wakeAt(max(checkAt, now+millisecond))
+		if !readAll {
+			wakeAt(now) // the poller does not report twice what is left
+		}
 
 		release()
 		runtime.DGAwaitLink()
@@ -94,11 +97,9 @@ func reportIfStuck() {
 	}
 }
 
-// receive handles the messages that have arrived.
-func receive() {
-	if !read() {
-		wakeAt(runtime.DGNow()) // the poller does not report twice what is left
-	}
+// receive handles the messages that have arrived, and reports whether it has emptied the socket.
+func receive() (readAll bool) {
+	readAll = read()
 
 	// Handling a message may write, and writing may append to the inbox.
 	for frame := link.inbox.Next(); frame != nil; frame = link.inbox.Next() {
@@ -121,6 +122,7 @@ func receive() {
 	if link.broken {
 		die("the connection to the hub is lost")
 	}
+	return readAll
 }
 
 // roomFor returns the capacity of a buffer that grows. One that would do at the size that is kept
