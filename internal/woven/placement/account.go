@@ -56,6 +56,7 @@ type account struct {
 	prepaid   int64 // the part of spent that is an estimate, and that NoteCost has not met yet
 	workAtBet int64 // its work here at its last bet
 	largest   int64 // of its bets
+	travels   bool  // it has made a bet
 
 	lacking   int64 // see Shipment; no attempt is made with a smaller budget
 	idled     int64 // see firstIdle
@@ -138,7 +139,7 @@ func (pl *Placer) book(s *Site, shipped Shipment, budget int64) {
 	s.prepaid += shipped.Cost
 	s.largest = max(s.largest, shipped.Cost)
 	if shipped.Goroutines > 0 {
-		s.workAtBet = s.workHere
+		s.workAtBet, s.travels = s.workHere, true
 	}
 
 	// A search is repeated from its start, so the budget must grow until that is worth it.

@@ -39,6 +39,9 @@ const (
 	// come: for the verdict to change, or for the site to earn the cost of sending it.
 	longestDoubt  = 150 * millisecond
 	longestSaving = 1000 * millisecond
+
+	// Once a site's goroutines travel, one waits for up to patienceShare times the work of a sibling.
+	patienceShare = 3
 )
 
 // Goroutine is what a Placer needs to know of a goroutine.
@@ -245,9 +248,12 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 		}
 		pl.shareWithIdle(p, s, live, only)
 	}
+	if len(s.waiting) == 0 {
+		return
+	}
 
 	n, lookAgain := pl.due(p, s, live, m)
-	if n > 0 && len(s.waiting) > 0 {
+	if n > 0 {
 		s.startWaiting(p, n)
 		m.SomeIdle, m.AllIdle = false, false
 	}
@@ -279,10 +285,27 @@ func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, look
 	case s.verdict.Stays() && s.trial.process == 0:
 		// They start in batches, in case heavier ones follow. Those that block double each time.
 		return max(min(s.watched, floodSize), s.Live), probation
+	case !m.SomeIdle && live.longest > 0 && m.Now-s.startedAt < s.patience():
+		return 0, timeSlice
 	case m.SomeIdle:
 		return max(s.overdue(m.Now, p.Processors()), 1), timeSlice
 	}
 	return s.overdue(m.Now, p.Processors()), timeSlice
+}
+
+// patience returns how long after the site's last start the next goroutine waits for an idle processor in
+// any process. Within one process it would share a busy processor until another is free. Between processes
+// it cannot move on, and the other would stay idle.
+func (s *Site) patience() int64 {
+	switch {
+	case !s.travels && !s.waiting[0].IsGuest():
+		return 0 // no goroutine of the site has travelled
+	case s.lastStarted == nil || s.lastStarted.Sleeps():
+		return 0 // its siblings need no processor
+	case s.typical == 0:
+		return longestWait
+	}
+	return min(patienceShare*s.typical, longestWait)
 }
 
 // isTooEarlyToShare reports whether the waiting goroutines must not be sent to idle processes yet.

@@ -225,6 +225,38 @@ func TestPlaceWaiting_BusyOnesStartEverMoreSlowly(t *testing.T) {
 	}
 }
 
+// A goroutine that starts beside a busy sibling could not go to the member that becomes idle next.
+func TestPlaceWaiting_OnceSomeTravelTheOthersWaitForAProcessor(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		typical int64
+		waited  int64
+		idle    bool
+		want    string
+	}{
+		{"it waits", 40 * millisecond, 119 * millisecond, false, "here:1 2:1"},
+		{"it takes the next idle member", 40 * millisecond, 119 * millisecond, true, "here:1 2:2"},
+		{"it starts in the end", 40 * millisecond, 120 * millisecond, false, "here:2 2:1"},
+		{"no sibling has ended yet", 0, longestWait - 1, false, "here:1 2:1"},
+		{"the wait is bounded", 10 * longestWait, longestWait, false, "here:2 2:1"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			p, s := newProcess(1), new(Site)
+			p.launch(s, 3, goroutine{})[0].work(probation, 0)
+			p.NoteIdle(2, 1)
+			p.after(probation, Moment{})
+			s.typical = test.typical
+
+			p.after(test.waited-probation, Moment{})
+			if test.idle {
+				p.NoteIdle(2, 1)
+				p.after(0, Moment{})
+			}
+			wantPlaces(t, p, test.want)
+		})
+	}
+}
+
 func TestPlaceWaiting_SleepingOnesDouble(t *testing.T) {
 	p, sleeper := newProcess(1), heavy
 	sleeper.sleeps = true
