@@ -15,15 +15,13 @@ import (
 
 // A task takes two operations. Home performs each, which takes a request and an outcome, and each of
 // those wakes one process. With tokens or offers a task takes at least twice as many messages, and if
-// commits woke all processes, each would count eleven times.
+// commits woke all processes, each would count eleven times. In a range loop that ends with the send, one
+// request has both operations.
 func TestPools_MessagesForATask(t *testing.T) {
-	const (
-		processes, tasks      = 12, 600
-		mostFrames, mostWakes = 6, 6
-	)
+	const processes, tasks = 12, 600
 	binary := filepath.Join(build(t, woven, corpus+"/probes", "pool"), "pool")
 
-	for _, kind := range []string{"unbuffered", "buffered", "atomic"} {
+	for kind, most := range map[string]float64{"unbuffered": 6, "buffered": 6, "atomic": 6, "range": 3} {
 		t.Run(kind, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
 				r.spreadAll()
@@ -39,8 +37,8 @@ func TestPools_MessagesForATask(t *testing.T) {
 				end := r.host.Traffic()
 				frames, wakes := float64(end.In.Frames-warmFrames)/tasks, float64(end.Wakes-warmWakes)/tasks
 				t.Logf("for each task: %.1f frames to the hub, %.1f wakes", frames, wakes)
-				if frames > mostFrames || wakes > mostWakes {
-					r.fatalf("a task takes %.1f frames to the hub and %.1f wakes, want at most %d and %d", frames, wakes, mostFrames, mostWakes)
+				if frames > most || wakes > most {
+					r.fatalf("a task takes %.1f frames to the hub and %.1f wakes, want at most %.0f of each", frames, wakes, most)
 				}
 			})
 		})

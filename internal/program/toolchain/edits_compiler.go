@@ -27,7 +27,7 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/compile/internal/ssa":         {patch.AtStart("writebarrier", "dgInsertBarriers($1)")},
 		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks")},
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1)")},
-		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign"), patch.AtStart("Walk", "dgBeforeWalk($1)")},
+		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend"), patch.AtStart("Walk", "dgBeforeWalk($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},
 		"cmd/compile/internal/pkginit":     {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
 		"cmd/compile/internal/gc":          {patch.Wrap("dumpdata")},

@@ -50,6 +50,7 @@ type DGUpperHalf interface {
 	CheckWrites() // takes the writes that -race has logged
 
 	Select(cases []DGCase, sends int, block bool) (chosen int, received, closed bool)
+	SendBeforeReceive(send DGCase, next unsafe.Pointer) (closed bool)
 	Close(channel unsafe.Pointer) (wasOpen bool)
 	Len(channel unsafe.Pointer) int
 

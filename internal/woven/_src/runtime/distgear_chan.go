@@ -7,6 +7,7 @@ package runtime
 import (
 	"internal/abi"
 	"internal/runtime/atomic"
+	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -117,6 +118,19 @@ func dgSelectShared(cases *scase, n, sends int, block bool) (chosen int, receive
 		dgPanicSendClosed()
 	}
 	return chosen, received
+}
+
+// dgSendBeforeReceive is a send after which the goroutine does nothing but receive from next.
+func dgSendBeforeReceive(c *hchan, ep unsafe.Pointer, next *hchan) {
+	if DGProcess < 2 || !c.dgIsShared() || !next.dgIsShared() {
+		chansend(c, ep, true, sys.GetCallerPC())
+		return
+	}
+
+	dgCountMeeting(unsafe.Pointer(c))
+	if closed := DGUpper.SendBeforeReceive(DGCase{unsafe.Pointer(c), noescape(ep)}, unsafe.Pointer(next)); closed {
+		dgPanicSendClosed()
+	}
 }
 
 func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent bool) {

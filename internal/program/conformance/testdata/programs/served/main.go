@@ -144,6 +144,49 @@ func closedUnderSenders() {
 	fmt.Println("panics", panics.Load())
 }
 
+// ring has its workers send to the channel that they receive from, until a close ends them. A worker
+// whose send has panicked must not have taken a value too.
+func ring() {
+	c, stuck := make(chan int, workers), make(chan int, tasks)
+	var arrived sync.WaitGroup
+	arrived.Add(workers)
+	wg := inEachWorker(func(int) {
+		for hops := range c {
+			pause()
+			if hops == 0 {
+				arrived.Done()
+				continue
+			}
+			c <- hops - 1
+		}
+	})
+	for range workers {
+		c <- tasks / workers
+	}
+	arrived.Wait()
+	close(c)
+	wg.Wait()
+
+	for i := range tasks {
+		stuck <- i
+	}
+	results := make(chan int, tasks)
+	var sent atomic.Int32
+	wg = inEachWorker(func(int) {
+		defer func() { recover() }()
+		for n := range stuck {
+			pause()
+			out := results
+			if sent.Add(1) > tasks/2 {
+				out = c
+			}
+			out <- n
+		}
+	})
+	wg.Wait()
+	fmt.Println("ring", len(results), len(stuck))
+}
+
 func words() {
 	var next atomic.Int64
 	var last, down atomic.Uint32
@@ -182,5 +225,6 @@ func main() {
 	selects()
 	semaphore()
 	closedUnderSenders()
+	ring()
 	words()
 }

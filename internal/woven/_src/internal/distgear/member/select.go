@@ -37,6 +37,9 @@ type selection struct {
 	sends int
 	block bool // it has no default
 
+	// Unless next is nil, the select is a plain send, and the goroutine then receives from this channel.
+	next unsafe.Pointer
+
 	waited  bool
 	refused bool // it was first in a queue, and its offer came too late, so it goes back to the front
 	chosen  int
@@ -50,22 +53,36 @@ var aboutToSelect bool
 // means that the chosen case sends on a closed channel, for which the runtime panics.
 func (upperHalf) Select(cases []runtime.DGCase, sends int, block bool) (chosen int, received, closed bool) {
 	s := selection{cases: cases, sends: sends, block: block, chosen: -1}
-	lock()
-	for i := 0; hasChannelStandIns && i < len(cases); i++ {
-		refuseStandIn(cases[i].Channel)
-	}
-	if block && sends < len(cases) {
-		restIfTold()
-	}
-	s.run()
-	s.noteChoice()
-	advanceHorizon()
-	unlock()
-
+	s.perform()
 	if s.isSend(s.chosen) {
 		return s.chosen, false, s.closed
 	}
 	return s.chosen, !s.closed, false
+}
+
+// SendBeforeReceive is Select for a plain send, after which the goroutine receives from next at once.
+func (upperHalf) SendBeforeReceive(send runtime.DGCase, next unsafe.Pointer) (closed bool) {
+	s := selection{cases: []runtime.DGCase{send}, sends: 1, block: true, next: next, chosen: -1}
+	s.perform()
+	return s.closed
+}
+
+// perform takes the lock, chooses a case or default, and releases the lock.
+func (s *selection) perform() {
+	lock()
+	for i := 0; hasChannelStandIns && i < len(s.cases); i++ {
+		refuseStandIn(s.cases[i].Channel)
+	}
+
+	if !s.finishEarlyReceive() {
+		if s.block && s.sends < len(s.cases) {
+			restIfTold()
+		}
+		s.run()
+	}
+	s.noteChoice()
+	advanceHorizon()
+	unlock()
 }
 
 // isSend reports whether case i is a send. It reports true for default, which receives nothing either.

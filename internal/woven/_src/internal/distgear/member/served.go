@@ -22,7 +22,7 @@ const (
 // A servedOperation is a select or a change of a word that home performs for a member. Each of the two
 // has a copy. Everything happens under the lock, and the steps are:
 //
-//  1. A goroutine of the member lists the operation for the next commit, and parks (sendToHome).
+//  1. A goroutine of the member lists the operation for the next commit (sendToHome), and parks.
 //  2. Home's link goroutine performs it, or queues it as it would a goroutine of its own (applyServing).
 //  3. Once it is performed, or turns out to be better left to the member, home's next commit has the
 //     outcome (answer).
@@ -49,6 +49,10 @@ type servedOperation struct {
 	word   *token
 	change runtime.DGWordChange
 
+	// next is the receive that follows a send, or nil. Home begins it if the send need not wait.
+	next      *servedOperation
+	nextBegun bool
+
 	performed bool
 	result    uint64 // of the change, or the index of the chosen case
 	sole      bool   // no other process uses the token, so the member had better fetch it
@@ -63,7 +67,8 @@ var serving struct {
 	// In a member.
 	lastNumber uint64
 	waiting    map[uint64]*servedOperation // by number: those without an outcome
-	latest     [8]*task                    // the goroutines of the last operations, by number
+	requests   int                         // so far
+	latest     [8]*task                    // the goroutines of the last requests
 
 	open map[uint32]int // at home, by member: the number of its operations without an outcome
 }
@@ -74,26 +79,27 @@ func mayBeServed() bool {
 	return !isHome() && t != nil && t.Seen != nil && t.Seen.Load()
 }
 
-// sendToHome releases the lock, and waits for the outcome.
+// sendToHome lists the operation for a commit. The goroutine then parks at its semaphore.
 func (op *servedOperation) sendToHome() {
 	if serving.waiting == nil {
 		serving.waiting = map[uint64]*servedOperation{}
 	}
-	serving.lastNumber++
-	op.process, op.number = self, serving.lastNumber
-	serving.waiting[op.number] = op
+	for each := op; each != nil; each = each.next {
+		serving.lastNumber++
+		each.process, each.number = self, serving.lastNumber
+		serving.waiting[each.number] = each
+	}
 	serving.outgoing = append(serving.outgoing, op)
 
 	// Workers that share a processor come back one after the other. If they share a commit too, they
 	// interrupt home once, and no outcome interrupts them.
-	serving.latest[op.number%uint64(len(serving.latest))] = currentTask()
+	serving.latest[serving.requests%len(serving.latest)] = currentTask()
+	serving.requests++
 	if otherWorkerRuns() {
 		commitWhenIdle(soon)
 	} else {
 		commitNow()
 	}
-
-	park(&op.semaphore)
 }
 
 // otherWorkerRuns reports whether another goroutine that was served lately has or wants a processor.
@@ -145,6 +151,7 @@ func (op *servedOperation) encodeOutcome(w *protocol.Writer) {
 	w.Uint(op.number)
 	w.Bool(op.performed)
 	w.Bool(op.sole)
+	w.Bool(op.nextBegun)
 	w.Uint(op.result)
 
 	if op.hasReceived() {
@@ -183,6 +190,11 @@ func (op servedOperation) serve(kind byte, r *protocol.Reader) {
 	if kind == servingSelect {
 		op.decodeSelect(r)
 		op.serveSelect()
+		if op.performed && op.next != nil {
+			op.nextBegun = true
+			serving.open[op.process]++
+			op.next.serveSelect()
+		}
 	} else {
 		op.decodeChange(r)
 		op.serveChange()
@@ -191,14 +203,18 @@ func (op servedOperation) serve(kind byte, r *protocol.Reader) {
 
 // applyOutcome reads what encodeOutcome writes, and wakes the goroutine if that is in this process.
 func applyOutcome(r *protocol.Reader) {
-	process, number, performed, sole, result, value := uint32(r.Uint()), r.Uint(), r.Bool(), r.Bool(), r.Uint(), r.Bytes()
+	process, number := uint32(r.Uint()), r.Uint()
+	performed, sole, nextBegun, result, value := r.Bool(), r.Bool(), r.Bool(), r.Uint(), r.Bytes()
 	if process != self {
 		return
 	}
 
 	op := serving.waiting[number]
 	delete(serving.waiting, number)
-	op.performed, op.sole, op.result = performed, sole, result
+	op.performed, op.sole, op.nextBegun, op.result = performed, sole, nextBegun, result
+	if op.next != nil && !nextBegun {
+		delete(serving.waiting, op.next.number)
+	}
 	if op.hasReceived() {
 		decodeValue(&protocol.Reader{Rest: value}, op.cases[result].Element)
 	}

@@ -4,6 +4,11 @@ package member
 //
 // Only a select without default whose channels are all shared is served. At home it is a waiter like
 // that of any goroutine, so operations that are not served meet it in the ordinary way.
+//
+// A worker sends a result and then receives its next job. Where the compiler has found nothing between
+// the two, the request for the send has the receive too. If home can perform the send at once, it goes on
+// to the receive, as the goroutine would have done a round trip later. No write of the goroutine lies
+// between them, so no other goroutine can tell the difference.
 
 import (
 	"internal/distgear/protocol"
@@ -20,6 +25,40 @@ func (s *selection) runAtHome(order []int) bool {
 		return false
 	}
 
+	op := s.newServed(order)
+	if s.next != nil && !placer.Resting {
+		receive := selection{cases: []runtime.DGCase{{Channel: s.next}}, block: true}
+		if only := []int{0}; receive.prefersHome(only) {
+			op.next = receive.newServed(only)
+		}
+	}
+
+	op.sendToHome()
+	chosen := s.awaitServed(op, order)
+	if op.nextBegun {
+		currentTask().receiving = op.next
+	}
+	return chosen
+}
+
+// finishEarlyReceive waits for the receive that home has begun behind the goroutine's last send, and
+// reports whether there was one that has taken a value. It may release the lock.
+func (s *selection) finishEarlyReceive() bool {
+	t := currentTask()
+	if t == nil || t.receiving == nil {
+		return false
+	}
+
+	op := t.receiving
+	t.receiving = nil
+	if len(s.cases) != 1 || s.sends != 0 || !s.block || s.cases[0].Channel != op.cases[0].Channel {
+		violated("home has begun a receive, and the goroutine does something else")
+	}
+	return s.awaitServed(op, []int{0})
+}
+
+// newServed copies the cases and their values to the heap.
+func (s *selection) newServed(order []int) *servedOperation {
 	op := &servedOperation{cases: make([]runtime.DGCase, len(s.cases)), sends: s.sends}
 	for _, i := range order {
 		c := channelAt(s.cases[i].Channel)
@@ -28,9 +67,13 @@ func (s *selection) runAtHome(order []int) bool {
 			c.copyValue(op.cases[i].Element, s.cases[i].Element)
 		}
 	}
+	return op
+}
 
+// awaitServed releases the lock, waits for the outcome, and reports whether a case was chosen.
+func (s *selection) awaitServed(op *servedOperation, order []int) bool {
 	s.countServed(order, 1)
-	op.sendToHome()
+	park(&op.semaphore)
 	s.countServed(order, -1)
 	if !op.performed {
 		return false
@@ -188,6 +231,12 @@ func (op *servedOperation) encodeSelect(w *protocol.Writer) {
 			encodeCaseValue(w, each)
 		}
 	}
+
+	w.Bool(op.next != nil)
+	if op.next != nil {
+		w.Uint(op.next.number)
+		writeObject(w, channelAt(op.next.cases[0].Channel).object)
+	}
 }
 
 // decodeSelect reads what encodeSelect writes behind the operation's number.
@@ -205,6 +254,11 @@ func (op *servedOperation) decodeSelect(r *protocol.Reader) {
 			decodeValue(&protocol.Reader{Rest: r.Bytes()}, op.cases[i].Element)
 		}
 	}
+
+	if r.Bool() {
+		number, c := r.Uint(), readChannel(r)
+		op.next = &servedOperation{process: op.process, number: number, cases: []runtime.DGCase{{Channel: c.address, Element: c.newValue()}}}
+	}
 }
 
 // skipSelect is decodeSelect in another member.
@@ -218,5 +272,10 @@ func skipSelect(r *protocol.Reader) {
 		if i < sends {
 			r.Bytes()
 		}
+	}
+
+	if r.Bool() {
+		r.Uint()
+		readChannel(r).token.pace.NoteRival()
 	}
 }

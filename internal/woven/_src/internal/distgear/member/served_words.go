@@ -31,6 +31,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 
 	op := &servedOperation{word: t, change: change}
 	op.sendToHome()
+	park(&op.semaphore)
 	if op.sole {
 		t.pace.NoteOwnUse()
 	}

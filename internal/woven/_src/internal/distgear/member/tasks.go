@@ -24,6 +24,9 @@ type task struct {
 
 	booked int64 // the part of its work that is in its site's tally
 
+	// receiving is the goroutine's next operation, if home has begun that together with its last.
+	receiving *servedOperation
+
 	// Of a task in departures.
 	to     uint32
 	pinned string // not empty: it must run in that process, and this is what it does

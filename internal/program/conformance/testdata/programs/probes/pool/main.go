@@ -1,7 +1,7 @@
 // Pool runs a worker for each processor. It prints a line before and after the tasks that count, and
 // with "forever" it never ends.
 //
-//	pool unbuffered|buffered|atomic TASKS|forever
+//	pool unbuffered|buffered|range|atomic TASKS|forever
 package main
 
 import (
@@ -36,6 +36,12 @@ func main() {
 
 	for range workers {
 		go func() {
+			if kind == "range" {
+				for task := range tasks {
+					time.Sleep(2 * time.Millisecond)
+					results <- task
+				}
+			}
 			for {
 				task := take()
 				time.Sleep(2 * time.Millisecond)

@@ -19,6 +19,11 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		return s.callNative(n, k, returnResultAddr, deferExtra)
 	}
 
+	if next, noted := reflectdata.DGNextReceives.LoadAndDelete(n); noted && k == callNormal {
+		s.dgCall("dgSendBeforeReceive", s.expr(n.Args[0]), s.expr(n.Args[1]), s.expr(next.(ir.Node)))
+		return nil
+	}
+
 	var endCall func()
 	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC && k == callNormal {
 		if !base.Flag.Std && s.dgHasBarriers() && dgIsSystemCall(callee.Sym()) {
