@@ -9,8 +9,7 @@ func compilerEdits() map[string][]patch.Edit {
 			patch.Redirect("genssa", "SSAGenValue", "dgGenValue"),
 			patch.BeforeCall("genssa", "defframe", "s.dgEmitSlowPaths()"),
 			patch.AddField("State", "", "dgSlowPaths []dgSlowPath"),
-			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.exprPtr", "state.exprCheckPtr"),
-			patch.AtStart("state.intrinsicCall", "$0.dgBeforeIntrinsic($1)"),
+			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.intrinsicCall", "state.exprPtr", "state.exprCheckPtr"),
 			patch.AtStart("SymABIs.GenABIWrappers", "$0.dgNoteAssembly()"),
 			patch.Wrap("findIntrinsic", "state.insertPhis"),
 
@@ -23,8 +22,16 @@ func compilerEdits() map[string][]patch.Edit {
 			patch.AddField("Parser", "", "dg dgText"),
 			patch.Wrap("Parser.ParseSymABIs"),
 		},
+
+		// A woven program has fixed addresses, so one instruction can index the table of cards.
+		"cmd/internal/obj/x86": {
+			patch.AtStart("useAbs", `if $2.Name == "runtime.dgCards" { return true }`),
+			patch.AtStart("oclass", `if $3.Type == obj.TYPE_MEM && $3.Sym != nil && $3.Sym.Name == "runtime.dgCards" { return Ym }`),
+		},
+
 		"cmd/asm/internal/lex":             {patch.Redirect("Input.ifdef", "macroName", "dgConditionName")},
 		"cmd/compile/internal/ssa":         {patch.AtStart("writebarrier", "dgInsertBarriers($1)")},
+		"cmd/compile/internal/liveness":    {patch.Wrap("Liveness.markUnsafePoints")},
 		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks")},
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1)")},
 		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend"), patch.AtStart("Walk", "dgBeforeWalk($1)")},

@@ -73,7 +73,6 @@ var (
 
 // dgGoroutine is a part of g. The compiler knows where its fields up to leafWrites are.
 type dgGoroutine struct {
-	card        uint32 // the card of the store that the goroutine may be about to make
 	level       uint8  // the barrier takes its slow path for cards in a state above this
 	leafCount   uint8  // the number of leafWrites that are under way
 	unseenDepth uint16 // the number of its calls of assembly or the kernel that are under way

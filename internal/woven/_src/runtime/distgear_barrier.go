@@ -7,10 +7,9 @@ package runtime
 // to an armed card gives it a twin, makes it hot and lists it; further writes cost no more than
 // those to private memory. Every commit compares the hot cards with their twins.
 //
-// Now and then the hot cards are armed again, with the world stopped. A goroutine may then stand
-// between its barrier and its store, so the barrier notes the card in the goroutine, and such
-// cards stay hot. For writes of more than DGSmallWrite bytes see distgear_ranges.go, and for those of
-// assembly and the kernel distgear_unseen.go.
+// Now and then the hot cards are armed again, with the world stopped. No goroutine then stands between
+// its barrier and its store, because the compiler allows no preemption there. For writes of more than
+// DGSmallWrite bytes see distgear_ranges.go, and for those of assembly and the kernel distgear_unseen.go.
 
 import (
 	"internal/runtime/atomic"
@@ -112,23 +111,10 @@ func DGCoolDown() []uint32 {
 		}
 		dgHotCount = 0
 		clear(dgHotObjects[:])
-		dgHeatWritesUnderWay()
+		dgReheatUnseen()
 	}
 	startTheWorld(world)
 	return cards
-}
-
-// dgHeatWritesUnderWay follows the arming of cards. It heats those that may yet get a write whose
-// barrier has passed. The world is stopped, and dgMayCoolDown holds.
-func dgHeatWritesUnderWay() {
-	// A goroutine may stand between its barrier and its store, unless it is within the upper half or
-	// waits for something: both take a call.
-	forEachGRace(func(gp *g) {
-		if !gp.dg.inside && (readgstatus(gp)&^_Gscan != _Gwaiting || gp.waitreason == waitReasonPreempted) {
-			DGHeat(gp.dg.card)
-		}
-	})
-	dgReheatUnseen()
 }
 
 // DGCoolDownCost returns the number of goroutines that DGCoolDown looks at.

@@ -5,8 +5,8 @@ package runtime
 func _() {
 	// The compiler emits calls of these: see cmd/compile/internal/ssagen.
 	_ = []any{
-		dgAnnounceStore, dgCardsAddress, dgAnnounceLeaf, dgMayWriteNamed, dgMayReadThrough,
-		dgBeforeStore, dgBeforeHashOfAny, dgBeginAssembly, dgMayWriteRange, dgMayWriteAt, dgEffect,
+		dgAnnounceStore, dgAnnounceLeaf, dgMayWriteNamed, dgMayReadThrough,
+		dgBeforeStore, dgBeforeHashOfAny, dgBeginAssembly, dgBeginArithmetic, dgMayWriteRange, dgMayWriteAt, dgEffect,
 		dgSendBeforeReceive, dg_newproc, dg_nanotime,
 		dg_mapassign_fast32, dg_mapassign_fast64, dg_mapassign_fast64ptr, dg_mapdelete_fast32, dg_mapdelete_fast64,
 		dg_memmove, dg_memclrNoHeapPointers, dg_memclrHasPointers, dg_typedmemmove, dg_typedmemclr, dg_typedslicecopy,

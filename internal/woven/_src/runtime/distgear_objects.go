@@ -74,7 +74,15 @@ func (span *mspan) dgTagAt(address uintptr) *uint32 {
 	return (*uint32)(unsafe.Pointer(span.dgTags.first + 4*span.objIndex(address)))
 }
 
-func dgTagAt(object uintptr) *uint32 { return spanOfUnchecked(object).dgTagAt(object) }
+func dgTagAt(object uintptr) *uint32 { return dgSpanOf(object).dgTagAt(object) }
+
+// dgSpanOf is spanOfUnchecked without its two checks for nil. Those read pages that nothing else
+// touches, and take longer than all the rest of tagging an object.
+func dgSpanOf(object uintptr) *mspan {
+	i := arenaIndex(object)
+	arena := *(*unsafe.Pointer)(add(unsafe.Pointer(mheap_.arenas[i.l1()]), 8*uintptr(i.l2())))
+	return *(**mspan)(add(arena, unsafe.Offsetof(heapArena{}.spans)+object/pageSize%pagesPerArena*8))
+}
 
 // DGTagsOnCard returns the tags of the slots on a card with shared memory, and none in the image.
 func DGTagsOnCard(address uintptr) []uint32 {
@@ -135,7 +143,7 @@ func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {
 		}
 	}
 
-	*spanOfUnchecked(uintptr(p)).dgTagAt(uintptr(p)) = dgTagFor(typ)
+	*dgSpanOf(uintptr(p)).dgTagAt(uintptr(p)) = dgTagFor(typ)
 
 	// Another processor that gets a pointer to the object must see the tag.
 	if GOARCH != "amd64" {

@@ -17,9 +17,6 @@ type dgStore struct {
 	bytes   uint64
 }
 
-// dgCardsAddress saves the barrier a register.
-var dgCardsAddress = &dgCards
-
 // dgBeforeStore is in assembly, and announces g.dg.store. Only compiled barriers call it.
 func dgBeforeStore()
 

@@ -168,7 +168,7 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 	mayArm := dgMayCoolDown()
 	dgWatchRange(start, end, !mayArm)
 	if mayArm {
-		dgHeatWritesUnderWay()
+		dgReheatUnseen()
 
 		// A large write needs its twins from now on, and has not made any while the object was private.
 		forEachGRace(func(gp *g) {

@@ -73,6 +73,30 @@ func dgBeginAssembly() {
 	}
 }
 
+// dgBeginArithmetic is dgBeginAssembly for a call that may write up to three objects without pointers.
+// That is how large numbers are added and multiplied, in calls too short for a barrier for each object.
+//
+//go:nosplit
+func dgBeginArithmetic(x, y, z unsafe.Pointer) {
+	gp := getg()
+	if gp.dg.unseenDepth != 0 || len(dgNamedByAssembly) > 0 || dgCards[DGCard(x)]|dgCards[DGCard(y)]|dgCards[DGCard(z)] != dgPrivate {
+		dgBeginAssemblyOn(x, y, z)
+		return
+	}
+
+	a := &gp.dgArguments
+	a.writes[0], a.writes[1], a.writes[2] = dgWrite{uintptr(x), DGWholeObject}, dgWrite{uintptr(y), DGWholeObject}, dgWrite{uintptr(z), DGWholeObject}
+	a.count, gp.dg.unseenDepth = 3, 1
+}
+
+//go:noinline
+func dgBeginAssemblyOn(x, y, z unsafe.Pointer) {
+	dgBeginAssembly()
+	DGMayWrite(x, DGWholeObject)
+	DGMayWrite(y, DGWholeObject)
+	DGMayWrite(z, DGWholeObject)
+}
+
 // dgAnnounce records a write of the goroutine's unseen call. Its start may be any number.
 func (gp *g) dgAnnounce(w dgWrite) {
 	if w.start < minLegalPointer || gp.stack.lo <= w.start && w.start < gp.stack.hi || w.size == 0 {
@@ -123,7 +147,8 @@ func dgMayCoolDown() bool {
 	return may
 }
 
-// dgReheatUnseen is the part of a cool-down that keeps hot what unseen code may be writing.
+// dgReheatUnseen follows the arming of cards, and keeps hot what unseen code may be writing. The world is
+// stopped, and dgMayCoolDown holds.
 func dgReheatUnseen() {
 	reheat := func(writes []dgWrite) {
 		for _, w := range writes {

@@ -17,20 +17,31 @@ import (
 	"cmd/internal/src"
 )
 
-// OpDGBarrier announces a write to the DGBytes in its Aux, which count from argument 0 plus AuxInt.
-// The table of operations cannot grow, so it takes the place of one that no woven program has.
-const OpDGBarrier = OpWasmLoweredWB
+// The table of operations cannot grow, so these take the places of three that no woven program has.
+const (
+	// OpDGBarrier announces the DGWrite in its Aux, whose bytes count from argument 0 plus AuxInt.
+	OpDGBarrier = OpWasmLoweredWB
+
+	// OpDGIndexedBarrier is OpDGBarrier for an element of an array. Argument 1 is the index.
+	OpDGIndexedBarrier = OpWasmLoweredMove
+
+	// OpDGStored follows the last store that a barrier has announced, and has no instructions.
+	OpDGStored = OpWasmLoweredZero
+)
 
 // DGSmallWrite is the size of the greatest write that OpDGBarrier announces. The runtime has it too.
 const DGSmallWrite = 64
 
-// DGBytes has a bit for each of DGSmallWrite bytes. The first is set.
-type DGBytes uint64
+// A DGWrite is the Aux of a barrier.
+type DGWrite struct {
+	Bytes uint64 // a bit for each of DGSmallWrite bytes; the first is set
+	Scale int16  // of an index: 1, 2, 4 or 8
+}
 
-// CanBeAnSSAAux makes DGBytes an Aux.
-func (DGBytes) CanBeAnSSAAux() {}
+// CanBeAnSSAAux makes DGWrite an Aux.
+func (DGWrite) CanBeAnSSAAux() {}
 
-func dgFirstBytes(size int64) DGBytes { return ^DGBytes(0) >> (DGSmallWrite - size) }
+func dgFirstBytes(size int64) uint64 { return ^uint64(0) >> (DGSmallWrite - size) }
 
 // dgLosesVectors says that the slow path does not keep the vector registers. It saves 16 bytes of
 // each, which is all that Go uses without the first experiment. The second erases them.
@@ -53,6 +64,12 @@ func init() {
 		}
 	}
 	opcodeTable[OpDGBarrier] = barrier
+
+	// Only amd64 uses this one. It takes two general registers, as a conditional move does.
+	barrier.name, barrier.argLen, barrier.reg.inputs = "DGIndexedBarrier", 3, opcodeTable[OpAMD64CMOVQEQ].reg.inputs
+	opcodeTable[OpDGIndexedBarrier] = barrier
+
+	opcodeTable[OpDGStored] = opInfo{name: "DGStored", argLen: 1, zeroWidth: true}
 }
 
 // DGHasBarriers reports whether a function gets barriers. Those of the standard library that must
@@ -111,7 +128,7 @@ func dgIsFresh(object, memory *Value) bool {
 func DGNewBarrier(b *Block, pos src.XPos, address *Value, size int64, memory *Value) *Value {
 	pointer, offset := dgSplitAddress(address)
 	barrier := b.NewValue2I(pos.WithNotStmt(), OpDGBarrier, types.TypeMem, offset, pointer, memory)
-	barrier.Aux = dgFirstBytes(size)
+	barrier.Aux = DGWrite{Bytes: dgFirstBytes(size)}
 	return barrier
 }
 
@@ -128,6 +145,11 @@ func dgInsertBarriers(f *Func) {
 	if !DGHasBarriers(f.fe.Func()) {
 		return
 	}
+
+	// Barriers make loops longer, and one that comes to cross a cache line can lose a seventh of its speed.
+	// Go aligns loops only in functions that a profile names, and uses this mark for nothing else.
+	f.IsPgoHot = true
+
 	set := f.newSparseSet(f.NumValues())
 	defer f.retSparseSet(set)
 	numbers := f.Cache.allocInt32Slice(f.NumValues())
@@ -139,7 +161,8 @@ func dgInsertBarriers(f *Func) {
 	}
 
 	for _, b := range f.Blocks {
-		var last *Value // the last barrier, if only stores have followed it
+		var last *Value               // the last barrier, if only stores have followed it
+		var barriers, stores []*Value // each barrier, and the last store that it announces
 		for _, v := range b.Values {
 			if v.Op != OpStore && v.Op != OpZero && v.Op != OpMove {
 				if v.Type.IsMemory() && v.Op != OpVarDef && v.Op != OpVarLive {
@@ -150,13 +173,56 @@ func dgInsertBarriers(f *Func) {
 
 			// A large write stands between two calls of the runtime already.
 			size, memory := dgSizeOfWrite(v), v.MemoryArg()
-			if size == 0 || size > DGSmallWrite || DGIsPrivate(v.Args[0], memory) || last != nil && dgWiden(last, v.Args[0], size) {
-				continue
+			switch {
+			case size == 0 || size > DGSmallWrite || DGIsPrivate(v.Args[0], memory):
+			case last != nil && dgWiden(last, v.Args[0], size):
+				stores[len(stores)-1] = v
+			default:
+				last = DGNewBarrier(b, v.Pos, v.Args[0], size, memory)
+				v.SetArg(len(v.Args)-1, last)
+				barriers, stores = append(barriers, last), append(stores, v)
 			}
-			last = DGNewBarrier(b, v.Pos, v.Args[0], size, memory)
-			v.SetArg(len(v.Args)-1, last)
+		}
+
+		for i, store := range stores {
+			dgUseIndex(barriers[i])
+			dgAppendStored(store)
 		}
 	}
+}
+
+// dgUseIndex lets the barrier for an element of an array add the index itself, as the store does. The
+// element's address would otherwise take an instruction and a register.
+func dgUseIndex(barrier *Value) {
+	element, memory := barrier.Args[0], barrier.Args[1]
+	if element.Op != OpAddPtr || buildcfg.GOARCH != "amd64" {
+		return
+	}
+
+	array, offset := dgSplitAddress(element.Args[0])
+	index, write := element.Args[1], barrier.Aux.(DGWrite)
+	write.Scale = 1
+	if index.Op == OpLsh64x64 && index.Args[1].Op == OpConst64 && uint64(index.Args[1].AuxInt) <= 3 {
+		index, write.Scale = index.Args[0], 1<<index.Args[1].AuxInt
+	}
+
+	// Both offsets are below 1<<30, and that of a widened barrier is not negative.
+	offset += barrier.AuxInt
+	barrier.reset(OpDGIndexedBarrier)
+	barrier.AuxInt, barrier.Aux = offset, write
+	barrier.AddArg3(array, index, memory)
+}
+
+// dgAppendStored puts OpDGStored behind a store. The store's own value becomes that, so that all users
+// of its memory follow.
+func dgAppendStored(store *Value) {
+	moved := store.Block.NewValue0(store.Pos, store.Op, store.Type)
+	moved.Aux, moved.AuxInt = store.Aux, store.AuxInt
+	moved.AddArgs(store.Args...)
+
+	store.reset(OpDGStored)
+	store.Pos = store.Pos.WithNotStmt()
+	store.AddArg(moved)
 }
 
 func dgSizeOfWrite(v *Value) int64 {
@@ -173,11 +239,11 @@ func dgSizeOfWrite(v *Value) int64 {
 // dgWiden lets a barrier announce a later write too, and reports whether that is near enough.
 func dgWiden(barrier, address *Value, size int64) bool {
 	pointer, offset := dgSplitAddress(address)
-	bytes, start := barrier.Aux.(DGBytes), min(offset, barrier.AuxInt)
+	bytes, start := barrier.Aux.(DGWrite).Bytes, min(offset, barrier.AuxInt)
 	shift := barrier.AuxInt - start
 	if pointer != barrier.Args[0] || offset+size > start+DGSmallWrite || bytes<<shift>>shift != bytes {
 		return false
 	}
-	barrier.AuxInt, barrier.Aux = start, bytes<<shift|dgFirstBytes(size)<<(offset-start)
+	barrier.AuxInt, barrier.Aux = start, DGWrite{Bytes: bytes<<shift | dgFirstBytes(size)<<(offset-start)}
 	return true
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"cmd/compile/internal/ir"
-	"cmd/compile/internal/reflectdata"
 	"cmd/compile/internal/ssa"
 	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
@@ -57,7 +56,15 @@ func (s *state) dgAnnounceCall(callee *ir.Name, n *ir.CallExpr) (endCall func())
 		return s.dgEndLeaf
 	}
 
+	isRange := func(w dgWrite) bool { return w.size.Op != ssa.OpConst64 || w.size.AuxInt != -1 }
 	switch {
+	case !isStandard && len(others)+len(n.KeepAlive) == 0 && len(writes) <= 3 && !slices.ContainsFunc(writes, isRange):
+		objects := slices.Repeat([]*ssa.Value{s.constNil(s.f.Config.Types.BytePtr)}, 3)
+		for i, w := range writes {
+			objects[i] = w.start
+		}
+		s.dgCall("dgBeginArithmetic", objects...)
+		return s.dgEndUnseen
 	case !isStandard:
 		s.dgCall("dgBeginAssembly")
 		for _, pointer := range n.KeepAlive {
@@ -200,16 +207,20 @@ func (s *state) dgWritesOfStandard(callee *ir.Name, arguments []dgArgument) (wri
 	return writes, others
 }
 
-// dgBeforeIntrinsic emits the barrier of a vector store, which bypasses the compiler's own stores.
-// Such a method has no result, and is given a pointer to as much as it may write.
-func (s *state) dgBeforeIntrinsic(n *ir.CallExpr) {
-	if pkg := n.Fun.Sym().Pkg.Path; !reflectdata.DGBarriers() || pkg != "simd" && !strings.HasPrefix(pkg, "simd/") || n.Fun.Type().NumResults() > 0 {
-		return
+// intrinsicCall adds the barrier of a vector store, which bypasses the compiler's own stores. Such a
+// method has no result, and is given a pointer to as much as it may write.
+func (s *state) intrinsicCall(n *ir.CallExpr) *ssa.Value {
+	if pkg := n.Fun.Sym().Pkg.Path; !s.dgHasBarriers() || pkg != "simd" && !strings.HasPrefix(pkg, "simd/") || n.Fun.Type().NumResults() > 0 {
+		return s.intrinsicCallNative(n)
 	}
+
 	for _, arg := range n.Args {
-		if t := arg.Type(); t.IsPtr() && t.Elem().Size() > 0 && s.dgHasBarriers() {
+		if t := arg.Type(); t.IsPtr() && t.Elem().Size() > 0 {
 			address := s.expr(arg)
 			s.vars[memVar] = ssa.DGNewBarrier(s.curBlock, s.peekPos(), address, min(t.Elem().Size(), ssa.DGSmallWrite), s.mem())
 		}
 	}
+	result := s.intrinsicCallNative(n)
+	s.vars[memVar] = s.newValue1(ssa.OpDGStored, types.TypeMem, s.mem())
+	return result
 }

@@ -13,10 +13,9 @@ import (
 // The runtime has the same constants.
 const (
 	dgCardShift       = 9
-	dgCardOffset      = 56 // of g.dg.card
-	dgLevelOffset     = 60 // of g.dg.level
-	dgLeafCountOffset = 61 // of g.dg.leafCount
-	dgDepthOffset     = 62 // of g.dg.unseenDepth
+	dgLevelOffset     = 56 // of g.dg.level
+	dgLeafCountOffset = 57 // of g.dg.leafCount
+	dgDepthOffset     = 58 // of g.dg.unseenDepth
 	dgStoreOffset     = 64 // of g.dg.store
 	dgLeafOffset      = 80 // of g.dg.leafWrites
 	dgMostLeafWrites  = 4

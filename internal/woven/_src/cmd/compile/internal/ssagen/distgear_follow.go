@@ -22,10 +22,17 @@ func (s *state) exprPtr(n ir.Node, bounded bool, pos src.XPos) *ssa.Value {
 
 func (s *state) exprCheckPtr(n ir.Node, checkPtrOK bool) *ssa.Value {
 	v := s.exprCheckPtrNative(n, checkPtrOK)
-	if reflectdata.DGIsNotedConversion(n) {
+	if reflectdata.DGIsNotedConversion(n) && !dgPointsIntoSlice(v) {
 		s.dgFollow(v)
 	}
 	return v
+}
+
+// dgPointsIntoSlice recognises how codecs read several bytes at once. No slice leads into a hollow
+// object, or indexing it would need a check too.
+func dgPointsIntoSlice(p *ssa.Value) bool {
+	op := ssa.DGObjectOf(p).Op
+	return op == ssa.OpSlicePtr || op == ssa.OpSlicePtrUnchecked || op == ssa.OpStringPtr
 }
 
 // dgFollow emits

@@ -2,8 +2,7 @@ package ssagen
 
 // This file emits the instructions of ssa.OpDGBarrier:
 //
-//	g.dg.card = uint32(address) >> dgCardShift
-//	if dgCards[g.dg.card] > g.dg.level {
+//	if dgCards[uint32(address)>>dgCardShift] > g.dg.level {
 //		g.dg.store = dgStore{address, bytes}
 //		dgBeforeStore()
 //	}
@@ -44,7 +43,10 @@ func (s *State) dgEmit(as obj.As, from, to obj.Addr) *obj.Prog {
 
 // dgGenValue stands in for SSAGenValue.
 func (arch *ArchInfo) dgGenValue(s *State, v *ssa.Value) {
-	if v.Op != ssa.OpDGBarrier {
+	if v.Op == ssa.OpDGStored {
+		return
+	}
+	if v.Op != ssa.OpDGBarrier && v.Op != ssa.OpDGIndexedBarrier {
 		arch.SSAGenValue(s, v)
 		return
 	}
@@ -58,18 +60,26 @@ func (arch *ArchInfo) dgGenValue(s *State, v *ssa.Value) {
 	s.dgSlowPaths = append(s.dgSlowPaths, dgSlowPath{v, branch, s.pp.Next})
 }
 
+// dgAddressAMD64 returns the operand for the first byte that a barrier announces.
+func dgAddressAMD64(v *ssa.Value) obj.Addr {
+	address := dgMemory(v.Args[0].Reg(), v.AuxInt)
+	if v.Op == ssa.OpDGIndexedBarrier {
+		address.Index, address.Scale = v.Args[1].Reg(), v.Aux.(ssa.DGWrite).Scale
+	}
+	return address
+}
+
 func (s *State) dgTestCardAMD64(v *ssa.Value) (branch *obj.Prog) {
 	const g = x86.REG_R14
 	if s.ABI != obj.ABIInternal {
 		s.dgEmit(x86.AMOVQ, dgMemory(x86.REG_TLS, 0), dgRegister(g))
 	}
 
-	temporary := dgRegister(v.RegTmp())
-	s.dgEmit(x86.ALEAL, dgMemory(v.Args[0].Reg(), v.AuxInt), temporary)
+	temporary, state := dgRegister(v.RegTmp()), dgSymbol(obj.TYPE_MEM, "dgCards", obj.ABI0)
+	state.Index, state.Scale = v.RegTmp(), 1
+	s.dgEmit(x86.ALEAL, dgAddressAMD64(v), temporary)
 	s.dgEmit(x86.ASHRL, dgNumber(dgCardShift), temporary)
-	s.dgEmit(x86.AMOVL, temporary, dgMemory(g, dgCardOffset))
-	s.dgEmit(x86.AADDQ, dgSymbol(obj.TYPE_MEM, "dgCardsAddress", obj.ABI0), temporary)
-	s.dgEmit(x86.AMOVBLZX, dgMemory(v.RegTmp(), 0), temporary)
+	s.dgEmit(x86.AMOVBLZX, state, temporary)
 	s.dgEmit(x86.ACMPB, temporary, dgMemory(g, dgLevelOffset))
 	return s.dgEmit(x86.AJHI, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
 }
@@ -79,7 +89,6 @@ func (s *State) dgTestCardARM64(v *ssa.Value) (branch *obj.Prog) {
 	const g, address, card, other = arm64.REGG, arm64.REG_R16, arm64.REG_R17, arm64.REG_R30
 	s.dgEmit(arm64.AADD, dgNumber(v.AuxInt), dgRegister(address)).Reg = v.Args[0].Reg()
 	s.dgEmit(arm64.ALSRW, dgNumber(dgCardShift), dgRegister(card)).Reg = address
-	s.dgEmit(arm64.AMOVW, dgRegister(card), dgMemory(g, dgCardOffset))
 	s.dgEmit(arm64.AMOVD, dgSymbol(obj.TYPE_ADDR, "dgCards", obj.ABI0), dgRegister(other))
 	s.dgEmit(arm64.AMOVBU, obj.Addr{Type: obj.TYPE_MEM, Reg: other, Index: card}, dgRegister(card))
 	s.dgEmit(arm64.AMOVBU, dgMemory(g, dgLevelOffset), dgRegister(other))
@@ -92,7 +101,7 @@ func (s *State) dgEmitSlowPaths() {
 	s.pp.NextUnsafe = true
 	for _, path := range s.dgSlowPaths {
 		v := path.barrier
-		bytes := dgNumber(int64(v.Aux.(ssa.DGBytes)))
+		bytes := dgNumber(int64(v.Aux.(ssa.DGWrite).Bytes))
 		s.SetPos(v.Pos)
 		path.branch.To.SetTarget(s.pp.Next)
 
@@ -102,7 +111,7 @@ func (s *State) dgEmitSlowPaths() {
 			s.dgEmit(arm64.AMOVD, dgRegister(arm64.REG_R16), dgMemory(arm64.REGG, dgStoreOffset+8))
 		} else {
 			temporary := dgRegister(v.RegTmp())
-			s.dgEmit(x86.ALEAQ, dgMemory(v.Args[0].Reg(), v.AuxInt), temporary)
+			s.dgEmit(x86.ALEAQ, dgAddressAMD64(v), temporary)
 			s.dgEmit(x86.AMOVQ, temporary, dgMemory(x86.REG_R14, dgStoreOffset))
 			s.dgEmit(x86.AMOVQ, bytes, temporary)
 			s.dgEmit(x86.AMOVQ, temporary, dgMemory(x86.REG_R14, dgStoreOffset+8))
