@@ -3,27 +3,16 @@
 package conformance
 
 import (
-	"fmt"
-	"hash/crc32"
-	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// newLeasingRun is a run with members that are apart, whose files lie in memory. The temporary folder may be
-// on an overlay, where a mapped file stays at home.
-func newLeasingRun(t *testing.T, binary, use string) *apartRun {
-	r := newApartRun(t, binary, use)
+// newMappingRun is a run of the probe files that checks the runtime's own state.
+func newMappingRun(t *testing.T, use string) *apartRun {
+	r := newApartRun(t, buildProbe(t, woven, "files"), use)
 	r.Modes = []string{protocol.ModeVerify}
-
-	folder, err := os.MkdirTemp("/dev/shm", "distgear") //nolint:usetesting // t.TempDir cannot choose the file system
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(folder)) })
-	r.homeDir = folder
 	return r
 }
 
@@ -40,81 +29,62 @@ func (r *run) wantOutcome(want outcome) {
 	r.wantStderr(want.stderr)
 }
 
-// A goroutine finds in a mapping what it would find at home, or stays at home, or is refused.
+// A goroutine finds in a mapping what it would find at home, or stays at home, or is refused. With members
+// that are apart it stays at home, so the probe prints false where it says whether it was in a member.
 func TestMappings_NeverDiffer(t *testing.T) {
-	refused := func(stdout, what string) outcome {
-		return outcome{stdout, `\(mappings.go:\d+\) uses ` + what + ` of another process; keep this goroutine at home`, protocol.ExitFatal}
-	}
-
-	binary := buildProbe(t, woven, "files")
-	for _, test := range []struct {
-		use             string
-		together, apart outcome // the second is zero if it is the same
-	}{
-		{use: "replaced", together: outcome{stdout: "one.\ntwo.\nend.\n"}},
-		{use: "many", together: outcome{stdout: "map[063. 063.:true] true\nmap[064. 064.:true] false\nmap[more more:true] true\n"}},
-		{use: "withdrawn", together: outcome{stdout: "" +
+	for _, test := range []struct{ use, stdout string }{
+		{use: "replaced", stdout: "one.\ntwo.\nend.\n"},
+		{use: "pool", stdout: "one. two. true\nend. end. true\n"},
+		{use: "children", stdout: "read text\nread text\nread text\n"},
+		{use: "many", stdout: "map[063. 063.:true] true\nmap[064. 064.:true] false\nmap[more more:true] true\n"},
+		{use: "withdrawn", stdout: "" +
 			"map[old. old.:true] true\nmap[old. new.:true] false\n" +
 			"map[big. big.:true] true\nmap[big. big.:true] false\n" +
-			"map[old. old.:true] true\nmap[top. old.:true] false\n"}},
-		{use: "withdrawn, read", together: refused("old\n", "mapped memory")},
-		{use: "withdrawn, printed", together: refused("old\n", "mapped memory")},
-		{use: "withdrawn, sent", together: refused("", "mapped memory")},
-		{
-			use: "rewritten",
-			together: outcome{stdout: "" +
-				"map[old. old.:true] true\nmap[old. new.:true] true\nmap[old. old.:true] true\nmap[far. old.:true] true\n" +
-				"map[old. old.:true] true\nmap[kid. old.:true] true\nmap[old. old.:true] true\nmap[mem. old.:true] true\n"},
-			apart: outcome{stdout: "" +
-				"map[old. old.:true] true\nmap[old. new.:true] false\nmap[old. old.:true] true\nmap[far. old.:true] false\n" +
-				"map[old. old.:true] true\nmap[kid. old.:true] false\nmap[old. old.:true] false\nmap[mem. old.:true] false\n"},
-		},
-		{use: "rewritten, read", together: outcome{stdout: "old.\nnew.\n"}, apart: refused("old.\n", "the mapping of a changing file")},
-		{use: "children", together: outcome{stdout: "read text\nread text\nread text\n"}},
-		{
-			use:      "holder killed",
-			together: outcome{stdout: "old.\nmap[new. old.:true] true\n"},
-			apart:    outcome{stdout: "old.\nmap[new. old.:true] false\n"},
-		},
-		{use: "locked at home", together: outcome{stdout: "map[text text:true] true\ntrue\n"}},
+			"map[old. old.:true] true\nmap[top. old.:true] false\n"},
+		{use: "rewritten", stdout: "" +
+			"map[old. old.:true] true\nmap[old. new.:true] true\nmap[old. old.:true] true\nmap[far. old.:true] true\n" +
+			"map[old. old.:true] true\nmap[kid. old.:true] true\nmap[old. old.:true] true\nmap[mem. old.:true] true\n"},
+		{use: "rewritten, read", stdout: "old. true\nnew. true\n"},
+		{use: "lost keys", stdout: "0 0\n20 210\n0 0\n20 210\n20 210\n20 210\n20 210\n210 210\n"},
 	} {
 		t.Run(test.use, func(t *testing.T) {
-			together := newLeasingRun(t, binary, test.use).run
+			together := newMappingRun(t, test.use).run
 			together.execute()
-			together.wantOutcome(test.together)
+			together.wantOutcome(outcome{stdout: test.stdout})
 
-			if test.apart == (outcome{}) {
-				test.apart = test.together
-			}
-			apart := newLeasingRun(t, binary, test.use)
+			apart := newMappingRun(t, test.use)
 			apart.execute()
-			apart.wantOutcome(test.apart)
+			apart.wantOutcome(outcome{stdout: strings.ReplaceAll(test.stdout, " true\n", " false\n")})
 		})
 	}
 }
 
-// Of two mappings and two members, one member gets one mapping, once.
-func TestMappings_GoOnlyWhereTheyAreUsed(t *testing.T) {
-	content := make([]byte, 6<<20+1)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
+// A member that shares home's files loses a mapping that the program makes writable.
+func TestMappings_WithdrawnUnderAReader(t *testing.T) {
+	const refusal = `\(mappings.go:\d+\) uses mapped memory of another process; keep this goroutine at home`
 
-	r := newLeasingRun(t, buildProbe(t, woven, "files"), "copied")
-	must(t, os.WriteFile(filepath.Join(r.homeDir, "data"), content, 0o600))
-	r.execute()
-	r.wantOutcome(outcome{stdout: strings.Repeat(fmt.Sprintln(crc32.ChecksumIEEE(content)), 4)})
+	for _, test := range []struct{ use, before, after string }{
+		{"withdrawn, read", "old\n", "new\n"},
+		{"withdrawn, printed", "old\n", "new\n"},
+		{"withdrawn, sent", "", ""},
+	} {
+		t.Run(test.use, func(t *testing.T) {
+			together := newMappingRun(t, test.use).run
+			together.execute()
+			together.wantOutcome(outcome{test.before, refusal, protocol.ExitFatal})
 
-	sent, frames := int(r.toMembers.Load()), r.host.Traffic().In.Frames
-	t.Logf("%d bytes and %d frames for a file of %d", sent, frames, len(content))
-	if sent < len(content) || sent > len(content)*5/4 {
-		t.Errorf("the members were sent %d bytes for a file of %d", sent, len(content))
+			apart := newMappingRun(t, test.use)
+			apart.execute()
+			apart.wantOutcome(outcome{stdout: test.before + test.after})
+		})
 	}
 }
 
-func TestMappings_ReachAMemberThatJoinsLater(t *testing.T) {
-	r := newLeasingRun(t, buildProbe(t, woven, "files"), "latecomer")
+func TestMappings_KeysReachAMemberThatJoinsLater(t *testing.T) {
+	r := newMappingRun(t, "late keys")
 	r.lateMembers = 1
 	r.execute()
-	r.wantOutcome(outcome{stdout: "ready\n[text text]\n"})
+	r.wantOutcome(outcome{stdout: "ready\n210\n210\n"})
 }
 
 // A member opens home's file for a mapping and for ReadAt. It keeps one such descriptor while it has a lock on

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const probes = corpus + "/probes"
@@ -71,8 +70,7 @@ func TestPlacement_ByGain(t *testing.T) {
 	}
 }
 
-// A member that is apart reads home's open file in large pieces, and once. It cannot have the mapping of a
-// file that is open for writing.
+// A member that is apart reads home's open file in large pieces, and once. It cannot have its mapping.
 func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 	binary := buildProbe(t, woven, "gain")
 
@@ -88,23 +86,6 @@ func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 	r.execute()
 	r.wantExit(0)
 	r.wantStdout("false\n")
-}
-
-// A member that is apart gets a mapped file if the work outweighs its bytes.
-func TestPlacement_WeighsMappedFiles(t *testing.T) {
-	binary := buildProbe(t, woven, "gain")
-	for use, want := range map[string]string{"small mapping": "true\n", "large mapping": "false\n"} {
-		var r *apartRun
-		for attempt := 0; attempt < 5 && (r == nil || r.stdout.String() != want); attempt++ { // as in runMeasured
-			r = newLeasingRun(t, binary, use)
-			r.Env, r.Spread, r.Modes = []string{"GOMAXPROCS=1"}, nil, []string{protocol.ModeExplain}
-			r.execute()
-			r.wantExit(0)
-		}
-		if r.wantStdout(want); use == "large mapping" {
-			r.wantStderr(`sharing what its goroutines lead to would take `)
-		}
-	}
 }
 
 // Two workers that contend for one lock get a trial in two processes. Then they take turns.

@@ -34,10 +34,7 @@ func (c *dgSyscall) lock() (uintptr, Errno) {
 	if DGIsOfHome(int(c.numbers[0])) {
 		return c.route()
 	}
-	return c.lockHere()
-}
 
-func (c *dgSyscall) lockHere() (uintptr, Errno) {
 	var status Stat_t
 	if Fstat(int(c.numbers[0]), &status) != nil {
 		return c.runHere()

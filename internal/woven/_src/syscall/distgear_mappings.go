@@ -4,7 +4,7 @@ package syscall
 //
 // Home maps the file into a range of addresses that every process has reserved, and each member that shares
 // home's files maps it at the same address. The kernel then shows them all the same pages. A member that is
-// apart may get a copy; see member/mapping_copies.go. Where a member has nothing, an access faults, and is refused.
+// apart has nothing there, so an access faults, and is refused.
 //
 // Home keeps the file open for the members, as a path only. To close any other descriptor would release the
 // program's locks on the file.
@@ -22,7 +22,7 @@ const (
 	dgMostMappings = 64
 )
 
-// The numbers of the Change "Mmap". "Munmap" has the first two. Package member reads some of them too.
+// The numbers of the Change "Mmap". "Munmap" has the first two.
 const (
 	dgMapStart = iota
 	dgMapSize
@@ -123,13 +123,13 @@ func dgReserveAgain(start, size uintptr) Errno {
 func (c *dgSyscall) unmapMemory() (uintptr, Errno) {
 	start, size := c.numbers[0], c.numbers[1]
 	if !dgInMappings(start) {
-		return c.runHere()
+		return 0, dgUnmapHere(start, size)
 	}
 
-	// A commit may be reading a string in the mapping, so that goes only with the lock held.
 	var err Errno
 	member.AtHome(func() {
 		member.ChangeMappings(func() *member.Change {
+			member.SaveKeys(start, dgPagesOf(size))
 			if err = dgReserveAgain(start, size); err != 0 {
 				return nil
 			}
@@ -137,6 +137,15 @@ func (c *dgSyscall) unmapMemory() (uintptr, Errno) {
 		})
 	})
 	return 0, err
+}
+
+// dgUnmapHere unmaps memory that only this process has.
+func dgUnmapHere(start, size uintptr) (err Errno) {
+	member.Exclusively(func() {
+		member.SaveKeys(start, dgPagesOf(size))
+		_, _, err = Syscall(SYS_MUNMAP|dgJudged, start, size, 0)
+	})
+	return err
 }
 
 // changeMemory is a call after which mapped memory may differ from its file. Then only home can have it.
@@ -227,6 +236,7 @@ func dgFollowMapping(c *member.Change) {
 	switch {
 	case !runtime.DGHasMappings:
 	case c.Function != "Mmap":
+		member.SaveKeys(start, size)
 		dgReserveAgain(start, size)
 	case n[dgMapFile] < 0:
 		dgMapAt(start, size, MAP_ANON|MAP_PRIVATE, -1, 0)

@@ -140,7 +140,10 @@ func dgServe(from uint32, request []byte) []byte {
 		c.pointers[i] = unsafe.Pointer(unsafe.SliceData(buffers[i]))
 	}
 
-	result, err := c.runForMember()
+	if c.rule.trap == SYS_CLOSE {
+		dgNoteClosing(int(c.numbers[0]))
+	}
+	result, err := c.runHere()
 
 	var w protocol.Writer
 	w.Uint(uint64(result))
@@ -163,16 +166,6 @@ func dgServe(from uint32, request []byte) []byte {
 		dgNoteOpened(int(result), from)
 	}
 	return w
-}
-
-func (c *dgSyscall) runForMember() (uintptr, Errno) {
-	if c.rule == dgFcntlLock {
-		return c.lockHere()
-	}
-	if c.rule.trap == SYS_CLOSE {
-		dgNoteClosing(int(c.numbers[0]))
-	}
-	return c.runHere()
 }
 
 func dgEncodeStatus(w *protocol.Writer, fd int) {

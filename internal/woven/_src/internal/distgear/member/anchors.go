@@ -34,7 +34,6 @@ const (
 type anchorSearch struct {
 	site   *site
 	budget int64
-	to     uint32 // the process that the goroutines are for, or 0
 
 	visited map[uintptr]bool // starts of objects, variables and functions
 	pending []lead
@@ -47,8 +46,6 @@ type anchorSearch struct {
 	through string // the variable that has led to the object at hand, or ""
 	anchor  string // what it has found, or ""
 	sawFile bool
-
-	uncopied []*Change // the mapped files that the destination lacks; see mappings.go
 
 	objects, bytes int64 // that would become shared
 	steps, words   int64 // the objects that it has visited, and the pointers in them
@@ -93,6 +90,9 @@ func (s *anchorSearch) find(run func()) bool {
 
 	if s.anchor == "" && s.site.usesDescriptors && s.sawFile {
 		s.anchor, s.through = "the descriptor of a file", ""
+	}
+	if s.anchor == "" && s.site.mayMissMapping() {
+		s.anchor, s.through = "mapped memory, which a member that was started separately cannot have", ""
 	}
 	if s.anchor != "" {
 		if s.through != "" {
@@ -294,6 +294,11 @@ func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
 		s.bytes += entries * int64(t.Key.Size()+t.Elem.Size())
 	}
 	if s.isOver() || !t.Key.Pointers() && !t.Elem.Pointers() {
+		return
+	}
+
+	if !(*maps.Map)(m).DG.Shared && hasLostKeys(m) {
+		s.noteAnchor(lostKeysAnchor)
 		return
 	}
 

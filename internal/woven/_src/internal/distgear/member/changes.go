@@ -11,8 +11,6 @@ type Change struct {
 	Function string
 	Numbers  []int
 	Path     string
-
-	wasWritten bool // at home, of a mapping: a writer has ended the copies of its file
 }
 
 // ApplyChange is set by package syscall. It changes this process, and is called with the lock held.

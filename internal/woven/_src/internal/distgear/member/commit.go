@@ -52,6 +52,9 @@ var draft struct {
 // share makes a private object shared, as of the next commit, which must follow at once.
 func share(private object) *object {
 	o := &private
+	if o.kind == mapObject && hasLostKeys(o.address) {
+		*o = immovable(o.address, lostKeysAnchor)
+	}
 	if o.kind == mapObject {
 		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
 	}

@@ -136,7 +136,7 @@ func (upperHalf) Fault(address uintptr) {
 	}
 	if !isHome() && runtime.DGInMappings(fromImage(uint64(address))) {
 		lock()
-		misplaced(protocol.Home, describeMissingMapping(address))
+		misplaced(protocol.Home, "mapped memory")
 	}
 }
 

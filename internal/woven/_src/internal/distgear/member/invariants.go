@@ -26,7 +26,6 @@ func checkInvariants() {
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
 	checkPaging()
 	checkServing()
-	checkCopies()
 
 	checks.steps = max(checks.steps-stepsPerRelease, 0)
 	for left := len(table.checkedTokens); left > 0 && checks.steps < stepsPerRelease; left-- {
@@ -41,15 +40,6 @@ func checkAllTokens() {
 		t.check()
 	}
 	checks.steps = 0
-}
-
-func checkCopies() {
-	for _, c := range copies.sent {
-		require(c.recalled || !c.mapping.wasWritten, "a mapped file has a writer, and its copies were not recalled")
-		for _, holder := range c.holders {
-			require(contains(apartMembers, holder), "a member that shares home's files has a copy of a mapped one")
-		}
-	}
 }
 
 // violated ends the program because of a fault in this package.

@@ -4,30 +4,12 @@ package member
 // changes of the process, like a new umask, and their numbers begin with the range of addresses.
 
 import (
-	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
 
-var (
-	// apartMembers are the members that do not share home's files. Only home is sure to know all of them.
-	apartMembers []uint32
-
-	// crampedMembers are those of them that could not reserve the addresses for mappings.
-	crampedMembers []uint32
-
-	// anyWithdrawn is set at home once a mapping that members had may have come to differ from its file.
-	anyWithdrawn bool
-)
-
-// applyApart reads what announceIfApart writes.
-func applyApart(r *protocol.Reader) {
-	process, hasMappings := uint32(r.Uint()), r.Bool()
-	anyApart, apartMembers = true, append(apartMembers, process)
-	if !hasMappings {
-		crampedMembers = append(crampedMembers, process)
-	}
-}
+// anyWithdrawn is set at home once a mapping that members had may have come to differ from its file.
+var anyWithdrawn bool
 
 // Exclusively runs f with the lock held. The caller does not hold the lock.
 func Exclusively(f func()) {
@@ -77,9 +59,8 @@ func (c *Change) isOfMapping() bool {
 	return c.Function == "Mmap" || c.Function == "Munmap" || c.Function == "Mprotect"
 }
 
-func (c *Change) start() int     { return c.Numbers[0] }
-func (c *Change) size() int      { return c.Numbers[1] }
-func (c *Change) mapsFile() bool { return c.Function == "Mmap" && c.Numbers[4] >= 0 }
+func (c *Change) start() int { return c.Numbers[0] }
+func (c *Change) size() int  { return c.Numbers[1] }
 
 func (c *Change) has(address int) bool { return uint(address-c.start()) < uint(c.size()) }
 
@@ -109,14 +90,18 @@ func latestChangeAt(p unsafe.Pointer) *Change {
 	return nil
 }
 
-// mayMeetNewMapping reports whether the site's goroutines need a thorough search every time. A shared object
-// may have come to lead to a mapping that the next process lacks.
-func (s *site) mayMeetNewMapping() bool {
-	return s.readsMappings && isHome() && (anyApart || anyWithdrawn)
-}
+// mayMissMapping reports whether the site's goroutines must stay, because a member that is apart has no
+// mapped files.
+//
+// To send that member a copy would not do. A goroutine that has begun there cannot come back, and nothing
+// can keep its copy right once the file is written, or supply in time a mapping that it learns of later.
+func (s *site) mayMissMapping() bool { return s.readsMappings && anyApart && !Apart }
 
-// visitMapping reports whether p points into a mapping, which it has then dealt with. A file of which the
-// destination needs a copy counts with all its mapped bytes.
+// mayMeetNewMapping reports whether the site's goroutines need a thorough search every time. A shared object
+// may have come to lead to a mapping that only home has.
+func (s *site) mayMeetNewMapping() bool { return s.readsMappings && anyWithdrawn }
+
+// visitMapping reports whether p points into a mapping, which it has then dealt with.
 func (s *anchorSearch) visitMapping(p unsafe.Pointer) bool {
 	if !runtime.DGInMappings(p) {
 		return false
@@ -130,32 +115,7 @@ func (s *anchorSearch) visitMapping(p unsafe.Pointer) bool {
 	case c == nil || c.Function == "Munmap":
 	case c.Function == "Mprotect" || !c.isWhole() && anyWithdrawn:
 		s.anchor = "mapped memory that the program has protected or mapped anew"
-	case contains(crampedMembers, s.to):
-		s.anchor = "mapped memory for which a member has no addresses"
-	case needsCopy(s.to, c) && !contains(s.uncopied, c):
-		if hindrance := copyHindrance(s.to, c, s.uncopied); hindrance != "" {
-			s.anchor = "a mapped file " + hindrance
-		}
-		s.uncopied = append(s.uncopied, c)
-		s.bytes += int64(c.size())
 	}
-	return true
-}
-
-// provideMappings follows a successful find. It reports whether the destination is going to have the mappings
-// that the goroutine leads to.
-func (s *anchorSearch) provideMappings() bool {
-	if !isHome() {
-		return !s.site.readsMappings || !anyApart || s.to == protocol.Home // only home sends copies
-	}
-
-	for _, mapping := range s.uncopied {
-		if hindrance := sendCopy(s.to, mapping); hindrance != "" {
-			s.site.keepAtHome("it uses a mapped file " + hindrance)
-			return false
-		}
-	}
-	s.uncopied = nil
 	return true
 }
 

@@ -163,6 +163,7 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 
 	eachEntry(m.typ, assigned, func(key, element unsafe.Pointer) {
 		w.Byte(entryAssigned)
+		eachMappedString(keys, key, m.noteMappedKey)
 		encodeValue(w, keys, key, keys.size)
 		encodeValue(w, elements, element, elements.size)
 		noteGrowth(keys.size + elements.size)

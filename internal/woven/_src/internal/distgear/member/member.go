@@ -65,7 +65,7 @@
 // The program's surroundings:
 //
 //   - surroundings.go, godebug.go, changes.go: output and clock; GODEBUG; umask, limits and users
-//   - mappings.go, mapping_copies.go: read-only mappings, which all processes have at one address; their copies
+//   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
 //   - paths.go, requests.go: whose file a path means; a member's requests for home's files
 //
 // Modes, reports and helpers:

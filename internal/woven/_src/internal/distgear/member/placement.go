@@ -77,7 +77,6 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 	// Siblings lead to the same objects, so they share one search.
 	s := goroutines[0].(*task).site
 	search := newSearch(s, budget)
-	search.to = to
 	for _, g := range goroutines {
 		t := g.(*task)
 		complete := search.find(t.run)
@@ -86,9 +85,6 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 			if !s.AtHome {
 				shipped.Lacking = search.cost()
 			}
-			break
-		}
-		if !search.provideMappings() {
 			break
 		}
 

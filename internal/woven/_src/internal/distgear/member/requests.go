@@ -87,9 +87,6 @@ func handleStart(g *protocol.Goroutine) {
 	case snapshotPieceName, snapshotEndName:
 		saidIdle = false
 		takePartOfSnapshot(g)
-	case copyPieceName, copyRecallName, copyDroppedName:
-		saidIdle = false
-		takeMessageAboutCopy(g)
 	default:
 		AddNews()
 		admit(g)

@@ -92,7 +92,6 @@ func service(onLink bool) {
 
 	if onLink {
 		servePaging(m.now)
-		reviewCopies(m.now)
 	}
 
 	// A process that is quiet for a collection round commits nothing. The lists keep what is due.

@@ -266,8 +266,6 @@ func announceIfApart() {
 		anyApart = true
 		draft.channels.Byte(recordPlacement)
 		draft.channels.Byte(placementApart)
-		draft.channels.Uint(uint64(self))
-		draft.channels.Bool(runtime.DGHasMappings)
 		commitNow()
 	}
 }
@@ -279,6 +277,6 @@ func applyPlacement(r *protocol.Reader) {
 	case placementRest:
 		setResting(r.Bool())
 	case placementApart:
-		applyApart(r)
+		anyApart = true
 	}
 }

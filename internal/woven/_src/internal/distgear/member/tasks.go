@@ -128,6 +128,7 @@ func encodeDepartures() {
 		w.Bool(t.site.AtHome)
 		w.Text(t.site.reason)
 		w.Bool(t.site.readsMappings)
+		w.Bool(anyApart) // the receiver may have joined after that was announced
 		w.Uint(uint64(allProcessors))
 		w.Uint(uint64(allCPUs))
 		encodePointer(&w, closureOf(t.run))
@@ -150,6 +151,7 @@ func admit(g *protocol.Goroutine) {
 		t.site.reason = reason
 	}
 	t.site.readsMappings = r.Bool() || t.site.readsMappings
+	anyApart = r.Bool() || anyApart
 	t.site.Searched = true
 	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
 	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)

@@ -362,9 +362,9 @@ func main() {
 		"readers": readers, "local": local, "restarted": restarted,
 		"reader killed": killed(os.O_RDONLY), "writer killed": killed(os.O_RDWR),
 		"scanned": scanned, "positions": positions, "changes at offsets": changesAtOffsets,
-		"copied": copied, "replaced": replaced, "many": many, "locked": locked, "locked at home": lockedAtHome,
+		"replaced": replaced, "many": many, "locked": locked,
 		"rewritten": rewritten, "rewritten, read": rewrittenUnderReader, "withdrawn": withdrawn,
-		"children": children, "holder killed": holderKilled, "latecomer": latecomer,
+		"children": children, "pool": pool, "lost keys": lostKeys, "late keys": lateKeys,
 
 		"withdrawn, read":    withdrawnUnderReader(printBytes),
 		"withdrawn, printed": withdrawnUnderReader(writeBytes),

@@ -2,10 +2,7 @@ package main
 
 import (
 	"fmt"
-	"hash/crc32"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -63,27 +60,33 @@ func reader(f func()) (call func()) {
 	}
 }
 
-// copied has one member read one of two mapped files, several times.
-func copied() {
-	used := mapReadOnly("data", int(must(os.Stat("data")).Size()), syscall.MAP_SHARED)
-	unused = mapReadOnly("data", len(used), syscall.MAP_SHARED)
-
-	inMember(func() {})
-	sum := reader(func() {
-		fmt.Println(crc32.ChecksumIEEE(used))
-		check(syscall.Madvise(used, syscall.MADV_DONTNEED))
-	})
-	sum()
-	sum()
-
-	// Another descriptor may still read, and the file may be written once it is no longer mapped.
-	fmt.Println(crc32.ChecksumIEEE(must(os.ReadFile("data"))))
-	sum()
-	check(syscall.Munmap(used))
-	check(os.WriteFile("data", nil, 0))
+// worker is reader for a goroutine that may stay at home. It tries to get one into a member.
+func worker(f func()) (call func()) {
+	for attempt := 1; ; attempt++ {
+		asked, done := make(chan bool), make(chan bool)
+		go func() {
+			stays := attempt == 4 || os.Getpid() != home
+			for done <- stays; stays && <-asked; done <- true {
+				f()
+			}
+		}()
+		if <-done {
+			return func() { asked <- true; <-done }
+		}
+	}
 }
 
-var unused []byte
+// pool gives a worker that leads to one mapping two more: over a channel, and through shared memory.
+func pool() {
+	held, jobs := mapText("first", "one.", syscall.MAP_SHARED), make(chan []byte, 1)
+	work := worker(func() { fmt.Println(string(held[:4]), string((<-jobs)[:4]), os.Getpid() != home) })
+	jobs <- mapText("second", "two.", syscall.MAP_SHARED)
+	work()
+
+	held = mapText("third", "end.", syscall.MAP_SHARED)
+	jobs <- held
+	work()
+}
 
 // rewritten changes mapped files after members have read them, in each way that there is.
 func rewritten() {
@@ -113,12 +116,12 @@ func rewritten() {
 	look[[4]int](fourth)
 }
 
-// rewrittenUnderReader changes a mapped file while a goroutine of a member has it.
+// rewrittenUnderReader changes a mapped file while a worker has it. The open must neither wait nor fail.
 func rewrittenUnderReader() {
 	mapped := mapText("data", "old.", syscall.MAP_SHARED)
-	read := reader(func() { fmt.Println(string(mapped[:4])) })
+	read := worker(func() { fmt.Println(string(mapped[:4]), os.Getpid() != home) })
 	read()
-	must(must(os.OpenFile("data", os.O_WRONLY, 0)).WriteString("new."))
+	must(must(os.OpenFile("data", os.O_WRONLY|syscall.O_NONBLOCK, 0)).WriteString("new."))
 	read()
 }
 
@@ -128,7 +131,7 @@ var current []byte
 func replaced() {
 	for _, word := range []string{"one.", "two.", "end."} {
 		current = mapText(word, word, syscall.MAP_SHARED)
-		read := reader(func() { fmt.Println(string(current[page:][:4])) })
+		read := worker(func() { fmt.Println(string(current[page:][:4])) })
 		read()
 		check(syscall.Munmap(current))
 	}
@@ -137,7 +140,7 @@ func replaced() {
 // children has a goroutine in a member start others, which read its mapping when it is too late to start again.
 func children() {
 	mapped := mapText("data", "text", syscall.MAP_SHARED)
-	reader(func() {
+	worker(func() {
 		for range 3 {
 			done := make(chan bool)
 			go func() {
@@ -150,32 +153,75 @@ func children() {
 	})()
 }
 
-// holderKilled loses a member that has a mapping. A writer must not wait for that member.
-func holderKilled() {
-	mapped := mapText("data", "old.", syscall.MAP_SHARED)
-	steps.InTurn(func() {
-		word := string(mapped[:4])
-		if os.Getpid() != home {
-			syscall.Tgkill(os.Getpid(), syscall.Gettid(), syscall.SIGKILL)
-		}
-		fmt.Println(word)
-	})
-	must(must(os.OpenFile("data", os.O_WRONLY, 0)).WriteString("new."))
-	look[[1]int](mapped)
+// keysIn fills a map with strings that lie in a mapping.
+func keysIn(mapped []byte, counts map[string]int) map[string]int {
+	for length := 1; length <= 20; length++ {
+		counts[unsafe.String(&mapped[0], length)] = length
+	}
+	return counts
 }
 
-// latecomer prints a line, at which the test starts the second member, and reads until that has read too.
-func latecomer() {
-	mapped, readers := mapText("data", "text", syscall.MAP_SHARED), map[int]string{}
-	read := func() { readers[os.Getpid()] = string(mapped[page:][:4]) }
-	inMember(read)
+// sumOf uses a map without a look at its keys.
+func sumOf(counts map[string]int) (sum int) {
+	for _, n := range counts {
+		sum += n
+	}
+	return sum
+}
+
+// bothKinds returns a mapping that members may have, and one that only home has.
+func bothKinds() [][]byte {
+	writable := must(syscall.Mmap(-1, 0, page, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE))
+	return [][]byte{mapText("data", "text", syscall.MAP_SHARED), writable}
+}
+
+var forgotten []map[string]int
+
+// lostKeys keeps maps whose keys have been unmapped.
+func lostKeys() {
+	// No goroutine uses these, but the first that travels takes all variables along.
+	for _, mapped := range bothKinds() {
+		forgotten = append(forgotten, keysIn(mapped, map[string]int{}))
+		check(syscall.Munmap(mapped))
+	}
+
+	// A member has this map, and has yet to hear of the keys.
+	var shared map[string]int
+	show := reader(func() { fmt.Println(len(shared), sumOf(shared)) })
+	for _, mapped := range bothKinds() {
+		shared = map[string]int{}
+		show()
+		keysIn(mapped, shared)
+		check(syscall.Munmap(mapped))
+		show()
+	}
+
+	// Goroutines that use a private one run at home.
+	mapped := bothKinds()[0]
+	private := keysIn(mapped, map[string]int{})
+	check(syscall.Munmap(mapped))
+	for range 3 {
+		steps.InTurn(func() { fmt.Println(len(private), sumOf(private)) })
+	}
+	fmt.Println(sumOf(forgotten[0]), sumOf(forgotten[1]))
+}
+
+// lateKeys unmaps the keys of a shared map, and prints a line at which the test starts the second member.
+func lateKeys() {
+	mapped := bothKinds()[0]
+	counts, sums := keysIn(mapped, map[string]int{}), map[int]int{}
+	add := func() { sums[os.Getpid()] = sumOf(counts) }
+	inMember(add)
+	check(syscall.Munmap(mapped))
 	fmt.Println("ready")
 
-	for len(readers) < 2 {
-		inMember(read)
+	for len(sums) < 2 {
+		inMember(add)
 		time.Sleep(time.Millisecond)
 	}
-	fmt.Println(slices.Collect(maps.Values(readers)))
+	for _, sum := range sums {
+		fmt.Println(sum)
+	}
 }
 
 // withdrawn changes mappings that members have had, so that they differ from their files.
@@ -213,7 +259,7 @@ func withdrawn() {
 func withdrawnUnderReader(use func([]byte)) func() {
 	return func() {
 		mapped := mapText("data", "old\n", syscall.MAP_PRIVATE)
-		read := reader(func() { use(mapped[:4]) })
+		read := worker(func() { use(mapped[:4]) })
 		read()
 		check(syscall.Mprotect(mapped, syscall.PROT_READ|syscall.PROT_WRITE))
 		copy(mapped, "new\n")
@@ -302,17 +348,4 @@ func isLocked(f *os.File) bool {
 	lock := syscall.Flock_t{Type: syscall.F_WRLCK}
 	check(syscall.FcntlFlock(f.Fd(), getOwnLock, &lock))
 	return lock.Type != syscall.F_UNLCK
-}
-
-// lockedAtHome holds a lock at home on a file of which a member gets a copy, and loses it again.
-func lockedAtHome() {
-	mapped := mapText("data", "text", syscall.MAP_SHARED)
-	f := must(os.Open("data"))
-	check(syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_RDLCK}))
-	look[[1]int](mapped)
-
-	// The open returns once the lease has ended. A go statement waits for the rest of that step.
-	must(syscall.Open("data", syscall.O_WRONLY, 0))
-	steps.InTurn(func() {})
-	fmt.Println(isLocked(f))
 }

@@ -47,18 +47,6 @@ func newFile() *os.File {
 	return f
 }
 
-// mapHoles maps a file of zeroes that nothing has open for writing.
-func mapHoles(size int) []byte {
-	os.WriteFile("holes", nil, 0o600)
-	os.Truncate("holes", int64(size))
-	fd, _ := syscall.Open("holes", syscall.O_RDONLY, 0)
-	mapped, err := syscall.Mmap(fd, 0, size, syscall.PROT_READ, syscall.MAP_SHARED)
-	if err != nil {
-		panic(err)
-	}
-	return mapped
-}
-
 type node struct{ left, right *node }
 
 func grow(depth int) *node {
@@ -126,12 +114,6 @@ func main() {
 				panic("the mapping differs")
 			}
 		})
-	case "small mapping":
-		mapped := mapHoles(2 << 20)
-		run(2, func(worker int) { compute(long, func() { runtime.KeepAlive(mapped[worker<<20]) }) })
-	case "large mapping":
-		mapped := mapHoles(512 << 20)
-		run(2, func(worker int) { compute(long/8, func() { runtime.KeepAlive(mapped[worker<<20]) }) })
 	case "large heap":
 		tree := grow(20)
 		run(2, func(int) { compute(long/16, func() { runtime.KeepAlive(tree) }) })
