@@ -6,7 +6,9 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
+	"net"
 	"os"
+	"os/exec"
 	"runtime"
 	"sync"
 	"syscall"
@@ -87,6 +89,44 @@ func positions() {
 			fmt.Println(syscall.Seek(fd, 100, io.SeekCurrent))
 			readInMember()
 		}
+	}
+
+	// A child process, and a socket that is sent the file, go on where a member has stopped.
+	toChild := func() {
+		child := exec.Command("head", "-c", "1000")
+		child.Stdin = f
+		fmt.Println(crc32.ChecksumIEEE(must(child.Output())))
+	}
+	toSocket := func() {
+		listener := must(net.Listen("tcp", "127.0.0.1:0"))
+		defer listener.Close()
+		sender := must(net.Dial("tcp", listener.Addr().String()))
+		must(io.CopyN(sender, f, 1000))
+		check(sender.Close())
+		fmt.Println(crc32.ChecksumIEEE(must(io.ReadAll(must(listener.Accept())))))
+	}
+	for _, use := range []func(){toChild, toSocket, func() { inMember(toSocket) }} {
+		f = must(os.Open("data"))
+		readInMember()
+		use()
+		readInMember()
+	}
+
+	// A reader that has met the end of a file finds what is appended later.
+	log := must(os.OpenFile("log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
+	f = must(os.Open("log"))
+	follow := reader(func() {
+		b := make([]byte, 16<<10)
+		n, _ := io.ReadFull(f, b)
+		fmt.Printf("%q\n", b[:n])
+	})
+	for range 3 {
+		follow()
+		must(log.WriteString("home"))
+		follow()
+		inMember(func() { must(log.WriteString("member")) })
+		follow()
+		check(exec.Command("sh", "-c", "printf child >>log").Run())
 	}
 
 	// The collector closes a file whose position is lent.
