@@ -24,11 +24,11 @@ func TestBarriers_NoPreemptionBeforeTheStore(t *testing.T) {
 	}
 
 	// R11 points into the collector's buffer, and R14 to the goroutine.
-	isStore := regexp.MustCompile(`\t(MOV\w+\t.*, |INCQ\t)\d*\((AX|BX|CX|DX|SI|DI|R8|R9|R10)\)`).MatchString
+	isStore := regexp.MustCompile(`\t(MOV\w+\t.*, |INCQ\t)(\d*\((AX|BX|CX|DX|SI|DI|R8|R9|R10)\)|\S+\(SB\)\n)`).MatchString
 
 	functions := regexp.MustCompile(`(?m)^corpus/probes/stores\.([A-Z]\w+) STEXT.*\n((?:\t.*\n)+)`).FindAllStringSubmatch(string(listing), -1)
-	if len(functions) != 7 {
-		t.Fatalf("the listing has %d functions, want 7:\n%s", len(functions), listing)
+	if len(functions) != 8 {
+		t.Fatalf("the listing has %d functions, want 8:\n%s", len(functions), listing)
 	}
 	for _, function := range functions {
 		name, code := function[1], function[2]
@@ -42,6 +42,8 @@ func TestBarriers_NoPreemptionBeforeTheStore(t *testing.T) {
 				everPreemptible = everPreemptible || preemptible && stores > 0
 			case strings.Contains(line, "runtime.dgCards(SB)"):
 				announced = !preemptible
+			case strings.Contains(line, "\tXCHGL\tAX, AX") && !preemptible:
+				t.Errorf("%s has an endless loop that cannot be preempted:\n%s", name, code)
 			case isStore(line):
 				if stores++; !announced {
 					t.Errorf("%s can be preempted between a barrier and this store:\n%s\n%s", name, line, code)

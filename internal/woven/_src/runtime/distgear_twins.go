@@ -163,7 +163,8 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 		return
 	}
 
-	// Most large objects are not being written. With the world stopped, the goroutines can tell.
+	// Most large objects are not being written. With the world stopped, no small write is under way,
+	// and the goroutines have announced all others.
 	world := stopTheWorld(stwUnknown)
 	mayArm := dgMayCoolDown()
 	dgWatchRange(start, end, !mayArm)

@@ -30,7 +30,7 @@ const (
 //     operation, the goroutine does so in the ordinary way.
 //
 // The request follows the member's writes and the outcome follows home's, so the memory model holds.
-// Nothing is taken ahead of time, so a channel keeps its order and its capacity.
+// Home performs only what a goroutine is certain to do next, so a channel keeps its order and capacity.
 //
 // These invariants hold whenever the lock is free, and checkServing tests them:
 //

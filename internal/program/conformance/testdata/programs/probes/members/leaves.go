@@ -39,7 +39,7 @@ func served() {
 		tasks <- 0
 		<-results
 		time.Sleep(2 * time.Millisecond)
-		inMember(func() { isServed = someGoroutineIsIn("sendToHome", "main.takeTask") })
+		inMember(func() { isServed = someGoroutineIsIn("awaitServed", "main.takeTask") })
 	}
 	fmt.Println("ready")
 	fmt.Scan(new(string))

@@ -25,3 +25,19 @@ func Loop(values []int32) {
 		values[i] = int32(i)
 	}
 }
+
+var (
+	pointer *int
+	counter int
+)
+
+// Endless has a store that the compiler finds dead only after it has added the barriers.
+func Endless(p *int) {
+	pointer = p
+	if counter == 0 {
+		counter = 1
+	}
+	for {
+		counter++
+	}
+}

@@ -14,7 +14,7 @@ func (lv *Liveness) markUnsafePoints() {
 	for _, b := range lv.f.Blocks {
 		for i, v := range b.Values {
 			if v.Op == ssa.OpDGBarrier || v.Op == ssa.OpDGIndexedBarrier {
-				lv.dgMarkUntilStored(b, i, nil)
+				lv.dgMarkUntilStored(b, i+1, nil) // the barrier marks its own instructions
 			}
 		}
 	}

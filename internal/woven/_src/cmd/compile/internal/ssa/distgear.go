@@ -69,7 +69,8 @@ func init() {
 	barrier.name, barrier.argLen, barrier.reg.inputs = "DGIndexedBarrier", 3, opcodeTable[OpAMD64CMOVQEQ].reg.inputs
 	opcodeTable[OpDGIndexedBarrier] = barrier
 
-	opcodeTable[OpDGStored] = opInfo{name: "DGStored", argLen: 1, zeroWidth: true}
+	// Go drops the stores before an endless loop. Without this operation, that loop could not be preempted.
+	opcodeTable[OpDGStored] = opInfo{name: "DGStored", argLen: 1, zeroWidth: true, hasSideEffects: true}
 }
 
 // DGHasBarriers reports whether a function gets barriers. Those of the standard library that must

@@ -214,13 +214,14 @@ func (s *state) intrinsicCall(n *ir.CallExpr) *ssa.Value {
 		return s.intrinsicCallNative(n)
 	}
 
-	for _, arg := range n.Args {
+	// The arguments come first, because no call may lie between a barrier and its store.
+	args := s.intrinsicArgs(n)
+	for i, arg := range n.Args {
 		if t := arg.Type(); t.IsPtr() && t.Elem().Size() > 0 {
-			address := s.expr(arg)
-			s.vars[memVar] = ssa.DGNewBarrier(s.curBlock, s.peekPos(), address, min(t.Elem().Size(), ssa.DGSmallWrite), s.mem())
+			s.vars[memVar] = ssa.DGNewBarrier(s.curBlock, s.peekPos(), args[i], min(t.Elem().Size(), ssa.DGSmallWrite), s.mem())
 		}
 	}
-	result := s.intrinsicCallNative(n)
+	result := findIntrinsic(n.Fun.Sym())(s, n, args)
 	s.vars[memVar] = s.newValue1(ssa.OpDGStored, types.TypeMem, s.mem())
 	return result
 }

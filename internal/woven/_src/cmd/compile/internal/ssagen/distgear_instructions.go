@@ -7,7 +7,8 @@ package ssagen
 //		dgBeforeStore()
 //	}
 //
-// The slow paths lie behind the function's code. They keep the registers, and are never preempted.
+// A goroutine can be preempted before the first instruction, so every loop has such a place, and then
+// not until it has stored. The slow paths lie behind the function's code, and keep the registers.
 
 import (
 	"cmd/compile/internal/base"
@@ -78,6 +79,7 @@ func (s *State) dgTestCardAMD64(v *ssa.Value) (branch *obj.Prog) {
 	temporary, state := dgRegister(v.RegTmp()), dgSymbol(obj.TYPE_MEM, "dgCards", obj.ABI0)
 	state.Index, state.Scale = v.RegTmp(), 1
 	s.dgEmit(x86.ALEAL, dgAddressAMD64(v), temporary)
+	s.pp.NextUnsafe = true
 	s.dgEmit(x86.ASHRL, dgNumber(dgCardShift), temporary)
 	s.dgEmit(x86.AMOVBLZX, state, temporary)
 	s.dgEmit(x86.ACMPB, temporary, dgMemory(g, dgLevelOffset))
@@ -88,6 +90,7 @@ func (s *State) dgTestCardAMD64(v *ssa.Value) (branch *obj.Prog) {
 func (s *State) dgTestCardARM64(v *ssa.Value) (branch *obj.Prog) {
 	const g, address, card, other = arm64.REGG, arm64.REG_R16, arm64.REG_R17, arm64.REG_R30
 	s.dgEmit(arm64.AADD, dgNumber(v.AuxInt), dgRegister(address)).Reg = v.Args[0].Reg()
+	s.pp.NextUnsafe = true
 	s.dgEmit(arm64.ALSRW, dgNumber(dgCardShift), dgRegister(card)).Reg = address
 	s.dgEmit(arm64.AMOVD, dgSymbol(obj.TYPE_ADDR, "dgCards", obj.ABI0), dgRegister(other))
 	s.dgEmit(arm64.AMOVBU, obj.Addr{Type: obj.TYPE_MEM, Reg: other, Index: card}, dgRegister(card))
