@@ -11,9 +11,12 @@ package placement
 const Unlimited = 1 << 62
 
 const (
-	// A site may bet one part in stakeShare of its work. What it has not won back counts stakeShare
-	// times, so a site that keeps losing loses little.
+	// A site may bet one part in stakeShare of the work that it expects to send. What it has not won back
+	// counts stakeShare times, so a site that keeps losing loses little.
 	stakeShare = 8
+
+	// Of its past work it may bet only one part in pastShare, because the program may be about to end.
+	pastShare = 16
 
 	// The workers of a pool must be placed before they have had any work. For them a process has a fund
 	// of firstFund, and of one part in fundShare of its time.
@@ -118,12 +121,12 @@ func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
 	// Goroutines may be cheap to send and costly afterwards. Then the site waits until it has earned that.
-	if s.debt() > max((s.workHere+live.worked)/(2*stakeShare), s.largest+s.largest/2+firstFund) {
+	if s.debt() > max((s.workHere+live.worked)/pastShare, s.largest+s.largest/2+firstFund) {
 		return 0
 	}
 
 	fund := max(firstFund+(now-pl.firstAt)/fundShare-pl.debt-searchShare*pl.searched, 0)
-	earned := max((s.workHere+live.worked)/stakeShare-stakeShare*s.debt(), 0)
+	earned := max((s.workHere+live.worked)/pastShare-stakeShare*s.debt(), 0)
 
 	// What an earlier bet has cost is gone, and must not keep the site from using the data that it has moved.
 	expected := int64(n) * max(s.typical, live.longest) / stakeShare
