@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"slices"
 	"strings"
 	"text/template"
 )
@@ -206,7 +207,7 @@ func (p *page) curve(name string, first, last int, what string) (string, error) 
 func (p *page) rounds() string {
 	n := p.results.Options.N
 	if n == 1 {
-		return "Each workload ran once on each side, so a figure can be off by a third or more, and a ratio near 1 decides nothing."
+		return "Each workload ran once on each side, so a figure can be off by a third or more, and a ratio near 1 decides nothing." + p.furtherRounds()
 	}
 
 	var once []string
@@ -218,6 +219,30 @@ func (p *page) rounds() string {
 	text := fmt.Sprintf("Each figure is the median of %d rounds, in which the sides take turns.", n)
 	if len(once) > 0 {
 		text += " These rows of `bench` ran once: " + strings.Join(once, ", ") + "."
+	}
+	return text
+}
+
+// furtherRounds names the groups of rows that were measured again, with more rounds than the others.
+func (p *page) furtherRounds() string {
+	var groups []string
+	rounds := 1
+	for _, row := range p.results.Rows {
+		group, _, _ := strings.Cut(row.Name, "-")
+		if n := len(row.Lines[0].Trials["distgear"]); n > 1 && !slices.Contains(groups, group) {
+			groups, rounds = append(groups, group), n
+		}
+	}
+	if len(groups) == 0 {
+		return ""
+	}
+
+	text := fmt.Sprintf(" The exceptions are medians of %d rounds, from `bench -run '^(%s)-' -n %[1]d`.", rounds, strings.Join(groups, "|"))
+	for _, row := range p.results.Rows {
+		group, rest, _ := strings.Cut(row.Name, "-")
+		if slices.Contains(groups, group) && rest != "summary" && len(row.Lines[0].Trials["distgear"]) == 1 {
+			text += " The row `" + row.Name + "` ran once."
+		}
 	}
 	return text
 }

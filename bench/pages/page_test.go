@@ -65,6 +65,19 @@ func TestRender(t *testing.T) {
 	}
 }
 
+func TestRender_NamesRowsWithFurtherRounds(t *testing.T) {
+	var r results
+	r.Options.N = 1
+	for name, trials := range map[string][]float64{"call": {1}, "real-a": {1, 2, 3}, "real-b": {1}} {
+		r.Rows = append(r.Rows, benchRow{Name: name, Lines: []benchLine{{Trials: map[string][]float64{"distgear": trials}}}})
+	}
+
+	got, err := render(&r, "sample", "{{rounds}}")
+	if want := "medians of 3 rounds, from `bench -run '^(real)-' -n 3`. The row `real-b` ran once."; err != nil || !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, %v; want the end %q", got, err, want)
+	}
+}
+
 func TestRender_ListsWhereDistGearIsSlower(t *testing.T) {
 	text, err := renderSample(`{{slower}}END{{section "Locks, maps"}}{{row "time" "" "a time" "nats" "grpc" "etcd"}}{{row "rate" "" "a rate" "nats" "grpc"}}`)
 	got, _, _ := strings.Cut(text, "END")
