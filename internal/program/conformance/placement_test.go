@@ -70,6 +70,15 @@ func TestPlacement_ByGain(t *testing.T) {
 	}
 }
 
+// A member must not compute many results before it finds out what they cost. Each has about 400 kB.
+func TestPlacement_LargeResultsStayAtHome(t *testing.T) {
+	const most = 6 << 20
+	isCheap := func(r *run) bool { return r.host.Traffic().In.Bytes < most }
+	if r := runMeasured(t, buildProbe(t, woven, "gain"), "large results", isCheap); !isCheap(r) {
+		r.fatalf("the hub has received %d bytes, want less than %d", r.host.Traffic().In.Bytes, most)
+	}
+}
+
 // A member that is apart reads home's open file in large pieces, and once. It cannot have its mapping.
 func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 	binary := buildProbe(t, woven, "gain")

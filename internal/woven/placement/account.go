@@ -109,6 +109,13 @@ func (pl *Placer) NoteCost(s *Site, time int64, ofDeparture bool) {
 	pl.spend(s, time-foreseen)
 }
 
+// ForeseeCost records an estimate of a cost that NoteCost is going to meet, such as that of results which wait
+// in another process.
+func (pl *Placer) ForeseeCost(s *Site, time int64) {
+	pl.spend(s, time)
+	s.prepaid += time
+}
+
 func (pl *Placer) spend(s *Site, time int64) {
 	before := s.debt()
 	s.spent += time
@@ -138,8 +145,7 @@ func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
 
 // book enters an attempt to send, which had a budget.
 func (pl *Placer) book(s *Site, shipped Shipment, budget int64) {
-	pl.spend(s, shipped.Cost)
-	s.prepaid += shipped.Cost
+	pl.ForeseeCost(s, shipped.Cost)
 	s.largest = max(s.largest, shipped.Cost)
 	if shipped.Goroutines > 0 {
 		s.workAtBet, s.travels = s.workHere, true

@@ -225,8 +225,10 @@ func (pl *Placer) PlaceWaiting(p Process, m *Moment) {
 
 // placeWaitingAt is PlaceWaiting for one site.
 func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
-	// In a rest, guests that have not begun go back: their results would cost more than their work.
-	for len(s.waiting) > 0 && (m.Leaving || pl.Resting && !m.AtHome && s.waiting[0].IsGuest()) {
+	// Guests that have not begun go back if their results would cost more than their work, as in a rest.
+	returns := (pl.Resting || s.ReturnsGuests) && !m.AtHome
+	s.ReturnsGuests = false
+	for len(s.waiting) > 0 && (m.Leaving || returns && s.waiting[0].IsGuest()) {
 		s.force(p, Home, s.next())
 	}
 	if len(s.waiting) == 0 {

@@ -180,6 +180,22 @@ func TestPlaceWaiting_GuestsGoHomeInARest(t *testing.T) {
 	wantPlaces(t, p, "here:2 1:4")
 }
 
+func TestPlaceWaiting_GuestsWithCostlyResultsGoHomeAndStay(t *testing.T) {
+	member, s, guest := newProcess(1), new(Site), heavy
+	guest.guest = true
+	member.launch(s, 5, guest)
+	s.ReturnsGuests = true
+	member.after(0, Moment{SomeIdle: true})
+	wantPlaces(t, member, "here:1 1:4")
+
+	home, s := newProcess(1), new(Site)
+	home.ForeseeCost(s, 2*firstFund)
+	home.NoteIdle(2, 1)
+	home.launch(s, 4, guest)
+	home.after(probation, Moment{AtHome: true})
+	wantPlaces(t, home, "here:1")
+}
+
 func TestPlaceWaiting_AnIdleProcessorServesOneSite(t *testing.T) {
 	p := newProcess(1)
 	p.launch(new(Site), 3, heavy)

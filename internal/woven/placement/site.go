@@ -14,7 +14,7 @@ const (
 )
 
 // A Site is the state of one go statement in one process. Its zero value is ready to use. The
-// process sets AtHome, Spread, Searched and FewLocks; AtHome and Searched are never cleared.
+// process sets AtHome, Spread, Searched, FewLocks and ReturnsGuests; AtHome and Searched are never cleared.
 type Site struct {
 	AtHome bool // its goroutines stay in the process that starts them; this overrides Spread
 	Spread bool // its goroutines go to all processes in turn, unmeasured
@@ -25,6 +25,9 @@ type Site struct {
 
 	// FewLocks is set if its probes use the same few locks and atomic words again and again.
 	FewLocks bool
+
+	// ReturnsGuests makes the next PlaceWaiting send the waiting guests home, and is cleared by it.
+	ReturnsGuests bool
 
 	// Live counts its goroutines that were started here and have not finished. The process corrects
 	// it for goroutines that begin or stop without the Placer.

@@ -102,10 +102,18 @@ func (m *dgMeasurement) WorkedUntil(now int64) int64 {
 // IsWorking reports whether the goroutine works, or only waits for a processor to go on.
 func (m *dgMeasurement) IsWorking() bool { return m.since != 0 || m.preempted }
 
-// Discount takes time out of the calling goroutine's work, which the upper half has used.
+// Discount takes a short time out of the calling goroutine's work, which the upper half has used.
 func (m *dgMeasurement) Discount(time int64) {
 	if m.since != 0 {
 		m.since += time
+	}
+}
+
+// ResetWork sets the calling goroutine's work back to what WorkedUntil has returned. Discount would not
+// do for a long time, of which a preemption has added a part to worked.
+func (m *dgMeasurement) ResetWork(worked int64) {
+	if m.since != 0 {
+		m.worked, m.since = worked, nanotime()
 	}
 }
 

@@ -57,7 +57,7 @@
 //
 //   - tasks.go, sites.go, placement.go: starting them; their go statements; the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
-//   - tally.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
+//   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
 //   - families.go: what would be lost with a member
 //
 // Paged maps are in paged*.go; begin with paged.go.
@@ -126,9 +126,7 @@ func unlock() {
 // release is unlock for a goroutine that stays within this package.
 func release() {
 	if schedule.now {
-		began := runtime.DGNow()
-		service(false)
-		chargeTime(began)
+		serviceOnTheWay()
 	}
 	noteEndOfUse()
 	thawMaps()

@@ -370,6 +370,7 @@ func (s *selection) enqueue(w *waitingCase) {
 	if send {
 		c.copyValue(w.value, s.cases[w.index].Element)
 		c.senders.add(w, s.refused)
+		weighResult(c.layout, w.value)
 	} else {
 		c.receivers.add(w, false)
 	}

@@ -33,6 +33,10 @@ type site struct {
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach
 	privateFiles    bool   // no sibling can reach the files of its probes
 
+	// In a member; see results.go.
+	harmlessResults int
+	foreseen        int64 // what the costly ones are going to cost, until that is reported
+
 	here, away tally // of its goroutines in this process, and at home of those in the others
 }
 

@@ -152,12 +152,24 @@ func noteSent(bytes int) {
 	uncharged.bytes += int64(bytes)
 }
 
+// serviceOnTheWay is service on a goroutine of the program, for which that is no work.
+func serviceOnTheWay() {
+	t, began := currentTask(), runtime.DGNow()
+	var worked int64
+	if t != nil {
+		worked = t.WorkedUntil(began)
+	}
+
+	service(false)
+	chargeTime(began)
+	if t != nil {
+		t.ResetWork(worked)
+	}
+}
+
 // chargeTime books the time since began, in which this process has sent or handled messages.
 func chargeTime(began int64) {
 	time := runtime.DGNow() - began
-	if t := currentTask(); t != nil {
-		t.Discount(time)
-	}
 	uncharged.moving += time
 	uncharged.objects += int64(objectsMade - objectsCharged)
 	objectsCharged = objectsMade
@@ -225,20 +237,22 @@ func encodeReports(w *protocol.Writer, now int64) {
 		w.Uint(uint64(s.pc))
 		w.Uint(uint64(s.code))
 		w.Uint(uint64(s.here.work / microsecond))
+		w.Uint(uint64(s.foreseen / microsecond))
 		if settings.explain {
 			for _, n := range s.here.numbers() {
 				w.Uint(uint64(*n))
 			}
 			w.Text(s.here.hindrance)
 		}
-		s.here = tally{}
+		s.here, s.foreseen = tally{}, 0
 	}
 	unreportedSites = unreportedSites[:0]
 }
 
 // applyReport reads one site's part of what encodeReports writes.
 func applyReport(r *protocol.Reader) {
-	key, work := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, int64(r.Uint())*microsecond
+	key := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}
+	work, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
 	var reported tally
 	if settings.explain {
 		for _, n := range reported.numbers() {
@@ -253,6 +267,7 @@ func applyReport(r *protocol.Reader) {
 	}
 	s := siteAt(key.pc, key.code)
 	placer.NoteWorkAway(&s.Site, work)
+	placer.ForeseeCost(&s.Site, foreseen)
 	if isHome() {
 		s.away.take(&reported)
 		s.here.take(&uncharged)

@@ -98,7 +98,7 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 		t.family.leave()
 	}
 	t.unwatch()
-	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && !isHome())
+	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && !isHome() || t.site.ReturnsGuests)
 	unlock()
 }
 

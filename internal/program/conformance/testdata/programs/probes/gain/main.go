@@ -117,6 +117,14 @@ func main() {
 	case "large heap":
 		tree := grow(20)
 		run(2, func(int) { compute(long/16, func() { runtime.KeepAlive(tree) }) })
+	case "large results":
+		results := make(chan *node)
+		for range 100 {
+			go func() { results <- grow(15) }()
+		}
+		for range 100 {
+			<-results
+		}
 	case "one lock":
 		common := newTally()
 		run(2, func(int) {
