@@ -10,6 +10,9 @@ import (
 // Meanwhile it refuses the commands that they still send.
 const farewellTimeout = 500 * time.Millisecond
 
+// stragglerTime is how long the node goes on refusing commands after the last acknowledgement.
+const stragglerTime = time.Millisecond
+
 // Farewell tracks which nodes have acknowledged that this node left; they send it no more commands.
 // The zero value is ready to use.
 type Farewell struct {
@@ -60,6 +63,7 @@ func (f *Farewell) Wait(ctx context.Context, others func() []string) {
 	for {
 		c := f.nextChange(others)
 		if c == nil {
+			f.awaitStragglers(ctx)
 			return
 		}
 		select {
@@ -69,5 +73,17 @@ func (f *Farewell) Wait(ctx context.Context, others func() []string) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// awaitStragglers waits for commands that were sent at the same moment as an acknowledgement. If one reaches
+// the node as that disconnects, its refusal is lost, and the outcome of the call is unknown.
+func (f *Farewell) awaitStragglers(ctx context.Context) {
+	f.mu.Lock()
+	heardAny := len(f.heard) > 0
+	f.mu.Unlock()
+
+	if heardAny {
+		_ = sleep(ctx, stragglerTime)
 	}
 }
