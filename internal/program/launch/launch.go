@@ -37,6 +37,10 @@ type Options struct {
 	Env    []string // the whole environment; nil means that of this process
 	Dir    string   // working directory; empty means that of this process
 
+	// ProcessName is what messages call the processes, beside their numbers. Empty means the name
+	// of this machine.
+	ProcessName string
+
 	// Processes is the number of processes to start; zero means 1. Unless Env sets GOMAXPROCS,
 	// several divide the machine's processors. A single one without Hub, Paged and Memory runs
 	// alone, and its Binary need not be woven.

@@ -57,6 +57,14 @@ type Config struct {
 	Build string // identifies the binary, at most 255 bytes; the same for all processes of a run
 	Role  Role   // zero is First
 
+	// ProcessName and Host are what operators see of the process. An empty Host means this machine,
+	// and an empty ProcessName means the Host.
+	ProcessName, Host string
+
+	// Load, unless nil, returns the CPU time that the process has used so far, and its resident
+	// memory in bytes. Any goroutine may call it, also before the process has started.
+	Load func() (cpu time.Duration, memory int64)
+
 	// Durable keeps the run in the ledger, so that it outlives a restart or take-over of the hub.
 	// It is the same for all processes of a run.
 	Durable bool

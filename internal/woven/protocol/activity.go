@@ -1,0 +1,81 @@
+package protocol
+
+// Activity says where a program's goroutines run, and what they hand to each other. It follows the
+// Usage in the Body of a Report. All its numbers count from the start of the program.
+type Activity struct {
+	Statements []Statement
+	Locks      []Lock // most moves first
+}
+
+// A Statement is a go statement, or a call of a method like WaitGroup.Go.
+type Statement struct {
+	Name  string // of what it starts
+	Place string // "main.go:21"
+	Why   string // one sentence on why its goroutines run where they do
+	Ran   []Share
+}
+
+// A Share is the part of a Statement's goroutines that ran in one process.
+type Share struct {
+	Process    uint32
+	Goroutines uint64
+	Work       uint64 // nanoseconds; zero if it was not measured
+}
+
+// A Lock is a lock, an atomic word or a channel that several processes use.
+type Lock struct {
+	Name    string
+	Channel bool
+	Moves   uint64 // hand-overs of its ownership token, and operations that home performed for members
+	Waited  uint64 // nanoseconds
+}
+
+// Append appends the encoding of a to b.
+func (a *Activity) Append(b []byte) []byte {
+	w := Writer(b)
+	w.Uint(uint64(len(a.Statements)))
+	for _, s := range a.Statements {
+		w.Text(s.Name)
+		w.Text(s.Place)
+		w.Text(s.Why)
+		w.Uint(uint64(len(s.Ran)))
+		for _, share := range s.Ran {
+			w.Uint(uint64(share.Process))
+			w.Uint(share.Goroutines)
+			w.Uint(share.Work)
+		}
+	}
+
+	w.Uint(uint64(len(a.Locks)))
+	for _, l := range a.Locks {
+		w.Text(l.Name)
+		w.Bool(l.Channel)
+		w.Uint(l.Moves)
+		w.Uint(l.Waited)
+	}
+	return w
+}
+
+// ParseReport returns the parts of the Body of a Report, and reports whether they were complete.
+// Programs of earlier releases send no Activity.
+func ParseReport(body []byte) (u Usage, a Activity, ok bool) {
+	r := Reader{Rest: body}
+	for _, field := range u.fields() {
+		*field = r.Uint()
+	}
+	if len(r.Rest) == 0 {
+		return u, a, !r.Failed
+	}
+
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		s := Statement{Name: r.Text(), Place: r.Text(), Why: r.Text()}
+		for shares := r.Uint(); shares > 0 && !r.Failed; shares-- {
+			s.Ran = append(s.Ran, Share{Process: uint32(r.Uint()), Goroutines: r.Uint(), Work: r.Uint()})
+		}
+		a.Statements = append(a.Statements, s)
+	}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		a.Locks = append(a.Locks, Lock{Name: r.Text(), Channel: r.Bool(), Moves: r.Uint(), Waited: r.Uint()})
+	}
+	return u, a, !r.Failed
+}
