@@ -238,9 +238,12 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		return a.launchProgram(ctx, options)
 	}
 
-	remote, err := newRemoteHub(&s, hubRun{}, "auto")
+	run, taskName := slurmDefaults(os.Getenv, program.Name)
+	s.Name = cmp.Or(s.Name, taskName)
+	remote, err := newRemoteHub(&s, run, "auto")
 	if err != nil {
 		return err
 	}
+	remote.config.ProcessName, options.ProcessName = s.Name, s.Name
 	return a.launchAtHub(ctx, remote, program.Name, options)
 }
