@@ -122,7 +122,7 @@ func TestIndirectEffects(t *testing.T) {
 				r.execute()
 				r.wantExit(protocol.ExitFatal)
 				r.wantStdout("")
-				r.wantStderr(`process \d was lost`, `main\.go:\d+`)
+				r.wantStderr(`process \d \(.+\) was lost`, `main\.go:\d+`)
 			})
 		})
 	}

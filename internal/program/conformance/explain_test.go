@@ -17,7 +17,7 @@ import (
 )
 
 // tableOfFour matches the table of the goroutines that the probe process runs before its ending.
-var tableOfFour = regexp.MustCompile(`go statement corpus/internal/steps.Together.*\n.* ran +2 at home, 2 in members\n`)
+var tableOfFour = regexp.MustCompile(`go statement the function literal in corpus/internal/steps.Together.*\n.* ran +2 at home, 2 in members\n`)
 
 // However the program ends, it prints the tables once, and has its own exit code and message.
 func TestExplain_EveryEndingHasItsTables(t *testing.T) {
@@ -110,7 +110,7 @@ func runUntilSignal(t *testing.T, binary, ending string, sent syscall.Signal, pa
 func TestExplain_Anchors(t *testing.T) {
 	binary := buildProbe(t, woven, "process")
 	const (
-		visitor = `main\.visit\.func1 \(anchor\.go:\d+\) `
+		visitor = `the function literal in main\.visit \(anchor\.go:\d+\) `
 		first   = visitor + stayedHome + `: it uses the channel of a timer or ticker\n`
 		later   = visitor + ranElsewhere + `\n(?s:.*)further goroutines of ` + visitor + stayedLater + `: it uses the channel of a timer or ticker\n`
 		limit   = `(?s:.*) limit +it uses the channel of a timer or ticker\n`

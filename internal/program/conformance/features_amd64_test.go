@@ -50,8 +50,8 @@ func TestFeatures_ALaterMemberThatLacksOneIsRefused(t *testing.T) {
 	home := f.start(launch.Options{Stdin: stdin, Stdout: onWrite(noteBegun)}, "GODEBUG=")
 	<-begun.Done()
 
-	f.start(launch.Options{}, withoutAES).want(protocol.ExitRefused,
-		"distgear: this processor lacks aes, which the run uses; let home wait for this machine, or start home with GODEBUG=cpu.aes=off\n")
+	f.start(launch.Options{ProcessName: "old"}, withoutAES).want(protocol.ExitRefused, "distgear: process 2 (old on "+hostname(t)+") cannot take part: "+
+		"its processor lacks aes, which the run uses; let home wait for this machine, or start home with GODEBUG=cpu.aes=off\n")
 	must(t, input.Close())
 	home.want(0, "begun\n"+strings.Repeat("secret <nil> true aes true\n", 4)+"1 processes\n")
 }

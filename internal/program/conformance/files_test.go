@@ -27,6 +27,7 @@ import (
 type apartRun struct {
 	*run
 	homeDir, memberDir string
+	memberName         string
 	lateMembers        int // these start at the first output
 
 	homeAttached chan struct{}
@@ -72,6 +73,7 @@ func (r *apartRun) execute() {
 	home := r.Options
 	home.Hub, home.Env = r, append(os.Environ(), r.Env...)
 	members := home
+	members.ProcessName = r.memberName
 	home.Dir, home.Processes, home.Members, home.Stderr = r.homeDir, 1, early, &r.stderr
 	home.Stdout = io.MultiWriter(&r.stdout, onWrite(sync.OnceFunc(func() { close(printed) })))
 	members.Dir, members.Local = r.memberDir, nil

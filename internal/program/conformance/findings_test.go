@@ -29,7 +29,7 @@ func TestFinding_RaceNamesBothLines(t *testing.T) {
 		r.Home = []string{"main.withdraw"}
 		r.execute()
 		r.wantExit(protocol.ExitFinding)
-		r.wantStderr(places[0], places[1])
+		r.wantStderr(places[0], places[1], `in process 1 \(.+\)\n`, `in process [2-4] \(.+\)\n`)
 	})
 }
 
@@ -38,7 +38,7 @@ func TestFinding_VerifyNamesTypeAndField(t *testing.T) {
 		inMode(protocol.ModeVerify)(r)
 		r.execute()
 		r.wantExit(protocol.ExitFinding)
-		r.wantStderr(`main\.gauge\b`, `\breading\b`)
+		r.wantStderr(`main\.gauge\b`, `\breading\b`, `in process \d \(.+\)\n`)
 	})
 }
 
@@ -47,7 +47,7 @@ func TestFinding_VerifyNamesABrokenInvariant(t *testing.T) {
 		inMode(protocol.ModeVerify)(r)
 		r.execute()
 		r.wantExit(protocol.ExitFinding)
-		r.wantStderr(`internal error in process 1: the variable main\.hits\b.*: the fast path is open, and its token is not cached`)
+		r.wantStderr(`internal error in process 1 \(.+\): the variable main\.hits\b.*: the fast path is open, and its token is not cached`)
 	})
 }
 

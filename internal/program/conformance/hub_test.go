@@ -111,7 +111,7 @@ func wovenLastingCut(t *testing.T, h *programHub, binary string) {
 		return
 	}
 	expectExits(t, protocol.ExitFatal, home)
-	if text := home.stderr.String(); !strings.Contains(text, "process 3 was lost") || !strings.Contains(text, "main.worker (main.go:") {
+	if text := home.stderr.String(); !strings.Contains(text, "process 3 ("+hostname(t)+") was lost") || !strings.Contains(text, "main.worker (main.go:") {
 		t.Errorf("the program does not say what was lost: %q", text)
 	}
 }

@@ -82,7 +82,7 @@ func TestMembers_OneGoesWhileItsWorkerWaitsForHome(t *testing.T) {
 					}
 					r.wantExit(protocol.ExitFatal)
 					r.wantStdout("ready\n")
-					r.wantStderr(`process 2 was lost`, `main\.`+r.Args[0]+`\.func\d \(leaves\.go:\d+\)`)
+					r.wantStderr(`process 2 \(.+\) was lost`, `\tthe function literal in main\.`+r.Args[0]+` \(leaves\.go:\d+\)`)
 				})
 			})
 		}

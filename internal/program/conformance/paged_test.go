@@ -79,7 +79,7 @@ func TestPaged_Deaths(t *testing.T) {
 		r.executeWith(what, map[int]time.Duration{r.drawMember(): time.Duration(r.random.IntN(80)) * time.Millisecond})
 
 		if r.exit == protocol.ExitFatal && what == killed {
-			r.wantStderr(`process \d was lost`)
+			r.wantStderr(`process \d \(.+\) was lost`)
 			return
 		}
 		r.wantExit(0)

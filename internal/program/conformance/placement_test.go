@@ -59,7 +59,7 @@ func TestPlacement_ByGain(t *testing.T) {
 			r := runMeasured(t, binary, use, func(r *run) bool { return r.stdout.String() == want })
 			r.wantStdout(want)
 			if limit != "" {
-				r.wantStderr(`go statement main.run \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `)
+				r.wantStderr(`go statement the function literal in main.run \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `)
 			}
 
 			// The file has 8 MiB, and none of it passes the hub.

@@ -80,6 +80,6 @@ func TestPools_LossOfAServedWorkerEndsTheProgram(t *testing.T) {
 		killer.Wait()
 
 		r.wantExit(protocol.ExitFatal)
-		r.wantStderr("process 2 was lost, and with it goroutines that cannot start again")
+		r.wantStderr(`process 2 \(.+\) was lost, and with it goroutines that cannot start again`)
 	})
 }

@@ -29,6 +29,7 @@ const exitBySignal = 128
 // A process is one running copy of the program.
 type process struct {
 	number int
+	label  string // see protocol.Label
 	cmd    *exec.Cmd
 	conn   *net.UnixConn // the hub's end of the socket
 	link   Link          // nil if the process runs alone
@@ -50,7 +51,7 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 		WaitDelay:   outputDelay,
 	}
 
-	p := &process{number: protocol.Home, cmd: cmd}
+	p := &process{number: protocol.Home, label: o.label(), cmd: cmd}
 	if o.Hub != nil {
 		if err := p.attach(ctx, o.Hub); err != nil {
 			p.closeFiles()
@@ -64,6 +65,15 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 	}
 	return p, nil
 }
+
+// label returns what messages call the processes, beside their numbers.
+func (o *Options) label() string {
+	host, _ := os.Hostname() // without one, the name has to do
+	return protocol.Label(o.ProcessName, host)
+}
+
+// String describes the process for messages.
+func (p *process) String() string { return protocol.DescribeProcess(uint32(p.number), p.label) }
 
 // closeFiles closes our copies of the files that the process inherits.
 func (p *process) closeFiles() {
@@ -152,7 +162,7 @@ func (p *process) wait() {
 		p.stderr.passAll()
 		p.link.Lost()
 	default:
-		p.trace = cmp.Or(p.stderr.take(), fmt.Sprintf("distgear: process %d exited with code %d\n", p.number, code))
+		p.trace = cmp.Or(p.stderr.take(), fmt.Sprintf("distgear: %v exited with code %d\n", p, code))
 		p.link.End(code, p.trace)
 	}
 }

@@ -126,7 +126,7 @@ func (s *supervisor) start(p *process) error {
 	}
 	if err := p.cmd.Start(); err != nil {
 		p.abandon()
-		return fmt.Errorf("cannot start process %d: %w", p.number, err)
+		return fmt.Errorf("cannot start %v: %w", p, err)
 	}
 	p.closeFiles()
 
@@ -200,6 +200,9 @@ func (s *supervisor) printCause(p *process) {
 	cause := p.trace
 	if by := p.status.Signal(); p.status.Signaled() && by != syscall.SIGINT && by != syscall.SIGPIPE {
 		cause = fmt.Sprintf("signal: %v\n", by)
+		if p != s.home { // the line may be shown on another machine
+			cause = fmt.Sprintf("distgear: %v: %s", p, cause)
+		}
 	}
 	if cause != "" && cause != s.lastCause {
 		s.lastCause = cause
@@ -248,6 +251,7 @@ func environment(o *Options, i, processors int) []string {
 	}
 
 	return append(env,
+		protocol.EnvLabel+"="+o.label(),
 		protocol.EnvMembers+"="+strconv.Itoa(o.Processes-1+o.Members),
 		protocol.EnvModes+"="+strings.Join(o.Modes, ","),
 		protocol.EnvHome+"="+strings.Join(o.Home, ","),

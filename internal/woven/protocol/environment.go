@@ -1,8 +1,8 @@
 package protocol
 
 // The environment variables by which a launcher sets up a woven process. The process removes them
-// before the program can see them. Members read only EnvLink and EnvLauncher, and get the rest from
-// home.
+// before the program can see them. Members read only EnvLink, EnvLauncher and EnvLabel, and get the
+// rest from home.
 const (
 	// EnvLink is the number of an inherited stream socket that leads to the hub. Without it the
 	// program runs alone.
@@ -11,6 +11,9 @@ const (
 	// EnvLauncher is the same for the processes that were started together, and so see the same
 	// files with the same rights. A member with another value than home's uses files through home.
 	EnvLauncher = "DISTGEAR_WOVEN_LAUNCHER"
+
+	// EnvLabel is the Label of the process. The process announces it to the others.
+	EnvLabel = "DISTGEAR_WOVEN_LABEL"
 
 	// EnvLocal lists, separated by commas, the folders that are each machine's own. A relative one
 	// lies in the directory that each process is started in.

@@ -110,6 +110,6 @@ func applyChange(r *protocol.Reader) {
 	}
 
 	if _, err := ApplyChange(c); err != nil {
-		fail("the program has called syscall." + c.Function + ", which process " + decimal(int(self)) + " cannot repeat: " + err.Error())
+		fail("the program has called syscall." + c.Function + ", which " + describeProcess(self) + " cannot repeat: " + err.Error())
 	}
 }

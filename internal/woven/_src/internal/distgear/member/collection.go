@@ -176,7 +176,7 @@ func traceCollection(verb string, objects int, since int64) {
 		return
 	}
 	took := int(runtime.DGProcessorTime()-since) / microsecond
-	line := "distgear: process " + decimal(int(self)) + " " + verb + " " + decimal(objects) + " shared objects in " + decimal(took) + " us cpu\n"
+	line := "distgear: " + describeProcess(self) + " " + verb + " " + decimal(objects) + " shared objects in " + decimal(took) + " us cpu\n"
 
 	if isHome() {
 		runtime.DGWriteOutput(2, []byte(line))

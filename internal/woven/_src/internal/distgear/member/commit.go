@@ -276,6 +276,6 @@ func applyEachRecord(from uint32, r *protocol.Reader) {
 		}
 	}
 	if r.Failed {
-		fail("process " + decimal(int(from)) + " has sent a malformed commit")
+		fail(describeProcess(from) + " has sent a malformed commit")
 	}
 }

@@ -3,9 +3,9 @@ package member
 // This file agrees on the features of the processors that a run uses: those that home and all the
 // members that it waits for have.
 //
-// It runs before any package is initialised, this one included. Each member sends its features in
-// a commit, and home puts the result at the start of every snapshot. Until then both sides only
-// look at what arrives, and leave it in the inbox for Join.
+// It runs before any package is initialised, this one included. Each member sends its features and
+// its label in a commit, and home puts the result at the start of every snapshot. Until then both sides
+// only look at what arrives, and leave it in the inbox for Join.
 
 import (
 	"internal/distgear/protocol"
@@ -33,7 +33,7 @@ func agreeOnFeatures(fd int32) {
 	} else if welcome.Process == protocol.Home {
 		collectFeatures(&ahead)
 	} else {
-		adoptFeatures(&ahead)
+		adoptFeatures(&ahead, welcome.Process)
 	}
 	runtime.DGUseOnly(runFeatures)
 }
@@ -55,10 +55,11 @@ func collectFeatures(ahead *lookAhead) {
 	}
 }
 
-func adoptFeatures(ahead *lookAhead) {
+func adoptFeatures(ahead *lookAhead, process uint32) {
 	own := runFeatures
 	body := protocol.Writer{featuresMark}
 	body.Uint(uint64(own))
+	body.Text(ownLabel())
 	runtime.DGWriteLink((&protocol.Message{Kind: protocol.Commit, Body: body}).Append(nil)) // the socket is empty, so it fits
 
 	snapshot := ahead.next()
@@ -76,15 +77,22 @@ func adoptFeatures(ahead *lookAhead) {
 		if runtime.DGCanHideFeatures {
 			advice = "let home wait for this machine, or " + advice
 		}
-		refuseRun("this processor lacks " + listFeatures(lacking, "", "", ", ") + ", which the run uses; " + advice)
+		refuseRun(process, "its processor lacks "+listFeatures(lacking, "", "", ", ")+", which the run uses; "+advice)
 	}
 	if surplus := own &^ runFeatures; surplus != 0 && !runtime.DGCanHideFeatures {
-		refuseRun("this processor has " + listFeatures(surplus, "", "", ", ") + ", and home's has not; use machines of one kind")
+		refuseRun(process, "its processor has "+listFeatures(surplus, "", "", ", ")+", and home's has not; use machines of one kind")
 	}
 }
 
 func isFeatures(m *protocol.Message) bool {
 	return m.Kind == protocol.Commit && len(m.Body) > 0 && m.Body[0] == featuresMark
+}
+
+// noteLabel takes the label of a member from the commit with its features.
+func noteLabel(m *protocol.Message) {
+	r := protocol.Reader{Rest: m.Body[1:]}
+	r.Uint()
+	labels[m.Process] = r.Text()
 }
 
 func listFeatures(features runtime.DGFeatures, prefix, suffix, separator string) (list string) {
@@ -98,8 +106,8 @@ func listFeatures(features runtime.DGFeatures, prefix, suffix, separator string)
 }
 
 // refuseRun ends a member that cannot take part. The run goes on without it.
-func refuseRun(reason string) {
-	runtime.DGWriteOutput(2, []byte("distgear: "+reason+"\n"))
+func refuseRun(process uint32, reason string) {
+	runtime.DGWriteOutput(2, []byte("distgear: "+protocol.DescribeProcess(process, ownLabel())+" cannot take part: "+reason+"\n"))
 	runtime.DGExit(protocol.ExitRefused)
 }
 

@@ -44,7 +44,7 @@ func checkAllTokens() {
 
 // violated ends the program because of a fault in this package.
 func violated(fault string) {
-	end(protocol.ExitFinding, "distgear: internal error in process "+decimal(int(self))+": "+fault+
+	end(protocol.ExitFinding, "distgear: internal error in "+describeProcess(self)+": "+fault+
 		"\n\tAn invariant of DistGear's runtime is broken. Please report this, with the program if you can.\n")
 }
 

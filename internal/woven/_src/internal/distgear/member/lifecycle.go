@@ -55,7 +55,7 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 
 // welcome takes the number that the hub has given this process. A member then waits for its snapshot.
 func welcome(process uint32) {
-	self = process
+	self, labels[process] = process, ownLabel()
 	if !isHome() {
 		return
 	}

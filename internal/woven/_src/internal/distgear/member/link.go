@@ -170,7 +170,9 @@ func handle(m *protocol.Message) {
 	case protocol.Snapshot:
 		// It has only the features, which adoptFeatures has read.
 	case protocol.Commit:
-		if !isFeatures(m) {
+		if isFeatures(m) {
+			noteLabel(m)
+		} else {
 			AddNews()
 			applyCommit(m.Process, m.Body)
 		}
@@ -200,7 +202,7 @@ func handle(m *protocol.Message) {
 		leaving = !isHome()
 	case protocol.End:
 		renewLastWords()
-		exit(int(m.Count), m.Body)
+		exit(int(m.Count), []byte(protocol.AddLabel(string(m.Body), labelOf)))
 	}
 }
 

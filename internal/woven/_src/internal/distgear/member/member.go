@@ -32,6 +32,7 @@
 //
 //   - member.go: the lock
 //   - lifecycle.go, features.go, snapshot.go: the start and the end; what a new member gets
+//   - labels.go: what the processes are called
 //   - link.go, service.go: messages from and to the hub; when the process sends
 //   - commit.go, wakes.go: making and applying commits; which processes get one at once
 //   - pieces.go, blocks.go: large commits; the memory in which messages wait
@@ -55,7 +56,7 @@
 //
 // Goroutines:
 //
-//   - tasks.go, sites.go, placement.go: starting them; their go statements; the link to package placement
+//   - tasks.go, sites.go, site_names.go, placement.go: starting them; their go statements and the names of those; the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
 //   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
 //   - families.go: what would be lost with a member

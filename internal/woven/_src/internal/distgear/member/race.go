@@ -190,5 +190,5 @@ func forgetWrites(garbage []*object) {
 }
 
 func (a *access) describe() string {
-	return "\tby " + describeCode(a.pc) + " in process " + decimal(int(a.process)) + "\n"
+	return "\tby " + describeCode(a.pc) + " in " + describeProcess(a.process) + "\n"
 }

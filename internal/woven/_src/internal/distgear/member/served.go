@@ -225,7 +225,7 @@ func applyOutcome(r *protocol.Reader) {
 // forgetServed handles the end of a process. Going on with an operation of it would lose a value.
 func forgetServed(process uint32) {
 	if serving.open[process] > 0 {
-		violated("process " + decimal(int(process)) + " is gone, and home still has an operation of it")
+		violated(describeProcess(process) + " is gone, and home still has an operation of it")
 	}
 	delete(serving.open, process)
 }

@@ -19,7 +19,12 @@ type siteKey struct {
 type site struct {
 	placement.Site
 	siteKey
-	name, place string // for messages: "function (file:line)", and "file:line"
+	statement placement.Statement // as the settings know it
+
+	// For messages; see site_names.go.
+	name, title, place string  // "title (place)", what it starts, and "file:line"
+	passesFunction     bool    // it calls a method like WaitGroup.Go
+	argument           uintptr // the code of the function that it has passed, or unknownArgument; 0: none so far
 
 	forCaller    bool // it lies in a method like WaitGroup.Go, whose callers are told apart instead
 	housekeeping bool // its goroutines serve the process, not the program; implies AtHome
@@ -85,30 +90,41 @@ func newSite(key siteKey) *site {
 		return s
 	}
 
-	// The closure within a method like WaitGroup.Go has a name that says nothing to the user.
-	frame := frameAt(key.pc)
-	started := runtime.FuncForPC(runtime.DGUnwrap(key.code)).Name()
-	if stringslite.Index(started, ").Go.") >= 0 || stringslite.Index(started, ").TryGo.") >= 0 {
-		started = frame.Function
-	}
+	frame, code := frameAt(key.pc), runtime.DGUnwrap(key.code)
 	s.place = placeOf(frame)
-	s.name = started + " (" + s.place + ")"
+	s.setTitle(titleOf(code, frame))
+
+	// The closure within a method like WaitGroup.Go has a name that says nothing to the user.
+	started := runtime.FuncForPC(code).Name()
+	if isWithinGoMethod(started) {
+		started, s.passesFunction = frame.Function, true
+	}
 	s.forCaller = stringslite.HasSuffix(frame.Function, ").Go") || stringslite.HasSuffix(frame.Function, ").TryGo")
 
-	statement := placement.Statement{Starter: frame.Function, Started: started, Position: frame.File + ":" + decimal(frame.Line)}
-	switch {
-	case s.forCaller:
-		// The settings apply to the site of its caller.
-	case !isOfProgram(key.pc):
+	s.statement = placement.Statement{Starter: frame.Function, Started: started, Position: frame.File + ":" + decimal(frame.Line)}
+	if !s.forCaller && !isOfProgram(key.pc) {
 		// The standard library keeps its state in each process.
 		s.AtHome = true
 		s.housekeeping = placement.IsWithin(frame.Function, "net") || placement.IsWithin(frame.Function, "net/http")
-	case statement.IsListedIn(settings.home):
-		s.keepAtHome(byConfiguration)
-	default:
-		s.Spread = statement.IsListedIn(settings.spread)
+	}
+
+	// The settings for a method like WaitGroup.Go apply to the site of its caller.
+	if !s.forCaller && !s.passesFunction {
+		s.applySettings()
 	}
 	return s
+}
+
+// applySettings runs once the site has its name, and before its first goroutine is placed.
+func (s *site) applySettings() {
+	switch {
+	case s.AtHome:
+		// The settings cannot change that.
+	case s.statement.IsListedIn(settings.home):
+		s.keepAtHome(byConfiguration)
+	default:
+		s.Spread = s.statement.IsListedIn(settings.spread)
+	}
 }
 
 // keepAtHome keeps all further goroutines of the site in the process that starts them, and says why.

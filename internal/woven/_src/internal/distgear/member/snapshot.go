@@ -41,6 +41,7 @@ func sendSnapshot(to uint32) {
 	}
 	encodePagingSettings(&w)
 	encodePathSettings(&w)
+	encodeLabels(&w)
 	encodeProcesses(&w, others)
 	commitCounts.encode(&w)
 
@@ -115,6 +116,7 @@ func applySnapshot(body []byte) {
 	configure(r.Text(), r.Text(), r.Text())
 	configurePaging(r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())
+	decodeLabels(&r)
 	noteReady(protocol.Home)
 	for _, process := range decodeProcesses(&r) {
 		noteReady(process)

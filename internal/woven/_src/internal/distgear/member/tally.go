@@ -236,6 +236,7 @@ func encodeReports(w *protocol.Writer, now int64) {
 		w.Byte(placementReport)
 		w.Uint(uint64(s.pc))
 		w.Uint(uint64(s.code))
+		w.Uint(uint64(s.argument))
 		w.Uint(uint64(s.here.work / microsecond))
 		w.Uint(uint64(s.foreseen / microsecond))
 		if settings.explain {
@@ -251,7 +252,7 @@ func encodeReports(w *protocol.Writer, now int64) {
 
 // applyReport reads one site's part of what encodeReports writes.
 func applyReport(r *protocol.Reader) {
-	key := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}
+	key, argument := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, uintptr(r.Uint())
 	work, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
 	var reported tally
 	if settings.explain {
@@ -266,6 +267,7 @@ func applyReport(r *protocol.Reader) {
 		return
 	}
 	s := siteAt(key.pc, key.code)
+	s.noteArgument(argument)
 	placer.NoteWorkAway(&s.Site, work)
 	placer.ForeseeCost(&s.Site, foreseen)
 	if isHome() {

@@ -52,6 +52,9 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	if s.housekeeping {
 		return false
 	}
+	if s.passesFunction {
+		s.noteArgument(capturedCode(closureOf(f)))
+	}
 
 	// A member needs a task even for a goroutine that stays: the hub must know what would die with it.
 	// Nothing could come of measuring such a goroutine at home, but an explanation.
@@ -125,6 +128,7 @@ func encodeDepartures() {
 		var w protocol.Writer
 		w.Uint(uint64(t.site.pc))
 		w.Uint(uint64(t.site.code))
+		w.Uint(uint64(t.site.argument))
 		w.Bool(t.site.AtHome)
 		w.Text(t.site.reason)
 		w.Bool(t.site.readsMappings)
@@ -146,6 +150,7 @@ func encodeDepartures() {
 func admit(g *protocol.Goroutine) {
 	r := protocol.Reader{Rest: g.Body}
 	t := &task{site: siteAt(uintptr(r.Uint()), uintptr(r.Uint())), guest: true}
+	t.site.noteArgument(uintptr(r.Uint()))
 	t.site.AtHome = r.Bool() || t.site.AtHome
 	if reason := r.Text(); t.site.reason == "" {
 		t.site.reason = reason

@@ -25,9 +25,15 @@ func reportUnusedMembers() {
 	defer unlock()
 
 	// The variables are shared when the first goroutine travels.
-	if len(others) > 0 && !image.shared && !saidHomebound {
-		runtime.DGWriteOutput(2, []byte("distgear: no member has had any work: "+whyNothingTravelled()+"\n"))
+	if len(others) == 0 || image.shared || saidHomebound {
+		return
 	}
+
+	text := "distgear: no member has had any work: " + whyNothingTravelled() + "\n"
+	if members := describeMembers(); members != "" {
+		text += "\tidle: " + members + "\n"
+	}
+	runtime.DGWriteOutput(2, []byte(text))
 }
 
 // whyNothingTravelled returns the most telling reason why all goroutines have stayed at home.

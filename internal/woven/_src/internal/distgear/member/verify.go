@@ -45,7 +45,7 @@ func (o *object) requireBarrier(offset uintptr) {
 	before := runtime.DGCard(unsafe.Add(o.address, offset-min(offset, runtime.DGSmallWrite)))
 	for since := runtime.DGNow(); !runtime.DGIsHot(card) && !runtime.DGIsHot(before); runtime.Gosched() {
 		if runtime.DGNow()-since > barrierPatience {
-			end(protocol.ExitFinding, "distgear: "+o.describe(offset)+" has changed, and no write barrier saw it\n")
+			end(protocol.ExitFinding, "distgear: "+o.describe(offset)+" has changed, and no write barrier saw it in "+describeProcess(self)+"\n")
 		}
 	}
 }

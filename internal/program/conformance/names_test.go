@@ -1,0 +1,40 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+func hostname(t *testing.T) string {
+	host, err := os.Hostname()
+	must(t, err)
+	return host
+}
+
+// The name of a function that is passed to WaitGroup.Go is good for the settings too.
+func TestNames_OfPassedFunctionsCountInSettings(t *testing.T) {
+	r := newApartRun(t, buildProbe(t, woven, "process"), "names")
+	r.Modes, r.Home = []string{protocol.ModeExplain}, []string{"main.task"}
+	r.execute()
+	r.wantExit(0)
+	r.wantStderr(`main\.task \(names\.go:\d+\) ` + stayedHome)
+	if n := strings.Count(r.stderr.String(), stayedHome); n != 1 {
+		r.fatalf("%d statements stay at home", n)
+	}
+}
+
+func TestNames_OfUnusedMembers(t *testing.T) {
+	r := newApartRun(t, buildProbe(t, woven, "process"), "unused")
+	r.Modes, r.Spread, r.memberName = []string{protocol.ModeUnused}, nil, "spare\x1b"
+	r.execute()
+	r.wantExit(0)
+
+	member := `process [23] \(spare\? on ` + regexp.QuoteMeta(hostname(t)) + `\)`
+	r.wantStderr(`no member has had any work: .*\n\tidle: ` + member + `, ` + member + `\n$`)
+}
