@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -89,6 +90,7 @@ type authority struct {
 	reports       map[uint64]nodeReport    // by life
 	waits         waitGraph
 	inspectLedger func(context.Context, ledger.Query) ledger.Inspection
+	stopProgram   func(status.StopRequest) bool
 
 	postMu sync.Mutex
 	posts  []func()      // for the loop
@@ -125,6 +127,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		reports:       make(map[uint64]nodeReport),
 		views:         firstViews{inFlight: make(map[uint64]time.Time)},
 		inspectLedger: h.inspectLedger,
+		stopProgram:   h.programs.stopRun,
 		done:          make(chan struct{}),
 	}
 	a.storedVersion.Store(a.machine.Version())
@@ -422,6 +425,11 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		var q ledger.Query
 		if decode(&q) {
 			a.inspect(q, reply)
+		}
+	case ledger.KindStopProgram:
+		var q status.StopRequest
+		if decode(&q) {
+			a.background.Go(func() { reply(a.stopProgram(q)) })
 		}
 	case ledger.KindWaits:
 		var q ledger.WaitsReport

@@ -80,6 +80,10 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 	if q.What == ledger.Cycles {
 		return r
 	}
+	if q.What == ledger.Programs {
+		r.Programs = h.programs.inspect(ctx, q)
+		return r
+	}
 	if srv == nil {
 		return ledger.Inspection{Error: "the hub has no ledger, or it is not open yet"}
 	}

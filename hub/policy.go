@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/pages"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/rights"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -150,7 +151,7 @@ func isOwnRequest(s *broker.Sender, kind string, input []byte) bool {
 	case membership.KindKinds:
 		var q membership.KindsRequest
 		return json.Unmarshal(input, &q) == nil && q.Life == s.Life
-	case membership.KindView, membership.KindProbe, ledger.KindInspect, ledger.KindWaits:
+	case membership.KindView, membership.KindProbe, ledger.KindInspect, ledger.KindWaits, ledger.KindStopProgram:
 		return true
 	}
 	return false
@@ -182,6 +183,9 @@ func isOwnProgramMessage(s *broker.Sender, subject string, data []byte) bool {
 	case ledger.ProgramReportSubject(""):
 		var r proto.ProgramReport
 		return json.Unmarshal(data, &r) == nil && proto.ProgramPrefix+r.Name == s.Name
+	case ledger.ProgramStatusSubject(""):
+		var r status.Report
+		return json.Unmarshal(data, &r) == nil && proto.ProgramPrefix+r.Program == s.Name && s.HasSession(r.Session)
 	}
 	return false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/program/status"
 )
 
 // programServer tells the relays of woven programs where their runs are kept, and keeps those that
@@ -37,6 +38,9 @@ type programServer struct {
 	stores   map[machine.Session]*runStore // by home
 	reports  map[string]usageReport        // by program
 	refusals map[string]refusalReport      // by program
+
+	recordMu sync.Mutex // not mu, so that operators do not delay the runs
+	record   status.Record
 }
 
 // maxProgramQueries is how many queries may wait. Relays repeat those that are dropped.
@@ -56,7 +60,7 @@ func newProgramServer(h *Hub) *programServer {
 // servePrograms starts the programServer, which ends with the hub's goroutines and its connection.
 func (h *Hub) servePrograms() error {
 	srv := h.programs
-	if err := errors.Join(srv.serveStores(srv.prefix, srv.answerFromFile), srv.serveStores(h.prefix, srv.answerFromLedger)); err != nil {
+	if err := errors.Join(srv.serveStores(srv.prefix, srv.answerFromFile), srv.serveStores(h.prefix, srv.answerFromLedger), srv.serveStatus()); err != nil {
 		return err
 	}
 	if _, err := h.conn.Subscribe(ledger.ProgramReportSubject(h.prefix), srv.handleReport); err != nil {
@@ -122,7 +126,8 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	answer.Refused = srv.refusals[query.Name].reason
 	srv.mu.Unlock()
 
-	answer.TTL, answer.Store, answer.Level = uint64(h.cfg.TTL.Milliseconds()), true, h.cfg.level()
+	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
+	answer.Store, answer.Status = true, true
 	switch {
 	case !query.Durable && inLedger:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"

@@ -118,6 +118,8 @@ var policy = []importRule{
 
 	// ── The ledger.
 
+	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
+	{path: "internal/program/status"},
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
@@ -127,7 +129,7 @@ var policy = []importRule{
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
-	{path: "internal/ledger", may: "internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
+	{path: "internal/ledger", may: "internal/program/status internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
 	{path: "internal/settings", may: "internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
@@ -135,9 +137,9 @@ var policy = []importRule{
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
-	{path: "internal/program/relay", may: "internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
+	{path: "internal/program/relay", may: "internal/program/status internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
@@ -160,7 +162,7 @@ var policy = []importRule{
 	{path: ".", may: "internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
-	{path: "internal/scrape", may: ". record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
+	{path: "internal/scrape", may: "internal/program/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
 	// Serves a scrape over HTTP.
 	{path: "metrics", may: ". internal/scrape"},
 	// The only package that knows the client library of Prometheus.
@@ -191,12 +193,12 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "gateway", may: "internal/program/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
 	{path: "internal/program/bundle", may: "internal/woven"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.

@@ -3,6 +3,7 @@ package ledger
 import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/program/status"
 )
 
 // The kinds of command by which nodes ask a hub. Input and result are JSON. The
@@ -10,15 +11,19 @@ import (
 const (
 	KindInspect = "hub.inspect" // Query → Inspection
 	KindWaits   = "hub.waits"   // WaitsReport → WaitsReply
+
+	KindStopProgram = "hub.stop-program" // status.StopRequest → bool
 )
 
-// Query asks for a part of the ledger's state, or for Status or Cycles.
+// Query asks for a part of the ledger's state, or for Status, Cycles or Programs.
 type Query = proto.Query
 
 // What a Query may ask for that is not in the ledger's state.
 const (
 	Status = "status" // Inspection.Hub
 	Cycles = "loops"  // Inspection.Cycles
+
+	Programs = "programs" // Inspection.Programs; with Query.ID the run of that name, with its details
 )
 
 // Inspection is the answer to a Query: one consistent state.
@@ -28,6 +33,8 @@ type Inspection struct {
 	Page   proto.Page `json:"page"`
 	Hub    *HubStatus `json:"hub,omitempty"`
 	Cycles []Cycle    `json:"loops,omitempty"`
+
+	Programs *status.List `json:"programs,omitempty"`
 }
 
 // HubStatus is the state of a hub and its ledger.

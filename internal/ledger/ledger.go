@@ -66,8 +66,11 @@ func ProgramStoreSubject(prefix string) string { return prefix + ".programs.stor
 // ProgramReportSubject returns the subject on which hubs receive a proto.ProgramReport.
 func ProgramReportSubject(prefix string) string { return prefix + ".programs.report" }
 
+// ProgramStatusSubject returns the subject on which hubs receive a status.Report.
+func ProgramStatusSubject(prefix string) string { return prefix + ".programs.status" }
+
 // ProgramAnswerSubject returns the subject of the answer to the query with an ID, or of the store's
-// answers to the session with that ID.
+// answers and the orders to stop for the session with that ID.
 func ProgramAnswerSubject(prefix string, id uint64) string {
 	return prefix + ".programs." + strconv.FormatUint(id, 16)
 }

@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"iter"
+	"strings"
+
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program"
@@ -84,6 +87,19 @@ func (s *State) HasProgram(name string) bool {
 func (s *State) IsProgramHome(name string, session machine.Session) bool {
 	_, x := s.program(name)
 	return x != nil && x.IsHome(session)
+}
+
+// RunningPrograms yields the programs that have a run, by name. The caller must not change them. Of
+// more than maxCandidates programs some are left out.
+func (s *State) RunningPrograms() iter.Seq2[string, *program.Machine] {
+	return func(yield func(string, *program.Machine) bool) {
+		for o := range s.census.candidates[proto.KindProgram] {
+			x := o.stateMachine.(*wovenProgram)
+			if name, ok := strings.CutPrefix(o.name, proto.ProgramPrefix); ok && x.Running() && !yield(name, &x.Machine) {
+				return
+			}
+		}
+	}
 }
 
 // program returns the object and the machine of a program, or nil.

@@ -19,6 +19,10 @@ const (
 // ProgramPrefix begins the name of a program's object. The name of the program follows.
 const ProgramPrefix = "distgear.program/"
 
+// ProgramStopID is the ID of a pages.Envelope that orders a relay to end its run. The Body says why.
+// No request to the store has this ID.
+const ProgramStopID = 0
+
 // ProgramQuery asks the deciding hub where the runs of a program are kept. It travels as JSON.
 type ProgramQuery struct {
 	ID      uint64 `json:"id"` // names the subject of the answer
@@ -34,6 +38,7 @@ type ProgramAnswer struct {
 	Store   bool   `json:"store,omitempty"`   // the hub keeps stores and takes reports
 	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands; 0: it is LevelTransactions
 	Refused string `json:"refused,omitempty"` // of a recent ProgramReport
+	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
 }
 
 // ProgramReport tells all hubs the usage of a running program. It travels as JSON.

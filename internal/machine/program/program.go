@@ -259,6 +259,20 @@ func (m *Machine) Count() (processes, early int) {
 	return processes, early
 }
 
+// Processes returns the sessions of the present run, by the numbers of their processes.
+func (m *Machine) Processes() map[uint32]machine.Session {
+	sessions := map[uint32]machine.Session{}
+	for _, l := range m.links {
+		if l.phase == running {
+			sessions[l.process] = l.session
+		}
+	}
+	return sessions
+}
+
+// Build returns the build ID of the present run.
+func (m *Machine) Build() string { return m.build }
+
 // Running reports whether the name has a run.
 func (m *Machine) Running() bool { return m.run != nil }
 

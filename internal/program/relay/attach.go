@@ -94,7 +94,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	cfg.ConnectTimeout = cmp.Or(cfg.ConnectTimeout, 30*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Notify == nil {
-		cfg.Notify, cfg.Awaited = func(string) {}, 0
+		cfg.Notify = func(string) {}
 	}
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
@@ -108,6 +108,9 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	}
 	if err == nil {
 		err = p.awaitAdmission(ctx, &cfg)
+	}
+	if err == nil {
+		err = p.startReports(&cfg)
 	}
 	if err != nil {
 		p.reportRefusal(ctx, &cfg, err)

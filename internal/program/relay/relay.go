@@ -56,14 +56,18 @@ type Process struct {
 	hubName string // for messages
 
 	// Set before Attach returns.
-	hub     *broker.Conn
-	client  atomic.Pointer[ledger.Client]
-	object  *ledger.Object
-	session machine.Session
-	number  uint32
-	place   proto.ProgramAnswer
+	hub      *broker.Conn
+	client   atomic.Pointer[ledger.Client]
+	object   *ledger.Object
+	session  machine.Session
+	number   uint32
+	place    proto.ProgramAnswer
+	reporter *reporter // nil if the hub takes no reports
 
 	arrivals atomic.Int64 // the members that have joined after this process
+	leaving  atomic.Bool  // Leave has been called
+
+	sent, received atomic.Int64 // bytes of the streams to and from the hub
 
 	writing sync.Mutex // held while a frame is written to conn
 
@@ -120,7 +124,10 @@ func (p *Process) Err() error {
 }
 
 // Leave asks a member to exit as soon as nothing would be lost with it.
-func (p *Process) Leave() { p.send(proto.Op{Verb: proto.VerbProgramLeave}) }
+func (p *Process) Leave() {
+	p.leaving.Store(true)
+	p.send(proto.Op{Verb: proto.VerbProgramLeave})
+}
 
 // End ends the run on behalf of the process, unless the run has ended or the process is lost. It
 // waits for Done, which without a hub takes until the lease ends. The text is cut at 128 KiB.
@@ -137,6 +144,9 @@ func (p *Process) Lost() { p.Close() }
 func (p *Process) Close() {
 	p.closeOnce.Do(func() {
 		p.disconnect(ErrClosed)
+		if p.reporter != nil { // the last report must precede the end of the connection
+			p.reporter.sendReport()
+		}
 
 		if client := p.client.Load(); client != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
@@ -165,6 +175,7 @@ func (p *Process) forwardToHub(stream io.Reader) {
 		if !p.takeCredit(n) {
 			return
 		}
+		p.sent.Add(int64(n))
 		op := proto.Op{Verb: proto.VerbProgramWrite, Val: buffer[:n]}
 		if err != nil {
 			p.sendAndWait(context.Background(), op)
@@ -266,6 +277,7 @@ func (s *sink) Event(o *proto.Output) {
 	p := (*Process)(s)
 	switch o.Code {
 	case program.Stream:
+		p.received.Add(int64(len(o.Val)))
 		p.update(func() { p.inbox = append(p.inbox, o.Val...) })
 	case program.Credit:
 		p.update(func() { p.credit += int(o.Num) })

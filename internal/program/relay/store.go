@@ -37,7 +37,7 @@ type storeClient struct {
 // forwardHome is forwardToHub for home, whose stream also has the frames Store and Report.
 func (c *storeClient) forwardHome() {
 	p := c.process
-	config := store.Config{Backend: c.answer, Send: c.sendToHome, Report: c.recordUsage}
+	config := store.Config{Backend: c.answer, Send: c.sendToHome, Report: c.recordReport}
 	if p.place.Store {
 		c.usage.Store(&protocol.Usage{})
 		p.goroutines.Go(c.reportLoop)
@@ -146,9 +146,15 @@ func (r progress) Output(o *proto.Output) bool {
 // Lost implements ledger.Receiver. The writer learns of the loss through Process.done.
 func (progress) Lost() {}
 
-func (c *storeClient) recordUsage(report []byte) {
-	if usage := new(protocol.Usage); usage.Parse(report) {
-		c.usage.Store(usage)
+func (c *storeClient) recordReport(report []byte) {
+	usage, activity, ok := protocol.ParseReport(report)
+	if !ok {
+		return
+	}
+
+	c.usage.Store(&usage)
+	if r := c.process.reporter; r != nil {
+		r.activity.Store(&activity)
 	}
 }
 

@@ -1,0 +1,148 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/program/pages"
+	"github.com/distgear/distgear/internal/program/status"
+)
+
+// compareEvery is how often the record of program runs is compared with the hub's states.
+const compareEvery = time.Second
+
+// serveStatus keeps the record of program runs. Every hub does, so that one that takes over has it.
+func (srv *programServer) serveStatus() error {
+	h := srv.hub
+	if _, err := h.conn.Subscribe(ledger.ProgramStatusSubject(h.prefix), srv.handleStatus); err != nil {
+		return err
+	}
+
+	h.wg.Go(func() {
+		ticker := time.NewTicker(compareEvery)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+				srv.compareRecord(h.ctx)
+			case <-h.ctx.Done():
+				return
+			}
+		}
+	})
+	return nil
+}
+
+func (srv *programServer) handleStatus(data []byte) {
+	var report status.Report
+	if len(data) > status.MaxReport || json.Unmarshal(data, &report) != nil {
+		return
+	}
+
+	srv.recordMu.Lock()
+	defer srv.recordMu.Unlock()
+	srv.record.AddReport(time.Now(), &report)
+}
+
+// compareRecord tells the record which processes there are, and repeats the orders to stop.
+func (srv *programServer) compareRecord(ctx context.Context) {
+	h := srv.hub
+	h.mu.Lock()
+	stored := h.ledgerServer
+	h.mu.Unlock()
+
+	var rosters []status.Roster
+	if stored != nil {
+		ctx, cancel := context.WithTimeout(ctx, compareEvery)
+		defer cancel()
+		if stored.ledger.Do(ctx, func() { rosters = rostersOf(stored.state, true) }) != nil {
+			return // without the ledger's runs, their processes would count as gone
+		}
+	}
+	srv.mu.Lock()
+	rosters = append(rosters, rostersOf(srv.state, false)...)
+	srv.mu.Unlock()
+
+	srv.recordMu.Lock()
+	defer srv.recordMu.Unlock()
+	srv.record.Compare(time.Now(), rosters)
+	for _, roster := range rosters {
+		srv.sendStopOrder(roster.Program)
+	}
+}
+
+func rostersOf(state *fsm.State, durable bool) (rosters []status.Roster) {
+	for name, run := range state.RunningPrograms() {
+		roster := status.Roster{Program: name, Build: run.Build(), Durable: durable, Sessions: map[uint32]uint64{}}
+		for number, session := range run.Processes() {
+			roster.Sessions[number] = uint64(session)
+		}
+		rosters = append(rosters, roster)
+	}
+	return rosters
+}
+
+// inspect answers the query ledger.Programs.
+func (srv *programServer) inspect(ctx context.Context, q ledger.Query) *status.List {
+	if q.ID != "" {
+		return &status.List{Programs: srv.findRun(ctx, q.ID)}
+	}
+
+	srv.recordMu.Lock()
+	list := srv.record.List(q.Prefix, cmp.Or(q.Limit, proto.MaxSummarized))
+	srv.recordMu.Unlock()
+
+	list.Workers = append(list.Workers, srv.listWorkers()...)
+	return &list
+}
+
+// listWorkers returns the standing workers.
+func (srv *programServer) listWorkers() []status.Worker { return nil }
+
+// findRun returns the present or last run of a name, or nothing.
+func (srv *programServer) findRun(ctx context.Context, name string) []status.Run {
+	find := func() (status.Run, bool) {
+		srv.recordMu.Lock()
+		defer srv.recordMu.Unlock()
+		return srv.record.Find(name)
+	}
+
+	run, ok := find()
+	if !ok || run.State == status.Ended { // a run may have begun whose reports have not arrived
+		srv.compareRecord(ctx)
+		run, ok = find()
+	}
+	if !ok {
+		return nil
+	}
+	return []status.Run{run}
+}
+
+// stopRun orders the relays of a run to end it, and reports whether it has.
+func (srv *programServer) stopRun(q status.StopRequest) bool {
+	srv.recordMu.Lock()
+	defer srv.recordMu.Unlock()
+	if !srv.record.Stop(time.Now(), q) {
+		return false
+	}
+
+	srv.hub.log.Info("a program run is being stopped", "program", q.Name, "why", srv.sendStopOrder(q.Name))
+	return true
+}
+
+// sendStopOrder sends the order to stop a run, if there is one, and returns its text. It goes to all
+// relays, because home's may be dead. It is called with recordMu held.
+func (srv *programServer) sendStopOrder(name string) string {
+	h := srv.hub
+	text, sessions := srv.record.StopOrder(name)
+	for _, session := range sessions {
+		order := pages.Envelope{ID: proto.ProgramStopID, Session: session, Body: []byte(text)}
+		_ = h.conn.Publish(ledger.ProgramAnswerSubject(h.prefix, session), order.Encode()) // compareRecord repeats it
+	}
+	return text
+}

@@ -1,0 +1,153 @@
+package relay
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/program/pages"
+	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// secondReport is when the first report is repeated. A hub drops that of a member if it comes
+// before home's.
+const secondReport = 100 * time.Millisecond
+
+// A reporter tells all hubs about a process, for operators, and ends the run if an operator stops it.
+// Its messages bypass the session, so they cost the ledger nothing, and may be lost.
+type reporter struct {
+	process  *Process
+	config   *Config
+	admitted time.Time
+
+	activity atomic.Pointer[protocol.Activity] // home's latest
+	stopText atomic.Pointer[string]            // nil unless a hub has ordered a stop
+
+	mu       sync.Mutex // held while a report is made and sent, which keeps them in order
+	sentLast bool
+}
+
+// startReports begins the reports of a process that has been admitted.
+func (p *Process) startReports(cfg *Config) error {
+	// An older hub would ignore them, but complains about a confined process that sends them.
+	if !p.place.Status && p.hub.Confined() {
+		return nil
+	}
+
+	if cfg.Host == "" {
+		cfg.Host, _ = os.Hostname() // without it the process has only its number
+	}
+	r := &reporter{process: p, config: cfg, admitted: time.Now()}
+	if _, err := p.hub.Subscribe(ledger.ProgramAnswerSubject("dg."+cfg.Cluster, uint64(p.session)), r.handleStop); err != nil {
+		return err
+	}
+
+	p.reporter = r
+	r.sendReport()
+	p.goroutines.Go(r.repeatReports)
+	return nil
+}
+
+func (r *reporter) repeatReports() {
+	for wait := secondReport; ; wait = reportEvery {
+		select {
+		case <-time.After(wait):
+			r.sendReport()
+		case <-r.process.done:
+			r.sendReport()
+			return
+		}
+	}
+}
+
+// sendReport sends the present state, unless an earlier report has said that the process is gone.
+func (r *reporter) sendReport() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sentLast {
+		return
+	}
+
+	p, cfg := r.process, r.config
+	report := status.Report{
+		Program: cfg.Name, Build: cfg.Build, Durable: cfg.Durable,
+		Session: uint64(p.session), Number: p.number, Name: cmp.Or(cfg.ProcessName, cfg.Host), Host: cfg.Host,
+		Age: time.Since(r.admitted), Sent: p.sent.Load(), Received: p.received.Load(),
+	}
+	if cfg.Load != nil {
+		report.CPU, report.Memory = cfg.Load()
+	}
+	if p.number == protocol.Home {
+		report.Awaited, report.Waiting = cfg.Awaited, p.arrivals.Load() < int64(cfg.Awaited)
+		addActivity(&report, r.activity.Load())
+	}
+	r.addState(&report)
+	r.sentLast = report.State != status.Alive
+
+	report.Trim()
+	data, _ := json.Marshal(report)                                         // strings and finite numbers
+	_ = p.hub.Publish(ledger.ProgramStatusSubject("dg."+cfg.Cluster), data) // the hub notices a silence
+}
+
+func (r *reporter) addState(report *status.Report) {
+	p := r.process
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	switch {
+	case !p.finished:
+		report.State = status.Alive
+	case p.err == nil:
+		stop := r.stopText.Load()
+		report.State, report.ExitCode, report.Stopped = status.Ended, p.code, stop != nil && *stop == p.text
+		report.Cause, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimSpace(p.text), "distgear: "), "\n\n") // not the stacks
+	case p.leaving.Load() && p.number != protocol.Home:
+		report.State = status.Left
+	default:
+		report.State = status.Lost
+	}
+}
+
+func addActivity(report *status.Report, activity *protocol.Activity) {
+	if activity == nil {
+		return
+	}
+	milliseconds := func(nanoseconds uint64) float64 { return float64(nanoseconds/1e3) / 1e3 }
+
+	for _, s := range activity.Statements {
+		statement := status.Statement{Name: s.Name, Place: s.Place, Why: s.Why}
+		for _, share := range s.Ran {
+			statement.Ran = append(statement.Ran, status.Share{Process: share.Process, Goroutines: share.Goroutines, Work: milliseconds(share.Work)})
+		}
+		report.Statements = append(report.Statements, statement)
+	}
+
+	for _, l := range activity.Locks {
+		lock := status.Lock{Name: l.Name, Kind: "lock", Moves: l.Moves, Waited: milliseconds(l.Waited)}
+		if l.Channel {
+			lock.Kind = "channel"
+		}
+		report.Locks = append(report.Locks, lock)
+	}
+}
+
+// handleStop ends the run if data is a hub's order to stop. The hub does not end the run itself,
+// because only a session of the run can do that in the ledgers of all releases.
+func (r *reporter) handleStop(data []byte) {
+	order, ok := pages.ParseEnvelope(data)
+	if !ok || order.ID != proto.ProgramStopID || order.Session != uint64(r.process.session) {
+		return // an answer of the store, or to a query
+	}
+
+	text := "distgear: " + string(order.Body) + "\n"
+	if r.stopText.CompareAndSwap(nil, &text) {
+		r.process.send(proto.Op{Verb: proto.VerbProgramEnd, A: protocol.ExitFatal, Val: []byte(text)})
+	}
+}
