@@ -54,6 +54,7 @@ type backend interface {
 	changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error)
 
 	boardBackend
+	programBackend
 
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record

@@ -25,6 +25,8 @@ import (
 // fake is a backend of which a test says what it does. The zero value knows no
 // event, run or member.
 type fake struct {
+	programBackend // nil unless the test is about program runs
+
 	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
 	onWatch   func(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]
 	onMembers func(ctx context.Context) iter.Seq2[cluster.Member, error]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/shared"
 )
@@ -29,6 +30,7 @@ const (
 
 	inspectExecutors = "executors"
 	inspectSchedules = "schedules"
+	inspectPrograms  = "programs"
 )
 
 type lockList struct {
@@ -80,6 +82,8 @@ func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v a
 		var l sessionList
 		l.Sessions, l.More, err = collectUpTo(shared.Sessions(ctx, b.node), q.limit)
 		return l, err
+	case inspectPrograms:
+		return b.listPrograms(ctx, ledger.Query{Prefix: q.prefix, Limit: q.limit})
 	case inspectDoctor:
 		return b.doctor(ctx)
 	case inspectExecutors:

@@ -19,6 +19,7 @@ import (
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
@@ -276,6 +277,9 @@ func TestOpenAPI_Fields(t *testing.T) {
 		"LifecycleEvent": lifecycle.Event{}, "Schedule": schedules.Info{}, "ScheduleList": scheduleList{}, "ChangedSchedule": changedSchedule{},
 		"Board": blackboard.Snapshot{}, "BoardStatus": blackboard.Status{}, "BoardOffer": blackboard.Offer{}, "BoardEvent": blackboard.Event{},
 		"BoardRecord": blackboard.Record{}, "BoardHypothesis": blackboard.Hypothesis[any]{}, "BoardLevel": blackboard.LevelInfo{},
+		"ProgramList": status.List{}, "Program": status.Run{}, "ProgramProcess": status.Process{}, "ProgramSample": status.Sample{},
+		"ProgramStatement": status.Statement{}, "ProgramShare": status.Share{}, "ProgramLock": status.Lock{}, "ProgramEvent": status.Event{},
+		"Worker": status.Worker{},
 		"Ticket": ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
 	} {
 		var fields, listed []string
