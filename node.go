@@ -235,6 +235,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 			return err
 		}
 		n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, started.Server()
+		n.api.AuditUploads = started.AuditUploads
 		if conn.Server != nil {
 			n.hostedURL = started.URL()
 		}

@@ -18,7 +18,11 @@ import (
 // over loopback; see the package comment. A browser finds the console at "/".
 //
 // The handler does no background work, needs no closing and is safe for concurrent use.
-func New(n *distgear.Node, cfg Config) http.Handler { return newHandler(nodeBackend{n}, cfg, nil) }
+func New(n *distgear.Node, cfg Config) http.Handler {
+	b := nodeBackend{n}
+	b.auditUploads(cfg)
+	return newHandler(b, cfg, nil)
+}
 
 // nodeBackend implements backend with a distgear.Node.
 type nodeBackend struct{ node *distgear.Node }

@@ -48,7 +48,9 @@ func Serve(ctx context.Context, n *distgear.Node, addr string, cfg Config) error
 //
 // The caller must call [Server.Serve], or [Server.Close] to release the address.
 func Listen(n *distgear.Node, addr string, cfg Config) (*Server, error) {
-	return listen(nodeBackend{n}, addr, cfg)
+	b := nodeBackend{n}
+	b.auditUploads(cfg)
+	return listen(b, addr, cfg)
 }
 
 func listen(b backend, addr string, cfg Config) (*Server, error) {

@@ -153,6 +153,7 @@ type Hub struct {
 	server   *broker.Server // nil with Config.URLs
 	conn     *broker.Conn
 	programs *programServer
+	pool     *poolServer
 	dir      *hubdir.Dir      // nil unless the server stores in Config.Dir
 	peers    *peerDirectories // nil unless that is one of three
 	started  bool             // Start has succeeded
@@ -217,9 +218,9 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
 	h := &Hub{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
-	h.programs = newProgramServer(h)
+	h.programs, h.pool = newProgramServer(h), &poolServer{hub: h}
 	if err = h.start(ctx); err == nil {
-		err = h.servePrograms()
+		err = errors.Join(h.servePrograms(), h.servePool())
 	}
 	if err != nil {
 		h.release()

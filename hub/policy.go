@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/pages"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/program/pool"
 	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/rights"
 	"github.com/distgear/distgear/internal/transport"
@@ -53,11 +54,13 @@ func checkClaim(id rights.Identity, claim string) error {
 		return nil
 	case !id.May(rights.Join):
 		return errors.New("it lacks the right join")
+	case isUploader(claim) && !id.May(rights.Upload):
+		return errors.New("it lacks the right upload")
 	case claim == "":
 		return errors.New("it lacks the right hub, which hubs, backups and nodes of older releases need")
 	case claim == transport.HubName:
 		return errors.New("only a hub may have this name")
-	case !isProgram(claim) && !id.MayBe(claim):
+	case !isProgram(claim) && !isPoolClient(claim) && !id.MayBe(claim):
 		return fmt.Errorf("it may join only as %s", cmp.Or(strings.Join(id.Nodes, ", "), id.Name))
 	}
 	return nil
@@ -68,6 +71,10 @@ func isProgram(claim string) bool { return strings.HasPrefix(claim, proto.Progra
 
 // Readable implements broker.Policy.
 func (p *policy) Readable(s *broker.Sender) []string {
+	if isPoolClient(s.Name) {
+		return []string{ledger.ProgramAnswerSubject(p.prefix, s.Life)}
+	}
+
 	var subjects []string
 	memory := p.prefix + ".memory.*"
 	for id := s.FirstSession; s.HasSession(id); id++ {
@@ -85,7 +92,7 @@ func (p *policy) Readable(s *broker.Sender) []string {
 }
 
 // MayUsePairs implements broker.Policy.
-func (*policy) MayUsePairs(s *broker.Sender) bool { return !isProgram(s.Name) }
+func (*policy) MayUsePairs(s *broker.Sender) bool { return !isProgram(s.Name) && !isPoolClient(s.Name) }
 
 // OwnsReply implements broker.Policy.
 func (p *policy) OwnsReply(s *broker.Sender, reply string) bool {
@@ -104,6 +111,8 @@ func (p *policy) ObjectLog(name string) (string, error) {
 func (p *policy) CheckMessage(s *broker.Sender, subject string, data []byte) error {
 	rest, ok := strings.CutPrefix(subject, p.prefix)
 	switch {
+	case isPoolClient(s.Name):
+		ok = subject == pool.Subject(p.prefix) && isOwnPoolRequest(s, data)
 	case ok && isProgram(s.Name):
 		ok = isOwnProgramMessage(s, rest, data)
 	case ok:

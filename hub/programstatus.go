@@ -97,12 +97,9 @@ func (srv *programServer) inspect(ctx context.Context, q ledger.Query) *status.L
 	list := srv.record.List(q.Prefix, cmp.Or(q.Limit, proto.MaxSummarized))
 	srv.recordMu.Unlock()
 
-	list.Workers = append(list.Workers, srv.listWorkers()...)
+	list.Workers = append(list.Workers, srv.hub.pool.workers()...)
 	return &list
 }
-
-// listWorkers returns the standing workers.
-func (srv *programServer) listWorkers() []status.Worker { return nil }
 
 // findRun returns the present or last run of a name, or nothing.
 func (srv *programServer) findRun(ctx context.Context, name string) []status.Run {

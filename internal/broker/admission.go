@@ -60,6 +60,13 @@ type Policy interface {
 	ObjectLog(name string) (string, error)
 }
 
+// A Signer is a Policy that tells receivers the identity of a confined sender, which the sender
+// cannot prove to them.
+type Signer interface {
+	// Sign returns what is forwarded in place of a message that CheckMessage has accepted.
+	Sign(s *Sender, identity string, data []byte) []byte
+}
+
 // admission applies a Policy to the connections of a server.
 //
 // The server calls Check on each client's goroutine. reviewLoop ends the connections that the policy

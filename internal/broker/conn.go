@@ -32,6 +32,7 @@ type ConnConfig struct {
 	Credentials string       // comma separated files for an external NATS, as in hub.Config; ignored with Server
 	TLS         string       // a folder of package certs; empty: TLS only as Credentials or URLs say; ignored with Server
 	Claim       string       // the node to be, if the server admits this client only confined; empty: never confined
+	Right       string       // that Claim needs, for messages; empty: the right to join as that node
 	Name        string       // shown by NATS tools
 	OnRetry     func(error)  // called by Dial with each warning that no server answers
 	OnUp        func()       // called after each reconnection; must not block

@@ -151,7 +151,9 @@ func explainRefusal(c *Conn, cfg *ConnConfig, id *identity, err error) error {
 	}
 
 	needs := "the right hub"
-	if cfg.Claim != "" {
+	if cfg.Right != "" {
+		needs = "the right " + cfg.Right
+	} else if cfg.Claim != "" {
 		needs = fmt.Sprintf("the right to join as %q", cfg.Claim)
 	}
 	if set != nil && set.Certificate() != nil && cfg.Token == "" {

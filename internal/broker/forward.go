@@ -112,15 +112,19 @@ func (a *admission) forward(m *queuedMessage) error {
 	if err := a.policy.CheckMessage(m.from.sender, m.subject, m.data); err != nil {
 		return err
 	}
+	data := m.data
+	if signer, ok := a.policy.(Signer); ok {
+		data = signer.Sign(m.from.sender, m.from.identity, data)
+	}
 	if m.reply == "" {
-		return a.conn.Publish(m.subject, m.data)
+		return a.conn.Publish(m.subject, data)
 	}
 
 	// A notice to another node would make it believe that its commands never ran.
 	if !isPlainSubject(m.reply) || !a.policy.OwnsReply(m.from.sender, m.reply) {
 		return errors.New("its reply subject is not its own")
 	}
-	return a.conn.PublishTracked(m.subject, noticePrefix+m.reply, m.data)
+	return a.conn.PublishTracked(m.subject, noticePrefix+m.reply, data)
 }
 
 // isPlainSubject reports whether a subject that a client chose is safe in a protocol line of the

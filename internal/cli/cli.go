@@ -18,6 +18,7 @@
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
 //   - durable.go: the subcommands of runs that apply only to durable runs
 //   - programs.go, programs_hub.go, goflags.go: the commands run, build and test
+//   - programs_machines.go: the hosts and workers of a run
 //
 // Every other file has the command that it is named for.
 package cli
@@ -127,6 +128,7 @@ func newRoot(a *app) *cobra.Command {
 
 	root.AddCommand(
 		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.testBinaryCmd(), a.agentCmd(),
+		a.workerCmd(), a.memberCmd(), a.guestCmd(),
 		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(), a.boardsCmd(),

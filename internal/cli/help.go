@@ -40,12 +40,17 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 -home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all". -paged takes a list of package-level maps (main.customers), or of the types that their values point to (main.Customer).
 
-With -hub, other machines can join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
+-hosts runs a member on each machine of a list, through your own ssh, which must work without asking anything. Nothing is installed there, and no port is opened: the program is sent once for each build, and kept in a cache folder. An entry is [USER@]HOST[:PORT].
+
+-workers sends the program to that many machines on which "distgear worker" runs, and begins when they are there. It needs -hub, and the cluster's token or the right upload.
+
+With -hub, other machines can also join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
 The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is untested.`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
-  distgear run -n 1 -hub nats://h1.example:4222 -members 8 .`,
+  distgear run -hosts a,b,c ./cmd/render
+  distgear run -hub nats://h1.example:4222 -workers 8 ./cmd/render`,
 	},
 	"build": {
 		short: "Build a program that runs alone or on several machines",
@@ -56,6 +61,8 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_RUN      name of the program run; by default the program's name
   DISTGEAR_ROLE     home, member (waits for home), or by default auto
   DISTGEAR_MEMBERS  number of members that home waits for
+  DISTGEAR_WORKERS  number of standing workers that home sends the program to
+  DISTGEAR_NAME     name of the process; by default the host name
   DISTGEAR_DURABLE  true keeps the program run in the ledger
   DISTGEAR_MODES    explain, verify, race; by default as built
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
@@ -66,6 +73,16 @@ All processes of a program run need the same build. Do not strip or compress the
 		example: `  distgear build -o render ./cmd/render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,
+	},
+	"worker": {
+		short: "Lend this machine to the programs that others run",
+		long: `Waits at a hub for a program run whose name matches --run, and that asks for workers with "distgear run -workers". The worker fetches the program from the hub, checks its hash, runs it as a member, and waits again. It serves one run at a time, with all processors of the machine.
+
+A program runs as the worker's user, and can do all that this user can. So everybody who has the cluster's token or the right upload can use this account. The worker itself needs the token or the right join.
+
+SIGTERM or Ctrl-C ends the worker as soon as its member has left the run; a second one kills both.`,
+		example: `  distgear worker --hub nats://h1.example:4222 --run 'render*'
+  distgear worker --run '*' --name gpu-3 --dir /var/cache/distgear`,
 	},
 	"test": {
 		short: "Run Go tests as several processes",
@@ -331,7 +348,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test check"},
+	{"Programs", "run build test check worker"},
 	{"Cluster", "hub console nodes doctor ready backup restore"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},

@@ -191,6 +191,6 @@ func (a *app) tokenCmd() *cobra.Command {
 			return a.printResult("\n" + entry) // the file's last line may have no end
 		},
 	}
-	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: look, raise, operate, join")
+	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: look, raise, operate, join, upload")
 	return c
 }

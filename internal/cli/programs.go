@@ -156,58 +156,60 @@ func programError(ctx context.Context, err error) error {
 func (a *app) runProgramCmd() *cobra.Command {
 	var p programCall
 	var run hubRun
+	var hosts hostFlags
 	c := a.programCmd("run [flags] PACKAGE|FILES [ARGUMENTS]", &p, func(c *cobra.Command, builder *build.Builder) error {
-		return a.runProgram(c, builder, &p, run)
+		return a.runProgram(c, builder, &p, run, hosts)
 	})
 
 	f := c.Flags()
-	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine")
+	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine; 1 with -hosts or -workers")
+	f.StringArrayVar(&hosts.list, "hosts", nil, "`machines` that each run a member, through your ssh")
+	f.BoolVar(&hosts.allowMissing, "allow-missing", false, "with -hosts: begin without the hosts that cannot take part")
+	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts: `folder` on the hosts in which programs are kept and executed (default ~/.cache/distgear/programs)")
 	f.StringVar(&p.settings.Hub, "hub", "", "`URLs` of a hub, so that other machines can join (default $DISTGEAR_HUB, or no hub)")
 	f.StringVar(&p.settings.Cluster, "cluster", "", "with a hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
 	f.StringVar(&run.name, "name", "", "with a hub: `name` of the program run (default $DISTGEAR_RUN, or the program's name)")
 	f.StringVar(&run.role, "role", "", "with a hub: the `role` home, member or auto (default $DISTGEAR_ROLE or home)")
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
+	f.StringVar(&run.workers, "workers", "", "with a hub: `number` of standing workers to send the program to, and to wait for (default $DISTGEAR_WORKERS or 0)")
 	f.Bool("durable", false, "with a hub: keep the program run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
 	addLocalFlag(c, &p.settings)
 	return c
 }
 
-func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun) error {
+func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, hosts hostFlags) error {
 	ctx := c.Context()
 	targets, args := splitProgram(p.rest)
 	if len(targets) == 0 || targets[0] == "" {
 		return usageErrorf(c, "give a package or Go files, such as `distgear run -n 3 .`")
 	}
 	options := launch.Options{
-		Args: args, Dir: p.dir, Processes: p.processes, Lease: p.settings.TTL,
+		Args: args, Dir: p.dir, Processes: p.processes, ProcessName: p.settings.Name, Lease: p.settings.TTL,
 		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
 		Local: p.settings.Local,
 	}
 
-	if p.settings.Hub != "" {
-		if durable := c.Flag("durable"); durable.Changed {
-			run.durable = durable.Value.String()
+	remote, err := a.chooseHub(c, &p.settings, run, hosts)
+	if err != nil {
+		return err
+	}
+	if remote != nil || len(hosts.list) > 0 {
+		if !c.Flags().Changed("processes") && (len(hosts.list) > 0 || remote.workers > 0) {
+			options.Processes = 1
 		}
-		remote, err := newRemoteHub(&p.settings, run, "home")
+		m, err := a.callMachines(ctx, hosts, remote)
 		if err != nil {
 			return err
 		}
+		defer m.close()
+
 		if options.Binary, err = builder.Executable(ctx, build.Woven, targets); err != nil {
 			return err
 		}
-		return a.launchAtHub(ctx, remote, filepath.Base(options.Binary), options)
-	}
-
-	for _, name := range []string{"cluster", "name", "role", "members", "durable"} {
-		if c.Flags().Changed(name) {
-			return usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
+		if remote == nil {
+			return a.launchOnHosts(ctx, m, options)
 		}
-	}
-	if strings.EqualFold(strings.TrimSpace(os.Getenv("DISTGEAR_ROLE")), "member") {
-		return usageErrorf(c, "DISTGEAR_ROLE is member, but there is no hub: give its address with -hub, or unset the role to run the whole program here")
-	}
-	if members, _ := strconv.Atoi(strings.TrimSpace(os.Getenv("DISTGEAR_MEMBERS"))); members > 0 {
-		_, _ = fmt.Fprintln(a.errs, "distgear: DISTGEAR_MEMBERS has no effect: without a hub no member can join")
+		return a.launchAtHub(ctx, remote, m, filepath.Base(options.Binary), options)
 	}
 
 	if p.processes > 1 && !builder.StartsGoroutines(ctx, targets) {
@@ -217,7 +219,6 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	if options.Processes == 1 && !p.pages() {
 		kind = build.Plain
 	}
-	var err error
 	if options.Binary, err = builder.Executable(ctx, kind, targets); err != nil {
 		return err
 	}
@@ -225,6 +226,41 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		_, _ = fmt.Fprintln(a.errs, "distgear: the program starts no goroutine of its own, so it runs as one process")
 	}
 	return a.launchProgram(ctx, options)
+}
+
+// chooseHub returns the real hub of a run, or nil. It refuses the flags that do not fit the choice.
+func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, hosts hostFlags) (*remoteHub, error) {
+	for _, name := range []string{"allow-missing", "host-dir"} {
+		if c.Flags().Changed(name) && len(hosts.list) == 0 {
+			return nil, usageErrorf(c, "-%s needs -hosts", name)
+		}
+	}
+
+	if s.Hub != "" {
+		if durable := c.Flag("durable"); durable.Changed {
+			run.durable = durable.Value.String()
+		}
+		remote, err := newRemoteHub(s, run, "home")
+		if err == nil && len(hosts.list) > 0 {
+			err = remote.requireHome("-hosts")
+		}
+		return remote, err
+	}
+
+	for _, name := range []string{"cluster", "name", "role", "members", "workers", "durable"} {
+		if c.Flags().Changed(name) {
+			return nil, usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
+		}
+	}
+	if strings.EqualFold(strings.TrimSpace(os.Getenv("DISTGEAR_ROLE")), "member") {
+		return nil, usageErrorf(c, "DISTGEAR_ROLE is member, but there is no hub: give its address with -hub, or unset the role to run the whole program here")
+	}
+	for _, variable := range []string{"DISTGEAR_MEMBERS", "DISTGEAR_WORKERS"} {
+		if count, _ := strconv.Atoi(strings.TrimSpace(os.Getenv(variable))); count > 0 {
+			_, _ = fmt.Fprintf(a.errs, "distgear: %s has no effect: without a hub no member can join\n", variable)
+		}
+	}
+	return nil, nil //nolint:nilnil // a run needs no real hub
 }
 
 // launchProgram runs a program with the command's streams and signals. The error has its exit code.

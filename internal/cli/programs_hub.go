@@ -12,6 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,21 +22,29 @@ import (
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/pool"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/settings"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // hubRun holds the flags of a run at a hub, as typed. An empty one is taken from the environment.
-type hubRun struct{ name, role, members, durable string }
+type hubRun struct{ name, role, members, workers, durable string }
 
 // remoteHub attaches processes to a run at a real hub.
 type remoteHub struct {
 	config   relay.Config
 	members  int // elsewhere, to wait for
+	workers  int // to ask for, and to wait for too
 	attached []*relay.Process
 	errs     io.Writer // for warnings
 	hasArgs  bool      // the program was given arguments, which only home uses
+
+	wantedName string // of the run, before a number was added to make it unique
+	mayRename  bool   // the run has workers, and the user has not named it
+	forWorker  bool   // the process is a worker's member, whose log has the run, and which has no exit code
+
+	pids sync.Map // of the processes on this machine, by number
 }
 
 // newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
@@ -44,6 +55,7 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	}
 	h := &remoteHub{config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
+		ProcessName: s.Name,
 	}}
 
 	switch role := setting(run.role, "DISTGEAR_ROLE", defaultRole); strings.ToLower(role) {
@@ -62,20 +74,90 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	if h.members, err = strconv.Atoi(members); err != nil || h.members < 0 {
 		faults = append(faults, fmt.Errorf("the number of members (DISTGEAR_MEMBERS) is %q: want 0 or more", members))
 	}
+	workers := setting(run.workers, "DISTGEAR_WORKERS", "0")
+	if h.workers, err = strconv.Atoi(workers); err != nil || h.workers < 0 || h.workers > pool.MaxWorkers {
+		faults = append(faults, fmt.Errorf("the number of workers (DISTGEAR_WORKERS) is %q: want 0 to %d", workers, pool.MaxWorkers))
+	} else if h.workers > 0 {
+		h.mayRename = h.config.Name == ""
+		faults = append(faults, h.requireHome("a run with workers"))
+	}
 	durable := setting(run.durable, "DISTGEAR_DURABLE", "false")
 	if h.config.Durable, err = strconv.ParseBool(durable); err != nil {
 		faults = append(faults, fmt.Errorf("DISTGEAR_DURABLE is %q: want true or false", durable))
 	}
 
-	if len(faults) > 0 {
-		return nil, exitErrorf(Usage, "%w", errors.Join(faults...))
+	if err := errors.Join(faults...); err != nil {
+		return nil, exitErrorf(Usage, "%w", err)
 	}
 	return h, nil
 }
 
+// requireHome makes the process home, for something that only home can have.
+func (h *remoteHub) requireHome(what string) error {
+	if h.config.Role == relay.Member {
+		return exitErrorf(Usage, "%s needs the role home, and the role (DISTGEAR_ROLE) is member", what)
+	}
+	h.config.Role = relay.Home
+	return nil
+}
+
 // Attach implements launch.Hub.
 func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
-	p, err := relay.Attach(ctx, h.config, conn)
+	var number atomic.Int64
+	load := func() (time.Duration, int64) {
+		pid, _ := h.pids.Load(int(number.Load()))
+		started, _ := pid.(int)
+		return launch.ReadLoad(started)
+	}
+
+	// Users who share workers may well run the same program at once.
+	for n := 2; ; n++ {
+		config := h.config
+		config.Load = load
+		attempt := &attemptConn{Conn: conn}
+		link, err := h.attach(ctx, config, attempt)
+		if err == nil {
+			attempt.admitted()
+			number.Store(int64(link.Number()))
+			return link, nil
+		}
+		if !h.mayRename || len(h.attached) > 0 || n > pool.MaxOffers || !strings.Contains(err.Error(), "it is running already") {
+			return nil, err
+		}
+		h.config.Name = fmt.Sprintf("%s-%d", h.wantedName, n)
+	}
+}
+
+// An attemptConn stays open for another attempt if a relay closes it after a refusal.
+type attemptConn struct {
+	net.Conn
+
+	mu             sync.Mutex
+	mayClose, shut bool
+}
+
+// Close implements net.Conn.
+func (c *attemptConn) Close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.shut = true; c.mayClose {
+		return c.Conn.Close()
+	}
+	return nil
+}
+
+func (c *attemptConn) admitted() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.mayClose = true; c.shut {
+		_ = c.Conn.Close() // the relay has ignored the error too
+	}
+}
+
+func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Conn) (launch.Link, error) {
+	p, err := relay.Attach(ctx, config, conn)
 	if errors.Is(err, relay.ErrOtherBuild) {
 		return nil, fmt.Errorf("%w\n\tcopy one file of `distgear build` to all machines; builds in different folders are the same only with -trimpath, and with the same source, flags, Go and distgear", err)
 	}
@@ -83,8 +165,11 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 		return nil, err
 	}
 
-	if warning := p.Warning(); warning != "" && len(h.attached) == 0 {
+	if warning := p.Warning(); warning != "" && len(h.attached) == 0 && !h.forWorker {
 		h.notify(warning)
+	}
+	if h.config.Name != h.wantedName && len(h.attached) == 0 {
+		h.notify(fmt.Sprintf("%q is running already, so this run is named %q", h.wantedName, h.config.Name))
 	}
 	if h.config.Role == relay.First && p.Number() != protocol.Home {
 		line := fmt.Sprintf("the run %q has begun already, so this process joins it as a member", h.config.Name)
@@ -99,7 +184,12 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 	return p, nil
 }
 
-func (h *remoteHub) notify(line string) { _, _ = fmt.Fprintln(h.errs, "distgear:", line) }
+func (h *remoteHub) notify(line string) {
+	// The uploader says more about the workers than the relay, which counts all members.
+	if h.workers == 0 || h.members > 0 || !strings.HasPrefix(line, "waiting for members") {
+		_, _ = fmt.Fprintln(h.errs, "distgear:", line)
+	}
+}
 
 // close ends all sessions. It reports whether one of them has lost the hub.
 func (h *remoteHub) close() (fenced bool) {
@@ -132,14 +222,16 @@ func (h *remoteHub) failureElsewhere() error {
 }
 
 // launchAtHub is launchProgram for a run at a real hub. options.Env adds to the environment.
-func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, options launch.Options) error {
+// m is nil for a member.
+func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, program string, options launch.Options) error {
 	binary, err := os.ReadFile(options.Binary)
 	if err != nil {
 		return exitErrorf(NeverRan, "%w", err)
 	}
 	h.config.Build = fmt.Sprintf("%.12x", sha256.Sum256(binary))
 	h.config.Name = cmp.Or(h.config.Name, program)
-	if h.config.Role == relay.Member { // under a wrong name it would wait for ever
+	h.wantedName = h.config.Name
+	if h.config.Role == relay.Member && !h.forWorker { // under a wrong name it would wait for ever
 		_, _ = fmt.Fprintf(a.errs, "distgear: joining the run %q at %s as soon as it has begun\n", h.config.Name, address.Redact(h.config.Hub))
 	}
 
@@ -149,19 +241,25 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, program string, opt
 		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=") ||
 			strings.EqualFold(variable, "DISTGEAR_ROLE=member") // without a hub, that child would be refused
 	})
-	options.Hub, options.Members = h, h.members
+	options.Hub, options.Members, options.ProcessName = h, h.members, h.config.ProcessName
+	options.Started = func(number int, p *os.Process) { h.pids.Store(number, p.Pid) }
 	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused)
 	h.errs, h.hasArgs, h.config.Notify = a.errs, len(options.Args) > 0, h.notify
-	if h.members > 0 {
-		h.config.Awaited = h.members + max(options.Processes, 1) - 1
+	if m != nil {
+		if err := m.addTo(&options, program); err != nil {
+			return programError(ctx, err)
+		}
+	}
+	if options.Members > 0 {
+		h.config.Awaited = options.Members + max(options.Processes, 1) - 1
 	}
 
 	err = a.launchProgram(ctx, options)
 	fenced := h.close()
-	if err == nil {
+	if err == nil && !h.forWorker {
 		return h.failureElsewhere()
 	}
-	if fenced { // the process has reported the loss, but knows neither the address nor the causes
+	if fenced && err != nil { // the process has reported the loss, but knows neither the address nor the causes
 		_, _ = fmt.Fprintf(a.errs, "\tthe hub at %s has ended, the link was cut, or this process stood still for too long\n", address.Redact(h.config.Hub))
 	}
 	return err
@@ -244,6 +342,10 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if err != nil {
 		return err
 	}
-	remote.config.ProcessName, options.ProcessName = s.Name, s.Name
-	return a.launchAtHub(ctx, remote, program.Name, options)
+	m, err := a.callMachines(ctx, hostFlags{}, remote)
+	if err != nil {
+		return err
+	}
+	defer m.close()
+	return a.launchAtHub(ctx, remote, m, program.Name, options)
 }

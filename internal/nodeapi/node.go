@@ -23,6 +23,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/program/pool"
 )
 
 // Node is the internal interface of one distgear.Node, and lives as long as that does. When the
@@ -38,6 +39,9 @@ type Node struct {
 	// Ask sends a request to the hub and waits for the answer. kind is one of the kinds of package
 	// ledger. Ask is nil if the node is alone.
 	Ask func(ctx context.Context, kind string, in []byte) ([]byte, error)
+
+	// AuditUploads is that of the hub in this process, or nil if there is none.
+	AuditUploads func(record func(pool.Upload))
 
 	Execution
 

@@ -232,6 +232,8 @@ func ParseRights(words []string) (r Right, err error) {
 			r |= All
 		case word == "operate":
 			r |= Look | Raise | Operate
+		case word == "upload":
+			r |= Join | Upload
 		case i >= 0:
 			r |= 1 << i
 		default:

@@ -22,18 +22,19 @@ import (
 // A Right is a set of permissions.
 type Right uint8
 
-// The rights. In a file, operate includes look and raise, and hub includes all.
+// The rights. In a file, operate includes look and raise, upload includes join, and hub includes all.
 const (
 	Look    Right = 1 << iota // read at a gateway
 	Raise                     // raise events at a gateway
 	Operate                   // every other change at a gateway
 	Join                      // be a node
 	Hub                       // be a hub
+	Upload                    // have standing workers run a program
 
-	All = Look | Raise | Operate | Join | Hub
+	All = Look | Raise | Operate | Join | Hub | Upload
 )
 
-func rightNames() []string { return []string{"look", "raise", "operate", "join", "hub"} }
+func rightNames() []string { return []string{"look", "raise", "operate", "join", "hub", "upload"} }
 
 // Names returns the words that a file has for the rights in the set.
 func (r Right) Names() []string {

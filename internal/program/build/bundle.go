@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"debug/elf"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -152,21 +151,7 @@ func (b *Builder) writeParts(w io.Writer, config bundle.Config) error {
 	}
 	defer agent.Close()
 
-	return bundle.Write(w, plain, woven, loadedPart(agent), config)
-}
-
-// loadedPart returns an executable without the symbols and debug information at its end.
-func loadedPart(file *os.File) io.Reader {
-	executable, err := elf.NewFile(file)
-	if err != nil {
-		return file
-	}
-
-	var end uint64
-	for _, segment := range executable.Progs {
-		end = max(end, segment.Off+segment.Filesz)
-	}
-	return io.LimitReader(file, int64(end))
+	return bundle.Write(w, plain, woven, bundle.LoadedPart(agent), config)
 }
 
 // checkReplaceable refuses to replace anything but an executable or an empty file, so that

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/signal"
 	"runtime"
@@ -18,7 +17,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/memlimit"
-	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -66,9 +64,9 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	}
 	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
 	if o.Hub == nil && (o.Processes > 1 || len(o.Paged) > 0 || o.Memory > 0) {
-		local := host.New()
+		local := NewInProcess()
 		defer local.Close()
-		o.Hub = localHub{local}
+		o.Hub = local
 	}
 
 	signals := make(chan os.Signal, 16) // room for those that arrive while processes start
@@ -261,12 +259,4 @@ func environment(o *Options, i, processors int) []string {
 		protocol.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
 		protocol.EnvMachineMemory+"="+strconv.FormatInt(memlimit.Read(os.DirFS("/")), 10),
 	)
-}
-
-// localHub is a hub within this process.
-type localHub struct{ host *host.Host }
-
-// Attach implements Hub.
-func (h localHub) Attach(_ context.Context, conn net.Conn) (Link, error) {
-	return h.host.Attach(conn), nil
 }

@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/pool"
+	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/program/sshhosts"
+	"github.com/distgear/distgear/internal/program/worker"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// hostFlags holds the flags of a run on hosts, as typed.
+type hostFlags struct {
+	list         []string
+	dir          string
+	allowMissing bool
+}
+
+// machines brings the members that a run asks for: those on hosts, and standing workers.
+type machines struct {
+	progress *ship.Progress
+	remote   *remoteHub       // nil without a hub
+	hosts    *sshhosts.Hosts  // nil without -hosts
+	uploader *worker.Uploader // nil without -workers
+
+	withdraw context.CancelFunc // of the offer to the workers
+	offering sync.WaitGroup
+}
+
+// callMachines begins to connect, so that this overlaps with the build. The caller must call close.
+func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteHub) (m *machines, err error) {
+	var hosts []string
+	for _, list := range flags.list {
+		more, err := sshhosts.ParseHosts(list)
+		if err != nil {
+			return nil, exitErrorf(Usage, "-hosts: %w", err)
+		}
+		hosts = append(hosts, more...)
+	}
+
+	if _, isFile := a.errs.(*os.File); !isFile { // the hosts and the workers are reported on while the program writes
+		a.errs = &syncWriter{to: a.errs}
+	}
+	m = &machines{progress: &ship.Progress{To: a.errs, Terminal: isTerminal(a.errs) && !isDumbTerminal()}, remote: remote, withdraw: func() {}}
+
+	if remote != nil && remote.workers > 0 {
+		c := &remote.config
+		hub := worker.Hub{URLs: c.Hub, Token: c.Token, Credentials: c.Credentials, TLS: c.TLS, Cluster: c.Cluster}
+		if m.uploader, err = worker.DialUploader(ctx, hub, m.progress); err != nil {
+			return nil, exitErrorf(NeverRan, "%w", err)
+		}
+	}
+	if len(hosts) > 0 {
+		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Progress: m.progress, Stderr: a.errs})
+	}
+	return m, nil
+}
+
+func (m *machines) close() {
+	m.withdraw()
+	m.offering.Wait()
+	if m.uploader != nil {
+		m.uploader.Close()
+	}
+	if m.hosts != nil {
+		m.hosts.Close()
+	}
+}
+
+// addTo sends the program to the hosts, and changes the options so that the run gets its members.
+func (m *machines) addTo(options *launch.Options, name string) error {
+	if m.hosts == nil && m.uploader == nil {
+		return nil
+	}
+	program, err := ship.ReadProgram(options.Binary)
+	if err != nil {
+		return err
+	}
+
+	var ready []*sshhosts.Host
+	if m.hosts != nil {
+		if ready, err = m.hosts.Send(program, name); errors.Is(err, sshhosts.ErrMissing) {
+			return exitErrorf(NeverRan, "%w; with -allow-missing the run goes on without", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	options.Members += len(ready)
+	if m.uploader != nil {
+		options.Members += m.remote.workers
+	}
+
+	hub := options.Hub
+	options.Hub = launch.AfterHome(hub, func(ctx context.Context, home launch.Link) error {
+		for _, host := range ready {
+			if m.remote != nil {
+				hub = hubOfHost{m.remote, host}
+			}
+			if err := host.Join(ctx, hub); err != nil {
+				return err
+			}
+		}
+		if m.uploader != nil {
+			m.startOffer(ctx, home, program)
+		}
+		return nil
+	})
+	return nil
+}
+
+// startOffer asks for workers until ctx ends, which it does with the run.
+func (m *machines) startOffer(ctx context.Context, home launch.Link, program *ship.File) {
+	offer := pool.Offer{Name: m.remote.wantedName, Run: m.remote.config.Name, Durable: m.remote.config.Durable, Workers: m.remote.workers}
+	ctx, m.withdraw = context.WithCancel(ctx)
+	m.offering.Go(func() {
+		if err := m.uploader.Offer(ctx, offer, program); err != nil {
+			home.End(int(NeverRan), "distgear: "+err.Error()+"\n")
+		}
+	})
+}
+
+// hubOfHost attaches the member of a host to a real hub. Its relay runs in this process.
+type hubOfHost struct {
+	remote *remoteHub
+	host   *sshhosts.Host
+}
+
+// Attach implements launch.Hub.
+func (h hubOfHost) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
+	config := h.remote.config
+	config.ProcessName, config.Host, config.Load = h.host.Name, h.host.Machine, h.host.Load
+	return h.remote.attach(ctx, config, conn)
+}
+
+// launchOnHosts is launchProgram for a run whose members are on hosts, and which has no real hub.
+func (a *app) launchOnHosts(ctx context.Context, m *machines, options launch.Options) error {
+	hub := launch.NewInProcess()
+	defer hub.Close()
+
+	options.Hub, options.Modes = hub, append(slices.Clip(options.Modes), protocol.ModeUnused)
+	if err := m.addTo(&options, filepath.Base(options.Binary)); err != nil {
+		return err
+	}
+	return a.launchProgram(ctx, options)
+}
+
+// syncWriter lets several goroutines write.
+type syncWriter struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+// Write implements io.Writer.
+func (w *syncWriter) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.to.Write(b)
+}

@@ -1,0 +1,117 @@
+package sshhosts
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/ship"
+)
+
+const (
+	// connectTimeout limits the wait for a host's first answer, unless the user's ssh has a ConnectTimeout.
+	connectTimeout = 10 * time.Second
+
+	// closeTimeout limits the wait for the other side to end by itself.
+	closeTimeout = 2 * time.Second
+)
+
+// A connection is one ssh process, whose standard streams lead to a sh on the host.
+type connection struct {
+	wire
+
+	process       *os.Process
+	input, output *os.File // our ends of its standard streams
+	stderr        ship.LastWords
+	exited        chan struct{}
+}
+
+// sshOptions override what a configuration for interactive use may say. ssh must not ask anything,
+// because many hosts would ask at once, and must not open the ports of the user's other sessions.
+func sshOptions() []string {
+	return []string{"-T", "-x", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none"}
+}
+
+// dial starts ssh. The command is only "sh", which means the same to every login shell.
+func dial(host string) (*connection, error) {
+	theirInput, input, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer theirInput.Close() //nolint:errcheck // ssh has its own copy
+	output, theirOutput, err := os.Pipe()
+	if err != nil {
+		return nil, errors.Join(err, input.Close())
+	}
+	defer theirOutput.Close() //nolint:errcheck // ssh has its own copy
+
+	c := &connection{wire: wire{in: bufio.NewReaderSize(output, pieceSize), out: input}, input: input, output: output, exited: make(chan struct{})}
+	cmd := exec.Command("ssh", slices.Concat(sshOptions(), destination(host), []string{"sh"})...) //nolint:noctx,gosec // close ends it; ParseHosts has checked the name
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirInput, theirOutput, &c.stderr
+	cmd.WaitDelay = 100 * time.Millisecond // a master of ControlPersist keeps standard error open
+	launch.Detach(cmd)
+
+	started := make(chan error)
+	go func() {
+		defer close(c.exited)
+		runtime.LockOSThread() // see launch.Detach
+		defer runtime.UnlockOSThread()
+
+		err := cmd.Start()
+		if started <- err; err == nil {
+			_ = cmd.Wait() // its standard error says more than its exit code
+		}
+	}()
+	if err = <-started; err != nil {
+		if errors.Is(err, exec.ErrNotFound) {
+			err = errors.New("the command ssh is not on the PATH: install OpenSSH's client")
+		}
+		return nil, errors.Join(err, input.Close(), output.Close())
+	}
+
+	c.process = cmd.Process
+	return c, nil
+}
+
+// hangUp ends the input of the host, and gives the host some time to clean up. It returns when ssh
+// has exited, and makes all reads and writes fail. It may be called several times.
+func (c *connection) hangUp(patience time.Duration) {
+	_ = c.input.Close()
+	select {
+	case <-c.exited:
+	case <-time.After(patience):
+		_ = c.process.Kill()
+		<-c.exited
+	}
+	_ = c.output.Close()
+}
+
+// cause returns why a connection has ended by itself.
+func (c *connection) cause() error {
+	c.hangUp(closeTimeout)
+	if said := c.stderr.String(); said != "" {
+		return errors.New(said)
+	}
+	return errors.New("the connection has ended")
+}
+
+var timeoutSetting = regexp.MustCompile(`(?m)^connecttimeout (\d+)$`)
+
+// configuredTimeout returns the ConnectTimeout that the user's ssh has for a host, or zero.
+func configuredTimeout(ctx context.Context, host string) time.Duration {
+	settings, _ := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, destination(host)...)...).Output() //nolint:gosec // as in dial
+	match := timeoutSetting.FindSubmatch(settings)
+	if match == nil {
+		return 0
+	}
+	seconds, _ := strconv.Atoi(string(match[1]))
+	return time.Duration(seconds) * time.Second
+}

@@ -1,0 +1,126 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/pool"
+	"github.com/distgear/distgear/internal/program/ship"
+)
+
+// MemberCommand is the hidden command with which a worker starts a run's agent:
+//
+//	AGENT program-member PROGRAM
+//
+// The agent finds the hub and the run in the variables that a built program reads. It exits with 0
+// when the run is over, however that went, and otherwise says why not on its standard error. Workers
+// and agents of different releases meet, so none of this may change.
+const MemberCommand = "program-member"
+
+// A job is a worker's part in one run.
+type job struct {
+	pool.Job
+
+	client   *client
+	config   *Config
+	name     string  // of the worker
+	ownAgent ship.ID // the worker's executable
+
+	cancel   context.CancelFunc
+	pieces   chan *pool.Answer // has room for the answers to repeated requests
+	finished chan error
+}
+
+// run fetches the files and runs the member. When ctx ends, it asks the member to leave.
+func (j *job) run(ctx context.Context) error {
+	// The kernel finds a running executable even after an upgrade has replaced its file.
+	agent := "/proc/" + strconv.Itoa(os.Getpid()) + "/exe"
+	files := []ship.ID{j.Offer.Program}
+	if j.Offer.Agent != j.ownAgent {
+		agent, files = j.config.Cache.Path(j.Offer.Agent), append(files, j.Offer.Agent)
+	}
+
+	for _, id := range files {
+		if j.config.Cache.Has(id) {
+			continue
+		}
+		packed := j.fetch(ctx, id)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err := j.config.Cache.Put(id, packed); err != nil {
+			return err
+		}
+	}
+	return j.runMember(ctx, agent)
+}
+
+// fetch returns a packed file, unless ctx ends.
+func (j *job) fetch(ctx context.Context, id ship.ID) (packed []byte) {
+	for patience := firstRetry; ctx.Err() == nil; {
+		j.client.send(pool.Request{Fetch: &pool.Piece{Hash: id.Hash, Offset: len(packed)}})
+		answer := j.awaitPiece(ctx, id, len(packed), patience)
+		if answer == nil {
+			patience = min(2*patience, lastRetry)
+			continue
+		}
+
+		// The hash shows whether a file that ends here is whole.
+		patience, packed = firstRetry, append(packed, answer.Data...)
+		if len(answer.Data) > 0 && len(packed) >= min(answer.Piece.Total, pool.MaxStored) {
+			return packed
+		}
+	}
+	return nil
+}
+
+// awaitPiece returns the piece at an offset, or an answer without data if the hub has more by now. It
+// returns nil if neither comes in time.
+func (j *job) awaitPiece(ctx context.Context, id ship.ID, offset int, patience time.Duration) *pool.Answer {
+	for timeout := time.After(patience); ; {
+		select {
+		case answer := <-j.pieces:
+			if len(answer.Data) == 0 || answer.Piece.Hash == id.Hash && answer.Piece.Offset == offset {
+				return answer
+			}
+		case <-timeout:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (j *job) runMember(ctx context.Context, agent string) error {
+	hub := j.config.Hub
+	var stderr ship.LastWords
+	cmd := exec.CommandContext(ctx, agent, MemberCommand, j.config.Cache.Path(j.Offer.Program)) //nolint:gosec // to run it is a worker's purpose
+	cmd.Args[0] = "distgear"
+	cmd.Env = append(os.Environ(),
+		"DISTGEAR_HUB="+hub.URLs, "DISTGEAR_TOKEN="+hub.Token, "DISTGEAR_CREDENTIALS="+hub.Credentials, "DISTGEAR_TLS="+hub.TLS,
+		"DISTGEAR_CLUSTER="+hub.Cluster, "DISTGEAR_NAME="+j.name, "DISTGEAR_RUN="+j.Offer.Run, "DISTGEAR_DURABLE="+strconv.FormatBool(j.Offer.Durable),
+	)
+	cmd.Stderr = io.MultiWriter(&stderr, j.config.Stderr)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	launch.Detach(cmd)
+
+	runtime.LockOSThread() // see launch.Detach
+	defer runtime.UnlockOSThread()
+	err := cmd.Run()
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return nil
+	case errors.Is(err, os.ErrNotExist):
+		return errors.New("the uploader's distgear needs a C library that this machine lacks: set CGO_ENABLED=0 and install it again")
+	}
+	return errors.New(cmp.Or(stderr.String(), err.Error()))
+}
