@@ -38,3 +38,11 @@ func TestNames_OfUnusedMembers(t *testing.T) {
 	member := `process [23] \(spare\? on ` + regexp.QuoteMeta(hostname(t)) + `\)`
 	r.wantStderr(`no member has had any work: .*\n\tidle: ` + member + `, ` + member + `\n$`)
 }
+
+func TestNames_OfMembersInTheTables(t *testing.T) {
+	r := newApartRun(t, buildProbe(t, woven, "process"), "ending", "return")
+	r.Modes, r.Processes, r.memberName = []string{protocol.ModeExplain}, 2, "far"
+	r.execute()
+	r.wantExit(0)
+	r.wantStderr(`ran +2 at home, 2 in members\n.* where +2 in process 2 \(far on .+\)\n`)
+}

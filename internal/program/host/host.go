@@ -51,6 +51,7 @@ type Host struct {
 	ended     bool                // done is closed
 	closed    bool
 	usage     protocol.Usage
+	activity  protocol.Activity
 }
 
 // Process is one process of a run, as its launcher sees it.
@@ -118,6 +119,13 @@ func (h *Host) Usage() protocol.Usage {
 	return h.usage
 }
 
+// Activity returns that part of home's last Report. The caller must not change it.
+func (h *Host) Activity() protocol.Activity {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.activity
+}
+
 // Traffic returns the counts of the frames so far, without those of the store.
 func (h *Host) Traffic() coordinator.Traffic {
 	h.mu.Lock()
@@ -128,7 +136,7 @@ func (h *Host) Traffic() coordinator.Traffic {
 func (h *Host) recordUsage(report []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.usage.Parse(report)
+	h.usage, h.activity, _ = protocol.ParseReport(report)
 }
 
 // SetQuota makes the disk of the run's store count as full at so many bytes. Zero means no quota.

@@ -3,31 +3,39 @@ package protocol
 // Activity says where a program's goroutines run, and what they hand to each other. It follows the
 // Usage in the Body of a Report. All its numbers count from the start of the program.
 type Activity struct {
-	Statements []Statement
-	Locks      []Lock // most moves first
+	Statements []Statement // most work first
+	Locks      []Lock      // most moves first
 }
+
+// The limits of an Activity. What is beyond them has the least work or the fewest moves.
+const (
+	MaxStatements = 50
+	MaxShares     = 128 // of one Statement
+	MaxLocks      = 20
+	MaxText       = 300 // bytes
+)
 
 // A Statement is a go statement, or a call of a method like WaitGroup.Go.
 type Statement struct {
-	Name  string // of what it starts
-	Place string // "main.go:21"
-	Why   string // one sentence on why its goroutines run where they do
-	Ran   []Share
+	Name  string  // of what it starts
+	Place string  // "main.go:21"
+	Why   string  // one sentence on why its goroutines run where they do
+	Ran   []Share // by Process
 }
 
 // A Share is the part of a Statement's goroutines that ran in one process.
 type Share struct {
 	Process    uint32
 	Goroutines uint64
-	Work       uint64 // nanoseconds; zero if it was not measured
+	Work       uint64 // nanoseconds; too low, or zero, where measuring would slow the goroutines down
 }
 
 // A Lock is a lock, an atomic word or a channel that several processes use.
 type Lock struct {
 	Name    string
 	Channel bool
-	Moves   uint64 // hand-overs of its ownership token, and operations that home performed for members
-	Waited  uint64 // nanoseconds
+	Moves   uint64 // hand-overs of its ownership token or of a value, and operations that home performed for members
+	Waited  uint64 // nanoseconds, of all goroutines; at a channel, also while they wait for a partner
 }
 
 // Append appends the encoding of a to b.

@@ -48,7 +48,7 @@ const (
 	ModeExplain = "explain" // say which goroutines travel, and what keeps others from it
 	ModeVerify  = "verify"  // end the program at a change that no write barrier saw
 	ModeRace    = "race"    // end the program at unsynchronised changes in different processes
-	ModeUnused  = "unused"  // say at the end if no member has had any work, and why
+	ModeUnused  = "unused"  // say at the end if no member has had any work, and why; also, report an Activity
 )
 
 // Exit codes that are not the program's own.

@@ -12,6 +12,9 @@ const (
 	dgEnoughWaits = 1024
 	dgEnoughWork  = 10e6
 
+	// A goroutine that has worked so many nanoseconds for each of those waits hardly notices the timing.
+	dgAmpleWork = 10e3
+
 	// DGSampleCount is the number of operations of each kind that a probe remembers.
 	DGSampleCount = 8
 
@@ -29,6 +32,7 @@ var DGYields int64
 type dgMeasurement struct {
 	Timed   bool
 	Lasting bool     // the timing goes on until the goroutine ends
+	Shown   bool     // so it does, unless that would slow the goroutine down
 	Needed  *bool    // unless nil, timing and counting go on while this is set
 	Probe   *DGProbe // nil unless synchronisations are counted
 
@@ -162,7 +166,7 @@ func gopark(unlockf func(*g, unsafe.Pointer) bool, lock unsafe.Pointer, reason w
 		task.waits++
 	} else if !task.isNeeded() {
 		task.endCounting()
-		task.Timed = task.Lasting
+		task.Timed = task.Lasting || task.Shown && task.worked > dgEnoughWaits*dgAmpleWork
 	}
 	if task.Timed {
 		task.since = nanotime()

@@ -61,8 +61,9 @@ func (upperHalf) PrepareLastWords() {
 	}
 }
 
-// reportLastWork lets the tables count the goroutine with which a member ends the program.
+// reportLastWork lets the tables and the Activity count the goroutine with which a member ends the program.
 func reportLastWork() {
+	sendAllActivity(runtime.DGNow())
 	if !settings.explain {
 		return
 	}
@@ -111,6 +112,7 @@ func (s *site) table() string {
 	}
 
 	row("ran", decimal(int(s.here.goroutines))+" at home, "+decimal(int(s.away.goroutines))+" in members")
+	row("where", s.describeShares())
 	if s.away.goroutines == 0 {
 		row("work", duration(s.here.work)+" at home")
 	} else {
@@ -122,6 +124,19 @@ func (s *site) table() string {
 	row("limit", obstacle)
 	row("change", advice)
 	return text
+}
+
+// describeShares says how many goroutines have run in which member, unless all are called as home is.
+func (s *site) describeShares() string {
+	shares := largestShares(s.activity.inMembers)
+	processes := make([]uint32, len(shares))
+	for i, share := range shares {
+		processes[i] = share.Process
+	}
+
+	return listMembers(processes, func(process uint32) string {
+		return decimal(int(s.activity.inMembers[process].Goroutines)) + " in " + describeProcess(process)
+	})
 }
 
 func (s *site) describeCost() string {

@@ -21,23 +21,23 @@ func describeProcess(process uint32) string {
 	return protocol.DescribeProcess(process, labels[process])
 }
 
-// describeMembers lists the first few members, if any is called otherwise than home.
-func describeMembers() (list string) {
+// listMembers describes the first few of some members. It returns "" if all are called as home is.
+func listMembers(members []uint32, describe func(uint32) string) (list string) {
 	const mostListed = 8
 
 	differ := false
-	for i, process := range others {
+	for i, process := range members {
 		differ = differ || labels[process] != labels[self]
 		if i < mostListed {
-			list += ", " + describeProcess(process)
+			list += ", " + describe(process)
 		}
 	}
 
 	if !differ {
 		return ""
 	}
-	if len(others) > mostListed {
-		list += " and " + decimal(len(others)-mostListed) + " more"
+	if len(members) > mostListed {
+		list += " and " + decimal(len(members)-mostListed) + " more"
 	}
 	return list[len(", "):]
 }

@@ -376,6 +376,7 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 	if accepted {
 		sender.complete(transferred)
 		c.token.pace.NoteMiss()
+		c.token.countMove()
 	} else {
 		if sender.waiter.alsoReceives { // see mostBackOff
 			c.offerAfter = runtime.DGNow() + int64(runtime.DGRandom(mostBackOff))

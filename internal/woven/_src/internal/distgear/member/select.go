@@ -334,11 +334,13 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	}
 	for _, i := range indices {
 		if c := channelAt(s.cases[i].Channel); c != nil {
+			c.token.noteUser()
 			w.cases = append(w.cases, waitingCase{waiter: w, channel: c, index: i, value: c.newValue()})
 			s.enqueue(&w.cases[len(w.cases)-1])
 		}
 	}
 
+	began := beginWait()
 	if allShared := len(w.cases) == len(indices); allShared {
 		park(&w.semaphore)
 	} else if claimed, chosen := s.waitWithPrivate(w); !claimed {
@@ -347,6 +349,7 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 
 	// Another goroutine has claimed and completed a shared case.
 	i, c := w.chosen.index, w.chosen.channel
+	c.token.countWait(began)
 	switch w.outcome {
 	case tryAgain:
 		if !visiting {

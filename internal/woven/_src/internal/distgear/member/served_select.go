@@ -73,6 +73,7 @@ func (s *selection) newServed(order []int) *servedOperation {
 // awaitServed releases the lock, waits for the outcome, and reports whether a case was chosen.
 func (s *selection) awaitServed(op *servedOperation, order []int) bool {
 	s.countServed(order, 1)
+	began := beginWait()
 	park(&op.semaphore)
 	s.countServed(order, -1)
 	if !op.performed {
@@ -81,6 +82,7 @@ func (s *selection) awaitServed(op *servedOperation, order []int) bool {
 
 	i := int(op.result)
 	c := channelAt(op.cases[i].Channel)
+	c.token.countServedMove(began)
 	if !s.isSend(i) {
 		c.copyValue(s.cases[i].Element, op.cases[i].Element)
 	}

@@ -31,7 +31,9 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 
 	op := &servedOperation{word: t, change: change}
 	op.sendToHome()
+	began := beginWait()
 	park(&op.semaphore)
+	t.countServedMove(began)
 	if op.sole {
 		t.pace.NoteOwnUse()
 	}

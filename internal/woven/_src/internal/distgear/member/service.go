@@ -111,6 +111,7 @@ func service(onLink bool) {
 	postponeCostlyCommit(m)
 	commits := commitIsDue(m)
 	reportWork(m.now, commits)
+	sendActivity(m.now, commits)
 	if commits {
 		commit()
 		schedule.committedAt = m.now

@@ -43,6 +43,7 @@ type site struct {
 	foreseen        int64 // what the costly ones are going to cost, until that is reported
 
 	here, away tally // of its goroutines in this process, and at home of those in the others
+	activity   siteActivity
 }
 
 const byConfiguration = "the configuration says so"

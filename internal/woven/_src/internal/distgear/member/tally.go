@@ -22,6 +22,8 @@ const (
 	placementReport byte = iota
 	placementRest
 	placementApart
+	placementShare
+	placementTraffic
 )
 
 // A tally has times in nanoseconds.
@@ -87,10 +89,12 @@ func (t *task) watch(probe bool) {
 	if t.Lasting {
 		timedTasks[t] = true
 	}
+	t.beginCounting()
 }
 
 // unwatch follows the end of a task.
 func (t *task) unwatch() {
+	t.endCounting()
 	if t.Lasting {
 		delete(timedTasks, t)
 		t.bookWork(t.Worked())
@@ -240,6 +244,7 @@ func encodeReports(w *protocol.Writer, now int64) {
 		w.Uint(uint64(s.here.work / microsecond))
 		w.Uint(uint64(s.foreseen / microsecond))
 		if settings.explain {
+			w.Uint(uint64(self))
 			for _, n := range s.here.numbers() {
 				w.Uint(uint64(*n))
 			}
@@ -255,7 +260,9 @@ func applyReport(r *protocol.Reader) {
 	key, argument := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, uintptr(r.Uint())
 	work, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
 	var reported tally
+	var from uint32
 	if settings.explain {
+		from = uint32(r.Uint())
 		for _, n := range reported.numbers() {
 			*n = int64(r.Uint())
 		}
@@ -271,6 +278,9 @@ func applyReport(r *protocol.Reader) {
 	placer.NoteWorkAway(&s.Site, work)
 	placer.ForeseeCost(&s.Site, foreseen)
 	if isHome() {
+		if settings.explain && !activity.wanted { // which would count them a second time
+			s.addShare(protocol.Share{Process: from, Goroutines: uint64(reported.goroutines)})
+		}
 		s.away.take(&reported)
 		s.here.take(&uncharged)
 		weighWork(s, work)
@@ -295,5 +305,9 @@ func applyPlacement(r *protocol.Reader) {
 		setResting(r.Bool())
 	case placementApart:
 		anyApart = true
+	case placementShare:
+		applyShare(r)
+	case placementTraffic:
+		applyTraffic(r)
 	}
 }

@@ -94,6 +94,10 @@ type token struct {
 	sum      tenure.Sum
 
 	inWanted, inRecalled bool
+
+	// See activity_traffic.go.
+	usedAt  uintptr        // where the program has first waited for it in this process, or 0
+	traffic *protocol.Lock // nil until it has moved
 }
 
 type tokenWaiter struct {
@@ -208,7 +212,10 @@ func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
 		}
 		t.want()
 
+		t.noteUser()
+		began := beginWait()
 		t.await(&w.semaphore)
+		t.countWait(began)
 		t.woken--
 		t.promised = false
 		timedToken = t
@@ -274,6 +281,7 @@ func (t *token) granted(write bool, lastWriter uint32) {
 	}
 
 	t.uses = 0
+	t.countMove()
 	processPace.NoteGrant(&t.pace, runtime.DGNow(), len(t.waiters))
 	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
 

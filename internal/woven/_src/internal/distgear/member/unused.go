@@ -12,6 +12,8 @@ import (
 var firstKept string
 
 func watchForUnusedMembers(modes string) {
+	configureActivity()
+	reportAtExit()
 	if settings.explain {
 		renewLastWords()
 		exithook.Add(exithook.Hook{F: explainAtExit, RunOnFailure: true})
@@ -30,7 +32,7 @@ func reportUnusedMembers() {
 	}
 
 	text := "distgear: no member has had any work: " + whyNothingTravelled() + "\n"
-	if members := describeMembers(); members != "" {
+	if members := listMembers(others, describeProcess); members != "" {
 		text += "\tidle: " + members + "\n"
 	}
 	runtime.DGWriteOutput(2, []byte(text))

@@ -1,32 +1,84 @@
 package member
 
-// This file tells the hub how much of the program's memory is where.
+// This file tells the hub how much of the program's memory is where, and what its goroutines do. The
+// launcher takes reports out of the link, so they do not count when the hub looks for a deadlock.
 
-import "internal/distgear/protocol"
+import (
+	"internal/distgear/protocol"
+	"internal/runtime/exithook"
+	"runtime"
+)
 
 const reportEvery = 1000 * millisecond
 
 var (
-	usage      protocol.Usage // Faults is counted where they happen; reportUsage fills in the rest
-	reported   protocol.Usage
+	usage      protocol.Usage // Faults is counted where they happen; nextReport fills in the rest
+	reported   string         // the Body of the last report
 	reportedAt int64
 )
 
-// reportUsage runs on the link's goroutine at home. It sends a report if one is due and has news.
+// reportUsage runs on the link's goroutine at home, which wakes after stuckAfter at the latest. It sends
+// a report if one is due and has news.
 func reportUsage(now int64) {
 	if now < reportedAt+reportEvery {
 		return
 	}
 	reportedAt = now
 
+	if report := nextReport(now); report != nil {
+		send(report)
+	}
+}
+
+// nextReport returns nil if nothing has changed since the last report.
+func nextReport(now int64) *protocol.Message {
 	collectionUsage(&usage)
 	if !gate.hidden { // otherwise the last numbers stand
 		usage.PagedMaps = uint64(len(resident.maps))
 		usage.Resident, usage.Evicted = countEntries()
 	}
-	if usage != reported {
-		reported = usage
-		send(&protocol.Message{Kind: protocol.Report, Body: usage.Append(nil)})
+
+	body := usage.Append(nil)
+	if activity.wanted {
+		body = currentActivity(now).Append(body)
+	} else if reported == "" && usage == (protocol.Usage{}) {
+		return nil
+	}
+
+	if string(body) == reported {
+		return nil
+	}
+	reported = string(body)
+	return &protocol.Message{Kind: protocol.Report, Body: body}
+}
+
+// reportAtExit sees to it that even a short run has an Activity, when main returns or os.Exit is called
+// at home.
+func reportAtExit() {
+	if !activity.wanted {
+		return
+	}
+
+	exithook.Add(exithook.Hook{RunOnFailure: true, F: func() {
+		runtime.DGStopIfDying()
+		lock()
+		if report := nextReport(runtime.DGNow()); report != nil {
+			send(report)
+			write()
+		}
+		unlock()
+		runtime.DGStopIfDying()
+	}})
+}
+
+// reportAtEnd does the same when the hub has ended the program. It does not wait for room in the link,
+// which may not be read any more.
+func reportAtEnd() {
+	if !activity.wanted || !isHome() || link.broken {
+		return
+	}
+	if report := nextReport(runtime.DGNow()); report != nil {
+		runtime.DGWriteLink(report.Append(nil))
 	}
 }
 

@@ -86,6 +86,7 @@ func main() {
 		"dup3":              func() { inMember(func() { fmt.Println(); syscall.Dup3(2, 1, 0) }) },
 		"ending":            ending,
 		"anchor":            anchor,
+		"busy":              busy,
 		"names":             names,
 		"unused":            func() { steps.Together(1, func(int) {}) },
 	}[os.Args[1]]()

@@ -1,0 +1,201 @@
+package member
+
+// This file counts, for those who watch a run, where the goroutines of each go statement run and how
+// much they work. Members send their counts to home, which reports them to the hub: see usage.go.
+//
+// The counts are apart from the tallies of tally.go, which guide placement: their pace and their gaps
+// must not depend on whether anybody watches. None of this releases the lock.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+const (
+	// A member looks at all its goroutines and locks for a commit that leaves anyway, with gaps of one part
+	// in activityShare of the time since its first goroutine. So a short run has nearly all of its work
+	// counted at its end, and a long one pays next to nothing.
+	activityShare    = 16
+	leastActivityGap = millisecond
+
+	// After this time without such a look, a member sends its news in a commit of their own.
+	mostActivityGap = 500 * millisecond
+)
+
+// A siteActivity is the part of a site that this file and activity_report.go keep.
+type siteActivity struct {
+	// own is what has run in this process. A member empties it when it tells home.
+	own protocol.Share
+
+	// In a member.
+	unsent     bool   // the site is in activity.unsent
+	toldReason string // the site's reason, as home knows it
+
+	// At home.
+	inMembers    map[uint32]protocol.Share
+	memberReason string // why a member keeps the site's goroutines, if one does
+}
+
+var activity struct {
+	wanted  bool            // the run is at a real hub
+	running map[*task]int64 // the part of each one's work that is in its site's share
+
+	// In a member.
+	unsent            []*site
+	beganAt, lookedAt int64
+}
+
+// configureActivity follows configure, in every process.
+func configureActivity() {
+	activity.wanted = contains(splitList(settings.text[0]), protocol.ModeUnused)
+	activity.running = map[*task]int64{}
+}
+
+// beginCounting precedes the start of a task in this process, and follows the other choices of its timing.
+func (t *task) beginCounting() {
+	if !activity.wanted {
+		return
+	}
+	if activity.beganAt == 0 {
+		activity.beganAt = runtime.DGNow()
+	}
+
+	t.Timed, t.Shown = true, true
+	activity.running[t] = 0
+	t.site.ownShare().Goroutines++
+}
+
+// endCounting follows the end of a task.
+func (t *task) endCounting() {
+	if t.Shown {
+		t.countWork(t.Worked())
+		delete(activity.running, t)
+	}
+}
+
+func (t *task) countWork(worked int64) {
+	if counted := activity.running[t]; worked > counted {
+		t.site.ownShare().Work += uint64(worked - counted)
+		activity.running[t] = worked
+	}
+}
+
+// countAllWork brings the shares up to date with the tasks that have not ended.
+func countAllWork(now int64) {
+	for t := range activity.running {
+		t.countWork(t.WorkedUntil(now))
+	}
+}
+
+// ownShare returns the share of this process, for a change that a member is going to send.
+func (s *site) ownShare() *protocol.Share {
+	if !isHome() && !s.activity.unsent {
+		s.activity.unsent = true
+		activity.unsent = append(activity.unsent, s)
+	}
+	return &s.activity.own
+}
+
+// sendActivity is a part of service. Goroutines that have begun or ended go with every commit, because
+// that commit may be the one that lets main return.
+//
+// A member whose goroutines all wait has no news, and sends nothing. Otherwise the hub would never find
+// all processes stuck.
+func sendActivity(now int64, commitFollows bool) {
+	if !activity.wanted || isHome() {
+		return
+	}
+
+	gap := int64(mostActivityGap)
+	if commitFollows {
+		gap = min(max((now-activity.beganAt)/activityShare, leastActivityGap), gap)
+	}
+	isDue := now >= activity.lookedAt+gap+int64(len(activity.running))*reportGapPerTask
+	if leaving && indispensable == 0 {
+		isDue = true // this may be the member's last turn
+	}
+
+	switch {
+	case commitFollows && isDue:
+		encodeAllActivity(&draft.channels, now)
+	case commitFollows:
+		encodeShares(&draft.channels)
+	case isDue:
+		sendAllActivity(now)
+	}
+}
+
+// sendAllActivity sends what a member has not told home yet, if there is anything.
+func sendAllActivity(now int64) {
+	if !activity.wanted || isHome() {
+		return
+	}
+
+	// A whole commit would send memory that is yet to be written again.
+	var records protocol.Writer
+	if encodeAllActivity(&records, now); len(records) > 0 {
+		commitRecordsOnly(records)
+	}
+}
+
+func encodeAllActivity(w *protocol.Writer, now int64) {
+	activity.lookedAt = now
+	countAllWork(now)
+	encodeShares(w)
+	encodeTraffic(w)
+}
+
+func encodeShares(w *protocol.Writer) {
+	for _, s := range activity.unsent {
+		a := &s.activity
+		w.Byte(recordPlacement)
+		w.Byte(placementShare)
+		w.Uint(uint64(self))
+		w.Uint(uint64(s.pc))
+		w.Uint(uint64(s.code))
+		w.Uint(uint64(s.argument))
+		w.Uint(a.own.Goroutines)
+		w.Uint(a.own.Work)
+		if s.reason == a.toldReason {
+			w.Text("")
+		} else {
+			w.Text(s.reason)
+		}
+		a.own, a.unsent, a.toldReason = protocol.Share{}, false, s.reason
+	}
+	activity.unsent = activity.unsent[:0]
+}
+
+// applyShare reads one site's part of what encodeShares writes.
+func applyShare(r *protocol.Reader) {
+	from := uint32(r.Uint())
+	pc, code, argument := uintptr(r.Uint()), uintptr(r.Uint()), uintptr(r.Uint())
+	goroutines, work, reason := r.Uint(), r.Uint(), r.Bytes()
+	if !isHome() {
+		return
+	}
+
+	s := siteAt(pc, code)
+	s.noteArgument(argument)
+	s.addShare(protocol.Share{Process: from, Goroutines: goroutines, Work: work})
+	if len(reason) > 0 {
+		s.activity.memberReason = string(reason)
+	}
+}
+
+// addShare adds, at home, to what has run in a member.
+func (s *site) addShare(more protocol.Share) {
+	if s.activity.inMembers == nil {
+		s.activity.inMembers = map[uint32]protocol.Share{}
+	}
+	addShare(s.activity.inMembers, more)
+}
+
+func addShare(shares map[uint32]protocol.Share, more protocol.Share) {
+	before := shares[more.Process]
+	more.Goroutines += before.Goroutines
+	more.Work += before.Work
+	if more.Goroutines > 0 {
+		shares[more.Process] = more
+	}
+}

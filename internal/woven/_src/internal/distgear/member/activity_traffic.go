@@ -1,0 +1,99 @@
+package member
+
+// This file counts how often locks, atomic words and channels move between processes, and how long
+// goroutines wait for them. Each process counts what comes to it, or what it has sent. A member tells
+// home with the rest of its activity, so home also learns of what moves between members only. None of
+// this releases the lock.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// traffic has the counts of this process, and at home those of all. Tokens of one name share an entry,
+// so the size of the program bounds their number, and the counts outlive the objects. A member empties
+// the entries when it tells home.
+var traffic = map[string]*protocol.Lock{}
+
+func trafficNamed(name string, channel bool) *protocol.Lock {
+	l := traffic[name]
+	if l == nil {
+		l = &protocol.Lock{Name: name, Channel: channel}
+		traffic[name] = l
+	}
+	return l
+}
+
+// noteUser precedes a wait of the running goroutine. The first in the program's code gives the token its
+// place: to walk the stack for every wait would take too long.
+func (t *token) noteUser() {
+	if activity.wanted && t.usedAt == 0 {
+		var pcs [16]uintptr
+		if t.usedAt = firstInProgram(pcs[:runtime.Callers(2, pcs[:])]); t.usedAt != 0 {
+			t.traffic = nil
+		}
+	}
+}
+
+// countMove counts a grant, an operation that home has performed, or a value that another process has taken.
+func (t *token) countMove() {
+	if !activity.wanted {
+		return
+	}
+
+	switch {
+	case t.traffic != nil:
+		// It has its name.
+	case t.channel != nil:
+		t.traffic = trafficNamed("a channel of "+typeText(t.channel.layout.typ)+usedAt(t.usedAt), true)
+	default:
+		t.traffic = trafficNamed(describeWord(uintptr(t.word), t.usedAt), false)
+	}
+	t.traffic.Moves++
+}
+
+// beginWait returns the time for countWait. It reads the clock only if that is of use.
+func beginWait() int64 {
+	if !activity.wanted {
+		return 0
+	}
+	return runtime.DGNow()
+}
+
+// countWait counts a wait that has ended, unless the token has never moved.
+func (t *token) countWait(began int64) {
+	if t.traffic != nil {
+		t.traffic.Waited += uint64(max(runtime.DGNow()-began, 0))
+	}
+}
+
+// countServedMove follows an operation that home has performed for the running goroutine.
+func (t *token) countServedMove(began int64) {
+	t.noteUser()
+	t.countMove()
+	t.countWait(began)
+}
+
+func encodeTraffic(w *protocol.Writer) {
+	for _, l := range traffic {
+		if l.Moves+l.Waited > 0 {
+			w.Byte(recordPlacement)
+			w.Byte(placementTraffic)
+			w.Text(l.Name)
+			w.Bool(l.Channel)
+			w.Uint(l.Moves)
+			w.Uint(l.Waited)
+			l.Moves, l.Waited = 0, 0
+		}
+	}
+}
+
+// applyTraffic reads one entry of what encodeTraffic writes.
+func applyTraffic(r *protocol.Reader) {
+	name, channel, moves, waited := r.Bytes(), r.Bool(), r.Uint(), r.Uint()
+	if isHome() {
+		l := trafficNamed(string(name), channel)
+		l.Moves += moves
+		l.Waited += waited
+	}
+}
