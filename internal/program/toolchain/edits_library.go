@@ -13,6 +13,12 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AfterVar("Value.call", "ret", "defer func() { dgDetachResults(ret) }()"),
 		},
 
+		"runtime/pprof": {
+			patch.Wrap("StartCPUProfile", "StopCPUProfile"),
+			patch.AfterCall("StartCPUProfile", "SetCPUProfileRate", "dgStartMembers()"),
+			patch.Redirect("profileWriter", "readProfile", "dgReadProfile"),
+		},
+
 		"sync": {
 			patch.ReplaceMethods("Mutex"),
 			patch.ReplaceMethods("RWMutex", "RLocker"),
@@ -108,6 +114,10 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("gwrite", "if dgPrint($1) { return }"),
 		patch.Wrap("printunlock"),
 		patch.AtStart("godebugNotify", "if $1 && dgCanBlock() { DGGodebugChanged() }"),
+
+		// Go's tools.
+		patch.Redirect("sighandler", "sigsend", "dgSigsend"),
+		patch.AtStart("coverage_getCovCounterList", "dgMergeCoverage()"),
 
 		// Goroutines and the scheduler.
 		patch.AddField("g", "m", "dg dgGoroutine"),

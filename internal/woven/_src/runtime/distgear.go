@@ -37,6 +37,8 @@ type DGUpperHalf interface {
 	SetFinalizerElsewhere(address unsafe.Pointer, object, finalizer any) bool
 	StopCleanup(process uint32, cleanup Cleanup)
 
+	MergeCoverage()
+
 	Lock()
 	Unlock()
 
@@ -170,6 +172,7 @@ func dgInit(tasks []*initTask) {
 		if DGUpper != nil {
 			dgSendPrinted = dgOutputPrinted
 			DGUpper.Join(packages)
+			exithook.Add(exithook.Hook{F: DGStopIfDying, RunOnFailure: true})
 			exithook.Add(exithook.Hook{F: dgCheckLastWrites, RunOnFailure: true})
 		} else {
 			dgRunAtHomeOnly(link)

@@ -140,6 +140,8 @@ func dgWatchLink() {
 	dgLink.watcher.set(getg().m)
 
 	for pause, turn := uint32(leastPause), 0; ; turn++ {
+		dgQuitIfOverdue()
+
 		timeout := int64(period)
 		if deadline := dgLink.deadline.Load(); deadline != 0 {
 			timeout = max(min(timeout, deadline-nanotime()), 0)

@@ -33,6 +33,7 @@ const (
 	recordAhead
 	recordSummed
 	recordDifference
+	recordCoverage
 )
 
 // draft is the next commit. Its sections are applied in this order: output comes before anything
@@ -108,6 +109,7 @@ func commit() {
 	if settings.race {
 		encodeWrites()
 	}
+	encodeCoverage()
 	finishPieces()
 
 	// Last, because a goroutine is marked before it writes: the commit holds no write of another.
@@ -254,6 +256,8 @@ func applyEachRecord(from uint32, r *protocol.Reader) {
 			applySummed(r)
 		case recordDifference:
 			applyDifference(r)
+		case recordCoverage:
+			applyCoverage(r.Bytes())
 		case recordMap:
 			readObject(r).detail.(*sharedMap).apply(r)
 		case recordBuffer:

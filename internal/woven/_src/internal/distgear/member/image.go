@@ -52,7 +52,7 @@ func readImage(packages []*runtime.DGPackage) {
 }
 
 func addVariable(entry *runtime.DGVariable) {
-	if runtime.DGDropped(entry.Address) || entry.Size == 0 || variableAt(entry.Address) != nil {
+	if runtime.DGDropped(entry.Address) || entry.Size == 0 || isCoverCounter(entry.Address) || variableAt(entry.Address) != nil {
 		return
 	}
 	v := &variable{DGVariable: entry}

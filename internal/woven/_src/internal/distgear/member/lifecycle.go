@@ -95,6 +95,8 @@ func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 func noteReady(process uint32) {
 	if process != self && !contains(others, process) {
 		others = append(others, process)
+		runtime.DGSetHasMembers(isHome())
+		includeInProfile(process)
 		countArrival()
 	}
 }
@@ -103,6 +105,8 @@ func noteReady(process uint32) {
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	others = without(others, process)
+	runtime.DGSetHasMembers(isHome() && len(others) > 0)
+	dropFromProfile(process)
 	forgetServed(process)
 	for _, c := range table.unbuffered {
 		c.forget(process)
@@ -120,10 +124,16 @@ func leaveIfPossible() {
 	if indispensable == 0 {
 		commit()
 	}
-	if indispensable == 0 {
-		write()
-		runtime.DGExit(0)
+	if indispensable > 0 {
+		return
 	}
+
+	if sampler.running {
+		stopSampler() // a later turn finds that its samples are sent
+		return
+	}
+	write()
+	runtime.DGExit(0)
 }
 
 // Exit is os.Exit, in any process. It does not return.
@@ -160,6 +170,7 @@ func exit(code int, text []byte) {
 	if !isHome() {
 		runtime.DGExit(0)
 	}
+	finishQuit()
 	runtime.DGStopIfDying()
 	runtime.DGSayLastWords()
 	runtime.DGWriteOutput(2, text)

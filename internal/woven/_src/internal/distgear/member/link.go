@@ -54,6 +54,7 @@ func serveLink() {
 			}
 		}
 
+		serveQuit(now)
 		service(true)
 		chargeTime(began)
 		if now >= renewAt {

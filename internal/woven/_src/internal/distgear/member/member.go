@@ -69,6 +69,11 @@
 //   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
 //   - paths.go, requests.go: whose file a path means; a member's requests for home's files
 //
+// Go's tools:
+//
+//   - profile.go, stacks.go, notices.go: the CPU profile; SIGQUIT; the messages of both
+//   - coverage.go: the counters of "go test -cover"
+//
 // Modes, reports and helpers:
 //
 //   - verify.go, invariants.go, race.go: changes that no barrier saw; broken invariants; races

@@ -93,11 +93,7 @@ func noteLoggedWrites() {
 			}
 			e := extent{o, uintptr(o.offsetOf(p)), min(w.Size-done, o.size-uintptr(o.offsetOf(p)))}
 			done += e.size
-
-			// The counters of "go test -cover" race by design.
-			if v := variableAt(p); v == nil || stringslite.Index(v.Name, ".goCover_") < 0 {
-				noteWriteAt(e, w.Store, func() uintptr { return placeOfWrite(&w) })
-			}
+			noteWriteAt(e, w.Store, func() uintptr { return placeOfWrite(&w) })
 		}
 	})
 }

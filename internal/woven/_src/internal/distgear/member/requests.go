@@ -87,6 +87,9 @@ func handleStart(g *protocol.Goroutine) {
 	case snapshotPieceName, snapshotEndName:
 		saidIdle = false
 		takePartOfSnapshot(g)
+	case noticeName:
+		saidIdle = false
+		takeNotice(g)
 	default:
 		AddNews()
 		admit(g)

@@ -11,7 +11,7 @@ import (
 
 // A task is a goroutine that this package knows of, from its go statement on. It either starts here,
 // once, or departs. Only misplaced lets one depart that has started. All fields but DGTask are used
-// with the lock held, except that the goroutine itself takes run when it begins.
+// with the lock held, except that the goroutine itself takes run and labels when it begins.
 type task struct {
 	runtime.DGTask // first: the runtime passes a pointer to it
 
@@ -21,6 +21,8 @@ type task struct {
 	first  bool    // of its family
 	guest  bool    // it came from another process
 	done   bool    // it has run here to its end
+
+	labels unsafe.Pointer // for profiles: those of the goroutine that has made the go statement
 
 	booked int64 // the part of its work that is in its site's tally
 
@@ -63,7 +65,7 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 		return false
 	}
 
-	t := &task{run: f, site: s}
+	t := &task{run: f, site: s, labels: runtime.DGLabels()}
 	if parent := currentTask(); parent != nil && parent.family != nil {
 		t.joinFamily(parent.family)
 	} else if !isHome() {
@@ -86,8 +88,9 @@ func (t *task) start(probe bool) {
 	t.watch(probe)
 	runtime.DGGo(func() {
 		runtime.DGBegin(&t.DGTask)
+		runtime.DGSetLabels(t.labels)
 		run := t.run
-		t.run = nil // the site may keep the task, and must not keep the program's objects
+		t.run, t.labels = nil, nil // the site may keep the task, and must not keep the program's objects
 		run()
 	}, t.site.pc)
 }
@@ -136,6 +139,7 @@ func encodeDepartures() {
 		w.Uint(uint64(allProcessors))
 		w.Uint(uint64(allCPUs))
 		encodePointer(&w, closureOf(t.run))
+		encodePointer(&w, t.labels)
 
 		g := protocol.Goroutine{ID: nextGoroutineID(), To: t.to, Name: t.site.name, Body: w}
 		if t.pinned != "" {
@@ -160,6 +164,7 @@ func admit(g *protocol.Goroutine) {
 	t.site.Searched = true
 	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
 	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)
+	t.labels = decodePointer(&r)
 
 	if isHome() {
 		finish(g.ID) // the program does not outlive home, so the hub need not keep the goroutine
