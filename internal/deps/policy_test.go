@@ -237,7 +237,7 @@ var policy = []importRule{
 	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/program/conformance", may: "hub internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/program/conformance", may: "hub internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Gives the woven runtime an editor, linters and coverage.
 	{path: "internal/program/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.

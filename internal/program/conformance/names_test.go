@@ -3,11 +3,16 @@
 package conformance
 
 import (
+	"context"
+	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/check"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -15,6 +20,30 @@ func hostname(t *testing.T) string {
 	host, err := os.Hostname()
 	must(t, err)
 	return host
+}
+
+// The running program calls each go statement what check calls it.
+func TestNames_OfGoStatementsAreThoseOfCheck(t *testing.T) {
+	goCommand := func(ctx context.Context, args ...string) *exec.Cmd { return exec.CommandContext(ctx, "go", args...) }
+	findings, err := check.Run(t.Context(), check.Options{Go: goCommand, Dir: filepath.Join(probes, "process")})
+	must(t, err)
+
+	// With this setting, the program explains every statement at its first goroutine.
+	r := newApartRun(t, buildProbe(t, woven, "process"), "names")
+	r.Modes, r.Home = []string{protocol.ModeExplain}, []string{"main"}
+	r.execute()
+	r.wantExit(0)
+
+	compared := 0
+	for _, f := range findings {
+		if f.Kind == check.Travels && filepath.Base(f.File) == "names.go" {
+			compared++
+			r.wantStderr(regexp.QuoteMeta(fmt.Sprintf("distgear: %s (names.go:%d) %s", f.What, f.Line, stayedHome)))
+		}
+	}
+	if compared != 18 {
+		t.Errorf("check has named %d statements", compared)
+	}
 }
 
 // The name of a function that is passed to WaitGroup.Go is good for the settings too.
