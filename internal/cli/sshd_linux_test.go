@@ -63,8 +63,8 @@ func newLab(t *testing.T) *lab {
 }
 
 func (l *lab) addNamespace(name string) {
-	l.sh("ip netns add $NS" + name + "; ip -n $NS" + name + " link set lo up")
-	l.t.Cleanup(func() { l.sh("ip netns delete $NS" + name) })
+	l.sh("ip netns add ${NS}" + name + "; ip -n ${NS}" + name + " link set lo up")
+	l.t.Cleanup(func() { l.sh("ip netns delete ${NS}" + name) })
 }
 
 func (l *lab) sh(script string) {
