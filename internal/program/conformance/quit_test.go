@@ -44,7 +44,7 @@ func TestQuit_PrintsAllProcesses(t *testing.T) {
 					r.wantStderr(want)
 					return
 				}
-				r.wantStderr(`has not answered|home is stuck|process 3 `)
+				r.wantStderr(`has not answered|home is stuck`)
 			}
 		})
 	}
