@@ -119,40 +119,15 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 		if err == nil {
 			attempt.admitted()
 			number.Store(int64(link.Number()))
+			if h.forWorker {
+				link = workerLink{link, attempt}
+			}
 			return link, nil
 		}
 		if !h.mayRename || len(h.attached) > 0 || n > pool.MaxOffers || !strings.Contains(err.Error(), "it is running already") {
 			return nil, err
 		}
 		h.config.Name = fmt.Sprintf("%s-%d", h.wantedName, n)
-	}
-}
-
-// An attemptConn stays open for another attempt if a relay closes it after a refusal.
-type attemptConn struct {
-	net.Conn
-
-	mu             sync.Mutex
-	mayClose, shut bool
-}
-
-// Close implements net.Conn.
-func (c *attemptConn) Close() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if c.shut = true; c.mayClose {
-		return c.Conn.Close()
-	}
-	return nil
-}
-
-func (c *attemptConn) admitted() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if c.mayClose = true; c.shut {
-		_ = c.Conn.Close() // the relay has ignored the error too
 	}
 }
 
@@ -235,12 +210,7 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 		_, _ = fmt.Fprintf(a.errs, "distgear: joining the run %q at %s as soon as it has begun\n", h.config.Name, address.Redact(h.config.Hub))
 	}
 
-	// A child process that executes the program again must not join, and the program's
-	// environment is shared through the hub, where the secret does not belong.
-	options.Env = slices.DeleteFunc(append(os.Environ(), options.Env...), func(variable string) bool {
-		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=") ||
-			strings.EqualFold(variable, "DISTGEAR_ROLE=member") // without a hub, that child would be refused
-	})
+	options.Env = withoutHub(append(os.Environ(), options.Env...))
 	options.Hub, options.Members, options.ProcessName = h, h.members, h.config.ProcessName
 	options.Started = func(number int, p *os.Process) { h.pids.Store(number, p.Pid) }
 	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused)
@@ -256,13 +226,25 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 
 	err = a.launchProgram(ctx, options)
 	fenced := h.close()
-	if err == nil && !h.forWorker {
+	if h.forWorker && (err == nil || len(h.attached) > 0 && h.attached[0].Err() == nil) {
+		return nil // the run is over, and home reports how
+	}
+	if err == nil {
 		return h.failureElsewhere()
 	}
-	if fenced && err != nil { // the process has reported the loss, but knows neither the address nor the causes
+	if fenced { // the process has reported the loss, but knows neither the address nor the causes
 		_, _ = fmt.Fprintf(a.errs, "\tthe hub at %s has ended, the link was cut, or this process stood still for too long\n", address.Redact(h.config.Hub))
 	}
 	return err
+}
+
+// withoutHub removes from an environment what leads to a hub. A child process that executes the program
+// again must not join, and the program's environment reaches all members, where the secret does not belong.
+func withoutHub(env []string) []string {
+	return slices.DeleteFunc(env, func(variable string) bool {
+		return strings.HasPrefix(variable, "DISTGEAR_HUB=") || strings.HasPrefix(variable, "DISTGEAR_TOKEN=") ||
+			strings.EqualFold(variable, "DISTGEAR_ROLE=member") // without a hub, that child would be refused
+	})
 }
 
 // agentCmd returns the hidden command that a built program turns into if it has a hub or pages.

@@ -120,9 +120,12 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 // startOffer asks for workers until ctx ends, which it does with the run.
 func (m *machines) startOffer(ctx context.Context, home launch.Link, program *ship.File) {
 	offer := pool.Offer{Name: m.remote.wantedName, Run: m.remote.config.Name, Durable: m.remote.config.Durable, Workers: m.remote.workers}
+	arrivals, awaited := m.remote.attached[0].Arrivals, m.remote.config.Awaited
+	hasBegun := func() bool { return arrivals() >= awaited }
+
 	ctx, m.withdraw = context.WithCancel(ctx)
 	m.offering.Go(func() {
-		if err := m.uploader.Offer(ctx, offer, program); err != nil {
+		if err := m.uploader.Offer(ctx, offer, program, hasBegun); err != nil {
 			home.End(int(NeverRan), "distgear: "+err.Error()+"\n")
 		}
 	})
@@ -146,6 +149,7 @@ func (a *app) launchOnHosts(ctx context.Context, m *machines, options launch.Opt
 	hub := launch.NewInProcess()
 	defer hub.Close()
 
+	options.Env = withoutHub(os.Environ())
 	options.Hub, options.Modes = hub, append(slices.Clip(options.Modes), protocol.ModeUnused)
 	if err := m.addTo(&options, filepath.Base(options.Binary)); err != nil {
 		return err

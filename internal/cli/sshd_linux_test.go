@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
@@ -27,6 +28,7 @@ type lab struct {
 // named for it.
 var labHosts = []struct{ name, setUp string }{
 	{"a", "true"}, {"b", "true"}, {"c", "true"},
+	{"bare", "mount -t tmpfs none $LAB/loaders"},
 	{"full", "mount -t tmpfs -o size=1m none $DISTGEAR_CACHE"},
 	{"noexec", "mount -t tmpfs -o noexec none $DISTGEAR_CACHE"},
 	{"arm", "printf '#!/bin/sh\\necho Linux riscv64\\n' >$DISTGEAR_CACHE/uname && chmod +x $DISTGEAR_CACHE/uname && mount --bind $DISTGEAR_CACHE/uname $(command -v uname)"},
@@ -37,7 +39,7 @@ func newLab(t *testing.T) *lab {
 	l.sh(`go build -buildvcs=false -ldflags=-s -o $LAB/bin/distgear ../../cmd/distgear
 		for key in host user stranger; do ssh-keygen -q -t ed25519 -N '' -f $LAB/$key; done
 		printf '#!/bin/sh\nexec %s -F %s/config "$@"\n' $(command -v ssh) $LAB >$LAB/bin/ssh && chmod +x $LAB/bin/ssh
-		echo "* $(cat $LAB/host.pub)" >$LAB/known; mkdir -p /run/sshd`)
+		echo "* $(cat $LAB/host.pub)" >$LAB/known; mkdir -p /run/sshd $LAB/loaders`)
 	l.addNamespace("home")
 
 	config := "Host down\n HostName 127.0.0.1\nHost stranger\n HostName 10.77.0.2\n IdentityFile " + l.dir + "/stranger\n"
@@ -128,10 +130,33 @@ func TestSSHD_Hosts(t *testing.T) {
 			t.Errorf("the hosts have the processes %v, want an agent and a member each", pids)
 		}
 		l.sh(`! grep -qs very-secre[t] /proc/[0-9]*/cmdline`)
+		if strings.Contains(run.String(), "very-secret") {
+			t.Error("the members have the access token")
+		}
 		l.start(t, "ssh a '[ $(ss -Hltn | grep -vc :22) = 0 ]'").expect(0)
 
 		_ = run.cmd.Process.Kill()
 		l.awaitNoProcess(t)
+	})
+
+	t.Run("a member is killed", func(t *testing.T) {
+		run := l.start(t, "distgear run -hosts a -spread all "+stay)
+		run.await("processes: 2\n")
+		for _, pid := range processesFrom(l.cache("a")) {
+			if line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); string(line) == "stay\x00" {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+		}
+		<-run.exited
+		run.expect(2, "process 2 (a on machine-a): signal: killed", "process 2 (a on machine-a) was lost")
+	})
+
+	t.Run("the program does not start", func(t *testing.T) {
+		// The linker gives the program a loader that only home's machine has.
+		l.sh(`ln -s $(ls /lib*/ld-linux*.so.* | head -1) $LAB/loaders/ld.so`)
+		line := " -tags dynamic -ldflags='-s -I " + l.dir + "/loaders/ld.so' -hosts a,bare -spread all " + stay
+		l.start(t, "distgear run"+line).expect(3, "host bare: ", "a host cannot take part: bare")
+		l.start(t, "distgear run -allow-missing"+line).expect(0, "host bare: ", "processes: 2\n")
 	})
 
 	t.Run("a member panics", func(t *testing.T) {

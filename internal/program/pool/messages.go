@@ -79,6 +79,7 @@ type Offer struct {
 	User     string  `json:"user"` // what the uploader says of itself; not verified
 
 	Staffed bool `json:"staffed,omitempty"` // a hub has given it its workers
+	Begun   bool `json:"begun,omitempty"`   // home waits for them no longer
 }
 
 // A Piece is a part of a packed file.

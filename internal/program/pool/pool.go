@@ -11,7 +11,7 @@
 // # Guarantees
 //
 // A worker serves one offer at a time, and none twice. An offer gets its workers all at once, so two
-// offers never wait for each other's. Offers are served in the order of their arrival, except that
+// offers wait for each other's only after workers have failed; the younger is then refused. Offers are served in the order of their arrival, except that
 // one which the pool is too small for holds up no other. A worker that fails or goes is replaced.
 //
 // # Failures
@@ -232,7 +232,11 @@ func (s *State) handleOffer(now time.Time, r *Request) (upload *Upload, err erro
 	case r.Bye:
 		return nil, nil
 	case o != nil: // an offer never changes, or the audit would be wrong
-		o.heard = now
+		o.heard, o.Begun = now, r.Offer.Begun
+		if other := s.deadlockedWith(o); other != nil {
+			s.removeOffer(o)
+			return nil, fmt.Errorf("too many of them have failed, and the run %q has waited longer for the others", other.Run)
+		}
 		s.answerUploader(o)
 		return nil, nil
 	case len(s.offers) >= MaxOffers:
@@ -248,6 +252,35 @@ func (s *State) handleOffer(now time.Time, r *Request) (upload *Upload, err erro
 	}
 	s.offers = append(s.offers, o)
 	return &Upload{Offer: o.Offer, ID: o.id, Identity: o.by}, nil
+}
+
+// deadlockedWith returns an older offer that waits for a worker of o, while o waits for workers that
+// only runs have which cannot begin either. That takes failures: offers get all their workers at once.
+func (s *State) deadlockedWith(o *offer) *offer {
+	isStalled := func(o *offer) bool { return o != nil && o.status.Staffed && !o.Begun && o.status.Come < o.Workers }
+	if !isStalled(o) {
+		return nil
+	}
+
+	var older *offer
+	for _, w := range s.workers {
+		if w.job != o.id {
+			if o.accepts(w) && !isStalled(s.offer(w.job)) {
+				return nil
+			}
+			continue
+		}
+		for _, other := range s.offers[:slices.Index(s.offers, o)] {
+			if isStalled(other) && other.accepts(w) {
+				older = other
+			}
+		}
+	}
+	return older
+}
+
+func (o *offer) accepts(w *worker) bool {
+	return !o.tried[w.id] && w.Matches(o.Name) && w.Platform == o.Platform
 }
 
 func (s *State) removeOffer(o *offer) {

@@ -156,6 +156,26 @@ func TestPool_ReplacesWorkersThatFailOrGo(t *testing.T) {
 	w.expect(100, 4)
 }
 
+func TestPool_FailuresCauseNoDeadlock(t *testing.T) {
+	w := newWorld(t, 4)
+	w.addOffer(100, "older", 2)
+	w.addOffer(101, "younger", 2)
+	w.finish(2, "the disk is full")
+	w.finish(4, "the disk is full")
+	w.finish(2, "the disk is full") // for the other run
+	w.finish(4, "the disk is full")
+
+	if w.send(Request{From: 100, Offer: w.offers[100]}); w.last[0].Refusal != "" {
+		t.Errorf("the older run is told %q", w.last[0].Refusal)
+	}
+	w.send(Request{From: 101, Offer: w.offers[101]})
+	if len(w.last) < 2 || w.last[0].Over != 101 || !strings.Contains(w.last[1].Refusal, `"older" has waited longer`) {
+		t.Fatalf("got %+v", w.last)
+	}
+	w.finish(3, "")
+	w.expect(100, 1, 3)
+}
+
 func TestPool_ANewHubLearnsAll(t *testing.T) {
 	w := newWorld(t, 4)
 	w.addOffer(100, "render", 2)

@@ -49,6 +49,9 @@ func (p *Process) countArrival(kind protocol.Kind) {
 	}
 }
 
+// Arrivals returns how many members have joined after this process.
+func (p *Process) Arrivals() int { return int(p.arrivals.Load()) }
+
 // watchArrivals tells the user, at each change, how many of the awaited members have joined.
 func (p *Process) watchArrivals(cfg *Config) {
 	var said, refused string

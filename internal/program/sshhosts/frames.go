@@ -46,7 +46,8 @@ const (
 	pieceSize  = 64 << 10  // bytes of a file or a stream in one frame
 	maxFrame   = 512 << 10 // bytes; the longest frame has the trace of a panic
 
-	beatEvery = 500 * time.Millisecond
+	beatEvery  = 500 * time.Millisecond
+	notWaiting = -1 << 40 // a count of beats that never reaches zero
 )
 
 var errMalformed = errors.New("it has sent something that is not from distgear")
@@ -60,6 +61,9 @@ type wire struct {
 	// receiver does something else, so that a full buffer on this side is not taken for silence.
 	silence atomic.Int64
 
+	// stall counts those that were due while a frame was being written, and is negative otherwise.
+	stall atomic.Int64
+
 	mu  sync.Mutex // held while a frame is written
 	out io.Writer
 }
@@ -70,6 +74,8 @@ func (w *wire) send(k kind, data []byte) error {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.stall.Store(0)
+	defer w.stall.Store(notWaiting)
 	_, err := w.out.Write(frame)
 	return err
 }
@@ -96,7 +102,7 @@ func (w *wire) sendStream(r io.Reader) {
 // receive returns the next frame, whose data is valid until the next call.
 func (w *wire) receive() (kind, []byte, error) {
 	w.silence.Store(0)
-	defer w.silence.Store(-1 << 40)
+	defer w.silence.Store(notWaiting)
 
 	var header [headerSize]byte
 	if _, err := io.ReadFull(w.in, header[:]); err != nil {
@@ -125,7 +131,9 @@ func (w *wire) awaitSilence(lease time.Duration, done <-chan struct{}) bool {
 		case <-done:
 			return false
 		case <-ticker.C:
-			if w.silence.Add(1) > int64(lease/beatEvery) {
+			// A hub stops reading from a process that takes no output, so silence alone may never show.
+			silence, stall := w.silence.Add(1), w.stall.Add(1)
+			if silence > int64(lease/beatEvery) || silence < 0 && stall > int64(guestLease/beatEvery) {
 				return true
 			}
 		}

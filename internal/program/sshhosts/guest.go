@@ -96,6 +96,9 @@ func (g *guest) fail(err error) error {
 	if err == nil || errors.Is(err, errHomeGone) {
 		return nil
 	}
+	if errors.Is(err, os.ErrNotExist) && g.number != 0 { // the program is there, so its loader is not
+		err = errors.New("the program needs a C library that is not there: set CGO_ENABLED=0")
+	}
 	return g.wire.send(kindFails, []byte(err.Error()))
 }
 

@@ -53,7 +53,10 @@ type Host struct {
 	err  error       // why it is not ready
 	sent int         // bytes of files
 
+	endTurn func() // lets the next host sign in
+
 	cpu, memory atomic.Int64 // of the member, from the last beat
+	hasSpoken   bool         // the member has sent something; only the goroutine that receives uses it
 
 	closed     chan struct{}
 	closeOnce  sync.Once
@@ -62,6 +65,14 @@ type Host struct {
 
 // prepare connects to the host, and sends it the files that it lacks.
 func (h *Host) prepare(ctx context.Context) (err error) {
+	select {
+	case h.all.signingIn <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	h.endTurn = sync.OnceFunc(func() { <-h.all.signingIn })
+	defer h.endTurn()
+
 	if h.conn, err = dial(h.Name); err != nil {
 		return err
 	}
@@ -137,7 +148,9 @@ func (h *Host) write(text []byte) { _, _ = h.conn.input.Write(text) }
 
 // awaitFirstAnswer is readAnswer for the time in which ssh connects.
 func (h *Host) awaitFirstAnswer(ctx context.Context) (answer, rest string, err error) {
-	if answer, rest, err = h.readAnswer(quietWait); !errors.Is(err, os.ErrDeadlineExceeded) {
+	answer, rest, err = h.readAnswer(quietWait)
+	h.endTurn() // a host that is down must not hold up the others for long
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return answer, rest, err
 	}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -30,8 +31,7 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 		return errors.Join(err, ours.Close())
 	}
 
-	// If the host has gone since it was ready, the member is lost like any other.
-	_ = h.conn.send(kindStart, binary.LittleEndian.AppendUint32(nil, link.Number()))
+	_ = h.conn.send(kindStart, binary.LittleEndian.AppendUint32(nil, link.Number())) // the next read says more
 
 	var silent atomic.Bool
 	h.goroutines.Go(func() {
@@ -65,8 +65,7 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 			}
 			h.all.config.Progress.Notify("host %s: %v", h.Name, err)
 		}
-		h.drain(ours, link)
-		link.Lost()
+		h.lose(ours, link)
 	})
 	return nil
 }
@@ -86,14 +85,15 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 		case err != nil:
 			return h.conn.cause()
 		case k == kindStream:
+			h.hasSpoken = true
 			_, _ = hub.Write(data) // it fails only if the hub has dropped the member
 		case k == kindBeat && len(data) == 16:
 			h.cpu.Store(int64(binary.LittleEndian.Uint64(data)))
 			h.memory.Store(int64(binary.LittleEndian.Uint64(data[8:])))
 		case k == kindOutput && reported:
 			// The launcher repeats the trace that home prints, or names the signal that has killed the member.
-			if signal, ok := strings.CutPrefix(string(data), "signal: "); ok {
-				h.all.config.Progress.Notify("host %s: a signal has ended its member: %s", h.Name, ship.Printable(strings.TrimSpace(signal)))
+			if line, ok := strings.CutPrefix(string(data), "distgear: process "); ok && strings.Contains(line, ": signal: ") {
+				h.all.config.Progress.Notify("process %s", ship.Printable(strings.TrimSpace(line)))
 			}
 		case k == kindOutput:
 			_, _ = h.all.config.Stderr.Write(data)
@@ -105,14 +105,33 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 			link.Leave()
 		case k == kindLost:
 			reported = true
-			h.drain(hub, link)
-			link.Lost()
+			h.lose(hub, link)
+		case k == kindEnd && len(data) > 0 && !h.hasSpoken:
+			// The runtime has not begun, so this is a fault of the machine and not of the program.
+			var said ship.LastWords
+			_, _ = said.Write(data[1:])
+			h.all.config.Progress.Notify("host %s: the program does not start: %s; if it lacks a library, set CGO_ENABLED=0", h.Name, &said)
+			reported = true
+			h.lose(hub, link)
 		case k == kindEnd && len(data) > 0:
 			reported = true
 			link.End(int(data[0]), string(data[1:]))
 		}
 	}
 }
+
+// lose reports that the member is gone. If it has never started, home still waits for it, and the run
+// may begin without it only if the user allows that.
+func (h *Host) lose(hub *net.UnixConn, link launch.Link) {
+	h.drain(hub, link)
+	if !h.hasSpoken && !h.all.config.AllowMissing {
+		link.End(exitNeverRan, fmt.Sprintf("distgear: %v: %s\n", ErrMissing, h.Name))
+	}
+	link.Lost()
+}
+
+// exitNeverRan is the command's exit code if nothing was done.
+const exitNeverRan = 3
 
 // drain ends the member's stream, and waits until the hub has applied all of it.
 func (h *Host) drain(hub *net.UnixConn, link launch.Link) {

@@ -44,6 +44,10 @@ import (
 // Lease is how long a host may be silent before its member is lost. It is the default at a hub too.
 const Lease = 9 * time.Second
 
+// maxSigningIn is how many connections are being opened at a time. By default sshd drops some from the
+// tenth on, and many hosts may lie behind one jump host.
+const maxSigningIn = 8
+
 // ErrMissing is the error of Send if a host has failed, and Config.AllowMissing is not set.
 var ErrMissing = errors.New("a host cannot take part")
 
@@ -63,6 +67,8 @@ type Hosts struct {
 	hosts  []*Host
 	agent  func() (*ship.File, error)
 
+	signingIn chan struct{} // a semaphore of maxSigningIn
+
 	// The program is set before built is closed.
 	program     *ship.File
 	programName string
@@ -75,7 +81,7 @@ type Hosts struct {
 
 // Connect begins to connect to the hosts and to send them the agent. ctx ends only the preparation.
 func Connect(ctx context.Context, config Config) *Hosts {
-	all := &Hosts{config: config, agent: sync.OnceValues(ship.ReadAgent), built: make(chan struct{})}
+	all := &Hosts{config: config, agent: sync.OnceValues(ship.ReadAgent), built: make(chan struct{}), signingIn: make(chan struct{}, maxSigningIn)}
 	all.ctx, all.cancel = context.WithCancelCause(ctx)
 
 	for _, name := range config.Hosts {

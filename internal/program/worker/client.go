@@ -3,8 +3,8 @@
 //
 //	err := worker.Run(ctx, worker.Config{Hub: hub, Patterns: []string{"render*"}, …})
 //
-//	uploader, err := worker.DialUploader(ctx, hub, name)
-//	err = uploader.Offer(ctx, offer, program, progress)
+//	uploader, err := worker.DialUploader(ctx, hub, progress)
+//	err = uploader.Offer(ctx, offer, program, hasBegun)
 //
 // # Guarantees
 //

@@ -35,6 +35,8 @@ type job struct {
 	name     string  // of the worker
 	ownAgent ship.ID // the worker's executable
 
+	withdrawn bool // the hub has said that the offer is gone; only the worker's goroutine uses it
+
 	cancel   context.CancelFunc
 	pieces   chan *pool.Answer // has room for the answers to repeated requests
 	finished chan error

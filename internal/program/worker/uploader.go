@@ -8,6 +8,8 @@ import (
 	"os/user"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/program/pool"
@@ -50,8 +52,9 @@ func DialUploader(ctx context.Context, hub Hub, progress *ship.Progress) (*Uploa
 func (u *Uploader) Close() { u.conn.Close() }
 
 // Offer keeps an offer up until ctx ends, and then withdraws it and returns nil. The caller sets
-// Name, Run, Durable and Workers. An error means that the run will never get its workers.
-func (u *Uploader) Offer(ctx context.Context, offer pool.Offer, program *ship.File) error {
+// Name, Run, Durable and Workers. hasBegun reports whether home has stopped waiting for members.
+// An error means that it would wait for ever.
+func (u *Uploader) Offer(ctx context.Context, offer pool.Offer, program *ship.File, hasBegun func() bool) error {
 	agent, err := ship.ReadAgent()
 	if err != nil {
 		return err
@@ -61,39 +64,54 @@ func (u *Uploader) Offer(ctx context.Context, offer pool.Offer, program *ship.Fi
 		return err
 	}
 	u.files = map[string]*ship.File{agent.Hash: agent, program.Hash: program}
-	defer func() {
-		u.expect(0)
-		u.sayBye(ctx, pool.Request{Offer: &offer})
-	}()
+	defer u.expect(0)
 
-	beats := time.NewTicker(pool.BeatEvery)
-	defer beats.Stop()
-	quiet, giveUp := time.After(quietWait), time.After(connectTimeout)
-	u.send(pool.Request{Offer: &offer})
+	// The offer is repeated by a goroutine of its own, because packing a large file outlasts the lease.
+	var staffed atomic.Bool
+	var repeating sync.WaitGroup
+	defer repeating.Wait()
+	ctx, withdraw := context.WithCancel(ctx)
+	defer withdraw()
+	repeating.Go(func() { u.repeat(ctx, offer, staffed.Load, hasBegun) })
 
-	for {
+	for quiet, giveUp := time.After(quietWait), time.After(connectTimeout); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-giveUp:
 			return errors.New(u.unanswered(u.cluster))
-		case <-beats.C:
-			u.send(pool.Request{Offer: &offer})
 		case <-quiet:
 			quiet = nil
 		case answer := <-u.answers:
 			giveUp = nil
 
-			// A run that has its workers may only miss a replacement.
-			if refusal := "the hub refuses the program: " + ship.Printable(answer.Refusal); answer.Refusal != "" && (!offer.Staffed || u.unsent > 0) {
-				return errors.New(refusal)
+			// A run that has begun only misses a replacement.
+			if answer.Refusal != "" && !hasBegun() {
+				return errors.New("the hub gives the run no workers: " + ship.Printable(answer.Refusal))
 			}
 			u.handle(&answer)
-			offer.Staffed = offer.Staffed || u.status.Staffed
+			staffed.Store(staffed.Load() || u.status.Staffed)
 		}
 
 		if quiet == nil && giveUp == nil {
-			u.reportWaiting(&offer)
+			u.reportWaiting(&offer, hasBegun())
+		}
+	}
+}
+
+// repeat sends the offer at every beat, and withdraws it when ctx ends.
+func (u *Uploader) repeat(ctx context.Context, offer pool.Offer, isStaffed, hasBegun func() bool) {
+	beats := time.NewTicker(pool.BeatEvery)
+	defer beats.Stop()
+
+	for {
+		offer.Staffed, offer.Begun = isStaffed(), hasBegun()
+		u.send(pool.Request{Offer: &offer})
+		select {
+		case <-beats.C:
+		case <-ctx.Done():
+			u.sayBye(ctx, pool.Request{Offer: &offer})
+			return
 		}
 	}
 }
@@ -147,14 +165,14 @@ func (u *Uploader) expect(unsent int) {
 }
 
 // reportWaiting prints how many workers have come, whenever that changes.
-func (u *Uploader) reportWaiting(offer *pool.Offer) {
+func (u *Uploader) reportWaiting(offer *pool.Offer, hasBegun bool) {
 	s := &u.status
 	if s.Come >= offer.Workers || s.Staffed && len(s.Failures) == 0 {
 		return
 	}
 
 	line := fmt.Sprintf("waiting for workers that take %q: %d of %d have come", offer.Name, s.Come, offer.Workers)
-	if s.Staffed {
+	if hasBegun {
 		line = fmt.Sprintf("the run has %d of %d workers, and takes the next that is free", s.Come, offer.Workers)
 	}
 	if s.Busy > 0 {

@@ -129,6 +129,7 @@ func (w *standing) handle(ctx context.Context, answer *pool.Answer) {
 			w.startJob(ctx, answer.Job)
 		}
 	case answer.Over == w.job.ID:
+		w.job.withdrawn = true
 		w.job.cancel()
 	case answer.Piece != nil:
 		select {
@@ -163,6 +164,9 @@ func (w *standing) startJob(ctx context.Context, order *pool.Job) {
 func (w *standing) finishJob(err error) {
 	w.job.cancel()
 	w.state.Serves, w.state.Finished, w.state.Failure = 0, w.job.ID, ""
+	if w.job.withdrawn { // an offer comes back if its uploader was only cut off
+		w.state.Finished = 0
+	}
 	if err != nil {
 		w.state.Failure = err.Error()
 		w.config.Logger.Warn("gave up a run", "run", w.job.Offer.Run, "error", err)

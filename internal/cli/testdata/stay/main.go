@@ -27,6 +27,7 @@ func main() {
 	for range goroutines {
 		seen[<-pids] = true
 	}
+	fmt.Print(os.Getenv("DISTGEAR_TOKEN")) // what home sees here, the members see too
 	fmt.Println("processes:", len(seen))
 
 	io.Copy(io.Discard, os.Stdin)

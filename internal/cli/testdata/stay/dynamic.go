@@ -1,0 +1,5 @@
+//go:build dynamic
+
+package main
+
+import _ "os/user" // makes the program need the C library
