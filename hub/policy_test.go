@@ -257,12 +257,14 @@ func TestRights_WovenPrograms(t *testing.T) {
 	t.Parallel()
 	h := newSecuredHub(t)
 	h.cfg.Dir = t.TempDir()
-	h.start()
+	operator, err := h.start().join("w-1", workersToken, "")
+	succeed(t, err)
 	for _, durable := range []bool{false, true} {
 		run := relay.Config{Hub: h.url, TLS: h.certificate("ann"), Name: fmt.Sprint("render ", durable), Build: "one", Durable: durable}
 		home, member := attachPair(t, run, run)
 		exchangeCommits(t, home, member, 0, nil)
 		exerciseStore(home, 0, func() {})
+		expectStop(t, operator, run.Name, home, member)
 	}
 }
 
@@ -352,6 +354,9 @@ func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 	expectDropped(own, toHub, request(membership.KindJoin, `{"name":"w-1","life":%d,"known":[{"name":"ann"}]}`, own.Life()))
 	expectDropped(own, entries, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryOpen, Session: machine.Session(ownSession), Name: []byte("w-2")}))
 	expectDropped(program, ledger.ProgramStoreSubject(prefix), pages.Envelope{Session: otherSession, Body: []byte{1}}.Encode())
+	programSession, _ := program.NextSession()
+	expectDropped(program, ledger.ProgramStatusSubject(prefix), fmt.Appendf(nil, `{"program":"q","session":%d}`, programSession))
+	expectDropped(program, ledger.ProgramStatusSubject(prefix), fmt.Appendf(nil, `{"program":"p","session":%d}`, otherSession))
 	expectDropped(program, toOther, wire.AppendHeader(nil, program.Life(), proto.ProgramPrefix+"p"))
 	for _, c := range []*broker.Conn{own, program} {
 		expectDropped(c, entries, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: machine.Session(otherSession)}))

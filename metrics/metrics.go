@@ -8,8 +8,9 @@
 // # Guarantees
 //
 // The number of series is bounded: no label holds the ID of a run or task, or the name of a node or
-// lock. The time of a scrape does not grow with the number of objects in the ledger. Counters are
-// exact; under load, histograms are estimated from a sample.
+// lock. Only the processes of unchanged programs are named, and at most 1000 of them. The time of a
+// scrape does not grow with the number of objects in the ledger. Counters are exact; under load,
+// histograms are estimated from a sample.
 //
 // # Failures
 //

@@ -19,6 +19,7 @@
 //   - durable.go: the subcommands of runs that apply only to durable runs
 //   - programs.go, programs_hub.go, goflags.go: the commands run, build and test
 //   - programs_machines.go: the hosts and workers of a run
+//   - programruns.go: the command programs
 //
 // Every other file has the command that it is named for.
 package cli
@@ -127,7 +128,7 @@ func newRoot(a *app) *cobra.Command {
 	f.StringVar(&a.tls, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 
 	root.AddCommand(
-		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.testBinaryCmd(), a.agentCmd(),
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.programRunsCmd(), a.testBinaryCmd(), a.agentCmd(),
 		a.workerCmd(), a.memberCmd(), a.guestCmd(),
 		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),

@@ -56,8 +56,8 @@ func (a *app) candidates(c *cobra.Command, args []string, typed string) []string
 		return cl.completeNames(ctx, "/v1/executors?"+prefix, "executors", "name", typed)
 	case what == "locks", what == "objects", what == "queues", what == "spaces", what == "schedules": // a schedule may be EXECUTOR/NAME
 		return cl.completeNames(ctx, "/v1/"+what+"?"+prefix, what, "name", typed)
-	case what == "boards":
-		return cl.completeNames(ctx, "/v1/boards?"+prefix, what, "name", typed)
+	case what == "boards", what == "programs":
+		return cl.completeNames(ctx, "/v1/"+what+"?"+prefix, what, "name", typed)
 	case what == "runs":
 		return cl.completeNames(ctx, "/v1/runs", "runs", "id", typed)
 	case what == "raise":

@@ -130,9 +130,26 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		example: `  distgear hub --dir /var/lib/distgear
   DISTGEAR_TOKEN=secret distgear hub --tls certs/hub --listen 0.0.0.0:4222 --http 0.0.0.0:8422`,
 	},
+	"programs": {
+		short: "List, show and stop program runs",
+		long:  `Lists the program runs at the hub whose names begin with PREFIX: first those that go on, then those that ended in the last hour. The standing workers follow. With --json, each line is a program run or, if it has the field "patterns", a worker.`,
+		example: `  distgear programs
+  distgear programs show render --watch
+  distgear programs stop render --reason "wrong input"`,
+	},
+	"programs show": {
+		short: "Show a program run: its processes, go statements, locks and timeline",
+		long:  `Shows the present program run of this name, or else the last one. --json adds the load of the last minutes, and the goroutines of each go statement by process.`,
+	},
+	"programs stop": {
+		short: "Stop a program run",
+		long:  `Ends all processes of a program run at once, with exit code 2. Deferred calls and signal handlers do not run. Home prints who has stopped the run, and the reason.`,
+	},
 	"nodes": {
 		short: "List nodes",
-		long:  `Lists the members of the cluster whose names begin with PREFIX, then those that left or were lost recently, each group with the newest first.`,
+		long: `Lists the members of the cluster whose names begin with PREFIX, then those that left or were lost recently, each group with the newest first.
+
+Further tables have the processes of program runs and the standing workers, if there are any. --json and --watch list only nodes; "distgear programs" has those flags too.`,
 		example: `  distgear nodes --state alive
   distgear nodes --handles deploy --watch`,
 	},
@@ -348,7 +365,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test check worker"},
+	{"Programs", "run build test check programs worker"},
 	{"Cluster", "hub console nodes doctor ready backup restore"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
@@ -28,6 +29,9 @@ type listResponse struct {
 	Executors []executor.Info  `json:"executors"`
 	Schedules []schedules.Info `json:"schedules"`
 	Boards    []listedBoard    `json:"boards"`
+
+	Programs []status.Run    `json:"programs"`
+	Workers  []status.Worker `json:"workers"`
 
 	Cycles []shared.Cycle `json:"cycles"`
 	More   bool           `json:"more"`
@@ -156,7 +160,7 @@ func (a *app) printList(what string, raw json.RawMessage, table func(*listRespon
 	}
 
 	if a.json {
-		for _, name := range []string{what, "cycles"} {
+		for _, name := range []string{what, "cycles", "workers"} {
 			var lines []json.RawMessage
 			if rawLists[name] != nil && json.Unmarshal(rawLists[name], &lines) != nil {
 				return exitErrorf(Unknown, "the gateway sent what this version does not know")

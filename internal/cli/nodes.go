@@ -64,7 +64,7 @@ func (a *app) nodesCmd() *cobra.Command {
 			for _, n := range found {
 				rows = append(rows, memberRow(n.Member))
 			}
-			return a.printTable(rows)
+			return a.printTable(append(rows, programTables(c.Context(), cl, &f)...))
 		},
 	}
 

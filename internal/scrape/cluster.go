@@ -30,6 +30,7 @@ func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector) {
 	}
 	s.addMembers(status.Hub)
 	s.addLedger(&status.Hub.Ledger)
+	s.addProcesses(ctx, inspect)
 
 	if summary, err := inspect(ctx, ledger.Query{What: proto.QuerySummary, Executor: durable.ExecutorName}); err == nil {
 		s.addObjects(&summary.Page)

@@ -99,6 +99,7 @@ func busyScrape(t *testing.T) *Scrape {
 			s.Families["distgear_objects"] != nil && s.Families["distgear_ledger_size_bytes"] != nil
 	})
 	s.addObjects(largeObjects())
+	s.addProcesses(ctx, inspectProgramRun)
 	return s
 }
 

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
+	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
+)
+
+func TestProgramRuns_ListShowAndStop(t *testing.T) {
+	t.Parallel()
+	gateway, hub := serve(t)
+	peer, conn := protocoltest.Pipe(t)
+	home, err := relay.Attach(t.Context(), relay.Config{
+		Hub: hub, Cluster: "test", Name: "a/b\x1b", Build: "one", ProcessName: "north\x1b[2J", Host: "h1", Awaited: 2,
+		Load: func() (time.Duration, int64) { return 1500 * time.Millisecond, 3 << 20 },
+	}, conn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(home.Close)
+	activity := protocol.Activity{
+		Statements: []protocol.Statement{{Name: "main.work", Place: "main.go:21", Why: "It pays.", Ran: []protocol.Share{{Process: 1, Goroutines: 2, Work: 1e6}, {Process: 2, Goroutines: 5, Work: 3e6}}}},
+		Locks:      []protocol.Lock{{Name: "main.mu", Moves: 7, Waited: 2e9}},
+	}
+	peer.Send(protocol.Message{Kind: protocol.Report, Body: activity.Append(new(protocol.Usage).Append(nil))})
+
+	command := func(args string) (Exit, string) {
+		var out bytes.Buffer
+		code := Run(t.Context(), append(strings.Fields(args), "--gateway", gateway), strings.NewReader(""), &out, &out)
+		return code, regexp.MustCompile(` +`).ReplaceAllString(out.String(), " ")
+	}
+	testkit.Eventually(t, "home's activity", func() bool {
+		_, out := command("programs show a/b\x1b")
+		return strings.Contains(out, "main.work")
+	})
+
+	for _, c := range []struct {
+		args string
+		code Exit
+		want string
+	}{
+		{"programs", OK, `\na/b\S+ waiting \(0 of 2 members\) \w+ 1 h1 \d+% 3MiB\n$`},
+		{"programs b", OK, `^NAME .*\n$`},
+		{"programs --json", OK, `^\{"name":"a/b\\u001b",.*\}\n$`},
+		{"programs show a/b\x1b", OK, `(?s)\n1 \(home\) north \[2J h1 alive .* 1.5s .*\nmain.work main.go:21 2 5 4ms It pays.\n.*\nmain.mu lock 7 2s\n.* began the run\n$`},
+		{"nodes", OK, `(?s)^NAME STATE .*\n\nPROGRAM RUN .*\na/b\S+ 1 \(home\) north \[2J h1 alive `},
+		{"nodes hub", OK, `^NAME .*\nhub .*\n$`},
+		{"nodes north --json", OK, `^$`},
+		{"programs show a", NeverRan, `knows no program run of this name: "a"`},
+		{"programs stop a", NeverRan, `knows no program run`},
+	} {
+		if code, out := command(c.args); code != c.code || !regexp.MustCompile(c.want).MatchString(out) || strings.Contains(out, "\x1b") {
+			t.Errorf("%q: exit code %d\n%s", c.args, code, out)
+		}
+	}
+
+	if code, out := command("programs stop a/b\x1b --reason=enough"); code != OK && code != Unknown {
+		t.Fatalf("stop: exit code %d\n%s", code, out)
+	}
+	testkit.Receive(t, "the end of the run", home.Done())
+	if code, text := home.Result(); code != protocol.ExitFatal || !regexp.MustCompile(`stopped by .+: enough\n$`).MatchString(text) {
+		t.Errorf("home ends with %d, %q", code, text)
+	}
+	testkit.Eventually(t, "the end in the list", func() bool {
+		_, out := command("programs")
+		return strings.Contains(out, "ended (exit code 2)")
+	})
+}
