@@ -78,7 +78,7 @@ func TestActivity_CountsGoroutinesLocksAndChannels(t *testing.T) {
 // A run that is over at once has its report, and the reports do not hide a deadlock.
 func TestActivity_IsReportedAtTheEnd(t *testing.T) {
 	binary := buildProbe(t, woven, "process")
-	for ending, exit := range map[string]int{"return": 0, "exit at home": 3} {
+	for ending, exit := range map[string]int{"return": 0, "exit at home": 3, "exit in a member": 3, "panic in a member": 2, "deadlock": 2} {
 		t.Run(ending, func(t *testing.T) {
 			r := newWatchedRun(t, binary, 2, "ending", ending)
 			r.execute()

@@ -36,24 +36,18 @@ type siteActivity struct {
 	memberReason string // why a member keeps the site's goroutines, if one does
 }
 
-var activity struct {
-	wanted  bool            // the run is at a real hub
-	running map[*task]int64 // the part of each one's work that is in its site's share
+// countedTasks has the running tasks, with the part of each one's work that is in its site's share.
+var countedTasks = map[*task]int64{}
 
-	// In a member.
+// activity is the state of a member.
+var activity struct {
 	unsent            []*site
 	beganAt, lookedAt int64
 }
 
-// configureActivity follows configure, in every process.
-func configureActivity() {
-	activity.wanted = contains(splitList(settings.text[0]), protocol.ModeUnused)
-	activity.running = map[*task]int64{}
-}
-
 // beginCounting precedes the start of a task in this process, and follows the other choices of its timing.
 func (t *task) beginCounting() {
-	if !activity.wanted {
+	if !settings.activity {
 		return
 	}
 	if activity.beganAt == 0 {
@@ -61,7 +55,7 @@ func (t *task) beginCounting() {
 	}
 
 	t.Timed, t.Shown = true, true
-	activity.running[t] = 0
+	countedTasks[t] = 0
 	t.site.ownShare().Goroutines++
 }
 
@@ -69,20 +63,20 @@ func (t *task) beginCounting() {
 func (t *task) endCounting() {
 	if t.Shown {
 		t.countWork(t.Worked())
-		delete(activity.running, t)
+		delete(countedTasks, t)
 	}
 }
 
 func (t *task) countWork(worked int64) {
-	if counted := activity.running[t]; worked > counted {
+	if counted := countedTasks[t]; worked > counted {
 		t.site.ownShare().Work += uint64(worked - counted)
-		activity.running[t] = worked
+		countedTasks[t] = worked
 	}
 }
 
 // countAllWork brings the shares up to date with the tasks that have not ended.
 func countAllWork(now int64) {
-	for t := range activity.running {
+	for t := range countedTasks {
 		t.countWork(t.WorkedUntil(now))
 	}
 }
@@ -96,13 +90,12 @@ func (s *site) ownShare() *protocol.Share {
 	return &s.activity.own
 }
 
-// sendActivity is a part of service. Goroutines that have begun or ended go with every commit, because
-// that commit may be the one that lets main return.
+// sendActivity is a part of service.
 //
 // A member whose goroutines all wait has no news, and sends nothing. Otherwise the hub would never find
 // all processes stuck.
 func sendActivity(now int64, commitFollows bool) {
-	if !activity.wanted || isHome() {
+	if !settings.activity || isHome() {
 		return
 	}
 
@@ -110,24 +103,20 @@ func sendActivity(now int64, commitFollows bool) {
 	if commitFollows {
 		gap = min(max((now-activity.beganAt)/activityShare, leastActivityGap), gap)
 	}
-	isDue := now >= activity.lookedAt+gap+int64(len(activity.running))*reportGapPerTask
-	if leaving && indispensable == 0 {
-		isDue = true // this may be the member's last turn
+	if now < activity.lookedAt+gap+int64(len(countedTasks))*reportGapPerTask {
+		return
 	}
 
-	switch {
-	case commitFollows && isDue:
+	if commitFollows {
 		encodeAllActivity(&draft.channels, now)
-	case commitFollows:
-		encodeShares(&draft.channels)
-	case isDue:
+	} else {
 		sendAllActivity(now)
 	}
 }
 
 // sendAllActivity sends what a member has not told home yet, if there is anything.
 func sendAllActivity(now int64) {
-	if !activity.wanted || isHome() {
+	if !settings.activity || isHome() {
 		return
 	}
 
@@ -145,6 +134,8 @@ func encodeAllActivity(w *protocol.Writer, now int64) {
 	encodeTraffic(w)
 }
 
+// encodeShares adds the goroutines that have begun or ended. Every commit has them, because it may be the
+// one that lets main return.
 func encodeShares(w *protocol.Writer) {
 	for _, s := range activity.unsent {
 		a := &s.activity

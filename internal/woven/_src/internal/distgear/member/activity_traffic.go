@@ -27,7 +27,7 @@ func trafficNamed(name string, channel bool) *protocol.Lock {
 // noteUser precedes a wait of the running goroutine. The first in the program's code gives the token its
 // place: to walk the stack for every wait would take too long.
 func (t *token) noteUser() {
-	if activity.wanted && t.usedAt == 0 {
+	if settings.activity && t.usedAt == 0 {
 		var pcs [16]uintptr
 		if t.usedAt = firstInProgram(pcs[:runtime.Callers(2, pcs[:])]); t.usedAt != 0 {
 			t.traffic = nil
@@ -37,7 +37,7 @@ func (t *token) noteUser() {
 
 // countMove counts a grant, an operation that home has performed, or a value that another process has taken.
 func (t *token) countMove() {
-	if !activity.wanted {
+	if !settings.activity {
 		return
 	}
 
@@ -54,7 +54,7 @@ func (t *token) countMove() {
 
 // beginWait returns the time for countWait. It reads the clock only if that is of use.
 func beginWait() int64 {
-	if !activity.wanted {
+	if !settings.activity {
 		return 0
 	}
 	return runtime.DGNow()

@@ -84,6 +84,7 @@ func shareVariables() {
 func commit() {
 	before := table.bytes
 	encodeDepartures()
+	encodeShares(&draft.channels)
 
 	// Each pointer that is encoded may share further objects, and some of those call for another
 	// comparison: see draft.again.

@@ -24,6 +24,7 @@ var (
 var settings struct {
 	text                  [3]string // the arguments of configure, for snapshots
 	explain, verify, race bool
+	activity              bool // somebody may watch the run: see activity.go
 	home, spread          []string
 }
 
@@ -34,6 +35,7 @@ func configure(modes, home, spread string) {
 	settings.explain = contains(list, protocol.ModeExplain)
 	settings.verify = contains(list, protocol.ModeVerify)
 	settings.race = contains(list, protocol.ModeRace)
+	settings.activity = contains(list, protocol.ModeUnused)
 	settings.home, settings.spread = splitList(home), splitList(spread)
 
 	runtime.DGReportWrites = settings.race
@@ -64,6 +66,7 @@ func welcome(process uint32) {
 	configurePagingAtHome()
 	rememberUmask()
 	watchForUnusedMembers(runtime.DGSetting(protocol.EnvModes))
+	reportAtExit()
 	awaitedMembers = runtime.DGNumberSetting(protocol.EnvMembers) + 1
 	countArrival()
 }
@@ -132,6 +135,7 @@ func leaveIfPossible() {
 		stopSampler() // a later turn finds that its samples are sent
 		return
 	}
+	sendAllActivity(runtime.DGNow())
 	write()
 	runtime.DGExit(0)
 }

@@ -203,6 +203,7 @@ func handle(m *protocol.Message) {
 		leaving = !isHome()
 	case protocol.End:
 		renewLastWords()
+		reportAtEnd()
 		exit(int(m.Count), []byte(protocol.AddLabel(string(m.Body), labelOf)))
 	}
 }

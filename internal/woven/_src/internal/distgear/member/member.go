@@ -78,6 +78,7 @@
 //
 //   - verify.go, invariants.go, race.go: changes that no barrier saw; broken invariants; races
 //   - usage.go, unused.go: how much memory is where; members that had no work
+//   - activity.go, activity_traffic.go, activity_report.go: where goroutines run; what moves; home's report of both
 //   - text.go, sort.go: what packages strings, strconv and slices would give
 package member
 

@@ -114,7 +114,6 @@ func takePartOfSnapshot(part *protocol.Goroutine) {
 func applySnapshot(body []byte) {
 	r := protocol.Reader{Rest: body}
 	configure(r.Text(), r.Text(), r.Text())
-	configureActivity()
 	configurePaging(r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())
 	decodeLabels(&r)

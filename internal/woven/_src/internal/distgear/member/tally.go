@@ -278,7 +278,7 @@ func applyReport(r *protocol.Reader) {
 	placer.NoteWorkAway(&s.Site, work)
 	placer.ForeseeCost(&s.Site, foreseen)
 	if isHome() {
-		if settings.explain && !activity.wanted { // which would count them a second time
+		if settings.explain && !settings.activity { // which would count them a second time
 			s.addShare(protocol.Share{Process: from, Goroutines: uint64(reported.goroutines)})
 		}
 		s.away.take(&reported)

@@ -12,8 +12,6 @@ import (
 var firstKept string
 
 func watchForUnusedMembers(modes string) {
-	configureActivity()
-	reportAtExit()
 	if settings.explain {
 		renewLastWords()
 		exithook.Add(exithook.Hook{F: explainAtExit, RunOnFailure: true})

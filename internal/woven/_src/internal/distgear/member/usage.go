@@ -39,7 +39,7 @@ func nextReport(now int64) *protocol.Message {
 	}
 
 	body := usage.Append(nil)
-	if activity.wanted {
+	if settings.activity {
 		body = currentActivity(now).Append(body)
 	} else if reported == "" && usage == (protocol.Usage{}) {
 		return nil
@@ -55,7 +55,7 @@ func nextReport(now int64) *protocol.Message {
 // reportAtExit sees to it that even a short run has an Activity, when main returns or os.Exit is called
 // at home.
 func reportAtExit() {
-	if !activity.wanted {
+	if !settings.activity {
 		return
 	}
 
@@ -74,7 +74,7 @@ func reportAtExit() {
 // reportAtEnd does the same when the hub has ended the program. It does not wait for room in the link,
 // which may not be read any more.
 func reportAtEnd() {
-	if !activity.wanted || !isHome() || link.broken {
+	if !settings.activity || !isHome() || link.broken {
 		return
 	}
 	if report := nextReport(runtime.DGNow()); report != nil {
