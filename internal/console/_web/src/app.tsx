@@ -11,11 +11,14 @@ import { DoctorPage } from "./pages/doctor";
 import { ExecutorPage, ExecutorsPage } from "./pages/executors";
 import { LocksPage } from "./pages/locks";
 import { ObjectPage, ObjectsPage } from "./pages/objects";
+import { ProgramPage } from "./pages/program";
+import { ProgramsPage } from "./pages/programs";
 import { RunPage } from "./pages/run";
 import { RunsPage } from "./pages/runs";
 import { SchedulesPage } from "./pages/schedules";
 import { SignInPage } from "./pages/signin";
 import { TaskPage } from "./pages/tasks";
+import { runOfObject } from "./program/identity";
 import { useRoute } from "./router";
 import { useStore } from "./store";
 import { escapeDirection } from "./ui/direction";
@@ -74,6 +77,8 @@ function Page({
   switch (section) {
     case "runs":
       return name ? <RunPage id={name} /> : <RunsPage />;
+    case "programs":
+      return name ? <ProgramPage name={name} /> : <ProgramsPage />;
     case "executors":
       if (!name) return <ExecutorsPage />;
       return task ? <TaskPage executor={name} id={task} /> : <ExecutorPage name={name} />;
@@ -82,6 +87,7 @@ function Page({
     case "locks":
       return <LocksPage />;
     case "objects":
+      if (name && runOfObject(name)) return <ProgramPage name={runOfObject(name)} />;
       return name ? <ObjectPage name={name} /> : <ObjectsPage />;
     case "cluster":
       return <ClusterPage health={health} />;

@@ -27,6 +27,9 @@ export function millis(time?: string): number | undefined {
   return time && !time.startsWith("0001-") ? Date.parse(time) : undefined;
 }
 
+/** Returns the local time of day of a time in seconds since 1970. */
+export const clock = (seconds: number) => new Date(seconds * 1000).toTimeString().slice(0, 8);
+
 export function bytes(n: number): string {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(n, 1)) / 10));
   return `${+(n / 1024 ** power).toFixed(1)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;

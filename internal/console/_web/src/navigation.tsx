@@ -11,6 +11,7 @@ import { ThemeSelect } from "./ui/theme";
 /** The sections with the SVG paths of their icons. Their first letters differ: they are the shortcuts. */
 const sections = {
   runs: "M5 3l11 7-11 7z",
+  programs: "M5 5h10v10H5zM8 2v3M12 2v3M8 15v3M12 15v3M2 8h3M2 12h3M15 8h3M15 12h3",
   executors: "M3 5h14M3 10h14M3 15h8",
   schedules: "M10 3a7 7 0 100 14 7 7 0 000-14zM10 6v4l3 2",
   locks: "M4 9h12v8H4zM7 9V6a3 3 0 016 0v3",

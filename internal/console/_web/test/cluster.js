@@ -1,10 +1,13 @@
-// A real cluster on loopback: three hubs and two workers, each a process.
-import { execFileSync, spawn } from "node:child_process";
+// A real cluster on loopback: three hubs, two workers, and the processes of an unchanged program.
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
+
+const root = new URL("../../../..", import.meta.url);
 
 export const tokens = {
   cluster: "token-of-the-test-cluster",
@@ -23,6 +26,15 @@ async function freeAddresses(count) {
   return addresses;
 }
 
+/** Lets home of the program in testdata/render compute some frames, and waits until it has. */
+export function renderFrames(home, frames) {
+  home.stdin.write(`${frames}\n`);
+  return new Promise((resolve, reject) => {
+    home.stdout.once("data", resolve);
+    home.once("exit", (code) => reject(new Error(`the program has ended with exit code ${code}`)));
+  });
+}
+
 export class Cluster {
   dir = mkdtempSync(join(tmpdir(), "distgear-console-"));
   hubs = [];
@@ -31,7 +43,7 @@ export class Cluster {
   async start() {
     process.on("exit", () => this.#processes.forEach((child) => child.kill("SIGKILL")));
     execFileSync("go", ["build", "-o", this.dir, "./cmd/distgear", "./internal/console/testdata/worker"], {
-      cwd: new URL("../../../..", import.meta.url),
+      cwd: root,
     });
     writeFileSync(
       join(this.dir, "rights.yaml"),
@@ -58,31 +70,68 @@ export class Cluster {
   }
 
   startWorker(name) {
-    return this.#spawn(name, "worker", [], {
-      DISTGEAR_NAME: name,
-      DISTGEAR_HUB: this.hubs.map(({ listen }) => `nats://${listen}`).join(),
+    return this.#spawn(name, "worker", [], { DISTGEAR_NAME: name, DISTGEAR_HUB: this.#addresses() });
+  }
+
+  #addresses() {
+    return this.hubs.map(({ listen }) => `nats://${listen}`).join();
+  }
+
+  /** Weaves the program in testdata/render. Its tiles go to all processes in turn, however busy the machine is. */
+  buildProgram(flags = ["-spread", "main.renderTile"]) {
+    const args = ["build", ...flags, "-o", join(this.dir, "render"), "./internal/console/testdata/render"];
+    return promisify(execFile)(join(this.dir, "distgear"), args, { cwd: root });
+  }
+
+  /** Starts a process of that program under a name. Settings are the variables DISTGEAR_…, in lower case. */
+  startProgram(name, settings, args = []) {
+    const all = Object.entries({ name, hub: this.#addresses(), ...settings });
+    const env = Object.fromEntries(all.map(([key, value]) => [`DISTGEAR_${key.toUpperCase()}`, value]));
+    return this.#start(name, "render", args, { GOMAXPROCS: 1, ...env });
+  }
+
+  /** Kills the woven process below a launcher. The launcher reports that at once; its own death takes 9 s to show. */
+  killWovenProcess(name) {
+    const tasks = `/proc/${this.#processes.get(name).pid}/task`;
+    const children = readdirSync(tasks).flatMap(
+      (id) => readFileSync(`${tasks}/${id}/children`, "utf8").match(/\d+/g) ?? [],
+    );
+    children.forEach((pid) => process.kill(Number(pid), "SIGKILL"));
+  }
+
+  /** Starts `distgear worker`, which waits for the programs that match a pattern. */
+  startStandingWorker(name, pattern) {
+    const args = ["worker", "--hub", this.#addresses(), "--name", name, "--run", pattern, "--dir", "programs"];
+    this.#start(name, "distgear", args, {});
+  }
+
+  #logOf(name) {
+    return join(this.dir, `${encodeURIComponent(name)}.log`);
+  }
+
+  #start(name, program, args, env) {
+    const child = spawn(join(this.dir, program), args, {
+      cwd: this.dir,
+      env: { DISTGEAR_TOKEN: tokens.cluster, ...env },
+      stdio: ["pipe", "pipe", openSync(this.#logOf(name), "a")],
     });
+    this.#processes.set(name, child);
+    return child;
   }
 
   /** Starts a process, and waits for its first output. */
   #spawn(name, program, args, env) {
-    const log = join(this.dir, `${name}.log`);
-    const child = spawn(join(this.dir, program), args, {
-      cwd: this.dir,
-      env: { DISTGEAR_TOKEN: tokens.cluster, ...env },
-      stdio: ["pipe", "pipe", openSync(log, "a")],
-    });
-    this.#processes.set(name, child);
+    const child = this.#start(name, program, args, env);
 
     return new Promise((resolve, reject) => {
       child.stdout.once("data", resolve);
-      child.once("exit", () => reject(new Error(`${name} ended:\n${readFileSync(log, "utf8")}`)));
+      child.once("exit", () => reject(new Error(`${name} ended:\n${readFileSync(this.#logOf(name), "utf8")}`)));
     });
   }
 
   async kill(name) {
     const child = this.#processes.get(name);
-    if (child.kill("SIGKILL")) await once(child, "exit");
+    if (child?.kill("SIGKILL")) await once(child, "exit");
   }
 
   async stop() {

@@ -5,11 +5,13 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { launch, newPage } from "./browser.js";
-import { Cluster, tokens } from "./cluster.js";
+import { Cluster, renderFrames, tokens } from "./cluster.js";
+import { crowdedRun } from "./crowd.js";
 
 const cluster = new Cluster();
 let browser, page;
@@ -55,6 +57,19 @@ async function operate(verb, fields = {}) {
 async function eventually(condition) {
   for (const deadline = Date.now() + 45_000; !(await condition()); await setTimeout(50))
     assert.ok(Date.now() < deadline, `never true: ${condition}`);
+}
+
+/** Asserts that the page is no wider than its window, and breaks no rule of accessibility. It needs axe in the page. */
+async function assertUsable(what) {
+  assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= page.viewportSize().width, what);
+
+  const violations = await page.evaluate(
+    async () => (await axe.run({ runOnly: ["wcag2a", "wcag2aa"], resultTypes: ["violations"] })).violations,
+  );
+  assert.deepEqual(
+    violations.map(({ id, nodes }) => `${what}: ${id}: ${nodes[0].html}`),
+    [],
+  );
 }
 
 describe("console", () => {
@@ -246,6 +261,101 @@ describe("console", () => {
     await seeState("ok");
   });
 
+  scenario("a program is watched, loses a member, and is stopped", async () => {
+    const run = "<img>a/b?%2F";
+    const hostile = "<img/src=x>&amp;";
+    await cluster.buildProgram();
+
+    const home = cluster.startProgram("laptop", { run, role: "home", members: 2 });
+    const exited = once(home, "exit");
+    cluster.startStandingWorker("tiger", "nightly-*");
+    await open("programs");
+    await see(".card:has-text('Standing workers') tr", "tiger", hostname(), "waiting", "nightly-*");
+    await find("tbody a", run).click();
+    await see(".notice", "waits for 2 members, and has 0");
+
+    for (const name of ["lion", hostile]) cluster.startProgram(name, { run, role: "member" });
+    await seeState("running");
+    await renderFrames(home, 3);
+
+    // Every process has a name, a host and a load, and its part of the goroutines.
+    for (const name of ["laptop", "lion", hostile]) {
+      await see(".dense tr", name, hostname(), "alive", /[1-9][\d.]* MiB/);
+      await see(".statements li", "main.renderTile", /main\.go:\d+/, "72 goroutines", name);
+    }
+    await see(".statements li:has-text('main.renderTile') p", /\w+ \w+/);
+    await see(".moves li", "histogram", "lock", /[1-9]\d* moves/);
+    await see(".chart:has(canvas)", "Memory", /[1-9][\d.]* MiB/);
+    await see(".card", "Shared memory", "Objects");
+
+    // Other pages lead here, and none shows the program as an object.
+    await open("objects");
+    await find("tbody a", run).click();
+    await seeState("running");
+    await open(`objects/${encodeURIComponent(`distgear.program/${run}`)}`);
+    await see(".dense tr", "lion");
+    await open("cluster");
+    await see(".card:has-text('Standing workers') tr", "tiger");
+    await find(".card:has-text('Processes of programs') a", "lion").click();
+    await see(".notice", "The charts show only", `lion on ${hostname()}`);
+    await button("Show all").click();
+
+    cluster.killWovenProcess(hostile);
+    await see(".dense tr", hostile, "lost");
+    await see(".events li", "lost", hostile);
+    await see(".lifetimes [data-state=lost]");
+    await renderFrames(home, 1);
+    await see(".statements .total", /^96 goroutines/);
+    assert.equal(await page.locator("main img").count(), 0);
+    await page.evaluate(axe.source);
+    await assertUsable("a program");
+
+    // It takes the right to operate, and a confirmation, to stop the program.
+    const looker = await newPage(browser, tokens.ben);
+    await looker.goto(page.url());
+    await looker.locator("button:disabled", { hasText: "Stop" }).waitFor();
+    await looker.close();
+    await button("Stop").click();
+    await button("Back", "dialog").click();
+    await renderFrames(home, 0);
+
+    await operate("Stop", { reason: "wrong scene" });
+    const [code] = await exited;
+    assert.ok(code > 0);
+    await seeState("stopped");
+    await see(".facts", `Exit code${code}`);
+    await see(".events li", "stopped", "wrong scene");
+    await seeNo("main button", "Stop");
+    await open("audit");
+    await see("tr", "/stop", "anna", "wrong scene");
+  });
+
+  scenario(
+    "a program of 64 processes with hostile names stays usable",
+    async () => {
+      const text = `<img src=x>\u202e${"long".repeat(40)}`;
+      await page.route("**/v1/programs/crowd", (route) => route.fulfill({ json: crowdedRun(text) }));
+      await open("programs/crowd");
+      await see(".facts", "63 alive, 1 lost");
+      await see(".chart:has(canvas)", "CPU", "31.50 cores");
+      assert.equal(await page.locator(".dense tbody tr").count(), 12);
+      assert.equal(await page.locator("main img").count(), 0);
+      assert.ok(!(await page.textContent("body")).includes("\u202e"));
+      await page.evaluate(axe.source);
+      await assertUsable("64 processes");
+
+      await page.getByLabel("Order").selectOption("traffic");
+      await see(".dense tbody tr:first-child .number", /^64$/);
+      await find(".dense tbody button").click();
+      await see(".chart", "Sent", "64 KiB/s");
+      await button("Show all 64 processes").click();
+      await see(".dense tbody tr:nth-child(64)");
+      await page.getByRole("searchbox").fill("LOST");
+      await see(".dense tbody tr:only-child .number", /^40$/);
+    },
+    { viewport: { width: 340, height: 800 }, colorScheme: "dark" },
+  );
+
   scenario("users' text stays text", async () => {
     const text = `<img src=x onerror=alert(1)></pre>&amp;'?#%2F 日本`;
     const id = encodeURIComponent(text);
@@ -311,7 +421,7 @@ describe("console", () => {
     await page.locator(".tiles button").last().click();
     await see(".details", "part 999");
 
-    for (const path of ["runs/100%", "objects/none", "executors/none"]) {
+    for (const path of ["runs/100%", "programs/none", "objects/none", "executors/none"]) {
       await open(path);
       await see("main", path.split("/")[1], "Not found");
     }
@@ -387,6 +497,7 @@ describe("console", () => {
         for (const path of [
           "runs",
           `runs/${id}?step=1.4`,
+          "programs",
           "executors/thumbnails",
           "schedules",
           "locks",
@@ -399,15 +510,7 @@ describe("console", () => {
           await see("nav [aria-current]", path.split("/")[0]);
           await see("main :is(.card, .notice)");
           await seeNo("[aria-busy]");
-          assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= width, path);
-
-          const violations = await page.evaluate(
-            async () => (await axe.run({ runOnly: ["wcag2a", "wcag2aa"], resultTypes: ["violations"] })).violations,
-          );
-          assert.deepEqual(
-            violations.map(({ id, nodes }) => `${path}: ${id}: ${nodes[0].html}`),
-            [],
-          );
+          await assertUsable(path);
         }
       },
       { viewport: { width, height: 800 }, colorScheme },
@@ -420,6 +523,7 @@ describe("console", () => {
       const gateway = await cluster.startOpenHub();
       const pages = {
         runs: "No runs yet",
+        programs: "No programs",
         executors: "No executors",
         schedules: "No schedules",
         locks: "No lock",

@@ -1,12 +1,14 @@
-// Takes the pictures in docs/pictures, from a real cluster.
+// Takes the pictures in docs/pictures, from a real cluster. Arguments name the pictures to take; none means all.
 import { setTimeout } from "node:timers/promises";
 import { launch, newPage } from "./browser.js";
-import { Cluster, tokens } from "./cluster.js";
+import { Cluster, renderFrames, tokens } from "./cluster.js";
 
 const cluster = new Cluster();
 const browser = await launch();
 
 async function picture(name, path, colorScheme, height, prepare) {
+  if (process.argv.length > 2 && !process.argv.includes(name)) return;
+
   const page = await newPage(browser, tokens.anna, { colorScheme, viewport: { width: 1360, height } });
   await page.goto(`http://${cluster.hubs[0].http}/#/${path}`);
   await prepare(page);
@@ -25,8 +27,30 @@ async function submitInWaves() {
   }
 }
 
+/** Runs a program for a minute. Two members join late, and one is killed. */
+async function renderWithJoinsAndLoss(page) {
+  await cluster.buildProgram([]);
+  const join = (name) => cluster.startProgram(name, { role: "member" });
+  const home = cluster.startProgram("laptop", { role: "home", members: 2 }, ["-depth", "8000"]);
+  const renderFor = async (seconds) => {
+    for (const end = Date.now() + 1000 * seconds; Date.now() < end;) await renderFrames(home, 2);
+  };
+
+  ["lion", "tiger"].forEach(join);
+  await renderFor(12);
+  join("spot-1");
+  await renderFor(14);
+  join("spot-2");
+  await renderFor(14);
+  cluster.killWovenProcess("spot-1");
+  await page.waitForSelector(".lifetimes [data-state=lost]");
+  await renderFor(18);
+}
+
 try {
   await cluster.start();
+  await picture("program", "programs/render", "light", 1200, renderWithJoinsAndLoss);
+  await cluster.kill("laptop");
 
   await cluster.raise("deploy", "deploy-v2.41", {
     migrate: { fail_undo: "table orders is locked" },

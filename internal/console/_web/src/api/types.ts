@@ -213,3 +213,102 @@ export interface AuditRecord {
   reason?: string;
   status: number;
 }
+
+export interface Programs {
+  programs: ProgramRun[];
+  workers: Worker[];
+  more?: boolean;
+}
+
+/** A run of an unchanged program. A list of runs has no samples, statements, locks or events. */
+export interface ProgramRun {
+  name: string;
+  state: string;
+  build: string;
+  durable: boolean;
+  /** False if the hub knows only the numbers of the processes. */
+  reports: boolean;
+  began: string;
+  ended?: string;
+  exit_code?: number;
+  cause?: string;
+  awaited_members?: number;
+  processes: Process[];
+  statements?: Statement[];
+  locks?: MovingLock[];
+  events?: ProgramEvent[];
+}
+
+export interface Process {
+  number: number;
+  name: string;
+  host: string;
+  home: boolean;
+  state: string;
+  joined: string;
+  gone?: string;
+  /** In cores. */
+  cpu: number;
+  memory: number;
+  sent: number;
+  received: number;
+  samples?: ProcessSample[];
+}
+
+export interface ProcessSample {
+  at: string;
+  cpu: number;
+  memory: number;
+  sent_per_second: number;
+  received_per_second: number;
+}
+
+export interface Statement {
+  name: string;
+  place: string;
+  why: string;
+  ran?: Share[];
+}
+
+export interface Share {
+  process: number;
+  goroutines: number;
+  work_ms: number;
+}
+
+export interface MovingLock {
+  name: string;
+  kind: string;
+  moves: number;
+  waited_ms: number;
+}
+
+export interface ProgramEvent {
+  at: string;
+  kind: string;
+  process?: number;
+  text: string;
+}
+
+export interface Worker {
+  name: string;
+  host: string;
+  patterns?: string[];
+  /** Empty while the worker waits. */
+  run?: string;
+  since: string;
+}
+
+export interface ProgramUsage {
+  objects: number;
+  bytes: number;
+  paged_maps: number;
+  resident: number;
+  evicted: number;
+  faults: number;
+  faults_per_second: number;
+  collections: number;
+  /** In ns. */
+  last_collection: number;
+  last_freed: number;
+}

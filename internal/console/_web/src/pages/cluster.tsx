@@ -1,9 +1,11 @@
-// Hubs, nodes, and changes of membership.
+// Hubs, nodes, the processes and workers of programs, and changes of membership.
 import { usePoll, useStream, type Live } from "../api/live";
-import type { Health, Ledger, Member } from "../api/types";
+import type { Health, Ledger, Member, Programs } from "../api/types";
 import { bytes, count } from "../format";
-import { useParam } from "../router";
-import { Search } from "../ui/filters";
+import { Host, isAlive, ProcessName, RunLink } from "../program/identity";
+import { Workers } from "../program/workers";
+import { url, useParam } from "../router";
+import { Search, useFirst } from "../ui/filters";
 import { Card, Facts, Heading, Loaded, Notice, Tags } from "../ui/layout";
 import { State, toneOf } from "../ui/state";
 import { Table } from "../ui/table";
@@ -15,6 +17,7 @@ export function ClusterPage({ health }: { health: Live<Health> }) {
       <Heading title="Cluster" />
       <Loaded live={health}>{(data) => <Hubs {...data} />}</Loaded>
       <Nodes />
+      <ProgramProcesses />
       <Changes />
     </>
   );
@@ -116,6 +119,44 @@ function Nodes() {
         )}
       </Loaded>
     </Card>
+  );
+}
+
+const fewProcesses = 12;
+
+/** Lists the processes of running programs, and the standing workers. A cluster without them shows nothing. */
+function ProgramProcesses() {
+  const { programs = [], workers = [] } = usePoll<Programs>("v1/programs").data ?? {};
+  const alive = programs.flatMap((run) => run.processes.filter(isAlive).map((process) => ({ ...process, run })));
+  const { shown, rest } = useFirst(alive, fewProcesses, "processes");
+
+  return (
+    <>
+      {alive.length > 0 && (
+        <Card title="Processes of programs">
+          <Table
+            rows={shown}
+            id={(p) => `${p.number} ${p.run.name}`}
+            empty="None."
+            columns={{
+              Process: (p) => (
+                <a href={url`#/programs/${p.run.name}?process=${p.number}`}>
+                  <ProcessName number={p.number} process={p} />
+                </a>
+              ),
+              Host: (p) => <Host of={p} />,
+              Program: (p) => <RunLink name={p.run.name} />,
+              Role: (p) => (p.home ? "home" : "member"),
+              Since: (p) => <Time at={p.joined} />,
+              "CPU, cores": (p) => p.cpu.toFixed(2),
+              Memory: (p) => bytes(p.memory),
+            }}
+          />
+          {rest}
+        </Card>
+      )}
+      {workers.length > 0 && <Workers workers={workers} />}
+    </>
   );
 }
 

@@ -5,7 +5,8 @@ import { useState } from "preact/hooks";
 import { stringify } from "../api/json";
 import { usePoll, useStream } from "../api/live";
 import type { SharedObject, Value } from "../api/types";
-import { bytes, count, duration, label } from "../format";
+import { bytes, count, label } from "../format";
+import { runOfObject } from "../program/identity";
 import { url, useParam } from "../router";
 import { Search, useLimit, usePages } from "../ui/filters";
 import { Card, Facts, Heading, Loaded, Notice, Tags } from "../ui/layout";
@@ -19,6 +20,7 @@ interface ObjectList {
 
 function linkTo({ kind, name }: SharedObject): string {
   if (kind === "lock") return url`#/locks?prefix=${name}`;
+  if (kind === "program") return url`#/programs/${runOfObject(name)}`;
   return kind === "executor" ? url`#/executors/${name}` : url`#/objects/${name}`;
 }
 
@@ -62,7 +64,6 @@ const units: Record<string, (n: number) => string> = {
   in_memory: bytes,
   on_disk: bytes,
   bytes,
-  last_collection: (ns) => duration(ns / 1e6),
 };
 
 /** Flattens the properties of an object into labelled values. */
@@ -127,7 +128,7 @@ function ValueTable({ values, empty }: { values: Value[]; empty: string }) {
 function Values({ name }: { name: string }) {
   const { after, pager } = usePages();
   const live = usePoll<{ values: Value[]; next?: string }>(url`v1/objects/${name}/values?limit=50&after=${after}`);
-  if (live.problem?.status === 404) return null; // listed, but not in the ledger, as a running program may be
+  if (live.problem?.status === 404) return null; // destroyed since it was listed
 
   return (
     <Loaded live={live}>

@@ -56,6 +56,19 @@ export function useLimit() {
   return { limit, more };
 }
 
+/** The first few items of a list, and the control that shows all of them. */
+export function useFirst<T>(items: T[], few: number, noun: string) {
+  const [all, setAll] = useState(false);
+  const rest = items.length > few && (
+    <div class="pager">
+      <button aria-expanded={all} onClick={() => setAll(!all)}>
+        {all ? "Show fewer" : `Show all ${items.length} ${noun}`}
+      </button>
+    </div>
+  );
+  return { shown: all ? items : items.slice(0, few), rest };
+}
+
 /** The cursor of a paged list, and its controls. Paging begins again when the filter changes. */
 export function usePages(filter = "") {
   const [state, setState] = useState({ filter, cursors: [] as string[] });

@@ -12,6 +12,7 @@ const states: [Tone, string[]][] = [
       "cancelling",
       "parked",
       "paused",
+      "stopped",
       "suspect",
       "behind",
       "unknown",
