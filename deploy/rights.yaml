@@ -9,3 +9,11 @@ app:
   may: join
   certificate: app
   nodes: app-*
+
+# For programs on standing workers, with `--node worker,home`.
+worker:
+  may: join
+  certificate: worker
+home: # it can run any program on the workers
+  may: upload
+  certificate: home

@@ -39,7 +39,7 @@ type host struct {
 func newSite(t *testing.T, names ...string) *site {
 	s := &site{t: t, program: filepath.Join(t.TempDir(), "distgear"), certs: t.TempDir()}
 	run(t, root, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", s.program, "./cmd/distgear")
-	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app")
+	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home")
 
 	for i, name := range names {
 		free := testkit.FreeAddrs(t, 3)
@@ -65,8 +65,8 @@ func (s *site) localize(h *host, words []string) []string {
 	return strings.Split(paths.Replace(text), "\n")
 }
 
-func (s *site) installCertificates(h *host, dir string) {
-	must(s.t, os.CopyFS(h.root+dir, os.DirFS(filepath.Join(s.certs, "hub"))))
+func (s *site) installCertificates(h *host, name, dir string) {
+	must(s.t, os.CopyFS(h.root+dir, os.DirFS(filepath.Join(s.certs, name))))
 }
 
 func (s *site) installRights(h *host, dir string) {
@@ -167,18 +167,34 @@ func TestSystemd_Runs(t *testing.T) {
 		}
 		h.args = strings.Fields(unit["ExecStart"])
 		h.ready = []string{h.args[0], "ready", "--gateway=localhost:8422"}
-		s.installCertificates(h, "/etc/distgear/tls")
+		s.installCertificates(h, "hub", "/etc/distgear/tls")
 		s.installRights(h, "/etc/distgear")
 	}
 	s.checkCluster("/var/lib/" + unit["StateDirectory"])
+
+	unit, env = readPairs(t, "systemd/distgear-worker.service", "="), readPairs(t, "systemd/worker.env", "=")
+	worker := &host{name: "worker", root: t.TempDir()}
+	worker.args = strings.Fields(strings.NewReplacer("${RUNS}", env["RUNS"], "%H", "w1").Replace(unit["ExecStart"]))
+	for name, value := range env {
+		worker.env = append(worker.env, name+"="+value)
+	}
+	s.installCertificates(worker, "worker", env["DISTGEAR_TLS"])
+	if !slices.Contains(worker.args, "/var/cache/"+unit["CacheDirectory"]) {
+		t.Errorf("the worker can write only to its CacheDirectory, which %v does not name", worker.args)
+	}
+
+	home := &host{root: t.TempDir(), env: []string{"DISTGEAR_HUB=" + env["DISTGEAR_HUB"], "DISTGEAR_TLS=/etc/tls", "DISTGEAR_RUN=app", "DISTGEAR_WORKERS=1"}}
+	s.installCertificates(home, "home", "/etc/tls")
+	s.checkWorkers(home, worker)
 }
 
 func TestSystemd_Valid(t *testing.T) {
-	const name = "distgear-hub.service"
-	unit := filepath.Join(t.TempDir(), name)
-	writeFile(t, unit, []byte(strings.ReplaceAll(string(readFile(t, root, "deploy/systemd", name)), "/usr/local/bin/distgear", "/bin/true")))
+	for _, name := range []string{"distgear-hub.service", "distgear-worker.service"} {
+		unit := filepath.Join(t.TempDir(), name)
+		writeFile(t, unit, []byte(strings.ReplaceAll(string(readFile(t, root, "deploy/systemd", name)), "/usr/local/bin/distgear", "/bin/true")))
 
-	// Without --recursive-errors, an unknown key is only a warning. The threshold is in tenths.
-	run(t, root, nil, "systemd-analyze", "verify", "--recursive-errors=no", unit)
-	run(t, root, nil, "systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
+		// Without --recursive-errors, an unknown key is only a warning. The threshold is in tenths.
+		run(t, root, nil, "systemd-analyze", "verify", "--recursive-errors=no", unit)
+		run(t, root, nil, "systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
+	}
 }

@@ -29,6 +29,7 @@ type object struct {
 	APIVersion, Kind string
 	Metadata         metadata
 	Spec             struct {
+		Replicas             int
 		ServiceName          string
 		Selector             map[string]any
 		VolumeClaimTemplates []struct{ Metadata metadata }
@@ -77,9 +78,9 @@ type probe struct {
 	HTTPGet struct{ Path, Port, Scheme string }
 }
 
-// readManifest returns all objects, and the StatefulSet among them.
-func readManifest(t *testing.T) (objects []object, set object) {
-	for text := range bytes.SplitSeq(readFile(t, root, "deploy/kubernetes/hubs.yaml"), []byte("\n---\n")) {
+// readManifest returns all objects of a file, and the one among them that has pods.
+func readManifest(t *testing.T, name string) (objects []object, workload object) {
+	for text := range bytes.SplitSeq(readFile(t, root, "deploy/kubernetes", name), []byte("\n---\n")) {
 		var value any
 		must(t, yaml.Unmarshal(text, &value))
 		data, err := json.Marshal(value) // JSON matches fields without tags
@@ -87,17 +88,17 @@ func readManifest(t *testing.T) (objects []object, set object) {
 
 		o := object{text: text}
 		must(t, json.Unmarshal(data, &o))
-		if objects = append(objects, o); o.Kind == "StatefulSet" {
-			set = o
+		if objects = append(objects, o); len(o.Spec.Template.Spec.Containers) > 0 {
+			workload = o
 		}
 	}
-	return objects, set
+	return objects, workload
 }
 
-// TestKubernetes_Runs does with the manifest what a kubelet would, with processes for containers.
+// TestKubernetes_Runs does with the manifests what a kubelet would, with processes for containers.
 func TestKubernetes_Runs(t *testing.T) {
 	t.Parallel()
-	_, set := readManifest(t)
+	_, set := readManifest(t, "hubs.yaml")
 	var names []string
 	for i := range 3 {
 		names = append(names, fmt.Sprintf("%s-%d.%s.%s.svc", set.Metadata.Name, i, set.Spec.ServiceName, set.Metadata.Namespace))
@@ -115,7 +116,7 @@ func TestKubernetes_Runs(t *testing.T) {
 		for _, v := range set.Spec.Template.Spec.Volumes {
 			switch {
 			case v.Secret.SecretName == "hub-tls":
-				s.installCertificates(h, mounts[v.Name])
+				s.installCertificates(h, "hub", mounts[v.Name])
 			case v.ConfigMap.Name == "hub-rights":
 				s.installRights(h, mounts[v.Name])
 			}
@@ -131,6 +132,30 @@ func TestKubernetes_Runs(t *testing.T) {
 	for _, p := range []probe{c.StartupProbe, c.LivenessProbe} {
 		must(t, kubelet.send("GET", p.HTTPGet.Scheme+"://"+addresses[p.HTTPGet.Port]+p.HTTPGet.Path, nil))
 	}
+
+	_, deployment := readManifest(t, "workers.yaml")
+	var workers []*host
+	for i := range deployment.Spec.Replicas {
+		workers = append(workers, s.newPod(&deployment, i))
+	}
+	_, job := readManifest(t, "home.yaml")
+	s.checkWorkers(s.newPod(&job, 0), workers...)
+}
+
+// newPod returns a host for a pod of a workload. A secret NAME-tls has the certificates of NAME.
+func (s *site) newPod(workload *object, number int) *host {
+	h := &host{name: fmt.Sprint(workload.Metadata.Name, "-", number), root: s.t.TempDir()}
+	spec := workload.Spec.Template.Spec
+	spec.Containers[0].configure(s.t, h, workload.Metadata.Namespace)
+
+	for _, v := range spec.Volumes {
+		for _, m := range spec.Containers[0].VolumeMounts {
+			if name, ok := strings.CutSuffix(v.Secret.SecretName, "-tls"); ok && m.Name == v.Name {
+				s.installCertificates(h, name, m.MountPath)
+			}
+		}
+	}
+	return h
 }
 
 // configure gives a host the container's commands and environment.
@@ -151,7 +176,7 @@ func (c *container) configure(t *testing.T, h *host, namespace string) {
 
 // TestKubernetes_References checks what an API server does not.
 func TestKubernetes_References(t *testing.T) {
-	objects, set := readManifest(t)
+	objects, set := readManifest(t, "hubs.yaml")
 	for _, o := range objects {
 		selector := o.Spec.Selector
 		if labels, ok := selector["matchLabels"].(map[string]any); ok {
@@ -162,8 +187,11 @@ func TestKubernetes_References(t *testing.T) {
 		}
 	}
 
-	if image := set.Spec.Template.Spec.Containers[0].Image; image != "distgear:"+distgear.Version {
-		t.Errorf("the image is %s, the version %s", image, distgear.Version)
+	_, deployment := readManifest(t, "workers.yaml")
+	for _, o := range []object{set, deployment} {
+		if image := o.Spec.Template.Spec.Containers[0].Image; image != "distgear:"+distgear.Version {
+			t.Errorf("the image of %s is %s, the version %s", o.Metadata.Name, image, distgear.Version)
+		}
 	}
 }
 
@@ -182,8 +210,10 @@ func TestKubernetes_Valid(t *testing.T) {
 		return admin.send("POST", server+path+"/"+strings.ToLower(o.Kind)+"s?fieldValidation=Strict", o.text)
 	}
 
-	objects, set := readManifest(t)
-	for _, o := range objects {
+	objects, set := readManifest(t, "hubs.yaml")
+	workers, _ := readManifest(t, "workers.yaml")
+	home, _ := readManifest(t, "home.yaml")
+	for _, o := range slices.Concat(objects, workers, home) {
 		must(t, create(o))
 	}
 

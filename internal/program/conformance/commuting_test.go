@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/testkit"
 )
 
 const (
@@ -73,7 +72,7 @@ func (r *run) countFramesOf(kind string) uint64 {
 
 // A member that joins while others add to a word, and hold read locks, counts with them.
 func TestCommuting_ALateMemberTakesPart(t *testing.T) {
-	repeat(t, buildProbe(t, woven, "commuting"), testkit.Sized(1, 4), func(r *run) {
+	repeatSized(t, buildProbe(t, woven, "commuting"), 1, 4, func(r *run) {
 		r.spreadAll()
 		r.Args, r.Modes = []string{"join", strconv.Itoa(r.Processes)}, nil
 		input := r.openInput()

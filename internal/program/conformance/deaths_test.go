@@ -44,7 +44,7 @@ func TestDeaths(t *testing.T) {
 
 func testMishap(t *testing.T, binary, want string, what mishap) {
 	var missed, survived, ended int
-	repeat(t, binary, testkit.Sized(2, 12), func(r *run) {
+	repeatSized(t, binary, 2, 12, func(r *run) {
 		// An undisturbed run with the same settings measures the time within which to strike.
 		calm := drawRun(t, binary, r.seed, r.number)
 		var began time.Time
@@ -85,7 +85,7 @@ func TestRestart(t *testing.T) {
 	for _, what := range []mishap{killed, stopped, cut, left} {
 		t.Run(string(what), func(t *testing.T) {
 			want := loadProgram(t, "death").stdout
-			repeat(t, binary, testkit.Sized(1, 5), func(r *run) {
+			repeatSized(t, binary, 1, 5, func(r *run) {
 				stdin, input, err := os.Pipe()
 				must(t, err)
 				defer stdin.Close()
@@ -116,7 +116,7 @@ func TestIndirectEffects(t *testing.T) {
 	binary := filepath.Join(build(t, woven, probes, "effects"), "effects")
 	for _, effect := range []string{"iterator", "timer"} {
 		t.Run(effect, func(t *testing.T) {
-			repeat(t, binary, testkit.Sized(1, 5), func(r *run) {
+			repeatSized(t, binary, 1, 5, func(r *run) {
 				r.spreadAll()
 				r.Args, r.Modes = []string{effect}, nil
 				r.execute()

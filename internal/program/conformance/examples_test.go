@@ -34,7 +34,7 @@ func TestExamples(t *testing.T) {
 				reference.fatalf("the output lacks %q", example.excerpt)
 			}
 
-			repeat(t, binary(woven), testkit.Sized(1, 4), func(r *run) {
+			repeatSized(t, binary(woven), 1, 4, func(r *run) {
 				r.Processes, r.Env, r.Spread = 4, []string{"GOMAXPROCS=1"}, nil
 				if (r.seed+r.number)%2 == 1 {
 					r.spreadAll()

@@ -12,14 +12,13 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // A member that joins a running program finds its memory, maps, channels, locks and paged maps as
 // they are, and meets the goroutines that were waiting before it came.
 func TestMembers_ALateOneHasAllState(t *testing.T) {
-	repeat(t, buildProbe(t, woven, "members"), testkit.Sized(1, 4), func(r *run) {
+	repeatSized(t, buildProbe(t, woven, "members"), 1, 4, func(r *run) {
 		r.spreadAll()
 		r.Args, r.Paged, r.Modes = []string{"joins"}, []string{"main.accounts"}, nil
 		input := r.openInput()
@@ -44,7 +43,7 @@ func TestMembers_ALateOneHasAllState(t *testing.T) {
 // Goroutines that were only waiting in a lost member start again. What was offered or granted to
 // that member meanwhile reaches them once.
 func TestMembers_WaitersOfALostOneStartAgain(t *testing.T) {
-	repeat(t, buildProbe(t, woven, "members"), testkit.Sized(1, 4), func(r *run) {
+	repeatSized(t, buildProbe(t, woven, "members"), 1, 4, func(r *run) {
 		r.spreadAll()
 		r.Args, r.Modes = []string{"dies"}, nil
 		input, victim := r.openInput(), r.drawMember()

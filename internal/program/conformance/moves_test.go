@@ -167,7 +167,7 @@ func (r *run) interruptCommit(interrupt func() error) {
 
 // The member's goroutine starts again at home, and must find nothing of what it has written.
 func TestMoves_ALargeCommitIsLostAsAWhole(t *testing.T) {
-	repeat(t, buildProbe(t, woven, "moves"), testkit.Sized(1, 4), func(r *run) {
+	repeatSized(t, buildProbe(t, woven, "moves"), 1, 4, func(r *run) {
 		member := make(chan *os.Process, 1) // it starts before it sends
 		r.Started = func(number int, p *os.Process) {
 			if number != protocol.Home {
@@ -191,7 +191,7 @@ func TestMoves_ALargeCommitIsLostAsAWhole(t *testing.T) {
 }
 
 func TestMoves_AMemberJoinsAmidALargeCommit(t *testing.T) {
-	repeat(t, buildProbe(t, woven, "moves"), testkit.Sized(1, 4), func(r *run) {
+	repeatSized(t, buildProbe(t, woven, "moves"), 1, 4, func(r *run) {
 		input := r.openInput()
 		ctx, cancel := context.WithCancel(t.Context())
 		var late sync.WaitGroup

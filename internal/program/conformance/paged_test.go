@@ -61,7 +61,7 @@ func TestPaged_FullDisk(t *testing.T) {
 
 // Random graphs in paged maps agree with a model. The memory is so small that the store is swept.
 func TestPaged_Model(t *testing.T) {
-	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testkit.Sized(1, 8), func(r *run) {
+	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 8, func(r *run) {
 		r.Args, r.Paged, r.Memory = []string{fmt.Sprint(r.seed + r.number), testkit.Sized("20", "60")}, loadProgram(t, "pagedmodel").paged, 1<<20
 		r.execute()
 		r.wantExit(0)
@@ -72,7 +72,7 @@ func TestPaged_Model(t *testing.T) {
 // The loss of a member that uses a paged map is survived or named, and never hangs the others.
 func TestPaged_Deaths(t *testing.T) {
 	p := loadProgram(t, "pagedmodel")
-	repeat(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), testkit.Sized(1, 12), func(r *run) {
+	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 12, func(r *run) {
 		r.spreadAll()
 		r.Paged = p.paged
 		what := pick(r.random, killed, left)

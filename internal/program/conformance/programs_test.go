@@ -40,6 +40,9 @@ func TestPrograms(t *testing.T) {
 		sample += " accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators" +
 			" homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect"
 	}
+	if *arm64 { // it maps files; see testdata/qemu.sh
+		sample = strings.Replace(sample, " homesfiles", "", 1)
+	}
 	testCorpus(t, woven, sample, placementCycle, func(*run) {})
 }
 
@@ -79,6 +82,9 @@ func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust f
 			if binaries == "" {
 				t.Fatal("the build failed")
 			}
+			if *onlyBuild {
+				return
+			}
 
 			p := loadProgram(t, name)
 			repeat(t, filepath.Join(binaries, name), count, func(r *run) {
@@ -95,10 +101,10 @@ func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust f
 	}
 }
 
-// programNames returns all programs at whole length, with -runs, or if -run names subtests, and
-// otherwise the sample.
+// programNames returns all programs at whole length, with -runs unless qemu runs them, or if -run
+// names subtests, and otherwise the sample.
 func programNames(t *testing.T, sample string) []string {
-	if !testkit.Whole() && *runs == 0 && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+	if !testkit.Whole() && (*runs == 0 || *arm64) && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		return strings.Fields(sample)
 	}
 

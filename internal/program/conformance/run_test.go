@@ -34,7 +34,11 @@ var (
 	busy = flag.Int("busy", 0, "threads that spin while the tests run")
 	hang = flag.Duration("hang", time.Minute, "time without output after which a run counts as hung")
 
+	third     = flag.Bool("third", false, "at whole length, make a third of the runs of tests that repeat a disturbance; the seed chooses them")
+	onlyBuild = flag.Bool("only-build", false, "build the selected programs of the corpus for a later test, and run none")
+
 	release = flag.String("release", "", "the Go that builds the programs: a name for GOTOOLCHAIN, or the absolute path of a GOROOT")
+	arm64   = flag.Bool("arm64", false, "build the programs for arm64, and run them with qemu-aarch64-static")
 )
 
 // placementCycle is the number of consecutive runs of which the last has the default placement.
@@ -49,6 +53,11 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	if err := selectRelease(*release); err != nil {
 		log.Fatal(err)
+	}
+	if *arm64 {
+		if err := os.Setenv("GOARCH", "arm64"); err != nil {
+			log.Fatal(err)
+		}
 	}
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + *busy)
 
@@ -93,6 +102,19 @@ func repeat(t *testing.T, binary string, count int, body func(*run)) {
 	seed := testkit.Seed(t)
 	for i := range uint64(count) {
 		body(drawRun(t, binary, seed, *from+i))
+	}
+}
+
+// repeatSized is repeat with a count for each length of the tests. See the flag -third.
+func repeatSized(t *testing.T, binary string, plain, whole uint64, body func(*run)) {
+	if !*third || !testkit.Whole() || *runs > 0 {
+		repeat(t, binary, int(testkit.Sized(plain, whole)), body)
+		return
+	}
+
+	seed := testkit.Seed(t)
+	for i := range (whole + 2) / 3 {
+		body(drawRun(t, binary, seed, *from+(seed%whole+i)%whole))
 	}
 }
 
