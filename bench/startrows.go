@@ -34,7 +34,9 @@ func startRows() []row {
 		{
 			Name: "start-workers", What: "from the command to the first goroutine in a member, with the build, on 32 standing workers",
 			sides: woven, size: size(32), trial: startOnWorkersTrial,
-			lines: []line{seconds("new", "a new build", 10), seconds("warm", "the same build again", 1)},
+			lines: []line{
+				seconds("new", "a new build", 10), {value: "warm", What: "the same build again", Unit: "s"}, seconds("three", "again on three of them", 1),
+			},
 		},
 		{
 			Name: "start-hosts", What: "the same on three hosts, with a stand-in for ssh",
@@ -101,8 +103,12 @@ func startOnWorkersTrial(sp spec, o options) (v map[string]float64, err error) {
 
 	// The first run waits until all have connected, and fills Go's caches.
 	v = map[string]float64{}
-	for i, value := range []string{"first", "new", "warm"} {
-		if v[value], err = timeStart(tool, min(i, 1), []string{"-hub", address, "-workers", strconv.Itoa(sp.Count)}); err != nil {
+	for i, value := range []string{"first", "new", "warm", "three"} {
+		workers := sp.Count
+		if value == "three" {
+			workers = min(workers, 3)
+		}
+		if v[value], err = timeStart(tool, min(i, 1), []string{"-hub", address, "-workers", strconv.Itoa(workers)}); err != nil {
 			return nil, err
 		}
 	}

@@ -46,7 +46,7 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 With -hub, other machines can also join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
-The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is untested.`,
+The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
   distgear run -hosts a,b,c ./cmd/render

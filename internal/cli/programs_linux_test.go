@@ -32,12 +32,12 @@ func TestPrograms(t *testing.T) {
 			e.Setenv("HUB", hub)
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": status},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": expectStatus},
 	})
 }
 
-// status CODE COMMAND ARGS…: the command, as a process of its own, exits with this code.
-func status(ts *testscript.TestScript, _ bool, args []string) {
+// expectStatus is the script command "status CODE COMMAND ARGS…": the command, as a process of its own, exits with this code.
+func expectStatus(ts *testscript.TestScript, _ bool, args []string) {
 	code := 0
 	err := ts.Exec(args[1], args[2:]...)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
