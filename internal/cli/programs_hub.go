@@ -213,7 +213,7 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	options.Env = withoutHub(append(os.Environ(), options.Env...))
 	options.Hub, options.Members, options.ProcessName = h, h.members, h.config.ProcessName
 	options.Started = func(number int, p *os.Process) { h.pids.Store(number, p.Pid) }
-	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused)
+	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused, protocol.ModeWatched)
 	h.errs, h.hasArgs, h.config.Notify = a.errs, len(options.Args) > 0, h.notify
 	if m != nil {
 		if err := m.addTo(&options, program); err != nil {

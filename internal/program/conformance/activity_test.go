@@ -21,7 +21,7 @@ const together = "the function literal in corpus/internal/steps.Together"
 func newWatchedRun(t *testing.T, binary string, processes int, args ...string) *run {
 	r := drawRun(t, binary, testkit.Seed(t), *from)
 	r.spreadAll()
-	r.Args, r.Processes, r.Modes = args, processes, []string{protocol.ModeUnused}
+	r.Args, r.Processes, r.Modes = args, processes, []string{protocol.ModeWatched}
 	return r
 }
 
@@ -54,7 +54,7 @@ func (r *run) wantStatement(name, goroutines, why string) {
 	}
 }
 
-func TestActivity_CountsGoroutinesLocksAndChannels(t *testing.T) {
+func TestActivity_CountsGoroutinesAndLocks(t *testing.T) {
 	r := newWatchedRun(t, filepath.Join(build(t, woven, "testdata", "rounds"), "rounds"), 3)
 	r.Stdin = strings.NewReader(strings.Repeat("\n", 10))
 	r.execute()
@@ -68,9 +68,8 @@ func TestActivity_CountsGoroutinesLocksAndChannels(t *testing.T) {
 	}
 
 	lock := lockMatching(a, `^a lock or atomic word in a main\.tally at main\.go:\d+$`)
-	channel := lockMatching(a, `^a channel of int at main\.go:\d+$`)
 	mostFirst := slices.IsSortedFunc(a.Locks, func(a, b protocol.Lock) int { return int(b.Moves) - int(a.Moves) })
-	if lock.Moves == 0 || lock.Waited == 0 || lock.Channel || !channel.Channel || !mostFirst {
+	if lock.Moves == 0 || lock.Waited == 0 || lock.Channel || !mostFirst {
 		r.fatalf("the locks are %+v", a.Locks)
 	}
 }
@@ -106,7 +105,7 @@ func TestActivity_SaysWhyGoroutinesStay(t *testing.T) {
 	anchored.wantStatement("the function literal in main.visit", "1:2", "because it uses the channel of a timer or ticker")
 }
 
-// Home reports while its only processor computes, also of a lock that it never has.
+// Home reports while its only processor computes, also of a lock and a channel that only members use.
 func TestActivity_IsFreshWhileHomeComputes(t *testing.T) {
 	r := newWatchedRun(t, buildProbe(t, woven, "process"), 3, "busy")
 	r.Env = []string{"GOMAXPROCS=1"}
@@ -120,10 +119,12 @@ func TestActivity_IsFreshWhileHomeComputes(t *testing.T) {
 			return
 		}
 
-		testkit.Eventually(t, "a report of all three goroutines and of the lock", func() bool {
+		testkit.Eventually(t, "a report of all three goroutines, the lock and the channel", func() bool {
 			a := r.host.Activity()
 			working := slices.DeleteFunc(slices.Clone(statementNamed(a, together).Ran), func(s protocol.Share) bool { return s.Work == 0 })
-			return len(working) == 3 && lockMatching(a, `in the variable main\.turn at busy\.go:\d+$`).Moves > 4
+			lock := lockMatching(a, `^a lock or atomic word in the variable main\.turn at busy\.go:\d+$`)
+			channel := lockMatching(a, `^a channel of int at busy\.go:\d+$`)
+			return len(working) == 3 && lock.Moves > 4 && channel.Moves > 4 && channel.Channel
 		})
 		must(t, home.Kill())
 	}

@@ -197,7 +197,7 @@ func (r *run) launch() (err error) {
 func (r *run) stacks() (stacks, stderr string) {
 	traces := maps.Clone(r.watchdog.traces)
 	stderr = r.stderr.String()
-	if i := strings.LastIndex(stderr, "SIGQUIT: quit"); i >= 0 {
+	if i := strings.LastIndex(stderr, "SIGABRT: abort"); i >= 0 {
 		stderr, traces[protocol.Home] = stderr[:i], stderr[i:]
 	}
 	return compactStacks(traces), stderr

@@ -156,9 +156,9 @@ func (w *watchdog) awaitTraces(ctx context.Context, members map[int]*os.Process)
 }
 
 // quit makes a process print its stacks and exit, even if it is stopped. It reports whether the
-// process was still there.
+// process was still there. After SIGQUIT, home would run on and wait for the stacks of dead members.
 func quit(p *os.Process) bool {
-	err := p.Signal(syscall.SIGQUIT)
+	err := p.Signal(syscall.SIGABRT)
 	_ = p.Signal(syscall.SIGCONT)
 	return err == nil
 }

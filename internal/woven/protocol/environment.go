@@ -23,7 +23,7 @@ const (
 	// program. A member counts once it is ready for goroutines, or has left.
 	EnvMembers = "DISTGEAR_WOVEN_MEMBERS"
 
-	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace, ModeUnused.
+	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace, ModeUnused, ModeWatched.
 	EnvModes = "DISTGEAR_WOVEN_MODES"
 
 	// EnvHome and EnvSpread list, separated by commas, the goroutines that stay where they are
@@ -48,7 +48,8 @@ const (
 	ModeExplain = "explain" // say which goroutines travel, and what keeps others from it
 	ModeVerify  = "verify"  // end the program at a change that no write barrier saw
 	ModeRace    = "race"    // end the program at unsynchronised changes in different processes
-	ModeUnused  = "unused"  // say at the end if no member has had any work, and why; also, report an Activity
+	ModeUnused  = "unused"  // say at the end if no member has had any work, and why
+	ModeWatched = "watched" // report an Activity, which costs a little for each goroutine and each wait
 )
 
 // Exit codes that are not the program's own.

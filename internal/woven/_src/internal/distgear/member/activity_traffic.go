@@ -24,13 +24,37 @@ func trafficNamed(name string, channel bool) *protocol.Lock {
 	return l
 }
 
+// A trafficKey is what the name of a token depends on.
+type trafficKey struct {
+	usedAt   uintptr
+	layout   *layout
+	variable uint64 // the ID of the object, if that is a variable
+	channel  bool
+}
+
+// To describe code takes far longer than a lookup, and some programs make new locks and channels all the time.
+var (
+	trafficByKey  = map[trafficKey]*protocol.Lock{}
+	isProgramCode = map[uintptr]bool{} // by return address
+)
+
 // noteUser precedes a wait of the running goroutine. The first in the program's code gives the token its
 // place: to walk the stack for every wait would take too long.
 func (t *token) noteUser() {
-	if settings.activity && t.usedAt == 0 {
-		var pcs [16]uintptr
-		if t.usedAt = firstInProgram(pcs[:runtime.Callers(2, pcs[:])]); t.usedAt != 0 {
-			t.traffic = nil
+	if !settings.activity || t.usedAt != 0 {
+		return
+	}
+
+	var pcs [16]uintptr
+	for _, pc := range pcs[:runtime.Callers(2, pcs[:])] {
+		is, known := isProgramCode[pc]
+		if !known {
+			is = firstInProgram([]uintptr{pc}) != 0
+			isProgramCode[pc] = is
+		}
+		if is {
+			t.usedAt, t.traffic = pc, nil
+			return
 		}
 	}
 }
@@ -40,16 +64,27 @@ func (t *token) countMove() {
 	if !settings.activity {
 		return
 	}
-
-	switch {
-	case t.traffic != nil:
-		// It has its name.
-	case t.channel != nil:
-		t.traffic = trafficNamed("a channel of "+typeText(t.channel.layout.typ)+usedAt(t.usedAt), true)
-	default:
-		t.traffic = trafficNamed(describeWord(uintptr(t.word), t.usedAt), false)
+	if t.traffic == nil {
+		t.traffic = t.findTraffic()
 	}
 	t.traffic.Moves++
+}
+
+func (t *token) findTraffic() *protocol.Lock {
+	key := trafficKey{usedAt: t.usedAt, layout: t.object.layout, channel: t.channel != nil}
+	if t.object.kind == variableObject {
+		key.variable = t.object.id
+	}
+
+	switch {
+	case trafficByKey[key] != nil:
+		// Another token has had the same name.
+	case key.channel:
+		trafficByKey[key] = trafficNamed("a channel of "+typeText(key.layout.typ)+usedAt(t.usedAt), true)
+	default:
+		trafficByKey[key] = trafficNamed(describeWord(uintptr(t.word), t.usedAt), false)
+	}
+	return trafficByKey[key]
 }
 
 // beginWait returns the time for countWait. It reads the clock only if that is of use.

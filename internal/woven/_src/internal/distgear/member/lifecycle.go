@@ -35,7 +35,7 @@ func configure(modes, home, spread string) {
 	settings.explain = contains(list, protocol.ModeExplain)
 	settings.verify = contains(list, protocol.ModeVerify)
 	settings.race = contains(list, protocol.ModeRace)
-	settings.activity = contains(list, protocol.ModeUnused)
+	settings.activity = contains(list, protocol.ModeWatched)
 	settings.home, settings.spread = splitList(home), splitList(spread)
 
 	runtime.DGReportWrites = settings.race

@@ -8,15 +8,22 @@ import (
 	"corpus/internal/steps"
 )
 
-var turn sync.Mutex
+var (
+	turn  sync.Mutex
+	baton = make(chan int)
+)
 
-// busy never ends. Home computes, and the members pass a lock to each other.
+// busy never ends. Home computes, and the members pass a lock and values to each other.
 func busy() {
 	steps.Together(3, func(int) {
 		for atHome := os.Getpid() == home; ; {
 			if !atHome {
 				turn.Lock()
 				turn.Unlock()
+				select {
+				case baton <- 1:
+				case <-baton:
+				}
 				time.Sleep(5 * time.Millisecond)
 			}
 		}
