@@ -35,7 +35,9 @@ func startRows() []row {
 			Name: "start-workers", What: "from the command to the first goroutine in a member, with the build, on 32 standing workers",
 			sides: woven, size: size(32), trial: startOnWorkersTrial,
 			lines: []line{
-				seconds("new", "a new build", 10), {value: "warm", What: "the same build again", Unit: "s"}, seconds("three", "again on three of them", 1),
+				seconds("new", "a new build", 10), {value: "warm", What: "the same build again", Unit: "s"},
+				{value: "three", What: "again on three of them", Unit: "s"}, {value: "local", What: "on this machine alone", Unit: "s"},
+				seconds("beyond", "what three workers add", 1),
 			},
 		},
 		{
@@ -101,9 +103,10 @@ func startOnWorkersTrial(sp spec, o options) (v map[string]float64, err error) {
 		started = append(started, cmd)
 	}
 
-	// The first run waits until all have connected, and fills Go's caches.
+	// The first run waits until all have connected, and fills Go's caches. The first on three workers
+	// shares the processors with the members of the run before it, which are still ending.
 	v = map[string]float64{}
-	for i, value := range []string{"first", "new", "warm", "three"} {
+	for i, value := range []string{"first", "new", "warm", "three", "three"} {
 		workers := sp.Count
 		if value == "three" {
 			workers = min(workers, 3)
@@ -112,7 +115,11 @@ func startOnWorkersTrial(sp spec, o options) (v map[string]float64, err error) {
 			return nil, err
 		}
 	}
-	return v, nil
+
+	// A run on this machine alone takes little more than the build.
+	v["local"], err = timeStart(tool, 1, nil)
+	v["beyond"] = v["three"] - v["local"]
+	return v, err
 }
 
 // standInSSH runs the remote command on this machine, and keeps what each host is sent.

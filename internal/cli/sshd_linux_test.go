@@ -71,7 +71,7 @@ func (l *lab) addNamespace(name string) {
 
 func (l *lab) sh(script string) {
 	l.t.Helper()
-	cmd := exec.Command("sh", "-ec", script) //nolint:noctx // it also cleans up
+	cmd := exec.Command("sh", "-ec", script)
 	cmd.Env = append(os.Environ(), "LAB="+l.dir, "NS="+l.prefix)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		l.t.Fatalf("%s: %v\n%s", script, err, output)

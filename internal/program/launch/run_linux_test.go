@@ -170,7 +170,7 @@ func TestRun_Cancelled(t *testing.T) {
 
 // fullHub admits one process and lets all others wait, as a real hub does once the run has ended.
 type fullHub struct {
-	localHub
+	InProcess
 	full bool
 }
 
@@ -180,14 +180,14 @@ func (h *fullHub) Attach(ctx context.Context, conn net.Conn) (Link, error) {
 		return nil, ctx.Err()
 	}
 	h.full = true
-	return h.localHub.Attach(ctx, conn)
+	return h.InProcess.Attach(ctx, conn)
 }
 
 func TestRun_EndsWhileMemberWaits(t *testing.T) {
 	local := host.New()
 	defer local.Close()
 	o := options("echo")
-	o.Hub = &fullHub{localHub: localHub{local}}
+	o.Hub = &fullHub{InProcess: InProcess{local}}
 	if exit, err := Run(t.Context(), o); exit != 7 || err != nil {
 		t.Errorf("got %d, %v", exit, err)
 	}
@@ -296,7 +296,7 @@ func TestEnvironment_Processors(t *testing.T) {
 		{1, 8, "", ""},
 	} {
 		var shares []string
-		o := Options{Processes: c.processes, Env: []string{c.env}, Hub: localHub{}}
+		o := Options{Processes: c.processes, Env: []string{c.env}, Hub: InProcess{}}
 		for i := range c.processes {
 			for _, v := range environment(&o, i, c.processors) {
 				if share, ok := strings.CutPrefix(v, "GOMAXPROCS="); ok {

@@ -57,7 +57,7 @@ func (j *job) run(ctx context.Context) error {
 		}
 		packed := j.fetch(ctx, id)
 		if ctx.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // a job that is cancelled has not failed
 		}
 		if err := j.config.Cache.Put(id, packed); err != nil {
 			return err
