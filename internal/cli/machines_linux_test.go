@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -35,13 +36,24 @@ func startBackground(t *testing.T, env []string, args ...string) *background {
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 
 	var err error
-	if b.stdin, err = b.cmd.StdinPipe(); err == nil {
-		err = b.cmd.Start()
-	}
-	if err != nil {
+	if b.stdin, err = b.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = b.cmd.Wait(); close(b.exited) }()
+
+	started := make(chan error)
+	go func() {
+		defer close(b.exited)
+		runtime.LockOSThread() // Linux kills the command when the thread that started it ends
+		defer runtime.UnlockOSThread()
+
+		err := b.cmd.Start()
+		if started <- err; err == nil {
+			_ = b.cmd.Wait()
+		}
+	}()
+	if err := <-started; err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() {
 		if <-b.exited; t.Failed() {
 			t.Logf("%s\n%s", strings.Join(args, " "), b)

@@ -59,6 +59,7 @@ func (f *fleet) start(ctx context.Context, name cluster.NodeName) error {
 	line := make(chan string, 1) // a worker prints only one line
 	go func() {                  // owned by close and kill, which end the process and wait for exited
 		runtime.LockOSThread() // the thread must live as long as the process: see dieWithParent
+		defer runtime.UnlockOSThread()
 		defer close(p.exited)
 		err := p.cmd.Start()
 		if started <- err; err != nil {
