@@ -32,7 +32,7 @@ func startRows() []row {
 	woven := []string{"distgear"}
 	return []row{
 		{
-			Name: "start-workers", What: "from the command to the first goroutine in a member, with the build, on 32 standing workers",
+			Name: "remote-workers", What: "from the command to the first goroutine in a member, with the build, on 32 standing workers",
 			sides: woven, size: size(32), trial: startOnWorkersTrial,
 			lines: []line{
 				seconds("new", "a new build", 10), {value: "warm", What: "the same build again", Unit: "s"},
@@ -41,7 +41,7 @@ func startRows() []row {
 			},
 		},
 		{
-			Name: "start-hosts", What: "the same on three hosts, with a stand-in for ssh",
+			Name: "remote-hosts", What: "the same on three hosts, with a stand-in for ssh",
 			sides: woven, size: size(3), trial: startOnHostsTrial,
 			lines: []line{
 				seconds("warm", "the same build again", 1),
