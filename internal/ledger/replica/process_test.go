@@ -73,7 +73,10 @@ func child(what string) error {
 		return err
 	}
 	defer l.Close()
-	stop, err := c.Subscribe("put", func(b []byte) { _ = l.Submit(b) })
+
+	// All hubs receive each message, and one that is behind may be the writer by the time it reads what
+	// its predecessor has stored. That is a second Submit, so the hub's name makes it another entry.
+	stop, err := c.Subscribe("put", func(b []byte) { _ = l.Submit(fmt.Appendf(nil, "%s at %s", b, cfg.Hub)) })
 	if err != nil {
 		return err
 	}
