@@ -29,9 +29,9 @@ const (
 	kindBeat                // both ways: a sign of life; to home with the CPU time and memory of the process
 	kindOutput              // to home: from the process's real standard error
 	kindDrained             // to home: the process has closed its link
-	kindLeave               // to home: the calls of launch.Link
-	kindLost
-	kindEnd // the exit code, and the text
+	kindLeave               // to home: the process is to be asked to leave
+	kindEnd                 // to home: the process ends the program; the exit code, and the text
+	kindGone                // to home, last: the process has exited, or has never started
 )
 
 // An offer tells a guest what to run.

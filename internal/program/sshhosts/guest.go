@@ -76,11 +76,13 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 			Binary: cache.Path(o.Program), Name: o.Name, ProcessName: o.Process, Hub: g, Stderr: (*guestOutput)(g), Signals: true,
 			Started: func(_ int, p *os.Process) { g.pid.Store(int64(p.Pid)) },
 		})
+		err = g.fail(err)
+		_ = g.wire.send(kindGone, nil) // a broken wire tells home the same
 		ended <- err
 	}()
 	select {
 	case err := <-ended:
-		return g.fail(err)
+		return err
 	case <-connected.Done():
 	}
 
@@ -173,8 +175,9 @@ func (g *guest) Number() uint32 { return g.number }
 // Drained implements launch.Link. Home waits for its hub before it acts on the frames that follow.
 func (g *guest) Drained() <-chan struct{} { return g.drained }
 
-// Lost implements launch.Link.
-func (g *guest) Lost() { _ = g.wire.send(kindLost, nil) }
+// Lost implements launch.Link. It sends nothing: a loss may end the run and this connection at once, and
+// the launcher has not named the cause yet. Serve reports the loss behind its cause.
+func (*guest) Lost() {}
 
 // Leave implements launch.Link.
 func (g *guest) Leave() { _ = g.wire.send(kindLeave, nil) }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -90,12 +89,7 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 		case k == kindBeat && len(data) == 16:
 			h.cpu.Store(int64(binary.LittleEndian.Uint64(data)))
 			h.memory.Store(int64(binary.LittleEndian.Uint64(data[8:])))
-		case k == kindOutput && reported:
-			// The launcher repeats the trace that home prints, or names the signal that has killed the member.
-			if line, ok := strings.CutPrefix(string(data), "distgear: process "); ok && strings.Contains(line, ": signal: ") {
-				h.all.config.Progress.Notify("process %s", ship.Printable(strings.TrimSpace(line)))
-			}
-		case k == kindOutput:
+		case k == kindOutput && !reported: // afterwards the launcher only repeats the trace that home prints
 			_, _ = h.all.config.Stderr.Write(data)
 		case k == kindFails:
 			h.all.config.Progress.Notify("host %s: %s", h.Name, ship.Printable(string(data)))
@@ -103,7 +97,7 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 			h.drain(hub, link)
 		case k == kindLeave:
 			link.Leave()
-		case k == kindLost:
+		case k == kindGone && !reported:
 			reported = true
 			h.lose(hub, link)
 		case k == kindEnd && len(data) > 0 && !h.hasSpoken:
