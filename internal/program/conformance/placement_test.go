@@ -79,6 +79,17 @@ func TestPlacement_LargeResultsStayAtHome(t *testing.T) {
 	}
 }
 
+// The goroutine that starts Go's first garbage collection waits on a channel for each of the collector's
+// workers. If it is being measured, that must not start the collection a second time.
+func TestPlacement_AProbeStartsTheFirstCollection(t *testing.T) {
+	repeat(t, buildProbe(t, woven, "gain"), 1, func(r *run) {
+		r.Args, r.Env, r.Spread = []string{"first collection"}, []string{"GOMAXPROCS=4"}, nil
+		r.execute()
+		r.wantExit(0)
+		r.wantStdout("false\n")
+	})
+}
+
 // A member that is apart reads home's open file in large pieces, and once. It cannot have its mapping.
 func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 	binary := buildProbe(t, woven, "gain")

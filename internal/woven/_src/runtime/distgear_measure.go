@@ -244,6 +244,10 @@ func dgCount(kind DGSyncKind, address uintptr, n int64) {
 // step with a loop of the program.
 func (t *DGTask) sample(syncs *DGSyncs, address uintptr) {
 	syncs.sampleAt = syncs.Count + 1 + int64(cheaprandn(uint32(2*min(syncs.Count/DGSampleCount, dgSampleEvery)+1)))
+
+	// An allocation of a pinned goroutine starts no garbage collection. This goroutine may be starting one
+	// already, for which the runtime uses a channel, and a second start would wait for the first for ever.
+	mp := acquirem()
 	if syncs.samples == nil {
 		syncs.samples = new([DGSampleCount]DGSample)
 	}
@@ -257,6 +261,7 @@ func (t *DGTask) sample(syncs *DGSyncs, address uintptr) {
 		clear(sample.Callers[callers(2, sample.Callers[:]):])
 	}
 	syncs.sampled++
+	releasem(mp)
 
 	if syncs.Count > dgSampleEvery && !t.isNeeded() && t.WorkedUntil(nanotime()) > dgEnoughWork {
 		t.endCounting()

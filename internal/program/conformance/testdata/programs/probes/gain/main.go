@@ -125,6 +125,12 @@ func main() {
 		for range 100 {
 			<-results
 		}
+	case "first collection":
+		run(1, func(int) {
+			// This empties the allocator's caches, so the next small object asks for a collection too.
+			runtime.ReadMemStats(new(runtime.MemStats))
+			runtime.KeepAlive(make([]byte, 64<<20))
+		})
 	case "one lock":
 		common := newTally()
 		run(2, func(int) {
