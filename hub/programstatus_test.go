@@ -95,7 +95,11 @@ func TestProgramStatus_TimelineNamesTheProcesses(t *testing.T) {
 		victim := attachProcess(t, named("south", "h3"))
 		awaitRun(t, n, "render", "the second member", func(run *status.Run) bool { return run.State == status.Running && hasNamed(3)(run) })
 		leaver.Leave()
+		leaver.Send(*protocol.Farewell(""))
+		leaver.Conn.Close()
+		testkit.Receive(t, "the end of the leaver's stream", leaver.Drained())
 		leaver.Close()
+		victim.Leave() // it is killed before it can
 		victim.Lost()
 		home.End(3, "panic: no\n\ngoroutine 1")
 

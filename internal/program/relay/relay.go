@@ -65,7 +65,6 @@ type Process struct {
 	reporter *reporter // nil if the hub takes no reports
 
 	arrivals atomic.Int64 // the members that have joined after this process
-	leaving  atomic.Bool  // Leave has been called
 
 	sent, received atomic.Int64 // bytes of the streams to and from the hub
 
@@ -86,6 +85,8 @@ type Process struct {
 	code         int
 	text         string
 	err          error
+	saidFarewell bool   // the stream of the process has ended with a protocol.Farewell
+	endLabel     string // the label in that
 }
 
 func newProcess(conn net.Conn, hubName string) *Process {
@@ -109,11 +110,12 @@ func (p *Process) Drained() <-chan struct{} { return p.drained }
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 // Result returns the run's exit code and text, once Done is closed. If Err is not nil, they are
-// protocol.ExitFatal and a line about the error, which the process has not received.
+// protocol.ExitFatal and a line about the error, which the process has not received. Once a member
+// is Drained, the text names a lost process as home does.
 func (p *Process) Result() (code int, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.code, p.text
+	return p.code, protocol.AddLabel(p.text, func(uint32) string { return p.endLabel })
 }
 
 // Err returns why the process dropped out before the end of its run, or nil if it has not.
@@ -124,10 +126,7 @@ func (p *Process) Err() error {
 }
 
 // Leave asks a member to exit as soon as nothing would be lost with it.
-func (p *Process) Leave() {
-	p.leaving.Store(true)
-	p.send(proto.Op{Verb: proto.VerbProgramLeave})
-}
+func (p *Process) Leave() { p.send(proto.Op{Verb: proto.VerbProgramLeave}) }
 
 // End ends the run on behalf of the process, unless the run has ended or the process is lost. It
 // waits for Done, which without a hub takes until the lease ends. The text is cut at 128 KiB.
@@ -170,8 +169,13 @@ func (p *Process) forwardToHub(stream io.Reader) {
 	defer close(p.drained)
 
 	buffer := make([]byte, program.MaxChunk)
+	var last lastFrame
 	for {
 		n, err := stream.Read(buffer)
+		if last.advance(buffer[:n]); err != nil {
+			p.update(func() { p.endLabel, p.saidFarewell = protocol.ParseFarewell(last.kept) })
+		}
+
 		if !p.takeCredit(n) {
 			return
 		}

@@ -108,7 +108,7 @@ func (r *reporter) addState(report *status.Report) {
 		stop := r.stopText.Load()
 		report.State, report.ExitCode, report.Stopped = status.Ended, p.code, stop != nil && *stop == p.text
 		report.Cause, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimSpace(p.text), "distgear: "), "\n\n") // not the stacks
-	case p.leaving.Load() && p.number != protocol.Home:
+	case p.saidFarewell: // a member that was asked to leave may have been killed before it could
 		report.State = status.Left
 	default:
 		report.State = status.Lost

@@ -103,6 +103,11 @@ func (r *run) summary() Run {
 			}
 		}
 		s.Processes = append(s.Processes, described)
+
+		// The state of a run knows its processes by number only.
+		if rest, ok := strings.CutPrefix(r.cause, fmt.Sprintf("process %d ", number)); ok && !strings.HasPrefix(rest, "(") {
+			s.Cause = described.title() + " " + rest
+		}
 	}
 	return s
 }

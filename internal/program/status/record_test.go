@@ -86,6 +86,22 @@ func TestRecord_LossThatEndsTheRunComesFirst(t *testing.T) {
 	h.expect("ended: 1=ended 2=lost 3=lost 4=ended; began joined joined joined lost lost ended")
 }
 
+func TestRecord_CauseNamesTheProcess(t *testing.T) {
+	for cause, want := range map[string]string{
+		"process 2 was lost":       "process 2 (n on h) was lost",
+		"process 21 was lost":      "process 21 was lost",
+		"process 2 (n on h) fails": "process 2 (n on h) fails",
+	} {
+		h := newHistory(t)
+		h.report(11, Alive)
+		h.report(12, Lost)
+		h.AddReport(h.now, &Report{Program: "p", Session: 11, Number: home, State: Ended, Cause: cause})
+		if run, _ := h.Find("p"); run.Cause != want {
+			t.Errorf("the cause is %q, want %q", run.Cause, want)
+		}
+	}
+}
+
 func TestRecord_RunsOfOneNameStayApart(t *testing.T) {
 	h := newHistory(t)
 	h.report(11, Alive)

@@ -67,6 +67,7 @@ func adoptFeatures(ahead *lookAhead, process uint32) {
 		return
 	}
 	if snapshot.Kind == protocol.Leave {
+		runtime.DGWriteLink(protocol.Farewell("").Append(nil))
 		runtime.DGExit(0)
 	}
 	r := protocol.Reader{Rest: snapshot.Body}

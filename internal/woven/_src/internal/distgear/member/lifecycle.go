@@ -136,6 +136,7 @@ func leaveIfPossible() {
 		return
 	}
 	sendAllActivity(runtime.DGNow())
+	send(protocol.Farewell(""))
 	write()
 	runtime.DGExit(0)
 }
