@@ -1,6 +1,6 @@
 package runtime
 
-// This file gives the upper half access to Go's CPU profiler and to the counters of coverage.
+// This file gives the upper half access to Go's CPU profiler, its fast walk of a stack, and the counters of coverage.
 
 import "unsafe"
 
@@ -22,6 +22,22 @@ func DGLabels() unsafe.Pointer { return runtime_getProfLabel() }
 
 // DGSetLabels gives the goroutine what DGLabels has returned.
 func DGSetLabels(labels unsafe.Pointer) { runtime_setProfLabel(labels) }
+
+// DGReturnAddresses is Callers without the inlined calls, and many times faster. Like Go's block profile,
+// it follows the frame pointers unless C may have broken their chain.
+func DGReturnAddresses(pcs []uintptr) int {
+	if tracefpunwindoff() || getg().m.hasCgoOnStack() {
+		return callers(1, pcs)
+	}
+	return fpTracebackPCs(unsafe.Pointer(getfp()), pcs)
+}
+
+// DGInlinedCalls returns what Callers has for the frame of one return address.
+func DGInlinedCalls(pc uintptr) []uintptr {
+	const skip = 0
+	calls := make([]uintptr, 16)
+	return calls[:fpunwindExpand(calls, []uintptr{skip, pc})]
+}
 
 // DGCoverCounters returns the memory in which the program counts, if it was built with -cover.
 func DGCoverCounters() []uint32 {

@@ -34,8 +34,8 @@ type trafficKey struct {
 
 // To describe code takes far longer than a lookup, and some programs make new locks and channels all the time.
 var (
-	trafficByKey  = map[trafficKey]*protocol.Lock{}
-	isProgramCode = map[uintptr]bool{} // by return address
+	trafficByKey = map[trafficKey]*protocol.Lock{}
+	userByFrame  = map[uintptr]uintptr{} // the program's innermost call in a frame, or 0, by return address
 )
 
 // noteUser precedes a wait of the running goroutine. The first in the program's code gives the token its
@@ -46,14 +46,14 @@ func (t *token) noteUser() {
 	}
 
 	var pcs [16]uintptr
-	for _, pc := range pcs[:runtime.Callers(2, pcs[:])] {
-		is, known := isProgramCode[pc]
+	for _, pc := range pcs[:runtime.DGReturnAddresses(pcs[:])] {
+		user, known := userByFrame[pc]
 		if !known {
-			is = firstInProgram([]uintptr{pc}) != 0
-			isProgramCode[pc] = is
+			user = firstInProgram(runtime.DGInlinedCalls(pc))
+			userByFrame[pc] = user
 		}
-		if is {
-			t.usedAt, t.traffic = pc, nil
+		if user != 0 {
+			t.usedAt, t.traffic = user, nil
 			return
 		}
 	}
