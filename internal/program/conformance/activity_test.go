@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -84,6 +85,22 @@ func TestActivity_IsReportedAtTheEnd(t *testing.T) {
 			r.wantExit(exit)
 			r.wantStatement(together, "1:2 2:2", "the setting spread names it")
 		})
+	}
+}
+
+// If that work grew, the members' reports of it would keep the hub from finding a deadlock.
+func TestActivity_OfABlockedIteratorDoesNotGrow(t *testing.T) {
+	r := newWatchedRun(t, buildProbe(t, woven, "process"), 2, "iterator")
+	r.execute()
+	r.wantExit(0)
+	r.wantStatement("main.pull", "1:1 2:1", "")
+
+	most, err := strconv.ParseUint(r.stdout.String(), 10, 64)
+	must(t, err)
+	for _, share := range statementNamed(r.host.Activity(), "main.pull").Ran {
+		if share.Work > most {
+			r.fatalf("process %d has worked for %d ns", share.Process, share.Work)
+		}
 	}
 }
 

@@ -106,6 +106,12 @@ func (m *dgMeasurement) WorkedUntil(now int64) int64 {
 // IsWorking reports whether the goroutine works, or only waits for a processor to go on.
 func (m *dgMeasurement) IsWorking() bool { return m.since != 0 || m.preempted }
 
+// AwaitsCoroutine reports whether the goroutine has switched to an iterator of iter.Pull. That time counts as
+// its work, also while the iterator is blocked.
+func (t *DGTask) AwaitsCoroutine() bool {
+	return t.g != nil && readgstatus(t.g)&^_Gscan == _Gwaiting && t.g.waitreason == waitReasonCoroutine
+}
+
 // Discount takes a short time out of the calling goroutine's work, which the upper half has used.
 func (m *dgMeasurement) Discount(time int64) {
 	if m.since != 0 {

@@ -77,7 +77,9 @@ func (t *task) countWork(worked int64) {
 // countAllWork brings the shares up to date with the tasks that have not ended.
 func countAllWork(now int64) {
 	for t := range countedTasks {
-		t.countWork(t.WorkedUntil(now))
+		if !t.AwaitsCoroutine() { // a blocked one would be news for ever, and hide a deadlock
+			t.countWork(t.WorkedUntil(now))
+		}
 	}
 }
 

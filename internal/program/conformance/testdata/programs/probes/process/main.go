@@ -87,6 +87,7 @@ func main() {
 		"ending":            ending,
 		"anchor":            anchor,
 		"busy":              busy,
+		"iterator":          iterator,
 		"names":             names,
 		"unused":            func() { steps.Together(1, func(int) {}) },
 	}[os.Args[1]]()
