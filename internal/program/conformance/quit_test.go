@@ -8,6 +8,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"unsafe"
 
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -35,7 +36,7 @@ func TestQuit_PrintsAllProcesses(t *testing.T) {
 				r.Processes, r.Modes = 3, nil
 				r.executeAndQuitWhenReady(func(processes map[int]*os.Process) {
 					if name == "one is stopped" {
-						_ = processes[3].Signal(syscall.SIGSTOP)
+						stopAllThreads(processes[3])
 					}
 				})
 
@@ -47,6 +48,18 @@ func TestQuit_PrintsAllProcesses(t *testing.T) {
 				r.wantStderr(`has not answered|home is stuck`)
 			}
 		})
+	}
+}
+
+// stopAllThreads returns when a child has stopped or exited. SIGSTOP goes to one thread, and the others
+// run on until that has had a processor.
+func stopAllThreads(p *os.Process) {
+	const byPID, events = 1, syscall.WSTOPPED | syscall.WEXITED | syscall.WNOWAIT
+	_ = p.Signal(syscall.SIGSTOP)
+
+	var info [128]byte
+	for errno := syscall.EINTR; errno == syscall.EINTR; {
+		_, _, errno = syscall.Syscall6(syscall.SYS_WAITID, byPID, uintptr(p.Pid), uintptr(unsafe.Pointer(&info)), events, 0, 0)
 	}
 }
 
