@@ -188,7 +188,7 @@ func isOwnProgramMessage(s *broker.Sender, subject string, data []byte) bool {
 		return ok && s.HasSession(e.Session)
 	case ledger.ProgramQuerySubject(""):
 		var q proto.ProgramQuery
-		return json.Unmarshal(data, &q) == nil && q.ID == s.Life
+		return json.Unmarshal(data, &q) == nil && q.ID == s.Life && (q.Process == 0 || proto.ProgramPrefix+q.Name == s.Name)
 	case ledger.ProgramReportSubject(""):
 		var r proto.ProgramReport
 		return json.Unmarshal(data, &r) == nil && proto.ProgramPrefix+r.Name == s.Name

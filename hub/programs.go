@@ -126,6 +126,10 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	answer.Refused = srv.refusals[query.Name].reason
 	srv.mu.Unlock()
 
+	srv.recordMu.Lock()
+	answer.ProcessName, answer.ProcessHost = srv.record.NameOf(query.Name, query.Process)
+	srv.recordMu.Unlock()
+
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
 	answer.Store, answer.Status = true, true
 	switch {

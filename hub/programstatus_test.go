@@ -95,10 +95,7 @@ func TestProgramStatus_TimelineNamesTheProcesses(t *testing.T) {
 		victim := attachProcess(t, named("south", "h3"))
 		awaitRun(t, n, "render", "the second member", func(run *status.Run) bool { return run.State == status.Running && hasNamed(3)(run) })
 		leaver.Leave()
-		leaver.Send(*protocol.Farewell(""))
-		leaver.Conn.Close()
-		testkit.Receive(t, "the end of the leaver's stream", leaver.Drained())
-		leaver.Close()
+		leaver.Left()
 		victim.Leave() // it is killed before it can
 		victim.Lost()
 		home.End(3, "panic: no\n\ngoroutine 1")
@@ -118,6 +115,22 @@ the run ended with exit code 3: panic: no`
 			t.Errorf("the timeline has\n%s", got)
 		}
 	})
+}
+
+func TestProgramStatus_AMemberLearnsTheNameOfALostProcess(t *testing.T) {
+	t.Parallel()
+	h := newProgramHub(t, false)
+	n, named := joinAsOperator(t, h.run), h.run
+	named.ProcessName, named.Host = "north", "h1"
+	home, member := attachPair(t, named, h.run)
+	awaitRun(t, n, "render", "both processes", hasNamed(2))
+
+	home.End(protocol.ExitFatal, "distgear: process 1 was lost\n")
+	testkit.Receive(t, "the end of the run", member.Done())
+	member.Left()
+	if _, text := member.Result(); text != "distgear: process 1 (north on h1) was lost\n" {
+		t.Errorf("the member's launcher gets %q", text)
+	}
 }
 
 func TestProgramStatus_CutHomeIsLost(t *testing.T) {

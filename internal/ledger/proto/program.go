@@ -28,6 +28,7 @@ type ProgramQuery struct {
 	ID      uint64 `json:"id"` // names the subject of the answer
 	Name    string `json:"name"`
 	Durable bool   `json:"durable"`
+	Process uint32 `json:"process,omitempty"` // unless 0, the answer is to name this process of the run
 }
 
 // ProgramAnswer answers a ProgramQuery.
@@ -39,6 +40,10 @@ type ProgramAnswer struct {
 	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands; 0: it is LevelTransactions
 	Refused string `json:"refused,omitempty"` // of a recent ProgramReport
 	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
+
+	// Of ProgramQuery.Process, if the hub has had a report of it.
+	ProcessName string `json:"processName,omitempty"`
+	ProcessHost string `json:"processHost,omitempty"`
 }
 
 // ProgramReport tells all hubs the usage of a running program. It travels as JSON.

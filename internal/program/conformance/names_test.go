@@ -4,7 +4,6 @@ package conformance
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,9 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/program/check"
-	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -77,36 +74,4 @@ func TestNames_OfMembersInTheTables(t *testing.T) {
 	r.execute()
 	r.wantExit(0)
 	r.wantStderr(`ran +2 at home, 2 in members\n.* where +2 in process 2 \(far on .+\)\n`)
-}
-
-// A member's relay learns from its process that it has left in good order, and what a lost process was called.
-func TestNames_ReachTheRelayOfAMember(t *testing.T) {
-	binary, h := filepath.Join(build(t, woven, "testdata", "rounds"), "rounds"), newProgramHub(t, false)
-	conn, err := broker.Dial(t.Context(), broker.ConnConfig{URLs: h.run.Hub, Token: h.run.Token, Logger: h.cfg.Logger})
-	must(t, err)
-	defer conn.Close()
-
-	lastStates := make(chan string, 3) // one for each process
-	_, err = conn.Subscribe("dg.default.programs.status", func(data []byte) {
-		var report struct{ State string }
-		if json.Unmarshal(data, &report) == nil && report.State != "alive" {
-			lastStates <- report.State
-		}
-	})
-	must(t, err)
-	must(t, conn.Flush(t.Context()))
-
-	home, leaver, stayer := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
-	home.round()
-	leaver.relay.Leave()
-	if state := testkit.Receive(t, "the leaver's last report", lastStates); state != "left" {
-		t.Errorf("the leaver is reported as %s", state)
-	}
-
-	// This is the hub's text. With Lost, the hub might first learn that home has exited.
-	home.relay.End(protocol.ExitFatal, "distgear: process 1 was lost, and with it main.main\n")
-	expectExits(t, 0, leaver, stayer)
-	if _, text := stayer.relay.Result(); !strings.HasPrefix(text, "distgear: process 1 ("+hostname(t)+") was lost") {
-		t.Errorf("the member's launcher gets %q", text)
-	}
 }

@@ -234,6 +234,9 @@ func (p *Process) Lost() {
 	})
 }
 
+// Left is Lost: this hub keeps no record in which the two would differ.
+func (p *Process) Left() { p.Lost() }
+
 // Leave asks a member to exit as soon as nothing would be lost with it.
 func (p *Process) Leave() { p.apply(func(m *coordinator.Machine) { m.Leave(p.number) }) }
 

@@ -85,6 +85,9 @@ type Link interface {
 	// Lost reports that the process is gone.
 	Lost()
 
+	// Left is Lost for a member that has exited with code 0.
+	Left()
+
 	// Leave asks the process to exit as soon as nothing would be lost with it.
 	Leave()
 

@@ -158,7 +158,10 @@ func (p *process) wait() {
 	switch code := p.exitCode(); {
 	case p.number == protocol.Home:
 		p.link.End(code, "")
-	case code == 0 || code == protocol.ExitRefused || p.status.Signaled():
+	case code == 0:
+		p.stderr.passAll()
+		p.link.Left()
+	case code == protocol.ExitRefused || p.status.Signaled():
 		p.stderr.passAll()
 		p.link.Lost()
 	default:

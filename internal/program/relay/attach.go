@@ -185,7 +185,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	slow := time.AfterFunc(quietWait, func() {
 		cfg.Notify(fmt.Sprintf("the server at %s has no hub of the cluster %q yet, trying for %v", p.hubName, cfg.Cluster, cfg.ConnectTimeout))
 	})
-	place, err := locate(ctx, p.hub, cfg)
+	place, err := askHub(ctx, p.hub, cfg, 0)
 	slow.Stop()
 	if err != nil {
 		return err
@@ -207,13 +207,13 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	return err
 }
 
-// locate asks where the run is kept, until a hub answers.
-func locate(ctx context.Context, hub *broker.Conn, cfg *Config) (place proto.ProgramAnswer, err error) {
+// askHub asks where the run is kept, until a hub answers. Unless process is 0, the answer also names that process.
+func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) (place proto.ProgramAnswer, err error) {
 	prefix, id := "dg."+cfg.Cluster, rand.Uint64()
 	if hub.Confined() {
 		id = hub.Life()
 	}
-	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable})
+	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process})
 	if err != nil {
 		return place, err
 	}

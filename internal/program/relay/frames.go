@@ -69,30 +69,3 @@ func (w *frameWriter) unlock() {
 		w.lock.Unlock()
 	}
 }
-
-// maxFarewell is more than the size in bytes of any protocol.Farewell.
-const maxFarewell = 256
-
-// A lastFrame keeps the first maxFarewell bytes of the last frame in a stream that comes in arbitrary pieces.
-type lastFrame struct {
-	kept    []byte
-	missing int64 // bytes of that frame, once its header is whole
-}
-
-func (f *lastFrame) advance(data []byte) {
-	for len(data) > 0 {
-		if f.missing > 0 {
-			n := int(min(f.missing, int64(len(data))))
-			f.kept = append(f.kept, data[:min(n, maxFarewell-len(f.kept))]...)
-			data, f.missing = data[n:], f.missing-int64(n)
-			continue
-		}
-
-		if len(f.kept) >= protocol.HeaderSize {
-			f.kept = f.kept[:0]
-		}
-		if f.kept, data = append(f.kept, data[0]), data[1:]; len(f.kept) == protocol.HeaderSize {
-			f.missing = protocol.FrameSize(f.kept) - protocol.HeaderSize
-		}
-	}
-}

@@ -65,6 +65,7 @@ type Process struct {
 	reporter *reporter // nil if the hub takes no reports
 
 	arrivals atomic.Int64 // the members that have joined after this process
+	left     atomic.Bool  // Left has been called
 
 	sent, received atomic.Int64 // bytes of the streams to and from the hub
 
@@ -85,8 +86,6 @@ type Process struct {
 	code         int
 	text         string
 	err          error
-	saidFarewell bool   // the stream of the process has ended with a protocol.Farewell
-	endLabel     string // the label in that
 }
 
 func newProcess(conn net.Conn, hubName string) *Process {
@@ -110,12 +109,12 @@ func (p *Process) Drained() <-chan struct{} { return p.drained }
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 // Result returns the run's exit code and text, once Done is closed. If Err is not nil, they are
-// protocol.ExitFatal and a line about the error, which the process has not received. Once a member
-// is Drained, the text names a lost process as home does.
+// protocol.ExitFatal and a line about the error, which the process has not received. After Close,
+// the text of a member has the name and host of a process that was lost.
 func (p *Process) Result() (code int, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.code, protocol.AddLabel(p.text, func(uint32) string { return p.endLabel })
+	return p.code, p.text
 }
 
 // Err returns why the process dropped out before the end of its run, or nil if it has not.
@@ -138,6 +137,12 @@ func (p *Process) End(code int, text string) {
 // Lost removes the process from the run. It is Close under the name that package host has.
 func (p *Process) Lost() { p.Close() }
 
+// Left is Lost for a member that has exited in good order. Only its last report differs.
+func (p *Process) Left() {
+	p.left.Store(true)
+	p.Close()
+}
+
 // Close closes the socket, ends the session and waits for the relay's goroutines. If the run goes
 // on, the process is lost.
 func (p *Process) Close() {
@@ -145,6 +150,7 @@ func (p *Process) Close() {
 		p.disconnect(ErrClosed)
 		if p.reporter != nil { // the last report must precede the end of the connection
 			p.reporter.sendReport()
+			p.reporter.labelResult()
 		}
 
 		if client := p.client.Load(); client != nil {
@@ -169,13 +175,8 @@ func (p *Process) forwardToHub(stream io.Reader) {
 	defer close(p.drained)
 
 	buffer := make([]byte, program.MaxChunk)
-	var last lastFrame
 	for {
 		n, err := stream.Read(buffer)
-		if last.advance(buffer[:n]); err != nil {
-			p.update(func() { p.endLabel, p.saidFarewell = protocol.ParseFarewell(last.kept) })
-		}
-
 		if !p.takeCredit(n) {
 			return
 		}

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"os"
 	"strings"
@@ -108,7 +109,7 @@ func (r *reporter) addState(report *status.Report) {
 		stop := r.stopText.Load()
 		report.State, report.ExitCode, report.Stopped = status.Ended, p.code, stop != nil && *stop == p.text
 		report.Cause, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimSpace(p.text), "distgear: "), "\n\n") // not the stacks
-	case p.saidFarewell: // a member that was asked to leave may have been killed before it could
+	case p.left.Load():
 		report.State = status.Left
 	default:
 		report.State = status.Lost
@@ -150,4 +151,22 @@ func (r *reporter) handleStop(data []byte) {
 	if r.stopText.CompareAndSwap(nil, &text) {
 		r.process.send(proto.Op{Verb: proto.VerbProgramEnd, A: protocol.ExitFatal, Val: []byte(text)})
 	}
+}
+
+// labelResult asks the hub for the name and host of a process that the run's last text calls only by its
+// number. Home need not ask: its own process prints the text, and knows all members.
+func (r *reporter) labelResult() {
+	p := r.process
+	if p.number == protocol.Home {
+		return
+	}
+
+	_, text := p.Result()
+	text = protocol.AddLabel(text, func(number uint32) string {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		answer, _ := askHub(ctx, p.hub, r.config, number) // without an answer the number has to do
+		return protocol.Label(answer.ProcessName, answer.ProcessHost)
+	})
+	p.update(func() { p.text = text })
 }

@@ -63,7 +63,7 @@ func (p *Process) watchArrivals(cfg *Config) {
 		}
 
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-		if answer, err := locate(ctx, p.hub, cfg); err == nil && answer.Refused != "" {
+		if answer, err := askHub(ctx, p.hub, cfg, 0); err == nil && answer.Refused != "" {
 			refused = "; one refused: " + answer.Refused
 		}
 		cancel()

@@ -30,6 +30,7 @@ const (
 	kindOutput              // to home: from the process's real standard error
 	kindDrained             // to home: the process has closed its link
 	kindLeave               // to home: the process is to be asked to leave
+	kindLeft                // to home: the process has exited with code 0
 	kindEnd                 // to home: the process ends the program; the exit code, and the text
 	kindGone                // to home, last: the process has exited, or has never started
 )

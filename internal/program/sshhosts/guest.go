@@ -179,6 +179,9 @@ func (g *guest) Drained() <-chan struct{} { return g.drained }
 // the launcher has not named the cause yet. Serve reports the loss behind its cause.
 func (*guest) Lost() {}
 
+// Left implements launch.Link.
+func (g *guest) Left() { _ = g.wire.send(kindLeft, nil) }
+
 // Leave implements launch.Link.
 func (g *guest) Leave() { _ = g.wire.send(kindLeave, nil) }
 

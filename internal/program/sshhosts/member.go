@@ -97,6 +97,10 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 			h.drain(hub, link)
 		case k == kindLeave:
 			link.Leave()
+		case k == kindLeft:
+			reported = true
+			h.drain(hub, link)
+			link.Left()
 		case k == kindGone && !reported:
 			reported = true
 			h.lose(hub, link)

@@ -70,6 +70,15 @@ func (rec *Record) Find(name string) (Run, bool) {
 	return found, true
 }
 
+// NameOf returns the name and the host of a process of a run. Both are empty if it has not reported.
+func (rec *Record) NameOf(run string, number uint32) (name, host string) {
+	if r := rec.runs[run]; r != nil && r.processes[number] != nil {
+		last := &r.processes[number].last
+		return last.Name, last.Host
+	}
+	return "", ""
+}
+
 func newerHalf[E any](all []E) []E { return all[(len(all)+1)/2:] }
 
 func jsonSize(r *Run) int {

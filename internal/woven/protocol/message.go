@@ -185,24 +185,3 @@ const (
 	Listen Needs = 1 + iota
 	StopListening
 )
-
-// farewellCount tells a Farewell from the Sync of a collection round.
-const farewellCount = 1<<64 - 1
-
-// Farewell returns the last message of a member that exits because of a Leave, or of an End with the
-// bare number of a process. The label is that of this process number: see AddLabel.
-//
-// The message is for the member's relay, which knows neither how the member has exited nor what the
-// others are called. It is a Sync because hubs of all releases take that, and nothing comes of it.
-func Farewell(label string) *Message {
-	return &Message{Kind: Sync, Count: farewellCount, Body: []byte(label)}
-}
-
-// ParseFarewell returns the label in a frame, and reports whether the frame is a whole Farewell.
-func ParseFarewell(frame []byte) (label string, ok bool) {
-	var m Message
-	if !m.Parse(frame) || m.Kind != Sync || m.Count != farewellCount {
-		return "", false
-	}
-	return printable(string(m.Body)), true
-}

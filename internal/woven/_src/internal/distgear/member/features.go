@@ -67,7 +67,6 @@ func adoptFeatures(ahead *lookAhead, process uint32) {
 		return
 	}
 	if snapshot.Kind == protocol.Leave {
-		runtime.DGWriteLink(protocol.Farewell("").Append(nil))
 		runtime.DGExit(0)
 	}
 	r := protocol.Reader{Rest: snapshot.Body}

@@ -14,16 +14,7 @@ var labels = map[uint32]string{}
 
 func ownLabel() string { return runtime.DGSetting(protocol.EnvLabel) }
 
-// labelEnd adds a label to the text of the hub's End. A member passes the label to its relay, whose
-// launcher prints the text. It does not wait for room in the link, which may not be read any more.
-func labelEnd(text string) string {
-	return protocol.AddLabel(text, func(process uint32) string {
-		if !isHome() {
-			runtime.DGWriteLink(protocol.Farewell(labels[process]).Append(nil))
-		}
-		return labels[process]
-	})
-}
+func labelOf(process uint32) string { return labels[process] }
 
 // describeProcess returns "process 3 (NAME on HOST)", for messages.
 func describeProcess(process uint32) string {

@@ -136,7 +136,6 @@ func leaveIfPossible() {
 		return
 	}
 	sendAllActivity(runtime.DGNow())
-	send(protocol.Farewell(""))
 	write()
 	runtime.DGExit(0)
 }

@@ -204,7 +204,7 @@ func handle(m *protocol.Message) {
 	case protocol.End:
 		renewLastWords()
 		reportAtEnd()
-		exit(int(m.Count), []byte(labelEnd(string(m.Body))))
+		exit(int(m.Count), []byte(protocol.AddLabel(string(m.Body), labelOf)))
 	}
 }
 
