@@ -186,7 +186,8 @@ func TestWorkers(t *testing.T) {
 	first.expect(0, "cannot write to the folder")
 	w3.expect(0)
 
-	third := as(anna, "run", "-workers", "1", "-spread", "all", stay)
+	// The first worker gets this build as a difference from the one that it has.
+	third := as(anna, "run", "-ldflags=-s -w -buildid=new", "-workers", "1", "-spread", "all", stay)
 	third.await("processes: 2\n")
 	_ = w1.cmd.Process.Kill()
 	testkit.Eventually(t, "no member is left", func() bool { return len(processesFrom(dir)) == 0 })

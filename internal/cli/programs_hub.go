@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +23,7 @@ import (
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/pool"
 	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/program/ship"
 	"github.com/distgear/distgear/internal/settings"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -43,6 +43,8 @@ type remoteHub struct {
 	wantedName string // of the run, before a number was added to make it unique
 	mayRename  bool   // the run has workers, and the user has not named it
 	forWorker  bool   // the process is a worker's member, whose log has the run, and which has no exit code
+
+	programHash string // as in ship.ID; empty until it is known. Hashing a large program again would delay the start
 
 	pids sync.Map // of the processes on this machine, by number
 }
@@ -196,14 +198,22 @@ func (h *remoteHub) failureElsewhere() error {
 	return nil
 }
 
+// identifyBuild sets the ID by which the hub tells builds apart.
+func (h *remoteHub) identifyBuild(binary string) error {
+	if h.programHash == "" {
+		content, err := os.ReadFile(binary)
+		if err != nil {
+			return err
+		}
+		h.programHash = ship.New(content).Hash
+	}
+	h.config.Build = fmt.Sprintf("%.24s", h.programHash)
+	return nil
+}
+
 // launchAtHub is launchProgram for a run at a real hub. options.Env adds to the environment.
 // m is nil for a member.
 func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, program string, options launch.Options) error {
-	binary, err := os.ReadFile(options.Binary)
-	if err != nil {
-		return exitErrorf(NeverRan, "%w", err)
-	}
-	h.config.Build = fmt.Sprintf("%.12x", sha256.Sum256(binary))
 	h.config.Name = cmp.Or(h.config.Name, program)
 	h.wantedName = h.config.Name
 	if h.config.Role == relay.Member && !h.forWorker { // under a wrong name it would wait for ever
@@ -220,11 +230,14 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 			return programError(ctx, err)
 		}
 	}
+	if err := h.identifyBuild(options.Binary); err != nil {
+		return exitErrorf(NeverRan, "%w", err)
+	}
 	if options.Members > 0 {
 		h.config.Awaited = options.Members + max(options.Processes, 1) - 1
 	}
 
-	err = a.launchProgram(ctx, options)
+	err := a.launchProgram(ctx, options)
 	fenced := h.close()
 	if h.forWorker && (err == nil || len(h.attached) > 0 && h.attached[0].Err() == nil) {
 		return nil // the run is over, and home reports how

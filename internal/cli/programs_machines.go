@@ -85,6 +85,12 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 	if err != nil {
 		return err
 	}
+	if m.remote != nil {
+		m.remote.programHash = program.Hash
+	}
+	if history, err := cacheFolder(ship.HistoryFolder); err == nil { // without one, each build is sent whole
+		program.KeepIn(history)
+	}
 
 	var ready []*sshhosts.Host
 	if m.hosts != nil {

@@ -106,6 +106,13 @@ func TestSSHD_Hosts(t *testing.T) {
 		l.awaitNoProcess(t)
 	})
 
+	t.Run("a new build is sent as a difference", func(t *testing.T) {
+		run := l.start(t, "distgear run -ldflags='-s -w -buildid=new' -hosts a -spread all "+stay)
+		if run.expect(0, "B to a\n", "processes: 2\n"); strings.Contains(run.String(), "MiB") {
+			t.Error("the whole program was sent")
+		}
+	})
+
 	t.Run("faulty hosts", func(t *testing.T) {
 		faults := []string{
 			"host down: ssh: connect to host 127.0.0.1 port 22: Connection refused", "host stranger: ", "Permission denied (",

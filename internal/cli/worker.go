@@ -69,12 +69,21 @@ func programsFolder(flag string) (string, error) {
 		return filepath.Abs(flag)
 	}
 
+	dir, err := cacheFolder(ship.Folder)
+	if err != nil {
+		return "", exitErrorf(NeverRan, "%w: give a folder for programs with --dir", err)
+	}
+	return dir, nil
+}
+
+// cacheFolder returns the absolute path of a folder within DistGear's cache folder.
+func cacheFolder(name string) (string, error) {
 	user, err := os.UserCacheDir()
 	base := os.Getenv(toolchain.EnvCache)
 	if base == "" && err != nil {
-		return "", exitErrorf(NeverRan, "%w: give a folder for programs with --dir", err)
+		return "", err
 	}
-	return filepath.Abs(filepath.Join(cmp.Or(base, filepath.Join(user, "distgear")), ship.Folder))
+	return filepath.Abs(filepath.Join(cmp.Or(base, filepath.Join(user, "distgear")), name))
 }
 
 // memberCmd returns the hidden command with which a worker starts the agent of a run.
@@ -91,7 +100,7 @@ func (a *app) memberCmd() *cobra.Command {
 				return err
 			}
 
-			remote.forWorker = true
+			remote.forWorker, remote.programHash = true, filepath.Base(args[0])
 			return a.launchAtHub(c.Context(), remote, nil, "", launch.Options{Binary: args[0], Name: remote.config.Name, Lease: s.TTL})
 		},
 	}

@@ -122,7 +122,7 @@ var policy = []importRule{
 	{path: "internal/program/status"},
 	{path: "internal/program/bundle", may: "internal/woven"},
 	// The files that other machines need for a run, and their cache.
-	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle"},
+	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle github.com/klauspost/compress/zstd"},
 	// The hub's side of standing workers, and its messages.
 	{path: "internal/program/pool", may: "internal/bytesize internal/program/ship internal/program/status"},
 	// Operations carry the arguments of the machines.

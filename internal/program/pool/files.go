@@ -2,26 +2,46 @@ package pool
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/program/ship"
 )
 
-// A file is the packed agent or program of an offer, as far as it has arrived.
+// A file is the packed agent or program of an offer, as far as it has arrived. A program is one file
+// for each base that a worker has chosen.
 type file struct {
+	hash, base string
+
 	data  []byte
 	total int // zero before the first piece
 }
 
 // wanted returns the piece that the uploader is to send next, or nil.
 func (o *offer) wanted() *Piece {
-	for _, id := range []ship.ID{o.Program, o.Agent} {
-		if f := o.files[id.Hash]; f != nil && (f.total == 0 || len(f.data) < f.total) {
-			return &Piece{Hash: id.Hash, Offset: len(f.data)}
+	for _, f := range o.files {
+		if f.total == 0 || len(f.data) < f.total {
+			return &Piece{Hash: f.hash, Base: f.base, Offset: len(f.data)}
 		}
 	}
 	return nil
+}
+
+// fileOf returns the file that a piece belongs to, or nil if no worker has asked for it.
+func (o *offer) fileOf(p *Piece) *file {
+	if i := slices.IndexFunc(o.files, func(f *file) bool { return f.hash == p.Hash && f.base == p.Base }); i >= 0 {
+		return o.files[i]
+	}
+	return nil
+}
+
+// includes reports whether a piece is of a file that the uploader has offered.
+func (o *offer) includes(p *Piece) bool {
+	if p.Base == "" {
+		return p.Hash == o.Program.Hash || p.Hash == o.Agent.Hash
+	}
+	return p.Hash == o.Program.Hash && slices.ContainsFunc(o.Bases, func(id ship.ID) bool { return id.Hash == p.Base })
 }
 
 // handleFetch sends a worker a piece of its job's files, or asks the uploader for the file.
@@ -32,21 +52,21 @@ func (s *State) handleFetch(now time.Time, r *Request) {
 	}
 	w.heard = now
 	o := s.offer(w.job)
-	if o == nil || !o.admitted || r.Fetch.Hash != o.Program.Hash && r.Fetch.Hash != o.Agent.Hash || r.Fetch.Offset < 0 {
+	if o == nil || !o.admitted || !o.includes(r.Fetch) || r.Fetch.Offset < 0 {
 		return
 	}
 
-	f := o.files[r.Fetch.Hash]
+	f := o.fileOf(r.Fetch)
 	if f == nil {
-		f = &file{}
-		o.files[r.Fetch.Hash] = f
+		f = &file{hash: r.Fetch.Hash, base: r.Fetch.Base}
+		o.files = append(o.files, f)
 		s.answerUploader(o)
 	}
 
 	// A worker that is ahead of the upload is told when there is more, and asks again.
 	if w.waits = r.Fetch.Offset >= len(f.data); !w.waits {
 		data := f.data[r.Fetch.Offset:min(r.Fetch.Offset+PieceSize, len(f.data))]
-		s.answers = append(s.answers, Answer{To: w.id, Piece: &Piece{Hash: r.Fetch.Hash, Offset: r.Fetch.Offset, Total: f.total}, Data: data})
+		s.answers = append(s.answers, Answer{To: w.id, Piece: &Piece{Hash: f.hash, Base: f.base, Offset: r.Fetch.Offset, Total: f.total}, Data: data})
 	}
 }
 
@@ -57,7 +77,7 @@ func (s *State) handlePut(now time.Time, r *Request) error {
 		return nil
 	}
 	o.heard = now
-	f := o.files[r.Put.Hash]
+	f := o.fileOf(r.Put)
 	if f == nil || r.Put.Offset != len(f.data) || len(r.Data) == 0 {
 		return nil
 	}

@@ -78,6 +78,8 @@ type Offer struct {
 	Program  ship.ID `json:"program"`
 	User     string  `json:"user"` // what the uploader says of itself; not verified
 
+	Bases []ship.ID `json:"bases,omitempty"` // earlier builds, against which the uploader can pack the program
+
 	Staffed bool `json:"staffed,omitempty"` // a hub has given it its workers
 	Begun   bool `json:"begun,omitempty"`   // home waits for them no longer
 }
@@ -85,6 +87,7 @@ type Offer struct {
 // A Piece is a part of a packed file.
 type Piece struct {
 	Hash   string `json:"hash"`
+	Base   string `json:"base,omitempty"` // the hash of the build against which the file is packed
 	Offset int    `json:"offset"`
 	Total  int    `json:"total,omitempty"` // bytes of the packed file; zero if the hub does not know that yet
 }
@@ -199,6 +202,13 @@ func (o *Offer) Check() error {
 	}
 	if o.Workers < 1 || o.Workers > MaxWorkers {
 		faults = append(faults, fmt.Errorf("it asks for %d workers: want 1 to %d", o.Workers, MaxWorkers))
+	}
+	if len(o.Bases) > ship.MaxBases {
+		return errors.Join(append(faults, fmt.Errorf("it names %d earlier builds: want at most %d", len(o.Bases), ship.MaxBases))...)
+	}
+
+	for _, base := range o.Bases {
+		faults = append(faults, base.Check())
 	}
 	return errors.Join(faults...)
 }

@@ -11,8 +11,9 @@
 // # Guarantees
 //
 // A worker serves one offer at a time, and none twice. An offer gets its workers all at once, so two
-// offers wait for each other's only after workers have failed; the younger is then refused. Offers are served in the order of their arrival, except that
-// one which the pool is too small for holds up no other. A worker that fails or goes is replaced.
+// offers wait for each other's only after workers have failed; the younger is then refused. Offers are
+// served in the order of their arrival, except that one which the pool is too small for holds up no
+// other. A worker that fails or goes is replaced.
 //
 // # Failures
 //
@@ -74,7 +75,7 @@ type offer struct {
 	tried     map[uint64]bool // the workers that have finished with it
 	completed int             // those of them that need no replacement
 	status    Status
-	files     map[string]*file // by hash; those that a worker has asked for
+	files     []*file // those that workers have asked for, in that order
 }
 
 // An Upload is an offer as the audit records it.
@@ -246,7 +247,7 @@ func (s *State) handleOffer(now time.Time, r *Request) (upload *Upload, err erro
 		return nil, err
 	}
 
-	o = &offer{Offer: *r.Offer, id: r.From, by: r.Identity, heard: now, tried: map[uint64]bool{}, files: map[string]*file{}}
+	o = &offer{Offer: *r.Offer, id: r.From, by: r.Identity, heard: now, tried: map[uint64]bool{}}
 	if o.Staffed {
 		o.notBefore, o.status.Staffed = now.Add(settling), true
 	}

@@ -225,6 +225,33 @@ func TestPool_FilesComeOnDemandAndGoWithTheirOffer(t *testing.T) {
 	}
 }
 
+func TestPool_KeepsAFileForEachBase(t *testing.T) {
+	w, earlier := newWorld(t, 2), ship.New([]byte("earlier")).ID
+	w.send(Request{From: 100, Offer: &Offer{
+		Name: "render", Run: "render", Workers: 2, Platform: "linux/amd64", Agent: agent, Program: program, Bases: []ship.ID{earlier}, User: "u@h",
+	}})
+	if w.send(Request{From: 1, Fetch: &Piece{Hash: program.Hash, Base: agent.Hash}}); len(w.last) > 0 {
+		t.Errorf("a base that was not offered gets %+v", w.last)
+	}
+
+	bases := map[uint64]string{1: earlier.Hash, 2: ""}
+	for id, base := range bases {
+		w.send(Request{From: id, Fetch: &Piece{Hash: program.Hash, Base: base}})
+	}
+	for range bases {
+		wanted := *w.last[0].Piece
+		packed := []byte("against " + wanted.Base)
+		wanted.Total = len(packed)
+		w.send(Request{From: 100, Put: &wanted, Data: packed})
+	}
+
+	for id, base := range bases {
+		if w.send(Request{From: id, Fetch: &Piece{Hash: program.Hash, Base: base}}); string(w.last[0].Data) != "against "+base {
+			t.Errorf("the worker with the base %q gets %q", base, w.last[0].Data)
+		}
+	}
+}
+
 func TestPool_Limits(t *testing.T) {
 	w := newWorld(t, 1)
 	w.addOffer(100, "render", 1)
@@ -232,7 +259,11 @@ func TestPool_Limits(t *testing.T) {
 
 	outside := *w.offers[100]
 	outside.Program.Hash = "../../bin/sh"
+	badBase, manyBases := *w.offers[100], *w.offers[100]
+	badBase.Bases, manyBases.Bases = []ship.ID{{Hash: "../x", Size: 1}}, slices.Repeat([]ship.ID{agent}, ship.MaxBases+1)
 	for want, request := range map[string]Request{
+		`"../x" is no hash`:    {From: 101, Offer: &badBase},
+		"earlier builds":       {From: 101, Offer: &manyBases},
 		"no room for a file":   {From: 100, Put: &Piece{Hash: agent.Hash, Total: MaxStored + 1}, Data: []byte("x")},
 		"is no hash of a file": {From: 101, Offer: &outside},
 		"is malformed":         {From: 2, Worker: &Worker{Name: "w", Host: "h", Platform: "p", Patterns: []string{"["}}},

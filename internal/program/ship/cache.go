@@ -2,7 +2,6 @@ package ship
 
 import (
 	"bytes"
-	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -50,21 +49,46 @@ func (c Cache) Has(id ID) bool {
 	return copyChecked(io.Discard, file, id) == nil
 }
 
-// Check makes the folder, and returns an error if programs cannot be written to it and executed.
-func (c Cache) Check() error {
-	return c.write(func(io.Writer) error { return nil }, func(string) error { return nil })
+// ChooseBase returns the hash of the first of the files that the cache has, or "" if it has none.
+func (c Cache) ChooseBase(bases []ID) string {
+	if i := slices.IndexFunc(bases, c.Has); i >= 0 {
+		return bases[i].Hash
+	}
+	return ""
 }
 
-// Put stores a file, given as File.Packed returns it. After an error nothing of it remains.
-func (c Cache) Put(id ID, packed []byte) error {
-	c.trim(time.Now())
-	return c.write(func(w io.Writer) error {
-		content, err := gzip.NewReader(bytes.NewReader(packed))
+// Check makes the folder, and returns an error if programs cannot be written to it and executed.
+func (c Cache) Check() error {
+	return c.write(func(io.Writer) error { return nil }, c.checkExecutable)
+}
+
+// Put stores a file, given as File.Packed returns it for the base. After an error nothing of it remains.
+func (c Cache) Put(id ID, base string, packed []byte) error {
+	var earlier io.ReaderAt = bytes.NewReader(nil)
+	if base != "" {
+		file, err := os.Open(c.Path(ID{Hash: base}))
 		if err != nil {
-			return errDamaged
+			return fmt.Errorf("an earlier build has vanished during the transfer: %w", err)
 		}
-		return copyChecked(w, content, id)
-	}, func(partial string) error { return os.Rename(partial, c.Path(id)) })
+		defer file.Close() //nolint:errcheck // only read
+		earlier = file
+	}
+
+	c.trim(time.Now())
+	fill := func(w io.Writer) error { return copyChecked(w, unpack(packed, earlier), id) }
+	return c.write(fill, func(partial string) error {
+		if err := c.checkExecutable(partial); err != nil {
+			return err
+		}
+		return os.Rename(partial, c.Path(id))
+	})
+}
+
+func (c Cache) checkExecutable(path string) error {
+	if _, err := exec.LookPath(path); err != nil {
+		return fmt.Errorf("programs in the folder %s cannot be executed: its file system is mounted noexec", c.Dir)
+	}
+	return nil
 }
 
 // write fills a partial file and passes its name to finish. It then removes whatever has that name.
@@ -87,9 +111,6 @@ func (c Cache) write(fill func(io.Writer) error, finish func(partial string) err
 	if err := errors.Join(fill(file), file.Chmod(0o700), file.Close()); err != nil {
 		return err
 	}
-	if _, err := exec.LookPath(file.Name()); err != nil {
-		return fmt.Errorf("programs in the folder %s cannot be executed: its file system is mounted noexec", c.Dir)
-	}
 	return finish(file.Name())
 }
 
@@ -108,10 +129,9 @@ func copyChecked(w io.Writer, content io.Reader, id ID) error {
 	return nil
 }
 
-// trim removes the files that have not been used for long, and those that a killed process has left.
-func (c Cache) trim(now time.Time) {
+// files returns the cache's own files, whole or partial. The one that was used last comes first.
+func (c Cache) files() (files []fs.FileInfo) {
 	entries, _ := os.ReadDir(c.Dir)
-	var files []fs.FileInfo
 	for _, entry := range entries {
 		ours := strings.HasPrefix(entry.Name(), partialPrefix) || ID{Hash: entry.Name(), Size: 1}.Check() == nil
 		if info, err := entry.Info(); ours && err == nil && info.Mode().IsRegular() {
@@ -119,9 +139,13 @@ func (c Cache) trim(now time.Time) {
 		}
 	}
 	slices.SortFunc(files, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	return files
+}
 
+// trim removes the files that have not been used for long, and those that a killed process has left.
+func (c Cache) trim(now time.Time) {
 	var total int64
-	for _, file := range files {
+	for _, file := range c.files() {
 		total += file.Size()
 		age := now.Sub(file.ModTime())
 		if age > recentlyUsed && (age > keptFor || total > keptBytes || strings.HasPrefix(file.Name(), partialPrefix)) {

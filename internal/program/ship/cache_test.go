@@ -11,8 +11,8 @@ import (
 
 func TestCache_TakesOnlyWholeFiles(t *testing.T) {
 	cache, file := Cache{Dir: filepath.Join(t.TempDir(), "new")}, New([]byte(strings.Repeat("program", 1000)))
-	for name, packed := range map[string][]byte{"another file": New([]byte("other")).Packed(), "cut off": file.Packed()[:40], "empty": nil} {
-		if err := cache.Put(file.ID, packed); !errors.Is(err, errDamaged) {
+	for name, packed := range map[string][]byte{"another file": New([]byte("other")).Packed(""), "cut off": file.Packed("")[:20], "empty": nil} {
+		if err := cache.Put(file.ID, "", packed); !errors.Is(err, errDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if left, _ := os.ReadDir(cache.Dir); len(left) > 0 {
@@ -20,7 +20,7 @@ func TestCache_TakesOnlyWholeFiles(t *testing.T) {
 		}
 	}
 
-	if err := cache.Put(file.ID, file.Packed()); err != nil || !cache.Has(file.ID) {
+	if err := cache.Put(file.ID, "", file.Packed("")); err != nil || !cache.Has(file.ID) {
 		t.Fatalf("the file is not stored: %v", err)
 	}
 	if err := os.Truncate(cache.Path(file.ID), 100); err != nil || cache.Has(file.ID) {

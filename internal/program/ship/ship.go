@@ -1,12 +1,15 @@
 // Package ship has the files that another machine needs to be a member of a program run, and the
 // cache in which that machine keeps them.
 //
-//	program, err := ship.ReadProgram(path) // at home
-//	err = cache.Put(program.ID, packed)    // on the other machine
+//	program, err := ship.ReadProgram(path)    // at home
+//	program.KeepIn(history)
+//	base := cache.ChooseBase(program.Bases)   // on the other machine
+//	packed := program.Packed(base)            // at home
+//	err = cache.Put(program.ID, base, packed) // on the other machine
 //
 // A member needs two files. The program is the woven executable. The agent is the distgear command
 // that has built it, and so fits its runtime. They travel apart, since only the program changes with
-// each build.
+// each build. A base is an earlier build that both machines have, so that only the difference is sent.
 //
 // # Guarantees
 //
@@ -49,28 +52,54 @@ func (id ID) Check() error {
 	return nil
 }
 
-// A File is an executable that is to be sent.
+// A File is an executable that is to be sent. Any goroutine may pack it.
 type File struct {
 	ID
 
-	// Packed returns the content in the format of gzip, which a machine can unpack without the
-	// agent. The first call does the work, and is not made if all machines have the file.
-	Packed func() []byte
+	Bases []ID // the most promising first; see KeepIn
+
+	content []byte
+	history Cache // has the Bases
+
+	mu      sync.Mutex
+	packed  map[string][]byte // by the hash of the base
+	gzipped []byte
 }
 
 // New returns the file with the given content.
 func New(content []byte) *File {
 	hash := sha256.Sum256(content)
-	return &File{ID: ID{Hash: hex.EncodeToString(hash[:]), Size: int64(len(content))}, Packed: sync.OnceValue(func() []byte {
-		// Higher levels take twice as long, and save a twentieth of the bytes.
-		const level = 4
+	return &File{ID: ID{Hash: hex.EncodeToString(hash[:]), Size: int64(len(content))}, content: content, packed: map[string][]byte{}}
+}
 
-		var packed bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&packed, level) // the level is valid, and a buffer takes all
-		_, _ = w.Write(content)
+// Packed returns what Cache.Put needs on a machine that has the base with the given hash. An empty
+// hash means no base. All calls for one base return the same bytes, so a transfer can be resumed.
+func (f *File) Packed(base string) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.packed[base] == nil {
+		f.packed[base] = pack(f.content, f.readBase(base))
+	}
+	return f.packed[base]
+}
+
+// Gzipped returns the content in the format of gzip, which a machine can unpack without the agent.
+func (f *File) Gzipped() []byte {
+	// Higher levels take twice as long, and save a twentieth of the bytes.
+	const level = 4
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.gzipped == nil {
+		var gzipped bytes.Buffer
+		w, _ := gzip.NewWriterLevel(&gzipped, level) // the level is valid, and a buffer takes all
+		_, _ = w.Write(f.content)
 		_ = w.Close()
-		return packed.Bytes()
-	})}
+		f.gzipped = gzipped.Bytes()
+	}
+	return f.gzipped
 }
 
 // ReadProgram returns the executable at path.

@@ -20,7 +20,7 @@ type kind byte
 // The kinds of frames, in the order in which they first occur.
 const (
 	kindOffer   kind = iota // to the guest: an offer, as JSON
-	kindLacks               // to home: the cache does not have the program
+	kindLacks               // to home: the cache does not have the program; the hash of a base that it has, if any
 	kindPiece               // to the guest: the next bytes of the packed program; none at its end
 	kindReady               // to home: the program is there; the name of the host
 	kindFails               // to home: why the guest cannot take part
@@ -38,6 +38,7 @@ const (
 // An offer tells a guest what to run.
 type offer struct {
 	Program ship.ID
+	Bases   []ship.ID
 	Name    string // of the program
 	Process string // the name of the process
 }

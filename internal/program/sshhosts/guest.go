@@ -106,6 +106,7 @@ func (g *guest) fail(err error) error {
 
 // prepare receives the offer and the program, and returns when home has given the process a number.
 func (g *guest) prepare(cache ship.Cache, o *offer) error {
+	var base string
 	var packed []byte
 	for {
 		k, data, err := g.wire.receive()
@@ -116,12 +117,13 @@ func (g *guest) prepare(cache ship.Cache, o *offer) error {
 			if err = json.Unmarshal(data, o); err == nil && cache.Has(o.Program) {
 				err = g.reportReady()
 			} else if err == nil {
-				err = g.wire.send(kindLacks, nil)
+				base = cache.ChooseBase(o.Bases)
+				err = g.wire.send(kindLacks, []byte(base))
 			}
 		case k == kindPiece && len(data) > 0:
 			packed = append(packed, data...)
 		case k == kindPiece:
-			if err = cache.Put(o.Program, packed); err == nil {
+			if err = cache.Put(o.Program, base, packed); err == nil {
 				packed, err = nil, g.reportReady()
 			}
 		case k == kindStart:

@@ -39,7 +39,7 @@ func TestServe_NamesTheCauseBeforeTheLoss(t *testing.T) {
 func startMember(t *testing.T, script string) *wire {
 	t.Helper()
 	program, cache := ship.New([]byte(script)), ship.Cache{Dir: t.TempDir()}
-	if err := cache.Put(program.ID, program.Packed()); err != nil {
+	if err := cache.Put(program.ID, "", program.Packed("")); err != nil {
 		t.Fatal(err)
 	}
 

@@ -132,9 +132,9 @@ func (h *Host) startGuest(ctx context.Context) error {
 			}
 			h.write([]byte("proceed\n"))
 		case answer == answerLacks:
-			h.write(fmt.Appendln(nil, len(agent.Packed())))
+			h.write(fmt.Appendln(nil, len(agent.Gzipped())))
 		case answer == answerReads:
-			h.sendFile(agent.Packed(), func(piece []byte) error { _, err := h.conn.input.Write(piece); return err })
+			h.sendFile(agent.Gzipped(), func(piece []byte) error { _, err := h.conn.input.Write(piece); return err })
 		case answer == answerFails:
 			return errors.New(rest)
 		case answer == answerServes:
@@ -213,7 +213,7 @@ func (h *Host) sendProgram() error {
 	program, conn := h.all.program, h.conn
 	defer conn.output.SetReadDeadline(time.Time{}) //nolint:errcheck // a pipe has deadlines
 
-	_ = conn.sendJSON(kindOffer, offer{Program: program.ID, Name: h.all.programName, Process: h.Name}) // the read says more
+	_ = conn.sendJSON(kindOffer, offer{Program: program.ID, Bases: program.Bases, Name: h.all.programName, Process: h.Name}) // the read says more
 	for {
 		_ = conn.output.SetReadDeadline(time.Now().Add(Lease))
 		k, data, err := conn.receive()
@@ -226,7 +226,7 @@ func (h *Host) sendProgram() error {
 		case err != nil:
 			return err
 		case k == kindLacks:
-			h.sendFile(program.Packed(), func(piece []byte) error { return conn.send(kindPiece, piece) })
+			h.sendFile(program.Packed(string(data)), func(piece []byte) error { return conn.send(kindPiece, piece) })
 			_ = conn.send(kindPiece, nil)
 		case k == kindFails:
 			return errors.New(ship.Printable(string(data)))

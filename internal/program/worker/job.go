@@ -21,9 +21,10 @@ import (
 //
 //	AGENT program-member PROGRAM
 //
-// The agent finds the hub and the run in the variables that a built program reads. It exits with 0
-// when the run is over, however that went, and otherwise says why not on its standard error. Workers
-// and agents of different releases meet, so none of this may change.
+// PROGRAM is named by its hash, which the worker has checked. The agent finds the hub and the run in the
+// variables that a built program reads. It exits with 0 when the run is over, however that went, and
+// otherwise says why not on its standard error. Workers and agents of different releases meet, so none
+// of this may change.
 const MemberCommand = "program-member"
 
 // A job is a worker's part in one run.
@@ -44,33 +45,44 @@ type job struct {
 
 // run fetches the files and runs the member. When ctx ends, it asks the member to leave.
 func (j *job) run(ctx context.Context) error {
+	err := j.obtain(ctx, j.Offer.Program, j.Offer.Bases)
+
 	// The kernel finds a running executable even after an upgrade has replaced its file.
 	agent := "/proc/" + strconv.Itoa(os.Getpid()) + "/exe"
-	files := []ship.ID{j.Offer.Program}
-	if j.Offer.Agent != j.ownAgent {
-		agent, files = j.config.Cache.Path(j.Offer.Agent), append(files, j.Offer.Agent)
+	if err == nil && j.Offer.Agent != j.ownAgent {
+		agent, err = j.config.Cache.Path(j.Offer.Agent), j.obtain(ctx, j.Offer.Agent, nil)
 	}
 
-	for _, id := range files {
-		if j.config.Cache.Has(id) {
-			continue
-		}
-		packed := j.fetch(ctx, id)
-		if ctx.Err() != nil {
-			return nil //nolint:nilerr // a job that is cancelled has not failed
-		}
-		if err := j.config.Cache.Put(id, packed); err != nil {
-			return err
-		}
+	switch {
+	case ctx.Err() != nil:
+		return nil //nolint:nilerr // a job that is cancelled has not failed
+	case err != nil:
+		return err
 	}
 	return j.runMember(ctx, agent)
 }
 
-// fetch returns a packed file, unless ctx ends.
-func (j *job) fetch(ctx context.Context, id ship.ID) (packed []byte) {
+// obtain puts a file into the cache, unless it is there.
+func (j *job) obtain(ctx context.Context, id ship.ID, bases []ship.ID) error {
+	cache := j.config.Cache
+	if cache.Has(id) {
+		return nil
+	}
+
+	base := cache.ChooseBase(bases)
+	packed := j.fetch(ctx, id, base)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return cache.Put(id, base, packed)
+}
+
+// fetch returns a file that is packed against base, unless ctx ends.
+func (j *job) fetch(ctx context.Context, id ship.ID, base string) (packed []byte) {
 	for patience := firstRetry; ctx.Err() == nil; {
-		j.client.send(pool.Request{Fetch: &pool.Piece{Hash: id.Hash, Offset: len(packed)}})
-		answer := j.awaitPiece(ctx, id, len(packed), patience)
+		wanted := pool.Piece{Hash: id.Hash, Base: base, Offset: len(packed)}
+		j.client.send(pool.Request{Fetch: &wanted})
+		answer := j.awaitPiece(ctx, wanted, patience)
 		if answer == nil {
 			patience = min(2*patience, lastRetry)
 			continue
@@ -85,13 +97,13 @@ func (j *job) fetch(ctx context.Context, id ship.ID) (packed []byte) {
 	return nil
 }
 
-// awaitPiece returns the piece at an offset, or an answer without data if the hub has more by now. It
+// awaitPiece returns the wanted piece, or an answer without data if the hub has more by now. It
 // returns nil if neither comes in time.
-func (j *job) awaitPiece(ctx context.Context, id ship.ID, offset int, patience time.Duration) *pool.Answer {
+func (j *job) awaitPiece(ctx context.Context, wanted pool.Piece, patience time.Duration) *pool.Answer {
 	for timeout := time.After(patience); ; {
 		select {
 		case answer := <-j.pieces:
-			if len(answer.Data) == 0 || answer.Piece.Hash == id.Hash && answer.Piece.Offset == offset {
+			if wanted.Total = answer.Piece.Total; len(answer.Data) == 0 || *answer.Piece == wanted {
 				return answer
 			}
 		case <-timeout:

@@ -25,6 +25,8 @@ type Uploader struct {
 
 	cluster  string
 	progress *ship.Progress
+	agent    func() (*ship.File, error)
+	reading  sync.WaitGroup // of the agent
 
 	// Only Offer uses these.
 	files    map[string]*ship.File // by hash
@@ -45,21 +47,29 @@ func DialUploader(ctx context.Context, hub Hub, progress *ship.Progress) (*Uploa
 	if err != nil {
 		return nil, fmt.Errorf("cannot ask for workers: %w", err)
 	}
-	return &Uploader{client: c, cluster: hub.Cluster, progress: progress}, nil
+
+	// The agent is large, so it is read and hashed while the program is being built. Offer gets the result.
+	u := &Uploader{client: c, cluster: hub.Cluster, progress: progress, agent: sync.OnceValues(ship.ReadAgent)}
+	u.reading.Go(func() { _, _ = u.agent() })
+	return u, nil
 }
 
 // Close ends the connection. It follows Offer.
-func (u *Uploader) Close() { u.conn.Close() }
+func (u *Uploader) Close() {
+	u.reading.Wait()
+	u.conn.Close()
+}
 
 // Offer keeps an offer up until ctx ends, and then withdraws it and returns nil. The caller sets
 // Name, Run, Durable and Workers. hasBegun reports whether home has stopped waiting for members.
 // An error means that it would wait for ever.
 func (u *Uploader) Offer(ctx context.Context, offer pool.Offer, program *ship.File, hasBegun func() bool) error {
-	agent, err := ship.ReadAgent()
+	agent, err := u.agent()
 	if err != nil {
 		return err
 	}
-	offer.Platform, offer.User, offer.Agent, offer.Program = platform, describeUser(), agent.ID, program.ID
+	offer.Platform, offer.User = platform, describeUser()
+	offer.Agent, offer.Program, offer.Bases = agent.ID, program.ID, program.Bases
 	if err := offer.Check(); err != nil {
 		return err
 	}
@@ -131,7 +141,7 @@ func (u *Uploader) handle(answer *pool.Answer) {
 		u.sent = pool.Piece{}
 		u.expect(0)
 	} else if file := u.files[answer.Piece.Hash]; file != nil {
-		u.sendPiece(*answer.Piece, file.Packed())
+		u.sendPiece(*answer.Piece, file.Packed(answer.Piece.Base))
 	}
 }
 
