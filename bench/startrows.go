@@ -37,7 +37,7 @@ func startRows() []row {
 			lines: []line{
 				seconds("new", "a new build", 10), {value: "warm", What: "the same build again", Unit: "s"},
 				{value: "three", What: "again on three of them", Unit: "s"}, {value: "local", What: "on this machine alone", Unit: "s"},
-				seconds("beyond", "what three workers add", 1),
+				seconds("beyond", "what three workers add", 1), seconds("all beyond", "what all workers add", 1),
 			},
 		},
 		{
@@ -52,9 +52,14 @@ func startRows() []row {
 	}
 }
 
-// timeStart runs a build of start/, and returns the seconds until its first goroutine in a member.
-func timeStart(tool string, build int, flags []string, env ...string) (float64, error) {
-	command := slices.Concat([]string{tool, "run", "-spread", "all", "-ldflags=-s -w -X main.build=" + strconv.Itoa(build)}, flags, []string{"./start"})
+// timeStart runs start/ with or without its changed line, and returns the seconds until its first goroutine in a member.
+func timeStart(tool string, changed bool, flags []string, env ...string) (float64, error) {
+	command := []string{tool, "run", "-spread", "all"}
+	if changed {
+		command = append(command, "-tags", "changed")
+	}
+	command = slices.Concat(command, flags, []string{"./start"})
+
 	began := time.Now()
 	out, err := execute(command, "", buildTimeout, env...)
 	if err != nil {
@@ -111,14 +116,15 @@ func startOnWorkersTrial(sp spec, o options) (v map[string]float64, err error) {
 		if value == "three" {
 			workers = min(workers, 3)
 		}
-		if v[value], err = timeStart(tool, min(i, 1), []string{"-hub", address, "-workers", strconv.Itoa(workers)}); err != nil {
+		if v[value], err = timeStart(tool, i > 0, []string{"-hub", address, "-workers", strconv.Itoa(workers)}); err != nil {
 			return nil, err
 		}
 	}
 
 	// A run on this machine alone takes little more than the build.
-	v["local"], err = timeStart(tool, 1, nil)
+	v["local"], err = timeStart(tool, true, nil)
 	v["beyond"] = v["three"] - v["local"]
+	v["all beyond"] = v["warm"] - v["local"]
 	return v, err
 }
 
@@ -151,7 +157,7 @@ func startOnHostsTrial(sp spec, o options) (map[string]float64, error) {
 	}
 	v := map[string]float64{}
 	for i, value := range []string{"first", "new", "again"} {
-		if v["warm"], err = timeStart(tool, min(i, 1), flags, "PATH="+dir+":"+os.Getenv("PATH")); err != nil {
+		if v["warm"], err = timeStart(tool, i > 0, flags, "PATH="+dir+":"+os.Getenv("PATH")); err != nil {
 			return nil, err
 		}
 		sent, err := os.Stat(filepath.Join(dir, "host0.sent"))

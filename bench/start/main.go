@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// build is set by the linker, to make a new build.
-var build string
-
 func main() {
 	home, began := os.Getpid(), make(chan int64)
 	for range 4 {
@@ -20,5 +17,5 @@ func main() {
 			}
 		}()
 	}
-	fmt.Println(<-began, build)
+	fmt.Println(<-began)
 }
