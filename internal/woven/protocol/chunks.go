@@ -1,0 +1,26 @@
+package protocol
+
+// This file is the language of a process's second socket, over which it fetches the chunks of lazy
+// arrays. A signal handler speaks it, so all has a fixed size. Numbers have their least significant
+// byte first.
+//
+// A request is the ID of an array (8 bytes), the number of a chunk (4) and a count of chunks (4), none of
+// which the process has. The answer has for each chunk a length (4 bytes) and so many bytes; the rest of
+// the chunk is zero. From then on, the process's link carries the changes of these chunks.
+//
+// Requests are outside the hub's one order, and wait for nothing on the link: whoever reads that may be
+// waiting for the thread that has asked. A process has one request under way at most.
+
+const (
+	// ChunkSize is the unit, in bytes, in which a process holds a lazy array.
+	ChunkSize = 256 << 10
+
+	// MostChunks is the greatest count of a request.
+	MostChunks = 8
+
+	// FetchSize is the size of a request, in bytes.
+	FetchSize = 16
+
+	// NoChunk, in place of the first length, is the whole answer if the run has ended, or the process is out of it.
+	NoChunk = 1<<32 - 1
+)
