@@ -142,7 +142,8 @@ func inheritedFiles() (files []*os.File) {
 }
 
 // wait waits for the process to exit and reports its end to the hub, behind its last message.
-func (p *process) wait() {
+// killed is closed when all processes have been killed.
+func (p *process) wait(killed <-chan struct{}) {
 	p.status = syscall.WaitStatus(syscall.SIGKILL) // in case the system does not tell
 	if _ = p.cmd.Wait(); p.cmd.ProcessState != nil {
 		p.status = p.cmd.ProcessState.Sys().(syscall.WaitStatus)
@@ -153,7 +154,7 @@ func (p *process) wait() {
 
 	// A child of the process may have inherited the socket. What has been sent stays readable.
 	_ = p.conn.CloseRead()
-	<-p.link.Drained()
+	p.awaitDrained(killed)
 
 	switch code := p.exitCode(); {
 	case p.number == protocol.Home:
@@ -167,6 +168,22 @@ func (p *process) wait() {
 	default:
 		p.trace = cmp.Or(p.stderr.take(), fmt.Sprintf("distgear: %v exited with code %d\n", p, code))
 		p.link.End(code, p.trace)
+	}
+}
+
+// awaitDrained waits until the hub has read the last messages of a process that has exited. A hub that
+// waits for room reads nothing, so the wait is limited once the program is over or the user has given up.
+func (p *process) awaitDrained(killed <-chan struct{}) {
+	if p.number != protocol.Home {
+		select {
+		case <-p.link.Drained():
+		case <-killed:
+		}
+	}
+
+	select {
+	case <-p.link.Drained():
+	case <-time.After(outputDelay):
 	}
 }
 

@@ -34,6 +34,8 @@ type supervisor struct {
 	goroutines sync.WaitGroup
 	prepared   chan preparation
 	exited     chan *process
+	killed     chan struct{} // closed by the first killAll
+	killOnce   sync.Once
 
 	home    *process   // nil if home is on another machine
 	running []*process // not yet received from exited
@@ -81,6 +83,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	defer runtime.UnlockOSThread()
 
 	s := &supervisor{Options: o, prepared: make(chan preparation), exited: make(chan *process, o.Processes)} // each exits once
+	s.killed = make(chan struct{})
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.goroutines.Wait()
 	defer cancel()
@@ -134,7 +137,7 @@ func (s *supervisor) start(p *process) error {
 		s.home = p
 	}
 	s.goroutines.Go(func() {
-		p.wait()
+		p.wait(s.killed)
 		s.exited <- p
 	})
 
@@ -230,6 +233,7 @@ func (s *supervisor) killAll() {
 	for _, p := range s.running {
 		p.signal(syscall.SIGKILL)
 	}
+	s.killOnce.Do(func() { close(s.killed) })
 }
 
 // environment returns the environment of the ith process on a machine with so many processors.
