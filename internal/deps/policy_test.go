@@ -89,8 +89,11 @@ var policy = []importRule{
 	{path: "internal/machine/program/pages", pure: true, may: "internal/woven/protocol"},
 	// Serves those requests, from a file or through a hub.
 	{path: "internal/program/store", may: "internal/disk internal/machine/program/pages internal/woven/protocol"},
+	// The shared objects of a run, and who holds each.
+	{path: "internal/machine/program/heap", pure: true, may: "internal/woven/protocol"},
+	{path: "internal/machine/program/heap/heaptest", may: "internal/woven/protocol"}, // for tests
 	// The hub's side of the protocol.
-	{path: "internal/machine/program/coordinator", pure: true, may: "internal/woven/protocol"},
+	{path: "internal/machine/program/coordinator", pure: true, may: "internal/machine/program/heap internal/woven/protocol"},
 	// Admits the sessions of a ledger to a coordinator.
 	{path: "internal/machine/program", pure: true, may: "internal/machine internal/machine/program/coordinator internal/woven/protocol"},
 	// Serves a coordinator over local sockets.
@@ -157,7 +160,7 @@ var policy = []importRule{
 	{path: "internal/runs/durable", may: "internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/observe audit cluster record internal/machine/program/heap/heaptest internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
 	{path: "internal/tasks", may: "internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 

@@ -48,7 +48,7 @@ func newProgramWorld(t *testing.T, processes int) *programWorld {
 		w.do(p, proto.Op{Verb: proto.VerbOpen, A: uint64(proto.KindProgram), Key: []byte(proto.ProgramPrefix + "p")})
 		w.do(p, proto.Op{Verb: proto.VerbProgramAttach, Key: []byte("build")})
 		if number > 0 {
-			w.write(w.processes[0], protocol.Message{Kind: protocol.Snapshot, Process: number + 1})
+			w.write(w.processes[0], protocol.Message{Kind: protocol.Greeting, Process: number + 1})
 		}
 	}
 	w.pass(2 * confirmWithin)

@@ -84,7 +84,7 @@ func TestMachine_FlowControl(t *testing.T) {
 	f.Attach(1, First, "a")
 	f.Attach(2, First, "a")
 	const size = 2*Window + maxBacklog
-	f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 2, Body: make([]byte, size)})
+	f.write(1, protocol.Message{Kind: protocol.Greeting, Process: 2, Body: make([]byte, size)})
 	f.write(1, protocol.Message{Kind: protocol.Commit, Body: make([]byte, CreditStep)})
 	if f.streamed[2] != Window || f.credit[1] != size {
 		t.Fatalf("with a member that does not read: streamed %d, credit %d", f.streamed[2], f.credit[1])
@@ -110,13 +110,13 @@ func TestMachine_HeldFramesPauseMembersButNotHome(t *testing.T) {
 	for session := range machine.Session(3) {
 		f.Attach(session+1, First, "a")
 	}
-	f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 2})
+	f.write(1, protocol.Message{Kind: protocol.Greeting, Process: 2})
 	f.write(2, protocol.Message{Kind: protocol.Commit, Body: make([]byte, maxBacklog+CreditStep)})
 	f.write(1, protocol.Message{Kind: protocol.Commit, Body: make([]byte, CreditStep)})
 	if f.credit[1] == 0 || f.credit[2] != maxBacklog {
 		t.Fatalf("before the snapshot: credit %v", f.credit)
 	}
-	if f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 3}); f.credit[2] == maxBacklog {
+	if f.write(1, protocol.Message{Kind: protocol.Greeting, Process: 3}); f.credit[2] == maxBacklog {
 		t.Error("the member is still paused")
 	}
 }
@@ -137,7 +137,7 @@ func TestMachine_ABacklogIsNeverDeferred(t *testing.T) {
 	f := &fixture{t: t}
 	f.Attach(1, First, "a")
 	f.Attach(2, First, "a")
-	f.write(1, protocol.Message{Kind: protocol.Snapshot, Process: 2, Body: make([]byte, Window)})
+	f.write(1, protocol.Message{Kind: protocol.Greeting, Process: 2, Body: make([]byte, Window)})
 
 	f.Consumed(2, Window)
 	var rest []Output

@@ -70,7 +70,7 @@ func actAsProgram(script string) int {
 	for {
 		switch m := receive(link); m.Kind {
 		case protocol.Joined:
-			_, _ = link.Write((&protocol.Message{Kind: protocol.Snapshot, Process: m.Process}).Append(nil))
+			_, _ = link.Write((&protocol.Message{Kind: protocol.Greeting, Process: m.Process}).Append(nil))
 		case protocol.Commit:
 			fmt.Printf("%s\n", m.Body)
 		case protocol.Left:

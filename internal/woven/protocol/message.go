@@ -1,7 +1,7 @@
 // Package protocol defines the messages between the processes of a woven program and their hub.
 //
 // A process has one ordered, reliable stream to the hub. The hub puts the messages of all
-// processes into one order and never looks into a Body: only processes know what memory means.
+// processes into one order, and keeps their shared objects: see records.go.
 //
 // The files in Source import nothing, because they are also compiled into the standard library of
 // woven programs, below package sync.
@@ -19,17 +19,17 @@ const (
 	// Welcome is the first message to a process. Process is its number.
 	Welcome Kind = iota + 1
 
-	// Joined tells every other process that Process has joined. Home answers with a Snapshot.
+	// Joined tells every other process that Process has joined. Home answers with a Greeting.
 	Joined
 
-	// Snapshot carries the shared memory (Body) from home to the new member Process, where it is
-	// the message after Welcome. It contains home's commits up to the Snapshot, and those of the
-	// others up to the Joined. The hub holds back all else that is meant for the member, and
-	// sends it behind the Snapshot. Only Leave and End do not wait.
-	Snapshot
+	// Greeting carries the run's settings (Body) from home to the new member Process, where it is
+	// the message after Welcome. It stands for what home has sent to all up to the Greeting, and
+	// the others up to the Joined. The hub holds back all else that is meant for the member, and
+	// sends it behind the Greeting. Only Leave and End do not wait.
+	Greeting
 
 	// Commit is a checkpoint of a process and takes effect as a whole, in this order: Body, unless
-	// empty, goes to all other processes, as a Commit with the sender in Process; then Seen,
+	// empty, goes unread to all other processes, as a Commit with the sender in Process; then Seen,
 	// Starts, Finished and Releases count. A process that dies leaves nothing but its commits.
 	// Its Write, Count and Needs say how soon the others must get it: see SetWakes and Listen.
 	Commit
@@ -79,6 +79,7 @@ const (
 	End
 
 	// Forget tells the hub that no process will name the objects with the IDs in Finished again.
+	// Only builds of release 0.2.0 send it. They keep their objects without the hub's heap.
 	Forget
 
 	// Store is a request of home to the run's store, or the answer with the same Count; see
@@ -88,6 +89,16 @@ const (
 	// Report carries home's Usage and, with ModeWatched, its Activity: about once a second while
 	// those change, and an Activity also at the program's end.
 	Report
+
+	// Changes is a Commit whose Body is records for the hub's heap. They follow the sender's pieces.
+	Changes
+
+	// Piece has records (Body) for the section Count of the sender's next Changes.
+	Piece
+
+	// Update has the records (Body) that concern its receiver, with notes from Process. With Write it
+	// goes on in the next Update, and must let no goroutine go on before that.
+	Update
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.

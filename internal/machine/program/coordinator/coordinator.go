@@ -1,6 +1,6 @@
 // Package coordinator is the hub's side of package protocol: a pure state machine that orders the
 // commits of a woven program's processes, passes tokens between them, and decides what the loss
-// of a process means.
+// of a process means. Package heap keeps their objects.
 //
 //	m := coordinator.New(send)
 //	home := m.Join()
@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -52,6 +53,13 @@ type Machine struct {
 	packer     packer
 	goroutines map[uint64]goroutine
 
+	heap       *heap.Machine // nil until a process needs it
+	config     heap.Config
+	offsets    map[uint64][]uint64 // with a heap: of each object's tokens, but for 0
+	unfinished input               // the commit whose records the heap is applying, without these
+	queue      []input
+	queued     int // bytes
+
 	ended bool
 	code  int
 	text  string
@@ -65,13 +73,12 @@ type process struct {
 	sent    uint64 // messages, including those held back
 	stuckAt uint64 // the Count of its last Stuck
 	idle    uint64 // processors that want goroutines
-	joining bool   // it waits for its Snapshot
-	held    []byte // frames that follow the Snapshot
+	joining bool   // it waits for its Greeting
+	held    []byte // frames that follow the Greeting
 	partial []byte // the beginning of its next frame
 
-	// These decide only when frames leave, so they are not part of the stored state.
-	listens bool // every frame is to wake the process
-	behind  bool // its last frame may have been kept back
+	listens bool // every frame is to wake the process; stored only with a heap, which sends it more
+	behind  bool // its last frame may have been kept back; not stored
 }
 
 // New returns a run without processes.
@@ -87,30 +94,38 @@ func (m *Machine) Next() uint32 { return m.lastNumber + 1 }
 func (m *Machine) Join() uint32 {
 	m.lastNumber++
 	p := &process{number: m.lastNumber}
-	m.send(p, &protocol.Message{Kind: protocol.Welcome, Process: p.number})
+	m.deliver(p, m.encode(&protocol.Message{Kind: protocol.Welcome, Process: p.number}), false)
 	if m.ended {
 		m.send(p, m.endMessage())
 		return p.number
 	}
 
 	p.joining = p.number != protocol.Home
+	m.processes = append(m.processes, p)
+	if m.heap != nil {
+		m.heap.Join(p.number)
+	}
+
 	m.broadcast(&protocol.Message{Kind: protocol.Joined, Process: p.number})
 	for _, other := range m.processes {
 		if other.idle > 0 {
 			m.send(p, &protocol.Message{Kind: protocol.Idle, Process: other.number, Count: other.idle})
 		}
 	}
-	m.processes = append(m.processes, p)
 	return p.number
 }
 
 // Receive applies one whole frame from a process, and keeps no reference to it. It ignores frames
 // of lost processes, and all frames once the run has ended.
 func (m *Machine) Receive(from uint32, frame []byte) {
-	p := m.find(from)
-	if p == nil {
-		return
+	if len(frame) == 0 {
+		frame = []byte{0} // as malformed, and not taken for a loss
 	}
+	m.inSlice(func() { m.take(input{from, frame}) })
+}
+
+func (m *Machine) receive(p *process, frame []byte) {
+	from := p.number
 	m.traffic.In.add(frame)
 
 	var message protocol.Message
@@ -122,25 +137,39 @@ func (m *Machine) Receive(from uint32, frame []byte) {
 	switch message.Kind {
 	case protocol.Commit:
 		m.commit(p, &message)
+	case protocol.Changes:
+		m.beginChanges(p, &message)
+	case protocol.Piece:
+		m.needHeap()
+		m.heap.Piece(from, message.Count, message.Body)
 	case protocol.Want:
 		m.want(from, &message)
 	case protocol.Forget:
 		m.forget(message.Finished)
-	case protocol.Snapshot:
-		m.forwardSnapshot(from, message.Process, frame)
+	case protocol.Greeting:
+		m.forwardGreeting(from, message.Process, frame)
 	case protocol.Idle:
 		m.setIdle(p, message.Count)
 	case protocol.Sync:
 		m.send(p, &protocol.Message{Kind: protocol.Sync, Count: message.Count})
 	case protocol.Stuck:
 		p.stuckAt = message.Count
-		if !slices.ContainsFunc(m.processes, func(p *process) bool { return p.stuckAt != p.sent }) {
-			m.End(protocol.ExitFatal, "fatal error: all goroutines are asleep - deadlock!\n")
-		}
+		m.endIfStuck()
 	case protocol.End:
 		m.End(int(message.Count), string(message.Body))
 	default:
 		m.fail("process %d sent a message of kind %d, which only the hub may send", from, message.Kind)
+	}
+}
+
+// endIfStuck reports a deadlock, unless the heap has something to say: freeing may run a finalizer.
+func (m *Machine) endIfStuck() {
+	switch {
+	case len(m.processes) == 0 || slices.ContainsFunc(m.processes, func(p *process) bool { return p.stuckAt != p.sent }):
+	case m.hasWork() || m.NeedsTick():
+		m.heap.Hurry()
+	default:
+		m.End(protocol.ExitFatal, "fatal error: all goroutines are asleep - deadlock!\n")
 	}
 }
 
@@ -151,17 +180,23 @@ func (m *Machine) Leave(number uint32) {
 		return
 	}
 
-	// The request is not held back: home sends no Snapshot while it waits for other members.
+	// The request is not held back: home sends no Greeting while it waits for other members.
 	p.sent++
 	m.emit(number, m.encode(&protocol.Message{Kind: protocol.Leave}), false)
 }
 
 // Lose removes a process. Its tokens become free and its goroutines start again at home. The run
-// ends if the process is home, or if one of the goroutines cannot start again.
+// ends if the process is home, or if one of the goroutines cannot start again. The loss of a
+// member counts behind its frames.
 func (m *Machine) Lose(number uint32) {
-	if m.find(number) == nil {
-		return
+	if number == protocol.Home {
+		m.apply(input{from: number})
+	} else {
+		m.inSlice(func() { m.take(input{from: number}) })
 	}
+}
+
+func (m *Machine) lose(number uint32) {
 	m.processes = slices.DeleteFunc(m.processes, func(p *process) bool { return p.number == number })
 	if number == protocol.Home {
 		m.fail("process %d was lost, and with it main.main", number)
@@ -172,12 +207,15 @@ func (m *Machine) Lose(number uint32) {
 	if m.failIfIrreplaceable(number, orphans) {
 		return
 	}
+	if m.heap != nil {
+		m.heap.Lose(number)
+	}
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: number})
 	m.freeTokens(number)
 	m.restartAtHome(orphans)
 }
 
-// End ends the run, unless it has ended. A member that still waits for its Snapshot receives the
+// End ends the run, unless it has ended. A member that still waits for its Greeting receives the
 // End in its place, since home may never send one.
 func (m *Machine) End(code int, text string) {
 	if m.ended {
@@ -190,6 +228,16 @@ func (m *Machine) End(code int, text string) {
 		m.emit(p.number, frame, false)
 	}
 	m.processes, m.tokens, m.goroutines = nil, nil, nil
+	m.heap, m.offsets, m.unfinished, m.queue, m.queued = nil, nil, input{}, nil, 0
+}
+
+// EndFor is End on behalf of a process. For a member it counts behind its frames, which may have output.
+func (m *Machine) EndFor(number uint32, code int, text string) {
+	if number == protocol.Home || !m.hasWork() {
+		m.End(code, text)
+		return
+	}
+	m.Receive(number, (&protocol.Message{Kind: protocol.End, Count: uint64(code), Body: []byte(text)}).Append(nil))
 }
 
 // Ended reports whether the run has ended.
@@ -198,7 +246,7 @@ func (m *Machine) Ended() bool { return m.ended }
 // Result returns the exit code of a run that has ended, and the text for its standard error.
 func (m *Machine) Result() (code int, text string) { return m.code, m.text }
 
-// Held returns the number of bytes that are held back until home sends a Snapshot.
+// Held returns the number of bytes that are held back until home sends a Greeting.
 func (m *Machine) Held() (size int) {
 	for _, p := range m.processes {
 		size += len(p.held)
@@ -211,8 +259,8 @@ func (m *Machine) commit(from *process, message *protocol.Message) {
 	if len(message.Body) > 0 {
 		frame := m.encode(&protocol.Message{Kind: protocol.Commit, Process: from.number, Body: message.Body})
 		for _, p := range m.processes {
-			inSnapshot := p.joining && from.number == protocol.Home
-			if p != from && !inSnapshot {
+			inGreeting := p.joining && from.number == protocol.Home
+			if p != from && !inGreeting {
 				m.sendFrame(p, frame, !wakesAll)
 			}
 		}
@@ -227,16 +275,17 @@ func (m *Machine) commit(from *process, message *protocol.Message) {
 	}
 	for _, id := range message.Finished {
 		delete(m.goroutines, id)
+		m.forgetNames(id)
 	}
 	for _, release := range message.Releases {
 		m.release(from.number, release)
 	}
 }
 
-func (m *Machine) forwardSnapshot(from, to uint32, frame []byte) {
+func (m *Machine) forwardGreeting(from, to uint32, frame []byte) {
 	p := m.find(to)
 	if from != protocol.Home || p != nil && !p.joining {
-		m.fail("process %d sent a snapshot that nobody asked for", from)
+		m.fail("process %d sent a greeting that nobody asked for", from)
 		return
 	}
 	if p == nil {
@@ -245,7 +294,10 @@ func (m *Machine) forwardSnapshot(from, to uint32, frame []byte) {
 
 	held := bytes.NewBuffer(p.held)
 	p.joining, p.held = false, nil
-	m.sendFrame(p, frame, false)
+	if m.heap != nil {
+		m.heap.Greeted(to)
+	}
+	m.deliver(p, frame, false)
 	for held.Len() > 0 {
 		m.emit(to, held.Next(int(protocol.FrameSize(held.Bytes()))), false)
 	}
@@ -299,7 +351,24 @@ func (m *Machine) send(to *process, message *protocol.Message) {
 	m.sendFrame(to, m.encode(message), false)
 }
 
+// sendFrame sends a frame behind all that the heap has for the process. An empty frame only wakes that.
 func (m *Machine) sendFrame(to *process, frame []byte, mayWait bool) {
+	if m.heap != nil {
+		m.heap.Post(to.number, frame, mayWait)
+	} else {
+		m.deliver(to, frame, mayWait)
+	}
+}
+
+func (m *Machine) deliver(to *process, frame []byte, mayWait bool) {
+	if len(frame) == 0 {
+		if to.behind {
+			to.behind = false
+			m.emit(to.number, nil, false)
+		}
+		return
+	}
+
 	to.sent++
 	if to.joining {
 		to.held = append(to.held, frame...)

@@ -25,7 +25,7 @@ func newFixture(t testing.TB, processes int) *fixture {
 	f.Machine = New(f.record)
 	for range processes {
 		if n := f.Join(); n != protocol.Home {
-			f.from(protocol.Home, protocol.Message{Kind: protocol.Snapshot, Process: n})
+			f.from(protocol.Home, protocol.Message{Kind: protocol.Greeting, Process: n})
 		}
 	}
 	clear(f.sent)
@@ -158,7 +158,7 @@ func TestIdle(t *testing.T) {
 	f.from(2, protocol.Message{Kind: protocol.Idle, Count: 4})
 	f.expect(outputs{1: {idle}})
 
-	joined, snapshot := protocol.Message{Kind: protocol.Joined, Process: f.Join()}, protocol.Message{Kind: protocol.Snapshot, Process: 3}
+	joined, snapshot := protocol.Message{Kind: protocol.Joined, Process: f.Join()}, protocol.Message{Kind: protocol.Greeting, Process: 3}
 	f.from(1, snapshot)
 	f.expect(outputs{1: {joined}, 2: {joined}, 3: {{Kind: protocol.Welcome, Process: 3}, snapshot, idle}})
 
@@ -186,7 +186,7 @@ func TestFeed_BrokenProtocolEndsTheRun(t *testing.T) {
 		"malformed":        {0, 0, 0, 0},
 		"the limit is":     {255, 255, 255, 255},
 		"only the hub":     (&protocol.Message{Kind: protocol.Grant}).Append(nil),
-		"nobody asked for": (&protocol.Message{Kind: protocol.Snapshot, Process: 2}).Append(nil),
+		"nobody asked for": (&protocol.Message{Kind: protocol.Greeting, Process: 2}).Append(nil),
 	} {
 		f := newFixture(t, 2)
 		f.Feed(1, data)
@@ -202,7 +202,7 @@ func FuzzMachine(f *testing.F) {
 	commit := protocol.Message{Kind: protocol.Commit, Body: []byte("x"), Starts: []protocol.Goroutine{{ID: 1, To: 3}}, Releases: []protocol.Release{{Key: key}}}
 	f.Add(seed.AppendBinary(nil), commit.Append(nil))
 	seed.from(2, commit)
-	f.Add(seed.AppendBinary(nil), (&protocol.Message{Kind: protocol.Snapshot, Process: 4}).Append(nil))
+	f.Add(seed.AppendBinary(nil), (&protocol.Message{Kind: protocol.Greeting, Process: 4}).Append(nil))
 
 	f.Fuzz(func(t *testing.T, state, stream []byte) {
 		m, err := Restore(state, func(uint32, []byte, bool) {})

@@ -32,12 +32,7 @@ func (m *Machine) wake(numbers []uint64) {
 	}
 }
 
-func (m *Machine) wakeProcess(p *process) {
-	if p.behind {
-		p.behind = false
-		m.emit(p.number, nil, false)
-	}
-}
+func (m *Machine) wakeProcess(p *process) { m.sendFrame(p, nil, false) }
 
 // setListening applies the Needs of a commit.
 func (m *Machine) setListening(p *process, needs protocol.Needs) {

@@ -23,7 +23,7 @@ func newDeliveries(t *testing.T, processes int) *deliveries {
 	})
 	for range processes {
 		if n := d.Join(); n != protocol.Home {
-			d.Receive(protocol.Home, (&protocol.Message{Kind: protocol.Snapshot, Process: n}).Append(nil))
+			d.Receive(protocol.Home, (&protocol.Message{Kind: protocol.Greeting, Process: n}).Append(nil))
 		}
 	}
 	return d

@@ -23,6 +23,14 @@ func (m *Machine) markSeen(in uint32, seen []protocol.Goroutine) {
 	for _, g := range seen {
 		name := cmp.Or(g.Name, m.goroutines[g.ID].Name)
 		m.goroutines[g.ID] = goroutine{Goroutine: protocol.Goroutine{ID: g.ID, To: in, Name: name}, seen: true}
+		m.forgetNames(g.ID)
+	}
+}
+
+// forgetNames lets the heap free what a goroutine has led to that will not be started again.
+func (m *Machine) forgetNames(id uint64) {
+	if m.heap != nil {
+		m.heap.Forget(id)
 	}
 }
 
@@ -55,6 +63,12 @@ func (m *Machine) startIn(number uint32, starts []protocol.Goroutine) {
 			m.restartAtHome(orphans)
 		}
 		return
+	}
+
+	for i := 0; m.heap != nil && i < len(starts); i++ {
+		if m.heap.Hand(number, starts[i].ID); number == protocol.Home {
+			m.heap.Forget(starts[i].ID)
+		}
 	}
 	m.send(p, &protocol.Message{Kind: protocol.Start, Starts: starts})
 	if p.idle > 0 {

@@ -253,7 +253,7 @@ func (e *explorer) receive(p *peer, n uint32) {
 	if e.stuck {
 		p.received++
 	}
-	e.require(p.ready != slices.Contains([]protocol.Kind{protocol.Welcome, protocol.Snapshot}, message.Kind), "Welcome and Snapshot are not first")
+	e.require(p.ready != slices.Contains([]protocol.Kind{protocol.Welcome, protocol.Greeting}, message.Kind), "Welcome and Snapshot are not first")
 
 	switch message.Kind {
 	case protocol.Welcome:
@@ -261,9 +261,9 @@ func (e *explorer) receive(p *peer, n uint32) {
 	case protocol.Joined:
 		if n == protocol.Home {
 			p.commit()
-			p.send(protocol.Message{Kind: protocol.Snapshot, Process: message.Process, Body: []byte{p.state}})
+			p.send(protocol.Message{Kind: protocol.Greeting, Process: message.Process, Body: []byte{p.state}})
 		}
-	case protocol.Snapshot:
+	case protocol.Greeting:
 		p.ready, p.state = true, message.Body[0]
 	case protocol.Commit:
 		e.require(message.Body[0] > p.state, "a commit came twice or out of order")

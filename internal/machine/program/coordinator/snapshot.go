@@ -6,11 +6,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// snapshotVersion is the first byte of a machine's stored state.
-const snapshotVersion = 1
+// The first byte of a machine's stored state. Older hubs can read that of a run without a heap.
+const (
+	versionWithoutHeap = 1
+	versionWithHeap    = 2
+)
 
 // ErrMalformed is the error for bytes that are not the state of a Machine.
 var ErrMalformed = errors.New("coordinator: malformed state")
@@ -18,7 +22,11 @@ var ErrMalformed = errors.New("coordinator: malformed state")
 // AppendBinary appends the machine's state to b. Equal states give equal bytes.
 func (m *Machine) AppendBinary(b []byte) []byte {
 	w := protocol.Writer(b)
-	w.Byte(snapshotVersion)
+	if m.heap == nil {
+		w.Byte(versionWithoutHeap)
+	} else {
+		w.Byte(versionWithHeap)
+	}
 	w.Uint(uint64(m.lastNumber))
 	w.Bool(m.ended)
 	w.Uint(uint64(m.code))
@@ -52,7 +60,40 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 		w.Bytes(g.Body)
 		w.Bool(g.seen)
 	}
-	return w
+
+	if m.heap == nil {
+		return w
+	}
+	return m.appendHeap(w)
+}
+
+func (m *Machine) appendHeap(w protocol.Writer) []byte {
+	for _, p := range m.processes {
+		w.Bool(p.listens)
+	}
+	w.Uint(uint64(len(m.queue)))
+	for _, in := range append([]input{m.unfinished}, m.queue...) {
+		w.Uint(uint64(in.from))
+		w.Bytes(in.frame)
+	}
+	return m.heap.AppendBinary(w)
+}
+
+// restoreHeap reads what appendHeap writes, which is the rest of r.
+func (m *Machine) restoreHeap(r *protocol.Reader) (err error) {
+	for _, p := range m.processes {
+		p.listens = r.Bool()
+	}
+	next := func() input { return input{uint32(r.Uint()), bytes.Clone(r.Bytes())} }
+	count := r.Uint()
+	for m.unfinished = next(); count > 0 && !r.Failed; count-- {
+		in := next()
+		m.queue, m.queued = append(m.queue, in), m.queued+len(in.frame)
+	}
+
+	m.indexTokens()
+	m.heap, err = heap.Restore(r.Take(uint64(len(r.Rest))), (*heapOwner)(m))
+	return err
 }
 
 func writeToken(w *protocol.Writer, t *token) {
@@ -78,7 +119,8 @@ func writeToken(w *protocol.Writer, t *token) {
 // Restore returns the machine whose state AppendBinary wrote. It keeps no reference to state.
 func Restore(state []byte, send Send) (*Machine, error) {
 	r := &protocol.Reader{Rest: state}
-	if r.Byte() != snapshotVersion {
+	version := r.Byte()
+	if version != versionWithoutHeap && version != versionWithHeap {
 		return nil, ErrMalformed
 	}
 	m := New(send)
@@ -99,6 +141,9 @@ func Restore(state []byte, send Send) (*Machine, error) {
 		m.goroutines[g.ID] = goroutine{Goroutine: g, seen: r.Bool()}
 	}
 
+	if version == versionWithHeap && m.restoreHeap(r) != nil {
+		return nil, ErrMalformed
+	}
 	if r.Failed || len(r.Rest) > 0 || !m.processesValid() || !m.referencesValid() {
 		return nil, ErrMalformed
 	}

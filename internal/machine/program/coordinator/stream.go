@@ -19,19 +19,8 @@ func (m *Machine) Feed(from uint32, data []byte) {
 		data = p.partial
 	}
 
-	rest := data
-	for len(rest) >= protocol.HeaderSize {
-		size := protocol.FrameSize(rest)
-		if size > protocol.MaxFrame {
-			m.fail("process %d sent a message of %d bytes; the limit is %d", from, size, protocol.MaxFrame)
-			return
-		}
-		if size > int64(len(rest)) {
-			break
-		}
-		m.Receive(from, rest[:size])
-		rest = rest[size:]
-	}
+	var rest []byte
+	m.inSlice(func() { rest = m.takeFrames(from, data) })
 
 	if continued && len(rest) == len(data) {
 		return
@@ -40,4 +29,21 @@ func (m *Machine) Feed(from uint32, data []byte) {
 		p.partial = nil
 	}
 	p.partial = append(p.partial[:0], rest...)
+}
+
+// takeFrames takes the whole frames at the beginning of data, and returns the rest.
+func (m *Machine) takeFrames(from uint32, data []byte) (rest []byte) {
+	for len(data) >= protocol.HeaderSize {
+		size := protocol.FrameSize(data)
+		if size > protocol.MaxFrame {
+			m.fail("process %d sent a message of %d bytes; the limit is %d", from, size, protocol.MaxFrame)
+			return nil
+		}
+		if size > int64(len(data)) {
+			break
+		}
+		m.take(input{from, data[:size]})
+		data = data[size:]
+	}
+	return data
 }

@@ -72,15 +72,28 @@ func (m *Machine) token(key protocol.Key) *token {
 	}
 
 	t := &token{writer: protocol.Maker(key.Object)}
-	if m.find(t.writer) == nil {
+	if m.find(t.writer) == nil || m.heap != nil && m.heap.HasLeftItsMaker(key.Object) {
 		t.free(protocol.Everything)
 	}
 	return t
 }
 
-func (m *Machine) storeToken(key protocol.Key, t *token) { m.tokens[key] = m.packer.pack(t) }
+func (m *Machine) storeToken(key protocol.Key, t *token) {
+	before := len(m.tokens)
+	if m.tokens[key] = m.packer.pack(t); len(m.tokens) > before && m.heap != nil {
+		m.indexToken(key)
+	}
+}
+
+// hasLetGo reports whether a message about a token has crossed the answer to its sender's drop.
+func (m *Machine) hasLetGo(from uint32, key protocol.Key) bool {
+	return m.heap != nil && !m.heap.Holds(from, key.Object)
+}
 
 func (m *Machine) want(from uint32, message *protocol.Message) {
+	if m.hasLetGo(from, message.Key) {
+		return
+	}
 	t := m.token(message.Key)
 	defer m.storeToken(message.Key, t)
 
@@ -102,6 +115,9 @@ func (m *Machine) want(from uint32, message *protocol.Message) {
 }
 
 func (m *Machine) release(from uint32, release protocol.Release) {
+	if m.hasLetGo(from, release.Key) {
+		return
+	}
 	t := m.token(release.Key)
 	if t.writer == from {
 		t.free(release.Meets)
@@ -120,11 +136,7 @@ func (m *Machine) freeTokens(lost uint32) {
 	var wanted []protocol.Key
 	for key, packed := range m.tokens {
 		t := packed.unpack()
-		if t.writer == lost {
-			t.free(protocol.Everything)
-		}
-		t.removeReader(lost)
-		t.removeRequests(lost)
+		t.remove(lost)
 		m.storeToken(key, t)
 		if len(t.requests) > 0 {
 			wanted = append(wanted, key)
@@ -158,6 +170,9 @@ func (m *Machine) serve(key protocol.Key, t *token) {
 		} else {
 			t.readers = append(t.readers, reader{process: next.process})
 			t.requests = slices.Delete(t.requests, i, i+1)
+		}
+		if m.heap != nil {
+			m.heap.Supply(next.process, key.Object, next.write)
 		}
 		m.send(m.find(next.process), &protocol.Message{Kind: protocol.Grant, Key: key, Write: next.write, Process: t.lastWriter})
 	}
@@ -198,6 +213,15 @@ func (t *token) free(meets protocol.Needs) {
 	t.recalledNeeds, t.recalledWrite = 0, false
 }
 
+// remove takes a process out of the token without its help.
+func (t *token) remove(process uint32) {
+	if t.writer == process {
+		t.free(protocol.Everything)
+	}
+	t.removeReader(process)
+	t.removeRequests(process)
+}
+
 func (t *token) removeReader(process uint32) {
 	t.readers = slices.DeleteFunc(t.readers, func(r reader) bool { return r.process == process })
 }
@@ -210,7 +234,48 @@ func compareKeys(a, b protocol.Key) int {
 	return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Offset, b.Offset))
 }
 
-// forget drops the tokens of objects that were freed.
+func (m *Machine) indexTokens() {
+	m.offsets = map[uint64][]uint64{}
+	for key := range m.tokens {
+		m.indexToken(key)
+	}
+}
+
+// indexToken leaves out the offset that most tokens have.
+func (m *Machine) indexToken(key protocol.Key) {
+	if key.Offset != 0 {
+		m.offsets[key.Object] = append(m.offsets[key.Object], key.Offset)
+	}
+}
+
+// eachKey visits the keys that an object's tokens may have, in order.
+func (m *Machine) eachKey(id uint64, visit func(protocol.Key)) {
+	visit(protocol.Key{Object: id})
+	offsets := m.offsets[id]
+	slices.Sort(offsets)
+	for _, offset := range offsets {
+		visit(protocol.Key{Object: id, Offset: offset})
+	}
+}
+
+// takeTokens takes a process out of the tokens of an object that it has let go of.
+func (m *Machine) takeTokens(process uint32, id uint64) {
+	m.eachKey(id, func(key protocol.Key) {
+		if packed := m.tokens[key]; packed != nil {
+			t := packed.unpack()
+			t.remove(process)
+			m.serve(key, t)
+			m.storeToken(key, t)
+		}
+	})
+}
+
+func (m *Machine) deleteTokens(id uint64) {
+	m.eachKey(id, func(key protocol.Key) { delete(m.tokens, key) })
+	delete(m.offsets, id)
+}
+
+// forget drops the tokens of objects that a run without a heap has freed.
 func (m *Machine) forget(objects []uint64) {
 	slices.Sort(objects)
 	maps.DeleteFunc(m.tokens, func(key protocol.Key, _ *packedToken) bool {

@@ -69,8 +69,8 @@ func (p *Peer) ExpectEOF() {
 func (p *Peer) Admit(member *Peer) {
 	p.t.Helper()
 	member.Expect(protocol.Welcome)
-	p.Send(protocol.Message{Kind: protocol.Snapshot, Process: p.Expect(protocol.Joined).Process})
-	member.Expect(protocol.Snapshot)
+	p.Send(protocol.Message{Kind: protocol.Greeting, Process: p.Expect(protocol.Joined).Process})
+	member.Expect(protocol.Greeting)
 }
 
 // Sync waits until the hub has applied what the peer has sent. No other message may be under way.

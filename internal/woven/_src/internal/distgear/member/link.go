@@ -168,7 +168,7 @@ func handle(m *protocol.Message) {
 		if isHome() {
 			sendSnapshot(m.Process)
 		}
-	case protocol.Snapshot:
+	case protocol.Greeting:
 		// It has only the features, which adoptFeatures has read.
 	case protocol.Commit:
 		if isFeatures(m) {

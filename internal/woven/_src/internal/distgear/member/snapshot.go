@@ -29,7 +29,7 @@ func sendSnapshot(to uint32) {
 
 	var features protocol.Writer
 	features.Uint(uint64(runFeatures))
-	send(&protocol.Message{Kind: protocol.Snapshot, Process: to, Body: features})
+	send(&protocol.Message{Kind: protocol.Greeting, Process: to, Body: features})
 
 	joiner = to
 	forwardPieces()

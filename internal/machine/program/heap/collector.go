@@ -1,0 +1,254 @@
+package heap
+
+// This file frees the objects that no process reaches, by marking and sweeping between commits.
+//
+// Every object is marked that a process holds plainly at any time of the marking: when its group has its
+// turn, or when its holders change. That is why changes need no barrier. A process can change only what it
+// holds, and store pointers only to what it holds.
+
+import (
+	"maps"
+	"math/bits"
+	"slices"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+const (
+	// A byte that may have become garbage is worth so much of the collector's work.
+	workPerOrphanedByte = 8
+
+	// orphanedPerTick lets time count like garbage, so that a little of it is freed too. The collector
+	// gets a twenty-fifth of that time.
+	orphanedPerTick = 256 << 10
+
+	// leastWork keeps a small heap from being collected at every drop.
+	leastWork = 1 << 20
+)
+
+type phase byte
+
+const (
+	resting phase = iota
+	marking
+	sweeping
+)
+
+type collector struct {
+	phase     phase
+	cycle     uint32
+	visits    list
+	next      uint64 // the index in Machine.groups of the group whose turn it is
+	surviving uint64 // the groups that the sweep has left, at the front of that list
+
+	orphaned         uint64 // roughly the bytes that have lost their last plain hold since the last beginning
+	hurried          bool
+	keptForGoroutine bool   // the last collection has found an object that no process holds, and a goroutine names
+	work             uint64 // of this collection, or of the last
+	credit           uint64 // the work that it may do while commits wait
+
+	// See protocol.DropReclaiming.
+	reclaimer, nextReclaimer uint32
+}
+
+// earn lets the collector keep pace with the commits.
+func (c *collector) earn(work int) {
+	if c.phase != resting {
+		c.credit = min(c.credit+uint64(work), 4*defaultSlice)
+	}
+}
+
+// reclaimFor calls off a marking, which would take what the process has just begun to keep for garbage.
+func (c *collector) reclaimFor(process uint32) {
+	if c.nextReclaimer = process; c.phase == marking {
+		c.phase = resting
+		c.visits.cut(0)
+		c.orphaned++
+	}
+}
+
+// Hurry has the heap collected now, if it may have garbage.
+func (h *Machine) Hurry() { h.collector.hurried = h.collector.orphaned > 0 }
+
+// Collecting reports whether Collect has work.
+func (h *Machine) Collecting() bool {
+	c := &h.collector
+	cost := max(c.work, uint64(h.objects)*2*costOfObject, leastWork)
+	return c.phase != resting || c.hurried || c.nextReclaimer != 0 || c.orphaned*workPerOrphanedByte >= cost
+}
+
+// Collect works on the collection: for the rest of the slice if the hub is idle, and otherwise for as long
+// as commits have taken. The heap must be Free.
+func (h *Machine) Collect(idle bool) {
+	if !h.Collecting() {
+		return
+	}
+
+	c := &h.collector
+	for h.Collecting() && h.MayWork() && (idle || c.credit > 0 || c.phase == resting) {
+		before := h.budget
+		h.advanceCollection()
+		spent := uint64(before - h.budget)
+		c.work, c.credit = c.work+spent, c.credit-min(spent, c.credit)
+	}
+	for _, p := range h.processes {
+		if p != nil && p.open {
+			h.post(p.number, nil, false)
+		}
+	}
+}
+
+func (h *Machine) advanceCollection() {
+	switch c := &h.collector; {
+	case c.phase == resting:
+		h.beginMarking()
+	case c.visits.length > 0:
+		h.visitNext(&c.visits)
+	case c.next < h.groups.length:
+		h.budget -= costOfPage + groupSize*costOfObject
+		number := h.groups.at(c.next)
+		if c.next++; c.phase == marking {
+			h.markGroup(number)
+		} else if h.sweepGroup(number) {
+			h.groups.set(c.surviving, number)
+			c.surviving++
+		}
+	case c.phase == marking:
+		c.phase, c.next = sweeping, 0
+	default:
+		h.endSweep()
+	}
+}
+
+func (h *Machine) beginMarking() {
+	c := &h.collector
+	*c = collector{phase: marking, cycle: c.cycle + 1, visits: c.visits, reclaimer: c.nextReclaimer}
+	if c.reclaimer != 0 {
+		c.orphaned++ // this collection spares what other processes keep
+	}
+
+	for number, p := range h.processes {
+		if p != nil && p.gone {
+			h.processes[number] = nil
+		}
+	}
+	for _, goroutine := range slices.Sorted(maps.Keys(h.carried)) {
+		for _, id := range h.carried[goroutine] {
+			if o := h.find(id); o != nil {
+				c.keptForGoroutine = c.keptForGoroutine || !h.isHeld(o, 0)
+				h.shade(id, o)
+			}
+		}
+	}
+}
+
+// isHeld reports whether a process holds an object plainly, or was lost during this collection. With a
+// reclaimer, every hold of another process counts.
+func (h *Machine) isHeld(o *object, reclaimer uint32) bool {
+	for i := range o.holders.count() {
+		hold := o.holders.at(i)
+		if p := h.processes[hold.process]; p != nil && (p.gone || hold.era != p.era || reclaimer != 0 && p.number != reclaimer) {
+			return true
+		}
+	}
+	return false
+}
+
+func (h *Machine) noteIfOrphaned(o *object) {
+	if h.isHeld(o, 0) {
+		return
+	}
+	h.collector.orphaned += max(o.size, uint64(len(o.first))) + costOfObject
+	if o.detail != nil {
+		h.collector.orphaned += (o.entries + o.put - o.taken) * costOfObject
+	}
+}
+
+func (h *Machine) shade(id uint64, o *object) {
+	if c := &h.collector; o.mark != c.cycle {
+		h.touch(id)
+		o.mark = c.cycle
+		c.visits.addIfItMayName(o, visit{purpose: toMark, id: id})
+	}
+}
+
+// each visits the objects of the group with a number.
+func (g *group) each(number uint64, visit func(id uint64, o *object)) {
+	for i, rest := 0, g.present; rest != 0; i, rest = i+1, rest&(rest-1) {
+		visit(number*groupSize+uint64(bits.TrailingZeros32(rest)), &g.objects[i])
+	}
+}
+
+func (h *Machine) markGroup(number uint64) {
+	h.cache.find(pageKey{spaceOfGroups, number}).group.each(number, func(id uint64, o *object) {
+		if h.isHeld(o, h.collector.reclaimer) {
+			h.shade(id, o)
+		}
+	})
+}
+
+// sweepGroup frees the objects that are not marked, and reports whether others are left.
+func (h *Machine) sweepGroup(number uint64) (survives bool) {
+	key := pageKey{spaceOfGroups, number}
+	g := h.cache.find(key).group
+	present := g.present
+	g.each(number, func(id uint64, o *object) {
+		if o.mark == h.collector.cycle {
+			h.forgetLostHolders(id, o)
+		} else {
+			h.free(id, o)
+			present &^= 1 << (id % groupSize)
+		}
+	})
+
+	if present == 0 {
+		h.cache.remove(key)
+	} else if present != g.present {
+		h.cache.change(key)
+		g.present = present
+		g.objects = slices.Clone(slices.DeleteFunc(g.objects, func(o object) bool { return o.mark != h.collector.cycle }))
+	}
+	return present != 0
+}
+
+func (h *Machine) forgetLostHolders(id uint64, o *object) {
+	for i := o.holders.count() - 1; i >= 0; i-- {
+		if process := o.holders.at(i).process; h.live(process) == nil {
+			h.touch(id)
+			o.holders = h.without(o.holders, process)
+			o.forget(process)
+		}
+	}
+}
+
+func (h *Machine) free(id uint64, o *object) {
+	for i := range o.holders.count() {
+		if p := h.live(o.holders.at(i).process); p != nil {
+			p.freeing = true
+			h.writerFor(p).Record(protocol.RecordFreed, id)
+		}
+	}
+
+	h.collector.visits.discardContent(id, o)
+	h.objects--
+	h.bytes -= int64(o.size)
+	h.owner.Freed(id)
+}
+
+func (h *Machine) endSweep() {
+	c := &h.collector
+	c.phase = resting
+	h.groups.cut(c.surviving)
+
+	for _, p := range h.processes {
+		if p == nil || p.gone || !p.freeing && p.number != c.reclaimer {
+			continue
+		}
+		p.freeing, p.outdated = false, true
+		p.era++
+
+		w := h.writerFor(p)
+		w.Byte(protocol.RecordFreeEnd)
+		w.Bool(p.number == c.reclaimer)
+	}
+}

@@ -1,0 +1,212 @@
+package heap
+
+// This file writes and reads the stored forms: of a group of objects, and of all that is not in pages.
+// One function describes each form for both directions.
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// ErrMalformed is the error for bytes that are not the state of a Machine.
+var ErrMalformed = errors.New("heap: malformed state")
+
+// A codec writes the values that it is shown, or reads them.
+type codec struct {
+	reads bool
+	r     protocol.Reader
+	w     protocol.Writer
+}
+
+func numbers[T ~uint8 | ~uint32 | ~uint64 | ~int | ~int64](c *codec, values ...*T) {
+	for _, v := range values {
+		if c.reads {
+			*v = T(c.r.Uint())
+		} else {
+			c.w.Uint(uint64(*v))
+		}
+	}
+}
+
+func (c *codec) flags(values ...*bool) {
+	for _, v := range values {
+		if c.reads {
+			*v = c.r.Bool()
+		} else {
+			c.w.Bool(*v)
+		}
+	}
+}
+
+func (c *codec) bytes(values ...*[]byte) {
+	for _, v := range values {
+		if c.reads {
+			*v = bytes.Clone(c.r.Bytes())
+		} else {
+			c.w.Bytes(*v)
+		}
+	}
+}
+
+func row[T any](c *codec, elements *[]T, each func(*T)) {
+	count := uint64(len(*elements))
+	if numbers(c, &count); c.reads {
+		c.r.Failed = c.r.Failed || count > uint64(len(c.r.Rest))
+		if *elements = nil; !c.r.Failed && count > 0 {
+			*elements = make([]T, count)
+		}
+	}
+	for i := range *elements {
+		each(&(*elements)[i])
+	}
+}
+
+func (c *codec) ids(ids *[]uint64) { row(c, ids, func(id *uint64) { numbers(c, id) }) }
+
+// optional reports whether a pointer is not nil, in which case its value must follow.
+func optional[T any](c *codec, p **T) bool {
+	exists := *p != nil
+	if c.flags(&exists); exists && c.reads {
+		*p = new(T)
+	}
+	return exists
+}
+
+func (g *group) append(b []byte) []byte {
+	c := codec{w: b}
+	numbers(&c, &g.present)
+	for i := range g.objects {
+		o := &g.objects[i]
+		isLikeLast := i > 0 && o.encoded == g.objects[i-1].encoded && o.holders == g.objects[i-1].holders
+		if c.w.Bool(isLikeLast); !isLikeLast {
+			c.w.Text(o.encoded)
+			c.w.Text(string(o.holders))
+		}
+		c.object(o)
+	}
+	return c.w
+}
+
+func (h *Machine) readGroup(data []byte) *group {
+	c, g := codec{reads: true, r: protocol.Reader{Rest: data}}, new(group)
+	numbers(&c, &g.present)
+	g.objects = make([]object, bits.OnesCount32(g.present))
+
+	var last object
+	for i := range g.objects {
+		if !c.r.Bool() {
+			last = object{shape: h.internShape(c.r.Bytes()), holders: h.internHolders(c.r.Bytes())}
+		}
+		g.objects[i] = last
+		c.object(&g.objects[i])
+	}
+	return g
+}
+
+func (c *codec) object(o *object) {
+	c.bytes(&o.first)
+	numbers(c, &o.mark)
+	c.flags(&o.leaving, &o.leftMaker)
+	if !optional(c, &o.detail) {
+		return
+	}
+
+	c.bytes(&o.mapType)
+	numbers(c, &o.entries, &o.splits, &o.taken, &o.put)
+	row(c, &o.facts, func(f *fact) {
+		numbers(c, &f.key)
+		c.bytes(&f.value)
+	})
+	row(c, &o.shares, func(s *share) {
+		numbers(c, &s.process)
+		numbers(c, &s.values)
+		c.bytes(&s.chunks)
+	})
+}
+
+// AppendBinary appends the state that is not in pages, between two slices. Equal states give equal bytes.
+func (h *Machine) AppendBinary(b []byte) []byte {
+	c := codec{w: b}
+	c.machine(h)
+	return c.w
+}
+
+// Restore returns the heap whose state AppendBinary wrote. Its Store must be as Save left it at that time.
+func Restore(state []byte, owner Owner) (*Machine, error) {
+	c, h := codec{reads: true, r: protocol.Reader{Rest: state}}, New(owner)
+	c.machine(h)
+	if c.r.Failed || len(c.r.Rest) > 0 || h.commit.sender != 0 && h.live(h.commit.sender) == nil {
+		return nil, ErrMalformed
+	}
+	h.cache.hasStored = true
+	return h, nil
+}
+
+func (c *codec) machine(h *Machine) {
+	numbers(c, &h.objects, &h.bytes)
+	numbers(c, &h.clock, &h.seed)
+	numbers(c, &h.stalledBy)
+	numbers(c, &h.drop.kind)
+	c.flags(&h.seeded, &h.drop.underWay)
+	c.ids(&h.variables)
+	for _, l := range h.lists() {
+		numbers(c, &l.length)
+	}
+
+	row(c, &h.processes, func(p **process) {
+		if optional(c, p) {
+			c.process(h, *p)
+		}
+	})
+	goroutines := slices.Sorted(maps.Keys(h.carried))
+	row(c, &goroutines, func(id *uint64) {
+		numbers(c, id)
+		names := h.carried[*id]
+		if c.ids(&names); c.reads {
+			h.carried[*id] = names
+		}
+	})
+	row(c, &h.tasks, c.task)
+	c.commit(&h.commit)
+	c.collector(&h.collector)
+}
+
+func (c *codec) process(h *Machine, p *process) {
+	if numbers(c, &p.number, &p.era); c.reads {
+		p.named = h.newList(spaceOfNamed, p.number)
+	}
+	numbers(c, &p.lazyFrom, &p.clock, &p.named.length)
+	c.flags(&p.joining, &p.gone, &p.hasVariables, &p.surveying, &p.freeing, &p.outdated, &p.open)
+	for section := range p.staged {
+		numbers(c, &p.staged[section])
+	}
+	row(c, &p.stale, func(f *factKey) { numbers(c, &f.id, &f.key) })
+}
+
+func (c *codec) task(t *task) {
+	numbers(c, &t.kind)
+	numbers(c, &t.process)
+	c.ids(&t.objects)
+	c.bytes(&t.frame)
+	c.flags(&t.mayWait)
+}
+
+func (c *codec) commit(x *commit) {
+	numbers(c, &x.sender)
+	numbers(c, &x.section)
+	numbers(c, &x.piece)
+	c.bytes(&x.rest, &x.tail, &x.record)
+	row(c, &x.receivers, func(number *uint32) { numbers(c, number) })
+}
+
+func (c *codec) collector(x *collector) {
+	numbers(c, &x.phase)
+	numbers(c, &x.cycle, &x.reclaimer, &x.nextReclaimer)
+	numbers(c, &x.next, &x.surviving, &x.orphaned, &x.work, &x.credit)
+	c.flags(&x.hurried, &x.keptForGoroutine)
+}
