@@ -29,6 +29,7 @@
 //   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
 //   - realrows.go, realtrials.go: programs that others wrote, and the figures that sum them up
 //   - scalerows.go, scaletrials.go, slowlink.go: pools of workers on many processes
+//   - heaprows.go, heaptrials.go: what each process of an unchanged program gets and holds
 //   - takeover.go, foreign.go: trials that kill a hub, on embedded and on external NATS servers
 //   - programs.go: building and starting the programs of the sides
 //   - report.go: the description of the machine, and the tables

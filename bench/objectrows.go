@@ -50,11 +50,11 @@ func objectRows() []row {
 	}
 }
 
-// collectionTrace matches what GODEBUG=gctrace=1 prints for the steps of a round.
+// collectionTrace matches what GODEBUG=gctrace=1 prints when a process has surveyed or freed shared objects.
 var collectionTrace = regexp.MustCompile(`shared objects in (\d+) us`)
 
 // garbageTrial runs garbage/. The share of collection is the processor time of the processes
-// during their steps, against that of the whole run.
+// during those steps, against that of the whole run.
 func garbageTrial(sp spec, o options, args string) (v map[string]float64, err error) {
 	tool, err := o.programs.buildTool(sp.Side)
 	if err != nil {

@@ -165,22 +165,30 @@ func (r poolRun) measureDask(o options) (map[string]float64, error) {
 
 // runTasks warms a pool up, calls begin, and returns the rate of the tasks that follow.
 func (r poolRun) runTasks(pool *proc.Child, begin func()) (rate float64, err error) {
-	if _, err := pool.Ask(strconv.Itoa(r.processes * warmUpTasks)); err != nil {
+	if _, err := r.askTasks(pool, warmUpTasks); err != nil {
 		return 0, err
 	}
 
 	begin()
-	count := r.processes * r.tasks
-	answer, err := pool.Ask(strconv.Itoa(count))
+	v, err := r.askTasks(pool, r.tasks)
 	if err != nil {
 		return 0, err
 	}
+	return float64(r.processes*r.tasks) / v["seconds"], nil
+}
+
+// askTasks runs so many tasks for each process, and returns the pool's figures.
+func (r poolRun) askTasks(pool *proc.Child, tasks int) (map[string]float64, error) {
+	answer, err := pool.Ask(strconv.Itoa(r.processes * tasks))
+	if err != nil {
+		return nil, err
+	}
 
 	// In a short run on a busy machine, one process may do another's tasks.
-	if used := int(answer.Values["processes"]); used != r.processes && r.tasks > warmUpTasks {
-		return 0, fmt.Errorf("the tasks ran in %d processes of %d", used, r.processes)
+	if used := int(answer.Values["processes"]); used != r.processes && tasks > warmUpTasks {
+		return nil, fmt.Errorf("the tasks ran in %d processes of %d", used, r.processes)
 	}
-	return float64(count) / answer.Values["seconds"], nil
+	return answer.Values, nil
 }
 
 // cpuSeconds returns the CPU time of the live threads of a process. /proc/PID/stat counts in steps of 10 ms.

@@ -97,7 +97,7 @@ func resident() float64 {
 }
 
 // atRest returns the heap and the resident memory of each process. It takes the least of several
-// samples, because each asks for a round of collection, and may fall into it.
+// samples, because each starts a survey of the shared objects, and may fall into it.
 func atRest(pause time.Duration) (heap, rss [2]float64) {
 	heap, rss = [2]float64{1e18, 1e18}, [2]float64{1e18, 1e18}
 	for range 2 {
@@ -142,7 +142,7 @@ func keep(count, size int, pause time.Duration) figures {
 func drop(count, size int, pause time.Duration) figures {
 	objects := make([]*byte, count)
 	share(objects, size)
-	time.Sleep(15 * pause) // for the rest after the last round
+	time.Sleep(15 * pause) // for the rest after the last survey
 
 	var first, cycles [2]uint32
 	inBoth(func(i int) { first[i] = memoryStats().NumGC })

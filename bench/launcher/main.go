@@ -5,6 +5,7 @@
 //
 //	launcher weave OUTPUT PACKAGE                       build a woven program
 //	launcher run PROCESSES PROCESSORS BINARY [ARGS]     run it, or a plain one as one process
+//	launcher observe PROCESSES SPREAD BINARY [ARGS]     run it on any processors, and report on its hub
 //
 // PROCESSORS is the number for each process. The hub runs in the launcher, on any processor.
 package main
@@ -36,8 +37,13 @@ func main() {
 		processes, _ := strconv.Atoi(args[1]) // run refuses 0
 		processors, _ := strconv.Atoi(args[2])
 		exit, err = run(processes, processors, args[3], args[4:])
+	case len(args) >= 4 && args[0] == "observe":
+		var processes int
+		if processes, err = strconv.Atoi(args[1]); err == nil {
+			exit, err = observe(processes, args[2], args[3], args[4:])
+		}
 	default:
-		err = errors.New("usage: launcher weave OUTPUT PACKAGE | run PROCESSES PROCESSORS BINARY [ARGS]")
+		err = errors.New("usage: launcher weave OUTPUT PACKAGE | run PROCESSES PROCESSORS BINARY [ARGS] | observe PROCESSES SPREAD BINARY [ARGS]")
 	}
 	if err != nil {
 		log.Fatal(err)

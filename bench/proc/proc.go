@@ -207,7 +207,7 @@ func Start(cmd *exec.Cmd, name string) (*Child, error) {
 		}
 	}()
 
-	if c.Ready, err = c.readReply(); err != nil {
+	if c.Ready, err = c.readReply(replyTimeout); err != nil {
 		c.Stop()
 		return nil, err
 	}
@@ -215,16 +215,19 @@ func Start(cmd *exec.Cmd, name string) (*Child, error) {
 }
 
 // Ask sends a question to the child and waits for the reply.
-func (c *Child) Ask(question string) (Reply, error) {
+func (c *Child) Ask(question string) (Reply, error) { return c.AskWithin(question, replyTimeout) }
+
+// AskWithin is Ask for a question that may take longer.
+func (c *Child) AskWithin(question string, timeout time.Duration) (Reply, error) {
 	if _, err := io.WriteString(c.in, question+"\n"); err != nil {
 		return Reply{}, fmt.Errorf("%s: %w", c.name, err)
 	}
-	return c.readReply()
+	return c.readReply(timeout)
 }
 
-func (c *Child) readReply() (Reply, error) {
+func (c *Child) readReply(timeout time.Duration) (Reply, error) {
 	var r Reply
-	t := time.NewTimer(replyTimeout)
+	t := time.NewTimer(timeout)
 	defer t.Stop()
 
 	select {
@@ -240,7 +243,7 @@ func (c *Child) readReply() (Reply, error) {
 		}
 		return r, nil
 	case <-t.C:
-		return r, fmt.Errorf("%s: no answer within %v", c.name, replyTimeout)
+		return r, fmt.Errorf("%s: no answer within %v", c.name, timeout)
 	}
 }
 
