@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
+	"go/types"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,6 +41,21 @@ func Redirect(function, callee, other string) Edit {
 		for n := range ast.Preorder(fn) {
 			if name := calleeName(n, callee); name != nil {
 				f.replace(name.Pos(), name.End(), other)
+				missing = nil
+			}
+		}
+		return missing
+	})
+}
+
+// FilterLoad makes a function pass each value that it loads from an atomic field through filter.
+func FilterLoad(function, field, filter string) Edit {
+	return onFunction(function, func(f *file, fn *ast.FuncDecl) error {
+		missing := missingCall(function, field+".Load")
+		for n := range ast.Preorder(fn) {
+			if call, ok := n.(*ast.CallExpr); ok && strings.HasSuffix(types.ExprString(call.Fun), "."+field+".Load") {
+				f.insert(call.Pos(), filter+"(")
+				f.insert(call.End(), ")")
 				missing = nil
 			}
 		}

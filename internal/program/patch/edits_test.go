@@ -34,6 +34,11 @@ func TestEdits(t *testing.T) {
 			"func f() { _ = other(x.other(), g) }\nfunc h() { g() }",
 		},
 		{
+			"FilterLoad", FilterLoad("f", "a", "g"),
+			"func f() { _ = x.a.Load() + x.aa.Load(); x.a.Store(1) }",
+			"func f() { _ = g(x.a.Load()) + x.aa.Load(); x.a.Store(1) }",
+		},
+		{
 			"AfterVar", AfterVar("f", "b", "b = 1"),
 			"func f() {\nvar a int\nvar b int\n}",
 			"func f() {\nvar a int\nvar b int; b = 1\n}",

@@ -150,6 +150,19 @@ func runtimeEdits() []patch.Edit {
 		// Go reads a weak pointer where a fault is fatal. A stand-in must fault before, to be refused.
 		patch.AtStart("internal_weak_runtime_makeStrongFromWeak", "atomic.Loaduintptr((*uintptr)($1))"),
 
+		// Lazy arrays.
+		patch.AddField("mspan", "", "dgLazy dgSpanLazy"),
+		patch.AddField("heapArena", "", "dgLazy dgArenaLazy"),
+		patch.AddField("m", "", "dgArrivals uint64"),
+		patch.AtStart("sighandler", "if dgHandleFault($1, $2, $3, $4) { return }"),
+		patch.AtStart("vgetrandom", "DGFetchRange(uintptr(unsafe.Pointer(unsafe.SliceData($1))), uintptr(len($1)))"),
+		patch.AtStart("dwrite", "if !dgFetchRange(uintptr($1), $2) { dgExitWithoutChunks() }"), // of a heap dump
+		patch.AtStart("gcControllerState.resetLive", "dgNoteMarked($1)"),
+		patch.Wrap("gcControllerState.commit"),
+		patch.FilterLoad("gcControllerState.memoryLimitHeapGoal", "memoryLimit", "dgRaiseLimit"),
+		patch.FilterLoad("gcControllerCommit", "memoryLimit", "dgRaiseLimit"),
+		patch.FilterLoad("mheap.allocSpan", "memoryLimit", "dgRaiseLimit"),
+
 		// Channels.
 		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool; dgBuffer unsafe.Pointer"),
 		patch.AtStart("newTimer", "dgNoteTimer($4)"),

@@ -1,12 +1,16 @@
 package protocol
 
 // The environment variables by which a launcher sets up a woven process. The process removes them
-// before the program can see them. Members read only EnvLink, EnvLauncher and EnvLabel, and get the
-// rest from home.
+// before the program can see them. Members read only EnvLink, EnvChunks, EnvLauncher and EnvLabel, and
+// get the rest from home.
 const (
 	// EnvLink is the number of an inherited stream socket that leads to the hub. Without it the
 	// program runs alone.
 	EnvLink = "DISTGEAR_WOVEN_LINK"
+
+	// EnvChunks is the number of a second such socket, for the chunks of lazy arrays. Without it the
+	// process gets all arrays whole.
+	EnvChunks = "DISTGEAR_WOVEN_CHUNKS"
 
 	// EnvLauncher is the same for the processes that were started together, and so see the same
 	// files with the same rights. A member with another value than home's uses files through home.

@@ -274,7 +274,11 @@ func dgEffect() {
 }
 
 func dgFault() {
-	if gp := getg(); gp.sig == _SIGSEGV && dgCanBlock() {
+	gp := getg()
+	if gp.sig == _SIGSEGV && DGIsAbsent(gp.sigcode1) {
+		dgAwaitEnd()
+	}
+	if gp.sig == _SIGSEGV && dgCanBlock() {
 		address := gp.sigcode1
 		dgEndMapChange()
 		DGUpper.Fault(address)

@@ -33,12 +33,15 @@ func DGInMappings(p unsafe.Pointer) bool {
 	return uintptr(p)-DGMappingsStart < DGMappingsEnd-DGMappingsStart && (DGHasMappings || spanOfHeap(uintptr(p)) == nil)
 }
 
-// DGIsReadable reports whether memory outside the heap can be read without a fault. The kernel reads a set of
+// DGIsReadable reports whether memory can be read without a fatal fault. The kernel reads a set of
 // signals before it rejects a call that does not say what to do with them, so that call tests an address.
 func DGIsReadable(p unsafe.Pointer, size uintptr) bool {
 	const setSignalMask, invalidAction, setSize = 14*goarch.IsAmd64 + 135*goarch.IsArm64, 99, 8
 	const badAddress = 14 // EFAULT
 
+	if DGIsLazy(p) {
+		return true
+	}
 	for checked := uintptr(0); checked < size; {
 		address := uintptr(p) + checked
 		if _, _, err := linux.Syscall6(setSignalMask, invalidAction, address&^(setSize-1), 0, setSize, 0, 0); err == badAddress {

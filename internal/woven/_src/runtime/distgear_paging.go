@@ -36,9 +36,6 @@ var DGPaging struct {
 // DGConsiderEvery is the number of new entries after which a map is considered for paging again.
 const DGConsiderEvery = 16
 
-// DGHeapSize returns the bytes in use, and those that the last garbage collection has left.
-func DGHeapSize() (now, live uint64) { return gcController.heapLive.Load(), gcController.heapMarked }
-
 // DGMemoryIsShort reports whether the heap is at its ceiling, and not mostly garbage.
 func DGMemoryIsShort() bool {
 	now, live := DGHeapSize()

@@ -125,7 +125,8 @@ func DGCollectorState() (liveBytes int64, percent int64) {
 	if percent < 0 && gcController.memoryLimit.Load() < 1<<63-1 {
 		percent = 100
 	}
-	return int64(gcController.heapMarked), percent
+	_, live := DGHeapSize()
+	return int64(live), percent
 }
 
 // dgCollectionRequested is a part of GC. The upper half's own calls of GC do not count.

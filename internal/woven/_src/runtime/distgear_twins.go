@@ -9,6 +9,8 @@ package runtime
 //
 // Any goroutine may add a twin, under dgHotLock. Only the holder of the upper half's lock changes,
 // moves and drops twins. They lie outside the heap, because a barrier must not allocate.
+//
+// The twins of an absent chunk get their content when it arrives: see distgear_lazy.go.
 
 import (
 	"internal/runtime/atomic"
@@ -117,12 +119,26 @@ func dgUseTwin(address uintptr) {
 	}
 	address &^= DGCardSize - 1
 	*dgHeaderOf(twin) = dgTwinHeader{address, true}
-	dgCopyCard(dgInTwin(twin, 0), address)
-
-	// The number comes last, because others read it without dgHotLock.
 	dgTwinCount = twin
 	dgWindows[address>>32].inBlock[dgCardAt(address)/dgCardsPerBlock]++
+	if DGIsAbsent(address) && dgAddEmptyTwin(address, twin) {
+		return
+	}
+
+	// The number comes last, because others read it without dgHotLock.
+	dgCopyCard(dgInTwin(twin, 0), address)
 	atomic.Store(number, twin)
+}
+
+// dgAddEmptyTwin gives a twin to a card if its chunk is still absent, and reports whether it is.
+func dgAddEmptyTwin(address uintptr, twin uint32) bool {
+	dgLazy.twinLock.lock()
+	absent := DGIsAbsent(address)
+	if absent {
+		atomic.Store(dgTwinNumber(address), twin)
+	}
+	dgLazy.twinLock.unlock()
+	return absent
 }
 
 // dgEqual compares memory that may begin with a free slot, to which no stack may hold a pointer
@@ -199,7 +215,7 @@ func dgWatchRange(start, end uintptr, heat bool) {
 		}
 
 		// A twin that the card has for other objects holds nothing of meaning for this one.
-		if twin := w.twins[card]; twin != 0 {
+		if twin := w.twins[card]; twin != 0 && !DGIsAbsent(address) {
 			memmove(dgInTwin(twin, address), add(nil, address), dgOnCard(address, end))
 		} else if DGTwinAll || dgIsWritable(address) {
 			dgUseTwin(address)
@@ -244,6 +260,7 @@ func DGUnwatch(p unsafe.Pointer) {
 // DGTwin returns the place of shared memory in the twin of its card, which it makes if need be.
 // Pointers must be stored there as numbers.
 func DGTwin(p unsafe.Pointer) unsafe.Pointer {
+	dgTouch(p)
 	number := dgTwinNumber(uintptr(p))
 	if atomic.Load(number) == 0 {
 		lock(&dgHotLock)
@@ -263,7 +280,7 @@ func DGUpdateTwins(p, value unsafe.Pointer, size uintptr) {
 			twin = *dgTwinNumber(address)
 			unlock(&dgHotLock)
 		}
-		if twin != 0 {
+		if twin != 0 && !DGIsAbsent(address) {
 			memmove(dgInTwin(twin, address), add(value, address-uintptr(p)), dgOnCard(address, end))
 		}
 	}
@@ -279,6 +296,7 @@ func DGThawTwins() { unlock(&dgHotLock) }
 // DGTwinIfAny is DGTwin, but returns nil if the card has no twin.
 func DGTwinIfAny(p unsafe.Pointer) unsafe.Pointer {
 	if twin := *dgTwinNumber(uintptr(p)); twin != 0 {
+		dgTouch(p)
 		return dgInTwin(twin, uintptr(p))
 	}
 	return nil
@@ -305,6 +323,7 @@ func DGReadCommitted(to, p unsafe.Pointer, size uintptr) {
 	for address, end := uintptr(p), uintptr(p)+size; address < end; address += dgOnCard(address, end) {
 		from := add(nil, address)
 		if twin := *dgTwinNumber(address); twin != 0 {
+			dgTouch(from)
 			from = dgInTwin(twin, address)
 		}
 		memmove(add(to, address-uintptr(p)), from, dgOnCard(address, end))
@@ -317,7 +336,7 @@ func DGReadCommitted(to, p unsafe.Pointer, size uintptr) {
 func DGCardDiffers(address uintptr) bool {
 	differs := func(address, size uintptr) bool {
 		twin := atomic.Load(dgTwinNumber(address))
-		return twin != 0 && !dgEqual(address, dgInTwin(twin, 0), size)
+		return twin != 0 && !DGIsAbsent(address) && !dgEqual(address, dgInTwin(twin, 0), size)
 	}
 	return differs(address, DGCardSize) || dgHoldsShared(address+DGCardSize) && differs(address+DGCardSize, DGSmallWrite)
 }
@@ -325,7 +344,7 @@ func DGCardDiffers(address uintptr) bool {
 // dgHasChanged reports whether the next commit may find changes in a range. The world is stopped.
 func dgHasChanged(address, end uintptr) bool {
 	for ; address < end; address += dgOnCard(address, end) {
-		if dgIsWritable(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
+		if dgIsWritable(address) && !DGIsAbsent(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
 			return true
 		}
 	}
@@ -352,7 +371,9 @@ func DGDropTwins() {
 		if header := dgHeaderOf(twin); header.used || dgIsWritable(header.address) {
 			header.used = false
 		} else {
+			dgLazy.twinLock.lock()
 			dgDropTwin(twin)
+			dgLazy.twinLock.unlock()
 		}
 		unlock(&dgHotLock)
 	}
@@ -378,7 +399,7 @@ func dgKeepTwins(write dgWrite) {
 	}
 }
 
-// dgDropTwin moves the last twin into the place of another. dgHotLock must be held.
+// dgDropTwin moves the last twin into the place of another. dgHotLock and dgLazy.twinLock must be held.
 func dgDropTwin(twin uint32) {
 	header, last := dgHeaderOf(twin), dgTwinCount
 	*dgTwinNumber(header.address) = 0

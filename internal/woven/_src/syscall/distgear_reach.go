@@ -66,13 +66,18 @@ func dgReachOf(trap uintptr, arguments *[6]uintptr) runtime.DGReach {
 	return runtime.DGReachesArguments
 }
 
-// dgBeforeSyscall announces what the kernel may write, and returns the argument of dgAfterSyscall.
+// dgBeforeSyscall fetches what the kernel may use, announces what it may write, and returns the
+// argument of dgAfterSyscall.
 //
 //go:nosplit
 //go:noinline
 func dgBeforeSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (announced bool) {
 	arguments := [...]uintptr{a1, a2, a3, a4, a5, a6}
-	return runtime.DGBeforeSyscall(dgReachOf(trap, &arguments), &arguments)
+	writes := dgReachOf(trap, &arguments)
+	if runtime.DGLacksChunks() || writes == runtime.DGReachesForEver {
+		runtime.DGFetchForSyscall(dgUseOf(trap, &arguments, writes), &arguments)
+	}
+	return runtime.DGBeforeSyscall(writes, &arguments)
 }
 
 //go:nosplit

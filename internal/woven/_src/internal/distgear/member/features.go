@@ -25,6 +25,7 @@ var agreeHook = agreeOnFeatures
 func agreeOnFeatures(fd int32) {
 	link.fd, link.inbox.Memory = fd, blockMemory{}
 	runtime.DGUseLink(fd)
+	openChunks()
 	runFeatures = runtime.DGOwnFeatures()
 
 	var ahead lookAhead

@@ -133,6 +133,9 @@ func (o *object) compareCard(address uintptr, nextFollows bool) {
 
 // compare encodes the changes in a range that lies on one card.
 func (o *object) compare(low, high uintptr) {
+	if runtime.DGIsAbsent(uintptr(o.address) + low) {
+		return
+	}
 	if len(table.sums) > 0 {
 		low = o.compareSums(low, high)
 	}

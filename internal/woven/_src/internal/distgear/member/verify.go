@@ -19,7 +19,7 @@ func verifyBarriers() {
 	table.each(func(o *object) {
 		for low := uintptr(0); low < o.bytesOnCards(); {
 			high := min(low+runtime.DGCardSize-(uintptr(o.address)+low)%runtime.DGCardSize, o.size)
-			if p := unsafe.Add(o.address, low); !equal(p, runtime.DGTwin(p), high-low) {
+			if p := unsafe.Add(o.address, low); !runtime.DGIsAbsent(uintptr(p)) && !equal(p, runtime.DGTwin(p), high-low) {
 				o.verifyRange(low, high)
 			}
 			low = high
