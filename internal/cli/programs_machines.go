@@ -152,7 +152,8 @@ func (h hubOfHost) Attach(ctx context.Context, conn net.Conn) (launch.Link, erro
 
 // launchOnHosts is launchProgram for a run whose members are on hosts, and which has no real hub.
 func (a *app) launchOnHosts(ctx context.Context, m *machines, options launch.Options) error {
-	hub := launch.NewInProcess()
+	options.Stderr = a.errs
+	hub := launch.NewInProcess(&options)
 	defer hub.Close()
 
 	options.Env = withoutHub(os.Environ())

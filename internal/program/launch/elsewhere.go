@@ -2,16 +2,36 @@ package launch
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"os"
 
+	"github.com/distgear/distgear/internal/memlimit"
 	"github.com/distgear/distgear/internal/program/host"
 )
 
 // InProcess is a Hub within this process. Run makes its own unless the caller attaches members too.
 type InProcess struct{ *host.Host }
 
-// NewInProcess returns a hub for one run. The caller must call Close.
-func NewInProcess() InProcess { return InProcess{host.New()} }
+// NewInProcess returns a hub for the run with these options. The hub writes its messages to o.Stderr,
+// from any goroutine. The caller must call Close.
+func NewInProcess(o *Options) InProcess {
+	h := host.New()
+	h.SetMemory(hubMemory(memlimit.Read(os.DirFS("/")), o.Memory))
+	if stderr := o.Stderr; stderr != nil {
+		h.SetNotify(func(line string) { _, _ = fmt.Fprintln(stderr, "distgear:", line) })
+	}
+	return InProcess{h}
+}
+
+// hubMemory returns the bytes of a run's heap that the hub keeps in memory: a quarter of the machine's,
+// and no more than the user allows a process. In all three, zero means no limit.
+func hubMemory(ofMachine, ofProcess int64) int64 {
+	if ofMachine == 0 || ofProcess != 0 && ofProcess < ofMachine/4 {
+		return ofProcess
+	}
+	return ofMachine / 4
+}
 
 // Attach implements Hub.
 func (h InProcess) Attach(_ context.Context, conn net.Conn) (Link, error) {

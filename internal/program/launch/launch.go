@@ -79,6 +79,10 @@ type Link interface {
 	// Number returns the number of the process, which is protocol.Home for home.
 	Number() uint32
 
+	// ServeChunks takes over the process's second socket, which protocol/chunks.go describes. It is
+	// called once, before the process starts, and returns at once. The hub closes conn.
+	ServeChunks(conn net.Conn)
+
 	// Drained is closed when the hub has read all that the process has sent.
 	Drained() <-chan struct{}
 

@@ -93,11 +93,34 @@ func (p *process) abandon() {
 // linkBuffer is the number of bytes that each direction of a link is to hold.
 const linkBuffer = 2 << 20
 
-// attach makes a socket, and gives one end to the hub and the other to the command.
+// attach makes the sockets for the link and for chunks, and gives one end of each to the hub.
 func (p *process) attach(ctx context.Context, hub Hub) error {
+	p.cmd.ExtraFiles = inheritedFiles()
+	conn, err := p.addSocket(protocol.EnvLink)
+	if err != nil {
+		return err
+	}
+	chunks, err := p.addSocket(protocol.EnvChunks)
+	if err != nil {
+		conn.Close()
+		return err
+	}
+
+	if p.link, err = hub.Attach(ctx, conn); err != nil {
+		conn.Close()
+		chunks.Close()
+		return err
+	}
+	p.link.ServeChunks(chunks)
+	p.conn, p.number = conn.(*net.UnixConn), int(p.link.Number())
+	return nil
+}
+
+// addSocket gives the command one end of a new socket, with its number in a variable, and returns the other.
+func (p *process) addSocket(variable string) (net.Conn, error) {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return os.NewSyscallError("socketpair", err)
+		return nil, os.NewSyscallError("socketpair", err)
 	}
 
 	// While the processors compute, each refill of a full socket waits for the kernel's scheduler. The
@@ -106,23 +129,12 @@ func (p *process) attach(ctx context.Context, hub Hub) error {
 		_ = syscall.SetsockoptInt(end, syscall.SOL_SOCKET, syscall.SO_SNDBUF, linkBuffer)
 	}
 
-	inherited := inheritedFiles()
-	p.cmd.Env = append(p.cmd.Env, protocol.EnvLink+"="+strconv.Itoa(firstExtraFile+len(inherited)))
-	p.cmd.ExtraFiles = append(inherited, os.NewFile(uintptr(pair[0]), "link"))
+	p.cmd.Env = append(p.cmd.Env, variable+"="+strconv.Itoa(firstExtraFile+len(p.cmd.ExtraFiles)))
+	p.cmd.ExtraFiles = append(p.cmd.ExtraFiles, os.NewFile(uintptr(pair[0]), "link"))
 
 	ours := os.NewFile(uintptr(pair[1]), "link")
-	conn, err := net.FileConn(ours)
-	_ = ours.Close()
-	if err != nil {
-		return err
-	}
-
-	if p.link, err = hub.Attach(ctx, conn); err != nil {
-		conn.Close()
-		return err
-	}
-	p.conn, p.number = conn.(*net.UnixConn), int(p.link.Number())
-	return nil
+	defer ours.Close()
+	return net.FileConn(ours)
 }
 
 // inheritedFiles returns copies of the descriptors 3, 4 and so on, as far as this process has

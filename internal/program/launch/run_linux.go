@@ -66,7 +66,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	}
 	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
 	if o.Hub == nil && (o.Processes > 1 || len(o.Paged) > 0 || o.Memory > 0) {
-		local := NewInProcess()
+		local := NewInProcess(&o)
 		defer local.Close()
 		o.Hub = local
 	}

@@ -26,6 +26,8 @@ const (
 	kindFails               // to home: why the guest cannot take part
 	kindStart               // to the guest: the number of its process
 	kindStream              // both ways: the next bytes between the process and its hub
+	kindCredit              // both ways: creditFrames frames of the stream have been delivered
+	kindChunks              // both ways: the next bytes on the process's second socket; none at their end
 	kindBeat                // both ways: a sign of life; to home with the CPU time and memory of the process
 	kindOutput              // to home: from the process's real standard error
 	kindDrained             // to home: the process has closed its link
@@ -90,12 +92,28 @@ func (w *wire) sendJSON(k kind, value any) error {
 	return w.send(k, data)
 }
 
-// sendStream sends what it reads from r, until either side ends.
-func (w *wire) sendStream(r io.Reader) {
+// sendChunks sends what it reads from a second socket, and then its end.
+func (w *wire) sendChunks(r io.Reader) {
+	w.sendAll(kindChunks, r, func() {})
+	_ = w.send(kindChunks, nil) // the receiver notices a broken wire
+}
+
+// deliverChunks passes on a frame of kindChunks. It needs no window, since the reader is waiting for it.
+func deliverChunks(to io.WriteCloser, data []byte) {
+	if len(data) == 0 {
+		_ = to.Close()
+		return
+	}
+	_, _ = to.Write(data) // it fails only if the member is gone
+}
+
+// sendAll sends what it reads from r, until either side ends. It calls awaitRoom before each frame.
+func (w *wire) sendAll(k kind, r io.Reader, awaitRoom func()) {
 	buffer := make([]byte, pieceSize)
 	for {
+		awaitRoom()
 		n, err := r.Read(buffer)
-		if n > 0 && w.send(kindStream, buffer[:n]) != nil || err != nil {
+		if n > 0 && w.send(k, buffer[:n]) != nil || err != nil {
 			return
 		}
 	}

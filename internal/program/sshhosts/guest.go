@@ -31,6 +31,8 @@ type guest struct {
 	wire *wire
 	pid  atomic.Int64 // of the member; zero before its start
 
+	chunks atomic.Pointer[net.Conn] // the member's second socket; set before its start
+
 	number  uint32
 	drained chan struct{}
 	hangUp  context.CancelCauseFunc
@@ -149,26 +151,37 @@ func (g *guest) load() []byte {
 
 // Attach implements launch.Hub.
 func (g *guest) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
+	link := newStream(g.wire)
+	go link.deliverTo(conn)
 	go func() {
 		defer close(g.drained)
-		g.wire.sendStream(conn)
+		link.sendFrom(conn)
 		_ = g.wire.send(kindDrained, nil) // the other goroutine notices a broken wire
 	}()
 
 	go func() {
 		// The member is killed rather than told: it would report a lost hub to nobody.
 		defer g.hangUp(errHomeGone)
+		defer link.end()
 		for {
 			k, data, err := g.wire.receive()
 			if err != nil {
 				return
 			}
-			if k == kindStream {
-				_, _ = conn.Write(data) // the launcher reports a member that has exited
+			if k == kindStream || k == kindCredit {
+				link.handleFrame(k, data)
+			} else if chunks := g.chunks.Load(); k == kindChunks && chunks != nil {
+				deliverChunks(*chunks, data)
 			}
 		}
 	}()
 	return g, nil
+}
+
+// ServeChunks implements launch.Link.
+func (g *guest) ServeChunks(conn net.Conn) {
+	g.chunks.Store(&conn)
+	go g.wire.sendChunks(conn)
 }
 
 // Number implements launch.Link.

@@ -25,10 +25,15 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 	if err != nil {
 		return err
 	}
+	chunks, hubsChunks, err := launch.SocketPair()
+	if err != nil {
+		return errors.Join(err, ours.Close(), hubs.Close())
+	}
 	link, err := hub.Attach(ctx, hubs)
 	if err != nil {
-		return errors.Join(err, ours.Close())
+		return errors.Join(err, ours.Close(), chunks.Close(), hubsChunks.Close())
 	}
+	link.ServeChunks(hubsChunks)
 
 	_ = h.conn.send(kindStart, binary.LittleEndian.AppendUint32(nil, link.Number())) // the next read says more
 
@@ -39,8 +44,15 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 			h.conn.hangUp(0)
 		}
 	})
+
+	toHub := newStream(&h.conn.wire)
+	h.goroutines.Go(func() { h.conn.sendChunks(chunks) })
 	h.goroutines.Go(func() {
-		h.conn.sendStream(ours)
+		toHub.deliverTo(ours)
+		_ = ours.CloseWrite()
+	})
+	h.goroutines.Go(func() {
+		toHub.sendFrom(ours)
 
 		// A hub stops reading from all processes while one of them does not take its output.
 		_, _ = io.Copy(io.Discard, ours)
@@ -49,9 +61,11 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 	h.goroutines.Go(func() {
 		<-h.closed
 		_ = ours.Close()
+		_ = chunks.Close()
 	})
 	h.goroutines.Go(func() {
-		err := h.forwardToHub(ours, link)
+		defer toHub.end()
+		err := h.forwardToHub(toHub, chunks, link)
 		if err == nil {
 			return
 		}
@@ -64,14 +78,14 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 			}
 			h.all.config.Progress.Notify("host %s: %v", h.Name, err)
 		}
-		h.lose(ours, link)
+		h.lose(toHub, link)
 	})
 	return nil
 }
 
 // forwardToHub passes on what the guest sends. It returns nil when the guest has reported the end of
 // its member to the hub, and otherwise why it cannot.
-func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
+func (h *Host) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) error {
 	reported := false
 	for {
 		k, data, err := h.conn.receive()
@@ -85,7 +99,11 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 			return h.conn.cause()
 		case k == kindStream:
 			h.hasSpoken = true
-			_, _ = hub.Write(data) // it fails only if the hub has dropped the member
+			hub.handleFrame(k, data)
+		case k == kindCredit:
+			hub.handleFrame(k, data)
+		case k == kindChunks:
+			deliverChunks(chunks, data)
 		case k == kindBeat && len(data) == 16:
 			h.cpu.Store(int64(binary.LittleEndian.Uint64(data)))
 			h.memory.Store(int64(binary.LittleEndian.Uint64(data[8:])))
@@ -120,7 +138,7 @@ func (h *Host) forwardToHub(hub *net.UnixConn, link launch.Link) error {
 
 // lose reports that the member is gone. If it has never started, home still waits for it, and the run
 // may begin without it only if the user allows that.
-func (h *Host) lose(hub *net.UnixConn, link launch.Link) {
+func (h *Host) lose(hub *stream, link launch.Link) {
 	h.drain(hub, link)
 	if !h.hasSpoken && !h.all.config.AllowMissing {
 		link.End(exitNeverRan, fmt.Sprintf("distgear: %v: %s\n", ErrMissing, h.Name))
@@ -132,8 +150,8 @@ func (h *Host) lose(hub *net.UnixConn, link launch.Link) {
 const exitNeverRan = 3
 
 // drain ends the member's stream, and waits until the hub has applied all of it.
-func (h *Host) drain(hub *net.UnixConn, link launch.Link) {
-	_ = hub.CloseWrite()
+func (h *Host) drain(hub *stream, link launch.Link) {
+	hub.end()
 	select {
 	case <-link.Drained():
 	case <-h.closed:
