@@ -121,7 +121,7 @@ func (m *Machine) Receive(from uint32, frame []byte) {
 	if len(frame) == 0 {
 		frame = []byte{0} // as malformed, and not taken for a loss
 	}
-	m.inSlice(func() { m.take(input{from, frame}) })
+	m.accept(func(take func(input)) { take(input{from, frame}) })
 }
 
 func (m *Machine) receive(p *process, frame []byte) {
@@ -192,7 +192,7 @@ func (m *Machine) Lose(number uint32) {
 	if number == protocol.Home {
 		m.apply(input{from: number})
 	} else {
-		m.inSlice(func() { m.take(input{from: number}) })
+		m.accept(func(take func(input)) { take(input{from: number}) })
 	}
 }
 
@@ -233,7 +233,7 @@ func (m *Machine) End(code int, text string) {
 
 // EndFor is End on behalf of a process. For a member it counts behind its frames, which may have output.
 func (m *Machine) EndFor(number uint32, code int, text string) {
-	if number == protocol.Home || !m.hasWork() {
+	if number == protocol.Home || !m.isBehind() {
 		m.End(code, text)
 		return
 	}

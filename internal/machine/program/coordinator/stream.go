@@ -20,7 +20,7 @@ func (m *Machine) Feed(from uint32, data []byte) {
 	}
 
 	var rest []byte
-	m.inSlice(func() { rest = m.takeFrames(from, data) })
+	m.accept(func(take func(input)) { rest = m.takeFrames(from, data, take) })
 
 	if continued && len(rest) == len(data) {
 		return
@@ -32,7 +32,7 @@ func (m *Machine) Feed(from uint32, data []byte) {
 }
 
 // takeFrames takes the whole frames at the beginning of data, and returns the rest.
-func (m *Machine) takeFrames(from uint32, data []byte) (rest []byte) {
+func (m *Machine) takeFrames(from uint32, data []byte, take func(input)) (rest []byte) {
 	for len(data) >= protocol.HeaderSize {
 		size := protocol.FrameSize(data)
 		if size > protocol.MaxFrame {
@@ -42,7 +42,7 @@ func (m *Machine) takeFrames(from uint32, data []byte) (rest []byte) {
 		if size > int64(len(data)) {
 			break
 		}
-		m.take(input{from, data[:size]})
+		take(input{from, data[:size]})
 		data = data[size:]
 	}
 	return data

@@ -87,12 +87,31 @@ func (m *Machine) settle() bool {
 	return true
 }
 
+// isBehind reports whether an earlier input has yet to take its whole effect.
+func (m *Machine) isBehind() bool {
+	return m.heap != nil && (len(m.queue) > 0 || m.unfinished.frame != nil || !m.heap.Free())
+}
+
+// accept lets offer pass inputs to take. If the machine is behind they are only queued, or a burst of small
+// frames would cost a slice for each.
+func (m *Machine) accept(offer func(take func(input))) {
+	if m.isBehind() {
+		offer(m.enqueue)
+	} else {
+		m.inSlice(func() { offer(m.take) })
+	}
+}
+
 // take applies an input, or queues it.
 func (m *Machine) take(in input) {
 	if len(m.queue) == 0 && m.settle() {
 		m.apply(in)
-		return
+	} else {
+		m.enqueue(in)
 	}
+}
+
+func (m *Machine) enqueue(in input) {
 	m.queue = append(m.queue, input{in.from, bytes.Clone(in.frame)})
 	m.queued += len(in.frame)
 }
@@ -129,9 +148,7 @@ func (m *Machine) finishChanges(from *process, message *protocol.Message) {
 }
 
 // hasWork reports whether the machine will act without another input.
-func (m *Machine) hasWork() bool {
-	return m.heap != nil && (len(m.queue) > 0 || m.unfinished.frame != nil || !m.heap.Free() || m.heap.Collecting())
-}
+func (m *Machine) hasWork() bool { return m.isBehind() || m.heap != nil && m.heap.Collecting() }
 
 // Busy reports whether Work would make progress now. It does not while a process is congested.
 func (m *Machine) Busy() bool { return m.hasWork() && !m.heap.Stalled() }
