@@ -29,6 +29,7 @@ type Tx struct {
 	changed          bool
 	puts, putBytes   int64   // into the tree
 	allocated, freed []int64 // slots
+	freedBytes       int64
 	unwritten        []piece
 }
 
@@ -153,10 +154,14 @@ func (tx *Tx) delete(stored []byte) error {
 }
 
 func (tx *Tx) freeValue(record []byte) {
-	for offset := range slotsOf(record) {
+	for offset, length := range slotsOf(record) {
 		tx.freed = append(tx.freed, offset)
+		tx.freedBytes += int64(length)
 	}
 }
+
+// Freed returns the bytes of the values outside the tree that the update has replaced or deleted.
+func (tx *Tx) Freed() int64 { return tx.freedBytes }
 
 // DeletePrefix removes at most limit keys that begin with prefix, and returns their number.
 // The prefix must not be longer than OrderedPrefix.

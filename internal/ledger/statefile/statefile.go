@@ -1,5 +1,5 @@
-// Package statefile keeps the part of a ledger's state that does not fit into memory. It is the
-// engine of internal/machine/table.
+// Package statefile keeps the part of a ledger's state, or of a woven program's heap, that does not fit
+// into memory. It is the engine of internal/machine/table.
 //
 // The log remains the only durable copy of the state. The file is created at the first write, is
 // never synced, and ends with the process; a starting hub fills a new one from the log.
@@ -11,32 +11,47 @@
 package statefile
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"iter"
+	"sync"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/disk"
 	"github.com/distgear/distgear/internal/machine/table"
 )
 
-// deleteBatch is the number of keys that one DeletePrefix removes.
-const deleteBatch = 2048
+// One DeletePrefix removes deleteStep keys at a time, up to deleteBatch keys or deleteBytes of values.
+// The file system takes its time for each byte that it gets back.
+const (
+	deleteStep  = 32
+	deleteBatch = 2048
+	deleteBytes = 8 << 20
+)
 
 var (
 	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
 	errChecksum = errors.New("a checksum is wrong")
 )
 
-// File implements table.Engine. Its owner calls Reset in the end.
+// File implements table.Engine. Its owner calls Close in the end.
 type File struct {
 	dir string
 	db  *disk.DB // nil before the first write
+
+	quota    atomic.Int64
+	removing sync.WaitGroup // see Reset
 }
 
-// New returns an empty file in dir. It does no I/O.
+// New returns an empty file in dir. It does no I/O. An empty dir means disk.TempDir.
 func New(dir string) *File { return &File{dir: dir} }
+
+// SetQuota makes the disk count as full at so many bytes. Zero means no quota. Only tests use it, from
+// any goroutine.
+func (f *File) SetQuota(bytes int64) { f.quota.Store(bytes) }
 
 // Get implements table.Engine.
 func (f *File) Get(key string) (value string, ok bool) {
@@ -79,6 +94,7 @@ func (f *File) Write(changes []table.Change) (err error) {
 		}
 	}
 
+	f.db.SetQuota(f.quota.Load())
 	return f.db.Update(func(tx *disk.Tx) (err error) {
 		for _, c := range changes {
 			if key := []byte(c.Key); c.Deleted {
@@ -100,20 +116,32 @@ func (f *File) DeletePrefix(prefix string) (done bool) {
 		return true
 	}
 
-	deleted := 0
-	err := f.db.Update(func(tx *disk.Tx) (err error) {
-		deleted, err = tx.DeletePrefix([]byte(prefix), deleteBatch)
-		return err
+	err := f.db.Update(func(tx *disk.Tx) error {
+		for keys := 0; !done && keys < deleteBatch && tx.Freed() < deleteBytes; keys += deleteStep {
+			deleted, err := tx.DeletePrefix([]byte(prefix), deleteStep)
+			if err != nil {
+				return err
+			}
+			done = deleted < deleteStep
+		}
+		return nil
 	})
-	return err == nil && deleted < deleteBatch
+	return err == nil && done
 }
 
-// Reset implements table.Engine. It removes the file.
+// Reset implements table.Engine. It removes the file in the background, because that takes seconds
+// for a large one.
 func (f *File) Reset() {
-	if f.db != nil {
-		_ = f.db.Close() // nothing in it is needed
+	if db := f.db; db != nil {
+		f.removing.Go(func() { _ = db.Close() }) // nothing in it is needed
 		f.db = nil
 	}
+}
+
+// Close is Reset, and waits until the file is gone.
+func (f *File) Close() {
+	f.Reset()
+	f.removing.Wait()
 }
 
 // encode returns a value followed by its checksum.
@@ -135,5 +163,5 @@ func checksum(key, value []byte) uint32 {
 }
 
 func (f *File) damaged(err error) error {
-	return fmt.Errorf("the hub cannot read its state in %s: %w: check the disk and start the hub again, which rebuilds the state from the log", f.dir, err)
+	return fmt.Errorf("the hub cannot read its state in %s: %w: check the disk and start the hub again, which rebuilds the state from the log", cmp.Or(f.dir, "a temporary file"), err)
 }
