@@ -95,9 +95,9 @@ var policy = []importRule{
 	// The hub's side of the protocol.
 	{path: "internal/machine/program/coordinator", pure: true, may: "internal/machine/program/heap internal/woven/protocol"},
 	// Admits the sessions of a ledger to a coordinator.
-	{path: "internal/machine/program", pure: true, may: "internal/machine internal/machine/program/coordinator internal/woven/protocol"},
+	{path: "internal/machine/program", pure: true, may: "internal/machine/program/heap internal/machine internal/machine/program/coordinator internal/woven/protocol"},
 	// Serves a coordinator over local sockets.
-	{path: "internal/program/host", may: "internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
+	{path: "internal/program/host", may: "internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.
@@ -131,7 +131,7 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Keeps a log without knowing the state that it feeds.

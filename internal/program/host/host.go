@@ -8,6 +8,9 @@
 //
 // The host never decides that a process is lost: its launcher does, which knows how the process
 // has exited. A process that does not read holds up those that send to it, until it is lost.
+//
+// The run's heap is in memory up to SetMemory, and in a temporary file beyond that. While the disk is
+// full, the run waits.
 package host
 
 import (
@@ -37,7 +40,8 @@ const (
 // Each process has a goroutine that reads. Under mu it applies all frames of one read, and then
 // writes the output itself, once for each destination and without blocking: handing the output to
 // another goroutine would add a wake-up to every round trip. Only when a socket is full does a
-// goroutine take over the writing, until the backlog is gone.
+// goroutine take over the writing, until the backlog is gone. Likewise, only work that exceeds one
+// slice of the machine goes to another goroutine (heap.go).
 type Host struct {
 	done       chan struct{}
 	goroutines sync.WaitGroup
@@ -52,6 +56,7 @@ type Host struct {
 	closed    bool
 	usage     protocol.Usage
 	activity  protocol.Activity
+	heapState
 }
 
 // Process is one process of a run, as its launcher sees it.
@@ -69,6 +74,9 @@ type Process struct {
 	broken  bool // its output is dropped
 	lost    bool
 
+	chunks       net.Conn // nil before ServeChunks
+	readWhenFull int      // bytes read since the disk became full
+
 	// deferredAt is when the oldest frame of backlog was kept back, or zero if none is. The timer is not
 	// stopped when the backlog leaves: it fires in vain, and is set again for the frames since then.
 	deferredAt time.Time
@@ -80,6 +88,7 @@ func New() *Host {
 	h := &Host{done: make(chan struct{}), file: store.NewFile(""), processes: map[uint32]*Process{}}
 	h.room.L = &h.mu
 	h.machine = coordinator.New(h.enqueue)
+	h.configureHeap()
 	return h
 }
 
@@ -139,9 +148,12 @@ func (h *Host) recordUsage(report []byte) {
 	h.usage, h.activity, _ = protocol.ParseReport(report)
 }
 
-// SetQuota makes the disk of the run's store count as full at so many bytes. Zero means no quota.
-// Only tests call it.
-func (h *Host) SetQuota(bytes int64) { h.file.SetQuota(bytes) }
+// SetQuota makes the files of the run's store and heap count as full at so many bytes each. Zero means
+// no quota. Only tests call it.
+func (h *Host) SetQuota(bytes int64) {
+	h.file.SetQuota(bytes)
+	h.heapFile.SetQuota(bytes)
+}
 
 // Close ends the run with protocol.ExitFatal unless it has ended, closes all connections, and waits for
 // the host's goroutines. It drops output that no socket has taken.
@@ -153,6 +165,10 @@ func (h *Host) Close() {
 	for _, p := range h.processes {
 		p.disconnect()
 	}
+	if h.ticker != nil {
+		h.ticker.Stop()
+	}
+	h.heapFile.Close()
 	h.mu.Unlock()
 
 	h.file.Close()
@@ -162,7 +178,7 @@ func (h *Host) Close() {
 // enqueue takes a frame from the machine.
 func (h *Host) enqueue(to uint32, frame []byte, mayWait bool) {
 	p := h.processes[to]
-	if p.broken {
+	if p == nil || p.broken { // the machine may have queued the loss of the process
 		return
 	}
 	p.backlog = append(p.backlog, frame...)
@@ -215,6 +231,7 @@ func (h *Host) flush() (congested []*Process) {
 		h.ended = true
 		close(h.done)
 	}
+	h.scheduleWork()
 	h.room.Broadcast()
 	return congested
 }
@@ -222,15 +239,16 @@ func (h *Host) flush() (congested []*Process) {
 // Number returns the number of the process in its run.
 func (p *Process) Number() uint32 { return p.number }
 
-// Drained is closed when the connection has ended and all frames read from it have taken effect.
+// Drained is closed when the connection has ended and the machine has all frames read from it. They
+// take effect before a member's Lost or End.
 // The process does not count as lost before Lost is called.
 func (p *Process) Drained() <-chan struct{} { return p.drained }
 
 // Lost removes the process from the run and closes its connection. Unread frames have no effect.
 func (p *Process) Lost() {
 	p.apply(func(m *coordinator.Machine) {
-		m.Lose(p.number)
 		p.disconnect()
+		m.Lose(p.number)
 	})
 }
 
@@ -242,7 +260,7 @@ func (p *Process) Leave() { p.apply(func(m *coordinator.Machine) { m.Leave(p.num
 
 // End ends the run on behalf of the process, unless the run has ended or the process is lost.
 func (p *Process) End(code int, text string) {
-	p.apply(func(m *coordinator.Machine) { m.End(code, text) })
+	p.apply(func(m *coordinator.Machine) { m.EndFor(p.number, code, text) })
 }
 
 func (p *Process) apply(change func(*coordinator.Machine)) {
@@ -264,6 +282,9 @@ func (p *Process) disconnect() {
 	delete(p.host.processes, p.number)
 	p.host.room.Broadcast()
 	_ = p.conn.Close()
+	if p.chunks != nil {
+		_ = p.chunks.Close()
+	}
 }
 
 func (p *Process) read() {
@@ -281,9 +302,14 @@ func (p *Process) read() {
 		n, err := stream.Read(buffer)
 
 		h.mu.Lock()
-		h.machine.Feed(p.number, buffer[:n])
+		if !p.lost {
+			h.machine.Feed(p.number, buffer[:n])
+		}
+		if h.diskIsFull() {
+			p.readWhenFull += n
+		}
 		congested := h.flush()
-		for p.mustPause(congested) {
+		for err == nil && p.mustPause(congested) {
 			h.room.Wait()
 		}
 		h.mu.Unlock()
@@ -327,6 +353,12 @@ func (p *Process) mustPause(destinations []*Process) bool {
 	if p.lost || p.host.ended {
 		return false
 	}
+	if p.host.diskIsFull() {
+		return p.readWhenFull > graceWhenFull
+	}
+	if p.host.machine.Queued() > maxBacklog {
+		return true
+	}
 	for _, to := range destinations {
 		if len(to.backlog) > maxBacklog {
 			return true
@@ -358,6 +390,7 @@ func (p *Process) writeBacklog() {
 	for len(p.backlog) > 0 {
 		data := p.backlog
 		p.backlog = spare
+		h.scheduleWork()
 		h.room.Broadcast()
 
 		h.mu.Unlock()
@@ -367,6 +400,7 @@ func (p *Process) writeBacklog() {
 		// The connection stays open: the last frames of a process that has exited still count.
 		if err != nil {
 			p.broken, p.backlog = true, nil
+			h.scheduleWork()
 			h.room.Broadcast()
 		}
 		if spare = data[:0]; cap(spare) > 2*maxBacklog {

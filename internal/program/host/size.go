@@ -1,9 +1,9 @@
 package host
 
-// StateSize returns the bytes of the run's encoded state: its processes, tokens and goroutines.
+// StateSize returns the bytes of the run's state: its processes, tokens, goroutines and heap.
 // Only tests call it.
 func (h *Host) StateSize() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.machine.AppendBinary(nil))
+	return len(h.machine.AppendBinary(nil)) + int(h.machine.HeapUsage().Bytes)
 }
