@@ -21,7 +21,7 @@ import (
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
 //	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
-//	DISTGEAR_NO_DIRECT=true
+//	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning
@@ -96,6 +96,11 @@ type Config struct {
 	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
 	MapMemory int64
 
+	// ProgramMemory is how many bytes of the shared memory of all woven programs a hosted hub keeps in
+	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
+	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MapMemory.
+	ProgramMemory int64
+
 	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. A node with a
 	// token needs only ca.crt. A hosted hub requires TLS of nodes and other hubs.
 	// Changed files are used without a restart. Empty means that connections are not encrypted.
@@ -121,22 +126,23 @@ type Config struct {
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
 func (c *Config) fill() error {
 	s := settings.Settings{
-		Cluster:     c.Cluster,
-		Name:        string(c.Name),
-		Hub:         c.Hub,
-		Serve:       c.Serve,
-		Route:       c.Route,
-		Peers:       c.Peers,
-		Dir:         c.Dir,
-		Token:       c.Token,
-		Credentials: c.Credentials,
-		Labels:      c.Labels,
-		TTL:         c.TTL,
-		MapMemory:   c.MapMemory,
-		TLS:         c.TLS,
-		TLSOptional: c.TLSOptional,
-		Rights:      c.Rights,
-		NoDirect:    c.NoDirect,
+		Cluster:       c.Cluster,
+		Name:          string(c.Name),
+		Hub:           c.Hub,
+		Serve:         c.Serve,
+		Route:         c.Route,
+		Peers:         c.Peers,
+		Dir:           c.Dir,
+		Token:         c.Token,
+		Credentials:   c.Credentials,
+		Labels:        c.Labels,
+		TTL:           c.TTL,
+		MapMemory:     c.MapMemory,
+		ProgramMemory: c.ProgramMemory,
+		TLS:           c.TLS,
+		TLSOptional:   c.TLSOptional,
+		Rights:        c.Rights,
+		NoDirect:      c.NoDirect,
 	}
 	if err := s.Fill(ConfigFile); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -145,6 +151,7 @@ func (c *Config) fill() error {
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
 	c.Token, c.Credentials, c.MapMemory, c.NoDirect = s.Token, s.Credentials, s.MapMemory, s.NoDirect
+	c.ProgramMemory = s.ProgramMemory
 	c.TLS, c.TLSOptional, c.Rights = strings.TrimSpace(s.TLS), s.TLSOptional, strings.TrimSpace(s.Rights)
 
 	if c.Cluster == "" {

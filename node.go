@@ -217,11 +217,12 @@ func (n *Node) connect(ctx context.Context) (err error) {
 			Version: Version,
 			Node:    uint64(n.id),
 
-			MapMemory:   n.cfg.MapMemory,
-			TLS:         n.cfg.TLS,
-			TLSOptional: n.cfg.TLSOptional,
-			Rights:      n.cfg.Rights,
-			MaxLevel:    n.cfg.MaxLevel,
+			MapMemory:     n.cfg.MapMemory,
+			ProgramMemory: n.cfg.ProgramMemory,
+			TLS:           n.cfg.TLS,
+			TLSOptional:   n.cfg.TLSOptional,
+			Rights:        n.cfg.Rights,
+			MaxLevel:      n.cfg.MaxLevel,
 		}
 		if n.cfg.Peers != "" {
 			h.Peers = strings.Split(n.cfg.Peers, ",")

@@ -123,6 +123,11 @@ type Config struct {
 	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
 	MapMemory int64
 
+	// ProgramMemory is how many bytes of the shared memory of all woven programs this hub keeps in
+	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
+	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MapMemory.
+	ProgramMemory int64
+
 	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. The hub requires
 	// TLS of nodes and other hubs; with URLs it uses the folder as a client.
 	// Changed files are used without a restart. Empty means that connections are not encrypted.
@@ -467,6 +472,9 @@ func (cfg *Config) check() error {
 	faults := []error{cfg.checkMaxLevel()}
 	if cfg.TTL < 50*time.Millisecond {
 		faults = append(faults, fmt.Errorf("TTL %v is shorter than 50ms", cfg.TTL))
+	}
+	if cfg.ProgramMemory < 0 {
+		faults = append(faults, fmt.Errorf("ProgramMemory %d is negative", cfg.ProgramMemory))
 	}
 	if cfg.MapMemory < 0 {
 		faults = append(faults, fmt.Errorf("MapMemory %d is negative", cfg.MapMemory))

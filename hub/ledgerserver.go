@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -38,6 +39,7 @@ type ledgerServer struct {
 	prefix    string
 	log       *slog.Logger
 	state     *fsm.State
+	file      *statefile.File // of state; nil without a directory
 	ledger    *replica.Ledger
 	lastCut   time.Time // when the last round was cut
 	clockZero int64     // the wall clock in ms at ledger time 0; see Hub.inspectLedger
@@ -110,6 +112,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 		state.UndoRounds = ledgerWindow
 	}
 	srv.state = fsm.New(state)
+	srv.file, _ = state.Engine.(*statefile.File)
 	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendStateFile, srv.state.Shrinkage
 	cfg.Gate = srv.state
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"

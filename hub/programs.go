@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/program/status"
 )
@@ -24,13 +25,14 @@ import (
 // both believe that they decide would answer one session from two states, and there is no log to
 // refuse one of them.
 //
-// The connection's goroutines call handleEntry and queueQuery. Frames are published with mu held,
-// which keeps them in order.
+// The connection's goroutines call handleEntry and queueQuery, and workLoop does what takes more than
+// one slice. Frames are published with mu held, which keeps them in order.
 type programServer struct {
 	hub     *Hub
 	prefix  string
 	started time.Time
 	queries chan []byte
+	arrived entryQueue
 
 	mu       sync.Mutex
 	state    *fsm.State
@@ -38,6 +40,12 @@ type programServer struct {
 	stores   map[machine.Session]*runStore // by home
 	reports  map[string]usageReport        // by program
 	refusals map[string]refusalReport      // by program
+	closed   bool
+
+	file      *statefile.File // has the heaps beyond Config.ProgramMemory
+	fileTried time.Time       // when a full disk was last tried; zero while there is room
+	workTimer *time.Timer
+	workAt    int64 // the time of the state for which workTimer is set; 0: none
 
 	recordMu sync.Mutex // not mu, so that operators do not delay the runs
 	record   status.Record
@@ -51,8 +59,9 @@ func newProgramServer(h *Hub) *programServer {
 		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
 		queries: make(chan []byte, maxProgramQueries), sessions: map[machine.Session]*liveness{},
 		stores: map[machine.Session]*runStore{}, reports: map[string]usageReport{}, refusals: map[string]refusalReport{},
+		file: statefile.New(h.cfg.Dir), workTimer: time.NewTimer(0),
 	}
-	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame})
+	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame, Volatile: true, Engine: srv.file, ProgramMemory: h.cfg.programMemory()})
 	srv.state.Lead(1)
 	return srv
 }
@@ -75,6 +84,7 @@ func (h *Hub) servePrograms() error {
 
 	h.wg.Go(srv.answerQueries)
 	h.wg.Go(srv.expireLoop)
+	h.wg.Go(srv.workLoop)
 	return nil
 }
 
@@ -131,7 +141,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	srv.recordMu.Unlock()
 
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
-	answer.Store, answer.Status = true, true
+	answer.Store, answer.Status, answer.Heap = true, true, true
 	switch {
 	case !query.Durable && inLedger:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
@@ -141,6 +151,10 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
 	case stored == nil || !stored.multiHub && h.cfg.Dir == "":
 		answer.Refusal = "it is to be durable, and nothing outlives this hub; give the hub a directory, peers, or a NATS with JetStream"
+	case query.Heap:
+		answer.Prefix = h.prefix
+		answer.Refusal, ok = stored.checkHeapLevel()
+		return answer, ok
 	default:
 		answer.Prefix = h.prefix
 	}
@@ -148,13 +162,22 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 }
 
 func (srv *programServer) handleEntry(entry []byte) {
-	e, err := proto.ParseEntry(entry)
-	if err != nil || e.Type >= proto.EntryMembers { // sessions do not send these types
+	if srv.arrived.add(entry) {
 		return
 	}
 
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
+	srv.applyEntry(entry)
+}
+
+// applyEntry applies an entry of a session. It is called with mu held.
+func (srv *programServer) applyEntry(entry []byte) {
+	e, err := proto.ParseEntry(entry)
+	if srv.closed || err != nil || e.Type >= proto.EntryMembers { // sessions do not send these types
+		return
+	}
+
 	now := time.Now()
 	switch session := srv.sessions[e.Session]; {
 	case e.Type == proto.EntryExpire:
@@ -173,6 +196,7 @@ func (srv *programServer) apply(now time.Time, entry []byte) {
 	if frames := srv.state.Cut(); frames != nil {
 		frames.Release()
 	}
+	srv.scheduleWork()
 }
 
 func (srv *programServer) sendFrame(to machine.Session, frame []byte) {
@@ -185,6 +209,7 @@ func (srv *programServer) expireLoop() {
 	ticker := time.NewTicker(50 * time.Millisecond)
 	defer ticker.Stop()
 	defer srv.closeStores()
+	defer srv.closeFile()
 
 	for last := time.Now(); ; {
 		select {
@@ -207,6 +232,7 @@ func (srv *programServer) expireLoop() {
 			}
 		}
 		srv.forgetReports(now)
+		srv.tendFile(now)
 		srv.apply(now, nil)
 		srv.mu.Unlock()
 

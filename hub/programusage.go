@@ -71,7 +71,7 @@ func (srv *programServer) addPrograms(page *proto.Page, q proto.Query) {
 		onDisk[proto.ProgramPrefix+s.program] = s.file.Used()
 	}
 	for _, o := range own.Objects {
-		o.OnDisk = onDisk[o.Name]
+		o.OnDisk += onDisk[o.Name]
 		page.Objects = append(page.Objects, o)
 	}
 
@@ -86,7 +86,18 @@ func (srv *programServer) addPrograms(page *proto.Page, q proto.Query) {
 
 	for i, o := range page.Objects {
 		if o.Kind == proto.KindProgram.String() && o.Entries > 0 {
-			page.Objects[i].Program = srv.reports[strings.TrimPrefix(o.Name, proto.ProgramPrefix)].usage
+			page.Objects[i].Program = joinUsage(srv.reports[strings.TrimPrefix(o.Name, proto.ProgramPrefix)].usage, o.Program)
 		}
 	}
+}
+
+// joinUsage returns what home has reported, with the size of the heap in place of the part that home
+// holds. Either may be nil.
+func joinUsage(reported, heap *proto.ProgramUsage) *proto.ProgramUsage {
+	if reported == nil || heap == nil {
+		return cmp.Or(reported, heap)
+	}
+	usage := *reported
+	usage.Objects, usage.Bytes = heap.Objects, heap.Bytes
+	return &usage
 }

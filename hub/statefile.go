@@ -17,6 +17,17 @@ import (
 // doubles it, and the system needs the rest to cache the files.
 const mapMemoryShare = 16
 
+// programMemoryShare is that part for the heaps of woven programs.
+const programMemoryShare = 4
+
+// durableCacheShare is the part of Config.ProgramMemory that durable runs take in addition. Their heaps
+// are on disk in any case.
+const durableCacheShare = 4
+
+func (cfg *Config) programMemory() int64 {
+	return cmp.Or(cfg.ProgramMemory, memoryLimit()/programMemoryShare)
+}
+
 // ledgerWindow is the number of rounds by which the writer's state may be ahead of the log.
 const ledgerWindow = 4
 
@@ -28,10 +39,12 @@ const (
 // stateConfig returns where the ledger's state is kept. A hub without a directory writes no file:
 // its log has everything in memory anyway.
 func (cfg *Config) stateConfig() fsm.Config {
-	if cfg.Dir == "" {
-		return fsm.Config{}
+	state := fsm.Config{ProgramMemory: max(cfg.programMemory()/durableCacheShare, 1)}
+	if cfg.Dir != "" {
+		state.Engine = statefile.New(cfg.Dir)
+		state.MapMemory = cmp.Or(cfg.MapMemory, memoryLimit()/mapMemoryShare)
 	}
-	return fsm.Config{Engine: statefile.New(cfg.Dir), MapMemory: cmp.Or(cfg.MapMemory, memoryLimit()/mapMemoryShare)}
+	return state
 }
 
 // memoryLimit returns the least of the machine's memory, its control groups' limits and GOMEMLIMIT, in bytes.
@@ -69,4 +82,7 @@ func (srv *ledgerServer) tendStateFile() error {
 // dropState empties the state, which removes its file. The ledger must have ended.
 func (srv *ledgerServer) dropState() {
 	_ = srv.state.Restore(nil) // it cannot fail
+	if srv.file != nil {
+		srv.file.Close()
+	}
 }

@@ -75,7 +75,7 @@ type ObjectInfo struct {
 // A ProgramInfo says how much of the memory of a program from `distgear run` or `distgear build` is
 // where. The figures may be a few seconds old.
 type ProgramInfo struct {
-	Objects         uint64        `json:"objects"`           // shared objects, which are in every process
+	Objects         uint64        `json:"objects"`           // shared objects in the hub's heap
 	Bytes           uint64        `json:"bytes"`             // size of the shared objects
 	PagedMaps       uint64        `json:"paged_maps"`        // maps that are paged
 	Resident        uint64        `json:"resident"`          // entries of paged maps in home's memory

@@ -42,7 +42,7 @@ func (a *app) hubCmd() *cobra.Command {
 	var tlsOptional bool
 	var origins []string
 	var ttl time.Duration
-	var mapMemory int64
+	var mapMemory, programMemory int64
 	var maxLevel int
 	c := &cobra.Command{
 		Use:  "hub",
@@ -58,7 +58,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(name), Cluster: clusterName, Serve: listen, Route: route, Peers: peers, Dir: dir, Token: token, TTL: ttl, Logger: log,
-				MapMemory: mapMemory, TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
+				MapMemory: mapMemory, ProgramMemory: programMemory, TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
 				return exitErrorf(NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
@@ -109,6 +109,10 @@ func (a *app) hubCmd() *cobra.Command {
 	f.StringVar(&dir, "dir", "", "`directory` of shared data; changes are on disk before they are acknowledged (default $DISTGEAR_DIR, or in memory)")
 	f.Func("map-memory", "`size` of the entries of shared maps that stay in memory; the rest is in --dir (default $DISTGEAR_MAP_MEMORY, or a sixteenth of the memory)", func(text string) (err error) {
 		mapMemory, err = bytesize.Parse(text)
+		return err
+	})
+	f.Func("program-memory", "`size` of the shared memory of woven programs that stays in memory; the rest is on disk (default $DISTGEAR_PROGRAM_MEMORY, or a quarter of the memory)", func(text string) (err error) {
+		programMemory, err = bytesize.Parse(text)
 		return err
 	})
 	f.StringVar(&route, "route", "", "`address` where the other hubs connect; required with --peers (default $DISTGEAR_ROUTE)")

@@ -280,9 +280,15 @@ func (a *app) agentCmd() *cobra.Command {
 	}
 }
 
+// versionWithoutHeap is what release 0.2.0 calls itself. Its processes hold all shared objects, and
+// need no heap at the hub.
+const versionWithoutHeap = "0.1.0"
+
 // canRunBundleOf reports whether this command can run the woven part of a file that the given
-// version has built. Version 0.2.0 calls itself 0.1.0, and its processes speak today's protocol.
-func canRunBundleOf(version string) bool { return version == distgear.Version || version == "0.1.0" }
+// version has built.
+func canRunBundleOf(version string) bool {
+	return version == distgear.Version || version == versionWithoutHeap
+}
 
 // runBundle runs a built program as one process of a run. args begins with the program's name.
 func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []string) error {
@@ -337,6 +343,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if err != nil {
 		return err
 	}
+	remote.config.WithoutHeap = program.Version == versionWithoutHeap
 	m, err := a.callMachines(ctx, hostFlags{}, remote)
 	if err != nil {
 		return err

@@ -49,6 +49,9 @@ func (c *Client) whenDiskFull() <-chan struct{} {
 	return *c.diskFull.Load()
 }
 
+// DiskFull reports whether the hub has said that its disk is full.
+func (c *Client) DiskFull() bool { return isClosed(c.whenDiskFull()) }
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

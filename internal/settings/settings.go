@@ -28,7 +28,7 @@ type Settings struct {
 	TLSOptional, NoDirect                                            bool
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
-	MapMemory                                                        int64
+	MapMemory, ProgramMemory                                         int64
 
 	// Home and Spread place the goroutines of a woven program. They have no variables, because
 	// DISTGEAR_HOME reads like the name of a directory.
@@ -51,13 +51,13 @@ type rawSettings struct {
 	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
 	TTL                                                              string
-	Memory, MapMemory                                                string
+	Memory, MapMemory, ProgramMemory                                 string
 	Home, Spread, Paged, Local                                       []string
 }
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "tls", "tls_optional", "rights", "no_direct"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local"})
@@ -101,6 +101,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.Memory
 	case "map_memory":
 		return &f.MapMemory
+	case "program_memory":
+		return &f.ProgramMemory
 	case "ttl":
 		return &f.TTL
 	}
@@ -248,12 +250,16 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	if err := errors.Join(mergeFlag(&s.TLSOptional, "tls_optional", f.TLSOptional, from), mergeFlag(&s.NoDirect, "no_direct", f.NoDirect, from)); err != nil {
 		return err
 	}
-	if s.MapMemory == 0 && f.MapMemory != "" {
-		bytes, err := bytesize.Parse(f.MapMemory)
-		if err != nil {
-			return fmt.Errorf("map_memory in %s: %w", from, err)
-		}
-		s.MapMemory = bytes
+	return errors.Join(mergeSize(&s.MapMemory, "map_memory", f.MapMemory, from), mergeSize(&s.ProgramMemory, "program_memory", f.ProgramMemory, from))
+}
+
+// mergeSize sets a size that is still zero from the text of a setting.
+func mergeSize(size *int64, name, text, from string) (err error) {
+	if *size != 0 || text == "" {
+		return nil
+	}
+	if *size, err = bytesize.Parse(text); err != nil {
+		return fmt.Errorf("%s in %s: %w", name, from, err)
 	}
 	return nil
 }

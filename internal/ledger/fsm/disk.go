@@ -85,11 +85,13 @@ func (s *State) Pool() *table.Pool { return s.pool }
 
 // table returns the key-value table of c.obj. It is part of the replicated state and of snapshots,
 // and ends with the object. It does not keep an idle object from being dropped.
-func (c *call) table() *table.Map {
-	if c.tables[c.obj] == nil {
-		c.tables[c.obj] = c.pool.NewMap()
+func (c *call) table() *table.Map { return c.tableOf(c.obj) }
+
+func (s *State) tableOf(o *object) *table.Map {
+	if s.tables[o] == nil {
+		s.tables[o] = s.pool.NewMap()
 	}
-	return c.tables[c.obj]
+	return s.tables[o]
 }
 
 // dropTable empties the table of an object in constant time.
@@ -103,6 +105,9 @@ func (s *State) dropTable(o *object) {
 // freeDisk frees what an object that is removed has on disk.
 func (s *State) freeDisk(o *object) {
 	s.dropTable(o)
+	if x, ok := o.stateMachine.(*wovenProgram); ok {
+		s.forgetHeap(x)
+	}
 	if x, ok := o.stateMachine.(*sharedMap); ok {
 		x.DropTable()
 		delete(s.readSamples, x)

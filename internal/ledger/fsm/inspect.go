@@ -289,6 +289,7 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		st.Entries = x.Len()
 	case *wovenProgram:
 		st.Entries, st.Waiting = x.Count()
+		x.describeHeap(&st)
 	case *semaphore:
 		st.Entries, st.Waiting = int(x.Size()-x.Free()), x.Semaphore.Waiting()
 	case *barrier:

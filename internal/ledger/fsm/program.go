@@ -14,7 +14,13 @@ type wovenProgram struct {
 	defaults
 	program.Machine
 
-	writes uint64 // a copy of what the table has under writesKey; zero if not read yet
+	writes  uint64 // a copy of what the table has under writesKey; zero if not read yet
+	tickAt  int64  // ledger ms; zero unless the machine NeedsTick
+	counted int64  // its share of State.heapMemory
+
+	// Set by bind.
+	state  *State
+	object *object
 }
 
 func newProgram(uint64, uint64) stateMachine { return &wovenProgram{} }
@@ -38,6 +44,9 @@ func (x *wovenProgram) apply(c *call) {
 	case proto.VerbProgramStore:
 		x.writeStore(c)
 		return
+	case proto.VerbProgramFetch:
+		x.fetch(c)
+		return
 	default:
 		c.invalid()
 		return
@@ -52,6 +61,7 @@ func (x *wovenProgram) expire(c *call)             { x.Detach(c.ses.id); x.emitO
 func (x *wovenProgram) destroy(c *call)            { c.notifyGone() }
 
 func (x *wovenProgram) emitOutputs(c *call) {
+	x.pauseIfFull()
 	x.Flush(func(o program.Output) {
 		if o.Code == program.Stream && len(o.Data) == 0 {
 			c.sendDeferred(o.To)
@@ -67,6 +77,7 @@ func (x *wovenProgram) emitOutputs(c *call) {
 	})
 	c.output.Val = nil // it may be part of a large backlog
 
+	x.accountForHeap()
 	if !x.Running() {
 		x.writes = 0
 		c.dropTable(c.obj)

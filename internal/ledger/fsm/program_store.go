@@ -4,7 +4,9 @@ import (
 	"iter"
 	"strconv"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/machine/program/pages"
 	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -18,6 +20,12 @@ const (
 	maxDropped = 1024
 )
 
+// firstStoreKey is the least key that a relay may use. The keys of the heap and writesKey are below it,
+// and so is the empty prefix, which would drop them.
+const firstStoreKey = string(rune(heap.KeyPrefix + 1))
+
+func isStoreKey(key []byte) bool { return string(key) >= firstStoreKey }
+
 // writeStore applies a VerbProgramStore to the object's table.
 func (x *wovenProgram) writeStore(c *call) {
 	if !x.IsHome(c.ses.id) {
@@ -28,7 +36,7 @@ func (x *wovenProgram) writeStore(c *call) {
 	tbl, applied := c.table(), 0
 	for r, budget := (protocol.Reader{Rest: c.op.Val}), maxDropped; len(r.Rest) > 0 && budget > 0; {
 		change, ok := pages.ReadChange(&r)
-		if !ok || len(change.Key) > table.MaxKey {
+		if !ok || len(change.Key) > table.MaxKey || c.level >= proto.LevelHeap && !isStoreKey(change.Key) {
 			c.invalid()
 			return
 		}
@@ -80,6 +88,9 @@ type storeTable struct{ table *table.Map }
 
 // Get implements pages.Table.
 func (t storeTable) Get(key []byte) ([]byte, bool) {
+	if !isStoreKey(key) {
+		return nil, false
+	}
 	value, ok := t.table.Get(string(key))
 	return []byte(value), ok
 }
@@ -88,7 +99,7 @@ func (t storeTable) Get(key []byte) ([]byte, bool) {
 func (t storeTable) Range(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		var entry []byte
-		for key, value := range t.table.From(string(from)) {
+		for key, value := range t.table.From(max(string(from), firstStoreKey)) {
 			entry = append(append(entry[:0], key...), value...)
 			if key >= string(to) || !yield(entry[:len(key)], entry[len(key):]) {
 				return

@@ -301,6 +301,9 @@ func (s *State) beforeExecutorsChange(ses *session) {
 
 func (x *snapshot) writeObject(o *object) {
 	x.objects++
+	if run, ok := o.stateMachine.(*wovenProgram); ok {
+		run.Save()
+	}
 	if tbl := x.tables[o]; tbl != nil && tbl.Len() > 0 {
 		x.frozen = append(x.frozen, tbl.Freeze(&tableSink{x, o.name}))
 	}

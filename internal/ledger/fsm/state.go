@@ -32,7 +32,7 @@
 //   - transaction.go, transaction_waits.go: several operations as one, and waits for a change
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
 //   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
-//   - program.go: woven programs
+//   - program.go, program_heap.go, program_store.go: woven programs, their heaps and their paged maps
 //   - disk.go: entries of maps on disk, and a key-value table for any object
 //   - roster.go: the membership
 //   - history.go: the feature level, and numbers that stay unique after a restore
@@ -68,6 +68,14 @@ type Config struct {
 	// nil, everything is in memory. Replicas may differ in both.
 	Engine    table.Engine
 	MapMemory int64
+
+	// ProgramMemory is how many bytes the heaps of all woven programs keep outside their tables. Zero
+	// means no bound. Replicas may differ in it.
+	ProgramMemory int64
+
+	// Volatile says that the state has no log, no snapshots and no replicas. Only empty entries tick it,
+	// and programs pause while the Engine refuses their heaps.
+	Volatile bool
 
 	// UndoRounds is how many rounds ReadBefore can look back at a writer that uses its Engine.
 	UndoRounds int
@@ -108,6 +116,7 @@ type State struct {
 	gen            uint32    // generation of the last snapshot
 	historyState
 	diskState
+	heapsState
 	undoState
 	admission
 
@@ -193,6 +202,7 @@ func (s *State) reset() {
 	*s = State{cfg: s.cfg, epoch: s.epoch,
 		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
 	s.pool, s.tables = table.NewPool(s.cfg.Engine), map[*object]*table.Map{}
+	s.heaps = map[*wovenProgram]struct{}{}
 }
 
 // nextToken returns a new token. Tokens grow with every call, with the ledger's time and with each
@@ -231,7 +241,7 @@ func (s *State) Apply(now int64, entry []byte) {
 
 func (s *State) applyEntry(now int64, entry []byte) {
 	// All entries of a round have the same time. So they share one slice of what is due.
-	mayTick := now > s.now || len(entry) == 0 || !s.sweeps()
+	mayTick := len(entry) == 0 || !s.cfg.Volatile && (now > s.now || !s.sweeps())
 	s.now = max(s.now, now)
 	if s.due != 0 && s.due <= s.now && mayTick {
 		s.tick()

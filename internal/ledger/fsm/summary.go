@@ -24,6 +24,9 @@ func (s *State) addObject(o *object) {
 	if o.kind == proto.KindTransactions {
 		s.transactions = o
 	}
+	if x, ok := o.stateMachine.(*wovenProgram); ok {
+		x.bind(s, o)
+	}
 	s.census.counts[o.kind]++
 	s.census.consider(o)
 }

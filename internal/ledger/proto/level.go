@@ -15,9 +15,11 @@ const (
 	// LevelHistory adds numbers that stay unique after a restore, expiry in slices, lenient patterns and
 	// the versions of runs. It is the first level that hubs state.
 	LevelHistory
+	// LevelHeap adds the heaps of durable woven programs.
+	LevelHeap
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelHistory
+	MaxLevel = LevelHeap
 )
 
 // Level returns the level from which hubs know a kind.

@@ -14,6 +14,10 @@ const (
 	// VerbProgramStore changes the run's store. A: the number of the write; Val: changes, as in a
 	// wire.StoreWrite. The answer's Num is the number of their bytes that are done with.
 	VerbProgramStore
+
+	// VerbProgramFetch fetches chunks of a lazy array, from LevelHeap on. Val: a request of protocol/chunks.go.
+	// The answer comes in pieces, each with the number of bytes that follow it as its Num.
+	VerbProgramFetch
 )
 
 // ProgramPrefix begins the name of a program's object. The name of the program follows.
@@ -29,6 +33,7 @@ type ProgramQuery struct {
 	Name    string `json:"name"`
 	Durable bool   `json:"durable"`
 	Process uint32 `json:"process,omitempty"` // unless 0, the answer is to name this process of the run
+	Heap    bool   `json:"heap,omitempty"`    // the build needs a hub that keeps its heap
 }
 
 // ProgramAnswer answers a ProgramQuery.
@@ -40,6 +45,7 @@ type ProgramAnswer struct {
 	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands; 0: it is LevelTransactions
 	Refused string `json:"refused,omitempty"` // of a recent ProgramReport
 	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
+	Heap    bool   `json:"heap,omitempty"`    // the hub has understood ProgramQuery.Heap
 
 	// Of ProgramQuery.Process, if the hub has had a report of it.
 	ProcessName string `json:"processName,omitempty"`

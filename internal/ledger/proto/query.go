@@ -105,14 +105,14 @@ type ObjectState struct {
 	Waiting int      `json:"waiting,omitempty"`
 	Value   int64    `json:"value,omitempty"` // of a counter, a latch, a wait group
 
-	// Where the hub that answers keeps the keys and values of a map, or of a program's store.
+	// Where the hub that answers keeps the keys and values of a map, or of a program's heap and store.
 	InMemory  int64  `json:"in_memory,omitempty"`  // bytes
 	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
 	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
 
 	DiskReadsPerSecond float64 `json:"disk_reads_per_second,omitempty"` // of a map, over the last five seconds
 
-	Program *ProgramUsage `json:"program,omitempty"` // set by the hub; not part of the ledger
+	Program *ProgramUsage `json:"program,omitempty"` // the state knows the heap's size; the hub adds the rest
 }
 
 // QueueState describes a queue.

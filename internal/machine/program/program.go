@@ -26,6 +26,7 @@ import (
 
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -46,6 +47,7 @@ const (
 	Stream   = machine.Message // Data is the next part of the stream to the process
 	Credit   = machine.Wake    // the session may write Num more bytes
 	Ended    = machine.Broken  // the run has ended with exit code Num and the text Data; Stream may follow
+	Paused   = machine.Changed // the run waits for the reason in Data, or goes on if that is empty
 )
 
 // Sizes in bytes.
@@ -54,6 +56,7 @@ const (
 	CreditStep = Window / 4 // the least for which credit is returned
 	MaxChunk   = 128 << 10  // the data of one operation or output
 	maxBacklog = 4 << 20    // may wait for one process before the run's credit is withheld
+	maxQueued  = 1 << 20    // may wait within the coordinator before that
 
 	keptBacklog = 1 << 20 // the largest buffer that is kept for the next backlog
 )
@@ -79,6 +82,10 @@ type Machine struct {
 	build   string               // of the run
 	links   []*link              // in the order of their arrival
 	notices []Output             // for the next Flush
+
+	// These are not part of the stored state.
+	storage heap.Config
+	paused  bool
 }
 
 type phase uint8
@@ -120,6 +127,7 @@ func (m *Machine) Attach(session machine.Session, role Role, build string) {
 		m.admit(l)
 	case role != Member:
 		m.run, m.build = coordinator.New(m.enqueue), build
+		m.configureRun()
 		m.admit(l)
 		for _, early := range slices.Clone(m.links) {
 			if early.phase == waiting {
@@ -173,16 +181,17 @@ func (m *Machine) Leave(session machine.Session) {
 // End ends the run of a session.
 func (m *Machine) End(session machine.Session, code int, text string) {
 	if l := m.find(session); l != nil && l.phase == running {
-		m.run.End(code, text)
+		m.run.EndFor(l.process, code, text)
 	}
 }
 
 // Detach removes a session. Its process is lost.
 func (m *Machine) Detach(session machine.Session) {
-	if l := m.find(session); l != nil && l.phase == running {
-		m.run.Lose(l.process)
+	gone := m.find(session)
+	m.links = slices.DeleteFunc(m.links, func(l *link) bool { return l == gone })
+	if gone != nil && gone.phase == running {
+		m.run.Lose(gone.process)
 	}
-	m.links = slices.DeleteFunc(m.links, func(l *link) bool { return l.session == session })
 }
 
 // Flush calls emit with each output that is due. The Data is valid only during the call.
@@ -195,7 +204,7 @@ func (m *Machine) Flush(emit func(Output)) {
 	}
 	m.notices = nil
 
-	congested := false
+	congested := m.paused || m.run != nil && m.run.Queued() > maxQueued
 	for _, l := range m.links {
 		l.flushBacklog(emit)
 		congested = congested || l.phase == running && l.backlog.Len() > maxBacklog
@@ -243,6 +252,7 @@ func (m *Machine) retireRun() {
 		}
 	}
 	m.run, m.build = nil, ""
+	m.paused = false
 }
 
 // Count returns the number of processes in the present run, and of members that wait for one.
@@ -287,13 +297,19 @@ func (m *Machine) Idle() bool { return len(m.links) == 0 }
 
 // enqueue takes a frame from the coordinator.
 func (m *Machine) enqueue(to uint32, frame []byte, mayWait bool) {
+	if l := m.findProcess(to); l != nil {
+		l.backlog.Write(frame)
+		l.awaited = l.awaited || !mayWait
+	}
+}
+
+func (m *Machine) findProcess(number uint32) *link {
 	for _, l := range m.links {
-		if l.process == to && l.phase == running {
-			l.backlog.Write(frame)
-			l.awaited = l.awaited || !mayWait
-			return
+		if l.process == number && l.phase == running {
+			return l
 		}
 	}
+	return nil
 }
 
 func (m *Machine) find(session machine.Session) *link {

@@ -35,7 +35,7 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 // Restore replaces the state by one that AppendBinary wrote. After an error the machine is unusable.
 func (m *Machine) Restore(state []byte) (err error) {
 	r := protocol.Reader{Rest: state}
-	*m = Machine{build: r.Text()}
+	*m = Machine{build: r.Text(), storage: m.storage}
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		l := &link{
 			session: machine.Session(r.Uint()), phase: phase(r.Byte()), build: r.Text(), process: uint32(r.Uint()),
@@ -52,8 +52,11 @@ func (m *Machine) Restore(state []byte) (err error) {
 	if r.Failed || (processes > 0) != (len(r.Rest) > 0) {
 		return errMalformed
 	}
-	if processes > 0 {
-		m.run, err = coordinator.Restore(r.Rest, m.enqueue)
+	if processes == 0 {
+		return nil
+	}
+	if m.run, err = coordinator.Restore(r.Rest, m.enqueue); err == nil {
+		m.configureRun()
 	}
 	return err
 }

@@ -69,6 +69,9 @@ type Config struct {
 	// It is the same for all processes of a run.
 	Durable bool
 
+	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
+	WithoutHeap bool
+
 	// TTL is how long the relay may be silent before its process is lost. A cut link or a restart
 	// of the hub is survived if it is over within two thirds of that. Zero means 3 times the hub's
 	// TTL, and 10 times with Durable: 9 s and 30 s by default.
@@ -78,7 +81,8 @@ type Config struct {
 	ConnectTimeout time.Duration
 
 	// Notify, unless nil, receives a line for the user when the start takes long: no hub answers, or
-	// fewer members than Awaited have joined a run of which this process is home.
+	// fewer members than Awaited have joined a run of which this process is home. Home also reports
+	// when the run waits for room at the hub.
 	Notify  func(line string)
 	Awaited int
 
@@ -121,6 +125,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	if p.number == protocol.Home {
 		p.goroutines.Go(client.forwardHome)
 		p.goroutines.Go(func() { p.watchArrivals(&cfg) })
+		p.goroutines.Go(func() { p.watchRoom(&cfg) })
 	} else {
 		p.goroutines.Go(func() { p.forwardToHub(conn) })
 	}
@@ -193,6 +198,10 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	if place.Refusal != "" {
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
 	}
+	if !place.Heap && !cfg.WithoutHeap {
+		return fmt.Errorf("%w: the hub at %s is of an earlier release, which cannot keep the shared memory of this build; "+
+			"upgrade the hubs, or build the program with their release of distgear", ErrRefused, p.hubName)
+	}
 	p.place = place
 
 	ttl := memoryTTLs * proto.TTL(place.TTL)
@@ -213,7 +222,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 	if hub.Confined() {
 		id = hub.Life()
 	}
-	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process})
+	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process, Heap: !cfg.WithoutHeap})
 	if err != nil {
 		return place, err
 	}

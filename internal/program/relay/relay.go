@@ -78,9 +78,12 @@ type Process struct {
 	goroutines sync.WaitGroup
 
 	mu           sync.Mutex
-	changed      sync.Cond // of inbox, credit or disconnected
+	changed      sync.Cond // of inbox, credit, pacer or disconnected
 	inbox        []byte    // for the process
 	credit       int       // bytes that may be sent to the hub
+	pacer        pacer
+	chunks       net.Conn // nil before ServeChunks
+	pausedFor    string   // see program.Paused
 	disconnected bool
 	finished     bool // done is closed
 	code         int
@@ -90,7 +93,7 @@ type Process struct {
 
 func newProcess(conn net.Conn, hubName string) *Process {
 	p := &Process{
-		conn: conn, hubName: hubName, credit: program.Window,
+		conn: conn, hubName: hubName, credit: program.Window, pacer: pacer{limit: firstPace},
 		admitted: make(chan struct{}), drained: make(chan struct{}), done: make(chan struct{}),
 	}
 	p.changed.L = &p.mu
@@ -100,7 +103,7 @@ func newProcess(conn net.Conn, hubName string) *Process {
 // Number returns the number of the process in its run.
 func (p *Process) Number() uint32 { return p.number }
 
-// Drained is closed when the socket has ended and the hub has applied all frames read from it, or
+// Drained is closed when the socket has ended and the hub has all frames read from it, or
 // when the process is out of the run. The end of the socket alone does not make the process lost.
 func (p *Process) Drained() <-chan struct{} { return p.drained }
 
@@ -128,10 +131,20 @@ func (p *Process) Err() error {
 func (p *Process) Leave() { p.send(proto.Op{Verb: proto.VerbProgramLeave}) }
 
 // End ends the run on behalf of the process, unless the run has ended or the process is lost. It
-// waits for Done, which without a hub takes until the lease ends. The text is cut at 128 KiB.
+// waits for Done, which without a hub takes until the lease ends, but not for a hub that has no
+// room. The text is cut at 128 KiB.
 func (p *Process) End(code int, text string) {
 	p.send(proto.Op{Verb: proto.VerbProgramEnd, A: uint64(code), Val: []byte(text[:min(len(text), program.MaxChunk)])})
-	<-p.done
+	for {
+		select {
+		case <-p.done:
+			return
+		case <-time.After(closeTimeout):
+			if p.lackOfRoom() != "" {
+				return
+			}
+		}
+	}
 }
 
 // Lost removes the process from the run. It is Close under the name that package host has.
@@ -176,29 +189,46 @@ func (p *Process) forwardToHub(stream io.Reader) {
 
 	buffer := make([]byte, program.MaxChunk)
 	for {
-		n, err := stream.Read(buffer)
-		if !p.takeCredit(n) {
+		n, err := stream.Read(buffer[:p.awaitPace()])
+		probed, ok := p.takeCredit(n)
+		if !ok {
 			return
 		}
+
 		p.sent.Add(int64(n))
 		op := proto.Op{Verb: proto.VerbProgramWrite, Val: buffer[:n]}
-		if err != nil {
+		switch {
+		case err != nil:
 			p.sendAndWait(context.Background(), op)
 			return
+		case probed > 0:
+			_, _ = p.object.Start(p.session, &probe{p, probed, time.Now()}, op) // as in send: credit rules out ErrOverloaded
+		default:
+			p.send(op)
 		}
-		p.send(op)
 	}
 }
 
-// takeCredit waits until size bytes may be sent, and reports false if they never may.
-func (p *Process) takeCredit(size int) bool {
+// awaitPace waits until the pacer allows a write, and returns the most bytes that it may have.
+func (p *Process) awaitPace() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.pacer.isFull() && !p.disconnected {
+		p.changed.Wait()
+	}
+	return p.pacer.writeSize()
+}
+
+// takeCredit waits until size bytes may be sent, and reports false if they never may. probed is that of
+// pacer.recordWrite.
+func (p *Process) takeCredit(size int) (probed int, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.credit < size && !p.disconnected {
 		p.changed.Wait()
 	}
 	p.credit -= size
-	return !p.disconnected
+	return p.pacer.recordWrite(size), !p.disconnected
 }
 
 func (p *Process) forwardToProcess() {
@@ -254,6 +284,9 @@ func (p *Process) disconnect(cause error) {
 	p.finish(protocol.ExitFatal, "distgear: "+cause.Error()+"\n", cause)
 	p.update(func() { p.disconnected = true })
 	_ = p.conn.Close()
+	if p.chunks != nil { // it does not change any more
+		_ = p.chunks.Close()
+	}
 }
 
 // finish records the first result.
@@ -286,6 +319,8 @@ func (s *sink) Event(o *proto.Output) {
 		p.update(func() { p.inbox = append(p.inbox, o.Val...) })
 	case program.Credit:
 		p.update(func() { p.credit += int(o.Num) })
+	case program.Paused:
+		p.update(func() { p.pausedFor = string(o.Val) })
 	case program.Admitted:
 		p.number = uint32(o.Num)
 		close(p.admitted)
