@@ -101,6 +101,12 @@ func TestProgramStore_AtAnOlderHub(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	_, link := protocoltest.Pipe(t)
+	if _, err := relay.Attach(t.Context(), h.run, link); err == nil || !strings.Contains(err.Error(), "upgrade the hubs") {
+		t.Errorf("a build that needs a heap: %v", err)
+	}
+
+	h.run.WithoutHeap = true
 	home := attachHome(t, h.run)
 	home.Send(protocol.Message{Kind: protocol.Report, Body: new(protocol.Usage).Append(nil)})
 	exerciseStore(home, 1, home.Sync)

@@ -40,13 +40,17 @@ func (h *Health) checkLevels() {
 		h.addFinding("level", what, fmt.Sprintf("upgrade hub %s, or start it without --max-level", name))
 	}
 
+	lacking := "new builds of woven programs cannot run durably"
+	if l.Level < int(proto.LevelHistory) {
+		lacking = staleNumbers + ", and " + lacking
+	}
 	switch {
-	case !agree || l.Level >= int(proto.LevelHistory):
-	case highest < int(proto.LevelHistory):
-		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, staleNumbers),
+	case !agree || l.Level >= int(proto.LevelHeap):
+	case highest < int(proto.LevelHeap):
+		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:
-		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+staleNumbers, "start the hub that is away")
+		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+lacking, "start the hub that is away")
 	}
 }
 

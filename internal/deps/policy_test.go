@@ -96,6 +96,8 @@ var policy = []importRule{
 	{path: "internal/machine/program/coordinator", pure: true, may: "internal/machine/program/heap internal/woven/protocol"},
 	// Admits the sessions of a ledger to a coordinator.
 	{path: "internal/machine/program", pure: true, may: "internal/machine/program/heap internal/machine internal/machine/program/coordinator internal/woven/protocol"},
+	// The engine of the machines' spaces.
+	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
@@ -132,8 +134,6 @@ var policy = []importRule{
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
 	{path: "internal/ledger/fsm", pure: true, may: "internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
-	// The engine of the machines' spaces.
-	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.

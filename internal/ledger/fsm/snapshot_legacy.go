@@ -52,10 +52,10 @@ func (s *State) restoreLegacy(r *binenc.Reader) error {
 			return errSnapshot
 		}
 		o.stateMachine = constructors[o.kind](o.param, 0)
+		s.addObject(o)
 		if err := o.Restore(state); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
-		s.addObject(o)
 		all = append(all, o)
 		s.scheduleTick(o)
 		s.boundMemory(o.stateMachine)
