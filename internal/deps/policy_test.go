@@ -69,7 +69,6 @@ var policy = []importRule{
 
 	{path: "internal/woven/protocol", pure: true},
 	// Compiled into woven programs, below package sync.
-	{path: "internal/woven/rounds", pure: true},
 	{path: "internal/woven/placement", pure: true},
 	{path: "internal/woven/pacer", pure: true},
 	{path: "internal/woven/keyfilter", pure: true},

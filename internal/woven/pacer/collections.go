@@ -4,7 +4,7 @@ const (
 	// leastGrowth is how many bytes must have become shared before a round begins, at GOGC=100.
 	leastGrowth = 32 << 20
 
-	// Home rests for so many times the length of a round: before one that the program has requested,
+	// A process rests for so many times the length of a round: before one that the program has requested,
 	// and before one that only follows a garbage collection.
 	shortRest, longRest = 3, 40
 
@@ -15,19 +15,19 @@ const (
 	plainRoundEvery = 8
 )
 
-// Heap is the state of Go's own collector at home.
+// Heap is the state of Go's own collector.
 type Heap struct {
 	Live    int64  // what the last garbage collection has left
 	Percent int64  // GOGC; negative for off
 	Cycles  uint32 // the number of garbage collections that have begun
 }
 
-// Collections paces the rounds of collection by how much has become shared.
+// Collections paces the rounds in which a process looks for objects to let go of, by how much it has got.
 type Collections struct {
 	growth        int64 // since the latest round began
 	earlierGrowth int64 // in all the time before
 	surveyed      int64 // the growth that the latest round has begun with
-	beganAt       int64 // of the latest round, which may have been called off
+	beganAt       int64 // of the latest round
 
 	// Of the last completed round.
 	endedAt, took int64
@@ -44,7 +44,7 @@ func (c *Collections) Growth() int64 { return c.growth }
 // Took returns the duration of the last completed round.
 func (c *Collections) Took() int64 { return c.took }
 
-// IsDue reports whether to begin a round. If the program has requested one and home must rest first,
+// IsDue reports whether to begin a round. If the program has requested one and the process must rest first,
 // askAgainAt is the end of that rest; otherwise it is 0.
 func (c *Collections) IsDue(now int64, heap Heap, requested bool) (due bool, askAgainAt int64) {
 	if c.hasGrownEnough(heap) {
@@ -106,7 +106,7 @@ func (c *Collections) Freed(bytes, live int64) {
 // could not be used once it is private: one with a finalizer, for example. A plain round counts the
 // entries as in use, and frees all garbage.
 type Reclaims struct {
-	// Reclaiming says that the latest round reclaims. In a member it is set by home's message.
+	// Reclaiming says that the latest round reclaims.
 	Reclaiming bool
 
 	// PlainFollows says that a plain round must follow the latest at once. The program has requested
@@ -116,14 +116,9 @@ type Reclaims struct {
 	rounds int
 }
 
-// Begin chooses the kind of a round, and reports whether the members must be told. They need not be
-// in a program without paged maps, once they know that its rounds are plain.
-func (r *Reclaims) Begin(requested, hasPagedMaps bool) (tellMembers bool) {
+// Begin chooses the kind of a round, and reports whether the members must give back their entries.
+func (r *Reclaims) Begin(requested, hasPagedMaps bool) (recall bool) {
 	r.rounds++
-	if !hasPagedMaps && !r.Reclaiming {
-		return false
-	}
-
 	switch {
 	case !hasPagedMaps:
 		r.Reclaiming = false
@@ -135,5 +130,5 @@ func (r *Reclaims) Begin(requested, hasPagedMaps bool) (tellMembers bool) {
 		r.Reclaiming = true
 	}
 	r.PlainFollows = requested && r.Reclaiming
-	return true
+	return hasPagedMaps
 }

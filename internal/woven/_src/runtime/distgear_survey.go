@@ -13,11 +13,11 @@ import (
 // DGAddressInRecord is the offset at which the upper half's record of an object has its address.
 const DGAddressInRecord = 8
 
-// dgSurvey is set by the holder of the upper half's lock, which then waits in GC. The collector
+// dgSurvey is set by the holder of the upper half's lock. The collector
 // advances it with the world stopped.
 var dgSurvey struct {
 	table   uintptr // a number, so that it is no root; 0: nothing is hidden
-	records uintptr // as given to DGSurvey
+	records uintptr // as given to DGBeginSurvey
 	reached []bool
 	cycle   uint32 // the first that has begun without the table
 	done    bool   // reached is final
@@ -25,19 +25,27 @@ var dgSurvey struct {
 	markWatched bool // dgMarkWatchedObjects has yet to run
 }
 
-// DGSurvey sets reached for the objects that anything but *table leads to. records is the address of
-// an array in the table, which points to a record wherever reached is not set yet. If the table
-// leads to private objects, markWatched must be set: a weak pointer could bring one of them back.
-func DGSurvey(table *unsafe.Pointer, records uintptr, reached []bool, markWatched bool) {
+// DGBeginSurvey has the next garbage collection set reached for the objects that anything but *table leads
+// to. records is the address of an array with the address of a record wherever reached is not set yet. If
+// the table leads to private objects, markWatched must be set: a weak pointer could bring one of them back.
+//
+// Until DGEndSurvey, *table is nil. What it leads to is not freed, and may be used by way of its address.
+func DGBeginSurvey(table *unsafe.Pointer, records uintptr, reached []bool, markWatched bool) {
 	mp := acquirem() // no cycle begins or ends meanwhile
 	dgSurvey.records, dgSurvey.reached, dgSurvey.markWatched = records, reached, markWatched
 	dgSurvey.cycle, dgSurvey.done = work.cycles.Load()+1, false
 	dgSurvey.table, *table = uintptr(*table), nil
 	releasem(mp)
+}
 
-	GC()
+// DGSurveyIsDone reports whether reached is final. That changes only with the world stopped.
+//
+//go:noinline
+func DGSurveyIsDone() bool { return dgSurvey.done }
 
-	mp = acquirem()
+// DGEndSurvey follows a whole garbage collection, and puts the table back.
+func DGEndSurvey(table *unsafe.Pointer) {
+	mp := acquirem()
 	*table = *(*unsafe.Pointer)(unsafe.Pointer(&dgSurvey.table))
 	dgSurvey.table, dgSurvey.reached = 0, nil
 	releasem(mp)

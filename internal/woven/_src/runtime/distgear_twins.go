@@ -431,8 +431,8 @@ func dgReleasePages(unused []uint32) {
 	}
 }
 
-// dgMarkTwins makes roots of the pointers that were overwritten since the last commit. A snapshot
-// needs them, and a new string at the address of the old one would pass for no change. Go's own
+// dgMarkTwins makes roots of the pointers that were overwritten since the last commit. The hub
+// still has them, and a new string at the address of the old one would pass for no change. Go's own
 // barrier marks those that are overwritten later in the cycle.
 func dgMarkTwins(gcw *gcWork) {
 	// Downwards, because that is how twins move.

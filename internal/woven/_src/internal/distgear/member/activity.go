@@ -110,7 +110,8 @@ func sendActivity(now int64, commitFollows bool) {
 	}
 
 	if commitFollows {
-		encodeAllActivity(&draft.channels, now)
+		encodeAllActivity(beginNote(), now)
+		endNoteTo(&draft.channels, protocol.Home)
 	} else {
 		sendAllActivity(now)
 	}
@@ -123,10 +124,8 @@ func sendAllActivity(now int64) {
 	}
 
 	// A whole commit would send memory that is yet to be written again.
-	var records protocol.Writer
-	if encodeAllActivity(&records, now); len(records) > 0 {
-		commitRecordsOnly(records)
-	}
+	encodeAllActivity(beginNote(), now)
+	commitNoteToHome()
 }
 
 func encodeAllActivity(w *protocol.Writer, now int64) {
@@ -141,7 +140,7 @@ func encodeAllActivity(w *protocol.Writer, now int64) {
 func encodeShares(w *protocol.Writer) {
 	for _, s := range activity.unsent {
 		a := &s.activity
-		w.Byte(recordPlacement)
+		w.Byte(ofPlacement)
 		w.Byte(placementShare)
 		w.Uint(uint64(self))
 		w.Uint(uint64(s.pc))
@@ -164,9 +163,6 @@ func applyShare(r *protocol.Reader) {
 	from := uint32(r.Uint())
 	pc, code, argument := uintptr(r.Uint()), uintptr(r.Uint()), uintptr(r.Uint())
 	goroutines, work, reason := r.Uint(), r.Uint(), r.Bytes()
-	if !isHome() {
-		return
-	}
 
 	s := siteAt(pc, code)
 	s.noteArgument(argument)

@@ -112,7 +112,7 @@ func (t *token) countServedMove(began int64) {
 func encodeTraffic(w *protocol.Writer) {
 	for _, l := range traffic {
 		if l.Moves+l.Waited > 0 {
-			w.Byte(recordPlacement)
+			w.Byte(ofPlacement)
 			w.Byte(placementTraffic)
 			w.Text(l.Name)
 			w.Bool(l.Channel)
@@ -125,10 +125,7 @@ func encodeTraffic(w *protocol.Writer) {
 
 // applyTraffic reads one entry of what encodeTraffic writes.
 func applyTraffic(r *protocol.Reader) {
-	name, channel, moves, waited := r.Bytes(), r.Bool(), r.Uint(), r.Uint()
-	if isHome() {
-		l := trafficNamed(string(name), channel)
-		l.Moves += moves
-		l.Waited += waited
-	}
+	l := trafficNamed(r.Text(), r.Bool())
+	l.Moves += r.Uint()
+	l.Waited += r.Uint()
 }

@@ -43,7 +43,7 @@ func ForbidMembers(function string) {
 	}
 	c := &Change{Function: function}
 	c.remember()
-	c.encode() // a member may have its snapshot, and not be ready yet
+	c.encode() // a member may have its greeting, and not be ready yet
 }
 
 // rememberUmask lets the members begin with home's umask. No code of the program has run yet.
@@ -87,14 +87,14 @@ func (c *Change) replaces(earlier *Change) bool {
 }
 
 func (c *Change) encode() {
-	w := &draft.output
-	w.Byte(recordChange)
+	w := beginNote(ofChange)
 	w.Text(c.Function)
 	w.Text(c.Path)
 	w.Uint(uint64(len(c.Numbers)))
 	for _, n := range c.Numbers {
 		w.Uint(uint64(n))
 	}
+	endNoteToAll(&draft.output)
 }
 
 func encodeChangesSoFar() {

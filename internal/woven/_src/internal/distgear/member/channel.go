@@ -1,8 +1,8 @@
 package member
 
-// This file is the state of a shared channel. Every process has a copy of the buffer; the one with
-// the token may change it, and close the channel. Waiting goroutines are known to their own process
-// only. A channel without a buffer needs the token just for closing: see rendezvous.go.
+// This file is the state of a shared channel. The process with the token may change the buffer, and close
+// the channel. Other holders know only how long the buffer is. Waiting goroutines are known to their own
+// process only. A channel without a buffer needs the token just for closing: see rendezvous.go.
 
 import (
 	"internal/distgear/protocol"
@@ -20,7 +20,8 @@ import (
 //  2. The Grant arrives. The link's goroutine performs the waiting operations (serveWaiters), so
 //     the token can leave again before the goroutines have run.
 //  3. A commit carries the new values, at the latest the one that releases the token (encodeBuffer).
-//  4. Every other process updates its copy (applyBuffer). Its receivers still need the token.
+//  4. Every other holder makes an empty place for each (applyBuffer). One that receives from the channel
+//     gets the values together with the token (applyValues).
 //
 // These invariants hold whenever the lock is free, and channel.check tests them:
 //
@@ -42,10 +43,12 @@ type channel struct {
 	capacity int
 
 	buffer     ring
+	taken      uint64 // the number of values that have left it, and so that of the first
+	isTaker    bool   // the process has the values whenever it is the token's writer
 	closed     bool
 	closedHere bool // by a goroutine of this process
 
-	committed     int  // the number of values at the front that the other processes have
+	committed     int  // the number of values at the front that the hub has
 	bufferChanged bool // or closed has, since the last commit
 	inChanged     bool
 
@@ -63,8 +66,9 @@ var changedChannels []*channel
 func takeChannel(o *object, index uint32) *channel {
 	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
 	c.token.channel = c
+	c.isTaker = isHome() || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
 	if c.capacity == 0 {
-		table.unbuffered = append(table.unbuffered, c)
+		table.unbuffered = append(table.unbuffered, untrace(c))
 	}
 
 	values, n, closed := runtime.DGTakeChannel(o.address, index)
@@ -82,7 +86,7 @@ func takeChannel(o *object, index uint32) *channel {
 // channelAt returns nil for a private channel.
 func channelAt(p unsafe.Pointer) *channel {
 	if index := runtime.DGChannelIndex(p); index != 0 {
-		return table.byIndex[index].detail.(*channel)
+		return table.at(index).detail.(*channel)
 	}
 	return nil
 }
@@ -141,8 +145,10 @@ func (c *channel) put(value unsafe.Pointer) {
 
 // take removes the first value. The caller is the token's writer, and has seen that there is one.
 func (c *channel) take(value unsafe.Pointer) {
+	require(c.isTaker, "a process receives from a channel whose values it lacks")
 	c.copyValue(value, c.buffer.at(0))
 	c.buffer.pop()
+	c.taken++
 	c.committed = max(c.committed-1, 0)
 	c.noteBufferChange()
 }
@@ -230,7 +236,7 @@ func encodeChangedChannels() {
 	for i := 0; i < len(changedChannels); i++ { // the values may be channels, which join the list
 		c := changedChannels[i]
 		if c.bufferChanged {
-			c.encodeBuffer(c.committed)
+			c.encodeBuffer()
 		}
 		if c.capacity == 0 {
 			c.encodeRendezvous()
@@ -238,39 +244,74 @@ func encodeChangedChannels() {
 
 		c.committed = c.buffer.length
 		c.bufferChanged, c.inChanged = false, false
+		sendFullSections()
 	}
 	changedChannels = changedChannels[:0]
 }
 
-// beginRecord begins a record that wakes no process. The caller names those that wait for it.
-func (c *channel) beginRecord(kind byte) *protocol.Writer {
-	draft.channels.Byte(kind)
-	writeObject(&draft.channels, c.object)
-	return &draft.channels
-}
+// bufferRecord and bufferValue are scratch for encodeBuffer.
+var bufferRecord, bufferValue protocol.Writer
 
-// encodeBuffer tells the others to keep their last values, and sends those behind them.
-func (c *channel) encodeBuffer(keep int) {
-	w := c.beginRecord(recordBuffer)
-	w.Bool(c.closed)
-	w.Uint(uint64(keep))
-	w.Uint(uint64(c.buffer.length - keep))
-	for i := keep; i < c.buffer.length; i++ {
-		encodeValue(w, c.layout, c.buffer.at(i), c.layout.size)
+// encodeBuffer sends the hub the new values, and the holders the state. It wakes no process.
+func (c *channel) encodeBuffer() {
+	w := &draft.channels
+	for i, more := c.committed, c.capacity > 0 && c.layout.size > 0; more; more = i < c.buffer.length {
+		for ; i < c.buffer.length && len(bufferRecord) < longRecord; i++ {
+			encodeValue(&bufferValue, c.layout, c.buffer.at(i), c.layout.size)
+			bufferRecord.Uint(c.taken + uint64(i))
+			bufferRecord.Bytes(bufferValue)
+			bufferValue = emptied(bufferValue)
+		}
+
+		w.Record(protocol.RecordValues, c.id)
+		w.Uint(c.taken)
+		w.Bytes(bufferRecord)
+		bufferRecord = emptied(bufferRecord)
+		sendFullSections()
 	}
+
+	bufferRecord.Bool(c.closed)
+	bufferRecord.Uint(c.taken)
+	bufferRecord.Uint(uint64(c.buffer.length))
+	w.Fact(c.id, factOfWhole, bufferRecord)
+	bufferRecord = bufferRecord[:0]
 }
 
-// applyBuffer applies what the token's writer has sent with encodeBuffer.
+// applyBuffer applies the latest state that encodeBuffer has sent. The hub may have left out earlier ones.
 func (c *channel) applyBuffer(r *protocol.Reader) {
-	c.closed = r.Bool()
-	for keep := int(r.Uint()); c.buffer.length > keep; {
+	closed, taken, length := r.Bool(), r.Uint(), int(r.Uint())
+	for range min(taken-c.taken, uint64(c.buffer.length)) {
 		c.buffer.pop()
 	}
-	for range r.Uint() {
-		decodeValue(r, c.push())
+	for c.buffer.length < length {
+		c.push()
 	}
-	c.committed = c.buffer.length
+	c.closed, c.taken, c.committed = closed, taken, length
 	c.serveWaiters()
+}
+
+// applyValues fills places of the buffer. It may be sent values that this process has put there itself.
+func (c *channel) applyValues(r *protocol.Reader) {
+	for len(r.Rest) > 0 {
+		if i, value := r.Uint()-c.taken, r.Bytes(); i < uint64(c.buffer.length) {
+			runtime.DGZero(c.layout.typ, c.buffer.at(int(i)))
+			decodeValue(&protocol.Reader{Rest: value}, c.buffer.at(int(i)))
+		}
+	}
+}
+
+// becomeTaker precedes a member's first receive. If the token is here or on its way, it lacks the values,
+// and becomeTaker releases the lock to wait for them.
+func (c *channel) becomeTaker() {
+	mustWait := c.token.held == mayWrite || c.token.askedNeeds != 0
+
+	var w protocol.Writer
+	w.Record(protocol.RecordTake, c.id)
+	w.Bool(mustWait)
+	if commitRecordsOnly(w); mustWait {
+		awaitHub()
+	}
+	c.isTaker = true
 }
 
 // A ring is a queue of values that grows as needed. Its free places are zero.

@@ -1,46 +1,17 @@
 package member
 
-// This file makes and applies commits. The body of one is the sender's clock and a list of records.
+// This file makes commits, out of the records of protocol/records.go.
 
 import (
 	"internal/distgear/protocol"
 	"runtime"
 )
 
-// The kinds of records.
-const (
-	recordOutput byte = iota + 1
-	recordNote
-	recordDirectory
-	recordObject
-	recordNextObject
-	recordContent
-	recordWrite
-	recordMemory
-	recordMap
-	recordBuffer
-	recordOffer
-	recordAnswer
-	recordWaiters
-	recordCollection
-	recordPaging
-	recordChange
-	recordGodebug
-	recordPlacement
-	recordServing
-	recordPiece
-	recordPieces
-	recordAhead
-	recordSummed
-	recordDifference
-	recordCoverage
-)
-
-// draft is the next commit. Its sections are applied in this order: output comes before anything
-// can go on, objects before the pointers to them, memory before maps hash their keys, and all of
-// them before channels wake goroutines.
+// draft is the next commit. Its sections take effect in this order: objects before the pointers to them,
+// a drop before the changes since its survey, output before anything can go on, memory before maps hash
+// their keys, and all of them before channels wake goroutines.
 var draft struct {
-	output, objects, memory, maps, channels, collection protocol.Writer
+	objects, contents, drop, output, memory, maps, channels protocol.Writer
 
 	message  protocol.Message // without its Body
 	unfilled []*object        // declared, and without content so far
@@ -62,7 +33,7 @@ func share(private object) *object {
 	o.id = protocol.ID(self, objectsMade)
 	objectsMade++
 	register(o)
-	o.declare(&draft.objects)
+	o.declare()
 	draft.unfilled = append(draft.unfilled, o)
 	return o
 }
@@ -83,8 +54,10 @@ func shareVariables() {
 // itself, and waits for the hub to take that: see pieces.go.
 func commit() {
 	before := table.bytes
+	encodeDrop()
 	encodeDepartures()
-	encodeShares(&draft.channels)
+	encodeShares(beginNote())
+	endNoteTo(&draft.channels, protocol.Home)
 
 	// Each pointer that is encoded may share further objects, and some of those call for another
 	// comparison: see draft.again.
@@ -111,20 +84,16 @@ func commit() {
 		encodeWrites()
 	}
 	encodeCoverage()
-	finishPieces()
 
 	// Last, because a goroutine is marked before it writes: the commit holds no write of another.
 	listSeenFamilies()
 
 	m := &draft.message
-	m.Kind = protocol.Commit
 	addressCommit(m)
-	m.Body = takeBody(&draft.output, &draft.objects, &draft.memory, &draft.maps, &draft.channels, &draft.collection)
-	if len(m.Body)+len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 || m.Needs != 0 {
+	body, hasRecords := takeDraft()
+	if hasRecords || len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 || m.Needs != 0 {
+		m.Kind, m.Body = protocol.Changes, body
 		send(m)
-	}
-	if len(m.Body) > 0 {
-		countCommit(self)
 	}
 
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
@@ -141,15 +110,27 @@ func commit() {
 func commitOutputOnly() {
 	listSeenFamilies()
 	last := protocol.Goroutine{ID: nextGoroutineID(), Name: "a goroutine that was ending the program"}
-	send(&protocol.Message{Kind: protocol.Commit, Body: takeBody(&draft.output), Seen: append(draft.message.Seen, last)})
+	send(&protocol.Message{Kind: protocol.Commit, Seen: append(draft.message.Seen, last)})
+
+	// The member may be amid a commit, whose pieces must never take effect. One of this section needs none.
+	send(&protocol.Message{Kind: protocol.Piece, Count: protocol.SectionContents, Body: draft.output})
+	draft.output = nil
 }
 
-// commitRecordsOnly sends records that concern no memory, and wakes only home for them.
-func commitRecordsOnly(records protocol.Writer) {
-	m := protocol.Message{Kind: protocol.Commit, Body: takeBody(&records)}
-	m.SetWakes([]uint32{protocol.Home})
-	send(&m)
-	countCommit(self)
+// commitRecordsOnly sends records that concern no memory, and wakes some processes for them.
+func commitRecordsOnly(records protocol.Writer, woken ...uint32) {
+	if len(records) > 0 {
+		m := protocol.Message{Kind: protocol.Changes, Body: takeBody(&records)}
+		m.SetWakes(woken)
+		send(&m)
+	}
+}
+
+// commitNoteToHome ends a note that names no object, and sends it by itself.
+func commitNoteToHome() {
+	var records protocol.Writer
+	endNoteTo(&records, protocol.Home)
+	commitRecordsOnly(records, protocol.Home)
 }
 
 var bodyBuffer protocol.Writer
@@ -166,16 +147,12 @@ func takeBody(sections ...*protocol.Writer) []byte {
 	}
 
 	body.Uint(uint64(readClock()))
-	empty := len(body)
 	for _, section := range sections {
 		body = append(body, *section...)
 		*section = emptied(*section)
 	}
 
 	bodyBuffer = emptied(body)
-	if len(body) == empty {
-		return nil // the clock alone is not worth a message
-	}
 	return body
 }
 
@@ -201,86 +178,8 @@ func fillNewObjects() {
 func (o *object) encodeContent() {
 	if o.bytesOnCards() > 0 {
 		o.encodeCommitted()
+		o.encodeIfHollow()
 	} else if m, ok := o.detail.(*sharedMap); ok {
 		m.encodeAll()
-	}
-}
-
-// applyCommit applies the commit of another process, on the link's goroutine.
-func applyCommit(from uint32, body []byte) {
-	countCommit(from)
-	r := protocol.Reader{Rest: body}
-	advanceClock(int64(r.Uint()))
-	applyRecords(from, &r)
-}
-
-func applyRecords(from uint32, r *protocol.Reader) {
-	applyEachRecord(from, r)
-
-	// All changes are in place, so goroutines that read without the lock may go on.
-	markFilledObjects()
-	wakeGroupsAndConditions()
-}
-
-func applyEachRecord(from uint32, r *protocol.Reader) {
-	for len(r.Rest) > 0 {
-		switch r.Byte() {
-		case recordOutput:
-			applyOutput(r)
-		case recordNote:
-			applyNote(r)
-		case recordDirectory:
-			applyDirectory(r.Text())
-		case recordChange:
-			applyChange(r)
-		case recordGodebug:
-			runtime.DGSetGodebug(r.Text())
-		case recordPlacement:
-			applyPlacement(r)
-		case recordObject:
-			applyObject(r)
-		case recordNextObject:
-			applyNextObject(r)
-		case recordContent:
-			readObject(r).decodeContent(r)
-		case recordPiece:
-			keepPiece(r)
-		case recordPieces:
-			applyPieces(from, r)
-		case recordAhead:
-			applyAhead(r)
-		case recordWrite:
-			applyWrite(from, r)
-		case recordMemory:
-			decodeChanges(r, readObject(r).address, true)
-		case recordSummed:
-			applySummed(r)
-		case recordDifference:
-			applyDifference(r)
-		case recordCoverage:
-			applyCoverage(r.Bytes())
-		case recordMap:
-			readObject(r).detail.(*sharedMap).apply(r)
-		case recordBuffer:
-			readChannel(r).applyBuffer(r)
-		case recordOffer:
-			readChannel(r).applyOffer(from, r)
-		case recordAnswer:
-			readChannel(r).applyAnswer(from, r)
-		case recordWaiters:
-			readChannel(r).applyWaiters(r)
-		case recordServing:
-			applyServing(from, r)
-		case recordPaging:
-			applyPaging(from, r)
-		case recordCollection:
-			applyCollection(from, r)
-		default:
-			r.Rest = nil
-			r.Failed = true
-		}
-	}
-	if r.Failed {
-		fail(describeProcess(from) + " has sent a malformed commit")
 	}
 }

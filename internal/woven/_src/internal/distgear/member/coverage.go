@@ -67,17 +67,14 @@ func encodeCoverage() {
 	}
 
 	if len(changes) > 0 {
-		draft.memory.Byte(recordCoverage)
-		draft.memory.Bytes(changes)
+		beginNote(ofCoverage).Bytes(changes)
+		endNoteTo(&draft.memory, protocol.Home)
 	}
 }
 
 // applyCoverage keeps the counts apart. Home's goroutines need not count atomically, so one of them
 // could overwrite an addition to the counter itself.
 func applyCoverage(changes []byte) {
-	if !isHome() {
-		return
-	}
 	if coverage.latest == nil {
 		size := len(runtime.DGCoverCounters())
 		coverage.latest, coverage.growth = make([]uint32, size), make([]uint32, size)

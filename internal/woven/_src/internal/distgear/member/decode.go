@@ -11,50 +11,71 @@ import (
 // decodeValue fills zeroed memory that no goroutine can see yet.
 func decodeValue(r *protocol.Reader, p unsafe.Pointer) { decodeChanges(r, p, false) }
 
-// decodeContent fills a small object that the commit has declared. No goroutine can see it yet, so its
-// twins can follow all at once.
+// decodeContent fills a part of an object that the update has declared.
 func (o *object) decodeContent(r *protocol.Reader) {
+	if o.kind == variableObject || o.size > protocol.BlockSize {
+		o.prepareFilling(*r)
+		decodeChanges(r, o.address, true)
+		return
+	}
+
+	// No goroutine can see it yet, so its twins can follow all at once.
 	decodeValue(r, o.address)
 	runtime.DGUpdateTwins(o.address, o.address, o.size)
+}
+
+// prepareFilling asks for a huge page if a long run of numbers ends just before one, which is then likely
+// to be filled too.
+func (o *object) prepareFilling(r protocol.Reader) {
+	var run protocol.Change
+	if o.kind != memoryObject || !r.Change(&run) || len(run.Bytes) < frozenBytes {
+		return
+	}
+
+	done := uintptr(run.Offset) + uintptr(len(run.Bytes))
+	if gap := -(uintptr(o.address) + done) % runtime.DGBlockSize; gap < uintptr(len(run.Bytes)) && done+gap+runtime.DGBlockSize <= o.size {
+		runtime.DGWillFill(unsafe.Add(o.address, done+gap), runtime.DGBlockSize)
+	}
 }
 
 // decodeChanges applies a list of changes to memory. If that is shared, it applies them to the twins
 // too, or the next commit would send them back as changes of this process.
 func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
-	for code := r.Byte(); code != changeEnd; code = r.Byte() {
+	for code := r.Byte(); code != protocol.ChangeEnd; code = r.Byte() {
 		p := unsafe.Add(start, r.Uint())
 
 		switch code {
-		case changeBytes, changeMasked:
+		case protocol.ChangeBytes, protocol.ChangeMasked:
 			if shared {
 				decodeSharedNumbers(r, code, start, p)
 			} else {
 				mask, values := readNumbers(r, code)
 				storeNumbers(p, mask, values)
 			}
-		case changePointer:
+		case protocol.ChangePointer:
 			storeLeaf(p, decodePointer(r), shared)
-		case changeText:
+		case protocol.ChangeText:
 			text := r.Text()
 			storeLeaf(p, text, shared)
 			collection.pace.Grow(int64(len(text)))
-		case changeString:
+		case protocol.ChangeString:
 			storeLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
-		case changeMethods:
+		case protocol.ChangeMethods:
 			// A method table may be made at run time, so it travels as its two types.
 			var table uintptr
 			if t := readType(r); t != nil {
 				table = uintptr(unsafe.Pointer(runtime.DGItab(readType(r).InterfaceType(), t)))
 			}
 			storeLeaf(p, table, shared)
-		case changeCounter:
+		case protocol.ChangeCounter:
 			if delta := int32(r.Uint()); shared {
-				*(*int32)(runtime.DGTwin(p)) += delta
 				counterChanged((*runtime.DGCounter)(p), delta)
 			} else {
 				*(*int32)(p) += delta
 			}
-		case changeTickets:
+		case protocol.ChangeAdd32, protocol.ChangeAdd64:
+			applyDifference(p, code, r.Uint())
+		case protocol.ChangeTickets:
 			storeLeaf(p, r.Uint(), shared)
 			ticketsChanged((*runtime.DGTickets)(p))
 		}
@@ -72,13 +93,13 @@ func storeLeaf[T any](p unsafe.Pointer, v T, shared bool) {
 func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch r.Byte() {
-	case toImage:
+	case protocol.ToImage:
 		return fromImage(r.Uint())
-	case toObject:
+	case protocol.ToObject:
 		start = readObject(r).address
-	case toType:
+	case protocol.ToType:
 		start = unsafe.Pointer(readType(r))
-	case toOwn:
+	case protocol.ToOwn:
 		start = image.ownByVariable[uintptr(r.Uint())]
 		if start == nil {
 			fail("the standard library was initialised differently in two processes")
@@ -87,6 +108,8 @@ func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	return unsafe.Add(start, r.Uint())
 }
 
-func readID(r *protocol.Reader) uint64 { return protocol.ID(uint32(r.Uint()), r.Uint()) }
-
-func readObject(r *protocol.Reader) *object { return table.find(readID(r)) }
+func readObject(r *protocol.Reader) *object {
+	o := table.find(r.Object())
+	require(o != nil, "the hub names an object that this process does not hold")
+	return o
+}

@@ -1,35 +1,13 @@
 package member
 
-// This file turns memory into changes. A list of changes ends with changeEnd; each is a code, an
-// offset and a value. Other goroutines may be writing meanwhile, so each leaf is read once, into
-// the twin, and encoded from there.
+// This file turns memory into the changes of protocol/changes.go. Other goroutines may be writing
+// meanwhile, so each leaf is read once, into the twin, and encoded from there.
 
 import (
 	"internal/abi"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
-)
-
-// The codes of changes.
-const (
-	changeEnd byte = iota
-	changeBytes
-	changeMasked // words, and which of their bytes count
-	changePointer
-	changeText   // a string, by value
-	changeString // a string, as a pointer and a length
-	changeMethods
-	changeCounter // by how much
-	changeTickets
-)
-
-// The forms of a pointer.
-const (
-	toImage  byte = iota // or nil
-	toObject             // an ID and an offset
-	toOwn                // a variable of the standard library and an offset
-	toType               // a derived type and an offset
 )
 
 const (
@@ -50,19 +28,19 @@ type stringHeader struct {
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.
 func encodeValue(w *protocol.Writer, l *layout, p unsafe.Pointer, size uintptr) {
-	encodeChunk(w, l, p, 0, size)
-	w.Byte(changeEnd)
+	encodeBlock(w, l, p, 0, size)
+	w.Byte(protocol.ChangeEnd)
 }
 
-// encodeChunk encodes the leaves that begin in a range of a value. p holds the value from low on.
-func encodeChunk(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
+// encodeBlock encodes the leaves that begin in a range of a value. p holds the value from low on.
+func encodeBlock(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
 	if l.plain {
 		encodeNonZero(w, p, low, high-low)
 		return
 	}
 	l.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
 		if offset < low {
-			return // a string that the chunk before has encoded
+			return // a string that the block before has encoded
 		}
 		if at := unsafe.Add(p, offset-low); leaf.kind == kindNumbers {
 			encodeNonZero(w, at, offset, size)
@@ -72,47 +50,31 @@ func encodeChunk(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uint
 	})
 }
 
-// chunkSize is how much of a shared object is read at a time.
-const chunkSize = 8 * zeroRun
+// committedBlock has one more word, for a string that begins in the last.
+var committedBlock [protocol.BlockSize/wordSize + 1]uint64
 
-// committedChunk has one more word, for a string that begins in the last.
-var committedChunk [chunkSize/wordSize + 1]uint64
-
-// readCommitted returns a chunk of shared memory without the changes that are yet to be compared. It is
+// readCommitted returns a block of shared memory without the changes that are yet to be compared. It is
 // valid until the next call.
 func (o *object) readCommitted(low uintptr) unsafe.Pointer {
-	chunk := unsafe.Pointer(&committedChunk)
-	runtime.DGReadCommitted(chunk, unsafe.Add(o.address, low), min(chunkSize+wordSize, o.size-low))
-	return chunk
+	block := unsafe.Pointer(&committedBlock)
+	runtime.DGReadCommitted(block, unsafe.Add(o.address, low), min(protocol.BlockSize+wordSize, o.size-low))
+	return block
 }
 
-// encodeCommitted adds the content of a memory object or variable to the draft, for processes that have
-// an empty copy.
+// encodeCommitted adds the content of a new memory object or variable to the draft.
 func (o *object) encodeCommitted() {
-	if o.goesAhead() {
-		o.sendAhead(o.readCommitted)
-		return
-	}
-
-	kind := recordMemory
-	if o.kind == memoryObject && o.size <= chunkSize {
-		kind = recordContent
-	}
-
-	// Each chunk has its own record, so that a piece can end behind it.
-	w := &draft.memory
-	for low := uintptr(0); low < o.size; low += chunkSize {
+	w := &draft.contents
+	for low := uintptr(0); low < o.size; low += protocol.BlockSize {
 		before := len(*w)
-		w.Byte(kind)
-		writeObject(w, o)
+		w.Record(protocol.RecordContent, o.id)
 
 		empty := len(*w)
-		encodeChunk(w, o.layout, o.readCommitted(low), low, min(low+chunkSize, o.size))
+		encodeBlock(w, o.layout, o.readCommitted(low), low, min(low+protocol.BlockSize, o.size))
 		if len(*w) == empty {
 			*w = (*w)[:before]
 			continue
 		}
-		w.Byte(changeEnd)
+		w.Byte(protocol.ChangeEnd)
 		sendFullSections()
 	}
 }
@@ -155,7 +117,7 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 			delta := *(*uint32)(now) - *(*uint32)(twin)
 			*(*uint32)(twin) += delta
 			o.wakeForCounter(int32(delta))
-			beginChange(w, changeCounter, offset)
+			beginChange(w, protocol.ChangeCounter, offset)
 			w.Uint(uint64(delta))
 			return
 		case kindTickets, kindMethods:
@@ -189,12 +151,12 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 		}
 		fallthrough
 	case kindPointer:
-		beginChange(w, changePointer, offset)
+		beginChange(w, protocol.ChangePointer, offset)
 		encodePointer(w, *(*unsafe.Pointer)(p))
 	case kindString:
 		encodeString(w, *(*stringHeader)(p), offset)
 	case kindMethods:
-		beginChange(w, changeMethods, offset)
+		beginChange(w, protocol.ChangeMethods, offset)
 		if table := *(**abi.ITab)(p); table == nil {
 			writeType(w, nil)
 		} else {
@@ -202,11 +164,11 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 			writeType(w, &table.Inter.Type)
 		}
 	case kindCounter:
-		beginChange(w, changeCounter, offset)
+		beginChange(w, protocol.ChangeCounter, offset)
 		w.Uint(uint64(*(*uint32)(p)))
 	case kindTickets:
 		wakeAll() // any process may have a waiter
-		beginChange(w, changeTickets, offset)
+		beginChange(w, protocol.ChangeTickets, offset)
 		w.Uint(*(*uint64)(p))
 	}
 }
@@ -228,7 +190,7 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 
 	// The bytes do not travel if every process has them, or may be given them once as an object.
 	if everywhere || isMissing || onHeap && s.length >= longString {
-		beginChange(w, changeString, offset)
+		beginChange(w, protocol.ChangeString, offset)
 		encodePointer(w, s.data)
 		w.Uint(uint64(s.length))
 		return
@@ -238,14 +200,14 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 		s.length = min(s.length, uintptr(found.Start)+found.Size-uintptr(s.data))
 	}
 	collection.pace.Grow(int64(s.length))
-	beginChange(w, changeText, offset)
+	beginChange(w, protocol.ChangeText, offset)
 	w.Bytes(bytesAt(s.data, s.length))
 }
 
 // encodePointer writes a pointer, and shares its object if that is private.
 func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 	if isSameEverywhere(p) {
-		w.Byte(toImage)
+		w.Byte(protocol.ToImage)
 		w.Uint(uint64(uintptr(p)))
 		return
 	}
@@ -254,20 +216,20 @@ func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 	o := knownObject(p, found)
 	if o == nil {
 		if variable, own := image.ownByObject[found.Start]; own {
-			w.Byte(toOwn)
+			w.Byte(protocol.ToOwn)
 			w.Uint(uint64(variable))
 			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
 			return
 		}
 		if t := derivedTypeAt(found); t != nil {
-			w.Byte(toType)
+			w.Byte(protocol.ToType)
 			writeType(w, t)
 			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
 			return
 		}
 		o = share(describePrivate(p, found))
 	}
-	w.Byte(toObject)
+	w.Byte(protocol.ToObject)
 	writeObject(w, o)
 	w.Uint(o.offsetOf(p))
 }
@@ -276,16 +238,16 @@ func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 	switch {
 	case found.Index != 0:
-		return table.byIndex[found.Index]
+		return table.at(found.Index)
 	case isStandIn(uintptr(p)):
 		return standInAt(uintptr(p))
 	}
 	return immovables[p]
 }
 
-// writeObject writes the ID of an object, as two numbers that are short.
+// writeObject writes the ID of an object. Within a note, that has the hub send the object first.
 func writeObject(w *protocol.Writer, o *object) {
-	maker := protocol.Maker(o.id)
-	w.Uint(uint64(maker))
-	w.Uint(o.id - protocol.ID(maker, 0))
+	if w.Object(o.id); openNote.isOpen {
+		openNote.names.Object(o.id)
+	}
 }

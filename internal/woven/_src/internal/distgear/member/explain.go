@@ -70,7 +70,7 @@ func reportLastWork() {
 
 	var records protocol.Writer
 	if encodeReports(&records, runtime.DGNow()); len(records) > 0 {
-		commitRecordsOnly(records)
+		commitRecordsOnly(records, protocol.Home)
 	}
 }
 
@@ -256,8 +256,8 @@ func describeWord(address, pc uintptr) string {
 	text := "a lock or atomic word"
 	if v := variableAt(fromImage(uint64(address))); v != nil && v.hasName() {
 		text += " in the variable " + v.Name
-	} else if _, index, t := runtime.DGDescribeAddress(address); index != 0 && table.byIndex[index].layout != nil {
-		text += " in a " + typeText(table.byIndex[index].layout.typ)
+	} else if _, index, t := runtime.DGDescribeAddress(address); index != 0 && table.at(index).layout != nil {
+		text += " in a " + typeText(table.at(index).layout.typ)
 	} else if t != nil {
 		text += " in a " + typeText(t)
 	}

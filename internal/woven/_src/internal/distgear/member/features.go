@@ -4,7 +4,7 @@ package member
 // members that it waits for have.
 //
 // It runs before any package is initialised, this one included. Each member sends its features and
-// its label in a commit, and home puts the result at the start of every snapshot. Until then both sides
+// its label in a commit, and home puts the result at the start of every greeting. Until then both sides
 // only look at what arrives, and leave it in the inbox for Join.
 
 import (
@@ -12,10 +12,6 @@ import (
 	"runtime"
 	_ "unsafe" // for linkname
 )
-
-// featuresMark begins the body of a commit that holds features. Any other begins with the sender's
-// clock, which is never 0.
-const featuresMark = 0
 
 var runFeatures runtime.DGFeatures
 
@@ -47,7 +43,7 @@ func collectFeatures(ahead *lookAhead) {
 			return
 		}
 		if isFeatures(m) && runtime.DGCanHideFeatures {
-			r := protocol.Reader{Rest: m.Body[1:]}
+			r := protocol.Reader{Rest: m.Body}
 			runFeatures &= runtime.DGFeatures(r.Uint())
 		}
 		if (isFeatures(m) || m.Kind == protocol.Left) && !contains(arrived, m.Process) {
@@ -58,19 +54,19 @@ func collectFeatures(ahead *lookAhead) {
 
 func adoptFeatures(ahead *lookAhead, process uint32) {
 	own := runFeatures
-	body := protocol.Writer{featuresMark}
+	var body protocol.Writer
 	body.Uint(uint64(own))
 	body.Text(ownLabel())
 	runtime.DGWriteLink((&protocol.Message{Kind: protocol.Commit, Body: body}).Append(nil)) // the socket is empty, so it fits
 
-	snapshot := ahead.next()
-	if snapshot == nil {
+	greeting := ahead.next()
+	if greeting == nil {
 		return
 	}
-	if snapshot.Kind == protocol.Leave {
+	if greeting.Kind == protocol.Leave {
 		runtime.DGExit(0)
 	}
-	r := protocol.Reader{Rest: snapshot.Body}
+	r := protocol.Reader{Rest: greeting.Body}
 	runFeatures = runtime.DGFeatures(r.Uint())
 
 	if lacking := runFeatures &^ own; lacking != 0 {
@@ -85,13 +81,12 @@ func adoptFeatures(ahead *lookAhead, process uint32) {
 	}
 }
 
-func isFeatures(m *protocol.Message) bool {
-	return m.Kind == protocol.Commit && len(m.Body) > 0 && m.Body[0] == featuresMark
-}
+// isFeatures reports whether a message has features, the only thing that the hub passes to all unread.
+func isFeatures(m *protocol.Message) bool { return m.Kind == protocol.Commit }
 
 // noteLabel takes the label of a member from the commit with its features.
 func noteLabel(m *protocol.Message) {
-	r := protocol.Reader{Rest: m.Body[1:]}
+	r := protocol.Reader{Rest: m.Body}
 	r.Uint()
 	labels[m.Process] = r.Text()
 }

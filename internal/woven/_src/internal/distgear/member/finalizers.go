@@ -26,15 +26,10 @@ func (upperHalf) StopCleanup(process uint32, cleanup runtime.Cleanup) {
 }
 
 // runFinalizers starts the garbage collection that a program may have asked for and now waits for.
-func runFinalizers(garbage []*object) {
-	for _, o := range garbage {
-		if runtime.DGHasFinalizer(o.address) {
-			go func() {
-				lock() // by then the list of garbage is gone
-				release()
-				runtime.GC()
-			}()
-			return
-		}
-	}
+func runFinalizers() {
+	go func() {
+		lock() // by then no stack points to the garbage
+		release()
+		runtime.GC()
+	}()
 }

@@ -13,6 +13,6 @@ func init() {
 }
 
 func encodeGodebug() {
-	draft.output.Byte(recordGodebug)
-	draft.output.Text(runtime.DGGodebug())
+	beginNote(ofGodebug).Text(runtime.DGGodebug())
+	endNoteToAll(&draft.output)
 }

@@ -79,10 +79,15 @@ func (upperHalf) Synchronised(listened bool) {
 // of the commit: a Wait reads the counter without the lock, and must find all changes in place.
 func counterChanged(counter *runtime.DGCounter, delta int32) {
 	if delta > 0 {
-		atomic.Xaddint32((*int32)(counter), delta)
+		addWithTwin(counter, delta)
 	} else {
 		decrements = append(decrements, decrement{counter, delta})
 	}
+}
+
+func addWithTwin(counter *runtime.DGCounter, delta int32) (count int32) {
+	*(*int32)(runtime.DGTwin(unsafe.Pointer(counter))) += delta
+	return atomic.Xaddint32((*int32)(counter), delta)
 }
 
 func ticketsChanged(tickets *runtime.DGTickets) { calledTickets = append(calledTickets, tickets) }
@@ -90,7 +95,7 @@ func ticketsChanged(tickets *runtime.DGTickets) { calledTickets = append(calledT
 // wakeGroupsAndConditions ends the application of a commit.
 func wakeGroupsAndConditions() {
 	for _, d := range decrements {
-		count := atomic.Xaddint32((*int32)(d.counter), d.delta)
+		count := addWithTwin(d.counter, d.delta)
 		if count == 0 {
 			d.counter.Wake()
 		} else if count < 0 && count > d.delta { // it has skipped zero, and waiters would hang

@@ -143,7 +143,7 @@ func (upperHalf) Fault(address uintptr) {
 // refuseStandIn returns unless the channel stands in for that of a timer in another process. It
 // releases the lock only if it does not return.
 func refuseStandIn(channel unsafe.Pointer) {
-	if o := table.byIndex[runtime.DGChannelIndex(channel)]; o != nil && o.isTimerChannel() {
+	if o := table.at(runtime.DGChannelIndex(channel)); o != nil && o.isTimerChannel() {
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
 }

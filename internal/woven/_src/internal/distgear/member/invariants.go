@@ -24,20 +24,21 @@ var checks struct {
 func checkInvariants() {
 	require(!aboutToSelect, "a goroutine releases the lock while it is about to select")
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
+	require(!hubKeepsPieces && !openNote.isOpen, "a commit or a note is unfinished")
 	checkPaging()
 	checkServing()
 
 	checks.steps = max(checks.steps-stepsPerRelease, 0)
 	for left := len(table.checkedTokens); left > 0 && checks.steps < stepsPerRelease; left-- {
 		checks.next = (checks.next + 1) % len(table.checkedTokens)
-		table.checkedTokens[checks.next].check()
+		table.checkedTokens[checks.next].get().check()
 	}
 }
 
 // checkAllTokens is for a process that has nothing else to do, perhaps because of a fault.
 func checkAllTokens() {
 	for _, t := range table.checkedTokens {
-		t.check()
+		t.get().check()
 	}
 	checks.steps = 0
 }
@@ -93,7 +94,7 @@ func (t *token) check() {
 }
 
 func (t *token) checkSum() {
-	t.require(t.isSummed() == isListed(table.sums[cardOf(t.word)], t), "it is summed or in table.sums, and not both")
+	t.require(t.isSummed() == isListed(table.sums[cardOf(t.word)], untrace(t)), "it is summed or in table.sums, and not both")
 
 	mayLoad, _ := runtime.DGCachedToken(t.word)
 	width := runtime.DGCachedAddition(t.word)

@@ -1,7 +1,7 @@
 package member
 
 // This file knows what the processes are called. A member announces its label with its features, which
-// every process gets that has joined by then. One that joins later gets the labels with its snapshot.
+// every process gets that has joined by then. One that joins later gets the labels with its greeting.
 
 import (
 	"internal/distgear/protocol"

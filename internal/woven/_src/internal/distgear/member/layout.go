@@ -40,11 +40,12 @@ type layout struct {
 	element *layout  // of an array
 	shapes  []*shape // of the small memory objects with such elements
 
-	plain      bool // nothing but numbers
-	hasCounter bool // a DGCounter lies somewhere in it
-	isClosure  bool // its first word is the address of code
-	hasFile    bool // a descriptor lies somewhere in it
-	isType     bool // it begins with the description of a type
+	plain       bool // nothing but numbers
+	hasCounter  bool // a DGCounter lies somewhere in it
+	isClosure   bool // its first word is the address of code
+	hasFile     bool // a descriptor lies somewhere in it
+	hasOwnState bool // a descriptor or a timer does, which a process cannot make again from a copy
+	isType      bool // it begins with the description of a type
 
 	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
 	// immovable object is not even copied to others.
@@ -125,6 +126,7 @@ func newLayout(t *abi.Type) *layout {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
+	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"
 	if anchor, immovable := anchorOfType(name); anchor != "" {
 		l.anchor, l.immovable = anchor, immovable
 	}
@@ -202,7 +204,9 @@ func qualifiedName(t *abi.Type) string {
 func isOwnField(typeName, name string) bool {
 	switch typeName {
 	case "runtime.timeTimer":
-		return name != "c"
+		return name != "c" && name != "timer"
+	case "runtime.timer":
+		return name != "arg" // the function of AfterFunc: the hub must know all that an object leads to
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	joined  bool // the process has its number and the shared memory; never cleared
+	joined  bool // the process has its number and the settings; never cleared
 	leaving bool // the hub has asked this member to leave; never cleared, and never set at home
 
 	// Home waits for some members before it runs the program.
@@ -22,13 +22,13 @@ var (
 
 // settings are those of home's launcher.
 var settings struct {
-	text                  [3]string // the arguments of configure, for snapshots
+	text                  [3]string // the arguments of configure, for greetings
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
 	home, spread          []string
 }
 
-// configure applies home's settings: at home when the hub has welcomed it, in a member from the snapshot.
+// configure applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
 func configure(modes, home, spread string) {
 	list := splitList(modes)
 	settings.text = [...]string{modes, home, spread}
@@ -41,7 +41,6 @@ func configure(modes, home, spread string) {
 	runtime.DGReportWrites = settings.race
 	runtime.DGTwinAll = settings.verify
 	runtime.DGProcess = self
-	collection.Self = self
 	joined = true
 }
 
@@ -55,7 +54,7 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 	runtime.DGPark(&mayBegin)
 }
 
-// welcome takes the number that the hub has given this process. A member then waits for its snapshot.
+// welcome takes the number that the hub has given this process. A member then waits for its greeting.
 func welcome(process uint32) {
 	self, labels[process] = process, ownLabel()
 	if !isHome() {
@@ -64,6 +63,7 @@ func welcome(process uint32) {
 
 	configure(runtime.DGSetting(protocol.EnvModes), runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread))
 	configurePagingAtHome()
+	askForLazyArrays(lazyAtHome)
 	rememberUmask()
 	watchForUnusedMembers(runtime.DGSetting(protocol.EnvModes))
 	reportAtExit()
@@ -112,7 +112,7 @@ func noteLeft(process uint32) {
 	dropFromProfile(process)
 	forgetServed(process)
 	for _, c := range table.unbuffered {
-		c.forget(process)
+		c.get().forget(process)
 	}
 }
 

@@ -115,9 +115,7 @@ func receive() (readAll bool) {
 			continue
 		}
 		link.received++
-		if !postpone(&m, frame) {
-			handle(&m)
-		}
+		handle(&m)
 	}
 
 	if link.broken {
@@ -164,19 +162,16 @@ func handle(m *protocol.Message) {
 	case protocol.Welcome:
 		welcome(m.Process)
 	case protocol.Joined:
-		noteMembership(m.Process, true)
 		if isHome() {
-			sendSnapshot(m.Process)
+			greet(m.Process)
 		}
 	case protocol.Greeting:
-		// It has only the features, which adoptFeatures has read.
+		applyGreeting(m.Body)
 	case protocol.Commit:
-		if isFeatures(m) {
-			noteLabel(m)
-		} else {
-			AddNews()
-			applyCommit(m.Process, m.Body)
-		}
+		noteLabel(m)
+	case protocol.Update:
+		AddNews()
+		applyUpdate(m)
 	case protocol.Grant, protocol.Recall, protocol.Invalidate:
 		AddNews()
 		handleTokenMessage(m)
@@ -187,16 +182,10 @@ func handle(m *protocol.Message) {
 	case protocol.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case protocol.Left:
-		noteMembership(m.Process, false)
+		stopAwaiting(m.Process)
 		noteLeft(m.Process)
-		dropPiecesOf(m.Process)
 		closeFilesOf(m.Process)
 	case protocol.Sync:
-		// The Sync of a collection round has the round's number, and that of awaitHub has none.
-		if m.Count != 0 {
-			collection.Synced(m.Count)
-			break
-		}
 		runtime.DGUnpark(link.syncing[0])
 		link.syncing = link.syncing[1:]
 	case protocol.Leave:
@@ -215,7 +204,7 @@ func send(m *protocol.Message) {
 	noteSent(len(link.outbox) - before)
 	if len(link.outbox)-before > protocol.MaxFrame {
 		link.outbox = link.outbox[:before] // fail has a message of its own to send
-		fail("more than 2 GiB of output, or of values in a channel, would have to travel at once")
+		fail("one entry of a map, or one string in mapped memory, has more than 2 GiB, and cannot travel")
 	}
 }
 

@@ -3,8 +3,8 @@ package member
 // This file handles keys of maps whose strings lie in mapped memory, and outlive it.
 //
 // A program may keep such a map if it no longer looks at the keys. A process that receives a map has to
-// hash every key, though. So the keys of a shared map move to the heap before their memory goes. A private
-// map cannot be found at that time; if it has lost a key, it becomes immovable.
+// hash every key, though. So the keys that are yet to be committed move to the heap before their memory
+// goes. A private map cannot be found at that time; if it has lost a key, it becomes immovable.
 
 import (
 	"internal/runtime/maps"
@@ -14,13 +14,8 @@ import (
 
 const lostKeysAnchor = "a map whose keys lie in unmapped memory"
 
-var mappedKeys struct {
-	// anyUnmapped is set once this process has unmapped memory of the program. Until then no key is lost.
-	anyUnmapped bool
-
-	// maps has the IDs of the shared maps from which this process has sent a key in mapped memory.
-	maps map[uint64]bool
-}
+// anyUnmapped is set once this process has unmapped memory of the program. Until then no key is lost.
+var anyUnmapped bool
 
 // eachMappedString visits the strings of a key whose bytes lie neither in the heap nor in the image.
 func eachMappedString(l *layout, key unsafe.Pointer, visit func(*stringHeader)) {
@@ -47,52 +42,27 @@ func eachMappedKey(t *runtime.DGMapType, m *maps.Map, visit func(*stringHeader))
 	eachEntry(t, m, func(key, _ unsafe.Pointer) { eachMappedString(keys, key, visit) })
 }
 
-// noteMappedKey records that the map needs attention when memory is unmapped.
-func (m *sharedMap) noteMappedKey(*stringHeader) {
-	if mappedKeys.maps == nil {
-		mappedKeys.maps = map[uint64]bool{}
-	}
-	mappedKeys.maps[m.id] = true
-}
-
 // SaveKeys precedes the unmapping of a range. The caller holds the lock until the memory is gone, so that no
 // commit is reading a string there.
 func SaveKeys(start, size uintptr) {
-	mappedKeys.anyUnmapped = true
+	anyUnmapped = true
 
-	// The copy has the same hash and length, so a goroutine may go on reading the map.
-	var anyLeft bool
+	// The copy has the same hash and length, so it can take the place of the key.
 	save := func(s *stringHeader) {
 		if uintptr(s.data)-start < size && runtime.DGIsReadable(s.data, s.length) {
 			s.data = unsafe.Pointer(unsafe.StringData(string(bytesAt(s.data, s.length))))
-		} else {
-			anyLeft = true
 		}
 	}
 
 	for _, m := range changedMaps {
 		eachMappedKey(m.typ, m.deleted, save)
-		eachMappedKey(m.typ, m.assigned, func(s *stringHeader) {
-			m.noteMappedKey(s)
-			save(s)
-		})
-	}
-
-	// Home sends these maps whole to each member that joins.
-	for id := range mappedKeys.maps {
-		anyLeft = false
-		if o := table.find(id); o != nil {
-			eachMappedKey(o.detail.(*sharedMap).typ, (*maps.Map)(o.address), save)
-		}
-		if !anyLeft {
-			delete(mappedKeys.maps, id)
-		}
+		eachMappedKey(m.typ, m.assigned, save)
 	}
 }
 
 // hasLostKeys reports whether a private map has a key that cannot be read.
 func hasLostKeys(m unsafe.Pointer) (lost bool) {
-	if mappedKeys.anyUnmapped {
+	if anyUnmapped {
 		eachMappedKey(settledMapType(m), (*maps.Map)(m), func(s *stringHeader) {
 			lost = lost || !runtime.DGIsReadable(s.data, s.length)
 		})

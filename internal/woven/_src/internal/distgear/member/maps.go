@@ -14,13 +14,6 @@ import (
 // mostLogged is the number of deleted keys from which a process commits to be rid of them.
 const mostLogged = 1 << 16
 
-// What comes next in the record of a map.
-const (
-	entriesEnd byte = iota
-	entryDeleted
-	entryAssigned
-)
-
 // A sharedMap is the log of a shared map. The goroutine that changes the map holds the lock from before
 // the change until EndMapChange, so a commit never meets half a change.
 type sharedMap struct {
@@ -141,7 +134,7 @@ func encodeChangedMaps() {
 	encodePaging()
 }
 
-// encodeAll encodes the whole map, for processes that have an empty copy.
+// encodeAll encodes the whole of a map that has become shared.
 func (m *sharedMap) encodeAll() {
 	if header := (*maps.Map)(m.address); header.DGIsPaged() {
 		encodeNews(header)
@@ -150,70 +143,65 @@ func (m *sharedMap) encodeAll() {
 	}
 }
 
+// entryBuffers are scratch for encode.
+var entryBuffers struct{ key, element, identity, mapType, entries protocol.Writer }
+
 // encode adds changes of the map to the draft, and shares what their keys and elements lead to.
 func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
-	w := &draft.maps
-	keys, elements := layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
-	m.beginRecord(cleared)
-	eachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) {
-		w.Byte(entryDeleted)
-		encodeValue(w, keys, key, keys.size)
-		m.splitLongRecord()
-	})
-
-	eachEntry(m.typ, assigned, func(key, element unsafe.Pointer) {
-		w.Byte(entryAssigned)
-		eachMappedString(keys, key, m.noteMappedKey)
-		encodeValue(w, keys, key, keys.size)
-		encodeValue(w, elements, element, elements.size)
-		noteGrowth(keys.size + elements.size)
-		m.splitLongRecord()
-	})
-	w.Byte(entriesEnd)
-}
-
-func (m *sharedMap) beginRecord(cleared bool) {
-	w := &draft.maps
-	w.Byte(recordMap)
-	writeObject(w, m.object)
-	writeType(w, &m.typ.Type)
-	w.Bool(cleared)
-}
-
-// splitLongRecord lets a large map travel in pieces.
-func (m *sharedMap) splitLongRecord() {
-	if len(draft.maps) >= pieceSize {
-		draft.maps.Byte(entriesEnd)
-		sendFullSections()
-		m.beginRecord(false)
+	if cleared {
+		draft.maps.Record(protocol.RecordClear, m.id)
 	}
+
+	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
+	add := func(key, element unsafe.Pointer) {
+		encodeKey(&b.key, &b.identity, keys, key)
+		if element != nil {
+			encodeValue(&b.element, elements, element, elements.size)
+			noteGrowth(keys.size + elements.size)
+		}
+
+		b.entries.Entry(protocol.Entry{Key: b.key, Element: b.element, Identity: b.identity})
+		b.key, b.element, b.identity = emptied(b.key), emptied(b.element), emptied(b.identity)
+		if len(b.entries) >= longRecord {
+			m.endRecord()
+		}
+	}
+	eachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) { add(key, nil) })
+	eachEntry(m.typ, assigned, add)
+	m.endRecord()
 }
 
-// apply reads what encode writes, from the type on. It changes the map without logging.
-func (m *sharedMap) apply(r *protocol.Reader) {
-	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
+// endRecord moves the entries so far into the draft.
+func (m *sharedMap) endRecord() {
+	b, w := &entryBuffers, &draft.maps
+	writeType(&b.mapType, &m.typ.Type)
+	w.Record(protocol.RecordEntries, m.id)
+	w.Bytes(b.mapType)
+	w.Bytes(b.entries)
+
+	b.mapType, b.entries = b.mapType[:0], emptied(b.entries)
+	sendFullSections()
+}
+
+// apply reads what endRecord writes. It changes the map without logging.
+func (m *sharedMap) apply(mapType, entries []byte) {
+	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(&protocol.Reader{Rest: mapType})))
 	t, native := m.typ, (*maps.Map)(m.address)
 
 	// The map copies its keys, so one buffer serves for all.
 	key := runtime.DGNew(t.Key, t.Key.Size())
-	nextKey := func() unsafe.Pointer {
+	for r := (protocol.Reader{Rest: entries}); len(r.Rest) > 0; {
+		e := r.Entry()
 		runtime.DGZero(t.Key, key)
-		decodeValue(r, key)
-		return key
-	}
-
-	if r.Bool() {
-		native.Clear(t)
-	}
-	for next := r.Byte(); next != entriesEnd; next = r.Byte() {
-		if next == entryDeleted {
-			native.Delete(t, nextKey())
+		decodeValue(&protocol.Reader{Rest: e.Key}, key)
+		if len(e.Element) == 0 {
+			native.Delete(t, key)
 			continue
 		}
 
-		element := runtime.DGMapAssign(t, native, nextKey())
+		element := runtime.DGMapAssign(t, native, key)
 		runtime.DGZero(t.Elem, element)
-		decodeValue(r, element)
+		decodeValue(&protocol.Reader{Rest: e.Element}, element)
 		noteGrowth(t.Key.Size() + t.Elem.Size())
 	}
 }

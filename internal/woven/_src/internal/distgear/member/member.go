@@ -1,10 +1,10 @@
 // Package member is the upper half of a woven program's runtime: it makes the memory, the locks,
 // the channels and the goroutines of one process part of a program that runs as several.
 //
-// Every process has a copy of every shared object. An object is shared once a package-level
-// variable, a travelling goroutine or another shared object leads to it. A commit carries all that
-// has changed in this process since the last one, and the hub passes the commits of all processes
-// to all others in one order.
+// An object is shared once a package-level variable, a travelling goroutine or another shared object
+// leads to it. The hub keeps all of them, and a process has copies of those that it has pointers to. A
+// commit carries all that has changed in this process since the last one. The hub puts the commits into
+// one order, and passes each change to the processes that hold its object.
 //
 // Go's memory model holds because of one rule: whatever lets a goroutine of another process go on
 // (a token, a value, a count, a new goroutine) leaves this process in a commit, behind the changes
@@ -31,19 +31,20 @@
 // The process and its link:
 //
 //   - member.go: the lock
-//   - lifecycle.go, features.go, snapshot.go: the start and the end; what a new member gets
+//   - lifecycle.go, features.go, greeting.go: the start and the end; what a new member gets
 //   - labels.go: what the processes are called
 //   - link.go, service.go: messages from and to the hub; when the process sends
-//   - commit.go, wakes.go: making and applying commits; which processes get one at once
+//   - commit.go, notes.go, wakes.go: making commits; what they say beside changes; which processes get one at once
+//   - updates.go: applying what the hub sends of them
 //   - pieces.go, blocks.go: large commits; the memory in which messages wait
 //
 // Shared memory:
 //
 //   - objects.go, table.go, image.go: shared objects; finding them; the program's variables and code
-//   - layout.go, types.go: types as commits need them; sending types
-//   - twins.go, encode.go, decode.go, numbers.go, maps.go: finding, encoding and applying changes
+//   - layout.go, types.go, declarations.go: types as commits need them; sending types; making copies
+//   - twins.go, encode.go, decode.go, numbers.go, maps.go, map_keys.go: finding, encoding and applying changes
 //   - immovable.go: objects that cannot be copied, and their stand-ins
-//   - collection.go, finalizers.go: freeing shared objects
+//   - collection.go, survey.go, finalizers.go: letting go of shared objects
 //
 // Synchronisation:
 //

@@ -3,7 +3,7 @@ package member
 // This file carries notices: what the processes tell each other on behalf of Go's tools.
 //
 // A notice travels like a goroutine, in a Start, which the hub hands to one process only. It needs
-// no commit, so it also arrives during a collection round, and no goroutine has had an effect by it.
+// no commit, so no goroutine has had an effect by it.
 
 import "internal/distgear/protocol"
 

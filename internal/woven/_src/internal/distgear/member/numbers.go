@@ -40,7 +40,7 @@ func encodeNonZero(w *protocol.Writer, p unsafe.Pointer, offset, size uintptr) {
 }
 
 func encodeRun(w *protocol.Writer, p unsafe.Pointer, offset, size uintptr) {
-	beginChange(w, changeBytes, offset)
+	beginChange(w, protocol.ChangeBytes, offset)
 	w.Bytes(bytesAt(p, size))
 }
 
@@ -71,7 +71,7 @@ func encodeChangedWords(w *protocol.Writer, now, twin unsafe.Pointer, offset, si
 	changed, runs := mask.Count()
 	if runs > 1 {
 		if first, end := mask.Span(); (end-first)*(wordSize+1) < changed+(runs-1)*runCost {
-			beginChange(w, changeMasked, offset+uintptr(first)*wordSize)
+			beginChange(w, protocol.ChangeMasked, offset+uintptr(first)*wordSize)
 			w.Bytes(mask.Bytes()[first:end])
 			*w = append(*w, bytesAt(twin, size)[first*wordSize:end*wordSize]...)
 			return
@@ -135,7 +135,7 @@ func decodeSharedNumbers(r *protocol.Reader, code byte, start, p unsafe.Pointer)
 			}
 		}
 
-		if written > frozenBytes || len(r.Rest) == 0 || r.Rest[0] != changeBytes && r.Rest[0] != changeMasked {
+		if written > frozenBytes || len(r.Rest) == 0 || r.Rest[0] != protocol.ChangeBytes && r.Rest[0] != protocol.ChangeMasked {
 			break
 		}
 		code, p = r.Byte(), unsafe.Add(start, r.Uint())
@@ -143,9 +143,9 @@ func decodeSharedNumbers(r *protocol.Reader, code byte, start, p unsafe.Pointer)
 	runtime.DGThawTwins()
 }
 
-// readNumbers reads the value of changeBytes, which has no mask, or of changeMasked.
+// readNumbers reads the value of protocol.ChangeBytes, which has no mask, or of protocol.ChangeMasked.
 func readNumbers(r *protocol.Reader, code byte) (mask, values []byte) {
-	if code == changeBytes {
+	if code == protocol.ChangeBytes {
 		return nil, r.Bytes()
 	}
 	mask = r.Bytes()

@@ -1,6 +1,6 @@
 package member
 
-// This file makes objects shared, and makes copies of those that other processes have shared.
+// This file has the records of shared objects.
 
 import (
 	"internal/abi"
@@ -20,9 +20,9 @@ const (
 	immovableObject // only its maker has it; see immovable.go
 )
 
-// An object is the record of a shared object. Every process has one for each, so it is small.
+// An object is the record of a shared object. A process has one for each that it holds, so it is small.
 type object struct {
-	id      uint64         // the same in all processes, and never used again; it names the maker
+	id      uint64         // the same in all processes, and never used again; it names the maker. 0: freed
 	address unsafe.Pointer // of this process's copy or stand-in
 	*shape
 }
@@ -33,6 +33,8 @@ type shape struct {
 	kind   objectKind
 	size   uintptr // in bytes; of a channel, the capacity
 	layout *layout // of its elements
+
+	encoded string // for declarations; empty until this process has made one
 
 	// detail is a *sharedMap, a *channel, or what an immovable object is, as a string.
 	detail any
@@ -79,12 +81,12 @@ func (o *object) sharedSinceFence() bool {
 	return o.madeHere() && o.id >= protocol.ID(self, objectsFenced)
 }
 
-func (o *object) isFreed() bool { return table.find(o.id) == nil }
+func (o *object) isFreed() bool { return o.id == 0 }
 
 // objectAt returns the shared object that p points into, or nil.
 func objectAt(p unsafe.Pointer) *object {
 	if !runtime.DGInImage(p) {
-		return table.byIndex[runtime.DGFind(p).Index]
+		return table.at(runtime.DGFind(p).Index)
 	}
 	if v := variableAt(p); v != nil {
 		return v.object
@@ -95,6 +97,9 @@ func objectAt(p unsafe.Pointer) *object {
 func (o *object) offsetOf(p unsafe.Pointer) uint64 { return uint64(uintptr(p) - uintptr(o.address)) }
 
 func (o *object) madeHere() bool { return protocol.Maker(o.id) == self }
+
+// isOriginal reports whether this process has made the object, and has held it ever since.
+func (o *object) isOriginal() bool { return o.madeHere() && !table.returned[o.id] }
 
 // register enters an object into the table, and makes the runtime treat it as shared.
 func register(o *object) {
@@ -117,7 +122,7 @@ func register(o *object) {
 		v.object = o
 		runtime.DGWatch(o.address, o.size, o.madeHere() || v.namedByAssembly)
 	default:
-		runtime.DGWatch(o.address, o.size, o.madeHere())
+		runtime.DGWatch(o.address, o.size, o.isOriginal())
 	}
 }
 
@@ -125,6 +130,7 @@ func register(o *object) {
 func (o *object) unshare() {
 	switch o.kind {
 	case memoryObject:
+		o.endLaziness()
 		runtime.DGUnwatch(o.address)
 		runtime.DGUnshare(o.address, o.layout.typ)
 	case mapObject:
@@ -166,102 +172,6 @@ func describeChannel(p unsafe.Pointer) object {
 		return immovable(p, reflectAnchor)
 	}
 	return object{address: p, shape: &shape{kind: channelObject, size: uintptr(capacity), layout: layoutOf(element)}}
-}
-
-// declarations lets most memory objects be declared in two bytes: as the successor of the one before,
-// with one of the shapes that the commit has declared. A process has one for the commit that it makes,
-// and one for the commit that it applies.
-type declarations struct {
-	latest uint64 // the ID of a memory object; 0 at the start of a commit
-	shapes [61]*shape
-}
-
-var declared, applied declarations
-
-// place returns the index in declarations.shapes. It depends on the type, whose address is the same in
-// all processes only if it lies in the image, so the index travels.
-func (s *shape) place() byte {
-	return byte((uintptr(unsafe.Pointer(s.layout.typ))/32 + s.size/wordSize) % uintptr(len(declared.shapes)))
-}
-
-// declare writes what another process needs to make an empty copy of the object.
-func (o *object) declare(w *protocol.Writer) {
-	if o.kind != memoryObject {
-		o.declareInFull(w)
-		return
-	}
-
-	if declared.latest == 0 {
-		clear(declared.shapes[:])
-	}
-	place := o.place()
-	if o.id == declared.latest+1 && declared.shapes[place] == o.shape {
-		w.Byte(recordNextObject)
-	} else {
-		o.declareInFull(w)
-		declared.shapes[place] = o.shape
-	}
-	w.Byte(place)
-	declared.latest = o.id
-	declareIfHollow(w, o)
-}
-
-func (o *object) declareInFull(w *protocol.Writer) {
-	w.Byte(recordObject)
-	writeObject(w, o)
-	w.Byte(o.kind)
-	switch o.kind {
-	case memoryObject, channelObject:
-		writeType(w, o.layout.typ)
-		w.Uint(uint64(o.size))
-	case variableObject:
-		w.Uint(uint64(uintptr(o.address)))
-	case immovableObject:
-		w.Bool(o.isTimerChannel())
-		if o.isTimerChannel() {
-			writeType(w, o.layout.typ)
-			w.Uint(uint64(o.size))
-		} else {
-			w.Text(o.detail.(string))
-		}
-	}
-}
-
-// applyNextObject is applyObject for the short form of a declaration.
-func applyNextObject(r *protocol.Reader) {
-	applied.latest++
-	s := applied.shapes[r.Byte()]
-	register(&object{id: applied.latest, address: newCopy(applied.latest, s), shape: s})
-}
-
-// applyObject reads what object.declare writes, and makes the copy. Its content follows later in the same
-// commit, unless it has come ahead.
-func applyObject(r *protocol.Reader) {
-	id, o := readID(r), new(object)
-	switch kind := r.Byte(); kind {
-	case memoryObject:
-		o.shape = memoryShape(layoutOf(readType(r)), uintptr(r.Uint()))
-		o.address = newCopy(id, o.shape)
-		applied.latest, applied.shapes[r.Byte()] = id, o.shape
-	case variableObject:
-		*o = variableAt(fromImage(r.Uint())).describe()
-		o.clear() // the content arrives as changes to zeroes
-		image.shared = true
-	case mapObject:
-		o.shape = &shape{kind: kind, detail: &sharedMap{object: o}}
-		o.address = unsafe.Pointer(maps.NewEmptyMap())
-	case channelObject:
-		o.shape = &shape{kind: kind, layout: layoutOf(readType(r)), size: uintptr(r.Uint())}
-		o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
-	case immovableObject:
-		if r.Bool() {
-			*o = timerChannel(nil, layoutOf(readType(r)), uintptr(r.Uint()))
-		} else {
-			*o = immovable(nil, r.Text())
-		}
-	}
-	o.id = id
-	register(o)
 }
 
 func (v *variable) describe() object {

@@ -15,7 +15,7 @@ import (
 // mostCensuses bounds one eviction, in which the program may go on dropping unstorable objects.
 const mostCensuses = 6
 
-// eviction is used at home only. gate says how an eviction is kept apart from operations and rounds.
+// eviction is used at home only. gate says how an eviction is kept apart from operations and collections.
 var eviction struct {
 	pacer.Evictions
 
@@ -55,7 +55,7 @@ func evictForProgram() {
 // eviction may be under way, and the caller must not be within an operation. It may release the lock.
 func evict() {
 	eviction.underWay = true
-	for gate.users > 0 || !collection.Resting() {
+	for gate.users > 0 || collection.stage >= announced {
 		awaitPaging()
 	}
 
@@ -81,7 +81,7 @@ func evict() {
 	eviction.underWay = false
 	resident.adoptNewMaps()
 	wakePaging()
-	serviceNow() // a round of collection may have waited
+	serviceNow() // a collection may have waited
 }
 
 // takeCensus finds what can be evicted, and divides it into records. It returns nil if it gives up. It

@@ -1,11 +1,11 @@
 package member
 
 // This file keeps three things apart at home that all release the lock while they wait: operations
-// on paged maps, evictions, and rounds of collection.
+// on paged maps, evictions, and collections.
 //
-// A value that a member has had is shared, and a shared object is never evicted. So most rounds
-// reclaim: members forget their entries, and home hides its own until the round has ended. What
-// only paged maps lead to is then freed in the members, and at home becomes private again.
+// A value that a member has had is shared, and a shared object is never evicted. So most of home's
+// collections reclaim: members forget their entries and let go of the values, and then home hides its own
+// until the hub has answered. What only paged maps lead to is freed there, and at home becomes private again.
 
 import (
 	"internal/distgear/pacer"
@@ -14,29 +14,29 @@ import (
 	"unsafe"
 )
 
-// gate orders the operations, evictions and rounds at home. A member uses only reclaims.Reclaiming.
+// gate orders the operations, evictions and collections at home.
 //
 // An operation runs on a goroutine of the program, or on one that serves a member, between enterPaging
 // and leavePaging. Any number may be under way. An eviction runs on the goroutine that finds it due.
-// Rounds are advanced by service, which cannot wait. So the others wait for a round:
+// Collections are advanced by service, which cannot wait. So the others wait for a collection:
 //
 //   - No operation begins while an eviction is under way, and an eviction first waits until users is 0
-//     and no round is under way. So it has the residents to itself, and may release the lock.
-//   - No round begins while an eviction is under way, even one that still waits.
-//   - A round does not wait for operations. It may hide the residents from one that waits for the store.
+//     and no collection is under way. So it has the residents to itself, and may release the lock.
+//   - No collection begins while an eviction is under way, even one that still waits.
+//   - A collection does not wait for operations. It may hide the residents from one that waits for the store.
 //     Therefore every wait ends only when they are back: see awaitPaging and storeRead.wait.
 var gate struct {
 	users int // operations under way
 
-	// hidden is set from home's survey in a round that reclaims until that round ends or is called off.
-	// Exactly then resident is nil, and table.residents has its value.
+	// hidden is set from home's survey in a collection that reclaims until that collection ends.
+	// Exactly then resident is nil, and the table's holdings have its value.
 	hidden bool
 
 	// waiters has a semaphore for each goroutine in awaitPaging. They wait for different things, so all
 	// are woken at any change, and each looks at its own condition again.
 	waiters []*uint32
 
-	reclaims pacer.Reclaims // the kind of the latest round
+	reclaims pacer.Reclaims // the kind of the latest collection
 }
 
 // awaitPaging waits until the gate or the store has changed, and the residents are not hidden.
@@ -109,13 +109,6 @@ func servePaging(now int64) {
 	}
 }
 
-// beginRoundForPaging chooses the kind of a round. It precedes home's last commit before the round.
-func beginRoundForPaging(requested bool) {
-	if tellMembers := gate.reclaims.Begin(requested, len(resident.maps) > 0); tellMembers {
-		recallEntries()
-	}
-}
-
 // hideResidents precedes a survey. It returns the objects that the survey must take as reached,
 // because they could not become private and be used again.
 //
@@ -130,12 +123,9 @@ func hideResidents() (kept []unsafe.Pointer) {
 		}
 	})
 
-	// A member has forgotten its entries at the recall. Home's go into the table, which the survey hides.
-	if isHome() {
-		resident.withdraw()
-		table.residents, resident = resident, nil
-		gate.hidden = true
-	}
+	resident.withdraw()
+	table.holdings.residents, resident = resident, nil
+	gate.hidden = true
 	return kept
 }
 
@@ -144,23 +134,23 @@ func hideResidents() (kept []unsafe.Pointer) {
 func (o *object) canBeReclaimed() bool {
 	switch o.kind {
 	case memoryObject:
-		return !formatOf(o.layout.typ).pinned && !runtime.DGHasFinalizer(o.address)
+		return !formatOf(o.layout.typ).pinned && !o.isLazy() && !runtime.DGHasFinalizer(o.address)
 	case mapObject:
 		return !(*maps.Map)(o.address).DGIsPaged()
 	}
 	return false
 }
 
-// endRoundForPaging is called at home when a round has ended, or was called off.
-func endRoundForPaging() {
+// endCollectionForPaging is called at home when a collection has ended.
+func endCollectionForPaging() {
 	if gate.hidden {
 		gate.hidden = false
-		resident, table.residents = table.residents, nil
+		resident, table.holdings.residents = table.holdings.residents, nil
 		resident.restore()
 		resident.adoptNewMaps()
 		if gate.reclaims.PlainFollows {
-			collection.Requested = true
+			collection.next.requested = true
 		}
 	}
-	wakePaging() // an eviction waits for the end of any round
+	wakePaging() // an eviction waits for the end of any collection
 }

@@ -19,17 +19,17 @@ func checkPaging() {
 	}
 }
 
-// checkGate checks that operations, evictions and rounds of collection are kept apart.
+// checkGate checks that operations, evictions and collections are kept apart.
 func checkGate() {
 	switch {
 	case gate.users < 0:
 		violated("more operations on paged maps have ended than begun")
 	case !isHome() && (gate.users > 0 || gate.hidden || len(gate.waiters) > 0 || eviction.underWay):
 		violated("a member uses the gate of paged maps")
-	case gate.hidden != (resident == nil) || gate.hidden != (table.residents != nil):
+	case gate.hidden != (resident == nil) || !surveyor.runs && gate.hidden != (table.holdings.residents != nil):
 		violated("the resident entries are not where the gate says")
-	case gate.hidden && (!gate.reclaims.Reclaiming || collection.Resting()):
-		violated("the resident entries are hidden outside a round that reclaims")
+	case gate.hidden && (!gate.reclaims.Reclaiming || collection.stage < surveying):
+		violated("the resident entries are hidden outside a collection that reclaims")
 	case len(newlyPaged) > 0 && !gate.hidden && !eviction.underWay:
 		violated("a paged map is not among the residents")
 	case eviction.kept != nil:

@@ -8,7 +8,7 @@ package member
 //  3. Home's next commit has the answer. It shares the values, and marks their entries as lent.
 //  4. The member keeps the entries, so that the next lookup takes no message.
 //  5. When a lent entry changes, home's next commit names it as stale, and all members drop it. Before
-//     a round of collection, home recalls all entries.
+//     it reclaims, home recalls all entries.
 
 import (
 	"internal/distgear/protocol"
@@ -18,14 +18,12 @@ import (
 	"unsafe"
 )
 
-// What follows recordPaging.
+// What follows ofPaging.
 const (
-	pagingNews byte = iota // a map is paged, with its length and the entries that are out of date
+	pagingNews byte = iota // the entries of a map that are out of date
 	pagingRequest
 	pagingAnswer
-	pagingRecall // of all entries, before a round of collection
-	pagingHollow // an object that was just declared has no content yet
-	pagingFilled // a hollow object has its content, as of this commit
+	pagingRecall // of all entries, before home reclaims
 )
 
 // The operations of requests.
@@ -90,12 +88,6 @@ var lending struct {
 	lastRequest uint64
 	waiting     map[uint64]*request // by number: those without an answer, each with a parked goroutine
 	recalls     uint64              // the number of recalls that have arrived
-}
-
-func beginPagingRecord(w *protocol.Writer, kind byte) *protocol.Writer {
-	w.Byte(recordPaging)
-	w.Byte(kind)
-	return w
 }
 
 // noteNews follows a change of a paged map, and lets the next commit report it. Of a private map no
@@ -181,7 +173,7 @@ func (q *request) serve() {
 		clearEntries(header)
 	}
 
-	// A lent entry is not evicted. Only a round of collection recalls it, so it counts towards the next.
+	// A lent entry is not evicted. Only a collection recalls it, so it counts towards the next.
 	for _, e := range q.entries {
 		e.lent = true
 		noteGrowth(uintptr(len(e.key)))
@@ -191,10 +183,12 @@ func (q *request) serve() {
 	commitNow()
 }
 
-// recallEntries makes all members forget their entries with the next commit, which also says whether
-// the round that follows reclaims.
+// recallEntries makes all members forget their entries, and let go of the values.
 func recallEntries() {
-	beginPagingRecord(&draft.maps, pagingRecall).Bool(gate.reclaims.Reclaiming)
+	beginNote(ofPaging, pagingRecall)
+	endNoteToAll(&draft.maps)
+	commitNow()
+
 	for _, r := range resident.maps {
 		for _, e := range r.entries {
 			e.lent = false
@@ -210,39 +204,62 @@ func encodePaging() {
 		encodeNews(header)
 	}
 	for _, start := range lending.filled {
-		encodePointer(beginPagingRecord(&draft.maps, pagingFilled), start)
+		draft.maps.Fact(objectAt(start).id, factOfWhole, nil)
 	}
 	for _, q := range lending.outgoing {
+		to := uint32(protocol.Home)
 		if isHome() {
-			wake(q.process)
-			q.encodeAnswer(beginPagingRecord(&draft.maps, pagingAnswer))
+			to = q.process
+			q.encodeAnswer(beginNote(ofPaging, pagingAnswer))
 		} else {
-			wake(protocol.Home)
-			q.encode(beginPagingRecord(&draft.maps, pagingRequest))
+			q.encode(beginNote(ofPaging, pagingRequest))
 		}
+		endNoteTo(&draft.maps, to)
+		wake(to)
 	}
 	lending.changed, lending.filled, lending.outgoing = nil, nil, nil
 }
 
-// declareIfHollow follows the declaration of an object.
-func declareIfHollow(w *protocol.Writer, o *object) {
+// encodeIfHollow follows the content of a new object.
+func (o *object) encodeIfHollow() {
 	if o.kind == memoryObject && runtime.DGIsHollow(o.address) {
-		writeObject(beginPagingRecord(w, pagingHollow), o)
+		draft.contents.Fact(o.id, factOfWhole, []byte{1})
+	}
+}
+
+func (o *object) applyHollow(isHollow bool) {
+	if isHollow {
+		runtime.DGSetHollow(o.address, o.size, true)
+	} else {
+		lending.filled = append(lending.filled, o.address)
 	}
 }
 
 // encodeNews writes that a map is paged, its length, and its news, which it then forgets.
 func encodeNews(header *maps.Map) {
-	m, w := pagedOf(header), beginPagingRecord(&draft.maps, pagingNews)
-	encodePointer(w, unsafe.Pointer(header))
-	writeType(w, &m.typ.Type)
-	w.Uint(header.Used())
+	m, o := pagedOf(header), objectAt(unsafe.Pointer(header))
+
+	var state protocol.Writer
+	writeType(&state, &m.typ.Type)
+	state.Uint(header.Used())
+	draft.maps.Fact(o.id, factOfWhole, state)
+
+	w := beginNote(ofPaging, pagingNews)
+	writeObject(w, o)
 	w.Bool(m.news.cleared)
 	w.Uint(uint64(len(m.news.stale)))
 	for _, key := range m.news.stale {
 		w.Text(key)
 	}
 	m.news = mapNews{}
+
+	// Home may not hold a map that a member has paged. The hub keeps the entries until home has taken them.
+	if isHome() {
+		endNoteAbout(&draft.maps, o)
+		draft.maps.Record(protocol.RecordWithdraw, o.id)
+	} else {
+		endNoteTo(&draft.maps, protocol.Home)
+	}
 }
 
 // encode writes a request, and shares its object and its value.
@@ -272,58 +289,50 @@ func decodeRequest(from uint32, r *protocol.Reader) *request {
 	}
 }
 
-// encodeAnswer writes an answer, and shares the values of its entries. Those have a length before
-// them, so that the other members can skip them.
+// encodeAnswer writes an answer, and shares the values of its entries.
 func (q *request) encodeAnswer(w *protocol.Writer) {
-	var entries protocol.Writer
+	w.Uint(entriesMade)
+	w.Uint(q.number)
+	w.Uint(uint64(len(q.entries)))
 	for _, e := range q.entries {
 		e.lent = true // again, since this commit may begin with a recall
-		entries.Text(e.key)
-		entries.Uint(e.serial)
-		encodePointer(&entries, e.value)
+		w.Text(e.key)
+		w.Uint(e.serial)
+		encodePointer(w, e.value)
 	}
-	w.Uint(entriesMade)
-	w.Uint(uint64(q.process))
-	w.Uint(q.number)
-	w.Bytes(entries)
 }
 
-// applyPaging applies one record. Every process gets every commit, also requests and answers that are
-// meant for another.
 func applyPaging(from uint32, r *protocol.Reader) {
 	switch r.Byte() {
 	case pagingNews:
 		applyNews(r)
 	case pagingRequest:
-		if q := decodeRequest(from, r); isHome() {
-			q.countGuests(1)
-			go q.serve()
-		}
+		q := decodeRequest(from, r)
+		q.countGuests(1)
+		go q.serve()
 	case pagingAnswer:
 		applyAnswer(r)
 	case pagingRecall:
-		gate.reclaims.Reclaiming = r.Bool()
 		lending.recalls++
 		resident.withdraw()
 		resident.maps = nil
-	case pagingHollow:
-		o := readObject(r)
-		runtime.DGSetHollow(o.address, o.size, true)
-	case pagingFilled:
-		lending.filled = append(lending.filled, decodePointer(r))
+		collection.next.recalled = true
 	}
 }
 
-// applyNews reads what encodeNews writes. It pages the map if this process has not yet, and drops the
-// entries that are out of date.
-func applyNews(r *protocol.Reader) {
-	header, t := (*maps.Map)(decodePointer(r)), (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
-	if !header.DGIsPaged() {
+// applyPaged reads the fact of encodeNews. It pages the map if this process has not yet.
+func applyPaged(header *maps.Map, r *protocol.Reader) {
+	if t := (*runtime.DGMapType)(unsafe.Pointer(readType(r))); !header.DGIsPaged() {
 		beginPaging(t, header)
 	}
+	if header.DGSetLen(r.Uint()); isHome() {
+		noteNews(header)
+	}
+}
 
-	m := pagedOf(header)
-	header.DGSetLen(r.Uint())
+// applyNews reads the note of encodeNews, and drops the entries that are out of date.
+func applyNews(r *protocol.Reader) {
+	m := pagedOf((*maps.Map)(readObject(r).address))
 	if r.Bool() {
 		m.removeAll()
 	}
@@ -334,18 +343,13 @@ func applyNews(r *protocol.Reader) {
 	}
 }
 
-// applyAnswer reads what encodeAnswer writes, and wakes the goroutine that has asked, if that is here.
+// applyAnswer reads what encodeAnswer writes, and wakes the goroutine that has asked.
 func applyAnswer(r *protocol.Reader) {
 	entriesMade = r.Uint()
-	process, number, entries := uint32(r.Uint()), r.Uint(), protocol.Reader{Rest: r.Bytes()}
-	if process != self {
-		return
-	}
-
-	q := lending.waiting[number]
-	delete(lending.waiting, number)
-	for len(entries.Rest) > 0 {
-		q.entries = append(q.entries, &entry{key: entries.Text(), serial: entries.Uint(), value: decodePointer(&entries)})
+	q := lending.waiting[r.Uint()]
+	delete(lending.waiting, q.number)
+	for range r.Uint() {
+		q.entries = append(q.entries, &entry{key: r.Text(), serial: r.Uint(), value: decodePointer(r)})
 	}
 	q.recalls = lending.recalls
 	runtime.DGUnpark(&q.semaphore)

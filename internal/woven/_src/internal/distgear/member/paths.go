@@ -21,7 +21,7 @@ var (
 	paths  pathmap.Map // counts only if Apart
 )
 
-// encodePathSettings writes home's part of the snapshot.
+// encodePathSettings writes home's part of the greeting.
 func encodePathSettings(w *protocol.Writer) {
 	w.Text(runtime.DGSetting(protocol.EnvLauncher))
 	w.Text(runtime.DGSetting(protocol.EnvLocal))
@@ -72,8 +72,8 @@ func encodeDirectory() {
 	}
 
 	paths.Directory = name
-	draft.output.Byte(recordDirectory)
-	draft.output.Text(name)
+	beginNote(ofDirectory).Text(name)
+	endNoteToAll(&draft.output)
 }
 
 // applyDirectory follows another process into a working directory. A member that is apart cannot

@@ -14,7 +14,7 @@ import (
 	"unsafe"
 )
 
-// counts has a number of commits for each process. It is never changed, only replaced.
+// counts has a number of commits with writes for each process. It is never changed, only replaced.
 type counts []uint64
 
 type access struct {
@@ -59,13 +59,11 @@ func decodeCounts(r *protocol.Reader) (c counts) {
 	return c
 }
 
-func countCommit(process uint32) {
-	if settings.race {
-		next := make(counts, max(len(commitCounts), int(process)+1))
-		copy(next, commitCounts)
-		next[process]++
-		commitCounts = next
-	}
+func setCommitCount(process uint32, count uint64) {
+	next := make(counts, max(len(commitCounts), int(process)+1))
+	copy(next, commitCounts)
+	next[process] = max(next[process], count)
+	commitCounts = next
 }
 
 func advanceHorizon() {
@@ -135,17 +133,30 @@ func noteWriteAt(e extent, store uintptr, place func() uintptr) {
 	}
 }
 
-// encodeWrites runs at home too: a write counts as part of the next commit, which must not be empty.
+// encodeWrites tells all processes the number of the commit, and home its writes.
 func encodeWrites() {
-	noteLoggedWrites()
-	w := &draft.objects
+	if noteLoggedWrites(); len(unsentWrites) == 0 {
+		return
+	}
+	setCommitCount(self, commitCounts.of(self)+1)
+	beginNote(ofCount).Uint(commitCounts.of(self))
+	endNote(&draft.memory, protocol.Note{})
+	wake(protocol.Home)
+
 	for _, a := range unsentWrites {
-		w.Byte(recordWrite)
+		if isHome() {
+			a.object = nil // table.lastWrites must not keep it alive
+			continue
+		}
+
+		w := beginNote(ofWrite)
 		writeObject(w, a.object)
 		w.Uint(uint64(a.offset))
 		w.Uint(uint64(a.size))
 		w.Uint(uint64(a.pc))
 		a.horizon.encode(w)
+		endNoteTo(&draft.memory, protocol.Home)
+		sendFullSections()
 	}
 	unsentWrites, latestByStore = map[extent]*access{}, map[uintptr]*access{}
 }
@@ -153,9 +164,7 @@ func encodeWrites() {
 func applyWrite(from uint32, r *protocol.Reader) {
 	e := extent{readObject(r), uintptr(r.Uint()), uintptr(r.Uint())}
 	a := &access{process: from, commit: commitCounts.of(from), pc: uintptr(r.Uint()), horizon: decodeCounts(r)}
-	if isHome() {
-		a.check(e)
-	}
+	a.check(e)
 }
 
 func (a *access) check(e extent) {
@@ -176,12 +185,10 @@ func (a *access) check(e extent) {
 	}
 }
 
-// forgetWrites lets the addresses of freed objects be used again.
-func forgetWrites(garbage []*object) {
-	for _, o := range garbage {
-		for offset := uintptr(0); len(table.lastWrites) > 0 && o.kind != channelObject && offset < max(o.size, 1); offset += wordSize {
-			delete(table.lastWrites, (uintptr(o.address)+offset)/wordSize)
-		}
+// forgetWrites lets the addresses of a freed object be used again.
+func (o *object) forgetWrites() {
+	for offset := uintptr(0); len(table.lastWrites) > 0 && o.kind != channelObject && offset < max(o.size, 1); offset += wordSize {
+		delete(table.lastWrites, (uintptr(o.address)+offset)/wordSize)
 	}
 }
 

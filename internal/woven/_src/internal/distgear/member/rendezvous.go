@@ -28,7 +28,7 @@ const postponeFor = 100 * microsecond
 // Everything happens under the lock, and all records travel in commits. A send goes:
 //
 //  1. A receiver joins its queue, and its process announces that it has receivers (noteWaiter).
-//  2. The link's goroutine of every other process notes that (setWaiters).
+//  2. The link's goroutine of every other holder notes that (setWaiters).
 //  3. A sender joins its queue. service claims it, and offers its value (makeOffers).
 //  4. The link's goroutine of the receiver's process completes a receiver, or finds none, and
 //     answers (applyOffer).
@@ -216,10 +216,11 @@ func (c *channel) encodeRendezvous() {
 	for i := range c.offers {
 		if o := &c.offers[i]; !o.sent {
 			o.sent = true
-			w := c.beginRecord(recordOffer)
-			w.Uint(uint64(o.to))
-			wake(o.to)
+			w := beginNote(ofOffer)
+			writeObject(w, c.object)
 			encodeValue(w, c.layout, o.sender.value, c.layout.size)
+			endNoteTo(&draft.channels, o.to)
+			wake(o.to)
 		}
 	}
 
@@ -227,7 +228,7 @@ func (c *channel) encodeRendezvous() {
 	if c.hasReceivers != c.toldReceivers || hasSenders != c.toldSenders {
 		c.wakeForAnnouncement(c.hasReceivers && !c.toldReceivers, hasSenders && !c.toldSenders)
 		c.toldReceivers, c.toldSenders = c.hasReceivers, hasSenders
-		c.encodeWaiters(self, c.toldReceivers, c.toldSenders)
+		c.encodeWaiters()
 	}
 }
 
@@ -267,25 +268,20 @@ func (c *channel) noteSender(process uint32) {
 	}
 }
 
-func (c *channel) encodeWaiters(process uint32, receivers, senders bool) {
-	w := c.beginRecord(recordWaiters)
-	w.Uint(uint64(process))
-	w.Bool(receivers)
-	w.Bool(senders)
+// encodeWaiters writes the announcement. Others may get only the latest, so it says whether there ever
+// were senders.
+func (c *channel) encodeWaiters() {
+	w := make(protocol.Writer, 0, 3)
+	w.Bool(c.toldReceivers)
+	w.Bool(c.toldSenders)
+	w.Bool(contains(c.knownSenders, self))
+	draft.channels.Fact(c.id, uint64(self), w)
 }
 
-// encodeAllWaiters repeats the announcements of all processes, for a member that joins.
-func (c *channel) encodeAllWaiters() {
-	c.encodeWaiters(self, c.toldReceivers, c.toldSenders)
-	for _, list := range [...][]uint32{c.remoteReceivers, c.remoteSenders} {
-		for _, process := range list {
-			c.encodeWaiters(process, contains(c.remoteReceivers, process), contains(c.remoteSenders, process))
-		}
+func (c *channel) applyWaiters(process uint32, r *protocol.Reader) {
+	if c.setWaiters(process, r.Bool(), r.Bool()); r.Bool() {
+		c.noteSender(process)
 	}
-}
-
-func (c *channel) applyWaiters(r *protocol.Reader) {
-	c.setWaiters(uint32(r.Uint()), r.Bool(), r.Bool())
 }
 
 // setWaiters records the announcement of another process.
@@ -298,7 +294,6 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 	}
 	if senders {
 		c.remoteSenders = append(c.remoteSenders, process)
-		c.noteSender(process)
 	}
 
 	if len(c.remoteReceivers) == 0 {
@@ -310,10 +305,9 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 	c.considerOffers()
 }
 
-// applyOffer answers an offer to this process. It reads past one to another: all get every commit.
+// applyOffer answers an offer.
 func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
-	mine := uint32(r.Uint()) == self
-	receiver := c.receivers.claimIf(mine)
+	receiver := c.receivers.claimIf(true)
 	if receiver != nil {
 		decodeValue(r, receiver.value)
 		receiver.complete(transferred)
@@ -321,15 +315,18 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	} else {
 		decodeValue(r, c.newValue())
 	}
-	if !mine {
-		return
-	}
 
-	w := c.beginRecord(recordAnswer)
+	w := beginNote(ofAnswer)
+	writeObject(w, c.object)
 	w.Uint(uint64(from))
+	w.Bool(receiver != nil)
+	if isNews := c.countAnswer(from, receiver != nil); isNews {
+		endNoteAbout(&draft.channels, c.object)
+	} else {
+		endNoteTo(&draft.channels, from)
+	}
 	wake(from)
 	c.noteSender(from)
-	w.Bool(receiver != nil)
 
 	// A receiver that has come back quickly so far is likely to be back before the next offer.
 	comesBack := receiver != nil && c.token.pace.InStreak()
@@ -338,9 +335,16 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	commitNow()
 }
 
-// applyAnswer handles the answer to an offer. Every process counts the refusals, for giveHeadStart.
 func (c *channel) applyAnswer(from uint32, r *protocol.Reader) {
 	to, accepted := uint32(r.Uint()), r.Bool()
+	if c.countAnswer(to, accepted); to == self {
+		c.settleOffer(from, accepted)
+	}
+}
+
+// countAnswer reports whether an answer changes the refusals, which every holder counts for giveHeadStart.
+func (c *channel) countAnswer(to uint32, accepted bool) (changed bool) {
+	before := c.refusals[to]
 	if accepted {
 		delete(c.refusals, to)
 	} else if c.refusals == nil {
@@ -348,10 +352,7 @@ func (c *channel) applyAnswer(from uint32, r *protocol.Reader) {
 	} else {
 		c.refusals[to]++
 	}
-
-	if to == self {
-		c.settleOffer(from, accepted)
-	}
+	return c.refusals[to] != before
 }
 
 // giveHeadStart delays the next offer for a process that keeps losing the race for receivers, as

@@ -3,7 +3,7 @@ package member
 // This file carries a member's requests for files to home, and home's answers back.
 //
 // Both travel like goroutines, in a Start, which the hub hands to one process only. Call would not
-// do: it works through shared memory, so every process would receive every file.
+// do: it works through shared memory, so the hub would keep every file.
 
 import (
 	"internal/distgear/protocol"
@@ -84,9 +84,6 @@ func handleStart(g *protocol.Goroutine) {
 	case answerName:
 		saidIdle = false
 		takeAnswer(g)
-	case snapshotPieceName, snapshotEndName:
-		saidIdle = false
-		takePartOfSnapshot(g)
 	case noticeName:
 		saidIdle = false
 		takeNotice(g)

@@ -55,10 +55,8 @@ func reviewRest(m moment) {
 
 	if rests := governor.Rests(); rests != placer.Resting {
 		placer.SetResting(rests)
-		draft.channels.Byte(recordPlacement)
-		draft.channels.Byte(placementRest)
-		draft.channels.Bool(rests)
-		wakeAll()
+		beginNote(ofPlacement, placementRest).Bool(rests)
+		endNoteToAll(&draft.channels)
 		commitNow()
 	}
 }

@@ -109,6 +109,14 @@ func (s *selection) run() {
 	if s.runAtHome(order) {
 		return
 	}
+	for _, receive := range s.cases[s.sends:] {
+		if receive.Channel == nil {
+			continue
+		}
+		if c := channelAt(receive.Channel); c != nil && !c.isTaker {
+			c.becomeTaker()
+		}
+	}
 
 	// A case that is ready in another process must have its chance against the others and against
 	// default. Without such rivals the goroutine can just wait.

@@ -12,11 +12,12 @@ import (
 	"runtime"
 )
 
-// What follows recordServing.
+// What follows ofServing.
 const (
 	servingSelect byte = iota
 	servingWord
 	servingOutcome
+	servingRival
 )
 
 // A servedOperation is a select or a change of a word that home performs for a member. Each of the two
@@ -62,7 +63,6 @@ type servedOperation struct {
 
 var serving struct {
 	outgoing []*servedOperation // for the next commit: requests of a member, or outcomes of home
-	value    protocol.Writer    // scratch
 
 	// In a member.
 	lastNumber uint64
@@ -123,31 +123,64 @@ func (op *servedOperation) answer(performed bool, result uint64) {
 // encodeServing empties serving.outgoing into the draft, and shares what the values lead to.
 func encodeServing() {
 	for _, op := range serving.outgoing {
-		w := &draft.channels
-		w.Byte(recordServing)
+		w, to := beginNote(ofServing), uint32(protocol.Home)
 		switch {
 		case isHome():
+			to = op.process
 			op.encodeOutcome(w)
 		case op.cases != nil:
 			op.encodeSelect(w)
 		default:
 			op.encodeChange(w)
 		}
+		endNoteTo(&draft.channels, to)
+		wake(to)
+
+		for each := op; each != nil && !isHome(); each = each.next {
+			each.eachToken((*token).warnRivals)
+		}
+		sendFullSections()
 	}
 	clear(serving.outgoing)
 	serving.outgoing = serving.outgoing[:0]
 }
 
+func (op *servedOperation) eachToken(visit func(*token)) {
+	if op.word != nil {
+		visit(op.word)
+	}
+	for _, each := range op.cases {
+		if each.Channel != nil {
+			visit(channelAt(each.Channel).token)
+		}
+	}
+}
+
+// warnRivals tells the other members now and then that fetching the token would hold up this one.
+func (t *token) warnRivals() {
+	if t.served++; t.served == 1 {
+		w := beginNote(ofServing, servingRival)
+		writeObject(w, t.object)
+		w.Uint(t.object.offsetOf(t.word))
+		endNoteAbout(&draft.channels, t.object)
+	}
+}
+
+// applyRival reads what warnRivals writes. One warning is enough for all members.
+func applyRival(r *protocol.Reader) {
+	if t := readObject(r).tokenAt(r.Uint()); !isHome() {
+		t.pace.NoteRival()
+		t.served = 1
+	}
+}
+
 func (op *servedOperation) beginRequest(w *protocol.Writer, kind byte) {
-	wake(protocol.Home)
 	w.Byte(kind)
 	w.Uint(op.number)
 }
 
 func (op *servedOperation) encodeOutcome(w *protocol.Writer) {
-	wake(op.process)
 	w.Byte(servingOutcome)
-	w.Uint(uint64(op.process))
 	w.Uint(op.number)
 	w.Bool(op.performed)
 	w.Bool(op.sole)
@@ -156,32 +189,23 @@ func (op *servedOperation) encodeOutcome(w *protocol.Writer) {
 
 	if op.hasReceived() {
 		encodeCaseValue(w, op.cases[op.result])
-	} else {
-		w.Bytes(nil)
 	}
 }
 
-// applyServing applies one record. Every process gets them all, also those that are meant for another.
 func applyServing(from uint32, r *protocol.Reader) {
-	kind := r.Byte()
-	if kind == servingOutcome {
+	switch kind := r.Byte(); kind {
+	case servingOutcome:
 		applyOutcome(r)
-		return
-	}
-
-	op := servedOperation{process: from, number: r.Uint()}
-	switch {
-	case isHome():
-		op.serve(kind, r)
-	case kind == servingSelect:
-		skipSelect(r)
+	case servingRival:
+		applyRival(r)
 	default:
-		skipChange(r)
+		op := &servedOperation{process: from, number: r.Uint()}
+		op.serve(kind, r)
 	}
 }
 
-// serve reads the rest of a request at home. Its receiver is a copy, so that only home allocates.
-func (op servedOperation) serve(kind byte, r *protocol.Reader) {
+// serve reads the rest of a request at home.
+func (op *servedOperation) serve(kind byte, r *protocol.Reader) {
 	if serving.open == nil {
 		serving.open = map[uint32]int{}
 	}
@@ -201,22 +225,16 @@ func (op servedOperation) serve(kind byte, r *protocol.Reader) {
 	}
 }
 
-// applyOutcome reads what encodeOutcome writes, and wakes the goroutine if that is in this process.
+// applyOutcome reads what encodeOutcome writes, and wakes the goroutine.
 func applyOutcome(r *protocol.Reader) {
-	process, number := uint32(r.Uint()), r.Uint()
-	performed, sole, nextBegun, result, value := r.Bool(), r.Bool(), r.Bool(), r.Uint(), r.Bytes()
-	if process != self {
-		return
-	}
-
-	op := serving.waiting[number]
-	delete(serving.waiting, number)
-	op.performed, op.sole, op.nextBegun, op.result = performed, sole, nextBegun, result
-	if op.next != nil && !nextBegun {
+	op := serving.waiting[r.Uint()]
+	delete(serving.waiting, op.number)
+	op.performed, op.sole, op.nextBegun, op.result = r.Bool(), r.Bool(), r.Bool(), r.Uint()
+	if op.next != nil && !op.nextBegun {
 		delete(serving.waiting, op.next.number)
 	}
 	if op.hasReceived() {
-		decodeValue(&protocol.Reader{Rest: value}, op.cases[result].Element)
+		decodeValue(r, op.cases[op.result].Element)
 	}
 
 	runtime.DGUnpark(&op.semaphore)

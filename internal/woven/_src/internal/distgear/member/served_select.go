@@ -15,7 +15,7 @@ import (
 	"runtime"
 )
 
-// mostServedCases bounds the size of a request, which every process gets.
+// mostServedCases bounds the size of a request.
 const mostServedCases = 16
 
 // runAtHome has home perform the select if that is better, and reports whether a case was chosen. It
@@ -210,12 +210,9 @@ func (op *servedOperation) hasReceived() bool {
 	return op.performed && op.cases != nil && int(op.result) >= op.sends
 }
 
-// encodeCaseValue writes a value behind its length, so that other processes can skip it.
 func encodeCaseValue(w *protocol.Writer, of runtime.DGCase) {
 	c := channelAt(of.Channel)
-	encodeValue(&serving.value, c.layout, of.Element, c.layout.size)
-	w.Bytes(serving.value)
-	serving.value = emptied(serving.value)
+	encodeValue(w, c.layout, of.Element, c.layout.size)
 }
 
 func (op *servedOperation) encodeSelect(w *protocol.Writer) {
@@ -253,31 +250,12 @@ func (op *servedOperation) decodeSelect(r *protocol.Reader) {
 		c := readChannel(r)
 		op.cases[i] = runtime.DGCase{Channel: c.address, Element: c.newValue()}
 		if i < op.sends {
-			decodeValue(&protocol.Reader{Rest: r.Bytes()}, op.cases[i].Element)
+			decodeValue(r, op.cases[i].Element)
 		}
 	}
 
 	if r.Bool() {
 		number, c := r.Uint(), readChannel(r)
 		op.next = &servedOperation{process: op.process, number: number, cases: []runtime.DGCase{{Channel: c.address, Element: c.newValue()}}}
-	}
-}
-
-// skipSelect is decodeSelect in another member.
-func skipSelect(r *protocol.Reader) {
-	cases, sends := r.Uint(), r.Uint()
-	for i := range cases {
-		if !r.Bool() {
-			continue
-		}
-		readChannel(r).token.pace.NoteRival()
-		if i < sends {
-			r.Bytes()
-		}
-	}
-
-	if r.Bool() {
-		r.Uint()
-		readChannel(r).token.pace.NoteRival()
 	}
 }

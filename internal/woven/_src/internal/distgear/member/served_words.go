@@ -99,21 +99,8 @@ func (op *servedOperation) encodeChange(w *protocol.Writer) {
 	w.Uint(op.change.Value)
 }
 
-// readChange reads what encodeChange writes behind the operation's number.
-func readChange(r *protocol.Reader) (word unsafe.Pointer, change runtime.DGWordChange) {
-	word = unsafe.Add(readObject(r).address, r.Uint())
-	return word, runtime.DGWordChange{Op: runtime.DGOp(r.Byte()), Wide: r.Bool(), Old: r.Uint(), Value: r.Uint()}
-}
-
+// decodeChange reads what encodeChange writes behind the operation's number.
 func (op *servedOperation) decodeChange(r *protocol.Reader) {
-	word, change := readChange(r)
-	op.word, op.change = tokenOfWord(word), change
-}
-
-// skipChange is decodeChange in another member.
-func skipChange(r *protocol.Reader) {
-	word, _ := readChange(r)
-	if t := table.wordTokens[word]; t != nil {
-		t.pace.NoteRival()
-	}
+	op.word = readObject(r).tokenAt(r.Uint())
+	op.change = runtime.DGWordChange{Op: runtime.DGOp(r.Byte()), Wide: r.Bool(), Old: r.Uint(), Value: r.Uint()}
 }

@@ -93,12 +93,7 @@ func service(onLink bool) {
 	if onLink {
 		servePaging(m.now)
 	}
-
-	// A process that is quiet for a collection round commits nothing. The lists keep what is due.
-	if quiet := advanceCollection(m.now, onLink); quiet {
-		write()
-		return
-	}
+	advanceCollection(m.now)
 
 	// Goroutines, offers and tokens leave in the commit, so they are chosen before it.
 	if onLink {
@@ -166,8 +161,8 @@ func hasWork() bool {
 		return true // it has something to send
 	case !link.inbox.Empty(), storeIsBusy():
 		return true // a message has arrived, or an answer that the hub does not count is on its way
-	case isHome() && image.shared && collection.Requested:
-		return true // a collection round may run finalizers
+	case collection.stage != notCollecting, collection.next.requested:
+		return true // a collection may run finalizers
 	}
 	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting() || governor.Rests()
 }

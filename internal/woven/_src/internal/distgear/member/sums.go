@@ -5,7 +5,7 @@ package member
 // Such a word is summed. The processes that share its token may then add to it, where they may load
 // any other word. Every other atomic operation needs the writer's right, so it follows the commits
 // with which the adders have released theirs. That keeps atomics sequentially consistent: additions
-// commute, and nothing can tell their order. The hub knows nothing of this.
+// commute, and nothing can tell their order.
 //
 // An addition changes the process's own copy, so a plain read that is ordered after it sees it. A commit
 // carries how much a summed word differs from its twin, whatever has changed it. That is right for a
@@ -117,9 +117,13 @@ func (t *token) openFastPath() {
 // decideOnSum precedes the release of a word's token, and lets its writer change whether it is summed.
 func (t *token) decideOnSum() {
 	width := t.sum.EndTenure(tenure.Rivals{OnlyAdd: t.recall == protocol.Adding, Load: t.recall&protocol.Loading != 0})
-	if t.held == mayWrite && width != t.sum.Width() && (width == 0 || t.canBeSummed(width)) {
+	if t.held != mayWrite || collection.stage == dropping {
+		return // during a drop, the hub may have taken the token already
+	}
+
+	if width != t.sum.Width() && (width == 0 || t.canBeSummed(width)) {
 		t.setSummed(width)
-		t.beginSumRecord(recordSummed)
+		draft.memory.Fact(t.object.id, t.object.offsetOf(t.word)+1, []byte{width}[:min(width, 1)])
 	}
 }
 
@@ -145,13 +149,13 @@ func cardOf(p unsafe.Pointer) uintptr { return uintptr(p) / runtime.DGCardSize }
 // setSummed makes the word summed with a width, or with 0 ordinary, in this process.
 func (t *token) setSummed(width uint8) {
 	card := cardOf(t.word)
-	list := without(table.sums[card], t)
+	list := without(table.sums[card], untrace(t))
 	t.sum.Become(width)
 
 	if width != 0 {
-		list = append(list, t)
-		for i := len(list) - 1; i > 0 && uintptr(list[i-1].word) > uintptr(t.word); i-- {
-			list[i-1], list[i] = t, list[i-1]
+		list = append(list, untrace(t))
+		for i := len(list) - 1; i > 0 && uintptr(list[i-1].get().word) > uintptr(t.word); i-- {
+			list[i-1], list[i] = list[i], list[i-1]
 		}
 	}
 	if len(list) > 0 {
@@ -164,7 +168,8 @@ func (t *token) setSummed(width uint8) {
 // compareSums encodes the changes in a range on one card, up to the end of its last summed word. It
 // returns the offset at which the rest begins.
 func (o *object) compareSums(low, high uintptr) (rest uintptr) {
-	for _, t := range table.sums[cardOf(unsafe.Add(o.address, low))] {
+	for _, summed := range table.sums[cardOf(unsafe.Add(o.address, low))] {
+		t := summed.get()
 		offset := uintptr(o.offsetOf(t.word))
 		if t.object != o || offset < low || offset >= high {
 			continue
@@ -182,56 +187,34 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 // encodeDifference encodes what this process has added to a summed word, and updates its twin.
 // Goroutines go on adding meanwhile.
 func (t *token) encodeDifference() {
-	var difference uint64
+	code, difference := protocol.ChangeAdd64, uint64(0)
 	if twin := runtime.DGTwin(t.word); t.sum.Width() == 4 {
 		narrow := atomic.Load((*uint32)(t.word)) - *(*uint32)(twin)
 		*(*uint32)(twin) += narrow
-		difference = uint64(narrow)
+		code, difference = protocol.ChangeAdd32, uint64(narrow)
 	} else {
 		difference = atomic.Load64((*uint64)(t.word)) - *(*uint64)(twin)
 		*(*uint64)(twin) += difference
 	}
 
 	if difference != 0 {
-		t.beginSumRecord(recordDifference).Uint(difference)
+		w := &draft.memory
+		w.Record(protocol.RecordMemory, t.object.id)
+		beginChange(w, code, uintptr(t.object.offsetOf(t.word)))
+		w.Uint(difference)
+		w.Byte(protocol.ChangeEnd)
 		latestChange.count++ // the card is worth staying hot
 	}
 }
 
-// beginSumRecord writes the kind of a record, the word, and its width.
-func (t *token) beginSumRecord(kind byte) *protocol.Writer {
-	w := &draft.memory
-	w.Byte(kind)
-	writeObject(w, t.object)
-	w.Uint(t.object.offsetOf(t.word))
-	w.Byte(t.sum.Width())
-	return w
-}
-
-// encodeSummedWords tells a new member which words are summed.
-func encodeSummedWords() {
-	for _, list := range table.sums {
-		for _, t := range list {
-			t.beginSumRecord(recordSummed)
-		}
-		sendFullSections()
-	}
-}
-
-func applySummed(r *protocol.Reader) {
-	o, offset, width := readObject(r), r.Uint(), r.Byte()
-	if o != nil { // a recall may outlive the object
-		tokenOfWord(unsafe.Add(o.address, offset)).setSummed(width)
-	}
+func (o *object) applySummed(offset uint64, width uint8) {
+	tokenOfWord(unsafe.Add(o.address, offset)).setSummed(width)
 }
 
 // applyDifference adds to a word what another process has added, while goroutines here do the same.
-func applyDifference(r *protocol.Reader) {
-	word := unsafe.Add(readObject(r).address, r.Uint())
-	width, difference := r.Byte(), r.Uint()
-
+func applyDifference(word unsafe.Pointer, code byte, difference uint64) {
 	// The twin comes first. A barrier that made it later might copy the word before or after the change.
-	if twin := runtime.DGTwin(word); width == 4 {
+	if twin := runtime.DGTwin(word); code == protocol.ChangeAdd32 {
 		*(*uint32)(twin) += uint32(difference)
 		atomic.Xadd((*uint32)(word), int32(difference))
 	} else {

@@ -15,13 +15,16 @@ const mostOutput = 32 << 10
 func Output(fd int, text []byte) {
 	lock()
 	runtime.DGNoteEffect()
-	offset := len(draft.output)
-	draft.output.Byte(recordOutput)
-	draft.output.Byte(byte(fd))
-	draft.output.Bytes(text)
-	noteOutputForHome(offset)
+	for ; len(text) > pieceSize; text = text[pieceSize:] {
+		encodeOutput(fd, text[:pieceSize])
+		sendFullSections()
+	}
+	encodeOutput(fd, text)
 
-	if len(draft.output) >= mostOutput {
+	if hubKeepsPieces {
+		commit()
+		write()
+	} else if len(draft.output) >= mostOutput {
 		commitNow()
 	} else {
 		commitWhenIdle(soon)
@@ -31,10 +34,10 @@ func Output(fd int, text []byte) {
 
 func (upperHalf) Output(fd int, text []byte) { Output(fd, text) }
 
-func applyOutput(r *protocol.Reader) {
-	if fd, text := r.Byte(), r.Bytes(); isHome() {
-		runtime.DGWriteOutput(int(fd), text)
-	}
+func encodeOutput(fd int, text []byte) {
+	beginNote(ofOutput, byte(fd)).Bytes(text)
+	endNoteTo(&draft.output, protocol.Home)
+	wake(protocol.Home)
 }
 
 var explained = map[string]bool{}
@@ -50,15 +53,13 @@ func explain(line string) {
 		runtime.DGWriteOutput(2, []byte("distgear: "+line+"\n"))
 		return
 	}
-	draft.output.Byte(recordNote)
-	draft.output.Text(line)
-	commitWhenIdle(eventually)
-}
 
-func applyNote(r *protocol.Reader) {
-	if line := r.Text(); isHome() {
-		explain(line)
-	}
+	// This may be called while another note is open.
+	body := protocol.Writer{ofExplanation}
+	body.Text(line)
+	draft.output.Note(protocol.Note{To: protocol.Home, Body: body})
+	wake(protocol.Home)
+	commitWhenIdle(eventually)
 }
 
 // clockStart is what package time subtracts from the machine's monotonic clock. A process moves it

@@ -3,132 +3,163 @@ package member
 // This file finds shared objects: by ID, and by the index in their tags.
 
 import (
-	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
 
-// objectTable holds every pointer to shared objects that must not keep them alive: a survey hides it.
+// An untraced is a pointer that Go's collector does not follow. What it points to is in a holdings.
+type untraced[T any] uintptr
+
+func untrace[T any](p *T) untraced[T] { return untraced[T](unsafe.Pointer(p)) }
+
+func (u untraced[T]) get() *T { return *(**T)(unsafe.Pointer(&u)) }
+
+// holdings keeps records alive, and with them the shared objects. A survey hides it from the collector.
+type holdings struct {
+	objects   []*object
+	tokens    []*token   // of words
+	residents *residents // during a survey that reclaims
+}
+
+// objectTable has every reference to shared objects that does not mean that the program reaches them. All
+// but holdings are untraced, so the table stays in use during a survey.
 type objectTable struct {
-	byMaker     [][]uint32 // the index of each object, once; each list is in the order of IDs
-	byIndex     []*object  // nil at 0, and at the free indices
+	holdings *holdings // during a survey, only what was added since its beginning
+
+	byID        map[uint64]*idGroup
+	latestGroup *idGroup
+	byIndex     []untraced[object] // 0 at 0, and at the free indices
 	freeIndices []uint32
 	bytes       uint64 // of memory objects and variables
 
-	wordTokens map[unsafe.Pointer]*token
-	sums       map[uintptr][]*token // of the summed words, by cardOf, in the order of their addresses
-	unbuffered []*channel
-	residents  *residents                     // during a round that reclaims
+	// returned has the IDs of the objects that this process has made, has let go of, and was sent again.
+	returned map[uint64]bool
+
+	wordTokens map[uintptr]untraced[token]
+	sums       map[uintptr][]untraced[token] // of the summed words, by cardOf, in the order of their addresses
+	unbuffered []untraced[channel]
 	lastWrites map[uintptr]*[wordSize]*access // in the race mode, at home: to each byte, by words
 
-	checkedTokens []*token // in the verify mode: all, of words and of channels
+	checkedTokens []untraced[token] // in the verify mode: all, of words and of channels
 }
 
-var table *objectTable // nil before Join, and within a survey
+// An idGroup has the indices of the objects with consecutive IDs, which mostly arrive together.
+type idGroup struct {
+	number  uint64
+	indices [idsPerGroup]uint32
+}
+
+const idsPerGroup = 30
+
+var table *objectTable // nil before Join
 
 func newTable() *objectTable {
 	return &objectTable{
-		byIndex:    []*object{nil},
-		wordTokens: map[unsafe.Pointer]*token{},
-		sums:       map[uintptr][]*token{},
+		holdings:   new(holdings),
+		byID:       map[uint64]*idGroup{},
+		byIndex:    []untraced[object]{0},
+		returned:   map[uint64]bool{},
+		wordTokens: map[uintptr]untraced[token]{},
+		sums:       map[uintptr][]untraced[token]{},
 		lastWrites: map[uintptr]*[wordSize]*access{},
 	}
 }
 
 func (t *objectTable) count() int { return len(t.byIndex) - 1 - len(t.freeIndices) }
 
-// add enters the latest object of its maker.
+// at returns the object with an index, or nil.
+func (t *objectTable) at(index uint32) *object { return t.byIndex[index].get() }
+
+func (t *objectTable) groupOf(id uint64) *idGroup {
+	if t.latestGroup == nil || t.latestGroup.number != id/idsPerGroup {
+		t.latestGroup = t.byID[id/idsPerGroup]
+	}
+	return t.latestGroup
+}
+
 func (t *objectTable) add(o *object) (index uint32) {
+	t.holdings.objects = append(t.holdings.objects, o)
 	if last := len(t.freeIndices) - 1; last >= 0 {
 		index, t.freeIndices = t.freeIndices[last], t.freeIndices[:last]
-		t.byIndex[index] = o
+		t.byIndex[index] = untrace(o)
 	} else {
 		index = uint32(len(t.byIndex))
-		t.byIndex = append(t.byIndex, o)
+		t.byIndex = append(t.byIndex, untrace(o))
 	}
 
-	maker := protocol.Maker(o.id)
-	for len(t.byMaker) <= int(maker) {
-		t.byMaker = append(t.byMaker, nil)
+	g := t.groupOf(o.id)
+	if g == nil {
+		g = &idGroup{number: o.id / idsPerGroup}
+		t.byID[g.number] = g
 	}
-	t.byMaker[maker] = append(t.byMaker[maker], index)
+	g.indices[o.id%idsPerGroup] = index
 	t.bytes += uint64(o.bytesOnCards())
 	return index
 }
 
-// find returns the object with an ID, or nil if it was freed.
+// find returns the object with an ID, or nil if this process does not hold it.
 func (t *objectTable) find(id uint64) *object {
-	list := t.byMaker[protocol.Maker(id)]
-	if len(list) == 0 {
-		return nil
-	}
-
-	// The first guess is right unless a later object was freed.
-	high := len(list) - 1
-	low := high - int(min(t.byIndex[list[high]].id-id, uint64(high)))
-	for guess := low; low <= high; guess = (low + high) / 2 {
-		switch o := t.byIndex[list[guess]]; {
-		case o.id == id:
-			return o
-		case o.id < id:
-			low = guess + 1
-		default:
-			high = guess - 1
-		}
+	if g := t.groupOf(id); g != nil {
+		return t.at(g.indices[id%idsPerGroup])
 	}
 	return nil
 }
 
-// each visits the objects in the order of their IDs.
 func (t *objectTable) each(visit func(*object)) {
-	for _, list := range t.byMaker {
-		for _, index := range list {
-			visit(t.byIndex[index])
+	for _, record := range t.byIndex {
+		if record != 0 {
+			visit(record.get())
 		}
 	}
 }
 
-// free makes objects private that no process reaches. The IDs are ascending.
+// free makes objects private that this process no longer holds. They stay alive until prune.
 func (t *objectTable) free(ids []uint64) {
-	garbage := t.remove(ids)
-	forgetWrites(garbage)
-	runFinalizers(garbage)
-	for _, o := range garbage {
+	if len(ids) == 0 {
+		return
+	}
+	for _, id := range ids {
+		o := t.remove(id)
+		o.forgetWrites()
 		o.unshare()
-		if !isHome() {
+		if o.id = 0; !isHome() {
 			markFilled(o.address) // at home a hollow object is a page, and stays one
 		}
 	}
 
-	t.unbuffered = filter(t.unbuffered, func(c *channel) bool { return objectAt(c.address) != nil })
-	t.checkedTokens = filter(t.checkedTokens, func(checked *token) bool { return !checked.object.isFreed() })
-	for word, freed := range t.wordTokens {
-		if !runtime.DGIsShared(word) {
+	t.unbuffered = filter(t.unbuffered, func(c untraced[channel]) bool { return !c.get().isFreed() })
+	t.checkedTokens = filter(t.checkedTokens, func(checked untraced[token]) bool { return !checked.get().object.isFreed() })
+	for word, each := range t.wordTokens {
+		if freed := each.get(); freed.object.isFreed() {
 			freed.setSummed(0)
-			runtime.DGUncacheToken(word)
+			runtime.DGUncacheToken(freed.word)
 			delete(t.wordTokens, word)
 		}
 	}
 }
 
-// remove takes objects out of the table, and returns them. The IDs ascend as the lists do, so one pass
-// finds all.
-func (t *objectTable) remove(ids []uint64) []*object {
-	removed := make([]*object, 0, len(ids))
-	for maker, list := range t.byMaker {
-		t.byMaker[maker] = filter(list, func(index uint32) bool {
-			o := t.byIndex[index]
-			if len(ids) == 0 || o.id != ids[0] {
-				return true
-			}
-
-			t.byIndex[index] = nil
-			t.freeIndices = append(t.freeIndices, index)
-			t.bytes -= uint64(o.bytesOnCards())
-			removed = append(removed, o)
-			ids = ids[1:]
-			return false
-		})
+func (t *objectTable) remove(id uint64) *object {
+	g := t.groupOf(id)
+	index := g.indices[id%idsPerGroup]
+	if g.indices[id%idsPerGroup] = 0; g.indices == [idsPerGroup]uint32{} {
+		delete(t.byID, g.number)
+		t.latestGroup = nil
 	}
-	return removed
+
+	o := t.at(index)
+	t.byIndex[index] = 0
+	t.freeIndices = append(t.freeIndices, index)
+	t.bytes -= uint64(o.bytesOnCards())
+	delete(t.returned, id)
+	return o
+}
+
+// prune leaves the freed objects to Go's collector, and reports whether a finalizer waits for one.
+func (h *holdings) prune() (hasFinalizer bool) {
+	h.tokens = filter(h.tokens, func(t *token) bool { return !t.object.isFreed() })
+	h.objects = filter(h.objects, func(o *object) bool {
+		hasFinalizer = hasFinalizer || o.isFreed() && runtime.DGHasFinalizer(o.address)
+		return !o.isFreed()
+	})
+	return hasFinalizer
 }

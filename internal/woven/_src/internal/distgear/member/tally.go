@@ -17,7 +17,7 @@ const (
 	firstReport = 40 * millisecond
 )
 
-// The kinds of recordPlacement.
+// The kinds of ofPlacement.
 const (
 	placementReport byte = iota
 	placementRest
@@ -65,6 +65,8 @@ var (
 	unreportedSites []*site
 
 	reports struct {
+		senders []uint32 // the members that have sent goroutines here, and get the reports beside home
+
 		wanted bool  // home weighs or explains this member's work
 		notAt  int64 // no report is made before this time
 		dueAt  int64 // unless 0, one is made at this time even without a commit
@@ -132,9 +134,12 @@ func noteDeparture(t *task) {
 	}
 }
 
-func noteGuest(t *task) {
+func noteGuest(t *task, sender uint32) {
 	if isHome() || t.site.pc == 0 || t.site.Spread && !settings.explain {
 		return
+	}
+	if sender != protocol.Home && !contains(reports.senders, sender) {
+		reports.senders = append(reports.senders, sender)
 	}
 	reports.wanted = true
 	if reports.dueAt == 0 {
@@ -219,11 +224,11 @@ func reportWork(now int64, commitFollows bool) {
 	// A whole commit would send memory that is yet to be written again.
 	var records protocol.Writer
 	if encodeReports(&records, now); len(records) > 0 {
-		commitRecordsOnly(records)
+		commitRecordsOnly(records, protocol.Home)
 	}
 }
 
-func encodeReports(w *protocol.Writer, now int64) {
+func encodeReports(section *protocol.Writer, now int64) {
 	bookAllWork(now)
 	var busiest *site
 	for _, s := range unreportedSites {
@@ -235,8 +240,9 @@ func encodeReports(w *protocol.Writer, now int64) {
 		busiest.here.take(&uncharged)
 	}
 
+	w := beginNote()
 	for _, s := range unreportedSites {
-		w.Byte(recordPlacement)
+		w.Byte(ofPlacement)
 		w.Byte(placementReport)
 		w.Uint(uint64(s.pc))
 		w.Uint(uint64(s.code))
@@ -253,6 +259,11 @@ func encodeReports(w *protocol.Writer, now int64) {
 		s.here, s.foreseen = tally{}, 0
 	}
 	unreportedSites = unreportedSites[:0]
+
+	endNoteTo(section, protocol.Home)
+	for _, member := range reports.senders {
+		endNoteTo(section, member)
+	}
 }
 
 // applyReport reads one site's part of what encodeReports writes.
@@ -287,12 +298,12 @@ func applyReport(r *protocol.Reader) {
 	}
 }
 
-// announceIfApart follows the snapshot. Home places no goroutine here before it has that commit.
+// announceIfApart follows the greeting. Home places no goroutine here before it has that commit.
 func announceIfApart() {
 	if Apart {
 		anyApart = true
-		draft.channels.Byte(recordPlacement)
-		draft.channels.Byte(placementApart)
+		beginNote(ofPlacement, placementApart)
+		endNoteToAll(&draft.channels)
 		commitNow()
 	}
 }

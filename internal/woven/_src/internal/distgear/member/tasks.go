@@ -128,7 +128,7 @@ func encodeDepartures() {
 	for _, t := range departures {
 		shareVariables()
 
-		var w protocol.Writer
+		w := beginNote() // to learn what the goroutine names
 		w.Uint(uint64(t.site.pc))
 		w.Uint(uint64(t.site.code))
 		w.Uint(uint64(t.site.argument))
@@ -138,10 +138,15 @@ func encodeDepartures() {
 		w.Bool(anyApart) // the receiver may have joined after that was announced
 		w.Uint(uint64(allProcessors))
 		w.Uint(uint64(allCPUs))
-		encodePointer(&w, closureOf(t.run))
-		encodePointer(&w, t.labels)
+		encodePointer(w, closureOf(t.run))
+		encodePointer(w, t.labels)
 
-		g := protocol.Goroutine{ID: nextGoroutineID(), To: t.to, Name: t.site.name, Body: w}
+		g := protocol.Goroutine{ID: nextGoroutineID(), To: t.to, Name: t.site.name, Body: append([]byte(nil), *w...)}
+		openNote.isOpen = false
+		draft.channels.Byte(protocol.RecordCarry)
+		draft.channels.Uint(g.ID)
+		draft.channels.Bytes(openNote.names)
+
 		if t.pinned != "" {
 			g.Pinned, g.Name = true, t.pinned
 		}
@@ -176,7 +181,7 @@ func admit(g *protocol.Goroutine) {
 	}
 
 	saidIdle = false
-	noteGuest(t)
+	noteGuest(t, protocol.Maker(g.ID))
 	advanceHorizon()
 	t.place()
 }

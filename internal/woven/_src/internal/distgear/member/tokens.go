@@ -95,6 +95,8 @@ type token struct {
 
 	inWanted, inRecalled bool
 
+	served uint8 // the operations that this member has sent to home, as far as it counts: see warnRivals
+
 	// See activity_traffic.go.
 	usedAt  uintptr        // where the program has first waited for it in this process, or 0
 	traffic *protocol.Lock // nil until it has moved
@@ -119,23 +121,31 @@ func newToken(o *object, word unsafe.Pointer) *token {
 	t := &token{object: o, word: word}
 
 	// The hub assumes the same of a token that it has not heard of.
-	if o.madeHere() {
+	if o.isOriginal() {
 		t.held = mayWrite
 	}
 	if settings.verify {
-		table.checkedTokens = append(table.checkedTokens, t)
+		table.checkedTokens = append(table.checkedTokens, untrace(t))
 	}
 	return t
 }
 
 // tokenOfWord returns the token of a word in a shared object, and makes it at its first use.
 func tokenOfWord(word unsafe.Pointer) *token {
-	t := table.wordTokens[word]
+	t := table.wordTokens[uintptr(word)].get()
 	if t == nil {
 		t = newToken(objectAt(word), word)
-		table.wordTokens[word] = t
+		table.holdings.tokens = append(table.holdings.tokens, t)
+		table.wordTokens[uintptr(word)] = untrace(t)
 	}
 	return t
+}
+
+func (o *object) tokenAt(offset uint64) *token {
+	if c, ok := o.detail.(*channel); ok {
+		return c.token
+	}
+	return tokenOfWord(unsafe.Add(o.address, offset))
 }
 
 func handleTokenMessage(m *protocol.Message) {
@@ -144,14 +154,7 @@ func handleTokenMessage(m *protocol.Message) {
 		return // a want has outlived its goroutine, and the object
 	}
 
-	var t *token
-	if c, ok := o.detail.(*channel); ok {
-		t = c.token
-	} else {
-		t = tokenOfWord(unsafe.Add(o.address, m.Key.Offset))
-	}
-
-	switch m.Kind {
+	switch t := o.tokenAt(m.Key.Offset); m.Kind {
 	case protocol.Grant:
 		t.granted(m.Write, m.Process)
 	case protocol.Recall:

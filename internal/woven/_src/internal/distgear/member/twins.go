@@ -31,9 +31,10 @@ var (
 
 // latestChange describes the last record that compare has written, so that it can go on with it.
 var latestChange struct {
-	object uint64 // the ID, or 0
-	end    int    // in draft.memory
-	count  int    // of all so far
+	object     uint64 // the ID, or 0
+	chunk      uintptr
+	start, end int // in draft.memory
+	count      int // of all so far
 }
 
 // isFrugal reports whether GOGC is so small that every commit is to drop all the twins it can.
@@ -109,7 +110,7 @@ func eachChangedOnCard(address uintptr, visit func(*object)) {
 	}
 	for _, tag := range tags {
 		if index := runtime.DGIndexOnCards(tag); index != 0 {
-			visit(table.byIndex[index])
+			visit(table.at(index))
 		}
 	}
 }
@@ -152,26 +153,26 @@ func (o *object) compareValues(low, high uintptr) {
 		return
 	}
 
-	// The changes of many cards of an object make one record.
-	w := &draft.memory
-	before := len(*w)
-	continues := latestChange.object == o.id && latestChange.end == before
-	if continues {
+	// The changes of many cards of an object make one record, within a chunk: each has its own holders.
+	w, chunk := &draft.memory, low/protocol.ChunkSize
+	before, start := len(*w), latestChange.start
+	follows := latestChange.object == o.id && latestChange.chunk == chunk && latestChange.end == before
+	if follows && (o.layout.plain || before-start < longRecord) {
 		*w = (*w)[:before-1]
 	} else {
-		w.Byte(recordMemory)
-		writeObject(w, o)
+		start = before
+		w.Record(protocol.RecordMemory, o.id)
 	}
 
 	empty := len(*w)
 	o.encodeChanges(w, twin, low, high)
 	changed := len(*w) > empty // not if only padding differs, or what each process has for itself
-	w.Byte(changeEnd)
+	w.Byte(protocol.ChangeEnd)
 	if !changed {
 		*w = (*w)[:before]
 		return
 	}
-	latestChange.object, latestChange.end = o.id, len(*w)
+	latestChange.object, latestChange.chunk, latestChange.start, latestChange.end = o.id, chunk, start, len(*w)
 	latestChange.count++
 }
 

@@ -2,14 +2,13 @@ package member
 
 // This file says whom a commit wakes.
 //
-// Every process gets every commit, in one order. But it needs a commit only before the next thing
+// A process gets its part of each commit, in one order. But it needs that only before the next thing
 // that lets one of its goroutines go on, and waking a process costs a hundred times as much as
 // applying a commit. So a commit names the processes that may be waiting for it. For the others
 // the hub keeps it back, until it has another message for them or 50 to 100 ms have passed.
 //
 // If a commit fails to name a process, that is only a delay. Grants and Starts wake their receivers
-// by themselves, so objects, memory and maps wake no process. Any other record wakes all, unless the
-// code that writes it knows better.
+// by themselves, so objects, memory and maps wake no process.
 
 import (
 	"internal/distgear/protocol"
@@ -20,7 +19,6 @@ import (
 var wakes struct {
 	all       bool
 	processes []uint32
-	forHome   int // the bytes of draft.output that concern home alone
 }
 
 // wake has the next commit reach a process at once. It does not ask for that commit.
@@ -33,21 +31,12 @@ func wake(process uint32) {
 // wakeAll has the next commit reach all processes at once.
 func wakeAll() { wakes.all = true }
 
-// noteOutputForHome follows a record that began at an offset in draft.output, and that members skip.
-func noteOutputForHome(offset int) {
-	wakes.forHome += len(draft.output) - offset
-	wake(protocol.Home)
-}
-
-// addressCommit completes the draft's message with whom it wakes. The sections are not taken yet.
+// addressCommit completes the draft's message with whom it wakes.
 func addressCommit(m *protocol.Message) {
-	if settings.race && len(draft.objects) > 0 {
-		wake(protocol.Home) // it checks the writes
-	}
-	if !wakes.all && len(draft.output) == wakes.forHome && len(draft.collection) == 0 {
+	if !wakes.all {
 		m.SetWakes(wakes.processes)
 	}
-	wakes.all, wakes.processes, wakes.forHome = false, wakes.processes[:0], 0
+	wakes.all, wakes.processes = false, wakes.processes[:0]
 
 	if listening.told && listening.goroutines == 0 && runtime.DGNow() >= listening.until {
 		listening.told = false

@@ -1,0 +1,123 @@
+package member
+
+// This file declares the objects that this process shares, and makes empty copies of those that it is sent.
+
+import (
+	"internal/distgear/protocol"
+	"internal/runtime/maps"
+	"runtime"
+	"unsafe"
+)
+
+var (
+	declared protocol.Declarations // in draft.objects
+
+	// Of the frame that is being applied.
+	applied       protocol.Declarations
+	appliedShapes [protocol.ShapeSlots]struct {
+		encoded []byte
+		memory  *shape // nil until a memory object was made of it
+	}
+)
+
+// class returns what the hub knows of an object's type.
+func (s *shape) class() protocol.Class {
+	switch {
+	case s.kind == mapObject:
+		return protocol.Map
+	case s.kind == channelObject:
+		return protocol.Channel
+	case s.kind == immovableObject:
+		return protocol.Immovable
+	case s.kind == variableObject && s.layout.plain:
+		return protocol.ArrayVariable
+	case s.kind == variableObject:
+		return protocol.Variable
+	case s.layout.plain:
+		return protocol.Array
+	}
+	return protocol.Mixed
+}
+
+// declare adds to the draft what another process needs to make an empty copy of the object.
+func (o *object) declare() {
+	if o.encoded == "" {
+		o.encoded = o.encodeShape()
+	}
+	declared.Write(&draft.objects, o.id, o.encoded)
+}
+
+func (o *object) encodeShape() string {
+	w := append(make(protocol.Writer, 0, 32), byte(o.class()))
+	w.Uint(uint64(o.bytesOnCards()))
+	if o.kind == immovableObject {
+		w.Bool(o.isTimerChannel())
+	}
+
+	switch {
+	case o.kind == memoryObject:
+		writeType(&w, o.layout.typ)
+	case o.kind == variableObject:
+		w.Uint(uint64(uintptr(o.address)))
+	case o.kind == channelObject || o.isTimerChannel():
+		writeType(&w, o.layout.typ)
+		w.Uint(uint64(o.size))
+	case o.kind == immovableObject:
+		w.Text(o.detail.(string))
+	}
+	return string(w)
+}
+
+// applyDeclaration makes a copy. Its content follows later in the same update, unless it is a lazy array.
+func applyDeclaration(r *protocol.Reader, kind byte) {
+	id, slot, encoded := applied.Read(r, kind)
+	known := &appliedShapes[slot]
+	if encoded != nil {
+		known.encoded, known.memory = append(known.encoded[:0], encoded...), nil
+	}
+
+	o := &object{shape: known.memory}
+	if o.shape == nil {
+		o.decodeShape(&protocol.Reader{Rest: known.encoded})
+	}
+	if o.id = id; o.kind == memoryObject {
+		known.memory = o.shape
+		o.address = newMemory(id, o.shape)
+	}
+
+	if o.madeHere() {
+		table.returned[id] = true
+	}
+	register(o)
+}
+
+// decodeShape reads what encodeShape writes. It sets the address too, but for a memory object.
+func (o *object) decodeShape(r *protocol.Reader) {
+	switch class, size := protocol.Class(r.Byte()), uintptr(r.Uint()); class {
+	case protocol.Mixed, protocol.Array:
+		o.shape = memoryShape(layoutOf(readType(r)), size)
+	case protocol.Variable, protocol.ArrayVariable:
+		*o = variableAt(fromImage(r.Uint())).describe()
+		o.clear() // the content arrives as changes to zeroes
+		image.shared = true
+	case protocol.Map:
+		o.shape = &shape{kind: mapObject, detail: &sharedMap{object: o}}
+		o.address = unsafe.Pointer(maps.NewEmptyMap())
+	case protocol.Channel:
+		o.shape = &shape{kind: channelObject, layout: layoutOf(readType(r)), size: uintptr(r.Uint())}
+		o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
+	case protocol.Immovable:
+		if r.Bool() {
+			*o = timerChannel(nil, layoutOf(readType(r)), uintptr(r.Uint()))
+		} else {
+			*o = immovable(nil, r.Text())
+		}
+	}
+}
+
+func newMemory(id uint64, s *shape) unsafe.Pointer {
+	if lazyFrom != 0 && s.size >= lazyFrom && s.layout.plain {
+		return newLazyArray(id, s)
+	}
+	return runtime.DGNew(s.layout.typ, s.size)
+}

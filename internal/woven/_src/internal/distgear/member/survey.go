@@ -1,0 +1,134 @@
+package member
+
+// This file finds the shared objects that this process no longer reaches, in one of Go's garbage collections.
+// The lock is free meanwhile, so no other process waits for it.
+//
+// A message may name an object that was unreachable when the survey began. While Go's collector marks, it
+// sees that pointer being stored. Afterwards the hub spares the object, and all that it leads to. For that the
+// hub must get the result before any change that the process has made since: see encodeDrop.
+
+import (
+	"internal/distgear/protocol"
+	"internal/runtime/maps"
+	"runtime"
+	"unsafe"
+)
+
+var surveyor struct {
+	runs   bool      // the goroutine of survey
+	hidden *holdings // the runtime takes it away while it marks
+
+	// The table's index at the beginning, and what the runtime has found for each element.
+	records []untraced[object]
+	reached []bool
+}
+
+// The runtime reads the address of an object at a fixed offset.
+var _ [runtime.DGAddressInRecord]byte = [unsafe.Offsetof(object{}.address)]byte{}
+
+// survey runs on a goroutine of its own.
+func survey() {
+	s := &surveyor
+	lock()
+	defer unlock()
+	defer traceCollection("surveyed", table.count(), runtime.DGProcessorTime())
+
+	// An object with changes that are not committed has to stay, and so has one on a hot card at times.
+	if schedule.heldUntil == 0 {
+		comparisons = 1 << 40
+		commit()
+		write()
+	}
+
+	kept := hideResidents()
+	prepareSurvey()
+	runtime.DGBeginSurvey((*unsafe.Pointer)(unsafe.Pointer(&s.hidden)), uintptr(unsafe.Pointer(&s.records[0])), s.reached, gate.hidden)
+	release()
+	runtime.GC()
+	lock()
+	runtime.DGEndSurvey((*unsafe.Pointer)(unsafe.Pointer(&s.hidden)))
+	runtime.KeepAlive(kept)
+
+	s.hidden.objects = append(s.hidden.objects, table.holdings.objects...)
+	s.hidden.tokens = append(s.hidden.tokens, table.holdings.tokens...)
+	table.holdings, s.hidden, s.runs = s.hidden, nil, false
+	if collection.stage == surveying {
+		commitNow()
+	}
+	pruneHoldings()
+	endCollectionIfAnswered()
+}
+
+// prepareSurvey leaves no pointer into the table on the caller's stack.
+//
+//go:noinline
+func prepareSurvey() {
+	// Lists that were emptied by cutting them still point to objects.
+	draft.unfilled = nil
+	assignment.element, assignment.logged = nil, nil
+	clear(decrements[len(decrements):cap(decrements)])
+	clear(calledTickets[len(calledTickets):cap(calledTickets)])
+	clear(changedMaps[len(changedMaps):cap(changedMaps)])
+	clear(changedChannels[len(changedChannels):cap(changedChannels)])
+	clear(wantedTokens[len(wantedTokens):cap(wantedTokens)])
+
+	s := &surveyor
+	s.records, s.reached = append(s.records, table.byIndex...), make([]bool, len(table.byIndex))
+	for i, record := range s.records {
+		o := record.get()
+		s.reached[i] = o == nil || o.kind == variableObject || o.kind == immovableObject && !o.isTimerChannel()
+	}
+	s.hidden, table.holdings, s.runs = table.holdings, new(holdings), true
+	collection.stage = surveying
+}
+
+// encodeDrop begins each commit, and adds the result of a survey as soon as there is one. The rest of that
+// commit has what was written under the tokens that the drop gives back.
+func encodeDrop() {
+	s, c, w := &surveyor, &collection, &draft.drop
+	if c.stage != surveying || !runtime.DGSurveyIsDone() {
+		return
+	}
+
+	for i, record := range s.records {
+		// If the record is another, the hub has freed objects meanwhile, and is going to ignore the result.
+		if s.reached[i] || table.byIndex[i] != record {
+			continue
+		}
+		if o := record.get(); o.mustBeKept() {
+			w.Record(protocol.RecordKept, o.id)
+		} else {
+			w.Record(protocol.RecordUnreached, o.id)
+		}
+		sendFullSections()
+	}
+
+	w.Byte(protocol.RecordDrop)
+	switch {
+	case gate.hidden:
+		w.Byte(protocol.DropReclaiming)
+	case c.present.requested:
+		w.Byte(protocol.DropUrgent)
+	default:
+		w.Byte(protocol.DropPlain)
+	}
+	c.stage, s.records, s.reached = dropping, nil, nil
+}
+
+// mustBeKept reports whether this process's copy has something that the hub could not send it again.
+func (o *object) mustBeKept() bool {
+	switch {
+	case runtime.DGHasFinalizer(o.address):
+		if o.isLazy() {
+			o.fetchWhole() // the finalizer runs when the hub no longer has it
+		}
+		return true
+	case gate.hidden, settings.race && isHome():
+		return true // an entry of a paged map may lead to it, or home remembers who has written to it
+	case o.kind == mapObject:
+		return isHome() && (*maps.Map)(o.address).DGIsPaged()
+	case o.kind == memoryObject:
+		return o.layout.hasOwnState
+	}
+	return o.isTimerChannel() && o.madeHere()
+}

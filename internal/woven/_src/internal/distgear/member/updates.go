@@ -1,0 +1,114 @@
+package member
+
+// This file applies what the hub sends of other processes' commits, on the link's goroutine.
+//
+// An update may take many frames, between which the lock is released. Objects and changes are applied as
+// they come: a program without races does not look at them yet. All that could let a goroutine go on is the
+// update's conclusion, and waits for the last frame.
+
+import (
+	"internal/distgear/protocol"
+	"internal/runtime/maps"
+)
+
+// conclusion has the records that wait.
+var conclusion protocol.Writer
+
+func applyUpdate(m *protocol.Message) {
+	r := &protocol.Reader{Rest: m.Body}
+	advanceClock(int64(r.Uint()))
+	applied.Reset()
+	for len(r.Rest) > 0 {
+		applyRecord(r)
+	}
+	if r.Failed {
+		fail("the hub has sent a malformed update")
+	}
+
+	if goesOn := m.Write; !goesOn {
+		applyConclusion(m.Process, &protocol.Reader{Rest: conclusion})
+		conclusion = emptied(conclusion)
+	}
+}
+
+func applyRecord(r *protocol.Reader) {
+	switch record, kind := r.Rest, r.Rest[0]; r.Byte() {
+	case protocol.RecordDeclare, protocol.RecordLike, protocol.RecordNext:
+		applyDeclaration(r, kind)
+	case protocol.RecordContent:
+		readObject(r).decodeContent(r)
+	case protocol.RecordMemory:
+		decodeChanges(r, readObject(r).address, true)
+	case protocol.RecordEntries:
+		readObject(r).detail.(*sharedMap).apply(r.Bytes(), r.Bytes())
+	case protocol.RecordClear:
+		if m := readObject(r).detail.(*sharedMap); m.typ != nil {
+			(*maps.Map)(m.address).Clear(m.typ)
+		}
+	case protocol.RecordDropped:
+		collection.dropped = append(collection.dropped, r.Object())
+	case protocol.RecordFreed:
+		collection.freed = append(collection.freed, r.Object())
+	default:
+		skipRecordOfConclusion(r, kind)
+		conclusion = append(conclusion, record[:len(record)-len(r.Rest)]...)
+	}
+}
+
+func skipRecordOfConclusion(r *protocol.Reader, kind byte) {
+	switch kind {
+	case protocol.RecordNote:
+		r.Note()
+	case protocol.RecordFact, protocol.RecordValues:
+		_, _, _ = r.Object(), r.Uint(), r.Bytes()
+	case protocol.RecordDropEnd, protocol.RecordFreeEnd:
+		r.Bool()
+	case protocol.RecordSurvey:
+	default:
+		r.Rest, r.Failed = nil, true
+	}
+}
+
+func applyConclusion(from uint32, r *protocol.Reader) {
+	for len(r.Rest) > 0 {
+		switch r.Byte() {
+		case protocol.RecordNote:
+			applyNote(from, r.Note().Body)
+		case protocol.RecordFact:
+			readObject(r).applyFact(r.Uint(), &protocol.Reader{Rest: r.Bytes()})
+		case protocol.RecordValues:
+			c, _ := readChannel(r), r.Uint()
+			c.applyValues(&protocol.Reader{Rest: r.Bytes()})
+		case protocol.RecordSurvey:
+			go survey()
+		case protocol.RecordDropEnd:
+			endDrop(r.Bool())
+		case protocol.RecordFreeEnd:
+			endFreeing(r.Bool())
+		}
+	}
+
+	// All changes are in place, so goroutines that read without the lock may go on.
+	markFilledObjects()
+	wakeGroupsAndConditions()
+}
+
+// factOfWhole is the key of a channel's buffer, of a map's being paged, and of memory's being hollow. Any
+// other is a process with waiters at a channel, or one more than the offset of a summed word.
+const factOfWhole = 0
+
+// applyFact applies a fact. A deleted one is empty, and so reads as zeroes.
+func (o *object) applyFact(key uint64, value *protocol.Reader) {
+	switch c, isChannel := o.detail.(*channel); {
+	case isChannel && key == factOfWhole:
+		c.applyBuffer(value)
+	case isChannel:
+		c.applyWaiters(uint32(key), value)
+	case o.kind == mapObject:
+		applyPaged((*maps.Map)(o.address), value)
+	case key == factOfWhole:
+		o.applyHollow(value.Bool())
+	default:
+		o.applySummed(key-1, value.Byte())
+	}
+}
