@@ -7,3 +7,12 @@ func (h *Hub) ProgramsInMemory() int {
 	sessions, objects := h.programs.state.Totals()
 	return sessions + objects + len(h.programs.sessions) + len(h.programs.stores)
 }
+
+// SetProgramDiskFull makes the file for the heaps of runs that are not durable refuse all writes, or none.
+func (h *Hub) SetProgramDiskFull(full bool) {
+	quota := int64(0)
+	if full {
+		quota = 1
+	}
+	h.programs.file.SetQuota(quota)
+}

@@ -264,6 +264,7 @@ func TestRights_WovenPrograms(t *testing.T) {
 		home, member := attachPair(t, run, run)
 		exchangeCommits(t, home, member, 0, nil)
 		exerciseStore(home, 0, func() {})
+		exerciseHeap(t, home, member, 9<<20, func() {})
 		expectStop(t, operator, run.Name, home, member)
 	}
 }

@@ -90,7 +90,7 @@ var policy = []importRule{
 	{path: "internal/program/store", may: "internal/disk internal/machine/program/pages internal/woven/protocol"},
 	// The shared objects of a run, and who holds each.
 	{path: "internal/machine/program/heap", pure: true, may: "internal/woven/protocol"},
-	{path: "internal/machine/program/heap/heaptest", may: "internal/woven/protocol"}, // for tests
+	{path: "internal/machine/program/heap/heaptest", may: "internal/woven/protocol/protocoltest internal/woven/protocol"}, // for tests
 	// The hub's side of the protocol.
 	{path: "internal/machine/program/coordinator", pure: true, may: "internal/machine/program/heap internal/woven/protocol"},
 	// Admits the sessions of a ledger to a coordinator.
@@ -159,7 +159,7 @@ var policy = []importRule{
 	{path: "internal/runs/durable", may: "internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/observe audit cluster record internal/machine/program/heap/heaptest internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
 	{path: "internal/tasks", may: "internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
@@ -250,7 +250,7 @@ var policy = []importRule{
 }
 
 // instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.
-const instruments = "cluster record internal/machine/table/tabletest internal/testkit/transcript internal/program/launch internal/program/toolchain internal/woven/protocol internal/woven/protocol/protocoltest internal/testkit internal/testkit/... geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
+const instruments = "cluster record internal/machine/program/heap/heaptest internal/machine/table/tabletest internal/testkit/transcript internal/program/launch internal/program/toolchain internal/woven/protocol internal/woven/protocol/protocoltest internal/testkit internal/testkit/... geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
 var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +

@@ -193,6 +193,29 @@ func TestRun_EndsWhileMemberWaits(t *testing.T) {
 	}
 }
 
+// deafHub is never done with what a process has sent, like a hub that waits for room on its disk.
+type deafHub struct{ InProcess }
+
+type deafLink struct{ Link }
+
+func (deafLink) Drained() <-chan struct{} { return nil }
+
+func (h deafHub) Attach(ctx context.Context, conn net.Conn) (Link, error) {
+	link, err := h.InProcess.Attach(ctx, conn)
+	return deafLink{link}, err
+}
+
+func TestRun_EndsWhileHubReadsNothing(t *testing.T) {
+	t.Parallel()
+	local := host.New()
+	defer local.Close()
+	o := options("echo")
+	o.Hub = deafHub{InProcess{local}}
+	if exit, err := Run(t.Context(), o); exit != 7 || err != nil {
+		t.Errorf("got %d, %v", exit, err)
+	}
+}
+
 func TestRun_MissingBinary(t *testing.T) {
 	if _, err := Run(t.Context(), Options{Binary: t.TempDir() + "/none", Processes: 2}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)

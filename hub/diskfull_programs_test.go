@@ -1,0 +1,78 @@
+//go:build linux || darwin
+
+package hub_test
+
+import (
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/testkit"
+)
+
+// expectWaitForRoom fills the disk under two runs. One is ended while it waits, and the other goes on.
+// A small run that is not durable works meanwhile.
+func expectWaitForRoom(t *testing.T, run relay.Config, setFull func(bool)) {
+	lines := make(chan string, 64) // more than the runs will say
+	run.Notify = func(line string) {
+		if strings.Contains(line, "room") {
+			lines <- line
+		}
+	}
+	expectLine := func(want string) {
+		if line := testkit.Receive(t, "a line for the user", lines); !strings.Contains(line, want) {
+			t.Fatalf("the user reads %q, want %q", line, want)
+		}
+	}
+
+	var senders sync.WaitGroup
+	t.Cleanup(senders.Wait)
+	home, member := attachPair(t, run, run)
+	run.Name = "interrupted"
+	interrupted := attachHome(t, run)
+
+	setFull(true)
+	array := heaptest.NewArray(1, 12<<20)
+	senders.Go(func() {
+		array.Make(home.Peer)
+		home.Send(array.Give(member.Number()))
+	})
+	senders.Go(func() { array.Make(interrupted.Peer) })
+	expectLine("waits until there is room")
+	expectLine("waits until there is room")
+
+	interrupted.End(130, "")
+	interrupted.Close()
+
+	run.Name, run.Durable = "small", false
+	smallHome, smallMember := attachPair(t, run, run)
+	small := heaptest.NewArray(1, 100_000)
+	small.Make(smallHome.Peer)
+	smallHome.Send(small.Give(smallMember.Number()))
+	small.Expect(t, smallMember.Peer, nil)
+
+	setFull(false)
+	array.Expect(t, member.Peer, nil)
+	expectLine("goes on")
+}
+
+func TestDiskFull_ProgramWaits(t *testing.T) {
+	t.Parallel()
+	h := newProgramHub(t, false)
+	h.Close()
+	h.cfg.ProgramMemory = 2 << 20
+	h.start(t)
+	expectWaitForRoom(t, h.run, h.SetProgramDiskFull)
+}
+
+func TestDiskFull_DurableProgramWaits(t *testing.T) {
+	t.Parallel()
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: testkit.TTL})
+	expectWaitForRoom(t, relay.Config{Hub: hubs.URLs(), Name: "render", Build: "one", Durable: true}, func(full bool) {
+		signalTo(t, hubs, map[bool]syscall.Signal{true: syscall.SIGUSR1, false: syscall.SIGUSR2}[full])
+	})
+}
