@@ -92,6 +92,8 @@ type run struct {
 	wrap     func(net.Conn) net.Conn // unless nil, stands between the hub and each process
 	links    sync.Map                // of link, by number of the process; Attach adds while others start
 
+	wrapChunks func(net.Conn) net.Conn // the same as wrap, for the second socket
+
 	exit           int
 	stdout, stderr strings.Builder
 }
@@ -224,6 +226,14 @@ type link struct {
 	launch.Link
 	conn net.Conn
 	run  *run
+}
+
+// ServeChunks implements launch.Link.
+func (l link) ServeChunks(conn net.Conn) {
+	if l.run.wrapChunks != nil {
+		conn = l.run.wrapChunks(conn)
+	}
+	l.Link.ServeChunks(conn)
 }
 
 // End records the stacks of a hung run's member. Ending the program would lose those of the others.
