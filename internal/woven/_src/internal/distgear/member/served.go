@@ -70,7 +70,8 @@ var serving struct {
 	requests   int                         // so far
 	latest     [8]*task                    // the goroutines of the last requests
 
-	open map[uint32]int // at home, by member: the number of its operations without an outcome
+	// At home: those without an outcome. Their goroutines are elsewhere, so only this keeps their channels here.
+	open map[*servedOperation]bool
 }
 
 // mayBeServed reports whether the running goroutine may send an operation to home.
@@ -115,7 +116,7 @@ func otherWorkerRuns() bool {
 // answer puts the outcome into home's next commit.
 func (op *servedOperation) answer(performed bool, result uint64) {
 	op.performed, op.result = performed, result
-	serving.open[op.process]--
+	delete(serving.open, op)
 	serving.outgoing = append(serving.outgoing, op)
 	commitNow()
 }
@@ -207,16 +208,16 @@ func applyServing(from uint32, r *protocol.Reader) {
 // serve reads the rest of a request at home.
 func (op *servedOperation) serve(kind byte, r *protocol.Reader) {
 	if serving.open == nil {
-		serving.open = map[uint32]int{}
+		serving.open = map[*servedOperation]bool{}
 	}
-	serving.open[op.process]++
+	serving.open[op] = true
 
 	if kind == servingSelect {
 		op.decodeSelect(r)
 		op.serveSelect()
 		if op.performed && op.next != nil {
 			op.nextBegun = true
-			serving.open[op.process]++
+			serving.open[op.next] = true
 			op.next.serveSelect()
 		}
 	} else {
@@ -242,10 +243,11 @@ func applyOutcome(r *protocol.Reader) {
 
 // forgetServed handles the end of a process. Going on with an operation of it would lose a value.
 func forgetServed(process uint32) {
-	if serving.open[process] > 0 {
-		violated(describeProcess(process) + " is gone, and home still has an operation of it")
+	for op := range serving.open {
+		if op.process == process {
+			violated(describeProcess(process) + " is gone, and home still has an operation of it")
+		}
 	}
-	delete(serving.open, process)
 }
 
 func checkServing() {
