@@ -65,6 +65,7 @@ type DB struct {
 	reserved    int64                  // bytes that the file system has promised for the tree
 	extend      func(size int64) error // nil unless the DB extends the tree's file itself; see growAhead
 	writeBuffer []byte
+	writeback   *writeback // nil without SpreadWrites
 }
 
 // OpenTemp creates files in dir that are never synced, and are gone after Close. Except on Windows
@@ -142,6 +143,7 @@ func (db *DB) Close() (err error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 
+	db.writeback.stop()
 	if db.bolt != nil {
 		err = db.bolt.Close()
 	}

@@ -76,6 +76,7 @@ func (tx *Tx) writeValues() error {
 		if _, err := tx.db.values.file.WriteAt(run, end-int64(len(run))); err != nil {
 			return classify(err)
 		}
+		tx.db.writeback.add(p.offset)
 		run = run[:0]
 	}
 

@@ -92,6 +92,9 @@ func (f *File) Write(changes []table.Change) (err error) {
 		if f.db, err = disk.OpenTemp(f.dir); err != nil {
 			return err
 		}
+		if f.dir != "" { // a hub's log is there too
+			f.db.SpreadWrites()
+		}
 	}
 
 	f.db.SetQuota(f.quota.Load())

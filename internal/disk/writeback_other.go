@@ -1,0 +1,7 @@
+//go:build !linux || arm
+
+package disk
+
+import "os"
+
+func writeSlabs(*os.File, []int64) {}
