@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -23,16 +24,17 @@ func (p *Process) ServeChunks(conn net.Conn) {
 	p.goroutines.Go(func() { p.answerFetches(conn) })
 }
 
-// answerFetches makes each request an operation of the session, which needs no credit. So the hub
-// applies it once, also across a take-over.
+// answerFetches makes requests operations of the session, which need no credit. So the hub
+// applies each once, also across a take-over.
 func (p *Process) answerFetches(conn net.Conn) {
 	request := make([]byte, protocol.FetchSize)
 	var answer []byte
+	pace := fetchPacer{chunks: firstChunks}
 	for {
 		if _, err := io.ReadFull(conn, request); err != nil {
 			return
 		}
-		if answer = p.fetch(request, answer[:0]); answer == nil {
+		if answer = p.fetchInSteps(&pace, request, answer[:0]); answer == nil {
 			answer = binary.LittleEndian.AppendUint32(nil, protocol.NoChunk)
 		}
 		if _, err := conn.Write(answer); err != nil {
@@ -41,7 +43,26 @@ func (p *Process) answerFetches(conn net.Conn) {
 	}
 }
 
-// fetch returns the hub's answer in buffer, or nil if the process is out of its run.
+// fetchInSteps is fetch for as many chunks at a time as the pacer allows. It changes the request.
+func (p *Process) fetchInSteps(pace *fetchPacer, request, answer []byte) []byte {
+	order := binary.LittleEndian
+	first, count := request[8:12], &request[12]
+
+	for missing := *count; missing > 0; missing -= *count {
+		*count = min(missing, pace.chunks)
+		began, before := time.Now(), len(answer)
+		answer = p.fetch(request, answer)
+		if len(answer) < before+4 || order.Uint32(answer[before:]) == protocol.NoChunk {
+			return nil
+		}
+
+		pace.recordAnswer(*count, time.Since(began))
+		order.PutUint32(first, order.Uint32(first)+uint32(*count))
+	}
+	return answer
+}
+
+// fetch appends the hub's answer to buffer. It returns nil if the process is out of its run.
 func (p *Process) fetch(request, buffer []byte) []byte {
 	f := &fetching{process: p, answer: buffer, whole: make(chan struct{})}
 	if _, err := p.object.Start(p.session, f, proto.Op{Verb: proto.VerbProgramFetch, Val: request}); err != nil {
@@ -50,7 +71,7 @@ func (p *Process) fetch(request, buffer []byte) []byte {
 
 	select {
 	case <-f.whole:
-		p.received.Add(int64(len(f.answer)))
+		p.received.Add(int64(len(f.answer) - len(buffer)))
 		return f.answer
 	case <-p.done:
 		return nil

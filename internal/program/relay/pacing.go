@@ -5,6 +5,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 const (
@@ -80,3 +81,24 @@ func (r *probe) Output(*proto.Output) bool {
 
 // Lost implements ledger.Receiver. The sink disconnects the process.
 func (*probe) Lost() {}
+
+const firstChunks = 2
+
+// A fetchPacer does for fetches what a pacer does for writes.
+type fetchPacer struct {
+	chunks   byte // that one operation may ask for
+	shortest time.Duration
+}
+
+func (p *fetchPacer) recordAnswer(chunks byte, roundTrip time.Duration) {
+	if p.shortest == 0 || roundTrip < p.shortest {
+		p.shortest = max(roundTrip, 1)
+	}
+
+	switch queued := roundTrip - p.shortest; {
+	case queued > queueTarget:
+		p.chunks = max(p.chunks/2, 1)
+	case queued < queueTarget/2 && chunks == p.chunks:
+		p.chunks = min(p.chunks+1, protocol.MostChunks)
+	}
+}

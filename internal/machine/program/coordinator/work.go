@@ -97,8 +97,14 @@ func (m *Machine) isBehind() bool {
 func (m *Machine) accept(offer func(take func(input))) {
 	if m.isBehind() {
 		offer(m.enqueue)
-	} else {
-		m.inSlice(func() { offer(m.take) })
+		return
+	}
+	m.inSlice(func() { offer(m.take) })
+
+	// A burst of inputs that each just fit into a slice must not cost a slice for each either. An input
+	// from no process keeps the machine behind until the next Work.
+	if m.heap != nil && m.heap.WorkedLong() && !m.isBehind() {
+		m.enqueue(input{})
 	}
 }
 

@@ -22,6 +22,7 @@ package heap
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -119,6 +120,7 @@ type Machine struct {
 // scratch is the part of a Machine that means nothing between two slices.
 type scratch struct {
 	budget, trimAt int
+	lastPart       pageKey // the raw one that was changed last
 	lastGroup      uint64
 	names          []uint64
 	frame          []byte
@@ -272,15 +274,19 @@ func (h *Machine) Stalled() bool { return h.stalledBy != 0 && h.config.Congested
 
 // BeginSlice allows a few milliseconds of work. EndSlice must follow before the body of a commit changes.
 func (h *Machine) BeginSlice() {
-	if h.budget = h.config.Slice; h.budget == 0 {
-		h.budget = defaultSlice
-	}
+	h.budget = h.sliceSize()
+	h.lastPart = pageKey{}
 	h.trimAt, h.lastGroup = h.budget-trimEvery, 0
 	h.cache.renewLimit()
 	if !h.Stalled() {
 		h.stalledBy = 0
 	}
 }
+
+func (h *Machine) sliceSize() int { return cmp.Or(h.config.Slice, defaultSlice) }
+
+// WorkedLong reports whether much of the present slice is used up.
+func (h *Machine) WorkedLong() bool { return h.budget < h.sliceSize()*3/4 }
 
 // EndSlice sends what is left of the slice's output, and leaves the heap in a state that can be stored.
 func (h *Machine) EndSlice() {

@@ -122,8 +122,14 @@ func (e *editor) openPart(number uint64) {
 		e.apply(*e.part)
 		return
 	}
+
+	// For a single word, the whole part may have to be read from disk and written back.
+	if key := (pageKey{e.id, number}); key != e.heap.lastPart {
+		e.heap.lastPart = key
+		e.heap.budget -= int(size) / 2
+	}
 	if len(*e.part) == 0 {
-		e.heap.budget -= int(size)
+		e.heap.budget -= int(size) / 2
 		*e.part = make([]byte, size)
 	}
 	e.numbers = *e.part
