@@ -4,9 +4,14 @@ package protocol
 // arrays. A signal handler speaks it, so all has a fixed size. Numbers have their least significant
 // byte first.
 //
-// A request is the ID of an array (8 bytes), the number of a chunk (4) and a count of chunks (4), none of
-// which the process has. The answer has for each chunk a length (4 bytes) and so many bytes; the rest of
-// the chunk is zero. From then on, the process's link carries the changes of these chunks.
+// A request is the ID of an array (8 bytes), the number of a chunk (4), a count of chunks (1), none of
+// which the process has, and the generation of its copy (3). The answer has for each chunk a length
+// (4 bytes) and so many bytes; the rest of the chunk is zero. From then on, the process's link carries
+// the changes of these chunks.
+//
+// The generation is the number of times that RecordDropEnd preceded the copy's declaration on the link.
+// A system call may fetch for a copy that the program no longer reaches, while the hub has already dropped
+// it and declared the next. Such a request gets zeroes, and has no effect.
 //
 // Requests are outside the hub's one order, and wait for nothing on the link: whoever reads that may be
 // waiting for the thread that has asked. A process has one request under way at most.
@@ -17,6 +22,9 @@ const (
 
 	// MostChunks is the greatest count of a request.
 	MostChunks = 8
+
+	// Generations is the number at which generations begin again with 0.
+	Generations = 1 << 24
 
 	// FetchSize is the size of a request, in bytes.
 	FetchSize = 16

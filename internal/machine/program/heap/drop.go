@@ -83,6 +83,7 @@ func (h *Machine) advanceDrop() {
 		w := h.writerFor(p)
 		w.Byte(protocol.RecordDropEnd)
 		w.Bool(p.isOfUse())
+		p.generation = (p.generation + 1) % protocol.Generations
 		h.Post(p.number, nil, false)
 
 		d.underWay, p.surveying = false, false

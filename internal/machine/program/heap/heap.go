@@ -135,6 +135,7 @@ type process struct {
 	gone         bool // since the last collection began
 	hasVariables bool
 	lazyFrom     uint64 // 0: it has no lazy arrays
+	generation   uint32 // of those that it gets now: see protocol/chunks.go
 	clock        uint64 // the latest that it knows
 	staged       [protocol.Sections]uint64
 	stale        []factKey

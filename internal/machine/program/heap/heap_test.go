@@ -257,6 +257,25 @@ func TestHeap_LazyHolderGetsFetchedChunksOnly(t *testing.T) {
 	}
 }
 
+func TestHeap_FetchForADroppedCopyHasNoEffect(t *testing.T) {
+	r, id := newRig(t, Config{}), ofHome(0)
+	r.commit(2, records{}.Lazy(protocol.ChunkSize))
+	r.commit(1, records{}.Declare(id, protocol.Array, protocol.ChunkSize).Change(id, heaptest.Numbers(0, []byte{1})).Name(2, id))
+	r.drop(2, records{}.About(protocol.RecordUnreached, id), protocol.DropPlain)
+	r.restore()
+	r.commit(1, records{}.Name(2, id))
+	r.restore()
+
+	for generation, want := range []bool{false, true} {
+		request := append(binary.LittleEndian.AppendUint64(nil, id), 0, 0, 0, 0, 1, byte(generation), 0, 0)
+		hasContent := len(r.heap.Fetch(2, request, nil)) > 4
+		r.commit(1, records{}.Change(id, heaptest.Numbers(0, []byte{2})))
+		if getsChanges := r.copies[2].Objects[id].Numbers[0] == 2; hasContent != want || getsChanges != want {
+			t.Errorf("generation %d: content %v, changes %v, want %v", generation, hasContent, getsChanges, want)
+		}
+	}
+}
+
 func TestHeap_ReclaimingSparesWhatOthersKeep(t *testing.T) {
 	r, lent, returned := newRig(t, Config{}), ofHome(0), ofHome(1)
 	declarations := records{}.Declare(lent, protocol.Mixed, 8).Declare(returned, protocol.Mixed, 8)

@@ -28,18 +28,19 @@ func (o *object) hasChunk(process uint32, chunk uint64) bool {
 // Fetch appends the answer to a request. It may be called between any two slices.
 func (h *Machine) Fetch(from uint32, request, answer []byte) []byte {
 	order := binary.LittleEndian
-	if len(request) != protocol.FetchSize || order.Uint32(request[12:]) > protocol.MostChunks || h.live(from) == nil {
+	if len(request) != protocol.FetchSize || request[12] > protocol.MostChunks || h.live(from) == nil {
 		return order.AppendUint32(answer, protocol.NoChunk)
 	}
 	defer h.cache.trim()
 
 	id, first := order.Uint64(request), uint64(order.Uint32(request[8:]))
+	count, generation := uint64(request[12]), order.Uint32(request[12:])>>8
 	o := h.find(id)
-	for chunk := first; chunk < first+uint64(order.Uint32(request[12:])); chunk++ {
-		answer = order.AppendUint32(answer, 0)
+	isHeld := o != nil && o.class == protocol.Array && o.shareOf(from) != nil && o.shareOf(from).generation == generation
 
-		// The runtime may touch an array that the process has just let go of, as the neighbour of another.
-		if o != nil && o.class == protocol.Array && o.shareOf(from) != nil && chunk*protocol.ChunkSize < o.size {
+	for chunk := first; chunk < first+count; chunk++ {
+		answer = order.AppendUint32(answer, 0)
+		if isHeld && chunk*protocol.ChunkSize < o.size {
 			start := len(answer)
 			answer = h.appendChunk(answer, id, o, chunk)
 			order.PutUint32(answer[start-4:], uint32(len(answer)-start))

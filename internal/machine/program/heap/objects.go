@@ -50,6 +50,8 @@ type share struct {
 	process uint32
 	values  uint64 // it has those of a channel before this number
 	chunks  []byte // a bit for each of an array
+
+	generation uint32 // of its copy of an array
 }
 
 func (o *object) needDetail() {

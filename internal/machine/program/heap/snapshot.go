@@ -123,7 +123,7 @@ func (c *codec) object(o *object) {
 		c.bytes(&f.value)
 	})
 	row(c, &o.shares, func(s *share) {
-		numbers(c, &s.process)
+		numbers(c, &s.process, &s.generation)
 		numbers(c, &s.values)
 		c.bytes(&s.chunks)
 	})
@@ -177,7 +177,7 @@ func (c *codec) machine(h *Machine) {
 }
 
 func (c *codec) process(h *Machine, p *process) {
-	if numbers(c, &p.number, &p.era); c.reads {
+	if numbers(c, &p.number, &p.era, &p.generation); c.reads {
 		p.named = h.newList(spaceOfNamed, p.number)
 	}
 	numbers(c, &p.lazyFrom, &p.clock, &p.named.length)

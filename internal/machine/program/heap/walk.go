@@ -152,7 +152,7 @@ func (h *Machine) give(p *process, id uint64) {
 		}
 	case p.getsLazily(o.shape):
 		o.needDetail()
-		o.shares = append(o.shares, share{process: p.number})
+		o.shares = append(o.shares, share{process: p.number, generation: p.generation})
 	case o.class == protocol.Map:
 		h.lateMaps.add(visit{purpose: toSendEntries, process: p.number, id: id})
 		fallthrough

@@ -39,6 +39,7 @@ const (
 // dgSpanLazy is a part of mspan. It changes under both the upper half's lock and dgLazy.lock.
 type dgSpanLazy struct {
 	id             uint64 // 0 unless the span is a lazy array
+	generation     uint32 // see protocol/chunks.go
 	next, previous *mspan
 }
 
@@ -141,7 +142,7 @@ func (span *mspan) dgRow(chunk, step, most int, state uint8) (n int) {
 
 // DGNewLazy is DGNew for a lazy array. The caller must keep the array alive until DGEndLazy, and
 // fetch all of it at once if mustFetch is set.
-func DGNewLazy(id uint64, t *abi.Type, size uintptr) (p unsafe.Pointer, mustFetch bool) {
+func DGNewLazy(id uint64, generation uint32, t *abi.Type, size uintptr) (p unsafe.Pointer, mustFetch bool) {
 	dgVacant.bytes.Add(int64(alignUp(size, pageSize))) // the allocation may start a collection
 	p = mallocgc(size, t, false)
 	span := spanOfHeap(uintptr(p))
@@ -154,7 +155,7 @@ func DGNewLazy(id uint64, t *abi.Type, size uintptr) (p unsafe.Pointer, mustFetc
 
 	systemstack(func() {
 		dgLazy.lock.lock()
-		span.dgLazy = dgSpanLazy{id: id, next: dgLazy.first}
+		span.dgLazy = dgSpanLazy{id: id, generation: generation, next: dgLazy.first}
 		if dgLazy.first != nil {
 			dgLazy.first.dgLazy.previous = span
 		}

@@ -90,9 +90,9 @@ func dgOpenMemory(trial unsafe.Pointer) int32 {
 // dgRequestChunks fetches a row of absent chunks. It reports false if the hub no longer answers.
 func (span *mspan) dgRequestChunks(first, count int) bool {
 	request := struct {
-		id           uint64
-		first, count uint32
-	}{span.dgLazy.id, uint32(first), uint32(count)}
+		id                        uint64
+		first, countAndGeneration uint32
+	}{span.dgLazy.id, uint32(first), uint32(count) | span.dgLazy.generation<<8}
 	ok := !dgChunks.ended && dgSendAll(uintptr(unsafe.Pointer(&request)), unsafe.Sizeof(request))
 	KeepAlive(&request)
 

@@ -16,7 +16,10 @@ var (
 	_ [protocol.MostChunks]struct{} = [runtime.DGMostChunks]struct{}{}
 )
 
-var canFetchChunks bool
+var (
+	canFetchChunks bool
+	lazyGeneration uint32 // of the arrays that are declared now: see protocol/chunks.go
+)
 
 // openChunks takes over the second socket, before the process sends its first message.
 func openChunks() {
@@ -31,7 +34,7 @@ func canBeLazy() bool { return canFetchChunks }
 // newLazyArray allocates the copy of a large object that has only numbers. The hub must be ready to
 // answer for it: a process that cannot afford absent chunks fetches them at once.
 func newLazyArray(id uint64, s *shape) unsafe.Pointer {
-	p, mustFetch := runtime.DGNewLazy(id, s.layout.typ, s.size)
+	p, mustFetch := runtime.DGNewLazy(id, lazyGeneration, s.layout.typ, s.size)
 	if mustFetch {
 		fetchArray(p, s.size)
 	}

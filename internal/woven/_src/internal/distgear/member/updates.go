@@ -49,6 +49,9 @@ func applyRecord(r *protocol.Reader) {
 		collection.dropped = append(collection.dropped, r.Object())
 	case protocol.RecordFreed:
 		collection.freed = append(collection.freed, r.Object())
+	case protocol.RecordDropEnd:
+		lazyGeneration = (lazyGeneration + 1) % protocol.Generations
+		fallthrough
 	default:
 		skipRecordOfConclusion(r, kind)
 		conclusion = append(conclusion, record[:len(record)-len(r.Rest)]...)
