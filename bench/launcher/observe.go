@@ -17,17 +17,19 @@ import (
 
 // observe runs a program that prints the replies of package proc, and adds the hub's figures to each.
 func observe(processes int, spread, binary string, args []string) (exit int, err error) {
-	hub := launch.NewInProcess()
-	defer hub.Close()
-
 	replies, stdout := io.Pipe()
+	options := launch.Options{
+		Binary: binary, Args: args, Processes: processes, Spread: []string{spread},
+		Env: append(os.Environ(), "GOMAXPROCS=1"), Stdin: os.Stdin, Stdout: stdout, Stderr: os.Stderr,
+	}
+	hub := launch.NewInProcess(&options)
+	defer hub.Close()
+	options.Hub = hub
+
 	copied := make(chan error)
 	go func() { copied <- errors.Join(copyReplies(replies, hub), replies.Close()) }()
 
-	exit, err = launch.Run(context.Background(), launch.Options{
-		Binary: binary, Args: args, Processes: processes, Spread: []string{spread}, Hub: hub,
-		Env: append(os.Environ(), "GOMAXPROCS=1"), Stdin: os.Stdin, Stdout: stdout, Stderr: os.Stderr,
-	})
+	exit, err = launch.Run(context.Background(), options)
 	return exit, errors.Join(err, stdout.Close(), <-copied)
 }
 

@@ -68,8 +68,7 @@ func (h *Machine) advanceCommit() {
 	switch {
 	case len(c.receivers) > 0:
 		for _, number := range c.receivers {
-			w := h.writerFor(h.live(number))
-			*w = append(*w, c.record...)
+			h.passOn(h.live(number), c.record)
 		}
 		c.record, c.receivers = nil, c.receivers[:0]
 	case len(c.rest) > 0:

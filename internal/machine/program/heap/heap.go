@@ -85,7 +85,7 @@ const (
 // is posted reaches its process behind all earlier changes. Only Fetch passes this order.
 //
 // Whenever it is Free:
-//   - A process has been sent all changes of the objects that it holds, but for its stale facts, the values
+//   - A process has been sent all changes of the objects that it holds, but for a few facts and words, the values
 //     in channels, and the chunks that it has not fetched.
 //   - A process holds all objects that it was sent a pointer to, unless it has found since that it does
 //     not reach them.
@@ -139,6 +139,7 @@ type process struct {
 	clock        uint64 // the latest that it knows
 	staged       [protocol.Sections]uint64
 	stale        []factKey
+	words        [][]byte // see passOn
 
 	survey
 	update
@@ -365,20 +366,20 @@ func (h *Machine) advanceTask() {
 // NeedsTick reports whether Tick has something to do.
 func (h *Machine) NeedsTick() bool {
 	for _, p := range h.processes {
-		if p != nil && len(p.stale) > 0 {
+		if p != nil && p.isBehind() {
 			return true
 		}
 	}
 	return h.collector.orphaned > 0
 }
 
-// Tick says that about 50 ms have passed. It sends stale facts, and brings the next collection nearer.
+// Tick says that about 50 ms have passed. It sends what has waited, and brings the next collection nearer.
 func (h *Machine) Tick() {
 	if h.collector.orphaned > 0 {
 		h.collector.orphaned += orphanedPerTick
 	}
 	for _, p := range h.processes {
-		if p != nil && len(p.stale) > 0 && !h.hasTaskFor(p) {
+		if p != nil && p.isBehind() && !h.hasTaskFor(p) {
 			h.Post(p.number, nil, false)
 		}
 	}

@@ -145,6 +145,7 @@ func (r *rig) changeAtRandom(rng *rand.Rand) {
 	for i := range count {
 		r.commit(1, records{}.Name(3, ofHome(i)))
 	}
+	r.run(r.heap.Tick)
 }
 
 // A late holder gets what an early one has. A heap that has nothing in memory, and is restored in the middle
@@ -181,11 +182,25 @@ func TestHeap_ChangesGoToHoldersOnly(t *testing.T) {
 
 	before := r.sent
 	r.commit(1, records{}.Change(id, heaptest.Numbers(0, []byte{7})))
-	if !reflect.DeepEqual(r.sent, before) || len(r.sent[3]) > 0 {
+	if r.run(r.heap.Tick); !reflect.DeepEqual(r.sent, before) || len(r.sent[3]) > 0 {
 		t.Error("a process was sent something about an object that it does not hold")
 	}
 	if r.commit(1, records{}.Name(2, id)); r.copies[2].Objects[id].Numbers[0] != 7 {
 		t.Error("an object that is sent again lacks a change")
+	}
+}
+
+func TestHeap_ABystanderGetsTheLastValueOfACounter(t *testing.T) {
+	r, id := newRig(t, Config{}), ofHome(0)
+	r.commit(1, records{}.Declare(id, protocol.Mixed, 2).Name(2, id))
+
+	before := len(r.sent[2])
+	for i := range byte(100) {
+		r.commit(1, records{}.Change(id, heaptest.Numbers(0, []byte{i, i}[:1+(i+1)%2])))
+	}
+	r.run(func() { r.heap.Supply(2, id, false) })
+	if got, sent := r.copies[2].Objects[id].Numbers, len(r.sent[2])-before; !bytes.Equal(got, []byte{99, 98}) || sent > 50 {
+		t.Errorf("the bystander has %v, for %d bytes", got, sent)
 	}
 }
 
@@ -201,10 +216,11 @@ func TestHeap_PiecesCountOnlyWithTheirCommit(t *testing.T) {
 		})
 	}
 	r.run(func() { r.heap.Lose(2) })
-	if len(r.sent[1]) > 0 {
+	if r.run(r.heap.Tick); len(r.sent[1]) > 0 {
 		t.Error("home was sent a piece before its commit")
 	}
-	if r.commit(3, nil); !bytes.Equal(r.copies[1].Objects[id].Numbers, []byte{0, 0, 0, 9}) {
+	r.commit(3, nil)
+	if r.run(r.heap.Tick); !bytes.Equal(r.copies[1].Objects[id].Numbers, []byte{0, 0, 0, 9}) {
 		t.Errorf("home has %v", r.copies[1].Objects[id].Numbers)
 	}
 }
@@ -252,6 +268,7 @@ func TestHeap_LazyHolderGetsFetchedChunksOnly(t *testing.T) {
 	}
 
 	r.commit(1, records{}.Change(id, heaptest.Numbers(0, []byte{2})).Change(id, heaptest.Numbers(inSecond+1, []byte{3})))
+	r.run(r.heap.Tick)
 	if got := bytes.Trim(r.copies[2].Objects[id].Numbers, "\x00"); !bytes.Equal(got, []byte{3}) {
 		t.Errorf("the link has carried %.20x", got)
 	}

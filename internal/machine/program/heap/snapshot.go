@@ -185,6 +185,7 @@ func (c *codec) process(h *Machine, p *process) {
 	for section := range p.staged {
 		numbers(c, &p.staged[section])
 	}
+	row(c, &p.words, func(record *[]byte) { c.bytes(record) })
 	row(c, &p.stale, func(f *factKey) { numbers(c, &f.id, &f.key) })
 }
 

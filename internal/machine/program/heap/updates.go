@@ -2,7 +2,12 @@ package heap
 
 // This file makes the frames for a process.
 
-import "github.com/distgear/distgear/internal/woven/protocol"
+import (
+	"bytes"
+	"slices"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
 
 const (
 	// frameSize is the number of bytes from which an update goes on in another frame.
@@ -10,6 +15,9 @@ const (
 
 	// keptBuffer is the size in bytes of the largest buffer that is used again.
 	keptBuffer = 4 * frameSize
+
+	// mostWords is the number of records that may wait for a later one to replace them.
+	mostWords = 4
 )
 
 // An update is what a process gets of one commit or task.
@@ -29,13 +37,49 @@ func (h *Machine) writerFor(p *process) *protocol.Writer {
 		p.records.Uint(h.clock)
 		p.declarations.Reset()
 	}
+
+	for _, record := range p.words {
+		p.records = append(p.records, record...)
+	}
+	p.words = p.words[:0]
 	h.sendStale(p)
 	return &p.records
 }
 
+// passOn sends a record of a commit. One that only sets a number waits like a stale fact, since the next is
+// likely to replace it: a counter may change with each task of a pool, and all workers hold it.
+func (h *Machine) passOn(p *process, record []byte) {
+	if place := placeOfWord(record); place != nil && !p.open {
+		p.words = slices.DeleteFunc(p.words, func(earlier []byte) bool { return bytes.HasPrefix(earlier, place) })
+		if h.budget -= costOfObject; len(p.words) < mostWords {
+			p.words = append(p.words, bytes.Clone(record))
+			return
+		}
+	}
+
+	w := h.writerFor(p)
+	*w = append(*w, record...)
+}
+
+// placeOfWord returns a record without its value if it sets one word at most, and otherwise nil.
+func placeOfWord(record []byte) []byte {
+	var c protocol.Change
+	r := protocol.Reader{Rest: record}
+	if r.Byte() != protocol.RecordMemory {
+		return nil
+	}
+	if r.Object(); !r.Change(&c) || c.Code != protocol.ChangeBytes || len(c.Bytes) > wordSize || len(r.Rest) != 1 {
+		return nil
+	}
+	return record[:len(record)-1-len(c.Bytes)]
+}
+
+// isBehind reports whether something waits for the process's next update.
+func (p *process) isBehind() bool { return len(p.stale)+len(p.words) > 0 }
+
 // finishUpdate sends a process all that it is to get so far.
 func (h *Machine) finishUpdate(p *process) {
-	if p.open || len(p.stale) > 0 {
+	if p.open || p.isBehind() {
 		h.writerFor(p)
 		h.sendUpdate(p, false)
 	}
