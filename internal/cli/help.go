@@ -333,7 +333,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 		short: "List shared objects",
 		long: `Lists the shared objects whose names begin with PREFIX: kind, size, and the nodes that use them.
 
-Running programs are named distgear.program/NAME. A second table shows their memory: the objects that all processes share, the entries of paged maps that are resident at home or evicted to disk, the entries loaded from disk per second (faults), and the last collection round. A third table shows the maps that the hub keeps on disk, with their faults in total since the hub started, and per second. Rates are those of the last five seconds.`,
+Running programs are named distgear.program/NAME. A second table shows their memory: the objects that the processes share, the entries of paged maps that are resident at home or evicted to disk, the entries loaded from disk per second (faults), and home's last collection. A third table shows the maps that the hub keeps on disk, with their faults in total since the hub started, and per second. Rates are those of the last five seconds.`,
 	},
 	"locks": {
 		short: "List locks and deadlocks",

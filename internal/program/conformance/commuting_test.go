@@ -55,7 +55,7 @@ func (r *run) countFramesOf(kind string) uint64 {
 	r.spreadAll()
 	r.Processes, r.Modes = commutingProcesses, nil
 	r.Args = []string{kind, strconv.Itoa(commutingProcesses)}
-	r.Env = append(r.Env, "GOGC=off") // collection rounds have messages of their own
+	r.Env = append(r.Env, "GOGC=off") // collections have messages of their own
 
 	input := r.openInput()
 	var counts []uint64

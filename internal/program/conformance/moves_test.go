@@ -19,11 +19,11 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// largestPiece bounds the frames in which data moves, and so what a hub holds of one commit.
+// largestPiece bounds the frames in which data moves.
 const largestPiece = 512 << 10
 
 // prepareMove sets a run of the probe moves to home and one member. A small GOGC would add the messages
-// of collection rounds, and their commits.
+// of collections, and their commits.
 func (r *run) prepareMove(way string, size int) {
 	r.spreadAll()
 	r.Processes, r.Args, r.Modes = 2, []string{way, strconv.Itoa(size)}, nil
@@ -75,8 +75,7 @@ func (c *framedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// A buffer that is only read is in each process once. One that is rewritten has twins in the writer, and
-// waits in pieces at the reader.
+// A buffer that is only read is in each process once. One that is rewritten has twins in the writer.
 func TestMoves_ABufferTakesAtMostTwiceItsSize(t *testing.T) {
 	const fixed = 16 << 20 // blocks and huge pages that are partly used
 	size := testkit.Sized(48, 256) << 20
@@ -97,7 +96,7 @@ func TestMoves_ABufferTakesAtMostTwiceItsSize(t *testing.T) {
 
 func (r *run) wantBytesToHub(most int) {
 	r.t.Helper()
-	const others = 200 << 10 // the program's variables, and the snapshot
+	const others = 200 << 10 // the program's variables, and the greeting
 	got := int(r.host.Traffic().In.Bytes)
 	r.t.Logf("the hub has got %d bytes, of at most %d", got, most+others)
 	if got > most+others {

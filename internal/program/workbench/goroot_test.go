@@ -63,7 +63,7 @@ func TestEditorRoot(t *testing.T) {
 			"runtime/distgear.go":                   "_src/runtime/distgear.go",
 			"runtime/zdistgear.go":                  "_stub/stub.go",
 			"internal/distgear/member/member.go":    "_src/internal/distgear/member/member.go",
-			"internal/distgear/rounds/rounds.go":    "rounds/rounds.go",
+			"internal/distgear/tenure/tenure.go":    "tenure/tenure.go",
 			"cmd/compile/internal/walk/distgear.go": "_src/cmd/compile/internal/walk/distgear.go",
 		} {
 			must(t, os.WriteFile(filepath.Join(src, name), []byte(name), 0o600))
@@ -75,7 +75,7 @@ func TestEditorRoot(t *testing.T) {
 		strays := map[string]string{
 			"runtime/distgear_chan.go":          "internal/woven/_src/runtime/distgear_chan.go", // replaces its link
 			"internal/distgear/member/fresh.go": "internal/woven/_src/internal/distgear/member/fresh.go",
-			"internal/distgear/rounds/fresh.go": "internal/woven/rounds/fresh.go",
+			"internal/distgear/tenure/fresh.go": "internal/woven/tenure/fresh.go",
 		}
 		for name := range strays {
 			saved := filepath.Join(src, name+".new")

@@ -85,7 +85,7 @@ const (
 // their commit, so the hub applies the pieces of the first two as they come.
 const (
 	SectionObjects  = iota // declarations
-	SectionContents        // of new objects
+	SectionContents        // of new objects; also the last output of a member that ends the program
 	SectionDrop
 	SectionOutput
 	SectionMemory

@@ -13,12 +13,12 @@ export function SharedMemory({ name }: { name: string }) {
   if (!object || !usage) return null;
 
   return (
-    <Card title="Shared memory" aside={<small>every process has a copy</small>}>
+    <Card title="Shared memory" aside={<small>the hub keeps it</small>}>
       <Facts
         of={{
           Objects: count(usage.objects),
           Size: bytes(usage.bytes),
-          "Collection rounds": count(usage.collections),
+          "Collections at home": count(usage.collections),
           "Last round":
             usage.collections > 0 &&
             `${duration(usage.last_collection / 1e6)}, freed ${plural(usage.last_freed, "object")}`,

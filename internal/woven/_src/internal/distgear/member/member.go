@@ -43,6 +43,7 @@
 //   - objects.go, table.go, image.go: shared objects; finding them; the program's variables and code
 //   - layout.go, types.go, declarations.go: types as commits need them; sending types; making copies
 //   - twins.go, encode.go, decode.go, numbers.go, maps.go, map_keys.go: finding, encoding and applying changes
+//   - lazy.go: large arrays of which the process has only parts
 //   - immovable.go: objects that cannot be copied, and their stand-ins
 //   - collection.go, survey.go, finalizers.go: letting go of shared objects
 //

@@ -12,6 +12,9 @@ const (
 	// longRecord is the number of bytes from which a record with pointers is ended. The hub cannot pause
 	// within one.
 	longRecord = 4 << 10
+
+	// manyDeclarations takes the place of pieceSize for these, which have two bytes each and count as one record.
+	manyDeclarations = 8 << 10
 )
 
 // sections are those of the draft, by their numbers in package protocol.
@@ -25,7 +28,7 @@ var hubKeepsPieces bool
 // sendFullSections is called between two records of a commit. It keeps the lock, but may wait for the hub.
 func sendFullSections() {
 	for number, section := range &sections {
-		if len(*section) >= pieceSize {
+		if len(*section) >= pieceSize || number == protocol.SectionObjects && len(*section) >= manyDeclarations {
 			sendSection(number)
 			write()
 		}
