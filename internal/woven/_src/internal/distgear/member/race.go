@@ -158,6 +158,10 @@ func encodeWrites() {
 		endNoteTo(&draft.memory, protocol.Home)
 		sendFullSections()
 	}
+
+	// image.ownByObject keeps the first two maps alive, and would keep their objects too.
+	clear(unsentWrites)
+	clear(latestByStore)
 	unsentWrites, latestByStore = map[extent]*access{}, map[uintptr]*access{}
 }
 
