@@ -113,6 +113,15 @@ func TestSSHD_Hosts(t *testing.T) {
 		}
 	})
 
+	t.Run("lazy arrays", func(t *testing.T) {
+		const folder = "../program/conformance/testdata/programs/lazyfaults"
+		expected, err := os.ReadFile(folder + "/expected.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.start(t, "-C "+folder+" distgear run -hosts a,b -spread all .").expect(0, string(expected))
+	})
+
 	t.Run("faulty hosts", func(t *testing.T) {
 		faults := []string{
 			"host down: ssh: connect to host 127.0.0.1 port 22: Connection refused", "host stranger: ", "Permission denied (",

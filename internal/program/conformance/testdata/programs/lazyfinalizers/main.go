@@ -42,6 +42,15 @@ func main() {
 		steps.InTurn(func() { runtime.SetFinalizer(b, func(b *block) { sums <- arrays.Sum(b[:]) }) })
 		b[arrays.Chunk]++
 	})
+	try("an array that its maker has dropped", func(sums chan uint32) {
+		made := make(chan *block)
+		go func() { made <- (*block)(arrays.New(arrays.Size)) }()
+		b := <-made
+		for range 4 {
+			steps.Together(4, func(int) { runtime.GC() })
+		}
+		runtime.SetFinalizer(b, func(b *block) { sums <- arrays.Sum(b[:]) })
+	})
 	try("a private owner", func(sums chan uint32) {
 		b := arrays.New(arrays.Size)
 		steps.InTurn(func() { runtime.SetFinalizer(&owner{b}, func(o *owner) { sums <- arrays.Sum(o.data) }) })
