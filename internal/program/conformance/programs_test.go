@@ -35,7 +35,7 @@ var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ran
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
-	sample := "assembly atomics cleanups condqueue contexts deadlock errgroup filehome homesfiles lazyfaults lazysyscalls panics selects served sharedlate sums twins words writearrays writeslices zoo"
+	sample := "assembly atomics cleanups condqueue contexts deadlock errgroup filehome homesfiles lazyfaults lazysyscalls panics returnedmaps returnedsync selects served sharedlate sums twins words writearrays writeslices zoo"
 	if *release != "" { // more of what depends on the compiler and the library
 		sample += " accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators" +
 			" homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect"
