@@ -260,10 +260,18 @@ func (m *Machine) eachKey(id uint64, visit func(protocol.Key)) {
 
 // takeTokens takes a process out of the tokens of an object that it has let go of.
 func (m *Machine) takeTokens(process uint32, id uint64) {
+	// An array may have very many tokens, mostly in one state, and nobody waits for them.
+	var before, after *packedToken
 	m.eachKey(id, func(key protocol.Key) {
-		if packed := m.tokens[key]; packed != nil {
+		switch packed := m.tokens[key]; packed {
+		case nil:
+		case before:
+			m.tokens[key] = after
+		default:
 			t := packed.unpack()
-			t.remove(process)
+			if t.remove(process); len(t.requests) == 0 {
+				before, after = packed, m.packer.pack(t)
+			}
 			m.serve(key, t)
 			m.storeToken(key, t)
 		}

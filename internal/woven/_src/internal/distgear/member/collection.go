@@ -39,6 +39,7 @@ var collection struct {
 	next, present struct{ requested, recalled bool }
 
 	dropped, freed []uint64 // what the hub has listed so far
+	finalizable    []uint64 // what the last drop has kept for a finalizer
 
 	completed              uint64
 	lastFreed, bytesOfLast uint64
@@ -143,9 +144,15 @@ func endDrop(wasOfUse bool) {
 
 // endFreeing lets go of the objects that this process has kept until no other reached them.
 func endFreeing(endsReclaiming bool) {
-	if letGo(&collection.freed); endsReclaiming {
-		collection.stage = answered
+	c := &collection
+	if letGo(&c.freed); endsReclaiming {
+		c.stage = answered
 		endCollectionIfAnswered()
+	}
+
+	// The other kept objects are plainly held again, and the program may be waiting for their finalizers.
+	for _, id := range c.finalizable {
+		c.next.requested = c.next.requested || c.present.requested && table.find(id) != nil
 	}
 }
 

@@ -76,8 +76,11 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 		case protocol.ChangeAdd32, protocol.ChangeAdd64:
 			applyDifference(p, code, r.Uint())
 		case protocol.ChangeTickets:
-			storeLeaf(p, r.Uint(), shared)
-			ticketsChanged((*runtime.DGTickets)(p))
+			if word := r.Uint(); shared {
+				calledTickets = append(calledTickets, ticketsChange{(*runtime.DGTickets)(p), word})
+			} else {
+				*(*uint64)(p) = word
+			}
 		}
 	}
 }

@@ -14,10 +14,15 @@ type decrement struct {
 	delta   int32
 }
 
+type ticketsChange struct {
+	tickets *runtime.DGTickets
+	word    uint64
+}
+
 // What the commit that is being applied releases, once all its changes are in place.
 var (
 	decrements    []decrement
-	calledTickets []*runtime.DGTickets
+	calledTickets []ticketsChange
 )
 
 // AddToCounter takes the lock so that no commit holds the addition without the writes before it.
@@ -90,10 +95,12 @@ func addWithTwin(counter *runtime.DGCounter, delta int32) (count int32) {
 	return atomic.Xaddint32((*int32)(counter), delta)
 }
 
-func ticketsChanged(tickets *runtime.DGTickets) { calledTickets = append(calledTickets, tickets) }
-
 // wakeGroupsAndConditions ends the application of a commit.
 func wakeGroupsAndConditions() {
+	for _, called := range calledTickets {
+		storeLeaf(unsafe.Pointer(called.tickets), called.word, true)
+		called.tickets.Wake()
+	}
 	for _, d := range decrements {
 		count := addWithTwin(d.counter, d.delta)
 		if count == 0 {
@@ -101,9 +108,6 @@ func wakeGroupsAndConditions() {
 		} else if count < 0 && count > d.delta { // it has skipped zero, and waiters would hang
 			fail("sync: negative WaitGroup counter")
 		}
-	}
-	for _, tickets := range calledTickets {
-		tickets.Wake()
 	}
 
 	decrements = decrements[:0]

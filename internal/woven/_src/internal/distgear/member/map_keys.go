@@ -13,7 +13,7 @@ var unequalKeys uint64
 
 // encodeKey writes the fields Key and Identity of a protocol.Entry.
 func encodeKey(key, identity *protocol.Writer, l *layout, p unsafe.Pointer) {
-	if l.kind == kindString {
+	if l.kind == kindString && len(*(*string)(p)) < longString {
 		beginChange(key, protocol.ChangeText, 0)
 		key.Text(*(*string)(p))
 		key.Byte(protocol.ChangeEnd)

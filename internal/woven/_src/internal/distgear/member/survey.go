@@ -90,12 +90,14 @@ func encodeDrop() {
 		return
 	}
 
+	c.finalizable = nil
 	for i, record := range s.records {
 		// If the record is another, the hub has freed objects meanwhile, and is going to ignore the result.
 		if s.reached[i] || table.byIndex[i] != record {
 			continue
 		}
 		if o := record.get(); o.mustBeKept() {
+			o.prepareFinalizer()
 			w.Record(protocol.RecordKept, o.id)
 		} else {
 			w.Record(protocol.RecordUnreached, o.id)
@@ -115,13 +117,20 @@ func encodeDrop() {
 	c.stage, s.records, s.reached = dropping, nil, nil
 }
 
+func (o *object) prepareFinalizer() {
+	if !runtime.DGHasFinalizer(o.address) {
+		return
+	}
+	collection.finalizable = append(collection.finalizable, o.id)
+	if o.isLazy() {
+		o.fetchWhole() // the finalizer runs when the hub no longer has it
+	}
+}
+
 // mustBeKept reports whether this process's copy has something that the hub could not send it again.
 func (o *object) mustBeKept() bool {
 	switch {
 	case runtime.DGHasFinalizer(o.address):
-		if o.isLazy() {
-			o.fetchWhole() // the finalizer runs when the hub no longer has it
-		}
 		return true
 	case gate.hidden, settings.race && isHome():
 		return true // an entry of a paged map may lead to it, or home remembers who has written to it
