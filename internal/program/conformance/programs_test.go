@@ -41,7 +41,7 @@ func TestPrograms(t *testing.T) {
 			" homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect"
 	}
 	if *arm64 { // it maps files; see testdata/qemu.sh
-		sample = strings.Replace(sample, " homesfiles", "", 1)
+		sample = strings.Replace(sample, " homesfiles", "", 1) + " lazycopies"
 	}
 	testCorpus(t, woven, sample, placementCycle, func(*run) {})
 }

@@ -133,8 +133,9 @@ func (p *process) addSocket(variable string) (net.Conn, error) {
 	p.cmd.ExtraFiles = append(p.cmd.ExtraFiles, os.NewFile(uintptr(pair[0]), "link"))
 
 	ours := os.NewFile(uintptr(pair[1]), "link")
-	defer ours.Close()
-	return net.FileConn(ours)
+	conn, err := net.FileConn(ours)
+	_ = ours.Close() // the connection has a copy
+	return conn, err
 }
 
 // inheritedFiles returns copies of the descriptors 3, 4 and so on, as far as this process has

@@ -77,6 +77,12 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 			systemstack(func() { gp.dgWatchWrite(w, 0) })
 		}
 		DGHeatRange(uintptr(p), size)
+
+		// Faults would fetch the chunks too. But after one in DC ZVA, with which Go clears memory, qemu 7
+		// goes on at the wrong instruction.
+		if GOARCH == "arm64" {
+			DGFetchRange(uintptr(p), size)
+		}
 	}
 }
 
