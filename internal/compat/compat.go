@@ -5,5 +5,5 @@
 // that was filled by that release. The tests open a copy with the present code and
 // find all of it. A change of a stored format adds a directory, and never replaces one:
 //
-//	go test ./internal/compat -run TestStored -fill testdata/format-7.tgz
+//	go test ./internal/compat -run TestStored -fill testdata/format-8.tgz
 package compat

@@ -1,12 +1,14 @@
 package compat
 
 import (
+	"bytes"
 	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
@@ -76,5 +78,45 @@ func checkPrograms(t *testing.T, dir string, names ...string) {
 			t.Errorf("the third process of the program %q has the number %d", name, p.Number())
 		}
 		p.Close()
+	}
+}
+
+func storedArray() heaptest.Array {
+	return heaptest.Array{ID: protocol.ID(protocol.Home, 1), Numbers: bytes.Repeat([]byte("numbers!"), protocol.ChunkSize/4)}
+}
+
+// fillHeap stores a woven program whose heap has an array.
+func fillHeap(t *testing.T, dir, name string) {
+	h := startHub(t, dir)
+	defer h.Close()
+	home, _ := attach(t, h, name)
+	home.Expect(protocol.Welcome)
+	storedArray().Make(home)
+	home.Sync()
+}
+
+// checkHeaps reads the arrays that fillHeap has stored. No home greets new members, so their links stay
+// silent. But one can name the array to another, which fetches it.
+func checkHeaps(t *testing.T, dir string, names ...string) {
+	h := startHub(t, dir)
+	defer h.Close()
+	for _, name := range names {
+		commit := func(records heaptest.Records) *relay.Process {
+			peer, p := attach(t, h, name)
+			peer.Send(*records.Commit())
+			peer.Conn.Close()
+			<-p.Drained()
+			return p
+		}
+		array := storedArray()
+		reader := commit(heaptest.Records{}.Lazy(protocol.ChunkSize))
+		giver := commit(heaptest.Records{}.Name(reader.Number(), array.ID))
+
+		chunks, conn := protocoltest.Pipe(t)
+		if reader.ServeChunks(conn); !array.Fetch(t, chunks.Conn, 0, 2) {
+			t.Errorf("the program %q has ended", name)
+		}
+		reader.Close()
+		giver.Close()
 	}
 }

@@ -27,6 +27,7 @@ func TestStored(t *testing.T) {
 	if *fillInto != "" {
 		dir := t.TempDir()
 		fillProgram(t, dir, "in the snapshot")
+		fillHeap(t, dir, "heap in the snapshot")
 		// The hub stops with the subtest, so its files do not change while they are packed.
 		if t.Run("fill", func(t *testing.T) {
 			w := open(t, dir, true)
@@ -35,6 +36,7 @@ func TestStored(t *testing.T) {
 			fillSpace(t, w.node, "space in the log")
 		}) {
 			fillProgram(t, dir, "in the log")
+			fillHeap(t, dir, "heap in the log")
 			pack(t, dir, *fillInto)
 		}
 		return
@@ -52,6 +54,9 @@ func TestStored(t *testing.T) {
 			unpack(t, file, dir)
 			if !slices.Contains([]string{"format-1.tgz", "format-2.tgz"}, filepath.Base(file)) { // these have no programs
 				checkPrograms(t, dir, "in the snapshot", "in the log")
+			}
+			if filepath.Base(file) >= "format-7.tgz" {
+				checkHeaps(t, dir, "heap in the snapshot", "heap in the log")
 			}
 			w := open(t, dir, false)
 			if filepath.Base(file) >= "format-4.tgz" {
