@@ -36,7 +36,7 @@ func (o *outbox) add(out *proto.Output) {
 	o.last++
 	if o.cur.n == 0 {
 		o.cur.first = o.last
-		o.cur.bytes = make([]byte, 0, o.chunkCap)
+		o.cur.bytes = make([]byte, 0, max(o.chunkCap, len(out.Val)+len(out.Val)/64)) // with room for the head of a large output
 	}
 
 	n := len(o.cur.bytes)

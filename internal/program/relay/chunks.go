@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/program"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -21,83 +22,88 @@ func (p *Process) ServeChunks(conn net.Conn) {
 		return
 	}
 	p.chunks = conn
-	p.goroutines.Go(func() { p.answerFetches(conn) })
+	f := &fetcher{process: p, conn: conn, pace: fetchPacer{chunks: firstChunks}, pieces: make(chan piece, mostPieces)}
+	p.goroutines.Go(f.serve)
 }
 
-// answerFetches makes requests operations of the session, which need no credit. So the hub
-// applies each once, also across a take-over.
-func (p *Process) answerFetches(conn net.Conn) {
-	request := make([]byte, protocol.FetchSize)
-	var answer []byte
-	pace := fetchPacer{chunks: firstChunks}
-	for {
-		if _, err := io.ReadFull(conn, request); err != nil {
-			return
-		}
-		if answer = p.fetchInSteps(&pace, request, answer[:0]); answer == nil {
-			answer = binary.LittleEndian.AppendUint32(nil, protocol.NoChunk)
-		}
-		if _, err := conn.Write(answer); err != nil {
-			return
-		}
-	}
-}
+// mostPieces is the number of outputs in the longest answer. The ledger's client must not block on them.
+const mostPieces = protocol.MostChunks*protocol.ChunkSize/program.MaxChunk + 1
 
-// fetchInSteps is fetch for as many chunks at a time as the pacer allows. It changes the request.
-func (p *Process) fetchInSteps(pace *fetchPacer, request, answer []byte) []byte {
-	order := binary.LittleEndian
-	first, count := request[8:12], &request[12]
-
-	for missing := *count; missing > 0; missing -= *count {
-		*count = min(missing, pace.chunks)
-		began, before := time.Now(), len(answer)
-		answer = p.fetch(request, answer)
-		if len(answer) < before+4 || order.Uint32(answer[before:]) == protocol.NoChunk {
-			return nil
-		}
-
-		pace.recordAnswer(*count, time.Since(began))
-		order.PutUint32(first, order.Uint32(first)+uint32(*count))
-	}
-	return answer
-}
-
-// fetch appends the hub's answer to buffer. It returns nil if the process is out of its run.
-func (p *Process) fetch(request, buffer []byte) []byte {
-	f := &fetching{process: p, answer: buffer, whole: make(chan struct{})}
-	if _, err := p.object.Start(p.session, f, proto.Op{Verb: proto.VerbProgramFetch, Val: request}); err != nil {
-		return nil
-	}
-
-	select {
-	case <-f.whole:
-		p.received.Add(int64(len(f.answer) - len(buffer)))
-		return f.answer
-	case <-p.done:
-		return nil
-	}
-}
-
-// fetching is a ledger.Receiver that joins the pieces of an answer.
-type fetching struct {
+// A fetcher makes requests operations of the session, which need no credit. So the hub applies each
+// once, also across a take-over. It passes each piece of an answer on at once, so that the process
+// installs one chunk while the next travels.
+type fetcher struct {
 	process *Process
-	answer  []byte
-	whole   chan struct{}
+	conn    net.Conn
+	pace    fetchPacer
+
+	buffer []byte // has the pieces; belongs to Output while an operation is under way
+	pieces chan piece
+}
+
+type piece struct {
+	data    []byte
+	last    bool
+	arrived time.Time
+}
+
+// serve closes the socket when the process is out of its run. protocol.NoChunk could not follow half an
+// answer, and means the same to the process.
+func (f *fetcher) serve() {
+	defer f.conn.Close()
+
+	request := make([]byte, protocol.FetchSize)
+	first, count := request[8:12], &request[12]
+	for {
+		if _, err := io.ReadFull(f.conn, request); err != nil {
+			return
+		}
+		for missing := *count; missing > 0; missing -= *count {
+			if *count = min(missing, f.pace.chunks); !f.fetch(request, *count) {
+				return
+			}
+			binary.LittleEndian.PutUint32(first, binary.LittleEndian.Uint32(first)+uint32(*count))
+		}
+	}
+}
+
+// fetch passes on the answer to one operation, and reports whether all of it has come.
+func (f *fetcher) fetch(request []byte, chunks byte) bool {
+	p, began := f.process, time.Now()
+	f.buffer = f.buffer[:0]
+	if _, err := p.object.Start(p.session, f, proto.Op{Verb: proto.VerbProgramFetch, Val: request}); err != nil {
+		return false
+	}
+
+	for {
+		select {
+		case next := <-f.pieces:
+			p.received.Add(int64(len(next.data)))
+			if _, err := f.conn.Write(next.data); err != nil {
+				return false
+			}
+			if next.last {
+				f.pace.recordAnswer(chunks, next.arrived.Sub(began))
+				return true
+			}
+		case <-p.done:
+			return false
+		}
+	}
 }
 
 // Output implements ledger.Receiver.
-func (f *fetching) Output(o *proto.Output) (last bool) {
+func (f *fetcher) Output(o *proto.Output) (last bool) {
 	if o.Code != machine.OK {
 		f.process.disconnect(refusal("it does not send the parts of large arrays; upgrade all hubs"))
 		return true
 	}
 
-	f.answer = append(f.answer, o.Val...)
-	if o.Num == 0 {
-		close(f.whole)
-	}
+	before := len(f.buffer)
+	f.buffer = append(f.buffer, o.Val...)
+	f.pieces <- piece{f.buffer[before:], o.Num == 0, time.Now()}
 	return o.Num == 0
 }
 
 // Lost implements ledger.Receiver. fetch learns of the loss through Process.done.
-func (*fetching) Lost() {}
+func (*fetcher) Lost() {}
