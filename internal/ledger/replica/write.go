@@ -231,7 +231,12 @@ func (l *Ledger) stepWriter(ticked bool) error {
 		unknown = errors.New("another writer was heard")
 	}
 
-	for unknown == nil && l.sendErr == nil && !l.noRoom && l.canSend() && l.sendNext() {
+	for lastTick := l.tickNow; unknown == nil && l.sendErr == nil && !l.noRoom && l.canSend() && l.sendNext(); {
+		// A tick may take milliseconds. Rounds that were stored meanwhile must not wait for a window of them.
+		if l.tickNow != lastTick {
+			l.wake()
+			break
+		}
 	}
 	if unknown == nil {
 		unknown = l.sendErr

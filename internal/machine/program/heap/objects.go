@@ -142,6 +142,7 @@ func (h *Machine) declare(id uint64, s *shape) {
 	i, _ := p.group.search(id)
 	p.group.objects = slices.Insert(p.group.objects, i, o)
 	p.group.present |= 1 << (id % groupSize)
+	h.budget -= 2 * costOfObject // its record is allocated, and may have to be written to disk
 	h.objects++
 	h.bytes += int64(s.size)
 }
