@@ -287,6 +287,7 @@ func TestHeap_FetchForADroppedCopyHasNoEffect(t *testing.T) {
 		request := append(binary.LittleEndian.AppendUint64(nil, id), 0, 0, 0, 0, 1, byte(generation), 0, 0)
 		hasContent := len(r.heap.Fetch(2, request, nil)) > 4
 		r.commit(1, records{}.Change(id, heaptest.Numbers(0, []byte{2})))
+		r.run(r.heap.Tick)
 		if getsChanges := r.copies[2].Objects[id].Numbers[0] == 2; hasContent != want || getsChanges != want {
 			t.Errorf("generation %d: content %v, changes %v, want %v", generation, hasContent, getsChanges, want)
 		}
