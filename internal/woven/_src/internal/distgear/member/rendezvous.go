@@ -17,6 +17,13 @@ import (
 // the other would claim themselves and refuse the other for ever.
 const mostBackOff = millisecond
 
+// On a slow link or a busy machine that pause is too short for an offer to arrive within it. So if this
+// process has refused an offer while its own was open, the bound is some round trips.
+const backOffTrips, longestBackOff = 4, 250 * millisecond
+
+// refusedAt is when this process last refused an offer.
+var refusedAt int64
+
 // mostRefusals is how often a process may lose against others before they give way.
 const mostRefusals = 8
 
@@ -74,7 +81,17 @@ type rendezvous struct {
 type offer struct {
 	to     uint32
 	sender *waitingCase
+	madeAt int64
 	sent   bool
+}
+
+// backOff draws the pause after the offer's refusal.
+func (o offer) backOff(now int64) int64 {
+	most := int64(mostBackOff)
+	if refusedAt >= o.madeAt {
+		most = min(max(most, backOffTrips*(now-o.madeAt)), longestBackOff)
+	}
+	return int64(runtime.DGRandom(int(most)))
 }
 
 // offeringChannels holds the channels that makeOffers has to look at.
@@ -192,7 +209,7 @@ func (c *channel) offerToAll() {
 			if sender == nil {
 				return
 			}
-			c.offers = append(c.offers, offer{to: to, sender: sender})
+			c.offers = append(c.offers, offer{to: to, sender: sender, madeAt: runtime.DGNow()})
 			sender.markSeen() // the value may be received, even if this process dies before the answer
 			c.noteChange()
 			commitNow()
@@ -314,6 +331,7 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 		c.token.pace.NoteMiss()
 	} else {
 		decodeValue(r, c.newValue())
+		refusedAt = runtime.DGNow()
 	}
 
 	w := beginNote(ofAnswer)
@@ -371,8 +389,8 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 	if i < 0 {
 		return
 	}
-	sender := c.offers[i].sender
-	c.offers = without(c.offers, c.offers[i])
+	settled, sender := c.offers[i], c.offers[i].sender
+	c.offers = without(c.offers, settled)
 
 	if accepted {
 		sender.complete(transferred)
@@ -380,7 +398,8 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 		c.token.countMove()
 	} else {
 		if sender.waiter.alsoReceives { // see mostBackOff
-			c.offerAfter = runtime.DGNow() + int64(runtime.DGRandom(mostBackOff))
+			now := runtime.DGNow()
+			c.offerAfter = now + settled.backOff(now)
 		}
 		sender.complete(tryAgain)
 	}
