@@ -100,22 +100,18 @@ func TestReclaims_MostRoundsReclaim(t *testing.T) {
 	}
 }
 
-// Members always know the kind of a round, and a request is served by a plain round, at once or next.
+// Members give back their entries in every round, and a request is served by a plain round, at once or next.
 func TestReclaims_ARequestGetsAPlainRound(t *testing.T) {
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	var r Reclaims
-	inMembers := false
 	for range 10_000 {
 		owed := r.PlainFollows
 		requested, hasPagedMaps := owed || random.IntN(4) == 0, random.IntN(8) > 0
 		told := r.Begin(requested, hasPagedMaps)
-		if told {
-			inMembers = r.Reclaiming
-		}
 
 		switch {
-		case inMembers != r.Reclaiming:
-			t.Fatal("the members take the round for one of the other kind")
+		case told && !hasPagedMaps:
+			t.Fatal("home waits for the members without a paged map")
 		case hasPagedMaps && !told:
 			t.Fatal("the members keep their entries")
 		case r.Reclaiming && (owed || !hasPagedMaps):
