@@ -236,7 +236,9 @@ func (l *link) flushBacklog(emit func(Output)) {
 		emit(Output{To: l.session, Code: Stream, Data: l.backlog.Next(int(n)), MayWait: mayWait})
 		l.inFlight += n
 	}
-	if l.heldUp = l.backlog.Len() > 0; !l.heldUp && l.backlog.Cap() > keptBacklog {
+
+	// While much is in flight, the next slice of a transfer is likely to need the buffer again.
+	if l.heldUp = l.backlog.Len() > 0; !l.heldUp && l.inFlight < CreditStep && l.backlog.Cap() > keptBacklog {
 		l.backlog = bytes.Buffer{}
 	}
 }
