@@ -3,7 +3,10 @@ package runtime
 // This file keeps absent chunks out of the collector's pacing. Go counts them as live memory: it would
 // allow as much garbage again, or under a memory limit collect without pause.
 
-import "internal/runtime/atomic"
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
 
 // dgVacant counts the bytes of the heap that are allocated but take no memory.
 var dgVacant struct {
@@ -39,7 +42,11 @@ func (c *gcControllerState) commit(isSweepDone bool) {
 
 // dgRaiseLimit adds the vacant bytes to the memory limit, with the headroom that Go deducts for them.
 func dgRaiseLimit(limit int64) int64 {
-	extra := dgVacant.bytes.Load() * 100 / (100 - memoryLimitHeapGoalHeadroomPercent)
+	vacant := dgVacant.bytes.Load()
+	extra := vacant * 100 / (100 - memoryLimitHeapGoalHeadroomPercent)
+
+	// Go also counts the marks of their arenas, a fortieth of their size, which are never touched either.
+	extra += vacant / heapArenaBytes * int64(unsafe.Sizeof(dgArenaMarks{})+unsafe.Sizeof(dgArenaHollow{}))
 	return min(limit, 1<<63-1-extra) + extra
 }
 
