@@ -29,6 +29,6 @@ const (
 	// FetchSize is the size of a request, in bytes.
 	FetchSize = 16
 
-	// NoChunk, in place of the first length, is the whole answer if the run has ended, or the process is out of it.
+	// NoChunk stands in place of the first length, as the whole answer, if the run has ended, or the process is out of it.
 	NoChunk = 1<<32 - 1
 )
