@@ -95,17 +95,20 @@ func vacant() {
 
 	steps.Away(func() {
 		var before, after runtime.MemStats
-		for range garbage {
-			arrays.New(1 << 20)
-		}
-		debug.SetGCPercent(-1)
-		debug.SetMemoryLimit(96 << 20)
+		percent, limit := debug.SetGCPercent(-1), debug.SetMemoryLimit(96<<20)
 		runtime.ReadMemStats(&before)
 		for range garbage {
 			arrays.New(1 << 20)
 		}
 		runtime.ReadMemStats(&after)
 		require(after.NumGC-before.NumGC < garbage/8, "collections under a limit:", after.NumGC-before.NumGC)
+
+		// This comes second: garbage that lies 4 GiB from the array leaves twins, which count against a limit.
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+		for range garbage {
+			arrays.New(1 << 20)
+		}
 
 		arrays.Sum(b[:128<<20])
 		status, _ := os.ReadFile("/proc/self/status")
