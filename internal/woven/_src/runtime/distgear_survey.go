@@ -30,6 +30,8 @@ var dgSurvey struct {
 // the table leads to private objects, markWatched must be set: a weak pointer could bring one of them back.
 //
 // Until DGEndSurvey, *table is nil. What it leads to is not freed, and may be used by way of its address.
+//
+//go:noinline
 func DGBeginSurvey(table *unsafe.Pointer, records uintptr, reached []bool, markWatched bool) {
 	mp := acquirem() // no cycle begins or ends meanwhile
 	dgSurvey.records, dgSurvey.reached, dgSurvey.markWatched = records, reached, markWatched
@@ -44,6 +46,10 @@ func DGBeginSurvey(table *unsafe.Pointer, records uintptr, reached []bool, markW
 func DGSurveyIsDone() bool { return dgSurvey.done }
 
 // DGEndSurvey follows a whole garbage collection, and puts the table back.
+//
+// Outside this package a signal may preempt a goroutine in the middle of acquirem, so neither is inlined.
+//
+//go:noinline
 func DGEndSurvey(table *unsafe.Pointer) {
 	mp := acquirem()
 	*table = *(*unsafe.Pointer)(unsafe.Pointer(&dgSurvey.table))
