@@ -49,14 +49,13 @@ type Machine struct {
 
 	lastNumber uint32
 	processes  []*process // the live ones, by number
-	tokens     map[protocol.Key]*packedToken
+	tokens     tokenTable
 	packer     packer
 	goroutines map[uint64]goroutine
 
 	heap       *heap.Machine // nil until a process needs it
 	config     heap.Config
-	offsets    map[uint64][]uint64 // with a heap: of each object's tokens, but for 0
-	unfinished input               // the commit whose records the heap is applying, without these
+	unfinished input // the commit whose records the heap is applying, without these
 	queue      []input
 	queued     int // bytes
 
@@ -83,7 +82,7 @@ type process struct {
 
 // New returns a run without processes.
 func New(send Send) *Machine {
-	return &Machine{output: send, tokens: map[protocol.Key]*packedToken{}, goroutines: map[uint64]goroutine{}}
+	return &Machine{output: send, goroutines: map[uint64]goroutine{}}
 }
 
 // Next returns the number that the next Join gives out.
@@ -227,8 +226,8 @@ func (m *Machine) End(code int, text string) {
 	for _, p := range m.processes {
 		m.emit(p.number, frame, false)
 	}
-	m.processes, m.tokens, m.goroutines = nil, nil, nil
-	m.heap, m.offsets, m.unfinished, m.queue, m.queued = nil, nil, input{}, nil, 0
+	m.processes, m.tokens, m.goroutines = nil, tokenTable{}, nil
+	m.heap, m.unfinished, m.queue, m.queued = nil, input{}, nil, 0
 }
 
 // EndFor is End on behalf of a process. For a member it counts behind its frames, which may have output.

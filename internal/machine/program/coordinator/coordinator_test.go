@@ -225,7 +225,7 @@ func TestForget(t *testing.T) {
 	}
 
 	f.from(1, protocol.Message{Kind: protocol.Forget, Finished: []uint64{protocol.ID(2, 7), protocol.ID(1, 1)}})
-	if len(f.tokens) != 1 || f.tokens[kept] == nil {
+	if f.tokens.count != 1 || f.tokens.get(kept) == nil {
 		t.Fatalf("the tokens are %v, want only %v", f.tokens, kept)
 	}
 }

@@ -43,12 +43,12 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 		w.Bytes(p.partial)
 	}
 
-	w.Uint(uint64(len(m.tokens)))
-	for _, key := range slices.SortedFunc(maps.Keys(m.tokens), compareKeys) {
+	w.Uint(uint64(m.tokens.count))
+	m.tokens.each(func(key protocol.Key, packed *packedToken) {
 		w.Uint(key.Object)
 		w.Uint(key.Offset)
-		w = append(w, m.tokens[key].encoded...)
-	}
+		w = append(w, packed.encoded...)
+	})
 
 	w.Uint(uint64(len(m.goroutines)))
 	for _, id := range slices.Sorted(maps.Keys(m.goroutines)) {
@@ -91,7 +91,6 @@ func (m *Machine) restoreHeap(r *protocol.Reader) (err error) {
 		m.queue, m.queued = append(m.queue, in), m.queued+len(in.frame)
 	}
 
-	m.indexTokens()
 	m.heap, err = heap.Restore(r.Take(uint64(len(r.Rest))), (*heapOwner)(m))
 	return err
 }
@@ -186,7 +185,9 @@ func (m *Machine) processesValid() bool {
 
 // referencesValid reports whether tokens and goroutines name only live processes.
 func (m *Machine) referencesValid() bool {
-	for _, packed := range m.tokens {
+	states := map[*packedToken]bool{}
+	m.tokens.each(func(_ protocol.Key, packed *packedToken) { states[packed] = true })
+	for packed := range states {
 		t := packed.unpack()
 		if t.writer != 0 && m.find(t.writer) == nil ||
 			slices.ContainsFunc(t.readers, func(r reader) bool { return m.find(r.process) == nil }) ||

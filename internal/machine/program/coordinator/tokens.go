@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -35,7 +34,7 @@ type request struct {
 
 // packedToken is a token between two messages, encoded as in a snapshot. A program may have millions
 // of tokens, but in few different states. Those in one state share its bytes, so a token costs no
-// more than its place in the map, even if it has readers.
+// more than its place in the table, even if it has readers.
 type packedToken struct{ encoded []byte } // never changed
 
 func (p *packedToken) unpack() *token { return readToken(&protocol.Reader{Rest: p.encoded}) }
@@ -67,7 +66,7 @@ func (p *packer) pack(t *token) *packedToken {
 
 // token returns a copy of the state of a key, which at first is with the maker of the object.
 func (m *Machine) token(key protocol.Key) *token {
-	if packed, ok := m.tokens[key]; ok {
+	if packed := m.tokens.get(key); packed != nil {
 		return packed.unpack()
 	}
 
@@ -79,10 +78,7 @@ func (m *Machine) token(key protocol.Key) *token {
 }
 
 func (m *Machine) storeToken(key protocol.Key, t *token) {
-	before := len(m.tokens)
-	if m.tokens[key] = m.packer.pack(t); len(m.tokens) > before && m.heap != nil {
-		m.indexToken(key)
-	}
+	m.tokens.set(key, m.packer.pack(t))
 }
 
 // hasLetGo reports whether a message about a token has crossed the answer to its sender's drop.
@@ -133,18 +129,51 @@ func (m *Machine) release(from uint32, release protocol.Release) {
 
 // freeTokens takes a lost process out of all tokens.
 func (m *Machine) freeTokens(lost uint32) {
-	var wanted []protocol.Key
-	for key, packed := range m.tokens {
-		t := packed.unpack()
-		t.remove(lost)
-		m.storeToken(key, t)
-		if len(t.requests) > 0 {
-			wanted = append(wanted, key)
-		}
+	r := removal{machine: m, process: lost}
+	for id := range m.tokens.objects() {
+		m.tokens.update(id, r.apply)
+	}
+	r.serveWanted()
+}
+
+// takeTokens takes a process out of the tokens of an object that it has let go of.
+func (m *Machine) takeTokens(process uint32, id uint64) {
+	r := removal{machine: m, process: process}
+	m.tokens.update(id, r.apply)
+	r.serveWanted()
+}
+
+// A removal takes a process out of many tokens. They are in few states, so it works out each only once.
+type removal struct {
+	machine *Machine
+	process uint32
+	results map[*packedToken]*packedToken // of the states without requests
+	wanted  []protocol.Key                // the other tokens
+}
+
+func (r *removal) apply(key protocol.Key, before *packedToken) *packedToken {
+	if after := r.results[before]; after != nil {
+		return after
 	}
 
-	slices.SortFunc(wanted, compareKeys)
-	for _, key := range wanted {
+	t := before.unpack()
+	t.remove(r.process)
+	after := r.machine.packer.pack(t)
+	switch {
+	case len(t.requests) > 0:
+		r.wanted = append(r.wanted, key)
+	case r.results == nil:
+		r.results = map[*packedToken]*packedToken{before: after}
+	default:
+		r.results[before] = after
+	}
+	return after
+}
+
+func (r *removal) serveWanted() {
+	m := r.machine
+	slices.SortFunc(r.wanted, compareKeys)
+	for _, key := range r.wanted {
 		t := m.token(key)
 		m.serve(key, t)
 		m.storeToken(key, t)
@@ -234,60 +263,9 @@ func compareKeys(a, b protocol.Key) int {
 	return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Offset, b.Offset))
 }
 
-func (m *Machine) indexTokens() {
-	m.offsets = map[uint64][]uint64{}
-	for key := range m.tokens {
-		m.indexToken(key)
-	}
-}
-
-// indexToken leaves out the offset that most tokens have.
-func (m *Machine) indexToken(key protocol.Key) {
-	if key.Offset != 0 {
-		m.offsets[key.Object] = append(m.offsets[key.Object], key.Offset)
-	}
-}
-
-// eachKey visits the keys that an object's tokens may have, in order.
-func (m *Machine) eachKey(id uint64, visit func(protocol.Key)) {
-	visit(protocol.Key{Object: id})
-	offsets := m.offsets[id]
-	slices.Sort(offsets)
-	for _, offset := range offsets {
-		visit(protocol.Key{Object: id, Offset: offset})
-	}
-}
-
-// takeTokens takes a process out of the tokens of an object that it has let go of.
-func (m *Machine) takeTokens(process uint32, id uint64) {
-	// An array may have very many tokens, mostly in one state, and nobody waits for them.
-	var before, after *packedToken
-	m.eachKey(id, func(key protocol.Key) {
-		switch packed := m.tokens[key]; packed {
-		case nil:
-		case before:
-			m.tokens[key] = after
-		default:
-			t := packed.unpack()
-			if t.remove(process); len(t.requests) == 0 {
-				before, after = packed, m.packer.pack(t)
-			}
-			m.serve(key, t)
-			m.storeToken(key, t)
-		}
-	})
-}
-
-func (m *Machine) deleteTokens(id uint64) {
-	m.eachKey(id, func(key protocol.Key) { delete(m.tokens, key) })
-	delete(m.offsets, id)
-}
-
 // forget drops the tokens of objects that a run without a heap has freed.
 func (m *Machine) forget(objects []uint64) {
-	slices.Sort(objects)
-	maps.DeleteFunc(m.tokens, func(key protocol.Key, _ *packedToken) bool {
-		_, freed := slices.BinarySearch(objects, key.Object)
-		return freed
-	})
+	for _, id := range objects {
+		m.tokens.forget(id)
+	}
 }

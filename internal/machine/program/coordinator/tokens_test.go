@@ -36,8 +36,8 @@ func TestTokens_Memory(t *testing.T) {
 
 			each := (liveHeap() - before) / int64(count)
 			t.Logf("%d tokens with %s: %d B each", count, name, each)
-			if len(m.tokens) != count || each > 100 {
-				t.Errorf("got %d tokens of %d B, want %d of at most 100 B", len(m.tokens), each, count)
+			if m.tokens.count != count || each > 100 {
+				t.Errorf("got %d tokens of %d B, want %d of at most 100 B", m.tokens.count, each, count)
 			}
 		}
 	}

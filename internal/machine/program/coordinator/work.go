@@ -40,7 +40,6 @@ func (m *Machine) needHeap() {
 			m.heap.Greeted(p.number)
 		}
 	}
-	m.indexTokens()
 	m.heap.BeginSlice()
 }
 
@@ -225,4 +224,4 @@ func (o *heapOwner) Deliver(to uint32, frame []byte, mayWait bool) {
 func (o *heapOwner) Dropped(process uint32, id uint64) { (*Machine)(o).takeTokens(process, id) }
 
 // Freed implements heap.Owner.
-func (o *heapOwner) Freed(id uint64) { (*Machine)(o).deleteTokens(id) }
+func (o *heapOwner) Freed(id uint64) { o.tokens.forget(id) }
