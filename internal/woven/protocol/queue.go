@@ -53,14 +53,6 @@ func (q *Queue) Fill(size int) {
 	}
 }
 
-// Put adds a frame that has content behind its header. The queue must not have an unfinished frame.
-func (q *Queue) Put(content []byte) {
-	last, n := q.reserve(HeaderSize+len(content)), len(content)
-	*last = append(*last, byte(n), byte(n>>8), byte(n>>16), byte(n>>24))
-	*last = append(*last, content...)
-	q.whole = len(*last)
-}
-
 func (q *Queue) unfinished() []byte {
 	if len(q.blocks) == 0 {
 		return nil

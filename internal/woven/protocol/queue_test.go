@@ -43,10 +43,7 @@ func TestQueue_GivesBackTheFramesOfAStream(t *testing.T) {
 		case action < 6:
 			content := bytes.Repeat([]byte{byte(random.IntN(255))}, random.IntN(1+random.IntN(2*testBlock)))
 			arriving = append(binary.LittleEndian.AppendUint32(nil, uint32(len(content))), content...)
-			if rest = arriving; action < 2 {
-				q.Put(content)
-				want, rest = append(want, arriving), nil
-			}
+			rest = arriving
 		default:
 			if !bytes.Equal(taken, takenCopy) {
 				t.Fatalf("the frame %x has become %x before the next was taken", takenCopy, taken)
@@ -79,7 +76,11 @@ func TestQueue_GivesBackTheFramesOfAStream(t *testing.T) {
 func TestQueue_DropsAHugeBlockOnceItIsEmpty(t *testing.T) {
 	var memory countedMemory
 	q := Queue{Memory: &memory}
-	q.Put(make([]byte, largestKept))
+	for rest := append(binary.LittleEndian.AppendUint32(nil, largestKept), make([]byte, largestKept)...); len(rest) > 0; {
+		n := copy(q.Room(), rest)
+		q.Fill(n)
+		rest = rest[n:]
+	}
 	if q.Next() == nil || q.Next() != nil || memory.blocks != 0 {
 		t.Errorf("%d blocks are left", memory.blocks)
 	}
