@@ -5,6 +5,7 @@ package heap
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"math/bits"
 	"slices"
 
@@ -18,6 +19,20 @@ func identity(e protocol.Entry) []byte {
 		return e.Identity
 	}
 	return e.Key
+}
+
+// longIdentity is the number of bytes beyond which the rest of an identity is stored as its digest. A key may
+// be a string of any size, and a bucket is read and written as a whole. The result is longer than every identity
+// that is stored as it is, so it equals none of those.
+const longIdentity = 4096
+
+func shortenIdentity(e protocol.Entry) (protocol.Entry, []byte) {
+	digest := sha256.Sum256(e.Identity[longIdentity:])
+	e.Identity = slices.Concat(e.Identity[:longIdentity], digest[:])
+
+	var w protocol.Writer
+	w.Entry(e)
+	return e, w
 }
 
 // hash must be the same in all replicas, which that of package maphash is not. The seed keeps a program's
@@ -64,6 +79,9 @@ func (h *Machine) applyEntries(id uint64, o *object, r *protocol.Reader) {
 
 	whole := eachEntry(r.Bytes(), func(e protocol.Entry, encoded []byte) {
 		h.addNamesOfEntry(e, nil)
+		if len(e.Identity) > longIdentity {
+			e, encoded = shortenIdentity(e)
+		}
 		if len(e.Element) == 0 {
 			encoded = nil
 		} else {
