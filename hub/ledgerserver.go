@@ -114,7 +114,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	srv.state = fsm.New(state)
 	srv.file, _ = state.Engine.(*statefile.File)
 	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendStateFile, srv.state.Shrinkage
-	cfg.Gate = srv.state
+	cfg.Gate, cfg.BusyUntil = srv.state, srv.state.TransferringUntil
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
 	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot

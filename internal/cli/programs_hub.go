@@ -47,7 +47,13 @@ type remoteHub struct {
 	programHash string // as in ship.ID; empty until it is known. Hashing a large program again would delay the start
 
 	pids sync.Map // of the processes on this machine, by number
+
+	// ballast is never touched. Relays keep so little that Go would otherwise collect after every few
+	// megabytes that they pass on. A greater GOGC would also apply to a hub in this process.
+	ballast []byte
 }
+
+const ballastSize = 16 << 20 // bytes
 
 // newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
 func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remoteHub, error) {
@@ -59,6 +65,7 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
 		ProcessName: s.Name,
 	}}
+	h.ballast = make([]byte, ballastSize)
 
 	switch role := setting(run.role, "DISTGEAR_ROLE", defaultRole); strings.ToLower(role) {
 	case "auto":

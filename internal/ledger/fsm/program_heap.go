@@ -22,12 +22,16 @@ const (
 
 	// heapTickEvery is in ledger ms. Ticks fall on its multiples, so snapshots need not store their time.
 	heapTickEvery = 40
+
+	// transferPause is the ledger ms without a slice or a fetch after which a transfer counts as ended.
+	transferPause = 50
 )
 
 // heapsState is the part of a State that divides Config.ProgramMemory. It is not replicated.
 type heapsState struct {
 	heaps      map[*wovenProgram]struct{} // the programs that have a run
 	heapMemory int64                      // the sum of their wovenProgram.counted
+	busyUntil  int64                      // ledger ms: see TransferringUntil
 	fetched    []byte                     // scratch
 }
 
@@ -101,6 +105,7 @@ func (x *wovenProgram) tick(c *call) {
 		x.Tick()
 	} else {
 		x.Work()
+		c.busyUntil = c.now + transferPause
 	}
 	x.emitOutputs(c)
 }
@@ -112,6 +117,7 @@ func (x *wovenProgram) fetch(c *call) {
 		return
 	}
 
+	c.busyUntil = c.now + transferPause
 	c.fetched = x.Fetch(c.ses.id, c.op.Val, c.fetched[:0])
 	for rest, more := c.fetched, true; more; more = len(rest) > 0 {
 		n := min(len(rest), program.MaxChunk)
@@ -140,6 +146,13 @@ func (s *State) ResumePrograms() {
 		s.scheduleTick(x.object)
 	}
 }
+
+// TransferringUntil returns the ledger time until which a program is likely to need further rounds for a
+// large transfer.
+func (s *State) TransferringUntil() int64 { return s.busyUntil }
+
+// HeapMemory returns the bytes that the heaps of all programs take in memory.
+func (s *State) HeapMemory() int64 { return s.heapMemory }
 
 // ObjectsDue is Due without the delayed confirmations.
 func (s *State) ObjectsDue() int64 { return s.due }

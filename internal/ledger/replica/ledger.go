@@ -153,6 +153,10 @@ type Config struct {
 	// bytes the State has shrunk since its last snapshot. Nil means none.
 	Shrinkage func() int64
 
+	// BusyUntil is called like Shrinkage. Until the ledger time that it returns, a snapshot yields as if
+	// rounds were waiting. Nil means 0.
+	BusyUntil func() int64
+
 	// NeedsSnapshot is called like Shrinkage, and reports whether a snapshot is due however short the
 	// log is. Nil means never.
 	NeedsSnapshot func() bool

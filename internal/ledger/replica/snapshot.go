@@ -87,7 +87,10 @@ func (l *Ledger) pieceDue() bool {
 	if t == nil || t.last || t.inFlight {
 		return false
 	}
-	return !l.roundDue() || l.roundSincePiece && time.Since(t.began) >= t.took+min(piecePause*t.took, pieceEvery)
+
+	// A transfer has gaps in which it waits for its receiver. Pieces in each of them would halve its rate.
+	busy := l.roundDue() || l.cfg.BusyUntil != nil && l.beganNow+time.Since(l.began).Milliseconds() < l.cfg.BusyUntil()
+	return !busy || l.roundSincePiece && time.Since(t.began) >= t.took+min(piecePause*t.took, pieceEvery)
 }
 
 // sendPiece sends the next piece of a snapshot.

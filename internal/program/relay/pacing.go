@@ -95,10 +95,12 @@ func (p *fetchPacer) recordAnswer(chunks byte, roundTrip time.Duration) {
 		p.shortest = max(roundTrip, 1)
 	}
 
+	// The round trip includes the transfer of this answer and of those before it, so the target is twice that
+	// of writes. Operations that began before the last change say nothing about the present size.
 	switch queued := roundTrip - p.shortest; {
-	case queued > queueTarget:
+	case queued > 2*queueTarget && chunks <= p.chunks:
 		p.chunks = max(p.chunks/2, 1)
-	case queued < queueTarget/2 && chunks == p.chunks:
+	case queued < queueTarget && chunks == p.chunks:
 		p.chunks = min(p.chunks+1, protocol.MostChunks)
 	}
 }

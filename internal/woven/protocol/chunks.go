@@ -14,7 +14,7 @@ package protocol
 // it and declared the next. Such a request gets zeroes, and has no effect.
 //
 // Requests are outside the hub's one order, and wait for nothing on the link: whoever reads that may be
-// waiting for the thread that has asked. A process has one request under way at most.
+// waiting for the thread that has asked. A process may send a few requests at once, and gets the answers in order.
 
 const (
 	// ChunkSize is the unit, in bytes, in which a process holds a lazy array.

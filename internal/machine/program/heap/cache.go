@@ -138,6 +138,16 @@ func (c *cache) read(key pageKey) []byte {
 	return nil
 }
 
+// appendPage appends the bytes of a page to b. It leaves a page in the store that is only there, so that
+// one pass over a large array does not displace all else.
+func (c *cache) appendPage(b []byte, key pageKey) []byte {
+	if c.pages[key] != nil || !c.hasStored {
+		return append(b, c.read(key)...)
+	}
+	value, _ := c.heap.config.Store().Get(key.String())
+	return append(b, value...)
+}
+
 // change returns a page that the caller may change. It makes an empty one if there is none.
 func (c *cache) change(key pageKey) *page {
 	p := c.find(key)

@@ -42,7 +42,7 @@ func (h *Machine) Fetch(from uint32, request, answer []byte) []byte {
 		answer = order.AppendUint32(answer, 0)
 		if isHeld && chunk*protocol.ChunkSize < o.size {
 			start := len(answer)
-			answer = h.appendChunk(answer, id, o, chunk)
+			answer = h.appendChunk(answer, id, chunk)
 			order.PutUint32(answer[start-4:], uint32(len(answer)-start))
 
 			h.touch(id)
@@ -60,12 +60,12 @@ func (s *share) addChunk(chunk uint64) {
 }
 
 // appendChunk appends a chunk up to its last part that was ever written.
-func (h *Machine) appendChunk(b []byte, id uint64, o *object, chunk uint64) []byte {
+func (h *Machine) appendChunk(b []byte, id, chunk uint64) []byte {
 	start := len(b)
 	for i := range partsPerChunk {
-		if part := h.part(id, o, chunk*partsPerChunk+uint64(i)); len(part) > 0 {
-			b = append(b, make([]byte, start+i*rawPartSize-len(b))...)
-			b = append(b, part...)
+		padded := append(b, make([]byte, start+i*rawPartSize-len(b))...) //nolint:gocritic // b stays if the part is empty
+		if filled := h.cache.appendPage(padded, pageKey{id, chunk*partsPerChunk + uint64(i)}); len(filled) > len(padded) {
+			b = filled
 		}
 	}
 	return b

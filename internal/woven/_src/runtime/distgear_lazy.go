@@ -236,18 +236,28 @@ func dgHandleFault(signal uint32, info *siginfo, context unsafe.Pointer, gp *g) 
 
 // dgFetchAround fetches a chunk that was touched, and those that are likely to be touched next.
 //
-// It reads ahead by half the row of present chunks that leads up to this one. That needs no memory of
+// It reads ahead by a part of the row of present chunks that leads up to this one. That needs no memory of
 // earlier faults, so it follows any number of readers, and scattered touches get one chunk each.
 func (span *mspan) dgFetchAround(chunk int) bool {
 	if !span.dgChunkIs(chunk, dgAbsent) {
 		return true
 	}
 
-	below := span.dgRow(chunk-1, -1, 2*DGMostChunks, dgPresent)
-	above := span.dgRow(chunk+1, +1, 2*DGMostChunks, dgPresent)
-	first := chunk + 1 - span.dgRow(chunk, -1, max(above/2, 1), dgAbsent)
-	end := chunk + span.dgRow(chunk, +1, max(below/2, 1), dgAbsent)
+	first := chunk + 1 - span.dgRow(chunk, -1, span.dgReadAhead(chunk, -1), dgAbsent)
+	end := chunk + span.dgRow(chunk, +1, span.dgReadAhead(chunk, +1), dgAbsent)
 	return span.dgFetchChunks(first, end)
+}
+
+// dgMostAhead is the number of chunks that are requested at once. Several requests keep the hub, the link and
+// this process busy at the same time.
+const dgMostAhead = 4 * DGMostChunks
+
+// dgReadAhead returns how many chunks to fetch in a direction, from one that has faulted. It exceeds one
+// request only after so long a row that little is wasted at its end.
+func (span *mspan) dgReadAhead(chunk, direction int) int {
+	const wasted = 16 // one part in so many
+	behind := span.dgRow(chunk-direction, -direction, wasted*dgMostAhead, dgPresent)
+	return max(1, min(behind/2, DGMostChunks), behind/wasted)
 }
 
 // dgFetchChunks fetches the absent chunks from first up to end. It reports false if the hub no longer
@@ -264,7 +274,7 @@ func (span *mspan) dgFetchChunks(first, end int) bool {
 	}
 
 	for first < end {
-		count := span.dgRow(first, +1, min(end-first, DGMostChunks), dgAbsent)
+		count := span.dgRow(first, +1, min(end-first, dgMostAhead), dgAbsent)
 		if count > 0 && !span.dgRequestChunks(first, count) {
 			return false
 		}

@@ -89,12 +89,15 @@ func dgOpenMemory(trial unsafe.Pointer) int32 {
 
 // dgRequestChunks fetches a row of absent chunks. It reports false if the hub no longer answers.
 func (span *mspan) dgRequestChunks(first, count int) bool {
-	request := struct {
-		id                        uint64
-		first, countAndGeneration uint32
-	}{span.dgLazy.id, uint32(first), uint32(count) | span.dgLazy.generation<<8}
-	ok := !dgChunks.ended && dgSendAll(uintptr(unsafe.Pointer(&request)), unsafe.Sizeof(request))
-	KeepAlive(&request)
+	ok := !dgChunks.ended
+	for done := 0; ok && done < count; done += DGMostChunks {
+		request := struct {
+			id                        uint64
+			first, countAndGeneration uint32
+		}{span.dgLazy.id, uint32(first + done), uint32(min(count-done, DGMostChunks)) | span.dgLazy.generation<<8}
+		ok = dgSendAll(uintptr(unsafe.Pointer(&request)), unsafe.Sizeof(request))
+		KeepAlive(&request)
+	}
 
 	for chunk := first; ok && chunk < first+count; chunk++ {
 		// protocol.NoChunk is longer than any chunk.
