@@ -76,7 +76,8 @@ func heapRows() []row {
 		},
 		{
 			Name: heapPrefix + "join-durable", What: "the same with a durable program run, at a hub with a directory",
-			sides: woven, once: true, size: sized(2, 4<<30, 4<<20), trial: heapJoinTrial(true), lines: join,
+			sides: woven, once: true, size: sized(2, 4<<30, 4<<20), trial: heapJoinTrial(true),
+			lines: append(join, line{value: "disk-wait", What: "longest sync of the disk without a hub", Unit: "ms"}),
 		},
 	}
 }

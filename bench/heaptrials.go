@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -131,11 +132,17 @@ func heapJoinTrial(durable bool) func(spec, options) (map[string]float64, error)
 		}
 
 		child := spec{Side: sp.Side, Row: "shared-large", Role: "hub"}
+		var diskWait float64
 		if durable {
 			if child.Dir, err = os.MkdirTemp(o.Dir, "distgear-bench-"); err != nil {
 				return nil, err
 			}
 			defer os.RemoveAll(child.Dir)
+
+			// The hub writes at least as much: the rounds, and their snapshots.
+			if diskWait, err = longestSync(child.Dir, 2*sp.Count); err != nil {
+				return nil, err
+			}
 		}
 		hub, err := o.programs.startChild(child)
 		if err != nil {
@@ -151,8 +158,35 @@ func heapJoinTrial(durable bool) func(spec, options) (map[string]float64, error)
 		defer user.Stop()
 
 		env := append(proc.CleanEnv(), "DISTGEAR_HUB="+hub.Ready.URL, "DISTGEAR_DURABLE="+strconv.FormatBool(durable))
-		return lateJoin{binary: binary, env: env, hub: hub, user: user}.measure(sp.Count)
+		v, err := lateJoin{binary: binary, env: env, hub: hub, user: user}.measure(sp.Count)
+		if err == nil {
+			v["disk-wait"] = diskWait
+		}
+		return v, err
 	}
+}
+
+// longestSync writes bytes to a new file as a log would, and returns the longest write with its sync, in ms.
+func longestSync(dir string, bytes int) (float64, error) {
+	file, err := os.CreateTemp(dir, "sync-")
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(file.Name())
+	defer file.Close()
+
+	record := make([]byte, 256<<10)
+	_, _ = rand.Read(record) // it never fails
+	var longest time.Duration
+	for range bytes / len(record) {
+		start := time.Now()
+		_, err := file.Write(record)
+		if err = errors.Join(err, file.Sync()); err != nil {
+			return 0, err
+		}
+		longest = max(longest, time.Since(start))
+	}
+	return longest.Seconds() * 1000, nil
 }
 
 // A lateJoin is one run of heap/ as a built file: home, a member, and later another.
