@@ -3,6 +3,7 @@
 package hub_test
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/shared"
 )
 
 // expectWaitForRoom fills the disk under two runs. One is ended while it waits, and the other goes on.
@@ -66,7 +68,28 @@ func TestDiskFull_ProgramWaits(t *testing.T) {
 	h.Close()
 	h.cfg.ProgramMemory = 2 << 20
 	h.start(t)
-	expectWaitForRoom(t, h.run, h.SetProgramDiskFull)
+	expectWaitForRoom(t, h.run, withDoctor(t, h, h.SetProgramDiskFull))
+}
+
+// withDoctor returns setFull, which before it makes room expects a working ledger and a finding.
+func withDoctor(t *testing.T, h *programHub, setFull func(bool)) func(bool) {
+	operator := joinAsOperator(t, h.run)
+	return func(full bool) {
+		if !full {
+			testkit.Eventually(t, "the doctor says why", func() bool {
+				health, err := shared.Doctor(t.Context(), operator)
+				return err == nil && health.Ledger.Trouble == "" &&
+					slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return strings.Contains(f.What, "programs wait for room") })
+			})
+		}
+		setFull(full)
+	}
+}
+
+func TestDiskFull_DurableProgramLeavesAReserve(t *testing.T) {
+	t.Parallel()
+	h := newProgramHub(t, true)
+	expectWaitForRoom(t, h.run, withDoctor(t, h, h.SetDiskNearlyFull))
 }
 
 func TestDiskFull_DurableProgramWaits(t *testing.T) {

@@ -16,3 +16,8 @@ func (h *Hub) SetProgramDiskFull(full bool) {
 	}
 	h.programs.file.SetQuota(quota)
 }
+
+// SetDiskNearlyFull makes the disk count as too full for large durable program runs, or as it is.
+func (h *Hub) SetDiskNearlyFull(full bool) {
+	h.programs.extraReserve.Store(map[bool]int64{true: 1 << 60}[full])
+}

@@ -158,6 +158,7 @@ func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 		Name: cmp.Or(h.cfg.Name, replica.Unnamed), Cluster: h.cfg.Cluster, Version: h.cfg.Version, Protocol: membership.Protocol,
 		Engine: h.conn.ServerVersion(), Time: time.Now().UnixNano(), Peers: len(h.cfg.Peers), Foreign: h.server == nil, Dir: h.cfg.Dir,
 	}
+	st.ProgramsWait = h.programs.presentShortage()
 	if srv == nil {
 		return st
 	}

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/gcpace"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -33,6 +35,9 @@ type programServer struct {
 	started time.Time
 	queries chan []byte
 	arrived entryQueue
+	garbage gcpace.Pacer
+
+	extraReserve atomic.Int64 // bytes of the disk that durable runs must leave in addition; only tests set it
 
 	mu       sync.Mutex
 	state    *fsm.State
@@ -40,6 +45,7 @@ type programServer struct {
 	stores   map[machine.Session]*runStore // by home
 	reports  map[string]usageReport        // by program
 	refusals map[string]refusalReport      // by program
+	shortage shortage
 	closed   bool
 
 	file      *statefile.File // has the heaps beyond Config.ProgramMemory
@@ -124,14 +130,21 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		return answer, false
 	}
 
-	inLedger := false
+	var inLedger bool
+	var load durableLoad
 	if stored != nil {
 		// A ledger that is too busy to answer does not hold up runs that do without it.
 		ctx, cancel := context.WithTimeout(h.ctx, 250*time.Millisecond)
 		defer cancel()
-		_ = stored.ledger.Do(ctx, func() { inLedger = stored.state.HasProgram(query.Name) })
+		err := stored.ledger.Do(ctx, func() { inLedger, load = stored.state.HasProgram(query.Name), stored.measureLoad(query.Name) })
+		answer.Busy = err != nil
 	}
+	answer.NoRoom = srv.lackOfRoom(load)
+
 	srv.mu.Lock()
+	if answer.NoRoom != "" {
+		srv.recordShortage(time.Now(), answer.NoRoom)
+	}
 	inMemory := srv.state.HasProgram(query.Name)
 	answer.Refused = srv.refusals[query.Name].reason
 	srv.mu.Unlock()
@@ -197,6 +210,7 @@ func (srv *programServer) apply(now time.Time, entry []byte) {
 		frames.Release()
 	}
 	srv.scheduleWork()
+	srv.garbage.Check(srv.state.HeapMemory())
 }
 
 func (srv *programServer) sendFrame(to machine.Session, frame []byte) {

@@ -75,9 +75,7 @@ func (srv *programServer) tendFile(now time.Time) {
 		return
 	}
 
-	if srv.fileTried.IsZero() {
-		srv.hub.log.Error("the memory for programs is used up, and the disk takes no more: large programs wait until there is room", "err", pool.Err())
-	}
+	srv.recordShortage(now, "its memory for programs (--program-memory) is used up, and its disk takes no more: "+pool.Err().Error())
 	srv.fileTried = now
 	if pool.Flush(); pool.Err() == nil {
 		srv.hub.log.Info("the disk has room for programs again")
@@ -94,4 +92,5 @@ func (srv *programServer) closeFile() {
 	srv.closed = true
 	_ = srv.state.Restore(nil) // it cannot fail
 	srv.file.Close()
+	srv.garbage.Wait()
 }

@@ -163,6 +163,10 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 	for _, p := range s.Directories {
 		h.addFinding("directory", "the directory of "+cmp.Or(p.Hub, "the hub")+" "+p.What, p.Do)
 	}
+	if s.ProgramsWait != "" {
+		h.addFinding("trouble", "large programs wait for room at the hub: "+s.ProgramsWait,
+			"make room in the hub's --dir, or without one in its DISTGEAR_PAGE_DIR; or end a run with distgear programs stop")
+	}
 }
 
 func (h *Health) addFinding(code, what, do string) {

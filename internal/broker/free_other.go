@@ -2,5 +2,5 @@
 
 package broker
 
-// freeBytes returns false: the free space is unknown on this system.
-func freeBytes(string) (int64, bool) { return 0, false }
+// FreeBytes returns false: the free space is unknown on this system.
+func FreeBytes(string) (int64, bool) { return 0, false }

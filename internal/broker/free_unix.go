@@ -4,8 +4,8 @@ package broker
 
 import "syscall"
 
-// freeBytes returns the free space on the disk of a directory, and whether it is known.
-func freeBytes(dir string) (int64, bool) {
+// FreeBytes returns the free space on the disk of a directory, and whether it is known.
+func FreeBytes(dir string) (int64, bool) {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {
 		return 0, false

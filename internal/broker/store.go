@@ -276,7 +276,7 @@ func (s *Server) StoreOutgrown() bool {
 		return false
 	}
 
-	free, ok := freeBytes(s.storeConfig.StoreDir)
+	free, ok := FreeBytes(s.storeConfig.StoreDir)
 	if !ok {
 		return s.logger.limitReached.Load()
 	}

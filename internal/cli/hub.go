@@ -52,6 +52,9 @@ func (a *app) hubCmd() *cobra.Command {
 			ctx, token := c.Context(), a.resolveToken()
 			resolved := a.resolveSettings()
 			rights = cmp.Or(rights, resolved.Rights)
+			if 0 < programMemory && programMemory < 1<<20 {
+				a.printNote("--program-memory is only %d bytes, so programs will work from disk; a size takes a unit, as in 4GiB", programMemory)
+			}
 			if peers != "" {
 				a.printNote("waiting until two of the hubs %s are there", peers)
 			}

@@ -32,6 +32,7 @@ var policy = []importRule{
 	{path: "internal/spelling", pure: true},
 	{path: "internal/address"},
 	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
+	{path: "internal/gcpace"},   // both kinds of hubs keep the heaps of programs
 	{path: "internal/certs"},
 	{path: "internal/userjson", may: "internal/spelling"},
 	{path: "internal/observe"},
@@ -98,7 +99,7 @@ var policy = []importRule{
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Serves a coordinator over local sockets.
-	{path: "internal/program/host", may: "internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
+	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/check"},
 	// Starts the processes of a run, by default with a host of their own.
@@ -144,7 +145,7 @@ var policy = []importRule{
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/program/pool internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/gcpace internal/program/pool internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/status internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Lends a node's sessions to subsystems, which must not import the root.

@@ -52,6 +52,8 @@ type HubStatus struct {
 	Ledger   LedgerStatus `json:"ledger"`
 
 	Directories []DirectoryProblem `json:"directories,omitempty"` // of all hubs
+
+	ProgramsWait string `json:"programsWait,omitempty"` // why large program runs wait for room
 }
 
 // NodeStatus is what the hub knows of a node.

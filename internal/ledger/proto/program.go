@@ -47,6 +47,10 @@ type ProgramAnswer struct {
 	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
 	Heap    bool   `json:"heap,omitempty"`    // the hub has understood ProgramQuery.Heap
 
+	// NoRoom is why the processes of a durable run must send nothing for now. It is unknown if the ledger was Busy.
+	NoRoom string `json:"noRoom,omitempty"`
+	Busy   bool   `json:"busy,omitempty"`
+
 	// Of ProgramQuery.Process, if the hub has had a report of it.
 	ProcessName string `json:"processName,omitempty"`
 	ProcessHost string `json:"processHost,omitempty"`

@@ -53,6 +53,14 @@ func New(dir string) *File { return &File{dir: dir} }
 // any goroutine.
 func (f *File) SetQuota(bytes int64) { f.quota.Store(bytes) }
 
+// Used returns the bytes of the file that are not free.
+func (f *File) Used() int64 {
+	if f.db == nil {
+		return 0
+	}
+	return f.db.Used()
+}
+
 // Get implements table.Engine.
 func (f *File) Get(key string) (value string, ok bool) {
 	f.view(func(tx *disk.Tx) {

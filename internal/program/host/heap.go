@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/disk"
+	"github.com/distgear/distgear/internal/gcpace"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/machine/table"
@@ -33,6 +34,7 @@ type heapState struct {
 
 	heapFile *statefile.File
 	pool     *table.Pool // keeps in memory what heapFile refuses
+	garbage  gcpace.Pacer
 
 	working bool        // the goroutine work runs
 	ticker  *time.Timer // nil unless a tick is awaited
@@ -77,6 +79,13 @@ func (h *Host) HeapUsage() heap.Usage {
 	return h.machine.HeapUsage()
 }
 
+// WaitsForRoom reports whether the run waits for room on the disk.
+func (p *Process) WaitsForRoom() bool {
+	p.host.mu.Lock()
+	defer p.host.mu.Unlock()
+	return p.host.diskIsFull()
+}
+
 func (h *Host) diskIsFull() bool { return h.pool.Err() != nil }
 
 func (h *Host) hasWork() bool { return !h.ended && (h.diskIsFull() || h.machine.Busy()) }
@@ -84,6 +93,7 @@ func (h *Host) hasWork() bool { return !h.ended && (h.diskIsFull() || h.machine.
 // scheduleWork sees to it that the machine gets the calls that it needs. It follows every change of
 // the machine, and the end of a congestion.
 func (h *Host) scheduleWork() {
+	h.garbage.Check(h.machine.HeapUsage().InMemory)
 	if !h.working && h.hasWork() {
 		h.working = true
 		h.goroutines.Go(h.work)

@@ -169,6 +169,7 @@ func (h *Host) Close() {
 		h.ticker.Stop()
 	}
 	h.heapFile.Close()
+	h.garbage.Wait()
 	h.mu.Unlock()
 
 	h.file.Close()

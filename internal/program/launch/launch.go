@@ -86,6 +86,9 @@ type Link interface {
 	// Drained is closed when the hub has read all that the process has sent.
 	Drained() <-chan struct{}
 
+	// WaitsForRoom reports whether the hub takes nothing from the process until it has more room.
+	WaitsForRoom() bool
+
 	// Lost reports that the process is gone.
 	Lost()
 

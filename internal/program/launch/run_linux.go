@@ -43,6 +43,10 @@ type supervisor struct {
 	leaving bool // a signal has asked the members to leave
 	paused  bool // the members have been stopped together with this process
 
+	// See endIfInterruptedWithoutRoom.
+	interrupted       bool
+	checksWithoutRoom int
+
 	lastCause string // printed once, although a lost hub ends all members alike
 }
 
@@ -182,6 +186,7 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 			}
 		case <-checks.C:
 			s.checkMembers()
+			s.endIfInterruptedWithoutRoom()
 		case p := <-s.exited:
 			s.running = slices.DeleteFunc(s.running, func(q *process) bool { return q == p })
 			if p == s.home || s.home == nil {

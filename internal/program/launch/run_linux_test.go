@@ -32,6 +32,9 @@ func TestMain(m *testing.M) {
 		o := options(os.Args[2])
 		o.Stdin, o.Stdout, o.Stderr, o.Signals = os.Stdin, os.Stdout, os.Stderr, true
 		o.Started = func(_ int, p *os.Process) { fmt.Fprintln(os.Stderr, p.Pid) }
+		if os.Args[2] == "no room" {
+			o.Hub, o.Processes = deafHub{InProcess{host.New()}}, 1
+		}
 		exit, _ := Run(context.Background(), o)
 		os.Exit(exit)
 	}
@@ -59,6 +62,9 @@ func actAsProgram(script string) int {
 		return 0
 	case "home is killed":
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	case "no room":
+		signal.Ignore(syscall.SIGTERM)
+		_ = syscall.Kill(os.Getppid(), syscall.SIGTERM)
 	case "wait":
 		terminated := make(chan os.Signal, 1)
 		signal.Notify(terminated, syscall.SIGTERM)
@@ -199,6 +205,7 @@ type deafHub struct{ InProcess }
 type deafLink struct{ Link }
 
 func (deafLink) Drained() <-chan struct{} { return nil }
+func (deafLink) WaitsForRoom() bool       { return true }
 
 func (h deafHub) Attach(ctx context.Context, conn net.Conn) (Link, error) {
 	link, err := h.InProcess.Attach(ctx, conn)
@@ -213,6 +220,15 @@ func TestRun_EndsWhileHubReadsNothing(t *testing.T) {
 	o.Hub = deafHub{InProcess{local}}
 	if exit, err := Run(t.Context(), o); exit != 7 || err != nil {
 		t.Errorf("got %d, %v", exit, err)
+	}
+}
+
+func TestRun_InterruptedWhileHubHasNoRoom(t *testing.T) {
+	t.Parallel()
+	launcher := exec.CommandContext(t.Context(), os.Args[0], "launcher", "no room")
+	output, err := launcher.CombinedOutput()
+	if launcher.ProcessState.ExitCode() != exitBySignal+int(syscall.SIGKILL) || !strings.Contains(string(output), "while it waits for room") {
+		t.Errorf("got %v and %q", err, output)
 	}
 }
 

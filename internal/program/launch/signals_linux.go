@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"fmt"
 	"os"
 	"os/signal"
 	"slices"
@@ -27,6 +28,7 @@ func (s *supervisor) handleSignal(received os.Signal) {
 	case received == syscall.SIGCONT:
 		s.resume()
 	case s.home != nil:
+		s.interrupted = s.interrupted || received == syscall.SIGINT || received == syscall.SIGTERM
 		s.forward(received)
 	case received == syscall.SIGUSR1 || received == syscall.SIGUSR2:
 		// Only home runs the program's handlers.
@@ -49,6 +51,17 @@ func (s *supervisor) forward(received os.Signal) {
 		}
 	}
 	s.home.signal(received)
+}
+
+// endIfInterruptedWithoutRoom kills a program that was asked to end, and has since waited a lease for room
+// at its hub. Its own handler may be blocked behind a commit.
+func (s *supervisor) endIfInterruptedWithoutRoom() {
+	if s.interrupted = s.interrupted && s.home.link.WaitsForRoom(); !s.interrupted {
+		s.checksWithoutRoom = 0
+	} else if s.checksWithoutRoom++; s.checksWithoutRoom == checksPerLease {
+		_, _ = fmt.Fprintln(s.Stderr, "distgear: the program cannot end by itself while it waits for room, and is killed")
+		s.killAll()
+	}
 }
 
 // pause stops all processes and then this one. The members are not in the terminal's job.

@@ -129,6 +129,9 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	} else {
 		p.goroutines.Go(func() { p.forwardToHub(conn) })
 	}
+	if cfg.Durable && !cfg.WithoutHeap {
+		p.goroutines.Go(func() { p.askForRoom(&cfg) })
+	}
 	p.goroutines.Go(p.forwardToProcess)
 	return p, nil
 }

@@ -71,6 +71,7 @@ type Process struct {
 
 	writing sync.Mutex // held while a frame is written to conn
 
+	sentMuch   chan struct{} // one signal may wait for askForRoom
 	admitted   chan struct{}
 	drained    chan struct{}
 	done       chan struct{}
@@ -78,12 +79,13 @@ type Process struct {
 	goroutines sync.WaitGroup
 
 	mu           sync.Mutex
-	changed      sync.Cond // of inbox, credit, pacer or disconnected
+	changed      sync.Cond // of inbox, credit, pacer, heldFor or disconnected
 	inbox        []byte    // for the process
 	credit       int       // bytes that may be sent to the hub
 	pacer        pacer
 	chunks       net.Conn // nil before ServeChunks
 	pausedFor    string   // see program.Paused
+	heldFor      string   // see askForRoom
 	disconnected bool
 	finished     bool // done is closed
 	code         int
@@ -93,7 +95,7 @@ type Process struct {
 
 func newProcess(conn net.Conn, hubName string) *Process {
 	p := &Process{
-		conn: conn, hubName: hubName, credit: program.Window, pacer: pacer{limit: firstPace},
+		conn: conn, hubName: hubName, credit: program.Window, pacer: pacer{limit: firstPace}, sentMuch: make(chan struct{}, 1),
 		admitted: make(chan struct{}), drained: make(chan struct{}), done: make(chan struct{}),
 	}
 	p.changed.L = &p.mu
@@ -140,7 +142,7 @@ func (p *Process) End(code int, text string) {
 		case <-p.done:
 			return
 		case <-time.After(closeTimeout):
-			if p.lackOfRoom() != "" {
+			if p.WaitsForRoom() {
 				return
 			}
 		}
@@ -195,7 +197,7 @@ func (p *Process) forwardToHub(stream io.Reader) {
 			return
 		}
 
-		p.sent.Add(int64(n))
+		p.countSent(int64(n))
 		op := proto.Op{Verb: proto.VerbProgramWrite, Val: buffer[:n]}
 		switch {
 		case err != nil:
@@ -224,7 +226,7 @@ func (p *Process) awaitPace() int {
 func (p *Process) takeCredit(size int) (probed int, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.credit < size && !p.disconnected {
+	for (p.credit < size || p.heldFor != "" && size > 0) && !p.disconnected {
 		p.changed.Wait()
 	}
 	p.credit -= size

@@ -75,34 +75,3 @@ func (p *Process) watchArrivals(cfg *Config) {
 		}
 	}
 }
-
-// lackOfRoom returns why the hub makes the run wait, or "" if it does not.
-func (p *Process) lackOfRoom() string {
-	if p.client.Load().DiskFull() {
-		return "its disk is full, or cannot be written"
-	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.pausedFor
-}
-
-// watchRoom tells the user when the run begins and ceases to wait for room at the hub.
-func (p *Process) watchRoom(cfg *Config) {
-	for waited := false; ; {
-		select {
-		case <-time.After(queryEvery):
-		case <-p.done:
-			return
-		}
-
-		reason := p.lackOfRoom()
-		switch {
-		case reason != "" && !waited:
-			cfg.Notify(fmt.Sprintf("the program waits until there is room at the hub %s: %s", p.hubName, reason))
-		case reason == "" && waited:
-			cfg.Notify("there is room again, and the program goes on")
-		}
-		waited = reason != ""
-	}
-}

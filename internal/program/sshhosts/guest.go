@@ -219,3 +219,6 @@ func (o *guestOutput) Write(b []byte) (int, error) {
 	}
 	return len(b), nil
 }
+
+// WaitsForRoom implements launch.Link. Only the launcher of home asks, and a guest is a member.
+func (*guest) WaitsForRoom() bool { return false }

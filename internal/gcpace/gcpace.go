@@ -1,0 +1,77 @@
+// Package gcpace keeps Go's garbage collector from doubling the memory of a large cache.
+//
+//	var p gcpace.Pacer
+//	defer p.Wait()
+//	p.Check(cache.Bytes()) // after each change
+//
+// Go lets garbage grow until it equals the live heap. A hub that keeps gigabytes for a program would take
+// as much again for the messages that have carried them. A Pacer starts further collections, about as if
+// the cache were outside the heap. It does not set GOGC, which belongs to the program that embeds the hub.
+package gcpace
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"sync"
+	"time"
+)
+
+const (
+	leastCache = 32 << 20 // bytes; Go's own pace will do for less
+	cacheShare = 32       // this part of the cache's size may always be garbage
+	checkEvery = 5 * time.Millisecond
+
+	// restFactor is how many times longer than a collection the pause after it is. A cache of very many
+	// small objects is slow to mark.
+	restFactor = 15
+)
+
+// A Pacer watches one cache. The zero value is ready, and is safe for concurrent use.
+type Pacer struct {
+	collections sync.WaitGroup
+
+	mu         sync.Mutex
+	collecting bool
+	checkAt    time.Time
+	others     int64 // the live bytes outside the cache, after the last collection
+}
+
+// Check starts a collection in the background if one is due. cached is the size of the cache in bytes.
+func (p *Pacer) Check(cached int64) {
+	if cached < leastCache {
+		return
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if p.collecting || now.Before(p.checkAt) {
+		return
+	}
+	p.checkAt = now.Add(checkEvery)
+
+	garbage := readMetric("/memory/classes/heap/objects:bytes") - cached - p.others
+	if percent := readMetric("/gc/gogc:percent"); percent >= 0 && garbage > max(p.others*percent/100, cached/cacheShare) {
+		p.collecting = true
+		p.collections.Go(func() { p.collect(cached) })
+	}
+}
+
+func (p *Pacer) collect(cached int64) {
+	began := time.Now()
+	runtime.GC()
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.collecting, p.checkAt = false, time.Now().Add(restFactor*time.Since(began))
+	p.others = max(readMetric("/gc/heap/live:bytes")-cached, 0)
+}
+
+// Wait returns when no collection of the Pacer is under way. It follows the last Check.
+func (p *Pacer) Wait() { p.collections.Wait() }
+
+func readMetric(name string) int64 {
+	sample := []metrics.Sample{{Name: name}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
+}
