@@ -55,3 +55,23 @@ func TestBarriers_NoPreemptionBeforeTheStore(t *testing.T) {
 		}
 	}
 }
+
+// Outside package runtime, a goroutine may change threads between reading g.m and using it. That too is rare.
+func TestThreads_AreHandledOnlyInTheRuntime(t *testing.T) {
+	tools, err := toolchain.Find(t.Context(), probes)
+	must(t, err)
+	must(t, tools.Prepare(t.Context(), t.Output()))
+	compile := tools.Woven(t.Context(), "build", "-gcflags=-m", "internal/distgear/member")
+	compile.Dir = probes
+	decisions, err := compile.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, decisions)
+	}
+
+	// DGInMember is a fast path in front of dgCanBlock.
+	for name, want := range map[string]bool{"acquirem": false, "releasem": false, "dgCanBlock": false, "DGInMember": true} {
+		if got := strings.Contains(string(decisions), "inlining call to runtime."+name+"\n"); got != want {
+			t.Errorf("%s is inlined into the upper half: %v, want %v", name, got, want)
+		}
+	}
+}

@@ -46,10 +46,6 @@ func DGBeginSurvey(table *unsafe.Pointer, records uintptr, reached []bool, markW
 func DGSurveyIsDone() bool { return dgSurvey.done }
 
 // DGEndSurvey follows a whole garbage collection, and puts the table back.
-//
-// Outside this package a signal may preempt a goroutine in the middle of acquirem, so neither is inlined.
-//
-//go:noinline
 func DGEndSurvey(table *unsafe.Pointer) {
 	mp := acquirem()
 	*table = *(*unsafe.Pointer)(unsafe.Pointer(&dgSurvey.table))

@@ -37,4 +37,5 @@ func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 func dgBeforeWalk(fn *ir.Func) {
 	reflectdata.DGNoteConversions(fn)
 	dgJudgeLinknames(fn)
+	dgNoteThreadUser(fn)
 }
