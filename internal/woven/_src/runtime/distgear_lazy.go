@@ -215,7 +215,7 @@ func dgHandleFault(signal uint32, info *siginfo, context unsafe.Pointer, gp *g) 
 		return false
 	}
 
-	mp := getg().m
+	mp, began := getg().m, nanotime()
 	dgLazy.lock.lock()
 	span := dgLazySpanOf(c.fault())
 	ok := span == nil || span.dgFetchAround(span.dgChunkAt(c.fault()))
@@ -225,6 +225,7 @@ func dgHandleFault(signal uint32, info *siginfo, context unsafe.Pointer, gp *g) 
 	again := mp.dgArrivals != dgLazy.arrivals
 	mp.dgArrivals = dgLazy.arrivals
 	dgLazy.lock.unlock()
+	dgDiscountFetch(began)
 
 	// Without its chunk, a goroutine goes the way of a panic as far as dgFault, where it can give up
 	// its processor.
@@ -313,6 +314,7 @@ func dgFetchRange(start, size uintptr) bool {
 		}
 
 		// A mere number keeps no array alive, so the span is looked up again.
+		began := nanotime()
 		dgLazy.lock.lock()
 		ok := true
 		if span := dgLazySpanOf(at); span != nil {
@@ -323,6 +325,7 @@ func dgFetchRange(start, size uintptr) bool {
 			}
 		}
 		dgLazy.lock.unlock()
+		dgDiscountFetch(began)
 		if !ok {
 			return false
 		}

@@ -119,6 +119,14 @@ func (m *dgMeasurement) Discount(time int64) {
 	}
 }
 
+// dgDiscountFetch takes the wait for chunks out of the work of this thread's goroutine, which cannot have been
+// preempted since began. The goroutine would not have waited in the process that has the array.
+func dgDiscountFetch(began int64) {
+	if gp := getg().m.curg; gp != nil && gp.dg.task != nil {
+		gp.dg.task.Discount(nanotime() - began)
+	}
+}
+
 // ResetWork sets the calling goroutine's work back to what WorkedUntil has returned. Discount would not
 // do for a long time, of which a preemption has added a part to worked.
 func (m *dgMeasurement) ResetWork(worked int64) {
