@@ -104,26 +104,39 @@ func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
 	}
 }
 
-// checkKeptAddress reports a pointer that is stored as a number where other goroutines can get it.
+// checkKeptAddress reports a pointer that is stored as a number or as text where other goroutines can get it.
 func (c *checker) checkKeptAddress(call *ast.CallExpr) {
 	converts := c.info.Types[call.Fun].IsType() && len(call.Args) == 1 &&
 		c.typeOf(call).Underlying() == types.Typ[types.Uintptr] && c.typeOf(call.Args[0]).Underlying() == types.Typ[types.UnsafePointer]
-	if !converts && !c.isCall(call, "reflect.Value.Pointer", "reflect.Value.UnsafeAddr") {
-		return
-	}
 
-	if c.isKept(call) {
+	switch {
+	case c.formatsAddress(call) && c.isKept(call):
+		c.report(call, rule{Differs, "address-text", "keep the pointer itself, or give the object a number"},
+			"an address is kept as text, but its object has another address in each process")
+	case (converts || c.isCall(call, "reflect.Value.Pointer", "reflect.Value.UnsafeAddr")) && c.isKept(call):
 		c.report(call, rule{Differs, "uintptr", "keep the pointer itself"},
 			"a pointer is kept as a uintptr, but its object has another address in each process")
 	}
 }
 
-// isKept reports whether the value of e is stored beyond the local variables of its function.
+// formatsAddress reports whether call is one of fmt.Sprintf with the verb %p.
+func (c *checker) formatsAddress(call *ast.CallExpr) bool {
+	if !c.isCall(call, "fmt.Sprintf") || len(call.Args) == 0 {
+		return false
+	}
+	format := c.info.Types[call.Args[0]].Value
+	return format != nil && strings.Contains(strings.ReplaceAll(format.ExactString(), "%%", ""), "%p")
+}
+
+// isKept reports whether the value of e is a key of a map, or is stored beyond the local variables of its
+// function.
 func (c *checker) isKept(e ast.Node) bool {
 	var target ast.Expr
 	switch parent := c.parents[e].(type) {
 	case *ast.SendStmt, *ast.CompositeLit, *ast.KeyValueExpr:
 		return true
+	case *ast.IndexExpr:
+		return parent.Index == e && is[*types.Map](c.typeOf(parent.X).Underlying())
 	case *ast.CallExpr:
 		return is[*ast.GoStmt](c.parents[parent]) || c.isCall(parent, "append") || hasPrefix(c.calleeName(parent), "sync/atomic.")
 	case *ast.AssignStmt:

@@ -8,7 +8,9 @@ func libraryEdits() map[string][]patch.Edit {
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
 		"internal/godebug":      {patch.AtStart("Setting.Value", "dgRefresh()")},
+		"fmt":                   {patch.AtStart("pp.fmtPointer", "dgExpose($1)")},
 		"reflect": {
+			patch.Wrap("Value.Pointer"),
 			patch.AtStart("Value.Elem", "$0.dgFollow()"),
 			patch.AfterVar("Value.call", "ret", "defer func() { dgDetachResults(ret) }()"),
 		},

@@ -34,3 +34,12 @@ func (v Value) dgFollow() {
 	}
 	runtime.DGFollow(p)
 }
+
+// Pointer notes the address that it returns.
+//
+//go:nocheckptr
+func (v Value) Pointer() uintptr {
+	address := v.PointerNative()
+	runtime.DGExposeAddress(address)
+	return address
+}

@@ -21,6 +21,8 @@ const dgGranule = 16
 type dgSpanTags struct {
 	first uintptr // the address of the first tag
 	order uint8   // there is room for 1<<order tags
+
+	exposed bool // see distgear_addresses.go
 }
 
 // dgSpareTags has a list of unused arrays of tags for each order, linked by their first words.
@@ -48,6 +50,7 @@ func dgInitTags(span *mspan, class spanClass, pages uintptr) {
 		order = max(order, uint8(sys.Len64(uint64(pages*pageSize/size-1))))
 	}
 	tags, spare := &span.dgTags, &dgSpareTags
+	tags.exposed = false
 	if tags.order == order {
 		return // the array from the span's last use fits
 	}
@@ -67,7 +70,7 @@ func dgInitTags(span *mspan, class spanClass, pages uintptr) {
 	if first == 0 {
 		first = uintptr(persistentalloc(4<<order, 8, &memstats.other_sys))
 	}
-	*tags = dgSpanTags{first, order}
+	*tags = dgSpanTags{first: first, order: order}
 }
 
 func (span *mspan) dgTagAt(address uintptr) *uint32 {

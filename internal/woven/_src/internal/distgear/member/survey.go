@@ -134,6 +134,8 @@ func (o *object) mustBeKept() bool {
 		return true
 	case gate.hidden, settings.race && isHome():
 		return true // an entry of a paged map may lead to it, or home remembers who has written to it
+	case runtime.DGMayBeExposed(o.address) && !collection.present.recalled:
+		return true // but not after a recall: home could never evict a value that a member keeps
 	case o.kind == mapObject:
 		return isHome() && (*maps.Map)(o.address).DGIsPaged()
 	case o.kind == memoryObject:

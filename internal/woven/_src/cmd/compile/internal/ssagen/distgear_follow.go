@@ -1,6 +1,7 @@
 package ssagen
 
-// This file puts a check wherever the program follows a pointer to an object that may be hollow.
+// This file puts a check wherever the program follows a pointer to an object that may be hollow, and a
+// call wherever it exposes an address.
 
 import (
 	"cmd/compile/internal/base"
@@ -24,6 +25,9 @@ func (s *state) exprCheckPtr(n ir.Node, checkPtrOK bool) *ssa.Value {
 	v := s.exprCheckPtrNative(n, checkPtrOK)
 	if reflectdata.DGIsNotedConversion(n) && !dgPointsIntoSlice(v) {
 		s.dgFollow(v)
+	}
+	if reflectdata.DGIsExposure(n) {
+		s.dgCall("DGExposeAddress", v)
 	}
 	return v
 }

@@ -36,6 +36,7 @@ func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 
 func dgBeforeWalk(fn *ir.Func) {
 	reflectdata.DGNoteConversions(fn)
+	reflectdata.DGNoteExposures(fn)
 	dgJudgeLinknames(fn)
 	dgNoteThreadUser(fn)
 }
