@@ -153,8 +153,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("internal_weak_runtime_makeStrongFromWeak", "atomic.Loaduintptr((*uintptr)($1))"),
 
 		// Lazy arrays.
-		patch.AddField("mspan", "", "dgLazy dgSpanLazy"),
-		patch.AddField("heapArena", "", "dgLazy dgArenaLazy"),
+		patch.AddField("heapArena", "", "dgLazy dgArenaLazy; dgArrays dgArenaArrays"),
 		patch.AddField("m", "", "dgArrivals uint64"),
 		patch.AtStart("sighandler", "if dgHandleFault($1, $2, $3, $4) { return }"),
 		patch.AtStart("vgetrandom", "DGFetchRange(uintptr(unsafe.Pointer(unsafe.SliceData($1))), uintptr(len($1)))"),

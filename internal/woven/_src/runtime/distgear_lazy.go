@@ -36,11 +36,19 @@ const (
 	dgAbsent
 )
 
-// dgSpanLazy is a part of mspan. It changes under both the upper half's lock and dgLazy.lock.
-type dgSpanLazy struct {
-	id             uint64 // 0 unless the span is a lazy array
+// dgArenaArrays is a part of heapArena, with an element for each place at which a large object can begin. Unused
+// elements take no memory, which as fields of mspan they would.
+type dgArenaArrays [heapArenaBytes / maxSmallSize]dgLazyArray
+
+// A dgLazyArray describes a span that is lazy. Both change under the upper half's lock and dgLazy.lock.
+type dgLazyArray struct {
+	id             uint64
 	generation     uint32 // see protocol/chunks.go
 	next, previous *mspan
+}
+
+func (span *mspan) dgArray() *dgLazyArray {
+	return &dgArenaAt(span.base()).dgArrays[span.base()%heapArenaBytes/maxSmallSize]
 }
 
 var dgLazy struct {
@@ -109,7 +117,7 @@ func dgTouch(p unsafe.Pointer) { atomic.Load8((*uint8)(p)) }
 
 // dgLazySpanOf returns the lazy array whose pages have an address, or nil.
 func dgLazySpanOf(address uintptr) *mspan {
-	if span := spanOf(address); span != nil && span.dgLazy.id != 0 && address-span.base() < span.elemsize {
+	if span := spanOf(address); span != nil && span.dgTags.lazy && address-span.base() < span.elemsize {
 		return span
 	}
 	return nil
@@ -155,9 +163,10 @@ func DGNewLazy(id uint64, generation uint32, t *abi.Type, size uintptr) (p unsaf
 
 	systemstack(func() {
 		dgLazy.lock.lock()
-		span.dgLazy = dgSpanLazy{id: id, generation: generation, next: dgLazy.first}
+		span.dgTags.lazy = true
+		*span.dgArray() = dgLazyArray{id: id, generation: generation, next: dgLazy.first}
 		if dgLazy.first != nil {
-			dgLazy.first.dgLazy.previous = span
+			dgLazy.first.dgArray().previous = span
 		}
 		dgLazy.first = span
 
@@ -184,16 +193,16 @@ func DGEndLazy(p unsafe.Pointer) {
 			}
 		}
 
-		next, previous := span.dgLazy.next, span.dgLazy.previous
+		next, previous := span.dgArray().next, span.dgArray().previous
 		if next != nil {
-			next.dgLazy.previous = previous
+			next.dgArray().previous = previous
 		}
 		if previous != nil {
-			previous.dgLazy.next = next
+			previous.dgArray().next = next
 		} else {
 			dgLazy.first = next
 		}
-		span.dgLazy = dgSpanLazy{}
+		span.dgTags.lazy = false
 		dgLazy.lock.unlock()
 	})
 	KeepAlive(p)
@@ -338,7 +347,7 @@ func dgFetchAll(forEver bool) bool {
 	dgLazy.lock.lock()
 	dgLazy.eager = dgLazy.eager || forEver
 	ok := true
-	for span := dgLazy.first; span != nil && ok && DGLacksChunks(); span = span.dgLazy.next {
+	for span := dgLazy.first; span != nil && ok && DGLacksChunks(); span = span.dgArray().next {
 		ok = span.dgFetchChunks(0, span.dgChunkCount())
 	}
 	dgLazy.lock.unlock()

@@ -94,7 +94,7 @@ func (span *mspan) dgRequestChunks(first, count int) bool {
 		request := struct {
 			id                        uint64
 			first, countAndGeneration uint32
-		}{span.dgLazy.id, uint32(first + done), uint32(min(count-done, DGMostChunks)) | span.dgLazy.generation<<8}
+		}{span.dgArray().id, uint32(first + done), uint32(min(count-done, DGMostChunks)) | span.dgArray().generation<<8}
 		ok = dgSendAll(uintptr(unsafe.Pointer(&request)), unsafe.Sizeof(request))
 		KeepAlive(&request)
 	}

@@ -23,6 +23,7 @@ type dgSpanTags struct {
 	order uint8   // there is room for 1<<order tags
 
 	exposed bool // see distgear_addresses.go
+	lazy    bool // the span is a lazy array
 }
 
 // dgSpareTags has a list of unused arrays of tags for each order, linked by their first words.
