@@ -13,7 +13,7 @@ import "unsafe"
 //
 //go:nosplit
 func DGExposeAddress(address uintptr) {
-	if span := spanOfHeap(address); span != nil && !span.dgTags.exposed {
+	if span := dgSpanOfHeap(address); span != nil && !span.dgTags.exposed {
 		span.dgTags.exposed = true
 	}
 }

@@ -38,7 +38,7 @@ func DGCensus(table *unsafe.Pointer) {
 // DGWasReached reports whether p points into an object on the heap that the last census has
 // reached. The object must be older than the census.
 func DGWasReached(p unsafe.Pointer) bool {
-	span := spanOfHeap(uintptr(p))
+	span := dgSpanOfHeap(uintptr(p))
 	if span == nil {
 		return false
 	}

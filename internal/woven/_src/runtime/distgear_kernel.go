@@ -147,7 +147,7 @@ func (gp *g) dgEachVector(address, count uintptr, visit func(dgWrite)) (complete
 // error, where reading it here would end the process.
 func (gp *g) dgCanRead(address, size uintptr) bool {
 	within := func(low, high uintptr) bool { return low <= address && address < high && size <= high-address }
-	if span := spanOfHeap(address); span != nil {
+	if span := dgSpanOfHeap(address); span != nil {
 		return within(span.base(), span.limit)
 	}
 	return within(gp.stack.lo, gp.stack.hi) || within(firstmoduledata.noptrdata, firstmoduledata.end)

@@ -153,7 +153,7 @@ func (span *mspan) dgRow(chunk, step, most int, state uint8) (n int) {
 func DGNewLazy(id uint64, generation uint32, t *abi.Type, size uintptr) (p unsafe.Pointer, mustFetch bool) {
 	dgVacant.bytes.Add(int64(alignUp(size, pageSize))) // the allocation may start a collection
 	p = mallocgc(size, t, false)
-	span := spanOfHeap(uintptr(p))
+	span := dgSpanOfHeap(uintptr(p))
 
 	// The kernel joins the parts of a mapping again only if that had a page before it was divided.
 	*(*byte)(p) = 0
@@ -181,7 +181,7 @@ func DGNewLazy(id uint64, generation uint32, t *abi.Type, size uintptr) (p unsaf
 // DGEndLazy makes a lazy array an ordinary object, with zeroes in place of its absent chunks. Their
 // twins mean nothing, so DGUnwatch must follow before the next commit.
 func DGEndLazy(p unsafe.Pointer) {
-	span := spanOfHeap(uintptr(p))
+	span := dgSpanOfHeap(uintptr(p))
 	systemstack(func() {
 		dgLazy.lock.lock()
 		dgProtect(span.base(), span.elemsize, _PROT_READ|_PROT_WRITE)

@@ -54,7 +54,7 @@ func (w dgWrite) widened() dgWrite {
 	if w.size <= 16*DGCardSize || w.size == DGWholeObject {
 		return w
 	}
-	if span := spanOfHeap(w.start); span != nil {
+	if span := dgSpanOfHeap(w.start); span != nil {
 		if end := span.base() + (span.objIndex(w.start)+1)*span.elemsize; w.start+w.size+pageSize >= end {
 			w.size = DGWholeObject
 		}
@@ -64,7 +64,7 @@ func (w dgWrite) widened() dgWrite {
 
 // dgIsHotObject reports whether an address is known to be in an object that is hot as a whole.
 func dgIsHotObject(address uintptr) bool {
-	span := spanOfHeap(address)
+	span := dgSpanOfHeap(address)
 	if span == nil {
 		return false
 	}

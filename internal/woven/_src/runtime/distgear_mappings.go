@@ -30,7 +30,7 @@ func dgReserveMappings() {
 
 // DGInMappings reports whether p points into the range.
 func DGInMappings(p unsafe.Pointer) bool {
-	return uintptr(p)-DGMappingsStart < DGMappingsEnd-DGMappingsStart && (DGHasMappings || spanOfHeap(uintptr(p)) == nil)
+	return uintptr(p)-DGMappingsStart < DGMappingsEnd-DGMappingsStart && (DGHasMappings || dgSpanOfHeap(uintptr(p)) == nil)
 }
 
 // DGIsReadable reports whether memory can be read without a fatal fault. The kernel reads a set of

@@ -287,7 +287,7 @@ func (t *DGTask) sample(syncs *DGSyncs, address uintptr) {
 func DGDescribeAddress(address uintptr) (start uintptr, index uint32, t *_type) {
 	// The goroutine is pinned, so the span stays and no collector sees the pointer.
 	mp := acquirem()
-	if span := spanOfHeap(address); span != nil {
+	if span := dgSpanOfHeap(address); span != nil {
 		span.ensureSwept()
 		object := DGFind(add(nil, address))
 		start, index, t = uintptr(object.Start), object.Index, object.Type

@@ -88,9 +88,31 @@ func dgSpanOf(object uintptr) *mspan {
 	return *(**mspan)(add(arena, unsafe.Offsetof(heapArena{}.spans)+object/pageSize%pagesPerArena*8))
 }
 
+// dgSpanOfHeap is spanOfHeap without those checks. The address may be any number.
+//
+//go:nosplit
+func dgSpanOfHeap(address uintptr) *mspan {
+	const _ uint = -arenaL1Bits // the table of arenas has one level
+
+	i, arenas := arenaIndex(address), unsafe.Pointer(mheap_.arenas[0])
+	if i >= 1<<arenaBits || arenas == nil {
+		return nil
+	}
+	arena := *(*unsafe.Pointer)(add(arenas, 8*uintptr(i)))
+	if arena == nil {
+		return nil
+	}
+
+	span := *(**mspan)(add(arena, unsafe.Offsetof(heapArena{}.spans)+address/pageSize%pagesPerArena*8))
+	if span == nil || span.state.get() != mSpanInUse || address < span.base() || address >= span.limit {
+		return nil
+	}
+	return span
+}
+
 // DGTagsOnCard returns the tags of the slots on a card with shared memory, and none in the image.
 func DGTagsOnCard(address uintptr) []uint32 {
-	span := spanOfHeap(address)
+	span := dgSpanOfHeap(address)
 	if span == nil {
 		return nil
 	}
@@ -178,7 +200,7 @@ type DGObject struct {
 
 // DGFind returns the object on the heap that p points into.
 func DGFind(p unsafe.Pointer) (object DGObject) {
-	span := spanOfHeap(uintptr(p))
+	span := dgSpanOfHeap(uintptr(p))
 	if span == nil {
 		return object
 	}
@@ -219,7 +241,7 @@ func dgIsMarkedShared(address uintptr) bool {
 	if address < firstmoduledata.end {
 		return *(*byte)(add(dgSharedStatics, address/8))>>(address%8)&1 != 0
 	}
-	span := spanOfHeap(address)
+	span := dgSpanOfHeap(address)
 	return span != nil && DGIndexOnCards(*span.dgTagAt(address)) != 0
 }
 
@@ -260,7 +282,7 @@ func DGUnshareMap(t *DGMapType, m *maps.Map) {
 
 // DGHasFinalizer reports whether a finalizer or a cleanup waits for an object.
 func DGHasFinalizer(start unsafe.Pointer) (found bool) {
-	span := spanOfHeap(uintptr(start))
+	span := dgSpanOfHeap(uintptr(start))
 	if span.specials == nil {
 		return false
 	}

@@ -80,14 +80,20 @@ func dgBeforeMarkingEnds() {
 // dgSurveyStep sets reached for the objects that are marked, and marks those that must stay. It reports
 // whether it has marked any, since what those lead to is then reached too.
 func dgSurveyStep() (marked bool) {
+	var span *mspan // of the last object, and mostly of the next
 	for i, reached := range dgSurvey.reached {
 		if reached {
 			continue
 		}
 		record := *(*uintptr)(add(nil, dgSurvey.records+8*uintptr(i)))
-		if address := *(*uintptr)(add(nil, record+DGAddressInRecord)); dgIsMarked(address) {
+		address := *(*uintptr)(add(nil, record+DGAddressInRecord))
+		if span == nil || address < span.base() || address >= span.limit {
+			span = dgSpanOfHeap(address)
+		}
+
+		if span == nil || span.markBitsForIndex(span.objIndex(address)).isMarked() {
 			dgSurvey.reached[i] = true
-		} else if dgMustStay(address) {
+		} else if span.dgMustStay(address) {
 			shade(address)
 			dgSurvey.reached[i] = true
 			marked = true
@@ -96,23 +102,16 @@ func dgSurveyStep() (marked bool) {
 	return marked
 }
 
-// dgIsMarked reports true also for what is not on the heap.
-func dgIsMarked(address uintptr) bool {
-	span := spanOfHeap(address)
-	return span == nil || span.markBitsForIndex(span.objIndex(address)).isMarked()
-}
-
 // dgMustStay reports whether an unreachable object has changes that other processes have yet to get,
 // or a weak pointer that could bring it back.
-func dgMustStay(address uintptr) bool {
-	span := spanOfHeap(address)
+func (span *mspan) dgMustStay(address uintptr) bool {
 	for s := span.specials; s != nil; s = s.next {
 		if s.kind == _KindSpecialWeakHandle && uintptr(s.offset)/span.elemsize == span.objIndex(address) {
 			return true
 		}
 	}
 
-	return DGIndexOnCards(*span.dgTagAt(address)) != 0 && dgHasChanged(dgSlotOf(add(nil, address), 0))
+	return DGIndexOnCards(*span.dgTagAt(address)) != 0 && dgHasChanged(span.dgSlotAt(address))
 }
 
 // DGCycles returns the number of garbage collections that have begun.

@@ -159,11 +159,15 @@ func dgCopyCard(to unsafe.Pointer, from uintptr) {
 
 // dgSlotOf returns the range of a variable, or all that the allocator has given to an object.
 func dgSlotOf(p unsafe.Pointer, size uintptr) (start, end uintptr) {
-	span := spanOfHeap(uintptr(p))
+	span := dgSpanOfHeap(uintptr(p))
 	if span == nil {
 		return uintptr(p), uintptr(p) + size
 	}
-	start = span.base() + span.objIndex(uintptr(p))*span.elemsize
+	return span.dgSlotAt(uintptr(p))
+}
+
+func (span *mspan) dgSlotAt(address uintptr) (start, end uintptr) {
+	start = span.base() + span.objIndex(address)*span.elemsize
 	return start, min(start+span.elemsize, span.limit)
 }
 
@@ -240,21 +244,23 @@ func dgWatchRange(start, end uintptr, heat bool) {
 	unlock(&dgHotLock)
 }
 
-// DGUnwatch takes an object on the heap off its cards.
-func DGUnwatch(p unsafe.Pointer) {
+// DGUnwatch takes objects on the heap off their cards. Barriers wait meanwhile.
+func DGUnwatch(objects []unsafe.Pointer) {
 	lock(&dgHotLock)
-	for address, end := dgSlotOf(p, 0); address < end; address += dgOnCard(address, end) {
-		w, card := dgWindows[address>>32], dgCardAt(address)
-		w.objects[card]--
-		if w.objects[card] == 0 && dgCards[card] == dgArmed {
-			dgCards[card] = dgCoolState(card)
+	for _, p := range objects {
+		for address, end := dgSpanOf(uintptr(p)).dgSlotAt(uintptr(p)); address < end; address += dgOnCard(address, end) {
+			w, card := dgWindows[address>>32], dgCardAt(address)
+			w.objects[card]--
+			if w.objects[card] == 0 && dgCards[card] == dgArmed {
+				dgCards[card] = dgCoolState(card)
+			}
+		}
+
+		if known := dgHotObjectEntry(uintptr(p)); atomic.Loaduintptr(known) == uintptr(p) {
+			atomic.Storeuintptr(known, 0)
 		}
 	}
 	unlock(&dgHotLock)
-
-	if known := dgHotObjectEntry(uintptr(p)); atomic.Loaduintptr(known) == uintptr(p) {
-		atomic.Storeuintptr(known, 0)
-	}
 }
 
 // DGTwin returns the place of shared memory in the twin of its card, which it makes if need be.
@@ -435,11 +441,18 @@ func dgReleasePages(unused []uint32) {
 // still has them, and a new string at the address of the old one would pass for no change. Go's own
 // barrier marks those that are overwritten later in the cycle.
 func dgMarkTwins(gcw *gcWork) {
+	const twinsPerLock = 32
+	var words [DGCardSize / 8]uintptr
+
 	// Downwards, because that is how twins move.
 	for twin := atomic.Load(&dgTwinCount); twin > 0; twin-- {
-		var words [DGCardSize / 8]uintptr
+		// Most twins have no such word, so the lock is kept for a row of them.
 		lock(&dgHotLock)
 		n := dgOverwrittenWords(twin, &words)
+		for n == 0 && twin%twinsPerLock != 1 {
+			twin--
+			n = dgOverwrittenWords(twin, &words)
+		}
 		unlock(&dgHotLock)
 		if n > 0 {
 			scanConservative(uintptr(unsafe.Pointer(&words)), 8*n, nil, gcw, nil)
@@ -457,7 +470,7 @@ func dgOverwrittenWords(twin uint32, words *[DGCardSize / 8]uintptr) (n uintptr)
 	if !dgHoldsShared(start) {
 		return 0 // its objects were freed, and the twin has outlived them
 	}
-	if span := spanOfHeap(start); span != nil && span.spanclass.noscan() {
+	if span := dgSpanOfHeap(start); span != nil && span.spanclass.noscan() {
 		return 0 // its objects have no pointers
 	}
 	if memequal(add(nil, start), dgInTwin(twin, 0), DGCardSize) {

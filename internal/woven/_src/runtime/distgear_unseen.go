@@ -188,7 +188,7 @@ func dgMayWriteAt(address uintptr) {
 	}
 	gp := getg()
 	systemstack(func() {
-		if span := spanOfHeap(address); span != nil && !span.spanclass.noscan() || dgIsSharedVariableWithPointers(address) {
+		if span := dgSpanOfHeap(address); span != nil && !span.spanclass.noscan() || dgIsSharedVariableWithPointers(address) {
 			gp.dgAnnounceAll()
 		} else {
 			gp.dgAnnounce(dgWrite{address, DGWholeObject})
@@ -220,7 +220,7 @@ func dgMayWriteThrough(p unsafe.Pointer) {
 	var s dgSearch
 	s.reach(noescape(p))
 	for i := 0; i < s.found && !s.gaveUp; i++ {
-		if span := spanOfHeap(uintptr(s.pending[i])); span != nil {
+		if span := dgSpanOfHeap(uintptr(s.pending[i])); span != nil {
 			s.scanHeap(span, s.pending[i])
 		} else {
 			s.scanStack(s.pending[i])
@@ -236,7 +236,7 @@ func (s *dgSearch) reach(p unsafe.Pointer) {
 		s.gaveUp = true
 	}
 
-	gp, span := getg(), spanOfHeap(uintptr(p))
+	gp, span := getg(), dgSpanOfHeap(uintptr(p))
 	switch onStack := gp.stack.lo <= uintptr(p) && uintptr(p) < gp.stack.hi; {
 	case dgIsSharedVariableWithPointers(uintptr(p)): // only the upper half knows where it ends
 		s.gaveUp = true

@@ -126,12 +126,11 @@ func register(o *object) {
 	}
 }
 
-// unshare makes memory or a map an ordinary private object. A channel cannot be used again.
+// unshare makes memory or a map an ordinary private object. Memory must be off its cards. A channel cannot be
+// used again.
 func (o *object) unshare() {
 	switch o.kind {
 	case memoryObject:
-		o.endLaziness()
-		runtime.DGUnwatch(o.address)
 		runtime.DGUnshare(o.address, o.layout.typ)
 	case mapObject:
 		runtime.DGUnshareMap(o.detail.(*sharedMap).typ, (*maps.Map)(o.address))

@@ -102,7 +102,9 @@ func encodeDrop() {
 		} else {
 			w.Record(protocol.RecordUnreached, o.id)
 		}
-		sendFullSections()
+		if len(*w) >= pieceSize {
+			sendFullSections()
+		}
 	}
 
 	w.Byte(protocol.RecordDrop)

@@ -51,6 +51,11 @@ type idGroup struct {
 
 const idsPerGroup = 30
 
+// isEmptyAround reports whether the group is empty after the removal of an ID. Its neighbours mostly tell.
+func (g *idGroup) isEmptyAround(id uint64) bool {
+	return g.indices[(id+1)%idsPerGroup] == 0 && g.indices[(id-1)%idsPerGroup] == 0 && g.indices == [idsPerGroup]uint32{}
+}
+
 var table *objectTable // nil before Join
 
 func newTable() *objectTable {
@@ -118,13 +123,8 @@ func (t *objectTable) free(ids []uint64) {
 	if len(ids) == 0 {
 		return
 	}
-	for _, id := range ids {
-		o := t.remove(id)
-		o.forgetWrites()
-		o.unshare()
-		if o.id = 0; !isHome() {
-			markFilled(o.address) // at home a hollow object is a page, and stays one
-		}
+	for first := 0; first < len(ids); first += freeBatchSize {
+		t.freeBatch(ids[first:min(first+freeBatchSize, len(ids))])
 	}
 
 	t.unbuffered = filter(t.unbuffered, func(c untraced[channel]) bool { return !c.get().isFreed() })
@@ -138,10 +138,34 @@ func (t *objectTable) free(ids []uint64) {
 	}
 }
 
+// freeBatchSize is the number of objects that leave their cards under one use of the runtime's lock.
+const freeBatchSize = 64
+
+func (t *objectTable) freeBatch(ids []uint64) {
+	objects, memory := make([]*object, 0, freeBatchSize), make([]unsafe.Pointer, 0, freeBatchSize)
+	for _, id := range ids {
+		o := t.remove(id)
+		objects = append(objects, o)
+		if o.kind == memoryObject {
+			o.endLaziness()
+			memory = append(memory, o.address)
+		}
+	}
+	runtime.DGUnwatch(memory)
+
+	for _, o := range objects {
+		o.forgetWrites()
+		o.unshare()
+		if o.id = 0; !isHome() {
+			markFilled(o.address) // at home a hollow object is a page, and stays one
+		}
+	}
+}
+
 func (t *objectTable) remove(id uint64) *object {
 	g := t.groupOf(id)
 	index := g.indices[id%idsPerGroup]
-	if g.indices[id%idsPerGroup] = 0; g.indices == [idsPerGroup]uint32{} {
+	if g.indices[id%idsPerGroup] = 0; g.isEmptyAround(id) {
 		delete(t.byID, g.number)
 		t.latestGroup = nil
 	}
@@ -150,7 +174,9 @@ func (t *objectTable) remove(id uint64) *object {
 	t.byIndex[index] = 0
 	t.freeIndices = append(t.freeIndices, index)
 	t.bytes -= uint64(o.bytesOnCards())
-	delete(t.returned, id)
+	if len(t.returned) > 0 {
+		delete(t.returned, id)
+	}
 	return o
 }
 
