@@ -200,8 +200,18 @@ func traceCollection(verb string, objects int, since int64) {
 		return
 	}
 	took := int(runtime.DGProcessorTime()-since) / microsecond
-	line := "distgear: " + describeProcess(self) + " " + verb + " " + decimal(objects) + " shared objects in " + decimal(took) + " us cpu\n"
+	writeTrace(verb + " " + decimal(objects) + " shared objects in " + decimal(took) + " us cpu")
+}
 
+// tracePause adds such a line for a time in which operations on paged maps had to wait.
+func tracePause(reason string, since int64) {
+	if runtime.DGTracesCollector() {
+		writeTrace("paused paged maps for " + decimal(int(runtime.DGNow()-since)/microsecond) + " us to " + reason)
+	}
+}
+
+func writeTrace(event string) {
+	line := "distgear: " + describeProcess(self) + " " + event + "\n"
 	if isHome() {
 		runtime.DGWriteOutput(2, []byte(line))
 	} else {

@@ -54,6 +54,7 @@ func evictForProgram() {
 // evict moves to the store what only paged maps lead to, and sweeps the store if that is due. No other
 // eviction may be under way, and the caller must not be within an operation. It may release the lock.
 func evict() {
+	defer tracePause("evict", runtime.DGNow())
 	eviction.underWay = true
 	for gate.users > 0 || collection.stage >= announced {
 		awaitPaging()

@@ -6,6 +6,9 @@ package member
 // A value that a member has had is shared, and a shared object is never evicted. So most of home's
 // collections reclaim: members forget their entries and let go of the values, and then home hides its own
 // until the hub has answered. What only paged maps lead to is freed there, and at home becomes private again.
+//
+// Operations wait while the entries are hidden: they could return a value that the hub is freeing. If one
+// called the reclaiming off instead, a map in constant use would never get its values back to evict them.
 
 import (
 	"internal/distgear/pacer"
@@ -30,7 +33,8 @@ var gate struct {
 
 	// hidden is set from home's survey in a collection that reclaims until that collection ends.
 	// Exactly then resident is nil, and the table's holdings have its value.
-	hidden bool
+	hidden   bool
+	hiddenAt int64
 
 	// waiters has a semaphore for each goroutine in awaitPaging. They wait for different things, so all
 	// are woken at any change, and each looks at its own condition again.
@@ -125,7 +129,7 @@ func hideResidents() (kept []unsafe.Pointer) {
 
 	resident.withdraw()
 	table.holdings.residents, resident = resident, nil
-	gate.hidden = true
+	gate.hidden, gate.hiddenAt = true, runtime.DGNow()
 	return kept
 }
 
@@ -148,6 +152,7 @@ func endCollectionForPaging() {
 		resident, table.holdings.residents = table.holdings.residents, nil
 		resident.restore()
 		resident.adoptNewMaps()
+		tracePause("collect", gate.hiddenAt)
 		if gate.reclaims.PlainFollows {
 			collection.next.requested = true
 		}
