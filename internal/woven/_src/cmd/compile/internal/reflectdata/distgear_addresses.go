@@ -13,14 +13,14 @@ import (
 var dgExposures sync.Map // a set of ir.Node
 
 // DGNoteExposures notes a function's conversions of pointers to uintptr. It leaves out those that codecs and
-// system calls make all the time: of a place in a buffer, or to compute another address.
+// system calls make all the time: of a place in a buffer, to compute another address, or to test for overlap.
 func DGNoteExposures(fn *ir.Func) {
 	if base.Flag.Std || fn.Pragma&ir.Nosplit != 0 {
 		return
 	}
 	ir.VisitList(fn.Body, func(parent ir.Node) {
 		switch parent.Op() {
-		case ir.OADD, ir.OSUB, ir.OAND, ir.OANDNOT:
+		case ir.OADD, ir.OSUB, ir.OAND, ir.OANDNOT, ir.OLT, ir.OLE, ir.OGT, ir.OGE:
 			return
 		}
 		ir.DoChildren(parent, func(n ir.Node) bool {
