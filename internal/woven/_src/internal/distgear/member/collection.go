@@ -39,7 +39,7 @@ var collection struct {
 	next, present struct{ requested, recalled bool }
 
 	dropped, freed []uint64 // what the hub has listed so far
-	finalizable    []uint64 // what the last drop has kept for a finalizer
+	finalizable    []uint64 // what the last drop has kept, and a finalizer may wait for
 
 	completed              uint64
 	lastFreed, bytesOfLast uint64

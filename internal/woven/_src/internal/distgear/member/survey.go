@@ -120,11 +120,12 @@ func encodeDrop() {
 }
 
 func (o *object) prepareFinalizer() {
-	if !runtime.DGHasFinalizer(o.address) {
-		return
+	// An object that is kept for its address may have a finalizer in another process.
+	hasFinalizer := runtime.DGHasFinalizer(o.address)
+	if hasFinalizer || runtime.DGMayBeExposed(o.address) {
+		collection.finalizable = append(collection.finalizable, o.id)
 	}
-	collection.finalizable = append(collection.finalizable, o.id)
-	if o.isLazy() {
+	if hasFinalizer && o.isLazy() {
 		o.fetchWhole() // the finalizer runs when the hub no longer has it
 	}
 }
