@@ -8,7 +8,6 @@ import (
 	"internal/runtime/atomic"
 	"internal/runtime/gc"
 	"internal/runtime/maps"
-	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -20,16 +19,16 @@ const dgGranule = 16
 // says shared.
 type dgSpanTags struct {
 	first uintptr // the address of the first tag
-	order uint8   // there is room for 1<<order tags
+	class int8    // the size class for whose objects there is room
 
 	exposed bool // see distgear_addresses.go
 	lazy    bool // the span is a lazy array
 }
 
-// dgSpareTags has a list of unused arrays of tags for each order, linked by their first words.
+// dgSpareTags has a list of unused arrays of tags for each size class, linked by their first words.
 var dgSpareTags struct {
 	lock  mutex
-	lists [16]uintptr
+	lists [len(gc.SizeClassToSize)]uintptr
 }
 
 const (
@@ -45,33 +44,34 @@ const (
 var dgSharedStatics unsafe.Pointer
 
 // dgInitTags gives a new span a tag for each of its objects.
-func dgInitTags(span *mspan, class spanClass, pages uintptr) {
-	order := uint8(1)
-	if size := uintptr(gc.SizeClassToSize[class.sizeclass()]); size != 0 {
-		order = max(order, uint8(sys.Len64(uint64(pages*pageSize/size-1))))
-	}
+func dgInitTags(span *mspan, kind spanClass, pages uintptr) {
+	class := kind.sizeclass()
 	tags, spare := &span.dgTags, &dgSpareTags
 	tags.exposed = false
-	if tags.order == order {
+	if tags.first != 0 && tags.class == class {
 		return // the array from the span's last use fits
 	}
 
 	// Memory from persistentalloc cannot be freed, so the old array goes into a list.
 	lock(&spare.lock)
 	if tags.first != 0 {
-		*(*uintptr)(add(nil, tags.first)), spare.lists[tags.order] = spare.lists[tags.order], tags.first
+		*(*uintptr)(add(nil, tags.first)), spare.lists[tags.class] = spare.lists[tags.class], tags.first
 	}
-	first := spare.lists[order]
+	first := spare.lists[class]
 	if first != 0 {
 		link := (*uintptr)(add(nil, first))
-		spare.lists[order], *link = *link, 0
+		spare.lists[class], *link = *link, 0
 	}
 	unlock(&spare.lock)
 
 	if first == 0 {
-		first = uintptr(persistentalloc(4<<order, 8, &memstats.other_sys))
+		count := uintptr(2) // room for the link
+		if class != 0 {
+			count = max(count, pages*pageSize/uintptr(gc.SizeClassToSize[class]))
+		}
+		first = uintptr(persistentalloc(4*count, 8, &memstats.other_sys))
 	}
-	*tags = dgSpanTags{first: first, order: order}
+	*tags = dgSpanTags{first: first, class: class}
 }
 
 func (span *mspan) dgTagAt(address uintptr) *uint32 {
