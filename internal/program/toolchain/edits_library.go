@@ -8,7 +8,7 @@ func libraryEdits() map[string][]patch.Edit {
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
 		"internal/godebug":      {patch.AtStart("Setting.Value", "dgRefresh()")},
-		"fmt":                   {patch.AtStart("pp.fmtPointer", "dgExpose($1)")},
+		"fmt":                   {patch.AtStart("pp.fmtPointer", "dgExpose(value)")}, // its position differs between releases
 		"reflect": {
 			patch.Wrap("Value.Pointer"),
 			patch.AtStart("Value.Elem", "$0.dgFollow()"),
