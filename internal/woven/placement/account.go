@@ -91,6 +91,12 @@ func (a *account) noteFinished(work int64) {
 	a.typical += (work - a.typical) / 4
 }
 
+// isOutgrownBy reports whether a goroutine has worked far longer than those that have finished, and for
+// longer than all the site's bets have cost.
+func (a *account) isOutgrownBy(live sighting) bool {
+	return a.travels && a.typical != 0 && live.longest > max(stakeShare*a.typical, a.spent)
+}
+
 // NoteWorkAway records work that goroutines of a site have done in another process.
 func (pl *Placer) NoteWorkAway(s *Site, work int64) {
 	pl.debt -= min(work, s.debt())

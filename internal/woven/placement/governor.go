@@ -78,6 +78,9 @@ func (g *Governor) NoteWork(work, now int64) {
 // Rests reports whether the goroutines in other processes are to rest.
 func (g *Governor) Rests() bool { return g.restUntil != 0 }
 
+// EndRest gives the members another chance.
+func (g *Governor) EndRest() { *g = Governor{bad: 1} }
+
 // Review ends a rest that is over. yields counts the program's calls of Gosched at home. While the rest
 // lasts, Review returns the time by which it must be called again, and whether also at the next idle
 // moment.
@@ -101,7 +104,7 @@ func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
 
 	switch {
 	case m.Now >= g.restUntil, polls, idle && m.Now >= g.idleSince+idleFor:
-		*g = Governor{bad: 1}
+		g.EndRest()
 		return 0, false
 	case idle:
 		return g.idleSince + idleFor, false

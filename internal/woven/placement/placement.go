@@ -107,6 +107,10 @@ type Placer struct {
 	Resting bool
 	rests   int
 
+	// RestIsOutdated is set if goroutines wait during a rest that are much longer than their site's earlier
+	// ones. The process passes that to Governor.EndRest. SetResting clears it.
+	RestIsOutdated bool
+
 	firstAt  int64 // the time of the first Place
 	debt     int64 // the sum of the sites' debts
 	waited   int64 // see NoteWaiting
@@ -134,7 +138,7 @@ func (pl *Placer) SetResting(resting bool) {
 	if resting && !pl.Resting {
 		pl.rests++
 	}
-	pl.Resting = resting
+	pl.Resting, pl.RestIsOutdated = resting, false
 }
 
 // Place starts a new goroutine, sends it away, or lets it wait for PlaceWaiting.
@@ -238,6 +242,12 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 	live := s.judge(m.Now)
 	if len(pl.idle) > 0 && !s.AtHome && pl.inspect(p, s, live, m.Now) {
 		live = s.judge(m.Now)
+	}
+
+	// A library may run all its loops through one go statement. The loss of the short ones says nothing about
+	// a long one, which would start here for good before the rest is over.
+	if pl.Resting && len(pl.idle) > 0 && !s.AtHome && !s.verdict.Stays() && s.isOutgrownBy(live) {
+		pl.RestIsOutdated = true
 	}
 
 	// A guest does not travel on while there is room for it here.

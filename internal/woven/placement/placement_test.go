@@ -180,6 +180,20 @@ func TestPlaceWaiting_GuestsGoHomeInARest(t *testing.T) {
 	wantPlaces(t, p, "here:2 1:4")
 }
 
+func TestPlaceWaiting_ALongLoopEndsTheRestThatShortOnesHaveCaused(t *testing.T) {
+	for work, want := range map[int64]bool{timeSlice: false, 20 * timeSlice: true} {
+		p, s := newProcess(1), &Site{watched: probeEvery, account: account{travels: true, typical: timeSlice, spent: 5 * timeSlice}}
+		p.NoteIdle(2, 1)
+		p.SetResting(true)
+
+		p.launch(s, 2, goroutine{})[0].work(work, 0)
+		p.after(work, Moment{AtHome: true})
+		if wantPlaces(t, p, "here:1"); p.RestIsOutdated != want {
+			t.Errorf("after %d ns of work, RestIsOutdated is %v", work, p.RestIsOutdated)
+		}
+	}
+}
+
 func TestPlaceWaiting_GuestsWithCostlyResultsGoHomeAndStay(t *testing.T) {
 	member, s, guest := newProcess(1), new(Site), heavy
 	guest.guest = true

@@ -145,7 +145,10 @@ func (s *Site) adoptProbe(g Goroutine) bool {
 	if s.AtHome || s.Spread {
 		return false // no verdict would change its place
 	}
-	if s.watched > probeCount && s.watched%probeEvery != 0 && len(s.waiting) == 0 {
+
+	// The first goroutine of a new loop is all that its siblings can be judged by while they wait.
+	beginsLoop := s.travels && s.Live == 1
+	if s.watched > probeCount && s.watched%probeEvery != 0 && len(s.waiting) == 0 && !beginsLoop {
 		return false
 	}
 

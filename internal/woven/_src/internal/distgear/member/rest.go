@@ -45,6 +45,9 @@ func reviewRest(m moment) {
 		return
 	}
 
+	if placer.RestIsOutdated {
+		governor.EndRest()
+	}
 	at := placement.Moment{Now: m.now, SomeIdle: m.someIdle, AllIdle: m.allIdle}
 	if again, whenIdle := governor.Review(at, runtime.DGYields); again != 0 {
 		wakeAt(again)
