@@ -13,7 +13,7 @@ package protocol
 // A system call may fetch for a copy that the program no longer reaches, while the hub has already dropped
 // it and declared the next. Such a request gets zeroes, and has no effect.
 //
-// Requests are outside the hub's one order, and wait for nothing on the link: whoever reads that may be
+// Requests are outside the hub's one order, and wait for nothing on the link: its reader may be
 // waiting for the thread that has asked. A process may send a few requests at once, and gets the answers in order.
 
 const (

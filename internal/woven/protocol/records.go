@@ -28,7 +28,7 @@ const (
 
 	// RecordValues has a channel, the number of values that have ever left it, and Bytes with new values:
 	// each is its number and Bytes with a list of changes. The hub sends values only to the channel's takers,
-	// when they get its token. Those are home, the maker, and whoever has sent RecordTake.
+	// when they get its token. Those are home, the maker, and each process that has sent RecordTake.
 	RecordValues
 
 	// RecordTake has a channel, and a Bool that asks for its values at once.

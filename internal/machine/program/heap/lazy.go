@@ -3,7 +3,7 @@ package heap
 // This file serves the chunks of lazy arrays: see protocol/chunks.go.
 //
 // A chunk may be newer than its holder's place in the link, and may have a part of the commit under way.
-// A program without races cannot tell: it reads only bytes that nobody has written since its last
+// A program without races cannot tell: it reads only bytes that no goroutine has written since its last
 // synchronisation. No change is lost or made twice, because the holders of a record are chosen at the
 // moment when it is applied.
 
