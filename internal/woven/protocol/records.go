@@ -66,6 +66,12 @@ const (
 	// last, with a Bool that says whether it answers DropReclaiming. What else was kept is then plainly held.
 	RecordFreed
 	RecordFreeEnd
+
+	// RecordRoot has a Root, which replaces the one with its path.
+	RecordRoot
+
+	// RecordHold has the object of a root's variable, which the hub sends with all that it leads to.
+	RecordHold
 )
 
 // A Drop says what the hub is to do once a process has let go of objects.
@@ -106,6 +112,7 @@ const (
 	Map
 	Channel
 	Immovable // it has no content
+	Growing   // Mixed memory of copies. A change beyond its end makes it larger: a later build has more fields
 )
 
 // BlockSize is the unit, in bytes, in which the hub keeps memory with leaves.

@@ -1,0 +1,53 @@
+package protocol
+
+// This file is what copies of a server say to their hub beyond what members do. Copies have no home, and
+// are numbered from 2. A copy gets no Greeting: its Welcome is followed by Names, with the whole catalogue.
+
+// A Root is the hub's record of an object that each copy also makes for itself before it joins.
+type Root struct {
+	// Path leads from the name of a root to the object: "srv" is the variable, "srv*" what that points
+	// to, and "srv*.carts*" the map in its field.
+	Path   string
+	Object uint64 // 0 deletes the record
+
+	// IsVariable is set for a root proper, which keeps its object alive. The others may name freed objects.
+	IsVariable bool
+
+	Fields []byte // what copies have given a first value; the hub does not read it
+}
+
+// Root appends a root, without RecordRoot.
+func (w *Writer) Root(root Root) {
+	w.Text(root.Path)
+	w.Object(root.Object)
+	w.Bool(root.IsVariable)
+	w.Bytes(root.Fields)
+}
+
+// Root reads a root.
+func (r *Reader) Root() Root {
+	return Root{Path: r.Text(), Object: r.Object(), IsVariable: r.Bool(), Fields: r.Bytes()}
+}
+
+// The environment variables of a copy. Lists are separated by commas.
+const (
+	// EnvRoots makes a process a copy. Each entry is the name in the state, "=", and the name in the
+	// source, as the compiled code passes it to the runtime.
+	EnvRoots = "DISTGEAR_WOVEN_ROOTS"
+
+	// EnvOwn and EnvShared list fields, such as "main.server.addr", that differ from their default.
+	EnvOwn    = "DISTGEAR_WOVEN_OWN"
+	EnvShared = "DISTGEAR_WOVEN_SHARED"
+
+	// EnvJoin is not empty if the compiled code says when to join. It has the user's name for that place.
+	EnvJoin = "DISTGEAR_WOVEN_JOIN"
+
+	// EnvUnlocked is "allow" if a copy may change its roots without a shared lock.
+	EnvUnlocked = "DISTGEAR_WOVEN_UNLOCKED"
+
+	// EnvDropped, EnvAdded and EnvRenamed list the types and fields in which this build may differ from the
+	// stored state. An entry of the last is the old name, "=", and the new one.
+	EnvDropped = "DISTGEAR_WOVEN_DROPPED"
+	EnvAdded   = "DISTGEAR_WOVEN_ADDED"
+	EnvRenamed = "DISTGEAR_WOVEN_RENAMED"
+)
