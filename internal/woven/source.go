@@ -29,6 +29,7 @@ var added embed.FS
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/site.go placement/statement.go
+//go:embed spine/defaults.go spine/spine.go
 //go:embed tenure/sum.go tenure/tenure.go
 var copied embed.FS
 

@@ -1,0 +1,145 @@
+package spine
+
+// This file has the defaults. They go by what a field holds, because servers keep their stores behind
+// interfaces and in containers of other modules as often as in maps of their own.
+
+// reasonToOwn says what a field is if each copy is to have its own, and is otherwise empty.
+func reasonToOwn(f Field) string {
+	t := f.Type.target()
+	if t.Kind == Interface || t.Kind == Any {
+		if f.Dynamic == nil || !f.Dynamic.isStore() {
+			return "an interface that holds no store"
+		}
+		t = f.Dynamic.target()
+	}
+
+	switch {
+	case t.Kind == Func:
+		return "a function"
+	case t.Kind == Chan:
+		return "a channel"
+	case t.isResource():
+		return "a " + t.PackageName + "." + t.Name
+	case t.holdsHandlers():
+		return "a collection of functions or connections"
+	case t.Kind == Struct && t.Origin == Dependency && t.leadsTo((*Type).isMachinery):
+		return "a " + t.PackageName + "." + t.Name + ", which is no plain container"
+	}
+	return ""
+}
+
+func (f Field) actual() *Type {
+	if f.Dynamic != nil {
+		return f.Dynamic
+	}
+	return f.Type
+}
+
+// target looks through pointers and arrays. A pointer type may point to itself, so it gives up in the end.
+func (t *Type) target() *Type {
+	for depth := 0; depth < 16 && (t.Kind == Pointer || t.Kind == Array); depth++ {
+		t = t.Elem
+	}
+	return t
+}
+
+func (t *Type) isCollection() bool { return t.Kind == Map || t.Kind == Slice || t.Kind == Chan }
+
+// IsLock reports whether the type is sync.Mutex or sync.RWMutex.
+func (t *Type) IsLock() bool {
+	return t.Package == "sync" && (t.Name == "Mutex" || t.Name == "RWMutex")
+}
+
+func (t *Type) isSyncMap() bool { return t.Package == "sync" && t.Name == "Map" }
+
+// isResource reports whether the type is a struct of the standard library that is more than a value. A
+// sync.Once counts, since in a server it mostly starts or stops something.
+func (t *Type) isResource() bool {
+	if t.Kind != Struct || t.Origin != Library {
+		return false
+	}
+
+	switch t.Package {
+	case "sync/atomic", "container/list", "container/ring", "math/big", "net/netip", "crypto/rsa", "crypto/ecdsa":
+		return false
+	}
+	switch t.Package + "." + t.Name {
+	case "sync.Mutex", "sync.RWMutex", "sync.Cond", "sync.Map", "time.Time", "bytes.Buffer", "strings.Builder",
+		"hash/maphash.Seed", "crypto/x509.Certificate":
+		return false
+	}
+	return true
+}
+
+// holdsHandlers reports whether the type is a collection of things that work in one process only.
+func (t *Type) holdsHandlers() bool {
+	for depth := 0; depth < 4 && (t.Kind == Map || t.Kind == Slice); depth++ {
+		if t.Elem.target().isHandler() || t.Kind == Map && t.Key.target().isHandler() {
+			return true
+		}
+		t = t.Elem
+	}
+	return false
+}
+
+func (t *Type) isHandler() bool {
+	switch t.Package + "." + t.Name {
+	case "net.Listener", "net.TCPConn", "os.File", "io.Writer", "io.Closer", "net/http.Handler", "net/http.Server",
+		"net/http.ResponseWriter", "html/template.Template", "text/template.Template", "database/sql.Stmt", "database/sql.DB":
+		return true
+	}
+	return t.Kind == Func || t.Name == "Conn" && t.Origin != Program
+}
+
+// isMachinery tells the clients, routers, loggers and metrics of other modules from their containers.
+func (t *Type) isMachinery() bool {
+	return t.Kind == Interface || t.isResource() && t.Package != "sync" || t.holdsHandlers()
+}
+
+// isStore reports whether a value in an interface keeps state: it has a lock and a collection.
+func (t *Type) isStore() bool {
+	return t.Kind == Pointer && t.Elem.Kind == Struct && t.Elem.Origin != Library &&
+		t.leadsTo(func(t *Type) bool { return t.IsLock() || t.isSyncMap() }) &&
+		t.leadsTo(func(t *Type) bool { return t.Kind == Map || t.Kind == Slice && t.Elem.Name != "uint8" || t.isSyncMap() })
+}
+
+// isService reports whether a struct has a lock or a resource among its own fields.
+func (t *Type) isService() bool {
+	for _, f := range t.Fields {
+		if part := f.Type.target(); part.IsLock() || part.isResource() {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *Type) pointsToItself() bool {
+	for _, f := range t.Fields {
+		if f.Type.target() == t {
+			return true
+		}
+	}
+	return false
+}
+
+// leadsTo reports whether the type or any part of it is wanted. It does not look into the standard library.
+func (t *Type) leadsTo(wanted func(*Type) bool) bool {
+	seen := map[*Type]bool{nil: true}
+	for pending := []*Type{t}; len(pending) > 0; pending = pending[1:] {
+		next := pending[0]
+		if seen[next] {
+			continue
+		}
+		if seen[next] = true; wanted(next) {
+			return true
+		}
+
+		if next.Origin != Library {
+			pending = append(pending, next.Key, next.Elem)
+			for _, f := range next.Fields {
+				pending = append(pending, f.actual())
+			}
+		}
+	}
+	return false
+}

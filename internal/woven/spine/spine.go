@@ -1,0 +1,195 @@
+// Package spine decides which fields of a server's roots its copies share, and which each has for itself.
+//
+// The spine of a root is its value, the structs that its fields point to, and so on. It mixes state with
+// what belongs to one process, such as loggers and connections. It ends at maps, slices and channels; all
+// beyond it is data, which is shared whole.
+//
+//	plan := spine.Survey(roots, rules)
+//	for _, v := range plan.Verdicts { ... }
+//
+// The woven runtime and `distgear check` both describe their types to this package, so they agree. It
+// imports nothing, because it is also compiled into woven programs, below package sync.
+package spine
+
+// Kind is the kind of a type, as far as it matters here.
+type Kind uint8
+
+// The kinds.
+const (
+	Basic Kind = iota // numbers, truth values and strings
+	Struct
+	Pointer
+	Array
+	Slice
+	Map
+	Chan
+	Func
+	Interface // with methods
+	Any       // without
+	Unsafe    // unsafe.Pointer
+)
+
+// Origin says whose package declares a type.
+type Origin uint8
+
+// The origins.
+const (
+	Program    Origin = iota // the main module, or that of a root or its type; also a type without a name
+	Dependency               // another module
+	Library                  // the standard library
+)
+
+// A Type describes a Go type. Identical types must have the same Type.
+type Type struct {
+	Kind                       Kind
+	Origin                     Origin
+	Package, PackageName, Name string // the import path; the name is without type arguments
+	Key, Elem                  *Type
+	Fields                     []Field
+}
+
+// A Field is a field of a struct.
+type Field struct {
+	Name    string
+	Type    *Type
+	Dynamic *Type // what an interface holds when the copy joins, or nil
+}
+
+// A Root is a root's name in the source, and its type. For an interface that is the type of its value.
+type Root struct {
+	Name string
+	Type *Type
+}
+
+// Rules are the user's lists. An entry is a type and a field, "main.server.addr", or a path from a root,
+// "main.main.srv.config.addr".
+type Rules struct{ Own, Shared []string }
+
+// A Verdict is about one field of a struct in the spine. It holds for all values of that struct's type.
+type Verdict struct {
+	Owner  *Type
+	Index  int
+	Name   string // as Rules would list it
+	Own    bool
+	Listed bool   // in Rules
+	Reason string // what the field is, if it is own
+}
+
+// A Plan has the verdicts for some roots.
+type Plan struct {
+	Verdicts []Verdict
+
+	rules     Rules
+	first     map[*Type]int // the index in Verdicts for the first field of each struct of the spine
+	data      map[*Type]bool
+	ancestors map[*Type]bool // the structs that lead from the root to the present field
+}
+
+// Survey finds the spine of the roots.
+func Survey(roots []Root, rules Rules) *Plan {
+	p := &Plan{rules: rules, data: map[*Type]bool{}, ancestors: map[*Type]bool{}}
+
+	// A struct may be met as a field before it is met as an element, so the first pass only finds the data.
+	for range 2 {
+		p.Verdicts, p.first = nil, map[*Type]int{}
+		for _, root := range roots {
+			p.follow(root.Type, root.Name, true)
+		}
+	}
+	return p
+}
+
+// IsSpine reports whether the fields of a struct have verdicts.
+func (p *Plan) IsSpine(t *Type) bool {
+	_, found := p.first[t]
+	return found
+}
+
+// Verdict returns the verdict for a field of any struct. In data, only Rules make a field own.
+func (p *Plan) Verdict(t *Type, field int) Verdict {
+	if first, found := p.first[t]; found {
+		return p.Verdicts[first+field]
+	}
+	own := lists(p.rules.Own, t, field, "")
+	return Verdict{Owner: t, Index: field, Own: own, Listed: own}
+}
+
+// follow adds what a shared value leads to.
+func (p *Plan) follow(t *Type, path string, isRoot bool) {
+	t = t.target()
+	switch {
+	case t.isCollection():
+		p.markData(t)
+	case t.Kind != Struct, t.Origin == Library, p.IsSpine(t):
+	case isRoot || !p.data[t] && !t.pointsToItself():
+		p.addStruct(t, path)
+	}
+}
+
+func (p *Plan) addStruct(t *Type, path string) {
+	p.first[t] = len(p.Verdicts)
+	for i := range t.Fields {
+		p.Verdicts = append(p.Verdicts, p.judge(t, i, path+"."+t.Fields[i].Name))
+	}
+
+	p.ancestors[t] = true
+	for i, f := range t.Fields {
+		if !p.Verdict(t, i).Own {
+			p.follow(f.actual(), path+"."+f.Name, false)
+		}
+	}
+	delete(p.ancestors, t)
+}
+
+// markData marks the structs in a collection. Data often points back to its server or to one of that
+// server's services, and those stay in the spine.
+func (p *Plan) markData(t *Type) {
+	if t = t.target(); p.data[t] || p.ancestors[t] || t.Origin == Library {
+		return
+	}
+	p.data[t] = true
+
+	for _, part := range [...]*Type{t.Key, t.Elem} {
+		if part != nil {
+			p.markData(part)
+		}
+	}
+	for _, f := range t.Fields {
+		if f.Type.Kind != Pointer || !f.Type.target().isService() {
+			p.markData(f.Type)
+		}
+	}
+}
+
+func (p *Plan) judge(t *Type, field int, path string) Verdict {
+	v := Verdict{Owner: t, Index: field, Name: path}
+	if t.Name != "" {
+		v.Name = t.PackageName + "." + t.Name + "." + t.Fields[field].Name
+	}
+
+	switch {
+	case lists(p.rules.Own, t, field, path):
+		v.Listed, v.Reason = true, "listed in own"
+	case lists(p.rules.Shared, t, field, path):
+		v.Listed = true
+	default:
+		v.Reason = reasonToOwn(t.Fields[field])
+	}
+	v.Own = v.Reason != ""
+	return v
+}
+
+// lists reports whether an entry names a field: by its package's name, by the end of its import path, or by path.
+func lists(entries []string, t *Type, field int, path string) bool {
+	for _, entry := range entries {
+		name := "." + t.Name + "." + t.Fields[field].Name
+		if entry == t.PackageName+name || endsWith("/"+t.Package+name, "/"+entry) || endsWith("/"+path, "/"+entry) {
+			return true
+		}
+	}
+	return false
+}
+
+func endsWith(text, end string) bool {
+	return len(text) >= len(end) && text[len(text)-len(end):] == end
+}
