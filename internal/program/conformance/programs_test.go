@@ -51,6 +51,14 @@ func TestVerify(t *testing.T) {
 	testCorpus(t, woven, "lazyassembly sharedlarge writeslices zoo", 1, inMode(protocol.ModeVerify))
 }
 
+// Copies of a server commit only finished steps. No write of any program is missing from those.
+func TestSteps(t *testing.T) {
+	testCorpus(t, woven, "assembly condqueue sharedlate writeslices zoo", 1, func(r *run) {
+		inMode(protocol.ModeVerify)(r)
+		r.Modes = append(r.Modes, protocol.ModeSteps)
+	})
+}
+
 // No race is reported in programs that have none.
 func TestRace(t *testing.T) {
 	testCorpus(t, woven, "neighbours zoo", 1, inMode(protocol.ModeRace))

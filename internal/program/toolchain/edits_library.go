@@ -4,7 +4,7 @@ import "github.com/distgear/distgear/internal/program/patch"
 
 // libraryEdits lists, by package, where the standard library calls what _src adds to it.
 func libraryEdits() map[string][]patch.Edit {
-	return withFileEdits(map[string][]patch.Edit{
+	return withCopyEdits(withFileEdits(map[string][]patch.Edit{
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
 		"internal/godebug":      {patch.AtStart("Setting.Value", "dgRefresh()")},
@@ -76,7 +76,7 @@ func libraryEdits() map[string][]patch.Edit {
 		"hash/maphash":                 {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
 		"crypto/x509":                  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
 		"crypto/internal/fips140/drbg": {patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`))},
-	})
+	}))
 }
 
 func mapEdits() []patch.Edit {

@@ -53,6 +53,7 @@ const (
 	ModeVerify  = "verify"  // end the program at a change that no write barrier saw
 	ModeRace    = "race"    // end the program at unsynchronised changes in different processes
 	ModeUnused  = "unused"  // say at the end if no member has had any work, and why
+	ModeSteps   = "steps"   // for tests: commit only finished steps, as copies do
 	ModeWatched = "watched" // report an Activity, which costs a little for each goroutine and each wait
 )
 

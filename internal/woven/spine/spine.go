@@ -105,6 +105,9 @@ func (p *Plan) IsSpine(t *Type) bool {
 	return found
 }
 
+// IsData reports whether a struct occurs in a collection that is shared.
+func (p *Plan) IsData(t *Type) bool { return p.data[t] }
+
 // Verdict returns the verdict for a field of any struct. In data, only Rules make a field own.
 func (p *Plan) Verdict(t *Type, field int) Verdict {
 	if first, found := p.first[t]; found {

@@ -2,10 +2,15 @@ package net
 
 // What yields a new descriptor runs in the process that has the socket, and the result stays there.
 
-import "os"
+import (
+	"internal/distgear/member"
+	"os"
+)
 
 func (fd *netFD) accept() (accepted *netFD, err error) {
+	member.AtAccept(false)
 	fd.pfd.DGAtOwner(func() { accepted, err = fd.acceptNative() })
+	member.AtAccept(err == nil)
 	return accepted, err
 }
 

@@ -41,6 +41,7 @@ type DGUpperHalf interface {
 
 	Lock()
 	Unlock()
+	FinishStep()
 
 	// AcquireWord returns with the lock held and the word's token in this process.
 	AcquireWord(word unsafe.Pointer, access DGAccess)
@@ -93,6 +94,7 @@ type dgGoroutine struct {
 	probe      *DGTask // task, while that is being measured
 
 	copying dgWrite // announced by dgBeforeRange
+	step    dgStep
 }
 
 var (
@@ -239,7 +241,7 @@ func DGFatal(text string) {
 }
 
 func dgCrash() {
-	if DGInMember() {
+	if DGInMember() || DGIsCopy && dgCanBlock() {
 		DGUpper.Crash()
 	}
 }

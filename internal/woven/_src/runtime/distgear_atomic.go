@@ -138,7 +138,7 @@ func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
 		DGUpper.AcquireWord(noescape(p), access)
 		hold = dgLocked
 	}
-	if access != DGRead {
+	if access != DGRead && !DGSteps { // with steps, the upper half has marked the word
 		DGHeat(DGCard(p))
 	}
 	return hold
@@ -218,6 +218,7 @@ func DGLoadPointer(p unsafe.Pointer) unsafe.Pointer {
 //go:noinline
 func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
 	dgCountLock(p)
+	DGEndStepOutsideSection()
 	hold := dgNotHeld
 	if !dgMayChange(p) {
 		if result, performed := dgChangeAtHome(p, DGWordChange{Op: op, Old: uint64(old), Value: uint64(v)}); performed {
@@ -247,6 +248,7 @@ func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
 //go:noinline
 func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
 	dgCountLock(p)
+	DGEndStepOutsideSection()
 	hold := dgNotHeld
 	if !dgMayChange(p) {
 		if result, performed := dgChangeAtHome(p, DGWordChange{Op: op, Wide: true, Old: old, Value: v}); performed {
@@ -276,6 +278,7 @@ func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
 //go:noinline
 func DGCompareAndSwapPointer(p *unsafe.Pointer, old, v unsafe.Pointer) bool {
 	dgCountLock(unsafe.Pointer(p))
+	DGEndStepOutsideSection()
 	hold := dgNotHeld
 	if !dgMayChange(unsafe.Pointer(p)) {
 		hold = dgAcquire(unsafe.Pointer(p), DGWrite)
@@ -290,6 +293,7 @@ func DGCompareAndSwapPointer(p *unsafe.Pointer, old, v unsafe.Pointer) bool {
 //go:noinline
 func DGSwapPointer(p *unsafe.Pointer, v unsafe.Pointer) unsafe.Pointer {
 	dgCountLock(unsafe.Pointer(p))
+	DGEndStepOutsideSection()
 	hold := dgNotHeld
 	if !dgMayChange(unsafe.Pointer(p)) {
 		hold = dgAcquire(unsafe.Pointer(p), DGWrite)

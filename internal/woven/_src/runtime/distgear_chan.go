@@ -134,6 +134,10 @@ func dgSendBeforeReceive(c *hchan, ep unsafe.Pointer, next *hchan) {
 }
 
 func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent bool) {
+	if DGSteps {
+		dgBeforeChannel(c, true, block)
+	}
+
 	if c.dgIsShared() {
 		chosen, _ := dgSelectShared(&scase{c, ep}, 1, 1, block)
 		sent = chosen == 0
@@ -156,6 +160,10 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 }
 
 func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {
+	if DGSteps {
+		dgBeforeChannel(c, false, block)
+	}
+
 	// The value may go straight into a shared variable. It gets there after the operation, and
 	// behind a barrier.
 	gp := getg()
@@ -193,6 +201,7 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 }
 
 func closechan(c *hchan) {
+	dgEndStep()
 	if c == nil {
 		panic(plainError("close of nil channel"))
 	}
@@ -221,6 +230,10 @@ func chanlen(c *hchan) int {
 
 func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, block bool) (chosen int, received bool) {
 	cases := unsafe.Slice(cas0, nsends+nrecvs)
+	for i := 0; DGSteps && i < len(cases); i++ {
+		dgBeforeChannel(cases[i].c, i < nsends, block)
+	}
+
 	shared := dgAnyShared(cases)
 	if !shared {
 		chosen, received = selectgoNative(cas0, order0, pc0, nsends, nrecvs, block)

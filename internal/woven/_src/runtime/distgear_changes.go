@@ -11,12 +11,16 @@ import (
 // dgChangesAtOnce reports whether a change needs neither the upper half nor to be counted.
 //
 //go:nosplit
-func dgChangesAtOnce(p unsafe.Pointer) bool { return getg().dg.probe == nil && dgMayChange(p) }
+func dgChangesAtOnce(p unsafe.Pointer) bool {
+	return getg().dg.probe == nil && !getg().dg.step.open && dgMayChange(p)
+}
 
 // dgIsPrivateNeighbour is dgChangesAtOnce for a private word on a card with shared objects.
 //
 //go:nosplit
-func dgIsPrivateNeighbour(p unsafe.Pointer) bool { return getg().dg.probe == nil && dgIsPrivateWord(p) }
+func dgIsPrivateNeighbour(p unsafe.Pointer) bool {
+	return getg().dg.probe == nil && !getg().dg.step.open && dgIsPrivateWord(p)
+}
 
 // DGAdd32 adds to a word and returns the result.
 //
@@ -32,6 +36,7 @@ func DGAdd32(p unsafe.Pointer, delta uint32) uint32 {
 //
 //go:noinline
 func DGAddOnly32(p unsafe.Pointer, delta uint32) uint32 {
+	DGEndStepOutsideSection()
 	if dgMayAdd(p, 4) || dgIsPrivateWord(p) {
 		return atomic.Xadd((*uint32)(p), int32(delta))
 	}
@@ -76,6 +81,7 @@ func DGAdd64(p unsafe.Pointer, delta uint64) uint64 {
 //
 //go:noinline
 func DGAddOnly64(p unsafe.Pointer, delta uint64) uint64 {
+	DGEndStepOutsideSection()
 	if dgMayAdd(p, 8) || dgIsPrivateWord(p) {
 		return atomic.Xadd64((*uint64)(p), int64(delta))
 	}

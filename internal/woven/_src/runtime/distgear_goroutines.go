@@ -47,7 +47,7 @@ func (gp *g) dgNoteEffect() {
 	if task := gp.dg.task; task != nil && task.Seen != nil {
 		task.Seen.Store(true)
 	}
-	if DGProcess != 0 && !DGReportWrites {
+	if DGProcess != 0 && !DGReportWrites && !DGSteps {
 		gp.dg.level = dgUnwatched
 	}
 }
@@ -56,7 +56,11 @@ func (gp *g) dgNoteEffect() {
 func dg_newproc(fn *funcval) {
 	pc := sys.GetCallerPC()
 	f := *(*func())(unsafe.Pointer(&fn))
-	if fn == nil || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc, dgCallersCaller()) {
+	dgEndStep()
+	if DGAwaitsJoin.Load() && dgCanBlock() {
+		DGCopies.AtGoStatement(pc)
+	}
+	if fn == nil || DGIsCopy || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc, dgCallersCaller()) {
 		DGNoteEffect()
 		DGGo(f, pc)
 	}
@@ -99,6 +103,7 @@ func (t *DGTask) HasBegun() bool { return t.g != nil }
 func DGCurrentTask() *DGTask { return getg().dg.task }
 
 func dgGoexit() {
+	dgEndStep()
 	if task := getg().dg.task; task != nil {
 		task.endMeasuring()
 		DGUpper.Finished(task)

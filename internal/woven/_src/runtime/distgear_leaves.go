@@ -43,6 +43,7 @@ func dgHeatLeaf(gp *g) {
 		}
 		if dgIsSharedAddress(w.start) {
 			gp.dgNoteEffect()
+			gp.dgMarkUnseen(w)
 			w.heat()
 		}
 	}

@@ -48,6 +48,14 @@ func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 
 	// No call lies between the last check and this mark, so a DGFence sees both or neither.
 	m.DG.Changing = 1
+
+	// Steps share maps far too often for a DGFence. So the mark is made atomically, and the check repeated.
+	if DGSteps {
+		if atomic.Store8(&m.DG.Changing, 1); (DGMapsFrozen.Load() || m.DG.Shared) && dgCanBlock() {
+			m.DG.Changing = 0
+			return dgBeginMapChange(t, m)
+		}
+	}
 	gp.dg.privateMap = m
 	if !m.DG.Tagged {
 		DGTagMap(t, m)

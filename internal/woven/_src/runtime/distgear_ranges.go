@@ -8,6 +8,7 @@ package runtime
 
 import (
 	"internal/runtime/atomic"
+	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -73,10 +74,10 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 
 	// An object that is just being shared gets all its cards hot anyway.
 	if dgCards[DGCard(p)] != dgPrivate {
-		if gp, w := getg(), (dgWrite{uintptr(p), size}); gp.dg.level == dgWatched && size > 0 {
+		if gp, w := getg(), (dgWrite{uintptr(p), size}); gp.dg.level == dgWatched && size > 0 && !DGIsCopy {
 			systemstack(func() { gp.dgWatchWrite(w, 0) })
 		}
-		DGHeatRange(uintptr(p), size)
+		dgMarkOrHeat(p, size, sys.GetCallerPC())
 
 		// Faults would fetch the chunks too. But after one in DC ZVA, with which Go clears memory, qemu 7
 		// goes on at the wrong instruction.
@@ -86,10 +87,18 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 	}
 }
 
+func dgMarkOrHeat(p unsafe.Pointer, size, pc uintptr) {
+	if gp := getg(); !gp.dgLogsSteps() {
+		DGHeatRange(uintptr(p), size)
+	} else if dgIsSharedAddress(uintptr(p)) {
+		gp.dgMarkRange(dgWrite{uintptr(p), size}, gp.dgOrigin(pc))
+	}
+}
+
 // DGAfterRange ends what dgBeforeRange has begun.
 func DGAfterRange(p unsafe.Pointer, size uintptr) {
 	if dgCards[DGCard(p)] != dgPrivate {
-		DGHeatRange(uintptr(p), size)
+		dgMarkOrHeat(p, size, DGGuarded)
 	}
 	if gp := getg(); !gp.dg.inside {
 		gp.dg.copying.start = 0

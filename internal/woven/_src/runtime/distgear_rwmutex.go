@@ -26,6 +26,11 @@ const (
 //
 //go:noinline
 func (m *DGRWMutex) RLock() {
+	if DGIsCopy {
+		m.ofCopy().readLock(0)
+		return
+	}
+
 	readers, state := unsafe.Pointer(&m.readers), unsafe.Pointer(&m.state)
 	if dgMayAdd(readers, 4) && dgMayLoad(state) || dgIsPrivateWord(readers) {
 		atomic.Xadd(&m.readers, 1)
@@ -44,6 +49,10 @@ func (m *DGRWMutex) RLock() {
 
 // TryRLock locks m for reading, unless a writer holds it or waits for it.
 func (m *DGRWMutex) TryRLock() bool {
+	if DGIsCopy {
+		return m.ofCopy().readLock(DGTrying)
+	}
+
 	if m.hasWriter() {
 		return false // to count a reader now would take the tokens from the writer for nothing
 	}
@@ -58,6 +67,12 @@ func (m *DGRWMutex) TryRLock() bool {
 //
 //go:noinline
 func (m *DGRWMutex) RUnlock() {
+	if DGIsCopy {
+		m.ofCopy().readUnlock()
+		return
+	}
+
+	dgEndStep()
 	var left uint32
 	var writerWaits bool
 	readers, state := unsafe.Pointer(&m.readers), unsafe.Pointer(&m.state)
@@ -107,6 +122,11 @@ func (m *DGRWMutex) hasReaders() bool {
 
 // Lock locks m for writing. New readers wait from its beginning, so they cannot starve it.
 func (m *DGRWMutex) Lock() {
+	if DGIsCopy {
+		m.ofCopy().writeLock()
+		return
+	}
+
 	DGLock(&m.turn)
 	word := unsafe.Pointer(&m.state)
 	for state := DGAdd32(word, dgWriter); m.hasReaders(); state = DGLoad32(word) {
@@ -129,6 +149,10 @@ func (m *DGRWMutex) awaitChange(old uint32) {
 
 // TryLock locks m for writing, unless it is held.
 func (m *DGRWMutex) TryLock() bool {
+	if DGIsCopy {
+		return m.ofCopy().tryWriteLock()
+	}
+
 	if !DGCompareAndSwap32(unsafe.Pointer(&m.turn), 0, 1) {
 		return false
 	}
@@ -141,6 +165,11 @@ func (m *DGRWMutex) TryLock() bool {
 
 // Unlock undoes Lock.
 func (m *DGRWMutex) Unlock() {
+	if DGIsCopy {
+		m.ofCopy().writeUnlock()
+		return
+	}
+
 	if DGSwap32(unsafe.Pointer(&m.state), 0)&dgWriter == 0 {
 		DGFatal("sync: Unlock of unlocked RWMutex")
 	}

@@ -25,6 +25,14 @@ func dgAnnounceStore(gp *g, pc uintptr) {
 	address, bytes := gp.dg.store.address, gp.dg.store.bytes
 	card := dgCardAt(address)
 
+	if gp.dgLogsSteps() {
+		if dgIsSharedAddress(address) {
+			gp.dgNoteEffect()
+			gp.dgMarkStore(gp.dg.store, gp.dgOrigin(pc))
+		}
+		return
+	}
+
 	// Only the mode that looks for races needs more than the first piece.
 	for gp.dg.level == dgWatched && bytes != 0 {
 		size := sys.TrailingZeros64(^bytes)

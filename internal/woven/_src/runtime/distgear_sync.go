@@ -31,6 +31,11 @@ func DGTokenLeft(word unsafe.Pointer) {
 //go:noinline
 func DGLock(mutex *uint32) {
 	p := unsafe.Pointer(mutex)
+	if DGIsCopy {
+		(*dgCopyMutex)(p).lock()
+		return
+	}
+
 	dgCountLock(p)
 	if dgMayChange(p) || dgIsPrivateWord(p) {
 		if dgRunsAlone() && *mutex == 0 {
@@ -42,6 +47,14 @@ func DGLock(mutex *uint32) {
 		}
 	}
 	dgLockSlow(mutex)
+}
+
+// DGTryLock locks a mutex, unless it is locked.
+func DGTryLock(mutex *uint32) bool {
+	if DGIsCopy {
+		return (*dgCopyMutex)(unsafe.Pointer(mutex)).tryLock()
+	}
+	return DGCompareAndSwap32(unsafe.Pointer(mutex), 0, 1)
 }
 
 // dgRunsAlone reports whether no other goroutine can run before the next call. A mutex then needs no
@@ -86,6 +99,14 @@ func dgLockSlow(mutex *uint32) {
 //go:noinline
 func DGUnlock(mutex *uint32) {
 	p := unsafe.Pointer(mutex)
+	if DGSteps {
+		if DGIsCopy {
+			(*dgCopyMutex)(p).unlock()
+			return
+		}
+		dgEndStep()
+	}
+
 	var was uint32
 	switch {
 	case !dgMayChange(p) && !dgIsPrivateWord(p):
@@ -101,10 +122,12 @@ func DGUnlock(mutex *uint32) {
 	if was == 0 {
 		DGFatal("sync: unlock of unlocked mutex")
 	}
-	if dgBucketOf(p).sleepers.Load() == 0 {
-		return
+	if DGHasSleepers(p) {
+		dgWakeForMutex(p)
 	}
+}
 
+func dgWakeForMutex(p unsafe.Pointer) {
 	// The mutex is not handed over, so this goroutine could lock it again and again before the woken
 	// one runs. It gives way to one that starves, unless it must not be descheduled.
 	since := dgWakeOne(p)
@@ -122,6 +145,9 @@ type DGCounter int32
 func (c *DGCounter) Add(delta int32) (count int32) {
 	p := unsafe.Pointer(c)
 	atomic.Load8((*byte)(p)) // a bad address must panic before anything is held
+	if delta < 0 {
+		dgEndStep()
+	}
 
 	// The goroutine is pinned, so a commit that shares the counter now waits for the addition.
 	mp := acquirem()
@@ -171,12 +197,15 @@ type DGTickets uint64
 
 // Draw returns the next ticket.
 func (t *DGTickets) Draw() uint32 {
+	getg().dg.step.drewBeforeJoin = DGAwaitsJoin.Load() && !DGIsShared(unsafe.Pointer(t))
 	return uint32(DGChange64(DGAdd, unsafe.Pointer(t), 0, 1<<32)>>32) - 1
 }
 
 // Wait waits until a ticket is called. It needs no token: a commit that changes t calls Wake.
 func (t *DGTickets) Wait(ticket uint32) {
-	waiting := func() bool { return !t.called(ticket) }
+	// When a copy joins, the stored tickets replace those that it has drawn.
+	mayBeVoid := getg().dg.step.drewBeforeJoin
+	waiting := func() bool { return !t.called(ticket) && !(mayBeVoid && DGIsShared(unsafe.Pointer(t))) }
 	for waiting() {
 		dgSleep(unsafe.Pointer(t), dgSleeper{order: ticket}, waitReasonSyncCondWait, waiting)
 	}
@@ -193,7 +222,8 @@ func (t *DGTickets) Call(all bool) {
 			return
 		}
 
-		if all {
+		// A ticket of a dead copy would swallow the signal.
+		if all || DGIsCopy && DGIsShared(p) {
 			called = drawn
 		} else {
 			called++

@@ -5,7 +5,7 @@ package runtime
 //
 // Shared memory without a twin is as the others know it, and no goroutine is writing to it:
 //   - A card gets a twin before it becomes hot. So does the next, into which a small write may reach.
-//   - A twin stays while either is hot, or while a goroutine has announced a write to it.
+//   - A twin stays while either is hot, or while a goroutine has announced or marked a write to it.
 //
 // Any goroutine may add a twin, under dgHotLock. Only the holder of the upper half's lock changes,
 // moves and drops twins. They lie outside the heap, because a barrier must not allocate.
@@ -40,8 +40,9 @@ type dgTwinChunk struct {
 }
 
 type dgTwinHeader struct {
-	address uintptr // of the card
-	used    bool    // since the last DGDropTwins
+	address uintptr  // of the card
+	used    bool     // since the last DGDropTwins
+	marks   *dgMarks // of open steps
 }
 
 var (
@@ -118,7 +119,7 @@ func dgUseTwin(address uintptr) {
 		*chunk = (*dgTwinChunk)(DGMapBlock(unsafe.Sizeof(**chunk), twin >= dgTwinsPerChunk))
 	}
 	address &^= DGCardSize - 1
-	*dgHeaderOf(twin) = dgTwinHeader{address, true}
+	*dgHeaderOf(twin) = dgTwinHeader{address: address, used: true}
 	dgTwinCount = twin
 	dgWindows[address>>32].inBlock[dgCardAt(address)/dgCardsPerBlock]++
 	if DGIsAbsent(address) && dgAddEmptyTwin(address, twin) {
@@ -350,7 +351,7 @@ func DGCardDiffers(address uintptr) bool {
 // dgHasChanged reports whether the next commit may find changes in a range. The world is stopped.
 func dgHasChanged(address, end uintptr) bool {
 	for ; address < end; address += dgOnCard(address, end) {
-		if dgIsWritable(address) && !DGIsAbsent(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
+		if (dgIsWritable(address) || dgMarksOn(address) != nil) && !DGIsAbsent(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
 			return true
 		}
 	}
@@ -374,7 +375,7 @@ func DGDropTwins() {
 	// Downwards, so that the twin which moves into a gap is new or has been looked at.
 	for twin := before; twin > 0; twin-- {
 		lock(&dgHotLock)
-		if header := dgHeaderOf(twin); header.used || dgIsWritable(header.address) {
+		if header := dgHeaderOf(twin); header.used || header.marks != nil || dgIsWritable(header.address) {
 			header.used = false
 		} else {
 			dgLazy.twinLock.lock()

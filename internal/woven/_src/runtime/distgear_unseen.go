@@ -111,6 +111,7 @@ func (gp *g) dgAnnounce(w dgWrite) {
 	}
 	if dgCards[dgCardAt(w.start)] != dgPrivate && dgIsSharedAddress(w.start) {
 		gp.dgNoteEffect()
+		gp.dgMarkUnseen(w)
 		w.heat()
 	}
 }
@@ -123,6 +124,9 @@ func (gp *g) dgAnnounceAll() {
 	}
 
 	gp.dgNoteEffect()
+	if gp.dgLogsSteps() {
+		gp.dg.step.open, gp.dg.step.sweeps = true, true
+	}
 	if dgAllHot.Load() {
 		return
 	}

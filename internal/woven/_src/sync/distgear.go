@@ -6,16 +6,13 @@ package sync
 import (
 	_ "internal/distgear/member" // nearly every program imports sync, and gets the upper half by it
 	"runtime"
-	"sync/atomic"
 	"unsafe"
 )
 
 func (m *Mutex) Lock()   { runtime.DGLock((*uint32)(unsafe.Pointer(m))) }
 func (m *Mutex) Unlock() { runtime.DGUnlock((*uint32)(unsafe.Pointer(m))) }
 
-func (m *Mutex) TryLock() bool {
-	return atomic.CompareAndSwapUint32((*uint32)(unsafe.Pointer(m)), 0, 1)
-}
+func (m *Mutex) TryLock() bool { return runtime.DGTryLock((*uint32)(unsafe.Pointer(m))) }
 
 var _ [unsafe.Sizeof(RWMutex{}) - unsafe.Sizeof(runtime.DGRWMutex{})]byte
 

@@ -15,7 +15,13 @@ func init() {
 
 func initLocal() { member.AtHome(initLocalNative) }
 
-func dgCall(owner uint32, f func()) { member.Call(owner, "use of a timer", f) }
+func dgCall(owner uint32, f func()) {
+	if runtime.DGIsCopy {
+		member.WarnOfOtherCopys("timer, which only that copy can stop or reset")
+		return
+	}
+	member.Call(owner, "use of a timer", f)
+}
 
 func (t *Ticker) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointer(t)) }
 
@@ -37,7 +43,7 @@ func AfterFunc(d Duration, f func()) *Timer {
 func (t *Timer) Stop() bool {
 	if owner := member.OwnerIfElsewhere(unsafe.Pointer(t)); owner != 0 {
 		var pending bool
-		if !member.HasLeft(owner) {
+		if runtime.DGIsCopy || !member.HasLeft(owner) {
 			dgCall(owner, func() { pending = t.Stop() })
 		}
 		return pending

@@ -25,8 +25,27 @@ func (fd *FD) dgOwner() uint32 {
 	if 0 <= fd.Sysfd && fd.Sysfd <= 2 {
 		return member.HomeIfElsewhere()
 	}
-	return member.OwnerIfElsewhere(unsafe.Pointer(fd))
+
+	// Another copy may be long dead, so its descriptor counts as closed. The reference that this takes stays, or
+	// the last user would close whatever has the same number here.
+	owner := member.OwnerIfElsewhere(unsafe.Pointer(fd))
+	if owner != 0 && runtime.DGIsCopy {
+		fd.fdmu.increfAndClose()
+		member.WarnOfOtherCopys("file or socket, which acts as if it were closed")
+		return 0
+	}
+	return owner
 }
+
+// dgBeforeWrite lets a copy write to a socket only what cannot be lost.
+func (fd *FD) dgBeforeWrite() {
+	if runtime.DGIsCopy && !fd.isFile {
+		member.BeforeAnswer()
+	}
+}
+
+// dgBeforeDatagram is to a server of datagrams what Accept is to others.
+func dgBeforeDatagram() { member.AtAccept(false) }
 
 // dgPlace is dgOwner for a method that is about to run there. Placement counts those.
 func (fd *FD) dgPlace() uint32 {

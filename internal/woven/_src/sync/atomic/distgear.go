@@ -11,6 +11,22 @@ import (
 // for another process.
 func dgStayUnpinned() {}
 
+// dgIsOfCopies reports whether the Value is one that copies of a server share.
+func (v *Value) dgIsOfCopies() bool {
+	return runtime.DGIsCopy && runtime.DGIsSharedValue(unsafe.Pointer(v))
+}
+
+func (v *Value) dgLoad() (value any) {
+	if typ, data := runtime.DGLoadValue(unsafe.Pointer(v)); typ != unsafe.Pointer(&firstStoreInProgress) && typ != nil {
+		*(*efaceWords)(unsafe.Pointer(&value)) = efaceWords{typ, data}
+	}
+	return value
+}
+
+func (v *Value) dgBeginChange() { runtime.DGBeginValueChange(unsafe.Pointer(v)) }
+
+func dgEndChange() { runtime.DGUpper.Unlock() }
+
 func LoadPointer(addr *unsafe.Pointer) unsafe.Pointer {
 	return runtime.DGLoadPointer(unsafe.Pointer(addr))
 }

@@ -24,7 +24,7 @@ func ChangeProcesses(c *Change) (result int, err error) {
 	lock()
 	defer unlock()
 
-	if result, err = ApplyChange(c); err == nil {
+	if result, err = ApplyChange(c); err == nil && !isCopy {
 		c.remember()
 		c.encode()
 		commitNow()
@@ -38,6 +38,9 @@ func ForbidMembers(function string) {
 	lock()
 	defer unlock()
 
+	if isCopy {
+		return
+	}
 	if len(others) > 0 {
 		fail(describeCode(callerInProgram()) + " calls syscall." + function + ", which would change only one of the program's processes; run it as one process")
 	}

@@ -66,7 +66,7 @@ var changedChannels []*channel
 func takeChannel(o *object, index uint32) *channel {
 	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
 	c.token.channel = c
-	c.isTaker = isHome() || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
+	c.isTaker = self == protocol.Home || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
 	if c.capacity == 0 {
 		table.unbuffered = append(table.unbuffered, untrace(c))
 	}
@@ -218,6 +218,7 @@ func (upperHalf) Len(p unsafe.Pointer) int {
 
 func (c *channel) noteBufferChange() {
 	c.bufferChanged = true
+	noteChangeForGate()
 	c.noteChange()
 }
 

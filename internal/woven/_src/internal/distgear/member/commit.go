@@ -67,6 +67,9 @@ func commit() {
 			draft.again = false
 			fence() // operations that took the object for private must have ended
 		}
+		if runtime.DGSteps {
+			settleYoungObjects()
+		}
 		compareHotCards()
 		encodeChangedMaps()
 		fillNewObjects()
@@ -96,6 +99,9 @@ func commit() {
 		send(m)
 	}
 
+	askForConfirmation()
+	clear(steps.changed)
+	steps.changed = steps.changed[:0]
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
 
@@ -167,6 +173,9 @@ func fillNewObjects() {
 		// The content may show a Done of a wait group, so the writes before that Done must follow.
 		if o.bytesOnCards() > 0 && o.layout.hasCounter {
 			draft.again = true
+		}
+		if isCopy && o.kind == memoryObject {
+			o.refuseLostFields()
 		}
 		o.encodeContent()
 		encodeChangedChannels()

@@ -99,7 +99,7 @@ func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	case protocol.ToImage:
 		return fromImage(r.Uint())
 	case protocol.ToObject:
-		start = readObject(r).address
+		start = readObject(r).placeForPointers()
 	case protocol.ToType:
 		start = unsafe.Pointer(readType(r))
 	case protocol.ToOwn:

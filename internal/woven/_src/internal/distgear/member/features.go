@@ -23,6 +23,10 @@ func agreeOnFeatures(fd int32) {
 	runtime.DGUseLink(fd)
 	openChunks()
 	runFeatures = runtime.DGOwnFeatures()
+	if isCopy = runtime.DGSetting(protocol.EnvRoots) != ""; isCopy {
+		runtime.DGIsCopy = true
+		return // copies come and go, so there is no set of machines to agree
+	}
 
 	var ahead lookAhead
 	if welcome := ahead.next(); welcome == nil {

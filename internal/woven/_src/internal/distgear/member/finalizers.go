@@ -10,7 +10,7 @@ import (
 
 func (upperHalf) SetFinalizerElsewhere(address unsafe.Pointer, object, finalizer any) bool {
 	owner := OwnerIfElsewhere(address)
-	if owner == 0 {
+	if owner == 0 || isCopy {
 		return false
 	}
 	if !HasLeft(owner) {

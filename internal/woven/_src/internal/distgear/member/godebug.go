@@ -6,6 +6,9 @@ import "runtime"
 
 func init() {
 	runtime.DGGodebugChanged = func() {
+		if isCopy {
+			return
+		}
 		lock()
 		encodeGodebug()
 		unlock()

@@ -28,6 +28,13 @@ var (
 // AddToCounter takes the lock so that no commit holds the addition without the writes before it.
 func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	lock()
+	if p := unsafe.Pointer(counter); isCopy && objectAt(p).kindOfWord(p).own {
+		defer unlock()
+		return atomic.Xaddint32((*int32)(counter), delta)
+	}
+
+	finishStep()
+	noteChangeForGate()
 	runtime.DGNoteEffect()
 	runtime.DGHeat(runtime.DGCard(unsafe.Pointer(counter)))
 	count := atomic.Xaddint32((*int32)(counter), delta)

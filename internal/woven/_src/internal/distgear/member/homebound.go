@@ -2,7 +2,10 @@ package member
 
 // This file acts on what the compiler has found that no barrier can watch.
 
-import "runtime"
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
 
 var (
 	// homebound is the reason why no goroutine of the program may travel and no map be paged, or "".
@@ -52,6 +55,9 @@ func StaysHomebound() bool {
 func (upperHalf) OnlyThisProcess(function string) {
 	lock()
 	defer unlock()
+	if isCopy {
+		return // each copy makes its own settings
+	}
 	if image.shared || !isHome() {
 		fail(describeCode(callerInProgram()) + " calls " + function + " after goroutines have travelled; call it before the first go statement")
 	}
@@ -63,7 +69,7 @@ func (upperHalf) OnlyThisProcess(function string) {
 func (upperHalf) HashesAddress(ofSharedObject bool) {
 	lock()
 	defer unlock()
-	if isHome() && len(others) == 0 {
+	if isCopy && !ofSharedObject || self == protocol.Home && len(others) == 0 {
 		return
 	}
 

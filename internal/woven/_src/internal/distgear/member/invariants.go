@@ -77,6 +77,10 @@ func isListed[T comparable](list []T, x T) bool {
 
 func (t *token) check() {
 	checks.steps++
+	if t.lock != noLock {
+		t.checkLock()
+		return
+	}
 	t.checkWants()
 	t.checkRecall()
 
@@ -91,6 +95,13 @@ func (t *token) check() {
 	t.require(!mayLoad || t.cached, "the fast path is open, and its token is not cached")
 	t.require(!mayChange || t.held == mayWrite, "the fast path lets a reader write")
 	t.checkSum()
+}
+
+func (t *token) checkLock() {
+	admitsReaders, admitsAll := runtime.DGCachedToken(t.word)
+	t.require(!admitsReaders || t.held >= mayRead && (t.recall == 0 || t.inRecalled), "it admits goroutines, and its token is gone or wanted")
+	t.require(!admitsAll || t.held == mayWrite, "it admits a writer, and the process is a reader")
+	t.require(len(t.waiters) == 0 || t.inWanted || t.askedRead || t.askedNeeds != 0 || t.recall != 0, "a goroutine waits, and the hub is not asked")
 }
 
 func (t *token) checkSum() {

@@ -141,7 +141,7 @@ func (l *layout) addFields(typeName string) {
 	for i, f := range l.typ.StructType().Fields {
 		switch {
 		case f.Typ.Size() == 0:
-		case isOwnField(typeName, f.Name.Name()):
+		case isOwnField(typeName, f.Name.Name()), isOwnInCopy(l.typ, i):
 			l.plain = false // or the field would be copied with the others
 		default:
 			part := layoutOf(f.Typ)

@@ -39,6 +39,7 @@ func configure(modes, home, spread string) {
 	settings.home, settings.spread = splitList(home), splitList(spread)
 
 	runtime.DGReportWrites = settings.race
+	runtime.DGSteps = isCopy || contains(list, protocol.ModeSteps)
 	runtime.DGTwinAll = settings.verify
 	runtime.DGProcess = self
 	joined = true
@@ -57,6 +58,10 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 // welcome takes the number that the hub has given this process. A member then waits for its greeting.
 func welcome(process uint32) {
 	self, labels[process] = process, ownLabel()
+	if isCopy {
+		configureCopy()
+		return
+	}
 	if !isHome() {
 		return
 	}
@@ -89,7 +94,7 @@ func countArrival() {
 func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 	lock()
 	defer unlock()
-	if isOfProgram(caller) && homebound == "" {
+	if !isCopy && isOfProgram(caller) && homebound == "" {
 		return allProcessors, allCPUs
 	}
 	return 0, 0
@@ -151,6 +156,9 @@ func (upperHalf) Exit(code int) {
 // nothing else leaves the process.
 func (upperHalf) Crash() {
 	lock()
+	if isCopy {
+		return
+	}
 	reportLastWork()
 	commitOutputOnly()
 	write()

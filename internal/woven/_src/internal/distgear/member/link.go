@@ -74,8 +74,8 @@ func serveLink() {
 // reportIfStuck tells the hub if only a message can make this process go on. The hub reports a deadlock
 // once all processes have said so. It may release the lock.
 func reportIfStuck() {
-	if !joined || awaitedMembers > 0 {
-		return // the program has not begun
+	if !joined || awaitedMembers > 0 || isCopy {
+		return // the program has not begun, or another copy may come at any time
 	}
 	if link.stuckAt == link.received {
 		return // the hub knows
@@ -162,7 +162,7 @@ func handle(m *protocol.Message) {
 	case protocol.Welcome:
 		welcome(m.Process)
 	case protocol.Joined:
-		if isHome() {
+		if self == protocol.Home {
 			greet(m.Process)
 		}
 	case protocol.Greeting:
@@ -185,7 +185,18 @@ func handle(m *protocol.Message) {
 		stopAwaiting(m.Process)
 		noteLeft(m.Process)
 		closeFilesOf(m.Process)
+	case protocol.Names:
+		applyNames(m)
+	case protocol.Enter:
+		beginTurn(m.Body)
+	case protocol.Lease:
+		renewLease(m)
 	case protocol.Sync:
+		if m.Count != 0 {
+			answers.confirmed = m.Count
+			releaseAnswers()
+			return
+		}
 		runtime.DGUnpark(link.syncing[0])
 		link.syncing = link.syncing[1:]
 	case protocol.Leave:

@@ -24,6 +24,7 @@ type sharedMap struct {
 	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
 	cleared           bool
 	deleted, assigned *maps.Map
+	step              *mapsOfStep // with steps, this list has the map in place of changedMaps
 }
 
 var (
@@ -42,7 +43,9 @@ func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
 	// After the fence no change of any map begins, and one that has begun has marked its map.
 	if !runtime.DGMapsFrozen.Load() {
 		runtime.DGMapsFrozen.Store(true)
-		fence()
+		if !runtime.DGSteps { // with steps, changes pay for that order themselves
+			fence()
+		}
 	}
 	for atomic.Load8(&(*maps.Map)(p).DG.Changing) != 0 {
 		runtime.Gosched()
@@ -69,7 +72,12 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 	if m.assigned == nil {
 		m.typ = t
 		m.deleted, m.assigned = maps.NewEmptyMap(), maps.NewEmptyMap()
-		changedMaps = append(changedMaps, m)
+		if !runtime.DGSteps {
+			changedMaps = append(changedMaps, m)
+		}
+	}
+	if runtime.DGSteps {
+		m.addToStep()
 	}
 	if settings.race {
 		noteWrite(extent{m.object, 0, 1}, 0)
@@ -127,11 +135,15 @@ func eachEntry(t *runtime.DGMapType, m *maps.Map, visit func(key, element unsafe
 // encodeChangedMaps empties the logs into the draft.
 func encodeChangedMaps() {
 	for _, m := range changedMaps {
-		m.encode(m.cleared, m.deleted, m.assigned)
-		m.cleared, m.deleted, m.assigned = false, nil, nil
+		m.encodeLog()
 	}
 	changedMaps = changedMaps[:0]
 	encodePaging()
+}
+
+func (m *sharedMap) encodeLog() {
+	m.encode(m.cleared, m.deleted, m.assigned)
+	m.cleared, m.deleted, m.assigned = false, nil, nil
 }
 
 // encodeAll encodes the whole of a map that has become shared.

@@ -12,8 +12,8 @@
 // carries the half-done work of goroutines that have released nothing yet; a program without races
 // never looks at that.
 //
-// The obvious design, a log of writes for each goroutine, does not work as well: it must be emptied
-// at every local Unlock, and it misses writes to an object that another goroutine is sharing.
+// A log of writes for each goroutine would be slower: it must be emptied at every local Unlock. Only
+// copies of a server keep one, because half-done work would outlive them: see steps.go.
 //
 // One lock guards all variables of the package. Its holder only notes what is to be sent; service
 // sends it, on the link's goroutine or when the lock is released. Exported functions and the methods
@@ -63,6 +63,13 @@
 //   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
 //   - families.go: what would be lost with a member
 //
+// Copies of a server:
+//
+//   - copies.go, join.go: their start and end, and when they join; how they do
+//   - spine.go, own_fields.go: the objects that each makes at its start; the fields that stay its own
+//   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
+//   - copy_guards.go: changes that are right only in one process
+//
 // Paged maps are in paged*.go; begin with paged.go.
 //
 // The program's surroundings:
@@ -110,11 +117,12 @@ var (
 // paddedMutex has cards of its own, so that it is always locked by the fast path.
 type paddedMutex struct {
 	_    [runtime.DGCardSize]byte
-	word uint32
+	word uint32 // a copy reads the next word too
 	_    [runtime.DGCardSize]byte
 }
 
-func isHome() bool { return self == protocol.Home }
+// isHome reports whether the process runs main, and has its own files, output and exit code.
+func isHome() bool { return self == protocol.Home || isCopy }
 
 // lock takes the lock. From then on the runtime's hooks ignore the goroutine, so that the package's
 // own channels, maps and go statements do not lead back into it.
@@ -161,5 +169,12 @@ func park(semaphore *uint32) {
 	lock()
 }
 
-func (upperHalf) Lock()   { lock() }
-func (upperHalf) Unlock() { unlock() }
+func (upperHalf) Lock() { lock() }
+
+// Unlock follows the runtime's operation on a word.
+func (upperHalf) Unlock() {
+	if steps.wordUnderWay {
+		endChangeOfWord()
+	}
+	unlock()
+}

@@ -57,7 +57,7 @@ func ownDirectory() string { return stringslite.TrimSuffix(string(runtime.DGDire
 
 // DirectoryChanged makes the other processes follow a change of the working directory.
 func DirectoryChanged() {
-	if runtime.DGProcess != 0 {
+	if runtime.DGProcess != 0 && !isCopy {
 		lock()
 		encodeDirectory()
 		unlock()

@@ -327,6 +327,7 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	receiver := c.receivers.claimIf(true)
 	if receiver != nil {
 		decodeValue(r, receiver.value)
+		noteChangeForGate() // if the answer were lost, the sender would give the value to another copy
 		receiver.complete(transferred)
 		c.token.pace.NoteMiss()
 	} else {

@@ -70,6 +70,8 @@ func (upperHalf) SendBeforeReceive(send runtime.DGCase, next unsafe.Pointer) (cl
 // perform takes the lock, chooses a case or default, and releases the lock.
 func (s *selection) perform() {
 	lock()
+	hasSynchronised = true
+	finishStep()
 	for i := 0; hasChannelStandIns && i < len(s.cases); i++ {
 		refuseStandIn(s.cases[i].Channel)
 	}

@@ -3,7 +3,10 @@ package member
 // This file decides when the process sends. What another process is known to wait for goes at
 // once; all else waits for an idle processor or a deadline, and so travels in batches.
 
-import "runtime"
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
 
 const (
 	// soon and eventually bound the delay of a commit while all processors are busy.
@@ -64,7 +67,7 @@ func wakeAt(at int64) {
 // holdForPanic holds back what the deferred calls of a panic release, until it is recovered. With
 // "defer wg.Done()" main would otherwise return before the panic has ended the program.
 func holdForPanic() {
-	if schedule.heldUntil == 0 && !isHome() {
+	if schedule.heldUntil == 0 && self != protocol.Home {
 		schedule.heldUntil = runtime.DGNow() + panicHold
 	}
 }
@@ -90,6 +93,25 @@ func service(onLink bool) {
 	}
 	schedule.heldUntil = 0
 
+	if isCopy {
+		serveCopy(m, onLink)
+	} else {
+		serveRun(m, onLink)
+	}
+
+	schedule.now = false
+	write()
+
+	if schedule.commitAt != 0 {
+		wakeAt(schedule.commitAt)
+	}
+	if schedule.commitWhenIdle {
+		runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
+	}
+}
+
+// serveRun is the middle of service at home and in a member.
+func serveRun(m moment, onLink bool) {
 	if onLink {
 		servePaging(m.now)
 	}
@@ -117,15 +139,6 @@ func service(onLink bool) {
 		announceIdleness(m)
 		dropUnusedTwins(m.now)
 		leaveIfPossible()
-	}
-	schedule.now = false
-	write()
-
-	if schedule.commitAt != 0 {
-		wakeAt(schedule.commitAt)
-	}
-	if schedule.commitWhenIdle {
-		runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
 	}
 }
 

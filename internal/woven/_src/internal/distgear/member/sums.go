@@ -107,9 +107,16 @@ func (t *token) openFastPath() {
 		width = t.sum.OnlyAdded()
 	}
 
-	if width != 0 {
+	switch {
+	case t.own:
+		runtime.DGCacheToken(t.word, true)
+	case runtime.DGSteps: // each change ends a step, under the lock
+		if width == 0 {
+			runtime.DGCacheToken(t.word, false)
+		}
+	case width != 0:
 		runtime.DGCacheAddition(t.word, width)
-	} else {
+	default:
 		runtime.DGCacheToken(t.word, t.held == mayWrite)
 	}
 }

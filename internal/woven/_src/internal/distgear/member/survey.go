@@ -91,12 +91,16 @@ func encodeDrop() {
 	}
 
 	c.finalizable = nil
+	var locked map[*object]bool
+	if isCopy {
+		locked = lockedObjects()
+	}
 	for i, record := range s.records {
 		// If the record is another, the hub has freed objects meanwhile, and is going to ignore the result.
 		if s.reached[i] || table.byIndex[i] != record {
 			continue
 		}
-		if o := record.get(); o.mustBeKept() {
+		if o := record.get(); o.mustBeKept() || locked[o] {
 			o.prepareFinalizer()
 			w.Record(protocol.RecordKept, o.id)
 		} else {

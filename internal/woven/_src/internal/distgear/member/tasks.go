@@ -199,6 +199,7 @@ func Call(process uint32, what string, f func()) {
 	}}
 
 	lock()
+	finishStep()
 	runtime.DGNoteEffect()
 	noteCall()
 	t.site = siteAt(0, 0)
@@ -211,6 +212,7 @@ func Call(process uint32, what string, f func()) {
 // StartAtHome runs f at home, and does not wait for it.
 func StartAtHome(f func()) {
 	lock()
+	finishStep()
 	runtime.DGNoteEffect()
 	t := &task{run: f, site: siteAt(0, 0), pinned: "a call to home"}
 	t.departTo(protocol.Home)

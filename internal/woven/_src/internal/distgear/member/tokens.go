@@ -95,6 +95,10 @@ type token struct {
 
 	inWanted, inRecalled bool
 
+	// In a copy. The token of an own word is always held, and the hub never hears of it. For locks see locks.go.
+	wordKind
+	arrivedAt int64
+
 	served uint8 // the operations that this member has sent to home, as far as it counts: see warnRivals
 
 	// See activity_traffic.go.
@@ -135,6 +139,14 @@ func tokenOfWord(word unsafe.Pointer) *token {
 	t := table.wordTokens[uintptr(word)].get()
 	if t == nil {
 		t = newToken(objectAt(word), word)
+		if isCopy {
+			t.wordKind = t.object.kindOfWord(word)
+		}
+		if t.own {
+			t.held = mayWrite
+		} else {
+			hasSynchronised = true
+		}
 		table.holdings.tokens = append(table.holdings.tokens, t)
 		table.wordTokens[uintptr(word)] = untrace(t)
 	}
@@ -193,6 +205,10 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	// see the goroutine change those.
 	if t.held == mayWrite || access != runtime.DGRead {
 		runtime.DGNoteEffect()
+	}
+
+	if runtime.DGSteps && access != runtime.DGRead && !t.own {
+		beginChangeOfWord(word)
 	}
 
 	// The race mode must see every synchronisation, and the fast path would hide them.
@@ -285,7 +301,8 @@ func (t *token) granted(write bool, lastWriter uint32) {
 
 	t.uses = 0
 	t.countMove()
-	processPace.NoteGrant(&t.pace, runtime.DGNow(), len(t.waiters))
+	t.arrivedAt = runtime.DGNow()
+	processPace.NoteGrant(&t.pace, t.arrivedAt, len(t.waiters))
 	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
 
 	t.wakeWaiters()
@@ -392,6 +409,9 @@ func releaseTokens(m moment) {
 // releaseIfDue reports whether the token lingers, which is to stay only for its tenure. Any other
 // token that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
+	if t.lock != noLock {
+		return t.releaseLockIfDue(m)
+	}
 	if t.promised {
 		return false // the goroutine that it came for must get one use, or it might starve
 	}
@@ -432,7 +452,7 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 
 // release gives the token back in the next commit, behind all changes that were made with it.
 func (t *token) release(keepRead bool) {
-	if t.channel == nil {
+	if t.channel == nil && t.lock == noLock {
 		t.decideOnSum()
 	}
 
@@ -448,7 +468,7 @@ func (t *token) release(keepRead bool) {
 	t.uses = 0
 
 	// Goroutines may be waiting here for a change that only the next writer can make.
-	if t.channel != nil {
+	if t.channel != nil || t.lock != noLock {
 		t.want()
 	} else {
 		runtime.DGTokenLeft(t.word)

@@ -124,11 +124,19 @@ func (o *object) compareCard(address uintptr, nextFollows bool) {
 	}
 
 	low, high := max(address, start)-start, min(end-start, o.size)
-	o.compare(low, high)
+	o.compareHot(low, high)
 
 	// A small write may reach into the next card without marking it.
 	if high < o.size && !nextFollows {
-		o.compare(high, min(high+runtime.DGSmallWrite, o.size))
+		o.compareHot(high, min(high+runtime.DGSmallWrite, o.size))
+	}
+}
+
+func (o *object) compareHot(low, high uintptr) {
+	if runtime.DGSteps {
+		o.compareUnmarked(low, high, false)
+	} else {
+		o.compare(low, high)
 	}
 }
 

@@ -40,6 +40,10 @@ func (o *object) verifyRange(low, high uintptr) {
 // requireBarrier ends the program unless a barrier announces the change of a byte, now or soon. It
 // keeps the lock while it waits.
 func (o *object) requireBarrier(offset uintptr) {
+	if runtime.DGSteps && runtime.DGUnmarked(unsafe.Add(o.address, offset), 1, false) == (runtime.DGMask{}) {
+		return // an open step has it
+	}
+
 	// A small write marks only the card on which it begins.
 	card := runtime.DGCard(unsafe.Add(o.address, offset))
 	before := runtime.DGCard(unsafe.Add(o.address, offset-min(offset, runtime.DGSmallWrite)))

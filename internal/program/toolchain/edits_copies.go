@@ -1,0 +1,29 @@
+package toolchain
+
+import "github.com/distgear/distgear/internal/program/patch"
+
+// withCopyEdits adds the edits for copies of a server: where steps end, where answers wait, and where a copy joins.
+func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
+	atStart := func(pkg, code string, functions ...string) {
+		for _, function := range functions {
+			edits[pkg] = append(edits[pkg], patch.AtStart(function, code))
+		}
+	}
+
+	// These order goroutines without a lock, a word or a channel of the program.
+	atStart("runtime", "DGEndStepOutsideSection()", "newTimer", "resetTimer", "SetFinalizer")
+	atStart("runtime", "dgEndStep()", "coroswitch", "coroexit")
+	atStart("sync", "runtime.DGEndStepOutsideSection()", "Pool.Put")
+
+	// This uses a channel within any allocation, and must end no step.
+	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers")
+
+	atStart("sync/atomic", "if $0.dgIsOfCopies() { return $0.dgLoad() }", "Value.Load")
+	atStart("sync/atomic", "if $0.dgIsOfCopies() { $0.dgBeginChange(); defer dgEndChange() }", "Value.Store", "Value.Swap", "Value.CompareAndSwap")
+
+	atStart("internal/poll", "$0.dgBeforeWrite()", "FD.Write", "FD.Writev", "FD.RawWrite", "FD.Shutdown",
+		"FD.WriteTo", "FD.WriteToInet4", "FD.WriteToInet6", "FD.WriteMsg", "FD.WriteMsgInet4", "FD.WriteMsgInet6")
+	atStart("internal/poll", "$1.dgBeforeWrite()", "SendFile", "Splice")
+	atStart("internal/poll", "dgBeforeDatagram()", "FD.ReadFrom", "FD.ReadFromInet4", "FD.ReadFromInet6", "FD.ReadMsgInet4", "FD.ReadMsgInet6")
+	return edits
+}

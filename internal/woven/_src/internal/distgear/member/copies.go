@@ -1,0 +1,254 @@
+package member
+
+// This file has the start and the end of a copy of a server, and decides when it joins the others.
+//
+// A copy is the home of its own goroutines. It starts as an ordinary program, because the line after a root's
+// declaration mostly fills it, and would wipe the state of all copies. It joins before it first serves.
+
+import (
+	"internal/abi"
+	"internal/distgear/protocol"
+	"internal/runtime/exithook"
+	"internal/stringslite"
+	"runtime"
+	"unsafe"
+)
+
+// copyHalf receives the calls of package runtime that only copies make.
+type copyHalf struct{}
+
+func init() { runtime.DGCopies = copyHalf{} }
+
+// isCopy is set before any package is initialised.
+var isCopy bool
+
+// overdueAfter is the time after which a copy says why it has not joined.
+const overdueAfter = 10_000 * millisecond
+
+// A root is a variable that the user has named.
+type root struct {
+	name, source string         // in the state, and in the program
+	address      unsafe.Pointer // nil until the program has declared it
+	typ          *abi.Type
+}
+
+var thisCopy struct {
+	roots     []*root
+	joinPoint string // the user's, or empty
+	listens   bool   // the program can
+	overdueAt int64  // 0 once that is settled
+
+	joining bool
+	waiting []*uint32 // semaphores of the goroutines that wait for the join of another
+}
+
+func configureCopy() {
+	configure(runtime.DGSetting(protocol.EnvModes), "", "")
+	settings.activity, settings.explain, settings.race, runtime.DGReportWrites = false, false, false, false
+	runtime.DGProcess = protocol.Home
+
+	c := &thisCopy
+	for _, entry := range splitList(runtime.DGSetting(protocol.EnvRoots)) {
+		name, source, _ := stringslite.Cut(entry, "=")
+		c.roots = append(c.roots, &root{name: name, source: source})
+	}
+	c.joinPoint = runtime.DGSetting(protocol.EnvJoin)
+	c.listens = runtime.DGLinksFunction("net.(*sysListener).listen") || runtime.DGLinksFunction("net.fileListener")
+	c.overdueAt = runtime.DGNow() + overdueAfter
+	runtime.DGAwaitsJoin.Store(true)
+
+	// Stored times have readings of the monotonic clock, which must stay comparable after all copies were gone.
+	*clockStart = runtime.DGNow() - runtime.DGWallTime()
+
+	exithook.Add(exithook.Hook{RunOnFailure: true, F: leaveCopies})
+	runtime.DGUnpark(&mayBegin)
+}
+
+// leaveCopies runs when main returns or os.Exit is called. An exit within a critical section undoes that.
+func leaveCopies() {
+	runtime.DGStopIfDying()
+	lock()
+	defer unlock()
+
+	if !runtime.DGHoldsSharedLock() {
+		finishStep()
+	}
+	if answers.confirmed < answers.finished {
+		awaitConfirmation()
+	}
+
+	for _, r := range thisCopy.roots {
+		if c := r.channel(); !thisCopy.joining && c != nil && len(*(*chan struct{})(unsafe.Pointer(&c))) > 0 {
+			fail("this copy ends before it has joined the others, so what it has sent on " + r.source +
+				" reaches nobody; name an earlier moment with join: in distgear.yaml")
+		}
+	}
+}
+
+// serveCopy is service for a copy, which has no goroutines to place.
+func serveCopy(m moment, onLink bool) {
+	if onLink {
+		m.someIdle, m.allIdle = runtime.DGIdle()
+		dropUnusedTwins(m.now)
+		sayIfOverdue(m.now)
+	}
+	advanceCollection(m.now)
+	endAttempts(m.now)
+	makeOffers(m)
+	releaseTokens(m)
+
+	if commitIsDue(m) {
+		commit()
+	}
+	requestTokens()
+}
+
+func (copyHalf) NoteRoot(source string, variable any) {
+	lock()
+	defer unlock()
+
+	for _, r := range thisCopy.roots {
+		if r.source != source {
+			continue
+		}
+		if r.address != nil {
+			fail("the root " + source + " is made a second time, in " + describeCode(callerInProgram()) + "; name a variable that exists once")
+		}
+		pointer := (*abi.EmptyInterface)(unsafe.Pointer(&variable))
+		r.address, r.typ = pointer.Data, pointer.Type.Elem()
+	}
+}
+
+// exists reports whether the program has made the root. A map may stay nil until its first use.
+func (r *root) exists() bool {
+	if r.address == nil {
+		return false
+	}
+	kind := r.typ.Kind()
+	return kind != abi.Pointer && kind != abi.Interface && kind != abi.Chan || *(*unsafe.Pointer)(r.address) != nil
+}
+
+func (r *root) channel() unsafe.Pointer {
+	if r.exists() && r.typ.Kind() == abi.Chan {
+		return *(*unsafe.Pointer)(r.address)
+	}
+	return nil
+}
+
+// missingRoot returns a root that does not exist yet, or nil.
+func missingRoot() *root {
+	for _, r := range thisCopy.roots {
+		if !r.exists() {
+			return r
+		}
+	}
+	return nil
+}
+
+func (copyHalf) AtJoinPoint() {
+	lock()
+	defer unlock()
+
+	for _, r := range thisCopy.roots {
+		if r.address == nil {
+			fail("the root " + r.source + " does not exist yet at " + thisCopy.joinPoint + "; name a later moment with join: in distgear.yaml")
+		}
+	}
+	joinOnce()
+}
+
+// AtGoStatement lets a program join that is no server. Servers start goroutines long before they are set up.
+func (copyHalf) AtGoStatement(pc uintptr) {
+	lock()
+	if !thisCopy.listens && isOfProgram(pc) {
+		joinIfReady()
+	}
+	unlock()
+}
+
+// AtWait lets a copy join that would wait at a root for other copies.
+func (copyHalf) AtWait(channel unsafe.Pointer) {
+	lock()
+	for _, r := range thisCopy.roots {
+		if r.channel() == channel {
+			joinIfReady()
+		}
+	}
+	unlock()
+}
+
+// AtAccept is called before a listener waits for a client, and with hasClient when one has come.
+func AtAccept(hasClient bool) {
+	if !runtime.DGAwaitsJoin.Load() {
+		return
+	}
+
+	lock()
+	if joinIfReady(); hasClient && !thisCopy.joining {
+		warnOnce("this copy serves a client before it has joined the others, with a state of its own: " + whyNotJoined())
+	}
+	unlock()
+}
+
+// joinIfReady may release the lock.
+func joinIfReady() {
+	if thisCopy.joining || thisCopy.joinPoint == "" && missingRoot() == nil {
+		joinOnce()
+	}
+}
+
+// joinOnce returns when the copy has joined. It may release the lock.
+func joinOnce() {
+	switch c := &thisCopy; {
+	case !runtime.DGAwaitsJoin.Load():
+	case c.joining:
+		done := new(uint32)
+		c.waiting = append(c.waiting, done)
+		park(done)
+	default:
+		c.joining = true
+		joinCopies()
+		runtime.DGAwaitsJoin.Store(false)
+		for _, done := range c.waiting {
+			runtime.DGUnpark(done)
+		}
+	}
+}
+
+func sayIfOverdue(now int64) {
+	if c := &thisCopy; !c.joining && c.overdueAt != 0 && now > c.overdueAt {
+		c.overdueAt = 0
+		warnOnce("this copy has not joined the others yet, and shares nothing so far: " + whyNotJoined())
+	}
+}
+
+func whyNotJoined() string {
+	const advice = "; join: in distgear.yaml names another moment"
+	switch missing := missingRoot(); {
+	case thisCopy.joinPoint != "":
+		return "it has not reached " + thisCopy.joinPoint + advice
+	case missing != nil && missing.address == nil:
+		return "the program has not made the root " + missing.source
+	case missing != nil:
+		return "the root " + missing.source + " is nil" + advice
+	case thisCopy.listens:
+		return "it joins at its first Accept" + advice
+	}
+	return "it joins at its first go statement" + advice
+}
+
+var warned = map[string]bool{}
+
+func warnOnce(line string) {
+	if !warned[line] {
+		warned[line] = true
+		runtime.DGWriteOutput(2, []byte("distgear: "+line+"\n"))
+	}
+}
+
+// WarnOfOtherCopys reports the use of a thing that another copy has made. The caller does not hold the lock.
+func WarnOfOtherCopys(thing string) {
+	lock()
+	warnOnce(describeCode(callerInProgram()) + " uses another copy's " + thing)
+	unlock()
+}

@@ -1,0 +1,240 @@
+package member
+
+// This file lists the objects of a copy's spine, with the paths by which all copies know them.
+
+import (
+	"internal/abi"
+	"internal/distgear/spine"
+	"internal/runtime/maps"
+	"runtime"
+	"unsafe"
+)
+
+// mostSpineElements is the length of the longest array whose elements belong to the spine.
+const mostSpineElements = 1024
+
+// A spineObject is an object that this copy has made during its start, and that every other copy makes too.
+// The copy keeps it for good: the hub could not send its own fields again.
+type spineObject struct {
+	path, name string // in the state, and for the user
+	start      unsafe.Pointer
+	isVariable bool
+	needsLock  bool // a change without a shared lock ends the copy
+	fields     []spineField
+	shared     *object // nil until the join, and after it if the state has something else in its place
+}
+
+// A spineField is a shared field of a spineObject, or the whole of one that is no struct of the spine.
+type spineField struct {
+	path, name string // the path begins at the object
+	address    unsafe.Pointer
+	target     *spineObject // what it points to, or nil
+	typ        *abi.Type
+	isListed   bool   // the user has said that it is shared
+	first      uint64 // a digest of its value at this copy's start
+	isNew      bool   // the state has no value for it
+}
+
+type spineLock struct {
+	name    string
+	address unsafe.Pointer
+	kind    lockKind
+}
+
+var ownSpine struct {
+	objects []*spineObject
+	byStart map[unsafe.Pointer]*spineObject
+	locks   []spineLock
+	visited map[wordInType]bool // by type and address
+}
+
+func listSpine() {
+	s := &ownSpine
+	s.objects, s.locks = nil, nil
+	s.byStart, s.visited = map[unsafe.Pointer]*spineObject{}, map[wordInType]bool{}
+
+	// The variables come first: one that another root points to must still be known by its own name.
+	for _, r := range thisCopy.roots {
+		v := addSpineObject(r.source, r.address)
+		if v == nil {
+			fail("the root " + r.source + " has no content that copies could share")
+		}
+		v.path, v.isVariable, v.needsLock = r.name, true, true
+	}
+	for _, r := range thisCopy.roots {
+		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ})
+	}
+}
+
+// addSpineObject returns the entry for the object around p, or nil if that is a constant or has no size.
+func addSpineObject(name string, p unsafe.Pointer) *spineObject {
+	start := runtime.DGFind(p).Start
+	if v := variableAt(p); v != nil {
+		start = v.Address
+	}
+
+	s := ownSpine.byStart[start]
+	if s == nil && start != nil {
+		s = &spineObject{name: name, start: start}
+		ownSpine.objects, ownSpine.byStart[start] = append(ownSpine.objects, s), s
+	}
+	return s
+}
+
+// addValue adds a value that lies in the object, and what it points to.
+func (s *spineObject) addValue(v spineField) {
+	t, key := v.typ, wordInType{v.typ, uintptr(v.address)}
+	if t.Size() == 0 || ownSpine.visited[key] {
+		return
+	}
+	ownSpine.visited[key] = true
+
+	switch {
+	case isOfSpine(t):
+		s.needsLock = true
+		for i, f := range t.StructType().Fields {
+			if verdict := ownership.plan.Verdict(spineType(t), i); !verdict.Own && !f.Name.IsBlank() {
+				s.addValue(spineField{
+					path: v.path + "." + storedNameOfField(t, i), name: verdict.Name,
+					address: unsafe.Add(v.address, f.Offset), typ: f.Typ, isListed: verdict.Listed,
+				})
+			}
+		}
+
+	case t.Kind() == abi.Array && t.Elem().Pointers() && t.Len() <= mostSpineElements:
+		for i := range t.Len() {
+			element := v
+			element.path, element.typ = v.path+"["+decimal(i)+"]", t.Elem()
+			element.address = unsafe.Add(v.address, uintptr(i)*t.Elem().Size())
+			s.addValue(element)
+		}
+
+	default:
+		v.first = digestOfSetting(t, v.address)
+		eachLockIn(t, v.address, func(lock unsafe.Pointer, kind lockKind) { addSpineLock(v.name, lock, kind) })
+		v.target = followSpine(v)
+		s.fields = append(s.fields, v)
+	}
+}
+
+func addSpineLock(name string, address unsafe.Pointer, kind lockKind) {
+	if key := (wordInType{nil, uintptr(address)}); !ownSpine.visited[key] {
+		ownSpine.visited[key] = true
+		ownSpine.locks = append(ownSpine.locks, spineLock{name, address, kind})
+	}
+}
+
+// followSpine adds and returns the object that a field points to, if there is one.
+func followSpine(v spineField) *spineObject {
+	t, p := v.typ, v.address
+	if qualifiedName(t) == "sync.Cond" {
+		locker := t.StructType().Fields[fieldAt(t, 0)]
+		t = locker.Typ
+	}
+	t, p = unwrap(t, p)
+	if kind := t.Kind(); kind != abi.Pointer && kind != abi.Map && kind != abi.Chan {
+		return nil
+	}
+
+	v.address, v.typ = *(*unsafe.Pointer)(p), t.Elem()
+	target := addSpineObject(v.name, v.address)
+	switch {
+	case target == nil:
+	case t.Kind() == abi.Pointer:
+		v.path = target.enter(v)
+		target.addValue(v)
+	default:
+		target.needsLock = true
+	}
+	return target
+}
+
+// enter returns the path of a value within the object. If the value is a field of a struct that is not shared
+// for another reason, the other fields of that stay each copy's own.
+func (s *spineObject) enter(v spineField) (path string) {
+	t := runtime.DGFind(s.start).Type
+	if variable := variableAt(s.start); variable != nil {
+		t = variable.Type
+	}
+
+	for offset := uintptr(v.address) - uintptr(s.start); t != nil; {
+		if offset >= t.Size() {
+			path, offset = path+"["+decimal(int(offset/t.Size()))+"]", offset%t.Size()
+		}
+
+		switch {
+		case t != v.typ && t.Kind() == abi.Array:
+			t = t.Elem()
+		case t != v.typ && t.Kind() == abi.Struct && fieldAt(t, offset) >= 0:
+			i := fieldAt(t, offset)
+			if outer := spineType(t); outer.Origin != spine.Library && !isOfSpine(t) && !ownership.plan.IsData(outer) {
+				ownership.enclosing[t] = append(ownership.enclosing[t], i)
+			}
+			f := t.StructType().Fields[i]
+			path, t, offset = path+"."+storedNameOfField(t, i), f.Typ, offset-f.Offset
+		default:
+			return path
+		}
+	}
+	return path
+}
+
+// assignPaths gives a path to the objects that have none, if it is acceptable. Several may lead to one object, and
+// builds that order their fields differently find another one first.
+func assignPaths(acceptable func(path string) bool) {
+	for again := true; again; {
+		again = false
+		for _, s := range ownSpine.objects {
+			for _, f := range s.fields {
+				if path := s.path + f.path + "*"; s.path != "" && f.target != nil && f.target.path == "" && acceptable(path) {
+					f.target.path, again = path, true
+				}
+			}
+		}
+	}
+}
+
+// eachLockIn visits the locks that lie within a value.
+func eachLockIn(t *abi.Type, p unsafe.Pointer, visit func(lock unsafe.Pointer, kind lockKind)) {
+	switch kind := lockKindOf(t); {
+	case kind != noLock:
+		visit(p, kind)
+	case t.Kind() == abi.Struct:
+		for _, f := range t.StructType().Fields {
+			eachLockIn(f.Typ, unsafe.Add(p, f.Offset), visit)
+		}
+	case t.Kind() == abi.Array && !isNumberOrBool(t.Elem().Kind()):
+		for i := range uintptr(t.Len()) {
+			eachLockIn(t.Elem(), unsafe.Add(p, i*t.Elem().Size()), visit)
+		}
+	}
+}
+
+// digestOfSetting is the same in all builds for equal numbers and strings, and for collections of equal length.
+func digestOfSetting(t *abi.Type, p unsafe.Pointer) uint64 {
+	var content []byte
+	switch kind := t.Kind(); {
+	case isNumberOrBool(kind):
+		content = bytesAt(p, t.Size())
+	case kind == abi.String:
+		content = []byte(*(*string)(p))
+	case kind == abi.Slice:
+		return uint64(len(*(*[]byte)(p)))
+	case kind == abi.Map && *(**maps.Map)(p) != nil:
+		return (*(**maps.Map)(p)).Used()
+	}
+
+	var digest uint64
+	for _, b := range content {
+		digest = (digest ^ uint64(b)) * 0x100000001b3
+	}
+	return digest
+}
+
+// describe returns the entry that the object gets if this copy is the first to share it.
+func (s *spineObject) describe() object {
+	if v := variableAt(s.start); v != nil {
+		return v.describe()
+	}
+	return describePrivate(s.start, runtime.DGFind(s.start))
+}

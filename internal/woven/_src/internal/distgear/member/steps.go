@@ -1,0 +1,220 @@
+package member
+
+// This file finishes steps, which runtime/distgear_steps.go logs. A finished step lies encoded in the draft, so
+// the next critical section may overwrite its bytes before the commit.
+//
+// Whenever the lock is free:
+//
+//   - The draft holds whole steps, and every step that has ended since the last commit.
+//   - All that a finished step has made reachable from shared memory is shared.
+//
+// To commit only while no critical section is open would need no log. But one slow section would then hold up
+// every answer of the process, and two processes with nested locks would wait for each other.
+
+import (
+	"internal/distgear/masks"
+	"runtime"
+	"unsafe"
+)
+
+var steps struct {
+	// changed has the objects with changes in the draft, so that a survey finds them reached.
+	changed []*object
+
+	wordUnderWay bool   // the holder of the lock is changing a word, which ends its step
+	objectsNoted uint64 // objectsMade at the last DGNoteProcessors
+}
+
+// A mapsOfStep lists the maps that an open step has changed.
+type mapsOfStep struct{ maps []*sharedMap }
+
+// FinishStep ends the step of a goroutine that does not hold the lock.
+func (upperHalf) FinishStep() {
+	lock()
+	finishStep()
+	unlock()
+}
+
+// finishStep moves the calling goroutine's step, if it has one, into the draft.
+func finishStep() {
+	if !runtime.DGStepIsOpen() {
+		return
+	}
+
+	before := len(steps.changed)
+	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
+	latestChange.object = 0
+	sweeps := runtime.DGTakeStep(encodeMarked)
+	if changed != nil {
+		changed.encode()
+	}
+	fillNewObjects()
+
+	if steps.objectsNoted != objectsMade {
+		steps.objectsNoted = objectsMade
+		runtime.DGNoteProcessors()
+	}
+	if len(steps.changed) > before || sweeps {
+		noteChangeForGate()
+		commitWithin(soon)
+	}
+
+	// Pieces must not wait at the hub while other goroutines have the lock.
+	if sweeps || hubKeepsPieces {
+		commit()
+		write()
+	}
+}
+
+// beginChangeOfWord makes an atomic change the last part of its goroutine's step. Other goroutines load the word
+// without the lock, so their answers must wait from now on.
+func beginChangeOfWord(word unsafe.Pointer) {
+	runtime.DGMarkWord(word)
+	steps.wordUnderWay = true
+	answers.mustWait.Store(true)
+}
+
+func endChangeOfWord() {
+	steps.wordUnderWay = false
+	finishStep()
+	answers.mustWait.Store(answers.confirmed < answers.finished)
+}
+
+// encodeMarked encodes what a step has changed on one card.
+func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
+	if runtime.DGIsAbsent(card) {
+		return
+	}
+
+	mask := (*masks.Mask)(marked)
+	for start, end := mask.Run(0); start < masks.Size; start, end = mask.Run(end) {
+		// A run may go on from one object into its neighbour.
+		for at := card + uintptr(start); at < card+uintptr(end); {
+			o := memoryAt(at)
+			if o == nil {
+				at++
+				continue
+			}
+
+			low := at - uintptr(o.address)
+			high := min(card+uintptr(end)-uintptr(o.address), o.size)
+			o.encodeWritten(low, high, origin)
+			at += high - low
+		}
+	}
+	sendFullSections()
+}
+
+// memoryAt returns the shared memory object or variable that has a byte, or nil.
+func memoryAt(address uintptr) *object {
+	if !runtime.DGIsSharedAddress(address) {
+		return nil // the address may be that of a free slot by now
+	}
+	if o := objectAt(fromImage(uint64(address))); o != nil && address-uintptr(o.address) < o.size {
+		return o
+	}
+	return nil
+}
+
+func (o *object) encodeWritten(low, high, origin uintptr) {
+	before := latestChange.count
+	if origin == runtime.DGVague {
+		o.compareUnmarked(low, high, true)
+	} else {
+		o.compareWholeLeaves(low, high)
+	}
+	if latestChange.count == before {
+		return
+	}
+
+	steps.changed = append(steps.changed, o)
+	if origin > runtime.DGVague && needsLock(o) {
+		refuseUnlockedChange(o, low, origin)
+	}
+}
+
+// compareUnmarked is compare for bytes whose writer is unknown. It leaves out those of open steps.
+func (o *object) compareUnmarked(low, high uintptr, alsoVague bool) {
+	p := unsafe.Add(o.address, low)
+	if runtime.DGIsAbsent(uintptr(p)) || equal(p, runtime.DGTwin(p), high-low) {
+		return
+	}
+
+	mask := masks.Mask(runtime.DGUnmarked(p, high-low, alsoVague))
+	base := low - uintptr(p)%runtime.DGCardSize
+	for start, end := mask.Run(0); start < masks.Size; start, end = mask.Run(end) {
+		o.compareWholeLeaves(base+uintptr(start), base+uintptr(end))
+	}
+}
+
+// compareWholeLeaves is compare for a range that may begin or end within a number or a pointer.
+func (o *object) compareWholeLeaves(low, high uintptr) {
+	start := uintptr(o.address)
+	if (start+low)%wordSize != 0 {
+		low -= (start + low) % o.unitAt(low)
+	}
+	if (start+high)%wordSize != 0 {
+		high += -(start + high) % o.unitAt(high-1)
+	}
+	o.compare(low, high)
+}
+
+// unitAt returns the size of the number or word that has a byte.
+func (o *object) unitAt(offset uintptr) uintptr {
+	unit := uintptr(1)
+	o.layout.eachLeaf(0, offset, offset+1, func(leaf *layout, _, size uintptr) {
+		if unit = min(size, wordSize); leaf.kind == kindNumbers {
+			unit = leaf.unit
+		}
+	})
+
+	// A sum may have been made of smaller numbers, by way of package unsafe.
+	p := unsafe.Add(o.address, offset)
+	for _, summed := range table.sums[cardOf(p)] {
+		if t := summed.get(); uintptr(p)-uintptr(t.word) < uintptr(t.sum.Width()) {
+			return uintptr(t.sum.Width())
+		}
+	}
+	return unit
+}
+
+// addToStep precedes a change of the map by the calling goroutine.
+func (m *sharedMap) addToStep() {
+	if isCopy && !runtime.DGHoldsSharedLock() && needsLock(m.object) {
+		refuseUnlockedChange(m.object, 0, callerInProgram())
+	}
+
+	place := (**mapsOfStep)(unsafe.Pointer(runtime.DGMapsOfStep()))
+	if *place == nil {
+		*place = new(mapsOfStep)
+	}
+	if changed := *place; m.step != changed {
+		m.step = changed
+		changed.maps = append(changed.maps, m)
+	}
+}
+
+func (changed *mapsOfStep) encode() {
+	for _, m := range changed.maps {
+		// Two steps have changed one map if they are ordered by a private lock. The first to end takes both logs.
+		if m.step != nil {
+			m.step = nil
+			m.encodeLog()
+			steps.changed = append(steps.changed, m.object)
+		}
+	}
+	clear(changed.maps)
+	changed.maps = changed.maps[:0]
+}
+
+// settleYoungObjects precedes a commit's look at the hot cards. It waits for the writes whose barriers took a
+// new object for private. They are in no step, so nothing would call for another commit.
+func settleYoungObjects() {
+	switch {
+	case objectsFenced == objectsMade:
+	case steps.objectsNoted == objectsMade && runtime.DGProcessorsHavePaused():
+		objectsFenced = objectsMade
+	default:
+		fence()
+	}
+}

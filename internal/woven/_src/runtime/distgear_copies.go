@@ -1,0 +1,124 @@
+package runtime
+
+// This file is the contract between the halves for a copy of a server. To the standard library a copy is
+// home: it has its own files, output and exit code.
+
+import (
+	"internal/runtime/atomic"
+	"internal/stringslite"
+	"unsafe"
+)
+
+// DGCopies is set by package member.
+var DGCopies interface {
+	NoteRoot(name string, variable any)
+
+	// These may let the copy join the others.
+	AtJoinPoint()
+	AtGoStatement(pc uintptr)
+	AtWait(channel unsafe.Pointer)
+
+	AdmitToLock(lock unsafe.Pointer, use DGLockUse) DGAdmission
+	IsOwnLock(lock unsafe.Pointer, use DGLockUse) bool
+	LockIsFree(lock unsafe.Pointer, use DGLockUse)
+}
+
+var (
+	// DGIsCopy is set before any package is initialised.
+	DGIsCopy bool
+
+	// DGAwaitsJoin is set in a copy until it shares its roots with the others.
+	DGAwaitsJoin atomic.Bool
+)
+
+// dgNoteRoot is called by compiled code, with a pointer to the variable of a root.
+func dgNoteRoot(name string, variable any) {
+	if DGIsCopy {
+		DGCopies.NoteRoot(name, variable)
+	}
+}
+
+// dgJoinHere is called by compiled code, where the user wants the copy to join.
+func dgJoinHere() {
+	if DGAwaitsJoin.Load() {
+		DGCopies.AtJoinPoint()
+	}
+}
+
+// dgBeforeChannel precedes an operation on a channel, in a process that takes steps.
+func dgBeforeChannel(c *hchan, send, block bool) {
+	if c == nil || !getg().dg.step.open && !DGAwaitsJoin.Load() {
+		return
+	}
+
+	// A look at an empty channel, such as that of a context, publishes nothing.
+	mustWait := !c.dgIsShared() && (send && full(c) || !send && (c.dgOfTimer || empty(c)))
+	dgFinishStep(block || send || !mustWait)
+	if block && mustWait && DGAwaitsJoin.Load() && dgCanBlock() {
+		DGCopies.AtWait(unsafe.Pointer(c))
+	}
+}
+
+// DGIsSharedValue reports whether an atomic.Value needs the next two functions. Its first store takes three
+// atomic operations, and a copy that died between them would leave all others spinning. So in copies the
+// token of its first word covers both.
+func DGIsSharedValue(p unsafe.Pointer) bool { return DGIsShared(p) && dgCanBlock() }
+
+// DGLoadValue returns both words of an atomic.Value.
+//
+//go:noinline
+func DGLoadValue(p unsafe.Pointer) (typ, data unsafe.Pointer) {
+	hold := dgNotHeld
+	if !dgMayLoad(p) {
+		hold = dgAcquire(p, DGRead)
+	}
+	typ, data = atomic.Loadp(p), atomic.Loadp(add(p, 8))
+	hold.release()
+	return typ, data
+}
+
+// DGBeginValueChange precedes a change of an atomic.Value, and DGUpper.Unlock must follow.
+func DGBeginValueChange(p unsafe.Pointer) {
+	DGEndStepOutsideSection()
+	DGUpper.AcquireWord(p, DGWrite)
+	DGMarkWord(add(p, 8))
+}
+
+// DGWithWorldStopped calls f, which must not wait, while no other goroutine runs.
+func DGWithWorldStopped(f func()) {
+	world := stopTheWorld(stwUnknown)
+	f()
+	startTheWorld(world)
+}
+
+// DGSleep is time.Sleep.
+func DGSleep(nanoseconds int64) { timeSleep(nanoseconds) }
+
+// DGWallTime returns the nanoseconds since 1970.
+func DGWallTime() int64 {
+	seconds, nanoseconds, _ := time_now()
+	return seconds*1e9 + int64(nanoseconds)
+}
+
+// DGModules returns the lines that runtime/debug.ReadBuildInfo reads.
+func DGModules() string { return modinfo }
+
+// DGLinksFunction reports whether the program has a function whose name begins with prefix.
+func DGLinksFunction(prefix string) bool {
+	image := &firstmoduledata
+	for _, entry := range image.ftab[:len(image.ftab)-1] {
+		f := funcInfo{(*_func)(unsafe.Pointer(&image.pclntable[entry.funcoff])), image}
+		if stringslite.HasPrefix(funcname(f), prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// DGCopyWithinObject copies whole numbers or pointers of any type.
+func DGCopyWithinObject(to, from unsafe.Pointer, size uintptr) {
+	if (uintptr(to)|uintptr(from)|size)%8 == 0 {
+		bulkBarrierPreWrite(uintptr(to), uintptr(from), size, nil)
+	}
+	memmove(to, from, size)
+}

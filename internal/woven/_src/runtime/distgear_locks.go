@@ -1,0 +1,269 @@
+package runtime
+
+// This file has the locks of a copy. Their words are each copy's own, and only an ownership token travels. So no
+// stored lock is ever locked, and nothing is repaired after a death. member/locks.go has the token's side.
+//
+// A goroutine first locks as if there were no other copy, and is then admitted: at once if the token is cached,
+// and otherwise by the upper half. That clears the cache before it reads the words, so one of the two sees the
+// other, and a token leaves without stopping the world.
+
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
+
+// dgCopyMutex is a sync.Mutex, and the beginning of a sync.RWMutex.
+type dgCopyMutex struct {
+	locked uint32
+	holder uint32 // of a shared lock, dgHolderNumber of its writer, or 0
+}
+
+// dgCopyRWMutex is a sync.RWMutex. A writer holds the mutex, and readers that found a writer queue for it.
+type dgCopyRWMutex struct {
+	dgCopyMutex
+	writer  uint32 // dgNoWriter, dgWriterWaits or dgWriterHolds
+	readers uint32 // with those that are about to back off
+}
+
+const (
+	dgNoWriter = iota
+	dgWriterWaits
+	dgWriterHolds
+)
+
+// DGLockUse says how a goroutine has locked.
+type DGLockUse uint8
+
+// The bits of a DGLockUse.
+const (
+	DGForReading DGLockUse = 1 << iota
+	DGOfRWMutex
+	DGTrying
+)
+
+// DGAdmission is what a copy may do with a lock. The first three are the lowest bits of entries in dgTokens.
+type DGAdmission uint8
+
+// The admissions.
+const (
+	DGAdmitsAll DGAdmission = iota
+	DGAdmitsReaders
+	DGIsOwnLock // it lies in a shared object, in a field that each copy has for itself
+	DGAdmitsNone
+)
+
+// DGCacheLock lets goroutines be admitted without the upper half, until DGUncacheToken.
+func DGCacheLock(p unsafe.Pointer, a DGAdmission) {
+	atomic.Storeuintptr(dgTokenEntry(p), uintptr(p)|uintptr(a))
+}
+
+func (m *dgCopyMutex) cached() DGAdmission {
+	p := unsafe.Pointer(m)
+	if dgCards[DGCard(p)] == dgPrivate {
+		return DGIsOwnLock
+	}
+	if entry := atomic.Loaduintptr(dgTokenEntry(p)); entry&^3 == uintptr(p) {
+		return DGAdmission(entry & 3)
+	}
+	if !dgIsSharedAddress(uintptr(p)) || !dgCanBlock() {
+		return DGIsOwnLock
+	}
+	return DGAdmitsNone
+}
+
+// admit follows the locking within this copy. It reports false only for DGTrying.
+func (m *dgCopyMutex) admit(use DGLockUse) bool {
+	a, writes := m.cached(), use&DGForReading == 0
+	if a == DGAdmitsNone || a == DGAdmitsReaders && writes {
+		a = DGCopies.AdmitToLock(unsafe.Pointer(m), use)
+	}
+	if a == DGAdmitsAll && writes {
+		getg().dgNoteSharedLock(m)
+	}
+	return a != DGAdmitsNone
+}
+
+// beforeUnlock ends the step, unless a private lock is unlocked within a critical section of a shared one.
+func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
+	if getg().dg.step.open {
+		a := m.cached()
+		dgFinishStep(a < DGIsOwnLock || a == DGAdmitsNone && !DGCopies.IsOwnLock(unsafe.Pointer(m), use))
+	}
+}
+
+// afterUnlock lets the token leave if another copy waits for it.
+func (m *dgCopyMutex) afterUnlock(use DGLockUse) {
+	if m.cached() == DGAdmitsNone {
+		DGCopies.LockIsFree(unsafe.Pointer(m), use)
+	}
+}
+
+func (gp *g) dgHolderNumber() uint32 { return uint32(gp.goid) | 1<<31 }
+
+// dgNoteSharedLock lists a lock as held by the goroutine. A count would not do: another goroutine may unlock it.
+func (gp *g) dgNoteSharedLock(m *dgCopyMutex) {
+	gp.dgForgetFreeLocks()
+	m.holder = gp.dgHolderNumber()
+	gp.dg.step.locks = append(gp.dg.step.locks, m)
+}
+
+// dgForgetFreeLocks shortens the list at both ends, which covers nested locks and those taken hand over hand.
+func (gp *g) dgForgetFreeLocks() {
+	locks := gp.dg.step.locks
+	for len(locks) > 0 && locks[len(locks)-1].holder != gp.dgHolderNumber() {
+		locks[len(locks)-1], locks = nil, locks[:len(locks)-1]
+	}
+	for len(locks) > 0 && locks[0].holder != gp.dgHolderNumber() {
+		locks[0], locks = nil, locks[1:]
+	}
+	gp.dg.step.locks = locks
+}
+
+func (gp *g) dgHoldsSharedLock() bool {
+	for _, m := range gp.dg.step.locks {
+		if m.holder == gp.dgHolderNumber() {
+			return true
+		}
+	}
+	return false
+}
+
+// DGHoldsSharedLock reports whether the goroutine holds a lock of all copies for writing.
+func DGHoldsSharedLock() bool { return getg().dgHoldsSharedLock() }
+
+func (m *dgCopyMutex) lockHere() {
+	var sleeper dgSleeper
+	for spins := 0; !atomic.Cas(&m.locked, 0, 1); spins++ {
+		if sync_runtime_canSpin(spins) {
+			sync_runtime_doSpin()
+			continue
+		}
+		if sleeper.since == 0 {
+			sleeper = dgSleeper{since: nanotime(), order: dgArrivals.Add(1)}
+		}
+		dgSleep(unsafe.Pointer(m), sleeper, waitReasonSyncMutexLock, func() bool { return atomic.Load(&m.locked) != 0 })
+	}
+}
+
+func (m *dgCopyMutex) unlockHere(use DGLockUse) {
+	if m.holder != 0 {
+		m.holder = 0
+		getg().dgForgetFreeLocks()
+	}
+	if atomic.Xchg(&m.locked, 0) == 0 {
+		DGFatal("sync: unlock of unlocked mutex")
+	}
+
+	m.afterUnlock(use) // first, because the token stays for a while if it finds sleepers
+	if p := unsafe.Pointer(m); DGHasSleepers(p) {
+		dgWakeForMutex(p)
+	}
+}
+
+// DGHasSleepers reports whether goroutines may be waiting for a lock within this process.
+func DGHasSleepers(lock unsafe.Pointer) bool { return dgBucketOf(lock).sleepers.Load() != 0 }
+
+func (m *dgCopyMutex) lock() {
+	if !atomic.Cas(&m.locked, 0, 1) {
+		m.lockHere()
+	}
+	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate {
+		m.admit(0)
+	}
+}
+
+func (m *dgCopyMutex) unlock() {
+	m.beforeUnlock(0)
+	m.unlockHere(0)
+}
+
+func (m *dgCopyMutex) tryLock() bool {
+	if !atomic.Cas(&m.locked, 0, 1) {
+		return false
+	}
+	if !m.admit(DGTrying) {
+		m.unlockHere(0)
+		return false
+	}
+	return true
+}
+
+func (m *DGRWMutex) ofCopy() *dgCopyRWMutex { return (*dgCopyRWMutex)(unsafe.Pointer(m)) }
+
+func (m *dgCopyRWMutex) readLock(trying DGLockUse) bool {
+	if atomic.Xadd(&m.readers, 1); atomic.Load(&m.writer) != dgNoWriter {
+		if m.removeReader(); trying != 0 {
+			return false
+		}
+		m.lockHere()
+		atomic.Xadd(&m.readers, 1)
+		m.unlockHere(DGOfRWMutex)
+	}
+
+	if !m.admit(DGOfRWMutex | DGForReading | trying) {
+		m.removeReader()
+		return false
+	}
+	return true
+}
+
+func (m *dgCopyRWMutex) readUnlock() {
+	m.beforeUnlock(DGOfRWMutex)
+	m.removeReader()
+}
+
+func (m *dgCopyRWMutex) removeReader() {
+	left := int32(atomic.Xadd(&m.readers, -1))
+	if left < 0 {
+		DGFatal(dgNoReaders)
+	}
+	if left == 0 && atomic.Load(&m.writer) == dgWriterWaits {
+		dgWakeOne(unsafe.Pointer(&m.writer))
+	}
+	m.afterUnlock(DGOfRWMutex)
+}
+
+func (m *dgCopyRWMutex) writeLock() {
+	m.lockHere()
+	atomic.Store(&m.writer, dgWriterWaits)
+	hasReaders := func() bool { return atomic.Load(&m.readers) != 0 }
+	for hasReaders() {
+		dgSleep(unsafe.Pointer(&m.writer), dgSleeper{}, waitReasonSyncRWMutexLock, hasReaders)
+	}
+
+	atomic.Store(&m.writer, dgWriterHolds)
+	m.admit(DGOfRWMutex)
+}
+
+func (m *dgCopyRWMutex) tryWriteLock() bool {
+	if !atomic.Cas(&m.locked, 0, 1) {
+		return false
+	}
+	atomic.Store(&m.writer, dgWriterHolds)
+	if atomic.Load(&m.readers) != 0 || !m.admit(DGOfRWMutex|DGTrying) {
+		m.removeWriter()
+		return false
+	}
+	return true
+}
+
+func (m *dgCopyRWMutex) writeUnlock() {
+	m.beforeUnlock(DGOfRWMutex)
+	m.removeWriter()
+}
+
+func (m *dgCopyRWMutex) removeWriter() {
+	if atomic.Xchg(&m.writer, dgNoWriter) != dgWriterHolds {
+		DGFatal("sync: Unlock of unlocked RWMutex")
+	}
+	m.unlockHere(DGOfRWMutex)
+}
+
+// DGLockHolders counts the goroutines that hold a lock within this copy, whether or not they are admitted.
+func DGLockHolders(lock unsafe.Pointer, isRWMutex bool) (writers, readers int) {
+	if !isRWMutex {
+		return int(atomic.Load((*uint32)(lock))), 0
+	}
+	m := (*dgCopyRWMutex)(lock)
+	return bool2int(atomic.Load(&m.writer) == dgWriterHolds), int(atomic.Load(&m.readers))
+}

@@ -1,0 +1,265 @@
+package runtime
+
+// This file logs steps. A step is what one goroutine writes to shared memory from one release to the next.
+// member/steps.go encodes it when it ends, so that a commit holds only finished work.
+//
+// With steps, every goroutine stays watched, and its barrier marks the bytes of a write where it would
+// have heated their card. Cards still become hot for the writes that no barrier can name exactly. Of those
+// a commit takes all that no open step has marked, so a doubt costs atomicity and never a write.
+
+import (
+	"internal/runtime/atomic"
+	"internal/runtime/sys"
+	"unsafe"
+)
+
+// DGSteps is set before any object is shared, in a process that takes steps.
+var DGSteps bool
+
+// A DGMask has a bit for each byte of a card.
+type DGMask = [DGCardSize / 64]uint64
+
+// dgStep is a part of g. Only its own goroutine uses it.
+type dgStep struct {
+	open   bool
+	sweeps bool // it has written more than it has marked, on hot cards
+
+	drewBeforeJoin bool // its last ticket of a condition
+
+	marks, latest *dgMarks       // the newest of its list, and the one that it has used last
+	maps          unsafe.Pointer // the upper half's list of the maps that it has changed
+	locks         []*dgCopyMutex // see distgear_locks.go
+}
+
+// dgMarks has the bytes that a step has written on one card. The card keeps its twin meanwhile. dgHotLock
+// guards the lists of twins; the goroutine sets further bits without it.
+type dgMarks struct {
+	_                  sys.NotInHeap
+	bytes              DGMask
+	card               uintptr // its address
+	writer             guintptr
+	origin             uintptr
+	nextOfStep, onTwin *dgMarks
+}
+
+// The origins of marks. Any other is the address of code that has written without a shared lock.
+const (
+	DGGuarded = iota
+	DGVague   // the bytes that assembly, the kernel or an atomic operation may have written
+)
+
+// dgMostVague is the size of the largest unseen write that is marked. Each call would pay for all of it.
+const dgMostVague = 256 << 10
+
+var dgSpareMarks *dgMarks
+
+// dgLogsSteps reports whether the goroutine's writes belong to a step.
+func (gp *g) dgLogsSteps() bool { return DGSteps && !gp.dg.inside && gp.m.curg == gp }
+
+func (gp *g) dgOrigin(pc uintptr) uintptr {
+	if !DGIsCopy || gp.dgHoldsSharedLock() {
+		return DGGuarded
+	}
+	return pc
+}
+
+// dgMarkStore marks a small write. It runs on the system stack.
+func (gp *g) dgMarkStore(s dgStore, origin uintptr) {
+	shift := s.address % 64
+	gp.dgMark(s.address, s.bytes<<shift, origin)
+	if rest := s.bytes >> (64 - shift); rest != 0 && dgHoldsShared(s.address+64) {
+		gp.dgMark(s.address+64, rest, origin)
+	}
+}
+
+// dgMarkRange marks a write of any size to a shared object.
+func (gp *g) dgMarkRange(w dgWrite, origin uintptr) {
+	for at, end := w.start, w.start+w.size; at < end && dgHoldsShared(at); {
+		n := min(64-at%64, end-at)
+		gp.dgMark(at, ^uint64(0)>>(64-n)<<(at%64), origin)
+		at += n
+	}
+}
+
+// dgMarkUnseen marks what an unseen call may write. Its cards must be heated too.
+func (gp *g) dgMarkUnseen(w dgWrite) {
+	if !gp.dgLogsSteps() {
+		return
+	}
+	if w = w.resolved(); w.size <= dgMostVague {
+		gp.dgMarkRange(w, DGVague)
+	} else {
+		gp.dg.step.open, gp.dg.step.sweeps = true, true
+	}
+}
+
+// DGMarkWord precedes an atomic change of a shared word.
+func DGMarkWord(p unsafe.Pointer) {
+	size := uintptr(8)
+	if uintptr(p)%8 == 4 {
+		size = 4
+	}
+	getg().dgMarkRange(dgWrite{uintptr(p), size}, DGVague)
+}
+
+// dgMark sets bits for the 64 aligned bytes around an address.
+func (gp *g) dgMark(address uintptr, bits uint64, origin uintptr) {
+	m, card := gp.dg.step.latest, address&^(DGCardSize-1)
+	if m == nil || m.card != card || m.origin != origin {
+		m = gp.dgMarksFor(card, origin)
+	}
+
+	m.bytes[address%DGCardSize/64] |= bits
+	if GOARCH != "amd64" {
+		publicationBarrier() // a commit that sees the write must see its mark
+	}
+}
+
+func (gp *g) dgMarksFor(card, origin uintptr) *dgMarks {
+	lock(&dgHotLock)
+	dgUseTwin(card)
+	step, header := &gp.dg.step, dgHeaderOf(*dgTwinNumber(card))
+	m := header.marks
+	for m != nil && (m.writer.ptr() != gp || m.origin != origin) {
+		m = m.onTwin
+	}
+
+	if m == nil {
+		if m = dgSpareMarks; m != nil {
+			dgSpareMarks = m.nextOfStep
+		} else {
+			m = (*dgMarks)(persistentalloc(unsafe.Sizeof(*m), 8, &memstats.other_sys))
+		}
+		m.bytes, m.card, m.origin = DGMask{}, card, origin
+		m.writer.set(gp)
+		m.nextOfStep, step.marks = step.marks, m
+		m.onTwin, header.marks = header.marks, m
+	}
+	unlock(&dgHotLock)
+
+	step.open, step.latest = true, m
+	return m
+}
+
+// dgMarksOn returns the list of marks on a card. dgHotLock is held, or the world is stopped.
+func dgMarksOn(address uintptr) *dgMarks {
+	if twin := *dgTwinNumber(address); twin != 0 {
+		return dgHeaderOf(twin).marks
+	}
+	return nil
+}
+
+// DGIsSharedAddress is DGIsShared for any number.
+func DGIsSharedAddress(address uintptr) bool { return dgIsSharedAddress(address) }
+
+// DGStepIsOpen reports whether the goroutine has written to shared memory since its last step.
+func DGStepIsOpen() bool { return getg().dg.step.open }
+
+// DGMapsOfStep opens a step, and returns the place of its list of maps.
+func DGMapsOfStep() *unsafe.Pointer {
+	step := &getg().dg.step
+	step.open = true
+	return &step.maps
+}
+
+// DGTakeStep ends the goroutine's step, and visits its marks in the order of their making. It reports whether
+// the hot cards may have more of the step. The caller holds the upper half's lock.
+func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps bool) {
+	step := &getg().dg.step
+	var oldest *dgMarks
+	for m := step.marks; m != nil; m = step.marks {
+		step.marks, m.nextOfStep, oldest = m.nextOfStep, oldest, m
+	}
+
+	for m := oldest; m != nil; m = oldest {
+		// The marks stay on their twin during the visit, so that a survey still finds the objects changed.
+		visit(m.card, &m.bytes, m.origin)
+
+		lock(&dgHotLock)
+		link := &dgHeaderOf(*dgTwinNumber(m.card)).marks
+		for *link != m {
+			link = &(*link).onTwin
+		}
+		*link = m.onTwin
+		oldest, m.nextOfStep, dgSpareMarks = m.nextOfStep, dgSpareMarks, m
+		unlock(&dgHotLock)
+	}
+
+	sweeps = step.sweeps
+	step.open, step.sweeps, step.latest = false, false, nil
+	return sweeps
+}
+
+// DGUnmarked returns the bytes in a range of one card that differ from its twin, and that no open step has
+// marked. With alsoVague it disregards vague marks.
+func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
+	// Memory is read first: a write that is seen here has had its barrier.
+	twin := DGTwin(p)
+	for i := range size {
+		if atomic.Load8((*byte)(add(p, i))) != *(*byte)(add(twin, i)) {
+			at := (uintptr(p) + i) % DGCardSize
+			bytes[at/64] |= 1 << (at % 64)
+		}
+	}
+
+	lock(&dgHotLock)
+	for m := dgMarksOn(uintptr(p)); m != nil; m = m.onTwin {
+		for i := 0; i < len(bytes) && (m.origin != DGVague || !alsoVague); i++ {
+			bytes[i] &^= atomic.Load64(&m.bytes[i])
+		}
+	}
+	unlock(&dgHotLock)
+	return bytes
+}
+
+// dgEndStep precedes an operation that may let another goroutine go on.
+//
+//go:nosplit
+func dgEndStep() {
+	if getg().dg.step.open {
+		dgFinishStep(true)
+	}
+}
+
+// DGEndStepOutsideSection is dgEndStep for what critical sections do all the time without meaning to publish
+// anything: to log, to format and to count all use private locks and words.
+//
+//go:nosplit
+func DGEndStepOutsideSection() {
+	if getg().dg.step.open {
+		dgFinishStep(false)
+	}
+}
+
+//go:noinline
+func dgFinishStep(inSectionToo bool) {
+	if gp := getg(); gp.dg.step.open && dgCanBlock() && (inSectionToo || !gp.dgHoldsSharedLock()) {
+		DGUpper.FinishStep()
+	}
+}
+
+// dgTicks has, for each processor, what DGNoteProcessors has found. The upper half's lock guards it.
+var dgTicks [256]uint32
+
+// DGNoteProcessors follows the sharing of objects. Goroutines that run now may have taken them for private.
+func DGNoteProcessors() {
+	mp := acquirem()
+	for i, pp := range allp[:min(len(allp), len(dgTicks))] {
+		dgTicks[i] = atomic.Load(&pp.schedtick) + atomic.Load(&pp.syscalltick)
+	}
+	releasem(mp)
+}
+
+// DGProcessorsHavePaused reports whether each other processor has left its goroutine's code since
+// DGNoteProcessors. That is as good as a DGFence, and stops nothing.
+func DGProcessorsHavePaused() bool {
+	mp := acquirem()
+	paused := len(allp) <= len(dgTicks)
+	for i := 0; paused && i < len(allp); i++ {
+		pp := allp[i]
+		paused = pp == mp.p.ptr() || atomic.Load(&pp.status) != _Prunning ||
+			dgTicks[i] != atomic.Load(&pp.schedtick)+atomic.Load(&pp.syscalltick)
+	}
+	releasem(mp)
+	return paused
+}
