@@ -92,6 +92,13 @@ func New() *Host {
 	return h
 }
 
+// AdmitCopies makes the run one of copies of a server, which has no home. It precedes the first Attach.
+func (h *Host) AdmitCopies() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.machine.AdmitCopies()
+}
+
 // Attach adds the process at the other end of conn, which the host now owns. The first is home.
 func (h *Host) Attach(conn net.Conn) *Process {
 	h.mu.Lock()

@@ -29,7 +29,7 @@ func (s *supervisor) handleSignal(received os.Signal) {
 		s.resume()
 	case s.home != nil:
 		s.interrupted = s.interrupted || received == syscall.SIGINT || received == syscall.SIGTERM
-		s.forward(received)
+		s.home.forward(received)
 	case received == syscall.SIGUSR1 || received == syscall.SIGUSR2:
 		// Only home runs the program's handlers.
 	case s.leaving:
@@ -42,15 +42,15 @@ func (s *supervisor) handleSignal(received os.Signal) {
 	}
 }
 
-// forward sends a signal to home, unless the terminal has done so: many programs take a second
+// forward sends a signal to home or a copy, unless the terminal has done so: many programs take a second
 // Ctrl-C as the order to give up at once.
-func (s *supervisor) forward(received os.Signal) {
+func (p *process) forward(received os.Signal) {
 	if received == syscall.SIGINT || received == syscall.SIGQUIT || received == syscall.SIGTSTP {
-		if home := readStat(s.home.cmd.Process.Pid); home.group != "" && home.group == home.foregroundGroup {
+		if home := readStat(p.cmd.Process.Pid); home.group != "" && home.group == home.foregroundGroup {
 			return
 		}
 	}
-	s.home.signal(received)
+	p.signal(received)
 }
 
 // endIfInterruptedWithoutRoom kills a program that was asked to end, and has since waited a lease for room
@@ -68,7 +68,7 @@ func (s *supervisor) endIfInterruptedWithoutRoom() {
 func (s *supervisor) pause() {
 	for _, p := range s.running {
 		if p == s.home {
-			s.forward(syscall.SIGTSTP)
+			p.forward(syscall.SIGTSTP)
 		} else {
 			p.signal(syscall.SIGSTOP)
 		}

@@ -28,6 +28,14 @@ func reasonToOwn(f Field) string {
 	return ""
 }
 
+// ReasonAgainstRoot says what the type is if no root may have it, and is otherwise empty.
+func (t *Type) ReasonAgainstRoot() string {
+	if t = t.target(); t.Kind == Func || t.isResource() && t.Package != "sync" {
+		return reasonToOwn(Field{Type: t})
+	}
+	return ""
+}
+
 func (f Field) actual() *Type {
 	if f.Dynamic != nil {
 		return f.Dynamic

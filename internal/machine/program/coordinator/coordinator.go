@@ -59,6 +59,9 @@ type Machine struct {
 	queue      []input
 	queued     int // bytes
 
+	ofCopies bool
+	entering []uint32 // the copies that want to join; it is the turn of the first
+
 	ended bool
 	code  int
 	text  string
@@ -99,7 +102,7 @@ func (m *Machine) Join() uint32 {
 		return p.number
 	}
 
-	p.joining = p.number != protocol.Home
+	p.joining = p.number != protocol.Home && !m.ofCopies
 	m.processes = append(m.processes, p)
 	if m.heap != nil {
 		m.heap.Join(p.number)
@@ -147,6 +150,8 @@ func (m *Machine) receive(p *process, frame []byte) {
 		m.forget(message.Finished)
 	case protocol.Greeting:
 		m.forwardGreeting(from, message.Process, frame)
+	case protocol.Enter:
+		m.enter(p, message.Write)
 	case protocol.Idle:
 		m.setIdle(p, message.Count)
 	case protocol.Sync:
@@ -211,6 +216,7 @@ func (m *Machine) lose(number uint32) {
 	}
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: number})
 	m.freeTokens(number)
+	m.endTurn(number)
 	m.restartAtHome(orphans)
 }
 

@@ -132,6 +132,7 @@ func (h *Machine) beginMarking() {
 			h.processes[number] = nil
 		}
 	}
+	h.markRoots()
 	for _, goroutine := range slices.Sorted(maps.Keys(h.carried)) {
 		for _, id := range h.carried[goroutine] {
 			if o := h.find(id); o != nil {

@@ -119,6 +119,10 @@ func (h *Machine) applyNextRecord() {
 		r.Failed = r.Failed || p.lazyFrom <= protocol.BlockSize
 	case protocol.RecordSurvey, protocol.RecordUnreached, protocol.RecordKept, protocol.RecordDrop:
 		h.applySurvey(p, kind, &r)
+	case protocol.RecordRoot:
+		h.applyRoot(p, r.Root())
+	case protocol.RecordHold:
+		h.give(p, r.Object())
 	case protocol.RecordFact:
 		h.applyFact(r.Object(), r.Uint(), r.Bytes())
 	default:

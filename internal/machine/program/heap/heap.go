@@ -16,7 +16,7 @@
 //   - commit.go: applying and passing on records
 //   - memory.go, maps.go, channels.go, facts.go, lazy.go: the content of each class of objects
 //   - walk.go, updates.go: following pointers; the frames for a process
-//   - drop.go, collector.go: a process lets go; the hub frees
+//   - drop.go, collector.go, roots.go: a process lets go; the hub frees; what stays without a process
 //   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
 package heap
 
@@ -98,6 +98,7 @@ type Machine struct {
 
 	processes []*process          // by number; nil for those long gone
 	variables []uint64            // which no pointer names
+	roots []protocol.Root // of copies
 	carried   map[uint64][]uint64 // what each goroutine names that may still have to be started
 	groups    list                // the numbers of all groups of objects
 	objects   int64

@@ -11,7 +11,7 @@ import (
 
 // DGCopies is set by package member.
 var DGCopies interface {
-	NoteRoot(name string, variable any)
+	NoteRoot(name string, variable any, isResult bool)
 
 	// These may let the copy join the others.
 	AtJoinPoint()
@@ -31,15 +31,15 @@ var (
 	DGAwaitsJoin atomic.Bool
 )
 
-// dgNoteRoot is called by compiled code, with a pointer to the variable of a root.
-func dgNoteRoot(name string, variable any) {
+// DGNoteRoot is called by code that the build adds, with a pointer to the variable of a root.
+func DGNoteRoot(name string, variable any, isResult bool) {
 	if DGIsCopy {
-		DGCopies.NoteRoot(name, variable)
+		DGCopies.NoteRoot(name, variable, isResult)
 	}
 }
 
-// dgJoinHere is called by compiled code, where the user wants the copy to join.
-func dgJoinHere() {
+// DGJoinHere is called likewise, where the user wants the copy to join.
+func DGJoinHere() {
 	if DGAwaitsJoin.Load() {
 		DGCopies.AtJoinPoint()
 	}

@@ -36,6 +36,9 @@ const (
 	DGReferenceReason          // text with a final zero byte
 )
 
+// IsOfProgram reports whether the package is none of the standard library.
+func (p *DGPackage) IsOfProgram() bool { return p.ofProgram != 0 }
+
 // Variables returns the shared variables of the package.
 func (p *DGPackage) Variables() []DGVariable {
 	return unsafe.Slice((*DGVariable)(add(unsafe.Pointer(p), unsafe.Sizeof(*p))), p.variables)
@@ -106,3 +109,6 @@ func DGItab(inter *abi.InterfaceType, t *abi.Type) *abi.ITab { return getitab(in
 
 // DGUnwrap returns the function that the wrapper of a go statement calls, or else code.
 func DGUnwrap(code uintptr) uintptr { return startPCForTrace(code) }
+
+// DGImplements reports whether a type has the methods of an interface.
+func DGImplements(t, inter *abi.Type) bool { return getitab(inter.InterfaceType(), t, true) != nil }

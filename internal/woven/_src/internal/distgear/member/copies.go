@@ -9,7 +9,6 @@ import (
 	"internal/abi"
 	"internal/distgear/protocol"
 	"internal/runtime/exithook"
-	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
@@ -27,7 +26,7 @@ const overdueAfter = 10_000 * millisecond
 
 // A root is a variable that the user has named.
 type root struct {
-	name, source string         // in the state, and in the program
+	source string // its name
 	address      unsafe.Pointer // nil until the program has declared it
 	typ          *abi.Type
 }
@@ -49,8 +48,7 @@ func configureCopy() {
 
 	c := &thisCopy
 	for _, entry := range splitList(runtime.DGSetting(protocol.EnvRoots)) {
-		name, source, _ := stringslite.Cut(entry, "=")
-		c.roots = append(c.roots, &root{name: name, source: source})
+		c.roots = append(c.roots, &root{source: entry})
 	}
 	c.joinPoint = runtime.DGSetting(protocol.EnvJoin)
 	c.listens = runtime.DGLinksFunction("net.(*sysListener).listen") || runtime.DGLinksFunction("net.fileListener")
@@ -103,7 +101,7 @@ func serveCopy(m moment, onLink bool) {
 	requestTokens()
 }
 
-func (copyHalf) NoteRoot(source string, variable any) {
+func (copyHalf) NoteRoot(source string, variable any, isResult bool) {
 	lock()
 	defer unlock()
 
@@ -116,7 +114,14 @@ func (copyHalf) NoteRoot(source string, variable any) {
 		}
 		pointer := (*abi.EmptyInterface)(unsafe.Pointer(&variable))
 		r.address, r.typ = pointer.Data, pointer.Type.Elem()
+		if t, _ := unwrap(r.typ, r.address); isResult && t.Kind() != abi.Interface && !isReference(t) {
+			fail("the root " + source + " returns a value that its caller copies; name the variable that keeps it")
+		}
 	}
+}
+
+func isReference(t *abi.Type) bool {
+	return t.Kind() == abi.Pointer || t.Kind() == abi.Map || t.Kind() == abi.Chan
 }
 
 // exists reports whether the program has made the root. A map may stay nil until its first use.

@@ -48,6 +48,10 @@ func (o *object) declare() {
 }
 
 func (o *object) encodeShape() string {
+	if isCopy && o.kind == variableObject { // see copy_variables.go
+		o = &object{shape: memoryShape(o.layout, o.size)}
+	}
+
 	w := append(make(protocol.Writer, 0, 32), byte(o.class()))
 	w.Uint(uint64(o.bytesOnCards()))
 	if o.kind == immovableObject {

@@ -207,6 +207,9 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 // encodePointer writes a pointer, and shares its object if that is private.
 func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 	if isSameEverywhere(p) {
+		if isCopy && encodeVariableOfCopy(w, p) {
+			return
+		}
 		w.Byte(protocol.ToImage)
 		w.Uint(uint64(uintptr(p)))
 		return

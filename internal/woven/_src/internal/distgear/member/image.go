@@ -36,6 +36,9 @@ func readImage(packages []*runtime.DGPackage) {
 	image.packages = packages
 	image.byPage = map[uintptr][]*variable{}
 	for _, p := range packages {
+		if isCopy && !p.IsOfProgram() {
+			continue // a copy has the whole standard library for itself
+		}
 		for i := range p.Variables() {
 			addVariable(&p.Variables()[i])
 		}

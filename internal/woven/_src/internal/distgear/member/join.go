@@ -52,6 +52,7 @@ func joinCopies() {
 	}
 	defineTypes(types)
 
+	noteSentinels()
 	fetchRoots()
 	graftSpine()
 	shareNewParts()

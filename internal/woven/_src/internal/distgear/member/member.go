@@ -68,6 +68,7 @@
 //   - copies.go, join.go: their start and end, and when they join; how they do
 //   - spine.go, own_fields.go: the objects that each makes at its start; the fields that stay its own
 //   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
+//   - copy_variables.go: pointers to package-level variables
 //   - copy_guards.go: changes that are right only in one process
 //
 // Paged maps are in paged*.go; begin with paged.go.

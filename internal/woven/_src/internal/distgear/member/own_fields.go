@@ -40,6 +40,9 @@ func planOwnFields() {
 	visited := map[*abi.Type]bool{}
 	for _, r := range thisCopy.roots {
 		t, p := unwrap(r.typ, r.address)
+		if reason := spineType(t).ReasonAgainstRoot(); reason != "" {
+			fail("the root " + r.source + " is " + reason + ", which works in one process only; name what keeps the state")
+		}
 		noteDynamicTypes(t, p, visited)
 		roots = append(roots, spine.Root{Name: r.source, Type: spineType(t)})
 	}

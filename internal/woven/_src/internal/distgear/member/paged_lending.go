@@ -238,6 +238,7 @@ func (o *object) applyHollow(isHollow bool) {
 // encodeNews writes that a map is paged, its length, and its news, which it then forgets.
 func encodeNews(header *maps.Map) {
 	m, o := pagedOf(header), objectAt(unsafe.Pointer(header))
+	o.detail.(*sharedMap).leaveStep() // what was logged before the map was paged must come first
 
 	var state protocol.Writer
 	writeType(&state, &m.typ.Type)

@@ -59,7 +59,7 @@ func listSpine() {
 		if v == nil {
 			fail("the root " + r.source + " has no content that copies could share")
 		}
-		v.path, v.isVariable, v.needsLock = r.name, true, true
+		v.path, v.isVariable, v.needsLock = r.source, true, true
 	}
 	for _, r := range thisCopy.roots {
 		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ})
@@ -132,7 +132,7 @@ func followSpine(v spineField) *spineObject {
 		t = locker.Typ
 	}
 	t, p = unwrap(t, p)
-	if kind := t.Kind(); kind != abi.Pointer && kind != abi.Map && kind != abi.Chan {
+	if !isReference(t) {
 		return nil
 	}
 

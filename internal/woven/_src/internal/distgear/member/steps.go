@@ -197,14 +197,19 @@ func (m *sharedMap) addToStep() {
 func (changed *mapsOfStep) encode() {
 	for _, m := range changed.maps {
 		// Two steps have changed one map if they are ordered by a private lock. The first to end takes both logs.
-		if m.step != nil {
-			m.step = nil
-			m.encodeLog()
-			steps.changed = append(steps.changed, m.object)
-		}
+		m.leaveStep()
 	}
 	clear(changed.maps)
 	changed.maps = changed.maps[:0]
+}
+
+// leaveStep moves the map's log into the draft, if a step has it.
+func (m *sharedMap) leaveStep() {
+	if m.step != nil {
+		m.step = nil
+		m.encodeLog()
+		steps.changed = append(steps.changed, m.object)
+	}
 }
 
 // settleYoungObjects precedes a commit's look at the hot cards. It waits for the writes whose barriers took a

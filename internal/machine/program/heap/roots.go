@@ -1,0 +1,39 @@
+package heap
+
+// This file keeps the roots of copies of a server. They are not part of the stored state, so only a hub that
+// stores nothing may admit copies.
+
+import (
+	"slices"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// Roots returns one protocol.Root after the other.
+func (h *Machine) Roots() []byte {
+	var w protocol.Writer
+	for _, root := range h.roots {
+		w.Root(root)
+	}
+	return w
+}
+
+// applyRoot needs no barrier for the collector, because the sender holds the object.
+func (h *Machine) applyRoot(p *process, root protocol.Root) {
+	if !h.Holds(p.number, root.Object) {
+		h.fail("process %d made a root of the object %#x, which it does not hold", p.number, root.Object)
+		return
+	}
+
+	root.Fields = slices.Clone(root.Fields)
+	h.roots = append(slices.DeleteFunc(h.roots, func(r protocol.Root) bool { return r.Path == root.Path }), root)
+}
+
+// markRoots keeps the state alive while no copy holds it.
+func (h *Machine) markRoots() {
+	for _, root := range h.roots {
+		if root.IsVariable {
+			h.shade(root.Object, h.find(root.Object))
+		}
+	}
+}

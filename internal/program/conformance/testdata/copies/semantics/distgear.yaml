@@ -1,0 +1,1 @@
+roots: main.main.srv, main.visits, main.jobs
