@@ -1,14 +1,14 @@
 package protocol
 
 // This file is what copies of a server say to their hub beyond what members do. Copies have no home, and
-// are numbered from 2. A copy gets no Greeting: its Welcome is followed by Names, with the whole catalogue.
+// are numbered from 2. A copy gets no Greeting.
 
 // A Root is the hub's record of an object that each copy also makes for itself before it joins.
 type Root struct {
 	// Path leads from the name of a root to the object: "srv" is the variable, "srv*" what that points
 	// to, and "srv*.carts*" the map in its field.
 	Path   string
-	Object uint64 // 0 deletes the record
+	Object uint64
 
 	// IsVariable is set for a root proper, which keeps its object alive. The others may name freed objects.
 	IsVariable bool
@@ -31,8 +31,7 @@ func (r *Reader) Root() Root {
 
 // The environment variables of a copy. Lists are separated by commas.
 const (
-	// EnvRoots makes a process a copy. Each entry is the name in the state, "=", and the name in the
-	// source, as the compiled code passes it to the runtime.
+	// EnvRoots makes a process a copy. It lists the roots, as the compiled code names them to the runtime.
 	EnvRoots = "DISTGEAR_WOVEN_ROOTS"
 
 	// EnvOwn and EnvShared list fields, such as "main.server.addr", that differ from their default.
@@ -44,10 +43,4 @@ const (
 
 	// EnvUnlocked is "allow" if a copy may change its roots without a shared lock.
 	EnvUnlocked = "DISTGEAR_WOVEN_UNLOCKED"
-
-	// EnvDropped, EnvAdded and EnvRenamed list the types and fields in which this build may differ from the
-	// stored state. An entry of the last is the old name, "=", and the new one.
-	EnvDropped = "DISTGEAR_WOVEN_DROPPED"
-	EnvAdded   = "DISTGEAR_WOVEN_ADDED"
-	EnvRenamed = "DISTGEAR_WOVEN_RENAMED"
 )

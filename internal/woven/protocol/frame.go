@@ -63,7 +63,7 @@ func (m *Message) Parse(frame []byte) bool {
 	}
 	m.Body = r.Bytes()
 
-	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Lease
+	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Enter
 }
 
 func (w *Writer) key(k Key) {

@@ -98,7 +98,7 @@ type Machine struct {
 
 	processes []*process          // by number; nil for those long gone
 	variables []uint64            // which no pointer names
-	roots []protocol.Root // of copies
+	roots     []protocol.Root     // of copies
 	carried   map[uint64][]uint64 // what each goroutine names that may still have to be started
 	groups    list                // the numbers of all groups of objects
 	objects   int64

@@ -1,8 +1,7 @@
 package member
 
 // This file holds back what a copy writes to sockets. Bytes leave only when the hub has confirmed all that the
-// copy had finished by then, so no client sees an answer whose cause can be lost. They also leave only while the
-// copy's lease holds: after that, others may have taken its locks, and what it has read may be stale.
+// copy had finished by then, so no client sees an answer whose cause can be lost.
 //
 // To wait for the hub in each Unlock would be simpler. But that is a round trip under every lock, where this is
 // one for all the answers that are ready together.
@@ -18,9 +17,8 @@ var answers struct {
 	finished, sent, confirmed uint64
 	waiting                   []*heldAnswer // by ascending need
 
-	// These are read without the lock.
-	mustWait    atomic.Bool // confirmed is behind, or a word is just being changed
-	leaseEndsAt atomic.Int64
+	// This is read without the lock.
+	mustWait atomic.Bool // confirmed is behind, or a word is just being changed
 }
 
 type heldAnswer struct {
@@ -36,11 +34,9 @@ func noteChangeForGate() {
 	}
 }
 
-func holdsLease() bool { return runtime.DGNow() < answers.leaseEndsAt.Load() }
-
 // BeforeAnswer precedes a copy's write to a socket. The caller does not hold the lock.
 func BeforeAnswer() {
-	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() && holdsLease() {
+	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() {
 		return
 	}
 
@@ -50,9 +46,9 @@ func BeforeAnswer() {
 	unlock()
 }
 
-// awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
+// awaitConfirmation releases the lock, and waits until the hub has all finished steps.
 func awaitConfirmation() {
-	if answers.confirmed == answers.finished && holdsLease() {
+	if answers.confirmed == answers.finished {
 		return
 	}
 
@@ -78,24 +74,16 @@ func askForConfirmation() {
 	}
 }
 
-// releaseAnswers follows a confirmation or a new lease.
+// releaseAnswers follows a confirmation.
 func releaseAnswers() {
 	a := &answers
 	a.mustWait.Store(a.confirmed < a.finished)
-	if holdsLease() {
-		a.waiting = filter(a.waiting, func(held *heldAnswer) bool {
-			if held.needs > a.confirmed {
-				return true
-			}
-			runtime.DGUnpark(&held.semaphore)
-			return false
-		})
-	}
+	a.waiting = filter(a.waiting, func(held *heldAnswer) bool {
+		if held.needs > a.confirmed {
+			return true
+		}
+		runtime.DGUnpark(&held.semaphore)
+		return false
+	})
 	commitForAnswers()
-}
-
-func renewLease(m *protocol.Message) {
-	answers.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
-	send(m)
-	releaseAnswers()
 }

@@ -26,9 +26,9 @@ const overdueAfter = 10_000 * millisecond
 
 // A root is a variable that the user has named.
 type root struct {
-	source string // its name
-	address      unsafe.Pointer // nil until the program has declared it
-	typ          *abi.Type
+	source  string         // its name
+	address unsafe.Pointer // nil until the program has declared it
+	typ     *abi.Type
 }
 
 var thisCopy struct {
