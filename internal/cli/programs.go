@@ -29,7 +29,7 @@ const (
 type programCall struct {
 	goArgs
 
-	processes             int
+	processes, copies     int
 	explain, verify, race bool
 	settings              settings.Settings
 	memory                int64 // settings.Memory, in bytes
@@ -163,6 +163,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 
 	f := c.Flags()
 	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine; 1 with -hosts or -workers")
+	f.IntVar(&p.copies, "copies", 1, "`number` of copies of a program with roots in distgear.yaml; "+launch.CopyNumber+" in its arguments is the number of each")
 	f.StringArrayVar(&hosts.list, "hosts", nil, "`machines` that each run a member, through your ssh")
 	f.BoolVar(&hosts.allowMissing, "allow-missing", false, "with -hosts: begin without the hosts that cannot take part")
 	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts: `folder` on the hosts in which programs are kept and executed (default ~/.cache/distgear/programs)")
@@ -187,6 +188,10 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		Args: args, Dir: p.dir, Processes: p.processes, ProcessName: p.settings.Name, Lease: p.settings.TTL,
 		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
 		Local: p.settings.Local,
+	}
+
+	if p.hasRoots() || c.Flags().Changed("copies") {
+		return a.runCopies(c, builder, p, targets, options)
 	}
 
 	remote, err := a.chooseHub(c, &p.settings, run, hosts)
@@ -265,13 +270,17 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 
 // launchProgram runs a program with the command's streams and signals. The error has its exit code.
 func (a *app) launchProgram(ctx context.Context, options launch.Options) error {
+	return a.launchWith(ctx, options, launch.Run)
+}
+
+func (a *app) launchWith(ctx context.Context, options launch.Options, run func(context.Context, launch.Options) (int, error)) error {
 	if ctx.Err() != nil {
 		return programError(ctx, ctx.Err())
 	}
 
 	// From here on the program decides what an interrupt means.
 	options.Stdin, options.Stdout, options.Stderr, options.Signals = a.in, a.out, a.errs, true
-	exit, err := launch.Run(context.WithoutCancel(ctx), options)
+	exit, err := run(context.WithoutCancel(ctx), options)
 	switch {
 	case err != nil:
 		return exitErrorf(NeverRan, "%w", err)
@@ -285,6 +294,10 @@ func (a *app) buildProgramCmd() *cobra.Command {
 	var p programCall
 	var output string
 	c := a.programCmd("build [flags] [PACKAGES|FILES]", &p, func(c *cobra.Command, builder *build.Builder) error {
+		if p.hasRoots() {
+			return usageErrorf(c, "%s", copiesAreLocal)
+		}
+
 		config := bundle.Config{
 			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local,

@@ -208,7 +208,8 @@ var policy = []importRule{
 	// Members on other machines, through ssh.
 	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/program/ship"},
 	// Calls both go commands, and joins their outputs.
-	{path: "internal/program/build", may: "internal/program/bundle internal/program/toolchain"},
+	{path: "internal/program/roots", may: "internal/spelling"},
+	{path: "internal/program/build", may: "internal/program/roots internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
 	{path: "internal/cli", may: "internal/program/pool internal/program/ship internal/program/sshhosts internal/program/worker internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
@@ -241,7 +242,7 @@ var policy = []importRule{
 	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/program/conformance", may: "hub internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/program/conformance", may: "hub internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Gives the woven runtime an editor, linters and coverage.
 	{path: "internal/program/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.

@@ -171,6 +171,8 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			var folders string
 			folders, err = readValue(value, true)
 			f.Local = SplitFolders(folders)
+		case slices.Contains(keysOfCopies, name):
+			err = f.Copies.read(name, value)
 		case to == nil:
 			hint := suggestSetting(name, fileKeys)
 			if hint != "" {

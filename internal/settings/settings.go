@@ -42,6 +42,8 @@ type Settings struct {
 	// Local lists the folders that each machine of a woven program has for itself.
 	Local []string
 
+	Copies Copies
+
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
@@ -52,6 +54,7 @@ type rawSettings struct {
 	Labels                                                           map[string]string
 	TTL                                                              string
 	Memory, MapMemory, ProgramMemory                                 string
+	Copies                                                           Copies
 	Home, Spread, Paged, Local                                       []string
 }
 
@@ -60,7 +63,7 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local"})
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local"}, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
 var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache"})
@@ -130,7 +133,7 @@ func (s *Settings) Fill(file string) error {
 		f.NoDirect = ""
 	}
 
-	s.Warnings = nil
+	s.Warnings, s.Copies = nil, f.Copies
 	s.warnIgnoredPlacement(env)
 	s.warnMisspelled(file)
 	if err := errors.Join(s.merge(env, "environment"), s.merge(f, file)); err != nil {

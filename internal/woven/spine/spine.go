@@ -70,6 +70,7 @@ type Verdict struct {
 	Owner  *Type
 	Index  int
 	Name   string // as Rules would list it
+	Path   string // from a root
 	Own    bool
 	Listed bool   // in Rules
 	Reason string // what the field is, if it is own
@@ -97,6 +98,23 @@ func Survey(roots []Root, rules Rules) *Plan {
 		}
 	}
 	return p
+}
+
+// UnknownPaths returns the entries of Rules that begin with a root and name no field.
+func (p *Plan) UnknownPaths(roots []Root) (unknown []string) {
+	paths := map[string]bool{}
+	for _, v := range p.Verdicts {
+		paths[v.Path] = true
+	}
+
+	for _, entry := range append(append([]string(nil), p.rules.Own...), p.rules.Shared...) {
+		for _, root := range roots {
+			if n := len(root.Name) + 1; len(entry) >= n && entry[:n] == root.Name+"." && !paths[entry] {
+				unknown = append(unknown, entry)
+			}
+		}
+	}
+	return unknown
 }
 
 // IsSpine reports whether the fields of a struct have verdicts.
@@ -165,7 +183,7 @@ func (p *Plan) markData(t *Type) {
 }
 
 func (p *Plan) judge(t *Type, field int, path string) Verdict {
-	v := Verdict{Owner: t, Index: field, Name: path}
+	v := Verdict{Owner: t, Index: field, Name: path, Path: path}
 	if t.Name != "" {
 		v.Name = t.PackageName + "." + t.Name + "." + t.Fields[field].Name
 	}

@@ -19,6 +19,7 @@ var DGCopies interface {
 	AtWait(channel unsafe.Pointer)
 
 	AdmitToLock(lock unsafe.Pointer, use DGLockUse) DGAdmission
+	UsesDiscarded()
 	IsOwnLock(lock unsafe.Pointer, use DGLockUse) bool
 	LockIsFree(lock unsafe.Pointer, use DGLockUse)
 }

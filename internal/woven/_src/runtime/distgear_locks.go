@@ -15,7 +15,7 @@ import (
 // dgCopyMutex is a sync.Mutex, and the beginning of a sync.RWMutex.
 type dgCopyMutex struct {
 	locked uint32
-	holder uint32 // of a shared lock, dgHolderNumber of its writer, or 0
+	holder uint32 // of a shared lock, dgHolderNumber of its writer, or 0; see also dgDiscarded
 }
 
 // dgCopyRWMutex is a sync.RWMutex. A writer holds the mutex, and readers that found a writer queue for it.
@@ -73,6 +73,10 @@ func (m *dgCopyMutex) cached() DGAdmission {
 
 // admit follows the locking within this copy. It reports false only for DGTrying.
 func (m *dgCopyMutex) admit(use DGLockUse) bool {
+	if m.holder == dgDiscarded && dgCanBlock() {
+		DGCopies.UsesDiscarded()
+	}
+
 	a, writes := m.cached(), use&DGForReading == 0
 	if a == DGAdmitsNone || a == DGAdmitsReaders && writes {
 		a = DGCopies.AdmitToLock(unsafe.Pointer(m), use)
@@ -97,6 +101,12 @@ func (m *dgCopyMutex) afterUnlock(use DGLockUse) {
 		DGCopies.LockIsFree(unsafe.Pointer(m), use)
 	}
 }
+
+// dgDiscarded is the holder of a lock in seed data that the state has replaced.
+const dgDiscarded = 1
+
+// DGDiscardLock has the next use of a private lock reported.
+func DGDiscardLock(lock unsafe.Pointer) { (*dgCopyMutex)(lock).holder = dgDiscarded }
 
 func (gp *g) dgHolderNumber() uint32 { return uint32(gp.goid) | 1<<31 }
 
@@ -146,7 +156,7 @@ func (m *dgCopyMutex) lockHere() {
 }
 
 func (m *dgCopyMutex) unlockHere(use DGLockUse) {
-	if m.holder != 0 {
+	if m.holder > dgDiscarded {
 		m.holder = 0
 		getg().dgForgetFreeLocks()
 	}
@@ -167,7 +177,7 @@ func (m *dgCopyMutex) lock() {
 	if !atomic.Cas(&m.locked, 0, 1) {
 		m.lockHere()
 	}
-	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate {
+	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate || m.holder != 0 {
 		m.admit(0)
 	}
 }

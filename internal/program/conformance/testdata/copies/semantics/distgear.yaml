@@ -1,1 +1,1 @@
-roots: main.main.srv, main.visits, main.jobs
+roots: main.main.srv, main.visits, main.jobs, main.static

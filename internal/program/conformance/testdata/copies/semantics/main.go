@@ -3,7 +3,9 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
+	"io"
 	"log"
 	"math/big"
 	"net"
@@ -22,7 +24,9 @@ type account struct {
 	server  *server
 }
 
-type store interface{ swap(key, value string) string }
+type store interface {
+	swap(key, value string) string
+}
 
 type memoryStore struct {
 	mu     sync.Mutex
@@ -57,6 +61,18 @@ var (
 	visits atomic.Int64
 	jobs   = make(chan chan int)
 	halted = make(chan struct{})
+
+	seed      *account
+	unshared  account
+	errStatic = errors.New("static")
+	errMade   = fmt.Errorf("made by %d", os.Getpid())
+
+	// The compiler lays out this root, with its slices.
+	static = &struct {
+		sync.Mutex
+		counts []int
+		errors []error
+	}{counts: []int{1, 2}}
 )
 
 const accounts = 8
@@ -69,6 +85,8 @@ func main() {
 	for i := range accounts {
 		srv.accounts[i] = &account{balance: 100, server: srv}
 	}
+
+	seed = srv.accounts[0]
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -138,6 +156,19 @@ func (s *server) serve(command, argument string) any {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		return s.pid() == os.Getpid() && s.accounts[0].server == s
+	case "static":
+		static.Lock()
+		defer static.Unlock()
+		static.counts[1]++
+		static.errors = append(static.errors, errStatic, errMade, io.EOF)
+		return fmt.Sprint(static.counts, static.errors[0] == errStatic, static.errors[1] == errMade, static.errors[2] == io.EOF)
+	case "seed":
+		seed.mu.Lock()
+		defer seed.mu.Unlock()
+	case "variable":
+		s.cache.Store("variable", &unshared)
+	case "second":
+		s.cache.Store("second", &server{log: s.log})
 	case "collect":
 		runtime.GC()
 	case "unlocked":

@@ -61,7 +61,7 @@ func (upperHalf) Collect() {
 	lock()
 	defer unlock()
 
-	if isHome() {
+	if pagesMaps() {
 		evictForProgram()
 	}
 	if image.shared {
@@ -93,7 +93,7 @@ func collectionIsDue(now int64) bool {
 		return true
 	case !image.shared:
 		return false // no goroutine has travelled, so nothing is shared
-	case isHome() && len(resident.maps) > 0 && eviction.IsReclaimingDue(c.pace.Growth()):
+	case pagesMaps() && len(resident.maps) > 0 && eviction.IsReclaimingDue(c.pace.Growth()):
 		return true
 	}
 
@@ -117,7 +117,7 @@ func advanceCollection(now int64) {
 		c.next.requested, c.next.recalled = false, false
 		c.lastFreed, c.bytesOfLast = 0, 0
 		c.pace.Begin(now)
-		if isHome() && gate.reclaims.Begin(c.present.requested, len(resident.maps) > 0) {
+		if pagesMaps() && gate.reclaims.Begin(c.present.requested, len(resident.maps) > 0) {
 			recallEntries()
 			c.awaited = append(c.awaited, others...)
 		}
@@ -185,7 +185,7 @@ func endCollectionIfAnswered() {
 	live, _ := runtime.DGCollectorState()
 	c.pace.Freed(int64(c.bytesOfLast+overhead*c.lastFreed), live)
 
-	if isHome() {
+	if pagesMaps() {
 		endCollectionForPaging()
 	} else if c.present.recalled {
 		beginNote(ofCollection, collectionDone)

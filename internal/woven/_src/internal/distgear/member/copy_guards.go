@@ -6,6 +6,8 @@ package member
 import (
 	"internal/abi"
 	"internal/distgear/protocol"
+	"internal/distgear/spine"
+	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
@@ -56,4 +58,35 @@ func (o *object) refuseLostFields() {
 				v.Reason + "; list the field in shared: in distgear.yaml, or in own: if that is right")
 		}
 	}
+}
+
+// discardSeeds precedes a graft, and marks the locks in the elements of the object's maps and slices. A route or a
+// goroutine that has kept a pointer to one would go on with a value that no other copy has.
+func (s *spineObject) discardSeeds() {
+	for _, f := range s.fields {
+		switch element := f.typ.Elem(); {
+		case f.isNew:
+		case f.typ.Kind() == abi.Map && element.Kind() == abi.Pointer:
+			eachEntry((*runtime.DGMapType)(unsafe.Pointer(f.typ)), *(**maps.Map)(f.address), func(_, p unsafe.Pointer) { discardSeed(element, p) })
+		case f.typ.Kind() == abi.Slice && !isNumberOrBool(element.Kind()):
+			for i := range uintptr(len(*(*[]byte)(f.address))) {
+				discardSeed(element, unsafe.Add(*(*unsafe.Pointer)(f.address), i*element.Size()))
+			}
+		}
+	}
+}
+
+func discardSeed(t *abi.Type, p unsafe.Pointer) {
+	if t.Kind() == abi.Pointer {
+		t, p = t.Elem(), *(*unsafe.Pointer)(p)
+	}
+	if p != nil && ownSpine.byStart[startOfObject(p)] == nil && spineType(t).Origin != spine.Library {
+		eachLockIn(t, p, func(lock unsafe.Pointer, _ lockKind) { runtime.DGDiscardLock(lock) })
+	}
+}
+
+func (copyHalf) UsesDiscarded() {
+	lock()
+	fail(describeCode(callerInProgram()) + " locks a value that this copy has made at its start, and that the first copy's has " +
+		"replaced in a map or slice; add the variable that points to it to roots: in distgear.yaml")
 }

@@ -162,7 +162,9 @@ func misplaced(owner uint32, what string) {
 	}
 
 	advice := "keep the goroutine that made it at home, with -home"
-	if t != nil && !isHome() {
+	if isCopy {
+		advice = "list the field that leads to it in own: in distgear.yaml"
+	} else if t != nil && !isHome() {
 		advice = "keep this goroutine at home, with -home " + t.site.place
 	}
 	fail(describeCode(callerInProgram()) + " uses " + what + " of another process; " + advice)

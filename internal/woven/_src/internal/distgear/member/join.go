@@ -163,6 +163,7 @@ func graftSpine() {
 	for _, s := range ownSpine.objects {
 		if s.shared != nil {
 			s.compareFields(joining.stored[s.path].Fields)
+			s.discardSeeds()
 		}
 	}
 	runtime.DGWithWorldStopped(func() {

@@ -125,6 +125,9 @@ type paddedMutex struct {
 // isHome reports whether the process runs main, and has its own files, output and exit code.
 func isHome() bool { return self == protocol.Home || isCopy }
 
+// pagesMaps reports whether the process keeps the entries of paged maps.
+func pagesMaps() bool { return self == protocol.Home }
+
 // lock takes the lock. From then on the runtime's hooks ignore the goroutine, so that the package's
 // own channels, maps and go statements do not lead back into it.
 func lock() {

@@ -50,6 +50,9 @@ func planOwnFields() {
 		Own:    splitList(runtime.DGSetting(protocol.EnvOwn)),
 		Shared: splitList(runtime.DGSetting(protocol.EnvShared)),
 	})
+	for _, entry := range ownership.plan.UnknownPaths(roots) {
+		fail("own: or shared: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field")
+	}
 }
 
 func readModules() {

@@ -24,7 +24,7 @@ func checkGate() {
 	switch {
 	case gate.users < 0:
 		violated("more operations on paged maps have ended than begun")
-	case !isHome() && (gate.users > 0 || gate.hidden || len(gate.waiters) > 0 || eviction.underWay):
+	case !pagesMaps() && (gate.users > 0 || gate.hidden || len(gate.waiters) > 0 || eviction.underWay):
 		violated("a member uses the gate of paged maps")
 	case gate.hidden != (resident == nil) || !surveyor.runs && gate.hidden != (table.holdings.residents != nil):
 		violated("the resident entries are not where the gate says")
@@ -39,7 +39,7 @@ func checkGate() {
 
 // checkLending checks that no request or filled object can be forgotten.
 func checkLending() {
-	if isHome() {
+	if pagesMaps() {
 		if len(lending.waiting) > 0 {
 			violated("home waits for an answer about a paged map")
 		}

@@ -68,17 +68,20 @@ func listSpine() {
 
 // addSpineObject returns the entry for the object around p, or nil if that is a constant or has no size.
 func addSpineObject(name string, p unsafe.Pointer) *spineObject {
-	start := runtime.DGFind(p).Start
-	if v := variableAt(p); v != nil {
-		start = v.Address
-	}
-
+	start := startOfObject(p)
 	s := ownSpine.byStart[start]
 	if s == nil && start != nil {
 		s = &spineObject{name: name, start: start}
 		ownSpine.objects, ownSpine.byStart[start] = append(ownSpine.objects, s), s
 	}
 	return s
+}
+
+func startOfObject(p unsafe.Pointer) unsafe.Pointer {
+	if v := variableAt(p); v != nil {
+		return v.Address
+	}
+	return runtime.DGFind(p).Start
 }
 
 // addValue adds a value that lies in the object, and what it points to.

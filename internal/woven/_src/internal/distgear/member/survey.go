@@ -144,7 +144,7 @@ func (o *object) mustBeKept() bool {
 	case runtime.DGMayBeExposed(o.address) && !collection.present.recalled:
 		return true // but not after a recall: home could never evict a value that a member keeps
 	case o.kind == mapObject:
-		return isHome() && (*maps.Map)(o.address).DGIsPaged()
+		return pagesMaps() && (*maps.Map)(o.address).DGIsPaged()
 	case o.kind == memoryObject:
 		return o.layout.hasOwnState
 	}

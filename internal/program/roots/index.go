@@ -1,0 +1,205 @@
+package roots
+
+// This file lists what the user can name.
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+type index struct {
+	positions              *token.FileSet
+	files                  map[string]source
+	roots, fields, moments []*declaration
+}
+
+type source struct {
+	text   []byte
+	syntax *ast.File
+}
+
+// A declaration is something with a name.
+type declaration struct {
+	short, long string // with the package's name, and with its import path
+	mark        marker // nil for a field
+}
+
+// A marker returns the code for the name as the user has written it.
+type marker func(name string) []insertion
+
+func (p *Package) declare(name string, mark marker) *declaration {
+	return &declaration{p.Name + "." + name, p.ImportPath + "." + name, mark}
+}
+
+// mayBeMeant reports whether one of the names may lie in the package. Most of a large program need not be read.
+func (p *Package) mayBeMeant(names Names) bool {
+	file, _, _ := strings.Cut(names.Join, ":")
+	return p.Name == "main" || slices.Contains(p.GoFiles, filepath.Base(file)) ||
+		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, []string{names.Join}), func(name string) bool {
+			return strings.HasPrefix(name, p.Name+".") || strings.Contains(name, filepath.Base(p.ImportPath)+".")
+		})
+}
+
+func readIndex(packages []Package, names Names) (*index, error) {
+	x := &index{positions: token.NewFileSet(), files: map[string]source{}}
+	for _, p := range packages {
+		if !p.mayBeMeant(names) {
+			continue
+		}
+		for _, name := range p.GoFiles {
+			if err := x.addFile(&p, filepath.Join(p.Dir, name)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return x, nil
+}
+
+func (x *index) addFile(p *Package, path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	syntax, err := parser.ParseFile(x.positions, path, text, parser.SkipObjectResolution)
+	if err != nil {
+		return err
+	}
+	x.files[path] = source{text, syntax}
+
+	for _, decl := range syntax.Decls {
+		if function, ok := decl.(*ast.FuncDecl); ok && function.Body != nil {
+			x.addFunction(p, function)
+		}
+		for _, variable := range variablesOf(decl) {
+			x.addVariable(p, variable, func(name string) []insertion {
+				return []insertion{{syntax.FileEnd, "\nfunc init() { " + noteRoot(name, variable, false) + " }\n"}}
+			})
+		}
+	}
+	for node := range ast.Preorder(syntax) {
+		if spec, ok := node.(*ast.TypeSpec); ok {
+			x.addFields(p, spec)
+		}
+	}
+	return nil
+}
+
+// addVariable adds a possible root. To list it as own has no effect, but for `distgear check`.
+func (x *index) addVariable(p *Package, name string, mark marker) {
+	x.roots, x.fields = append(x.roots, p.declare(name, mark)), append(x.fields, p.declare(name, nil))
+}
+
+func (x *index) addFields(p *Package, spec *ast.TypeSpec) {
+	structure, ok := spec.Type.(*ast.StructType)
+	if !ok {
+		return
+	}
+	for _, field := range structure.Fields.List {
+		if len(field.Names) == 0 {
+			x.fields = append(x.fields, p.declare(spec.Name.Name+"."+baseName(field.Type), nil))
+		}
+		for _, name := range field.Names {
+			x.fields = append(x.fields, p.declare(spec.Name.Name+"."+name.Name, nil))
+		}
+	}
+}
+
+// baseName returns the name of a type without its star, its package and its arguments.
+func baseName(t ast.Expr) string {
+	name, _, _ := strings.Cut(types.ExprString(t), "[")
+	return name[strings.LastIndexAny(name, "*.")+1:]
+}
+
+func (x *index) addFunction(p *Package, f *ast.FuncDecl) {
+	name := f.Name.Name
+	if f.Recv.NumFields() > 0 {
+		name = baseName(f.Recv.List[0].Type) + "." + name
+	}
+
+	x.moments = append(x.moments, p.declare(name, joinAt(f.Body.Lbrace+1)))
+	if f.Type.Results.NumFields() > 0 {
+		x.roots = append(x.roots, p.declare(name, func(root string) []insertion { return markResult(root, f) }))
+	}
+
+	// The statements of a block come before those of the blocks within it.
+	for node := range ast.Preorder(f.Body) {
+		switch block := node.(type) {
+		case *ast.BlockStmt:
+			x.addStatements(p, name, block.List)
+		case *ast.CaseClause:
+			x.addStatements(p, name, block.Body)
+		}
+	}
+}
+
+func (x *index) addStatements(p *Package, function string, statements []ast.Stmt) {
+	for _, statement := range statements {
+		switch statement.(type) {
+		case *ast.CaseClause, *ast.CommClause:
+			return
+		}
+
+		position := x.positions.Position(statement.Pos())
+		line := fmt.Sprintf("%s:%d", filepath.Base(position.Filename), position.Line)
+		x.moments = append(x.moments, &declaration{line, p.ImportPath + "/" + line, joinAt(statement.Pos())})
+
+		for _, variable := range variablesOf(statement) {
+			x.addVariable(p, function+"."+variable, func(name string) []insertion {
+				return []insertion{{statement.End(), "; " + noteRoot(name, variable, false)}}
+			})
+		}
+	}
+}
+
+// variablesOf returns the variables that a declaration or a statement declares.
+func variablesOf(node ast.Node) (names []string) {
+	switch node := node.(type) {
+	case *ast.DeclStmt:
+		return variablesOf(node.Decl)
+	case *ast.AssignStmt:
+		for i := 0; node.Tok == token.DEFINE && i < len(node.Lhs); i++ {
+			names = append(names, types.ExprString(node.Lhs[i]))
+		}
+	case *ast.GenDecl:
+		for i := 0; node.Tok == token.VAR && i < len(node.Specs); i++ {
+			for _, name := range node.Specs[i].(*ast.ValueSpec).Names {
+				names = append(names, name.Name)
+			}
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "_" })
+}
+
+func noteRoot(name, variable string, isResult bool) string {
+	return fmt.Sprintf("dgruntime.DGNoteRoot(%q, &%s, %t)", name, variable, isResult)
+}
+
+func joinAt(at token.Pos) marker {
+	return func(string) []insertion { return []insertion{{at, "dgruntime.DGJoinHere(); "}} }
+}
+
+// markResult gives a function's first result a name if it has none, and notes it when the function returns.
+func markResult(root string, f *ast.FuncDecl) (insertions []insertion) {
+	results, variable := f.Type.Results, "dgResult"
+	switch first := results.List[0]; {
+	case !results.Opening.IsValid():
+		insertions = []insertion{{first.Pos(), "(" + variable + " "}, {first.End(), ")"}}
+	case len(first.Names) == 0:
+		insertions = []insertion{{first.Pos(), variable + " "}}
+		for _, other := range results.List[1:] {
+			insertions = append(insertions, insertion{other.Pos(), "_ "})
+		}
+	case first.Names[0].Name == "_":
+		insertions, variable = []insertion{{first.Pos(), variable}}, variable+"_"
+	default:
+		variable = first.Names[0].Name
+	}
+	return append(insertions, insertion{f.Body.Lbrace + 1, "defer " + noteRoot(root, variable, true) + "; "})
+}
