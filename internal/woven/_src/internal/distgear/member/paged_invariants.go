@@ -5,7 +5,7 @@ package member
 // checkPaging is the part of checkInvariants for paged maps. It runs whenever the lock is released, so
 // it looks at no entry.
 func checkPaging() {
-	if !joined {
+	if !joined || isCopy {
 		return
 	}
 	checkGate()
