@@ -72,6 +72,15 @@ const (
 
 	// RecordHold has the object of a root's variable, which the hub sends with all that it leads to.
 	RecordHold
+
+	// RecordStale has a map, which it makes lazy, Bytes that describe its type, its length, and Bytes with the keys
+	// that have changed: each is Bytes with its identity, and a Bool that says whether it exists. See lazy_maps.go.
+	RecordStale
+
+	// RecordQuery has a lazy map, a Query, a cursor, and Bytes with keys. RecordAnswer has the map, the next cursor,
+	// and Bytes with what was found.
+	RecordQuery
+	RecordAnswer
 )
 
 // A Drop says what the hub is to do once a process has let go of objects.

@@ -12,6 +12,7 @@ import (
 func (m *Machine) AdmitCopies() {
 	m.ofCopies, m.lastNumber = true, protocol.Home
 	m.needHeap()
+	m.heap.UseLazyMaps()
 }
 
 // enter handles an Enter. Copies join one after the other, or two could each take itself for the first.

@@ -20,7 +20,7 @@ type commit struct {
 	piece   uint64
 	tail    []byte
 
-	// The record that was applied last, unless it has been passed on.
+	// The record that was applied last, or its answer, unless it has been passed on.
 	record    []byte
 	receivers []uint32
 
@@ -134,7 +134,7 @@ func (h *Machine) applyNextRecord() {
 	}
 
 	size := len(c.rest) - len(r.Rest)
-	if len(c.receivers) > 0 {
+	if len(c.receivers) > 0 && c.record == nil {
 		c.record = c.rest[:size]
 	}
 	c.rest = r.Rest
@@ -182,8 +182,9 @@ func (h *Machine) applyToObject(p *process, kind byte, r *protocol.Reader) {
 			}
 		}
 	case kind == protocol.RecordEntries && isMap:
-		h.applyEntries(id, o, r)
-		h.addHolders(o)
+		h.addressEntries(id, o, h.applyEntries(id, o, r))
+	case kind == protocol.RecordQuery && isMap:
+		h.answerQuery(p, id, o, r)
 	case kind == protocol.RecordClear && isMap:
 		h.clearMap(id, o)
 		h.addHolders(o)

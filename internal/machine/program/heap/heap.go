@@ -14,7 +14,7 @@
 //
 //   - heap.go: the machine, and the order of its work
 //   - commit.go: applying and passing on records
-//   - memory.go, maps.go, channels.go, facts.go, lazy.go: the content of each class of objects
+//   - memory.go, maps.go, channels.go, facts.go, lazy.go, lazy_maps.go: the content of each class of objects
 //   - walk.go, updates.go: following pointers; the frames for a process
 //   - drop.go, collector.go, roots.go: a process lets go; the hub frees; what stays without a process
 //   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
@@ -86,7 +86,7 @@ const (
 //
 // Whenever it is Free:
 //   - A process has been sent all changes of the objects that it holds, but for a few facts and words, the values
-//     in channels, and the chunks that it has not fetched.
+//     in channels, the entries of lazy maps, and the chunks that it has not fetched.
 //   - A process holds all objects that it was sent a pointer to, unless it has found since that it does
 //     not reach them.
 //   - No object is freed that a held one, or a carried goroutine, leads to. A kept object does not count.
@@ -106,6 +106,8 @@ type Machine struct {
 	clock     uint64 // the latest of any process
 	seed      uint64 // of the hashes of keys: the first clock
 	seeded    bool
+
+	hasLazyMaps bool
 
 	commit    commit
 	drop      drop

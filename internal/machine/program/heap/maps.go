@@ -14,17 +14,10 @@ import (
 
 const entriesPerBucket = 12
 
-func identity(e protocol.Entry) []byte {
-	if len(e.Identity) > 0 {
-		return e.Identity
-	}
-	return e.Key
-}
-
 // longIdentity is the number of bytes beyond which the rest of an identity is stored as its digest. A key may
 // be a string of any size, and a bucket is read and written as a whole. The result is longer than every identity
 // that is stored as it is, so it equals none of those.
-const longIdentity = 4096
+const longIdentity = protocol.LongIdentity
 
 func shortenIdentity(e protocol.Entry) (protocol.Entry, []byte) {
 	digest := sha256.Sum256(e.Identity[longIdentity:])
@@ -48,7 +41,7 @@ func (h *Machine) hash(key []byte) uint64 {
 
 func (h *Machine) bucketOf(o *object, e protocol.Entry) uint64 {
 	mask := uint64(1)<<bits.Len64(o.splits) - 1
-	bucket := h.hash(identity(e)) & mask
+	bucket := h.hash(e.ID()) & mask
 	if bucket > o.splits {
 		return bucket & (mask >> 1)
 	}
@@ -72,12 +65,13 @@ func (h *Machine) addNamesOfEntry(e protocol.Entry, _ []byte) {
 	h.addNames(e.Element)
 }
 
-// applyEntries applies the rest of a RecordEntries.
-func (h *Machine) applyEntries(id uint64, o *object, r *protocol.Reader) {
+// applyEntries applies the rest of a RecordEntries, and returns its entries.
+func (h *Machine) applyEntries(id uint64, o *object, r *protocol.Reader) []byte {
 	h.touch(id)
 	o.mapType = append(o.mapType[:0], r.Bytes()...)
 
-	whole := eachEntry(r.Bytes(), func(e protocol.Entry, encoded []byte) {
+	entries := r.Bytes()
+	whole := eachEntry(entries, func(e protocol.Entry, encoded []byte) {
 		h.addNamesOfEntry(e, nil)
 		if len(e.Identity) > longIdentity {
 			e, encoded = shortenIdentity(e)
@@ -89,9 +83,10 @@ func (h *Machine) applyEntries(id uint64, o *object, r *protocol.Reader) {
 		}
 
 		bucket := h.changePart(id, o, h.bucketOf(o, e))
-		start, end := findEntry(*bucket, identity(e))
+		start, end := findEntry(*bucket, e.ID())
 		if end > start {
 			o.entries--
+			h.noteRemovedEntries(o, 1)
 		}
 		*bucket = slices.Replace(*bucket, start, end, encoded...)
 
@@ -100,13 +95,14 @@ func (h *Machine) applyEntries(id uint64, o *object, r *protocol.Reader) {
 		}
 	})
 	r.Failed = r.Failed || !whole
+	return entries
 }
 
 // findEntry returns the range of an entry in a bucket, or the empty range at its end.
 func findEntry(bucket, key []byte) (start, end int) {
 	for r := (protocol.Reader{Rest: bucket}); len(r.Rest) > 0; start = end {
 		e := r.Entry()
-		if end = len(bucket) - len(r.Rest); bytes.Equal(identity(e), key) {
+		if end = len(bucket) - len(r.Rest); bytes.Equal(e.ID(), key) {
 			break
 		}
 	}
@@ -132,6 +128,7 @@ func (h *Machine) split(id uint64, o *object) {
 
 func (h *Machine) clearMap(id uint64, o *object) {
 	h.touch(id)
+	h.noteRemovedEntries(o, o.entries)
 	h.visits.discardContent(id, o)
 	o.first, o.entries, o.splits = nil, 0, 0
 }

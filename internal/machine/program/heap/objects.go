@@ -37,7 +37,7 @@ const mostBytes = 1 << 48
 // detail is the rest of the record of a map, a channel, a lazy array, or an object with facts.
 type detail struct {
 	facts  []fact  // by ascending key
-	shares []share // of the takers of a channel, or of the lazy holders of an array
+	shares []share // of the takers of a channel, or of the lazy holders of an array or a map
 
 	mapType         []byte
 	entries, splits uint64 // a map has one bucket more than splits

@@ -153,6 +153,8 @@ func (h *Machine) give(p *process, id uint64) {
 	case p.getsLazily(o.shape):
 		o.needDetail()
 		o.shares = append(o.shares, share{process: p.number, generation: p.generation})
+	case h.isLargeMap(o):
+		h.giveLazily(p, id, o)
 	case o.class == protocol.Map:
 		h.lateMaps.add(visit{purpose: toSendEntries, process: p.number, id: id})
 		fallthrough

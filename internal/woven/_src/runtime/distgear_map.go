@@ -114,6 +114,9 @@ func DGMapAssign(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 
 // dgAssignShared is mapassign for a shared or paged map. The upper half's lock is held.
 func dgAssignShared(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	if DGBeforeAssign != nil {
+		DGBeforeAssign(dgUnescaped(m))
+	}
 	if m.DGIsPaged() {
 		return DGPager.Assign(dgUnescaped(m), noescape(key))
 	}

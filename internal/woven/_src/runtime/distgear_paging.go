@@ -27,6 +27,15 @@ var DGPager interface {
 	Clear(m *maps.Map)
 }
 
+// DGBeforeAssign is set in copies. It is called with the lock held, and may make a shared map a paged one.
+var DGBeforeAssign func(m *maps.Map)
+
+// DGIsOnOwnStack reports whether p points into the stack of the calling goroutine.
+func DGIsOnOwnStack(p unsafe.Pointer) bool {
+	stack := getg().stack
+	return stack.lo <= uintptr(p) && uintptr(p) < stack.hi
+}
+
 // DGPaging is set before the program runs.
 var DGPaging struct {
 	Named   bool   // the settings name maps

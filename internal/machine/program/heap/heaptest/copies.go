@@ -14,6 +14,10 @@ type Copy struct {
 	Pointers map[uint64]uint64 // by offset; in a channel by the number of the value
 	Entries  map[string]string
 	Facts    map[uint64]string
+
+	// Of a lazy map: its length, and the last answer.
+	Length, Cursor uint64
+	Found          []byte
 }
 
 // Copies has what a process knows. The zero value knows nothing.
@@ -92,6 +96,12 @@ func (c *Copies) applyRecord(kind byte, r *protocol.Reader) {
 			c.target(e.Element)
 			set(o.Entries, cmp.Or(string(e.Identity), string(e.Key)), string(e.Element))
 		}
+	case protocol.RecordStale:
+		o, _ := c.need(r.Object()), r.Bytes()
+		o.Length, _ = r.Uint(), r.Bytes()
+	case protocol.RecordAnswer:
+		o := c.need(r.Object())
+		o.Cursor, o.Found = r.Uint(), []byte(r.Text())
 	case protocol.RecordClear:
 		clear(c.need(r.Object()).Entries)
 	case protocol.RecordValues:

@@ -37,6 +37,7 @@ var collection struct {
 
 	// Why the next collection is due, and why this one was.
 	next, present struct{ requested, recalled bool }
+	hasShed       bool // lazy maps have forgotten entries since the last one began
 
 	dropped, freed []uint64 // what the hub has listed so far
 	finalizable    []uint64 // what the last drop has kept, and a finalizer may wait for
@@ -89,7 +90,7 @@ func noteGrowth(bytes uintptr) { collection.pace.Grow(int64(bytes) + overhead) }
 func collectionIsDue(now int64) bool {
 	c := &collection
 	switch {
-	case c.next.recalled:
+	case c.next.recalled, c.hasShed:
 		return true
 	case !image.shared:
 		return false // no goroutine has travelled, so nothing is shared
@@ -114,7 +115,7 @@ func advanceCollection(now int64) {
 
 	if c.stage == notCollecting && collectionIsDue(now) {
 		c.stage, c.present = awaitingMembers, c.next
-		c.next.requested, c.next.recalled = false, false
+		c.next.requested, c.next.recalled, c.hasShed = false, false, false
 		c.lastFreed, c.bytesOfLast = 0, 0
 		c.pace.Begin(now)
 		if pagesMaps() && gate.reclaims.Begin(c.present.requested, len(resident.maps) > 0) {

@@ -45,6 +45,7 @@ func configureCopy() {
 	configure(runtime.DGSetting(protocol.EnvModes), "", "")
 	settings.activity, settings.explain, settings.race, runtime.DGReportWrites = false, false, false, false
 	runtime.DGProcess = protocol.Home
+	configureLazyMaps()
 
 	c := &thisCopy
 	for _, entry := range splitList(runtime.DGSetting(protocol.EnvRoots)) {
@@ -90,6 +91,7 @@ func serveCopy(m moment, onLink bool) {
 		dropUnusedTwins(m.now)
 		sayIfOverdue(m.now)
 	}
+	shedEntries()
 	advanceCollection(m.now)
 	endAttempts(m.now)
 	makeOffers(m)

@@ -20,6 +20,8 @@ type sharedMap struct {
 	*object
 	typ *runtime.DGMapType // nil until something is assigned
 
+	lazy *lazyMap // nil while the process has all entries
+
 	// The changes since the last commit, which are applied in this order. A key that was deleted and
 	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
 	cleared           bool
@@ -94,11 +96,12 @@ func (upperHalf) Assigning(t *runtime.DGMapType, native *maps.Map, key, element 
 // Deleting logs the deletion of a key, if the map has it.
 func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Pointer) {
 	// The caller's key may point into its stack.
-	key = native.DGStoredKey(t, key)
-	if key == nil {
-		return
+	if key = native.DGStoredKey(t, key); key != nil {
+		logDeletion(t, native, key)
 	}
+}
 
+func logDeletion(t *runtime.DGMapType, native *maps.Map, key unsafe.Pointer) {
 	m := changingMap(t, native)
 	m.assigned.Delete(t, key)
 	runtime.DGMapAssign(t, m.deleted, key)
@@ -144,11 +147,16 @@ func encodeChangedMaps() {
 func (m *sharedMap) encodeLog() {
 	m.encode(m.cleared, m.deleted, m.assigned)
 	m.cleared, m.deleted, m.assigned = false, nil, nil
+	if m.lazy != nil {
+		m.lazy.endStep()
+	}
 }
 
 // encodeAll encodes the whole of a map that has become shared.
 func (m *sharedMap) encodeAll() {
-	if header := (*maps.Map)(m.address); header.DGIsPaged() {
+	if header := (*maps.Map)(m.address); header.DGIsPaged() && isCopy {
+		fail(lostLazyMap)
+	} else if header.DGIsPaged() {
 		encodeNews(header)
 	} else if m.typ != nil {
 		m.encode(false, new(maps.Map), (*maps.Map)(m.address))
@@ -197,6 +205,9 @@ func (m *sharedMap) endRecord() {
 
 // apply reads what endRecord writes. It changes the map without logging.
 func (m *sharedMap) apply(mapType, entries []byte) {
+	if m.lazy != nil {
+		m.refuseRace() // the hub has counted fewer entries than this copy
+	}
 	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(&protocol.Reader{Rest: mapType})))
 	t, native := m.typ, (*maps.Map)(m.address)
 

@@ -70,6 +70,7 @@
 //   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
 //   - copy_variables.go: pointers to package-level variables
 //   - copy_guards.go: changes that are right only in one process
+//   - lazy_map*.go: large maps, of which a copy has the entries that it uses; begin with lazy_map.go
 //
 // Paged maps are in paged*.go; begin with paged.go.
 //

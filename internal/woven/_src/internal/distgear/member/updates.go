@@ -41,8 +41,12 @@ func applyRecord(r *protocol.Reader) {
 		decodeChanges(r, readObject(r).address, true)
 	case protocol.RecordEntries:
 		readObject(r).detail.(*sharedMap).apply(r.Bytes(), r.Bytes())
+	case protocol.RecordStale:
+		readObject(r).detail.(*sharedMap).applyStale(r.Bytes(), r.Uint(), r.Bytes())
 	case protocol.RecordClear:
-		if m := readObject(r).detail.(*sharedMap); m.typ != nil {
+		if m := readObject(r).detail.(*sharedMap); m.lazy != nil {
+			m.lazy.clear()
+		} else if m.typ != nil {
 			(*maps.Map)(m.address).Clear(m.typ)
 		}
 	case protocol.RecordDropped:
@@ -62,7 +66,7 @@ func skipRecordOfConclusion(r *protocol.Reader, kind byte) {
 	switch kind {
 	case protocol.RecordNote:
 		r.Note()
-	case protocol.RecordFact, protocol.RecordValues:
+	case protocol.RecordFact, protocol.RecordValues, protocol.RecordAnswer:
 		_, _, _ = r.Object(), r.Uint(), r.Bytes()
 	case protocol.RecordDropEnd, protocol.RecordFreeEnd:
 		r.Bool()
@@ -82,6 +86,9 @@ func applyConclusion(from uint32, r *protocol.Reader) {
 		case protocol.RecordValues:
 			c, _ := readChannel(r), r.Uint()
 			c.applyValues(&protocol.Reader{Rest: r.Bytes()})
+		case protocol.RecordAnswer:
+			r.Object()
+			applyQueryAnswer(r.Uint(), r.Bytes())
 		case protocol.RecordSurvey:
 			go survey()
 		case protocol.RecordDropEnd:

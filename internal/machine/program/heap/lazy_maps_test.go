@@ -1,0 +1,77 @@
+package heap
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// A lazyRig has a map that process 2 fills and process 3 holds. Each entry leads to an object of its own.
+type lazyRig struct {
+	*rig
+	id, length uint64
+}
+
+func newLazyRig(t *testing.T, length int) *lazyRig {
+	r := &lazyRig{rig: newRig(t, Config{Slice: 20_000}), id: protocol.ID(2, 0)}
+	r.heap.UseLazyMaps()
+	r.commit(2, records{}.Declare(r.id, protocol.Map, 0).With(func(w *protocol.Writer) {
+		w.Byte(protocol.RecordRoot)
+		w.Root(protocol.Root{Path: "sessions", Object: r.id, IsVariable: true})
+	}))
+	r.grow(length)
+	r.commit(3, records{}.About(protocol.RecordHold, r.id))
+	return r
+}
+
+func keyOf(n uint64) []byte { return heaptest.Numbers(0, strconv.AppendUint(nil, n, 10)) }
+
+func (r *lazyRig) grow(count int) {
+	for range count {
+		r.length++
+		entry := protocol.Entry{Key: keyOf(r.length), Element: heaptest.Pointer(0, r.id+r.length)}
+		r.commit(2, records{}.Declare(r.id+r.length, protocol.Array, 8).Entry(r.id, entry))
+	}
+}
+
+func (r *lazyRig) ask(query protocol.Query, cursor uint64, keys []byte) *heaptest.Copy {
+	r.commit(3, records{}.About(protocol.RecordQuery, r.id).With(func(w *protocol.Writer) {
+		w.Byte(query)
+		w.Uint(cursor)
+		w.Bytes(keys)
+	}))
+	return r.copies[3].Objects[r.id]
+}
+
+func TestALazyMapBringsOnlyWhatIsAskedFor(t *testing.T) {
+	r := newLazyRig(t, protocol.LazyEntries)
+	r.grow(10)
+
+	var keys protocol.Writer
+	keys.Bytes(keyOf(7))
+	keys.Bytes(keyOf(0))
+	m, held := r.ask(protocol.QueryKeys, 0, keys), r.copies[3].Objects
+	if m.Length != r.length || len(held) != 2 || held[r.id+7] == nil {
+		t.Fatalf("the length is %d of %d, and %d objects are held; want the map and its seventh value", m.Length, r.length, len(held))
+	}
+}
+
+func TestAScanMeetsEachEntryOnceWhileTheMapGrows(t *testing.T) {
+	for _, length := range []int{protocol.LazyEntries, 64 * entriesPerBucket, 64*entriesPerBucket + 1, 1400} {
+		r, met := newLazyRig(t, length), map[string]int{}
+		for cursor, more := uint64(0), true; more; more = cursor != 0 {
+			m := r.ask(protocol.QueryEntries, cursor, nil)
+			eachEntry(m.Found, func(e protocol.Entry, _ []byte) { met[string(e.Key)]++ })
+			cursor = m.Cursor
+			r.grow(150)
+		}
+
+		for n := uint64(1); n <= r.length; n++ {
+			if times := met[string(keyOf(n))]; times > 1 || times == 0 && n <= uint64(length) {
+				t.Fatalf("with %d entries at first, entry %d came up %d times", length, n, times)
+			}
+		}
+	}
+}
