@@ -15,6 +15,9 @@
 // program measures. The rules about scheduling are silent when in doubt, so a program without
 // findings may still have races.
 //
+// With Options.Copies it reports instead what the copies of a server share, and what a server that
+// is right alone gets wrong as copies. It then follows calls into all modules.
+//
 // # Files
 //
 //   - load.go: listing, parsing and type-checking
@@ -23,6 +26,15 @@
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
 //   - processes.go, files.go: what is refused, and what differs between processes
 //   - ordering.go, races.go: what is right only by luck
+//
+// For copies, each of these builds on those before it:
+//
+//   - callgraph.go: what calls may call, and what interfaces may hold
+//   - serving.go: which code is start-up, and which serves
+//   - spine_types.go, state.go: what some roots share
+//   - places.go: whether an expression means shared or private memory
+//   - sections.go: the accesses, with the locks under which they happen
+//   - copies.go, copies_private.go, copies_shared.go, roots.go: the rules, and the suggestion of roots
 package check
 
 import (
@@ -30,6 +42,7 @@ import (
 	"context"
 	"fmt"
 	"go/ast"
+	"go/token"
 	"os/exec"
 	"slices"
 )
@@ -42,6 +55,8 @@ type Options struct {
 	Packages   []string                                            // patterns or files; none means "."
 
 	Home, Spread []string // entries as in protocol.EnvHome and protocol.EnvSpread
+
+	Copies *Copies // nil means that the program has a home
 }
 
 // Kind classifies a Finding.
@@ -57,6 +72,15 @@ const (
 	Unused  Kind = "unused"  // an entry of Home or Spread covers no go statement; it has no place
 )
 
+// The kinds of findings about copies, beside Differs, Luck and Refused. Each root and each field of
+// the spine has one of the first two.
+const (
+	Shared Kind = "shared"
+	Own    Kind = "own"
+	Root   Kind = "root"  // a suggestion for the setting roots
+	Wrong  Kind = "wrong" // right in one process, and wrong as copies
+)
+
 // Finding is one remark on a place in the source, or on a setting.
 type Finding struct {
 	File   string `json:"file"`
@@ -65,18 +89,23 @@ type Finding struct {
 	Kind   Kind   `json:"kind"`
 	Code   string `json:"code"` // names the rule, for programs that filter
 	What   string `json:"what"`
-	Do     string `json:"do,omitempty"` // the remedy
+	Do     string `json:"do,omitempty"`   // the remedy
+	Name   string `json:"name,omitempty"` // of copies: the variable or field, as the settings name it
 }
 
-// Run checks packages and returns the findings in the order of their places. An error means that
-// nothing was checked; for a program that does not compile it lists the faults with their lines.
+// Run checks packages and returns the findings in the order of their places, after those of the
+// kinds Shared and Own. An error means that nothing was checked; for a program that does not
+// compile it lists the faults with their lines.
 func Run(ctx context.Context, o Options) ([]Finding, error) {
 	loaded, err := load(ctx, o)
 	if err != nil {
 		return nil, err
 	}
+	if o.Copies != nil {
+		return checkCopies(loaded, *o.Copies)
+	}
 
-	c := &checker{index: newIndex(loaded)}
+	c := &checker{newIndex(loaded, (*sourcePackage).isOwn), &reporter{files: loaded.fset}}
 	for _, pkg := range c.packages {
 		for _, file := range pkg.files {
 			c.checkImports(pkg, file)
@@ -100,18 +129,27 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 		c.checkPlacement(s, o.Home, o.Spread)
 	}
 
-	// Several go statements may lead a rule to the same place.
-	compare := func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column, cmp.Compare(a.Code, b.Code))
-	}
-	slices.SortStableFunc(c.findings, compare)
-	placed := slices.CompactFunc(c.findings, func(a, b Finding) bool { return compare(a, b) == 0 })
-	return slices.Concat(c.unusedEntries("home", o.Home), c.unusedEntries("spread", o.Spread), placed), nil
+	return slices.Concat(c.unusedEntries("home", o.Home), c.unusedEntries("spread", o.Spread), sortFindings(c.findings)), nil
 }
 
-// checker applies the rules to one program and collects their findings.
+// sortFindings sorts by place and drops repetitions: several go statements may lead a rule to the same place.
+func sortFindings(findings []Finding) []Finding {
+	compare := func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column, cmp.Compare(a.Code, b.Code), cmp.Compare(a.Name, b.Name))
+	}
+	slices.SortStableFunc(findings, compare)
+	return slices.CompactFunc(findings, func(a, b Finding) bool { return compare(a, b) == 0 })
+}
+
+// checker applies the rules to a program with a home.
 type checker struct {
 	*index
+	*reporter
+}
+
+// reporter collects findings.
+type reporter struct {
+	files    *token.FileSet
 	findings []Finding
 }
 
@@ -121,8 +159,8 @@ type rule struct {
 	code, do string
 }
 
-func (c *checker) report(at ast.Node, r rule, format string, args ...any) {
-	place := c.fset.Position(at.Pos())
+func (c *reporter) report(at interface{ Pos() token.Pos }, r rule, format string, args ...any) {
+	place := c.files.Position(at.Pos())
 	c.findings = append(c.findings, Finding{
 		File: place.Filename, Line: place.Line, Column: place.Column,
 		Kind: r.kind, Code: r.code, What: fmt.Sprintf(format, args...), Do: r.do,

@@ -50,32 +50,39 @@ func TestRules(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wanted := map[string]string{}
-			for _, file := range archive.Files {
-				for i, line := range strings.Split(string(file.Data), "\n") {
-					if _, want, ok := strings.Cut(line, "// want "); ok {
-						wanted[fmt.Sprintf("%s:%d", file.Name, i+1)] = want
-					}
-				}
-			}
-
-			findings, err := checkArchive(t, archive, Options{Packages: []string{"./..."}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, f := range findings {
-				place := fmt.Sprintf("%s:%d", f.File, f.Line)
-				code, text, _ := strings.Cut(wanted[place], ": ")
-				if f.Code == code && strings.Contains(f.What, text) {
-					delete(wanted, place)
-				} else if f.Kind != Travels || strings.HasPrefix(f.File, "lib/") {
-					t.Errorf("%s: unexpected %s: %s", place, f.Code, f.What)
-				}
-			}
-			for place, want := range wanted {
-				t.Errorf("%s: missing %s", place, want)
-			}
+			compareWithComments(t, archive, Options{Packages: []string{"./..."}})
 		})
+	}
+}
+
+func compareWithComments(t *testing.T, archive *txtar.Archive, o Options) {
+	t.Helper()
+	wanted := map[string]string{}
+	for _, file := range archive.Files {
+		for i, line := range strings.Split(string(file.Data), "\n") {
+			if _, want, ok := strings.Cut(line, "// want "); ok {
+				wanted[fmt.Sprintf("%s:%d", file.Name, i+1)] = want
+			}
+		}
+	}
+
+	findings, err := checkArchive(t, archive, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range findings {
+		place := fmt.Sprintf("%s:%d", f.File, f.Line)
+		code, text, _ := strings.Cut(wanted[place], ": ")
+		if f.Code == code && strings.Contains(f.What, text) {
+			delete(wanted, place)
+		} else if f.Kind == Shared || f.Kind == Own || f.Kind == Root {
+			continue
+		} else if f.Kind != Travels || strings.HasPrefix(f.File, "lib/") {
+			t.Errorf("%s: unexpected %s: %s", place, f.Code, f.What)
+		}
+	}
+	for place, want := range wanted {
+		t.Errorf("%s: missing %s", place, want)
 	}
 }
 

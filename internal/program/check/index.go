@@ -16,7 +16,7 @@ type index struct {
 	bodies map[types.Object]*ast.BlockStmt // of the functions outside the standard library
 
 	// These cover the user's own packages only: a library's variables would mix all its callers.
-	// Only libraryStarts adds to them from other modules.
+	// Only libraryStarts adds to them from other modules. For copies they cover all modules.
 	parents   map[ast.Node]ast.Node
 	values    map[*types.Var][]ast.Expr // what is assigned to a variable or field, or passed for it
 	writes    map[*types.Var][]ast.Node // the statements that change it
@@ -33,7 +33,7 @@ type start struct {
 	body     *ast.BlockStmt // nil unless the function is known and in the user's own packages
 }
 
-func newIndex(p *program) *index {
+func newIndex(p *program, covers func(*sourcePackage) bool) *index {
 	x := &index{
 		program: p, bodies: map[types.Object]*ast.BlockStmt{}, parents: map[ast.Node]ast.Node{},
 		values: map[*types.Var][]ast.Expr{}, writes: map[*types.Var][]ast.Node{},
@@ -45,11 +45,11 @@ func newIndex(p *program) *index {
 				if decl, ok := node.(*ast.FuncDecl); ok {
 					x.bodies[p.info.Defs[decl.Name]] = decl.Body
 				}
-				if node != file && pkg.isOwn() {
+				if node != file && covers(pkg) {
 					x.parents[node] = stack[len(stack)-1]
 					x.record(node)
 				}
-				return node == file || pkg.isOwn()
+				return node == file || covers(pkg)
 			})
 		}
 	}
@@ -77,7 +77,9 @@ func (x *index) record(node ast.Node) {
 
 	switch node := node.(type) {
 	case *ast.CompositeLit:
-		x.recordFields(node)
+		for field, value := range x.fieldValues(node) {
+			x.recordValue(field, value)
+		}
 	case *ast.CallExpr:
 		x.recordCall(node)
 	}
@@ -112,16 +114,23 @@ func (x *index) recordValue(v *types.Var, value ast.Expr) {
 	}
 }
 
-func (x *index) recordFields(literal *ast.CompositeLit) {
-	fields, ok := pointee(x.typeOf(literal)).Underlying().(*types.Struct)
-	if !ok {
-		return
-	}
-	for i, element := range literal.Elts {
-		if pair, ok := element.(*ast.KeyValueExpr); ok {
-			x.recordValue(x.variable(pair.Key), pair.Value)
-		} else if i < fields.NumFields() {
-			x.recordValue(fields.Field(i), element)
+// fieldValues yields the fields that a literal sets, if it is a struct, with their values.
+func (x *index) fieldValues(literal *ast.CompositeLit) iter.Seq2[*types.Var, ast.Expr] {
+	return func(yield func(*types.Var, ast.Expr) bool) {
+		fields, ok := pointee(x.typeOf(literal)).Underlying().(*types.Struct)
+		if !ok {
+			return
+		}
+		for i, value := range literal.Elts {
+			var field *types.Var
+			if pair, ok := value.(*ast.KeyValueExpr); ok {
+				field, value = x.variable(pair.Key), pair.Value
+			} else if i < fields.NumFields() {
+				field = fields.Field(i)
+			}
+			if field != nil && !yield(field, value) {
+				return
+			}
 		}
 	}
 }

@@ -34,17 +34,24 @@ type sourcePackage struct {
 	Standard, DepOnly bool
 	GoFiles, CgoFiles []string
 	ImportMap         map[string]string
-	Module            *struct{ Main bool }
+	Module            *module
 	Error             *struct{ Pos, Err string }
 
 	files []*ast.File
 	types *types.Package
 }
 
+type module struct {
+	Path string
+	Main bool
+}
+
 const listedFields = "ImportPath,Dir,Standard,DepOnly,GoFiles,CgoFiles,ImportMap,Module,Error"
 
 // isOwn reports whether the user named the package or can change it.
 func (p *sourcePackage) isOwn() bool { return !p.DepOnly || p.Module != nil && p.Module.Main }
+
+func (p *sourcePackage) modulePath() string { return cmp.Or(p.Module, &module{}).Path }
 
 // load reads a program from source. Export data would spare it the standard library, but has to be
 // compiled first, and its format changes with the user's Go release.
@@ -204,9 +211,28 @@ func (i importer) Import(path string) (*types.Package, error) {
 
 // isStandard reports whether the standard library declares object.
 func (p *program) isStandard(object types.Object) bool {
-	if object.Pkg() == nil {
-		return false
-	}
-	pkg := p.byPath[object.Pkg().Path()]
+	pkg := p.packageOf(object)
 	return pkg != nil && pkg.Standard
+}
+
+// packageOf returns the package that declares object, or nil.
+func (p *program) packageOf(object types.Object) *sourcePackage {
+	if object == nil || object.Pkg() == nil {
+		return nil
+	}
+	return p.byPath[object.Pkg().Path()]
+}
+
+// importedBy returns the part of the program that one main package consists of.
+func (p *program) importedBy(command *sourcePackage) *program {
+	imported := map[*types.Package]bool{command.types: true}
+	for _, pkg := range slices.Backward(p.packages) {
+		for _, other := range pkg.types.Imports() {
+			imported[other] = imported[other] || imported[pkg.types]
+		}
+	}
+
+	subset := *p
+	subset.packages = slices.DeleteFunc(slices.Clone(p.packages), func(pkg *sourcePackage) bool { return !imported[pkg.types] })
+	return &subset
 }

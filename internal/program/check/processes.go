@@ -8,7 +8,7 @@ import (
 )
 
 // checkImports reports cgo and plugins.
-func (c *checker) checkImports(pkg *sourcePackage, file *ast.File) {
+func (c *reporter) checkImports(pkg *sourcePackage, file *ast.File) {
 	for _, spec := range file.Imports {
 		switch strings.Trim(spec.Path.Value, "`\"") {
 		case "C":

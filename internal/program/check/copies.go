@@ -1,0 +1,199 @@
+package check
+
+import (
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/woven/spine"
+)
+
+// Copies has the settings of a server that runs as copies. Without roots, Run suggests some.
+type Copies struct {
+	Roots, Own, Shared []string // as in distgear.yaml
+	Unlocked           bool     // the roots may be changed without a shared lock
+}
+
+// A copyChecker applies the rules for copies to one main package.
+type copyChecker struct {
+	*locator
+	*reporter
+	settings Copies
+
+	accesses []*access
+	changers map[ast.Node]bool     // the statements and calls that may change the state while the program serves
+	rootsFor map[*types.Var]string // the results of rootFor
+}
+
+// checkCopies checks each main package that has one of the roots. The others, such as the tools
+// beside a server, are left out.
+func checkCopies(p *program, settings Copies) ([]Finding, error) {
+	var findings, unmatched []Finding
+	mains := 0
+	for _, pkg := range p.packages {
+		if pkg.DepOnly || pkg.types.Name() != "main" {
+			continue
+		}
+		mains++
+
+		x := newIndex(p.importedBy(pkg), func(*sourcePackage) bool { return true })
+		o := newOrigins(newServer(newCallGraph(x)))
+		c := &copyChecker{locator: &locator{origins: o}, reporter: &reporter{files: p.fset}, settings: settings, rootsFor: map[*types.Var]string{}}
+		roots := c.findRoots()
+		if len(roots) == 0 && len(settings.Roots) > 0 {
+			unmatched = append(unmatched, c.findings...)
+			continue
+		}
+
+		c.check(roots)
+		findings = append(findings, c.findings...)
+	}
+
+	if mains == 0 {
+		return nil, errors.New("copies are checked from their function main, and none of the packages has one: name the server's main package")
+	}
+	if len(findings) == 0 {
+		findings = unmatched
+	}
+
+	// The verdicts come first, in the order of the spine, so that what needs attention is at the end.
+	isVerdict := func(f Finding) bool { return f.Kind == Shared || f.Kind == Own }
+	remarks := sortFindings(slices.DeleteFunc(slices.Clone(findings), isVerdict))
+	return append(slices.DeleteFunc(findings, func(f Finding) bool { return !isVerdict(f) }), remarks...), nil
+}
+
+func (c *copyChecker) findRoots() (roots []root) {
+	variables := c.rootVariables()
+	for _, entry := range c.settings.Roots {
+		name := entry[strings.IndexByte(entry, '=')+1:]
+		i := slices.IndexFunc(variables, func(v *types.Var) bool {
+			return (c.resultOf[v] != nil || strings.HasSuffix(name, "."+v.Name())) && namesMatch(name, v.Pkg(), c.localName(v))
+		})
+		if i < 0 {
+			c.findings = append(c.findings, Finding{Kind: Refused, Code: "unknown-root", Name: name, What: "the root " + name + " matches nothing"})
+			continue
+		}
+		roots = append(roots, root{name, variables[i]})
+	}
+	return roots
+}
+
+func (c *copyChecker) check(roots []root) {
+	rules := spine.Rules{Own: c.settings.Own, Shared: c.settings.Shared}
+	c.locator = newLocator(c.origins, newState(newDescriber(c.origins, c.modulesOf(roots)), roots, rules))
+	c.accesses = traceAccesses(c.locator)
+	c.findChangers()
+
+	for _, pkg := range c.packages {
+		for _, file := range pkg.files {
+			c.checkImports(pkg, file)
+		}
+	}
+	for _, r := range roots {
+		c.checkRoot(r)
+	}
+	c.reportVerdicts()
+	c.checkPrivateState()
+	c.checkPrivateQueues()
+	c.checkSharedAccesses()
+	c.checkLifecycle()
+	c.checkStoredResources()
+
+	for _, code := range c.runningCode() {
+		for _, node := range direct(code) {
+			call, isCall := node.(*ast.CallExpr)
+			if (isCall || is[*ast.ForStmt](node)) && c.state.isSubject(c.declaration(node)) {
+				c.checkTicker(node)
+				if isCall {
+					c.checkSecret(call)
+				}
+			}
+		}
+	}
+}
+
+func (c *copyChecker) findChangers() {
+	c.changers = map[ast.Node]bool{}
+	var pending []ast.Node
+	for _, a := range c.accesses {
+		if a.region >= inData && a.serving.phase != 0 && (a.isWrite() || a.operation == sends) {
+			pending = append(pending, a.node)
+		}
+	}
+
+	visited := map[*function]bool{nil: true}
+	for ; len(pending) > 0; pending = pending[1:] {
+		c.changers[pending[0]] = true
+		if f := c.functionAround(pending[0]); !visited[f] {
+			visited[f] = true
+			for _, call := range f.callers {
+				pending = append(pending, call)
+			}
+		}
+	}
+}
+
+// changesState reports whether code, with its literals and what it calls, may change the state.
+func (c *copyChecker) changesState(code ast.Node) bool {
+	for node := range ast.Preorder(code) {
+		if c.changers[node] {
+			return true
+		}
+	}
+	return false
+}
+
+// checkRoot reports a root that is not made exactly once.
+func (c *copyChecker) checkRoot(r root) {
+	if r.variable.Kind() == types.PackageVar {
+		return
+	}
+	if f := c.functionOf(r.variable); f == nil {
+		c.reportVariable(r.variable, r.name, rule{Differs, "unreached-root", "name a root that start-up makes"},
+			"no call seems to lead to the root %s, and a copy joins only when all roots exist", r.name)
+	} else if c.mayRepeat(f) {
+		c.reportVariable(r.variable, r.name, rule{Differs, "repeated-root", "name the variable that keeps the one value"},
+			"the root %s may be made more than once, which ends the copy", r.name)
+	}
+}
+
+// reportVerdicts says of each root and each field of the spine whether the copies share it.
+func (c *copyChecker) reportVerdicts() {
+	changes := map[*types.Var]bool{}
+	for _, a := range c.accesses {
+		changes[a.variable] = changes[a.variable] || a.isWrite() && a.serving.phase != 0
+	}
+
+	for _, p := range c.state.spine {
+		verdict, remark := rule{Shared, "field", ""}, ""
+		switch v := p.variable; {
+		case !p.isShared:
+			verdict.kind, remark = Own, ": "+p.reason
+		case !v.IsField():
+			remark = ": a root"
+		case p.isListed:
+			remark = ": listed in shared"
+		case types.IsInterface(v.Type()) && p.held != nil:
+			remark = fmt.Sprintf(": if it holds a store when the copy joins, such as a %s.%s", p.held.Elem.PackageName, p.held.Elem.Name)
+		case is[*types.Basic](v.Type().Underlying()) && !changes[v] && c.state.isSubject(v):
+			verdict.code, remark = "setting", ": looks like a setting, and keeps the first copy's value unless it is listed in own"
+		}
+		c.reportVariable(p.variable, p.name, verdict, "%s%s", p.name, remark)
+	}
+}
+
+// reportVariable reports a finding at the declaration of v, which the settings call name.
+func (c *copyChecker) reportVariable(v *types.Var, name string, r rule, format string, args ...any) {
+	c.report(v, r, format, args...)
+	c.findings[len(c.findings)-1].Name = name
+}
+
+// where names the line of a node within a sentence.
+func (c *copyChecker) where(node ast.Node) string {
+	at := c.fset.Position(node.Pos())
+	return fmt.Sprintf("%s:%d", filepath.Base(at.Filename), at.Line)
+}

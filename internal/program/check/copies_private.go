@@ -1,0 +1,314 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// A privateState is a variable or field that lasts, that serving changes, and that each copy has for itself.
+type privateState struct {
+	variable *types.Var
+	writes   []*access
+}
+
+// checkPrivateState reports the state that the roots leave out, and suggests roots for it.
+func (c *copyChecker) checkPrivateState() {
+	states := c.privateStates()
+	var wanted []*types.Var
+	for _, s := range states {
+		if c.obstacleToSharing(s) != "" {
+			continue
+		}
+		for _, v := range append(c.privateLocksOf(s.writes), s.variable) {
+			if !slices.Contains(wanted, v) {
+				wanted = append(wanted, v)
+			}
+		}
+	}
+
+	rootOf := map[*types.Var]string{}
+	for _, s := range c.suggestRoots(wanted) {
+		var names []string
+		for _, v := range s.covered {
+			rootOf[v], names = s.name, append(names, c.nameOf(v))
+		}
+		if len(names) == 1 && names[0] == s.name {
+			c.reportVariable(s.variable, s.name, rule{Root, "root", ""}, "%s", s.name)
+		} else {
+			c.reportVariable(s.variable, s.name, rule{Root, "root", ""}, "%s would share %s", s.name, abridge(names))
+		}
+	}
+
+	for _, s := range states {
+		if len(c.state.spine) > 0 || rootOf[s.variable] == "" {
+			c.reportPrivateState(s, cmp.Or(c.obstacleToSharing(s), c.howToShare(s.variable, rootOf[s.variable])))
+		}
+	}
+}
+
+func abridge(names []string) string {
+	const maxNames = 4
+
+	if len(names) > maxNames+1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+	}
+	return strings.Join(names, ", ")
+}
+
+// obstacleToSharing says what must change in the source before a root could share s, or returns "".
+func (c *copyChecker) obstacleToSharing(s *privateState) string {
+	if found := c.newSearch().inType(s.variable.Type(), s.variable.Name()); found != nil && found.what == "a socket" {
+		return "to reach the clients of other copies, share channels in place of " + found.String()
+	}
+	isGuarded := slices.ContainsFunc(s.writes, func(a *access) bool {
+		return a.operation == writesAtomically || a.serving.writing+a.serving.private+a.serving.untraced > 0
+	})
+	if !isGuarded {
+		return "keep it in a root, under a lock"
+	}
+	return ""
+}
+
+func (c *copyChecker) privateStates() (states []*privateState) {
+	byVariable := map[*types.Var]*privateState{}
+	for _, a := range c.accesses {
+		if a.region != private || a.serving.phase == 0 || !c.isState(a) {
+			continue
+		}
+		if byVariable[a.variable] == nil {
+			byVariable[a.variable] = &privateState{variable: a.variable}
+			states = append(states, byVariable[a.variable])
+		}
+		byVariable[a.variable].writes = append(byVariable[a.variable].writes, a)
+	}
+	return states
+}
+
+// isState reports whether an access changes what clients may later ask for, as opposed to a
+// loop's variables, a logger, or the table of a process's connections.
+func (c *copyChecker) isState(a *access) bool {
+	v := a.variable
+	if !a.isWrite() || !c.state.isSubject(v) || c.state.isNamedOwn(v) || isLifecycleFlag(v) || isInstrument(c.declaration(a.node)) {
+		return false
+	}
+	if isPlainInterface(v.Type()) || c.resourceIn(v.Type()) != "" {
+		return false
+	}
+
+	if !c.state.isSubject(c.declaration(a.node)) {
+		return c.changesMap(a) && a.serving.private > 0
+	}
+	if !v.IsField() && v.Kind() != types.PackageVar && c.enclosingBody(a.node) == c.enclosingBody(c.names[v]) {
+		return c.changesMap(a) || c.handsOutIDs(a)
+	}
+	return true
+}
+
+// isInstrument reports whether a package's path says that it logs, measures or traces.
+func isInstrument(object types.Object) bool {
+	return object != nil && slices.ContainsFunc(strings.Split(object.Pkg().Path(), "/"), func(element string) bool {
+		return slices.Contains([]string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}, element)
+	})
+}
+
+func (c *copyChecker) changesMap(a *access) bool {
+	entry, ok := a.target.(*ast.IndexExpr)
+	return ok && is[*types.Map](c.typeOf(entry.X).Underlying()) || hasPrefix(c.calleeName(a.node), "delete", "sync.(*Map).")
+}
+
+// privateLocksOf returns the private locks under which writes happen.
+func (c *copyChecker) privateLocksOf(writes []*access) (guards []*types.Var) {
+	for _, write := range writes {
+		if lock := write.privateLock(); lock != nil && !slices.Contains(guards, lock) {
+			guards = append(guards, lock)
+		}
+	}
+	return guards
+}
+
+func (c *copyChecker) howToShare(v *types.Var, root string) string {
+	switch {
+	case c.state.parts[v] != nil:
+		return "list " + c.state.parts[v].name + " in shared"
+	case root != "":
+		return "add " + root + " to roots"
+	}
+	return "keep it in a root"
+}
+
+func (c *copyChecker) reportPrivateState(s *privateState, remedy string) {
+	name := c.nameOf(s.variable)
+	remedy += "; if each copy is meant to have its own, list " + name + " in own"
+
+	if i := slices.IndexFunc(s.writes, c.handsOutIDs); i >= 0 {
+		kind := Differs
+		if c.isNearSharedWrite(s.writes[i]) {
+			kind = Wrong
+		}
+		c.reportVariable(s.variable, name, rule{kind, "private-counter", remedy},
+			"each copy counts %s for itself (%s), so copies hand out the same numbers", name, c.where(s.writes[i].node))
+		return
+	}
+
+	// What has a lock of its own, or is atomic, only happens to be changed within the section.
+	for _, a := range s.writes {
+		if a.operation == writes && a.serving.writing > 0 && a.serving.private == 0 {
+			c.reportVariable(s.variable, name, rule{Wrong, "private-under-lock", remedy},
+				"%s is changed under a shared lock (%s), but is not shared: other copies see only a part of that section", name, c.where(a.node))
+			return
+		}
+	}
+	c.reportVariable(s.variable, name, rule{Differs, "private-state", remedy},
+		"%s changes while the program serves (%s), and each copy has its own", name, c.where(s.writes[0].node))
+}
+
+// handsOutIDs reports whether a write advances a counter whose values name things. A statistic
+// differs from it in that the function does not use the value, or only compares or prints it.
+func (c *copyChecker) handsOutIDs(a *access) bool {
+	switch node := a.node.(type) {
+	case *ast.IncDecStmt:
+		if node.Tok != token.INC {
+			return false
+		}
+	case *ast.AssignStmt:
+		sum, ok := node.Rhs[0].(*ast.BinaryExpr)
+		if node.Tok != token.ADD_ASSIGN && (!ok || sum.Op != token.ADD || c.variable(sum.X) != a.variable) {
+			return false
+		}
+	case *ast.CallExpr:
+		if !strings.HasPrefix(c.object(node.Fun).Name(), "Add") {
+			return false
+		}
+		if a.operation == writesAtomically && c.isKept(node) {
+			return true
+		}
+	}
+
+	basic, isBasic := c.typeOf(a.target).Underlying().(*types.Basic)
+	if is[*ast.IndexExpr](a.target) || isBasic && basic.Info()&types.IsInteger == 0 {
+		return false
+	}
+	return hasWord(a.variable.Name(), "id", "next", "seq", "sequence", "serial") ||
+		slices.ContainsFunc(direct(c.enclosingBody(a.node)), func(n ast.Node) bool {
+			return c.variable(n) == a.variable && !contains(a.node, n) && n != c.names[a.variable] && c.isKept(n)
+		})
+}
+
+// isKept reports whether a value is assigned or returned, perhaps as a part of something.
+func (c *copyChecker) isKept(value ast.Node) bool {
+	for n := range c.enclosing(value) {
+		if assignment, ok := n.(*ast.AssignStmt); ok {
+			return c.variable(value) == nil || c.variable(assignment.Lhs[0]) != c.variable(value)
+		}
+		if e, ok := n.(*ast.BinaryExpr); ok && e.Op != token.ADD && e.Op != token.SUB || is[ast.Stmt](n) {
+			return is[*ast.ReturnStmt](n)
+		}
+	}
+	return false
+}
+
+// hasWord reports whether a name in mixed caps or with underscores has one of the words.
+func hasWord(name string, words ...string) bool {
+	var spaced strings.Builder
+	previous := ' '
+	for _, r := range name {
+		if unicode.IsUpper(r) && unicode.IsLower(previous) {
+			spaced.WriteByte('_')
+		}
+		spaced.WriteRune(unicode.ToLower(r))
+		previous = r
+	}
+	return slices.ContainsFunc(strings.Split(spaced.String(), "_"), func(word string) bool { return slices.Contains(words, word) })
+}
+
+// isNearSharedWrite reports whether the function of an access, or one that calls it, changes the state.
+func (c *copyChecker) isNearSharedWrite(a *access) bool {
+	return a.serving.writing > 0 || c.changesState(c.enclosingBody(a.node)) ||
+		slices.ContainsFunc(c.functionAround(a.node).callers, func(call *ast.CallExpr) bool { return c.changesState(c.enclosingBody(call)) })
+}
+
+// checkSecret reports a random value that start-up keeps outside the state.
+func (c *copyChecker) checkSecret(call *ast.CallExpr) {
+	var target ast.Expr
+	name := c.calleeName(call)
+	assignment, isAssigned := c.parents[call].(*ast.AssignStmt)
+	switch {
+	case name == "crypto/rand.Read":
+		target = call.Args[0]
+	case name != "crypto/rand.Text" && !(strings.HasPrefix(name, "crypto/") && strings.HasSuffix(name, ".GenerateKey")):
+	case isAssigned:
+		target = assignment.Lhs[0]
+	case is[*ast.ValueSpec](c.parents[call]):
+		target = c.parents[call].(*ast.ValueSpec).Names[0]
+	}
+	if target == nil || c.phaseOf(call) != starting {
+		return
+	}
+
+	// A local variable may be on its way into the state.
+	p := c.contents(target)
+	if v := p.variable; p.region == private && (v.IsField() || v.Kind() == types.PackageVar) && !c.state.isNamedOwn(v) {
+		c.report(call, rule{Differs, "private-secret", "keep it in a root, or give all copies the same value"},
+			"each copy draws its own %s: what one copy signs with it, the others reject", c.nameOf(v))
+	}
+}
+
+// checkTicker reports periodic work that start-up begins.
+func (c *copyChecker) checkTicker(node ast.Node) {
+	loop, isLoop := node.(*ast.ForStmt)
+	if !isLoop && !c.isCall(node, "time.NewTicker", "time.Tick") || c.phaseOf(node) == serving || isLoop && !c.isPeriodic(loop) {
+		return
+	}
+
+	effect := "its work is done once for each copy"
+	if c.changesState(c.enclosingBody(node)) {
+		effect = "each of them changes the state"
+	}
+	c.report(node, rule{Differs, "ticker", "if the work must not be repeated, keep the time of its last run in a root, and test it under the lock"},
+		"this clock ticks in every copy, and %s", effect)
+}
+
+// isPeriodic reports whether each round of an endless loop waits for the clock.
+func (c *copyChecker) isPeriodic(loop *ast.ForStmt) bool {
+	nodes := direct(loop.Body)
+	if loop.Cond != nil || !c.waitsForWork(loop, c.phaseOf(loop)) {
+		return false
+	}
+	return slices.ContainsFunc(nodes, func(n ast.Node) bool {
+		return c.isCall(n, "time.After") || c.isCall(n, "time.Sleep") && c.parents[c.parents[n]] == loop.Body && !slices.ContainsFunc(nodes, isReceive)
+	})
+}
+
+// checkPrivateQueues reports the channels over which handlers leave changes of the state to another goroutine.
+func (c *copyChecker) checkPrivateQueues() {
+	feedsState := map[*types.Var]bool{}
+	for _, a := range c.accesses {
+		if a.operation != receives || a.region != private || c.state.isNamedOwn(a.variable) {
+			continue
+		}
+		for n := a.node; n != nil && !isFunction(n); n = c.parents[n] {
+			if is[*ast.CommClause](n) || loopBody(n) != nil {
+				feedsState[a.variable] = feedsState[a.variable] || c.changesState(n)
+				break
+			}
+		}
+	}
+
+	for _, a := range c.accesses {
+		if a.operation != sends || a.serving.phase == 0 || !feedsState[a.variable] || !c.state.isSubject(a.variable) {
+			continue
+		}
+		awaitsReply := slices.ContainsFunc(c.following(a.node), func(s ast.Stmt) bool { return slices.ContainsFunc(direct(s), isReceive) })
+		if !awaitsReply {
+			delete(feedsState, a.variable)
+			c.report(a.node, rule{Differs, "private-queue", "answer only after the change, or share the channel if any copy may do the work"},
+				"changes of the state wait in %s, which dies with its copy: a request that was answered may be lost", c.nameOf(a.variable))
+		}
+	}
+}

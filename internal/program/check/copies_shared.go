@@ -1,0 +1,200 @@
+package check
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// checkSharedAccesses reports the uses of the state that lack a shared lock, and the sections that are not atomic.
+func (c *copyChecker) checkSharedAccesses() {
+	guarded, replaced := map[*types.Var]bool{}, map[*types.Var]bool{}
+	for _, a := range c.accesses {
+		if a.operation == writes && a.region == inSpine && a.serving.writing > 0 {
+			guarded[a.variable] = true
+			replaced[a.variable] = replaced[a.variable] || c.variable(a.target) == a.variable && !is[*ast.CallExpr](a.node)
+		}
+	}
+
+	// One finding for each variable and function is enough to lead the user there.
+	type subject struct {
+		variable *types.Var
+		body     ast.Node
+	}
+	reported := map[subject]bool{}
+	for _, a := range c.accesses {
+		key := subject{a.variable, c.enclosingBody(a.node)}
+		if a.region < inData || a.serving.phase == 0 || reported[key] || !c.state.isSubject(c.declaration(a.node)) {
+			continue
+		}
+
+		before := len(c.findings)
+		switch held := a.serving; {
+		case a.publishedBy != nil:
+			c.report(a.publishedBy, rule{Differs, "split-section", "if the changes belong together, make all of them before this"},
+				"this splits a critical section: if the copy dies here, the earlier changes may stay, without that of %s (%s)", c.nameOf(a.variable), c.where(a.node))
+		case held.writing > 0 || held.untraced > 0:
+		case a.operation == writes:
+			c.checkUnlockedChange(a)
+		case a.operation == reads && held.reading == 0 && guarded[a.variable] && (replaced[a.variable] || c.readsContents(a.node)):
+			c.report(a.node, rule{Luck, "unlocked-read", "take the lock, at least for reading"},
+				"%s is read without its lock: the copy may miss a change that another copy has already answered", c.nameOf(a.variable))
+		}
+		reported[key] = len(c.findings) > before
+	}
+}
+
+// readsContents reports whether a collection is looked into, rather than passed on.
+func (c *copyChecker) readsContents(e ast.Node) bool {
+	parent := c.parents[e]
+	isMap := is[*types.Map](c.variable(e).Type().Underlying())
+	return isMap && (is[*ast.IndexExpr](parent) || is[*ast.RangeStmt](parent) || c.isCall(parent, "len"))
+}
+
+func (c *copyChecker) checkUnlockedChange(a *access) {
+	name := c.nameOf(a.variable)
+	kind, outcome := Wrong, "changes in different copies overwrite each other"
+	if a.region == inSpine && !c.settings.Unlocked {
+		kind, outcome = Refused, "that ends the copy"
+	}
+
+	switch {
+	case a.privateLock() != nil:
+		lock := c.nameOf(a.privateLock())
+		c.report(a.node, rule{kind, "private-lock", c.howToShare(a.privateLock(), c.rootFor(a.privateLock()))},
+			"%s is changed under %s, of which each copy has its own: %s", name, lock, outcome)
+	case a.region != inSpine:
+		// Data may belong to one goroutine, which has taken it from a channel or out of a map.
+	case c.isInOwnerLoop(a.node):
+		c.report(a.node, rule{kind, "owner-goroutine", "guard it with a mutex in the root; state that one goroutine owns cannot be shared"},
+			"%s has no lock because one goroutine owns it, but each copy runs that goroutine: %s", name, outcome)
+	case !c.settings.Unlocked:
+		c.report(a.node, rule{kind, "unlocked-change", "take a shared lock for writing, or list the field in own"},
+			"%s is changed without a shared lock for writing: %s", name, outcome)
+	}
+}
+
+// rootFor returns the name of a root that would share v, or "".
+func (c *copyChecker) rootFor(v *types.Var) string {
+	if _, ok := c.rootsFor[v]; !ok {
+		c.rootsFor[v] = ""
+		for _, s := range c.suggestRoots([]*types.Var{v}) {
+			c.rootsFor[v] = s.name
+		}
+	}
+	return c.rootsFor[v]
+}
+
+// isInOwnerLoop reports whether node runs in the loop of a goroutine that is started once, or in a
+// function that only such a loop calls.
+func (c *copyChecker) isInOwnerLoop(node ast.Node) bool {
+	f := c.functionAround(node)
+	return c.phases[f] == background || len(f.callers) > 0 && !slices.ContainsFunc(f.callers, func(call *ast.CallExpr) bool {
+		return c.startsGoroutine(call) || c.phases[c.functionAround(call)] != background
+	})
+}
+
+// isLifecycleFlag reports whether the name and type of v say that it tells whether a process serves.
+func isLifecycleFlag(v *types.Var) bool {
+	isFlag := slices.Contains([]string{"bool", "int32", "uint32"}, v.Type().Underlying().String()) ||
+		slices.Contains([]string{"sync/atomic.Bool", "sync/atomic.Int32", "sync/atomic.Uint32"}, typeName(v.Type()))
+	return isFlag && hasWord(v.Name(), "closed", "closing", "stopped", "stopping", "shutdown", "shutting", "draining", "started", "running", "ready", "healthy")
+}
+
+// checkLifecycle reports the changes of the spine by which one copy's start or end would be that of all.
+func (c *copyChecker) checkLifecycle() {
+	for _, a := range c.accesses {
+		p, function := c.state.parts[a.variable], c.declaration(a.node)
+		if a.region != inSpine || !c.state.isSubject(function) {
+			continue
+		}
+
+		// A handler that closes something, such as an auction, means it for all copies.
+		atEnd := a.serving.phase == 0 && hasWord(function.Name(), "close", "stop", "shutdown")
+		switch {
+		case a.operation == closes:
+			c.report(a.node, rule{Differs, "shared-close", "close it only if the work of all copies is over"},
+				"this closes %s for all copies, also for those that start later", p.name)
+		case !a.isWrite() || p.isListed || !a.variable.IsField():
+		case atEnd || isLifecycleFlag(a.variable) && a.serving.phase == 0:
+			c.reportVariable(a.variable, p.name, rule{Wrong, "shared-flag", "list " + p.name + " in own; if it is meant for all copies, list it in shared"},
+				"%s is changed when one copy starts or stops (%s), and then holds for all copies, also for later ones", p.name, c.where(a.node))
+		}
+	}
+}
+
+// checkStoredResources reports what the state holds that works only in the copy, or the build, that made it.
+func (c *copyChecker) checkStoredResources() {
+	stored := slices.Clone(c.state.dataFields)
+	for _, p := range c.state.spine {
+		if p.isShared {
+			stored = append(stored, p.variable)
+		}
+	}
+
+	for _, v := range stored {
+		if !c.state.isSubject(v) {
+			continue
+		}
+		name := c.nameOf(v)
+		switch what := c.resourceIn(v.Type()); what {
+		case "":
+			if closure := c.closureIn(v); closure != nil {
+				c.reportVariable(v, name, rule{Differs, "stored-closure", "store a method value or a declared function"},
+					"%s holds a closure (%s): what it captures is shared, and a copy of another build cannot call it", name, c.where(closure))
+			}
+		case aTimer, aTicker:
+			c.reportVariable(v, name, rule{Differs, "stored-timer", "store the deadline, and test it when the value is used"},
+				"%s holds %s: other copies cannot stop it, and it never fires if its copy dies", name, what)
+		default:
+			c.reportVariable(v, name, rule{Differs, "stored-resource", "use it only in the copy that opened it; other copies can reach that one over a channel in the state"},
+				"%s holds %s, which other copies cannot use", name, what)
+		}
+	}
+}
+
+// resourceIn names the resource that t is or is a collection of, or returns "".
+func (c *copyChecker) resourceIn(t types.Type) string {
+	for visited := map[types.Type]bool{}; !visited[t]; {
+		visited[t] = true
+		if what := c.resourceNamed(t); what != "" {
+			return what
+		}
+		if m, ok := t.Underlying().(*types.Map); ok && c.resourceNamed(m.Key()) != "" {
+			return c.resourceNamed(m.Key())
+		}
+		if collection, ok := t.Underlying().(interface{ Elem() types.Type }); ok {
+			t = collection.Elem()
+		}
+	}
+	return ""
+}
+
+func (c *copyChecker) resourceNamed(t types.Type) string {
+	named, ok := pointee(t).(*types.Named)
+	switch name := typeName(t); {
+	case name == "os.File":
+		return "a file"
+	case ok && strings.HasSuffix(name, ".Conn") && !c.state.isSubject(named.Obj()):
+		return "a socket"
+	default:
+		return resourceOfType(name)
+	}
+}
+
+// closureIn returns a literal that v may hold and that captures a variable, or nil.
+func (c *copyChecker) closureIn(v *types.Var) ast.Node {
+	for _, f := range membersOf[*function](c.cell(v)) {
+		if f.object != nil {
+			continue
+		}
+		literal := c.parents[f.body]
+		for node := range ast.Preorder(f.body) {
+			if used := c.variable(node); used != nil && !used.IsField() && used.Kind() != types.PackageVar && !declaredIn(used, literal) {
+				return literal
+			}
+		}
+	}
+	return nil
+}

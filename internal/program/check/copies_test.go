@@ -1,0 +1,95 @@
+package check
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+)
+
+// readServer returns an archive, and the settings in its comment.
+func readServer(t *testing.T, name string) (*txtar.Archive, *Copies) {
+	t.Helper()
+	archive, err := txtar.ParseFile(filepath.Join("testdata", "copies_"+name+".txtar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	lists := map[string][]string{}
+	for line := range strings.Lines(string(archive.Comment)) {
+		key, entries, _ := strings.Cut(line, ":")
+		lists[key] = strings.Fields(entries)
+	}
+	return archive, &Copies{Roots: lists["roots"], Own: lists["own"], Shared: lists["shared"]}
+}
+
+// The archives are read as in TestRules. Verdicts and suggestions need no comment.
+func TestCopies_Rules(t *testing.T) {
+	for _, name := range []string{"private", "shared", "stores"} {
+		t.Run(name, func(t *testing.T) {
+			archive, settings := readServer(t, name)
+			compareWithComments(t, archive, Options{Packages: []string{"./..."}, Copies: settings})
+		})
+	}
+}
+
+// TestCopies_Rules shows that the archive's roots leave nothing to report.
+func TestCopies_SuggestsRootsThatLeaveNoFinding(t *testing.T) {
+	archive, settings := readServer(t, "stores")
+	findings, err := checkArchive(t, archive, Options{Copies: &Copies{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var suggested []string
+	for _, f := range findings {
+		if f.Kind != Root {
+			t.Errorf("unexpected %v", f)
+		}
+		suggested = append(suggested, f.Name)
+	}
+	if !slices.Equal(suggested, settings.Roots) {
+		t.Errorf("suggested %v; want %v", suggested, settings.Roots)
+	}
+}
+
+func TestCopies_Kinds(t *testing.T) {
+	const source = `-- main.go --
+package main
+import "sync/atomic"
+var total int64
+var nextID, ticket atomic.Int64
+var requests chan int
+func draw() int64 { return ticket.Add(1) }
+func main() {
+	go func() { for range requests { println(draw()) } }()
+	for range requests { total = nextID.Add(1) }
+}
+`
+	for _, c := range []struct {
+		settings Copies
+		want     string
+	}{
+		{Copies{Roots: []string{"sum=main.total"}}, "shared wrong root differs root refused"},
+		{Copies{Roots: []string{"main.total"}, Own: []string{"main.nextID", "main.ticket"}, Unlocked: true}, "shared"},
+		{Copies{Roots: []string{"main.totl"}}, "refused"},
+	} {
+		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &c.settings})
+		var kinds []string
+		for _, f := range findings {
+			kinds = append(kinds, string(f.Kind))
+		}
+		if err != nil || strings.Join(kinds, " ") != c.want {
+			t.Errorf("%+v: got %v, %v; want %s", c.settings, findings, err, c.want)
+		}
+	}
+}
+
+func TestCopies_NeedAMainPackage(t *testing.T) {
+	_, err := checkArchive(t, txtar.Parse([]byte("-- lib.go --\npackage lib\n")), Options{Copies: &Copies{}})
+	if err == nil || !strings.Contains(err.Error(), "main package") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,326 @@
+package check
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+)
+
+// A region says to whom memory belongs. If an expression may mean several, the greatest counts.
+type region int8
+
+const (
+	unknown    region = iota // a request's own memory, or memory that cannot be traced
+	private                  // it lasts, and each copy has its own
+	likelyData               // it has a type that the state holds, but may not be stored yet
+	inData                   // it is reached from the spine
+	inSpine                  // a root, a shared field of the spine, or the map or slice in one
+)
+
+// A place is memory, named by the nearest variable or field.
+type place struct {
+	region   region
+	variable *types.Var
+}
+
+func (p place) isShared() bool { return p.region >= likelyData }
+
+// origins knows where the values of a server's variables come from, whatever its roots are. Unlike
+// index.values it covers receivers, results, loops and dynamic calls, and only code that runs.
+type origins struct {
+	*server
+	sources  map[*types.Var][]ast.Expr
+	made     map[*types.Var]phase       // the latest phase in which a local variable, or the struct of a field, is made
+	names    map[*types.Var]*ast.Ident  // the declarations
+	resultOf map[*types.Var]*types.Func // by the first results of declared functions
+}
+
+func newOrigins(s *server) *origins {
+	o := &origins{
+		server: s, sources: map[*types.Var][]ast.Expr{}, made: map[*types.Var]phase{},
+		names: map[*types.Var]*ast.Ident{}, resultOf: map[*types.Var]*types.Func{},
+	}
+	for name, object := range s.info.Defs {
+		if v, ok := object.(*types.Var); ok && s.parents[name] != nil {
+			o.names[v] = name
+		}
+	}
+	for object := range s.bodies {
+		if f, ok := object.(*types.Func); ok && firstResult(f.Signature()) != nil {
+			o.resultOf[firstResult(f.Signature())] = f
+		}
+	}
+
+	for _, code := range s.runningCode() {
+		for _, node := range direct(code) {
+			o.recordOrigins(node)
+		}
+	}
+	return o
+}
+
+func (o *origins) addSource(v *types.Var, value ast.Expr) {
+	if v != nil && value != nil && !o.isStandard(v) && !o.info.Types[value].IsNil() {
+		o.sources[v.Origin()] = append(o.sources[v.Origin()], value)
+	}
+}
+
+func (o *origins) recordOrigins(node ast.Node) {
+	var previous ast.Expr
+	for v, value := range o.assignedValues(node) {
+		if value != previous { // a call stands for its first result
+			o.addSource(v, value)
+		}
+		previous = value
+	}
+
+	switch node := node.(type) {
+	case *ast.Ident:
+		if v, ok := o.info.Defs[node].(*types.Var); ok && !v.IsField() {
+			o.made[v] = o.phaseOf(node)
+			o.recordMade(v.Type(), node)
+		}
+	case *ast.RangeStmt:
+		if is[*types.Chan](o.typeOf(node.X).Underlying()) {
+			return // a value that is received is no longer a part of the channel
+		}
+		o.addSource(o.variable(node.Key), &ast.IndexExpr{X: node.X})
+		o.addSource(o.variable(node.Value), &ast.IndexExpr{X: node.X})
+	case *ast.ReturnStmt:
+		if len(node.Results) > 0 {
+			o.addSource(firstResult(o.functionAround(node).signature), node.Results[0])
+		}
+	case *ast.CompositeLit:
+		o.recordMade(pointee(o.typeOf(node)), node)
+		for field, value := range o.fieldValues(node) {
+			o.addSource(field, value)
+		}
+	case *ast.CallExpr:
+		if o.isCall(node, "new") {
+			o.recordMade(pointee(o.typeOf(node)), node)
+		}
+		for _, f := range o.callees[node] {
+			for i := range min(f.signature.Params().Len(), len(node.Args)) {
+				o.addSource(f.signature.Params().At(i), node.Args[i])
+			}
+		}
+	case *ast.SelectorExpr:
+		for _, f := range membersOf[*function](o.cell(node.Sel)) {
+			o.addSource(f.signature.Recv(), node.X)
+		}
+	}
+}
+
+func firstResult(signature *types.Signature) *types.Var {
+	if signature.Results().Len() == 0 {
+		return nil
+	}
+	return signature.Results().At(0)
+}
+
+func (o *origins) recordMade(t types.Type, at ast.Node) {
+	if fields, ok := t.Underlying().(*types.Struct); ok {
+		p := o.phaseOf(at)
+		for field := range fields.Fields() {
+			if o.made[field.Origin()] < p && !o.isStandard(field) {
+				o.made[field.Origin()] = p
+				o.recordMade(field.Type(), at)
+			}
+		}
+	}
+}
+
+// lasts reports whether a variable or field exists from start-up on, rather than for each request.
+func (o *origins) lasts(v *types.Var) bool {
+	return v.Kind() == types.PackageVar || o.made[v] == starting || o.made[v] == background
+}
+
+// A locator finds the places that expressions mean, for one choice of roots.
+type locator struct {
+	*origins
+	state    *state
+	aliases  map[*types.Var]*types.Var // variables whose map or address start-up has put into the spine, and where
+	referred map[*types.Var]place      // the results of referent
+}
+
+func newLocator(o *origins, s *state) *locator {
+	l := &locator{origins: o, state: s, aliases: map[*types.Var]*types.Var{}, referred: map[*types.Var]place{}}
+	for _, part := range s.spine {
+		if part.isShared {
+			l.addAliases(part.variable, part.variable)
+		}
+	}
+	return l
+}
+
+func (l *locator) addAliases(v, shared *types.Var) {
+	if !isReference(v.Type()) {
+		return
+	}
+	for _, source := range l.sources[v] {
+		if address, ok := source.(*ast.UnaryExpr); ok && address.Op == token.AND {
+			source = address.X
+		}
+		if alias := l.variable(source); alias != nil && l.aliases[alias] == nil && l.phaseOf(source) != serving {
+			l.aliases[alias] = shared
+			l.addAliases(alias, shared)
+		}
+	}
+}
+
+// isReference reports whether a copy of a value of type t refers to the same memory as the original.
+func isReference(t types.Type) bool {
+	switch t.Underlying().(type) {
+	case *types.Pointer, *types.Map, *types.Slice, *types.Chan, *types.Interface:
+		return true
+	}
+	return false
+}
+
+// contents returns the place that a method or a function such as delete works on, if it is given e.
+func (l *locator) contents(e ast.Expr) place { return l.locate(e, isReference(l.typeOf(e))) }
+
+// locate returns the place of e or, if indirect is set, of what e refers to.
+func (l *locator) locate(e ast.Expr, indirect bool) place {
+	e = ast.Unparen(e)
+	if v := l.variable(e); v != nil && v.IsField() {
+		return l.locateField(operand(e), v, indirect)
+	} else if v != nil {
+		return l.locateVariable(v, indirect)
+	}
+
+	switch e := e.(type) {
+	case *ast.StarExpr:
+		return l.locate(e.X, true)
+	case *ast.TypeAssertExpr, *ast.SliceExpr:
+		return l.contents(operand(e))
+	case *ast.UnaryExpr:
+		if e.Op == token.AND {
+			return l.locate(e.X, false)
+		}
+	case *ast.IndexExpr:
+		if indirect {
+			return elementOf(l.contents(e.X))
+		}
+		return l.contents(e.X)
+	case *ast.CallExpr:
+		return l.locateResult(e)
+	}
+	return place{}
+}
+
+func elementOf(collection place) place {
+	collection.region = min(collection.region, inData)
+	return collection
+}
+
+func (l *locator) locateResult(call *ast.CallExpr) place {
+	if hasPrefix(l.calleeName(call), "sync.(*Map).Load", "sync/atomic.(*Pointer).Load", "sync/atomic.(*Value).Load") {
+		return elementOf(l.contents(operand(call.Fun)))
+	}
+
+	var results []place
+	for _, f := range l.callees[call] {
+		if result := firstResult(f.signature); result != nil {
+			results = append(results, l.locateVariable(result, true))
+		}
+	}
+	return either(results)
+}
+
+// either returns the place of an expression that means one of several. It is private only if all are.
+func either(places []place) place {
+	if len(places) == 0 {
+		return place{}
+	}
+	greatest := slices.MaxFunc(places, func(a, b place) int { return int(a.region - b.region) })
+	if greatest.region == private && slices.Contains(places, place{}) {
+		return place{}
+	}
+	return greatest
+}
+
+func (l *locator) locateVariable(v *types.Var, indirect bool) place {
+	if l.state.parts[v] != nil {
+		return place{inSpine, v}
+	}
+	if shared := l.aliases[v]; shared != nil && (indirect || !isReference(v.Type())) {
+		return place{inSpine, shared}
+	}
+	if indirect {
+		if p := l.referent(v); p.isShared() || p.region == private && v.Kind() != types.PackageVar {
+			return p
+		}
+	}
+	if l.lasts(v) {
+		return place{private, v}
+	}
+	return place{}
+}
+
+// referent returns the place to which the values of a variable refer.
+func (l *locator) referent(v *types.Var) place {
+	if p, ok := l.referred[v]; ok {
+		return p
+	}
+	l.referred[v] = place{} // ends a cycle
+
+	var places []place
+	for _, source := range l.sources[v] {
+		takesAddress := v.Kind() == types.RecvVar && isReference(v.Type()) && !isReference(l.typeOf(source))
+		places = append(places, l.locate(source, !takesAddress))
+	}
+	l.referred[v] = either(places)
+	return l.referred[v]
+}
+
+func (l *locator) locateField(holder ast.Expr, field *types.Var, indirect bool) place {
+	outer := l.locate(holder, indirect || isReference(l.typeOf(holder)))
+	if outer.region == unknown && !indirect && l.isTemporary(holder) {
+		return place{}
+	}
+
+	// A struct may occur both in the spine and in data, or be made anew by requests.
+	part := l.state.parts[field]
+	switch {
+	case l.isStandard(field):
+		return outer
+	case part != nil && part.isShared && outer.region != inData && (outer.region == inSpine || l.lasts(field)):
+		return place{inSpine, field}
+	case part != nil && !part.isShared || l.state.isNamedOwn(field):
+		if indirect && l.referent(field).region == inSpine {
+			return l.referent(field)
+		}
+		return place{private, field}
+	case outer.region >= inData:
+		return place{inData, field}
+	case indirect && l.referent(field).isShared():
+		return l.referent(field)
+	case outer.region == private && part == nil && l.state.isSubject(field) && hasField(outer.variable, field):
+		return place{private, field}
+	case outer.region == private && (!l.lasts(field) || !l.state.isSubject(field)):
+		return outer
+	case part != nil || l.state.data[field] != nil:
+		return place{likelyData, field}
+	case l.lasts(field):
+		return place{private, field}
+	}
+	return place{}
+}
+
+// hasField reports whether v is a struct with the field, or points to one.
+func hasField(v, field *types.Var) bool {
+	fields, ok := pointee(v.Type()).Underlying().(*types.Struct)
+	return ok && slices.Contains(slices.Collect(fields.Fields()), field)
+}
+
+// isTemporary reports whether e is a struct in a local variable, or a field of one.
+func (l *locator) isTemporary(e ast.Expr) bool {
+	for ; e != nil; e = operand(e) {
+		if isReference(l.typeOf(e)) {
+			return false
+		}
+	}
+	return true
+}

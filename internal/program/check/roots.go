@@ -1,0 +1,208 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/types"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// localName returns the name that the settings have for a variable, a field or a first result,
+// without its package: "store", "main.srv", "server.carts", "newStore".
+func (o *origins) localName(v *types.Var) string {
+	if f := o.resultOf[v]; f != nil {
+		return withoutPackage(f)
+	}
+	if v.Kind() == types.PackageVar || o.names[v] == nil {
+		return v.Name()
+	}
+
+	name := v.Name()
+	for n := o.parents[o.parents[o.names[v]]]; n != nil && v.IsField(); n = o.parents[n] {
+		if spec, ok := n.(*ast.TypeSpec); ok {
+			return spec.Name.Name + "." + name
+		}
+		if outer, ok := n.(*ast.Field); ok && len(outer.Names) > 0 {
+			name = outer.Names[0].Name + "." + name
+		}
+	}
+	return withoutPackage(o.declaration(o.names[v])) + "." + name
+}
+
+func withoutPackage(object types.Object) string {
+	if object == nil {
+		return ""
+	}
+	return strings.TrimPrefix(fullName(object), packageName(object.Pkg())+".")
+}
+
+// nameOf returns the shortest name that the settings have for v.
+func (o *origins) nameOf(v *types.Var) string {
+	pkg := v.Pkg().Name()
+	if slices.ContainsFunc(o.packages, func(p *sourcePackage) bool { return p.types != v.Pkg() && p.types.Name() == pkg }) {
+		pkg = packageName(v.Pkg())
+	}
+	return pkg + "." + o.localName(v)
+}
+
+// namesMatch reports whether an entry of the settings names something in a package, which it may
+// give by its name or by the end of its path.
+func namesMatch(entry string, pkg *types.Package, local string) bool {
+	plain := strings.NewReplacer("(*", "", "(", "", ")", "")
+	prefix, ok := strings.CutSuffix(plain.Replace(entry), "."+plain.Replace(local))
+	return ok && (prefix == pkg.Name() || strings.HasSuffix("/"+pkg.Path(), "/"+prefix))
+}
+
+// rootVariables returns all that the setting roots can name, in the order of the source.
+func (o *origins) rootVariables() []*types.Var {
+	variables := slices.Collect(maps.Keys(o.resultOf))
+	for v := range o.names {
+		if !v.IsField() && v.Name() != "_" && o.resultOf[v] == nil {
+			variables = append(variables, v)
+		}
+	}
+	slices.SortFunc(variables, func(a, b *types.Var) int { return int(a.Pos() - b.Pos()) })
+	return variables
+}
+
+// mayRepeat reports whether the source suggests that a function runs more than once in a process.
+func (o *origins) mayRepeat(f *function) bool {
+	for range o.functions { // bounds a recursion
+		if f == nil || isEntry(f.object) {
+			return false
+		}
+		callers := slices.DeleteFunc(slices.Clone(f.callers), func(call *ast.CallExpr) bool { return o.phaseOf(call) == 0 })
+		if o.phases[f] == serving || len(callers) > 0 && o.enclosingLoop(callers[0]) != nil || len(callers) > 1 {
+			return true
+		}
+		if len(callers) == 0 {
+			return false
+		}
+
+		// A library that calls the user's code at start-up parses a command line, and calls it once.
+		next := o.functionAround(callers[0])
+		if o.isOwnCode(f.body) && !o.isOwnCode(callers[0]) {
+			return false
+		}
+		f = next
+	}
+	return true
+}
+
+func (x *index) isOwnCode(node ast.Node) bool {
+	pkg := x.packageOf(x.declaration(node))
+	return pkg != nil && pkg.isOwn()
+}
+
+// functionOf returns the function that declares a local variable or a result, if the program can run it.
+func (o *origins) functionOf(v *types.Var) *function {
+	if f := o.resultOf[v]; f != nil {
+		return o.byBody[o.bodies[f]]
+	}
+	return o.functionAround(o.names[v])
+}
+
+// maySuggest reports whether v would be a sound root: it is made once, and is not copied afterwards.
+func (o *origins) maySuggest(v *types.Var) bool {
+	if is[*types.Signature](v.Type().Underlying()) || isPlainInterface(v.Type()) {
+		return false
+	}
+	if v.Kind() == types.PackageVar {
+		return true
+	}
+
+	f := o.functionOf(v)
+	if o.phases[f] == 0 || o.mayRepeat(f) {
+		return false
+	}
+	if o.resultOf[v] != nil {
+		return isReference(v.Type())
+	}
+	isCopied := !isReference(v.Type()) && slices.ContainsFunc(o.sources[firstResult(f.signature)], func(e ast.Expr) bool { return o.variable(e) == v })
+	return !isCopied && o.enclosingLoop(o.names[v]) == nil && !o.hasNamesake(v)
+}
+
+// hasNamesake reports whether the function that declares v has another variable of the same name.
+func (o *origins) hasNamesake(v *types.Var) bool {
+	body := o.bodies[o.declaration(o.names[v])]
+	if body == nil {
+		return true // the variable is in the initial value of a package variable, and has no name
+	}
+	for node := range ast.Preorder(o.parents[body]) {
+		if name, ok := node.(*ast.Ident); ok && name.Name == v.Name() && o.info.Defs[name] != nil && name != o.names[v] {
+			return true
+		}
+	}
+	return false
+}
+
+// A suggestion is a root, and the private variables and fields that it would share.
+type suggestion struct {
+	root
+	covered []*types.Var
+	cost    int // the size of its spine: every further field may be a setting that all copies then have alike
+}
+
+// suggestRoots returns few roots that share as many of the wanted variables and fields as possible.
+func (c *copyChecker) suggestRoots(wanted []*types.Var) (chosen []suggestion) {
+	candidates := c.candidatesFor(wanted)
+	for len(candidates) > 0 {
+		best := slices.MinFunc(candidates, func(a, b suggestion) int {
+			return cmp.Or(len(b.covered)-len(a.covered), a.cost-b.cost, c.awkwardness(a.variable)-c.awkwardness(b.variable))
+		})
+		best.covered = slices.Clone(best.covered)
+		chosen = append(chosen, best)
+
+		for i := range candidates {
+			candidates[i].covered = slices.DeleteFunc(candidates[i].covered, func(v *types.Var) bool { return slices.Contains(best.covered, v) })
+		}
+		candidates = slices.DeleteFunc(candidates, func(s suggestion) bool { return len(s.covered) == 0 })
+	}
+	return chosen
+}
+
+func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestion) {
+	if len(wanted) == 0 {
+		return nil
+	}
+
+	describers := map[string]*describer{}
+	for _, v := range c.rootVariables() {
+		isNear := c.state.isSubject(v) || slices.ContainsFunc(wanted, func(w *types.Var) bool { return w.Pkg() == v.Pkg() })
+		if !isNear || c.state.parts[v] != nil || !c.maySuggest(v) {
+			continue
+		}
+
+		roots := []root{{c.nameOf(v), v}}
+		modules := c.modulesOf(roots)
+		key := fmt.Sprint(modules)
+		if describers[key] == nil {
+			describers[key] = newDescriber(c.origins, modules)
+		}
+
+		s := newState(describers[key], roots, c.state.rules)
+		covered := slices.DeleteFunc(slices.Clone(wanted), func(w *types.Var) bool { return !s.shares(w) })
+		if len(covered) > 0 {
+			candidates = append(candidates, suggestion{roots[0], covered, len(s.spine)})
+		}
+	}
+	return candidates
+}
+
+// awkwardness orders the names of one object: the lowest is the one that its user knows best.
+func (c *copyChecker) awkwardness(v *types.Var) int {
+	tests := []bool{
+		types.IsInterface(v.Type()), !c.state.isSubject(v), v.Kind() != types.PackageVar,
+		!strings.HasPrefix(c.nameOf(v), "main.main."), c.resultOf[v] == nil,
+	}
+	rank := 0
+	for _, failed := range tests {
+		if rank *= 2; failed {
+			rank++
+		}
+	}
+	return rank
+}
