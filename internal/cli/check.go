@@ -16,6 +16,7 @@ import (
 
 func (a *app) checkCmd() *cobra.Command {
 	var s settings.Settings
+	var asCopies bool
 	c := &cobra.Command{
 		Use: "check [flags] [PACKAGES|FILES]", DisableFlagParsing: true, DisableFlagsInUseLine: true,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -39,22 +40,28 @@ func (a *app) checkCmd() *cobra.Command {
 			if err != nil {
 				return programError(c.Context(), err)
 			}
-			findings, err := check.Run(c.Context(), check.Options{
+			options := check.Options{
 				Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest, Home: s.Home, Spread: s.Spread,
-			})
+			}
+			if given := s.Copies; asCopies || len(given.Roots) > 0 {
+				options.Copies = &check.Copies{Roots: given.Roots, Own: given.Own, Shared: given.Shared, Join: given.Join, Unlocked: given.Unlocked != ""}
+			}
+
+			findings, err := check.Run(c.Context(), options)
 			if err != nil {
 				return programError(c.Context(), err)
 			}
-			return a.printFindings(findings)
+			return a.printFindings(findings, options.Copies)
 		},
 	}
 
 	addPlacementFlags(c, &s)
+	c.Flags().BoolVar(&asCopies, "as-copies", false, "check a server that has no roots yet, and suggest some")
 	return c
 }
 
 // printFindings prints the findings and their numbers. It returns an error if one is a fault.
-func (a *app) printFindings(findings []check.Finding) error {
+func (a *app) printFindings(findings []check.Finding, copies *check.Copies) error {
 	counts := map[check.Kind]int{}
 	for _, f := range findings {
 		counts[f.Kind]++
@@ -69,6 +76,9 @@ func (a *app) printFindings(findings []check.Finding) error {
 		}
 	}
 
+	if copies != nil {
+		return a.summarizeCopies(findings, counts, copies.Roots)
+	}
 	if !a.json {
 		a.printNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
 		if counts[check.Travels] > 0 {
@@ -77,6 +87,32 @@ func (a *app) printFindings(findings []check.Finding) error {
 	}
 	if counts[check.Refused]+counts[check.Luck] > 0 {
 		return exitErrorf(Failed, "refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck])
+	}
+	return nil
+}
+
+// summarizeCopies ends the findings about copies. It returns an error if one is a fault.
+func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]int, roots []string) error {
+	var suggested []string
+	for _, f := range findings {
+		if f.Kind == check.Root {
+			suggested = append(suggested, f.Name)
+		}
+	}
+
+	switch {
+	case a.json:
+	case len(roots) > 0:
+		a.printNote("roots and fields that copies share: %d; fields that each has for itself: %d", counts[check.Shared], counts[check.Own])
+	case len(suggested) > 0:
+		a.printNote("put this line into distgear.yaml, and check again:")
+		a.printNote("roots: [%s]", strings.Join(suggested, ", "))
+	default:
+		a.printNote("no root to suggest: found no state that a lock guards and that copies could share")
+	}
+
+	if counts[check.Refused]+counts[check.Wrong]+counts[check.Luck] > 0 {
+		return exitErrorf(Failed, "refused: %d; wrong as copies: %d; right only by luck: %d", counts[check.Refused], counts[check.Wrong], counts[check.Luck])
 	}
 	return nil
 }

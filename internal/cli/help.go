@@ -105,8 +105,16 @@ Short goroutines usually stay at home; -spread all sends them to other processes
 
 The command looks only at types, and reports nothing when it is in doubt. It does not read assembly or linknames, some of which keep a whole program at home. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
 
-The exit code is 1 after a finding of the last two kinds, and 3 if the packages cannot be read or have type errors.`,
+With roots in distgear.yaml, or with -as-copies, it tells instead what a server gets wrong as copies. Beside differs, luck and refused, the kinds are then:
+
+  shared  a root, or a field of one that all copies share
+  own     a field that each copy has for itself, and why
+  root    a suggestion for roots
+  wrong   what is right in one process only, such as a private counter of IDs
+
+The exit code is 1 after a finding of the kinds luck, wrong or refused. It is 3 if the packages cannot be read or have type errors, or if a name in roots, own, shared or join matches nothing.`,
 		example: `  distgear check ./...
+  distgear check -as-copies ./cmd/shop
   distgear check -json -tags postgres ./cmd/render`,
 	},
 

@@ -20,7 +20,7 @@ func TestPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"))
+	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"), filepath.Join("testdata", "check", "check_copies.txtar"))
 	_, hub := serve(t)
 
 	testscript.Run(t, testscript.Params{

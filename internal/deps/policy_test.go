@@ -102,7 +102,7 @@ var policy = []importRule{
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
-	{path: "internal/program/check", may: "internal/woven/spine"},
+	{path: "internal/program/check", may: "internal/program/roots internal/woven/spine"},
 	// Starts the processes of a run, by default with a host of their own.
 	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/woven/protocol"},
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -9,12 +10,14 @@ import (
 	"slices"
 	"strings"
 
+	marking "github.com/distgear/distgear/internal/program/roots"
 	"github.com/distgear/distgear/internal/woven/spine"
 )
 
 // Copies has the settings of a server that runs as copies. Without roots, Run suggests some.
 type Copies struct {
 	Roots, Own, Shared []string // as in distgear.yaml
+	Join               string   // only its name is checked
 	Unlocked           bool     // the roots may be changed without a shared lock
 }
 
@@ -29,35 +32,32 @@ type copyChecker struct {
 	rootsFor map[*types.Var]string // the results of rootFor
 }
 
-// checkCopies checks each main package that has one of the roots. The others, such as the tools
+var errNoMain = errors.New("copies are checked from their function main, and none of the packages has one: name the server's main package")
+
+// checkCopies checks each main package that the settings fit. The others, such as the tools
 // beside a server, are left out.
 func checkCopies(p *program, settings Copies) ([]Finding, error) {
-	var findings, unmatched []Finding
-	mains := 0
+	var findings []Finding
+	var faults []error
+	checked := 0
 	for _, pkg := range p.packages {
 		if pkg.DepOnly || pkg.types.Name() != "main" {
 			continue
 		}
-		mains++
-
-		x := newIndex(p.importedBy(pkg), func(*sourcePackage) bool { return true })
-		o := newOrigins(newServer(newCallGraph(x)))
-		c := &copyChecker{locator: &locator{origins: o}, reporter: &reporter{files: p.fset}, settings: settings, rootsFor: map[*types.Var]string{}}
-		roots := c.findRoots()
-		if len(roots) == 0 && len(settings.Roots) > 0 {
-			unmatched = append(unmatched, c.findings...)
+		command := p.importedBy(pkg)
+		if err := command.checkNames(settings); err != nil {
+			faults = append(faults, fmt.Errorf("%s: %w", pkg.ImportPath, err))
 			continue
 		}
 
-		c.check(roots)
+		o := newOrigins(newServer(newCallGraph(newIndex(command, func(*sourcePackage) bool { return true }))))
+		c := &copyChecker{reporter: &reporter{files: p.fset}, settings: settings, rootsFor: map[*types.Var]string{}}
+		c.check(o, o.findRoots(settings.Roots))
 		findings = append(findings, c.findings...)
+		checked++
 	}
-
-	if mains == 0 {
-		return nil, errors.New("copies are checked from their function main, and none of the packages has one: name the server's main package")
-	}
-	if len(findings) == 0 {
-		findings = unmatched
+	if checked == 0 {
+		return nil, cmp.Or(errors.Join(faults...), errNoMain)
 	}
 
 	// The verdicts come first, in the order of the spine, so that what needs attention is at the end.
@@ -66,25 +66,37 @@ func checkCopies(p *program, settings Copies) ([]Finding, error) {
 	return append(slices.DeleteFunc(findings, func(f Finding) bool { return !isVerdict(f) }), remarks...), nil
 }
 
-func (c *copyChecker) findRoots() (roots []root) {
-	variables := c.rootVariables()
-	for _, entry := range c.settings.Roots {
-		name := entry[strings.IndexByte(entry, '=')+1:]
-		i := slices.IndexFunc(variables, func(v *types.Var) bool {
-			return (c.resultOf[v] != nil || strings.HasSuffix(name, "."+v.Name())) && namesMatch(name, v.Pkg(), c.localName(v))
-		})
-		if i < 0 {
-			c.findings = append(c.findings, Finding{Kind: Refused, Code: "unknown-root", Name: name, What: "the root " + name + " matches nothing"})
-			continue
+// checkNames returns the error that a build would, if a name in the settings matches nothing.
+func (p *program) checkNames(settings Copies) error {
+	var packages []marking.Package
+	for _, pkg := range p.packages {
+		packages = append(packages, marking.Package{ImportPath: pkg.ImportPath, Name: pkg.types.Name(), Dir: pkg.Dir, GoFiles: pkg.GoFiles})
+	}
+	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Join: settings.Join})
+	return err
+}
+
+// findRoots resolves names that checkNames has accepted.
+func (o *origins) findRoots(names []string) (roots []root) {
+	variables := o.rootVariables()
+	for _, name := range names {
+		var found *types.Var
+		for _, v := range variables {
+			matches := (o.resultOf[v] != nil || strings.HasSuffix(name, "."+v.Name())) && namesMatch(name, v.Pkg(), o.localName(v))
+			if matches && (found == nil || v.Parent() != nil && v.Parent().Contains(found.Pos())) { // the outer of two namesakes
+				found = v
+			}
 		}
-		roots = append(roots, root{name, variables[i]})
+		if found != nil {
+			roots = append(roots, root{name, found})
+		}
 	}
 	return roots
 }
 
-func (c *copyChecker) check(roots []root) {
+func (c *copyChecker) check(o *origins, roots []root) {
 	rules := spine.Rules{Own: c.settings.Own, Shared: c.settings.Shared}
-	c.locator = newLocator(c.origins, newState(newDescriber(c.origins, c.modulesOf(roots)), roots, rules))
+	c.locator = newLocator(o, newState(newDescriber(o, o.modulesOf(roots)), roots, rules))
 	c.accesses = traceAccesses(c.locator)
 	c.findChangers()
 

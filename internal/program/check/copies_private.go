@@ -229,6 +229,9 @@ func hasWord(name string, words ...string) bool {
 
 // isNearSharedWrite reports whether the function of an access, or one that calls it, changes the state.
 func (c *copyChecker) isNearSharedWrite(a *access) bool {
+	if a.serving.writing == 0 && declaredIn(a.variable, c.enclosingBody(a.node)) {
+		return false // a loop that numbers its connections leads to every write
+	}
 	return a.serving.writing > 0 || c.changesState(c.enclosingBody(a.node)) ||
 		slices.ContainsFunc(c.functionAround(a.node).callers, func(call *ast.CallExpr) bool { return c.changesState(c.enclosingBody(call)) })
 }

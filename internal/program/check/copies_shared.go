@@ -31,7 +31,8 @@ func (c *copyChecker) checkSharedAccesses() {
 
 		before := len(c.findings)
 		switch held := a.serving; {
-		case a.publishedBy != nil:
+		case !c.state.shares(a.variable): // an interface has mixed up unrelated values
+		case a.publishedBy != nil && c.state.isSubject(c.declaration(a.publishedBy)):
 			c.report(a.publishedBy, rule{Differs, "split-section", "if the changes belong together, make all of them before this"},
 				"this splits a critical section: if the copy dies here, the earlier changes may stay, without that of %s (%s)", c.nameOf(a.variable), c.where(a.node))
 		case held.writing > 0 || held.untraced > 0:
@@ -124,7 +125,7 @@ func (c *copyChecker) checkLifecycle() {
 	}
 }
 
-// checkStoredResources reports what the state holds that works only in the copy, or the build, that made it.
+// checkStoredResources reports what the state holds that works only in the copy that made it.
 func (c *copyChecker) checkStoredResources() {
 	stored := slices.Clone(c.state.dataFields)
 	for _, p := range c.state.spine {
@@ -141,8 +142,8 @@ func (c *copyChecker) checkStoredResources() {
 		switch what := c.resourceIn(v.Type()); what {
 		case "":
 			if closure := c.closureIn(v); closure != nil {
-				c.reportVariable(v, name, rule{Differs, "stored-closure", "store a method value or a declared function"},
-					"%s holds a closure (%s): what it captures is shared, and a copy of another build cannot call it", name, c.where(closure))
+				c.reportVariable(v, name, rule{Differs, "stored-closure", "make sure that it captures nothing that belongs to one copy"},
+					"%s holds a closure (%s): all that it captures becomes shared", name, c.where(closure))
 			}
 		case aTimer, aTicker:
 			c.reportVariable(v, name, rule{Differs, "stored-timer", "store the deadline, and test it when the value is used"},
@@ -176,7 +177,7 @@ func (c *copyChecker) resourceNamed(t types.Type) string {
 	switch name := typeName(t); {
 	case name == "os.File":
 		return "a file"
-	case ok && strings.HasSuffix(name, ".Conn") && !c.state.isSubject(named.Obj()):
+	case ok && strings.HasSuffix(name, ".Conn") && (types.IsInterface(named) || !c.state.isSubject(named.Obj())):
 		return "a socket"
 	default:
 		return resourceOfType(name)

@@ -72,9 +72,8 @@ func main() {
 		settings Copies
 		want     string
 	}{
-		{Copies{Roots: []string{"sum=main.total"}}, "shared wrong root differs root refused"},
+		{Copies{Roots: []string{"main.total"}}, "shared wrong root differs root refused"},
 		{Copies{Roots: []string{"main.total"}, Own: []string{"main.nextID", "main.ticket"}, Unlocked: true}, "shared"},
-		{Copies{Roots: []string{"main.totl"}}, "refused"},
 	} {
 		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &c.settings})
 		var kinds []string

@@ -162,9 +162,18 @@ func (l *locator) addAliases(v, shared *types.Var) {
 		if address, ok := source.(*ast.UnaryExpr); ok && address.Op == token.AND {
 			source = address.X
 		}
-		if alias := l.variable(source); alias != nil && l.aliases[alias] == nil && l.phaseOf(source) != serving {
-			l.aliases[alias] = shared
-			l.addAliases(alias, shared)
+		aliases := []*types.Var{l.variable(source)}
+		if call, ok := source.(*ast.CallExpr); ok {
+			for _, f := range l.callees[call] {
+				aliases = append(aliases, firstResult(f.signature))
+			}
+		}
+
+		for _, alias := range aliases {
+			if alias != nil && l.aliases[alias] == nil && l.phaseOf(source) != serving {
+				l.aliases[alias] = shared
+				l.addAliases(alias, shared)
+			}
 		}
 	}
 }
@@ -297,7 +306,9 @@ func (l *locator) locateField(holder ast.Expr, field *types.Var, indirect bool) 
 		return place{inData, field}
 	case indirect && l.referent(field).isShared():
 		return l.referent(field)
-	case outer.region == private && part == nil && l.state.isSubject(field) && hasField(outer.variable, field):
+	case outer.region == private && part != nil:
+		return place{likelyData, field}
+	case outer.region == private && l.state.isSubject(field) && hasField(outer.variable, field):
 		return place{private, field}
 	case outer.region == private && (!l.lasts(field) || !l.state.isSubject(field)):
 		return outer

@@ -36,7 +36,7 @@ func withoutPackage(object types.Object) string {
 	if object == nil {
 		return ""
 	}
-	return strings.TrimPrefix(fullName(object), packageName(object.Pkg())+".")
+	return strings.NewReplacer("(*", "", ")", "").Replace(strings.TrimPrefix(fullName(object), packageName(object.Pkg())+"."))
 }
 
 // nameOf returns the shortest name that the settings have for v.
@@ -51,8 +51,7 @@ func (o *origins) nameOf(v *types.Var) string {
 // namesMatch reports whether an entry of the settings names something in a package, which it may
 // give by its name or by the end of its path.
 func namesMatch(entry string, pkg *types.Package, local string) bool {
-	plain := strings.NewReplacer("(*", "", "(", "", ")", "")
-	prefix, ok := strings.CutSuffix(plain.Replace(entry), "."+plain.Replace(local))
+	prefix, ok := strings.CutSuffix(entry, "."+local)
 	return ok && (prefix == pkg.Name() || strings.HasSuffix("/"+pkg.Path(), "/"+prefix))
 }
 
@@ -121,6 +120,9 @@ func (o *origins) maySuggest(v *types.Var) bool {
 	if o.resultOf[v] != nil {
 		return isReference(v.Type())
 	}
+	if statement := o.parents[o.names[v]]; !is[*ast.ValueSpec](statement) && !is[*ast.BlockStmt](o.parents[statement]) {
+		return false // a root is declared by a statement of its own
+	}
 	isCopied := !isReference(v.Type()) && slices.ContainsFunc(o.sources[firstResult(f.signature)], func(e ast.Expr) bool { return o.variable(e) == v })
 	return !isCopied && o.enclosingLoop(o.names[v]) == nil && !o.hasNamesake(v)
 }
@@ -171,8 +173,7 @@ func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestio
 
 	describers := map[string]*describer{}
 	for _, v := range c.rootVariables() {
-		isNear := c.state.isSubject(v) || slices.ContainsFunc(wanted, func(w *types.Var) bool { return w.Pkg() == v.Pkg() })
-		if !isNear || c.state.parts[v] != nil || !c.maySuggest(v) {
+		if !c.packageOf(v).isOwn() || c.state.parts[v] != nil || !c.maySuggest(v) {
 			continue
 		}
 
@@ -185,7 +186,8 @@ func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestio
 
 		s := newState(describers[key], roots, c.state.rules)
 		covered := slices.DeleteFunc(slices.Clone(wanted), func(w *types.Var) bool { return !s.shares(w) })
-		if len(covered) > 0 {
+		storesSockets := slices.ContainsFunc(s.dataFields, func(field *types.Var) bool { return s.isSubject(field) && c.resourceIn(field.Type()) == "a socket" })
+		if len(covered) > 0 && !storesSockets {
 			candidates = append(candidates, suggestion{roots[0], covered, len(s.spine)})
 		}
 	}
@@ -195,7 +197,7 @@ func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestio
 // awkwardness orders the names of one object: the lowest is the one that its user knows best.
 func (c *copyChecker) awkwardness(v *types.Var) int {
 	tests := []bool{
-		types.IsInterface(v.Type()), !c.state.isSubject(v), v.Kind() != types.PackageVar,
+		types.IsInterface(v.Type()), v.Kind() != types.PackageVar,
 		!strings.HasPrefix(c.nameOf(v), "main.main."), c.resultOf[v] == nil,
 	}
 	rank := 0
