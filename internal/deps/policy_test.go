@@ -102,6 +102,7 @@ var policy = []importRule{
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
+	{path: "internal/program/roots", may: "internal/spelling"},
 	{path: "internal/program/check", may: "internal/program/roots internal/woven/spine"},
 	// Starts the processes of a run, by default with a host of their own.
 	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/woven/protocol"},
@@ -208,10 +209,9 @@ var policy = []importRule{
 	// Members on other machines, through ssh.
 	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/program/ship"},
 	// Calls both go commands, and joins their outputs.
-	{path: "internal/program/roots", may: "internal/spelling"},
 	{path: "internal/program/build", may: "internal/program/roots internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/program/pool internal/program/ship internal/program/sshhosts internal/program/worker internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/program/pool internal/program/ship internal/program/sshhosts internal/program/worker internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/roots internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
