@@ -193,8 +193,8 @@ func transfersSurviveKills(t *testing.T, s copiedServer) {
 		copies[i].kill(t)
 		copies[i] = startWithClients()
 
-		// Since the last audit, all answered transfers count but those that were under way then.
-		least := max(answered.Load(), audited+answered.Load()-answeredBefore-4*int64(len(copies)))
+		// Since the last audit, all answered transfers count but those that were under way then, also at the killed copy.
+		least := max(answered.Load(), audited+answered.Load()-answeredBefore-4*int64(len(copies)+1))
 		var sum int
 		audit := copies[random.IntN(len(copies))].ask("audit")
 		if _, err := fmt.Sscan(audit, &sum, &audited); err != nil || sum != 800 || audited < least || audited > asked.Load() {
