@@ -20,6 +20,7 @@ import (
 var steps struct {
 	// changed has the objects with changes in the draft, so that a survey finds them reached.
 	changed []*object
+	unpaced int // the changes since a goroutine has last waited for the hub
 
 	wordUnderWay bool   // the holder of the lock is changing a word, which ends its step
 	objectsNoted uint64 // objectsMade at the last DGNoteProcessors
@@ -32,7 +33,21 @@ type mapsOfStep struct{ maps []*sharedMap }
 func (upperHalf) FinishStep() {
 	lock()
 	finishStep()
+	keepPaceWithHub()
 	unlock()
+}
+
+// mostUnpaced is the number of changes after which a goroutine waits for the hub.
+const mostUnpaced = 1024
+
+// keepPaceWithHub follows the end of a step, and may release the lock. Each step is a record of its own, and a
+// tight loop makes them faster than the hub applies them. Every request for a token would wait behind megabytes.
+func keepPaceWithHub() {
+	if _, panicking := runtime.DGPanicking(); steps.unpaced >= mostUnpaced && !panicking {
+		steps.unpaced = 0
+		commit()
+		awaitHub()
+	}
 }
 
 // finishStep moves the calling goroutine's step, if it has one, into the draft.
@@ -55,6 +70,7 @@ func finishStep() {
 		runtime.DGNoteProcessors()
 	}
 	if len(steps.changed) > before || sweeps {
+		steps.unpaced += len(steps.changed) - before
 		noteChangeForGate()
 		commitWithin(soon)
 	}
@@ -78,6 +94,7 @@ func endChangeOfWord() {
 	steps.wordUnderWay = false
 	finishStep()
 	answers.mustWait.Store(answers.confirmed < answers.finished)
+	keepPaceWithHub()
 }
 
 // encodeMarked encodes what a step has changed on one card.
