@@ -258,7 +258,7 @@ func (f *frame) choose(cases *ast.BlockStmt) {
 }
 
 // loop follows one round. A second one would report each loop that changes an element and then
-// notifies somebody as a split section, although such rounds seldom depend on each other.
+// sends on a channel as a split section, although such rounds seldom depend on each other.
 func (f *frame) loop(loop ast.Node, parts ...ast.Node) {
 	before, outer := f.now, f.jumped
 	if before.phase != serving && f.waitsForWork(loop, before.phase) {
