@@ -12,9 +12,12 @@ type Copies struct {
 	Roots, Own, Shared []string
 	Join               string
 	Unlocked           string // "allow" or empty
+
+	// These say how the build differs from the stored state. An entry of the last is old=new.
+	Dropped, Added, Renamed []string
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked"}
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "dropped", "added", "renamed"}
 
 // read sets one of keysOfCopies.
 func (c *Copies) read(key string, value *yaml.Node) error {
@@ -26,6 +29,12 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		c.Own = SplitList(text)
 	case "shared":
 		c.Shared = SplitList(text)
+	case "dropped":
+		c.Dropped = SplitList(text)
+	case "added":
+		c.Added = SplitList(text)
+	case "renamed":
+		c.Renamed = SplitList(text)
 	case "join":
 		c.Join = text
 	default:

@@ -15,6 +15,8 @@ const CopyNumber = "{copy}"
 type Sharing struct {
 	Roots, Own, Shared []string
 	Join, Unlocked     string
+
+	Dropped, Added, Renamed []string
 }
 
 // Environment returns the variables that make a woven process a copy.
@@ -25,6 +27,9 @@ func (s Sharing) Environment() []string {
 		protocol.EnvShared + "=" + strings.Join(s.Shared, ","),
 		protocol.EnvJoin + "=" + s.Join,
 		protocol.EnvUnlocked + "=" + s.Unlocked,
+		protocol.EnvDropped + "=" + strings.Join(s.Dropped, ","),
+		protocol.EnvAdded + "=" + strings.Join(s.Added, ","),
+		protocol.EnvRenamed + "=" + strings.Join(s.Renamed, ","),
 	}
 }
 

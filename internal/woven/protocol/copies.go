@@ -1,7 +1,7 @@
 package protocol
 
 // This file is what copies of a server say to their hub beyond what members do. Copies have no home, and
-// are numbered from 2. A copy gets no Greeting.
+// are numbered from 2. A copy gets no Greeting: its Welcome is followed by Names, with the whole catalogue.
 
 // A Root is the hub's record of an object that each copy also makes for itself before it joins.
 type Root struct {
@@ -43,4 +43,14 @@ const (
 
 	// EnvUnlocked is "allow" if a copy may change its roots without a shared lock.
 	EnvUnlocked = "DISTGEAR_WOVEN_UNLOCKED"
+
+	// EnvDropped, EnvAdded and EnvRenamed list the types and fields in which this build may differ from the
+	// stored state. An entry of the last is the old name, "=", and the new one.
+	EnvDropped = "DISTGEAR_WOVEN_DROPPED"
+	EnvAdded   = "DISTGEAR_WOVEN_ADDED"
+	EnvRenamed = "DISTGEAR_WOVEN_RENAMED"
+
+	// EnvCompare, unless empty, makes a copy compare its build with the catalogue, and exit before any code of the
+	// program runs: with 0 and in silence, or with ExitRefused and the reasons. It changes nothing at the hub.
+	EnvCompare = "DISTGEAR_WOVEN_COMPARE"
 )

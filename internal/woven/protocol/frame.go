@@ -63,7 +63,7 @@ func (m *Message) Parse(frame []byte) bool {
 	}
 	m.Body = r.Bytes()
 
-	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Enter
+	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Lease
 }
 
 func (w *Writer) key(k Key) {

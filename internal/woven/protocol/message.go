@@ -100,9 +100,19 @@ const (
 	// goes on in the next Update, and must let no goroutine go on before that.
 	Update
 
+	// Names adds entries to the catalogue of a state, in which copies of different builds agree on numbers for
+	// types, fields and functions. Body is one Bytes after the other. The hub reads none, leaves out those that
+	// it has, and sends the rest to all copies. The sender may be amid the pieces of a commit.
+	Names
+
 	// Enter asks for the turn to join, which one copy has at a time. The hub answers with an Enter whose Body
 	// has one Root after the other. With Write, the sender ends its turn, as its loss does.
 	Enter
+
+	// Lease goes from its launcher to a copy. The hub will not count the copy as lost before the time Count of
+	// the machine's monotonic clock, in nanoseconds. The copy sends it back, to show that it is alive. A copy
+	// that gets none before it joins needs none: its hub loses no process that has not exited.
+	Lease
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.

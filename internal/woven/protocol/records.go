@@ -121,6 +121,7 @@ const (
 	Map
 	Channel
 	Immovable // it has no content
+	Growing   // Mixed memory of copies. A change beyond its end makes it larger: a later build has more fields
 )
 
 // BlockSize is the unit, in bytes, in which the hub keeps memory with leaves.

@@ -60,6 +60,7 @@ type Machine struct {
 	queued     int // bytes
 
 	ofCopies bool
+	names    []string // the entries of the catalogue
 	entering []uint32 // the copies that want to join; it is the turn of the first
 
 	ended bool
@@ -108,6 +109,11 @@ func (m *Machine) Join() uint32 {
 		m.heap.Join(p.number)
 	}
 
+	if m.ofCopies {
+		m.send(p, &protocol.Message{Kind: protocol.Names, Body: m.Catalogue()})
+		return p.number
+	}
+
 	m.broadcast(&protocol.Message{Kind: protocol.Joined, Process: p.number})
 	for _, other := range m.processes {
 		if other.idle > 0 {
@@ -152,6 +158,8 @@ func (m *Machine) receive(p *process, frame []byte) {
 		m.forwardGreeting(from, message.Process, frame)
 	case protocol.Enter:
 		m.enter(p, message.Write)
+	case protocol.Names:
+		m.addNames(p, message.Body)
 	case protocol.Idle:
 		m.setIdle(p, message.Count)
 	case protocol.Sync:

@@ -40,3 +40,30 @@ func (m *Machine) endTurn(number uint32) {
 func (m *Machine) beginTurn() {
 	m.send(m.find(m.entering[0]), &protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()})
 }
+
+// Catalogue returns all entries of the catalogue, as in the Body of Names.
+func (m *Machine) Catalogue() []byte {
+	var w protocol.Writer
+	for _, entry := range m.names {
+		w.Text(entry)
+	}
+	return w
+}
+
+// addNames handles a Names.
+func (m *Machine) addNames(p *process, entries []byte) {
+	var added protocol.Writer
+	for r := (protocol.Reader{Rest: entries}); len(r.Rest) > 0; {
+		if entry := r.Text(); r.Failed || !m.ofCopies {
+			m.fail("process %d sent malformed names, or is no copy", p.number)
+			return
+		} else if !slices.Contains(m.names, entry) {
+			m.names = append(m.names, entry)
+			added.Text(entry)
+		}
+	}
+
+	if len(added) > 0 {
+		m.broadcast(&protocol.Message{Kind: protocol.Names, Body: added})
+	}
+}

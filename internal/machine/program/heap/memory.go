@@ -49,10 +49,15 @@ func extent(c *protocol.Change) uint64 {
 // list without its end, and the first and the last offset that it covers.
 func (h *Machine) readChanges(r *protocol.Reader, o *object) (changes []byte, low, high uint64) {
 	start := r.Rest
-	low = o.size
+	limit := o.size
+	if o.class == protocol.Growing {
+		limit = mostBytes
+	}
+
+	low = limit
 	for c := new(protocol.Change); r.Change(c); {
 		size := extent(c)
-		if size == 0 || c.Offset >= o.size || size > o.size-c.Offset || c.IsLeaf() && (c.Offset%wordSize != 0 || o.hasOnlyNumbers()) {
+		if size == 0 || c.Offset >= limit || size > limit-c.Offset || c.IsLeaf() && (c.Offset%wordSize != 0 || o.hasOnlyNumbers()) {
 			r.Failed = true
 		}
 		if c.IsLeaf() && c.Number != 0 {
@@ -61,7 +66,7 @@ func (h *Machine) readChanges(r *protocol.Reader, o *object) (changes []byte, lo
 		low, high = min(low, c.Offset), max(high, c.Offset+size-1)
 	}
 
-	if r.Failed = r.Failed || low == o.size; r.Failed {
+	if r.Failed = r.Failed || low == limit; r.Failed {
 		return nil, 0, 0
 	}
 	return start[:len(start)-len(r.Rest)-1], low, high
@@ -71,6 +76,14 @@ func (h *Machine) readChanges(r *protocol.Reader, o *object) (changes []byte, lo
 func (h *Machine) applyMemory(id uint64, o *object, r *protocol.Reader, isContent bool) (chunk uint64) {
 	changes, low, high := h.readChanges(r, o)
 	chunk = low / protocol.ChunkSize
+
+	// The fields of such an object lie in another order here than in its sender, whose blocks so are not these.
+	if o.class == protocol.Growing && !r.Failed {
+		if high >= o.size {
+			h.grow(id, o, high/wordSize*wordSize+wordSize)
+		}
+		isContent = isContent && high < protocol.BlockSize && len(o.first) == 0
+	}
 
 	switch {
 	case r.Failed || o.class == protocol.Array && high/protocol.ChunkSize != chunk:

@@ -154,7 +154,7 @@ func (h *Machine) internShape(encoded []byte) *shape {
 
 	r := protocol.Reader{Rest: encoded}
 	s := &shape{encoded: string(encoded), class: protocol.Class(r.Byte()), size: r.Uint()}
-	if r.Failed || s.class > protocol.Immovable || s.size > mostBytes || !s.isMemory() && s.size != 0 {
+	if r.Failed || s.class > protocol.Growing || s.size > mostBytes || !s.isMemory() && s.size != 0 {
 		h.malformed()
 	}
 	if h.shapes == nil || len(h.shapes) == mostInterned {
@@ -164,14 +164,28 @@ func (h *Machine) internShape(encoded []byte) *shape {
 	return s
 }
 
-func (s *shape) isMemory() bool { return s.class <= protocol.ArrayVariable }
+func (s *shape) isMemory() bool {
+	return s.class <= protocol.ArrayVariable || s.class == protocol.Growing
+}
+
+// grow gives an object of the class Growing a larger size, and keeps the rest of its shape.
+func (h *Machine) grow(id uint64, o *object, size uint64) {
+	r := protocol.Reader{Rest: []byte(o.encoded[1:])}
+	r.Uint()
+	w := protocol.Writer{byte(o.class)}
+	w.Uint(size)
+
+	h.touch(id)
+	h.bytes += int64(size - o.size)
+	o.shape = h.internShape(append(w, r.Rest...))
+}
 
 func (s *shape) hasOnlyNumbers() bool {
 	return s.class == protocol.Array || s.class == protocol.ArrayVariable
 }
 
 func (s *shape) hasFirstInRecord() bool {
-	return s.class != protocol.Channel && s.size <= protocol.BlockSize
+	return s.class == protocol.Growing || s.class != protocol.Channel && s.size <= protocol.BlockSize
 }
 
 // parts returns the range of the numbers that the object's parts may have.

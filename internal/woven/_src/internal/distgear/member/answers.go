@@ -1,7 +1,8 @@
 package member
 
 // This file holds back what a copy writes to sockets. Bytes leave only when the hub has confirmed all that the
-// copy had finished by then, so no client sees an answer whose cause can be lost.
+// copy had finished by then, so no client sees an answer whose cause can be lost. They also leave only while the
+// copy's lease holds: after that, others may have taken its locks, and what it has read may be stale.
 //
 // To wait for the hub in each Unlock would be simpler. But that is a round trip under every lock, where this is
 // one for all the answers that are ready together.
@@ -17,8 +18,9 @@ var answers struct {
 	finished, sent, confirmed uint64
 	waiting                   []*heldAnswer // by ascending need
 
-	// This is read without the lock.
-	mustWait atomic.Bool // confirmed is behind, or a word is just being changed
+	// These are read without the lock.
+	mustWait    atomic.Bool  // confirmed is behind, or a word is just being changed
+	leaseEndsAt atomic.Int64 // 0: the copy needs no lease
 }
 
 type heldAnswer struct {
@@ -34,9 +36,14 @@ func noteChangeForGate() {
 	}
 }
 
+func holdsLease() bool {
+	end := answers.leaseEndsAt.Load()
+	return end == 0 || runtime.DGNow() < end
+}
+
 // BeforeAnswer precedes a copy's write to a socket. The caller does not hold the lock.
 func BeforeAnswer() {
-	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() {
+	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() && holdsLease() {
 		return
 	}
 
@@ -46,9 +53,9 @@ func BeforeAnswer() {
 	unlock()
 }
 
-// awaitConfirmation releases the lock, and waits until the hub has all finished steps.
+// awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
 func awaitConfirmation() {
-	if answers.confirmed == answers.finished {
+	if answers.confirmed == answers.finished && holdsLease() {
 		return
 	}
 
@@ -74,16 +81,24 @@ func askForConfirmation() {
 	}
 }
 
-// releaseAnswers follows a confirmation.
+// releaseAnswers follows a confirmation or a new lease.
 func releaseAnswers() {
 	a := &answers
 	a.mustWait.Store(a.confirmed < a.finished)
-	a.waiting = filter(a.waiting, func(held *heldAnswer) bool {
-		if held.needs > a.confirmed {
-			return true
-		}
-		runtime.DGUnpark(&held.semaphore)
-		return false
-	})
+	if holdsLease() {
+		a.waiting = filter(a.waiting, func(held *heldAnswer) bool {
+			if held.needs > a.confirmed {
+				return true
+			}
+			runtime.DGUnpark(&held.semaphore)
+			return false
+		})
+	}
 	commitForAnswers()
+}
+
+func renewLease(m *protocol.Message) {
+	answers.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
+	send(m)
+	releaseAnswers()
 }

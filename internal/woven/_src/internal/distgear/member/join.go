@@ -10,6 +10,7 @@ package member
 //  4. The copy shares the roots and fields that the state lacks, in one commit with their paths.
 
 import (
+	"internal/abi"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -44,6 +45,13 @@ func joinCopies() {
 	write()
 	park(&joining.hasTurn)
 
+	refuseJoin(reasonsAgainstBuild())
+	var types []*abi.Type
+	for _, r := range thisCopy.roots {
+		types = append(types, r.typ)
+	}
+	defineTypes(types)
+
 	noteSentinels()
 	fetchRoots()
 	graftSpine()
@@ -63,7 +71,7 @@ func refuseJoin(reasons []string) {
 		return
 	}
 
-	text := "distgear: this copy cannot join the others:\n"
+	text := "distgear: this build cannot join the state:\n"
 	for _, reason := range reasons {
 		text += "\t" + reason + "\n"
 	}

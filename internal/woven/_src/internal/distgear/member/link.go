@@ -185,8 +185,12 @@ func handle(m *protocol.Message) {
 		stopAwaiting(m.Process)
 		noteLeft(m.Process)
 		closeFilesOf(m.Process)
+	case protocol.Names:
+		applyNames(m)
 	case protocol.Enter:
 		beginTurn(m.Body)
+	case protocol.Lease:
+		renewLease(m)
 	case protocol.Sync:
 		if m.Count != 0 {
 			answers.confirmed = m.Count

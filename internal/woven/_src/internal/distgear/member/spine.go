@@ -98,7 +98,7 @@ func (s *spineObject) addValue(v spineField) {
 		for i, f := range t.StructType().Fields {
 			if verdict := ownership.plan.Verdict(spineType(t), i); !verdict.Own && !f.Name.IsBlank() {
 				s.addValue(spineField{
-					path: v.path + "." + f.Name.Name(), name: verdict.Name,
+					path: v.path + "." + storedNameOfField(t, i), name: verdict.Name,
 					address: unsafe.Add(v.address, f.Offset), typ: f.Typ, isListed: verdict.Listed,
 				})
 			}
@@ -174,7 +174,7 @@ func (s *spineObject) enter(v spineField) (path string) {
 				ownership.enclosing[t] = append(ownership.enclosing[t], i)
 			}
 			f := t.StructType().Fields[i]
-			path, t, offset = path+"."+f.Name.Name(), f.Typ, offset-f.Offset
+			path, t, offset = path+"."+storedNameOfField(t, i), f.Typ, offset-f.Offset
 		default:
 			return path
 		}
