@@ -78,6 +78,7 @@ var policy = []importRule{
 	{path: "internal/woven/asm", pure: true},
 	{path: "internal/woven/pathmap", pure: true},
 	{path: "internal/woven/spine", pure: true},
+	{path: "internal/woven/catalogue", pure: true},
 	{path: "internal/woven/tenure", pure: true},
 	// Embeds the source of all that runs inside a woven process.
 	{path: "internal/woven"},

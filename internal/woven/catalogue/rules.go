@@ -1,0 +1,169 @@
+package catalogue
+
+// This file decides whether a build reads a state as the builds before it have meant it.
+
+// Rules are the user's lists of how a build differs from the state. An entry may leave out the beginning of an
+// import path, and always leaves out type arguments.
+type Rules struct {
+	Dropped, Added []string
+	Renamed        []Renaming
+}
+
+// A Renaming says that the state knows a package, type, field, root, variable or function by an Old name.
+type Renaming struct{ Old, New string }
+
+// StoredName returns a name of this build as the state has it. It may contain several, as that of a map type does.
+func (r *Rules) StoredName(name string) string {
+	var stored []byte
+	for at := 0; at < len(name); {
+		old, length := name[at:at+1], 0
+		for _, renaming := range r.Renamed {
+			if len(renaming.New) > length && occursAt(name, at, renaming.New) {
+				old, length = renaming.Old, len(renaming.New)
+			}
+		}
+		stored, at = append(stored, old...), at+max(length, 1)
+	}
+	return string(stored)
+}
+
+// StoredField returns the name that the state has for a field of this build. owner is the struct's stored name.
+func (r *Rules) StoredField(owner, field string) string {
+	for _, renaming := range r.Renamed {
+		listedOwner, listed := cutLastDot(renaming.New)
+		if listed == field && endsWithName(fieldName(owner, field), r.StoredName(listedOwner)+"."+field) {
+			_, old := cutLastDot(renaming.Old)
+			return old
+		}
+	}
+	return field
+}
+
+// Drops reports whether the user has given up something stored, or a type that its name contains.
+func (r *Rules) Drops(name string) bool {
+	for _, entry := range r.Dropped {
+		for _, entry := range [...]string{entry, r.StoredName(entry)} {
+			for at := range len(name) {
+				// A bare word would pass for a package or a predeclared type, and give up far more than was meant.
+				if owner, _ := cutLastDot(entry); name == entry || owner != "" && occursAt(name, at, entry) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+func (r *Rules) adds(name string) bool {
+	for _, entry := range r.Added {
+		if endsWithName(name, r.StoredName(entry)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Conflicts returns the reasons why a build with this definition must not use the state. A copy that has joined
+// already may lack the fields that a later build has added since.
+func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reasons []string) {
+	for i, f := range d.Fields {
+		if d.find(f) != i {
+			reasons = append(reasons, fieldName(d.Name, f.Name)+" is the old name of one field in renamed:, and the name of another; give that another name")
+		}
+	}
+
+	t := c.Type(d.Name)
+	if t == nil {
+		return reasons
+	}
+	if t.describe() != d.describe() {
+		return append(reasons, changedType(d.Name, t.describe(), d.describe()))
+	}
+
+	// A definition that the state has seen is that of an earlier build. It may restart, and be rolled back to.
+	isKnown, hasNewField := c.Has(d.Entry()), false
+	for _, f := range d.Fields {
+		switch i, name := t.find(f), fieldName(d.Name, f.Name); {
+		case i >= 0 && t.Fields[i].Type != f.Type:
+			reasons = append(reasons, changedType(name, t.Fields[i].Type, f.Type))
+		case i < 0 && f.Type != "":
+			if hasNewField = true; t.Foreign && d.Foreign && !rules.adds(name) {
+				reasons = append(reasons, name+" is new, and its module may not expect the zero that stored values have there; list it in added: if that is right")
+			}
+		}
+	}
+
+	if isKnown || hasJoined && !hasNewField {
+		return reasons
+	}
+	return append(reasons, t.missingFields(d, rules)...)
+}
+
+func (t *Type) missingFields(d *Definition, rules *Rules) (reasons []string) {
+	for _, f := range t.Fields {
+		switch name := fieldName(t.Name, f.Name); {
+		case f.Type == "" || d.Shares(f.Name) || rules.Drops(name):
+		case d.find(Field{Name: f.Name}) >= 0:
+			reasons = append(reasons, name+" is stored, and in this build each copy has its own; list it in shared: or dropped:")
+		default:
+			reasons = append(reasons, missing("the field "+name))
+		}
+	}
+	return reasons
+}
+
+// Conflict returns why a build must not use a state with this fact, or "". exists says whether the build has the
+// fact's subject, and value is what the build would state of it.
+func (f Fact) Conflict(value string, exists bool) string {
+	if !exists {
+		if noun := map[Subject]string{Root: "root", Variable: "variable", Function: "function", Needed: "type"}[f.Subject]; noun != "" {
+			return missing("the " + noun + " " + f.Name)
+		}
+		return ""
+	}
+	if value == f.Value {
+		return ""
+	}
+
+	const remedy = "; leave it as it was, and store new values under another name"
+	switch f.Subject {
+	case Root:
+		return changedType("the root "+f.Name, f.Value, value)
+	case Function:
+		return "the function " + f.Name + " is stored, and has other parameters in this build" + remedy
+	case Needed:
+		return f.Name + " is stored as " + f.Value + ", and is " + value + " in this build" + remedy
+	case KeyType:
+		return f.Name + " is the key of a stored map with the fields " + f.Value + ", and has " + value + " in this build" + remedy
+	default:
+		return "the stored bytes of " + f.Name + " depend on its layout or on the processor, and that differs here" + remedy
+	}
+}
+
+func missing(what string) string {
+	return what + " is stored, and this build lacks it; list it in dropped: or renamed:"
+}
+
+func changedType(what, stored, own string) string {
+	return what + " is stored as " + stored + ", and is " + own + " in this build; give it a new name, and list the old one in dropped:"
+}
+
+var kindNames = [...]string{
+	Bool: "bool", Int: "int", Uint: "uint", Float: "float", Complex: "complex", Counter: "a counter", Tickets: "a condition",
+	String: "string", Slice: "[]", Interface: "an interface", Pointer: "*", Chan: "chan ", Func: "func", Weak: "a weak pointer",
+	Lock: "a lock", Struct: "a struct",
+}
+
+// describe returns the underlying type, without the fields of a struct.
+func (d *Definition) describe() string {
+	switch d.Kind {
+	case Int, Uint, Float, Complex:
+		return kindNames[d.Kind] + decimal(8*d.Size)
+	case Array:
+		return "[" + decimal(d.Size) + "]" + d.Elem
+	case Map:
+		return "map[" + d.Key + "]" + d.Elem
+	default:
+		return kindNames[d.Kind] + d.Elem
+	}
+}
