@@ -83,25 +83,25 @@ func (srv *ledgerServer) lowerToFirstLevel(e proto.Entry) []byte {
 	return entry
 }
 
-// checkHeapLevel returns why the ledger cannot keep the heap of a durable run, or "" if it can. It reports
+// checkLevel returns why the ledger cannot keep a durable run or a state, or "" if it can. It reports
 // false while that is about to be decided.
 //
 // A relay asks before it attaches its process. admitByLevel could not refuse such a run: what older
 // replicas do not understand is within the streams of its processes.
-func (srv *ledgerServer) checkHeapLevel() (refusal string, decided bool) {
+func (srv *ledgerServer) checkLevel(needed proto.Level, what string) (refusal string, decided bool) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 
-	if proto.Level(srv.appliedLevel.Load()) >= proto.LevelHeap {
+	if proto.Level(srv.appliedLevel.Load()) >= needed {
 		return "", true
 	}
-	if srv.verdict.listening || srv.verdict.agreed >= proto.LevelHeap {
+	if srv.verdict.listening || srv.verdict.agreed >= needed {
 		return "", false
 	}
 
 	var lower []string
 	for _, hub := range srv.levels.list() {
-		if hub.Level < proto.LevelHeap {
+		if hub.Level < needed {
 			lower = append(lower, hub.Name)
 		}
 	}
@@ -109,6 +109,5 @@ func (srv *ledgerServer) checkHeapLevel() (refusal string, decided bool) {
 	if len(lower) > 0 {
 		remedy = fmt.Sprintf("upgrade hub %s, and start no hub with --max-level", strings.Join(lower, " and hub "))
 	}
-	return fmt.Sprintf("a durable run of this build needs feature level %d, which the cluster has not reached: %s; a run that is not durable works now",
-		proto.LevelHeap, remedy), true
+	return fmt.Sprintf("%s needs feature level %d, which the cluster has not reached: %s", what, needed, remedy), true
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/program"
 	"github.com/distgear/distgear/internal/program/status"
 )
 
@@ -130,13 +131,16 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		return answer, false
 	}
 
-	var inLedger bool
+	var inLedger, isState bool
 	var load durableLoad
 	if stored != nil {
 		// A ledger that is too busy to answer does not hold up runs that do without it.
 		ctx, cancel := context.WithTimeout(h.ctx, 250*time.Millisecond)
 		defer cancel()
-		err := stored.ledger.Do(ctx, func() { inLedger, load = stored.state.HasProgram(query.Name), stored.measureLoad(query.Name) })
+		err := stored.ledger.Do(ctx, func() {
+			inLedger, isState = stored.state.HasProgram(query.Name), stored.state.HasState(query.Name)
+			load = stored.measureLoad(query.Name)
+		})
 		answer.Busy = err != nil
 	}
 	answer.NoRoom = srv.lackOfRoom(load)
@@ -146,6 +150,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		srv.recordShortage(time.Now(), answer.NoRoom)
 	}
 	inMemory := srv.state.HasProgram(query.Name)
+	isState = isState || srv.state.HasState(query.Name)
 	answer.Refused = srv.refusals[query.Name].reason
 	srv.mu.Unlock()
 
@@ -154,19 +159,32 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	srv.recordMu.Unlock()
 
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
-	answer.Store, answer.Status, answer.Heap = true, true, true
+	answer.Store, answer.Status, answer.Heap, answer.Copies = true, true, true, true
+	outlivesHub := stored != nil && (stored.multiHub || h.cfg.Dir != "")
 	switch {
+	case query.Copy && (inLedger || inMemory) && !isState:
+		answer.Refusal = program.NameHasHome
+	case query.Copy && outlivesHub:
+		answer.Prefix, answer.Durable = h.prefix, true
+		answer.Refusal, ok = stored.checkLevel(proto.LevelCopies, "the state of copies")
+		return answer, ok
+	case query.Copy:
+		answer.Prefix = srv.prefix
+	case isState:
+		answer.Refusal = program.NameHasState
 	case !query.Durable && inLedger:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
 	case !query.Durable:
 		answer.Prefix = srv.prefix
 	case inMemory:
 		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
-	case stored == nil || !stored.multiHub && h.cfg.Dir == "":
+	case !outlivesHub:
 		answer.Refusal = "it is to be durable, and nothing outlives this hub; give the hub a directory, peers, or a NATS with JetStream"
 	case query.Heap:
 		answer.Prefix = h.prefix
-		answer.Refusal, ok = stored.checkHeapLevel()
+		if answer.Refusal, ok = stored.checkLevel(proto.LevelHeap, "a durable run of this build"); answer.Refusal != "" {
+			answer.Refusal += "; a run that is not durable works now"
+		}
 		return answer, ok
 	default:
 		answer.Prefix = h.prefix

@@ -40,13 +40,16 @@ func (h *Health) checkLevels() {
 		h.addFinding("level", what, fmt.Sprintf("upgrade hub %s, or start it without --max-level", name))
 	}
 
-	lacking := "new builds of woven programs cannot run durably"
+	lacking := "copies of a server are refused"
+	if l.Level < int(proto.LevelHeap) {
+		lacking = "new builds of woven programs cannot run durably or as copies"
+	}
 	if l.Level < int(proto.LevelHistory) {
 		lacking = staleNumbers + ", and " + lacking
 	}
 	switch {
-	case !agree || l.Level >= int(proto.LevelHeap):
-	case highest < int(proto.LevelHeap):
+	case !agree || l.Level >= int(proto.LevelCopies):
+	case highest < int(proto.LevelCopies):
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:

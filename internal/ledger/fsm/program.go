@@ -28,7 +28,7 @@ func newProgram(uint64, uint64) stateMachine { return &wovenProgram{} }
 func (x *wovenProgram) apply(c *call) {
 	switch c.op.Verb {
 	case proto.VerbProgramAttach:
-		if c.op.A > uint64(program.Member) {
+		if c.op.A > uint64(c.lastRole()) {
 			c.invalid()
 			return
 		}
@@ -54,6 +54,14 @@ func (x *wovenProgram) apply(c *call) {
 
 	x.emitOutputs(c)
 	c.answer(machine.OK, 0, 0)
+}
+
+// lastRole returns the greatest role that all replicas know.
+func (s *State) lastRole() program.Role {
+	if s.level >= proto.LevelCopies || s.cfg.Volatile {
+		return program.Copy
+	}
+	return program.Member
 }
 
 func (x *wovenProgram) abandon(*call, machine.Who) {} // no request waits
@@ -84,14 +92,20 @@ func (x *wovenProgram) emitOutputs(c *call) {
 	}
 }
 
-// HasProgram reports whether a program of this name runs, or has members that wait for its home.
+// HasProgram reports whether a program of this name runs with a home, or has members that wait for its home.
 func (s *State) HasProgram(name string) bool {
 	_, x := s.program(name)
-	if x == nil {
+	if x == nil || x.IsState() {
 		return false
 	}
 	processes, early := x.Count()
 	return processes+early > 0
+}
+
+// HasState reports whether copies of a server have this name.
+func (s *State) HasState(name string) bool {
+	_, x := s.program(name)
+	return x != nil && x.IsState()
 }
 
 // IsProgramHome reports whether a program of this name runs, with the session as its home.
@@ -100,7 +114,7 @@ func (s *State) IsProgramHome(name string, session machine.Session) bool {
 	return x != nil && x.IsHome(session)
 }
 
-// RunningPrograms yields the programs that have a run, by name. The caller must not change them. Of
+// RunningPrograms yields the programs that have a run or a state, by name. The caller must not change them. Of
 // more than maxCandidates programs some are left out.
 func (s *State) RunningPrograms() iter.Seq2[string, *program.Machine] {
 	return func(yield func(string, *program.Machine) bool) {

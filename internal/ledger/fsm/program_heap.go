@@ -108,6 +108,11 @@ func (x *wovenProgram) tick(c *call) {
 		c.busyUntil = c.now + transferPause
 	}
 	x.emitOutputs(c)
+
+	// The loss of the last copy may have waited for this slice, and have left no state.
+	if x.Idle() && c.obj.numOpeners() == 0 {
+		c.removeObject(c.obj)
+	}
 }
 
 // fetch applies a VerbProgramFetch.

@@ -17,9 +17,11 @@ const (
 	LevelHistory
 	// LevelHeap adds the heaps of durable woven programs.
 	LevelHeap
+	// LevelCopies adds the states that copies of a server share.
+	LevelCopies
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelHeap
+	MaxLevel = LevelCopies
 )
 
 // Level returns the level from which hubs know a kind.

@@ -34,6 +34,7 @@ type ProgramQuery struct {
 	Durable bool   `json:"durable"`
 	Process uint32 `json:"process,omitempty"` // unless 0, the answer is to name this process of the run
 	Heap    bool   `json:"heap,omitempty"`    // the build needs a hub that keeps its heap
+	Copy    bool   `json:"copy,omitempty"`    // the name is that of a state of copies; the hub ignores Durable
 }
 
 // ProgramAnswer answers a ProgramQuery.
@@ -46,6 +47,8 @@ type ProgramAnswer struct {
 	Refused string `json:"refused,omitempty"` // of a recent ProgramReport
 	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
 	Heap    bool   `json:"heap,omitempty"`    // the hub has understood ProgramQuery.Heap
+	Copies  bool   `json:"copies,omitempty"`  // the hub has understood ProgramQuery.Copy
+	Durable bool   `json:"durable,omitempty"` // for a copy: the state outlives this hub
 
 	// NoRoom is why the processes of a durable run must send nothing for now. It is unknown if the ledger was Busy.
 	NoRoom string `json:"noRoom,omitempty"`

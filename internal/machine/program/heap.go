@@ -18,7 +18,7 @@ func (m *Machine) configureRun() {
 	config := m.storage
 	config.Congested = func(process uint32) bool {
 		l := m.findProcess(process)
-		return l != nil && l.inFlight+uint64(l.backlog.Len()) >= Window
+		return l != nil && l.inFlight+uint64(l.backlog.Len()) >= Window+uint64(m.allowedLag())
 	}
 	m.run.Configure(config)
 }
@@ -60,7 +60,7 @@ func (m *Machine) Pause(reason string) {
 		return
 	}
 
-	m.paused = reason != ""
+	m.paused, m.pausedFor = reason != "", reason
 	for _, l := range m.links {
 		if l.phase == running {
 			m.notices = append(m.notices, Output{To: l.session, Code: Paused, Data: []byte(reason)})

@@ -13,6 +13,8 @@
 // the run has ended. At most Window bytes are under way in each direction of a session, so that a
 // frame may be larger than the session's outbox.
 //
+// In place of a run with a home, a name may have a state of copies. That admits any build, and never ends.
+//
 // # Failures
 //
 // The process of a session that ends is lost. Operations of a session that is not attached to the
@@ -38,6 +40,7 @@ const (
 	First  Role = iota // home if there is no run, and otherwise a member
 	Home               // refused if there is a run
 	Member             // waits until there is a run
+	Copy               // a copy of a server, which shares the name's state: see copies.go
 )
 
 // The codes of outputs.
@@ -46,7 +49,7 @@ const (
 	Rejected = machine.Recall  // the session is not attached, for the reason in Data
 	Stream   = machine.Message // Data is the next part of the stream to the process
 	Credit   = machine.Wake    // the session may write Num more bytes
-	Ended    = machine.Broken  // the run has ended with exit code Num and the text Data; Stream may follow
+	Ended    = machine.Broken  // the run, or this copy, has ended with exit code Num and the text Data; Stream may follow
 	Paused   = machine.Changed // the run waits for the reason in Data, or goes on if that is empty
 )
 
@@ -84,8 +87,9 @@ type Machine struct {
 	notices []Output             // for the next Flush
 
 	// These are not part of the stored state.
-	storage heap.Config
-	paused  bool
+	storage   heap.Config
+	paused    bool
+	pausedFor string
 }
 
 type phase uint8
@@ -121,6 +125,10 @@ func (m *Machine) Attach(session machine.Session, role Role, build string) {
 	m.links = append(m.links, l)
 
 	switch {
+	case role == Copy:
+		m.attachCopy(l)
+	case m.IsState():
+		m.reject(l, NameHasState)
 	case m.run != nil && role == Home:
 		m.reject(l, "it is running already; wait for its end, or choose another name")
 	case m.run != nil:
@@ -138,7 +146,7 @@ func (m *Machine) Attach(session machine.Session, role Role, build string) {
 }
 
 func (m *Machine) admit(l *link) {
-	if l.build != m.build {
+	if l.build != m.build && !m.IsState() {
 		m.reject(l, fmt.Sprintf("it runs build %.100q, and this is build %.100q; start the same binary everywhere", m.build, l.build))
 		return
 	}
@@ -178,7 +186,7 @@ func (m *Machine) Leave(session machine.Session) {
 	}
 }
 
-// End ends the run of a session.
+// End ends the run of a session. Of a state it ends only the session's copy.
 func (m *Machine) End(session machine.Session, code int, text string) {
 	if l := m.find(session); l != nil && l.phase == running {
 		m.run.EndFor(l.process, code, text)
@@ -199,6 +207,9 @@ func (m *Machine) Flush(emit func(Output)) {
 	if m.run != nil && m.run.Ended() {
 		m.retireRun()
 	}
+	if m.IsState() {
+		m.tendState()
+	}
 	for _, notice := range m.notices {
 		emit(notice)
 	}
@@ -207,7 +218,7 @@ func (m *Machine) Flush(emit func(Output)) {
 	congested := m.paused || m.run != nil && m.run.Queued() > maxQueued
 	for _, l := range m.links {
 		l.flushBacklog(emit)
-		congested = congested || l.phase == running && l.backlog.Len() > maxBacklog
+		congested = congested || l.phase == running && l.backlog.Len() > maxBacklog+m.allowedLag()
 	}
 
 	for _, l := range m.links {
@@ -285,7 +296,7 @@ func (m *Machine) Processes() map[uint32]machine.Session {
 // Build returns the build ID of the present run.
 func (m *Machine) Build() string { return m.build }
 
-// Running reports whether the name has a run.
+// Running reports whether the name has a run or a state.
 func (m *Machine) Running() bool { return m.run != nil }
 
 // IsHome reports whether a session is the home of the present run.
@@ -295,7 +306,7 @@ func (m *Machine) IsHome(session machine.Session) bool {
 }
 
 // Idle reports whether the machine is like a new one.
-func (m *Machine) Idle() bool { return len(m.links) == 0 }
+func (m *Machine) Idle() bool { return len(m.links) == 0 && m.run == nil }
 
 // enqueue takes a frame from the coordinator.
 func (m *Machine) enqueue(to uint32, frame []byte, mayWait bool) {

@@ -49,14 +49,18 @@ func (m *Machine) Restore(state []byte) (err error) {
 	}
 
 	processes, _ := m.Count()
-	if r.Failed || (processes > 0) != (len(r.Rest) > 0) {
+	if r.Failed || processes > 0 && len(r.Rest) == 0 {
 		return errMalformed
 	}
-	if processes == 0 {
+	if len(r.Rest) == 0 {
 		return nil
 	}
-	if m.run, err = coordinator.Restore(r.Rest, m.enqueue); err == nil {
-		m.configureRun()
+	if m.run, err = coordinator.Restore(r.Rest, m.enqueue); err != nil {
+		return err
 	}
-	return err
+	if processes == 0 && !m.IsState() {
+		return errMalformed
+	}
+	m.configureRun()
+	return nil
 }

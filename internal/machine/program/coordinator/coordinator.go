@@ -8,7 +8,7 @@
 //	m.Lose(home)
 //
 // The same calls in the same order send the same frames, so a machine can be replicated. A process
-// that breaks the protocol ends the run with protocol.ExitFatal.
+// that breaks the protocol ends the run with protocol.ExitFatal. A copy of a server ends only itself.
 package coordinator
 
 import (
@@ -59,9 +59,7 @@ type Machine struct {
 	queue      []input
 	queued     int // bytes
 
-	ofCopies bool
-	names    []string // the entries of the catalogue
-	entering []uint32 // the copies that want to join; it is the turn of the first
+	copiesState
 
 	ended bool
 	code  int
@@ -79,6 +77,8 @@ type process struct {
 	joining bool   // it waits for its Greeting
 	held    []byte // frames that follow the Greeting
 	partial []byte // the beginning of its next frame
+
+	dismissed bool // a copy that was sent its End, and has yet to be lost
 
 	listens bool // every frame is to wake the process; stored only with a heap, which sends it more
 	behind  bool // its last frame may have been kept back; not stored
@@ -110,7 +110,7 @@ func (m *Machine) Join() uint32 {
 	}
 
 	if m.ofCopies {
-		m.send(p, &protocol.Message{Kind: protocol.Names, Body: m.Catalogue()})
+		m.deliver(p, m.encode(&protocol.Message{Kind: protocol.Names, Body: m.Catalogue()}), false)
 		return p.number
 	}
 
@@ -138,7 +138,10 @@ func (m *Machine) receive(p *process, frame []byte) {
 
 	var message protocol.Message
 	if !message.Parse(frame) {
-		m.fail("process %d sent a malformed message", from)
+		m.blame(p, "sent a malformed message")
+		return
+	}
+	if m.ofCopies && !m.screen(p, &message) {
 		return
 	}
 
@@ -185,10 +188,10 @@ func (m *Machine) endIfStuck() {
 	}
 }
 
-// Leave asks a member to exit once nothing would be lost with it. Home cannot leave.
+// Leave asks a member to exit once nothing would be lost with it. Home and copies are not asked.
 func (m *Machine) Leave(number uint32) {
 	p := m.find(number)
-	if p == nil || number == protocol.Home {
+	if p == nil || number == protocol.Home || m.ofCopies {
 		return
 	}
 
@@ -245,8 +248,9 @@ func (m *Machine) End(code int, text string) {
 }
 
 // EndFor is End on behalf of a process. For a member it counts behind its frames, which may have output.
+// A copy ends only itself.
 func (m *Machine) EndFor(number uint32, code int, text string) {
-	if number == protocol.Home || !m.isBehind() {
+	if !m.ofCopies && (number == protocol.Home || !m.isBehind()) {
 		m.End(code, text)
 		return
 	}
@@ -374,6 +378,9 @@ func (m *Machine) sendFrame(to *process, frame []byte, mayWait bool) {
 }
 
 func (m *Machine) deliver(to *process, frame []byte, mayWait bool) {
+	if to.dismissed {
+		return
+	}
 	if len(frame) == 0 {
 		if to.behind {
 			to.behind = false

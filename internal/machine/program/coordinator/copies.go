@@ -1,18 +1,91 @@
 package coordinator
 
-// This file admits copies of a server. Their run has no home, so no loss ends it.
+// This file admits copies of a server. Their run has no home, and nothing that a copy does ends it.
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// AdmitCopies makes a new run one of copies. The state of such a run cannot be stored.
+// MaxProcess is the greatest number of a process that fits into the IDs of its objects.
+const MaxProcess = 1<<24 - 1
+
+// copiesState is the part of a Machine that only a run of copies uses.
+type copiesState struct {
+	ofCopies bool
+	names    nameSet
+	entering []uint32 // the live copies that want to join; it is the turn of the first
+
+	dismissals []Dismissal // not part of the stored state
+}
+
+// A Dismissal is the End of a single copy.
+type Dismissal struct {
+	Process uint32
+	Code    int
+	Text    string
+}
+
+// AdmitCopies makes a new run one of copies.
 func (m *Machine) AdmitCopies() {
 	m.ofCopies, m.lastNumber = true, protocol.Home
 	m.needHeap()
-	m.heap.UseLazyMaps()
+	m.heap.AdmitCopies()
+}
+
+// OfCopies reports whether the run is one of copies.
+func (m *Machine) OfCopies() bool { return m.ofCopies }
+
+// IsVacant reports whether a run of copies has neither a copy nor a root.
+func (m *Machine) IsVacant() bool { return len(m.processes) == 0 && !m.heap.HasRoots() }
+
+// TakeDismissals returns the dismissals since its last call.
+func (m *Machine) TakeDismissals() []Dismissal {
+	taken := m.dismissals
+	m.dismissals = nil
+	return taken
+}
+
+// screen reports whether the message of a copy may take effect, and dismisses the copy otherwise.
+func (m *Machine) screen(p *process, message *protocol.Message) bool {
+	switch message.Kind {
+	case protocol.Commit, protocol.Changes:
+		message.Seen = nil // the loss of such a goroutine would end the run
+		if len(message.Starts) > 0 {
+			m.blame(p, "sent goroutines to another")
+		}
+	case protocol.Piece, protocol.Want, protocol.Enter, protocol.Names, protocol.Sync:
+	case protocol.End:
+		m.dismiss(p, int(message.Count), string(message.Body))
+	default:
+		m.blame(p, fmt.Sprintf("sent a message of kind %d, which no copy may send", message.Kind))
+	}
+	return !p.dismissed
+}
+
+// blame deals with a process that has broken the protocol.
+func (m *Machine) blame(p *process, deed string) {
+	if m.ofCopies {
+		m.expel(p, fmt.Sprintf("process %d %s", p.number, deed))
+	} else {
+		m.fail("process %d %s", p.number, deed)
+	}
+}
+
+func (m *Machine) expel(p *process, reason string) {
+	m.dismiss(p, protocol.ExitFatal, "distgear: the hub ends this copy, and keeps the state as it was: "+reason+
+		"; upgrade the hub if it is older than this build, and look for a data race otherwise\n")
+}
+
+// dismiss sends a copy its End, and ignores it from then on. The copy keeps its tokens until it is lost, because
+// it may answer clients until it has read the End or its lease is over.
+func (m *Machine) dismiss(p *process, code int, text string) {
+	m.deliver(p, m.encode(&protocol.Message{Kind: protocol.End, Count: uint64(code), Body: []byte(text)}), false)
+	p.dismissed = true
+	m.dismissals = append(m.dismissals, Dismissal{p.number, code, text})
+	m.endTurn(p.number)
 }
 
 // enter handles an Enter. Copies join one after the other, or two could each take itself for the first.
@@ -22,6 +95,8 @@ func (m *Machine) enter(p *process, ends bool) {
 		m.fail("process %d wants to join as a copy, and the run has a home", p.number)
 	case ends:
 		m.endTurn(p.number)
+	case slices.Contains(m.entering, p.number):
+		m.blame(p, "asked twice for the turn to join")
 	default:
 		if m.entering = append(m.entering, p.number); len(m.entering) == 1 {
 			m.beginTurn()
@@ -39,31 +114,4 @@ func (m *Machine) endTurn(number uint32) {
 
 func (m *Machine) beginTurn() {
 	m.send(m.find(m.entering[0]), &protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()})
-}
-
-// Catalogue returns all entries of the catalogue, as in the Body of Names.
-func (m *Machine) Catalogue() []byte {
-	var w protocol.Writer
-	for _, entry := range m.names {
-		w.Text(entry)
-	}
-	return w
-}
-
-// addNames handles a Names.
-func (m *Machine) addNames(p *process, entries []byte) {
-	var added protocol.Writer
-	for r := (protocol.Reader{Rest: entries}); len(r.Rest) > 0; {
-		if entry := r.Text(); r.Failed || !m.ofCopies {
-			m.fail("process %d sent malformed names, or is no copy", p.number)
-			return
-		} else if !slices.Contains(m.names, entry) {
-			m.names = append(m.names, entry)
-			added.Text(entry)
-		}
-	}
-
-	if len(added) > 0 {
-		m.broadcast(&protocol.Message{Kind: protocol.Names, Body: added})
-	}
 }

@@ -14,6 +14,7 @@ import (
 const (
 	versionWithoutHeap = 1
 	versionWithHeap    = 2
+	versionOfCopies    = 3
 )
 
 // ErrMalformed is the error for bytes that are not the state of a Machine.
@@ -22,9 +23,12 @@ var ErrMalformed = errors.New("coordinator: malformed state")
 // AppendBinary appends the machine's state to b. Equal states give equal bytes.
 func (m *Machine) AppendBinary(b []byte) []byte {
 	w := protocol.Writer(b)
-	if m.heap == nil {
+	switch {
+	case m.heap == nil:
 		w.Byte(versionWithoutHeap)
-	} else {
+	case m.ofCopies:
+		w.Byte(versionOfCopies)
+	default:
 		w.Byte(versionWithHeap)
 	}
 	w.Uint(uint64(m.lastNumber))
@@ -64,7 +68,35 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	if m.heap == nil {
 		return w
 	}
+	if m.ofCopies {
+		m.writeCopies(&w)
+	}
 	return m.appendHeap(w)
+}
+
+func (m *Machine) writeCopies(w *protocol.Writer) {
+	for _, p := range m.processes {
+		w.Bool(p.dismissed)
+	}
+	w.Uint(uint64(len(m.entering)))
+	for _, number := range m.entering {
+		w.Uint(uint64(number))
+	}
+	w.Bytes(m.names.encoded)
+}
+
+// readCopies reads what writeCopies writes, and reports whether that was well formed.
+func (m *Machine) readCopies(r *protocol.Reader) (ok bool) {
+	m.ofCopies = true
+	for _, p := range m.processes {
+		p.dismissed = r.Bool()
+	}
+	for n := r.Uint(); n > 0 && !r.Failed; n-- {
+		m.entering = append(m.entering, uint32(r.Uint()))
+	}
+
+	m.names, ok = m.names.missing(r.Bytes())
+	return ok && !slices.ContainsFunc(m.entering, func(number uint32) bool { return m.find(number) == nil })
 }
 
 func (m *Machine) appendHeap(w protocol.Writer) []byte {
@@ -119,7 +151,7 @@ func writeToken(w *protocol.Writer, t *token) {
 func Restore(state []byte, send Send) (*Machine, error) {
 	r := &protocol.Reader{Rest: state}
 	version := r.Byte()
-	if version != versionWithoutHeap && version != versionWithHeap {
+	if version < versionWithoutHeap || version > versionOfCopies {
 		return nil, ErrMalformed
 	}
 	m := New(send)
@@ -140,7 +172,7 @@ func Restore(state []byte, send Send) (*Machine, error) {
 		m.goroutines[g.ID] = goroutine{Goroutine: g, seen: r.Bool()}
 	}
 
-	if version == versionWithHeap && m.restoreHeap(r) != nil {
+	if version == versionOfCopies && !m.readCopies(r) || version >= versionWithHeap && m.restoreHeap(r) != nil {
 		return nil, ErrMalformed
 	}
 	if r.Failed || len(r.Rest) > 0 || !m.processesValid() || !m.referencesValid() {
@@ -163,7 +195,7 @@ func readToken(r *protocol.Reader) *token {
 	return t
 }
 
-// processesValid reports whether the processes are in order, begin with home, and hold whole frames.
+// processesValid reports whether the processes are in order, begin with home unless they are copies, and hold whole frames.
 func (m *Machine) processesValid() bool {
 	if m.ended || m.lastNumber == 0 {
 		return len(m.processes) == 0
@@ -180,7 +212,7 @@ func (m *Machine) processesValid() bool {
 		}
 		previous = p.number
 	}
-	return previous <= m.lastNumber && m.find(protocol.Home) != nil
+	return previous <= m.lastNumber && (m.find(protocol.Home) == nil) == m.ofCopies
 }
 
 // referencesValid reports whether tokens and goroutines name only live processes.

@@ -6,7 +6,7 @@ import "github.com/distgear/distgear/internal/woven/protocol"
 // keeps no reference to data. An unfinished frame is lost with its process.
 func (m *Machine) Feed(from uint32, data []byte) {
 	p := m.find(from)
-	if p == nil {
+	if p == nil || p.dismissed {
 		return
 	}
 	continued := len(p.partial) > 0
@@ -35,6 +35,10 @@ func (m *Machine) Feed(from uint32, data []byte) {
 func (m *Machine) takeFrames(from uint32, data []byte, take func(input)) (rest []byte) {
 	for len(data) >= protocol.HeaderSize {
 		size := protocol.FrameSize(data)
+		if size > protocol.MaxFrame && m.ofCopies {
+			take(input{from, data[:protocol.HeaderSize]}) // as malformed, behind the copy's earlier frames
+			return nil
+		}
 		if size > protocol.MaxFrame {
 			m.fail("process %d sent a message of %d bytes; the limit is %d", from, size, protocol.MaxFrame)
 			return nil

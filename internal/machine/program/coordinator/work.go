@@ -126,7 +126,7 @@ func (m *Machine) apply(in input) {
 	case p == nil:
 	case len(in.frame) == 0:
 		m.lose(in.from)
-	default:
+	case !p.dismissed:
 		m.receive(p, in.frame)
 	}
 }

@@ -107,7 +107,7 @@ type Machine struct {
 	seed      uint64 // of the hashes of keys: the first clock
 	seeded    bool
 
-	hasLazyMaps bool
+	ofCopies bool
 
 	commit    commit
 	drop      drop

@@ -16,11 +16,8 @@ const (
 	mostScanned      = 1 << 20
 )
 
-// UseLazyMaps follows New in a run of copies. Like their roots, it is not part of the stored state.
-func (h *Machine) UseLazyMaps() { h.hasLazyMaps = true }
-
 func (h *Machine) isLargeMap(o *object) bool {
-	return o.class == protocol.Map && o.entries >= protocol.LazyEntries && h.hasLazyMaps
+	return o.class == protocol.Map && o.entries >= protocol.LazyEntries && h.ofCopies
 }
 
 // giveLazily sends a new holder the type and the length of a map.

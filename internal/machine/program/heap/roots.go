@@ -1,13 +1,18 @@
 package heap
 
-// This file keeps the roots of copies of a server. They are not part of the stored state, so only a hub that
-// stores nothing may admit copies.
+// This file keeps the roots of copies of a server.
 
 import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
+
+// AdmitCopies follows New in a run of copies.
+func (h *Machine) AdmitCopies() { h.ofCopies = true }
+
+// HasRoots reports whether a copy has ever joined.
+func (h *Machine) HasRoots() bool { return len(h.roots) > 0 }
 
 // Roots returns one protocol.Root after the other.
 func (h *Machine) Roots() []byte {

@@ -53,6 +53,14 @@ func (c *codec) bytes(values ...*[]byte) {
 	}
 }
 
+func (c *codec) text(v *string) {
+	if c.reads {
+		*v = c.r.Text()
+	} else {
+		c.w.Text(*v)
+	}
+}
+
 func row[T any](c *codec, elements *[]T, each func(*T)) {
 	count := uint64(len(*elements))
 	if numbers(c, &count); c.reads {
@@ -174,6 +182,23 @@ func (c *codec) machine(h *Machine) {
 	row(c, &h.tasks, c.task)
 	c.commit(&h.commit)
 	c.collector(&h.collector)
+
+	// The state of a run with a home ends here, as older hubs expect.
+	if c.reads {
+		h.ofCopies = len(c.r.Rest) > 0
+	}
+	if h.ofCopies {
+		c.copies(h)
+	}
+}
+
+func (c *codec) copies(h *Machine) {
+	row(c, &h.roots, func(root *protocol.Root) {
+		c.text(&root.Path)
+		numbers(c, &root.Object)
+		c.flags(&root.IsVariable)
+		c.bytes(&root.Fields)
+	})
 }
 
 func (c *codec) process(h *Machine, p *process) {
