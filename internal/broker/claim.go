@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha256"
@@ -79,8 +80,8 @@ type claim struct {
 	sessions uint64        // used in that block; only NextSession touches it
 }
 
-func newClaim(name string) *claim {
-	c := &claim{name: name, secret: rand.Text(), transfers: make(chan struct{}, maxTransfersEach)}
+func newClaim(name, secret string) *claim {
+	c := &claim{name: name, secret: cmp.Or(secret, rand.Text()), transfers: make(chan struct{}, maxTransfersEach)}
 	c.life = deriveSender(c.userInfo()).Life
 	c.prefix = fromPrefix + lifeToken(c.life)
 	return c

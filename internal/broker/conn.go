@@ -32,6 +32,7 @@ type ConnConfig struct {
 	Credentials string       // comma separated files for an external NATS, as in hub.Config; ignored with Server
 	TLS         string       // a folder of package certs; empty: TLS only as Credentials or URLs say; ignored with Server
 	Claim       string       // the node to be, if the server admits this client only confined; empty: never confined
+	ClaimSecret string       // connections with the same one have the same IDs; empty: a random one
 	Right       string       // that Claim needs, for messages; empty: the right to join as that node
 	Name        string       // shown by NATS tools
 	OnRetry     func(error)  // called by Dial with each warning that no server answers
@@ -219,7 +220,7 @@ func connect(ctx context.Context, c *Conn, cfg *ConnConfig, id *identity, opts [
 		if err == nil {
 			c.nc, err = c.dialer.newClient(s, opts)
 			if mayClaim && errors.Is(err, nats.ErrAuthorization) {
-				err = c.connectConfined(ctx, s.url, cfg.Claim, opts)
+				err = c.connectConfined(ctx, s.url, cfg.Claim, cfg.ClaimSecret, opts)
 			}
 			if err == nil {
 				if n := c.MaxPayload(); n < minServerPayload { // over a websocket the limit is known only now
@@ -257,7 +258,7 @@ func connect(ctx context.Context, c *Conn, cfg *ConnConfig, id *identity, opts [
 }
 
 // connectConfined connects with a claim to a server that has refused this client without one.
-func (c *Conn) connectConfined(ctx context.Context, server *url.URL, name string, opts []nats.Option) error {
+func (c *Conn) connectConfined(ctx context.Context, server *url.URL, name, secret string, opts []nats.Option) error {
 	ctx, cancel := context.WithTimeout(ctx, c.dialer.timeout)
 	defer cancel()
 	s, err := c.dialer.dialAny(ctx, []*url.URL{server}, "")
@@ -265,7 +266,7 @@ func (c *Conn) connectConfined(ctx context.Context, server *url.URL, name string
 		return errors.Join(nats.ErrNoServers, err)
 	}
 
-	claim := newClaim(name)
+	claim := newClaim(name, secret)
 	if c.nc, err = c.dialer.newClient(s, append(slices.Clip(opts), nats.UserInfoHandler(claim.userInfo))); err == nil {
 		c.claim = claim
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
@@ -36,6 +37,11 @@ func (a *app) checkCmd() *cobra.Command {
 				return err
 			}
 
+			compares, err := wantsComparison(c, &s)
+			if err != nil {
+				return err
+			}
+
 			tools, err := toolchain.Find(c.Context(), parsed.dir)
 			if err != nil {
 				return programError(c.Context(), err)
@@ -51,12 +57,19 @@ func (a *app) checkCmd() *cobra.Command {
 			if err != nil {
 				return programError(c.Context(), err)
 			}
-			return a.printFindings(findings, options.Copies)
+			faults := a.printFindings(findings, options.Copies)
+			if compares {
+				return cmp.Or(programError(c.Context(), a.compareWithState(c.Context(), parsed, &s)), faults)
+			}
+			return faults
 		},
 	}
 
 	addPlacementFlags(c, &s)
 	c.Flags().BoolVar(&asCopies, "as-copies", false, "check a server that has no roots yet, and suggest some")
+	c.Flags().StringVar(&s.Hub, "hub", "", "`URLs` of a hub: also tell whether this build can join the state of copies there")
+	c.Flags().StringVar(&s.Cluster, "cluster", "", "with -hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
+	c.Flags().StringVar(&s.State, "name", "", "with -hub: `name` of the state (default $DISTGEAR_STATE, state in distgear.yaml, or the program's name)")
 	return c
 }
 

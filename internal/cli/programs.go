@@ -169,7 +169,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts: `folder` on the hosts in which programs are kept and executed (default ~/.cache/distgear/programs)")
 	f.StringVar(&p.settings.Hub, "hub", "", "`URLs` of a hub, so that other machines can join (default $DISTGEAR_HUB, or no hub)")
 	f.StringVar(&p.settings.Cluster, "cluster", "", "with a hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	f.StringVar(&run.name, "name", "", "with a hub: `name` of the program run (default $DISTGEAR_RUN, or the program's name)")
+	f.StringVar(&run.name, "name", "", "with a hub: `name` of the program run, or of the state of copies (default $DISTGEAR_RUN or $DISTGEAR_STATE, or the program's name)")
 	f.StringVar(&run.role, "role", "", "with a hub: the `role` home, member or auto (default $DISTGEAR_ROLE or home)")
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
 	f.StringVar(&run.workers, "workers", "", "with a hub: `number` of standing workers to send the program to, and to wait for (default $DISTGEAR_WORKERS or 0)")
@@ -191,7 +191,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	}
 
 	if p.hasRoots() || c.Flags().Changed("copies") {
-		return a.runCopies(c, builder, p, targets, options)
+		return a.runCopies(c, builder, p, run, targets, options)
 	}
 
 	remote, err := a.chooseHub(c, &p.settings, run, hosts)
@@ -252,10 +252,8 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 		return remote, err
 	}
 
-	for _, name := range []string{"cluster", "name", "role", "members", "workers", "durable"} {
-		if c.Flags().Changed(name) {
-			return nil, usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
-		}
+	if err := refuseFlagsOfHub(c); err != nil {
+		return nil, err
 	}
 	if strings.EqualFold(strings.TrimSpace(os.Getenv("DISTGEAR_ROLE")), "member") {
 		return nil, usageErrorf(c, "DISTGEAR_ROLE is member, but there is no hub: give its address with -hub, or unset the role to run the whole program here")
@@ -266,6 +264,16 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 		}
 	}
 	return nil, nil //nolint:nilnil // a run needs no real hub
+}
+
+// refuseFlagsOfHub refuses the flags that mean nothing without a hub.
+func refuseFlagsOfHub(c *cobra.Command) error {
+	for _, name := range []string{"cluster", "name", "role", "members", "workers", "durable"} {
+		if c.Flags().Changed(name) {
+			return usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
+		}
+	}
+	return nil
 }
 
 // launchProgram runs a program with the command's streams and signals. The error has its exit code.
@@ -294,13 +302,16 @@ func (a *app) buildProgramCmd() *cobra.Command {
 	var p programCall
 	var output string
 	c := a.programCmd("build [flags] [PACKAGES|FILES]", &p, func(c *cobra.Command, builder *build.Builder) error {
-		if p.hasRoots() {
-			return usageErrorf(c, "%s", copiesAreLocal)
-		}
-
 		config := bundle.Config{
 			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local,
+		}
+		if p.hasRoots() {
+			if err := refuseFlagsOfHome(c); err != nil {
+				return err
+			}
+			config.Version = versionWithCopies
+			config.Copies = &bundle.Copies{Sharing: p.settings.Copies, State: p.settings.State, Lease: p.settings.Lease}
 		}
 		return builder.Bundle(c.Context(), p.rest, output, config)
 	})

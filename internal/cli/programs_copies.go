@@ -3,48 +3,106 @@ package cli
 // This file runs a program with roots as copies.
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/program/build"
+	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/roots"
+	"github.com/distgear/distgear/internal/settings"
 )
 
-// copiesAreLocal is why a program with roots can use no hub. It would run there with a home, and share nothing.
-const copiesAreLocal = distgear.ConfigFile + " names roots, and copies run only on one machine, with `distgear run -copies N` and no hub"
+// versionWithCopies marks a built file with roots. An agent that knows no copies refuses it, and does not run it
+// with a home.
+const versionWithCopies = distgear.Version + "+copies"
+
+// A copyLauncher is launch.RunCopies or launch.RunCopy.
+type copyLauncher func(context.Context, launch.Options, launch.Sharing) (int, error)
 
 func (p *programCall) hasRoots() bool { return len(p.settings.Copies.Roots) > 0 }
 
-func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall, targets []string, options launch.Options) (err error) {
+// refuseFlagsOfHome refuses the flags that mean nothing for copies.
+func refuseFlagsOfHome(c *cobra.Command) error {
+	for _, name := range []string{
+		"processes", "hosts", "allow-missing", "host-dir", "role", "members", "workers", "explain", "race", "home", "spread", "paged", "local",
+	} {
+		if c.Flags().Changed(name) {
+			return usageErrorf(c, "-%s is not for copies, and %s names roots: use `distgear run -copies N`, or start a built file on each machine",
+				name, distgear.ConfigFile)
+		}
+	}
+	return nil
+}
+
+func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, targets []string, options launch.Options) (err error) {
 	switch {
 	case !p.hasRoots():
 		return usageErrorf(c, "-copies needs to know what they share: add a line such as `roots: main.main.srv` to %s", distgear.ConfigFile)
 	case p.copies < 1 || p.copies > maxProcesses:
 		return usageErrorf(c, "-copies is %d: want 1 to %d", p.copies, maxProcesses)
-	case p.settings.Hub != "":
-		return usageErrorf(c, "%s", copiesAreLocal)
 	}
-	for _, name := range []string{
-		"processes", "hosts", "allow-missing", "host-dir", "cluster", "name", "role", "members", "workers", "durable",
-		"explain", "race", "home", "spread", "paged", "local",
-	} {
-		if c.Flags().Changed(name) {
-			return usageErrorf(c, "-%s is not for copies: %s", name, copiesAreLocal)
-		}
-	}
-
-	s := p.settings.Copies
-	options.Binary, err = builder.ExecutableOfCopies(c.Context(), targets, roots.Names{Roots: s.Roots, Fields: slices.Concat(s.Own, s.Shared), Join: s.Join})
-	if err != nil {
+	if err := refuseFlagsOfHome(c); err != nil {
 		return err
 	}
+	s := &p.settings
+	if s.Hub == "" {
+		if err := refuseFlagsOfHub(c); err != nil {
+			return err
+		}
+	}
+	if durable := c.Flag("durable"); durable.Changed {
+		run.durable = durable.Value.String()
+	}
 
+	if options.Binary, err = builder.ExecutableOfCopies(c.Context(), targets, build.NamesOf(s.Copies)); err != nil {
+		return err
+	}
 	options.Processes = p.copies
-	return a.launchWith(c.Context(), options, func(ctx context.Context, o launch.Options) (int, error) {
-		return launch.RunCopies(ctx, o, launch.Sharing(s))
+	s.State = cmp.Or(strings.TrimSpace(run.name), s.State, filepath.Base(options.Binary))
+	return a.launchCopies(c.Context(), s, run.durable, options, launch.RunCopies)
+}
+
+// runBuiltCopy is runBundle for a program with roots.
+func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *settings.Settings, options launch.Options) error {
+	// The compiled code knows only the roots of its build, whatever a file in the working directory says now.
+	s.Copies = built.Copies.Sharing
+	s.State, s.Lease = cmp.Or(s.State, built.Copies.State, built.Name), cmp.Or(s.Lease, built.Copies.Lease)
+	s.Hub = os.Getenv("DISTGEAR_HUB")
+	return a.launchCopies(ctx, s, "", options, launch.RunCopy)
+}
+
+// launchCopies is launchProgram for copies, with or without a hub. options.Env adds to the environment, and
+// durable is as in hubRun.
+func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable string, options launch.Options, run copyLauncher) error {
+	options.Env, options.ProcessName = withoutHub(append(os.Environ(), options.Env...)), s.Name
+	if s.Hub != "" {
+		h, err := newStateHub(s, options.Binary, a.errs)
+		if err != nil {
+			return exitErrorf(NeverRan, "%w", err)
+		}
+		if h.config.Durable, err = parseDurable(durable); err != nil {
+			return exitErrorf(Usage, "%w", err)
+		}
+		defer h.close()
+		options.Hub, options.Started = h, h.guardCopy
+	}
+
+	return a.launchWith(ctx, options, func(ctx context.Context, o launch.Options) (int, error) {
+		return run(ctx, o, launch.Sharing(s.Copies))
 	})
+}
+
+// guardCmd returns the hidden command that a launcher of copies starts beside them.
+func (a *app) guardCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: guard.Command, Hidden: true, Args: cobra.NoArgs,
+		Run: func(*cobra.Command, []string) { guard.Serve(a.in) },
+	}
 }

@@ -90,15 +90,24 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 		h.mayRename = h.config.Name == ""
 		faults = append(faults, h.requireHome("a run with workers"))
 	}
-	durable := setting(run.durable, "DISTGEAR_DURABLE", "false")
-	if h.config.Durable, err = strconv.ParseBool(durable); err != nil {
-		faults = append(faults, fmt.Errorf("DISTGEAR_DURABLE is %q: want true or false", durable))
+	if h.config.Durable, err = parseDurable(run.durable); err != nil {
+		faults = append(faults, err)
 	}
 
 	if err := errors.Join(faults...); err != nil {
 		return nil, exitErrorf(Usage, "%w", err)
 	}
 	return h, nil
+}
+
+// parseDurable returns the value of the flag, or of its variable if the flag is empty.
+func parseDurable(flag string) (bool, error) {
+	text := cmp.Or(flag, strings.TrimSpace(os.Getenv("DISTGEAR_DURABLE")), "false")
+	durable, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, fmt.Errorf("DISTGEAR_DURABLE is %q: want true or false", text)
+	}
+	return durable, nil
 }
 
 // requireHome makes the process home, for something that only home can have.
@@ -294,7 +303,7 @@ const versionWithoutHeap = "0.1.0"
 // canRunBundleOf reports whether this command can run the woven part of a file that the given
 // version has built.
 func canRunBundleOf(version string) bool {
-	return version == distgear.Version || version == versionWithoutHeap
+	return version == distgear.Version || version == versionWithCopies || version == versionWithoutHeap
 }
 
 // runBundle runs a built program as one process of a run. args begins with the program's name.
@@ -338,6 +347,9 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		Binary: program.Woven.Name(), Name: args[0], Args: args[1:], Lease: s.TTL,
 		Env:   []string{"DISTGEAR_WOVEN_EXECUTABLE=" + program.Origin},
 		Modes: modes, Home: s.Home, Spread: s.Spread, Paged: s.Paged, Memory: memory, Local: s.Local,
+	}
+	if program.Copies != nil {
+		return a.runBuiltCopy(ctx, &program.Config, &s, options)
 	}
 	if os.Getenv("DISTGEAR_HUB") == "" {
 		options.Env = append(os.Environ(), options.Env...)

@@ -128,9 +128,6 @@ var policy = []importRule{
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
 	{path: "internal/program/status"},
-	{path: "internal/program/bundle", may: "internal/woven"},
-	// The files that other machines need for a run, and their cache.
-	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle github.com/klauspost/compress/zstd"},
 	// The hub's side of standing workers, and its messages.
 	{path: "internal/program/pool", may: "internal/bytesize internal/program/ship internal/program/status"},
 	// Operations carry the arguments of the machines.
@@ -151,6 +148,12 @@ var policy = []importRule{
 	{path: "hub", may: "internal/gcpace internal/program/pool internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/status internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
+	// Ends the sessions of a launcher that was killed.
+	{path: "internal/program/guard", may: "internal/program/relay"},
+	// A built file has the settings of its copies.
+	{path: "internal/program/bundle", may: "internal/settings internal/woven"},
+	// The files that other machines need for a run, and their cache.
+	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle github.com/klauspost/compress/zstd"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/program/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
@@ -210,9 +213,9 @@ var policy = []importRule{
 	// Members on other machines, through ssh.
 	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/program/ship"},
 	// Calls both go commands, and joins their outputs.
-	{path: "internal/program/build", may: "internal/program/roots internal/program/bundle internal/program/toolchain"},
+	{path: "internal/program/build", may: "internal/settings internal/program/roots internal/program/bundle internal/program/toolchain"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/program/pool internal/program/ship internal/program/sshhosts internal/program/worker internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/roots internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/program/guard internal/program/pool internal/program/ship internal/program/sshhosts internal/program/worker internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/roots internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.

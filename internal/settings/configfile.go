@@ -187,6 +187,10 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			fault("%s: %w", name, err)
 		}
 	}
+
+	if err := f.Copies.checkUpgrade(); err != nil {
+		faults = append(faults, fmt.Errorf("line %d: %w", first["renamed"], err))
+	}
 	return f, faults
 }
 

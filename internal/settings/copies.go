@@ -2,9 +2,14 @@ package settings
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/distgear/distgear/internal/durations"
 )
 
 // Copies says what the copies of a server share. It belongs to the program's source, so only the file sets it.
@@ -21,7 +26,14 @@ var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "dropp
 
 // read sets one of keysOfCopies.
 func (c *Copies) read(key string, value *yaml.Node) error {
+	if key == "renamed" {
+		value = flattenPairs(value)
+	}
 	text, err := readValue(value, key != "join" && key != "unlocked")
+	if err != nil {
+		return err
+	}
+
 	switch text = strings.TrimSpace(text); key {
 	case "roots":
 		c.Roots = SplitList(text)
@@ -30,11 +42,11 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 	case "shared":
 		c.Shared = SplitList(text)
 	case "dropped":
-		c.Dropped = SplitList(text)
+		c.Dropped, err = parseStoredNames(text)
 	case "added":
-		c.Added = SplitList(text)
+		c.Added, err = parseStoredNames(text)
 	case "renamed":
-		c.Renamed = SplitList(text)
+		c.Renamed, err = parseRenamings(text)
 	case "join":
 		c.Join = text
 	default:
@@ -43,4 +55,105 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		}
 	}
 	return err
+}
+
+// flattenPairs turns a mapping, or a list with mappings, into a list of texts "key=value".
+func flattenPairs(n *yaml.Node) *yaml.Node {
+	list := &yaml.Node{Kind: yaml.SequenceNode}
+	switch n.Kind {
+	case yaml.MappingNode:
+		for pair := range slices.Chunk(n.Content, 2) {
+			list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: pair[0].Value + "=" + pair[1].Value})
+		}
+	case yaml.SequenceNode:
+		for _, item := range n.Content {
+			list.Content = append(list.Content, flattenPairs(item).Content...)
+		}
+	default:
+		list.Content = append(list.Content, n)
+	}
+	return list
+}
+
+var (
+	// storedName matches a package's path, and names behind it. These may have type arguments, or be a receiver.
+	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
+
+	renamingSign = regexp.MustCompile(`\s*(=>|->|→|=)\s*`)
+)
+
+func checkStoredName(name string) error {
+	if !storedName.MatchString(name) {
+		return fmt.Errorf("%.100q is no full name of a type, field, root or function: want one such as main.Cart or main.Cart.sum", name)
+	}
+	return nil
+}
+
+// parseStoredNames checks only the form of names. They may be those of an earlier build.
+func parseStoredNames(text string) (names []string, err error) {
+	for _, name := range SplitList(text) {
+		if err := checkStoredName(name); err != nil {
+			return nil, err
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+// parseRenamings returns entries old=new, without spaces.
+func parseRenamings(text string) (entries []string, err error) {
+	newNames := map[string]string{}
+	for _, entry := range SplitList(renamingSign.ReplaceAllString(text, "=")) {
+		from, to, _ := strings.Cut(entry, "=")
+		if from == "" || to == "" || strings.Contains(to, "=") {
+			return nil, fmt.Errorf("%.200q: want the old name, = and the new one, such as main.Cart.sum=main.Cart.total", entry)
+		}
+		for _, name := range []string{from, to} {
+			if err := checkStoredName(name); err != nil {
+				return nil, err
+			}
+		}
+
+		switch earlier := newNames[from]; {
+		case from == to:
+			return nil, fmt.Errorf("%s is renamed to itself", from)
+		case earlier == "":
+			newNames[from], entries = to, append(entries, entry)
+		case earlier != to:
+			return nil, fmt.Errorf("%s has two new names, %s and %s", from, earlier, to)
+		}
+	}
+	return entries, nil
+}
+
+// checkUpgrade refuses keys that contradict each other.
+func (c *Copies) checkUpgrade() error {
+	for _, entry := range c.Renamed {
+		if from, _, _ := strings.Cut(entry, "="); slices.Contains(c.Dropped, from) {
+			return fmt.Errorf("%s is both renamed and dropped: remove one of the two", from)
+		}
+	}
+	return nil
+}
+
+// The limits of a lease. A hub waits a day at most, and a copy must never count on more than its hub grants.
+const (
+	shortestLease = 200 * time.Millisecond
+	longestLease  = time.Hour
+)
+
+// mergeLease sets a lease that is still zero from the text of a setting.
+func (s *Settings) mergeLease(text, from string) (err error) {
+	if s.Lease != 0 || strings.TrimSpace(text) == "" {
+		return nil
+	}
+	if s.Lease, err = durations.Parse(text); err != nil {
+		return fmt.Errorf("lease in %s: %w", from, err)
+	}
+	if s.Lease < shortestLease || s.Lease > longestLease {
+		return fmt.Errorf("lease in %s is %v: want %v to %v", from, s.Lease, shortestLease, longestLease)
+	}
+	return nil
 }

@@ -3,6 +3,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -42,7 +43,10 @@ type Settings struct {
 	// Local lists the folders that each machine of a woven program has for itself.
 	Local []string
 
+	// State and Lease are the name of the state that Copies share at a hub, and how long the hub waits for a silent copy.
 	Copies Copies
+	State  string
+	Lease  time.Duration
 
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
@@ -52,7 +56,7 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
-	TTL                                                              string
+	TTL, State, Lease                                                string
 	Memory, MapMemory, ProgramMemory                                 string
 	Copies                                                           Copies
 	Home, Spread, Paged, Local                                       []string
@@ -63,10 +67,10 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local"}, keysOfCopies)
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease"}, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache"})
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease"})
 
 const envPrefix = "DISTGEAR_"
 
@@ -108,6 +112,10 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.ProgramMemory
 	case "ttl":
 		return &f.TTL
+	case "state":
+		return &f.State
+	case "lease":
+		return &f.Lease
 	}
 	return nil
 }
@@ -146,7 +154,8 @@ func (s *Settings) Fill(file string) error {
 
 // readEnvironment reads the DISTGEAR_ variables.
 func readEnvironment() (*rawSettings, error) {
-	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY")}
+	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY"), Lease: os.Getenv(envPrefix + "LEASE")}
+	env.State = cmp.Or(strings.TrimSpace(os.Getenv(envPrefix+"STATE")), os.Getenv(envPrefix+"RUN"))
 	if paged := os.Getenv(envPrefix + "PAGED"); paged != "" {
 		env.Paged = SplitList(paged)
 	}
@@ -218,7 +227,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	}{
 		{&s.Cluster, f.Cluster}, {&s.Name, f.Name}, {&s.Dir, f.Dir}, {&s.Token, f.Token}, {&s.Credentials, f.Credentials},
 		{&s.Route, strings.TrimSpace(f.Route)}, {&s.Peers, strings.TrimSpace(f.Peers)}, {&s.Memory, strings.TrimSpace(f.Memory)},
-		{&s.TLS, strings.TrimSpace(f.TLS)}, {&s.Rights, strings.TrimSpace(f.Rights)},
+		{&s.TLS, strings.TrimSpace(f.TLS)}, {&s.Rights, strings.TrimSpace(f.Rights)}, {&s.State, strings.TrimSpace(f.State)},
 	} {
 		if *x.to == "" {
 			*x.to = x.v
@@ -249,6 +258,9 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 			return fmt.Errorf("ttl in %s: %w", from, err)
 		}
 		s.TTL = d
+	}
+	if err := s.mergeLease(f.Lease, from); err != nil {
+		return err
 	}
 	if err := errors.Join(mergeFlag(&s.TLSOptional, "tls_optional", f.TLSOptional, from), mergeFlag(&s.NoDirect, "no_direct", f.NoDirect, from)); err != nil {
 		return err

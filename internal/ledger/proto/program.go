@@ -50,6 +50,9 @@ type ProgramAnswer struct {
 	Copies  bool   `json:"copies,omitempty"`  // the hub has understood ProgramQuery.Copy
 	Durable bool   `json:"durable,omitempty"` // for a copy: the state outlives this hub
 
+	// HasState says that a copy has joined a state of this name. It is unknown if the ledger was Busy.
+	HasState bool `json:"hasState,omitempty"`
+
 	// NoRoom is why the processes of a durable run must send nothing for now. It is unknown if the ledger was Busy.
 	NoRoom string `json:"noRoom,omitempty"`
 	Busy   bool   `json:"busy,omitempty"`

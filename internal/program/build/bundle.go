@@ -22,7 +22,14 @@ import (
 // is this executable. The output is a file or a directory, as for `go build -o`; empty means a
 // file in the working directory with the program's name.
 func (b *Builder) Bundle(ctx context.Context, targets []string, output string, config bundle.Config) error {
-	if err := b.buildBoth(ctx, targets); err != nil {
+	weaver := b
+	if config.Copies != nil {
+		var err error
+		if weaver, err = b.withRoots(ctx, targets, NamesOf(config.Copies.Sharing)); err != nil {
+			return err
+		}
+	}
+	if err := b.buildBoth(ctx, weaver.flagsWithoutDebugInfo(), targets); err != nil {
 		return err
 	}
 	names, err := b.built(Plain, targets)
@@ -51,7 +58,7 @@ func (b *Builder) Bundle(ctx context.Context, targets []string, output string, c
 
 // buildBoth runs the plain and the woven build side by side. Both would report the program's
 // errors, so the messages of the woven one are shown only if it alone fails.
-func (b *Builder) buildBoth(ctx context.Context, targets []string) error {
+func (b *Builder) buildBoth(ctx context.Context, wovenFlags, targets []string) error {
 	overlay, err := b.writeOverlay()
 	if err != nil {
 		return err
@@ -63,7 +70,7 @@ func (b *Builder) buildBoth(ctx context.Context, targets []string) error {
 	plain := b.buildCommand(ctx, Plain, append(slices.Clone(b.config.Flags), "-overlay="+overlay), targets)
 	plain.Stdout, plain.Stderr = b.config.Stdout, b.config.Stderr
 	var wovenMessages bytes.Buffer
-	woven := b.buildCommand(ctx, Woven, b.flagsWithoutDebugInfo(), targets)
+	woven := b.buildCommand(ctx, Woven, wovenFlags, targets)
 	woven.Stdout, woven.Stderr = &wovenMessages, &wovenMessages
 
 	var plainErr, wovenErr error

@@ -13,29 +13,55 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/program/roots"
+	"github.com/distgear/distgear/internal/settings"
 )
 
 // ExecutableOfCopies is Executable for a woven program that tells its runtime where its roots are.
 func (b *Builder) ExecutableOfCopies(ctx context.Context, targets []string, names roots.Names) (string, error) {
+	marking, err := b.withRoots(ctx, targets, names)
+	if err != nil {
+		return "", err
+	}
+	return marking.Executable(ctx, Woven, targets)
+}
+
+// NamesOf returns the names in the settings that a build must find in the source.
+func NamesOf(s settings.Copies) roots.Names {
+	return roots.Names{Roots: s.Roots, Fields: slices.Concat(s.Own, s.Shared), Join: s.Join}
+}
+
+// withRoots returns a Builder for woven builds in whose source the roots are marked. It ends with b.
+func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.Names) (*Builder, error) {
 	if hasVersion(targets) || b.flag("overlay") != "" || b.flag("cover") != "" {
-		return "", errors.New("a program with roots is built from its source as it is: without @version, -overlay and -cover")
+		return nil, errors.New("a program with roots is built from its source as it is: without @version, -overlay and -cover")
 	}
 	packages, err := b.listPackages(ctx, targets)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+
+	var programs []string
+	for _, p := range packages {
+		if p.Name == "main" {
+			programs = append(programs, p.ImportPath)
+		}
+	}
+	if len(programs) > 1 {
+		return nil, fmt.Errorf("the roots are those of one program, and there are several (%s): name one", strings.Join(programs, ", "))
+	}
+
 	files, err := roots.Mark(packages, names)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	overlay, err := b.writeMarked(ctx, files)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 
 	marking := *b
 	marking.config.Flags = append(slices.Clone(b.config.Flags), "-overlay="+overlay)
-	return marking.Executable(ctx, Woven, targets)
+	return &marking, nil
 }
 
 func (b *Builder) listPackages(ctx context.Context, targets []string) (packages []roots.Package, err error) {

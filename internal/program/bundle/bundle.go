@@ -22,6 +22,9 @@ import (
 	"errors"
 	"io"
 	"os"
+	"time"
+
+	"github.com/distgear/distgear/internal/settings"
 )
 
 // AgentCommand is the hidden command that the stub calls.
@@ -43,6 +46,15 @@ type Config struct {
 	Modes, Home, Spread []string
 	Paged, Local        []string
 	Memory              int64 // bytes
+
+	Copies *Copies `json:",omitempty"` // nil for a program with a home
+}
+
+// Copies is what the build of a program with roots has fixed.
+type Copies struct {
+	Sharing settings.Copies
+	State   string        // empty means Config.Name
+	Lease   time.Duration // zero means the hub's default
 }
 
 // Unpacked is a bundle that is ready to run.

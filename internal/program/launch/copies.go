@@ -1,9 +1,8 @@
 package launch
 
 import (
-	"context"
-	"net"
 	"strings"
+	"time"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -43,16 +42,19 @@ func NewForCopies(o *Options) ForCopies {
 	return ForCopies{h}
 }
 
-// Attach implements Hub.
-func (h ForCopies) Attach(_ context.Context, conn net.Conn) (Link, error) {
-	return copyLink{h.Host.Attach(conn)}, nil
+// A LeasedLink is the Link of a copy whose hub is another process.
+type LeasedLink interface {
+	Link
+
+	// TTL returns the length of the copy's lease.
+	TTL() time.Duration
+
+	// Heard returns a number that stays the same only while the copy fails to respond.
+	Heard() uint64
+
+	// Done is closed when the copy has lost its hub, or the hub has expelled it.
+	Done() <-chan struct{}
+
+	// Err returns why the copy has lost its hub, or nil.
+	Err() error
 }
-
-// A copyLink has a copy treated as home, with its own streams and exit code. But its end ends no other.
-type copyLink struct{ Link }
-
-// Number implements Link.
-func (copyLink) Number() uint32 { return protocol.Home }
-
-// End implements Link.
-func (l copyLink) End(int, string) { l.Lost() }

@@ -18,8 +18,20 @@ import (
 // RunCopies starts o.Processes copies of a server, waits for all, and returns the greatest of their exit codes.
 // Only the first gets the input. A copy that is stopped for a lease is killed, since others wait for its locks.
 //
-// A copy counts as lost only once it has exited, so none can answer from locks that others have taken over.
+// It reports a copy as lost only once it has exited, so none can answer from locks that others have taken over.
 func RunCopies(ctx context.Context, o Options, sharing Sharing) (exit int, err error) {
+	return runCopies(ctx, o, sharing, true)
+}
+
+// RunCopy is RunCopies for one copy that stands for this process. It has no number, so its arguments stay as
+// they are, and its exit code gets no comment.
+func RunCopy(ctx context.Context, o Options, sharing Sharing) (exit int, err error) {
+	o.Processes = 1
+	return runCopies(ctx, o, sharing, false)
+}
+
+func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (exit int, err error) {
+	o.Lease = max(cmp.Or(o.Lease, DefaultLease), time.Millisecond)
 	if o.Env == nil {
 		o.Env = os.Environ()
 	}
@@ -41,11 +53,19 @@ func RunCopies(ctx context.Context, o Options, sharing Sharing) (exit int, err e
 	runtime.LockOSThread() // as in Run
 	defer runtime.UnlockOSThread()
 
-	s := &copySupervisor{Options: o, running: map[*process]int{}, exited: make(chan *process, max(o.Processes, 1))} // each exits once
+	s := &copySupervisor{Options: o, numbered: numbered, killed: make(chan struct{})}
+	s.exited = make(chan *copyProcess, max(o.Processes, 1)) // each exits once
 	defer s.killAll()
 	for i := range cap(s.exited) {
-		if err := s.start(ctx, i+1); err != nil {
-			return 0, fmt.Errorf("cannot start copy %d: %w", i+1, err)
+		c, interrupt, err := s.prepare(ctx, i+1, signals)
+		if interrupt != 0 {
+			return exitBySignal + int(interrupt), nil
+		}
+		if err == nil {
+			err = s.start(c, i+1)
+		}
+		if err != nil {
+			return 0, err
 		}
 	}
 	return s.supervise(ctx, signals)
@@ -55,44 +75,91 @@ func RunCopies(ctx context.Context, o Options, sharing Sharing) (exit int, err e
 type copySupervisor struct {
 	Options
 
+	numbered   bool
 	goroutines sync.WaitGroup
-	running    map[*process]int // with the number of each
-	exited     chan *process
+	running    []*copyProcess
+	exited     chan *copyProcess
+	killed     chan struct{} // closed by killAll
 }
 
-func (s *copySupervisor) start(ctx context.Context, number int) error {
+type copyProcess struct {
+	*process
+
+	name   string
+	leased LeasedLink // nil at a hub within this process
+
+	// These belong to the supervisor.
+	health    health
+	condemned bool
+
+	linkErr error // set by wait: why the link has ended before the process
+}
+
+// prepare attaches a copy. A hub may let it wait, so a signal that would end a program ends that wait.
+func (s *copySupervisor) prepare(ctx context.Context, number int, signals <-chan os.Signal) (c *copyProcess, interrupt syscall.Signal, err error) {
 	o := s.Options
-	o.Args = nil
-	for _, argument := range s.Args {
-		o.Args = append(o.Args, strings.ReplaceAll(argument, CopyNumber, strconv.Itoa(number)))
+	c = &copyProcess{name: "this copy"}
+	if s.numbered {
+		c.name, o.Args = "copy "+strconv.Itoa(number), nil
+		for _, argument := range s.Args {
+			o.Args = append(o.Args, strings.ReplaceAll(argument, CopyNumber, strconv.Itoa(number)))
+		}
 	}
 	if number > 1 {
 		o.Stdin = nil
 	}
 
-	p, err := prepareProcess(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
-	if err != nil {
-		return err
-	}
-	if err := p.cmd.Start(); err != nil {
-		p.abandon()
-		return err
-	}
-	p.closeFiles()
-
-	s.running[p] = number
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	prepared := make(chan preparation)
 	s.goroutines.Go(func() {
-		p.wait(nil)
-		s.exited <- p
+		p, err := prepareWithStreams(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
+		prepared <- preparation{p, err}
+	})
+
+	for {
+		select {
+		case received := <-signals:
+			if received != syscall.SIGUSR1 && received != syscall.SIGUSR2 && received != syscall.SIGCONT {
+				interrupt = received.(syscall.Signal)
+				cancel()
+			}
+		case result := <-prepared:
+			if c.process = result.process; result.err == nil && interrupt != 0 {
+				c.abandon()
+			}
+			return c, interrupt, result.err
+		}
+	}
+}
+
+func (s *copySupervisor) start(c *copyProcess, number int) error {
+	if err := c.cmd.Start(); err != nil {
+		c.abandon()
+		return fmt.Errorf("cannot start %s: %w", c.name, err)
+	}
+	c.closeFiles()
+
+	if c.leased, _ = c.link.(LeasedLink); c.leased != nil {
+		s.Lease = min(s.Lease, c.leased.TTL())
+	}
+	s.running = append(s.running, c)
+	s.goroutines.Go(func() {
+		c.wait(s.killed)
+		s.exited <- c
 	})
 	if s.Started != nil {
-		s.Started(number, p.cmd.Process)
+		s.Started(number, c.cmd.Process)
 	}
 	return nil
 }
 
 func (s *copySupervisor) supervise(ctx context.Context, signals <-chan os.Signal) (exit int, err error) {
-	checks := time.NewTicker(max(cmp.Or(s.Lease, DefaultLease), time.Millisecond) / checksPerLease)
+	interval := s.Lease / checksPerLease
+	for _, c := range s.running {
+		c.health = health{interval: interval, patience: s.Lease}
+	}
+	checks := time.NewTicker(interval)
 	defer checks.Stop()
 
 	for len(s.running) > 0 {
@@ -100,36 +167,80 @@ func (s *copySupervisor) supervise(ctx context.Context, signals <-chan os.Signal
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		case received := <-signals:
-			for p := range s.running {
-				p.forward(received)
+			for _, c := range s.running {
+				c.health.interrupted = c.health.interrupted || received == syscall.SIGINT || received == syscall.SIGTERM
+				c.forward(received)
 			}
 		case <-checks.C:
-			s.killStopped()
-		case p := <-s.exited:
-			if p.exitCode() != 0 && p.status.Signal() != syscall.SIGINT {
-				_, _ = fmt.Fprintf(s.Stderr, "distgear: copy %d: %v\n", s.running[p], p.cmd.ProcessState)
-			}
-			delete(s.running, p)
-			exit = max(exit, p.exitCode())
+			s.killUnhealthy()
+		case c := <-s.exited:
+			s.printCause(c)
+			s.running = slices.DeleteFunc(s.running, func(other *copyProcess) bool { return other == c })
+			exit = max(exit, c.exitCode())
 		}
 	}
 	return exit, nil
 }
 
-func (s *copySupervisor) killStopped() {
-	for p, number := range s.running {
-		if !p.stopped() {
-			p.failedChecks = 0
-		} else if p.failedChecks++; p.failedChecks > checksPerLease {
-			_, _ = fmt.Fprintf(s.Stderr, "distgear: copy %d has been stopped for too long, and is killed to free its locks\n", number)
-			p.signal(syscall.SIGKILL)
+func (s *copySupervisor) printCause(c *copyProcess) {
+	switch by := c.status.Signal(); {
+	case c.exitCode() == 0 || by == syscall.SIGINT:
+	case c.linkErr != nil: // the process knows only that its socket has ended
+		_, _ = fmt.Fprintf(s.Stderr, "distgear: %s has ended: %v\n", c.name, c.linkErr)
+	case s.numbered || c.status.Signaled() && by != syscall.SIGTERM && by != syscall.SIGPIPE && !c.condemned:
+		_, _ = fmt.Fprintf(s.Stderr, "distgear: %s: %v\n", c.name, c.cmd.ProcessState)
+	}
+}
+
+func (s *copySupervisor) killUnhealthy() {
+	for _, c := range s.running {
+		v := vitals{stopped: c.stopped()}
+		if l := c.leased; l != nil {
+			v.lease, v.heard, v.waitsForRoom = l.TTL(), l.Heard(), l.WaitsForRoom()
+			v.cpu, _ = ReadLoad(c.cmd.Process.Pid)
+			select {
+			case <-l.Done():
+				v.cutOff = true
+			default:
+			}
+		}
+
+		// Kill fails for a copy that has exited, and whose link is only being closed.
+		if reason := c.health.check(v); reason != "" && !c.condemned && c.cmd.Process.Kill() == nil {
+			c.condemned = true
+			_, _ = fmt.Fprintln(s.Stderr, "distgear:", c.name, reason)
 		}
 	}
 }
 
 func (s *copySupervisor) killAll() {
-	for p := range s.running {
-		p.signal(syscall.SIGKILL)
+	for _, c := range s.running {
+		c.signal(syscall.SIGKILL)
 	}
+	close(s.killed)
 	s.goroutines.Wait()
+}
+
+// wait waits for the copy to exit, and then reports it to the hub as lost, behind its last message.
+func (c *copyProcess) wait(killed <-chan struct{}) {
+	c.awaitExit()
+	if c.leased != nil {
+		c.linkErr = c.leased.Err()
+	}
+	defer c.link.Lost()
+
+	_ = c.conn.CloseRead() // as in process.wait
+	for {
+		select {
+		case <-c.link.Drained():
+			return
+		case <-killed:
+			return
+		case <-time.After(outputDelay):
+			// No client has seen what is still on its way.
+			if c.status.Signaled() || c.link.WaitsForRoom() {
+				return
+			}
+		}
+	}
 }

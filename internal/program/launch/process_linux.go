@@ -44,6 +44,17 @@ type process struct {
 
 // prepareProcess returns a process that is attached to the hub, if there is one, but not started.
 func prepareProcess(ctx context.Context, o *Options, env []string) (*process, error) {
+	p, err := prepareWithStreams(ctx, o, env)
+	if err == nil && p.number != protocol.Home {
+		p.stderr = &heldOutput{to: o.Stderr}
+		p.cmd.Stdin, p.cmd.Stderr = nil, p.stderr
+		p.cmd.SysProcAttr.Setpgid = true
+	}
+	return p, err
+}
+
+// prepareWithStreams is prepareProcess for home or a copy, which have the caller's streams and process group.
+func prepareWithStreams(ctx context.Context, o *Options, env []string) (*process, error) {
 	cmd := &exec.Cmd{
 		Path: o.Binary, Args: append([]string{cmp.Or(o.Name, o.Binary)}, o.Args...), Env: env, Dir: o.Dir,
 		Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr,
@@ -57,11 +68,6 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 			p.closeFiles()
 			return nil, err
 		}
-	}
-	if p.number != protocol.Home {
-		p.stderr = &heldOutput{to: o.Stderr}
-		cmd.Stdin, cmd.Stderr = nil, p.stderr
-		cmd.SysProcAttr.Setpgid = true
 	}
 	return p, nil
 }
@@ -157,10 +163,7 @@ func inheritedFiles() (files []*os.File) {
 // wait waits for the process to exit and reports its end to the hub, behind its last message.
 // killed is closed when all processes have been killed.
 func (p *process) wait(killed <-chan struct{}) {
-	p.status = syscall.WaitStatus(syscall.SIGKILL) // in case the system does not tell
-	if _ = p.cmd.Wait(); p.cmd.ProcessState != nil {
-		p.status = p.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	}
+	p.awaitExit()
 	if p.link == nil {
 		return
 	}
@@ -181,6 +184,13 @@ func (p *process) wait(killed <-chan struct{}) {
 	default:
 		p.trace = cmp.Or(p.stderr.take(), fmt.Sprintf("distgear: %v exited with code %d\n", p, code))
 		p.link.End(code, p.trace)
+	}
+}
+
+func (p *process) awaitExit() {
+	p.status = syscall.WaitStatus(syscall.SIGKILL) // in case the system does not tell
+	if _ = p.cmd.Wait(); p.cmd.ProcessState != nil {
+		p.status = p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	}
 }
 

@@ -15,3 +15,6 @@ func Run(context.Context, Options) (exit int, err error) {
 
 // RunCopies fails as Run does.
 func RunCopies(ctx context.Context, o Options, _ Sharing) (int, error) { return Run(ctx, o) }
+
+// RunCopy fails as Run does.
+func RunCopy(ctx context.Context, o Options, _ Sharing) (int, error) { return Run(ctx, o) }

@@ -3,6 +3,7 @@ package relay
 import (
 	"cmp"
 	"context"
+	cryptorand "crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ const (
 	First  = program.First  // home if the name has no run, and otherwise a member
 	Home   = program.Home   // refused if the name has a run
 	Member = program.Member // waits until the name has a run
+	Copy   = program.Copy   // of a server, whose state has the name
 )
 
 // ErrRefused is the error of Attach when the hub does not admit the process. The run is unchanged.
@@ -66,15 +68,20 @@ type Config struct {
 	Load func() (cpu time.Duration, memory int64)
 
 	// Durable keeps the run in the ledger, so that it outlives a restart or take-over of the hub.
-	// It is the same for all processes of a run.
+	// It is the same for all processes of a run. The state of a Copy is durable wherever it can be,
+	// and Durable refuses other hubs.
 	Durable bool
+
+	// NeedsState is for a Copy that must not begin a state: see ErrNoState.
+	NeedsState bool
 
 	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
 	WithoutHeap bool
 
 	// TTL is how long the relay may be silent before its process is lost. A cut link or a restart
 	// of the hub is survived if it is over within two thirds of that. Zero means 3 times the hub's
-	// TTL, and 10 times with Durable: 9 s and 30 s by default.
+	// TTL, and 10 times with Durable: 9 s and 30 s by default. A Copy always has the shorter one: the
+	// others wait that long for its locks, and nothing is lost when it is started again.
 	TTL time.Duration
 
 	// ConnectTimeout limits the wait for a hub, but not a Member's wait for home. Zero means 30 s.
@@ -113,20 +120,26 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	if err == nil {
 		err = p.awaitAdmission(ctx, &cfg)
 	}
-	if err == nil {
+	if err == nil && cfg.Role != Copy {
 		err = p.startReports(&cfg)
 	}
 	if err != nil {
 		p.reportRefusal(ctx, &cfg, err)
 		p.Close()
+		if cfg.Role == Copy {
+			return nil, fmt.Errorf("state %q: %w", cfg.Name, err)
+		}
 		return nil, fmt.Errorf("program %q: %w", cfg.Name, err)
 	}
 
-	if p.number == protocol.Home {
+	switch {
+	case cfg.Role == Copy:
+		p.serveCopy()
+	case p.number == protocol.Home:
 		p.goroutines.Go(client.forwardHome)
 		p.goroutines.Go(func() { p.watchArrivals(&cfg) })
 		p.goroutines.Go(func() { p.watchRoom(&cfg) })
-	} else {
+	default:
 		p.goroutines.Go(func() { p.forwardToHub(conn) })
 	}
 	if cfg.Durable && !cfg.WithoutHeap {
@@ -157,7 +170,7 @@ func (cfg *Config) check() (err error) {
 	if cfg.Build == "" || len(cfg.Build) > maxName {
 		faults = append(faults, fmt.Errorf("the build ID has %d bytes, not 1 to %d", len(cfg.Build), maxName))
 	}
-	if cfg.Role > Member {
+	if cfg.Role > Copy {
 		faults = append(faults, fmt.Errorf("there is no role %d", cfg.Role))
 	}
 	if cfg.TTL < 0 {
@@ -171,10 +184,11 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
 	defer cancel()
 
+	name, secret := proto.ProgramPrefix+cfg.Name, cryptorand.Text()
 	var once sync.Once
 	p.hub, err = broker.Dial(ctx, broker.ConnConfig{
 		URLs: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear program " + cfg.Name, Logger: cfg.Logger,
-		TLS: cfg.TLS, Claim: proto.ProgramPrefix + cfg.Name,
+		TLS: cfg.TLS, Claim: name, ClaimSecret: secret,
 		OnRetry: func(cause error) {
 			once.Do(func() {
 				cfg.Notify(fmt.Sprintf("no hub answers at %s, trying for %v: %v", p.hubName, cfg.ConnectTimeout, cause))
@@ -195,8 +209,17 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	})
 	place, err := askHub(ctx, p.hub, cfg, 0)
 	slow.Stop()
+	for err == nil && place.Busy && cfg.NeedsState { // the hub has paused before such an answer
+		place, err = askHub(ctx, p.hub, cfg, 0)
+	}
 	if err != nil {
 		return err
+	}
+	if cfg.Role == Copy {
+		if err := p.checkPlaceOfCopy(cfg, &place); err != nil {
+			return err
+		}
+		cfg.Durable = place.Durable
 	}
 	if place.Refusal != "" {
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
@@ -208,14 +231,27 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	p.place = place
 
 	ttl := memoryTTLs * proto.TTL(place.TTL)
-	if cfg.Durable {
+	if cfg.Durable && cfg.Role != Copy {
 		ttl = durableTTLs * proto.TTL(place.TTL)
 	}
-	name := proto.ProgramPrefix + cfg.Name
-	client := ledger.New(ledger.Config{Conn: p.hub, Prefix: place.Prefix, Name: name, TTL: cmp.Or(cfg.TTL, ttl), Logger: cfg.Logger})
+	ttl = proto.TTL(uint64(cmp.Or(cfg.TTL, ttl).Milliseconds())) // as the hub will read it
+	p.leaseClock = leaseClock{tolerance: ttl / 32, steady: readClocks()}
+
+	client := ledger.New(ledger.Config{Conn: p.hub, Prefix: place.Prefix, Name: name, TTL: ttl, Logger: cfg.Logger})
 	p.client.Store(client)
 	p.object = client.Object(proto.KindProgram, name, 0, (*sink)(p))
+	if cfg.Role == Copy { // a full disk also holds up its start
+		p.goroutines.Go(func() { p.watchRoom(cfg) })
+	}
+
 	p.session, err = p.object.Open(ctx)
+	p.will = Will{
+		Hub: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, TLS: cfg.TLS, Claim: name, ClaimSecret: secret,
+		Prefix: place.Prefix, Session: p.session, TTL: ttl,
+	}
+	if err != nil && client.DiskFull() {
+		return fmt.Errorf("the disk of the hub at %s is full, or cannot be written; make room on it: %w", p.hubName, context.Cause(ctx))
+	}
 	return err
 }
 
@@ -225,7 +261,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 	if hub.Confined() {
 		id = hub.Life()
 	}
-	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process, Heap: !cfg.WithoutHeap})
+	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process, Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy})
 	if err != nil {
 		return place, err
 	}

@@ -16,7 +16,7 @@
 // Each process is one session with a lease. When the lease ends, because the link is cut, the hub
 // is gone or this process stood still, the relay closes the woven process's socket, and Err returns
 // ErrFenced. The relay renews the lease of a woven process that is stopped: the launcher has to
-// notice that, and call Lost.
+// notice that, and call Lost. For a copy it must not do so before the process is dead.
 package relay
 
 import (
@@ -63,13 +63,17 @@ type Process struct {
 	number   uint32
 	place    proto.ProgramAnswer
 	reporter *reporter // nil if the hub takes no reports
+	will     Will
+	echoes   *echoFilter // nil but for a copy
 
 	arrivals atomic.Int64 // the members that have joined after this process
 	left     atomic.Bool  // Left has been called
+	detached atomic.Bool  // see Detached
 
 	sent, received atomic.Int64 // bytes of the streams to and from the hub
 
-	writing sync.Mutex // held while a frame is written to conn
+	writing    sync.Mutex // held while a frame is written to conn
+	leaseClock leaseClock
 
 	sentMuch   chan struct{} // one signal may wait for askForRoom
 	admitted   chan struct{}
@@ -173,6 +177,7 @@ func (p *Process) Close() {
 			defer cancel()
 			if p.session != 0 {
 				p.sendAndWait(ctx, proto.Op{Verb: proto.VerbClose})
+				p.detached.Store(client.LeaseValid(p.session) && client.AllConfirmed(p.session))
 			}
 			client.Close()
 			if p.hub.Up() {
@@ -200,6 +205,8 @@ func (p *Process) forwardToHub(stream io.Reader) {
 		p.countSent(int64(n))
 		op := proto.Op{Verb: proto.VerbProgramWrite, Val: buffer[:n]}
 		switch {
+		case err != nil && n == 0 && p.echoes != nil && p.client.Load().AllConfirmed(p.session):
+			return // other copies wait for the locks of this one
 		case err != nil:
 			p.sendAndWait(context.Background(), op)
 			return

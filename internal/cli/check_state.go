@@ -1,0 +1,119 @@
+package cli
+
+// This file is `distgear check -hub`. The built program itself compares its types with the state's, so the
+// verdict comes from the code that decides at a join.
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/cli/show"
+	"github.com/distgear/distgear/internal/program/build"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/settings"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// A stateVerdict is the last line of `check -hub`. It has the keys by which scripts filter findings.
+type stateVerdict struct {
+	Kind    string   `json:"kind"` // compatible, incompatible or new
+	Name    string   `json:"name"`
+	What    string   `json:"what"`
+	Reasons []string `json:"reasons,omitempty"`
+}
+
+// wantsComparison reports whether the flags ask for one. A hub in the environment alone does not: a check of
+// the source must not need a network.
+func wantsComparison(c *cobra.Command, s *settings.Settings) (bool, error) {
+	switch {
+	case !c.Flags().Changed("hub"):
+		return false, refuseFlagsOfHub(c)
+	case s.Hub == "":
+		return false, usageErrorf(c, "-hub is empty: give an address, such as nats://host:4222")
+	case len(s.Copies.Roots) == 0:
+		return false, usageErrorf(c, "-hub compares a build with the state of its copies, and %s names no roots", distgear.ConfigFile)
+	}
+	return true, nil
+}
+
+// compareWithState prints whether the program can join its state, and returns an error unless it can.
+func (a *app) compareWithState(ctx context.Context, args goArgs, s *settings.Settings) error {
+	builder, err := build.New(ctx, build.Config{Dir: args.dir, Flags: args.flags, Stdout: a.errs, Stderr: a.errs})
+	if err != nil {
+		return err
+	}
+	defer builder.Close()
+
+	targets := args.rest
+	if len(targets) == 0 {
+		targets = []string{"."}
+	}
+	binary, err := builder.ExecutableOfCopies(ctx, targets, build.NamesOf(s.Copies))
+	if err != nil {
+		return err
+	}
+
+	s.State = cmp.Or(strings.TrimSpace(s.State), filepath.Base(binary))
+	verdict, err := a.runComparison(ctx, s, binary)
+	if err != nil {
+		return err
+	}
+	return a.printVerdict(verdict)
+}
+
+func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary string) (stateVerdict, error) {
+	v := stateVerdict{Name: s.State}
+	h, err := newStateHub(s, binary, a.errs)
+	if err != nil {
+		return v, err
+	}
+	h.config.NeedsState = true
+
+	var output strings.Builder
+	options := launch.Options{Binary: binary, Hub: h, Env: withoutHub(append(os.Environ(), protocol.EnvCompare+"=1")), Stderr: &output}
+	exit, err := launch.RunCopy(ctx, options, launch.Sharing(s.Copies))
+
+	switch state := fmt.Sprintf("state %q at %s", s.State, address.Redact(s.Hub)); {
+	case errors.Is(err, relay.ErrNoState):
+		v.Kind, v.What = "new", "there is no "+state+" yet, and this build would begin it"
+	case err != nil:
+		return v, err
+	case exit == 0:
+		v.Kind, v.What = "compatible", "this build can join the "+state
+	case exit == protocol.ExitRefused:
+		v.Kind, v.What = "incompatible", "this build cannot join the "+state
+		for line := range strings.Lines(strings.TrimPrefix(output.String(), "distgear: this build cannot join the state:\n")) {
+			v.Reasons = append(v.Reasons, strings.TrimSpace(line))
+		}
+	default:
+		return v, fmt.Errorf("the comparison with the %s has ended with exit code %d: %s", state, exit, strings.TrimSpace(output.String()))
+	}
+	return v, nil
+}
+
+func (a *app) printVerdict(v stateVerdict) error {
+	text := v.Kind + ": " + v.What
+	for _, reason := range v.Reasons {
+		text += "\n\t" + show.OneLine(reason)
+	}
+	if a.json {
+		encoded, _ := json.Marshal(v) // strings cannot fail
+		text = string(encoded)
+	}
+
+	if err := a.printResult(text); err != nil || v.Kind != "incompatible" {
+		return err
+	}
+	return exitErrorf(Failed, "a copy of this build would be refused")
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/program/guard"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/settings"
+)
+
+// A stateHub attaches copies to a state at a real hub. The calls of its methods do not overlap.
+type stateHub struct {
+	config   relay.Config
+	attached []*relay.Process // in the order of the copies' numbers
+	guard    *guard.Guard     // nil before the first copy has started
+}
+
+var _ launch.LeasedLink = (*relay.Process)(nil)
+
+// newStateHub does not connect. Notes for the user go to errs.
+func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub, error) {
+	file, err := os.Open(binary)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() //nolint:errcheck // only read
+
+	hash := sha256.New()
+	if _, err := io.Copy(hash, file); err != nil {
+		return nil, err
+	}
+	return &stateHub{config: relay.Config{
+		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
+		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%.12x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
+		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
+	}}, nil
+}
+
+// Attach implements launch.Hub.
+func (h *stateHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
+	p, err := relay.Attach(ctx, h.config, conn)
+	if err != nil {
+		return nil, err
+	}
+	if h.attached = append(h.attached, p); len(h.attached) == 1 {
+		h.describeState(p)
+	}
+	return p, nil
+}
+
+// describeState says what the user may not expect.
+func (h *stateHub) describeState(p *relay.Process) {
+	c := &h.config
+	if warning := p.Warning(); warning != "" {
+		c.Notify(warning)
+	}
+	if p.FoundNoState() { // under a wrong name, a server would seem to have lost its data
+		c.Notify(fmt.Sprintf("the hub at %s has no state %q yet: the first copy that joins begins it", address.Redact(c.Hub), c.Name))
+	}
+	if !p.IsDurable() {
+		c.Notify(fmt.Sprintf("the hub keeps the state %q only in memory, so it ends with the hub; start the hub with --dir to keep it", c.Name))
+	}
+}
+
+// guardCopy is for launch.Options.Started. A copy is correct without a guard, so a failure does not end it.
+func (h *stateHub) guardCopy(number int, process *os.Process) {
+	will := h.attached[number-1].Will()
+
+	var err error
+	if h.guard == nil {
+		h.guard, err = guard.Start()
+	}
+	if err == nil {
+		err = h.guard.Watch(process.Pid, will)
+	}
+	if err != nil {
+		h.config.Notify(fmt.Sprintf("cannot start a guard, so other copies wait up to %v if this process is killed: %v", will.TTL, err))
+	}
+}
+
+// close follows the end of all copies. If the hub has missed one, as during a take-over, the guard goes on trying.
+func (h *stateHub) close() {
+	switch {
+	case h.guard == nil:
+	case slices.ContainsFunc(h.attached, func(p *relay.Process) bool { return !p.Detached() }):
+		h.guard.Leave()
+	default:
+		h.guard.Dismiss()
+	}
+}

@@ -1,0 +1,80 @@
+package relay
+
+import (
+	"bufio"
+	"io"
+	"sync/atomic"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// An echoFilter reads the stream of a copy without the leases that the copy sends back. In the hub's log, those
+// would keep the disk of an idle state busy. One goroutine calls Read, and any may call heard.
+type echoFilter struct {
+	source  listener
+	stream  *bufio.Reader // of source
+	missing int64         // bytes of the frame that is being passed on
+}
+
+func newEchoFilter(from io.Reader) *echoFilter {
+	f := &echoFilter{source: listener{from: from}}
+	f.stream = bufio.NewReaderSize(&f.source, 32<<10)
+	return f
+}
+
+// Read implements io.Reader. It returns all frames that have arrived, so that a commit and its Sync travel together.
+func (f *echoFilter) Read(b []byte) (n int, err error) {
+	const headSize = protocol.HeaderSize + 1 // with the kind
+	wouldWait := func(size int64) bool { return n > 0 && int64(f.stream.Buffered()) < size }
+
+	for n < len(b) && err == nil && !wouldWait(1) {
+		if f.missing > 0 {
+			var read int
+			read, err = f.stream.Read(b[n:min(int64(len(b)), int64(n)+f.missing)])
+			n, f.missing = n+read, f.missing-int64(read)
+			continue
+		}
+
+		if wouldWait(headSize) {
+			break
+		}
+		var head []byte
+		if head, err = f.stream.Peek(headSize); err != nil {
+			break
+		}
+
+		switch size := protocol.FrameSize(head); {
+		case protocol.Kind(head[protocol.HeaderSize]) != protocol.Lease:
+			f.missing = size
+		case wouldWait(size):
+			return n, nil
+		default:
+			_, err = f.stream.Discard(int(size))
+		}
+	}
+	return n, err
+}
+
+// heard implements Process.Heard.
+func (f *echoFilter) heard() uint64 {
+	if !f.source.waits.Load() {
+		f.source.signs.Add(1)
+	}
+	return f.source.signs.Load()
+}
+
+// A listener counts the reads of a stream.
+type listener struct {
+	from  io.Reader
+	waits atomic.Bool
+	signs atomic.Uint64
+}
+
+// Read implements io.Reader.
+func (l *listener) Read(b []byte) (int, error) {
+	l.waits.Store(true)
+	n, err := l.from.Read(b)
+	l.signs.Add(1)
+	l.waits.Store(false)
+	return n, err
+}
