@@ -139,6 +139,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		defer cancel()
 		err := stored.ledger.Do(ctx, func() {
 			inLedger, isState = stored.state.HasProgram(query.Name), stored.state.HasState(query.Name)
+			answer.HasState = stored.state.HasRoots(query.Name)
 			load = stored.measureLoad(query.Name)
 		})
 		answer.Busy = err != nil
@@ -151,6 +152,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	}
 	inMemory := srv.state.HasProgram(query.Name)
 	isState = isState || srv.state.HasState(query.Name)
+	answer.HasState = answer.HasState || srv.state.HasRoots(query.Name)
 	answer.Refused = srv.refusals[query.Name].reason
 	srv.mu.Unlock()
 

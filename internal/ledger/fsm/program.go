@@ -108,6 +108,12 @@ func (s *State) HasState(name string) bool {
 	return x != nil && x.IsState()
 }
 
+// HasRoots reports whether a copy has joined the state of this name.
+func (s *State) HasRoots(name string) bool {
+	_, x := s.program(name)
+	return x != nil && x.HasRoots()
+}
+
 // IsProgramHome reports whether a program of this name runs, with the session as its home.
 func (s *State) IsProgramHome(name string, session machine.Session) bool {
 	_, x := s.program(name)

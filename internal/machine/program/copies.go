@@ -22,6 +22,9 @@ const lagOfCopies = 16 << 20
 // IsState reports whether the name belongs to copies of a server.
 func (m *Machine) IsState() bool { return m.run != nil && m.run.OfCopies() }
 
+// HasRoots reports whether the name has a state that a copy has joined.
+func (m *Machine) HasRoots() bool { return m.IsState() && m.run.HasRoots() }
+
 func (m *Machine) allowedLag() int {
 	if m.IsState() {
 		return lagOfCopies

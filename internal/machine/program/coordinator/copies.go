@@ -38,6 +38,9 @@ func (m *Machine) AdmitCopies() {
 // OfCopies reports whether the run is one of copies.
 func (m *Machine) OfCopies() bool { return m.ofCopies }
 
+// HasRoots reports whether a copy has ever joined a run of copies.
+func (m *Machine) HasRoots() bool { return m.heap.HasRoots() }
+
 // IsVacant reports whether a run of copies has neither a copy nor a root.
 func (m *Machine) IsVacant() bool { return len(m.processes) == 0 && !m.heap.HasRoots() }
 
@@ -77,6 +80,15 @@ func (m *Machine) blame(p *process, deed string) {
 func (m *Machine) expel(p *process, reason string) {
 	m.dismiss(p, protocol.ExitFatal, "distgear: the hub ends this copy, and keeps the state as it was: "+reason+
 		"; upgrade the hub if it is older than this build, and look for a data race otherwise\n")
+}
+
+// expelIfRefused reports whether the heap has refused the last commit or piece, and expels its sender then.
+func (m *Machine) expelIfRefused() bool {
+	sender, reason := m.heap.TakeRefusal()
+	if p := m.find(sender); p != nil && !p.dismissed {
+		m.expel(p, reason)
+	}
+	return sender != 0
 }
 
 // dismiss sends a copy its End, and ignores it from then on. The copy keeps its tokens until it is lost, because

@@ -35,7 +35,10 @@ type request struct {
 // packedToken is a token between two messages, encoded as in a snapshot. A program may have millions
 // of tokens, but in few different states. Those in one state share its bytes, so a token costs no
 // more than its place in the table, even if it has readers.
-type packedToken struct{ encoded []byte } // never changed
+type packedToken struct {
+	encoded []byte // never changed
+	unused  bool   // no process has or wants it
+}
 
 func (p *packedToken) unpack() *token { return readToken(&protocol.Reader{Rest: p.encoded}) }
 
@@ -59,7 +62,7 @@ func (p *packer) pack(t *token) *packedToken {
 	if p.states == nil || len(p.states) == maxStates {
 		p.states = map[string]*packedToken{}
 	}
-	packed := &packedToken{slices.Clone(p.scratch)}
+	packed := &packedToken{slices.Clone(p.scratch), t.writer == 0 && len(t.readers)+len(t.requests) == 0}
 	p.states[string(p.scratch)] = packed
 	return packed
 }
@@ -131,7 +134,9 @@ func (m *Machine) release(from uint32, release protocol.Release) {
 func (m *Machine) freeTokens(lost uint32) {
 	r := removal{machine: m, process: lost}
 	for id := range m.tokens.objects() {
-		m.tokens.update(id, r.apply)
+		if m.tokens.update(id, r.apply); m.ofCopies && m.find(protocol.Maker(id)) == nil {
+			m.tokens.forgetIfUnused(id)
+		}
 	}
 	r.serveWanted()
 }
@@ -140,6 +145,9 @@ func (m *Machine) freeTokens(lost uint32) {
 func (m *Machine) takeTokens(process uint32, id uint64) {
 	r := removal{machine: m, process: process}
 	m.tokens.update(id, r.apply)
+	if m.ofCopies && (m.find(protocol.Maker(id)) == nil || m.heap.HasLeftItsMaker(id)) {
+		m.tokens.forgetIfUnused(id)
+	}
 	r.serveWanted()
 }
 

@@ -129,3 +129,16 @@ func (t *tokenTable) forget(id uint64) {
 	delete(t.first, id)
 	delete(t.further, id)
 }
+
+// forgetIfUnused removes the tokens of an object unless a process has or wants one. The object must have left its
+// maker, so that a missing token counts as free. A state would otherwise keep one for each lock that was ever taken.
+func (t *tokenTable) forgetIfUnused(id uint64) {
+	unused := true
+	t.update(id, func(_ protocol.Key, packed *packedToken) *packedToken {
+		unused = unused && packed.unused
+		return packed
+	})
+	if unused {
+		t.forget(id)
+	}
+}

@@ -72,6 +72,10 @@ func (m *Machine) settle() bool {
 		if !m.heap.Advance() {
 			return false
 		}
+		if m.ofCopies && m.expelIfRefused() {
+			m.unfinished = input{}
+			continue
+		}
 		if m.unfinished.frame == nil {
 			m.heap.Collect(false)
 			return m.heap.MayWork()
@@ -135,10 +139,10 @@ func (m *Machine) apply(in input) {
 func (m *Machine) beginChanges(from *process, message *protocol.Message) {
 	m.needHeap()
 	m.heap.Commit(from.number, message.Body)
-	if message.Body = nil; m.heap.Advance() {
-		m.finishChanges(from, message)
-	} else {
+	if message.Body = nil; !m.heap.Advance() {
 		m.unfinished = input{from.number, message.Append(nil)}
+	} else if !m.ofCopies || !m.expelIfRefused() {
+		m.finishChanges(from, message)
 	}
 }
 

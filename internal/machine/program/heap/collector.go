@@ -4,7 +4,7 @@ package heap
 //
 // Every object is marked that a process holds plainly at any time of the marking: when its group has its
 // turn, or when its holders change. That is why changes need no barrier. A process can change only what it
-// holds, and store pointers only to what it holds.
+// holds, and store pointers only to what it holds. For a copy, check.go does not rely on the latter.
 
 import (
 	"maps"
@@ -92,7 +92,7 @@ func (h *Machine) Collect(idle bool) {
 		c.work, c.credit = c.work+spent, c.credit-min(spent, c.credit)
 	}
 	for _, p := range h.processes {
-		if p != nil && p.open {
+		if p.open {
 			h.post(p.number, nil, false)
 		}
 	}
@@ -127,11 +127,7 @@ func (h *Machine) beginMarking() {
 		c.orphaned++ // this collection spares what other processes keep
 	}
 
-	for number, p := range h.processes {
-		if p != nil && p.gone {
-			h.processes[number] = nil
-		}
-	}
+	h.processes = slices.DeleteFunc(h.processes, func(p *process) bool { return p.gone })
 	h.markRoots()
 	for _, goroutine := range slices.Sorted(maps.Keys(h.carried)) {
 		for _, id := range h.carried[goroutine] {
@@ -148,7 +144,7 @@ func (h *Machine) beginMarking() {
 func (h *Machine) isHeld(o *object, reclaimer uint32) bool {
 	for i := range o.holders.count() {
 		hold := o.holders.at(i)
-		if p := h.processes[hold.process]; p != nil && (p.gone || hold.era != p.era || reclaimer != 0 && p.number != reclaimer) {
+		if p := h.process(hold.process); p != nil && (p.gone || hold.era != p.era || reclaimer != 0 && p.number != reclaimer) {
 			return true
 		}
 	}
@@ -242,7 +238,7 @@ func (h *Machine) endSweep() {
 	h.groups.cut(c.surviving)
 
 	for _, p := range h.processes {
-		if p == nil || p.gone || !p.freeing && p.number != c.reclaimer {
+		if p.gone || !p.freeing && p.number != c.reclaimer {
 			continue
 		}
 		p.freeing, p.outdated = false, true

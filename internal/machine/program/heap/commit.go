@@ -41,9 +41,11 @@ func (p *process) spaceOfPieces(section int) uint64 {
 func (h *Machine) Piece(from uint32, section uint64, records []byte) {
 	switch p := h.live(from); {
 	case section >= protocol.Sections:
+		h.commit = commit{sender: from, section: protocol.Sections}
 		h.fail("process %d sent a piece of the section %d, which does not exist", from, section)
 	case section <= protocol.SectionContents:
 		h.commit = commit{sender: from, section: protocol.Sections, rest: records, borrowed: true}
+		h.beginCheck(p)
 	default:
 		h.budget -= len(records)
 		h.cache.change(pageKey{p.spaceOfPieces(int(section)), p.staged[section]}).data = bytes.Clone(records)
@@ -59,6 +61,7 @@ func (h *Machine) Commit(from uint32, body []byte) {
 		h.seed, h.seeded = h.clock, true
 	}
 	h.commit = commit{sender: from, tail: r.Rest, receivers: h.commit.receivers, borrowed: true}
+	h.beginCheck(p)
 }
 
 func (h *Machine) malformed() { h.fail("process %d sent a malformed commit", h.commit.sender) }
@@ -77,7 +80,7 @@ func (h *Machine) advanceCommit() {
 		h.takeNextPiece()
 	default:
 		for _, p := range h.processes {
-			if p != nil && p.open {
+			if p.open {
 				h.finishUpdate(p)
 			}
 		}
@@ -108,7 +111,7 @@ func (h *Machine) applyNextRecord() {
 
 	switch kind := r.Byte(); kind {
 	case protocol.RecordDeclare:
-		h.applyDeclarations(&r)
+		h.readDeclarations(&r, !h.ofCopies)
 	case protocol.RecordNote:
 		h.addressNote(&r)
 	case protocol.RecordCarry:
@@ -120,7 +123,7 @@ func (h *Machine) applyNextRecord() {
 	case protocol.RecordSurvey, protocol.RecordUnreached, protocol.RecordKept, protocol.RecordDrop:
 		h.applySurvey(p, kind, &r)
 	case protocol.RecordRoot:
-		h.applyRoot(p, r.Root())
+		h.applyRoot(r.Root())
 	case protocol.RecordHold:
 		h.give(p, r.Object())
 	case protocol.RecordFact:
@@ -130,6 +133,7 @@ func (h *Machine) applyNextRecord() {
 	}
 	if r.Failed {
 		h.malformed()
+		c.rest, c.receivers = nil, c.receivers[:0]
 		return
 	}
 
@@ -144,8 +148,8 @@ func (h *Machine) applyNextRecord() {
 	}
 }
 
-// applyDeclarations applies all declarations of a message, which stand together and refer to each other.
-func (h *Machine) applyDeclarations(r *protocol.Reader) {
+// readDeclarations reads all declarations of a message, which stand together and refer to each other.
+func (h *Machine) readDeclarations(r *protocol.Reader, applies bool) {
 	var declarations protocol.Declarations
 	var shapes [protocol.ShapeSlots]*shape
 	for kind := protocol.RecordDeclare; ; kind = r.Byte() {
@@ -153,10 +157,12 @@ func (h *Machine) applyDeclarations(r *protocol.Reader) {
 		if r.Failed {
 			return
 		}
-		if encoded != nil {
-			shapes[slot] = h.internShape(encoded)
+		if applies {
+			if encoded != nil {
+				shapes[slot] = h.internShape(encoded)
+			}
+			h.declare(id, shapes[slot])
 		}
-		h.declare(id, shapes[slot])
 
 		if len(r.Rest) == 0 || r.Rest[0] < protocol.RecordDeclare || r.Rest[0] > protocol.RecordNext {
 			return
@@ -168,7 +174,9 @@ func (h *Machine) applyDeclarations(r *protocol.Reader) {
 func (h *Machine) applyToObject(p *process, kind byte, r *protocol.Reader) {
 	id := r.Object()
 	o := h.find(id)
-	if o == nil || !o.holders.has(p.number) {
+
+	// A copy has held the object at the check. A drop in the same commit must not tear that.
+	if o == nil || !h.ofCopies && !o.holders.has(p.number) {
 		h.fail("process %d changed the object %#x, which it does not hold", p.number, id)
 		return
 	}
@@ -230,7 +238,7 @@ func (h *Machine) addressNote(r *protocol.Reader) {
 		}
 	default:
 		for _, p := range h.processes {
-			if p != nil && (!p.joining || h.commit.sender != protocol.Home) {
+			if !p.joining || h.commit.sender != protocol.Home {
 				h.addReceiver(p.number)
 			}
 		}

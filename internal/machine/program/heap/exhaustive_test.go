@@ -111,7 +111,7 @@ func (w *world) key() [sha256.Size]byte {
 	w.heap.Save()
 
 	b := fmt.Append(w.heap.AppendBinary(nil), w.moves, w.finalizer)
-	for _, l := range append(w.heap.lists(), &w.heap.processes[1].named) {
+	for _, l := range append(w.heap.lists(), &w.heap.process(1).named) {
 		b = append(b, w.store[pageKey{l.space, 0}.String()][:8*l.length]...)
 	}
 	if p := w.heap.live(2); p != nil {
@@ -379,8 +379,8 @@ func TestExhaustive(t *testing.T) {
 
 func TestExhaustive_FailsWithoutAStep(t *testing.T) {
 	for name, flaw := range map[string]func(*Machine){
-		"names on their way are not spared": func(h *Machine) { h.processes[1].named.cut(0) },
-		"a survey counts after a finalizer": func(h *Machine) { h.processes[1].outdated = false },
+		"names on their way are not spared": func(h *Machine) { h.process(1).named.cut(0) },
+		"a survey counts after a finalizer": func(h *Machine) { h.process(1).outdated = false },
 	} {
 		if _, err := exploreAll(1, flaw); err == nil {
 			t.Errorf("the model finds no fault if %s", name)

@@ -13,7 +13,7 @@
 // # Files
 //
 //   - heap.go: the machine, and the order of its work
-//   - commit.go: applying and passing on records
+//   - commit.go, check.go: applying and passing on records; checking those of a copy first
 //   - memory.go, maps.go, channels.go, facts.go, lazy.go, lazy_maps.go: the content of each class of objects
 //   - walk.go, updates.go: following pointers; the frames for a process
 //   - drop.go, collector.go, roots.go: a process lets go; the hub frees; what stays without a process
@@ -24,6 +24,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -96,7 +97,8 @@ type Machine struct {
 	cache  cache
 	err    error
 
-	processes []*process          // by number; nil for those long gone
+	processes []*process          // by ascending number, without those long gone
+	numbered  int                 // one more than the greatest number so far
 	variables []uint64            // which no pointer names
 	roots     []protocol.Root     // of copies
 	carried   map[uint64][]uint64 // what each goroutine names that may still have to be started
@@ -108,6 +110,8 @@ type Machine struct {
 	seeded    bool
 
 	ofCopies bool
+	check    check
+	refusal  refusal
 
 	commit    commit
 	drop      drop
@@ -137,6 +141,7 @@ type process struct {
 	joining      bool // its greeting stands for home's notes
 	gone         bool // since the last collection began
 	hasVariables bool
+	hasHeld      bool   // any object, ever; stored only for a copy
 	lazyFrom     uint64 // 0: it has no lazy arrays
 	generation   uint32 // of those that it gets now: see protocol/chunks.go
 	clock        uint64 // the latest that it knows
@@ -183,11 +188,14 @@ func (h *Machine) lists() []*list {
 // Configure follows New and Restore.
 func (h *Machine) Configure(config Config) { h.config = config }
 
-// Err returns how a process has broken the protocol. The heap is of no more use then.
+// Err returns how a process has broken the protocol. The heap is of no more use then. For copies it
+// stays nil: see TakeRefusal.
 func (h *Machine) Err() error { return h.err }
 
 func (h *Machine) fail(format string, args ...any) {
-	if h.err == nil {
+	if h.ofCopies {
+		h.refuse(fmt.Sprintf(format, args...))
+	} else if h.err == nil {
 		h.err = fmt.Errorf(format, args...)
 	}
 }
@@ -197,35 +205,52 @@ func (h *Machine) Usage() Usage {
 	return Usage{Objects: h.objects, Bytes: h.bytes, InMemory: h.cache.bytes()}
 }
 
-// Join adds a process, which gets no notes from home until it is Greeted.
+// Join adds a process, which gets no notes from home until it is Greeted. Numbers must ascend.
 func (h *Machine) Join(number uint32) {
-	for len(h.processes) <= int(number) {
-		h.processes = append(h.processes, nil)
-	}
-	h.processes[number] = &process{number: number, joining: true, survey: survey{era: 1, named: h.newList(spaceOfNamed, number)}}
+	p := &process{number: number, joining: true, survey: survey{era: 1, named: h.newList(spaceOfNamed, number)}}
+	h.processes, h.numbered = append(h.processes, p), int(number)+1
 }
 
 // Greeted says that home has sent a process its Greeting.
-func (h *Machine) Greeted(number uint32) { h.processes[number].joining = false }
+func (h *Machine) Greeted(number uint32) { h.process(number).joining = false }
 
 // Lose removes a process, and the pieces of its unfinished commit. The heap must be Free.
 func (h *Machine) Lose(number uint32) {
-	p := h.processes[number]
+	p := h.process(number)
 	for section, count := range p.staged {
 		h.visits.discard(p.spaceOfPieces(section), 0, count)
 	}
 	h.visits.discard(p.named.space, 0, p.named.length/listPage+1)
 
+	// A copy that fails at each start must not cost a collection of the whole state each time.
+	if h.ofCopies && !p.hasHeld {
+		h.processes = slices.DeleteFunc(h.processes, func(other *process) bool { return other == p })
+		return
+	}
 	*p = process{number: number, gone: true}
 	h.collector.orphaned++
 }
 
 // live returns a process, or nil if it is gone.
 func (h *Machine) live(number uint32) *process {
-	if int(number) >= len(h.processes) || h.processes[number] == nil || h.processes[number].gone {
+	if p := h.process(number); p != nil && !p.gone {
+		return p
+	}
+	return nil
+}
+
+// process returns a process, or nil if it is long gone.
+func (h *Machine) process(number uint32) *process {
+	// Most runs have lost none of the processes behind this one.
+	if i := len(h.processes) - h.numbered + int(number); i >= 0 && i < len(h.processes) && h.processes[i].number == number {
+		return h.processes[i]
+	}
+
+	i, found := slices.BinarySearchFunc(h.processes, number, func(p *process, n uint32) int { return cmp.Compare(p.number, n) })
+	if !found {
 		return nil
 	}
-	return h.processes[number]
+	return h.processes[i]
 }
 
 // Post delivers a frame, which may be empty, behind all that the process is to get so far.
@@ -298,7 +323,7 @@ func (h *Machine) EndSlice() {
 	if !h.Free() {
 		h.commit.detach()
 		for _, p := range h.processes {
-			if p != nil && len(p.records) > 0 {
+			if len(p.records) > 0 {
 				h.sendUpdate(p, true)
 			}
 		}
@@ -326,6 +351,8 @@ func (h *Machine) Advance() (free bool) {
 			h.visitNext(&h.lateMaps)
 		case h.drop.underWay:
 			h.advanceDrop()
+		case h.check.underWay:
+			h.advanceCheck()
 		case h.commit.sender != 0:
 			h.advanceCommit()
 		default:
@@ -369,7 +396,7 @@ func (h *Machine) advanceTask() {
 // NeedsTick reports whether Tick has something to do.
 func (h *Machine) NeedsTick() bool {
 	for _, p := range h.processes {
-		if p != nil && p.isBehind() {
+		if p.isBehind() {
 			return true
 		}
 	}
@@ -382,7 +409,7 @@ func (h *Machine) Tick() {
 		h.collector.orphaned += orphanedPerTick
 	}
 	for _, p := range h.processes {
-		if p != nil && p.isBehind() && !h.hasTaskFor(p) {
+		if p.isBehind() && !h.hasTaskFor(p) {
 			h.Post(p.number, nil, false)
 		}
 	}

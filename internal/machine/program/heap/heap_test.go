@@ -74,6 +74,9 @@ func (r *rig) commit(from uint32, list records) {
 	r.t.Helper()
 	r.run(func() { r.heap.Commit(from, list.Commit().Body) })
 	r.must(r.heap.Err())
+	if sender, reason := r.heap.TakeRefusal(); sender != 0 {
+		r.t.Fatal(reason)
+	}
 }
 
 func (r *rig) drop(from uint32, list records, kind protocol.Drop) {

@@ -17,10 +17,7 @@ type lazyRig struct {
 func newLazyRig(t *testing.T, length int) *lazyRig {
 	r := &lazyRig{rig: newRig(t, Config{Slice: 20_000}), id: protocol.ID(2, 0)}
 	r.heap.AdmitCopies()
-	r.commit(2, records{}.Declare(r.id, protocol.Map, 0).With(func(w *protocol.Writer) {
-		w.Byte(protocol.RecordRoot)
-		w.Root(protocol.Root{Path: "sessions", Object: r.id, IsVariable: true})
-	}))
+	r.commit(2, records{}.Declare(r.id, protocol.Map, 0).Root("sessions", r.id))
 	r.grow(length)
 	r.commit(3, records{}.About(protocol.RecordHold, r.id))
 	return r

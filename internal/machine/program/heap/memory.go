@@ -51,7 +51,7 @@ func (h *Machine) readChanges(r *protocol.Reader, o *object) (changes []byte, lo
 	start := r.Rest
 	limit := o.size
 	if o.class == protocol.Growing {
-		limit = mostBytes
+		limit = h.largestObject()
 	}
 
 	low = limit

@@ -29,10 +29,23 @@ type shape struct {
 	encoded string
 	class   protocol.Class
 	size    uint64
+	isValid bool
 }
 
-// mostBytes is the size of the largest object that Go can allocate.
-const mostBytes = 1 << 48
+const (
+	// mostBytes is the size of the largest object that Go can allocate.
+	mostBytes = 1 << 48
+
+	// mostBytesOfCopies is less, because a collection visits each part, and a state outlives a faulty copy.
+	mostBytesOfCopies = 64 << 30
+)
+
+func (h *Machine) largestObject() uint64 {
+	if h.ofCopies {
+		return mostBytesOfCopies
+	}
+	return mostBytes
+}
 
 // detail is the rest of the record of a map, a channel, a lazy array, or an object with facts.
 type detail struct {
@@ -117,6 +130,10 @@ func (h *Machine) touch(id uint64) { h.cache.change(groupKey(id)) }
 
 // declare makes an empty object, which its maker holds. It moves the other objects of the group.
 func (h *Machine) declare(id uint64, s *shape) {
+	if !s.isValid {
+		h.malformed()
+		return
+	}
 	maker := protocol.Maker(id)
 	if maker != h.commit.sender || h.find(id) != nil {
 		h.fail("process %d declared the object %#x, which is not its own or not new", h.commit.sender, id)
@@ -126,7 +143,9 @@ func (h *Machine) declare(id uint64, s *shape) {
 	o := object{shape: s, holders: h.with("", hold{process: maker}), mark: h.collector.cycle}
 	switch s.class {
 	case protocol.Variable, protocol.ArrayVariable:
-		h.variables = append(h.variables, id)
+		if !h.ofCopies {
+			h.variables = append(h.variables, id)
+		}
 	case protocol.Map:
 		o.needDetail()
 	case protocol.Channel:
@@ -154,9 +173,7 @@ func (h *Machine) internShape(encoded []byte) *shape {
 
 	r := protocol.Reader{Rest: encoded}
 	s := &shape{encoded: string(encoded), class: protocol.Class(r.Byte()), size: r.Uint()}
-	if r.Failed || s.class > protocol.Growing || s.size > mostBytes || !s.isMemory() && s.size != 0 {
-		h.malformed()
-	}
+	s.isValid = !r.Failed && s.class <= protocol.Growing && s.size <= h.largestObject() && (s.isMemory() || s.size == 0)
 	if h.shapes == nil || len(h.shapes) == mostInterned {
 		h.shapes = map[string]*shape{}
 	}

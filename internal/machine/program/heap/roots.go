@@ -23,10 +23,10 @@ func (h *Machine) Roots() []byte {
 	return w
 }
 
-// applyRoot needs no barrier for the collector, because the sender holds the object.
-func (h *Machine) applyRoot(p *process, root protocol.Root) {
-	if !h.Holds(p.number, root.Object) {
-		h.fail("process %d made a root of the object %#x, which it does not hold", p.number, root.Object)
+// applyRoot needs no barrier for the collector, because the sender has held the object at the check.
+func (h *Machine) applyRoot(root protocol.Root) {
+	if !h.ofCopies {
+		h.fail("process %d made a root, and is no copy", h.commit.sender)
 		return
 	}
 

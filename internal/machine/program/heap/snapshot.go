@@ -166,11 +166,7 @@ func (c *codec) machine(h *Machine) {
 		numbers(c, &l.length)
 	}
 
-	row(c, &h.processes, func(p **process) {
-		if optional(c, p) {
-			c.process(h, *p)
-		}
-	})
+	c.processes(h)
 	goroutines := slices.Sorted(maps.Keys(h.carried))
 	row(c, &goroutines, func(id *uint64) {
 		numbers(c, id)
@@ -199,6 +195,50 @@ func (c *codec) copies(h *Machine) {
 		c.flags(&root.IsVariable)
 		c.bytes(&root.Fields)
 	})
+	for _, p := range h.processes {
+		c.flags(&p.hasHeld)
+	}
+	numbers(c, &h.refusal.sender)
+	c.text(&h.refusal.reason)
+	c.check(&h.check)
+}
+
+func (c *codec) check(x *check) {
+	c.flags(&x.underWay, &x.surveying, &x.dropping)
+	numbers(c, &x.section, &x.offset)
+	numbers(c, &x.piece)
+
+	channels := slices.Sorted(maps.Keys(x.buffers))
+	row(c, &channels, func(id *uint64) {
+		b := x.buffers[*id]
+		if numbers(c, id, &b.taken, &b.put); c.reads {
+			x.setBuffer(*id, b)
+		}
+	})
+}
+
+// processes has each process of a run with a home at the index of its number, where older hubs look for it.
+func (c *codec) processes(h *Machine) {
+	stored := h.processes
+	if !h.ofCopies {
+		stored = make([]*process, h.numbered)
+		for _, p := range h.processes {
+			stored[p.number] = p
+		}
+	}
+
+	row(c, &stored, func(p **process) {
+		if optional(c, p) {
+			c.process(h, *p)
+		}
+	})
+	if c.reads {
+		h.numbered = len(stored)
+		h.processes = slices.DeleteFunc(stored, func(p *process) bool { return p == nil })
+		for _, p := range h.processes {
+			h.numbered = max(h.numbered, int(p.number)+1)
+		}
+	}
 }
 
 func (c *codec) process(h *Machine, p *process) {

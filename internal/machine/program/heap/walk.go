@@ -141,6 +141,7 @@ func (h *Machine) give(p *process, id uint64) {
 		return
 	}
 
+	p.hasHeld = true
 	p.declarations.Write(h.writerFor(p), id, o.encoded)
 	h.setHolders(id, o, h.with(o.holders, hold{process: p.number}))
 	h.sendFacts(p, id, o)

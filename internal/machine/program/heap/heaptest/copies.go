@@ -18,6 +18,8 @@ type Copy struct {
 	// Of a lazy map: its length, and the last answer.
 	Length, Cursor uint64
 	Found          []byte
+
+	grows bool
 }
 
 // Copies has what a process knows. The zero value knows nothing.
@@ -45,6 +47,7 @@ func (c *Copies) Apply(body []byte) error {
 
 	var declarations protocol.Declarations
 	var sizes [protocol.ShapeSlots]uint64
+	var classes [protocol.ShapeSlots]protocol.Class
 	r := &protocol.Reader{Rest: body}
 	for r.Uint(); len(r.Rest) > 0 && c.err == nil; {
 		kind := r.Byte()
@@ -56,11 +59,13 @@ func (c *Copies) Apply(body []byte) error {
 		id, slot, shape := declarations.Read(r, kind)
 		if shape != nil {
 			sizes[slot], _ = binary.Uvarint(shape[1:])
+			classes[slot] = protocol.Class(shape[0])
 		}
 		if c.Objects[id] != nil {
 			c.err = fmt.Errorf("the object %#x is declared twice", id)
 		}
 		c.Objects[id] = newCopy(sizes[slot])
+		c.Objects[id].grows = classes[slot] == protocol.Growing
 	}
 
 	if r.Failed {
@@ -149,6 +154,10 @@ func (c *Copies) target(changes []byte) uint64 {
 }
 
 func (c *Copies) applyChange(o *Copy, change *protocol.Change) {
+	if end := int(change.Offset) + max(len(change.Bytes), 8); o.grows && end > len(o.Numbers) {
+		o.Numbers = append(o.Numbers, make([]byte, end-len(o.Numbers))...)
+	}
+
 	switch at, order := o.Numbers[change.Offset:], binary.LittleEndian; change.Code {
 	case protocol.ChangeBytes:
 		copy(at, change.Bytes)

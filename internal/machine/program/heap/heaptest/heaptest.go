@@ -77,6 +77,11 @@ func (r Records) Name(to uint32, id uint64) Records {
 	return r.With(func(w *protocol.Writer) { w.Note(protocol.Note{To: to, Names: names}) })
 }
 
+// Root makes an object the variable of a root.
+func (r Records) Root(path string, id uint64) Records {
+	return append(r, protocol.RecordRoot).With(func(w *protocol.Writer) { w.Root(protocol.Root{Path: path, Object: id, IsVariable: true}) })
+}
+
 // Lazy asks for arrays without their content, from a size on.
 func (r Records) Lazy(size uint64) Records {
 	return append(r, protocol.RecordLazy).With(func(w *protocol.Writer) { w.Uint(size) })
