@@ -55,6 +55,7 @@ type backend interface {
 
 	boardBackend
 	programBackend
+	stateBackend
 
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record

@@ -26,6 +26,7 @@ import (
 // event, run or member.
 type fake struct {
 	programBackend // nil unless the test is about program runs
+	stateBackend   // likewise, about states
 
 	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
 	onWatch   func(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]

@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/shared"
 )
@@ -31,6 +32,7 @@ const (
 	inspectExecutors = "executors"
 	inspectSchedules = "schedules"
 	inspectPrograms  = "programs"
+	inspectStates    = "states"
 )
 
 type lockList struct {
@@ -84,6 +86,9 @@ func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v a
 		return l, err
 	case inspectPrograms:
 		return b.listPrograms(ctx, ledger.Query{Prefix: q.prefix, Limit: q.limit})
+	case inspectStates:
+		answer, err := b.askAboutState(ctx, status.StateRequest{Verb: status.ListStates, Name: q.prefix, Limit: q.limit})
+		return answer.List, err
 	case inspectDoctor:
 		return b.doctor(ctx)
 	case inspectExecutors:

@@ -279,7 +279,8 @@ func TestOpenAPI_Fields(t *testing.T) {
 		"BoardRecord": blackboard.Record{}, "BoardHypothesis": blackboard.Hypothesis[any]{}, "BoardLevel": blackboard.LevelInfo{},
 		"ProgramList": status.List{}, "Program": status.Run{}, "ProgramProcess": status.Process{}, "ProgramSample": status.Sample{},
 		"ProgramStatement": status.Statement{}, "ProgramShare": status.Share{}, "ProgramLock": status.Lock{}, "ProgramEvent": status.Event{},
-		"Worker": status.Worker{},
+		"Worker": status.Worker{}, "StateList": status.StateList{}, "State": status.State{}, "StateValue": status.StateValue{},
+		"StateOmission": status.Omission{}, "StateLocks": status.MovingLocks{}, "StateLock": status.MovingLock{},
 		"Ticket": ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
 	} {
 		var fields, listed []string

@@ -155,7 +155,7 @@ func (b nodeBackend) findProgram(ctx context.Context, name string) (status.Run, 
 		return status.Run{}, err
 	}
 	if len(list.Programs) == 0 {
-		return status.Run{}, fmt.Errorf("%w: %.300q", errNoProgram, name)
+		return status.Run{}, fmt.Errorf("%w: %.300q; `distgear state list` has the servers that run as copies", errNoProgram, name)
 	}
 	return list.Programs[0], nil
 }

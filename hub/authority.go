@@ -91,6 +91,7 @@ type authority struct {
 	waits         waitGraph
 	inspectLedger func(context.Context, ledger.Query) ledger.Inspection
 	stopProgram   func(status.StopRequest) bool
+	answerState   func(context.Context, status.StateRequest) status.StateAnswer
 
 	postMu sync.Mutex
 	posts  []func()      // for the loop
@@ -128,6 +129,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		views:         firstViews{inFlight: make(map[uint64]time.Time)},
 		inspectLedger: h.inspectLedger,
 		stopProgram:   h.programs.stopRun,
+		answerState:   h.answerStateRequest,
 		done:          make(chan struct{}),
 	}
 	a.storedVersion.Store(a.machine.Version())
@@ -430,6 +432,11 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		var q status.StopRequest
 		if decode(&q) {
 			a.background.Go(func() { reply(a.stopProgram(q)) })
+		}
+	case ledger.KindState:
+		var q status.StateRequest
+		if decode(&q) {
+			a.background.Go(func() { reply(a.answerState(a.ctx, q)) })
 		}
 	case ledger.KindWaits:
 		var q ledger.WaitsReport

@@ -78,6 +78,9 @@ func (srv *programServer) compareRecord(ctx context.Context) {
 
 func rostersOf(state *fsm.State, durable bool) (rosters []status.Roster) {
 	for name, run := range state.RunningPrograms() {
+		if run.IsState() {
+			continue // it has no home, no end and no reports
+		}
 		roster := status.Roster{Program: name, Build: run.Build(), Durable: durable, Sessions: map[uint32]uint64{}}
 		for number, session := range run.Processes() {
 			roster.Sessions[number] = uint64(session)

@@ -128,7 +128,7 @@ func newRoot(a *app) *cobra.Command {
 	f.StringVar(&a.tls, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 
 	root.AddCommand(
-		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.programRunsCmd(), a.testBinaryCmd(), a.agentCmd(), a.guardCmd(),
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.programRunsCmd(), a.stateCmd(), a.testBinaryCmd(), a.agentCmd(), a.guardCmd(),
 		a.workerCmd(), a.memberCmd(), a.guestCmd(),
 		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),

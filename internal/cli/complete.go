@@ -58,6 +58,8 @@ func (a *app) candidates(c *cobra.Command, args []string, typed string) []string
 		return cl.completeNames(ctx, "/v1/"+what+"?"+prefix, what, "name", typed)
 	case what == "boards", what == "programs":
 		return cl.completeNames(ctx, "/v1/"+what+"?"+prefix, what, "name", typed)
+	case what == "state":
+		return cl.completeNames(ctx, "/v1/states?"+prefix, "states", "name", typed)
 	case what == "runs":
 		return cl.completeNames(ctx, "/v1/runs", "runs", "id", typed)
 	case what == "raise":

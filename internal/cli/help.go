@@ -153,6 +153,29 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		short: "Stop a program run",
 		long:  `Ends all processes of a program run at once, with exit code 2. Deferred calls and signal handlers do not run. Home prints who has stopped the run, and the reason.`,
 	},
+	"state": {
+		short: "List, show and drop the states that copies of servers share",
+		long:  `A state is what the roots of a server lead to. It stays at the hub when all copies have ended. Without a subcommand, this lists the states.`,
+		example: `  distgear state list
+  distgear state show shop 'srv.sessions[anna]'
+  distgear state locks shop
+  distgear state drop shop`,
+	},
+	"state list": {short: "List states"},
+	"state show": {
+		short: "Show a state as JSON",
+		long: `Shows the state, or the part at PATH, as it is at one moment. PATH is a root, followed by fields, indexes and keys as in Go.
+
+An answer has at most about 256 KiB. The value is marked with "$omitted" where something is left out, and standard error has the commands that show the rest. With --json, the result is an object with the fields "value" and "omitted".`,
+	},
+	"state locks": {
+		short: "List the locks that move most between copies",
+		long:  `Counts how often a copy had to ask the hub for a lock, an atomic value or a channel, since the hub has loaded the state. The same field of all values of a type is one item.`,
+	},
+	"state drop": {
+		short: "Delete a state",
+		long:  `Deletes a state that has no copies. Only a backup brings it back. The next copy begins a new state with the values of its start-up.`,
+	},
 	"nodes": {
 		short: "List nodes",
 		long: `Lists the members of the cluster whose names begin with PREFIX, then those that left or were lost recently, each group with the newest first.

@@ -32,6 +32,7 @@ type listResponse struct {
 
 	Programs []status.Run    `json:"programs"`
 	Workers  []status.Worker `json:"workers"`
+	States   []status.State  `json:"states"`
 
 	Cycles []shared.Cycle `json:"cycles"`
 	More   bool           `json:"more"`

@@ -16,7 +16,7 @@ func memoryRows(objects []shared.ObjectInfo) (rows [][]string) {
 	maps := [][]string{{"MAP", "IN MEMORY", "ON DISK", "FAULTS", "FAULTS/S"}}
 	for _, o := range objects {
 		switch {
-		case o.Program != nil:
+		case o.Kind == "program" && o.Program != nil:
 			programs = append(programs, programRow(o))
 		case o.Kind == "map" && (o.OnDisk > 0 || o.DiskReads > 0):
 			maps = append(maps, []string{o.Name, bytesize.Format(o.InMemory), bytesize.Format(o.OnDisk), fmt.Sprint(o.DiskReads), fmt.Sprintf("%.0f", o.DiskReadsPerSecond)})

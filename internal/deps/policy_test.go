@@ -128,6 +128,8 @@ var policy = []importRule{
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
 	{path: "internal/program/status"},
+	// Reads the state of copies for operators, at the hub.
+	{path: "internal/program/stateview", may: "internal/machine/program/coordinator internal/machine/program/heap internal/program/status internal/woven/catalogue internal/woven/protocol"},
 	// The hub's side of standing workers, and its messages.
 	{path: "internal/program/pool", may: "internal/bytesize internal/program/ship internal/program/status"},
 	// Operations carry the arguments of the machines.
@@ -145,7 +147,7 @@ var policy = []importRule{
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/machine/program internal/gcpace internal/program/pool internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/program/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/program/pool internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/program/status internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Ends the sessions of a launcher that was killed.

@@ -13,6 +13,7 @@ const (
 	KindWaits   = "hub.waits"   // WaitsReport → WaitsReply
 
 	KindStopProgram = "hub.stop-program" // status.StopRequest → bool
+	KindState       = "hub.state"        // status.StateRequest → status.StateAnswer
 )
 
 // Query asks for a part of the ledger's state, or for Status, Cycles or Programs.

@@ -290,6 +290,9 @@ func (s *State) objectState(o *object) proto.ObjectState {
 	case *wovenProgram:
 		st.Entries, st.Waiting = x.Count()
 		x.describeHeap(&st)
+		if x.IsState() {
+			st.Kind = proto.KindOfState
+		}
 	case *semaphore:
 		st.Entries, st.Waiting = int(x.Size()-x.Free()), x.Semaphore.Waiting()
 	case *barrier:

@@ -47,6 +47,9 @@ func (x *wovenProgram) apply(c *call) {
 	case proto.VerbProgramFetch:
 		x.fetch(c)
 		return
+	case proto.VerbProgramDrop:
+		x.drop(c)
+		return
 	default:
 		c.invalid()
 		return

@@ -370,6 +370,8 @@ func (c *call) apply() {
 	case c.op.Verb == proto.VerbAbandon:
 		c.obj.abandon(c, machine.Who{Session: c.ses.id, Req: c.op.A})
 		c.flushEffects()
+	case c.op.Verb == proto.VerbDestroy && c.obj.isStateOfCopies():
+		c.invalid()
 	case c.op.Verb == proto.VerbDestroy:
 		c.destroyObject()
 		c.answer(machine.OK, 0, 0)

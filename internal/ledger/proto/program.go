@@ -18,10 +18,16 @@ const (
 	// VerbProgramFetch fetches chunks of a lazy array, from LevelHeap on. Val: a request of protocol/chunks.go.
 	// The answer comes in pieces, each with the number of bytes that follow it as its Num.
 	VerbProgramFetch
+
+	// VerbProgramDrop deletes the state of copies. It is Refused while Num copies are attached, and Invalid without a state.
+	VerbProgramDrop
 )
 
 // ProgramPrefix begins the name of a program's object. The name of the program follows.
 const ProgramPrefix = "distgear.program/"
+
+// KindOfState is the ObjectState.Kind of a program's object while it has the state of copies.
+const KindOfState = "state"
 
 // ProgramStopID is the ID of a pages.Envelope that orders a relay to end its run. The Body says why.
 // No request to the store has this ID.

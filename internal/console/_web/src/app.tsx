@@ -17,6 +17,7 @@ import { RunPage } from "./pages/run";
 import { RunsPage } from "./pages/runs";
 import { SchedulesPage } from "./pages/schedules";
 import { SignInPage } from "./pages/signin";
+import { StatePage } from "./pages/states";
 import { TaskPage } from "./pages/tasks";
 import { runOfObject } from "./program/identity";
 import { useRoute } from "./router";
@@ -46,7 +47,7 @@ function Console() {
 
   return (
     <div class="frame">
-      <Navigation section={section} health={health} />
+      <Navigation section={section === "states" ? "programs" : section} health={health} />
       <main ref={main} tabIndex={-1}>
         <Page key={path} section={section} name={segments[1]} task={segments[3]} health={health} />
       </main>
@@ -79,6 +80,8 @@ function Page({
       return name ? <RunPage id={name} /> : <RunsPage />;
     case "programs":
       return name ? <ProgramPage name={name} /> : <ProgramsPage />;
+    case "states":
+      return name ? <StatePage name={name} /> : <ProgramsPage />;
     case "executors":
       if (!name) return <ExecutorsPage />;
       return task ? <TaskPage executor={name} id={task} /> : <ExecutorPage name={name} />;

@@ -65,7 +65,9 @@ type Machine struct {
 	code  int
 	text  string
 
-	traffic Traffic // not part of the stored state
+	// These are not part of the stored state.
+	traffic Traffic
+	moves   moveCounter
 }
 
 // process is a live process.

@@ -211,6 +211,9 @@ func (m *Machine) serve(key protocol.Key, t *token) {
 		if m.heap != nil {
 			m.heap.Supply(next.process, key.Object, next.write)
 		}
+		if m.ofCopies {
+			m.moves.count(key, next.write, m.heap.ShapeOf)
+		}
 		m.send(m.find(next.process), &protocol.Message{Kind: protocol.Grant, Key: key, Write: next.write, Process: t.lastWriter})
 	}
 	m.recall(key, t)

@@ -115,12 +115,8 @@ func (h *Machine) scan(id uint64, o *object, query protocol.Query, cursor uint64
 	}
 
 	for scanned := 0; buckets > 0 && scanned < mostScanned; buckets-- {
-		hash, depth := bits.Reverse64(cursor), bits.Len64(o.splits)
-		if size := uint64(1) << depth; hash%size|size/2 > o.splits {
-			depth-- // the bucket has yet to be split
-		}
-
-		bucket := h.part(id, o, hash%(1<<depth))
+		number, depth := o.bucketAt(cursor)
+		bucket := h.part(id, o, number)
 		if scanned += len(bucket); query == protocol.QueryEntries {
 			found = append(found, bucket...)
 		} else {
@@ -135,4 +131,13 @@ func (h *Machine) scan(id uint64, o *object, query protocol.Query, cursor uint64
 		}
 	}
 	return found, cursor
+}
+
+// bucketAt returns the bucket of a cursor, and the number of leading bits that all its cursors have in common.
+func (o *object) bucketAt(cursor uint64) (number uint64, depth int) {
+	hash, depth := bits.Reverse64(cursor), bits.Len64(o.splits)
+	if size := uint64(1) << depth; hash%size|size/2 > o.splits {
+		depth-- // the bucket has yet to be split
+	}
+	return hash % (1 << depth), depth
 }

@@ -312,3 +312,31 @@ export interface ProgramUsage {
   last_collection: number;
   last_freed: number;
 }
+
+export interface States {
+  states: SharedState[];
+  more?: boolean;
+}
+
+export interface SharedState {
+  name: string;
+  copies: number;
+  durable: boolean;
+  objects: number;
+  in_memory: number;
+  on_disk: number;
+}
+
+export interface StateValue {
+  path: string;
+  type?: string;
+  value: unknown;
+  omitted: { path: string; what: string; next?: string }[];
+}
+
+export interface StateLock {
+  name: string;
+  type: string;
+  moves: number;
+  to_read: number;
+}

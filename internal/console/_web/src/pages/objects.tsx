@@ -21,6 +21,7 @@ interface ObjectList {
 function linkTo({ kind, name }: SharedObject): string {
   if (kind === "lock") return url`#/locks?prefix=${name}`;
   if (kind === "program") return url`#/programs/${runOfObject(name)}`;
+  if (kind === "state") return url`#/states/${runOfObject(name)}`;
   return kind === "executor" ? url`#/executors/${name}` : url`#/objects/${name}`;
 }
 

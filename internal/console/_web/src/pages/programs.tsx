@@ -10,6 +10,7 @@ import { Card, Heading, Loaded, Notice } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
+import { StateList } from "./states";
 
 /** Returns a column that adds up a figure of the processes that are alive. */
 const total = (figure: (process: Process) => number, format: (n: number) => string) => (run: ProgramRun) =>
@@ -26,6 +27,7 @@ export function ProgramsPage() {
       <div class="toolbar">
         <Search hint="Search program, process or host" value={search} onChange={setSearch} />
       </div>
+      <StateList matches={found} />
       <Loaded live={live}>
         {({ programs, workers, more }) => {
           const matching = workers.filter((w) => found(w.name, w.host, w.run));

@@ -1,0 +1,165 @@
+package hub
+
+// This file lists, shows and drops the states of copies.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/program/stateview"
+	"github.com/distgear/distgear/internal/program/status"
+)
+
+// maxListedStates keeps a list within one message.
+const maxListedStates = 1000
+
+// answerStateRequest answers a ledger.KindState.
+func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a status.StateAnswer) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+
+	var err error
+	switch q.Limit = max(q.Limit, 1); q.Verb {
+	case status.ListStates:
+		a.List, err = h.listStates(ctx, q.Name, min(q.Limit, maxListedStates))
+	case status.ShowState:
+		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Show(in, q) })
+	case status.StateLocks:
+		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Locks, a.Error = stateview.Locks(in, q.Limit) })
+	case status.DropState:
+		a.Dropped, err = h.dropState(ctx, q.Name)
+	default:
+		err = status.StateErrorf(status.BadRequest, "this hub cannot %.50q a state", q.Verb)
+	}
+
+	if err != nil && !errors.As(err, &a.Error) {
+		a.Error = status.StateErrorf(status.Unavailable, "the hub cannot answer: %v", err)
+	}
+	return a
+}
+
+// visitLedgers calls visit with the state of the ledger, and with that of the programs that are not durable.
+func (h *Hub) visitLedgers(ctx context.Context, visit func(s *fsm.State, durable bool)) error {
+	h.mu.Lock()
+	stored := h.ledgerServer
+	h.mu.Unlock()
+
+	if stored != nil {
+		if err := stored.ledger.Do(ctx, func() { visit(stored.state, true) }); err != nil {
+			return err
+		}
+	}
+
+	h.programs.mu.Lock()
+	defer h.programs.mu.Unlock()
+	visit(h.programs.state, false)
+	return nil
+}
+
+// describeState returns nil if s has no state of copies with that name.
+func describeState(s *fsm.State, name string, durable bool) *status.State {
+	m, inMemory, onDisk := s.StateOfCopies(name)
+	if m == nil {
+		return nil
+	}
+	copies, _ := m.Count()
+	return &status.State{Name: name, Copies: copies, Durable: durable, Objects: m.HeapUsage().Objects, InMemory: inMemory, OnDisk: onDisk}
+}
+
+func noSuchState(name string) error {
+	return status.StateErrorf(status.NotFound, "the hub has no state named %.300q; `distgear state list` lists those that it has", name)
+}
+
+func (h *Hub) listStates(ctx context.Context, prefix string, limit int) (*status.StateList, error) {
+	states := []status.State{}
+	err := h.visitLedgers(ctx, func(s *fsm.State, durable bool) {
+		for name, m := range s.RunningPrograms() {
+			if m.IsState() && strings.HasPrefix(name, prefix) {
+				states = append(states, *describeState(s, name, durable))
+			}
+		}
+	})
+
+	slices.SortFunc(states, func(a, b status.State) int { return cmp.Compare(a.Name, b.Name) })
+	return &status.StateList{States: states[:min(len(states), limit)], More: len(states) > limit}, err
+}
+
+// readState calls read once, between two commits of a state. The copies wait meanwhile, so it takes its turn with the
+// queries of inspectLedger.
+func (h *Hub) readState(ctx context.Context, name string, read func(*coordinator.Inspection)) error {
+	select {
+	case h.inspecting <- struct{}{}:
+	case <-ctx.Done():
+		return errors.New("too many look at the ledger")
+	}
+	var took time.Duration
+	defer func() { time.AfterFunc(9*took, func() { <-h.inspecting }) }()
+
+	for {
+		var exists, done bool
+		err := h.visitLedgers(ctx, func(s *fsm.State, _ bool) {
+			m, _, _ := s.StateOfCopies(name)
+			if m == nil || exists {
+				return
+			}
+
+			exists = true
+			began := time.Now()
+			if in := m.Inspect(); in != nil {
+				read(in)
+				done, took = true, time.Since(began)
+			}
+		})
+		if done || err != nil {
+			return err
+		}
+		if !exists {
+			return noSuchState(name)
+		}
+
+		select {
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
+			return errors.New("it is in the middle of a large commit to the state; try again")
+		}
+	}
+}
+
+// dropState deletes a state, and returns what it was.
+func (h *Hub) dropState(ctx context.Context, name string) (state *status.State, err error) {
+	err = h.visitLedgers(ctx, func(s *fsm.State, durable bool) { state = cmp.Or(state, describeState(s, name, durable)) })
+	if state == nil {
+		return nil, cmp.Or(err, noSuchState(name))
+	}
+
+	// A session orders the drop with the copies' attachments, and has its answer only when the log has the drop.
+	prefix := h.programs.prefix
+	if state.Durable {
+		prefix = h.prefix
+	}
+	client := ledger.New(ledger.Config{Conn: h.conn, Prefix: prefix, Name: "distgear state drop", TTL: 2 * inspectTimeout, Logger: h.log})
+	defer client.Close()
+
+	switch answer, err := client.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil).Do(ctx, proto.Op{Verb: proto.VerbProgramDrop}, false); {
+	case errors.Is(err, ledger.ErrOverloaded):
+		return nil, errors.New("its disk is too full to record the drop; make some room first")
+	case err != nil:
+		return nil, status.StateErrorf(status.OutcomeUnknown, "the ledger has not confirmed the drop; `distgear state list` shows whether it has happened: %v", err)
+	case answer.Code == machine.Refused:
+		return nil, status.StateErrorf(status.Conflict, "the state %q is in use (copies: %d); stop all its copies first", name, answer.Num)
+	case answer.Code != machine.OK:
+		return nil, noSuchState(name)
+	}
+
+	h.log.Info("a state was dropped", "state", name)
+	return state, nil
+}

@@ -1,0 +1,104 @@
+package status
+
+// This file has the questions and answers about the states of copies. The JSON of the answers' parts is the gateway's.
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// The verbs of a StateRequest.
+const (
+	ListStates = "list"
+	ShowState  = "show"
+	StateLocks = "locks"
+	DropState  = "drop"
+)
+
+// StateRequest asks the deciding hub about states.
+type StateRequest struct {
+	Verb  string `json:"verb"`
+	Name  string `json:"name"`  // for a list, the beginning of the names
+	Limit int    `json:"limit"` // of the states, of the locks, or of the elements of each collection
+
+	// For ShowState.
+	Path  string `json:"path,omitempty"`
+	Depth int    `json:"depth,omitempty"` // 0: as deep as the hub allows
+	After string `json:"after,omitempty"` // Omission.Next of an earlier answer
+}
+
+// StateAnswer answers a StateRequest with one of its fields.
+type StateAnswer struct {
+	Error   *StateError  `json:"error,omitempty"`
+	List    *StateList   `json:"list,omitempty"`
+	Value   *StateValue  `json:"value,omitempty"`
+	Locks   *MovingLocks `json:"locks,omitempty"`
+	Dropped *State       `json:"dropped,omitempty"`
+}
+
+// The causes of a StateError. With all but OutcomeUnknown, the request has had no effect.
+const (
+	BadRequest     = "bad-request"
+	NotFound       = "not-found"
+	Conflict       = "conflict"
+	Unavailable    = "unavailable"
+	OutcomeUnknown = "outcome-unknown"
+)
+
+// StateError says why a StateRequest has failed.
+type StateError struct {
+	Cause string `json:"cause"`
+	Text  string `json:"text"`
+}
+
+func (e *StateError) Error() string { return e.Text }
+
+// StateErrorf returns a StateError with a formatted text.
+func StateErrorf(cause, format string, args ...any) *StateError {
+	return &StateError{cause, fmt.Sprintf(format, args...)}
+}
+
+// StateList lists states by name.
+type StateList struct {
+	States []State `json:"states"`
+	More   bool    `json:"more,omitempty"`
+}
+
+// State describes the state of a server's copies.
+type State struct {
+	Name     string `json:"name"`
+	Copies   int    `json:"copies"`
+	Durable  bool   `json:"durable"`
+	Objects  int64  `json:"objects"`   // with garbage that has yet to be collected
+	InMemory int64  `json:"in_memory"` // bytes, at the hub that answers
+	OnDisk   int64  `json:"on_disk"`
+}
+
+// StateValue is a state, or a part of one, at one moment.
+type StateValue struct {
+	Path    string          `json:"path"`
+	Type    string          `json:"type,omitempty"`
+	Value   json.RawMessage `json:"value"`
+	Omitted []Omission      `json:"omitted"` // the first few; empty exactly if Value is whole
+}
+
+// Omission names a value that a StateValue lacks, wholly or in part.
+type Omission struct {
+	Path string `json:"path"`
+	What string `json:"what"`
+	Next string `json:"next,omitempty"` // StateRequest.After for the rest
+}
+
+// MovingLocks lists what moves between copies, the most moves first.
+type MovingLocks struct {
+	Locks []MovingLock `json:"locks"`
+	More  bool         `json:"more,omitempty"`
+}
+
+// MovingLock counts how often a copy had to ask the hub for the locks, atomic values or channels with one name.
+type MovingLock struct {
+	Name   string `json:"name"`
+	Type   string `json:"type"`
+	Moves  uint64 `json:"moves"`
+	ToRead uint64 `json:"to_read"` // the part of Moves
+}
