@@ -190,6 +190,9 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		Local: p.settings.Local,
 	}
 
+	if !p.hasRoots() {
+		a.warnOfUnreadRoots(p.dir, targets)
+	}
 	if p.hasRoots() || c.Flags().Changed("copies") {
 		return a.runCopies(c, builder, p, run, targets, options)
 	}
@@ -306,12 +309,10 @@ func (a *app) buildProgramCmd() *cobra.Command {
 			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local,
 		}
-		if p.hasRoots() {
-			if err := refuseFlagsOfHome(c); err != nil {
-				return err
-			}
-			config.Version = versionWithCopies
-			config.Copies = &bundle.Copies{Sharing: p.settings.Copies, State: p.settings.State, Lease: p.settings.Lease}
+		if !p.hasRoots() {
+			a.warnOfUnreadRoots(p.dir, p.rest)
+		} else if err := configureCopies(c, p.dir, &config); err != nil {
+			return err
 		}
 		return builder.Bundle(c.Context(), p.rest, output, config)
 	})

@@ -5,6 +5,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,6 +68,35 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 	options.Processes = p.copies
 	s.State = cmp.Or(strings.TrimSpace(run.name), s.State, filepath.Base(options.Binary))
 	return a.launchCopies(c.Context(), s, run.durable, options, launch.RunCopies)
+}
+
+// configureCopies makes a bundle one of copies. It ignores the environment: a shell that is set up for a
+// staging state must not leave that name in a release.
+func configureCopies(c *cobra.Command, dir string, config *bundle.Config) error {
+	if err := refuseFlagsOfHome(c); err != nil {
+		return err
+	}
+	s, err := settings.OfFile(filepath.Join(dir, distgear.ConfigFile))
+	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: s.Copies, State: s.State, Lease: s.Lease}
+	return err
+}
+
+// warnOfUnreadRoots warns if roots are named beside a package's source. Only the working directory's file counts.
+func (a *app) warnOfUnreadRoots(dir string, targets []string) {
+	for _, target := range targets {
+		if strings.HasSuffix(target, ".go") {
+			target = filepath.Dir(target)
+		}
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(dir, target)
+		}
+
+		file := filepath.Join(target, distgear.ConfigFile)
+		if s, err := settings.OfFile(file); err == nil && len(s.Copies.Roots) > 0 {
+			_, _ = fmt.Fprintf(a.errs, "distgear: %s names roots and is not read, so this program has no copies: run the command in %s\n", file, target)
+			return
+		}
+	}
 }
 
 // runBuiltCopy is runBundle for a program with roots.

@@ -152,6 +152,16 @@ func (s *Settings) Fill(file string) error {
 	return nil
 }
 
+// OfFile returns the settings of a file, whatever the environment says.
+func OfFile(file string) (s Settings, err error) {
+	f, err := readConfigFile(file)
+	if err == nil {
+		s.Copies = f.Copies
+		err = s.merge(f, file)
+	}
+	return s, err
+}
+
 // readEnvironment reads the DISTGEAR_ variables.
 func readEnvironment() (*rawSettings, error) {
 	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY"), Lease: os.Getenv(envPrefix + "LEASE")}

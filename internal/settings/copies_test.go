@@ -1,0 +1,76 @@
+package settings
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestFill_Renamed(t *testing.T) {
+	for _, text := range []string{
+		"main.A.x=main.A.y,main.B=main.C",
+		"main.A.x = main.A.y; main.B =main.C main.B=main.C",
+		"[main.A.x -> main.A.y, main.B => main.C]",
+		"{main.A.x: main.A.y, main.B: main.C}",
+		"\n  main.A.x: main.A.y\n  main.B: main.C",
+		"\n- main.A.x: main.A.y\n- main.B = main.C",
+	} {
+		var s Settings
+		if err := s.Fill(write(t, "renamed: "+text)); err != nil || !slices.Equal(s.Copies.Renamed, []string{"main.A.x=main.A.y", "main.B=main.C"}) {
+			t.Errorf("%q: %q, %v", text, s.Copies.Renamed, err)
+		}
+	}
+}
+
+func TestFill_StoredNames(t *testing.T) {
+	names := []string{
+		"main.Cart", "main.main.srv", "main.(*T).M", "main.T.M-fm", "main.Größe.wert", "example.com/my-shop/v2/store.Item.price",
+		"gopkg.in/yaml.v3.Node", "main.Set[map[string]*a/b.C].items", "main.(*Set[...]).Add",
+	}
+	var s Settings
+	if err := s.Fill(write(t, "dropped: "+strings.Join(names, ", "))); err != nil || !slices.Equal(s.Copies.Dropped, names) {
+		t.Errorf("%q, %v", s.Copies.Dropped, err)
+	}
+}
+
+func TestFill_FaultsOfCopies(t *testing.T) {
+	for text, want := range map[string]string{
+		"dropped: coupon":                         `line 1: dropped: "coupon" is no full name`,
+		"dropped: main.Cart.*":                    "is no full name",
+		"added: main.A=main.B":                    "is no full name",
+		"added: {main.A: x}":                      "line 1: added",
+		"renamed: main.A main.B":                  "want the old name",
+		"renamed: main.A=":                        "want the old name",
+		"renamed: {main.A: {x: y}}":               "want the old name",
+		"renamed: main.A=main.B=main.C":           "want the old name",
+		"renamed: main.A.x=y":                     `"y" is no full name`,
+		"renamed: main.A=main.A":                  "to itself",
+		"renamed: main.A=main.B, main.A=main.C":   "two new names",
+		"dropped: main.A\nrenamed: main.A=main.B": "line 2: main.A is both renamed and dropped",
+		"lease: 1ms":                              "want 200ms to",
+		"lease: 48h":                              "want 200ms to",
+		"lease: soon":                             "lease in",
+		"state: [a, b]":                           "want one value",
+	} {
+		if err := new(Settings).Fill(write(t, text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestFill_StateAndLease(t *testing.T) {
+	file := write(t, "state: shop\nlease: 5s\n")
+	t.Setenv("DISTGEAR_LEASE", "20s")
+	for _, variable := range []string{"DISTGEAR_RUN", "DISTGEAR_STATE"} {
+		t.Setenv(variable, " of "+variable)
+		var s Settings
+		if err := s.Fill(file); err != nil || s.State != "of "+variable || s.Lease != 20*time.Second || s.Warnings != nil {
+			t.Errorf("filled %+v, %v", s, err)
+		}
+	}
+
+	if s, err := OfFile(file); err != nil || s.State != "shop" || s.Lease != 5*time.Second {
+		t.Errorf("the file alone: %+v, %v", s, err)
+	}
+}
