@@ -46,9 +46,12 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 With -hub, other machines can also join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
+A program with roots in distgear.yaml runs as -copies instead, which each run main and share those roots. With -hub they share them with copies on other machines too, and the state stays at the hub.
+
 The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
+  distgear run -copies 3 . '127.0.0.1:808{copy}'
   distgear run -hosts a,b,c ./cmd/render
   distgear run -hub nats://h1.example:4222 -workers 8 ./cmd/render`,
 	},
@@ -68,6 +71,12 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
   DISTGEAR_MEMORY   memory of a process, or off; by default as built
   DISTGEAR_LOCAL    folders that each machine has for itself; by default as built
+
+With roots in distgear.yaml, the file is instead one copy of a server. Each copy runs main, and gets its own signals. They share a state at the hub, which outlives them, and may be of different builds. Beside DISTGEAR_MEMORY and DISTGEAR_MODES, a copy reads:
+
+  DISTGEAR_STATE    name of the state; by default as built, or the program's name
+  DISTGEAR_LEASE    how long the hub waits for a silent copy; by default 9s
+  DISTGEAR_DURABLE  true refuses a hub that would keep the state only in memory
 
 All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if distgear, in the same or a later version, is on the PATH of its machine.`,
 		example: `  distgear build -o render ./cmd/render
@@ -112,9 +121,12 @@ With roots in distgear.yaml, or with -as-copies, it tells instead what a server 
   root    a suggestion for roots
   wrong   what is right in one process only, such as a private counter of IDs
 
-The exit code is 1 after a finding of the kinds luck, wrong or refused. It is 3 if the packages cannot be read or have type errors, or if a name in roots, own, shared or join matches nothing.`,
+With -hub it also builds the server, and compares it with the state at that hub. No code of the server runs, and the state is not changed. The last finding is compatible, incompatible with all reasons, or new if there is no such state.
+
+The exit code is 1 after a finding of the kinds luck, wrong, refused or incompatible. It is 3 if the hub does not answer, if the packages cannot be read or have type errors, or if a name in roots, own, shared or join matches nothing.`,
 		example: `  distgear check ./...
   distgear check -as-copies ./cmd/shop
+  distgear check -hub nats://h1.example:4222 ./cmd/shop
   distgear check -json -tags postgres ./cmd/render`,
 	},
 

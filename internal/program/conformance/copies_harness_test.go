@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,7 +19,7 @@ import (
 
 	programbuild "github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/roots"
+	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/settings"
 	"github.com/distgear/distgear/internal/testkit"
 )
@@ -40,7 +39,7 @@ func buildCopies(t *testing.T, dir string) copiedServer {
 	t.Cleanup(builder.Close)
 
 	c := s.Copies
-	binary, err := builder.ExecutableOfCopies(t.Context(), []string{"."}, roots.Names{Roots: c.Roots, Fields: slices.Concat(c.Own, c.Shared), Join: c.Join})
+	binary, err := builder.ExecutableOfCopies(t.Context(), []string{"."}, programbuild.NamesOf(c))
 	must(t, err)
 	return copiedServer{options: launch.Options{Binary: binary}, sharing: launch.Sharing(c)}
 }
@@ -51,6 +50,19 @@ func (s copiedServer) withNewState(t *testing.T) copiedServer {
 	s.options.Hub = s.hub
 	t.Cleanup(s.hub.Close)
 	return s
+}
+
+// withStateAt returns the server for a state at a real hub.
+func (s copiedServer) withStateAt(config relay.Config) copiedServer {
+	s.options.Hub = relayOfCopies(config)
+	return s
+}
+
+type relayOfCopies relay.Config
+
+func (r relayOfCopies) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
+	r.Role = relay.Copy
+	return relay.Attach(ctx, relay.Config(r), conn)
 }
 
 // A runningCopy is one process, and a client of it.
