@@ -6,7 +6,8 @@
 //   - _src is laid out like GOROOT/src. It has the files that are added to Go's compiler, runtime and
 //     library, and package member. They compile only within the woven GOROOT.
 //   - The other folders are ordinary pure packages with unit tests. They are copied to
-//     GOROOT/src/internal/distgear, and lie below package sync there. Package asm goes into the assembler.
+//     GOROOT/src/internal/distgear, and lie below package sync there. Package asm goes into the assembler,
+//     and package spine also into the compiler.
 //   - _stub has the one file that is added to the runtime of a bundle's plain part.
 //
 // Nothing here imports another part of DistGear.
@@ -27,6 +28,7 @@ var added embed.FS
 //go:embed protocol/activity.go protocol/changes.go protocol/chunks.go protocol/copies.go protocol/records.go protocol/environment.go protocol/frame.go protocol/message.go protocol/names.go protocol/queue.go protocol/store.go protocol/usage.go protocol/values.go
 //go:embed protocol/lazy_maps.go
 //go:embed asm/distgear_bounds.go asm/distgear_decode.go asm/distgear_origins.go asm/distgear_verdict.go
+//go:embed catalogue/catalogue.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/site.go placement/statement.go
@@ -41,7 +43,11 @@ var stub string
 func Files() map[string][]byte {
 	files := map[string][]byte{}
 	eachFile(added, func(name string, text []byte) { files[strings.TrimPrefix(name, "_src/")] = text })
-	eachFile(copied, func(name string, text []byte) { files[placeOfCopy(name)] = text })
+	eachFile(copied, func(name string, text []byte) {
+		if files[placeOfCopy(name)] = text; path.Dir(name) == "spine" {
+			files[path.Join("cmd/compile/internal", name)] = text
+		}
+	})
 	return files
 }
 

@@ -14,6 +14,10 @@ type Renaming struct{ Old, New string }
 
 // StoredName returns a name of this build as the state has it. It may contain several, as that of a map type does.
 func (r *Rules) StoredName(name string) string {
+	if len(r.Renamed) == 0 {
+		return name
+	}
+
 	var stored []byte
 	for at := 0; at < len(name); {
 		old, length := name[at:at+1], 0

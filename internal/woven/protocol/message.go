@@ -110,7 +110,8 @@ const (
 	Enter
 
 	// Lease goes from its launcher to a copy. The hub will not count the copy as lost before the time Count of
-	// the machine's monotonic clock, in nanoseconds. The copy sends it back, to show that it is alive. A copy
+	// the machine's monotonic clock, in nanoseconds. That clock stops while the machine is suspended, so
+	// Key.Object, unless 0, is the same time since 1970. The copy sends it back, to show that it is alive. A copy
 	// that gets none before it joins needs none: its hub loses no process that has not exited.
 	Lease
 )

@@ -32,7 +32,10 @@ var (
 	DGAwaitsJoin atomic.Bool
 )
 
-// DGNoteRoot is called by code that the build adds, with a pointer to the variable of a root.
+// DGNoteRoot is called by code that the build adds, with a pointer to the variable of a root. The compiler
+// looks for such calls.
+//
+//go:noinline
 func DGNoteRoot(name string, variable any, isResult bool) {
 	if DGIsCopy {
 		DGCopies.NoteRoot(name, variable, isResult)
@@ -105,15 +108,9 @@ func DGWallTime() int64 {
 func DGModules() string { return modinfo }
 
 // DGLinksFunction reports whether the program has a function whose name begins with prefix.
-func DGLinksFunction(prefix string) bool {
-	image := &firstmoduledata
-	for _, entry := range image.ftab[:len(image.ftab)-1] {
-		f := funcInfo{(*_func)(unsafe.Pointer(&image.pclntable[entry.funcoff])), image}
-		if stringslite.HasPrefix(funcname(f), prefix) {
-			return true
-		}
-	}
-	return false
+func DGLinksFunction(prefix string) (found bool) {
+	DGEachFunction(func(name string, _ unsafe.Pointer) { found = found || stringslite.HasPrefix(name, prefix) })
+	return found
 }
 
 // DGCopyWithinObject copies whole numbers or pointers of any type.

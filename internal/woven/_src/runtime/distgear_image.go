@@ -33,7 +33,12 @@ const (
 	// These precede the first function of a package.
 	DGReferenceNamedByAssembly // a variable
 	DGReferenceUnseen          // code that does what no barrier can watch; its reason follows
-	DGReferenceReason          // text with a final zero byte
+	DGReferenceText            // text with a final zero byte
+
+	// So do these, and the name of each follows.
+	DGReferenceRoot      // the type of a pointer to a root
+	DGReferencePointer   // a variable of the standard library
+	DGReferenceInterface // likewise
 )
 
 // IsOfProgram reports whether the package is none of the standard library.
@@ -50,7 +55,7 @@ func (p *DGPackage) References() []DGReference {
 	return unsafe.Slice((*DGReference)(add(unsafe.Pointer(p), offset)), p.references)
 }
 
-// Text returns the text of a DGReferenceReason.
+// Text returns the text of a DGReferenceText.
 func (r DGReference) Text() string { return gostringnocopy((*byte)(r.Address)) }
 
 // DGDropped reports whether an address in a table stands for something that was not linked.

@@ -19,8 +19,9 @@ var answers struct {
 	waiting                   []*heldAnswer // by ascending need
 
 	// These are read without the lock.
-	mustWait    atomic.Bool  // confirmed is behind, or a word is just being changed
-	leaseEndsAt atomic.Int64 // 0: the copy needs no lease
+	mustWait        atomic.Bool  // confirmed is behind, or a word is just being changed
+	leaseEndsAt     atomic.Int64 // 0: the copy needs no lease
+	leaseEndsByWall atomic.Int64
 }
 
 type heldAnswer struct {
@@ -37,8 +38,8 @@ func noteChangeForGate() {
 }
 
 func holdsLease() bool {
-	end := answers.leaseEndsAt.Load()
-	return end == 0 || runtime.DGNow() < end
+	end, byWall := answers.leaseEndsAt.Load(), answers.leaseEndsByWall.Load()
+	return end == 0 || runtime.DGNow() < end && (byWall == 0 || runtime.DGWallTime() < byWall)
 }
 
 // BeforeAnswer precedes a copy's write to a socket. The caller does not hold the lock.
@@ -99,6 +100,7 @@ func releaseAnswers() {
 
 func renewLease(m *protocol.Message) {
 	answers.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
+	answers.leaseEndsByWall.Store(int64(m.Key.Object))
 	send(m)
 	releaseAnswers()
 }

@@ -1,16 +1,211 @@
 package member
 
-// This file is a copy's view of the catalogue. All copies have one build, so that is empty.
+// This file keeps a copy's view of the catalogue, and adds what the copy is about to store. Package catalogue
+// has the stored form.
 
 import (
 	"internal/abi"
+	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
+	"internal/distgear/spine"
+	"internal/stringslite"
+	"runtime"
 )
 
-func applyNames(*protocol.Message) {}
+var (
+	names        catalogue.Catalogue
+	upgradeRules catalogue.Rules
+)
 
-func reasonsAgainstBuild() []string { return nil }
+func configureUpgrade() {
+	upgradeRules.Dropped = splitList(runtime.DGSetting(protocol.EnvDropped))
+	upgradeRules.Added = splitList(runtime.DGSetting(protocol.EnvAdded))
+	for _, entry := range splitList(runtime.DGSetting(protocol.EnvRenamed)) {
+		before, after, _ := stringslite.Cut(entry, "=")
+		upgradeRules.Renamed = append(upgradeRules.Renamed, catalogue.Renaming{Old: before, New: after})
+	}
+}
 
-func defineTypes([]*abi.Type) {}
+func applyNames(m *protocol.Message) {
+	for r := (protocol.Reader{Rest: m.Body}); len(r.Rest) > 0; {
+		if !names.Add(r.Text()) {
+			refuseState([]string{"a later release of DistGear has written to it; build the program with that release"})
+		}
+	}
+}
 
-func storedNameOfField(t *abi.Type, i int) string { return t.StructType().Fields[i].Name.Name() }
+// publish returns when the catalogue has some entries. It keeps the lock, because its caller is amid a step. That
+// costs a round trip once in the life of a state, and most entries are made when a build first joins.
+func publish(entries ...string) {
+	isNew := func(entry string) bool { return !names.Has(entry) }
+	if entries = filter(entries, isNew); len(entries) == 0 {
+		return
+	}
+
+	var body protocol.Writer
+	for _, entry := range entries {
+		body.Text(entry)
+	}
+	send(&protocol.Message{Kind: protocol.Names, Body: body})
+	write()
+
+	// Entries change nothing that earlier messages mean, so they may be applied ahead of those.
+	for looked := 0; ; read() {
+		index := 0
+		link.inbox.Each(func(frame []byte) {
+			var m protocol.Message
+			if index++; index > looked && m.Parse(frame) && m.Kind == protocol.Names {
+				applyNames(&m)
+			}
+		})
+		if looked, entries = index, filter(entries, isNew); len(entries) == 0 {
+			break
+		}
+
+		if link.broken {
+			die("the connection to the hub is lost")
+		}
+		runtime.DGPoll(link.fd, runtime.DGReadable)
+	}
+	wakeAt(runtime.DGNow()) // the link's goroutine must handle what was read
+}
+
+// An amendment is entries that this copy wants to add, and the reasons why it must not.
+type amendment struct {
+	definitions []*catalogue.Definition // each behind those that lie within it
+	facts       []catalogue.Fact
+	listed      map[*abi.Type]bool
+}
+
+func (a *amendment) addType(t *abi.Type) {
+	if a.listed[t] {
+		return
+	}
+	if a.listed == nil {
+		a.listed = map[*abi.Type]bool{}
+	}
+	a.listed[t] = true
+
+	d := &catalogue.Definition{Name: storedName(t), Kind: storedKind(t), Foreign: spineType(t).Origin != spine.Program}
+	switch {
+	case d.Kind.IsNumber():
+		d.Size = uint64(t.Size())
+	case d.Kind == catalogue.Array:
+		d.Size, d.Elem = uint64(t.Len()), storedName(t.Elem())
+		a.addType(t.Elem())
+	case d.Kind == catalogue.Map:
+		d.Key, d.Elem = storedName(t.Key()), storedName(t.Elem())
+	case d.Kind == catalogue.Func:
+		d.Elem = signatureOf(t.FuncType())
+	case d.Kind == catalogue.Struct:
+		eachStoredField(t, func(name string, f *abi.StructField, isOwn bool) {
+			if d.Fields = append(d.Fields, catalogue.Field{Name: name}); !isOwn {
+				d.Fields[len(d.Fields)-1].Type = storedName(f.Typ)
+				a.addType(f.Typ)
+			}
+		})
+	case t.Elem() != nil:
+		d.Elem = storedName(t.Elem())
+	}
+	a.definitions = append(a.definitions, d)
+}
+
+func (a *amendment) conflicts() (reasons []string) {
+	for _, d := range a.definitions {
+		if upgradeRules.Drops(d.Name) && d.Kind == catalogue.Struct {
+			reasons = append(reasons, d.Name+" is listed in dropped:, and this build stores it; give the type a new name, or take it off the list")
+		}
+		reasons = append(reasons, names.Conflicts(d, &upgradeRules, image.shared)...)
+	}
+	for _, f := range a.facts {
+		if number := names.Number(f.Subject, f.Name); number != 0 {
+			reasons = append(reasons, names.FactAt(number).Conflict(f.Value, true))
+		}
+	}
+	return reasons
+}
+
+// enact adds the entries, or ends the copy.
+func (a *amendment) enact() {
+	refuseState(a.conflicts())
+
+	var entries []string
+	for _, d := range a.definitions {
+		entries = append(entries, d.Entry())
+	}
+	for _, f := range a.facts {
+		entries = append(entries, f.Entry())
+	}
+	publish(entries...)
+
+	refuseState(a.conflicts()) // another build may have come first
+}
+
+// relyOn adds a fact, and returns its number.
+func relyOn(f catalogue.Fact) uint64 {
+	(&amendment{facts: []catalogue.Fact{f}}).enact()
+	return names.Number(f.Subject, f.Name)
+}
+
+// storedType returns the catalogue's type for one of this build. It has all fields of that.
+func storedType(t *abi.Type) *catalogue.Type {
+	l := layoutOf(t)
+	if l.stored == nil {
+		var a amendment
+		a.addType(t)
+		a.enact()
+		l.stored = names.Type(storedName(t))
+	}
+	return l.stored
+}
+
+var storedKinds = [...]catalogue.Kind{
+	abi.Bool: catalogue.Bool, abi.Float32: catalogue.Float, abi.Float64: catalogue.Float, abi.Complex64: catalogue.Complex,
+	abi.Complex128: catalogue.Complex, abi.Array: catalogue.Array, abi.Chan: catalogue.Chan, abi.Func: catalogue.Func,
+	abi.Interface: catalogue.Interface, abi.Map: catalogue.Map, abi.Pointer: catalogue.Pointer, abi.Slice: catalogue.Slice,
+	abi.String: catalogue.String, abi.Struct: catalogue.Struct, abi.UnsafePointer: catalogue.Pointer,
+}
+
+func storedKind(t *abi.Type) catalogue.Kind {
+	switch kind, l := t.Kind(), layoutOf(t); {
+	case l.kind == kindCounter:
+		return catalogue.Counter
+	case l.kind == kindTickets:
+		return catalogue.Tickets
+	case l.kind == kindWeak:
+		return catalogue.Weak
+	case lockKindOf(t) != noLock:
+		return catalogue.Lock
+	case abi.Int <= kind && kind <= abi.Int64:
+		return catalogue.Int
+	case abi.Uint <= kind && kind <= abi.Uintptr:
+		return catalogue.Uint
+	default:
+		return storedKinds[kind]
+	}
+}
+
+// eachStoredField visits the fields of a struct that the catalogue lists, with the names that they have there.
+func eachStoredField(t *abi.Type, visit func(name string, f *abi.StructField, isOwn bool)) {
+	for i := range t.StructType().Fields {
+		f := &t.StructType().Fields[i]
+		if f.Typ.Size() == 0 || f.Name.IsBlank() {
+			continue
+		}
+
+		name := storedNameOfField(t, i)
+		isOwn := isOwnField(qualifiedName(t), f.Name.Name()) || isOwnInCopy(t, i)
+		if onlyCompares {
+			isOwn = guessOwnership(t, i, isOwn)
+		}
+		visit(name, f, isOwn)
+	}
+}
+
+func storedNameOfField(t *abi.Type, i int) string {
+	name := t.StructType().Fields[i].Name.Name()
+	if len(upgradeRules.Renamed) == 0 {
+		return name
+	}
+	return upgradeRules.StoredField(storedName(t), name)
+}

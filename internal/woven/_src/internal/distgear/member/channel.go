@@ -296,7 +296,7 @@ func (c *channel) applyValues(r *protocol.Reader) {
 	for len(r.Rest) > 0 {
 		if i, value := r.Uint()-c.taken, r.Bytes(); i < uint64(c.buffer.length) {
 			runtime.DGZero(c.layout.typ, c.buffer.at(int(i)))
-			decodeValue(&protocol.Reader{Rest: value}, c.buffer.at(int(i)))
+			decodeValue(&protocol.Reader{Rest: value}, c.layout, c.buffer.at(int(i)))
 		}
 	}
 }

@@ -37,8 +37,9 @@ var thisCopy struct {
 	listens   bool   // the program can
 	overdueAt int64  // 0 once that is settled
 
-	joining bool
-	waiting []*uint32 // semaphores of the goroutines that wait for the join of another
+	hasBegun bool
+	joining  bool
+	waiting  []*uint32 // semaphores of the goroutines that wait for the join of another
 }
 
 func configureCopy() {
@@ -46,6 +47,8 @@ func configureCopy() {
 	settings.activity, settings.explain, settings.race, runtime.DGReportWrites = false, false, false, false
 	runtime.DGProcess = protocol.Home
 	configureLazyMaps()
+	configureUpgrade()
+	noteLibraryVariables()
 
 	c := &thisCopy
 	for _, entry := range splitList(runtime.DGSetting(protocol.EnvRoots)) {
@@ -60,6 +63,17 @@ func configureCopy() {
 	*clockStart = runtime.DGNow() - runtime.DGWallTime()
 
 	exithook.Add(exithook.Hook{RunOnFailure: true, F: leaveCopies})
+}
+
+// handleNames lets the program begin behind the first Names, on which the names of its types depend.
+func handleNames(m *protocol.Message) {
+	if applyNames(m); thisCopy.hasBegun {
+		return
+	}
+	if onlyCompares = runtime.DGSetting(protocol.EnvCompare) != ""; onlyCompares {
+		compareAndExit()
+	}
+	thisCopy.hasBegun = true
 	runtime.DGUnpark(&mayBegin)
 }
 

@@ -3,6 +3,7 @@ package member
 // This file declares the objects that this process shares, and makes empty copies of those that it is sent.
 
 import (
+	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -48,8 +49,11 @@ func (o *object) declare() {
 }
 
 func (o *object) encodeShape() string {
-	if isCopy && o.kind == variableObject { // see copy_variables.go
-		o = &object{shape: memoryShape(o.layout, o.size)}
+	if isCopy && o.bytesOnCards() > 0 {
+		return o.encodeStoredShape()
+	}
+	if isCopy && o.kind == channelObject && o.layout.size == 0 {
+		relyOnType(catalogue.Needed, o.layout.typ) // the hub gets no values of such a channel
 	}
 
 	w := append(make(protocol.Writer, 0, 32), byte(o.class()))
@@ -70,6 +74,38 @@ func (o *object) encodeShape() string {
 		w.Text(o.detail.(string))
 	}
 	return string(w)
+}
+
+// encodeStoredShape describes the memory of a copy. A variable is an ordinary object to the others.
+func (s *shape) encodeStoredShape() string {
+	f, w := formOf(s.layout), protocol.Writer{byte(protocol.Growing)}
+	if s.layout.plain {
+		w[0] = byte(protocol.Array)
+	}
+	w.Uint(f.Size() * s.elements)
+	w.Uint(f.Top.Type.Number)
+	w.Uint(s.elements)
+	w.Bool(s.isRow)
+	return string(w)
+}
+
+// decodeStoredShape reads the shape of memory, or of a channel whose values this build lacks, or reports false.
+func (o *object) decodeStoredShape(r protocol.Reader) bool {
+	class, _ := protocol.Class(r.Byte()), r.Uint()
+	if class == protocol.Map || class == protocol.Immovable {
+		return false
+	}
+
+	number := r.Uint()
+	switch t := typeByNumber(number); {
+	case t != nil && class == protocol.Channel:
+		return false
+	case t == nil || t.Size() == 0:
+		*o = newUnknownObject(number)
+	default:
+		o.shape = memoryShape(layoutOf(t), uintptr(r.Uint())*t.Size(), r.Bool())
+	}
+	return true
 }
 
 // applyDeclaration makes a copy. Its content follows later in the same update, unless it is a lazy array.
@@ -97,9 +133,13 @@ func applyDeclaration(r *protocol.Reader, kind byte) {
 
 // decodeShape reads what encodeShape writes. It sets the address too, but for a memory object.
 func (o *object) decodeShape(r *protocol.Reader) {
+	if isCopy && o.decodeStoredShape(*r) {
+		return
+	}
+
 	switch class, size := protocol.Class(r.Byte()), uintptr(r.Uint()); class {
 	case protocol.Mixed, protocol.Array:
-		o.shape = memoryShape(layoutOf(readType(r)), size)
+		o.shape = memoryShape(layoutOf(readType(r)), size, false)
 	case protocol.Variable, protocol.ArrayVariable:
 		*o = variableAt(fromImage(r.Uint())).describe()
 		o.clear() // the content arrives as changes to zeroes

@@ -9,18 +9,34 @@ import (
 )
 
 // decodeValue fills zeroed memory that no goroutine can see yet.
-func decodeValue(r *protocol.Reader, p unsafe.Pointer) { decodeChanges(r, p, false) }
+func decodeValue(r *protocol.Reader, l *layout, p unsafe.Pointer) {
+	if l.needsStoredForm() {
+		restoreValue(r, l, p)
+	} else {
+		decodeChanges(r, p, false)
+	}
+}
+
+// decode is decodeChanges for an object.
+func (o *object) decode(r *protocol.Reader, shared bool) {
+	// A variable of a copy may begin within a word, and be smaller than what the other copies have of it.
+	if isCopy && (o.kind != memoryObject || !o.layout.plain) {
+		o.restore(r, shared)
+	} else {
+		decodeChanges(r, o.address, shared)
+	}
+}
 
 // decodeContent fills a part of an object that the update has declared.
 func (o *object) decodeContent(r *protocol.Reader) {
-	if o.kind == variableObject || o.size > protocol.BlockSize {
+	if o.kind != memoryObject || o.size > protocol.BlockSize {
 		o.prepareFilling(*r)
-		decodeChanges(r, o.address, true)
+		o.decode(r, true)
 		return
 	}
 
 	// No goroutine can see it yet, so its twins can follow all at once.
-	decodeValue(r, o.address)
+	o.decode(r, false)
 	runtime.DGUpdateTwins(o.address, o.address, o.size)
 }
 
@@ -44,43 +60,49 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 	for code := r.Byte(); code != protocol.ChangeEnd; code = r.Byte() {
 		p := unsafe.Add(start, r.Uint())
 
-		switch code {
-		case protocol.ChangeBytes, protocol.ChangeMasked:
-			if shared {
-				decodeSharedNumbers(r, code, start, p)
-			} else {
-				mask, values := readNumbers(r, code)
-				storeNumbers(p, mask, values)
-			}
-		case protocol.ChangePointer:
-			storeLeaf(p, decodePointer(r), shared)
-		case protocol.ChangeText:
-			text := r.Text()
-			storeLeaf(p, text, shared)
-			collection.pace.Grow(int64(len(text)))
-		case protocol.ChangeString:
-			storeLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
-		case protocol.ChangeMethods:
-			// A method table may be made at run time, so it travels as its two types.
-			var table uintptr
-			if t := readType(r); t != nil {
-				table = uintptr(unsafe.Pointer(runtime.DGItab(readType(r).InterfaceType(), t)))
-			}
-			storeLeaf(p, table, shared)
-		case protocol.ChangeCounter:
-			if delta := int32(r.Uint()); shared {
-				counterChanged((*runtime.DGCounter)(p), delta)
-			} else {
-				*(*int32)(p) += delta
-			}
-		case protocol.ChangeAdd32, protocol.ChangeAdd64:
-			applyDifference(p, code, r.Uint())
-		case protocol.ChangeTickets:
-			if word := r.Uint(); shared {
-				calledTickets = append(calledTickets, ticketsChange{(*runtime.DGTickets)(p), word})
-			} else {
-				*(*uint64)(p) = word
-			}
+		switch {
+		case code != protocol.ChangeBytes && code != protocol.ChangeMasked:
+			decodeLeaf(r, code, p, shared)
+		case shared:
+			decodeSharedNumbers(r, code, start, p)
+		default:
+			mask, values := readNumbers(r, code)
+			storeNumbers(p, mask, values)
+		}
+	}
+}
+
+// decodeLeaf applies the value of any change but one of plain numbers.
+func decodeLeaf(r *protocol.Reader, code byte, p unsafe.Pointer, shared bool) {
+	switch code {
+	case protocol.ChangePointer:
+		storeLeaf(p, decodePointer(r), shared)
+	case protocol.ChangeText:
+		text := r.Text()
+		storeLeaf(p, text, shared)
+		collection.pace.Grow(int64(len(text)))
+	case protocol.ChangeString:
+		storeLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
+	case protocol.ChangeMethods:
+		// A method table may be made at run time, so it travels as its two types.
+		var table uintptr
+		if t := readType(r); t != nil {
+			table = uintptr(unsafe.Pointer(runtime.DGItab(readType(r).InterfaceType(), t)))
+		}
+		storeLeaf(p, table, shared)
+	case protocol.ChangeCounter:
+		if delta := int32(r.Uint()); shared {
+			counterChanged((*runtime.DGCounter)(p), delta)
+		} else {
+			*(*int32)(p) += delta
+		}
+	case protocol.ChangeAdd32, protocol.ChangeAdd64:
+		applyDifference(p, code, r.Uint())
+	case protocol.ChangeTickets:
+		if word := r.Uint(); shared {
+			calledTickets = append(calledTickets, ticketsChange{(*runtime.DGTickets)(p), word})
+		} else {
+			*(*uint64)(p) = word
 		}
 	}
 }
@@ -99,7 +121,7 @@ func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	case protocol.ToImage:
 		return fromImage(r.Uint())
 	case protocol.ToObject:
-		start = readObject(r).placeForPointers()
+		start = readObject(r).address
 	case protocol.ToType:
 		start = unsafe.Pointer(readType(r))
 	case protocol.ToOwn:

@@ -25,10 +25,17 @@ type stringHeader struct {
 	length uintptr
 }
 
+// needsStoredForm reports whether records have other offsets than memory: see stored_encode.go.
+func (l *layout) needsStoredForm() bool { return isCopy && !l.plain }
+
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.
 func encodeValue(w *protocol.Writer, l *layout, p unsafe.Pointer, size uintptr) {
-	encodeBlock(w, l, p, 0, size)
+	if l.needsStoredForm() {
+		storeValue(w, l, p)
+	} else {
+		encodeBlock(w, l, p, 0, size)
+	}
 	w.Byte(protocol.ChangeEnd)
 }
 
@@ -50,14 +57,14 @@ func encodeBlock(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uint
 	})
 }
 
-// committedBlock has one more word, for a string that begins in the last.
-var committedBlock [protocol.BlockSize/wordSize + 1]uint64
+// committedBlock has two more words, for a string or a slice that begins in the last.
+var committedBlock [protocol.BlockSize/wordSize + 2]uint64
 
 // readCommitted returns a block of shared memory without the changes that are yet to be compared. It is
 // valid until the next call.
 func (o *object) readCommitted(low uintptr) unsafe.Pointer {
 	block := unsafe.Pointer(&committedBlock)
-	runtime.DGReadCommitted(block, unsafe.Add(o.address, low), min(protocol.BlockSize+wordSize, o.size-low))
+	runtime.DGReadCommitted(block, unsafe.Add(o.address, low), min(protocol.BlockSize+2*wordSize, o.size-low))
 	return block
 }
 
@@ -69,7 +76,11 @@ func (o *object) encodeCommitted() {
 		w.Record(protocol.RecordContent, o.id)
 
 		empty := len(*w)
-		encodeBlock(w, o.layout, o.readCommitted(low), low, min(low+protocol.BlockSize, o.size))
+		if block, high := o.readCommitted(low), min(low+protocol.BlockSize, o.size); o.layout.needsStoredForm() {
+			storeContent(w, o.layout, o.elements, block, low, high)
+		} else {
+			encodeBlock(w, o.layout, block, low, high)
+		}
 		if len(*w) == empty {
 			*w = (*w)[:before]
 			continue
@@ -97,6 +108,11 @@ func beginChange(w *protocol.Writer, code byte, offset uintptr) {
 // encodeChanges writes how a range on one card differs from its twin, and updates the twin. It
 // never writes a number that is unchanged: another process may be changing that one.
 func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low, high uintptr) {
+	if o.layout.needsStoredForm() {
+		o.storeChanges(w, twinOfLow, low, high)
+		return
+	}
+
 	o.layout.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
 		now := unsafe.Add(o.address, offset)
 		if leaf.kind == kindString {
@@ -207,9 +223,6 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 // encodePointer writes a pointer, and shares its object if that is private.
 func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 	if isSameEverywhere(p) {
-		if isCopy && encodeVariableOfCopy(w, p) {
-			return
-		}
 		w.Byte(protocol.ToImage)
 		w.Uint(uint64(uintptr(p)))
 		return

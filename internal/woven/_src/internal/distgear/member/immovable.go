@@ -59,7 +59,11 @@ func registerImmovable(o *object, index uint32) {
 		immovables[o.address] = o
 		return
 	}
+	newStandIn(o)
+}
 
+// newStandIn gives an object its address, and returns that.
+func newStandIn(o *object) unsafe.Pointer {
 	if standInStart == nil {
 		standInStart = runtime.DGReserve(standInRoom)
 	}
@@ -68,6 +72,7 @@ func registerImmovable(o *object, index uint32) {
 	}
 	o.address = unsafe.Add(standInStart, len(standIns)*standInSize)
 	standIns = append(standIns, o)
+	return o.address
 }
 
 func isStandIn(address uintptr) bool {
@@ -132,6 +137,7 @@ func (upperHalf) Fault(address uintptr) {
 	if isStandIn(address) {
 		lock()
 		o := standInAt(address)
+		o.panicIfUnknown()
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
 	if !isHome() && runtime.DGInMappings(fromImage(uint64(address))) {

@@ -3,14 +3,14 @@ package member
 // This file joins a copy to the state. The first copy's values become the state. In later ones the stored values
 // replace their own, in place, because routes and goroutines point to the objects that the copy has made.
 //
-//  1. The copy waits for its turn, and learns which stored object each path of the spine has.
+//  1. The copy waits for its turn, and learns which stored object each path of the spine has. It ends if its
+//     build would misread them: see upgrades.go.
 //  2. The hub sends the roots and all that they lead to, into fresh objects. Pointers to those with a path are
 //     already made to lead to the copy's own.
 //  3. With the spine's locks held and the world stopped, the fresh objects are grafted onto the copy's own.
 //  4. The copy shares the roots and fields that the state lacks, in one commit with their paths.
 
 import (
-	"internal/abi"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -28,9 +28,8 @@ var joining struct {
 
 // joinCopies releases the lock while it waits.
 func joinCopies() {
-	if homebound != "" {
-		refuseJoin([]string{homebound})
-	}
+	refuseState([]string{homebound})
+	indexTypes()
 
 	// Goroutines may be changing the spine, so it is read again once its locks are held.
 	runtime.DGWithWorldStopped(func() {
@@ -45,14 +44,8 @@ func joinCopies() {
 	write()
 	park(&joining.hasTurn)
 
-	refuseJoin(reasonsAgainstBuild())
-	var types []*abi.Type
-	for _, r := range thisCopy.roots {
-		types = append(types, r.typ)
-	}
-	defineTypes(types)
-
 	noteSentinels()
+	admitBuild()
 	fetchRoots()
 	graftSpine()
 	shareNewParts()
@@ -64,18 +57,6 @@ func joinCopies() {
 	write()
 	joining.stored = nil
 	freeLocks(locks)
-}
-
-func refuseJoin(reasons []string) {
-	if len(reasons) == 0 {
-		return
-	}
-
-	text := "distgear: this build cannot join the state:\n"
-	for _, reason := range reasons {
-		text += "\t" + reason + "\n"
-	}
-	end(protocol.ExitRefused, text)
 }
 
 // takeLocks locks all or none, since it cannot know the order in which the program nests them. It may release
@@ -166,7 +147,7 @@ func graftSpine() {
 			reasons = append(reasons, s.name+" holds another type, or a channel of another capacity, than in the state")
 		}
 	}
-	refuseJoin(reasons)
+	refuseState(reasons)
 
 	for _, s := range ownSpine.objects {
 		if s.shared != nil {

@@ -5,6 +5,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/catalogue"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -27,7 +28,7 @@ const (
 const wordSize = 8
 
 // A layout is a tree whose inner nodes are structs and arrays. Each type has one, which is constant once
-// it is made, but for shapes. The parts of slices and interfaces have layouts without a type.
+// it is made, but for its caches. The parts of slices and interfaces have layouts without a type.
 //
 // The tree is as flat as can be. A struct has the fields of the structs in it, and adjacent numbers of one
 // size are one leaf, so that a slice of pixels or vectors is compared as a row of numbers.
@@ -51,6 +52,12 @@ type layout struct {
 	// immovable object is not even copied to others.
 	anchor    string
 	immovable bool
+
+	// These are for copies, which fill the last three when they need them.
+	isShape  bool // see isNameOfShape
+	stored   *catalogue.Type
+	form     *form
+	reliedOn uint8 // a bit for each catalogue.Subject
 }
 
 type field struct {
@@ -125,6 +132,9 @@ func newLayout(t *abi.Type) *layout {
 	if l.isType {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
+	if text, _ := runtime.DGTypeName(t); isCopy {
+		l.isShape = isNameOfShape(text)
+	}
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
 	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"
 	if anchor, immovable := anchorOfType(name); anchor != "" {
@@ -137,7 +147,8 @@ func isNumberOrBool(kind abi.Kind) bool { return abi.Bool <= kind && kind <= abi
 
 // addFields makes l the layout of a struct.
 func (l *layout) addFields(typeName string) {
-	l.kind, l.plain = kindStruct, true
+	l.kind, l.isClosure = kindStruct, isClosureType(l.typ)
+	l.plain = !isCopy // another build may have other fields
 	for i, f := range l.typ.StructType().Fields {
 		switch {
 		case f.Typ.Size() == 0:
@@ -149,16 +160,20 @@ func (l *layout) addFields(typeName string) {
 			l.addField(f.Offset, part)
 			l.inherit(part)
 		}
-
-		// This is how the compiler declares a closure.
-		if i == 0 && typeName == "" && f.Name.Name() == "F" && f.Typ.Kind() == abi.Uintptr {
-			l.isClosure = true
-		}
 	}
 
 	if len(l.fields) == 1 && l.fields[0].kind == kindNumbers && l.fields[0].size == l.size {
 		l.kind, l.unit, l.fields = kindNumbers, l.fields[0].unit, nil
 	}
+}
+
+// isClosureType reports whether a type looks like those that the compiler declares for closures.
+func isClosureType(t *abi.Type) bool {
+	if t.Kind() != abi.Struct || t.HasName() || t.Size() == 0 {
+		return false
+	}
+	first := t.StructType().Fields[0]
+	return first.Name.Name() == "F" && first.Typ.Kind() == abi.Uintptr
 }
 
 // addField adds the leaves and arrays of a struct's next field.
@@ -207,6 +222,8 @@ func isOwnField(typeName, name string) bool {
 		return name != "c" && name != "timer"
 	case "runtime.timer":
 		return name != "arg" // the function of AfterFunc: the hub must know all that an object leads to
+	case "google.golang.org/protobuf/internal/impl.MessageState":
+		return isCopy // it caches a pointer to the tables of its process, which are made again on demand
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":

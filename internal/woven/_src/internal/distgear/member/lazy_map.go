@@ -204,7 +204,9 @@ func (m *sharedMap) applyStale(mapType []byte, length uint64, keys []byte) {
 		m.refuseRace()
 	}
 	if m.lazy == nil {
-		m.apply(mapType, nil)
+		if m.apply(mapType, nil); m.typ == nil {
+			return
+		}
 		m.makeLazy()
 	}
 

@@ -59,7 +59,7 @@ func copyInterfaceKey(t *abi.Type, to, from *[2]unsafe.Pointer) bool {
 func identityOfKey(t *abi.Type, key unsafe.Pointer) string {
 	var encoded, identity protocol.Writer
 	isShortString := t.Kind() == abi.String && len(*(*string)(key)) < longString
-	if isShortString || t.TFlag&abi.TFlagRegularMemory != 0 {
+	if isShortString || isOwnIdentity(layoutOf(t)) {
 		encodeKey(&encoded, &identity, layoutOf(t), key)
 	} else {
 		identity.Byte(0)

@@ -84,14 +84,14 @@ func applyQueryAnswer(cursor uint64, found []byte) {
 func (m *lazyMap) adopt(e protocol.Entry) *cachedEntry {
 	t := m.typ
 	key, identity := runtime.DGNew(t.Key, t.Key.Size()), string(e.ID())
-	decodeValue(&protocol.Reader{Rest: e.Key}, key)
+	decodeKey(e.Key, layoutOf(t.Key), key)
 	if len(identity) > protocol.LongIdentity && t.Key.Equal(key, key) {
 		identity = identityOfKey(t.Key, key)
 	}
 
 	if m.cache.byIdentity[identity] == nil {
 		element := runtime.DGNew(t.Elem, t.Elem.Size())
-		decodeValue(&protocol.Reader{Rest: e.Element}, element)
+		decodeValue(&protocol.Reader{Rest: e.Element}, layoutOf(t.Elem), element)
 		noteGrowth(t.Key.Size() + t.Elem.Size())
 		m.add(identity, key, element)
 	}

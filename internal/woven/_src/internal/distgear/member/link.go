@@ -186,7 +186,7 @@ func handle(m *protocol.Message) {
 		noteLeft(m.Process)
 		closeFilesOf(m.Process)
 	case protocol.Names:
-		applyNames(m)
+		handleNames(m)
 	case protocol.Enter:
 		beginTurn(m.Body)
 	case protocol.Lease:

@@ -4,6 +4,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
 	"unsafe"
 )
@@ -21,9 +22,21 @@ func encodeKey(key, identity *protocol.Writer, l *layout, p unsafe.Pointer) {
 		return
 	}
 
-	if encodeValue(key, l, p, l.size); l.typ.TFlag&abi.TFlagRegularMemory == 0 {
+	if encodeValue(key, l, p, l.size); !isOwnIdentity(l) {
 		identity.Byte(0) // it must not be empty
 		encodeIdentity(identity, l.typ, p)
+	}
+}
+
+// isOwnIdentity reports whether equal keys of a type are encoded as the same bytes, and no others.
+func isOwnIdentity(l *layout) bool {
+	return l.typ.TFlag&abi.TFlagRegularMemory != 0 && !l.needsStoredForm()
+}
+
+func decodeKey(encoded []byte, l *layout, p unsafe.Pointer) {
+	latestUnknownType = 0
+	if decodeValue(&protocol.Reader{Rest: encoded}, l, p); latestUnknownType != 0 {
+		refuseUnknownKey(latestUnknownType)
 	}
 }
 
@@ -33,7 +46,11 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 	case abi.String:
 		w.Text(*(*string)(p))
 	case abi.Pointer, abi.Chan, abi.UnsafePointer:
-		encodePointer(w, *(*unsafe.Pointer)(p))
+		if isCopy {
+			storeWord(w, formOf(layoutOf(t)).top, *(*unsafe.Pointer)(p))
+		} else {
+			encodePointer(w, *(*unsafe.Pointer)(p))
+		}
 	case abi.Float32, abi.Complex64:
 		for _, f := range unsafe.Slice((*float32)(p), t.Size()/4) {
 			encodeFloatIdentity(w, float64(f))
@@ -49,6 +66,10 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 			encodeIdentity(w, t.Elem(), unsafe.Add(p, offset))
 		}
 	case abi.Struct:
+		if isCopy && layoutOf(t).kind != kindWeak {
+			encodeStoredIdentity(w, t, p)
+			return
+		}
 		for _, f := range t.StructType().Fields {
 			if !f.Name.IsBlank() && f.Typ.Size() > 0 {
 				encodeIdentity(w, f.Typ, unsafe.Add(p, f.Offset))
@@ -56,6 +77,16 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 		}
 	default:
 		*w = append(*w, bytesAt(p, t.Size())...)
+	}
+}
+
+// encodeStoredIdentity takes the fields of a struct in the stored order, which is the same for all builds.
+func encodeStoredIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
+	relyOnType(catalogue.KeyType, t)
+	for _, field := range formOf(layoutOf(t)).top.fields {
+		for i := range uintptr(field.Len) {
+			encodeIdentity(w, field.typ, unsafe.Add(p, field.offset+i*field.size))
+		}
 	}
 }
 
@@ -77,7 +108,16 @@ func encodeInterfaceIdentity(w *protocol.Writer, t *abi.Type, words *[2]unsafe.P
 	if dynamic != nil && t.NumMethod() > 0 {
 		dynamic = unsafe.Pointer((*abi.ITab)(dynamic).Type)
 	}
-	encodePointer(w, dynamic)
+	switch t := (*abi.Type)(dynamic); {
+	case !isCopy:
+		encodePointer(w, dynamic)
+	case t == nil:
+		w.Uint(0)
+	case t == unknownValueType:
+		refuseUnknownKey((*unknownValue)(words[1]).typeNumber)
+	default:
+		writeType(w, t)
+	}
 
 	switch t := (*abi.Type)(dynamic); {
 	case t == nil:

@@ -194,6 +194,9 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 // endRecord moves the entries so far into the draft.
 func (m *sharedMap) endRecord() {
 	b, w := &entryBuffers, &draft.maps
+	if isCopy {
+		_, _ = storedType(m.typ.Key), storedType(m.typ.Elem) // for whoever reads the state without the build
+	}
 	writeType(&b.mapType, &m.typ.Type)
 	w.Record(protocol.RecordEntries, m.id)
 	w.Bytes(b.mapType)
@@ -208,15 +211,20 @@ func (m *sharedMap) apply(mapType, entries []byte) {
 	if m.lazy != nil {
 		m.refuseRace() // the hub has counted fewer entries than this copy
 	}
-	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(&protocol.Reader{Rest: mapType})))
+	if r := (&protocol.Reader{Rest: mapType}); !isCopy {
+		m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
+	} else if m.typ = (*runtime.DGMapType)(unsafe.Pointer(mapTypeByNumber(r.Uint()))); m.typ == nil {
+		return // only fields that this build lacks lead to the map
+	}
 	t, native := m.typ, (*maps.Map)(m.address)
+	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)
 
 	// The map copies its keys, so one buffer serves for all.
 	key := runtime.DGNew(t.Key, t.Key.Size())
 	for r := (protocol.Reader{Rest: entries}); len(r.Rest) > 0; {
 		e := r.Entry()
 		runtime.DGZero(t.Key, key)
-		decodeValue(&protocol.Reader{Rest: e.Key}, key)
+		decodeKey(e.Key, keys, key)
 		if len(e.Element) == 0 {
 			native.Delete(t, key)
 			continue
@@ -224,7 +232,7 @@ func (m *sharedMap) apply(mapType, entries []byte) {
 
 		element := runtime.DGMapAssign(t, native, key)
 		runtime.DGZero(t.Elem, element)
-		decodeValue(&protocol.Reader{Rest: e.Element}, element)
+		decodeValue(&protocol.Reader{Rest: e.Element}, elements, element)
 		noteGrowth(t.Key.Size() + t.Elem.Size())
 	}
 }

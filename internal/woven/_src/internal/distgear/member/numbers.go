@@ -121,19 +121,7 @@ func decodeSharedNumbers(r *protocol.Reader, code byte, start, p unsafe.Pointer)
 	for written := 0; ; {
 		mask, values := readNumbers(r, code)
 		written += len(values) + fewBytes
-
-		// This process has the object at another address, so its cards end elsewhere than the sender's.
-		for len(values) > 0 {
-			n := min(len(values), int(runtime.DGCardSize-uintptr(p)%runtime.DGCardSize))
-			storeNumbers(p, mask, values[:n])
-			if twin := runtime.DGTwinIfAny(p); twin != nil {
-				storeNumbers(twin, mask, values[:n])
-			}
-
-			if values = values[n:]; len(values) > 0 {
-				p, mask = unsafe.Add(p, n), mask[min(n/wordSize, len(mask)):]
-			}
-		}
+		storeSharedNumbers(p, mask, values)
 
 		if written > frozenBytes || len(r.Rest) == 0 || r.Rest[0] != protocol.ChangeBytes && r.Rest[0] != protocol.ChangeMasked {
 			break
@@ -141,6 +129,22 @@ func decodeSharedNumbers(r *protocol.Reader, code byte, start, p unsafe.Pointer)
 		code, p = r.Byte(), unsafe.Add(start, r.Uint())
 	}
 	runtime.DGThawTwins()
+}
+
+// storeSharedNumbers writes to memory and to its twins, which must be frozen.
+func storeSharedNumbers(p unsafe.Pointer, mask, values []byte) {
+	// This process has the object at another address, so its cards end elsewhere than the sender's.
+	for len(values) > 0 {
+		n := min(len(values), int(runtime.DGCardSize-uintptr(p)%runtime.DGCardSize))
+		storeNumbers(p, mask, values[:n])
+		if twin := runtime.DGTwinIfAny(p); twin != nil {
+			storeNumbers(twin, mask, values[:n])
+		}
+
+		if values = values[n:]; len(values) > 0 {
+			p, mask = unsafe.Add(p, n), mask[min(n/wordSize, len(mask)):]
+		}
+	}
 }
 
 // readNumbers reads the value of protocol.ChangeBytes, which has no mask, or of protocol.ChangeMasked.

@@ -18,6 +18,7 @@ const (
 	mapObject
 	channelObject
 	immovableObject // only its maker has it; see immovable.go
+	unknownObject   // in a copy: its build lacks the type; see unknown.go
 )
 
 // An object is the record of a shared object. A process has one for each that it holds, so it is small.
@@ -34,9 +35,13 @@ type shape struct {
 	size   uintptr // in bytes; of a channel, the capacity
 	layout *layout // of its elements
 
+	// Of memory in a copy: the number of its elements as its maker has counted them, and whether it is a slice or an array.
+	elements uint64
+	isRow    bool
+
 	encoded string // for declarations; empty until this process has made one
 
-	// detail is a *sharedMap, a *channel, or what an immovable object is, as a string.
+	// detail is a *sharedMap, a *channel, an *unknownPointer, or what an immovable or unknown object is, as a string.
 	detail any
 }
 
@@ -44,14 +49,14 @@ type shape struct {
 const largestClass = 32 << 10
 
 // memoryShape returns the shape of a memory object. Large ones have too many sizes to keep them all.
-func memoryShape(l *layout, size uintptr) *shape {
+func memoryShape(l *layout, size uintptr, isRow bool) *shape {
 	for _, s := range l.shapes {
-		if s.size == size {
+		if s.size == size && s.isRow == isRow {
 			return s
 		}
 	}
 
-	s := &shape{kind: memoryObject, size: size, layout: l}
+	s := &shape{kind: memoryObject, size: size, layout: l, elements: uint64(size / l.size), isRow: isRow}
 	if size <= largestClass {
 		l.shapes = append(l.shapes, s)
 	}
@@ -121,7 +126,7 @@ func register(o *object) {
 		v := variableAt(o.address)
 		v.object = o
 		runtime.DGWatch(o.address, o.size, o.madeHere() || v.namedByAssembly)
-	default:
+	case memoryObject:
 		runtime.DGWatch(o.address, o.size, o.isOriginal())
 	}
 }
@@ -156,7 +161,19 @@ func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 	if l.immovable {
 		return immovable(p, l.anchor)
 	}
-	return object{address: found.Start, shape: memoryShape(l, found.Size/l.size*l.size)}
+	return object{address: found.Start, shape: shapeOfSlot(l, found.Size)}
+}
+
+// shapeOfSlot returns the shape of memory with as many elements as fit into a size.
+func shapeOfSlot(l *layout, size uintptr) *shape {
+	if size = size / l.size * l.size; !isCopy {
+		return memoryShape(l, size, false)
+	}
+
+	// Another build may lack the type of the array. The least slot has room to spare for one small value.
+	const leastSlot = 2 * wordSize
+	element := layoutOf(elementOf(l.typ))
+	return memoryShape(element, size, element != l || size > max(l.size, leastSlot))
 }
 
 // describeChannel is describePrivate for a channel.
@@ -174,6 +191,11 @@ func describeChannel(p unsafe.Pointer) object {
 }
 
 func (v *variable) describe() object {
+	if isCopy {
+		s := *shapeOfSlot(layoutOf(v.Type), v.Size)
+		s.kind = variableObject
+		return object{address: v.Address, shape: &s}
+	}
 	return object{address: v.Address, shape: &shape{kind: variableObject, size: v.Size, layout: layoutOf(v.Type)}}
 }
 

@@ -326,12 +326,12 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	receiver := c.receivers.claimIf(true)
 	if receiver != nil {
-		decodeValue(r, receiver.value)
+		decodeValue(r, c.layout, receiver.value)
 		noteChangeForGate() // if the answer were lost, the sender would give the value to another copy
 		receiver.complete(transferred)
 		c.token.pace.NoteMiss()
 	} else {
-		decodeValue(r, c.newValue())
+		decodeValue(r, c.layout, c.newValue())
 		refusedAt = runtime.DGNow()
 	}
 

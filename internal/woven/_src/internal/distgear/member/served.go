@@ -235,7 +235,7 @@ func applyOutcome(r *protocol.Reader) {
 		delete(serving.waiting, op.next.number)
 	}
 	if op.hasReceived() {
-		decodeValue(r, op.cases[op.result].Element)
+		decodeChanges(r, op.cases[op.result].Element, false)
 	}
 
 	runtime.DGUnpark(&op.semaphore)

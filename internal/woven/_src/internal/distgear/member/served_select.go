@@ -250,7 +250,7 @@ func (op *servedOperation) decodeSelect(r *protocol.Reader) {
 		c := readChannel(r)
 		op.cases[i] = runtime.DGCase{Channel: c.address, Element: c.newValue()}
 		if i < op.sends {
-			decodeValue(r, op.cases[i].Element)
+			decodeChanges(r, op.cases[i].Element, false)
 		}
 	}
 

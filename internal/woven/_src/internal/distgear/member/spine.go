@@ -59,7 +59,8 @@ func listSpine() {
 		if v == nil {
 			fail("the root " + r.source + " has no content that copies could share")
 		}
-		v.path, v.isVariable, v.needsLock = r.source, true, true
+		v.path, v.isVariable, v.needsLock = r.storedName(), true, true
+		restoreType(r.address, r.typ)
 	}
 	for _, r := range thisCopy.roots {
 		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ})
@@ -144,6 +145,7 @@ func followSpine(v spineField) *spineObject {
 	switch {
 	case target == nil:
 	case t.Kind() == abi.Pointer:
+		restoreType(v.address, v.typ)
 		v.path = target.enter(v)
 		target.addValue(v)
 	default:
@@ -227,11 +229,7 @@ func digestOfSetting(t *abi.Type, p unsafe.Pointer) uint64 {
 		return (*(**maps.Map)(p)).Used()
 	}
 
-	var digest uint64
-	for _, b := range content {
-		digest = (digest ^ uint64(b)) * 0x100000001b3
-	}
-	return digest
+	return digestOfText(string(content))
 }
 
 // describe returns the entry that the object gets if this copy is the first to share it.

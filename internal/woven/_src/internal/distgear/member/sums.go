@@ -130,7 +130,7 @@ func (t *token) decideOnSum() {
 
 	if width != t.sum.Width() && (width == 0 || t.canBeSummed(width)) {
 		t.setSummed(width)
-		draft.memory.Fact(t.object.id, t.object.offsetOf(t.word)+1, []byte{width}[:min(width, 1)])
+		draft.memory.Fact(t.object.id, t.object.addressOfWord(t.word)+1, []byte{width}[:min(width, 1)])
 	}
 }
 
@@ -207,15 +207,17 @@ func (t *token) encodeDifference() {
 	if difference != 0 {
 		w := &draft.memory
 		w.Record(protocol.RecordMemory, t.object.id)
-		beginChange(w, code, uintptr(t.object.offsetOf(t.word)))
+		beginChange(w, code, t.object.placeOfWord(t.word))
 		w.Uint(difference)
 		w.Byte(protocol.ChangeEnd)
 		latestChange.count++ // the card is worth staying hot
 	}
 }
 
-func (o *object) applySummed(offset uint64, width uint8) {
-	tokenOfWord(unsafe.Add(o.address, offset)).setSummed(width)
+func (o *object) applySummed(address uint64, width uint8) {
+	if t := o.tokenAt(address); t != nil {
+		t.setSummed(width)
+	}
 }
 
 // applyDifference adds to a word what another process has added, while goroutines here do the same.

@@ -15,6 +15,22 @@ func decimal(n int) string {
 	return decimal(n/10) + digit
 }
 
+func hexadecimal(n uint64) string {
+	digit := "0123456789abcdef"[n%16:][:1]
+	if n < 16 {
+		return digit
+	}
+	return hexadecimal(n/16) + digit
+}
+
+// digestOfText is stored, and so must never change.
+func digestOfText(text string) (digest uint64) {
+	for i := range len(text) {
+		digest = (digest ^ uint64(text[i])) * 0x100000001b3
+	}
+	return digest
+}
+
 func splitList(list string) (entries []string) {
 	for list != "" {
 		var entry string

@@ -153,11 +153,15 @@ func tokenOfWord(word unsafe.Pointer) *token {
 	return t
 }
 
-func (o *object) tokenAt(offset uint64) *token {
+// tokenAt returns nil only in a copy whose build lacks the field.
+func (o *object) tokenAt(address uint64) *token {
 	if c, ok := o.detail.(*channel); ok {
 		return c.token
 	}
-	return tokenOfWord(unsafe.Add(o.address, offset))
+	if offset, exists := o.offsetOfAddress(address); exists {
+		return tokenOfWord(unsafe.Add(o.address, offset))
+	}
+	return nil
 }
 
 func handleTokenMessage(m *protocol.Message) {
@@ -166,7 +170,13 @@ func handleTokenMessage(m *protocol.Message) {
 		return // a want has outlived its goroutine, and the object
 	}
 
-	switch t := o.tokenAt(m.Key.Offset); m.Kind {
+	t := o.tokenAt(m.Key.Offset)
+	if t == nil {
+		releaseUnknownToken(m)
+		return
+	}
+
+	switch m.Kind {
 	case protocol.Grant:
 		t.granted(m.Write, m.Process)
 	case protocol.Recall:
@@ -177,7 +187,7 @@ func handleTokenMessage(m *protocol.Message) {
 }
 
 func (t *token) key() protocol.Key {
-	return protocol.Key{Object: t.object.id, Offset: t.object.offsetOf(t.word)}
+	return protocol.Key{Object: t.object.id, Offset: t.object.addressOfWord(t.word)}
 }
 
 // meets returns the conditions that this process's copy meets.

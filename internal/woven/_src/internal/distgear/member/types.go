@@ -2,6 +2,7 @@ package member
 
 // This file sends types. One of the image travels as its address. A pointer, slice or array type
 // that package reflect has derived travels as the way to derive it; other made types cannot travel.
+// Copies of a server send the numbers of their catalogue: see type_names.go.
 
 import (
 	"internal/abi"
@@ -29,10 +30,17 @@ func derivedTypeAt(found runtime.DGObject) *abi.Type {
 	return nil
 }
 
-func writeType(w *protocol.Writer, t *abi.Type) {
+func requireThatItTravels(t *abi.Type) {
 	if !canTravel(t) {
 		name, _ := runtime.DGTypeName(t)
 		fail("a value of the type " + name + ", which package reflect has made, cannot be shared between processes")
+	}
+}
+
+func writeType(w *protocol.Writer, t *abi.Type) {
+	if requireThatItTravels(t); isCopy {
+		w.Uint(storedType(t).Number)
+		return
 	}
 
 	for ; t != nil && !runtime.DGInImage(unsafe.Pointer(t)); t = t.Elem() {
@@ -44,6 +52,9 @@ func writeType(w *protocol.Writer, t *abi.Type) {
 
 func readType(r *protocol.Reader) *abi.Type {
 	first := r.Uint()
+	if isCopy {
+		return typeByNumber(first)
+	}
 	if kind := abi.Kind(first); uint64(kind) == first && isDerivable(kind) {
 		length := int(r.Uint())
 		thawMaps() // a goroutine that waits for that may hold a lock of package reflect

@@ -38,7 +38,7 @@ func applyRecord(r *protocol.Reader) {
 	case protocol.RecordContent:
 		readObject(r).decodeContent(r)
 	case protocol.RecordMemory:
-		decodeChanges(r, readObject(r).address, true)
+		readObject(r).decode(r, true)
 	case protocol.RecordEntries:
 		readObject(r).detail.(*sharedMap).apply(r.Bytes(), r.Bytes())
 	case protocol.RecordStale:
@@ -104,12 +104,13 @@ func applyConclusion(from uint32, r *protocol.Reader) {
 }
 
 // factOfWhole is the key of a channel's buffer, of a map's being paged, and of memory's being hollow. Any
-// other is a process with waiters at a channel, or one more than the offset of a summed word.
+// other is a process with waiters at a channel, or one more than the address of a summed word.
 const factOfWhole = 0
 
 // applyFact applies a fact. A deleted one is empty, and so reads as zeroes.
 func (o *object) applyFact(key uint64, value *protocol.Reader) {
 	switch c, isChannel := o.detail.(*channel); {
+	case o.kind == unknownObject:
 	case isChannel && key == factOfWhole:
 		c.applyBuffer(value)
 	case isChannel:

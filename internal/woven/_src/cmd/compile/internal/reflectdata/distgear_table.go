@@ -24,7 +24,10 @@ const (
 	referenceTo
 	referenceNamedByAssembly
 	referenceUnseen
-	referenceReason
+	referenceText
+	referenceRoot
+	referencePointer
+	referenceInterface
 )
 
 type variable struct {
@@ -42,7 +45,7 @@ var assigned []variable
 
 // DGTable returns the symbol of the package's runtime.DGPackage, or nil if it needs none.
 func DGTable() *obj.LSym {
-	if _, listed := sharedInLibrary[base.Ctxt.Pkgpath]; !listed && !ofProgram() {
+	if !sharesVariables() && !namesItsValues() {
 		return nil
 	}
 	return typecheck.Lookup(".distgear").Linksym()
@@ -72,7 +75,9 @@ func DGWriteTable() {
 	var program uint64
 	if ofProgram() {
 		refuseImports()
-		program, references = 1, append(unseenReferences(table), codeReferences()...)
+		program, references = 1, slices.Concat(unseenReferences(table), rootReferences, codeReferences())
+	} else {
+		references = libraryReferences()
 	}
 
 	at := objw.Uintptr(table, 0, program)
@@ -91,7 +96,7 @@ func DGWriteTable() {
 	}
 	for _, r := range references {
 		at = objw.Uintptr(table, at, r.kind)
-		if r.kind == referenceReason {
+		if r.kind == referenceText {
 			at = objw.SymPtr(table, at, r.symbol, 0)
 		} else {
 			at = objw.SymPtrWeak(table, at, r.symbol, 0)
@@ -113,9 +118,18 @@ func refuseImports() {
 	}
 }
 
+func sharesVariables() bool {
+	_, listed := sharedInLibrary[base.Ctxt.Pkgpath]
+	return listed || ofProgram()
+}
+
 // sharedVariables returns the package's shared variables, and the objects that the compiler has
 // laid out for their initial values.
 func sharedVariables() (variables []variable) {
+	if !sharesVariables() {
+		return nil
+	}
+
 	symbols := base.Ctxt.Data
 	if names := sharedInLibrary[base.Ctxt.Pkgpath]; len(names) > 0 {
 		symbols = withInitialValues(names)
@@ -170,7 +184,7 @@ func unseenReferences(table *obj.LSym) (references []reference) {
 	}
 	for _, found := range staticdata.DGFindings() {
 		reason := staticdata.StringSym(src.NoXPos, found.Reason+"\x00")
-		references = append(references, reference{referenceUnseen, cmp.Or(found.Function, table)}, reference{referenceReason, reason})
+		references = append(references, reference{referenceUnseen, cmp.Or(found.Function, table)}, reference{referenceText, reason})
 	}
 	return references
 }

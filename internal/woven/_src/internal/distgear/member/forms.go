@@ -1,0 +1,197 @@
+package member
+
+// This file relates the memory of a copy to its stored form: an offset here to a place or an address there.
+
+import (
+	"internal/abi"
+	"internal/distgear/catalogue"
+	"internal/stringslite"
+	"runtime"
+	"unsafe"
+)
+
+// A form is the stored form of a type, with the fields that this build has of it.
+type form struct {
+	*catalogue.Form
+	top    *part
+	parts  []*part // by the index of their nodes; nil for those that this build lacks
+	growth int     // of the catalogue, when the form was made
+}
+
+// A part is a node of the stored form as this build has it. Its values are counted as the node's are.
+type part struct {
+	*catalogue.Node
+	kind   catalogue.Kind // 0 for a field that each copy has for itself
+	typ    *abi.Type      // of one value
+	target *abi.Type      // what a pointer or slice leads to, without arrays; nil if the type does not say
+	offset uintptr        // of its first value, within one of its parent
+	size   uintptr        // of one value
+
+	parent *part
+	fields []*part // in the stored order
+
+	lacks    bool // the state has a field within it that this build has not
+	hasLock  bool // within it, so that programs never move it
+	isHandle bool // it is the pointer in a unique.Handle
+}
+
+// elementOf looks through arrays.
+func elementOf(t *abi.Type) *abi.Type {
+	for t != nil && t.Kind() == abi.Array {
+		t = t.Elem()
+	}
+	return t
+}
+
+// formOf returns the form of a layout's elements.
+func formOf(l *layout) *form {
+	if l.form == nil || l.form.growth != names.Growth {
+		t := elementOf(l.typ)
+		stored := storedType(t).Form()
+		f := &form{Form: stored, parts: make([]*part, len(stored.Nodes)), growth: names.Growth}
+		f.top = f.addPart(stored.Top, t, nil, 0)
+		l.form = f
+	}
+	return l.form
+}
+
+func (f *form) addPart(node *catalogue.Node, t *abi.Type, parent *part, offset uintptr) *part {
+	if node.Type != nil {
+		t = elementOf(t)
+	}
+	p := &part{Node: node, typ: t, offset: offset, size: t.Size(), parent: parent}
+	if f.parts[node.Index] = p; node.Type == nil {
+		return p
+	}
+
+	if dependsOnProcessor(t) {
+		relyOnType(catalogue.Pinned, t)
+	}
+	switch p.kind = node.Type.Kind; p.kind {
+	case catalogue.Pointer, catalogue.Slice:
+		p.findTarget()
+	case catalogue.Lock, catalogue.Counter, catalogue.Tickets:
+		p.hasLock = true
+	case catalogue.Struct:
+		f.addFields(p)
+	}
+	return p
+}
+
+func (f *form) addFields(p *part) {
+	eachStoredField(p.typ, func(name string, field *abi.StructField, isOwn bool) {
+		for _, node := range p.Fields {
+			if node.Name == name && (node.Type == nil) == isOwn {
+				f.addPart(node, field.Typ, p, field.Offset)
+			}
+		}
+	})
+
+	p.hasLock = stringslite.HasPrefix(qualifiedName(p.typ), "sync/atomic.")
+	for _, node := range p.Fields {
+		if field := f.parts[node.Index]; field == nil {
+			p.lacks = p.lacks || node.Type != nil
+		} else {
+			p.fields = append(p.fields, field)
+			p.lacks, p.hasLock = p.lacks || field.lacks, p.hasLock || field.hasLock
+		}
+	}
+}
+
+func (p *part) findTarget() {
+	t := p.typ
+	if p.parent != nil {
+		switch qualifiedName(p.parent.typ) {
+		case "sync/atomic.Pointer":
+			t = p.parent.typ.StructType().Fields[0].Typ.Elem() // [0]*T
+		case "unique.Handle":
+			p.isHandle = true
+		}
+	}
+
+	// Generic code has one shape for all pointers.
+	if text, _ := runtime.DGTypeName(t); text != "go.shape.*uint8" {
+		p.target = elementOf(t.Elem())
+	}
+}
+
+// offsetOf returns where a value of the part lies in its object.
+func (p *part) offsetOf(value uint64) (offset uintptr) {
+	for ; p.parent != nil; p = p.parent {
+		if offset += p.offset; p.Len > 1 {
+			offset, value = offset+uintptr(value%p.Len)*p.size, value/p.Len
+		}
+	}
+	return offset + uintptr(value)*p.size
+}
+
+// A spot is a byte within a value of a part.
+type spot struct {
+	*part
+	value  uint64
+	within uintptr
+}
+
+// outermost returns the spot of an offset within its element.
+func (f *form) outermost(offset uintptr) spot {
+	return spot{f.top, uint64(offset / f.top.size), offset % f.top.size}
+}
+
+// descend moves to the field that has the byte, and reports whether there is one.
+func (s *spot) descend() bool {
+	for _, field := range s.fields {
+		if at := s.within - field.offset; at < field.size*uintptr(field.Len) {
+			*s = spot{field, s.value*field.Len + uint64(at/field.size), at % field.size}
+			return true
+		}
+	}
+	return false
+}
+
+func (o *object) innermost(offset uintptr) spot {
+	s := formOf(o.layout).outermost(offset)
+	for s.descend() {
+	}
+	return s
+}
+
+func (o *object) addressOfSpot(s spot) uint64 {
+	if uint64(s.within) >= s.Span() {
+		fail(describeCode(callerInProgram()) + " shares a pointer into the middle of " + s.FullName() +
+			", where no shared field lies; list the field in shared: in distgear.yaml, or point to the whole of it")
+	}
+	return s.Address(o.elements, s.value, uint64(s.within))
+}
+
+// addressOfWord returns what the hub and the other processes call a word of the object, or the object itself.
+func (o *object) addressOfWord(word unsafe.Pointer) uint64 {
+	if !isCopy || o.bytesOnCards() == 0 {
+		return o.offsetOf(word)
+	}
+	return o.addressOfSpot(o.innermost(uintptr(o.offsetOf(word))))
+}
+
+// offsetOfAddress undoes addressOfWord and addressOfValue. It reports false if this build lacks the field.
+func (o *object) offsetOfAddress(address uint64) (offset uintptr, exists bool) {
+	if !isCopy || o.bytesOnCards() == 0 || address == 0 {
+		return uintptr(address), o.kind != unknownObject
+	}
+
+	f := formOf(o.layout)
+	node, value, within := f.AtAddress(o.elements, address)
+	require(node != nil, "a record has an address that the catalogue lacks")
+	if p := f.parts[node.Index]; p != nil {
+		return p.offsetOf(value) + uintptr(within), true
+	}
+	return 0, false
+}
+
+// placeOfWord returns the offset that a change of a number has in a record.
+func (o *object) placeOfWord(word unsafe.Pointer) uintptr {
+	offset := uintptr(o.offsetOf(word))
+	if !isCopy {
+		return offset
+	}
+	s := o.innermost(offset)
+	return uintptr(s.Place(o.elements, s.value)) + s.within
+}

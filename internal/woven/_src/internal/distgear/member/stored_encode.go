@@ -1,0 +1,226 @@
+package member
+
+// This file is encode.go for a copy, which writes the stored form. It goes field by field, and takes the words of
+// an interface or a slice together, because it needs the type to know what a pointer means.
+
+import (
+	"internal/distgear/catalogue"
+	"internal/distgear/protocol"
+	"runtime"
+	"unsafe"
+)
+
+// A storer encodes a range of one object or value.
+type storer struct {
+	w         *protocol.Writer
+	form      *form
+	elements  uint64
+	low, high uintptr
+	source    unsafe.Pointer // the bytes from low on
+
+	// For changes: the object, and the twin of low.
+	object *object
+	twin   unsafe.Pointer
+
+	// For content: the one layer to encode, and the place of storedRun.
+	layer int
+	runAt uint64
+}
+
+// storedRun collects the numbers of adjacent fields.
+var storedRun []byte
+
+// storeContent is encodeBlock for a copy.
+func storeContent(w *protocol.Writer, l *layout, elements uint64, p unsafe.Pointer, low, high uintptr) {
+	s := storer{w: w, form: formOf(l), elements: elements, low: low, high: high, source: p}
+
+	// The layers lie far apart, and the hub would open another block for each element.
+	for s.layer = range s.form.Layers {
+		s.walk(s.form.top, 0, 0, elements, false)
+		s.endRun()
+	}
+}
+
+// storeValue is encodeValue for a copy, without the end.
+func storeValue(w *protocol.Writer, l *layout, p unsafe.Pointer) {
+	f := formOf(l)
+	if f.top.lacks {
+		f.eachLacking(f.Top, warnOfReset)
+	}
+	if l.size > 0 {
+		storeContent(w, l, uint64(l.size/f.top.size), p, 0, l.size)
+	}
+}
+
+// storeChanges is encodeChanges for a copy.
+func (o *object) storeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low, high uintptr) {
+	s := storer{
+		w: w, form: formOf(o.layout), elements: o.elements, low: low, high: high,
+		source: unsafe.Add(o.address, low), object: o, twin: twinOfLow,
+	}
+	s.walk(s.form.top, 0, 0, o.elements, o.isRow)
+}
+
+// walk encodes what lies in the range of a row of count values, which begins with the value first at the offset start.
+func (s *storer) walk(p *part, start uintptr, first, count uint64, mayMove bool) {
+	low, high := max(s.low, start), min(s.high, start+uintptr(count)*p.size)
+	if low >= high || p.kind != catalogue.Struct && (p.Size == 0 || s.object == nil && p.Layer != s.layer) {
+		return
+	}
+	if p.kind < catalogue.Counter {
+		s.numbers(p, low, high-low, p.Place(s.elements, first)+uint64(low-start))
+		return
+	}
+
+	for i := (low - start) / p.size; start+i*p.size < high; i++ {
+		at, value, before := start+i*p.size, first+uint64(i), len(*s.w)
+		if p.kind != catalogue.Struct {
+			s.leaf(p, at, uintptr(p.Place(s.elements, value)))
+		}
+		for _, field := range p.fields {
+			s.walk(field, at+field.offset, value*field.Len, field.Len, field.Len > 1)
+		}
+
+		if p.lacks && mayMove && !p.hasLock && s.object != nil && len(*s.w) > before {
+			s.reset(p, value)
+		}
+	}
+}
+
+func (s *storer) numbers(p *part, offset, size uintptr, place uint64) {
+	now := unsafe.Add(s.source, offset-s.low)
+	if s.object != nil {
+		if twin := unsafe.Add(s.twin, offset-s.low); !equal(now, twin, size) {
+			encodeChangedNumbers(s.w, now, twin, uintptr(place), size, uintptr(p.typ.Align()))
+		}
+		return
+	}
+
+	if place != s.runAt+uint64(len(storedRun)) {
+		s.endRun()
+		s.runAt = place
+	}
+	storedRun = append(storedRun, bytesAt(now, size)...)
+}
+
+func (s *storer) endRun() {
+	encodeNonZero(s.w, unsafe.Pointer(unsafe.SliceData(storedRun)), uintptr(s.runAt), uintptr(len(storedRun)))
+	storedRun = emptied(storedRun)
+}
+
+// leafWords holds any leaf but numbers.
+type leafWords [3]uintptr
+
+func (l *leafWords) pointer(i int) unsafe.Pointer { return *(*unsafe.Pointer)(unsafe.Pointer(&l[i])) }
+
+// leaf encodes how a leaf differs from its twin, or for content from zero.
+func (s *storer) leaf(p *part, offset, place uintptr) {
+	var now, before leafWords
+	switch {
+	case s.object == nil && offset >= s.low: // or the block before has encoded it
+		copy(bytesAt(unsafe.Pointer(&now), p.size), bytesAt(unsafe.Add(s.source, offset-s.low), p.size))
+	case s.object == nil:
+	case p.kind == catalogue.Counter:
+		word := unsafe.Add(s.object.address, offset)
+		twin := (*uint32)(runtime.DGTwin(word))
+		if delta := *(*uint32)(word) - *twin; delta != 0 {
+			*twin, now[0] = *twin+delta, uintptr(delta)
+			s.object.wakeForCounter(int32(delta))
+		}
+	default:
+		s.readChanged(p, offset, &now, &before)
+	}
+	if now == before {
+		return
+	}
+
+	switch w := s.w; p.kind {
+	case catalogue.Counter, catalogue.Tickets:
+		encodeLeaf(w, layoutOf(p.typ), unsafe.Pointer(&now), place)
+	case catalogue.String:
+		storeString(w, stringHeader{now.pointer(0), now[1]}, place)
+	case catalogue.Interface:
+		beginChange(w, protocol.ChangeString, place)
+		storeInterface(w, p.typ, [2]unsafe.Pointer{now.pointer(0), now.pointer(1)})
+	case catalogue.Slice:
+		if now[0] != before[0] || now[2] != before[2] {
+			beginChange(w, protocol.ChangePointer, place)
+			storeSlice(w, p, now.pointer(0), now[2])
+		}
+		encodeRun(w, unsafe.Pointer(&now[1]), place+wordSize, 2*wordSize)
+	default:
+		beginChange(w, protocol.ChangePointer, place)
+		storeWord(w, p, now.pointer(0))
+	}
+}
+
+// readChanged reads the words of a leaf and their twins, which may lie on two cards, and updates the twins.
+func (s *storer) readChanged(p *part, offset uintptr, now, before *leafWords) {
+	for i := range p.size / wordSize {
+		word := unsafe.Add(s.object.address, offset+i*wordSize)
+		twin := (*uintptr)(runtime.DGTwin(word))
+		before[i] = *twin
+
+		if p.kind == catalogue.Interface || i == 0 && p.kind != catalogue.Tickets {
+			pointer := *(*unsafe.Pointer)(word)
+			*twin = uintptr(pointer) // which keeps it alive from now on
+			runtime.KeepAlive(pointer)
+		} else {
+			*twin = *(*uintptr)(word)
+		}
+		now[i] = *twin
+	}
+}
+
+// reset zeroes the fields that this build lacks in an element that it has changed. It may have moved another
+// element there, and those fields would then belong to the wrong one.
+func (s *storer) reset(p *part, value uint64) {
+	s.form.eachLacking(p.Node, func(field *catalogue.Node) {
+		warnOfReset(field)
+		s.zero(field, p, value)
+	})
+}
+
+func (f *form) eachLacking(within *catalogue.Node, visit func(*catalogue.Node)) {
+	for _, field := range within.Fields {
+		if f.parts[field.Index] != nil {
+			f.eachLacking(field, visit)
+		} else if field.Type != nil {
+			visit(field)
+		}
+	}
+}
+
+// zero zeroes all values of a node within one value of an element.
+func (s *storer) zero(n *catalogue.Node, element *part, value uint64) {
+	for _, field := range n.Fields {
+		s.zero(field, element, value)
+	}
+
+	for i, count := uint64(0), n.Count/element.Count; i < count && n.Size > 0; i++ {
+		switch place, kind := uintptr(n.Place(s.elements, value*count+i)), n.Type.Kind; {
+		case kind.IsNumber():
+			encodeRun(s.w, unsafe.Pointer(&zeroes), place, uintptr(n.Size))
+		case kind == catalogue.String:
+			storeString(s.w, stringHeader{}, place)
+		case kind == catalogue.Interface:
+			beginChange(s.w, protocol.ChangeString, place)
+			storeInterface(s.w, nil, [2]unsafe.Pointer{})
+		default:
+			beginChange(s.w, protocol.ChangePointer, place)
+			if storePointer(s.w, nil, nil); kind == catalogue.Slice {
+				encodeRun(s.w, unsafe.Pointer(&zeroes), place+wordSize, 2*wordSize)
+			}
+		}
+	}
+}
+
+var resetFields = map[*catalogue.Node]bool{}
+
+func warnOfReset(field *catalogue.Node) {
+	if !resetFields[field] && !upgradeRules.Drops(field.FullName()) {
+		warnOnce("this build lacks " + field.FullName() + ", which another has added; it is zero in each element of a slice, " +
+			"map or channel that this copy writes")
+	}
+	resetFields[field] = true
+}

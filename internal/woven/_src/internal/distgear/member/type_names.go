@@ -1,0 +1,280 @@
+package member
+
+// This file gives each type a name by which other builds know it, and finds this build's type for such a name.
+//
+// Go's own names do not suffice. A struct without one would change it with each field, so it is called after a
+// root or field that has it. Functions may declare types with equal names, so these get a digest of their
+// content. What cannot be told apart even so, like the struct behind a closure, is bound to its build.
+
+import (
+	"internal/abi"
+	"internal/distgear/catalogue"
+	"internal/stringslite"
+	"runtime"
+	"unsafe"
+)
+
+type printedName struct{ text, pkg string }
+
+// A typeUse is a root, a field, or with neither a named type, that leads to a struct without a name.
+type typeUse struct {
+	root   *root
+	owner  *abi.Type
+	field  int
+	suffix string
+}
+
+var typeIndex struct {
+	all       []*abi.Type       // first those that the roots lead to
+	position  map[*abi.Type]int // in all
+	ofRoots   int               // the number of those
+	namesakes map[printedName][]*abi.Type
+	uses      map[*abi.Type][]typeUse
+
+	names    map[*abi.Type]string
+	byName   map[string]*abi.Type
+	named    int // so many of all have their names
+	byNumber map[uint64]*abi.Type
+}
+
+// indexTypes lists the types of the image. All roots must exist.
+func indexTypes() {
+	x := &typeIndex
+	x.position, x.namesakes, x.uses = map[*abi.Type]int{}, map[printedName][]*abi.Type{}, map[*abi.Type][]typeUse{}
+	x.names, x.byName, x.byNumber = map[*abi.Type]string{}, map[string]*abi.Type{}, map[uint64]*abi.Type{}
+	for _, r := range thisCopy.roots {
+		noteTypeUse(r.typ, typeUse{root: r})
+		indexType(r.typ)
+	}
+	x.ofRoots = len(x.all)
+
+	runtime.DGEachLinkedType(indexType)
+	x.names[funcValueType], x.byName[catalogue.FuncValue] = catalogue.FuncValue, funcValueType
+}
+
+func indexType(t *abi.Type) {
+	x := &typeIndex
+	if _, listed := x.position[t]; t == nil || listed || isClosureType(t) {
+		return
+	}
+	x.position[t], x.all = len(x.all), append(x.all, t)
+
+	if t.HasName() || t.Elem() == nil {
+		text, pkg := runtime.DGTypeName(t)
+		x.namesakes[printedName{text, pkg}] = append(x.namesakes[printedName{text, pkg}], t)
+	}
+	if t.HasName() {
+		noteTypeUse(t.Key(), typeUse{owner: t, field: -1, suffix: ".key"})
+		noteTypeUse(t.Elem(), typeUse{owner: t, field: -1, suffix: ".element"})
+	}
+
+	indexType(t.Key())
+	indexType(t.Elem())
+	if t.Kind() == abi.Struct {
+		for i, f := range t.StructType().Fields {
+			noteTypeUse(f.Typ, typeUse{owner: t, field: i})
+			indexType(f.Typ)
+		}
+	}
+}
+
+func noteTypeUse(t *abi.Type, use typeUse) {
+	switch {
+	case t == nil || t.HasName():
+	case t.Kind() == abi.Struct && t.Size() > 0:
+		typeIndex.uses[t] = append(typeIndex.uses[t], use)
+	default:
+		noteTypeUse(t.Elem(), use)
+		use.suffix += ".key"
+		noteTypeUse(t.Key(), use)
+	}
+}
+
+func (u typeUse) name() string {
+	switch {
+	case u.root != nil:
+		return u.root.storedName() + u.suffix
+	case u.field < 0:
+		return storedName(u.owner) + u.suffix
+	}
+	return storedName(u.owner) + "." + storedNameOfField(u.owner, u.field) + u.suffix
+}
+
+// storedName returns the name that a type has in the catalogue.
+func storedName(t *abi.Type) string {
+	x := &typeIndex
+	if name, known := x.names[t]; known {
+		return name
+	}
+
+	// The compiler and package reflect make some array, slice and pointer types a second time.
+	name := chooseName(t)
+	if x.byName[name] != nil && (t.HasName() || !isDerivable(t.Kind())) {
+		name = bindToBuild(name, unsafe.Pointer(t))
+	}
+	if x.names[t] = name; x.byName[name] == nil {
+		x.byName[name] = t
+	}
+	return name
+}
+
+var channelNames = [...]string{abi.RecvDir: "<-chan ", abi.SendDir: "chan<- ", abi.BothDir: "chan "}
+
+func chooseName(t *abi.Type) string {
+	requireThatItTravels(t)
+	switch kind := t.Kind(); {
+	case t.HasName():
+	case kind == abi.Pointer:
+		return "*" + storedName(t.Elem())
+	case kind == abi.Slice:
+		return "[]" + storedName(t.Elem())
+	case kind == abi.Array:
+		return "[" + decimal(t.Len()) + "]" + storedName(t.Elem())
+	case kind == abi.Chan:
+		return channelNames[t.ChanDir()] + storedName(t.Elem())
+	case kind == abi.Map:
+		return "map[" + storedName(t.Key()) + "]" + storedName(t.Elem())
+	case isClosureType(t):
+		return bindToBuild("closure", unsafe.Pointer(t))
+	}
+
+	uses := typeIndex.uses[t]
+	for _, use := range uses {
+		if names.Type(use.name()) != nil {
+			return use.name()
+		}
+	}
+	if len(uses) > 0 {
+		return uses[0].name()
+	}
+	return nameAmongNamesakes(t)
+}
+
+// plainName returns the name of a type whether or not another has it too.
+func plainName(t *abi.Type) string {
+	name, pkg := runtime.DGTypeName(t)
+	if pkg != "" {
+		_, name, _ = stringslite.Cut(name, ".")
+		name = pkg + "." + name
+	}
+	return upgradeRules.StoredName(name)
+}
+
+func nameAmongNamesakes(t *abi.Type) string {
+	x := &typeIndex
+	text, pkg := runtime.DGTypeName(t)
+	namesakes, plain, content := x.namesakes[printedName{text, pkg}], plainName(t), digestOfContent(t)
+
+	hasTwin, isOnlyOfRoots := false, x.position[t] < x.ofRoots
+	for _, other := range namesakes {
+		if other != t {
+			hasTwin = hasTwin || digestOfContent(other) == content
+			isOnlyOfRoots = isOnlyOfRoots && x.position[other] >= x.ofRoots
+		}
+	}
+
+	switch marked := plain + "#" + hexadecimal(content>>32); {
+	case !contains(namesakes, t):
+	case !hasTwin && names.Type(marked) != nil:
+		return marked
+	case len(namesakes) == 1 || isOnlyOfRoots:
+		return plain
+	case !hasTwin:
+		return marked
+	}
+	return bindToBuild(plain, unsafe.Pointer(t))
+}
+
+func digestOfContent(t *abi.Type) uint64 {
+	digest := uint64(t.Kind()) << 32
+	if t.Kind() == abi.Struct {
+		for _, f := range t.StructType().Fields {
+			text, _ := runtime.DGTypeName(f.Typ)
+			digest += digestOfText(f.Name.Name()) * (digestOfText(text) | 1)
+		}
+	}
+	return digest
+}
+
+func signatureOf(t *abi.FuncType) (signature string) {
+	for _, types := range [...][]*abi.Type{t.InSlice(), t.OutSlice()} {
+		var list string
+		for _, t := range types {
+			list += ", " + plainName(t)
+		}
+		signature += "(" + stringslite.TrimPrefix(list, ", ") + ")"
+	}
+	return signature
+}
+
+// typeByName returns this build's type with a stored name, or nil.
+func typeByName(name string) *abi.Type {
+	x := &typeIndex
+	if upgradeRules.Drops(name) {
+		return nil
+	}
+	for ; x.byName[name] == nil && x.named < len(x.all); x.named++ {
+		storedName(x.all[x.named])
+	}
+	if t := x.byName[name]; t != nil {
+		return t
+	}
+
+	stored := names.Type(name)
+	if name[0] != '*' && name[0] != '[' || stored == nil {
+		if t := (*abi.Type)(boundAddress(name)); t != nil && storedName(t) == name {
+			return t
+		}
+		return nil
+	}
+
+	element := typeByName(stored.Elem)
+	if element == nil || DeriveType == nil {
+		return nil
+	}
+	thawMaps() // as in readType
+	kinds := map[catalogue.Kind]abi.Kind{catalogue.Pointer: abi.Pointer, catalogue.Slice: abi.Slice, catalogue.Array: abi.Array}
+	return DeriveType(kinds[stored.Kind], element, int(stored.Size))
+}
+
+// typeByNumber is typeByName for a number in a record.
+func typeByNumber(number uint64) *abi.Type {
+	t, known := typeIndex.byNumber[number]
+	if !known {
+		stored := names.TypeAt(number)
+		require(stored != nil, "a record names a type that the catalogue lacks")
+		if t = typeByName(stored.Name); t != nil {
+			storedType(t) // it must not contradict the stored one
+		}
+		typeIndex.byNumber[number] = t
+	}
+	return t
+}
+
+var mapTypes = map[uint64]*abi.Type{}
+
+// mapTypeByNumber is typeByNumber for a map, which may have been filled under any name for its keys and elements.
+// It returns nil only if no variable of this build can have the map.
+func mapTypeByNumber(number uint64) *abi.Type {
+	if t := typeByNumber(number); t != nil {
+		return t
+	}
+	if t, known := mapTypes[number]; known {
+		return t
+	}
+
+	stored := names.TypeAt(number)
+	key, element := typeByName(stored.Key), typeByName(stored.Elem)
+	if mapTypes[number] = nil; isNameOfShape(stored.Name) {
+		refuseState([]string{"generic code has stored a " + stored.Name + ", which this build lacks"})
+	}
+	for _, t := range typeIndex.all {
+		if t.Kind() == abi.Map && t.Key() == key && t.Elem() == element {
+			mapTypes[number] = t
+		}
+	}
+	return mapTypes[number]
+}
+
+// isNameOfShape reports whether a type is one of those that generic code uses for all with the same layout.
+func isNameOfShape(name string) bool { return stringslite.Index(name, "go.shape.") >= 0 }

@@ -1,0 +1,205 @@
+package member
+
+// This file admits a build to a state, and records what a later build must keep as it is.
+
+import (
+	"internal/abi"
+	"internal/distgear/catalogue"
+	"internal/distgear/protocol"
+	"internal/distgear/spine"
+	"internal/stringslite"
+	"runtime"
+)
+
+// onlyCompares is set with protocol.EnvCompare.
+var onlyCompares bool
+
+// admitBuild is the part of the join that ends a copy which would misread the state.
+func admitBuild() {
+	a := describeBuild()
+	refuseState(append(a.conflicts(), conflictsOfFacts()...))
+	a.enact()
+}
+
+// compareAndExit gives the verdict of admitBuild without running the program. The compiler knows the roots' types.
+func compareAndExit() {
+	eachNamedReference(runtime.DGReferenceRoot, func(name string, r runtime.DGReference) {
+		for _, root := range thisCopy.roots {
+			if root.source == name {
+				root.typ = (*abi.Type)(r.Address).Elem()
+				root.address = runtime.DGNew(root.typ, root.typ.Size())
+			}
+		}
+	})
+	thisCopy.roots = filter(thisCopy.roots, func(r *root) bool { return r.typ != nil }) // the others are in dead code
+
+	refuseState([]string{homebound})
+	indexTypes()
+	planOwnFields()
+	refuseState(append(describeBuild().conflicts(), conflictsOfFacts()...))
+	runtime.DGExit(0)
+}
+
+// guessOwnership corrects a verdict that was made without the values of interfaces, by what the state has.
+func guessOwnership(t *abi.Type, field int, isOwn bool) bool {
+	stored, name := names.Type(storedName(t)), storedNameOfField(t, field)
+	isCertain := isOfSpine(t) && t.StructType().Fields[field].Typ.Kind() != abi.Interface
+	if stored == nil || isCertain || ownership.plan.Verdict(spineType(t), field).Listed {
+		return isOwn
+	}
+	return !stored.Shares(name) && (isOwn || contains(stored.Fields, catalogue.Field{Name: name}))
+}
+
+// refuseState ends the copy unless all reasons are empty.
+func refuseState(reasons []string) {
+	var text string
+	for i, reason := range reasons {
+		if reason != "" && !contains(reasons[:i], reason) {
+			text += "\t" + reason + "\n"
+		}
+	}
+	if text != "" {
+		end(protocol.ExitRefused, "distgear: this build cannot use the state of its copies:\n"+text)
+	}
+}
+
+// describeBuild lists the roots, the types that they lead to, and this build's version of each stored type.
+func describeBuild() *amendment {
+	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: buildName()}}}
+	visited := map[*abi.Type]bool{}
+	for _, r := range thisCopy.roots {
+		a.facts = append(a.facts, catalogue.Fact{Subject: catalogue.Root, Name: r.storedName(), Value: storedName(r.typ)})
+		a.addReachable(r.typ, visited)
+	}
+	for _, s := range ownSpine.objects {
+		for _, f := range s.fields {
+			t, _ := unwrap(f.typ, f.address)
+			a.addReachable(t, visited)
+		}
+	}
+
+	for _, stored := range names.Types {
+		if t := typeByName(stored.Name); t != nil {
+			a.addType(t)
+		}
+	}
+	return a
+}
+
+func (r *root) storedName() string { return upgradeRules.StoredName(r.source) }
+
+// addReachable adds the program's types that a value can lead to, so that a conflict shows at the join. Types of
+// other modules count only once a value has them: they lead to many that are never stored, and change often.
+func (a *amendment) addReachable(t *abi.Type, visited map[*abi.Type]bool) {
+	if t == nil || visited[t] || spineType(t).Origin != spine.Program {
+		return
+	}
+	visited[t] = true
+
+	a.addType(t)
+	a.addReachable(t.Key(), visited)
+	a.addReachable(t.Elem(), visited)
+	if key := t.Key(); key != nil && key.Kind() == abi.Struct {
+		a.facts = append(a.facts, factAbout(catalogue.KeyType, key))
+	}
+	if t.Kind() == abi.Struct {
+		eachStoredField(t, func(_ string, f *abi.StructField, isOwn bool) {
+			if !isOwn {
+				a.addReachable(f.Typ, visited)
+			}
+		})
+	}
+}
+
+func conflictsOfFacts() (reasons []string) {
+	// A build that has joined before may lack what later ones have added.
+	isKnown := names.Number(catalogue.Build, buildName()) != 0
+	for _, f := range names.Facts {
+		if value, exists := ownValueOf(f); (exists || !isKnown) && !upgradeRules.Drops(f.Name) {
+			reasons = append(reasons, f.Conflict(value, exists))
+		}
+	}
+	return reasons
+}
+
+// ownValueOf returns what this build would state of a fact's subject, if it has that.
+func ownValueOf(f catalogue.Fact) (value string, exists bool) {
+	switch f.Subject {
+	case catalogue.Root:
+		for _, r := range thisCopy.roots {
+			if r.storedName() == f.Name {
+				return storedName(r.typ), true
+			}
+		}
+	case catalogue.Variable:
+		_, exists = variableByName(f.Name)
+	case catalogue.Function:
+		if isBound(f.Name) {
+			return f.Value, true // only the build that has made a closure can call it, and others may never want to
+		}
+		if code := functionByName(f.Name); code != nil {
+			return factOfFunction(code).Value, true
+		}
+	case catalogue.Needed, catalogue.KeyType, catalogue.Pinned:
+		if t := typeByName(f.Name); t != nil {
+			return factAbout(f.Subject, t).Value, true
+		}
+	}
+	return "", exists
+}
+
+// relyOnType is relyOn for a fact about a type. It is quick the second time.
+func relyOnType(subject catalogue.Subject, t *abi.Type) {
+	if l := layoutOf(t); l.reliedOn&(1<<subject) == 0 {
+		l.reliedOn |= 1 << subject
+		relyOn(factAbout(subject, t))
+	}
+}
+
+func factAbout(subject catalogue.Subject, t *abi.Type) catalogue.Fact {
+	f := catalogue.Fact{Subject: subject, Name: storedName(t)}
+	switch {
+	case subject == catalogue.Pinned && dependsOnProcessor(t):
+		f.Value = runtime.GOARCH + " " + hexadecimal(runtime.DGHashProbe())
+	case subject == catalogue.Pinned:
+		f.Value = hexadecimal(digestOfText(describeLayout(t)))
+	case subject == catalogue.KeyType:
+		f.Value = listFields(t)
+	case t.Size() == 0:
+		f.Value = "a value without size"
+	case t.IsDirectIface():
+		f.Value = "a single pointer"
+	default:
+		f.Value = "an ordinary value"
+	}
+	return f
+}
+
+// dependsOnProcessor reports whether a value means something else with another hash function, or without
+// instructions for AES. Go chooses the former by the latter.
+func dependsOnProcessor(t *abi.Type) bool {
+	name := qualifiedName(t)
+	return name == "hash/maphash.Seed" || stringslite.HasPrefix(name, "crypto/internal/fips140/aes")
+}
+
+func describeLayout(t *abi.Type) (text string) {
+	if t = elementOf(t); storedKind(t) == catalogue.Struct {
+		eachStoredField(t, func(name string, f *abi.StructField, _ bool) {
+			text += name + " " + decimal(int(f.Offset)) + "{" + describeLayout(f.Typ) + "}"
+		})
+	}
+	return text + decimal(int(t.Size()))
+}
+
+func listFields(t *abi.Type) (list string) {
+	var fields []string
+	if t.Kind() == abi.Struct {
+		eachStoredField(t, func(name string, _ *abi.StructField, _ bool) { fields = append(fields, name) })
+	}
+
+	sortBy(fields, func(a, b string) bool { return a < b })
+	for _, name := range fields {
+		list += " " + name
+	}
+	return "{" + stringslite.TrimPrefix(list, " ") + "}"
+}

@@ -1,0 +1,50 @@
+package runtime
+
+// This file lets a copy of a server find code by its name, and tell its build from others.
+
+import (
+	"internal/abi"
+	"unsafe"
+)
+
+// DGEachFunction visits all functions of the image.
+func DGEachFunction(visit func(name string, code unsafe.Pointer)) {
+	image := &firstmoduledata
+	for _, entry := range image.ftab[:len(image.ftab)-1] {
+		f := funcInfo{(*_func)(unsafe.Pointer(&image.pclntable[entry.funcoff])), image}
+		visit(funcname(f), add(nil, f.entry()))
+	}
+}
+
+// DGIsCode reports whether p points into a function.
+func DGIsCode(p unsafe.Pointer) bool { return findfunc(uintptr(p)).valid() }
+
+// DGFunctionAt returns the name of the function with some code, and the size of its arguments.
+func DGFunctionAt(code unsafe.Pointer) (name string, arguments int) {
+	f := findfunc(uintptr(code))
+	return funcname(f), int(max(f.args, 0))
+}
+
+// DGDigestOfImage differs between builds that differ in their code or their types. Go's build ID may be empty.
+func DGDigestOfImage() (digest uint64) {
+	image := &firstmoduledata
+	for _, part := range [...][2]uintptr{{image.text, image.etext}, {image.types, image.etypes}} {
+		for at := part[0]; at+8 <= part[1]; at += 8 {
+			digest = (digest ^ digest>>29 ^ *(*uint64)(add(nil, at))) * 0x9e3779b97f4a7c15
+		}
+	}
+	return digest
+}
+
+// DGHashProbe is the same in processes that have the same hash function.
+func DGHashProbe() uint64 { return uint64(stringHash("a text of more than sixteen bytes", 1)) }
+
+// DGNewItab returns a method table in which all methods have the same code.
+func DGNewItab(inter *abi.InterfaceType, t *abi.Type, code uintptr) *abi.ITab {
+	table := (*abi.ITab)(persistentalloc(unsafe.Sizeof(abi.ITab{})+8*uintptr(len(inter.Methods)), 0, &memstats.other_sys))
+	table.Inter, table.Type, table.Hash = inter, t, t.Hash
+	for i := range inter.Methods {
+		unsafe.Slice(&table.Fun[0], len(inter.Methods))[i] = code
+	}
+	return table
+}

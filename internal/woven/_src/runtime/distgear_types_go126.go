@@ -1,0 +1,12 @@
+//go:build !go1.27
+
+package runtime
+
+import "internal/abi"
+
+// DGEachLinkedType visits the types without a name that package reflect can find. Each named type has its pointer there.
+func DGEachLinkedType(visit func(*abi.Type)) {
+	for _, offset := range firstmoduledata.typelinks {
+		visit((*abi.Type)(add(nil, firstmoduledata.types+uintptr(offset))))
+	}
+}
