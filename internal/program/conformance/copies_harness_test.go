@@ -31,10 +31,10 @@ type copiedServer struct {
 	hub     launch.ForCopies
 }
 
-func buildCopies(t *testing.T, dir string) copiedServer {
+func buildCopies(t *testing.T, dir string, flags ...string) copiedServer {
 	var s settings.Settings
 	must(t, s.Fill(filepath.Join(dir, "distgear.yaml")))
-	builder, err := programbuild.New(t.Context(), programbuild.Config{Dir: dir, Flags: []string{"-buildvcs=false"}, Stdout: t.Output(), Stderr: t.Output()})
+	builder, err := programbuild.New(t.Context(), programbuild.Config{Dir: dir, Flags: append(flags, "-buildvcs=false"), Stdout: t.Output(), Stderr: t.Output()})
 	must(t, err)
 	t.Cleanup(builder.Close)
 

@@ -54,6 +54,10 @@ func (z *zoo) mutate(step int) {
 
 	switch step % 12 {
 	case 0:
+		// What append would allocate depends on the size of an item, which differs between builds.
+		if len(z.items) == cap(z.items) {
+			z.items = append(make([]item, 0, len(z.items)+5), z.items...)
+		}
 		z.items = append(z.items, fresh)
 	case 1:
 		*some, z.items[0] = z.items[0], *some

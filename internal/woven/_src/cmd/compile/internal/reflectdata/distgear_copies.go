@@ -33,7 +33,7 @@ func DGNoteRoots(fn *ir.Func) {
 	}
 	ir.VisitList(fn.Body, func(n ir.Node) {
 		call, isCall := n.(*ir.CallExpr)
-		if !isCall || call.Fun.Op() != ir.ONAME || types.RuntimeSymName(call.Fun.Sym()) != "DGNoteRoot" {
+		if !isCall || call.Op() != ir.OCALLFUNC || call.Fun.Op() != ir.ONAME || types.RuntimeSymName(call.Fun.Sym()) != "DGNoteRoot" {
 			return
 		}
 		conversion, isPlain := call.Args[1].(*ir.ConvExpr)
