@@ -17,3 +17,8 @@ worker:
 home: # it can run any program on the workers
   may: upload
   certificate: home
+
+# For copies of a server, with `--node shop`.
+shop:
+  may: join
+  certificate: shop

@@ -39,7 +39,7 @@ type host struct {
 func newSite(t *testing.T, names ...string) *site {
 	s := &site{t: t, program: filepath.Join(t.TempDir(), "distgear"), certs: t.TempDir()}
 	run(t, root, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", s.program, "./cmd/distgear")
-	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home")
+	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home,shop")
 
 	for i, name := range names {
 		free := testkit.FreeAddrs(t, 3)

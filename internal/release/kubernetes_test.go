@@ -140,6 +140,7 @@ func TestKubernetes_Runs(t *testing.T) {
 	}
 	_, job := readManifest(t, "home.yaml")
 	s.checkWorkers(s.newPod(&job, 0), workers...)
+	t.Run("copies", s.checkCopies) // they end before the hubs
 }
 
 // newPod returns a host for a pod of a workload. A secret NAME-tls has the certificates of NAME.
@@ -176,17 +177,20 @@ func (c *container) configure(t *testing.T, h *host, namespace string) {
 
 // TestKubernetes_References checks what an API server does not.
 func TestKubernetes_References(t *testing.T) {
-	objects, set := readManifest(t, "hubs.yaml")
-	for _, o := range objects {
-		selector := o.Spec.Selector
-		if labels, ok := selector["matchLabels"].(map[string]any); ok {
-			selector = labels
-		}
-		if o.Kind != "Namespace" && !maps.Equal(selector, set.Spec.Template.Metadata.Labels) {
-			t.Errorf("%s %s selects %v, not the hubs", o.Kind, o.Metadata.Name, selector)
+	for _, name := range []string{"hubs.yaml", "copies.yaml"} {
+		objects, workload := readManifest(t, name)
+		for _, o := range objects {
+			selector := o.Spec.Selector
+			if labels, ok := selector["matchLabels"].(map[string]any); ok {
+				selector = labels
+			}
+			if o.Kind != "Namespace" && !maps.Equal(selector, workload.Spec.Template.Metadata.Labels) {
+				t.Errorf("%s %s selects %v, not the pods of %s", o.Kind, o.Metadata.Name, selector, name)
+			}
 		}
 	}
 
+	_, set := readManifest(t, "hubs.yaml")
 	_, deployment := readManifest(t, "workers.yaml")
 	for _, o := range []object{set, deployment} {
 		if image := o.Spec.Template.Spec.Containers[0].Image; image != "distgear:"+distgear.Version {
@@ -213,7 +217,8 @@ func TestKubernetes_Valid(t *testing.T) {
 	objects, set := readManifest(t, "hubs.yaml")
 	workers, _ := readManifest(t, "workers.yaml")
 	home, _ := readManifest(t, "home.yaml")
-	for _, o := range slices.Concat(objects, workers, home) {
+	copies, _ := readManifest(t, "copies.yaml")
+	for _, o := range slices.Concat(objects, workers, home, copies) {
 		must(t, create(o))
 	}
 

@@ -1,0 +1,101 @@
+# Three copies of an unchanged server, here examples/unchanged/shop, whose state is at the hubs of
+# hubs.yaml. They start when the secret shop-tls exists: see docs/deploy.md.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: shop
+  namespace: distgear
+spec:
+  replicas: 3
+  # A build that would misread the state never becomes ready, and so replaces no copy.
+  strategy:
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: shop
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: shop
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: shop
+      containers:
+        - name: shop
+          image: shop:1 # your image, with a file of `distgear build`
+          command: [/usr/local/bin/shop]
+          args: [":8080"]
+          env:
+            - name: DISTGEAR_HUB
+              value: hub-0.hub.distgear.svc:4222,hub-1.hub.distgear.svc:4222,hub-2.hub.distgear.svc:4222
+            - name: DISTGEAR_STATE # copies with the same name share their state
+              value: shop
+            - name: DISTGEAR_MEMORY # of the server alone; the limit below also covers its link to the hubs
+              value: 384MiB
+            - name: DISTGEAR_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: DISTGEAR_TLS
+              value: /etc/distgear/tls
+          ports:
+            - {name: http, containerPort: 8080}
+          # A copy listens before it has joined, so a probe of TCP would pass too early. There is no
+          # liveness probe: a copy that loses its lease exits.
+          readinessProbe:
+            httpGet: {path: /stock, port: http}
+            periodSeconds: 2
+            failureThreshold: 10 # requests wait while a hub takes over
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5} # until load balancers have stopped sending requests
+          resources:
+            requests: {cpu: 500m, memory: 512Mi}
+            limits: {memory: 512Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: tls, mountPath: /etc/distgear/tls, readOnly: true}
+      volumes:
+        - name: tmp
+          emptyDir: {}
+        - name: tls
+          secret: {secretName: shop-tls, defaultMode: 0440}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+  namespace: distgear
+spec:
+  selector:
+    app.kubernetes.io/name: shop
+  sessionAffinity: ClientIP # it only saves time: any copy can serve any request
+  ports:
+    - {name: http, port: 80, targetPort: http}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+  namespace: distgear
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: shop

@@ -1,0 +1,46 @@
+//go:build release
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"path/filepath"
+	"testing"
+
+	"github.com/distgear/distgear/internal/testkit"
+)
+
+// checkCopies starts the pods of copies.yaml at the site's hubs, and fills one cart through all of them.
+func (s *site) checkCopies(t *testing.T) {
+	shop := filepath.Join(t.TempDir(), "shop")
+	run(t, filepath.Join(root, "examples/unchanged/shop"), nil, s.program, "build", "-buildvcs=false", "-ldflags=-s -w", "-o", shop, ".")
+
+	_, deployment := readManifest(t, "copies.yaml")
+	c := deployment.Spec.Template.Spec.Containers[0]
+	if port := c.Ports[0]; c.Args[0] != ":"+port.ContainerPort.String() || c.ReadinessProbe.HTTPGet.Port != port.Name {
+		t.Errorf("the arguments %v and the probe %v do not both use the port %v", c.Args, c.ReadinessProbe.HTTPGet, port)
+	}
+
+	jar, err := cookiejar.New(nil)
+	must(t, err)
+	customer := client{http: &http.Client{Jar: jar, Timeout: testkit.Patience}}
+	for i, address := range testkit.FreeAddrs(t, deployment.Spec.Replicas) {
+		h, url := s.newPod(&deployment, i), "http://"+address
+		start(t, h.name, s.localize(h, h.env), shop, address)
+		await(t, func() error { return customer.send("GET", url+c.ReadinessProbe.HTTPGet.Path, nil) })
+		if i == 0 {
+			must(t, customer.send("POST", url+"/session", nil))
+		}
+
+		response, err := customer.http.Post(url+"/cart/tea", "", nil)
+		must(t, err)
+		cart, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if want := fmt.Sprintf("{\"tea\":%d}\n", i+1); err != nil || string(cart) != want {
+			t.Errorf("%s answers %q, %v; want %q", h.name, cart, err, want)
+		}
+	}
+}
