@@ -52,7 +52,7 @@ func BenchmarkRow(b *testing.B) {
 // leftOut says why a side of a row is not run by BenchmarkRow; empty: it is.
 func leftOut(row, side string) string {
 	switch side {
-	case "redsync", "asynq", "asynq-memory":
+	case "redsync", "asynq", "asynq-memory", "redis":
 		if _, err := exec.LookPath("redis-server"); err != nil {
 			return "redis-server is not installed (apt-get install redis-server)"
 		}
@@ -72,6 +72,9 @@ func leftOut(row, side string) string {
 	}
 	if strings.HasPrefix(row, "three-") && !slices.Contains([]string{"three-map/distgear", "three-map/one-hub", "three-map/etcd", "three-map/jetstream", "three-queue/jetstream"}, row+"/"+side) {
 		return "seconds to start three servers, for the code of another row once more: go run . -quick -run ^three-"
+	}
+	if strings.HasPrefix(row, copiesPrefix) && (side == "go" || strings.Count(row, "-") > 1) {
+		return "the code of another row or side once more: go run . -quick -run ^copies-"
 	}
 	return ""
 }

@@ -21,7 +21,7 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 		return etcdServer(sp)
 	case "etcd caller", "etcd worker":
 		return etcdCaller(sp)
-	case "redsync hub":
+	case "redsync hub", "redis hub":
 		return redisServer(sp)
 	case "redsync caller", "redsync worker":
 		return redisCaller(sp)

@@ -15,7 +15,7 @@ import (
 )
 
 // redisServer runs redis-server as a child process on a loopback port. It syncs each write for the
-// side "asynq", and keeps its data in memory for the others.
+// sides "asynq" and "redis", and keeps its data in memory for the others.
 func redisServer(sp proc.Spec) (*proc.Role, error) {
 	u, err := freeURL()
 	if err != nil {
@@ -24,7 +24,7 @@ func redisServer(sp proc.Spec) (*proc.Role, error) {
 
 	var log bytes.Buffer
 	appendOnly := "no"
-	if sp.Side == "asynq" {
+	if sp.Side == "asynq" || sp.Side == "redis" {
 		appendOnly = "yes"
 	}
 	cmd := exec.Command("redis-server", "--bind", "127.0.0.1", "--port", u.Port(), "--save", "", "--appendonly", appendOnly, "--appendfsync", "always", "--dir", sp.Dir)

@@ -32,7 +32,7 @@ type (
 func New(sp proc.Spec) (*proc.Role, error) {
 	switch sp.Side {
 	case "distgear":
-		if strings.HasPrefix(sp.Row, "shared-") {
+		if strings.HasPrefix(sp.Row, "shared-") || strings.HasPrefix(sp.Row, "copies-") {
 			return sharedRole(sp)
 		}
 		if strings.HasPrefix(sp.Row, "exec-") {
