@@ -92,9 +92,7 @@ func newChaos(t *testing.T, hubs *hubProcesses, bank string) *chaos {
 	}
 	c.own, c.clients = c.clients[0], c.clients[1:]
 
-	for i := range c.steady {
-		c.startSteady(i)
-	}
+	c.startSteady(0, 1, 2)
 	return c
 }
 
@@ -115,11 +113,12 @@ func (c *chaos) disturbances() map[string]func() {
 
 func (c *chaos) runRound(kills int, disturb func()) {
 	c.withLoad(func() {
-		for range kills {
+		for kills > 0 {
 			c.awaitAnswers(c.random.Int64N(60))
-			i := c.random.IntN(len(c.steady))
-			c.killSteady(i)
-			c.startSteady(i)
+			slots := c.random.Perm(len(c.steady))[:min(kills, 1+c.random.IntN(len(c.steady)))]
+			c.killSteady(slots...)
+			c.startSteady(slots...)
+			kills -= len(slots)
 		}
 		disturb()
 		c.awaitAnswers(20)
@@ -180,30 +179,36 @@ func (c *chaos) spawn(slot int, hubs []string, lease time.Duration) *bankCopy {
 	return &bankCopy{groupProcess: startGroup(c.t, lease == testkit.ShortTTL, env, c.bank, c.addresses[slot]), address: c.addresses[slot]}
 }
 
-// start returns a copy that listens, or has ended.
-func (c *chaos) start(slot int, hubs []string, lease time.Duration) *bankCopy {
-	b := c.spawn(slot, hubs, lease)
-	_, _ = fmt.Sscan(b.awaitFirstLine(), &b.server)
-	return b
+// awaitListening reports false if the copy ends instead.
+func (b *bankCopy) awaitListening() bool {
+	_, err := fmt.Sscan(b.awaitFirstLine(), &b.server)
+	return err == nil
 }
 
-func (c *chaos) startSteady(i int) {
-	if c.steady[i] = c.start(i, c.hubs.addresses, testkit.TTL); c.steady[i].server == 0 {
-		c.t.Fatal("a copy did not start")
+func (c *chaos) startSteady(slots ...int) {
+	for _, i := range slots {
+		c.steady[i] = c.spawn(i, c.hubs.addresses, testkit.TTL)
+	}
+	for _, i := range slots {
+		if !c.steady[i].awaitListening() {
+			c.t.Fatal("a copy did not start")
+		}
 	}
 }
 
-// killSteady kills the process that the user has started, the server, or their group.
-func (c *chaos) killSteady(i int) {
-	b := c.steady[i]
-	b.kill([]int{b.pid, b.server, -b.pid}[c.random.IntN(3)])
+// killSteady kills, of each copy, the process that the user has started, the server, or their group.
+func (c *chaos) killSteady(slots ...int) {
+	for _, i := range slots {
+		b := c.steady[i]
+		b.kill([]int{b.pid, b.server, -b.pid}[c.random.IntN(3)])
+	}
 }
 
 // startVictim returns a copy that has served clients for a while.
 func (c *chaos) startVictim(hubs []string) (v *bankCopy) {
 	testkit.Eventually(c.t, "a copy with a short lease starts", func() bool {
-		v = c.start(len(c.steady), hubs, testkit.ShortTTL)
-		return v.server != 0
+		v = c.spawn(len(c.steady), hubs, testkit.ShortTTL)
+		return v.awaitListening()
 	})
 	c.awaitAnswers(50 + c.random.Int64N(50))
 	return v
@@ -315,9 +320,7 @@ func (c *chaos) freezeWriter() {
 
 // killAll leaves nothing but the hubs' directories.
 func (c *chaos) killAll() {
-	for i := range c.steady {
-		c.killSteady(i)
-	}
+	c.killSteady(0, 1, 2)
 
 	// The hubs end once the sessions are closed, which the victim's answers show. The test would otherwise
 	// wait for the long leases.
@@ -331,9 +334,7 @@ func (c *chaos) killAll() {
 		c.hubs.start(i)
 	}
 	c.hubs.awaitReady()
-	for i := range c.steady {
-		c.startSteady(i)
-	}
+	c.startSteady(0, 1, 2)
 }
 
 // awaitRecovery waits until all hubs are ready, and each steady copy has written again.
