@@ -21,7 +21,7 @@ func TestPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"), filepath.Join("testdata", "check", "check_copies.txtar"))
-	_, hub := serve(t)
+	gateway, hub := serve(t)
 
 	testscript.Run(t, testscript.Params{
 		Files: scripts,
@@ -30,6 +30,7 @@ func TestPrograms(t *testing.T) {
 				e.Setenv(name, os.Getenv(name))
 			}
 			e.Setenv("HUB", hub)
+			e.Setenv("DISTGEAR_GATEWAY", gateway)
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": expectStatus},

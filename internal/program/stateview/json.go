@@ -183,6 +183,8 @@ func (e *encoder) encodeUnfollowed(v value) string {
 	switch l := v.leaf(); {
 	case l.isNil():
 		return e.literal("null")
+	case l.to == protocol.ToImage:
+		return e.object() // it has no size
 	case l.to == protocol.ToOwn:
 		return e.mark("$name", e.catalogue.FactAt(l.target).Name)
 	case l.to == protocol.ToType:

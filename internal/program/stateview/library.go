@@ -4,6 +4,7 @@ package stateview
 // shown as the struct that it is.
 
 import (
+	"cmp"
 	"math/big"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ const mostDigits = 256
 func (v value) unwrap() value {
 	switch name := v.typ.Name; {
 	case strings.HasPrefix(name, "sync/atomic.") && name != "sync/atomic.Bool":
-		return v.field("v")
+		return v.atomicValue()
 	case name == "sync.Map":
 		return v.field("dg").field("entries")
 	case name == "strings.Builder":
@@ -29,6 +30,15 @@ func (v value) unwrap() value {
 		return v.field("Value")
 	}
 	return value{}
+}
+
+// atomicValue gives the word of an atomic.Pointer its type, which only the name of the struct has.
+func (v value) atomicValue() value {
+	word := v.field("v")
+	if target, ok := strings.CutPrefix(v.typ.Name, "sync/atomic.Pointer["); ok && word.exists() {
+		word.typ = cmp.Or(v.catalogue.Type("*"+strings.TrimSuffix(target, "]")), word.typ)
+	}
+	return word
 }
 
 // asLibraryValue returns what encoding/json should encode in place of v, or nil.
@@ -43,7 +53,7 @@ func (v value) asLibraryValue() any {
 			return decodeTime(wall.unsigned(), ext.signed()).Format(time.RFC3339Nano)
 		}
 	case "math/big.Int":
-		if digits, ok := v.field("abs").sequence(); v.field("neg").exists() && digits.length <= mostDigits && (ok || digits.at != nil) {
+		if digits, _ := v.field("abs").sequence(); v.field("neg").exists() && digits.length <= mostDigits && digits.at != nil {
 			return decodeBigInt(digits, v.field("neg").unsigned() != 0)
 		}
 	}

@@ -30,9 +30,15 @@ type entry struct {
 	position uint64
 }
 
+// asMap reports false for nil, and for a map whose entries the catalogue does not describe.
 func (v value) asMap() (storedMap, bool) {
 	o, ok := v.asObject()
-	return storedMap{v.reader, o, v.catalogue.Type(v.typ.Key), v.catalogue.Type(v.typ.Elem)}, ok
+	m := storedMap{v.reader, o, v.catalogue.Type(v.typ.Key), v.catalogue.Type(v.typ.Elem)}
+	if o.Length == 0 {
+		m.keyType = cmp.Or(m.keyType, &catalogue.Type{Definition: catalogue.Definition{Kind: catalogue.String}})
+		return m, ok
+	}
+	return m, ok && m.keyType != nil && m.elementType != nil
 }
 
 func (m storedMap) key(e entry) value     { return m.valueOf(m.keyType, e.Key) }
@@ -144,21 +150,33 @@ func parseInteger(t *catalogue.Type, text string) []byte {
 	return binary.LittleEndian.AppendUint64(nil, n)[:t.Size]
 }
 
-// identities returns the identities that copies may have given the key with a type and a text. It follows their encodeKey.
+// identities returns the identities that a copy may have given the key with a type and a text, if that is a string, an
+// integer or a bool. It follows encodeKey of the woven runtime.
 func (m storedMap) identities(t *catalogue.Type, text string) [][]byte {
 	if t == nil {
 		return nil
 	}
 
-	code, content := protocol.ChangeText, []byte(text)
-	if t.Kind != catalogue.String {
-		if code, content = protocol.ChangeBytes, parseInteger(t, text); content == nil {
-			return nil
-		}
+	// A key is its own identity if it is a number or a short string.
+	var key protocol.Writer
+	identity := protocol.Writer{0}
+	if m.keyType.Kind == catalogue.Interface {
+		identity.Uint(t.Number)
 	}
 
-	asChanges := protocol.Writer{code, 0}
-	asChanges.Bytes(content)
-	asChanges.Byte(protocol.ChangeEnd)
-	return [][]byte{asChanges}
+	if t.Kind == catalogue.String {
+		key = append(key, protocol.ChangeText, 0)
+		key.Text(text)
+		identity.Text(text)
+	} else {
+		number := parseInteger(t, text)
+		if number == nil {
+			return nil
+		}
+		if identity = append(identity, number...); slices.Max(number) != 0 {
+			key = append(key, protocol.ChangeBytes, 0)
+			key.Bytes(number)
+		}
+	}
+	return [][]byte{append(key, protocol.ChangeEnd), identity}
 }

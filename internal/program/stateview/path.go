@@ -172,7 +172,7 @@ func findMember(members []member, s step, path string) value {
 func (v value) findEntry(s step, path string) (p part) {
 	m, ok := v.asMap()
 	if !ok {
-		giveUp(status.NotFound, "%s has no key %.300q: it is nil", path, s.text)
+		giveUp(status.NotFound, "%s has no key %.300q: it is nil, or opaque", path, s.text)
 	}
 	if e, ok := m.lookUp(s); ok {
 		return part{value: m.element(e)}

@@ -297,9 +297,8 @@ func TestShow_FieldsOfALaterBuild(t *testing.T) {
 
 func TestShow_AFaultyCatalogueIsAnError(t *testing.T) {
 	s := newShop(t)
-	s.addCart("anna", "")
-	s.define(catalogue.Definition{Name: "faulty", Kind: catalogue.Map, Key: "unknown"})
-	s.addRoot("faulty", s.allocate("faulty", heaptest.Pointer(0, s.carts)))
+	s.define(catalogue.Definition{Name: "int128", Kind: catalogue.Int, Size: 16})
+	s.addRoot("faulty", s.allocate("int128", heaptest.Numbers(0, []byte{1})))
 	s.expect("faulty", "conflict: the state contradicts")
 
 	name := "string"

@@ -66,6 +66,20 @@ func (v value) formatInteger() string {
 	}
 }
 
+// typeNamed returns a type, or nil. Copies need not define an array that only a pointer or a slice leads to, so it
+// adds that to the reader's own catalogue, if the name says enough.
+func (r *reader) typeNamed(name string) *catalogue.Type {
+	if t := r.catalogue.Type(name); t != nil || len(name) > longestName {
+		return t
+	}
+
+	digits, element, _ := strings.Cut(strings.TrimPrefix(name, "["), "]")
+	if length, err := strconv.ParseUint(digits, 10, 64); err == nil && r.typeNamed(element) != nil {
+		r.catalogue.Add((&catalogue.Definition{Name: name, Kind: catalogue.Array, Size: length, Elem: element}).Entry())
+	}
+	return r.catalogue.Type(name)
+}
+
 // valueOf returns the value that a list of changes makes.
 func (r *reader) valueOf(t *catalogue.Type, changes []byte) value {
 	element, count := t.Elements()
@@ -78,7 +92,7 @@ func (r *reader) valueOf(t *catalogue.Type, changes []byte) value {
 func (r *reader) roots() (roots []member) {
 	for _, root := range r.heap.Roots() {
 		if root.IsVariable {
-			t := r.catalogue.Type(r.catalogue.FactAt(r.catalogue.Number(catalogue.Root, root.Path)).Value)
+			t := r.catalogue.Type(r.fact(catalogue.Root, root.Path))
 			roots = append(roots, member{root.Path, r.follow(pointer{to: protocol.ToObject, target: root.Object}, t)})
 		}
 	}
@@ -139,9 +153,15 @@ func (v value) elem() value {
 	l := v.leaf()
 	switch v.kind() {
 	case catalogue.Pointer:
-		return v.follow(l.pointer, v.catalogue.Type(v.typ.Elem))
+		// Without its type, an array could not be told from its first element.
+		t := v.typeNamed(v.typ.Elem)
+		target := v.follow(l.pointer, t)
+		if t == nil && v.typ.Elem != "" && target.exists() && target.elements*target.node.Len > 1 {
+			return value{}
+		}
+		return target
 	case catalogue.Func:
-		return v.follow(l.pointer, nil)
+		return v.follow(l.pointer, nil).field("code") // a closure has none
 	default:
 	}
 
@@ -159,12 +179,11 @@ func (v value) elem() value {
 
 // isPointerShaped reports whether an interface holds the values of a type in place of its pointer.
 func (r *reader) isPointerShaped(t *catalogue.Type) bool {
-	t, count := t.Elements()
-	n := r.formOf(t).Top
-	for len(n.Fields) == 1 {
-		n = n.Fields[0]
-	}
-	return count*n.Count == 1 && n.Type != nil && catalogue.Pointer <= n.Type.Kind && n.Type.Kind <= catalogue.Weak
+	return r.fact(catalogue.Needed, t.Name) == "a single pointer"
+}
+
+func (r *reader) fact(subject catalogue.Subject, name string) string {
+	return r.catalogue.FactAt(r.catalogue.Number(subject, name)).Value
 }
 
 // mostIndirections ends a cycle of pointers that has no struct or collection in it.
@@ -223,9 +242,12 @@ func (v value) sequence() (sequence, bool) {
 		return v.row(length), true
 
 	case catalogue.Slice:
-		p, t, length := v.leaf().pointer, v.catalogue.Type(v.typ.Elem), v.numberAt(v.place()+wordSize, wordSize)
+		p, t, length := v.leaf().pointer, v.typeNamed(v.typ.Elem), v.numberAt(v.place()+wordSize, wordSize)
 		if length == 0 && t != nil {
 			return v.valueOf(t, nil).row(0), !p.isNil()
+		}
+		if length == 0 {
+			return sequence{}, !p.isNil()
 		}
 		if first := v.follow(p, t); first.exists() && first.typ == t {
 			return first.row(length), true

@@ -83,6 +83,18 @@ export class Cluster {
     return promisify(execFile)(join(this.dir, "distgear"), args, { cwd: root });
   }
 
+  /** Builds the example shop, and returns a function that starts a copy of it and returns that copy's URL. */
+  async buildShop(state) {
+    const cwd = new URL("examples/unchanged/shop", root);
+    await promisify(execFile)(join(this.dir, "distgear"), ["build", "-o", join(this.dir, "shop"), "."], { cwd });
+
+    return async (name) => {
+      const [address] = await freeAddresses(1);
+      this.#start(name, "shop", [address], { DISTGEAR_HUB: this.#addresses(), DISTGEAR_STATE: state });
+      return `http://${address}`;
+    };
+  }
+
   /** Starts a process of that program under a name. Settings are the variables DISTGEAR_…, in lower case. */
   startProgram(name, settings, args = []) {
     const all = Object.entries({ name, hub: this.#addresses(), ...settings });

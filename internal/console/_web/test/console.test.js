@@ -330,6 +330,56 @@ describe("console", () => {
     await see("tr", "/stop", "anna", "wrong scene");
   });
 
+  scenario("the state of copies is read in pages, and dropped once they have ended", async () => {
+    const name = "<img>s/t?%2F";
+    const product = "<img src=x>&amp;\u202e";
+    const startCopy = await cluster.buildShop(name);
+    const post = (url, headers) => fetch(url, { method: "POST", headers });
+
+    let shop, cookie;
+    for (const copy of ["shop-1", "shop-2"]) {
+      shop = await startCopy(copy);
+      await eventually(() => fetch(`${shop}/stock`).catch(() => false));
+      for (let i = 0; i < 30; i++) [cookie] = (await post(`${shop}/session`)).headers.get("set-cookie").split(";");
+    }
+    await post(`${shop}/cart/${encodeURIComponent(product)}`, { cookie });
+
+    await open("programs");
+    await find("tbody a", name).click();
+    await see(".facts", "Copies2", "Durableyes");
+    await see("pre", '"teapot": 10');
+    await see("tr", "main.server.sessionsMu", "sync.RWMutex");
+    await find("tr", "10 of 60 entries").getByRole("link").click();
+    await see("h2", "main.main.srv.sessions");
+    await seeNo("h2", "Left out");
+
+    await page.getByRole("searchbox").fill("srv.stok");
+    await see(".notice", 'no shared field "stok"');
+    await page.getByRole("searchbox").fill(`srv.sessions[${cookie.split("=")[1]}].cart`);
+    await see("pre", '"<img src=x>&amp;\\u202e": 1');
+    await post(`${shop}/cart/tea`, { cookie });
+    await button("Refresh").click();
+    await see("pre", '"tea": 1');
+    await page.setViewportSize({ width: 340, height: 800 });
+    await page.evaluate(axe.source);
+    await assertUsable("a state");
+
+    await open("objects?prefix=distgear.program");
+    await find("tbody a", name).click();
+    await button("Drop").click();
+    await button("Drop", "dialog").click();
+    await see("dialog", "Not done", "stop all its copies first");
+    await button("Back", "dialog").click();
+
+    await Promise.all([cluster.kill("shop-1"), cluster.kill("shop-2")]);
+    await see(".facts", "Copies0");
+    await operate("Drop", { reason: "closed for good" });
+    await see("h1", "Programs");
+    assert.deepEqual(await cluster.api("states"), { states: [] });
+    await open("audit");
+    await see("tr", "/drop", "anna", "closed for good");
+  });
+
   scenario(
     "a program of 64 processes with hostile names stays usable",
     async () => {
