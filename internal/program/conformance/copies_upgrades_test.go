@@ -94,9 +94,11 @@ func olderBuildsPassOnWhatTheyLack(t *testing.T, b builds) {
 	newer := b.second.start(t)
 	newer.ask("coupon ann")
 	newer.expect(t, "closure ann", "ok")
+	older.expect(t, "call ann", "ann")
+	newer.ask("hook ann")
 
 	for command, message := range map[string]string{
-		"call ann": "a closure works in its own build only", "payment ann": "lacks its type", "text ann": "leads to main.cart.coupon",
+		"call ann": "has stored this function, and this build lacks it", "payment ann": "lacks its type", "text ann": "leads to main.cart.coupon",
 	} {
 		if got := older.ask(command); !strings.Contains(got, message) {
 			t.Errorf("%s: got %q, want a panic with %q", command, got, message)
@@ -108,14 +110,14 @@ func olderBuildsPassOnWhatTheyLack(t *testing.T, b builds) {
 	older.expect(t, "pass ann", "ok")
 
 	newer = b.second.start(t)
-	newer.expect(t, "call heir", "ann")
+	newer.expect(t, "call heir", "hook")
 	newer.expect(t, "payment heir", "paid")
 	newer.expect(t, "text heir", "half")
 }
 
 func wrongBuildsAreRefused(t *testing.T, b builds) {
 	c := b.first.start(t)
-	c.expect(t, "mutate 200", "ok")
+	c.expect(t, "mutate 300", "ok")
 
 	verdict := func(s copiedServer, compare string, exit int) string {
 		s.options.Env = append(os.Environ(), protocol.EnvCompare+"="+compare)
@@ -135,6 +137,7 @@ func wrongBuildsAreRefused(t *testing.T, b builds) {
 		"main.cart.legacy is stored as string, and is []uint8",
 		"main.item.bits is stored as [70]uint8, and is [71]uint8",
 		"main.key is the key of a stored map with the fields {id name}, and has {id name shop}",
+		"the function main.greet func() string is stored",
 		"main.wrapper is stored as a single pointer",
 		"the type main.retired is stored, and this build lacks it",
 	} {
@@ -148,5 +151,5 @@ func wrongBuildsAreRefused(t *testing.T, b builds) {
 	if got := verdict(rootless, "", protocol.ExitRefused); !strings.Contains(got, "the root main.totals is stored") {
 		t.Errorf("without a root: %s", got)
 	}
-	b.second.start(t).expect(t, "verify", "200")
+	b.second.start(t).expect(t, "verify", "300")
 }

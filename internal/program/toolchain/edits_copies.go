@@ -15,6 +15,8 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("runtime", "dgEndStep()", "coroswitch", "coroexit")
 	atStart("sync", "runtime.DGEndStepOutsideSection()", "Pool.Put")
 
+	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
+
 	// This uses a channel within any allocation, and must end no step.
 	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers")
 

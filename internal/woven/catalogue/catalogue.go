@@ -23,7 +23,7 @@
 //     if the type is, or only wraps, a pointer, map, channel or function, and otherwise leads to the value.
 //   - A pointer is ToImage with 0 for nil or 1 for a value without size; ToObject with an address, see Node.Address;
 //     ToOwn with the number of a Variable or a Function; or ToType. An ownership token is named by an address too.
-//   - A function points to a FuncValue, with the fields code and receiver, or to a closure of one build.
+//   - A function points to a FuncValue, or to a struct "closure{…}" with its variables. The first field is the code.
 //
 // The package imports nothing, because it is also compiled into woven programs, below package sync.
 package catalogue
@@ -56,7 +56,7 @@ const (
 // IsNumber reports whether values of the kind are stored as their bytes.
 func (k Kind) IsNumber() bool { return Bool <= k && k <= Tickets }
 
-// FuncValue is the name of the struct that a stored function points to.
+// FuncValue is the name of the struct that a stored function without variables points to.
 const FuncValue = "func value"
 
 // A Definition is a type as one build has it. It refers to other types by their names, which are as Go prints
@@ -94,7 +94,7 @@ const (
 	ofType   Subject = iota // the entry is a Definition
 	Root                    // its type
 	Variable                // the state points to what this package-level variable does; none
-	Function                // the size of its arguments
+	Function                // the name has its signature, and the variables of a closure; none
 	Needed                  // a type that no field announces; how an interface holds it
 	KeyType                 // the names of the fields by which keys differ
 	Pinned                  // a type whose bytes have a second meaning; a digest of its layout

@@ -103,6 +103,7 @@ func TestConflicts(t *testing.T) {
 		"earlier build": {Definition: structOf(cart, sum)},
 		"missing":       {Definition: structOf(cart, note), want: "Cart.sum is stored, and this build lacks it"},
 		"dropped":       {Definition: structOf(cart, note), Rules: Rules{Dropped: []string{"shop.Cart.sum"}}},
+		"not dropped":   {Definition: structOf(cart, sum), Rules: Rules{Dropped: []string{"shop.Cart.sum"}}, want: "this build has it"},
 		"bare word":     {Definition: structOf(cart, note), Rules: Rules{Dropped: []string{"shop", "sum", "hop.Cart.sum"}}, want: "lacks it"},
 		"overtaken":     {Definition: structOf(cart, note), hasJoined: true},
 		"diverged":      {Definition: structOf(cart, note, coupon), hasJoined: true, want: "lacks it"},

@@ -74,6 +74,9 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 		if d.find(f) != i {
 			reasons = append(reasons, fieldName(d.Name, f.Name)+" is the old name of one field in renamed:, and the name of another; give that another name")
 		}
+		if name := fieldName(d.Name, f.Name); f.Type != "" && rules.Drops(name) && !rules.Drops(d.Name) {
+			reasons = append(reasons, name+" is listed in dropped:, and this build has it; give it a new name, or take it off the list to get its old values back")
+		}
 	}
 
 	t := c.Type(d.Name)
@@ -133,8 +136,6 @@ func (f Fact) Conflict(value string, exists bool) string {
 	switch f.Subject {
 	case Root:
 		return changedType("the root "+f.Name, f.Value, value)
-	case Function:
-		return "the function " + f.Name + " is stored, and has other parameters in this build" + remedy
 	case Needed:
 		return f.Name + " is stored as " + f.Value + ", and is " + value + " in this build" + remedy
 	case KeyType:

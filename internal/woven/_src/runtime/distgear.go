@@ -180,7 +180,9 @@ func dgInit(tasks []*initTask) {
 			dgRunAtHomeOnly(link)
 		}
 	}
-	doInit(tasks)
+	if doInit(tasks); DGIsCopy {
+		DGCopies.AfterInit()
+	}
 }
 
 // dgRunAtHomeOnly ends the members of a program that has no upper half, because it imports next to

@@ -12,6 +12,7 @@ import (
 // DGCopies is set by package member.
 var DGCopies interface {
 	NoteRoot(name string, variable any, isResult bool)
+	AfterInit()
 
 	// These may let the copy join the others.
 	AtJoinPoint()
@@ -108,9 +109,15 @@ func DGWallTime() int64 {
 func DGModules() string { return modinfo }
 
 // DGLinksFunction reports whether the program has a function whose name begins with prefix.
-func DGLinksFunction(prefix string) (found bool) {
-	DGEachFunction(func(name string, _ unsafe.Pointer) { found = found || stringslite.HasPrefix(name, prefix) })
-	return found
+func DGLinksFunction(prefix string) bool {
+	image := &firstmoduledata
+	for _, entry := range image.ftab[:len(image.ftab)-1] {
+		f := funcInfo{(*_func)(unsafe.Pointer(&image.pclntable[entry.funcoff])), image}
+		if stringslite.HasPrefix(funcname(f), prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // DGCopyWithinObject copies whole numbers or pointers of any type.

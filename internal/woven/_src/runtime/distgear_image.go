@@ -36,9 +36,12 @@ const (
 	DGReferenceText            // text with a final zero byte
 
 	// So do these, and the name of each follows.
-	DGReferenceRoot      // the type of a pointer to a root
-	DGReferencePointer   // a variable of the standard library
-	DGReferenceInterface // likewise
+	DGReferenceRoot       // the type of a pointer to a root
+	DGReferencePointer    // a variable of the standard library
+	DGReferenceInterface  // likewise
+	DGReferenceFunction   // code that is used as a value; the name has its signature and its variables
+	DGReferenceDictionary // the type arguments of generic code
+	DGReferenceType       // of a closure, without a name; or a local one, with Go's name, "=" and the lasting one
 )
 
 // IsOfProgram reports whether the package is none of the standard library.

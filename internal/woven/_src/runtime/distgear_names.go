@@ -1,29 +1,14 @@
 package runtime
 
-// This file lets a copy of a server find code by its name, and tell its build from others.
+// This file lets a copy of a server tell its build from others, and deal with what only those have.
 
 import (
 	"internal/abi"
 	"unsafe"
 )
 
-// DGEachFunction visits all functions of the image.
-func DGEachFunction(visit func(name string, code unsafe.Pointer)) {
-	image := &firstmoduledata
-	for _, entry := range image.ftab[:len(image.ftab)-1] {
-		f := funcInfo{(*_func)(unsafe.Pointer(&image.pclntable[entry.funcoff])), image}
-		visit(funcname(f), add(nil, f.entry()))
-	}
-}
-
 // DGIsCode reports whether p points into a function.
 func DGIsCode(p unsafe.Pointer) bool { return findfunc(uintptr(p)).valid() }
-
-// DGFunctionAt returns the name of the function with some code, and the size of its arguments.
-func DGFunctionAt(code unsafe.Pointer) (name string, arguments int) {
-	f := findfunc(uintptr(code))
-	return funcname(f), int(max(f.args, 0))
-}
 
 // DGDigestOfImage differs between builds that differ in their code or their types. Go's build ID may be empty.
 func DGDigestOfImage() (digest uint64) {
@@ -47,4 +32,11 @@ func DGNewItab(inter *abi.InterfaceType, t *abi.Type, code uintptr) *abi.ITab {
 		unsafe.Slice(&table.Fun[0], len(inter.Methods))[i] = code
 	}
 	return table
+}
+
+// dgPanicOfDroppedMethod is called in place of a method that the linker has left out.
+func dgPanicOfDroppedMethod() {
+	if DGIsCopy {
+		panic(plainError("distgear: another build has stored this value in an interface. This build never puts its type into one, so the linker has left out its methods"))
+	}
 }

@@ -181,7 +181,7 @@ func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {
 // growslice restores the type of elements without pointers, which Go does not pass to mallocgc.
 func growslice(oldPtr unsafe.Pointer, newLen, oldCap, num int, et *_type) slice {
 	grown := growsliceNative(oldPtr, newLen, oldCap, num, et)
-	if et.Size_ > 1 && !et.Pointers() {
+	if (et.Size_ > 1 || et.Size_ == 1 && DGIsCopy) && !et.Pointers() {
 		*dgTagAt(uintptr(grown.array)) = dgTagFor(et)
 	}
 	return grown

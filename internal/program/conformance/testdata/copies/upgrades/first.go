@@ -51,3 +51,5 @@ func oldValue() any { return retired(1) }
 type retired int
 
 func (*server) serveOwn(string, *cart) any { return "unknown" }
+
+func greet() string { return "hello" }

@@ -65,7 +65,14 @@ type (
 	wrapper struct{ item *item }
 )
 
-func oldValue() any { return pensioned(1) }
+// The local type shifts Go's numbers of all later ones, and has the name of a stored one.
+func oldValue() any {
+	type label struct{ unrelated bool }
+	unrelated = label{}
+	return pensioned(1)
+}
+
+var unrelated any
 
 type pensioned int
 
@@ -77,6 +84,9 @@ func (s *server) serveOwn(command string, c *cart) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	if command == "hook" {
+		c.hook = func() string { return command }
+	}
 	if command == "coupon" {
 		c.views.Add(1)
 		c.coupon, c.payment, c.text = "half", voucher{"paid"}, &c.coupon
@@ -89,3 +99,5 @@ func (s *server) serveOwn(command string, c *cart) any {
 	}
 	return fmt.Sprintf("%d %v %q %d %d %t %v", s.limit, s.vouchers["599"], c.coupon, c.views.Load(), len(c.mail), c.lines[0].gift, c.lines[0].note)
 }
+
+func greet() string { return "hello" }

@@ -52,3 +52,5 @@ type (
 func oldValue() any { return 1 }
 
 func (*server) serveOwn(string, *cart) any { return "unknown" }
+
+func greet() error { return nil }

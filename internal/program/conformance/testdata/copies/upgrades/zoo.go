@@ -4,6 +4,7 @@ package main
 
 import (
 	"container/list"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -98,17 +99,28 @@ func anyKeys() []any {
 }
 
 func (z *zoo) valueFor(n int, some, fresh *item) any {
+	type key string
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+
 	values := []any{
 		nil, uint8(5), int64(5), "constant", strings.Repeat("long", 300+n), 1.5i, struct{}{}, []int{}, [2]point{fresh.at},
 		some, &some.at, &some.at.x, &some.count, &z.grid[1][1].name, some.bits[3:9], z.grid[2][:], *fresh,
 		label{text: "constant"}, label{text: fresh.name}, point{}, wrapper{item: some}, oldValue(), map[string]any{"a": []any{true, n}},
 		io.EOF, fs.ErrNotExist, errSoldOut, fmt.Errorf("wrapped: %w", io.EOF), greet, fresh.String, reflect.TypeFor[point](),
 		time.Unix(int64(n), 0), time.Unix(1, 0).In(time.FixedZone("far", 3600)), big.NewInt(int64(n)), net.IPv4zero, net.IPv6loopback,
+		key("local"), (*link[key])(nil), ctx, printer(level(n)), printer(n), some.at.String,
+		func() string { return some.name[min(1, len(some.name)):] }, func() string { return some.name[:min(1, len(some.name))] },
+		func() string { cancel(); return "cancelled" },
 	}
 	return values[n%len(values)]
 }
 
-func greet() string { return "hello" }
+func printer[T any](value T) func() string {
+	return func() string { return fmt.Sprintf("%T %v", value, value) }
+}
+
+type level int
 
 func (p point) String() string { return fmt.Sprint(p.x, p.y) }
 
@@ -131,6 +143,8 @@ func describe(v any) string {
 		return fmt.Sprint(reflect.ValueOf(v).Elem())
 	case func() string:
 		return v()
+	case context.Context:
+		return describe(v.Err())
 	case error:
 		return fmt.Sprint(v, errors.Is(v, io.EOF), errors.Is(v, fs.ErrNotExist), errors.Is(v, errSoldOut))
 	case time.Time:

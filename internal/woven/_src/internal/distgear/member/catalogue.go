@@ -105,17 +105,19 @@ func (a *amendment) addType(t *abi.Type) {
 			}
 		})
 	case t.Elem() != nil:
-		d.Elem = storedName(t.Elem())
+		if d.Elem = storedName(t.Elem()); isNumberOrBool(elementOf(t.Elem()).Kind()) {
+			a.addType(t.Elem()) // the object may have been allocated as bytes, and so never names it
+		}
 	}
 	a.definitions = append(a.definitions, d)
 }
 
 func (a *amendment) conflicts() (reasons []string) {
 	for _, d := range a.definitions {
-		if upgradeRules.Drops(d.Name) && d.Kind == catalogue.Struct {
+		if upgradeRules.Drops(d.Name) {
 			reasons = append(reasons, d.Name+" is listed in dropped:, and this build stores it; give the type a new name, or take it off the list")
 		}
-		reasons = append(reasons, names.Conflicts(d, &upgradeRules, image.shared)...)
+		reasons = append(reasons, names.Conflicts(d, &upgradeRules, isAdmitted)...)
 	}
 	for _, f := range a.facts {
 		if number := names.Number(f.Subject, f.Name); number != 0 {
@@ -191,6 +193,10 @@ func eachStoredField(t *abi.Type, visit func(name string, f *abi.StructField, is
 		f := &t.StructType().Fields[i]
 		if f.Typ.Size() == 0 || f.Name.IsBlank() {
 			continue
+		}
+
+		if i == 0 && isClosureType(t) {
+			f = &abi.StructField{Name: f.Name, Typ: abi.TypeOf(funcValue{}.code)} // Go declares the code as a number
 		}
 
 		name := storedNameOfField(t, i)

@@ -67,9 +67,13 @@ func configureCopy() {
 
 // handleNames lets the program begin behind the first Names, on which the names of its types depend.
 func handleNames(m *protocol.Message) {
-	if applyNames(m); thisCopy.hasBegun {
+	if applyNames(m); isAdmitted {
+		refuseState(conflictsOfFacts()) // before the changes that rely on them
+	}
+	if thisCopy.hasBegun {
 		return
 	}
+
 	if onlyCompares = runtime.DGSetting(protocol.EnvCompare) != ""; onlyCompares {
 		compareAndExit()
 	}
@@ -228,11 +232,19 @@ func joinOnce() {
 		park(done)
 	default:
 		c.joining = true
+		warnOfEventLoop()
 		joinCopies()
 		runtime.DGAwaitsJoin.Store(false)
 		for _, done := range c.waiting {
 			runtime.DGUnpark(done)
 		}
+	}
+}
+
+// warnOfEventLoop reports a server that can serve without package net, where answers wait.
+func warnOfEventLoop() {
+	if runtime.DGLinksFunction("golang.org/x/sys/unix.Accept") || runtime.DGLinksFunction("syscall.EpollWait") {
+		warnOnce("this program can serve clients by raw system calls. Such answers do not wait for the hub, so they may be stale, or their cause lost")
 	}
 }
 

@@ -81,7 +81,21 @@ func discardSeed(t *abi.Type, p unsafe.Pointer) {
 		t, p = t.Elem(), *(*unsafe.Pointer)(p)
 	}
 	if p != nil && ownSpine.byStart[startOfObject(p)] == nil && spineType(t).Origin != spine.Library {
+		if t.Kind() == abi.Struct && t.Size() > 0 {
+			joining.discarded[startOfObject(p)] = t
+		}
 		eachLockIn(t, p, func(lock unsafe.Pointer, _ lockKind) { runtime.DGDiscardLock(lock) })
+	}
+}
+
+// judgeNewData precedes the sharing of an object that a pointer leads to.
+func judgeNewData(p unsafe.Pointer) {
+	if warnIfOfVariable(p); joining.discarded == nil {
+		return
+	}
+	if t := joining.discarded[startOfObject(p)]; t != nil {
+		refuseState([]string{"a new root or field leads to a " + storedName(t) + " of this copy's start-up, which the stored ones replace; " +
+			"leave the new one empty at the start, and fill it later under its lock"})
 	}
 }
 

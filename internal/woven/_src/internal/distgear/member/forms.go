@@ -50,9 +50,17 @@ func formOf(l *layout) *form {
 		stored := storedType(t).Form()
 		f := &form{Form: stored, parts: make([]*part, len(stored.Nodes)), growth: names.Growth}
 		f.top = f.addPart(stored.Top, t, nil, 0)
+		f.eachLacking(f.Top, warnOfLack)
 		l.form = f
 	}
 	return l.form
+}
+
+func warnOfLack(field *catalogue.Node) {
+	if !upgradeRules.Drops(field.FullName()) {
+		warnOnce("this build lacks " + field.FullName() + ", which another has added. It stays as it is where this copy changes a struct in place, " +
+			"and is zero in the elements of slices, maps and channels that this copy writes")
+	}
 }
 
 func (f *form) addPart(node *catalogue.Node, t *abi.Type, parent *part, offset uintptr) *part {

@@ -11,6 +11,7 @@ package member
 //  4. The copy shares the roots and fields that the state lacks, in one commit with their paths.
 
 import (
+	"internal/abi"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -24,12 +25,15 @@ var joining struct {
 	hasTurn uint32 // a semaphore
 	stored  map[string]protocol.Root
 	pairs   map[uint64]*spineObject // by the ID of the stored object; nil but in step 2
+
+	discarded map[unsafe.Pointer]*abi.Type // seed data; nil but in steps 3 and 4
 }
 
 // joinCopies releases the lock while it waits.
 func joinCopies() {
 	refuseState([]string{homebound})
 	indexTypes()
+	indexCode()
 
 	// Goroutines may be changing the spine, so it is read again once its locks are held.
 	runtime.DGWithWorldStopped(func() {
@@ -55,7 +59,7 @@ func joinCopies() {
 	commit()
 	send(&protocol.Message{Kind: protocol.Enter, Write: true})
 	write()
-	joining.stored = nil
+	joining.stored, joining.discarded = nil, nil
 	freeLocks(locks)
 }
 
@@ -149,10 +153,13 @@ func graftSpine() {
 	}
 	refuseState(reasons)
 
+	joining.discarded = map[unsafe.Pointer]*abi.Type{}
 	for _, s := range ownSpine.objects {
-		if s.shared != nil {
-			s.compareFields(joining.stored[s.path].Fields)
+		if stored, found := joining.stored[s.path]; s.shared != nil {
+			s.compareFields(stored.Fields)
 			s.discardSeeds()
+		} else if found {
+			s.warnOfNewFields(stored.Fields)
 		}
 	}
 	runtime.DGWithWorldStopped(func() {
@@ -175,18 +182,59 @@ func (s *spineObject) matchesStored() bool {
 
 // compareFields finds the fields that the state lacks, and reports the settings that are about to be replaced.
 func (s *spineObject) compareFields(encoded []byte) {
-	digests := map[string]uint64{}
-	for r := (protocol.Reader{Rest: encoded}); len(r.Rest) > 0; {
-		path := r.Text()
-		digests[path] = r.Uint()
-	}
-
+	stored := readStoredFields(encoded)
 	for i := range s.fields {
 		f := &s.fields[i]
-		first, known := digests[f.path]
-		if f.isNew = !known; known && first != f.first && !f.isListed {
+		first, known := stored.digests[f.path]
+		if f.isNew = stored.lack(f.path); known && first != f.first && !f.isListed {
 			warnOnce(f.name + " starts with another value than in the first copy, and the stored one replaces it; list it in own: " +
 				"if each copy is to keep its value, or in shared: if this is right")
+		}
+	}
+}
+
+// warnOfNewFields is for an object that the program has replaced. Its successor is data, and gets no start-up values.
+func (s *spineObject) warnOfNewFields(encoded []byte) {
+	stored := readStoredFields(encoded)
+	for _, f := range s.fields {
+		if stored.lack(f.path) && !isZero(f.address, min(f.typ.Size(), zeroRun)) {
+			warnOnce(f.name + " does not get its start-up value, because a copy has replaced " + s.name + " since the state began")
+		}
+	}
+}
+
+// storedFields is what a protocol.Root says about the fields of its object.
+type storedFields struct {
+	digests map[string]uint64 // by path
+	above   map[string]bool   // the beginnings of those paths
+}
+
+func readStoredFields(encoded []byte) storedFields {
+	s := storedFields{map[string]uint64{}, map[string]bool{}}
+	for r := (protocol.Reader{Rest: encoded}); len(r.Rest) > 0; {
+		path := r.Text()
+		s.digests[path] = r.Uint()
+		eachBeginning(path, func(beginning string) { s.above[beginning] = true })
+	}
+	return s
+}
+
+// lack reports whether the state has nothing of a field. One build may take a struct as a whole, and the next
+// field by field, and the start-up value of that must not replace the stored one.
+func (s storedFields) lack(path string) bool {
+	lacks := !s.above[path]
+	eachBeginning(path, func(beginning string) {
+		_, found := s.digests[beginning]
+		lacks = lacks && !found
+	})
+	return lacks
+}
+
+// eachBeginning visits the paths of the structs and arrays around a field, and its own.
+func eachBeginning(path string, visit func(string)) {
+	for i := range len(path) + 1 {
+		if i == len(path) || path[i] == '.' || path[i] == '[' {
+			visit(path[:i])
 		}
 	}
 }

@@ -105,7 +105,7 @@ func (s *spineObject) addValue(v spineField) {
 			}
 		}
 
-	case t.Kind() == abi.Array && t.Elem().Pointers() && t.Len() <= mostSpineElements:
+	case t.Kind() == abi.Array && (t.Pointers() || isOfSpine(elementOf(t))) && t.Size()/elementOf(t).Size() <= mostSpineElements:
 		for i := range t.Len() {
 			element := v
 			element.path, element.typ = v.path+"["+decimal(i)+"]", t.Elem()

@@ -171,7 +171,6 @@ func restoreInterface(r *protocol.Reader, static *abi.Type) (words [2]unsafe.Poi
 		return newUnknownValue(static, pointer, number)
 	}
 
-	relyOnType(catalogue.Needed, t) // another build may have been the first to store it since the join
 	if words[0] = unsafe.Pointer(t); static.NumMethod() > 0 {
 		words[0] = unsafe.Pointer(runtime.DGItab(static.InterfaceType(), t))
 	}

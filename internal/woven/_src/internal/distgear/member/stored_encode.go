@@ -43,11 +43,7 @@ func storeContent(w *protocol.Writer, l *layout, elements uint64, p unsafe.Point
 
 // storeValue is encodeValue for a copy, without the end.
 func storeValue(w *protocol.Writer, l *layout, p unsafe.Pointer) {
-	f := formOf(l)
-	if f.top.lacks {
-		f.eachLacking(f.Top, warnOfReset)
-	}
-	if l.size > 0 {
+	if f := formOf(l); l.size > 0 {
 		storeContent(w, l, uint64(l.size/f.top.size), p, 0, l.size)
 	}
 }
@@ -175,10 +171,7 @@ func (s *storer) readChanged(p *part, offset uintptr, now, before *leafWords) {
 // reset zeroes the fields that this build lacks in an element that it has changed. It may have moved another
 // element there, and those fields would then belong to the wrong one.
 func (s *storer) reset(p *part, value uint64) {
-	s.form.eachLacking(p.Node, func(field *catalogue.Node) {
-		warnOfReset(field)
-		s.zero(field, p, value)
-	})
+	s.form.eachLacking(p.Node, func(field *catalogue.Node) { s.zero(field, p, value) })
 }
 
 func (f *form) eachLacking(within *catalogue.Node, visit func(*catalogue.Node)) {
@@ -213,14 +206,4 @@ func (s *storer) zero(n *catalogue.Node, element *part, value uint64) {
 			}
 		}
 	}
-}
-
-var resetFields = map[*catalogue.Node]bool{}
-
-func warnOfReset(field *catalogue.Node) {
-	if !resetFields[field] && !upgradeRules.Drops(field.FullName()) {
-		warnOnce("this build lacks " + field.FullName() + ", which another has added; it is zero in each element of a slice, " +
-			"map or channel that this copy writes")
-	}
-	resetFields[field] = true
 }

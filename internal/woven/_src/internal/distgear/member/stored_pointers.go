@@ -7,13 +7,12 @@ import (
 	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
 	"internal/distgear/spine"
-	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
 
-// A funcValue is a function without variables, or a method with its receiver. Go can call it like a closure.
-type funcValue struct{ code, receiver unsafe.Pointer }
+// A funcValue is a function without variables. Go can call it like a closure.
+type funcValue struct{ code unsafe.Pointer }
 
 var funcValueType = abi.TypeOf(funcValue{})
 
@@ -103,10 +102,6 @@ func storeSlice(w *protocol.Writer, slice *part, p unsafe.Pointer, capacity uint
 	case runtime.DGInImage(p) && variableAt(p) == nil, image.ownByObject[found.Start] != 0:
 		p = clone(slice.typ.Elem(), p, capacity) // a constant, or a table of the standard library
 	case found.Start != nil && slice.target.Size() > 0:
-		// Go allocates some slices without pointers as mere bytes.
-		if t := slice.target; found.Type == nil && !found.Unknown && !t.Pointers() && (uintptr(p)-uintptr(found.Start))%t.Size() == 0 {
-			runtime.DGUnshare(found.Start, t)
-		}
 		shareForPointer(p, slice.target, true)
 	}
 	storePointer(w, p, slice.target)
@@ -118,8 +113,8 @@ func storeWord(w *protocol.Writer, leaf *part, p unsafe.Pointer) {
 	case p == nil || isStandIn(uintptr(p)):
 	case leaf.kind == 0:
 		p = nil // the only field of a struct in an interface is each copy's own
-	case leaf.kind == catalogue.Func:
-		p = storableFunction(p)
+	case leaf.kind == catalogue.Func && runtime.DGInImage(p) && variableAt(p) == nil:
+		p = clone(funcValueType, p, 1)
 	case leaf.kind == catalogue.Weak && immovables[p] == nil:
 		share(immovable(p, weakAnchor))
 	case leaf.isHandle && symbols.variableOf[p] == "":
@@ -136,26 +131,6 @@ func refuseHandle(leaf *part) {
 
 	// Any client on the local link can have such an address, and must not be able to end the copy.
 	warnOnce("this copy stores a netip.Addr with a zone, which equals no address that another copy parses; store it without the zone, or as text")
-}
-
-// storableFunction returns a funcValue in place of a closure, unless that has variables.
-func storableFunction(closure unsafe.Pointer) unsafe.Pointer {
-	code, found := *(*unsafe.Pointer)(closure), runtime.DGFind(closure)
-	if runtime.DGInImage(closure) && variableAt(closure) == nil {
-		return unsafe.Pointer(&funcValue{code: code})
-	}
-	if found.Type == nil || !isClosureType(found.Type) {
-		return closure
-	}
-
-	// A funcValue has no type for its receiver, so that must be the whole object.
-	if name, _ := runtime.DGFunctionAt(code); stringslite.HasSuffix(name, "-fm") {
-		t, method := found.Type.StructType().Fields[1].Typ, (*funcValue)(closure)
-		if t.Kind() == abi.Pointer && beginsObjectOf(method.receiver, t.Elem()) {
-			return clone(funcValueType, closure, 1)
-		}
-	}
-	return closure
 }
 
 // storePointer is encodePointer for a copy. target is the type that p leads to, without arrays, or nil.
@@ -234,12 +209,19 @@ func shareForPointer(p unsafe.Pointer, target *abi.Type, isOfSlice bool) *object
 		fail(describeCode(callerInProgram()) + " shares a pointer to the variable " + v.Name +
 			", of which each copy has its own; add it to roots: in distgear.yaml")
 	default:
+		judgeNewData(p)
 		return share(v.describe())
 	}
 
-	if t := runtime.DGFind(p).Type; t != target && t != nil && layoutOf(t).isShape {
+	judgeNewData(p)
+	switch found := runtime.DGFind(p); {
+	case found.Type == target || target == nil || found.Start == nil || found.Unknown:
+	case found.Type != nil && layoutOf(found.Type).isShape:
 		restoreType(p, target)
+	case found.Type == nil && isOfSlice && !target.Pointers() && (uintptr(p)-uintptr(found.Start))%target.Size() == 0:
+		runtime.DGUnshare(found.Start, target) // Go allocates some slices without pointers as mere bytes
 	}
+
 	o := describePrivate(p, runtime.DGFind(p))
 	if isOfSlice && o.kind == memoryObject && o.layout.typ == target {
 		o.shape = memoryShape(o.layout, o.size, true)

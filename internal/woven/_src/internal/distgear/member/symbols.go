@@ -19,7 +19,11 @@ var symbols struct {
 	variables  map[string]unsafe.Pointer
 	variableOf map[unsafe.Pointer]string
 
-	functions map[string]unsafe.Pointer // nil for a name that several have
+	hasSentinels bool
+	pointedToBy  map[unsafe.Pointer]string // the other variables of the program that are pointers
+
+	functions  map[string]unsafe.Pointer
+	functionOf map[unsafe.Pointer]string
 
 	// These have the first resolved facts. The first with a target counts, so that equal keys have equal bytes.
 	numbers  map[unsafe.Pointer]uint64
@@ -38,8 +42,6 @@ func buildName() string {
 func bindToBuild(name string, p unsafe.Pointer) string {
 	return name + "@" + buildName() + "-" + decimal(int(uintptr(p)))
 }
-
-func isBound(name string) bool { return stringslite.IndexByte(name, '@') >= 0 }
 
 // boundAddress undoes bindToBuild. It returns nil for any other name, and for one of another build.
 func boundAddress(name string) unsafe.Pointer {
@@ -72,6 +74,7 @@ func noteLibraryVariables() {
 	s := &symbols
 	s.variables, s.variableOf = map[string]unsafe.Pointer{}, map[unsafe.Pointer]string{}
 	s.numbers, s.targets = map[unsafe.Pointer]uint64{}, map[uint64]unsafe.Pointer{}
+	s.pointedToBy = map[unsafe.Pointer]string{}
 
 	eachNamedReference(runtime.DGReferencePointer, func(name string, r runtime.DGReference) { noteVariable(name, r.Address) })
 	eachNamedReference(runtime.DGReferenceInterface, func(name string, r runtime.DGReference) {
@@ -79,16 +82,50 @@ func noteLibraryVariables() {
 	})
 }
 
-// noteSentinels lets the error in each of the program's variables stand for that of any other copy.
+func (copyHalf) AfterInit() {
+	lock()
+	noteSentinels()
+	unlock()
+}
+
+// noteSentinels lets the error in each of the program's variables stand for that of any other copy. Only its first
+// call counts: an error that a variable gets after the initialisation says what has happened to this copy.
 func noteSentinels() {
-	errorType := abi.TypeOf((*error)(nil)).Elem()
+	if symbols.hasSentinels {
+		return
+	}
+	symbols.hasSentinels = true
+
 	for _, v := range image.variables {
-		if v.Type == nil || !v.hasName() || ownSpine.byStart[v.Address] != nil {
-			continue
+		isRoot := false
+		for _, r := range thisCopy.roots {
+			isRoot = isRoot || r.address == v.Address
 		}
-		if t, place := unwrap(v.Type, v.Address); t.Kind() == abi.Pointer && runtime.DGImplements(t, errorType) {
-			noteVariable(v.Name, place)
+		if v.Type != nil && v.hasName() && !isRoot {
+			noteErrorsIn(v.Name, v.Type, v.Address)
 		}
+	}
+}
+
+func noteErrorsIn(name string, static *abi.Type, p unsafe.Pointer) {
+	switch t, place := unwrap(static, p); {
+	case static.Kind() == abi.Struct:
+		for _, f := range t.StructType().Fields {
+			noteErrorsIn(name+"."+f.Name.Name(), f.Typ, unsafe.Add(p, f.Offset))
+		}
+	case t.Kind() != abi.Pointer:
+	case runtime.DGImplements(t, abi.TypeOf((*error)(nil)).Elem()):
+		noteVariable(name, place)
+	case p == variableAt(p).Address:
+		symbols.pointedToBy[*(*unsafe.Pointer)(place)] = name
+	}
+}
+
+// warnIfOfVariable precedes the sharing of an object that is no part of the spine.
+func warnIfOfVariable(p unsafe.Pointer) {
+	if name := symbols.pointedToBy[p]; name != "" {
+		warnOnce(describeCode(callerInProgram()) + " shares what " + name + " points to. In other copies that variable points to another " +
+			"value; if the program compares or changes it, add it to roots: in distgear.yaml")
 	}
 }
 
@@ -99,7 +136,7 @@ func noteVariable(name string, word unsafe.Pointer) {
 	}
 
 	// Packages are initialised behind those that they import, so the first name is that of the value's maker.
-	name = upgradeRules.StoredName(name)
+	name = lastingName(name)
 	if symbols.variables[name] = target; symbols.variableOf[target] == "" {
 		symbols.variableOf[target] = name
 	}
@@ -107,8 +144,8 @@ func noteVariable(name string, word unsafe.Pointer) {
 
 // The names of values of the standard library to which no variable points directly.
 const (
-	unnamedStatic = "of-the-library"
-	unnamedOnHeap = "of-the-library-heap"
+	unnamedStatic = "std.unnamed"
+	unnamedOnHeap = "std.unnamed.heap"
 )
 
 func variableByName(name string) (target unsafe.Pointer, exists bool) {
@@ -122,54 +159,47 @@ func variableByName(name string) (target unsafe.Pointer, exists bool) {
 	}
 
 	for i := 0; onlyCompares && i < len(image.variables); i++ { // they have no values yet
-		exists = exists || upgradeRules.StoredName(image.variables[i].Name) == name
+		exists = exists || stringslite.HasPrefix(name+".", lastingName(image.variables[i].Name)+".")
 	}
 	return target, exists || target != nil
 }
 
-func functionByName(name string) unsafe.Pointer {
-	if isBound(name) {
-		return boundAddress(name)
-	}
+// indexCode lists the functions that are used as values, and the dictionaries that generic closures point to.
+func indexCode() {
+	s := &symbols
+	s.functions, s.functionOf = map[string]unsafe.Pointer{}, map[unsafe.Pointer]string{}
 
-	if symbols.functions == nil {
-		symbols.functions = map[string]unsafe.Pointer{}
-		runtime.DGEachFunction(func(name string, code unsafe.Pointer) {
-			name = upgradeRules.StoredName(name)
-			if _, isTaken := symbols.functions[name]; isTaken {
-				code = nil
-			}
-			symbols.functions[name] = code
-		})
+	// A literal has code in each function that has inlined its maker, and any of that will do.
+	eachNamedReference(runtime.DGReferenceFunction, func(name string, r runtime.DGReference) {
+		name = lastingName(name)
+		s.functions[name], s.functionOf[r.Address] = r.Address, name
+	})
+	eachNamedReference(runtime.DGReferenceDictionary, func(name string, r runtime.DGReference) { noteVariable(name, unsafe.Pointer(&r.Address)) })
+}
+
+func functionByName(name string) unsafe.Pointer {
+	if code := symbols.functions[name]; code != nil {
+		return code
 	}
-	return symbols.functions[name]
+	return boundAddress(name)
 }
 
 func factOfFunction(code unsafe.Pointer) catalogue.Fact {
-	name, arguments := runtime.DGFunctionAt(code)
-	if name = upgradeRules.StoredName(name); isLiteral(name) || functionByName(name) != code {
-		name = bindToBuild(name, code)
+	name := symbols.functionOf[code]
+	if name == "" {
+		name = bindToBuild(runtime.FuncForPC(uintptr(code)).Name(), code)
 	}
-	return catalogue.Fact{Subject: catalogue.Function, Name: name, Value: decimal(arguments)}
-}
-
-// isLiteral reports whether the compiler has numbered a function. The next build may give the number to another.
-func isLiteral(name string) bool {
-	for found := true; found; {
-		if _, name, found = stringslite.Cut(name, ".func"); name != "" && name[0]-'0' < 10 {
-			return true
-		}
-	}
-	return false
+	return catalogue.Fact{Subject: catalogue.Function, Name: name}
 }
 
 // numberOfSymbol returns the number of the fact for some code or value. describe makes it, if there is none.
 func numberOfSymbol(target unsafe.Pointer, describe func(unsafe.Pointer) catalogue.Fact) uint64 {
 	if resolveSymbols(); symbols.numbers[target] == 0 {
-		relyOn(describe(target))
-		resolveSymbols()
+		number := relyOn(describe(target))
+		if resolveSymbols(); symbols.numbers[target] == 0 {
+			symbols.numbers[target] = number // the name leads to other code of the same literal
+		}
 	}
-	require(symbols.numbers[target] != 0, "a symbol does not lead back to its target")
 	return symbols.numbers[target]
 }
 
@@ -181,7 +211,7 @@ func resolveSymbols() {
 		case catalogue.Variable:
 			target, _ = variableByName(f.Name)
 		case catalogue.Function:
-			if target = functionByName(f.Name); target == nil || factOfFunction(target).Value != f.Value {
+			if target = functionByName(f.Name); target == nil {
 				target = codeOfUnknownFunction()
 			}
 		}

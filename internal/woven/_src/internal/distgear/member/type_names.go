@@ -3,8 +3,8 @@ package member
 // This file gives each type a name by which other builds know it, and finds this build's type for such a name.
 //
 // Go's own names do not suffice. A struct without one would change it with each field, so it is called after a
-// root or field that has it. Functions may declare types with equal names, so these get a digest of their
-// content. What cannot be told apart even so, like the struct behind a closure, is bound to its build.
+// root or field that has it. A local type is called after its function. Types whose names are still equal get a
+// digest of their content, and what cannot be told apart even so is bound to its build.
 
 import (
 	"internal/abi"
@@ -15,6 +15,21 @@ import (
 )
 
 type printedName struct{ text, pkg string }
+
+func printedNameOf(t *abi.Type) (name printedName) {
+	if name.text = typeIndex.locals[t]; name.text == "" {
+		name.text, name.pkg = runtime.DGTypeName(t)
+	}
+	return name
+}
+
+// lastingName turns the names within a text into those that the state has.
+func lastingName(text string) string {
+	if stringslite.Index(text, "·") >= 0 {
+		text = typeIndex.renumbering.StoredName(text)
+	}
+	return upgradeRules.StoredName(text)
+}
 
 // A typeUse is a root, a field, or with neither a named type, that leads to a struct without a name.
 type typeUse struct {
@@ -31,6 +46,9 @@ var typeIndex struct {
 	namesakes map[printedName][]*abi.Type
 	uses      map[*abi.Type][]typeUse
 
+	locals      map[*abi.Type]string
+	renumbering catalogue.Rules // from Go's names of local types to the lasting ones
+
 	names    map[*abi.Type]string
 	byName   map[string]*abi.Type
 	named    int // so many of all have their names
@@ -42,6 +60,14 @@ func indexTypes() {
 	x := &typeIndex
 	x.position, x.namesakes, x.uses = map[*abi.Type]int{}, map[printedName][]*abi.Type{}, map[*abi.Type][]typeUse{}
 	x.names, x.byName, x.byNumber = map[*abi.Type]string{}, map[string]*abi.Type{}, map[uint64]*abi.Type{}
+	x.locals = map[*abi.Type]string{}
+	eachNamedReference(runtime.DGReferenceType, func(name string, r runtime.DGReference) {
+		if numbered, lasting, isLocal := stringslite.Cut(name, "="); isLocal {
+			x.locals[(*abi.Type)(r.Address)] = lasting
+			x.renumbering.Renamed = append(x.renumbering.Renamed, catalogue.Renaming{Old: lasting, New: numbered})
+		}
+	})
+
 	for _, r := range thisCopy.roots {
 		noteTypeUse(r.typ, typeUse{root: r})
 		indexType(r.typ)
@@ -49,19 +75,20 @@ func indexTypes() {
 	x.ofRoots = len(x.all)
 
 	runtime.DGEachLinkedType(indexType)
+	eachNamedReference(runtime.DGReferenceType, func(_ string, r runtime.DGReference) { indexType((*abi.Type)(r.Address)) })
 	x.names[funcValueType], x.byName[catalogue.FuncValue] = catalogue.FuncValue, funcValueType
 }
 
 func indexType(t *abi.Type) {
 	x := &typeIndex
-	if _, listed := x.position[t]; t == nil || listed || isClosureType(t) {
+	if _, listed := x.position[t]; t == nil || listed {
 		return
 	}
 	x.position[t], x.all = len(x.all), append(x.all, t)
 
 	if t.HasName() || t.Elem() == nil {
-		text, pkg := runtime.DGTypeName(t)
-		x.namesakes[printedName{text, pkg}] = append(x.namesakes[printedName{text, pkg}], t)
+		name := printedNameOf(t)
+		x.namesakes[name] = append(x.namesakes[name], t)
 	}
 	if t.HasName() {
 		noteTypeUse(t.Key(), typeUse{owner: t, field: -1, suffix: ".key"})
@@ -72,7 +99,9 @@ func indexType(t *abi.Type) {
 	indexType(t.Elem())
 	if t.Kind() == abi.Struct {
 		for i, f := range t.StructType().Fields {
-			noteTypeUse(f.Typ, typeUse{owner: t, field: i})
+			if !isClosureType(t) {
+				noteTypeUse(f.Typ, typeUse{owner: t, field: i})
+			}
 			indexType(f.Typ)
 		}
 	}
@@ -107,9 +136,9 @@ func storedName(t *abi.Type) string {
 		return name
 	}
 
-	// The compiler and package reflect make some array, slice and pointer types a second time.
+	// The compiler and package reflect make some array, slice, pointer and closure types a second time.
 	name := chooseName(t)
-	if x.byName[name] != nil && (t.HasName() || !isDerivable(t.Kind())) {
+	if x.byName[name] != nil && (t.HasName() || !isDerivable(t.Kind()) && !isClosureType(t)) {
 		name = bindToBuild(name, unsafe.Pointer(t))
 	}
 	if x.names[t] = name; x.byName[name] == nil {
@@ -135,7 +164,16 @@ func chooseName(t *abi.Type) string {
 	case kind == abi.Map:
 		return "map[" + storedName(t.Key()) + "]" + storedName(t.Elem())
 	case isClosureType(t):
-		return bindToBuild("closure", unsafe.Pointer(t))
+		// Without a lasting name for its code, another copy could not find the type.
+		if _, listed := typeIndex.position[t]; !listed {
+			return bindToBuild("closure", unsafe.Pointer(t))
+		}
+
+		var fields string
+		for _, f := range t.StructType().Fields[1:] {
+			fields += "; " + f.Name.Name() + " " + storedName(f.Typ)
+		}
+		return "closure{F" + fields + "}"
 	}
 
 	uses := typeIndex.uses[t]
@@ -152,18 +190,16 @@ func chooseName(t *abi.Type) string {
 
 // plainName returns the name of a type whether or not another has it too.
 func plainName(t *abi.Type) string {
-	name, pkg := runtime.DGTypeName(t)
-	if pkg != "" {
-		_, name, _ = stringslite.Cut(name, ".")
-		name = pkg + "." + name
+	name := printedNameOf(t)
+	if _, short, _ := stringslite.Cut(name.text, "."); name.pkg != "" {
+		return lastingName(name.pkg + "." + short)
 	}
-	return upgradeRules.StoredName(name)
+	return lastingName(name.text)
 }
 
 func nameAmongNamesakes(t *abi.Type) string {
 	x := &typeIndex
-	text, pkg := runtime.DGTypeName(t)
-	namesakes, plain, content := x.namesakes[printedName{text, pkg}], plainName(t), digestOfContent(t)
+	namesakes, plain, content := x.namesakes[printedNameOf(t)], plainName(t), digestOfContent(t)
 
 	hasTwin, isOnlyOfRoots := false, x.position[t] < x.ofRoots
 	for _, other := range namesakes {

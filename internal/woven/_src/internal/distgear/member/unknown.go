@@ -23,7 +23,7 @@ func codeOfUnknownFunction() unsafe.Pointer {
 }
 
 func unknownFunction() {
-	panic("distgear: another build has stored this function, and this build cannot call it; a closure works in its own build only")
+	panic("distgear: another build has stored this function, and this build lacks it")
 }
 
 func unknownMethod() {

@@ -11,14 +11,19 @@ import (
 	"runtime"
 )
 
-// onlyCompares is set with protocol.EnvCompare.
-var onlyCompares bool
+var (
+	onlyCompares  bool // see protocol.EnvCompare
+	isAdmitted    bool
+	factsCompared int
+)
 
 // admitBuild is the part of the join that ends a copy which would misread the state.
 func admitBuild() {
 	a := describeBuild()
 	refuseState(append(a.conflicts(), conflictsOfFacts()...))
 	a.enact()
+	isAdmitted = true
+	refuseState(conflictsOfFacts())
 }
 
 // compareAndExit gives the verdict of admitBuild without running the program. The compiler knows the roots' types.
@@ -35,6 +40,7 @@ func compareAndExit() {
 
 	refuseState([]string{homebound})
 	indexTypes()
+	indexCode()
 	planOwnFields()
 	refuseState(append(describeBuild().conflicts(), conflictsOfFacts()...))
 	runtime.DGExit(0)
@@ -111,10 +117,12 @@ func (a *amendment) addReachable(t *abi.Type, visited map[*abi.Type]bool) {
 	}
 }
 
+// conflictsOfFacts compares the build with the facts that have come since its last call.
 func conflictsOfFacts() (reasons []string) {
 	// A build that has joined before may lack what later ones have added.
 	isKnown := names.Number(catalogue.Build, buildName()) != 0
-	for _, f := range names.Facts {
+	for _, f := range names.Facts[factsCompared:] {
+		factsCompared++
 		if value, exists := ownValueOf(f); (exists || !isKnown) && !upgradeRules.Drops(f.Name) {
 			reasons = append(reasons, f.Conflict(value, exists))
 		}
@@ -134,12 +142,7 @@ func ownValueOf(f catalogue.Fact) (value string, exists bool) {
 	case catalogue.Variable:
 		_, exists = variableByName(f.Name)
 	case catalogue.Function:
-		if isBound(f.Name) {
-			return f.Value, true // only the build that has made a closure can call it, and others may never want to
-		}
-		if code := functionByName(f.Name); code != nil {
-			return factOfFunction(code).Value, true
-		}
+		exists = functionByName(f.Name) != nil
 	case catalogue.Needed, catalogue.KeyType, catalogue.Pinned:
 		if t := typeByName(f.Name); t != nil {
 			return factAbout(f.Subject, t).Value, true

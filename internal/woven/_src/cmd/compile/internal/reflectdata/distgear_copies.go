@@ -3,6 +3,7 @@ package reflectdata
 // This file adds to a package's table what copies of a server know by name, and refuses roots that they cannot share.
 
 import (
+	"cmp"
 	"go/constant"
 	"internal/buildcfg"
 	"os"
@@ -20,7 +21,8 @@ import (
 	"cmd/internal/src"
 )
 
-var rootReferences []reference
+// walked has what the walk through the functions has found.
+var walked []reference
 
 func namedReference(kind uint64, symbol *obj.LSym, name string) []reference {
 	return []reference{{kind, symbol}, {referenceText, staticdata.StringSym(src.NoXPos, name+"\x00")}}
@@ -45,7 +47,7 @@ func DGNoteRoots(fn *ir.Func) {
 		if reason := describeRoot(pointer).ReasonAgainstRoot(); reason != "" {
 			base.ErrorfAt(call.Pos(), 0, "distgear: the root %s is %s, which works in one process only; name what keeps the state", name, reason)
 		}
-		rootReferences = append(rootReferences, namedReference(referenceRoot, TypeLinksym(pointer), name)...)
+		walked = append(walked, namedReference(referenceRoot, TypeLinksym(pointer), name)...)
 	})
 }
 
@@ -66,6 +68,81 @@ func describeRoot(t *types.Type) *spine.Type {
 	return &spine.Type{}
 }
 
+// DGNoteClosure lists a function literal with variables. Its name has all that a caller and a stored value rely on.
+func DGNoteClosure(closure *ir.ClosureExpr) {
+	name, t := nameOfValue(closure.Func.Nname), typecheck.ClosureType(closure)
+	for i, v := range closure.Func.ClosureVars {
+		if name != "" && v.Sym().Name != typecheck.LocalDictName {
+			name += "; " + v.Sym().Name + " " + t.Field(i+1).Type.LinkString()
+		}
+	}
+	noteCodeAndType(closure.Func.Nname, t, name)
+}
+
+// DGNoteMethodValue lists a method with its receiver.
+func DGNoteMethodValue(method *ir.SelectorExpr, wrapper *ir.Name) {
+	noteCodeAndType(wrapper, typecheck.MethodValueType(method), wrapper.Linksym().Name+" "+method.Type().LinkString())
+}
+
+func noteCodeAndType(code *ir.Name, t *types.Type, name string) {
+	if name != "" && DGTable() != nil {
+		walked = append(walked, namedReference(referenceFunction, code.Linksym(), name)...)
+		walked = append(walked, namedReference(referenceType, TypeLinksym(t), "")...)
+	}
+}
+
+// nameOfValue returns "" for a closure that the compiler has made up, such as that of a go statement.
+func nameOfValue(function *ir.Name) string {
+	name := function.Linksym().Name
+	if function.Func != nil && function.Func.OClosure != nil {
+		name = staticdata.DGLiteralNames[function.Func]
+	}
+	if name == "" {
+		return ""
+	}
+	return name + " " + function.Type().LinkString()
+}
+
+// namedReferences lists the roots, the functions that are used as values, and what generic closures and the names
+// of types may refer to.
+func namedReferences() []reference {
+	var functions []*ir.Name
+	staticdata.DGFunctionValues.Range(func(function, _ any) bool {
+		functions = append(functions, function.(*ir.Name))
+		return true
+	})
+	slices.SortFunc(functions, func(a, b *ir.Name) int {
+		return cmp.Or(strings.Compare(a.Linksym().Name, b.Linksym().Name), strings.Compare(nameOfValue(a), nameOfValue(b)))
+	})
+
+	// Functions are compiled side by side, and the table must not depend on their order.
+	data := slices.DeleteFunc(slices.Clone(base.Ctxt.Data), func(s *obj.LSym) bool { return !isDictionary(s) && localName(s) == "" })
+	slices.SortFunc(data, func(a, b *obj.LSym) int { return strings.Compare(a.Name, b.Name) })
+
+	references := walked
+	for _, function := range functions {
+		if name := nameOfValue(function); name != "" {
+			references = append(references, namedReference(referenceFunction, function.Linksym(), name)...)
+		}
+	}
+	for _, s := range data {
+		if isDictionary(s) {
+			references = append(references, namedReference(referenceDictionary, s, s.Name)...)
+		} else {
+			references = append(references, namedReference(referenceType, s, strings.TrimPrefix(s.Name, "type:")+"="+localName(s))...)
+		}
+	}
+	return references
+}
+
+func isDictionary(s *obj.LSym) bool {
+	return strings.Contains(s.Name, "..dict.") && strings.HasSuffix(s.Name, "]") && mayLeadToVariable(s.Name)
+}
+
+func localName(s *obj.LSym) string {
+	return staticdata.DGLocalTypes[strings.TrimPrefix(s.Name, "type:")]
+}
+
 // namesItsValues reports whether the package is one of the standard library whose variables a state may refer to.
 // With one of these imports it has a list of init functions anyway. To give it one would change the order in which
 // the program's packages are initialised.
@@ -81,7 +158,7 @@ func libraryReferences() (references []reference) {
 			continue
 		}
 
-		if sole := v.Type().SoleComponent(); sole != nil && sole.IsPtr() {
+		if sole := v.Type().SoleComponent(); sole != nil && (sole.IsPtr() || sole.IsChan() || sole.IsMap()) {
 			references = append(references, namedReference(referencePointer, v.Linksym(), v.Linksym().Name)...)
 		} else if v.Type().IsInterface() {
 			references = append(references, namedReference(referenceInterface, v.Linksym(), v.Linksym().Name)...)

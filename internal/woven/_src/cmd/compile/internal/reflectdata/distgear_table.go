@@ -28,6 +28,9 @@ const (
 	referenceRoot
 	referencePointer
 	referenceInterface
+	referenceFunction
+	referenceDictionary
+	referenceType
 )
 
 type variable struct {
@@ -75,9 +78,9 @@ func DGWriteTable() {
 	var program uint64
 	if ofProgram() {
 		refuseImports()
-		program, references = 1, slices.Concat(unseenReferences(table), rootReferences, codeReferences())
+		program, references = 1, slices.Concat(unseenReferences(table), namedReferences(), codeReferences())
 	} else {
-		references = libraryReferences()
+		references = append(libraryReferences(), namedReferences()...)
 	}
 
 	at := objw.Uintptr(table, 0, program)

@@ -41,3 +41,17 @@ func dgBeforeWalk(fn *ir.Func) {
 	dgJudgeLinknames(fn)
 	dgNoteThreadUser(fn)
 }
+
+func walkClosure(closure *ir.ClosureExpr, init *ir.Nodes) ir.Node {
+	if closure.Esc() != ir.EscNone && closure.Func.IsClosure() {
+		reflectdata.DGNoteClosure(closure)
+	}
+	return walkClosureNative(closure, init)
+}
+
+func walkMethodValue(method *ir.SelectorExpr, init *ir.Nodes) ir.Node {
+	if method.Esc() != ir.EscNone {
+		reflectdata.DGNoteMethodValue(method, methodValueWrapper(method))
+	}
+	return walkMethodValueNative(method, init)
+}

@@ -1,0 +1,20 @@
+package staticdata
+
+// This file collects what reflectdata/distgear_copies.go lists by name.
+
+import (
+	"sync"
+
+	"cmd/compile/internal/ir"
+)
+
+var (
+	// DGLiteralNames has the lasting name of each function literal.
+	DGLiteralNames = map[*ir.Func]string{}
+
+	// DGLocalTypes has the lasting names of the types that functions declare, by the names of their symbols.
+	DGLocalTypes = map[string]string{}
+
+	// DGFunctionValues is the set of the *ir.Name that are used as values, and have no variables.
+	DGFunctionValues sync.Map
+)
