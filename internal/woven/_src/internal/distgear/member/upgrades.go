@@ -124,10 +124,30 @@ func conflictsOfFacts() (reasons []string) {
 	for _, f := range names.Facts[factsCompared:] {
 		factsCompared++
 		if value, exists := ownValueOf(f); (exists || !isKnown) && !upgradeRules.Drops(f.Name) {
-			reasons = append(reasons, f.Conflict(value, exists))
+			reasons = append(reasons, f.Conflict(value, exists)+relativesOfLiteral(f))
 		}
 	}
 	return reasons
+}
+
+// relativesOfLiteral lists what a missing function literal may have become. The user cannot guess those names.
+func relativesOfLiteral(f catalogue.Fact) (text string) {
+	owner, _, isLiteral := stringslite.Cut(f.Name, ".func")
+	if f.Subject != catalogue.Function || !isLiteral || functionByName(f.Name) != nil {
+		return ""
+	}
+
+	var lines []string
+	for name, code := range symbols.functions {
+		if stringslite.HasPrefix(name, owner+".func") {
+			lines = append(lines, "\n\t\t"+placeOf(frameAt(uintptr(code)+1))+" has "+name)
+		}
+	}
+	sortBy(lines, func(a, b string) bool { return a < b })
+	for _, line := range lines {
+		text += line
+	}
+	return text
 }
 
 // ownValueOf returns what this build would state of a fact's subject, if it has that.
