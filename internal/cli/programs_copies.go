@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -104,7 +105,11 @@ func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *setting
 	// The compiled code knows only the roots of its build, whatever a file in the working directory says now.
 	s.Copies = built.Copies.Sharing
 	s.State, s.Lease = cmp.Or(s.State, built.Copies.State, built.Name), cmp.Or(s.Lease, built.Copies.Lease)
-	s.Hub = os.Getenv("DISTGEAR_HUB")
+
+	if s.Hub = os.Getenv("DISTGEAR_HUB"); s.Hub != "" {
+		// This process only relays. With more processors, each message wakes threads that find no work.
+		runtime.GOMAXPROCS(1)
+	}
 	return a.launchCopies(ctx, s, "", options, launch.RunCopy)
 }
 

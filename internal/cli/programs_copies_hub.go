@@ -2,8 +2,8 @@ package cli
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net"
 	"os"
@@ -33,13 +33,14 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	}
 	defer file.Close() //nolint:errcheck // only read
 
-	hash := sha256.New()
+	// A state admits any build, so the ID is only a label. SHA-256 would delay each start.
+	hash := crc32.NewIEEE()
 	if _, err := io.Copy(hash, file); err != nil {
 		return nil, err
 	}
 	return &stateHub{config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
-		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%.12x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
+		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
 		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
 	}}, nil
 }

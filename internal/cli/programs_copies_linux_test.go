@@ -37,7 +37,7 @@ func TestBuiltCopies(t *testing.T) {
 }
 
 // startHubOfCopies returns the environment of copies at a durable hub. The hub confines them, so that a guard has
-// to prove whose session it ends. No lease ends within a test.
+// to prove whose session it ends. No lease ends while a test waits.
 func startHubOfCopies(t *testing.T) []string {
 	const token = "the-token-of-the-servers"
 	rights := filepath.Join(t.TempDir(), "rights.yaml")
@@ -51,7 +51,7 @@ func startHubOfCopies(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { h.Close() })
-	return []string{"DISTGEAR_HUB=" + h.URL(), "DISTGEAR_TOKEN=" + token, "DISTGEAR_LEASE=1h", "GORACE=atexit_sleep_ms=0"}
+	return []string{"DISTGEAR_HUB=" + h.URL(), "DISTGEAR_TOKEN=" + token, fmt.Sprint("DISTGEAR_LEASE=", 2*testkit.Patience), "GORACE=atexit_sleep_ms=0"}
 }
 
 func (b *background) expectOnly(code int, want string) {
