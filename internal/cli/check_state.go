@@ -93,8 +93,10 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 		v.Kind, v.What = "compatible", "this build can join the "+state
 	case exit == protocol.ExitRefused:
 		v.Kind, v.What = "incompatible", "this build cannot join the "+state
-		for line := range strings.Lines(strings.TrimPrefix(output.String(), "distgear: this build cannot join the state:\n")) {
-			v.Reasons = append(v.Reasons, strings.TrimSpace(line))
+		for line := range strings.Lines(output.String()) {
+			if isHeading := strings.HasPrefix(line, "distgear: ") && strings.HasSuffix(line, ":\n"); !isHeading {
+				v.Reasons = append(v.Reasons, strings.TrimSpace(line))
+			}
 		}
 	default:
 		return v, fmt.Errorf("the comparison with the %s has ended with exit code %d: %s", state, exit, strings.TrimSpace(output.String()))

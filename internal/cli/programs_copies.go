@@ -78,7 +78,7 @@ func configureCopies(c *cobra.Command, dir string, config *bundle.Config) error 
 		return err
 	}
 	s, err := settings.OfFile(filepath.Join(dir, distgear.ConfigFile))
-	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: s.Copies, State: s.State, Lease: s.Lease}
+	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: bundle.Sharing(s.Copies), State: s.State, Lease: s.Lease}
 	return err
 }
 
@@ -103,7 +103,7 @@ func (a *app) warnOfUnreadRoots(dir string, targets []string) {
 // runBuiltCopy is runBundle for a program with roots.
 func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *settings.Settings, options launch.Options) error {
 	// The compiled code knows only the roots of its build, whatever a file in the working directory says now.
-	s.Copies = built.Copies.Sharing
+	s.Copies = settings.Copies(built.Copies.Sharing)
 	s.State, s.Lease = cmp.Or(s.State, built.Copies.State, built.Name), cmp.Or(s.Lease, built.Copies.Lease)
 
 	if s.Hub = os.Getenv("DISTGEAR_HUB"); s.Hub != "" {

@@ -128,6 +128,9 @@ var policy = []importRule{
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
 	{path: "internal/program/status"},
+	{path: "internal/program/bundle", may: "internal/woven"},
+	// The files that other machines need for a run, and their cache.
+	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle github.com/klauspost/compress/zstd"},
 	// Reads the state of copies for operators, at the hub.
 	{path: "internal/program/stateview", may: "internal/machine/program/coordinator internal/machine/program/heap internal/program/status internal/woven/catalogue internal/woven/protocol"},
 	// The hub's side of standing workers, and its messages.
@@ -152,10 +155,6 @@ var policy = []importRule{
 	{path: "internal/program/relay", may: "internal/program/status internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Ends the sessions of a launcher that was killed.
 	{path: "internal/program/guard", may: "internal/program/relay"},
-	// A built file has the settings of its copies.
-	{path: "internal/program/bundle", may: "internal/settings internal/woven"},
-	// The files that other machines need for a run, and their cache.
-	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle github.com/klauspost/compress/zstd"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "internal/program/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 

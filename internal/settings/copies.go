@@ -77,7 +77,7 @@ func flattenPairs(n *yaml.Node) *yaml.Node {
 
 var (
 	// storedName matches a package's path, and names behind it. These may have type arguments, or be a receiver.
-	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
+	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·#@$~-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
 
 	renamingSign = regexp.MustCompile(`\s*(=>|->|→|=)\s*`)
 )

@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/settings"
 )
 
 // Bundle builds each program among targets plain and woven, and writes it as a bundle whose agent
@@ -25,7 +26,7 @@ func (b *Builder) Bundle(ctx context.Context, targets []string, output string, c
 	weaver := b
 	if config.Copies != nil {
 		var err error
-		if weaver, err = b.withRoots(ctx, targets, NamesOf(config.Copies.Sharing)); err != nil {
+		if weaver, err = b.withRoots(ctx, targets, NamesOf(settings.Copies(config.Copies.Sharing))); err != nil {
 			return err
 		}
 	}

@@ -23,8 +23,6 @@ import (
 	"io"
 	"os"
 	"time"
-
-	"github.com/distgear/distgear/internal/settings"
 )
 
 // AgentCommand is the hidden command that the stub calls.
@@ -52,9 +50,17 @@ type Config struct {
 
 // Copies is what the build of a program with roots has fixed.
 type Copies struct {
-	Sharing settings.Copies
+	Sharing Sharing
 	State   string        // empty means Config.Name
 	Lease   time.Duration // zero means the hub's default
+}
+
+// Sharing has the keys of distgear.yaml that say what copies share.
+type Sharing struct {
+	Roots, Own, Shared []string
+	Join, Unlocked     string
+
+	Dropped, Added, Renamed []string
 }
 
 // Unpacked is a bundle that is ready to run.
