@@ -24,6 +24,7 @@ func TestCopies_Upgrades(t *testing.T) {
 		"values":  buildsAgreeOnAllValues,
 		"fields":  olderBuildsKeepNewFields,
 		"unknown": olderBuildsPassOnWhatTheyLack,
+		"hazards": hazardsOfUpgradesAreReported,
 		"refusal": wrongBuildsAreRefused,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,11 +68,13 @@ func olderBuildsKeepNewFields(t *testing.T, b builds) {
 	older := b.first.start(t)
 	older.expect(t, "buy ann", "1")
 	older.expect(t, "fill 600", "ok")
+	older.expect(t, "visit", "1")
 
 	// A new field is zero in data, and has the value of the start-up in the spine.
 	newer := b.second.start(t)
 	newer.expect(t, "show ann", `7 <nil> "" 0 0 false <nil>`)
 	newer.expect(t, "count 599", "599")
+	newer.expect(t, "visit", "2")
 	newer.expect(t, "coupon ann", `7 v "half" 1 1 true note`)
 	newer.expect(t, "buy ann", "2")
 	newer.kill(t)
@@ -113,6 +116,28 @@ func olderBuildsPassOnWhatTheyLack(t *testing.T, b builds) {
 	newer.expect(t, "call heir", "hook")
 	newer.expect(t, "payment heir", "paid")
 	newer.expect(t, "text heir", "half")
+}
+
+func hazardsOfUpgradesAreReported(t *testing.T, b builds) {
+	older := b.first.start(t)
+	older.expect(t, "guest", "ok")
+	older.stderr.await(t, "shares what main.guest points to")
+
+	seeded, dropping := b.second, b.second
+	seeded.options.Env = append(os.Environ(), "WITH_SEED=1")
+	dropping.sharing.Dropped = []string{"main.cart.legacy", "main.key"}
+	for message, s := range map[string]copiedServer{"leads to a main.cart of this copy's start-up": seeded, "main.key is listed in dropped:": dropping} {
+		c := s.spawn(t)
+		c.awaitExit(t, protocol.ExitRefused)
+		c.stderr.await(t, message)
+	}
+
+	// No field announces this type, so the conflict shows only with its first value.
+	newer := b.second.start(t)
+	newer.expect(t, "visit", "1")
+	older.expect(t, "mark", "ok")
+	newer.awaitExit(t, protocol.ExitRefused)
+	newer.stderr.await(t, "main.mark is stored as a value without size")
 }
 
 func wrongBuildsAreRefused(t *testing.T, b builds) {

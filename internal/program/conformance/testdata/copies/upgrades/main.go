@@ -7,14 +7,23 @@ import (
 	"fmt"
 	"log"
 	"net"
+	"os"
 	"runtime"
 	"strconv"
 	"strings"
 )
 
+type visits struct{ count int }
+
+var guest = new(cart)
+
 func main() {
 	srv := newServer()
 	srv.zoo, srv.carts = newZoo(), map[string]*cart{}
+	if os.Getenv("WITH_SEED") != "" {
+		srv.carts["seed"] = new(cart)
+		srv.noteSeed(srv.carts["seed"])
+	}
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -79,6 +88,13 @@ func (s *server) serve(command, argument string) (answer any) {
 		return c.payment.String()
 	case "text":
 		return *c.text
+	case "visit":
+		s.today.count++
+		return s.today.count
+	case "mark":
+		s.zoo[0].byAny.Store("mark", new(mark))
+	case "guest":
+		s.carts["guest"] = guest
 	case "collect":
 		runtime.GC()
 	default:

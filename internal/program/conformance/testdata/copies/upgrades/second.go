@@ -19,12 +19,19 @@ var totals struct {
 type server struct {
 	vouchers map[string]*voucher
 	limit    int
+	today    visits
+	history  []visits // which makes the type of today data
+	seed     *cart
 	carts    map[string]*cart
 	zoo      []*zoo
 	mu       sync.Mutex
 }
 
 func newServer() *server { return &server{limit: 7, vouchers: map[string]*voucher{}} }
+
+func (s *server) noteSeed(c *cart) { s.seed = c }
+
+type mark struct{ reason string }
 
 type cart struct {
 	coupon  string

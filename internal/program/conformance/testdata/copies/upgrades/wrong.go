@@ -15,9 +15,14 @@ type server struct {
 	mu    sync.Mutex
 	zoo   []*zoo
 	carts map[string]*cart
+	today visits
 }
 
 func newServer() *server { return new(server) }
+
+func (*server) noteSeed(*cart) {}
+
+type mark struct{}
 
 type cart struct {
 	amount  int

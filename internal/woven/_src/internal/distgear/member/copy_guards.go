@@ -80,19 +80,26 @@ func discardSeed(t *abi.Type, p unsafe.Pointer) {
 	if t.Kind() == abi.Pointer {
 		t, p = t.Elem(), *(*unsafe.Pointer)(p)
 	}
-	if p != nil && ownSpine.byStart[startOfObject(p)] == nil && spineType(t).Origin != spine.Library {
-		if t.Kind() == abi.Struct && t.Size() > 0 {
-			joining.discarded[startOfObject(p)] = t
-		}
+	if p == nil || spineType(t).Origin == spine.Library {
+		return
+	}
+
+	if t.Kind() == abi.Struct && t.Size() > 0 {
+		joining.discarded[startOfObject(p)] = t
+	}
+	if ownSpine.byStart[startOfObject(p)] == nil {
 		eachLockIn(t, p, func(lock unsafe.Pointer, _ lockKind) { runtime.DGDiscardLock(lock) })
 	}
 }
 
 // judgeNewData precedes the sharing of an object that a pointer leads to.
 func judgeNewData(p unsafe.Pointer) {
-	if warnIfOfVariable(p); joining.discarded == nil {
-		return
+	if warnIfOfVariable(p); joining.discarded != nil {
+		refuseDiscarded(p)
 	}
+}
+
+func refuseDiscarded(p unsafe.Pointer) {
 	if t := joining.discarded[startOfObject(p)]; t != nil {
 		refuseState([]string{"a new root or field leads to a " + storedName(t) + " of this copy's start-up, which the stored ones replace; " +
 			"leave the new one empty at the start, and fill it later under its lock"})

@@ -360,6 +360,7 @@ func shareNewParts() {
 }
 
 func (s *spineObject) shareAsNew() {
+	refuseDiscarded(s.start)
 	s.shared = share(s.describe())
 	delete(joining.stored, s.path)
 	for i := range s.fields {
