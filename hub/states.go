@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -149,7 +150,12 @@ func (h *Hub) dropState(ctx context.Context, name string) (state *status.State, 
 	client := ledger.New(ledger.Config{Conn: h.conn, Prefix: prefix, Name: "distgear state drop", TTL: 2 * inspectTimeout, Logger: h.log})
 	defer client.Close()
 
-	switch answer, err := client.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil).Do(ctx, proto.Op{Verb: proto.VerbProgramDrop}, false); {
+	object, drop := client.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil), proto.Op{Verb: proto.VerbProgramDrop}
+	if _, err := object.OpenFor(ctx, drop); err != nil && !errors.Is(err, ledger.ErrOverloaded) {
+		return nil, fmt.Errorf("its ledger is busy, and nothing is dropped; try again: %w", err)
+	}
+
+	switch answer, err := object.Do(ctx, drop, false); {
 	case errors.Is(err, ledger.ErrOverloaded):
 		return nil, errors.New("its disk is too full to record the drop; make some room first")
 	case err != nil:

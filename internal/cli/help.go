@@ -408,7 +408,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test check programs worker"},
+	{"Programs", "run build test check programs state worker"},
 	{"Cluster", "hub console nodes doctor ready backup restore"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},

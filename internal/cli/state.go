@@ -24,7 +24,7 @@ func (a *app) stateCmd() *cobra.Command {
 }
 
 func stateRows(f *listResponse) [][]string {
-	rows := [][]string{{"NAME", "COPIES", "DURABLE", "OBJECTS", "IN MEMORY", "ON DISK"}}
+	rows := [][]string{{"NAME", "COPIES", "DURABLE", "OBJECTS", "IN MEMORY", "PAGED OUT"}}
 	for _, s := range f.States {
 		rows = append(rows, []string{s.Name, fmt.Sprint(s.Copies), fmt.Sprint(s.Durable), fmt.Sprint(s.Objects), bytesize.Format(s.InMemory), bytesize.Format(s.OnDisk)})
 	}

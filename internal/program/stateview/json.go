@@ -231,10 +231,14 @@ func (e *encoder) encodeStruct(v value, dynamic *catalogue.Type, at *location) s
 	}
 
 	var encoded []string
-	if dynamic != nil {
+	fields := slices.DeleteFunc(v.fields(), func(f member) bool { return f.value.onlySynchronizes() })
+	if v.typ.Name == catalogue.FuncValue || strings.HasPrefix(v.typ.Name, "closure{") {
+		name, _, _ := strings.Cut(e.catalogue.FactAt(fields[0].value.leaf().target).Name, " ") // its signature follows
+		encoded, fields = append(encoded, e.named("$name", e.marshal(name))), fields[1:]
+	} else if dynamic != nil {
 		encoded = append(encoded, e.named("$type", e.marshal(dynamic.Name)))
 	}
-	return e.encodeMembers(encoded, slices.DeleteFunc(v.fields(), func(f member) bool { return f.value.onlySynchronizes() }), at)
+	return e.encodeMembers(encoded, fields, at)
 }
 
 // encodeMembers returns the object with some members that are encoded already, and with others.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/distgear/distgear/internal/program/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
-	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // The bytes that are shown of a text. Each may take six in JSON.
@@ -84,8 +83,8 @@ func (e *encoder) encodeElements(s sequence, at *location) string {
 func (e *encoder) encodeChannel(v value, buffer sequence, at *location) string {
 	o, _ := v.asObject()
 	_, capacity := e.parseShape(o.Shape)
-	whole := protocol.Reader{Rest: o.Fact(0)} // it begins with whether the channel is closed
-	return e.object(e.named("$capacity", e.marshal(capacity)), e.named("$closed", e.marshal(whole.Bool())), e.named("$buffer", e.encodeElements(buffer, at)))
+	isClosed, _ := describeBuffer(o)
+	return e.object(e.named("$capacity", e.marshal(capacity)), e.named("$closed", e.marshal(isClosed)), e.named("$buffer", e.encodeElements(buffer, at)))
 }
 
 func (e *encoder) encodeList(list value, at *location) string {

@@ -5,7 +5,9 @@ package stateview
 
 import (
 	"cmp"
+	"encoding/binary"
 	"math/big"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +54,13 @@ func (v value) asLibraryValue() any {
 		if wall, ext := v.field("wall"), v.field("ext"); wall.exists() && ext.exists() {
 			return decodeTime(wall.unsigned(), ext.signed()).Format(time.RFC3339Nano)
 		}
+	case "net.IP":
+		if s, _ := v.sequence(); s.bytes != nil && (s.length == 4 || s.length == 16) {
+			address, _ := netip.AddrFromSlice(s.bytes(0, s.length))
+			return address.Unmap()
+		}
+	case "net/netip.Addr":
+		return v.decodeAddress()
 	case "math/big.Int":
 		if digits, _ := v.field("abs").sequence(); v.field("neg").exists() && digits.length <= mostDigits && digits.at != nil {
 			return decodeBigInt(digits, v.field("neg").unsigned() != 0)
@@ -69,6 +78,23 @@ func decodeTime(wall uint64, seconds int64) time.Time {
 		year, seconds = 1885, int64(wall<<1>>(nanosecondBits+1))
 	}
 	return time.Unix(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).Unix()+seconds, int64(wall&(1<<nanosecondBits-1))).UTC()
+}
+
+// decodeAddress returns nil for a netip.Addr that is zero, or has a zone.
+func (v value) decodeAddress() any {
+	high, low, family := v.field("addr").field("hi"), v.field("addr").field("lo"), v.field("z").field("value")
+	if !high.exists() || !low.exists() || !family.exists() {
+		return nil
+	}
+
+	address, _ := netip.AddrFromSlice(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, high.unsigned()), low.unsigned()))
+	switch v.catalogue.FactAt(family.leaf().target).Name {
+	case "net/netip.z4":
+		return address.Unmap()
+	case "net/netip.z6noz":
+		return address
+	}
+	return nil
 }
 
 func decodeBigInt(digits sequence, isNegative bool) *big.Int {

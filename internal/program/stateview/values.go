@@ -161,7 +161,7 @@ func (v value) elem() value {
 		}
 		return target
 	case catalogue.Func:
-		return v.follow(l.pointer, nil).field("code") // a closure has none
+		return v.follow(l.pointer, nil)
 	default:
 	}
 
@@ -265,11 +265,19 @@ func (v value) sequence() (sequence, bool) {
 	case catalogue.Chan:
 		o, ok := v.asObject()
 		t, _ := v.parseShape(o.Shape)
-		return sequence{length: o.Length, at: func(i uint64) value { return v.valueOf(t, v.heap.Buffered(o, i)) }}, ok
+		_, length := describeBuffer(o)
+		return sequence{length: length, at: func(i uint64) value { return v.valueOf(t, v.heap.Buffered(o, i)) }}, ok
 
 	default:
 	}
 	return sequence{}, false
+}
+
+// describeBuffer reads a channel's fact. Only that has the length if the values have no size.
+func describeBuffer(o heap.Object) (isClosed bool, length uint64) {
+	r := protocol.Reader{Rest: o.Fact(0)}
+	isClosed, _, length = r.Bool(), r.Uint(), r.Uint()
+	return isClosed, length
 }
 
 // row returns the sequence that begins with v.

@@ -33,7 +33,7 @@ type Object struct {
 	ID uint64
 
 	MapType []byte
-	Length  uint64 // of a map, or of a channel's buffer
+	Length  uint64 // of a map
 
 	record *object
 }
@@ -99,7 +99,7 @@ func (v *View) Find(id uint64) (Object, bool) {
 	r.Uint()
 	described := Object{ID: id, record: o, Shape: Shape{o.class, o.size, o.encoded[len(o.encoded)-len(r.Rest):]}}
 	if o.detail != nil {
-		described.MapType, described.Length = o.mapType, o.entries+o.put-o.taken
+		described.MapType, described.Length = o.mapType, o.entries
 	}
 	return described, true
 }

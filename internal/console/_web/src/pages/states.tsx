@@ -14,7 +14,7 @@ const properties = {
   Durable: (s: SharedState) => (s.durable ? "yes" : "no"),
   Objects: (s: SharedState) => count(s.objects),
   "In memory": (s: SharedState) => bytes(s.in_memory),
-  "On disk": (s: SharedState) => bytes(s.on_disk),
+  "Paged out": (s: SharedState) => bytes(s.on_disk),
 };
 
 export function StateList({ matches }: { matches: (name: string) => boolean }) {
