@@ -3,7 +3,9 @@
 package hub_test
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -98,4 +100,31 @@ func TestDiskFull_DurableProgramWaits(t *testing.T) {
 	expectWaitForRoom(t, relay.Config{Hub: hubs.URLs(), Name: "render", Build: "one", Durable: true}, func(full bool) {
 		signalTo(t, hubs, map[bool]syscall.Signal{true: syscall.SIGUSR1, false: syscall.SIGUSR2}[full])
 	})
+}
+
+func TestDiskFull_CopyWaits(t *testing.T) {
+	t.Parallel()
+	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: testkit.TTL})
+	run := relay.Config{Hub: hubs.URLs(), Name: "shop", Build: "one"}
+	c := joinText(t, run)
+
+	signalTo(t, hubs, syscall.SIGUSR1)
+	var text string
+	var sender sync.WaitGroup
+	sending, stop := context.WithCancel(t.Context())
+	t.Cleanup(func() { c.Close(); sender.Wait() })
+	sender.Go(func() {
+		for n := 0; text == "" || sending.Err() == nil; n++ {
+			text = strings.Repeat(strconv.Itoa(n), 10_000)
+			c.Send(*setText(text).Commit())
+		}
+	})
+	testkit.Eventually(t, "the copy learns of the full disk", c.WaitsForRoom)
+
+	stop()
+	signalTo(t, hubs, syscall.SIGUSR2)
+	sender.Wait()
+	c.commit(heaptest.Records{}.Commit())
+	c.Close()
+	joinText(t, run).expectUnderLock(text)
 }
