@@ -112,7 +112,9 @@ func (s *Scrape) addObjects(p *proto.Page) {
 		if o.Kind == proto.KindMap.String() && (o.OnDisk > 0 || o.DiskReads > 0) {
 			s.addMap(&o)
 		}
-		if o.Program != nil {
+		if o.Kind == proto.KindOfState {
+			s.addState(&o)
+		} else if o.Program != nil {
 			s.addProgram(&o)
 		}
 	}
@@ -154,6 +156,20 @@ func (s *Scrape) addMap(o *proto.ObjectState) {
 	s.add("distgear_map_memory_bytes", "Keys and values in the hub's memory.", float64(o.InMemory), "map", o.Name)
 	s.add("distgear_map_disk_bytes", "Keys and values only on the hub's disk.", float64(o.OnDisk), "map", o.Name)
 	s.add("distgear_map_faults_total", "Entries that the hub has read from disk.", float64(o.DiskReads), "map", o.Name)
+}
+
+func (s *Scrape) addState(o *proto.ObjectState) {
+	state := strings.TrimPrefix(o.Name, proto.ProgramPrefix)
+	add := func(name, help string, value float64) { s.add(name, help, value, "state", state) }
+
+	add("distgear_state_copies", "Copies that are connected to the state.", float64(o.Entries))
+	add("distgear_state_memory_bytes", "Size of the state in the hub's memory.", float64(o.InMemory))
+	add("distgear_state_disk_bytes", "Size of the state in the hub's file, without the log.", float64(o.OnDisk))
+	add("distgear_state_received_bytes_total", "Traffic from the copies to the hub.", float64(o.Received))
+	add("distgear_state_sent_bytes_total", "Traffic from the hub to the copies.", float64(o.Sent))
+	if o.Program != nil {
+		add("distgear_state_objects", "Objects in the state, with those not yet collected.", float64(o.Program.Objects))
+	}
 }
 
 func (s *Scrape) addProgram(o *proto.ObjectState) {

@@ -109,6 +109,7 @@ func largeObjects() *proto.Page {
 		{Name: "\xff", Kind: "map", DiskReads: 3},
 		{Name: "small", Kind: "map", InMemory: 5},
 		{Name: "distgear.program/a/b", Kind: "program", Program: &proto.ProgramUsage{LastCollection: time.Second / 4}},
+		{Name: "distgear.program/shop", Kind: proto.KindOfState, Entries: 3, Program: &proto.ProgramUsage{}},
 	}}
 }
 
@@ -214,6 +215,7 @@ func TestScrape_OlderHub(t *testing.T) {
 	expectLines(t, &s, `
 # TYPE distgear_map_faults_total counter
 distgear_map_disk_bytes{map="large"} 12884901888
+distgear_state_copies{state="shop"} 3
 distgear_program_last_collection_seconds{program="a/b"} 0.25`)
 }
 

@@ -292,6 +292,7 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		x.describeHeap(&st)
 		if x.IsState() {
 			st.Kind = proto.KindOfState
+			st.Received, st.Sent = x.Traffic()
 		}
 	case *semaphore:
 		st.Entries, st.Waiting = int(x.Size()-x.Free()), x.Semaphore.Waiting()

@@ -113,6 +113,10 @@ type ObjectState struct {
 	DiskReadsPerSecond float64 `json:"disk_reads_per_second,omitempty"` // of a map, over the last five seconds
 
 	Program *ProgramUsage `json:"program,omitempty"` // the state knows the heap's size; the hub adds the rest
+
+	// The bytes from and to the copies of a state, since the hub that answers has loaded it.
+	Received uint64 `json:"received,omitempty"`
+	Sent     uint64 `json:"sent,omitempty"`
 }
 
 // QueueState describes a queue.

@@ -25,6 +25,12 @@ func (m *Machine) IsState() bool { return m.run != nil && m.run.OfCopies() }
 // HasRoots reports whether the name has a state that a copy has joined.
 func (m *Machine) HasRoots() bool { return m.IsState() && m.run.HasRoots() }
 
+// Traffic returns the bytes from and to the copies of a state, since it was begun or restored.
+func (m *Machine) Traffic() (received, sent uint64) {
+	traffic := m.run.Traffic()
+	return traffic.In.Bytes, traffic.Out.Bytes
+}
+
 func (m *Machine) allowedLag() int {
 	if m.IsState() {
 		return lagOfCopies
