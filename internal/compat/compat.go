@@ -6,4 +6,8 @@
 // find all of it. A change of a stored format adds a directory, and never replaces one:
 //
 //	go test ./internal/compat -run TestStored -fill testdata/format-8.tgz
+//
+// testdata/copies has the states of a woven server. Their test lies with that server's builds:
+//
+//	go test ./internal/program/conformance -run TestCopies_Upgrades/kept -fill state-2.tgz
 package compat

@@ -17,7 +17,7 @@ func TestStored_MovesToThreeAndBack(t *testing.T) {
 	t.Parallel()
 	quiet, root := slog.New(slog.DiscardHandler), t.TempDir()
 	single, three, backup := t.TempDir(), filepath.Join(root, "three"), filepath.Join(root, "backup")
-	unpack(t, "testdata/format-5.tgz", single)
+	Unpack(t, "testdata/format-5.tgz", single)
 
 	names := []string{"h1", "h2", "h3"}
 	if _, err := hub.Restore(t.Context(), single, three, hub.RestoreConfig{Hubs: names, Logger: quiet}); err != nil {

@@ -37,7 +37,7 @@ func TestStored(t *testing.T) {
 		}) {
 			fillProgram(t, dir, "in the log")
 			fillHeap(t, dir, "heap in the log")
-			pack(t, dir, *fillInto)
+			Pack(t, dir, *fillInto)
 		}
 		return
 	}
@@ -51,7 +51,7 @@ func TestStored(t *testing.T) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".tgz"), func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			unpack(t, file, dir)
+			Unpack(t, file, dir)
 			if !slices.Contains([]string{"format-1.tgz", "format-2.tgz"}, filepath.Base(file)) { // these have no programs
 				checkPrograms(t, dir, "in the snapshot", "in the log")
 			}

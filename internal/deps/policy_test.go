@@ -246,15 +246,15 @@ var policy = []importRule{
 	{path: "geartest/crash", may: ". cluster record internal/codec internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner internal/runs internal/runs/durable internal/runs/journal internal/transport/wire"},
 	// Checks histories for linearizability.
 	{path: "geartest/history", may: ". github.com/anishathalye/porcupine"},
+	// Uses the public API as a program of the first release did, and stores woven programs.
+	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/program/conformance", may: "hub internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/program/conformance", may: "hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Gives the woven runtime an editor, linters and coverage.
 	{path: "internal/program/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.
 	{path: "internal/program/judge", may: "internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	{path: "internal/deps"},
-	// Uses the public API as a program of the first release did, and stores woven programs.
-	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 }
 
 // instruments is what test files may import besides what their package may: geartest, and what tests of the packages above and beside are written with.

@@ -26,6 +26,7 @@ func TestCopies_Upgrades(t *testing.T) {
 		"unknown": olderBuildsPassOnWhatTheyLack,
 		"hazards": hazardsOfUpgradesAreReported,
 		"refusal": wrongBuildsAreRefused,
+		"kept":    keptStatesAreRead,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

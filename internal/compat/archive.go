@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// pack writes a directory into a compressed archive.
-func pack(t *testing.T, dir, file string) {
+// Pack writes a directory into a compressed archive.
+func Pack(t *testing.T, dir, file string) {
 	out, err := os.Create(file)
 	if err != nil {
 		t.Fatal(err)
@@ -31,8 +31,8 @@ func pack(t *testing.T, dir, file string) {
 	}
 }
 
-// unpack is the reverse of pack.
-func unpack(t *testing.T, file, dir string) {
+// Unpack is the reverse of Pack.
+func Unpack(t *testing.T, file, dir string) {
 	in, err := os.Open(file)
 	if err != nil {
 		t.Fatal(err)
