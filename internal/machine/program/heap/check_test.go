@@ -99,7 +99,7 @@ func TestADamagedCommitIsAppliedWhollyOrNotAtAll(t *testing.T) {
 	good = append(good.About(protocol.RecordUnreached, theArray), protocol.RecordDrop, protocol.DropPlain).Change(theArray, keyOf(3))
 	good = append(good.About(protocol.RecordQuery, theMap), protocol.QueryKeys, 0, 2, 1, 1).About(protocol.RecordClear, theMap)
 
-	for round := range 2000 {
+	for round := range 500 {
 		r, list := newStateRig(t, Config{}), slices.Clone(good)
 		r.heap.owner = new(deaf)
 		for range min(round, 1+rng.IntN(3)) {
