@@ -19,6 +19,8 @@ const (
 	spaceOfLists
 	spaceOfNamed
 	spaceOfPieces // the first of one for each section
+
+	spaceOfReached uint64 = 64 << 32
 )
 
 func (k pageKey) String() string {

@@ -38,6 +38,7 @@ type collector struct {
 	phase     phase
 	cycle     uint32
 	visits    list
+	reached   list   // of copies: see reached.go
 	next      uint64 // the index in Machine.groups of the group whose turn it is
 	surviving uint64 // the groups that the sweep has left, at the front of that list
 
@@ -104,9 +105,12 @@ func (h *Machine) advanceCollection() {
 		h.beginMarking()
 	case c.visits.length > 0:
 		h.visitNext(&c.visits)
+	case c.reached.length > 0:
+		h.markReached()
 	case c.next < h.groups.length:
 		h.budget -= costOfPage + groupSize*costOfObject
 		number := h.groups.at(c.next)
+		h.chargeForGroup(number)
 		if c.next++; c.phase == marking {
 			h.markGroup(number)
 		} else if h.sweepGroup(number) {
@@ -122,7 +126,7 @@ func (h *Machine) advanceCollection() {
 
 func (h *Machine) beginMarking() {
 	c := &h.collector
-	*c = collector{phase: marking, cycle: c.cycle + 1, visits: c.visits, reclaimer: c.nextReclaimer}
+	*c = collector{phase: marking, cycle: c.cycle + 1, visits: c.visits, reached: c.reached, reclaimer: c.nextReclaimer}
 	if c.reclaimer != 0 {
 		c.orphaned++ // this collection spares what other processes keep
 	}

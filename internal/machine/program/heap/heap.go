@@ -16,7 +16,7 @@
 //   - commit.go, check.go: applying and passing on records; checking those of a copy first
 //   - memory.go, maps.go, channels.go, facts.go, lazy.go, lazy_maps.go: the content of each class of objects
 //   - walk.go, updates.go: following pointers; the frames for a process
-//   - drop.go, collector.go, roots.go: a process lets go; the hub frees; what stays without a process
+//   - drop.go, collector.go, reached.go, roots.go: a process lets go; the hub frees; what stays without a process
 //   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
 //   - view.go: reading for operators
 package heap
@@ -179,6 +179,7 @@ func New(owner Owner) *Machine {
 	for i, l := range h.lists() {
 		*l = h.newList(spaceOfLists, uint32(i))
 	}
+	h.collector.reached = h.newList(spaceOfLists, uint32(len(h.lists())))
 	return h
 }
 

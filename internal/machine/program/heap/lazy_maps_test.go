@@ -72,3 +72,30 @@ func TestAScanMeetsEachEntryOnceWhileTheMapGrows(t *testing.T) {
 		}
 	}
 }
+
+// A countingStore counts the groups that are read.
+type countingStore struct {
+	heaptest.Store
+	groups int
+}
+
+func (s *countingStore) Get(key string) (string, bool) {
+	if sample := groupKey(0).String(); key[:9] == sample[:9] {
+		s.groups++
+	}
+	return s.Store.Get(key)
+}
+
+func TestACollectionReadsAStateOnDiskInOrder(t *testing.T) {
+	const length = reachedPerPage + 100
+	r := newLazyRig(t, length)
+	r.commit(2, records{}.Entry(r.id, protocol.Entry{Key: keyOf(7)}))
+	r.run(func() { r.heap.Lose(2) })
+
+	store := &countingStore{Store: r.store}
+	r.config.Store, r.betweenSlices = func() Store { return store }, r.restore
+	r.run(r.heap.Hurry)
+	if r.heap.objects != length || store.groups > length/4 {
+		t.Errorf("%d objects are left of %d, after %d reads of groups; want one fewer, and a few reads of each", r.heap.objects, length+1, store.groups)
+	}
+}

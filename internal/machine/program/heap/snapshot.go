@@ -198,6 +198,7 @@ func (c *codec) copies(h *Machine) {
 	for _, p := range h.processes {
 		c.flags(&p.hasHeld)
 	}
+	numbers(c, &h.collector.reached.length)
 	numbers(c, &h.refusal.sender)
 	c.text(&h.refusal.reason)
 	c.check(&h.check)

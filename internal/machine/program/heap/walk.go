@@ -105,6 +105,10 @@ func (h *Machine) follow(why purpose, p *process, id uint64) {
 		h.give(p, id)
 		return
 	}
+	if why == toMark && h.ofCopies {
+		h.noteReached(id)
+		return
+	}
 
 	// Garbage that a process keeps may name what the collector has freed already.
 	switch o := h.find(id); {
