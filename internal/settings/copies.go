@@ -77,7 +77,10 @@ func flattenPairs(n *yaml.Node) *yaml.Node {
 
 var (
 	// storedName matches a package's path, and names behind it. These may have type arguments, or be a receiver.
-	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·#@$~-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
+	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
+
+	// packagePath matches a path that cannot be taken for a storedName.
+	packagePath = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+$`)
 
 	renamingSign = regexp.MustCompile(`\s*(=>|->|→|=)\s*`)
 )
@@ -110,8 +113,12 @@ func parseRenamings(text string) (entries []string, err error) {
 		if from == "" || to == "" || strings.Contains(to, "=") {
 			return nil, fmt.Errorf("%.200q: want the old name, = and the new one, such as main.Cart.sum=main.Cart.total", entry)
 		}
+
+		// Beside a full name, a bare word is more likely a field without its type than a package.
+		arePackages := packagePath.MatchString(from) && packagePath.MatchString(to)
 		for _, name := range []string{from, to} {
-			if err := checkStoredName(name); err != nil {
+			isPackage := arePackages || packagePath.MatchString(name) && strings.Contains(name, "/")
+			if err := checkStoredName(name); err != nil && !isPackage {
 				return nil, err
 			}
 		}

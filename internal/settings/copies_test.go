@@ -23,9 +23,17 @@ func TestFill_Renamed(t *testing.T) {
 	}
 }
 
+func TestFill_RenamedPackages(t *testing.T) {
+	entries := []string{"store=shelf", "main=example.com/shop/carts", "gopkg.in/yaml.v3=go.yaml.in/yaml/v3"}
+	var s Settings
+	if err := s.Fill(write(t, "renamed: "+strings.Join(entries, ", "))); err != nil || !slices.Equal(s.Copies.Renamed, entries) {
+		t.Errorf("%q, %v", s.Copies.Renamed, err)
+	}
+}
+
 func TestFill_StoredNames(t *testing.T) {
 	names := []string{
-		"main.Cart", "main.main.srv", "main.(*T).M", "main.T.M-fm", "main.Größe.wert", "example.com/my-shop/v2/store.Item.price",
+		"main.Cart", "main.main.srv", "main.(*T).M", "main.f.func_0a1b", "main.Größe.wert", "example.com/my-shop/v2/store.Item.price",
 		"gopkg.in/yaml.v3.Node", "main.Set[map[string]*a/b.C].items", "main.(*Set[...]).Add",
 	}
 	var s Settings
