@@ -8,6 +8,7 @@ package conformance
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -41,6 +42,13 @@ func buildCopies(t *testing.T, dir string, flags ...string) copiedServer {
 	c := s.Copies
 	binary, err := builder.ExecutableOfCopies(t.Context(), []string{"."}, programbuild.NamesOf(c))
 	must(t, err)
+
+	if *arm64 { // as for the corpus
+		script, err := filepath.Abs("testdata/qemu.sh")
+		link := filepath.Join(t.TempDir(), "server")
+		must(t, errors.Join(err, os.Symlink(script, link), os.Symlink(binary, link+".arm64")))
+		binary = link
+	}
 	return copiedServer{options: launch.Options{Binary: binary}, sharing: launch.Sharing(c)}
 }
 
