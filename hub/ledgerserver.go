@@ -118,6 +118,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
 	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot
+	cfg.ReplayIsTooLong = srv.replayIsTooLong
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)
 
@@ -448,4 +449,17 @@ func (srv *ledgerServer) copyWorkers(into map[machine.Session]bool) map[machine.
 	}
 	maps.Copy(into, srv.workers)
 	return into
+}
+
+// replayIsTooLong keeps the restart of a hub with a state short, because copies exit if it outlasts their lease.
+func (srv *ledgerServer) replayIsTooLong(replay time.Duration) bool {
+	if replay < time.Second {
+		return false
+	}
+	for _, p := range srv.state.RunningPrograms() {
+		if p.IsState() {
+			return true
+		}
+	}
+	return false
 }

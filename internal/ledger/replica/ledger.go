@@ -161,6 +161,10 @@ type Config struct {
 	// log is. Nil means never.
 	NeedsSnapshot func() bool
 
+	// ReplayIsTooLong is called like Shrinkage, with the time that the rounds since the last snapshot took
+	// to apply, once that outweighs the cost of a snapshot. It reports whether one is due. Nil means never.
+	ReplayIsTooLong func(time.Duration) bool
+
 	// FirstEntries is called right after State.Lead. Its entries are applied before any tick or other
 	// entry of the new writer. Nil means none.
 	FirstEntries func() [][]byte

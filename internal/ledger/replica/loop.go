@@ -16,16 +16,17 @@ import (
 // be stored; the writer's records in flight come after that.
 type loopState struct {
 	chain       chain
-	base        int64        // ms: the wall clock at the beginning of the log
-	next        uint64       // sequence number of the next record; 0: the log is empty
-	pieces      pieceTracker // follows the snapshot pieces that are read
-	bytes       uint64       // of the records that were accepted, without the pieces of snapshots
-	snapBytes   uint64       // bytes at the last snapshot
-	snapSize    uint64       // of the last snapshot
-	snapshotAt  time.Time    // when it was complete; under mu
-	purgePoints purgePoints  // of the next purge
-	ticks       uint64       // of the loop
-	noRoom      bool         // the last call of Config.Room has failed
+	base        int64         // ms: the wall clock at the beginning of the log
+	next        uint64        // sequence number of the next record; 0: the log is empty
+	pieces      pieceTracker  // follows the snapshot pieces that are read
+	bytes       uint64        // of the records that were accepted, without the pieces of snapshots
+	snapBytes   uint64        // bytes at the last snapshot
+	snapSize    uint64        // of the last snapshot
+	replayTime  time.Duration // spent applying rounds since then
+	snapshotAt  time.Time     // when it was complete; under mu
+	purgePoints purgePoints   // of the next purge
+	ticks       uint64        // of the loop
+	noRoom      bool          // the last call of Config.Room has failed
 
 	// Used by a standby.
 	silentTicks     int // since the last sign of the writer
@@ -259,7 +260,7 @@ func (l *Ledger) countBytes(k kind, bytes int) {
 
 // snapshotDone records that the snapshot taken at the given value of l.bytes is complete.
 func (l *Ledger) snapshotDone(bytes uint64) {
-	l.snapBytes = bytes
+	l.snapBytes, l.replayTime = bytes, 0
 	l.mu.Lock()
 	l.snapshotAt = time.Now()
 	l.mu.Unlock()
@@ -268,12 +269,14 @@ func (l *Ledger) snapshotDone(bytes uint64) {
 // replayRound applies a record to the State, if it is a round.
 func (l *Ledger) replayRound(r *record) error {
 	if r.kind == kindRound {
+		began := time.Now()
 		if r.hasTick() {
 			l.cfg.State.Apply(r.now, nil)
 		}
 		for e := range r.entries {
 			l.cfg.State.Apply(r.now, e)
 		}
+		l.replayTime += time.Since(began)
 	}
 	return nil
 }

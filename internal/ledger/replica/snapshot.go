@@ -38,6 +38,9 @@ const (
 // snapshotRetryDelay is the pause after a snapshot that had to be given up.
 const snapshotRetryDelay = 2 * time.Second
 
+// snapshotTimePerByte is several times what a snapshot takes, so that those for ReplayIsTooLong add little work.
+const snapshotTimePerByte = 100 * time.Nanosecond
+
 // snapshotDue reports whether a snapshot would now shorten the log enough to be worth its cost.
 func (l *Ledger) snapshotDue() bool {
 	if l.snapshot != nil || l.purgeBefore != 0 || l.ticks < l.nextSnapshotAt {
@@ -45,6 +48,11 @@ func (l *Ledger) snapshotDue() bool {
 	}
 
 	if l.cfg.NeedsSnapshot != nil && l.cfg.NeedsSnapshot() {
+		return true
+	}
+
+	// A short log can stand for much work: a tick of a few bytes may collect the garbage of a whole heap.
+	if l.cfg.ReplayIsTooLong != nil && uint64(l.replayTime/snapshotTimePerByte) >= l.snapSize && l.cfg.ReplayIsTooLong(l.replayTime) {
 		return true
 	}
 

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -452,5 +453,15 @@ func TestSnapshot_WhenTheStateHasShrunk(t *testing.T) {
 
 	shrinkage.Add(1)
 	a.put(t, "third")
+	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
+}
+
+func TestSnapshot_WhenTheReplayIsTooLong(t *testing.T) {
+	t.Parallel()
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	a := start(t, conn, Config{Memory: true, Eager: true, SnapshotBytes: 1 << 30, ReplayIsTooLong: func(replay time.Duration) bool { return replay > 0 }})
+	testkit.Eventually(t, "a writes", a.Writer)
+
+	a.put(t, "first")
 	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
 }

@@ -363,6 +363,7 @@ func (l *Ledger) sendNext() bool {
 		c = &pendingRound{buf: make([]byte, headLen+1)}
 	}
 
+	began := time.Now()
 	if tick {
 		c.buf[headLen] |= flagTick
 		l.tickNow = now
@@ -370,6 +371,7 @@ func (l *Ledger) sendNext() bool {
 	}
 	l.lastNow, l.roundSincePiece = now, true
 	c.buf = l.applyRound(now, c.buf)
+	l.replayTime += time.Since(began)
 	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, release: l.cfg.State.Cut()})
 
 	if l.snapshotDue() {
