@@ -6,8 +6,7 @@
 //   - _src is laid out like GOROOT/src. It has the files that are added to Go's compiler, runtime and
 //     library, and package member. They compile only within the woven GOROOT.
 //   - The other folders are ordinary pure packages with unit tests. They are copied to
-//     GOROOT/src/internal/distgear, and lie below package sync there. Package asm goes into the assembler,
-//     and package spine also into the compiler.
+//     GOROOT/src/internal/distgear, and lie below package sync there. Package asm goes into the assembler.
 //   - _stub has the one file that is added to the runtime of a bundle's plain part.
 //
 // Nothing here imports another part of DistGear.
@@ -43,11 +42,7 @@ var stub string
 func Files() map[string][]byte {
 	files := map[string][]byte{}
 	eachFile(added, func(name string, text []byte) { files[strings.TrimPrefix(name, "_src/")] = text })
-	eachFile(copied, func(name string, text []byte) {
-		if files[placeOfCopy(name)] = text; path.Dir(name) == "spine" {
-			files[path.Join("cmd/compile/internal", name)] = text
-		}
-	})
+	eachFile(copied, func(name string, text []byte) { files[placeOfCopy(name)] = text })
 	return files
 }
 

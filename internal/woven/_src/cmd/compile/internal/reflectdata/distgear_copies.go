@@ -5,15 +5,11 @@ package reflectdata
 import (
 	"cmp"
 	"go/constant"
-	"internal/buildcfg"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"cmd/compile/internal/base"
 	"cmd/compile/internal/ir"
-	"cmd/compile/internal/spine"
 	"cmd/compile/internal/staticdata"
 	"cmd/compile/internal/typecheck"
 	"cmd/compile/internal/types"
@@ -44,28 +40,30 @@ func DGNoteRoots(fn *ir.Func) {
 		}
 
 		name, pointer := constant.StringVal(call.Args[0].Val()), conversion.X.Type()
-		if reason := describeRoot(pointer).ReasonAgainstRoot(); reason != "" {
+		if reason := reasonAgainstRoot(pointer); reason != "" {
 			base.ErrorfAt(call.Pos(), 0, "distgear: the root %s is %s, which works in one process only; name what keeps the state", name, reason)
 		}
 		walked = append(walked, namedReference(referenceRoot, TypeLinksym(pointer), name)...)
 	})
 }
 
-// describeRoot describes what a type leads to through pointers and arrays.
-func describeRoot(t *types.Type) *spine.Type {
+// reasonAgainstRoot says what a type leads to if that is a function, a file, a connection or a logger. The copy has
+// the whole rule, in package spine, and also sees what an interface holds.
+func reasonAgainstRoot(t *types.Type) string {
 	for t.Sym() == nil && (t.IsPtr() || t.IsArray()) {
 		t = t.Elem()
 	}
 	if t.Kind() == types.TFUNC {
-		return &spine.Type{Kind: spine.Func}
+		return "a function"
 	}
 
-	if s := t.Sym(); s != nil && t.IsStruct() && buildcfg.GOROOT != "" {
-		if _, err := os.Stat(filepath.Join(buildcfg.GOROOT, "src", s.Pkg.Path)); err == nil {
-			return &spine.Type{Kind: spine.Struct, Origin: spine.Library, Package: s.Pkg.Path, PackageName: s.Pkg.Name, Name: s.Name}
+	if s := t.Sym(); s != nil && (t.IsStruct() || t.IsInterface() && s.Pkg.Path == "net") {
+		switch s.Pkg.Path {
+		case "bufio", "crypto/tls", "database/sql", "log", "log/slog", "net", "net/http", "os", "os/exec":
+			return "a " + s.Pkg.Name + "." + s.Name
 		}
 	}
-	return &spine.Type{}
+	return ""
 }
 
 // DGNoteClosure lists a function literal with variables. Its name has all that a caller and a stored value rely on.
