@@ -1,4 +1,4 @@
-// This server overrides the defaults, and joins when it is told to. Its argument is its name.
+// This server overrides the defaults, and joins at the command "join". Its argument is its name.
 package main
 
 import (

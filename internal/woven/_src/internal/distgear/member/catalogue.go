@@ -70,7 +70,7 @@ func publish(entries ...string) {
 	wakeAt(runtime.DGNow()) // the link's goroutine must handle what was read
 }
 
-// An amendment is entries that this copy wants to add, and the reasons why it must not.
+// An amendment collects the entries that this copy wants to add to the catalogue.
 type amendment struct {
 	definitions []*catalogue.Definition // each behind those that lie within it
 	facts       []catalogue.Fact

@@ -195,7 +195,7 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 func (m *sharedMap) endRecord() {
 	b, w := &entryBuffers, &draft.maps
 	if isCopy {
-		_, _ = storedType(m.typ.Key), storedType(m.typ.Elem) // for whoever reads the state without the build
+		_, _ = storedType(m.typ.Key), storedType(m.typ.Elem) // `distgear state show` has only the catalogue
 	}
 	writeType(&b.mapType, &m.typ.Type)
 	w.Record(protocol.RecordEntries, m.id)
