@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
+	"go/token"
 	"go/types"
 	"path/filepath"
 	"slices"
@@ -191,11 +192,41 @@ func (c *copyChecker) reportVerdicts() {
 			remark = ": listed in shared"
 		case types.IsInterface(v.Type()) && p.held != nil:
 			remark = fmt.Sprintf(": if it holds a store when the copy joins, such as a %s.%s", p.held.Elem.PackageName, p.held.Elem.Name)
-		case is[*types.Basic](v.Type().Underlying()) && !changes[v] && c.state.isSubject(v):
+		case is[*types.Basic](v.Type().Underlying()) && !changes[v] && c.state.isSubject(v) && !c.isCounter(v):
 			verdict.code, remark = "setting", ": looks like a setting, and keeps the first copy's value unless it is listed in own"
 		}
 		c.reportVariable(p.variable, p.name, verdict, "%s%s", p.name, remark)
 	}
+}
+
+// isCounter reports whether any code adds to a number or subtracts from it. That code need not be known to serve:
+// a program may work in its function main, and a library may be called by reflection.
+func (x *index) isCounter(v *types.Var) bool {
+	if basic, ok := v.Type().Underlying().(*types.Basic); !ok || basic.Info()&types.IsNumeric == 0 {
+		return false
+	}
+
+	takesAddress := func(call *ast.CallExpr) bool {
+		address, ok := call.Args[0].(*ast.UnaryExpr)
+		return ok && x.variable(address.X) == v
+	}
+	for callee, calls := range x.calls {
+		if strings.HasPrefix(fullName(callee), "sync/atomic.Add") && slices.ContainsFunc(calls, takesAddress) {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(x.writes[v], func(write ast.Node) bool {
+		assignment, ok := write.(*ast.AssignStmt)
+		if !ok {
+			return is[*ast.IncDecStmt](write)
+		}
+		if assignment.Tok == token.ADD_ASSIGN || assignment.Tok == token.SUB_ASSIGN {
+			return true
+		}
+		sum, ok := assignment.Rhs[0].(*ast.BinaryExpr)
+		return ok && (sum.Op == token.ADD || sum.Op == token.SUB) && x.variable(sum.X) == v
+	})
 }
 
 // reportVariable reports a finding at the declaration of v, which the settings call name.

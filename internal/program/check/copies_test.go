@@ -86,6 +86,44 @@ func main() {
 	}
 }
 
+// The advice for a setting would give each copy a counter of its own. None of these changes counts as serving.
+func TestCopies_ACounterIsNoSetting(t *testing.T) {
+	const source = `-- go.mod --
+module example
+go 1.25
+require example.com/tally v1.0.0
+-- main.go --
+package main
+import "example.com/tally"
+func main() { tally.Configure(80); go func() {}(); tally.Next() }
+-- vendor/modules.txt --
+# example.com/tally v1.0.0
+## explicit; go 1.25
+example.com/tally
+-- vendor/example.com/tally/tally.go --
+package tally
+import "sync/atomic"
+type counter struct {
+	port, hits, bytes, stock, serial int64
+	path string
+}
+var all counter
+func Configure(port int64) { all.port = port + 1; all.path += "/" }
+func Next() { all.hits++ }
+func (c *counter) ByReflection(n int64) { c.bytes += n; c.stock = c.stock - n; atomic.AddInt64(&c.serial, 1) }
+`
+	findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &Copies{Roots: []string{"tally.all"}}})
+	var got []string
+	for _, f := range findings {
+		if f.Code == "setting" {
+			got = append(got, f.Name)
+		}
+	}
+	if want := []string{"tally.counter.port", "tally.counter.path"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}
+
 func TestCopies_NeedAMainPackage(t *testing.T) {
 	_, err := checkArchive(t, txtar.Parse([]byte("-- lib.go --\npackage lib\n")), Options{Copies: &Copies{}})
 	if err == nil || !strings.Contains(err.Error(), "main package") {
