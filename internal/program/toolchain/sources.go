@@ -28,9 +28,13 @@ var (
 	libraryEditsText []byte
 	//go:embed edits_files.go
 	fileEditsText []byte
+	//go:embed edits_copies.go
+	copyEditsText []byte
 
 	compilerDigest = sync.OnceValue(func() string { return digest(compilerEditsText, compilerFiles()) })
-	libraryDigest  = sync.OnceValue(func() string { return digest(slices.Concat(libraryEditsText, fileEditsText), libraryFiles()) })
+	libraryDigest  = sync.OnceValue(func() string {
+		return digest(slices.Concat(libraryEditsText, fileEditsText, copyEditsText), libraryFiles())
+	})
 )
 
 // files holds the content of files by their paths beneath GOROOT/src.
