@@ -4,7 +4,15 @@ import "github.com/distgear/distgear/internal/program/patch"
 
 // compilerEdits lists, by package, where Go's compiler and assembler call what _src/cmd adds to them.
 func compilerEdits() map[string][]patch.Edit {
+	// These functions look for the value of a variable. Later releases have more of them.
+	useOrigin := func(function string) patch.Edit { return patch.Redirect(function, "Canonical", "DGOrigin") }
+
 	return map[string][]patch.Edit{
+		"cmd/compile/internal/ir": {
+			useOrigin("staticValue1"), useOrigin("ReassignOracle.staticValue1"), patch.Optional(useOrigin("ReassignOracle.FuncAssignments")),
+		},
+		"cmd/compile/internal/devirtualize": {patch.Optional(useOrigin("concreteType1"))},
+
 		"cmd/compile/internal/ssagen": {
 			patch.Redirect("genssa", "SSAGenValue", "dgGenValue"),
 			patch.BeforeCall("genssa", "defframe", "s.dgEmitSlowPaths()"),
@@ -32,7 +40,7 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/asm/internal/lex":             {patch.Redirect("Input.ifdef", "macroName", "dgConditionName")},
 		"cmd/compile/internal/ssa":         {patch.AtStart("writebarrier", "dgInsertBarriers($1)")},
 		"cmd/compile/internal/liveness":    {patch.Wrap("Liveness.markUnsafePoints")},
-		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks")},
+		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks"), patch.Optional(useOrigin("escape.call"))},
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1); DGFunctionValues.Store($1, nil)")},
 		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend", "walkClosure", "walkMethodValue"), patch.AtStart("Walk", "dgBeforeWalk($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},

@@ -68,9 +68,20 @@ func dgNameLiterals(owner string, literals []*syntax.FuncLit) {
 	for _, literal := range literals {
 		count[dgSignatureOf(literal)]++
 	}
+
+	byText := map[string][]*syntax.FuncLit{}
 	for _, literal := range literals {
 		if dgLiteralNames[literal] = owner + ".func"; count[dgSignatureOf(literal)] > 1 {
 			dgLiteralNames[literal] += fmt.Sprintf("_%012x", dgDigestOf(literal)>>16)
+			byText[dgLiteralNames[literal]] = append(byText[dgLiteralNames[literal]], literal)
+		}
+	}
+
+	// One text may mean other constants and types in another block. With the total in each name, no literal
+	// inherits the name of one that was removed.
+	for _, twins := range byText {
+		for i := 0; i < len(twins) && len(twins) > 1; i++ {
+			dgLiteralNames[twins[i]] += fmt.Sprintf("_%dof%d", i+1, len(twins))
 		}
 	}
 }
@@ -128,6 +139,10 @@ func (r *reader) funcLit() ir.Node {
 	}
 
 	n := r.funcLitNative()
-	staticdata.DGLiteralNames[n.(*ir.ClosureExpr).Func] = name
+	literal := n.(*ir.ClosureExpr).Func
+	staticdata.DGLiteralNames[literal] = name
+	if isLoopBody := literal.RangeParent != nil; r.inlCall != nil && !isLoopBody {
+		ir.DGInlinedLiterals[literal] = true
+	}
 	return n
 }
