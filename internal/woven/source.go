@@ -27,7 +27,7 @@ var added embed.FS
 //go:embed protocol/activity.go protocol/changes.go protocol/chunks.go protocol/copies.go protocol/records.go protocol/environment.go protocol/frame.go protocol/message.go protocol/names.go protocol/queue.go protocol/store.go protocol/usage.go protocol/values.go
 //go:embed protocol/lazy_maps.go
 //go:embed asm/distgear_bounds.go asm/distgear_decode.go asm/distgear_origins.go asm/distgear_verdict.go
-//go:embed catalogue/catalogue.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
+//go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/site.go placement/statement.go

@@ -28,6 +28,11 @@ func TestCopies_WhatEachHasForItself(t *testing.T) {
 	b.stderr.await(t, "uses another copy's timer")
 	a.expect(t, "use", "true true")
 
+	a.stderr.await(t, "can serve clients by raw system calls")
+	a.expect(t, "zone", "ok")
+	a.stderr.await(t, "stores a netip.Addr with a zone")
+	b.expect(t, "show", "fe80::1%eth0")
+
 	a.send("twice")
 	a.awaitExit(t, protocol.ExitFatal)
 	a.stderr.await(t, "the root main.newServer is made a second time")

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,12 +23,18 @@ func TestCopies_Upgrades(t *testing.T) {
 	const dir = "testdata/copies/upgrades"
 	first, second, wrong := buildCopies(t, dir), buildCopies(t, dir, "-tags=second"), buildCopies(t, dir, "-tags=wrong")
 	for name, test := range map[string]func(*testing.T, builds){
-		"values":  buildsAgreeOnAllValues,
-		"fields":  olderBuildsKeepNewFields,
-		"unknown": olderBuildsPassOnWhatTheyLack,
-		"hazards": hazardsOfUpgradesAreReported,
-		"refusal": wrongBuildsAreRefused,
-		"kept":    keptStatesAreRead,
+		"values":   buildsAgreeOnAllValues,
+		"fields":   olderBuildsKeepNewFields,
+		"unknown":  olderBuildsPassOnWhatTheyLack,
+		"hazards":  hazardsOfUpgradesAreReported,
+		"refusal":  wrongBuildsAreRefused,
+		"closures": closuresKeepTheirMeaning,
+		"fixed":    fixedTypesMustNotChange,
+		"renamed":  rootsAndLiteralsAreRenamed,
+		"reused":   oldNamesOfRenamedAreNotReused,
+		"added":    newFieldsOfModulesMustBeListed,
+		"dropped":  droppedNamesAreRemembered,
+		"kept":     keptStatesAreRead,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -40,6 +48,27 @@ func TestCopies_Upgrades(t *testing.T) {
 			test(t, b)
 		})
 	}
+}
+
+// expectRefusal starts a copy that must be refused for all the reasons, and returns what it has printed.
+func (s copiedServer) expectRefusal(t *testing.T, reasons ...string) string {
+	t.Helper()
+	c := s.spawn(t)
+	c.awaitExit(t, protocol.ExitRefused)
+	for _, reason := range reasons {
+		c.stderr.await(t, reason)
+	}
+	return c.stderr.String()
+}
+
+func (s copiedServer) withVariable(assignment string) copiedServer {
+	s.options.Env = append(os.Environ(), assignment)
+	return s
+}
+
+func (s copiedServer) withRenamed(entries ...string) copiedServer {
+	s.sharing.Renamed = slices.Concat(s.sharing.Renamed, entries)
+	return s
 }
 
 // With -runs N, the test has N rounds.
@@ -100,9 +129,11 @@ func olderBuildsPassOnWhatTheyLack(t *testing.T, b builds) {
 	newer.expect(t, "closure ann", "ok")
 	older.expect(t, "call ann", "ann")
 	newer.ask("hook ann")
+	newer.expect(t, "keep receipt", "ok")
 
 	for command, message := range map[string]string{
 		"call ann": "has stored this function, and this build lacks it", "payment ann": "lacks its type", "text ann": "leads to main.cart.coupon",
+		"use receipt": "the linker has left out its methods",
 	} {
 		if got := older.ask(command); !strings.Contains(got, message) {
 			t.Errorf("%s: got %q, want a panic with %q", command, got, message)
@@ -124,18 +155,17 @@ func hazardsOfUpgradesAreReported(t *testing.T, b builds) {
 	older.expect(t, "guest", "ok")
 	older.stderr.await(t, "shares what main.guest points to")
 
-	seeded, dropping := b.second, b.second
-	seeded.options.Env = append(os.Environ(), "WITH_SEED=1")
+	b.second.withVariable("WITH_SEED=1").expectRefusal(t, "leads to a main.cart of this copy's start-up")
+	dropping := b.second
 	dropping.sharing.Dropped = []string{"main.cart.legacy", "main.key"}
-	for message, s := range map[string]copiedServer{"leads to a main.cart of this copy's start-up": seeded, "main.key is listed in dropped:": dropping} {
-		c := s.spawn(t)
-		c.awaitExit(t, protocol.ExitRefused)
-		c.stderr.await(t, message)
-	}
+	dropping.expectRefusal(t, "main.key is listed in dropped:")
 
-	// No field announces this type, so the conflict shows only with its first value.
+	older.expect(t, "replace", "ok")
 	newer := b.second.start(t)
 	newer.expect(t, "visit", "1")
+	newer.stderr.await(t, "main.quota.hourly does not get its start-up value, because a copy has replaced main.server.quota")
+
+	// No field announces this type, so the conflict shows only with its first value.
 	older.expect(t, "mark", "ok")
 	newer.awaitExit(t, protocol.ExitRefused)
 	newer.stderr.await(t, "main.mark is stored as a value without size")
@@ -178,4 +208,98 @@ func wrongBuildsAreRefused(t *testing.T, b builds) {
 		t.Errorf("without a root: %s", got)
 	}
 	b.second.start(t).expect(t, "verify", "300")
+}
+
+func closuresKeepTheirMeaning(t *testing.T, b builds) {
+	copies := []*runningCopy{b.first.start(t)}
+	copies[0].expect(t, "keep inlined", "ok")
+	copies[0].expect(t, "keep twins", "ok")
+
+	for _, c := range append(copies, b.first.start(t), b.second.start(t)) {
+		c.expect(t, "use inlined", "a;b;c;d;1 0;nil;")
+		c.expect(t, "use twins", "left;right;")
+	}
+}
+
+func fixedTypesMustNotChange(t *testing.T, b builds) {
+	c := b.first.start(t)
+	for _, sample := range []string{"converted", "error", "rows", "seed"} {
+		c.expect(t, "keep "+sample, "ok")
+	}
+	b.first.start(t).expect(t, "use seed", c.ask("use seed"))
+
+	// Without these instructions Go takes another hash function.
+	b.first.withVariable("GODEBUG=cpu.aes=off").expectRefusal(t, "the stored bytes of hash/maphash.Seed depend on")
+
+	for _, s := range []copiedServer{b.second, b.second.withVariable(protocol.EnvCompare + "=1")} {
+		s.expectRefusal(t, "the stored bytes of main.point depend on its layout", "main.row is stored as [2]string, and is [3]string",
+			"the variable main.errClosed is stored as *errors.errorString, and is *io/fs.PathError")
+	}
+}
+
+func rootsAndLiteralsAreRenamed(t *testing.T, b builds) {
+	const root = "main.sums=main.totals" // with this, the first build stores the root under a name that none has
+	older := b.first.withRenamed(root).start(t)
+	older.expect(t, "mutate 5", "ok")
+	older.expect(t, "keep literal", "ok")
+
+	reasons := b.second.expectRefusal(t, "the root main.sums is stored", "the function main.farewell.func func() string; name string is stored")
+	literal := regexp.MustCompile(`samples_second.go:\d+ has (\S+) func\(\) string; name`).FindStringSubmatch(reasons)
+	if literal == nil {
+		t.Fatalf("the refusal lacks the literal's new name:\n%s", reasons)
+	}
+
+	newer := b.second.withRenamed(root, "main.farewell.func="+literal[1]).start(t)
+	newer.expect(t, "verify", "5")
+	newer.expect(t, "use literal", "goodbye literal")
+	newer.expect(t, "keep literal", "ok")
+	older.expect(t, "use literal", "bye literal")
+
+	// The same code without the entries is no rollback: it would begin with an empty root.
+	b.second.expectRefusal(t, "the root main.sums is stored")
+}
+
+func oldNamesOfRenamedAreNotReused(t *testing.T, b builds) {
+	b.first.withRenamed("main.level=main.retired", "main.errClosed=main.errSoldOut", "main.totals=main.main.srv",
+		"main.farewell=main.welcome").expectRefusal(t,
+		"are both stored as main.level", "are both stored as main.errClosed", "are both stored as main.totals", "are both stored as main.farewell.func")
+}
+
+func newFieldsOfModulesMustBeListed(t *testing.T, b builds) {
+	const reason = "lru.Cache.evictions is new"
+	older := b.first.start(t)
+	older.expect(t, "visit", "1")
+	running := b.second.start(t)
+	running.expect(t, "visit", "2")
+
+	older.expect(t, "keep cache", "ok")
+	running.send("use cache")
+	running.awaitExit(t, protocol.ExitRefused)
+	running.stderr.await(t, reason)
+	b.second.expectRefusal(t, reason)
+
+	b.second.sharing.Added = []string{"lru.Cache.evictions"}
+	b.second.start(t).expect(t, "use cache", "*lru.Cache &{0 3}")
+}
+
+func droppedNamesAreRemembered(t *testing.T, b builds) {
+	b.first.start(t).expect(t, "mutate 5", "ok")
+
+	dropping := b.first
+	dropping.sharing.Own, dropping.sharing.Dropped = []string{"main.cart.text", "main.server.mu"}, []string{"main.cart.text", "main.server.mu", "main.totals"}
+	dropping.expectRefusal(t, "the root main.totals is listed in dropped:, and this build has it")
+	dropping.sharing.Roots = []string{"main.main.srv"}
+	c := dropping.start(t)
+	c.expect(t, "collect", "ok")
+	c.stderr.await(t, "this build drops main.server.mu. That is a lock")
+
+	rolledBack := b.first.start(t)
+	rolledBack.expect(t, "verify", "5")
+	rolledBack.stderr.await(t, "another build has dropped main.cart.text")
+	rolledBack.stderr.await(t, "another build has dropped main.totals")
+
+	b.second.expectRefusal(t, "another build has dropped main.cart.text")
+	b.second.withVariable(protocol.EnvCompare+"=1").expectRefusal(t, "another build has dropped main.cart.text")
+	b.second.sharing.Added = dropping.sharing.Dropped
+	b.second.start(t).expect(t, "verify", "5")
 }

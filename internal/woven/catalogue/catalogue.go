@@ -93,12 +93,13 @@ type Subject uint8
 const (
 	ofType   Subject = iota // the entry is a Definition
 	Root                    // its type
-	Variable                // the state points to what this package-level variable does; none
+	Variable                // the state points to what this package-level variable does; the type of an error, if known
 	Function                // the name has its signature, and the variables of a closure; none
 	Needed                  // a type that no field announces; how an interface holds it
 	KeyType                 // the names of the fields by which keys differ
 	Pinned                  // a type whose bytes have a second meaning; a digest of its layout
 	Build                   // one that has joined; none
+	Dropped                 // a field or root that a build has joined without; its type
 )
 
 // A Fact is something that the state relies on. The first with its Subject and Name counts.
@@ -136,7 +137,7 @@ func (c *Catalogue) Add(entry string) bool {
 
 	r := &reader{rest: entry}
 	switch subject := r.number(); {
-	case subject > uint64(Build):
+	case subject > uint64(Dropped):
 		return false
 	case subject == uint64(ofType):
 		d := r.definition()

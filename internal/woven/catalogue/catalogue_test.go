@@ -77,7 +77,7 @@ func checkValue(t *testing.T, f *Form, n *Node, elements, value uint64) [2]uint6
 
 func TestAdd_RefusesWhatItCannotRead(t *testing.T) {
 	undefined := structOf("a", Field{"f", "b"})
-	for _, entry := range []string{"", "\x00\x05ab", undefined.Entry(), Fact{Subject: Build + 1}.Entry(), Fact{Subject: Root}.Entry() + "x"} {
+	for _, entry := range []string{"", "\x00\x05ab", undefined.Entry(), Fact{Subject: Dropped + 1}.Entry(), Fact{Subject: Root}.Entry() + "x"} {
 		if withTypes(t).Add(entry) {
 			t.Errorf("%q is accepted", entry)
 		}
@@ -90,7 +90,7 @@ func TestConflicts(t *testing.T) {
 	foreign := func(fields ...Field) Definition {
 		return Definition{Name: "lru.Cache[int,int]", Kind: Struct, Foreign: true, Fields: fields}
 	}
-	c := withTypes(t, structOf(cart, sum), structOf(cart, sum, note), foreign(sum))
+	c := withTypes(t, structOf(cart, sum), structOf(cart, sum, note), foreign(sum), structOf("main.server", Field{"mu", "sync.Mutex"}))
 
 	for name, test := range map[string]struct {
 		Definition
@@ -110,6 +110,8 @@ func TestConflicts(t *testing.T) {
 		"now own":       {Definition: structOf(cart, sum, Field{Name: "note"}), want: "each copy has its own"},
 		"name reused":   {Definition: structOf(cart, sum, note, note), want: "the name of another"},
 		"other kind":    {Definition: Definition{Name: cart, Kind: Int, Size: 8}, want: "stored as a struct, and is int64"},
+		"other lock":    {Definition: structOf("main.server", Field{"mu", "sync.RWMutex"}), want: "stop all copies"},
+		"no lock":       {Definition: structOf("main.server"), want: "stop all copies"},
 		"foreign":       {Definition: foreign(sum, note), want: "lru.Cache.note is new"},
 		"allowed":       {Definition: foreign(sum, note), Rules: Rules{Added: []string{"lru.Cache.note"}}},
 	} {

@@ -75,7 +75,7 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 			reasons = append(reasons, fieldName(d.Name, f.Name)+" is the old name of one field in renamed:, and the name of another; give that another name")
 		}
 		if name := fieldName(d.Name, f.Name); f.Type != "" && rules.Drops(name) && !rules.Drops(d.Name) {
-			reasons = append(reasons, name+" is listed in dropped:, and this build has it; give it a new name, or take it off the list to get its old values back")
+			reasons = append(reasons, StillListed(name))
 		}
 	}
 
@@ -113,7 +113,7 @@ func (t *Type) missingFields(d *Definition, rules *Rules) (reasons []string) {
 		case d.find(Field{Name: f.Name}) >= 0:
 			reasons = append(reasons, name+" is stored, and in this build each copy has its own; list it in shared: or dropped:")
 		default:
-			reasons = append(reasons, missing("the field "+name))
+			reasons = append(reasons, missing("the field "+name)+AdviceForLock(f.Type))
 		}
 	}
 	return reasons
@@ -124,11 +124,11 @@ func (t *Type) missingFields(d *Definition, rules *Rules) (reasons []string) {
 func (f Fact) Conflict(value string, exists bool) string {
 	if !exists {
 		if noun := map[Subject]string{Root: "root", Variable: "variable", Function: "function", Needed: "type"}[f.Subject]; noun != "" {
-			return missing("the " + noun + " " + f.Name)
+			return missing("the "+noun+" "+f.Name) + AdviceForLock(f.Value)
 		}
 		return ""
 	}
-	if value == f.Value {
+	if value == f.Value || f.Subject == Variable && (value == "" || f.Value == "") {
 		return ""
 	}
 
@@ -136,6 +136,8 @@ func (f Fact) Conflict(value string, exists bool) string {
 	switch f.Subject {
 	case Root:
 		return changedType("the root "+f.Name, f.Value, value)
+	case Variable:
+		return changedType("the variable "+f.Name, f.Value, value)
 	case Needed:
 		return f.Name + " is stored as " + f.Value + ", and is " + value + " in this build" + remedy
 	case KeyType:
@@ -150,7 +152,7 @@ func missing(what string) string {
 }
 
 func changedType(what, stored, own string) string {
-	return what + " is stored as " + stored + ", and is " + own + " in this build; give it a new name, and list the old one in dropped:"
+	return what + " is stored as " + stored + ", and is " + own + " in this build; give it a new name, and list the old one in dropped:" + AdviceForLock(stored)
 }
 
 var kindNames = [...]string{

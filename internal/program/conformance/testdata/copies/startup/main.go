@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"log"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 	"unique"
 )
@@ -61,6 +63,13 @@ func (s *server) serve(command string, conn net.Conn) any {
 	case "use":
 		_, err := s.things[0].(net.Conn).Write(nil)
 		return fmt.Sprint(err == nil, s.things[1].(*time.Timer).Stop())
+	case "zone":
+		s.things = []any{netip.MustParseAddr("fe80::1%eth0")}
+	case "show":
+		return s.things[0]
+	case "poll": // it is enough that this is linked
+		_, err := syscall.EpollWait(-1, nil, 0)
+		return err
 	case "handle":
 		s.things = []any{unique.Make(s.name)}
 	case "twice":

@@ -19,7 +19,7 @@ var guest = new(cart)
 
 func main() {
 	srv := newServer()
-	srv.zoo, srv.carts = newZoo(), map[string]*cart{}
+	srv.zoo, srv.carts, srv.quota = newZoo(), map[string]*cart{}, newQuota()
 	if os.Getenv("WITH_SEED") != "" {
 		srv.carts["seed"] = new(cart)
 		srv.noteSeed(srv.carts["seed"])
@@ -93,6 +93,13 @@ func (s *server) serve(command, argument string) (answer any) {
 		return s.today.count
 	case "mark":
 		s.zoo[0].byAny.Store("mark", new(mark))
+	case "keep":
+		s.zoo[0].byAny.Store(argument, sample(argument))
+	case "use":
+		kept, _ := s.zoo[0].byAny.Load(argument)
+		return describe(kept)
+	case "replace":
+		s.quota = newQuota()
 	case "guest":
 		s.carts["guest"] = guest
 	case "collect":

@@ -19,6 +19,7 @@ var totals struct {
 type server struct {
 	vouchers map[string]*voucher
 	limit    int
+	quota    *quota
 	today    visits
 	history  []visits // which makes the type of today data
 	seed     *cart

@@ -16,6 +16,7 @@ type server struct {
 	zoo   []*zoo
 	carts map[string]*cart
 	today visits
+	quota *quota
 }
 
 func newServer() *server { return new(server) }

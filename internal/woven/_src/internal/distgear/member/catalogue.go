@@ -75,9 +75,16 @@ type amendment struct {
 	definitions []*catalogue.Definition // each behind those that lie within it
 	facts       []catalogue.Fact
 	listed      map[*abi.Type]bool
+	targets     []*abi.Type // of pointers and slices; they wait, because the present struct may lie within one
 }
 
 func (a *amendment) addType(t *abi.Type) {
+	for a.define(t); len(a.targets) > 0; a.targets = a.targets[1:] {
+		a.define(a.targets[0])
+	}
+}
+
+func (a *amendment) define(t *abi.Type) {
 	if a.listed[t] {
 		return
 	}
@@ -92,7 +99,7 @@ func (a *amendment) addType(t *abi.Type) {
 		d.Size = uint64(t.Size())
 	case d.Kind == catalogue.Array:
 		d.Size, d.Elem = uint64(t.Len()), storedName(t.Elem())
-		a.addType(t.Elem())
+		a.define(t.Elem())
 	case d.Kind == catalogue.Map:
 		d.Key, d.Elem = storedName(t.Key()), storedName(t.Elem())
 	case d.Kind == catalogue.Func:
@@ -101,12 +108,13 @@ func (a *amendment) addType(t *abi.Type) {
 		eachStoredField(t, func(name string, f *abi.StructField, isOwn bool) {
 			if d.Fields = append(d.Fields, catalogue.Field{Name: name}); !isOwn {
 				d.Fields[len(d.Fields)-1].Type = storedName(f.Typ)
-				a.addType(f.Typ)
+				a.define(f.Typ)
 			}
 		})
 	case t.Elem() != nil:
-		if d.Elem = storedName(t.Elem()); isNumberOrBool(elementOf(t.Elem()).Kind()) {
-			a.addType(t.Elem()) // the object may have been allocated as bytes, and so never names it
+		// An object names only the elements of its arrays, and numbers may have been allocated as bytes.
+		if d.Elem = storedName(t.Elem()); t.Elem().Kind() == abi.Array || isNumberOrBool(t.Elem().Kind()) {
+			a.targets = append(a.targets, t.Elem())
 		}
 	}
 	a.definitions = append(a.definitions, d)

@@ -53,6 +53,7 @@ func joinCopies() {
 	fetchRoots()
 	graftSpine()
 	shareNewParts()
+	recordDrops()
 
 	image.shared = true
 	noteChangeForGate()

@@ -68,7 +68,7 @@
 //   - copies.go, join.go: their start and end, and when they join; how they do
 //   - spine.go, own_fields.go: the objects that each makes at its start; the fields that stay its own
 //   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
-//   - catalogue.go, upgrades.go: agreeing with other builds on types; admitting a build
+//   - catalogue.go, upgrades.go, name_clashes.go: agreeing with other builds on types; admitting a build
 //   - type_names.go, symbols.go, forms.go: the stored names of types, and of code and variables; the places of fields
 //   - stored_encode.go, stored_pointers.go, stored_decode.go: writing and applying the stored form
 //   - unknown.go: what only another build understands

@@ -174,7 +174,9 @@ func storeByName(w *protocol.Writer, p unsafe.Pointer, found runtime.DGObject, t
 	}
 
 	start, name := p, symbols.variableOf[p]
-	describe := func(unsafe.Pointer) catalogue.Fact { return catalogue.Fact{Subject: catalogue.Variable, Name: name} }
+	describe := func(unsafe.Pointer) catalogue.Fact {
+		return catalogue.Fact{Subject: catalogue.Variable, Name: name, Value: typeOfSentinel(p)}
+	}
 	switch word := image.ownByObject[found.Start]; {
 	case name != "":
 	case word != 0:

@@ -20,7 +20,8 @@ var symbols struct {
 	variableOf map[unsafe.Pointer]string
 
 	hasSentinels bool
-	pointedToBy  map[unsafe.Pointer]string // the other variables of the program that are pointers
+	sentinels    map[unsafe.Pointer]*abi.Type // the errors in the program's variables
+	pointedToBy  map[unsafe.Pointer]string    // the other variables of the program that are pointers
 
 	functions  map[string]unsafe.Pointer
 	functionOf map[unsafe.Pointer]string
@@ -74,7 +75,7 @@ func noteLibraryVariables() {
 	s := &symbols
 	s.variables, s.variableOf = map[string]unsafe.Pointer{}, map[unsafe.Pointer]string{}
 	s.numbers, s.targets = map[unsafe.Pointer]uint64{}, map[uint64]unsafe.Pointer{}
-	s.pointedToBy = map[unsafe.Pointer]string{}
+	s.sentinels, s.pointedToBy = map[unsafe.Pointer]*abi.Type{}, map[unsafe.Pointer]string{}
 
 	eachNamedReference(runtime.DGReferencePointer, func(name string, r runtime.DGReference) { noteVariable(name, r.Address) })
 	eachNamedReference(runtime.DGReferenceInterface, func(name string, r runtime.DGReference) {
@@ -116,9 +117,19 @@ func noteErrorsIn(name string, static *abi.Type, p unsafe.Pointer) {
 	case t.Kind() != abi.Pointer:
 	case runtime.DGImplements(t, abi.TypeOf((*error)(nil)).Elem()):
 		noteVariable(name, place)
+		symbols.sentinels[*(*unsafe.Pointer)(place)] = t
 	case p == variableAt(p).Address:
 		symbols.pointedToBy[*(*unsafe.Pointer)(place)] = name
 	}
+}
+
+// typeOfSentinel returns the stored name of an error's type, or "". A stored interface has that type beside the
+// variable's name, and would apply it to whatever another build has in the variable.
+func typeOfSentinel(target unsafe.Pointer) string {
+	if t := symbols.sentinels[target]; t != nil && target != nil {
+		return storedName(t)
+	}
+	return ""
 }
 
 // warnIfOfVariable precedes the sharing of an object that is no part of the spine.
@@ -135,10 +146,14 @@ func noteVariable(name string, word unsafe.Pointer) {
 		return
 	}
 
+	stored := lastingName(name)
+	if symbols.variables[stored] != target { // a renamed variable may stay as an alias
+		claimName("variables", name, stored)
+	}
+
 	// Packages are initialised behind those that they import, so the first name is that of the value's maker.
-	name = lastingName(name)
-	if symbols.variables[name] = target; symbols.variableOf[target] == "" {
-		symbols.variableOf[target] = name
+	if symbols.variables[stored] = target; symbols.variableOf[target] == "" {
+		symbols.variableOf[target] = stored
 	}
 }
 
@@ -169,10 +184,11 @@ func indexCode() {
 	s := &symbols
 	s.functions, s.functionOf = map[string]unsafe.Pointer{}, map[unsafe.Pointer]string{}
 
-	// A literal has code in each function that has inlined its maker, and any of that will do.
+	// A literal has code in each function that has inlined its maker, and any of that will do: see the compiler's DGOrigin.
 	eachNamedReference(runtime.DGReferenceFunction, func(name string, r runtime.DGReference) {
-		name = lastingName(name)
-		s.functions[name], s.functionOf[r.Address] = r.Address, name
+		stored := lastingName(name)
+		claimName("functions", name, stored)
+		s.functions[stored], s.functionOf[r.Address] = r.Address, stored
 	})
 	eachNamedReference(runtime.DGReferenceDictionary, func(name string, r runtime.DGReference) { noteVariable(name, unsafe.Pointer(&r.Address)) })
 }

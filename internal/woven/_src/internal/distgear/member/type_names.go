@@ -189,12 +189,14 @@ func chooseName(t *abi.Type) string {
 }
 
 // plainName returns the name of a type whether or not another has it too.
-func plainName(t *abi.Type) string {
+func plainName(t *abi.Type) string { return lastingName(nameInBuild(t)) }
+
+func nameInBuild(t *abi.Type) string {
 	name := printedNameOf(t)
 	if _, short, _ := stringslite.Cut(name.text, "."); name.pkg != "" {
-		return lastingName(name.pkg + "." + short)
+		return name.pkg + "." + short
 	}
-	return lastingName(name.text)
+	return name.text
 }
 
 func nameAmongNamesakes(t *abi.Type) string {

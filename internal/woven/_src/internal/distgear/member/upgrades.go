@@ -20,10 +20,60 @@ var (
 // admitBuild is the part of the join that ends a copy which would misread the state.
 func admitBuild() {
 	a := describeBuild()
-	refuseState(append(a.conflicts(), conflictsOfFacts()...))
+	refuseState(a.conflictsAtJoin())
 	a.enact()
 	isAdmitted = true
 	refuseState(conflictsOfFacts())
+	a.warnOfRevivals()
+}
+
+// conflictsAtJoin returns all reasons against the result of describeBuild.
+func (a *amendment) conflictsAtJoin() []string {
+	reasons := append(clashesOfNames(), a.conflicts()...)
+	for _, r := range thisCopy.roots {
+		if upgradeRules.Drops(r.storedName()) {
+			reasons = append(reasons, catalogue.StillListed("the root "+r.source))
+		}
+	}
+
+	// A rollback may have been built anew, so a struct that the state has seen only gets a warning.
+	for _, d := range a.definitions {
+		if numberOfBuild() == 0 && !names.Has(d.Entry()) {
+			reasons = append(reasons, names.Revivals(d, &upgradeRules)...)
+		}
+	}
+	return append(reasons, conflictsOfFacts()...)
+}
+
+// numberOfBuild returns the number of the entry that this build has made at its first join, or 0.
+func numberOfBuild() uint64 { return names.Number(catalogue.Build, buildName()) }
+
+func (a *amendment) warnOfRevivals() {
+	var messages []string
+	for _, d := range a.definitions {
+		messages = append(messages, names.Revivals(d, &upgradeRules)...)
+	}
+	for _, r := range thisCopy.roots {
+		messages = append(messages, names.Revival(r.storedName(), &upgradeRules))
+	}
+
+	for _, message := range messages {
+		if message != "" {
+			warnOnce(message + ". A rollback needs neither")
+		}
+	}
+}
+
+// recordDrops comes late in the join, so that a build that is refused drops nothing.
+func recordDrops() {
+	var entries []string
+	for _, f := range names.NewDrops(&upgradeRules) {
+		entries = append(entries, f.Entry())
+		if advice := catalogue.AdviceForLock(f.Value); advice != "" {
+			warnOnce("this build drops " + f.Name + advice)
+		}
+	}
+	publish(entries...)
 }
 
 // compareAndExit gives the verdict of admitBuild without running the program. The compiler knows the roots' types.
@@ -42,7 +92,8 @@ func compareAndExit() {
 	indexTypes()
 	indexCode()
 	planOwnFields()
-	refuseState(append(describeBuild().conflicts(), conflictsOfFacts()...))
+	noteSentinels() // those that the compiler has initialised
+	refuseState(describeBuild().conflictsAtJoin())
 	runtime.DGExit(0)
 }
 
@@ -119,11 +170,13 @@ func (a *amendment) addReachable(t *abi.Type, visited map[*abi.Type]bool) {
 
 // conflictsOfFacts compares the build with the facts that have come since its last call.
 func conflictsOfFacts() (reasons []string) {
-	// A build that has joined before may lack what later ones have added.
-	isKnown := names.Number(catalogue.Build, buildName()) != 0
+	joinedAt := numberOfBuild()
 	for _, f := range names.Facts[factsCompared:] {
 		factsCompared++
-		if value, exists := ownValueOf(f); (exists || !isKnown) && !upgradeRules.Drops(f.Name) {
+
+		// A build may lack what was added since its first join. If it lacks more, its lists have lost an entry.
+		isLater := joinedAt != 0 && names.Number(f.Subject, f.Name) > joinedAt
+		if value, exists := ownValueOf(f); exists || !isLater && !upgradeRules.Drops(f.Name) {
 			reasons = append(reasons, f.Conflict(value, exists)+relativesOfLiteral(f))
 		}
 	}
@@ -160,7 +213,8 @@ func ownValueOf(f catalogue.Fact) (value string, exists bool) {
 			}
 		}
 	case catalogue.Variable:
-		_, exists = variableByName(f.Name)
+		target, found := variableByName(f.Name)
+		return typeOfSentinel(target), found
 	case catalogue.Function:
 		exists = functionByName(f.Name) != nil
 	case catalogue.Needed, catalogue.KeyType, catalogue.Pinned:

@@ -1,0 +1,5 @@
+//go:build second
+
+package lru
+
+type Cache struct{ evictions, Size int }
