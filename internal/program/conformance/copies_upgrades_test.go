@@ -223,7 +223,7 @@ func closuresKeepTheirMeaning(t *testing.T, b builds) {
 
 func fixedTypesMustNotChange(t *testing.T, b builds) {
 	c := b.first.start(t)
-	for _, sample := range []string{"converted", "error", "rows", "seed"} {
+	for _, sample := range []string{"converted", "error", "rows", "seed", "untyped"} {
 		c.expect(t, "keep "+sample, "ok")
 	}
 	b.first.start(t).expect(t, "use seed", c.ask("use seed"))
@@ -233,7 +233,7 @@ func fixedTypesMustNotChange(t *testing.T, b builds) {
 
 	for _, s := range []copiedServer{b.second, b.second.withVariable(protocol.EnvCompare + "=1")} {
 		s.expectRefusal(t, "the stored bytes of main.point depend on its layout", "main.row is stored as [2]string, and is [3]string",
-			"the variable main.errClosed is stored as *errors.errorString, and is *io/fs.PathError")
+			"the variable main.errClosed is stored as *errors.errorString, and is *io/fs.PathError", "may mean a main.item or its first field at")
 	}
 }
 

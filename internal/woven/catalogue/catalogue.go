@@ -100,6 +100,7 @@ const (
 	Pinned                  // a type whose bytes have a second meaning; a digest of its layout
 	Build                   // one that has joined; none
 	Dropped                 // a field or root that a build has joined without; its type
+	Leading                 // a struct at whose start a pointer without a type points; its first field
 )
 
 // A Fact is something that the state relies on. The first with its Subject and Name counts.
@@ -137,7 +138,7 @@ func (c *Catalogue) Add(entry string) bool {
 
 	r := &reader{rest: entry}
 	switch subject := r.number(); {
-	case subject > uint64(Dropped):
+	case subject > uint64(Leading):
 		return false
 	case subject == uint64(ofType):
 		d := r.definition()

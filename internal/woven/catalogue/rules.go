@@ -140,6 +140,8 @@ func (f Fact) Conflict(value string, exists bool) string {
 		return changedType("the variable "+f.Name, f.Value, value)
 	case Needed:
 		return f.Name + " is stored as " + f.Value + ", and is " + value + " in this build" + remedy
+	case Leading:
+		return "a stored pointer of generic or unsafe code may mean a " + f.Name + " or its first field " + f.Value + "; keep that field first"
 	case KeyType:
 		return f.Name + " is the key of a stored map with the fields " + f.Value + ", and has " + value + " in this build" + remedy
 	default:

@@ -22,6 +22,8 @@ func sample(name string) any {
 		return joined(twin(true), twin(false))
 	case "converted":
 		return (*position)(&new(item).at)
+	case "untyped":
+		return printer(&new(item).at)
 	case "rows":
 		return make([]row, 2)
 	case "seed":

@@ -57,7 +57,7 @@ type layout struct {
 	isShape  bool // see isNameOfShape
 	stored   *catalogue.Type
 	form     *form
-	reliedOn uint8 // a bit for each catalogue.Subject
+	reliedOn uint16 // a bit for each catalogue.Subject
 }
 
 type field struct {

@@ -255,6 +255,9 @@ func (o *object) addressOfValue(p unsafe.Pointer, target *abi.Type) uint64 {
 	outermost := formOf(o.layout).outermost(uintptr(o.offsetOf(p)))
 	for s, more := outermost, true; more; more = s.descend() {
 		if s.within == 0 && (target == nil || target == elementOf(s.typ)) {
+			if target == nil && !o.layout.isClosure && s.typ != funcValueType {
+				relyOnFirstFields(s)
+			}
 			return o.addressOfSpot(s)
 		}
 	}
@@ -264,6 +267,14 @@ func (o *object) addressOfValue(p unsafe.Pointer, target *abi.Type) uint64 {
 	}
 	o.pinForConversion(s, target)
 	return o.addressOfSpot(s)
+}
+
+// relyOnFirstFields deals with a pointer whose type does not say which of the values at a spot it means. That is
+// of no account as long as they begin at one address in every build.
+func relyOnFirstFields(s spot) {
+	for s.descend() {
+		relyOnType(catalogue.Leading, s.parent.typ)
+	}
 }
 
 // pinForConversion deals with a pointer that the program has converted to another type. That stays right only

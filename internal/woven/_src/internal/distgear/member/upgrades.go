@@ -217,7 +217,7 @@ func ownValueOf(f catalogue.Fact) (value string, exists bool) {
 		return typeOfSentinel(target), found
 	case catalogue.Function:
 		exists = functionByName(f.Name) != nil
-	case catalogue.Needed, catalogue.KeyType, catalogue.Pinned:
+	case catalogue.Needed, catalogue.KeyType, catalogue.Pinned, catalogue.Leading:
 		if t := typeByName(f.Name); t != nil {
 			return factAbout(f.Subject, t).Value, true
 		}
@@ -242,6 +242,8 @@ func factAbout(subject catalogue.Subject, t *abi.Type) catalogue.Fact {
 		f.Value = hexadecimal(digestOfText(describeLayout(t)))
 	case subject == catalogue.KeyType:
 		f.Value = listFields(t)
+	case subject == catalogue.Leading:
+		f.Value = firstField(t)
 	case t.Size() == 0:
 		f.Value = "a value without size"
 	case t.IsDirectIface():
@@ -266,6 +268,17 @@ func describeLayout(t *abi.Type) (text string) {
 		})
 	}
 	return text + decimal(int(t.Size()))
+}
+
+func firstField(t *abi.Type) (first string) {
+	if t.Kind() == abi.Struct {
+		eachStoredField(t, func(name string, f *abi.StructField, _ bool) {
+			if f.Offset == 0 {
+				first = name
+			}
+		})
+	}
+	return first
 }
 
 func listFields(t *abi.Type) (list string) {
