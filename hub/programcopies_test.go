@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
@@ -147,7 +149,15 @@ func TestCopiesState_OutlivesCopiesAndRestarts(t *testing.T) {
 	restart()
 	joinText(t, h.run).expectUnderLock("kept")
 
-	expectRefusalOf(t, h.run, relay.Member, program.NameHasState)
+	// A hub whose ledger is busy for a moment admits a run that is not durable, and keeps it apart from the state.
+	testkit.Eventually(t, "the refusal of a program with a home", func() bool {
+		_, conn := protocoltest.Pipe(t)
+		p, err := relay.Attach(t.Context(), h.run, conn)
+		if err == nil {
+			p.Close()
+		}
+		return errors.Is(err, relay.ErrRefused) && strings.Contains(err.Error(), program.NameHasState)
+	})
 	h.run.Name = "with a home"
 	attachProcess(t, h.run)
 	expectRefusalOf(t, h.run, relay.Copy, program.NameHasHome)
@@ -160,7 +170,9 @@ func TestCopiesState_InMemory(t *testing.T) {
 	h.cfg.Dir = ""
 	h.start(t)
 
-	exerciseState(t, h.run, func() {})
+	proxy := geartest.NewProxy(t, h.cfg.Listen)
+	h.run.Hub = proxy.Addr()
+	exerciseState(t, h.run, proxy.Reset)
 	c := joinText(t, h.run)
 	if c.expectUnderLock("kept"); c.IsDurable() || c.FoundNoState() {
 		t.Errorf("durable: %t, new: %t", c.IsDurable(), c.FoundNoState())
@@ -192,6 +204,64 @@ func TestCopiesState_IsInABackup(t *testing.T) {
 	h.cfg.Dir = backup
 	h.start(t)
 	joinText(t, h.run).expectUnderLock("saved")
+}
+
+// The lease is so long that neither its end nor its next renewal can tell the copy.
+func TestCopiesState_ABrokenLeaseIsReported(t *testing.T) {
+	t.Parallel()
+	restartIn := func(t *testing.T, h *programHub, dir string) {
+		h.Close()
+		h.cfg.Dir = dir
+		h.start(t)
+	}
+	backUp := func(t *testing.T, h *programHub) string {
+		dir := filepath.Join(t.TempDir(), "backup")
+		succeed(t, hub.Backup(within(t), dir, hub.BackupConfig{URLs: h.cfg.Listen, Token: h.cfg.Token, Logger: quiet()}))
+		return dir
+	}
+
+	for name, breakLease := range map[string]func(*testing.T, *programHub) (_ *textCopy, cause string){
+		"a backup with the copy": func(t *testing.T, h *programHub) (*textCopy, string) {
+			c, backup := joinText(t, h.run), backUp(t, h)
+			c.commit(setText("forgotten").Commit())
+			restartIn(t, h, backup)
+			return c, "restored from a backup"
+		},
+		"a backup without the copy": func(t *testing.T, h *programHub) (*textCopy, string) {
+			joinText(t, h.run).Close()
+			backup, c := backUp(t, h), joinText(t, h.run)
+			restartIn(t, h, backup)
+			return c, "restored from a backup"
+		},
+		"no directory any more": func(t *testing.T, h *programHub) (*textCopy, string) {
+			c := joinText(t, h.run)
+			restartIn(t, h, "")
+			return c, "without its directory"
+		},
+		"never a directory": func(t *testing.T, h *programHub) (*textCopy, string) {
+			restartIn(t, h, "")
+			c := joinText(t, h.run)
+			restartIn(t, h, "")
+			return c, "only in memory"
+		},
+
+		// A machine that resumes finds its session expired, although no time has passed on its clocks.
+		"a paused machine": func(t *testing.T, h *programHub) (*textCopy, string) {
+			c := joinText(t, h.run)
+			will := c.Will()
+			succeed(t, will.Execute(within(t)))
+			return c, "this machine was paused"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newProgramHub(t, false)
+			h.run.TTL = time.Hour
+			c, cause := breakLease(t, h)
+			c.expectResult(t, protocol.ExitFatal, cause, relay.ErrFenced)
+			c.expectResult(t, protocol.ExitFatal, "may have been stale", relay.ErrFenced)
+		})
+	}
 }
 
 func TestCopiesState_NeedsItsLevel(t *testing.T) {

@@ -15,6 +15,10 @@ type Loss struct {
 	Session     machine.Session
 	Unconfirmed []string // the oldest first, as `counter add of "n"`; at most MaxLoss
 	More        int      // how many more there are
+
+	// WithinLease says that the hub did not know the session any more although its lease still held by this
+	// machine's clock. Others may have had its locks meanwhile.
+	WithinLease bool
 }
 
 // Loss returns the last session that was lost; zero if none was.
@@ -27,7 +31,7 @@ func (c *Client) Loss() Loss {
 // lossOf returns the operations of a session that the ledger has not confirmed,
 // without those that change nothing for others. It is called with mu held.
 func (c *Client) lossOf(s *session) Loss {
-	loss := Loss{Session: s.id}
+	loss := Loss{Session: s.id, WithinLease: c.now() < s.leaseEnd}
 	var op proto.Op
 	for i := range s.unconfirmed {
 		b := &s.unconfirmed[i]

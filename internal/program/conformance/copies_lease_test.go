@@ -50,6 +50,7 @@ func cutCopiesAnswerNothingStale(t *testing.T, s copiedServer, h *programHub) {
 
 	told.awaitExit(t, protocol.ExitFatal)
 	told.stderr.await(t, "lost contact with the hub")
+	told.stderr.await(t, "the link was cut")
 }
 
 func copiesOutliveARestart(t *testing.T, s copiedServer, h *programHub) {

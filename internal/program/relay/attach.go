@@ -109,6 +109,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	}
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
+	p.isCopy = cfg.Role == Copy
 	client := &storeClient{process: p, config: &cfg}
 	err := cfg.check()
 	if err == nil {
@@ -134,7 +135,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 
 	switch {
 	case cfg.Role == Copy:
-		p.serveCopy()
+		p.serveCopy(&cfg)
 	case p.number == protocol.Home:
 		p.goroutines.Go(client.forwardHome)
 		p.goroutines.Go(func() { p.watchArrivals(&cfg) })
@@ -197,6 +198,10 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 		OnUp: func() {
 			if client := p.client.Load(); client != nil {
 				client.Reconnected()
+			}
+			select {
+			case p.reconnected <- struct{}{}:
+			default:
 			}
 		},
 	})

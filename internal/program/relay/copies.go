@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // ErrNoState is the error of Attach for Config.NeedsState, if the hub has no state of that name.
@@ -35,18 +36,23 @@ func (p *Process) checkPlaceOfCopy(cfg *Config, place *proto.ProgramAnswer) erro
 
 // serveCopy gives a copy its first lease, and starts its goroutines but for forwardToProcess. A copy that
 // joined without a lease would take itself for one that needs none.
-func (p *Process) serveCopy() {
+func (p *Process) serveCopy(cfg *Config) {
 	p.echoes = newEchoFilter(p.conn)
 	p.sendLease()
 	p.goroutines.Go(p.repeatLeases)
+	p.goroutines.Go(func() { p.checkHubAfterReconnects(cfg) })
 	p.goroutines.Go(func() { p.forwardToHub(p.echoes) })
 }
 
 // IsDurable reports whether the state of a copy outlives the hub.
 func (p *Process) IsDurable() bool { return p.place.Durable }
 
-// FoundNoState reports whether the hub has said, when a copy attached, that its state does not exist.
-func (p *Process) FoundNoState() bool { return !p.place.HasState && !p.place.Busy }
+// FoundNoState reports whether the state is known not to have existed when a copy attached.
+func (p *Process) FoundNoState() bool {
+	// The number tells even if the ledger was too busy to answer the query, or the state was dropped since.
+	const firstCopy = protocol.Home + 1
+	return p.number == firstCopy || !p.place.HasState && !p.place.Busy
+}
 
 // TTL returns how long the hub waits for a silent relay.
 func (p *Process) TTL() time.Duration { return p.will.TTL }

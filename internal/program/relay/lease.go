@@ -7,6 +7,8 @@ package relay
 // takes over begins its wait anew. The copy gets a moment and not a duration, since it may read the message late.
 
 import (
+	"context"
+	"fmt"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -78,4 +80,33 @@ func (p *Process) sendLease() {
 		client.Reconnected()
 	}
 	_, _ = p.conn.Write(m.Append(nil)) // the launcher notices a copy that has exited
+}
+
+// checkHubAfterReconnects ends a copy as soon as a hub serves that lacks its session. Such a hub does not honour
+// the lease, so the copy must not wait for its next renewal to find out.
+func (p *Process) checkHubAfterReconnects(cfg *Config) {
+	ctx, cancel := context.WithCancel(context.Background())
+	p.goroutines.Go(func() { <-p.done; cancel() })
+
+	for {
+		select {
+		case <-p.reconnected:
+		case <-p.done:
+			return
+		}
+
+		switch place, err := askHub(ctx, p.hub, cfg, 0); {
+		case err != nil: // the connection has broken again, or the copy has ended
+		case p.place.Durable:
+			p.client.Load().Reconnected() // while the hub loaded its log, it renewed leases without knowing them
+		case place.Prefix != p.place.Prefix: // nobody hears the session, so nobody would refuse it
+			p.reportBrokenLease("the hub was started anew, and had kept the state only in memory")
+		}
+	}
+}
+
+// reportBrokenLease ends a copy that the hub has forgotten while the copy still relied on its lease.
+func (p *Process) reportBrokenLease(cause string) {
+	p.disconnect(fmt.Errorf("%w at %s, which has forgotten this copy within its lease: %s; the copy's last answers may have been stale",
+		ErrFenced, p.hubName, cause))
 }

@@ -54,6 +54,7 @@ const closeTimeout = time.Second
 type Process struct {
 	conn    net.Conn
 	hubName string // for messages
+	isCopy  bool
 
 	// Set before Attach returns.
 	hub      *broker.Conn
@@ -75,12 +76,13 @@ type Process struct {
 	writing    sync.Mutex // held while a frame is written to conn
 	leaseClock leaseClock
 
-	sentMuch   chan struct{} // one signal may wait for askForRoom
-	admitted   chan struct{}
-	drained    chan struct{}
-	done       chan struct{}
-	closeOnce  sync.Once
-	goroutines sync.WaitGroup
+	sentMuch    chan struct{} // one signal may wait for askForRoom
+	reconnected chan struct{} // one signal may wait for checkHubAfterReconnects
+	admitted    chan struct{}
+	drained     chan struct{}
+	done        chan struct{}
+	closeOnce   sync.Once
+	goroutines  sync.WaitGroup
 
 	mu           sync.Mutex
 	changed      sync.Cond // of inbox, credit, pacer, heldFor or disconnected
@@ -100,7 +102,7 @@ type Process struct {
 func newProcess(conn net.Conn, hubName string) *Process {
 	p := &Process{
 		conn: conn, hubName: hubName, credit: program.Window, pacer: pacer{limit: firstPace}, sentMuch: make(chan struct{}, 1),
-		admitted: make(chan struct{}), drained: make(chan struct{}), done: make(chan struct{}),
+		reconnected: make(chan struct{}, 1), admitted: make(chan struct{}), drained: make(chan struct{}), done: make(chan struct{}),
 	}
 	p.changed.L = &p.mu
 	return p
@@ -345,7 +347,12 @@ func (s *sink) Event(o *proto.Output) {
 
 // Lost implements ledger.Sink.
 func (s *sink) Lost() {
-	(*Process)(s).disconnect(fmt.Errorf("%w at %s: the hub has ended, the link was cut, or this process stood still for too long", ErrFenced, s.hubName))
+	p := (*Process)(s)
+	if p.isCopy && p.client.Load().Loss().WithinLease {
+		p.reportBrokenLease("the hub was restored from a backup or started without its directory, or this machine was paused")
+		return
+	}
+	p.disconnect(fmt.Errorf("%w at %s: the hub has ended, the link was cut, or this process stood still for too long", ErrFenced, p.hubName))
 }
 
 // receipt is a ledger.Receiver that is closed by the answer, or by the end of the session.
