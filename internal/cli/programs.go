@@ -311,7 +311,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 		}
 		if !p.hasRoots() {
 			a.warnOfUnreadRoots(p.dir, p.rest)
-		} else if err := configureCopies(c, p.dir, &config); err != nil {
+		} else if err := a.configureCopies(c, p.dir, &config); err != nil {
 			return err
 		}
 		return builder.Bundle(c.Context(), p.rest, output, config)

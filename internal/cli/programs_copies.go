@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -73,11 +74,14 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 
 // configureCopies makes a bundle one of copies. It ignores the environment: a shell that is set up for a
 // staging state must not leave that name in a release.
-func configureCopies(c *cobra.Command, dir string, config *bundle.Config) error {
+func (a *app) configureCopies(c *cobra.Command, dir string, config *bundle.Config) error {
 	if err := refuseFlagsOfHome(c); err != nil {
 		return err
 	}
 	s, err := settings.OfFile(filepath.Join(dir, distgear.ConfigFile))
+	if s.Hub != "" {
+		_, _ = fmt.Fprintf(a.errs, "distgear: the built file ignores hub in %s: without DISTGEAR_HUB it runs alone, and shares nothing\n", distgear.ConfigFile)
+	}
 	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: bundle.Sharing(s.Copies), State: s.State, Lease: s.Lease}
 	return err
 }
@@ -109,22 +113,39 @@ func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *setting
 	if s.Hub = os.Getenv("DISTGEAR_HUB"); s.Hub != "" {
 		// This process only relays. With more processors, each message wakes threads that find no work.
 		runtime.GOMAXPROCS(1)
+	} else if os.Getenv("DISTGEAR_STATE") != "" {
+		return refuseWithoutHub("DISTGEAR_STATE")
 	}
 	return a.launchCopies(ctx, s, "", options, launch.RunCopy)
+}
+
+// refuseWithoutHub returns the error for a variable that shows that the user counts on a hub.
+func refuseWithoutHub(variable string) error {
+	return exitErrorf(Usage, "%s is set, but DISTGEAR_HUB is not, so the state would end with this command: set the hub's address, or unset %[1]s", variable)
 }
 
 // launchCopies is launchProgram for copies, with or without a hub. options.Env adds to the environment, and
 // durable is as in hubRun.
 func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable string, options launch.Options, run copyLauncher) error {
-	options.Env, options.ProcessName = withoutHub(append(os.Environ(), options.Env...)), s.Name
+	isDurable, err := parseDurable(durable)
+	if err != nil {
+		return exitErrorf(Usage, "%w", err)
+	}
+	if isDurable && s.Hub == "" {
+		return refuseWithoutHub("DISTGEAR_DURABLE")
+	}
+
+	// A child of the server that executes the file again has no hub, and must not be refused for that.
+	options.Env = slices.DeleteFunc(withoutHub(append(os.Environ(), options.Env...)), func(variable string) bool {
+		return strings.HasPrefix(variable, "DISTGEAR_STATE=") || strings.HasPrefix(variable, "DISTGEAR_DURABLE=")
+	})
+	options.ProcessName = s.Name
 	if s.Hub != "" {
 		h, err := newStateHub(s, options.Binary, a.errs)
 		if err != nil {
 			return exitErrorf(NeverRan, "%w", err)
 		}
-		if h.config.Durable, err = parseDurable(durable); err != nil {
-			return exitErrorf(Usage, "%w", err)
-		}
+		h.config.Durable = isDurable
 		defer h.close()
 		options.Hub, options.Started = h, h.guardCopy
 	}

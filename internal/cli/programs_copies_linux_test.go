@@ -66,13 +66,16 @@ func builtCopyRunsAlone(t *testing.T, file string) {
 	for _, memory := range []string{"", "64MiB"} {
 		startBackground(t, []string{"DISTGEAR_MEMORY=" + memory}, file, "a").expectOnly(1, `start 1 ["a"] ""`)
 	}
+	for _, variable := range []string{"DISTGEAR_STATE", "DISTGEAR_DURABLE"} {
+		startBackground(t, []string{variable + "=true"}, file).expect(2, variable+" is set, but DISTGEAR_HUB is not")
+	}
 }
 
 func builtCopiesFindTheirState(t *testing.T, file string) {
 	env := startHubOfCopies(t)
 	startBackground(t, env, file).expect(0, `no state "counter" yet`, "start 1")
 	startBackground(t, env, file, "{copy}", "", "-h").expectOnly(3, `start 2 ["{copy}" "" "-h"] ""`)
-	startBackground(t, append(env, "DISTGEAR_STATE=other"), file).expect(0, `no state "other" yet`, "start 1")
+	startBackground(t, append(env, "DISTGEAR_STATE=other", "DISTGEAR_DURABLE=true"), file).expect(0, `no state "other" yet`, `start 1 [] ""`)
 
 	elsewhere := t.TempDir()
 	if err := os.WriteFile(filepath.Join(elsewhere, "distgear.yaml"), []byte("roots: main.other\n"), 0o600); err != nil {

@@ -31,6 +31,7 @@ const AgentCommand = "program-agent"
 const (
 	magic       = "distgear"
 	magicPaged  = "distpage" // tells the stub that Config has Paged or Memory
+	magicCopies = "distcopy" // or else Copies, so that their variables are not ignored without a hub
 	trailerSize = 32
 )
 
@@ -90,6 +91,8 @@ func Write(w io.Writer, plain, woven, agent io.Reader, config Config) error {
 	ending := magic
 	if len(config.Paged) > 0 || config.Memory > 0 {
 		ending = magicPaged
+	} else if config.Copies != nil {
+		ending = magicCopies
 	}
 	_, err := w.Write(append(trailer, ending...))
 	return err
@@ -109,7 +112,7 @@ func Read(file io.ReaderAt, size int64) (woven io.Reader, config Config, err err
 	offset := func(i int) int64 { return int64(binary.LittleEndian.Uint64(trailer[8*i:])) }
 	wovenAt, agentAt, configAt := offset(0), offset(1), offset(2)
 	ordered := 0 <= wovenAt && wovenAt <= agentAt && agentAt <= configAt && configAt <= end
-	if ending := string(trailer[trailerSize-len(magic):]); ending != magic && ending != magicPaged || !ordered {
+	if ending := string(trailer[trailerSize-len(magic):]); ending != magic && ending != magicPaged && ending != magicCopies || !ordered {
 		return nil, config, ErrDamaged
 	}
 

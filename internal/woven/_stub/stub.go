@@ -42,6 +42,7 @@ func init() {
 	asked := gogetenv("DISTGEAR_HUB") != "" || gogetenv("DISTGEAR_PAGED") != "" || gogetenv("DISTGEAR_MEMORY") != ""
 	switch magic := string(distgearTrailer.magic[:]); {
 	case magic == "distpage":
+	case magic == "distcopy" && (asked || gogetenv("DISTGEAR_STATE") != "" || gogetenv("DISTGEAR_DURABLE") != ""):
 	case !asked:
 		closefd(self)
 		return
@@ -128,9 +129,11 @@ func distgearTexts(list []string) **byte {
 
 // distgearFail exits with the command's code for "never ran".
 func distgearFail(why string) {
-	cause := "DISTGEAR_HUB"
-	if gogetenv(cause) == "" {
-		cause = "paged or memory"
+	cause := "paged or memory"
+	if gogetenv("DISTGEAR_HUB") != "" {
+		cause = "DISTGEAR_HUB"
+	} else if string(distgearTrailer.magic[:]) == "distcopy" {
+		cause = "a variable for copies"
 	}
 	print("distgear: ", cause, " is set, but ", why, "\n")
 	exit(3)
