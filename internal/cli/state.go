@@ -37,7 +37,12 @@ func (a *app) callAboutState(c *cobra.Command, method, name, rest string, body a
 	if err != nil {
 		return nil, err
 	}
-	err = cl.call(c.Context(), method, "/v1/states/"+url.PathEscape(name)+rest, body, &raw)
+
+	segment := url.PathEscape(name)
+	if name == "." || name == ".." { // the gateway would redirect to another resource
+		segment = strings.Repeat("%2E", len(name))
+	}
+	err = cl.call(c.Context(), method, "/v1/states/"+segment+rest, body, &raw)
 	return raw, err
 }
 
