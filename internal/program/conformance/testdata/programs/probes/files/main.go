@@ -165,7 +165,9 @@ func descriptors() {
 		_, err := f.Seek(-20, io.SeekCurrent)
 		fmt.Println(err)
 	})
-	fmt.Println(syscall.Flock(int(must(os.Open("data")).Fd()), syscall.LOCK_EX|syscall.LOCK_NB), must(os.Stat("data")).ModTime().Unix())
+	locked := must(os.Open("data"))
+	defer locked.Close()
+	fmt.Println(syscall.Flock(int(locked.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), must(os.Stat("data")).ModTime().Unix())
 
 	var writer sync.WaitGroup
 	writer.Go(func() { check(os.WriteFile("pipe", []byte("piped"), 0)) })
@@ -323,6 +325,7 @@ func local() {
 
 func mapFile() {
 	f := must(os.Open("data"))
+	defer f.Close()
 	fmt.Println(string(must(syscall.Mmap(int(f.Fd()), 0, 4, syscall.PROT_READ, syscall.MAP_SHARED))), os.Getpid() == home)
 }
 

@@ -108,7 +108,13 @@ func main() {
 			}
 		})
 	case "mapping":
-		mapped, _ := syscall.Mmap(int(newFile().Fd()), 0, 8<<20, syscall.PROT_READ, syscall.MAP_SHARED)
+		f := newFile()
+		mapped, err := syscall.Mmap(int(f.Fd()), 0, 8<<20, syscall.PROT_READ, syscall.MAP_SHARED)
+		if err != nil {
+			panic(err)
+		}
+		f.Close() // without a later use, the collector may close the file amid the call
+
 		run(2, func(worker int) {
 			if compute(long, nothing); mapped[worker<<20] != 'x' {
 				panic("the mapping differs")
