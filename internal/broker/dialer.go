@@ -100,7 +100,10 @@ func newDialer(configured []*url.URL, log *slog.Logger) *dialer {
 }
 
 func (d *dialer) close() {
+	// The client may still call nextServer. With the lock, its search begins before the wait or not at all.
+	d.mu.Lock()
 	d.cancel()
+	d.mu.Unlock()
 	d.wg.Wait()
 
 	d.mu.Lock()
@@ -176,7 +179,7 @@ func (d *dialer) nextServer(pool []nats.Server, info nats.ServerInfo) (*nats.Ser
 		d.dropReady()
 	}
 
-	if !d.searching {
+	if !d.searching && d.ctx.Err() == nil {
 		d.searching = true
 		var discovered []*url.URL
 		for _, s := range pool {
