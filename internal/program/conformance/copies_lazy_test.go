@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -37,7 +38,7 @@ func testLazyMapsAgainstModel(t *testing.T, server copiedServer) {
 	short.options.Memory = 4 << 20
 	copies := []*runningCopy{server.start(t), short.start(t), verified.start(t)}
 
-	for round := range 9 {
+	for round := range testkit.Sized(3, 9) {
 		for i, c := range copies {
 			c.send(fmt.Sprint("random ", round*len(copies)+i))
 		}
