@@ -53,6 +53,11 @@ func shareVariables() {
 // go on writing meanwhile, and it may stop the world for a moment. Of a large commit it writes most
 // itself, and waits for the hub to take that: see pieces.go.
 func commit() {
+	// Any commit may be the one that lets the program end, also that of a survey.
+	if reports.wanted {
+		reportWork(runtime.DGNow(), true)
+	}
+
 	before := table.bytes
 	encodeDrop()
 	encodeDepartures()

@@ -127,7 +127,9 @@ func serveRun(m moment, onLink bool) {
 	releaseTokens(m)
 	postponeCostlyCommit(m)
 	commits := commitIsDue(m)
-	reportWork(m.now, commits)
+	if !commits {
+		reportWork(m.now, false)
+	}
 	sendActivity(m.now, commits)
 	if commits {
 		commit()

@@ -81,7 +81,11 @@ func (t *task) watch(probe bool) {
 	if s.pc == 0 {
 		return
 	}
-	s.here.goroutines++
+	if settings.explain {
+		s.ownTally().goroutines++ // the task may begin and end amid a commit, whose report has none of its work
+	} else {
+		s.here.goroutines++
+	}
 	if probe {
 		t.Probe, t.Needed = &runtime.DGProbe{Callers: settings.explain}, &s.Waits
 	}
@@ -196,7 +200,7 @@ func chargeTime(began int64) {
 	}
 }
 
-// reportWork is a part of service in a member. It adds a report to the commit that follows, or sends one
+// reportWork adds a member's report to the commit that follows. Without a commit, it sends the report
 // by itself if that is due.
 func reportWork(now int64, commitFollows bool) {
 	isDue := reports.dueAt != 0 && now >= reports.dueAt
