@@ -149,15 +149,7 @@ func TestCopiesState_OutlivesCopiesAndRestarts(t *testing.T) {
 	restart()
 	joinText(t, h.run).expectUnderLock("kept")
 
-	// A hub whose ledger is busy for a moment admits a run that is not durable, and keeps it apart from the state.
-	testkit.Eventually(t, "the refusal of a program with a home", func() bool {
-		_, conn := protocoltest.Pipe(t)
-		p, err := relay.Attach(t.Context(), h.run, conn)
-		if err == nil {
-			p.Close()
-		}
-		return errors.Is(err, relay.ErrRefused) && strings.Contains(err.Error(), program.NameHasState)
-	})
+	expectRefusalOf(t, h.run, relay.Member, program.NameHasState)
 	h.run.Name = "with a home"
 	attachProcess(t, h.run)
 	expectRefusalOf(t, h.run, relay.Copy, program.NameHasHome)

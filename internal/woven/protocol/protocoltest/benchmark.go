@@ -88,6 +88,7 @@ func (l Load) Scan(p *Peer) (n int) {
 // resident size of this process. Unless chill is nil, reads are repeated after it has emptied the
 // kernel's cache.
 func (l Load) Measure(b *testing.B, p *Peer, chill func()) {
+	_ = p.Conn.SetDeadline(time.Time{})
 	rate := func(unit string, work func() int) {
 		began := time.Now()
 		n := work()

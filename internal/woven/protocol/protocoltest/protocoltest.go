@@ -22,28 +22,11 @@ type Peer struct {
 	reader *bufio.Reader
 }
 
-// New returns the peer on conn. A read or write fails once it has waited for two minutes, and the
-// connection closes with the test.
+// New returns the peer on conn. The connection fails after two minutes, and closes with the test.
 func New(t testing.TB, conn net.Conn) *Peer {
-	conn = boundedConn{conn}
+	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute))
 	t.Cleanup(func() { _ = conn.Close() })
 	return &Peer{Conn: conn, t: t, reader: bufio.NewReader(conn)}
-}
-
-// longestWait bounds each operation. A bound on the whole test would fail a long one on a busy machine.
-const longestWait = 2 * time.Minute
-
-// boundedConn gives each read and write a deadline of its own.
-type boundedConn struct{ net.Conn }
-
-func (c boundedConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(longestWait)) // Read reports a closed connection
-	return c.Conn.Read(b)
-}
-
-func (c boundedConn) Write(b []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(longestWait)) // likewise
-	return c.Conn.Write(b)
 }
 
 // Pipe returns a peer and the hub's end of its link, which has no buffer.
