@@ -99,7 +99,7 @@ func (p *Process) checkHubAfterReconnects(cfg *Config) {
 		case err != nil: // the connection has broken again, or the copy has ended
 		case p.place.Durable:
 			p.client.Load().Reconnected() // while the hub loaded its log, it renewed leases without knowing them
-		case place.Prefix != p.place.Prefix: // nobody hears the session, so nobody would refuse it
+		case place.Prefix != p.place.Prefix: // the new hub listens on other subjects, so it would never refuse a renewal
 			p.reportBrokenLease("the hub was started anew, and had kept the state only in memory")
 		}
 	}
