@@ -55,6 +55,10 @@ type Options struct {
 	Local        []string // see protocol.EnvLocal
 	Memory       int64    // bytes that a process may use; zero means GOMEMLIMIT, or what the machine has
 
+	Survive Survival      // zero means SurviveAuto
+	Repeat  []string      // see protocol.EnvRepeat
+	Grace   time.Duration // see protocol.EnvGrace; zero means DefaultGrace
+
 	Hub     Hub           // nil means a hub within this process
 	Members int           // how many members home waits for, besides those that Run starts
 	Lease   time.Duration // how long a member may be stopped; zero means DefaultLease

@@ -35,6 +35,11 @@ func (m *Message) Append(b []byte) []byte {
 	}
 	w.Bytes(m.Body)
 
+	// Older hubs and builds can read a frame that ends here.
+	if len(m.Checkpoints) > 0 {
+		w.goroutines(m.Checkpoints)
+	}
+
 	length := len(w) - start - HeaderSize
 	for i := range HeaderSize {
 		w[start+i] = byte(length >> (8 * i))
@@ -62,6 +67,11 @@ func (m *Message) Parse(frame []byte) bool {
 		m.Releases = append(m.Releases, Release{Key: r.key(), KeepRead: r.Bool(), Meets: Needs(r.Byte())})
 	}
 	m.Body = r.Bytes()
+	if len(r.Rest) > 0 {
+		if m.Checkpoints = r.goroutines(); m.Checkpoints == nil {
+			return false
+		}
+	}
 
 	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Lease
 }

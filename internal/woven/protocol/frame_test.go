@@ -39,6 +39,24 @@ func TestMessage_StoredBytes(t *testing.T) {
 	}
 }
 
+func TestMessage_CheckpointsFollowTheBody(t *testing.T) {
+	m := fullMessage()
+	want := hex.EncodeToString(m.Append(nil)[HeaderSize:]) + "02" + "08000001680164" + "080001000165"
+	m.Checkpoints = []Goroutine{{ID: 8, Name: "h", Body: []byte("d")}, {ID: 8, Pinned: true, Body: []byte("e")}}
+	frame := m.Append(nil)
+	if got := hex.EncodeToString(frame[HeaderSize:]); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+
+	var parsed Message
+	if !parsed.Parse(frame) || !reflect.DeepEqual(parsed, m) {
+		t.Errorf("parsed %+v", parsed)
+	}
+	if parsed.Parse(framed(frame[HeaderSize : len(frame)-1])) {
+		t.Error("accepted a part of a checkpoint")
+	}
+}
+
 func TestParse_RefusesMalformedFrames(t *testing.T) {
 	m := fullMessage()
 	whole := m.Append(nil)

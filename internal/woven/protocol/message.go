@@ -28,9 +28,9 @@ const (
 	// sends it behind the Greeting. Only Leave and End do not wait.
 	Greeting
 
-	// Commit is a checkpoint of a process and takes effect as a whole, in this order: Body, unless
+	// Commit has the effects of a process and takes effect as a whole, in this order: Body, unless
 	// empty, goes unread to all other processes, as a Commit with the sender in Process; then Seen,
-	// Starts, Finished and Releases count. A process that dies leaves nothing but its commits.
+	// Checkpoints, Starts, Finished and Releases count. A process that dies leaves nothing but its commits.
 	// Its Write, Count and Needs say how soon the others must get it: see SetWakes and Listen.
 	Commit
 
@@ -182,6 +182,12 @@ type Message struct {
 	Starts   []Goroutine
 	Finished []uint64 // IDs; the hub ignores those that it does not know
 	Releases []Release
+
+	// Checkpoints lists, by ID, Name and Body, goroutines of the sender that can go on elsewhere. Each makes
+	// or replaces the hub's record, and cancels an earlier Seen. With Pinned, Body is instead appended to
+	// that of the record, unless there is none or it is Seen. The same commit has a RecordCarry with all
+	// objects that the record then names, and does not list the goroutine in Seen.
+	Checkpoints []Goroutine
 }
 
 // SetWakes says that a Commit lets goroutines go on only in some processes, which may include the

@@ -42,7 +42,8 @@ const (
 	// RecordNote has a Note, which the hub passes on and does not keep.
 	RecordNote
 
-	// RecordCarry has the ID of a goroutine that the commit starts, and Bytes with the objects that it names.
+	// RecordCarry has the ID of a goroutine that the commit starts or has a checkpoint of, and Bytes with
+	// the objects that it names. These replace the objects of the goroutine's last RecordCarry.
 	RecordCarry
 
 	// RecordLazy has the size from which the sender gets an Array without content. See chunks.go.

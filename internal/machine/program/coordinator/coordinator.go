@@ -288,10 +288,12 @@ func (m *Machine) commit(from *process, message *protocol.Message) {
 	m.setListening(from, message.Needs)
 
 	m.markSeen(from.number, message.Seen)
+	m.recordCheckpoints(from, message.Checkpoints)
 	m.start(message.Starts)
 	if m.ended {
 		return
 	}
+	m.forgetIgnored(message.Checkpoints)
 	for _, id := range message.Finished {
 		delete(m.goroutines, id)
 		m.forgetNames(id)

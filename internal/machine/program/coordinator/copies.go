@@ -56,7 +56,7 @@ func (m *Machine) screen(p *process, message *protocol.Message) bool {
 	switch message.Kind {
 	case protocol.Commit, protocol.Changes:
 		message.Seen = nil // the loss of such a goroutine would end the run
-		if len(message.Starts) > 0 {
+		if len(message.Starts)+len(message.Checkpoints) > 0 {
 			m.blame(p, "sent goroutines to another")
 		}
 	case protocol.Piece, protocol.Want, protocol.Enter, protocol.Names, protocol.Sync:

@@ -10,10 +10,14 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
+// fullStart is the number of bytes of bodies after which a Start takes no more goroutines. All checkpoints
+// of a lost member together might not fit into a frame.
+const fullStart = 16 << 20
+
 // goroutine is the record of an unfinished goroutine in the member To.
 type goroutine struct {
 	protocol.Goroutine
-	seen bool // it has had an effect; its Body is no longer kept
+	seen bool // it has had an effect since its start or its last checkpoint; its Body is no longer kept
 }
 
 func (m *Machine) markSeen(in uint32, seen []protocol.Goroutine) {
@@ -27,6 +31,41 @@ func (m *Machine) markSeen(in uint32, seen []protocol.Goroutine) {
 	}
 }
 
+// recordCheckpoints records the states from which goroutines go on if their member is lost.
+func (m *Machine) recordCheckpoints(in *process, checkpoints []protocol.Goroutine) {
+	if in.number == protocol.Home {
+		return
+	}
+
+	for _, checkpoint := range checkpoints {
+		record, known := m.goroutines[checkpoint.ID]
+		switch appends := checkpoint.Pinned; {
+		case known && record.To != in.number:
+			// The goroutine runs twice.
+			m.blame(in, fmt.Sprintf("sent a checkpoint of %s, which runs in process %d", record.Name, record.To))
+			return
+		case !appends:
+			record.ID, record.To, record.seen = checkpoint.ID, in.number, false
+			record.Name, record.Body = cmp.Or(checkpoint.Name, record.Name), bytes.Clone(checkpoint.Body)
+		case known && !record.seen:
+			record.Body = append(record.Body, checkpoint.Body...)
+		default:
+			continue
+		}
+		m.goroutines[record.ID] = record
+	}
+}
+
+// forgetIgnored forgets the names of checkpoints that were not recorded. It follows the commit's other
+// checkpoints and its starts, which may need the same RecordCarry.
+func (m *Machine) forgetIgnored(checkpoints []protocol.Goroutine) {
+	for _, checkpoint := range checkpoints {
+		if record, known := m.goroutines[checkpoint.ID]; !known || record.seen {
+			m.forgetNames(checkpoint.ID)
+		}
+	}
+}
+
 // forgetNames lets the heap free what a goroutine has led to that will not be started again.
 func (m *Machine) forgetNames(id uint64) {
 	if m.heap != nil {
@@ -34,12 +73,13 @@ func (m *Machine) forgetNames(id uint64) {
 	}
 }
 
-// start hands goroutines to their processes, with one Start for each process. It reorders starts.
+// start hands goroutines to their processes, usually with one Start for each process. It reorders starts.
 func (m *Machine) start(starts []protocol.Goroutine) {
 	slices.SortStableFunc(starts, func(a, b protocol.Goroutine) int { return cmp.Compare(a.To, b.To) })
 	for len(starts) > 0 && !m.ended {
-		n := 1
-		for n < len(starts) && starts[n].To == starts[0].To {
+		n, size := 1, len(starts[0].Body)
+		for n < len(starts) && starts[n].To == starts[0].To && size < fullStart {
+			size += len(starts[n].Body)
 			n++
 		}
 		m.startIn(starts[0].To, starts[:n])

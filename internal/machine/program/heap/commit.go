@@ -116,6 +116,7 @@ func (h *Machine) applyNextRecord() {
 		h.addressNote(&r)
 	case protocol.RecordCarry:
 		goroutine := r.Uint()
+		h.Forget(goroutine) // what only its last checkpoint has named becomes garbage
 		h.carried[goroutine] = appendObjects(nil, r.Bytes())
 	case protocol.RecordLazy:
 		p.lazyFrom = r.Uint()
