@@ -5,6 +5,7 @@
 //	go test ./internal/program/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
 //	go test ./internal/program/conformance -release go1.27.3              # with another Go
 //	go test ./internal/program/conformance -run TestPrograms -arm64       # under qemu-aarch64-static
+//	go test ./internal/program/conformance -run Survival -strikes 100     # take many members away
 //
 // Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from the seed and its
 // number. A failure prints the command that draws them again; the order of goroutines is not

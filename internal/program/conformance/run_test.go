@@ -88,6 +88,7 @@ type run struct {
 	patience time.Duration // how long it may print nothing
 	watchdog *watchdog
 	host     *host.Host
+	joinable bool                    // it has a hub even as one process
 	quota    int64                   // bytes at which its disk is full
 	wrap     func(net.Conn) net.Conn // unless nil, stands between the hub and each process
 	links    sync.Map                // of link, by number of the process; Attach adds while others start
@@ -145,8 +146,12 @@ func (r *run) spreadAll() { r.Spread = []string{"all"} }
 // execute runs the binary to its end. If it hangs, the test fails with the stacks of its processes.
 func (r *run) execute() {
 	r.t.Helper()
-	err := r.launch()
+	r.wantEnded(r.launch())
+}
 
+// wantEnded fails the test if the run has hung, or launch has returned an error.
+func (r *run) wantEnded(err error) {
+	r.t.Helper()
 	if verdict := r.watchdog.verdict(); verdict != nil {
 		stacks, stderr := r.stacks()
 		r.t.Fatalf("hung: %v\n%s\n%send of stdout:\n%s\nend of stderr:\n%s",
@@ -171,7 +176,7 @@ func (r *run) launch() (err error) {
 		r.watchdog.addProcess(number, p)
 		r.Started(number, p)
 	}
-	if r.Processes > 1 {
+	if r.Processes > 1 || r.joinable {
 		r.host, options.Hub = host.New(), r
 		r.host.SetQuota(r.quota)
 		defer r.host.Close()
@@ -217,6 +222,7 @@ func (r *run) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
 		conn = r.wrap(conn)
 	}
 	l := link{Link: r.host.Attach(conn), conn: conn, run: r}
+	l.gone, l.noteGone = context.WithCancel(context.Background())
 	r.links.Store(int(l.Number()), l)
 	return l, nil
 }
@@ -226,6 +232,21 @@ type link struct {
 	launch.Link
 	conn net.Conn
 	run  *run
+
+	gone     context.Context // ends when the hub knows that the process is lost or has left
+	noteGone context.CancelFunc
+}
+
+// Lost implements launch.Link.
+func (l link) Lost() {
+	l.Link.Lost()
+	l.noteGone()
+}
+
+// Left implements launch.Link.
+func (l link) Left() {
+	l.Link.Left()
+	l.noteGone()
 }
 
 // ServeChunks implements launch.Link.

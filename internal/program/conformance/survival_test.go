@@ -1,0 +1,264 @@
+//go:build linux && amd64
+
+package conformance
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+var strikes = flag.Int("strikes", 0, "how many members the tests of survival take from each shape and example; 0 makes it a sample")
+
+const (
+	shapeNames = "unbuffered buffered localsum twoeffects pipeline context ticker semaphore standing" +
+		" neighbours index queue barrier rwmutex heldlocks sharedmaps errgroup defers privatemaps pointerkeys syncpool nested lines"
+
+	// strikesPerRun is the number of strikes after which a shape gets a new run, with other settings.
+	strikesPerRun = 50
+
+	// What the messages say of the worker of a scene.
+	sceneWorker = `main\.runTasks \(scenes\.go:\d+\)`
+)
+
+// Every shape prints what it prints alone, while its members are killed, stopped and cut off at
+// random moments.
+func TestSurvival_Shapes(t *testing.T) { testShapes(t, testkit.Sized(3, 6), killed, stopped, cut) }
+
+// The same holds while its members are asked to leave.
+func TestSurvival_ShapesDrain(t *testing.T) { testShapes(t, 1, left) }
+
+func testShapes(t *testing.T, sample int, mishaps ...mishap) {
+	reference, binary := buildProbe(t, plain, "shapes"), buildProbe(t, woven, "shapes")
+	for shape := range strings.FieldsSeq(shapeNames) {
+		t.Run(shape, func(t *testing.T) {
+			t.Parallel()
+			want := strings.TrimSuffix(outputAlone(t, reference, shape, "0s"), "moved 0\n")
+
+			wanted, struck, moved := cmp.Or(*strikes, sample), 0, 0
+			defer func() { t.Logf("%d strikes within rounds, %d goroutines moved", struck, moved) }()
+			repeat(t, binary, (wanted+strikesPerRun-1)/strikesPerRun, func(r *run) {
+				// Short tasks put most strikes into a hand-over, but the default setting may pause for them.
+				r.spreadAll()
+				r.Args, r.Modes, r.Lease, r.Survive = []string{shape, "200us"}, nil, strikeLease, launch.SurviveAlways
+				if r.number%2 == 1 {
+					r.Args[1], r.Survive = "3ms", launch.SurviveAuto
+				}
+
+				// A test in which no strike meets a goroutine would pass without checkpoints.
+				l := r.goLive()
+				limit, _ := l.playRound(want, func(context.Context) {})
+				for len(l.history) < min(wanted, strikesPerRun) || moved == 0 && mishaps[0] != left {
+					length, n := l.playRound(want, func(round context.Context) { struck += l.strikeTwice(round, limit, mishaps...) })
+					limit, moved = min(length, limit+limit/8), moved+n
+				}
+				l.wantRest("")
+			})
+		})
+	}
+}
+
+// outputAlone returns what a plain binary prints for one empty line of input.
+func outputAlone(t *testing.T, binary string, args ...string) string {
+	r := drawRun(t, binary, 0, 0)
+	alone(r)
+	r.Args, r.Env, r.Stdin = args, nil, strings.NewReader("\n")
+	r.execute()
+	r.wantExit(0)
+	return r.stdout.String()
+}
+
+// wantRest ends the run, which must succeed and print just this text besides what has been read.
+func (l *liveRun) wantRest(text string) {
+	l.t.Helper()
+	rest := l.end()
+	if l.wantExit(0); rest != text {
+		l.fatalf("the output ends with %q, want %q", rest, text)
+	}
+}
+
+// The examples that compute survive with no setting, under either placement.
+func TestSurvival_Examples(t *testing.T) {
+	for name, args := range map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const source = "../../../examples/unchanged"
+			reference, binary := filepath.Join(build(t, plain, source, name), name), filepath.Join(build(t, woven, source, name), name)
+			began := time.Now()
+			want := outputAlone(t, reference, args...)
+			length, seed, struck := time.Since(began), testkit.Seed(t), 0
+
+			defer func() { t.Logf("%d strikes", struck) }()
+			for number := *from; struck < max(*strikes, 1); number++ {
+				r := drawRun(t, binary, seed, number)
+				r.Args, r.Modes, r.Lease, r.Env = args, nil, strikeLease, []string{"GOMAXPROCS=1"}
+
+				began = time.Now()
+				l := r.goLive()
+				struck += l.strikeTwice(l.over, length/2, killed, stopped, cut)
+				l.wantRest(want)
+				length = time.Since(began)
+			}
+		})
+	}
+}
+
+// playScene calls body with runs of a scene of the probe shapes, whose worker begins in a member.
+func playScene(t *testing.T, scene string, body func(*run)) {
+	repeat(t, buildProbe(t, woven, "shapes"), 1, func(r *run) {
+		r.spreadAll()
+		r.Args, r.Modes = []string{scene}, nil
+		body(r)
+	})
+}
+
+// finisher ends a scene of one task, and returns the id of the process that has finished the task.
+func (l *liveRun) finisher() (pid int) {
+	l.t.Helper()
+	rest := l.end()
+	l.wantExit(0)
+	if _, err := fmt.Sscanf(rest, "finished in %d\n", &pid); err != nil {
+		l.fatalf("the output ends with %q: %v", rest, err)
+	}
+	return pid
+}
+
+// A member that is asked to leave finishes the task that it has begun, so that no work is done twice.
+// It does not stay for a goroutine that only waits, and outstays its grace only for an exposed one.
+func TestSurvival_Drain(t *testing.T) {
+	for _, c := range []struct {
+		scene    string
+		grace    time.Duration
+		finishes bool
+	}{
+		{"computes", time.Hour, true},
+		{"sleeps", time.Hour, true},
+		{"waits", time.Hour, false},
+		{"endless", time.Millisecond, false},
+		{"listens", time.Millisecond, true},
+	} {
+		t.Run(c.scene, func(t *testing.T) {
+			t.Parallel()
+			playScene(t, c.scene, func(r *run) {
+				r.Grace = c.grace
+				l := r.goLive()
+				leaver := l.readNumber()
+				l.strike(left, leaver)
+				if finished := l.finisher() == leaver; finished != c.finishes {
+					r.fatalf("the member has finished its task: %t, want %t", finished, c.finishes)
+				}
+			})
+		})
+	}
+}
+
+func TestSurvival_AJoinerGetsWorkers(t *testing.T) {
+	for name, processes := range map[string]int{"alone": 1, "with a member": 2} {
+		t.Run(name, func(t *testing.T) {
+			playScene(t, "joins", func(r *run) {
+				r.Processes, r.Spread, r.Env = processes, nil, []string{"GOMAXPROCS=1"}
+				l := r.goLive()
+				l.readLine()
+				fmt.Fprintln(l.input, l.addMember())
+				l.wantRest("the new member works\n")
+			})
+		})
+	}
+}
+
+// A goroutine that kills its member ends the program at the third time, and not before.
+func TestSurvival_ThreeLosses(t *testing.T) {
+	t.Run("two members", func(t *testing.T) {
+		playScene(t, "poison", func(r *run) {
+			r.Processes = 3
+			l := r.goLive()
+			l.readNumber()
+			if l.finisher() != l.home.Pid {
+				r.fatalf("a member has outlived the task")
+			}
+		})
+	})
+	t.Run("three members", func(t *testing.T) {
+		playScene(t, "poison", func(r *run) {
+			r.Processes = 4
+			r.execute()
+			r.wantExit(protocol.ExitFatal)
+			r.wantStderr(sceneWorker + ` was lost with its process 3 times`)
+		})
+	})
+}
+
+// The members of a machine die together, but the hub learns of one loss after the other. A goroutine
+// that is sent from one dead member to the next has not killed them.
+func TestSurvival_AMachineIsOneLoss(t *testing.T) {
+	playScene(t, "endless", func(r *run) {
+		r.Processes, r.Lease = 6, time.Hour
+		l := r.goLive()
+		first := l.readNumber()
+		for _, p := range l.members {
+			stopAllThreads(p.Process)
+		}
+
+		l.strike(killed, first)
+		for len(l.members) > 0 {
+			testkit.Elapse(strikeLease) // home sends the goroutine on meanwhile
+			l.strike(killed, l.members[0].Pid)
+		}
+		l.finisher()
+	})
+}
+
+func TestSurvival_Exposure(t *testing.T) {
+	for name, c := range map[string]struct {
+		scene   string
+		survive launch.Survival
+		message string // empty if the program survives
+	}{
+		"default":       {"endless", launch.SurviveAuto, ""},
+		"off":           {"endless", launch.SurviveOff, sceneWorker},
+		"open socket":   {"exposed", launch.SurviveAlways, sceneWorker + `.*socket`},
+		"closed socket": {"closed", launch.SurviveAuto, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playScene(t, c.scene, func(r *run) {
+				r.Survive = c.survive
+				l := r.goLive()
+				l.strike(killed, l.readNumber())
+				if c.message == "" {
+					l.finisher()
+					return
+				}
+
+				l.end()
+				r.wantExit(protocol.ExitFatal)
+				r.wantStderr(`process \d \(.+\) was lost`, c.message)
+			})
+		})
+	}
+}
+
+func TestSurvival_IsExplained(t *testing.T) {
+	for scene, line := range map[string]string{"sleeps": `would survive`, "listens": `would not survive.*socket`} {
+		t.Run(scene, func(t *testing.T) {
+			t.Parallel()
+			playScene(t, scene, func(r *run) {
+				r.Modes = []string{protocol.ModeExplain}
+				r.execute()
+				r.wantExit(0)
+				r.wantStderr(`main\.runTasks`, line)
+				if scene == "sleeps" && strings.Contains(r.stderr.String(), "would not survive") {
+					r.fatalf("the worker is said to be exposed")
+				}
+			})
+		})
+	}
+}
