@@ -30,7 +30,7 @@ var added embed.FS
 //go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
-//go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/site.go placement/statement.go
+//go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/running.go placement/site.go placement/statement.go
 //go:embed spine/defaults.go spine/spine.go
 //go:embed tenure/sum.go tenure/tenure.go
 var copied embed.FS

@@ -31,7 +31,7 @@ const (
 )
 
 // explanation matches a line of ModeExplain.
-var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `)).*\n`)
+var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `|would (not )?survive)).*\n`)
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
@@ -57,6 +57,14 @@ func TestSteps(t *testing.T) {
 		inMode(protocol.ModeVerify)(r)
 		r.Modes = append(r.Modes, protocol.ModeSteps)
 	})
+}
+
+// A goroutine can go on from each of its checkpoints.
+func TestMoving(t *testing.T) {
+	if *arm64 {
+		return // survival is off there
+	}
+	testCorpus(t, woven, "condqueue contexts errgroup selects words zoo", 1, inMode(protocol.ModeMoves))
 }
 
 // No race is reported in programs that have none.

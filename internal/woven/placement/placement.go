@@ -2,7 +2,8 @@
 // machine, which is compiled into every woven program and therefore imports nothing. Every process
 // has one Placer, and one Site for each go statement.
 //
-// Only a goroutine that has not begun can travel. So the Placer judges it by its siblings:
+// A goroutine travels most cheaply before it has begun; running.go has the exceptions. So the Placer
+// judges it by its siblings:
 //
 //  1. As many goroutines of a go statement as there are processors start at once, where they are.
 //     So the stages of a pipeline and other partners stay together.
@@ -126,6 +127,8 @@ type Placer struct {
 	// nextTurn is the index in Situation.Others of the process that is dealt the next goroutine. This
 	// process has the turn behind the last.
 	nextTurn int
+
+	refuges int // counts the turns of Refuge
 }
 
 type idleProcess struct {

@@ -23,6 +23,7 @@ type DGUpperHalf interface {
 	Crash()
 	PrepareLastWords()
 	Effect()
+	BeforeCoroutine()
 	Fault(address uintptr)
 	OnlyThisProcess(function string)
 	HashesAddress(ofSharedObject bool)
@@ -31,6 +32,7 @@ type DGUpperHalf interface {
 	// Go reports whether it has taken over the go statement at pc, in a function called from caller.
 	Go(fn func(), pc, caller uintptr) bool
 	Finished(task *DGTask)
+	Summoned()                                        // see DGTask.Summon
 	Processors(caller uintptr) (processors, cpus int) // 0 unless the caller is of the program
 
 	Collect()
@@ -76,7 +78,7 @@ var (
 
 // dgGoroutine is a part of g. The compiler knows where its fields up to leafWrites are.
 type dgGoroutine struct {
-	level       uint8  // the barrier takes its slow path for cards in a state above this
+	stopsAt     uint8  // the barrier takes its slow path for cards whose state has one of these bits
 	leafCount   uint8  // the number of leafWrites that are under way
 	unseenDepth uint16 // the number of its calls of assembly or the kernel that are under way
 
@@ -87,6 +89,9 @@ type dgGoroutine struct {
 	foundClosed bool // a native channel operation returned where it would have panicked
 	printed     bool // it has text in dgPrinted
 	sharedMap   bool // it is changing a shared map, and holds the lock
+
+	knowsAddresses bool  // it has called DGExposeAddress
+	libraryLocks   int32 // see dgCountLibraryLock
 
 	privateMap *maps.Map // the private map that it is changing
 	parked     *uint32   // set to 1 once its native select waits
@@ -277,6 +282,12 @@ func dgEffect() {
 	}
 }
 
+func dgBeforeCoroutine() {
+	if DGInMember() {
+		DGUpper.BeforeCoroutine()
+	}
+}
+
 func dgFault() {
 	gp := getg()
 	if gp.sig == _SIGSEGV && DGIsAbsent(gp.sigcode1) {
@@ -307,6 +318,7 @@ func dgPrint(b []byte) bool {
 		len(b) > len(dgPrinted.text)-dgPrinted.length {
 		return false
 	}
+	gp.dgNoteEffect() // another goroutine may send this text with its own
 	dgPrinted.length += copy(dgPrinted.text[dgPrinted.length:], b)
 	gp.dg.printed = true
 	return true

@@ -13,9 +13,21 @@ import "unsafe"
 //
 //go:nosplit
 func DGExposeAddress(address uintptr) {
-	if span := dgSpanOfHeap(address); span != nil && !span.dgTags.exposed {
-		span.dgTags.exposed = true
+	if span := dgSpanOfHeap(address); span != nil {
+		getg().dg.knowsAddresses = true
+		if !span.dgTags.exposed {
+			span.dgTags.exposed = true
+		}
 	}
+}
+
+// DGKnowsAddresses reports whether the goroutine has turned an address on the heap into a number.
+func DGKnowsAddresses() bool { return getg().dg.knowsAddresses }
+
+// DGMayBeExposedAddress is DGMayBeExposed for any number.
+func DGMayBeExposedAddress(address uintptr) bool {
+	span := dgSpanOfHeap(address)
+	return span != nil && span.dgTags.exposed
 }
 
 // DGMayBeExposed reports whether DGExposeAddress was called for an object on the heap, or for a neighbour.

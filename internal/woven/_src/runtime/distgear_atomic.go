@@ -13,9 +13,10 @@ type DGAccess uint8
 
 // The kinds of access.
 const (
-	DGRead  DGAccess = iota
-	DGWrite          // whatever the value is
-	DGTake           // to lock a mutex: the token is of no use while another process has it locked
+	DGRead    DGAccess = iota
+	DGWrite            // whatever the value is
+	DGWrite64          // DGWrite for a word of 8 bytes
+	DGTake             // to lock a mutex: the token is of no use while another process has it locked
 
 	// With these, several processes can change a word at once: see member/sums.go.
 	DGAddTo32 // an addition whose result is unused
@@ -64,7 +65,7 @@ func DGCachedToken(p unsafe.Pointer) (mayLoad, mayChange bool) {
 //go:nosplit
 func dgMayChange(p unsafe.Pointer) bool {
 	state := dgCards[DGCard(p)]
-	return state == dgPrivate || state <= getg().dg.level && *dgTokenEntry(p) == uintptr(p)
+	return state == dgPrivate || state&getg().dg.stopsAt == 0 && *dgTokenEntry(p) == uintptr(p)
 }
 
 // dgAdditionEntry is the entry of dgTokens that allows only additions without a result, to an aligned
@@ -97,14 +98,14 @@ func dgMayAdd(p unsafe.Pointer, width uint8) bool {
 		return true
 	}
 	entry := *dgTokenEntry(p)
-	return state <= getg().dg.level && (entry == dgAdditionEntry(p, width) || entry == uintptr(p))
+	return state&getg().dg.stopsAt == 0 && (entry == dgAdditionEntry(p, width) || entry == uintptr(p))
 }
 
 // dgMayLoad reports whether a word may be loaded at once, before any call.
 //
 //go:nosplit
 func dgMayLoad(p unsafe.Pointer) bool {
-	return dgCards[DGCard(p)] == dgPrivate || *dgTokenEntry(p)|uintptr(getg().dg.level) == uintptr(p)|1
+	return dgCards[DGCard(p)] == dgPrivate || *dgTokenEntry(p)|uintptr(bool2int(getg().dg.stopsAt == dgUnwatched)) == uintptr(p)|1
 }
 
 // dgHold is what keeps a word from leaving during one operation.
@@ -254,7 +255,7 @@ func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
 		if result, performed := dgChangeAtHome(p, DGWordChange{Op: op, Wide: true, Old: old, Value: v}); performed {
 			return result
 		}
-		hold = dgAcquire(p, DGWrite)
+		hold = dgAcquire(p, DGWrite64)
 	}
 
 	switch word := (*uint64)(p); op {
@@ -281,7 +282,7 @@ func DGCompareAndSwapPointer(p *unsafe.Pointer, old, v unsafe.Pointer) bool {
 	DGEndStepOutsideSection()
 	hold := dgNotHeld
 	if !dgMayChange(unsafe.Pointer(p)) {
-		hold = dgAcquire(unsafe.Pointer(p), DGWrite)
+		hold = dgAcquire(unsafe.Pointer(p), DGWrite64)
 	}
 	swapped := atomic_casPointer(p, old, v)
 	hold.release()
@@ -296,7 +297,7 @@ func DGSwapPointer(p *unsafe.Pointer, v unsafe.Pointer) unsafe.Pointer {
 	DGEndStepOutsideSection()
 	hold := dgNotHeld
 	if !dgMayChange(unsafe.Pointer(p)) {
-		hold = dgAcquire(unsafe.Pointer(p), DGWrite)
+		hold = dgAcquire(unsafe.Pointer(p), DGWrite64)
 	}
 	old := atomic.Loadp(unsafe.Pointer(p))
 	for !atomic_casPointer(p, old, v) {

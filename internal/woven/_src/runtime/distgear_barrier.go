@@ -29,17 +29,20 @@ const (
 	DGSmallWrite = 64
 )
 
-// The states of a card.
+// The states of a card. One that a step owns lacks some of dgLaneBits: see distgear_lanes.go.
 const (
-	dgPrivate = iota
-	dgHot
-	dgArmed
+	dgLaneBits = 0x7f
+	dgCool     = 0x80
+
+	dgPrivate = 0
+	dgHot     = dgLaneBits
+	dgArmed   = dgLaneBits | dgCool
 )
 
-// The levels of a goroutine. A watched one takes the slow path for hot cards too.
+// The bits that a goroutine stops at. A watched one takes the slow path for hot cards too.
 const (
-	dgWatched   = dgPrivate
-	dgUnwatched = dgHot
+	dgWatched   = dgArmed
+	dgUnwatched = dgCool
 )
 
 var (
@@ -64,11 +67,11 @@ func DGCard(p unsafe.Pointer) uint32 { return uint32(uintptr(p)) >> dgCardShift 
 
 // DGHeat makes a card hot if it is armed.
 func DGHeat(card uint32) {
-	if dgCards[card] != dgArmed {
+	if dgCards[card]&dgCool == 0 {
 		return
 	}
 	lock(&dgHotLock)
-	if dgCards[card] == dgArmed {
+	if dgCards[card]&dgCool != 0 {
 		dgHeatLocked(card)
 	}
 	unlock(&dgHotLock)
@@ -86,11 +89,15 @@ func dgHeatLocked(card uint32) {
 	// The state comes last, because it lets writes through on the fast path.
 	dgHotCards[dgHotCount] = card
 	dgHotCount++
-	atomic.Store8(&dgCards[card], dgHot)
+	if state := dgCards[card]; state == dgPrivate {
+		atomic.Store8(&dgCards[card], dgHot)
+	} else {
+		atomic.Store8(&dgCards[card], state&^dgCool)
+	}
 }
 
 // DGIsHot reports whether a card is hot.
-func DGIsHot(card uint32) bool { return atomic.Load8(&dgCards[card]) == dgHot }
+func DGIsHot(card uint32) bool { return int8(atomic.Load8(&dgCards[card])) > 0 }
 
 // DGHotCards returns the hot cards. The list is valid until DGCoolDown.
 func DGHotCards() []uint32 {
@@ -107,7 +114,7 @@ func DGCoolDown() []uint32 {
 	cards := dgCooledCards[:copy(dgCooledCards[:], dgHotCards[:dgHotCount])]
 	if dgMayCoolDown() {
 		for _, card := range cards {
-			dgCards[card] = dgCoolState(card)
+			dgCards[card] = dgCoolState(card) & (dgCards[card] | dgCool) // it keeps its owner
 		}
 		dgHotCount = 0
 		clear(dgHotObjects[:])

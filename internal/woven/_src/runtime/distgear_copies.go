@@ -85,8 +85,8 @@ func DGLoadValue(p unsafe.Pointer) (typ, data unsafe.Pointer) {
 // DGBeginValueChange precedes a change of an atomic.Value, and DGUpper.Unlock must follow.
 func DGBeginValueChange(p unsafe.Pointer) {
 	DGEndStepOutsideSection()
-	DGUpper.AcquireWord(p, DGWrite)
-	DGMarkWord(add(p, 8))
+	DGUpper.AcquireWord(p, DGWrite64)
+	DGMarkWord(add(p, 8), DGWrite64)
 }
 
 // DGWithWorldStopped calls f, which must not wait, while no other goroutine runs.

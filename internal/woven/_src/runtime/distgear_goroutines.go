@@ -14,9 +14,13 @@ type DGTask struct {
 	// Seen is set before the goroutine's first effect, unless it is nil.
 	Seen *atomic.Bool
 
+	// Relatives is the number of goroutines and timers in its family, with itself. It is nil if Seen is.
+	Relatives *int
+
 	dgMeasurement
 
 	g             *g
+	summoned      bool
 	falseAlarms   uint8
 	falseAlarmsAt int64
 }
@@ -41,15 +45,45 @@ func (t *DGTask) watchingIsCostly() bool {
 func DGNoteEffect() { getg().dgNoteEffect() }
 
 func (gp *g) dgNoteEffect() {
-	if gp.dg.level != dgWatched {
+	if gp.dg.stopsAt == dgUnwatched {
 		return
 	}
-	if task := gp.dg.task; task != nil && task.Seen != nil {
-		task.Seen.Store(true)
-	}
+	gp.dg.task.noteEffect()
 	if DGProcess != 0 && !DGReportWrites && !DGSteps {
-		gp.dg.level = dgUnwatched
+		gp.dg.stopsAt = dgUnwatched
 	}
+}
+
+// DGEffectNoted is set after the runtime has set the Seen of any task, and before the effect.
+var DGEffectNoted atomic.Bool
+
+func (t *DGTask) noteEffect() {
+	if t != nil && t.Seen != nil {
+		t.Seen.Store(true)
+		DGEffectNoted.Store(true)
+	}
+}
+
+// KeepsStep reports whether the goroutine's step lasts until its next checkpoint. No other goroutine has its
+// private locks and channels then, and the upper half ends the step for shared ones. t may be nil.
+func (t *DGTask) KeepsStep() bool {
+	return DGCheckpoints && t != nil && t.Seen != nil && *t.Relatives == 1 && !t.Seen.Load()
+}
+
+// Summon has a goroutine that has begun and has not finished call Summoned at its next synchronisation, also a
+// private one. It uses the hook of probes, so that other goroutines pay nothing.
+func (t *DGTask) Summon() {
+	t.summoned = true
+	t.g.dg.probe = t
+}
+
+// AwaitsOthers reports whether the goroutine waits for a condition, a wait group or nothing at all.
+func (t *DGTask) AwaitsOthers() bool {
+	if !t.Sleeps() || t.g.dg.inside {
+		return false
+	}
+	reason := t.g.waitreason
+	return readgstatus(t.g) == _Gwaiting && (reason == waitReasonSyncCondWait || reason == waitReasonSyncWaitGroupWait || reason == waitReasonSelectNoCases)
 }
 
 // dg_newproc is a go statement outside the runtime.
@@ -61,7 +95,9 @@ func dg_newproc(fn *funcval) {
 		DGCopies.AtGoStatement(pc)
 	}
 	if fn == nil || DGIsCopy || !dgCanBlock() || getg().bubble != nil || !DGUpper.Go(f, pc, dgCallersCaller()) {
-		DGNoteEffect()
+		if !DGCheckpoints { // with those, each effect of a goroutine that is not tracked exposes all others
+			DGNoteEffect()
+		}
 		DGGo(f, pc)
 	}
 }

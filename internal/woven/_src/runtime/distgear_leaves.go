@@ -18,14 +18,14 @@ const dgMostLeafWrites = 4
 //
 //go:nosplit
 func dgAnnounceLeaf() {
-	// A short write to hot cards is the usual case: one load has the states of its cards.
+	// A short write to hot or owned cards is the usual case: one load has the states of its cards.
 	gp := getg()
-	if gp.dg.leafCount == 1 && gp.dg.level != dgWatched {
+	if gp.dg.leafCount == 1 {
 		w := gp.dg.leafWrites[0]
 		if card := dgCardAt(w.start); w.size <= 7*DGCardSize && card < DGCardCount-8 {
-			const allArmed = 0x0101010101010101 * dgArmed
+			stops := 0x0101010101010101 * uint64(gp.dg.stopsAt)
 			further := (w.start%DGCardSize + w.size - 1) / DGCardSize
-			if *(*uint64)(unsafe.Pointer(&dgCards[card]))&allArmed<<((56-8*further)%64) == 0 {
+			if *(*uint64)(unsafe.Pointer(&dgCards[card]))&stops<<((56-8*further)%64) == 0 {
 				return
 			}
 		}
@@ -38,13 +38,11 @@ func dgHeatLeaf(gp *g) {
 		if w.size == 0 || dgCards[dgCardAt(w.start)] == dgPrivate {
 			continue
 		}
-		if w = w.widened(); gp.dg.level != dgWatched && w.size == DGWholeObject && dgIsHotObject(w.start) {
+		if w = w.widened(); gp.dg.stopsAt == dgUnwatched && w.size == DGWholeObject && dgIsHotObject(w.start) {
 			continue
 		}
 		if dgIsSharedAddress(w.start) {
-			gp.dgNoteEffect()
-			gp.dgMarkUnseen(w)
-			w.heat()
+			gp.dgNoteUnseen(w)
 		}
 	}
 }

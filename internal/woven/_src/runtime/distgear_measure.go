@@ -161,7 +161,7 @@ func (t *DGTask) endMeasuring() {
 
 // endCounting has no write barrier, which is not allowed everywhere. dg.task keeps the task alive.
 func (t *DGTask) endCounting() {
-	if gp := getg(); gp.dg.probe != nil {
+	if gp := getg(); gp.dg.probe != nil && t.Probe != nil && !t.summoned {
 		t.Probe.endedAfter = t.WorkedUntil(nanotime())
 		*(*uintptr)(unsafe.Pointer(&gp.dg.probe)) = 0
 	}
@@ -209,7 +209,7 @@ func dgScheduled(gp *g) {
 func dgYield() {
 	if gp := getg(); !gp.dg.inside && gp.m.curg == gp && DGProcess == 1 {
 		DGYields++
-		if task := gp.dg.probe; task != nil {
+		if task := gp.dg.probe; task != nil && task.Probe != nil {
 			task.Probe.Syncs[DGMeeting].Count++
 		}
 	}
@@ -244,6 +244,17 @@ func dgCount(kind DGSyncKind, address uintptr, n int64) {
 	gp := getg()
 	task := gp.dg.probe
 	if task == nil || gp.dg.inside || gp.m.locks != 0 {
+		return
+	}
+
+	if isCounted := task.Probe != nil && task.Probe.endedAfter == 0; task.summoned || !isCounted {
+		if kind == DGCalling || !dgCanBlock() {
+			return
+		}
+		if task.summoned = false; !isCounted {
+			*(*uintptr)(unsafe.Pointer(&gp.dg.probe)) = 0 // as in endCounting
+		}
+		DGUpper.Summoned()
 		return
 	}
 

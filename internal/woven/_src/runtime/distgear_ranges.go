@@ -74,7 +74,7 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 
 	// An object that is just being shared gets all its cards hot anyway.
 	if dgCards[DGCard(p)] != dgPrivate {
-		if gp, w := getg(), (dgWrite{uintptr(p), size}); gp.dg.level == dgWatched && size > 0 && !DGIsCopy {
+		if gp, w := getg(), (dgWrite{uintptr(p), size}); gp.dg.stopsAt == dgWatched && size > 0 && !DGIsCopy && !DGCheckpoints {
 			systemstack(func() { gp.dgWatchWrite(w, 0) })
 		}
 		dgMarkOrHeat(p, size, sys.GetCallerPC())
@@ -90,8 +90,9 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 func dgMarkOrHeat(p unsafe.Pointer, size, pc uintptr) {
 	if gp := getg(); !gp.dgLogsSteps() {
 		DGHeatRange(uintptr(p), size)
-	} else if dgIsSharedAddress(uintptr(p)) {
-		gp.dgMarkRange(dgWrite{uintptr(p), size}, gp.dgOrigin(pc))
+	} else if w := (dgWrite{uintptr(p), size}); !gp.dgOwns(w) && dgIsSharedAddress(w.start) {
+		gp.dgMarkRange(w, gp.dgOrigin(pc))
+		gp.dgCountSlowWrite(DGCard(p), dgSlowWriteCost)
 	}
 }
 

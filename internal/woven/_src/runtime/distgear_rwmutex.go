@@ -31,13 +31,17 @@ func (m *DGRWMutex) RLock() {
 		return
 	}
 
+	if DGProcess > 1 {
+		dgCountLibraryLock(unsafe.Pointer(m), 1)
+	}
+
 	readers, state := unsafe.Pointer(&m.readers), unsafe.Pointer(&m.state)
 	if dgMayAdd(readers, 4) && dgMayLoad(state) || dgIsPrivateWord(readers) {
 		atomic.Xadd(&m.readers, 1)
 		if atomic.Load(&m.state)&dgWriter == 0 {
 			return
 		}
-		m.RUnlock()
+		m.uncount()
 	} else if m.TryRLock() {
 		return
 	}
@@ -57,7 +61,7 @@ func (m *DGRWMutex) TryRLock() bool {
 		return false // to count a reader now would take the tokens from the writer for nothing
 	}
 	if m.count(1); m.hasWriter() {
-		m.RUnlock()
+		m.uncount()
 		return false
 	}
 	return true
@@ -72,7 +76,15 @@ func (m *DGRWMutex) RUnlock() {
 		return
 	}
 
+	if DGProcess > 1 {
+		dgCountLibraryLock(unsafe.Pointer(m), -1)
+	}
 	dgEndStep()
+	m.uncount()
+}
+
+// uncount takes back the count of a reader, and lets a writer go on that waits for it.
+func (m *DGRWMutex) uncount() {
 	var left uint32
 	var writerWaits bool
 	readers, state := unsafe.Pointer(&m.readers), unsafe.Pointer(&m.state)

@@ -29,6 +29,12 @@ type dgStep struct {
 	marks, latest *dgMarks       // the newest of its list, and the one that it has used last
 	maps          unsafe.Pointer // the upper half's list of the maps that it has changed
 	locks         []*dgCopyMutex // see distgear_locks.go
+
+	// These are for members: see distgear_lanes.go.
+	lane       uint8      // 0: it owns no card
+	slowWrites [16]uint8  // by a hash of the card
+	cost       uintptr    // what it has yet to add to DGCostOfSteps
+	vague      [3]dgWrite // the latest ranges that it has marked so
 }
 
 // dgMarks has the bytes that a step has written on one card. The card keeps its twin meanwhile. dgHotLock
@@ -45,8 +51,12 @@ type dgMarks struct {
 // The origins of marks. Any other is the address of code that has written without a shared lock.
 const (
 	DGGuarded = iota
-	DGVague   // the bytes that assembly, the kernel or an atomic operation may have written
+	DGOwned   // the bytes that the step may have written on the barrier's fast path
+	DGVague   // the bytes that assembly or the kernel may have written
 )
+
+// isExact reports whether no other goroutine writes the marked bytes, in a program without races.
+func (m *dgMarks) isExact() bool { return m.origin != DGOwned && m.origin != DGVague }
 
 // dgMostVague is the size of the largest unseen write that is marked. Each call would pay for all of it.
 const dgMostVague = 256 << 10
@@ -81,32 +91,67 @@ func (gp *g) dgMarkRange(w dgWrite, origin uintptr) {
 	}
 }
 
-// dgMarkUnseen marks what an unseen call may write. Its cards must be heated too.
-func (gp *g) dgMarkUnseen(w dgWrite) {
-	if !gp.dgLogsSteps() {
-		return
-	}
-	if w = w.resolved(); w.size <= dgMostVague {
-		gp.dgMarkRange(w, DGVague)
-	} else {
-		gp.dg.step.open, gp.dg.step.sweeps = true, true
+// dgNoteMarkedWrite counts a write as an effect, unless a checkpoint may yet go with its step.
+func (gp *g) dgNoteMarkedWrite() {
+	if !DGCheckpoints {
+		gp.dgNoteEffect()
 	}
 }
 
-// DGMarkWord precedes an atomic change of a shared word.
-func DGMarkWord(p unsafe.Pointer) {
-	size := uintptr(8)
-	if uintptr(p)%8 == 4 {
-		size = 4
+// dgNoteUnseen marks and heats the shared memory that an unseen call may write.
+func (gp *g) dgNoteUnseen(w dgWrite) {
+	if !gp.dgLogsSteps() {
+		gp.dgNoteEffect()
+		w.heat()
+		return
 	}
-	getg().dgMarkRange(dgWrite{uintptr(p), size}, DGVague)
+
+	// Assembly is often called again and again for parts of one buffer.
+	step, whole := &gp.dg.step, w.resolved()
+	gp.dgCountSlowWrite(dgCardAt(w.start), dgSlowWriteCost)
+	for _, marked := range &step.vague {
+		if marked.start <= whole.start && whole.start+whole.size <= marked.start+marked.size {
+			return
+		}
+	}
+
+	if whole.size > dgMostVague && (w.size == DGWholeObject || !DGCheckpoints) {
+		gp.dgNoteEffect()
+		step.open, step.sweeps = true, true
+	} else {
+		gp.dgMarkRange(whole, DGVague)
+		if gp.dgNoteMarkedWrite(); DGCheckpoints {
+			copy(step.vague[1:], step.vague[:])
+			step.vague[0] = whole
+			step.cost += whole.size / 8
+		}
+	}
+	w.heat()
+}
+
+// DGMarkWord precedes an atomic change of a shared word.
+func DGMarkWord(p unsafe.Pointer, access DGAccess) {
+	size := uintptr(4)
+	if access == DGWrite64 || access == DGAddTo64 {
+		size = 8
+	}
+	getg().dgMarkRange(dgWrite{uintptr(p), size}, DGGuarded)
+}
+
+// DGBeforeReceive is the barrier for the place of a received value that a checkpoint has made shared.
+func DGBeforeReceive(p unsafe.Pointer, size uintptr) {
+	DGSetInside(false)
+	dgBeforeRange(p, size)
+	DGSetInside(true)
 }
 
 // dgMark sets bits for the 64 aligned bytes around an address.
 func (gp *g) dgMark(address uintptr, bits uint64, origin uintptr) {
 	m, card := gp.dg.step.latest, address&^(DGCardSize-1)
 	if m == nil || m.card != card || m.origin != origin {
-		m = gp.dgMarksFor(card, origin)
+		lock(&dgHotLock)
+		m = gp.dgMarksLocked(card, origin)
+		unlock(&dgHotLock)
 	}
 
 	m.bytes[address%DGCardSize/64] |= bits
@@ -115,8 +160,7 @@ func (gp *g) dgMark(address uintptr, bits uint64, origin uintptr) {
 	}
 }
 
-func (gp *g) dgMarksFor(card, origin uintptr) *dgMarks {
-	lock(&dgHotLock)
+func (gp *g) dgMarksLocked(card, origin uintptr) *dgMarks {
 	dgUseTwin(card)
 	step, header := &gp.dg.step, dgHeaderOf(*dgTwinNumber(card))
 	m := header.marks
@@ -135,7 +179,6 @@ func (gp *g) dgMarksFor(card, origin uintptr) *dgMarks {
 		m.nextOfStep, step.marks = step.marks, m
 		m.onTwin, header.marks = header.marks, m
 	}
-	unlock(&dgHotLock)
 
 	step.open, step.latest = true, m
 	return m
@@ -166,6 +209,10 @@ func DGMapsOfStep() *unsafe.Pointer {
 // the hot cards may have more of the step. The caller holds the upper half's lock.
 func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps bool) {
 	step := &getg().dg.step
+	getg().dgLeaveLane()
+	clear(step.slowWrites[:])
+	clear(step.vague[:])
+
 	var oldest *dgMarks
 	for m := step.marks; m != nil; m = step.marks {
 		step.marks, m.nextOfStep, oldest = m.nextOfStep, oldest, m
@@ -191,12 +238,15 @@ func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps
 }
 
 // DGUnmarked returns the bytes in a range of one card that differ from its twin, and that no open step has
-// marked. With alsoVague it disregards vague marks.
+// marked. With alsoVague it disregards marks that are not exact, and the bytes under those are an effect of
+// their goroutines.
 func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
 	// Memory is read first: a write that is seen here has had its barrier.
 	twin := DGTwin(p)
-	for i := range size {
-		if atomic.Load8((*byte)(add(p, i))) != *(*byte)(add(twin, i)) {
+	for i := uintptr(0); i < size; i++ {
+		if (uintptr(p)+i)%8 == 0 && i+8 <= size && atomic.Load64((*uint64)(add(p, i))) == *(*uint64)(add(twin, i)) {
+			i += 7
+		} else if atomic.Load8((*byte)(add(p, i))) != *(*byte)(add(twin, i)) {
 			at := (uintptr(p) + i) % DGCardSize
 			bytes[at/64] |= 1 << (at % 64)
 		}
@@ -204,12 +254,34 @@ func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
 
 	lock(&dgHotLock)
 	for m := dgMarksOn(uintptr(p)); m != nil; m = m.onTwin {
-		for i := 0; i < len(bytes) && (m.origin != DGVague || !alsoVague); i++ {
+		for i := 0; i < len(bytes) && (m.isExact() || !alsoVague); i++ {
 			bytes[i] &^= atomic.Load64(&m.bytes[i])
 		}
 	}
 	unlock(&dgHotLock)
+
+	if alsoVague && DGCheckpoints {
+		DGOthersHaveMarked(uintptr(p), &bytes, true)
+	}
 	return bytes
+}
+
+// DGOthersHaveMarked reports whether the step of another goroutine has any of some bytes of a card. With taken,
+// the caller encodes those bytes, which is an effect of that goroutine.
+func DGOthersHaveMarked(card uintptr, bytes *DGMask, taken bool) (marked bool) {
+	lock(&dgHotLock)
+	for m := dgMarksOn(card); m != nil; m = m.onTwin {
+		for i := 0; i < len(bytes) && m.writer.ptr() != getg(); i++ {
+			if bytes[i]&atomic.Load64(&m.bytes[i]) == 0 {
+				continue
+			}
+			if marked = true; taken {
+				m.writer.ptr().dg.task.noteEffect()
+			}
+		}
+	}
+	unlock(&dgHotLock)
+	return marked
 }
 
 // dgEndStep precedes an operation that may let another goroutine go on.
@@ -233,7 +305,7 @@ func DGEndStepOutsideSection() {
 
 //go:noinline
 func dgFinishStep(inSectionToo bool) {
-	if gp := getg(); gp.dg.step.open && dgCanBlock() && (inSectionToo || !gp.dgHoldsSharedLock()) {
+	if gp := getg(); gp.dg.step.open && !gp.dg.task.KeepsStep() && dgCanBlock() && (inSectionToo || !gp.dgHoldsSharedLock()) {
 		DGUpper.FinishStep()
 	}
 }

@@ -27,14 +27,15 @@ func dgAnnounceStore(gp *g, pc uintptr) {
 
 	if gp.dgLogsSteps() {
 		if dgIsSharedAddress(address) {
-			gp.dgNoteEffect()
+			gp.dgNoteMarkedWrite()
 			gp.dgMarkStore(gp.dg.store, gp.dgOrigin(pc))
 		}
+		gp.dgCountSlowWrite(card, dgSlowWriteCost)
 		return
 	}
 
 	// Only the mode that looks for races needs more than the first piece.
-	for gp.dg.level == dgWatched && bytes != 0 {
+	for gp.dg.stopsAt == dgWatched && bytes != 0 {
 		size := sys.TrailingZeros64(^bytes)
 		if gp.dgWatchWrite(dgWrite{address, uintptr(size)}, pc); !DGReportWrites {
 			break

@@ -13,11 +13,18 @@ const dgStarving = 1e6
 
 var (
 	// dgDepartures counts the tokens that have left this process.
-	dgDepartures atomic.Uint32
+	dgDepartures atomic.Uint64
 
 	// dgArrivals numbers the goroutines that have had to wait for a mutex.
 	dgArrivals atomic.Uint32
 )
+
+// DGSetProcess sets DGProcess. A goroutine may arrive with another process's dgDepartures in its frames, so each
+// process counts those in a range of its own.
+func DGSetProcess(number uint32) {
+	DGProcess = number
+	dgDepartures.Add(int64(number) << 40)
+}
 
 // DGTokenLeft wakes one sleeper at a word whose token has left, because no change made elsewhere
 // would. That goroutine waits for the token on behalf of the others.
@@ -37,6 +44,9 @@ func DGLock(mutex *uint32) {
 	}
 
 	dgCountLock(p)
+	if DGProcess > 1 {
+		dgCountLibraryLock(p, 1)
+	}
 	if dgMayChange(p) || dgIsPrivateWord(p) {
 		if dgRunsAlone() && *mutex == 0 {
 			*mutex = 1
@@ -105,6 +115,10 @@ func DGUnlock(mutex *uint32) {
 			return
 		}
 		dgEndStep()
+	}
+
+	if DGProcess > 1 {
+		dgCountLibraryLock(p, -1)
 	}
 
 	var was uint32

@@ -85,7 +85,7 @@ func dgCoolState(card uint32) (state uint8) {
 
 // dgIsWritable reports whether the barrier's fast path lets writes reach an address.
 func dgIsWritable(address uintptr) bool {
-	return dgCards[dgCardAt(address)] == dgHot || dgCards[dgCardAt(address-DGCardSize)] == dgHot
+	return DGIsHot(dgCardAt(address)) || DGIsHot(dgCardAt(address-DGCardSize))
 }
 
 func dgTwinNumber(address uintptr) *uint32 { return &dgWindows[address>>32].twins[dgCardAt(address)] }
@@ -204,6 +204,10 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 
 // dgWatchRange puts an object on its cards, and either heats them or arms the private ones.
 func dgWatchRange(start, end uintptr, heat bool) {
+	if heat && DGCheckpoints {
+		DGUnsettled.Store(true)
+	}
+
 	lock(&dgHotLock)
 	for address := start; address < end; address += dgOnCard(address, end) {
 		w, card := dgWindows[address>>32], dgCardAt(address)
@@ -226,8 +230,12 @@ func dgWatchRange(start, end uintptr, heat bool) {
 			dgUseTwin(address)
 		}
 
+		if DGCheckpoints {
+			dgDisown(address, dgOnCard(address, end))
+		}
+
 		// A write that is past its barrier will not heat the card, so that is done here.
-		if (heat || dgAlwaysAllHot) && dgCards[card] != dgHot {
+		if (heat || dgAlwaysAllHot) && !DGIsHot(card) {
 			dgHeatLocked(card)
 		} else if dgCards[card] == dgPrivate {
 			if dgAllHot.Load() {

@@ -68,7 +68,7 @@ func DGEndUnseen() { getg().dg.unseenDepth-- }
 //go:nosplit
 func dgBeginAssembly() {
 	DGBeginUnseen()
-	if gp := getg(); len(dgNamedByAssembly) > 0 && gp.dg.level == dgWatched {
+	if gp := getg(); len(dgNamedByAssembly) > 0 && gp.dg.stopsAt != dgUnwatched {
 		systemstack(func() { gp.dgNoteEffect() })
 	}
 }
@@ -110,9 +110,7 @@ func (gp *g) dgAnnounce(w dgWrite) {
 		a.count = dgMostAnnounced + 1
 	}
 	if dgCards[dgCardAt(w.start)] != dgPrivate && dgIsSharedAddress(w.start) {
-		gp.dgNoteEffect()
-		gp.dgMarkUnseen(w)
-		w.heat()
+		gp.dgNoteUnseen(w)
 	}
 }
 
@@ -133,7 +131,7 @@ func (gp *g) dgAnnounceAll() {
 	lock(&dgHotLock)
 	for i, eight := range (*[DGCardCount / 8]uint64)(unsafe.Pointer(&dgCards)) {
 		for card := uint32(8 * i); eight != 0 && card < uint32(8*i+8); card++ {
-			if dgCards[card] == dgArmed {
+			if dgCards[card]&dgCool != 0 {
 				dgHeatLocked(card)
 			}
 		}

@@ -33,3 +33,9 @@ func (p *Pool) dgReturnsHome(item any) bool {
 	member.StartAtHome(func() { pool.Put(returned) })
 	return true
 }
+
+func init() { member.PutIntoPool = func(pool unsafe.Pointer, item any) { (*Pool)(pool).Put(item) } }
+
+func (p *Pool) dgKeeps(item any) bool { return member.KeepPooled(unsafe.Pointer(p), item) }
+
+func (p *Pool) dgTakeKept() any { return member.TakePooled(unsafe.Pointer(p)) }

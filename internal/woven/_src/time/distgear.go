@@ -25,18 +25,21 @@ func dgCall(owner uint32, f func()) {
 
 func (t *Ticker) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointer(t)) }
 
-// AfterFunc makes a member indispensable while the function has yet to run, like a goroutine.
+// AfterFunc lets a function that has yet to run count like a goroutine of the caller's family.
 func AfterFunc(d Duration, f func()) *Timer {
 	if !member.Tracked() {
 		return AfterFuncNative(d, f)
 	}
 
-	member.AddTimers(1)
-	t := AfterFuncNative(d, func() {
-		member.BeginTimer()
+	// The timer is its own key, so it must not fire before it is known.
+	var t *Timer
+	t = AfterFuncNative(maxDuration, func() {
+		member.BeginTimer(unsafe.Pointer(t))
 		f()
 	})
 	t.dgHolds = true
+	member.AddTimer(unsafe.Pointer(t))
+	t.ResetNative(d)
 	return t
 }
 
@@ -51,7 +54,7 @@ func (t *Timer) Stop() bool {
 
 	pending := t.StopNative()
 	if pending && t.dgHolds {
-		member.AddTimers(-1)
+		member.RemoveTimer(unsafe.Pointer(t))
 	}
 	return pending
 }
@@ -64,11 +67,11 @@ func (t *Timer) Reset(d Duration) bool {
 	}
 
 	if t.dgHolds {
-		member.AddTimers(1)
+		member.AddTimer(unsafe.Pointer(t))
 	}
 	pending := t.ResetNative(d)
 	if pending && t.dgHolds {
-		member.AddTimers(-1)
+		member.RemoveTimer(unsafe.Pointer(t))
 	}
 	return pending
 }

@@ -63,8 +63,11 @@ func (fd *FD) Write(p []byte) (int, error) {
 		runtime.DGCountCalls(unsafe.Pointer(fd), 1, len(p))
 	}
 	owner := fd.dgOwner()
-	if owner == 0 || (fd.Sysfd == 1 || fd.Sysfd == 2) && !runtime.DGIsShared(unsafe.Pointer(fd)) {
+	if owner == 0 {
 		return fd.WriteNative(p)
+	}
+	if (fd.Sysfd == 1 || fd.Sysfd == 2) && !runtime.DGIsShared(unsafe.Pointer(fd)) {
+		return syscall.Write(fd.Sysfd, p) // it takes a checkpoint, which must not find the descriptor locked
 	}
 
 	var n int

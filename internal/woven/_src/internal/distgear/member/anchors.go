@@ -47,6 +47,8 @@ type anchorSearch struct {
 	anchor  string // what it has found, or ""
 	sawFile bool
 
+	callsKernel bool // the code that it has followed names package syscall
+
 	objects, bytes int64 // that would become shared
 	steps, words   int64 // the objects that it has visited, and the pointers in them
 }
@@ -109,8 +111,13 @@ func (s *anchorSearch) find(run func()) bool {
 		return false
 	}
 	s.site.Searched = true
+	s.weighVariables()
+	s.thorough = s.site.mayMeetNewMapping()
+	return !s.isOver()
+}
 
-	// The first goroutine that travels takes all variables with it.
+// weighVariables adds the cost of all variables, which the first goroutine that travels takes with it.
+func (s *anchorSearch) weighVariables() {
 	if !image.shared && len(departures) == 0 && s.budget != placement.Unlimited {
 		s.site.heaviest = "the program's variables"
 		s.weighing = true
@@ -120,8 +127,6 @@ func (s *anchorSearch) find(run func()) bool {
 		s.visitPending()
 		s.weighing = false
 	}
-	s.thorough = s.site.mayMeetNewMapping()
-	return !s.isOver()
 }
 
 func (s *anchorSearch) visitPending() {
@@ -193,6 +198,9 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	}
 	if !isFunction && asksForDescriptors(uintptr(p)) {
 		s.site.usesDescriptors = true
+	}
+	if !isFunction && stringslite.HasPrefix(runtime.FuncForPC(uintptr(p)).Name(), "syscall.") {
+		s.callsKernel = true
 	}
 	if !isFunction && uintptr(p)%wordSize == 0 && runtime.DGImageRest(p) > wordSize {
 		s.followCode(*(*uintptr)(p)) // if p is a function value

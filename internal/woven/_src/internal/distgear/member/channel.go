@@ -190,7 +190,8 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 		return false
 	}
 
-	runtime.DGNoteEffect()
+	finishStep()
+	noteEffect("")
 	c.closed, c.closedHere = true, true
 	c.noteBufferChange()
 	c.serveWaiters()
@@ -198,6 +199,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 	// Goroutines that wait elsewhere learn of the close from the commit alone.
 	wakeAll()
 	commitNow()
+	checkpoint()
 	return true
 }
 

@@ -34,6 +34,9 @@ func share(private object) *object {
 	objectsMade++
 	register(o)
 	o.declare()
+	if runtime.DGCheckpoints {
+		tetherTo(o)
+	}
 	draft.unfilled = append(draft.unfilled, o)
 	return o
 }
@@ -61,6 +64,7 @@ func commit() {
 	before := table.bytes
 	encodeDrop()
 	encodeDepartures()
+	encodeRecords()
 	encodeShares(beginNote())
 	endNoteTo(&draft.channels, protocol.Home)
 
@@ -75,10 +79,12 @@ func commit() {
 		if runtime.DGSteps {
 			settleYoungObjects()
 		}
+		settled := objectsMade
 		compareHotCards()
 		encodeChangedMaps()
 		fillNewObjects()
 		if !draft.again {
+			runtime.DGUnsettled.Store(objectsMade != settled)
 			break
 		}
 	}
@@ -99,7 +105,7 @@ func commit() {
 	m := &draft.message
 	addressCommit(m)
 	body, hasRecords := takeDraft()
-	if hasRecords || len(m.Seen)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 || m.Needs != 0 {
+	if hasRecords || len(m.Seen)+len(m.Checkpoints)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 || m.Needs != 0 {
 		m.Kind, m.Body = protocol.Changes, body
 		send(m)
 	}
@@ -109,6 +115,10 @@ func commit() {
 	steps.changed = steps.changed[:0]
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
+
+	if runtime.DGCheckpoints && runtime.DGUnsettled.Load() {
+		commitWithin(soon)
+	}
 
 	// New objects are hot, and keep their twins until a commit cools them down.
 	if table.bytes > before && len(runtime.DGHotCards()) > coolDownAfter {

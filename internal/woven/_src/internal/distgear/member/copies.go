@@ -43,7 +43,7 @@ var thisCopy struct {
 }
 
 func configureCopy() {
-	configure(runtime.DGSetting(protocol.EnvModes), "", "")
+	configure(runtime.DGSetting(protocol.EnvModes), "", "", "")
 	settings.activity, settings.explain, settings.race, runtime.DGReportWrites = false, false, false, false
 	runtime.DGProcess = protocol.Home
 	configureLazyMaps()

@@ -2,9 +2,9 @@ package member
 
 // This file tells the hub what would be lost with a member.
 //
-// A family is a goroutine that came from another process, with those that it has started here.
-// Until a commit holds an effect of the family, its first goroutine can start again elsewhere as
-// if it had never run. Home keeps no families: the program does not outlive it.
+// A family is a goroutine with those that it has started here and that may use its private objects, and with their
+// timers. The hub has a state from which the family can go on elsewhere: its go statement, or a checkpoint. Once a
+// commit holds a later effect, the family is exposed. Home keeps no families: the program does not outlive it.
 
 import (
 	"internal/distgear/protocol"
@@ -12,27 +12,34 @@ import (
 	"runtime"
 )
 
-// A family goes through three steps, each of which implies the one before: seen, reported and
-// confirmed. Its goroutines set seen without the lock, before their first effect. The report leaves
+// A family goes through three steps, each of which implies the one before: seen, reported and confirmed. Only a
+// checkpoint takes them back. Its goroutines may set seen without the lock, before an effect. The report leaves
 // no later than the commit that holds the effect. Only an effect outside the program waits for the
 // confirmation, because it takes place whether or not a commit follows.
 type family struct {
 	id   uint64
 	name string
-	live int    // its goroutines in this process
-	run  func() // of its first goroutine, for as long as that may start again
+	live int // its goroutines and pending timers in this process
 
 	seen      atomic.Bool
 	reported  bool // as seen, to the hub
 	confirmed bool // the hub has that report
+
+	why    string // it is seen, if that is known
+	tether string // unless empty, why it can take no checkpoint
+
+	// entangled is set if other families may reach its private objects: see resumeCheckpoints.
+	entangled bool
+
+	record
+	inChanged bool
 }
 
 var (
-	unreported    []*family
-	indispensable int // the live families that were reported
-	goroutineIDs  uint64
-
-	timers *family // stands for the functions of time.AfterFunc that have yet to run
+	families        = map[*family]bool{} // the live ones that are not reported
+	changedFamilies []*family            // those of which the next commit may have to say something
+	indispensable   = map[*family]bool{} // the live families that were reported
+	goroutineIDs    uint64
 )
 
 func nextGoroutineID() uint64 {
@@ -42,15 +49,24 @@ func nextGoroutineID() uint64 {
 
 func newFamily(id uint64, name string) *family {
 	f := &family{id: id, name: name}
-	unreported = append(unreported, f)
+	families[f] = true
 	return f
 }
 
-// newSeenFamily returns a family that has arisen here, and so cannot start again.
+// newSeenFamily returns a family that has arisen here from a goroutine without one, and so cannot start again.
 func newSeenFamily(name string) *family {
 	f := newFamily(nextGoroutineID(), name)
-	f.seen.Store(true)
+	f.tether = "a finalizer, an iterator or the standard library has started it"
+	f.expose("")
 	return f
+}
+
+// currentFamily returns nil at home, and for a goroutine that is not tracked.
+func currentFamily() *family {
+	if t := currentTask(); t != nil {
+		return t.family
+	}
+	return nil
 }
 
 // leave notes that a goroutine of the family has ended, or has gone to another process.
@@ -60,10 +76,9 @@ func (f *family) leave() {
 		return
 	}
 
-	if f.reported {
-		indispensable--
-	}
-	f.run = nil
+	delete(indispensable, f)
+	delete(families, f)
+	f.replaceRecord(state{})
 	finish(f.id)
 }
 
@@ -73,64 +88,108 @@ func finish(id uint64) {
 	commitWhenIdle(eventually)
 }
 
+func (f *family) noteChange() {
+	if !f.inChanged {
+		f.inChanged = true
+		changedFamilies = append(changedFamilies, f)
+	}
+}
+
+// expose precedes an effect, and lasts until the next checkpoint. why is empty if one is about to be tried.
+func (f *family) expose(why string) {
+	f.seen.Store(true)
+	f.noteChange()
+	if why != "" {
+		f.why = why
+	}
+}
+
+// noteEffect precedes an effect of the calling goroutine on what is shared.
+func noteEffect(why string) {
+	if runtime.DGCheckpoints {
+		currentTask().noteEffect(why)
+	} else {
+		runtime.DGNoteEffect()
+	}
+}
+
+// noteEffect is for any goroutine of this process. t is nil for one that is not tracked, which may work for any family.
+func (t *task) noteEffect(why string) {
+	if t != nil && t.family != nil {
+		t.family.expose(why)
+	} else if runtime.DGCheckpoints {
+		exposeAll("a finalizer, an iterator or the standard library has had an effect in its process")
+	}
+}
+
+// noteAcquire follows a synchronisation that changes nothing. Without steps even that may lead to objects that this
+// process has not shared yet, and no barrier would see the goroutine change those.
+func noteAcquire() {
+	if !runtime.DGCheckpoints {
+		runtime.DGNoteEffect()
+	}
+}
+
+func exposeAll(why string) {
+	for f := range families {
+		f.expose(why)
+	}
+}
+
 // report returns the family's entry for the Seen of a commit, which the caller must send.
 func (f *family) report() protocol.Goroutine {
 	f.reported = true
-	f.run = nil
-	indispensable++
-	return protocol.Goroutine{ID: f.id, Name: f.name}
+	delete(families, f)
+	indispensable[f] = true
+
+	name, s := f.name, f.last.site
+	f.last = state{site: s, ticket: f.last.ticket} // which would keep objects alive for nothing
+	if survival.enabled && (s == nil || s.pc != 0) {
+		name += ": " + f.reasonOfExposure()
+		explain(f.name + " would not survive the loss of its process: " + f.reasonOfExposure())
+	}
+	return protocol.Goroutine{ID: f.id, Name: name}
 }
 
-// listSeenFamilies adds to the draft the families that have had their first effect.
+func (f *family) reasonOfExposure() string {
+	switch {
+	case f.tether != "":
+		return f.tether
+	case !runtime.DGCheckpoints:
+		return tooCostly
+	case f.why != "":
+		return f.why
+	case f.live > 1:
+		return hasRelatives
+	}
+	return "assembly or the kernel may have written shared memory for it"
+}
+
+// listSeenFamilies adds to the draft the families that have become exposed, and takes out their checkpoints.
 func listSeenFamilies() {
-	unreported = filter(unreported, func(f *family) bool {
-		if f.live <= 0 || f.reported {
-			return false // it has finished, or Effect or AskHome has reported it
+	if runtime.DGEffectNoted.Load() {
+		runtime.DGEffectNoted.Store(false)
+		for f := range families {
+			if f.seen.Load() {
+				f.noteChange()
+			}
 		}
-		if f.seen.Load() {
-			draft.message.Seen = append(draft.message.Seen, f.report())
+	}
+
+	m := &draft.message
+	for _, f := range changedFamilies {
+		f.inChanged = false
+		if families[f] && f.seen.Load() {
+			m.Seen = append(m.Seen, f.report())
+			m.Checkpoints = filter(m.Checkpoints, func(g protocol.Goroutine) bool { return g.ID != f.id })
 		}
-		return !f.reported
-	})
+	}
+	clear(changedFamilies)
+	changedFamilies = changedFamilies[:0]
 }
 
 // Tracked reports whether the goroutine belongs to a family.
 func Tracked() bool { return runtime.DGInMember() && currentTask() != nil }
-
-// Effect precedes what a goroutine does to the world outside the program. It returns once the hub
-// knows that the goroutine must not run a second time, and releases the lock while it waits.
-func Effect() {
-	if !runtime.DGInMember() {
-		return
-	}
-	t := currentTask()
-	if t == nil {
-		return
-	}
-
-	lock()
-	if f := t.family; !f.confirmed {
-		f.seen.Store(true)
-		if !f.reported {
-			send(&protocol.Message{Kind: protocol.Commit, Seen: []protocol.Goroutine{f.report()}})
-		}
-		awaitHub()
-		f.confirmed = true
-	}
-	unlock()
-}
-
-func (upperHalf) Effect() { Effect() }
-
-// BeginTimer lets the calling goroutine take the place of its timer among the timers' family.
-func BeginTimer() {
-	lock()
-	t := &task{site: siteAt(0, 0), family: timers}
-	t.Seen = &timers.seen
-	t.site.Live++
-	runtime.DGBegin(&t.DGTask)
-	unlock()
-}
 
 // HasLeft reports whether another process is gone.
 func HasLeft(process uint32) bool {
@@ -139,21 +198,27 @@ func HasLeft(process uint32) bool {
 	return !contains(others, process)
 }
 
-// AddTimers adds 1 or -1 to the number of functions that timers of a member have yet to run.
-// To add 1 is an Effect, which may wait for the hub.
-func AddTimers(delta int) {
-	if delta > 0 {
-		Effect() // a restarted goroutine would set the timer a second time
+// confirmExposure returns once the hub knows that the family is exposed. It may release the lock.
+func (f *family) confirmExposure(why string) {
+	if f.expose(why); f.confirmed {
+		return
 	}
+	if !f.reported {
+		send(&protocol.Message{Kind: protocol.Commit, Seen: []protocol.Goroutine{f.report()}})
+	}
+	awaitHub()
+	f.confirmed = true
+}
 
+// BeforeCoroutine precedes iter.Pull, whose goroutine is not tracked and may do anything, even after its caller has
+// let go of it.
+func (upperHalf) BeforeCoroutine() {
 	lock()
-	if timers == nil || timers.live == 0 {
-		timers = newSeenFamily("a timer of " + describeCode(callerInProgram()))
-	}
-	if delta > 0 {
-		timers.live++
-	} else {
-		timers.leave()
+	if f := currentFamily(); f != nil {
+		if f.tether == "" {
+			f.tether = "it has called iter.Pull in " + describeCode(callerInProgram())
+		}
+		f.confirmExposure("")
 	}
 	unlock()
 }

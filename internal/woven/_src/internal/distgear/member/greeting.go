@@ -41,7 +41,7 @@ func greet(member uint32) {
 func applyGreeting(body []byte) {
 	r := protocol.Reader{Rest: body}
 	r.Uint() // the features, which adoptFeatures has read
-	configure(r.Text(), r.Text(), r.Text())
+	configure(r.Text(), r.Text(), r.Text(), r.Text())
 	configurePaging(r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())
 	decodeLabels(&r)

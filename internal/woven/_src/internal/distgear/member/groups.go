@@ -35,8 +35,12 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 
 	finishStep()
 	noteChangeForGate()
-	runtime.DGNoteEffect()
-	runtime.DGHeat(runtime.DGCard(unsafe.Pointer(counter)))
+	noteEffect("")
+	if runtime.DGCheckpoints {
+		runtime.DGMarkWord(unsafe.Pointer(counter), runtime.DGWrite) // another step may own its card
+	} else {
+		runtime.DGHeat(runtime.DGCard(unsafe.Pointer(counter)))
+	}
 	count := atomic.Xaddint32((*int32)(counter), delta)
 
 	switch {
@@ -47,6 +51,11 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	default: // an increase lets no goroutine go on
 		commitWithin(eventually)
 	}
+
+	if runtime.DGCheckpoints && count == 0 {
+		counter.Wake() // the goroutine may move before it does that itself
+	}
+	checkpoint()
 	unlock()
 	return count
 }
@@ -69,6 +78,9 @@ func (o *object) wakeForCounter(delta int32) {
 // Awaiting precedes the sleep in a Wait for a shared wait group. It reports whether it listens.
 func (upperHalf) Awaiting(counter unsafe.Pointer) (listens bool) {
 	lock()
+	if t := currentTask(); runtime.DGCheckpoints && t != nil && !t.calls {
+		checkpoint() // a member that leaves does not wait for the goroutine, and must not lose its work
+	}
 	if listens = !objectAt(counter).madeHere(); listens {
 		beginListening()
 	}
@@ -82,7 +94,7 @@ func (upperHalf) Synchronised(listened bool) {
 	if listened {
 		endListening()
 	}
-	runtime.DGNoteEffect()
+	noteAcquire()
 	advanceHorizon()
 	unlock()
 }

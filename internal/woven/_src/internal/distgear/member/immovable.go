@@ -159,10 +159,12 @@ func refuseStandIn(channel unsafe.Pointer) {
 // program ends.
 func misplaced(owner uint32, what string) {
 	t := currentTask()
-	if t != nil && t.canStartAgain() {
+	if t != nil && t.canStartAgain() && contains(others, owner) {
 		t.site.keepAtHome("it uses " + what)
 		t.site.Live-- // it will never finish here
-		t.run = t.family.run
+		t.delist()
+		t.state = t.family.last
+		t.ticket = 0
 		t.departTo(owner)
 		park(new(uint32))
 	}

@@ -46,6 +46,7 @@ type layout struct {
 	isClosure   bool // its first word is the address of code
 	hasFile     bool // a descriptor lies somewhere in it
 	hasOwnState bool // a descriptor or a timer does, which a process cannot make again from a copy
+	isOfRuntime bool // this package declares the type
 	isType      bool // it begins with the description of a type
 
 	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
@@ -135,6 +136,7 @@ func newLayout(t *abi.Type) *layout {
 	if text, _ := runtime.DGTypeName(t); isCopy {
 		l.isShape = isNameOfShape(text)
 	}
+	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.")
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
 	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"
 	if anchor, immovable := anchorOfType(name); anchor != "" {

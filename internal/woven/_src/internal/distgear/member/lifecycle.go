@@ -22,26 +22,27 @@ var (
 
 // settings are those of home's launcher.
 var settings struct {
-	text                  [3]string // the arguments of configure, for greetings
+	text                  [4]string // the arguments of configure, for greetings
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
-	home, spread          []string
+	home, spread, repeat  []string
 }
 
 // configure applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
-func configure(modes, home, spread string) {
+func configure(modes, home, spread, repeat string) {
 	list := splitList(modes)
-	settings.text = [...]string{modes, home, spread}
+	settings.text = [...]string{modes, home, spread, repeat}
 	settings.explain = contains(list, protocol.ModeExplain)
 	settings.verify = contains(list, protocol.ModeVerify)
 	settings.race = contains(list, protocol.ModeRace)
 	settings.activity = contains(list, protocol.ModeWatched)
-	settings.home, settings.spread = splitList(home), splitList(spread)
+	settings.home, settings.spread, settings.repeat = splitList(home), splitList(spread), splitList(repeat)
 
 	runtime.DGReportWrites = settings.race
 	runtime.DGSteps = isCopy || contains(list, protocol.ModeSteps)
 	runtime.DGTwinAll = settings.verify
-	runtime.DGProcess = self
+	configureSurvival(list)
+	runtime.DGSetProcess(self)
 	joined = true
 }
 
@@ -66,7 +67,7 @@ func welcome(process uint32) {
 		return
 	}
 
-	configure(runtime.DGSetting(protocol.EnvModes), runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread))
+	configure(runtime.DGSetting(protocol.EnvModes), runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread), runtime.DGSetting(protocol.EnvRepeat))
 	configurePagingAtHome()
 	askForLazyArrays(lazyAtHome)
 	rememberUmask()
@@ -119,20 +120,23 @@ func noteLeft(process uint32) {
 	for _, c := range table.unbuffered {
 		c.get().forget(process)
 	}
+	if survival.enabled {
+		noteLoss(process)
+	}
 }
 
 // leaveIfPossible ends a member that was asked to leave, once all its goroutines have finished or
 // can start again elsewhere.
 func leaveIfPossible() {
-	if !leaving {
+	if !leaving || !isDrained(runtime.DGNow()) {
 		return
 	}
 
 	// The commit may report another family as seen, and then the member must stay for that.
-	if indispensable == 0 {
+	if len(indispensable) == 0 {
 		commit()
 	}
-	if indispensable > 0 {
+	if len(indispensable) > 0 {
 		return
 	}
 

@@ -162,6 +162,7 @@ func handle(m *protocol.Message) {
 	case protocol.Welcome:
 		welcome(m.Process)
 	case protocol.Joined:
+		newcomers = append(newcomers, m.Process)
 		if self == protocol.Home {
 			greet(m.Process)
 		}
@@ -200,7 +201,7 @@ func handle(m *protocol.Message) {
 		runtime.DGUnpark(link.syncing[0])
 		link.syncing = link.syncing[1:]
 	case protocol.Leave:
-		leaving = !isHome()
+		beginLeaving()
 	case protocol.End:
 		renewLastWords()
 		reportAtEnd()

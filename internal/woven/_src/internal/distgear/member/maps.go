@@ -69,7 +69,9 @@ func thawMaps() {
 
 // changingMap precedes a change of a shared map, and returns its log.
 func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
-	runtime.DGNoteEffect()
+	if !runtime.DGCheckpoints { // or the end of the step does that
+		runtime.DGNoteEffect()
+	}
 	m := objectAt(unsafe.Pointer(native)).detail.(*sharedMap)
 	if m.assigned == nil {
 		m.typ = t

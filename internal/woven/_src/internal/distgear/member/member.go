@@ -13,7 +13,7 @@
 // never looks at that.
 //
 // A log of writes for each goroutine would be slower: it must be emptied at every local Unlock. Only
-// copies of a server keep one, because half-done work would outlive them: see steps.go.
+// copies of a server and members with checkpoints keep one, because half-done work would outlive them: see steps.go.
 //
 // One lock guards all variables of the package. Its holder only notes what is to be sent; service
 // sends it, on the link's goroutine or when the lock is released. Exported functions and the methods
@@ -61,7 +61,14 @@
 //   - tasks.go, sites.go, site_names.go, placement.go: starting them; their go statements and the names of those; the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
 //   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
-//   - families.go: what would be lost with a member
+//
+// Survival:
+//
+//   - families.go, timers.go, effects.go: what would be lost with a member; its timers; effects outside the program
+//   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
+//   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
+//   - files.go, pools.go: its open files; its items of a sync.Pool
+//   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a new one
 //
 // Copies of a server:
 //
@@ -150,6 +157,11 @@ func unlock() {
 
 // release is unlock for a goroutine that stays within this package.
 func release() {
+	// Pieces must not wait at the hub while other goroutines have the lock.
+	if hubKeepsPieces {
+		commit()
+		write()
+	}
 	if schedule.now {
 		serviceOnTheWay()
 	}
@@ -181,7 +193,7 @@ func (upperHalf) Lock() { lock() }
 
 // Unlock follows the runtime's operation on a word.
 func (upperHalf) Unlock() {
-	if steps.wordUnderWay {
+	if steps.wordUnderWay != nil {
 		endChangeOfWord()
 	}
 	unlock()

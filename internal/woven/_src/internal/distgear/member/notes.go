@@ -24,6 +24,7 @@ const (
 	ofServing
 	ofPaging
 	ofCollection
+	ofSurvival
 )
 
 // openNote is the note that is being written.
@@ -91,6 +92,8 @@ func applyNote(from uint32, body []byte) {
 			applyPaging(from, r)
 		case ofCollection:
 			applyCollection(from, r.Byte())
+		case ofSurvival:
+			applySurvival(from, r)
 		default:
 			r.Rest, r.Failed = nil, true
 		}

@@ -104,7 +104,8 @@ func noteNews(header *maps.Map) {
 // askHome sends a request, waits for the answer, and returns its entries. It releases the lock.
 func askHome(q *request) []*entry {
 	if q.changesMap() {
-		runtime.DGNoteEffect() // from here on, the goroutine cannot start again elsewhere
+		finishStep()
+		noteEffect("it has changed a paged map")
 	}
 
 	if lending.waiting == nil {
@@ -238,6 +239,9 @@ func (o *object) applyHollow(isHollow bool) {
 // encodeNews writes that a map is paged, its length, and its news, which it then forgets.
 func encodeNews(header *maps.Map) {
 	m, o := pagedOf(header), objectAt(unsafe.Pointer(header))
+	if runtime.DGCheckpoints && o.detail.(*sharedMap).step != nil {
+		exposeAll("a map was paged while it changed")
+	}
 	o.detail.(*sharedMap).leaveStep() // what was logged before the map was paged must come first
 
 	var state protocol.Writer

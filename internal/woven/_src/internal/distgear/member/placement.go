@@ -22,6 +22,16 @@ var (
 
 // place starts a task, sends it away, or lets it wait for placeWaitingTasks.
 func (t *task) place() {
+	// A goroutine that has begun cannot wait. One that may kill its process must not, or home could get it.
+	if t.run == nil && leaving {
+		t.departTo(anyProcess)
+		return
+	}
+	if t.run == nil || t.losses > 1 && !leaving {
+		placer.Resume(placementHost{}, &t.site.Site, t)
+		return
+	}
+
 	here := placement.Situation{Leaving: leaving, Serial: runtime.DGChoseOneProcessor(), Others: others}
 	placer.Place(placementHost{}, &t.site.Site, t, here)
 }
@@ -128,6 +138,9 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 func noteIdle(process uint32, processors int) {
 	placer.NoteIdle(process, processors)
 	noteReady(process)
+	if contains(newcomers, process) {
+		welcomeNewcomer(process, processors)
+	}
 }
 
 // announceIdleness asks for goroutines when a processor has nothing to do, and takes that back when

@@ -81,6 +81,7 @@ type rendezvous struct {
 type offer struct {
 	to     uint32
 	sender *waitingCase
+	ticket uint64 // of the sender, or 0
 	madeAt int64
 	sent   bool
 }
@@ -209,8 +210,9 @@ func (c *channel) offerToAll() {
 			if sender == nil {
 				return
 			}
-			c.offers = append(c.offers, offer{to: to, sender: sender, madeAt: runtime.DGNow()})
-			sender.markSeen() // the value may be received, even if this process dies before the answer
+
+			// The value may be received, even if this process dies before the answer.
+			c.offers = append(c.offers, offer{to: to, sender: sender, ticket: sender.waiter.task.handOutTicket(), madeAt: runtime.DGNow()})
 			c.noteChange()
 			commitNow()
 		}
@@ -235,6 +237,10 @@ func (c *channel) encodeRendezvous() {
 			o.sent = true
 			w := beginNote(ofOffer)
 			writeObject(w, c.object)
+			if survival.enabled {
+				w.Uint(o.ticket)
+				w.Uint(uint64(o.sender.index))
+			}
 			encodeValue(w, c.layout, o.sender.value, c.layout.size)
 			endNoteTo(&draft.channels, o.to)
 			wake(o.to)
@@ -324,8 +330,14 @@ func (c *channel) setWaiters(process uint32, receivers, senders bool) {
 
 // applyOffer answers an offer.
 func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
+	var ticket, index uint64
+	if survival.enabled {
+		ticket, index = r.Uint(), r.Uint()
+	}
+
 	receiver := c.receivers.claimIf(true)
 	if receiver != nil {
+		keepReceipt(ticket, receipt{result: index})
 		decodeValue(r, c.layout, receiver.value)
 		noteChangeForGate() // if the answer were lost, the sender would give the value to another copy
 		receiver.complete(transferred)

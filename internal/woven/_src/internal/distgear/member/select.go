@@ -40,6 +40,8 @@ type selection struct {
 	// Unless next is nil, the select is a plain send, and the goroutine then receives from this channel.
 	next unsafe.Pointer
 
+	isPrepared bool // its step has ended, and what it may send is shared
+
 	waited  bool
 	refused bool // it was first in a queue, and its offer came too late, so it goes back to the front
 	chosen  int
@@ -71,20 +73,43 @@ func (upperHalf) SendBeforeReceive(send runtime.DGCase, next unsafe.Pointer) (cl
 func (s *selection) perform() {
 	lock()
 	hasSynchronised = true
-	finishStep()
+	if !runtime.DGCheckpoints {
+		finishStep()
+	}
 	for i := 0; hasChannelStandIns && i < len(s.cases); i++ {
 		refuseStandIn(s.cases[i].Channel)
 	}
 
-	if !s.finishEarlyReceive() {
+	if done, wasPerformed := takeReceipt(); wasPerformed {
+		s.replay(done)
+	} else if !s.finishEarlyReceive() && !s.prepare() {
+		setSelecting(s.block)
 		if s.block && s.sends < len(s.cases) {
 			restIfTold()
 		}
 		s.run()
+		setSelecting(false)
 	}
 	s.noteChoice()
 	advanceHorizon()
+
+	if endTicket(s.chosen >= 0) {
+		checkpoint()
+	}
 	unlock()
+}
+
+func setSelecting(selects bool) {
+	if t := currentTask(); t != nil {
+		t.selects = selects
+	}
+}
+
+// prepareLate precedes what may be an effect, for a select that has not expected one, or that began during a pause.
+func (s *selection) prepareLate() {
+	if runtime.DGCheckpoints && !s.isPrepared {
+		s.shareValues()
+	}
 }
 
 // isSend reports whether case i is a send. It reports true for default, which receives nothing either.
@@ -222,6 +247,10 @@ func (s *selection) tryPrivate(i int) bool {
 // tryHere tries a case without any other process, and keeps the lock.
 func (s *selection) tryHere(i int, c *channel) bool {
 	send, value := s.isSend(i), s.cases[i].Element
+	if runtime.DGCheckpoints && !s.isPrepared && !c.drained() && s.isReadyHere(i, c) {
+		s.prepareLate()
+	}
+
 	switch {
 	case c.closed && (send || c.buffer.length == 0):
 		// This state is final, so the copy is right even without the token.
@@ -229,7 +258,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 			runtime.DGZero(c.layout.typ, value)
 		}
 		if c.closedHere {
-			runtime.DGNoteEffect() // for the reason in AcquireWord
+			noteAcquire()
 		}
 		return s.choose(i, true)
 
@@ -270,7 +299,14 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		c.token.noteUse()
 	}
 
-	runtime.DGNoteEffect()
+	switch {
+	case !runtime.DGCheckpoints:
+		runtime.DGNoteEffect()
+	case send:
+		currentTask().noteTransfer(i, c, nil)
+	default:
+		currentTask().noteTransfer(i, c, value)
+	}
 	return s.choose(i, false)
 }
 
@@ -336,6 +372,7 @@ func (s *selection) tryWithToken(i int, c *channel, r right, needs protocol.Need
 // wait releases the lock and waits for one of some cases. It reports whether one was chosen.
 func (s *selection) wait(indices []int, visiting bool) bool {
 	s.waited = true
+	s.prepareLate()
 	w := &waiter{
 		task:         currentTask(),
 		cases:        make([]waitingCase, 0, len(indices)),
@@ -380,7 +417,7 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 // enqueue puts a case into its queue, and sees to it that other processes can end the wait.
 func (s *selection) enqueue(w *waitingCase) {
 	c, send := w.channel, s.isSend(w.index)
-	if send {
+	if w.sends = send; send {
 		c.copyValue(w.value, s.cases[w.index].Element)
 		c.senders.add(w, s.refused)
 		weighResult(c.layout, w.value)

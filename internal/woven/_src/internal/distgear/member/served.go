@@ -36,13 +36,14 @@ const (
 // These invariants hold whenever the lock is free, and checkServing tests them:
 //
 //   - A commit is due while serving.outgoing is not empty.
-//   - The goroutine's family is seen, and the hub knows that no later than the request. So the program
-//     ends if the member is lost, and a member that is to leave stays. Home never has to take back
-//     an operation, which it could not do once a value has left its channel.
+//   - The operation has a ticket, or the hub knows no later than the request that its family is exposed. So
+//     home never has to take back an operation, which it could not do once a value has left its channel.
 //   - Only members have serving.waiting, and only home has serving.open.
 type servedOperation struct {
-	process uint32 // the member
-	number  uint64 // unique within the member
+	process uint32  // the member
+	number  uint64  // unique within the member
+	ticket  uint64  // see receipts.go
+	waiter  *waiter // at home, for a select that has had to wait
 
 	// A select has the values of its cases on the heap. For a change of a word, cases is nil.
 	cases  []runtime.DGCase
@@ -77,7 +78,7 @@ var serving struct {
 // mayBeServed reports whether the running goroutine may send an operation to home.
 func mayBeServed() bool {
 	t := currentTask()
-	return !isHome() && t != nil && t.Seen != nil && t.Seen.Load()
+	return !isHome() && t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket)
 }
 
 // sendToHome lists the operation for a commit. The goroutine then parks at its semaphore.
@@ -85,6 +86,7 @@ func (op *servedOperation) sendToHome() {
 	if serving.waiting == nil {
 		serving.waiting = map[uint64]*servedOperation{}
 	}
+	op.ticket = currentTask().handOutTicket()
 	for each := op; each != nil; each = each.next {
 		serving.lastNumber++
 		each.process, each.number = self, serving.lastNumber
@@ -116,6 +118,13 @@ func otherWorkerRuns() bool {
 // answer puts the outcome into home's next commit.
 func (op *servedOperation) answer(performed bool, result uint64) {
 	op.performed, op.result = performed, result
+	if op.hasReceived() {
+		received := op.cases[result]
+		keepReceipt(op.ticket, receipt{result, received.Element, channelAt(received.Channel).layout})
+	} else if performed {
+		keepReceipt(op.ticket, receipt{result: result})
+	}
+
 	delete(serving.open, op)
 	serving.outgoing = append(serving.outgoing, op)
 	commitNow()
@@ -178,6 +187,7 @@ func applyRival(r *protocol.Reader) {
 func (op *servedOperation) beginRequest(w *protocol.Writer, kind byte) {
 	w.Byte(kind)
 	w.Uint(op.number)
+	w.Uint(op.ticket)
 }
 
 func (op *servedOperation) encodeOutcome(w *protocol.Writer) {
@@ -200,7 +210,7 @@ func applyServing(from uint32, r *protocol.Reader) {
 	case servingRival:
 		applyRival(r)
 	default:
-		op := &servedOperation{process: from, number: r.Uint()}
+		op := &servedOperation{process: from, number: r.Uint(), ticket: r.Uint()}
 		op.serve(kind, r)
 	}
 }
@@ -241,17 +251,32 @@ func applyOutcome(r *protocol.Reader) {
 	runtime.DGUnpark(&op.semaphore)
 }
 
-// forgetServed handles the end of a process. Going on with an operation of it would lose a value.
+// forgetServed handles the end of a process. An operation of it that is past waiting goes on, and gets its receipt.
 func forgetServed(process uint32) {
 	for op := range serving.open {
-		if op.process == process {
-			violated(describeProcess(process) + " is gone, and home still has an operation of it")
+		if op.process != process {
+			continue
+		}
+		require(op.ticket != 0, "home has an operation of an exposed goroutine whose process is gone")
+		if w := op.waiter; w != nil && w.cases[0].queue != nil {
+			w.leaveQueues()
+			delete(serving.open, op)
 		}
 	}
 }
 
+// isStillServing reports whether an operation of a process has yet to get its outcome.
+func isStillServing(process uint32) bool {
+	for op := range serving.open {
+		if op.process == process {
+			return true
+		}
+	}
+	return false
+}
+
 func checkServing() {
 	require(len(serving.outgoing) == 0 || schedule.commitAt != 0, "an operation for home or its outcome is listed, and no commit is due")
-	require(len(serving.waiting) == 0 || indispensable > 0 || schedule.commitAt != 0, "home has an operation of a member that the hub could do without")
+	require(len(serving.waiting) == 0 || survival.enabled || len(indispensable) > 0 || schedule.commitAt != 0, "home has an operation of a member that the hub could do without")
 	require(serving.waiting == nil || serving.open == nil, "a process serves and is served")
 }

@@ -26,7 +26,7 @@ func (s *selection) runAtHome(order []int) bool {
 	}
 
 	op := s.newServed(order)
-	if s.next != nil && !placer.Resting {
+	if s.next != nil && !placer.Resting && !leaving {
 		receive := selection{cases: []runtime.DGCase{{Channel: s.next}}, block: true}
 		if only := []int{0}; receive.prefersHome(only) {
 			op.next = receive.newServed(only)
@@ -54,6 +54,8 @@ func (s *selection) finishEarlyReceive() bool {
 	if len(s.cases) != 1 || s.sends != 0 || !s.block || s.cases[0].Channel != op.cases[0].Channel {
 		violated("home has begun a receive, and the goroutine does something else")
 	}
+	t.selects = true
+	defer setSelecting(false)
 	return s.awaitServed(op, []int{0})
 }
 
@@ -189,6 +191,7 @@ func (op *servedOperation) serveSelect() {
 	}
 
 	w := &waiter{served: op, cases: make([]waitingCase, 0, len(order)), alsoReceives: s.sends < len(s.cases)}
+	op.waiter = w
 	for _, i := range order {
 		w.cases = append(w.cases, waitingCase{waiter: w, channel: channelAt(s.cases[i].Channel), index: i, value: s.cases[i].Element})
 		s.enqueue(&w.cases[len(w.cases)-1])
@@ -256,6 +259,6 @@ func (op *servedOperation) decodeSelect(r *protocol.Reader) {
 
 	if r.Bool() {
 		number, c := r.Uint(), readChannel(r)
-		op.next = &servedOperation{process: op.process, number: number, cases: []runtime.DGCase{{Channel: c.address, Element: c.newValue()}}}
+		op.next = &servedOperation{process: op.process, number: number, ticket: op.ticket, cases: []runtime.DGCase{{Channel: c.address, Element: c.newValue()}}}
 	}
 }

@@ -15,20 +15,38 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	lock()
 	defer unlock()
 
+	if !isBetterServed(word) {
+		return 0, false
+	}
+
+	done, performed := checkpointBefore(false)
+	result = done.result
+	if !performed && mayBeServed() {
+		result, performed = awaitChangeAtHome(word, change), true
+	}
+	if endTicket(performed) {
+		checkpointAndWake(word)
+	}
+	return result, performed
+}
+
+// isBetterServed may release the lock.
+func isBetterServed(word unsafe.Pointer) bool {
 	t := tokenOfWord(word)
 	t.beforeSlowPath()
 
 	// A process that has a right to read is likely to load the word again.
 	if t.held != noRight {
 		t.pace.NoteOwnUse()
-		return 0, false
+		return false
 	}
 
 	t.noteAttempt()
-	if !processPace.PrefersHome(&t.pace) || !mayBeServed() || !t.isOfNumber() {
-		return 0, false
-	}
+	return processPace.PrefersHome(&t.pace) && (mayBeServed() || runtime.DGCheckpoints) && t.isOfNumber()
+}
 
+func awaitChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) (result uint64) {
+	t := tokenOfWord(word)
 	op := &servedOperation{word: t, change: change}
 	op.sendToHome()
 	began := beginWait()
@@ -39,7 +57,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	}
 	timedToken = t
 	advanceHorizon()
-	return op.result, true
+	return op.result
 }
 
 // isOfNumber reports whether the word travels as a plain number. A condition's tickets do not, for one.

@@ -123,6 +123,13 @@ func serveRun(m moment, onLink bool) {
 		placeWaitingTasks(&m)
 		reviewRest(m)
 	}
+	if len(orphans) > 0 {
+		placeOrphans()
+	}
+	if onLink && survival.enabled && !isHome() {
+		reviewPause(m.now)
+		acquitSuspects()
+	}
 	makeOffers(m)
 	releaseTokens(m)
 	postponeCostlyCommit(m)

@@ -42,6 +42,9 @@ type site struct {
 	harmlessResults int
 	foreseen        int64 // what the costly ones are going to cost, until that is reported
 
+	repeats bool   // its goroutines' effects outside the program may happen twice
+	debts   []debt // see moves.go
+
 	here, away tally // of its goroutines in this process, and at home of those in the others
 	activity   siteActivity
 }
@@ -118,6 +121,7 @@ func newSite(key siteKey) *site {
 
 // applySettings runs once the site has its name, and before its first goroutine is placed.
 func (s *site) applySettings() {
+	s.repeats = s.statement.IsListedIn(settings.repeat)
 	switch {
 	case s.AtHome:
 		// The settings cannot change that.

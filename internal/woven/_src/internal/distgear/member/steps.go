@@ -13,6 +13,7 @@ package member
 
 import (
 	"internal/distgear/masks"
+	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
@@ -20,10 +21,12 @@ import (
 var steps struct {
 	// changed has the objects with changes in the draft, so that a survey finds them reached.
 	changed []*object
+	begunAt int // its length before the step that is being finished
 	unpaced int // the changes since a goroutine has last waited for the hub
 
-	wordUnderWay bool   // the holder of the lock is changing a word, which ends its step
-	objectsNoted uint64 // objectsMade at the last DGNoteProcessors
+	wordUnderWay unsafe.Pointer // unless nil, the holder of the lock is changing this word, which ends its step
+	sweeping     bool           // the hot cards are being compared for a step that has not marked all its writes
+	objectsNoted uint64         // objectsMade at the last DGNoteProcessors
 }
 
 // A mapsOfStep lists the maps that an open step has changed.
@@ -57,42 +60,65 @@ func finishStep() {
 	}
 
 	before := len(steps.changed)
+	steps.begunAt = before
 	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
 	latestChange.object = 0
 	sweeps := runtime.DGTakeStep(encodeMarked)
 	if changed != nil {
 		changed.encode()
 	}
+	if sweeps && runtime.DGCheckpoints {
+		steps.sweeping = true
+		compareHotCards()
+		steps.sweeping = false
+	}
 	fillNewObjects()
 
-	if steps.objectsNoted != objectsMade {
-		steps.objectsNoted = objectsMade
-		runtime.DGNoteProcessors()
-	}
+	noteSharingByStep()
 	if len(steps.changed) > before || sweeps {
 		steps.unpaced += len(steps.changed) - before
+		noteEffect("")
 		noteChangeForGate()
 		commitWithin(soon)
 	}
 
-	// Pieces must not wait at the hub while other goroutines have the lock.
-	if sweeps || hubKeepsPieces {
+	// A checkpoint must get into the commit that has its step.
+	if runtime.DGCheckpoints {
+		if sweeps {
+			commitNow()
+		}
+	} else if sweeps || hubKeepsPieces {
 		commit()
 		write()
 	}
 }
 
+// noteSharingByStep follows what may have shared objects outside a commit.
+func noteSharingByStep() {
+	if steps.objectsNoted != objectsMade {
+		steps.objectsNoted = objectsMade
+		runtime.DGNoteProcessors()
+		if !isCopy {
+			commitWithin(soon)
+		}
+	}
+}
+
 // beginChangeOfWord makes an atomic change the last part of its goroutine's step. Other goroutines load the word
 // without the lock, so their answers must wait from now on.
-func beginChangeOfWord(word unsafe.Pointer) {
-	runtime.DGMarkWord(word)
-	steps.wordUnderWay = true
+func beginChangeOfWord(word unsafe.Pointer, access runtime.DGAccess) {
+	runtime.DGMarkWord(word, access)
+	steps.wordUnderWay = word
 	answers.mustWait.Store(true)
 }
 
 func endChangeOfWord() {
-	steps.wordUnderWay = false
+	word := steps.wordUnderWay
+	steps.wordUnderWay = nil
 	finishStep()
+	if f := currentFamily(); f != nil && f.seen.Load() { // an attempt that has failed needs none
+		checkpointAndWake(word)
+	}
 	answers.mustWait.Store(answers.confirmed < answers.finished)
 	keepPaceWithHub()
 }
@@ -101,6 +127,14 @@ func endChangeOfWord() {
 func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
 	if runtime.DGIsAbsent(card) {
 		return
+	}
+
+	if runtime.DGCheckpoints {
+		charge(markedCardCost)
+		if origin != runtime.DGGuarded {
+			encodeClaimed(card, marked)
+			return
+		}
 	}
 
 	mask := (*masks.Mask)(marked)
@@ -118,6 +152,30 @@ func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
 			o.encodeWritten(low, high, origin)
 			at += high - low
 		}
+	}
+	sendFullSections()
+}
+
+// encodeClaimed is encodeMarked for marks that cover more than the step has written, also private objects.
+func encodeClaimed(card uintptr, marked *runtime.DGMask) {
+	// Mostly no other step has any of those bytes, and they need not be sorted out one by one.
+	mask, origin := masks.Mask(*marked), uintptr(runtime.DGGuarded)
+	if runtime.DGOthersHaveMarked(card, marked, false) {
+		origin = runtime.DGVague
+	}
+
+	before, firstNew := latestChange.count, protocol.ID(self, objectsMade)
+	eachChangedOnCard(card, func(o *object) {
+		address := uintptr(o.address)
+		for start, end := mask.Run(0); start < masks.Size && (!o.madeHere() || o.id < firstNew); start, end = mask.Run(end) {
+			if low, high := max(card+uintptr(start), address), min(card+uintptr(end), address+o.size); low < high {
+				o.encodeWritten(low-address, high-address, origin)
+			}
+		}
+	})
+
+	if origin == runtime.DGGuarded && latestChange.count != before {
+		runtime.DGOthersHaveMarked(card, marked, true) // one may have begun to write meanwhile
 	}
 	sendFullSections()
 }
@@ -144,7 +202,9 @@ func (o *object) encodeWritten(low, high, origin uintptr) {
 		return
 	}
 
-	steps.changed = append(steps.changed, o)
+	if n := len(steps.changed); isCopy || n == steps.begunAt || steps.changed[n-1] != o {
+		steps.changed = append(steps.changed, o)
+	}
 	if origin > runtime.DGVague && needsLock(o) {
 		refuseUnlockedChange(o, low, origin)
 	}

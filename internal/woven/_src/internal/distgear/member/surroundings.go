@@ -14,20 +14,20 @@ const mostOutput = 32 << 10
 // order of the program's synchronisation.
 func Output(fd int, text []byte) {
 	lock()
-	runtime.DGNoteEffect()
+	noteEffect("")
 	for ; len(text) > pieceSize; text = text[pieceSize:] {
 		encodeOutput(fd, text[:pieceSize])
 		sendFullSections()
 	}
 	encodeOutput(fd, text)
 
-	if hubKeepsPieces {
-		commit()
-		write()
-	} else if len(draft.output) >= mostOutput {
+	if len(draft.output) >= mostOutput {
 		commitNow()
 	} else {
 		commitWhenIdle(soon)
+	}
+	if runtime.DGCheckpoints {
+		checkpoint()
 	}
 	unlock()
 }

@@ -142,7 +142,7 @@ func noteGuest(t *task, sender uint32) {
 	if isHome() || t.site.pc == 0 || t.site.Spread && !settings.explain {
 		return
 	}
-	if sender != protocol.Home && !contains(reports.senders, sender) {
+	if sender != protocol.Home && sender != self && !contains(reports.senders, sender) {
 		reports.senders = append(reports.senders, sender)
 	}
 	reports.wanted = true

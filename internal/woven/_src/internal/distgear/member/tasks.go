@@ -1,7 +1,7 @@
 package member
 
-// This file starts goroutines, here or in another process. Only one that has not begun can travel:
-// it is a closure, which is shared like any object.
+// This file starts goroutines, here or in another process. One that has not begun is a closure, which is
+// shared like any object.
 
 import (
 	"internal/distgear/protocol"
@@ -10,19 +10,27 @@ import (
 )
 
 // A task is a goroutine that this package knows of, from its go statement on. It either starts here,
-// once, or departs. Only misplaced lets one depart that has started. All fields but DGTask are used
-// with the lock held, except that the goroutine itself takes run and labels when it begins.
+// once, or departs. A goroutine that moves gets a new task. All fields but DGTask and pooled are used
+// with the lock held, except that the goroutine itself takes its state when it begins.
 type task struct {
 	runtime.DGTask // first: the runtime passes a pointer to it
 
-	run    func()  // nil once it has begun
-	site   *site   // never nil
+	state // once it has begun, only the site is left
+
 	family *family // nil at home
 	first  bool    // of its family
 	guest  bool    // it came from another process
 	done   bool    // it has run here to its end
 
-	labels unsafe.Pointer // for profiles: those of the goroutine that has made the go statement
+	previous, next *task // in running
+
+	checkpoints int       // that it has taken in this process
+	calls       bool      // it waits in Call, which has taken a checkpoint
+	selects     bool      // it is in a select with a shared channel
+	hasTicket   bool      // its family's record is the checkpoint before its present operation
+	isRebuilt   bool      // resume has yet to give it its frames
+	replays     []receipt // of its next operations, which were performed before it came here
+	pooled      pooled
 
 	booked int64 // the part of its work that is in its site's tally
 
@@ -37,6 +45,9 @@ type task struct {
 // departures holds the tasks that leave with the next commit.
 var departures []*task
 
+// running is the first of the tasks that have started here and have not ended.
+var running *task
+
 func currentTask() *task { return (*task)(unsafe.Pointer(runtime.DGCurrentTask())) }
 
 func closureOf(f func()) unsafe.Pointer { return *(*unsafe.Pointer)(unsafe.Pointer(&f)) }
@@ -47,6 +58,9 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
 
+	if runtime.DGStepIsOpen() {
+		checkpoint() // a goroutine that joins the family must see these writes
+	}
 	if staysHomebound() {
 		return false
 	}
@@ -65,47 +79,112 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 		return false
 	}
 
-	t := &task{run: f, site: s, labels: runtime.DGLabels()}
-	if parent := currentTask(); parent != nil && parent.family != nil {
-		t.joinFamily(parent.family)
-	} else if !isHome() {
+	t := &task{state: state{run: f, site: s, labels: runtime.DGLabels()}}
+	switch parent := currentFamily(); {
+	case isHome():
+	case parent == nil:
 		t.joinFamily(newSeenFamily(s.name))
+	case !t.foundFamily(parent):
+		t.joinFamily(parent)
 	}
 	t.place()
+
+	if f := currentFamily(); f != nil && f.seen.Load() {
+		checkpoint()
+	}
 	return true
 }
 
 func (t *task) joinFamily(f *family) {
-	t.family, t.Seen = f, &f.seen
+	t.family, t.Seen, t.Relatives = f, &f.seen, &f.live
 	f.live++
 }
 
-// canStartAgain reports whether no other process could tell that the task has begun here.
-func (t *task) canStartAgain() bool { return t.first && t.family.live == 1 && !t.Seen.Load() }
+// canStartAgain reports whether the calling goroutine has had no effect since the state that the hub has of it.
+func (t *task) canStartAgain() bool {
+	finishStep()
+	return t.first && t.family.live == 1 && !t.Seen.Load() && !t.family.isRemote
+}
 
 // start runs the task in this process. Only the placer calls it.
 func (t *task) start(probe bool) {
 	t.watch(probe)
-	runtime.DGGo(func() {
-		runtime.DGBegin(&t.DGTask)
-		runtime.DGSetLabels(t.labels)
-		run := t.run
-		t.run, t.labels = nil, nil // the site may keep the task, and must not keep the program's objects
-		run()
-	}, t.site.pc)
+	t.enlist()
+	runtime.DGGo(func() { t.begin()() }, t.site.pc)
+}
+
+// begin runs on the task's goroutine. It returns the function of the go statement, or resumes the goroutine.
+func (t *task) begin() func() {
+	runtime.DGBegin(&t.DGTask)
+	runtime.DGSetLabels(t.labels)
+
+	// The site may keep the task, and must not keep the program's objects.
+	from := t.state
+	t.run, t.labels, t.frames, t.shared, t.receipts = nil, nil, nil, nil, nil
+	if from.run != nil && from.losses == 0 && !survival.moves {
+		return from.run
+	}
+
+	lock()
+	if from.losses > 0 && t.family != nil {
+		t.beginAsSuspect()
+	}
+	if from.run == nil {
+		t.replays = from.receipts
+		resume(from, nil)
+	}
+	if survival.moves && isHome() && t.site.Spread {
+		t.Summon()
+	}
+	unlock()
+	return from.run
+}
+
+func (t *task) enlist() {
+	if t.next, running = running, t; t.next != nil {
+		t.next.previous = t
+	}
+}
+
+func (t *task) delist() {
+	if t.previous != nil {
+		t.previous.next = t.next
+	} else {
+		running = t.next
+	}
+	if t.next != nil {
+		t.next.previous = t.previous
+	}
+	t.previous, t.next = nil, nil
 }
 
 // Finished is the last thing that the goroutine of a task does.
 func (upperHalf) Finished(finished *runtime.DGTask) {
 	t := (*task)(unsafe.Pointer(finished))
-	lock()
+	if !t.done {
+		lock()
+		finishStep()
+		t.end()
+		unlock()
+	}
+
+	t.pooled.releaseIfFree()
+	t.pooled = pooled{}
+	if runtime.DGStepIsOpen() {
+		upperHalf{}.FinishStep() // the pool's own fields may lie in a shared object
+	}
+}
+
+// end notes that the calling goroutine has finished, or goes on in another process.
+func (t *task) end() {
 	t.done = true
+	t.delist()
 	if t.family != nil {
 		t.family.leave()
+		t.pooled.areFree = t.family.live == 0 || t.Seen.Load()
 	}
 	t.unwatch()
 	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && !isHome() || t.site.ReturnsGuests)
-	unlock()
 }
 
 // departTo lets the task leave with the next commit, and asks for that commit.
@@ -116,7 +195,7 @@ func (t *task) departTo(process uint32) {
 
 	// If the family started again, it would send this goroutine a second time.
 	if t.family != nil {
-		t.Seen.Store(true)
+		t.family.expose(hasRelatives)
 		t.family.leave()
 	}
 	commitNow()
@@ -127,27 +206,10 @@ func (t *task) departTo(process uint32) {
 func encodeDepartures() {
 	for _, t := range departures {
 		shareVariables()
+		t.encode(beginNote(), t.to)
 
-		w := beginNote() // to learn what the goroutine names
-		w.Uint(uint64(t.site.pc))
-		w.Uint(uint64(t.site.code))
-		w.Uint(uint64(t.site.argument))
-		w.Bool(t.site.AtHome)
-		w.Text(t.site.reason)
-		w.Bool(t.site.readsMappings)
-		w.Bool(anyApart) // the receiver may have joined after that was announced
-		w.Uint(uint64(allProcessors))
-		w.Uint(uint64(allCPUs))
-		encodePointer(w, closureOf(t.run))
-		encodePointer(w, t.labels)
-
-		g := protocol.Goroutine{ID: nextGoroutineID(), To: t.to, Name: t.site.name, Body: append([]byte(nil), *w...)}
-		openNote.isOpen = false
-		draft.channels.Byte(protocol.RecordCarry)
-		draft.channels.Uint(g.ID)
-		draft.channels.Bytes(openNote.names)
-
-		if t.pinned != "" {
+		g := protocol.Goroutine{ID: nextGoroutineID(), To: max(t.to, protocol.Home), Name: t.site.name}
+		if g.Body = endBody(g.ID); t.pinned != "" {
 			g.Pinned, g.Name = true, t.pinned
 		}
 		draft.message.Starts = append(draft.message.Starts, g)
@@ -155,35 +217,35 @@ func encodeDepartures() {
 	departures = nil
 }
 
-// admit takes a goroutine that the hub has sent, and places it. It reads what encodeDepartures writes.
+// admit takes a goroutine that the hub has sent, and places it.
 func admit(g *protocol.Goroutine) {
-	r := protocol.Reader{Rest: g.Body}
-	t := &task{site: siteAt(uintptr(r.Uint()), uintptr(r.Uint())), guest: true}
-	t.site.noteArgument(uintptr(r.Uint()))
-	t.site.AtHome = r.Bool() || t.site.AtHome
-	if reason := r.Text(); t.site.reason == "" {
-		t.site.reason = reason
-	}
-	t.site.readsMappings = r.Bool() || t.site.readsMappings
-	anyApart = r.Bool() || anyApart
-	t.site.Searched = true
-	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
-	*(*unsafe.Pointer)(unsafe.Pointer(&t.run)) = decodePointer(&r)
-	t.labels = decodePointer(&r)
+	from, holder := decodeState(&protocol.Reader{Rest: g.Body})
+	t, sender := &task{state: from, guest: true}, protocol.Maker(g.ID)
 
 	if isHome() {
 		finish(g.ID) // the program does not outlive home, so the hub need not keep the goroutine
 	} else {
 		t.joinFamily(newFamily(g.ID, g.Name))
 		t.first = true
-		t.family.run = t.run
-		t.Seen.Store(g.Pinned) // a pinned one cannot start again elsewhere
+		if t.family.replaceRecord(from); g.Pinned {
+			t.family.tether = "it works for a goroutine of another process"
+			t.family.expose("")
+		}
 	}
 
 	saidIdle = false
-	noteGuest(t, protocol.Maker(g.ID))
+	noteGuest(t, sender)
 	advanceHorizon()
-	t.place()
+
+	switch {
+	case holder == self || !survival.enabled:
+		t.place()
+	case holder == anyProcess:
+		leavers = append(without(leavers, sender), sender)
+		t.findRefuge()
+	default:
+		orphans = append(orphans, orphan{t, holder})
+	}
 }
 
 // Call runs f in another process and waits for it. If that process is lost, the program ends, and
@@ -193,29 +255,40 @@ func Call(process uint32, what string, f func()) {
 		runtime.DGCounter
 		f func()
 	}{1, f}
-	t := &task{run: func() {
+	t := &task{state: state{run: func() {
 		done.f()
 		done.Add(-1)
-	}}
+	}}}
 
 	lock()
 	finishStep()
-	runtime.DGNoteEffect()
+	noteEffect("")
 	noteCall()
 	t.site = siteAt(0, 0)
 	t.pinned = "the " + what + " in " + describeCode(callerInProgram())
 	t.departTo(process)
+	checkpoint()
 	unlock()
+
+	setCalling(true)
 	done.Wait()
+	setCalling(false)
+}
+
+func setCalling(calls bool) {
+	if t := currentTask(); t != nil {
+		t.calls = calls
+	}
 }
 
 // StartAtHome runs f at home, and does not wait for it.
 func StartAtHome(f func()) {
 	lock()
 	finishStep()
-	runtime.DGNoteEffect()
-	t := &task{run: f, site: siteAt(0, 0), pinned: "a call to home"}
+	noteEffect("")
+	t := &task{state: state{run: f, site: siteAt(0, 0)}, pinned: "a call to home"}
 	t.departTo(protocol.Home)
+	checkpoint()
 	unlock()
 }
 

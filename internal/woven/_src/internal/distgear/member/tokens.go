@@ -211,14 +211,13 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	t.acquireFor(access)
 	advanceHorizon()
 
-	// Even a load may lead to objects that this process has not shared yet, and no barrier would
-	// see the goroutine change those.
+	// With checkpoints, the end of the step notes a change.
 	if t.held == mayWrite || access != runtime.DGRead {
-		runtime.DGNoteEffect()
+		noteAcquire()
 	}
 
 	if runtime.DGSteps && access != runtime.DGRead && !t.own {
-		beginChangeOfWord(word)
+		beginChangeOfWord(word, access)
 	}
 
 	// The race mode must see every synchronisation, and the fast path would hide them.

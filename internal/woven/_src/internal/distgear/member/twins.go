@@ -134,7 +134,7 @@ func (o *object) compareCard(address uintptr, nextFollows bool) {
 
 func (o *object) compareHot(low, high uintptr) {
 	if runtime.DGSteps {
-		o.compareUnmarked(low, high, false)
+		o.compareUnmarked(low, high, steps.sweeping)
 	} else {
 		o.compare(low, high)
 	}

@@ -59,6 +59,7 @@ type waiter struct {
 type waitingCase struct {
 	waiter  *waiter
 	channel *channel
+	sends   bool
 	index   int            // in the select
 	value   unsafe.Pointer // on the heap, because the goroutine's stack may move
 
@@ -160,8 +161,11 @@ func (w *waiter) claim() bool {
 
 // complete wakes the goroutine of a case that was claimed.
 func (w *waitingCase) complete(o outcome) {
-	if o == transferred {
-		w.markSeen()
+	// The waiting goroutine cannot do this itself before the next commit.
+	if o == transferred && w.sends {
+		w.waiter.task.noteTransfer(w.index, w.channel, nil)
+	} else if o == transferred {
+		w.waiter.task.noteTransfer(w.index, w.channel, w.value)
 	}
 	w.waiter.chosen, w.waiter.outcome = w, o
 
@@ -170,13 +174,6 @@ func (w *waitingCase) complete(o outcome) {
 		return
 	}
 	runtime.DGUnpark(&w.waiter.semaphore)
-}
-
-// markSeen notes an effect of the waiting goroutine, which cannot do so itself before the next commit.
-func (w *waitingCase) markSeen() {
-	if t := w.waiter.task; t != nil && t.Seen != nil {
-		t.Seen.Store(true)
-	}
 }
 
 // endVisits sends away the goroutines that wait for a partner which turns out not to be there.

@@ -13,7 +13,7 @@ import (
 // The runtime has the same constants.
 const (
 	dgCardShift       = 9
-	dgLevelOffset     = 56 // of g.dg.level
+	dgStopsOffset     = 56 // of g.dg.stopsAt
 	dgLeafCountOffset = 57 // of g.dg.leafCount
 	dgDepthOffset     = 58 // of g.dg.unseenDepth
 	dgStoreOffset     = 64 // of g.dg.store

@@ -2,7 +2,7 @@ package ssagen
 
 // This file emits the instructions of ssa.OpDGBarrier:
 //
-//	if dgCards[uint32(address)>>dgCardShift] > g.dg.level {
+//	if dgCards[uint32(address)>>dgCardShift]&g.dg.stopsAt != 0 {
 //		g.dg.store = dgStore{address, bytes}
 //		dgBeforeStore()
 //	}
@@ -82,8 +82,8 @@ func (s *State) dgTestCardAMD64(v *ssa.Value) (branch *obj.Prog) {
 	s.pp.NextUnsafe = true
 	s.dgEmit(x86.ASHRL, dgNumber(dgCardShift), temporary)
 	s.dgEmit(x86.AMOVBLZX, state, temporary)
-	s.dgEmit(x86.ACMPB, temporary, dgMemory(g, dgLevelOffset))
-	return s.dgEmit(x86.AJHI, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
+	s.dgEmit(x86.ATESTB, temporary, dgMemory(g, dgStopsOffset))
+	return s.dgEmit(x86.AJNE, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
 }
 
 // dgTestCardARM64 leaves the address in R16.
@@ -94,9 +94,9 @@ func (s *State) dgTestCardARM64(v *ssa.Value) (branch *obj.Prog) {
 	s.dgEmit(arm64.ALSRW, dgNumber(dgCardShift), dgRegister(card)).Reg = address
 	s.dgEmit(arm64.AMOVD, dgSymbol(obj.TYPE_ADDR, "dgCards", obj.ABI0), dgRegister(other))
 	s.dgEmit(arm64.AMOVBU, obj.Addr{Type: obj.TYPE_MEM, Reg: other, Index: card}, dgRegister(card))
-	s.dgEmit(arm64.AMOVBU, dgMemory(g, dgLevelOffset), dgRegister(other))
-	s.dgEmit(arm64.ACMPW, dgRegister(other), obj.Addr{}).Reg = card
-	return s.dgEmit(arm64.ABHI, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
+	s.dgEmit(arm64.AMOVBU, dgMemory(g, dgStopsOffset), dgRegister(other))
+	s.dgEmit(arm64.ATSTW, dgRegister(other), obj.Addr{}).Reg = card
+	return s.dgEmit(arm64.ABNE, obj.Addr{}, obj.Addr{Type: obj.TYPE_BRANCH})
 }
 
 // dgEmitSlowPaths follows the last instruction of a function.

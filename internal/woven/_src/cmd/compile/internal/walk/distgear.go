@@ -1,8 +1,11 @@
 package walk
 
 import (
+	"slices"
+
 	"cmd/compile/internal/ir"
 	"cmd/compile/internal/reflectdata"
+	"cmd/compile/internal/types"
 )
 
 // walkAssign tells the runtime when an assignment to a map is complete. The runtime cannot know: it
@@ -54,4 +57,22 @@ func walkMethodValue(method *ir.SelectorExpr, init *ir.Nodes) ir.Node {
 		reflectdata.DGNoteMethodValue(method, methodValueWrapper(method))
 	}
 	return walkMethodValueNative(method, init)
+}
+
+// dgBeforeMakeMap keeps a map off the stack if its keys may be hashed by address. Such a map is filled again when
+// its goroutine moves, and the runtime knows types only on the heap.
+func dgBeforeMakeMap(n *ir.MakeExpr) {
+	if n.Esc() == ir.EscNone && reflectdata.DGBarriers() && dgMayHashAddress(n.Type().Key()) {
+		n.SetEsc(ir.EscHeap)
+	}
+}
+
+func dgMayHashAddress(t *types.Type) bool {
+	switch {
+	case t.IsArray():
+		return dgMayHashAddress(t.Elem())
+	case t.IsStruct():
+		return slices.ContainsFunc(t.Fields(), func(f *types.Field) bool { return dgMayHashAddress(f.Type) })
+	}
+	return t.HasPointers() && !t.IsString()
 }

@@ -1,0 +1,170 @@
+package member
+
+// This file takes checkpoints, from which the goroutines of a lost member go on elsewhere.
+//
+// A goroutine's writes stay in its step until it synchronises. It then finishes the step, performs the operation
+// and takes a checkpoint, all without releasing the lock, so one commit has the three. An operation that may have to
+// wait gets its checkpoint beforehand, and a receipt later: see receipts.go.
+//
+// Every effect exposes its family, and only a checkpoint takes that back. So where none can be taken, a loss ends
+// the program, and never falsifies it. Whenever the lock is free:
+//
+//   - Each family is seen, or its record matches exactly its effects in the commits so far and in the draft.
+//   - No other family reaches a private object of one that is not entangled, except for those of the standard
+//     library that never change.
+//
+// A function that calls checkpoint may go on in another process, also at home, with the lock held there. No pointer
+// to a task, a token or the like may be live across that call; capture.go refuses those.
+
+import (
+	"runtime"
+	"unsafe"
+)
+
+const hasRelatives = "it shares private objects with a goroutine or an AfterFunc that is not over"
+
+// Survives reports whether the caller is a goroutine of a member that takes checkpoints now.
+func Survives() bool { return runtime.DGCheckpoints && Tracked() }
+
+// Checkpoint takes a checkpoint if the caller Survives. The caller does not hold the lock.
+func Checkpoint() {
+	if Survives() {
+		lock()
+		checkpoint()
+		unlock()
+	}
+}
+
+// checkpoint ends the goroutine's step and follows an operation. The goroutine may move to another process there.
+func checkpoint() { checkpointAndWake(nil) }
+
+// checkpointAndWake is checkpoint after a change of a word. A goroutine that moves cannot wake its sleepers later.
+func checkpointAndWake(word unsafe.Pointer) {
+	if mayCapture() && !runtime.DGCapture() && recordCapture() {
+		moveIfDue(word)
+	}
+}
+
+// checkpointBefore precedes an operation for which a receipt may follow. It returns the receipt if the goroutine has
+// resumed here, and the operation was performed before its loss.
+func checkpointBefore(mayOffer bool) (done receipt, wasPerformed bool) {
+	for losses := 0; mayCapture(); losses = lossesSoFar() {
+		if !runtime.DGCapture() {
+			if recordCapture() {
+				issueTicket(mayOffer, losses)
+			}
+			break
+		}
+		if done, wasPerformed = takeReceipt(); wasPerformed {
+			break
+		}
+	}
+	return done, wasPerformed
+}
+
+// mayCapture ends the goroutine's step, and reports whether a checkpoint is worth trying.
+//
+//go:noinline
+func mayCapture() bool {
+	finishStep()
+	t := currentTask()
+	if !runtime.DGCheckpoints || t == nil {
+		return false
+	}
+
+	t.hasTicket = false
+	switch f := t.family; {
+	case f.tether != "" || t.site.pc == 0 || t.isRebuilt:
+	case t.receiving != nil || len(t.replays) > 0: // the last checkpoint covers the next operation too
+	case f.live > 1:
+		f.why = hasRelatives
+	case runtime.DGObstacle() != "":
+		f.refuse(runtime.DGObstacle())
+	default:
+		return !pauseIfCostly()
+	}
+	return false
+}
+
+// refuse notes why the calling goroutine has taken no checkpoint.
+func (f *family) refuse(why string) {
+	if !f.reported {
+		f.why = why + ", in " + describeCode(callerInProgram())
+		charge(checkpointCost)
+	}
+}
+
+// recordCapture makes a checkpoint of the frames that were just captured, and reports whether it could.
+//
+//go:noinline
+func recordCapture() bool {
+	// What is about to become shared must not be copied.
+	for _, each := range departures {
+		shareBehind(closureOf(each.run))
+	}
+
+	t := currentTask()
+	f := t.family
+	captured, refusal := captureObjects(t, f.entangled, allowance())
+	if refusal != "" || f.tether != "" {
+		f.refuse(refusal)
+		pauseIfCostly()
+		return false
+	}
+
+	if f.reported {
+		delete(indispensable, f)
+		families[f] = true
+	}
+	recycle(f.last)
+	f.replaceRecord(captured)
+	f.updateRecord()
+	f.seen.Store(false)
+	f.name, f.why = t.site.name, ""
+	f.reported, f.confirmed, f.entangled = false, false, false
+
+	t.checkpoints++
+	t.pooled.areFree = true
+	if t.checkpoints == 1 && settings.explain {
+		explain(t.site.name + " takes checkpoints, and would survive the loss of its process")
+	}
+	commitWithin(eventually)
+	return true
+}
+
+// foundFamily gives a new goroutine of a member a family of its own, and reports whether it has. For that its closure
+// becomes shared, which is not worth it for a goroutine that is short or chatty, or leads to much.
+func (t *task) foundFamily(parent *family) bool {
+	const mostShared = 2 * millisecond
+	if verdict, _ := t.site.Verdict(); !runtime.DGCheckpoints || parent.tether != "" || t.site.AtHome || verdict.Stays() && !survival.always {
+		return false
+	}
+
+	search := &anchorSearch{site: t.site, budget: allowance(), visited: map[uintptr]bool{}}
+	if !survival.always && !t.site.Spread {
+		search.budget = min(search.budget, mostShared)
+	}
+	search.follow(closureOf(t.run))
+	if search.visitPending(); search.isOver() || search.sawFile {
+		charge(search.time())
+		return false
+	}
+	if !t.site.Spread {
+		charge(search.cost())
+	}
+	shareBehind(closureOf(t.run))
+	parent.expose("") // if it started again, it would start this goroutine a second time
+
+	t.joinFamily(newFamily(nextGoroutineID(), t.site.name))
+	t.first = true
+	t.family.replaceRecord(t.state)
+	t.family.updateRecord()
+	return true
+}
+
+// tetherTo follows the sharing of an object. If that works only in this process, the goroutine has to stay.
+func tetherTo(o *object) {
+	if f := currentFamily(); f != nil && f.tether == "" && o.kind == immovableObject {
+		f.tether = "it has shared " + o.detail.(string)
+	}
+}

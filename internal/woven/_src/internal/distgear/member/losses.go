@@ -1,0 +1,134 @@
+package member
+
+// This file finds a process for each goroutine of a member that is gone. The hub sends all those to home.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// mostLosses is how often a goroutine is lost in one state until it counts as the cause.
+const mostLosses = 3
+
+// An orphan waits at home until all its receipts are there.
+type orphan struct {
+	*task
+	lostWith uint32
+}
+
+var (
+	orphans []orphan
+
+	// unsettled has, for a process that is gone, the members that may yet accept an offer of it.
+	unsettled = map[uint32][]uint32{}
+
+	leavers []uint32 // the members that are known to be leaving
+
+	suspects []*task // in a member: the goroutines that were lost before, until they get further
+)
+
+// noteLoss follows the end of another process.
+func noteLoss(process uint32) {
+	if !isHome() {
+		beginNote(ofSurvival, survivalSettled).Uint(uint64(process))
+		endNoteTo(&draft.channels, protocol.Home)
+		wake(protocol.Home)
+		commitNow()
+		return
+	}
+
+	leavers = without(leavers, process)
+	unsettled[process] = append([]uint32(nil), others...)
+	for lost := range unsettled {
+		noteSettled(lost, process)
+	}
+}
+
+func noteSettled(lost, member uint32) {
+	if unsettled[lost] = without(unsettled[lost], member); len(unsettled[lost]) == 0 {
+		delete(unsettled, lost)
+	}
+}
+
+// placeOrphans is a part of home's service.
+func placeOrphans() {
+	culprits := ""
+	orphans = filter(orphans, func(o orphan) bool {
+		if o.ticket != 0 && (isStillServing(o.lostWith) || o.mayOffer && unsettled[o.lostWith] != nil) {
+			return true
+		}
+
+		// Both the sender and home may know of an accepted offer.
+		if len(o.receipts) == 0 {
+			o.receipts = keptReceipts[o.ticket]
+		}
+		if o.ticket != 0 && len(o.receipts) > 0 {
+			o.losses = 0 // it has got further since it last resumed
+		}
+		delete(keptReceipts, o.ticket)
+		o.ticket = 0
+
+		if !o.excused {
+			o.losses++
+		}
+		if o.losses >= mostLosses {
+			culprits += "distgear: " + o.site.name + " was lost with its process " + decimal(o.losses) + " times at the same point, and probably kills it\n"
+		} else {
+			o.findRefuge()
+		}
+		return false
+	})
+
+	if culprits != "" {
+		end(protocol.ExitFatal, culprits)
+	}
+}
+
+// findRefuge places a goroutine whose member is gone or leaving. Home comes last, which must not be killed too.
+func (t *task) findRefuge() {
+	t.excused = t.losses > 0 // until it has begun there
+
+	members := filter(append([]uint32(nil), others...), func(member uint32) bool { return !contains(leavers, member) })
+	if len(members) == 0 || t.site.readsMappings || t.site.AtHome && t.run != nil {
+		t.place()
+	} else {
+		t.departTo(placer.Refuge(members))
+	}
+}
+
+// beginAsSuspect precedes the first instruction of a goroutine that was lost before. It lets the next loss count, and
+// releases the lock until the hub knows that.
+func (t *task) beginAsSuspect() {
+	t.family.last.excused = false
+	t.family.updateRecord()
+	commit()
+	awaitHub()
+	suspects = append(suspects, t)
+}
+
+// acquitSuspects is a part of a member's service. A goroutine that waits for others kills no process.
+func acquitSuspects() {
+	suspects = filter(suspects, func(t *task) bool {
+		last := &t.family.last
+		if !t.done && last.losses > 0 && t.awaitsOthers() {
+			last.losses = 0
+			t.family.updateRecord()
+			commitNow()
+		}
+		return !t.done && last.losses > 0
+	})
+	if len(suspects) > 0 {
+		wakeAt(runtime.DGNow() + eventually)
+	}
+}
+
+// awaitsOthers reports whether the goroutine has done nothing but wait since its checkpoint.
+func (t *task) awaitsOthers() bool { return t.AwaitsOthers() || t.selects && t.Sleeps() }
+
+//go:noinline
+func lossesSoFar() int {
+	if f := currentFamily(); f != nil {
+		return f.last.losses
+	}
+	return 0
+}

@@ -1,0 +1,230 @@
+package member
+
+// This file moves running goroutines: out of a member that leaves, and to one that has joined.
+
+import (
+	"internal/distgear/placement"
+	"internal/distgear/protocol"
+	"internal/stringslite"
+	"runtime"
+	"unsafe"
+)
+
+// mostAttempts is how many synchronisations of a site's goroutines may pass without a move until a debt is void.
+const mostAttempts = 256
+
+// A debt is the number of a site's running goroutines that a new member is to get.
+type debt struct {
+	to                   uint32
+	goroutines, attempts int
+}
+
+var (
+	newcomers   []uint32 // the members that have joined after this process, until they are ready
+	graceEndsAt int64
+	testMoves   int
+)
+
+// moveIfDue follows a checkpoint, and does not return if the goroutine moves.
+//
+//go:noinline
+func moveIfDue(word unsafe.Pointer) {
+	t := currentTask()
+	if !leaving && !survival.moves && (len(t.site.debts) == 0 || t.checkpoints < 3) {
+		return // a goroutine with fewer is hardly the worker of a pool
+	}
+
+	runtime.DGWakeAll(word)
+	if leaving {
+		t.moveTo(anyProcess, t.family.last)
+	} else if survival.moves {
+		t.moveForTest()
+	} else if to := t.site.creditor(); to != 0 {
+		t.site.pay(to)
+		t.moveTo(to, t.family.last)
+	}
+}
+
+// moveTo ends the calling goroutine, which goes on in another process from a state that was just captured.
+func (t *task) moveTo(process uint32, from state) {
+	files := takeCapturedFiles()
+	(&task{state: from, guest: true}).departTo(process)
+	t.end()
+	unlock()
+
+	files.abandon()
+	runtime.DGVanish()
+}
+
+// moveForTest is for ModeMoves. A program may synchronise millions of times, so after the first moves most
+// rebuild the goroutine in the same process, with a new stack and new private objects.
+func (t *task) moveForTest() {
+	const firstMoves, farEvery = 256, 64
+	if testMoves++; testMoves <= firstMoves || testMoves%farEvery == 0 {
+		to := others[runtime.DGRandom(len(others))]
+		if to == protocol.Home || t.site.readsMappings {
+			to = self // it would stay at home
+		}
+		t.moveTo(to, t.family.last)
+	}
+
+	resume(t.family.last, takeCapturedFiles())
+}
+
+// beginLeaving handles the hub's Leave.
+func beginLeaving() {
+	if leaving || isHome() {
+		return
+	}
+
+	leaving = true
+	graceEndsAt = runtime.DGNow() + int64(runtime.DGNumberSetting(protocol.EnvGrace))*millisecond
+	if survival.enabled {
+		for f := range families {
+			f.updateRecord() // which excuses it
+		}
+		commitNow()
+	}
+}
+
+// isDrained reports whether a member that leaves would lose no work, or has waited long enough. Goroutines that only
+// wait go on as after a loss.
+func isDrained(now int64) bool {
+	for t := running; t != nil && survival.enabled && now < graceEndsAt; t = t.next {
+		if !t.awaitsOthers() {
+			wakeAt(min(now+soon, graceEndsAt))
+			return false
+		}
+	}
+	return true
+}
+
+// welcomeNewcomer decides how many running goroutines a member gets that has become ready.
+func welcomeNewcomer(process uint32, processors int) {
+	newcomers = without(newcomers, process)
+	if !survival.enabled || processors == 0 || homebound != "" || runtime.DGChoseOneProcessor() {
+		return
+	}
+
+	for _, s := range sites {
+		if n := placer.Surplus(placementHost{}, &s.Site, processors); n > 0 {
+			s.debts = append(s.debts, debt{to: process, goroutines: n})
+		}
+	}
+	for t := running; t != nil && isHome(); t = t.next {
+		if len(t.site.debts) > 0 && t.HasBegun() {
+			t.Summon()
+		}
+	}
+}
+
+// creditor returns the member that is to get a goroutine of the site now, or 0.
+func (s *site) creditor() uint32 {
+	s.debts = filter(s.debts, func(d debt) bool {
+		return d.goroutines > 0 && d.attempts < mostAttempts && s.Live > runtime.DGProcessors() && !s.AtHome
+	})
+
+	// Other processes may have been quicker.
+	for i := range s.debts {
+		d := &s.debts[i]
+		if d.attempts++; placer.IsIdle(d.to) {
+			return d.to
+		}
+	}
+	return 0
+}
+
+func (s *site) pay(to uint32) {
+	for i := range s.debts {
+		if d := &s.debts[i]; d.to == to {
+			d.goroutines, d.attempts = d.goroutines-1, 0
+		}
+	}
+	placer.NoteIdle(to, 0)
+	explainDeparture(s)
+}
+
+// Summoned lets a goroutine at home move. Home takes no checkpoints otherwise.
+func (upperHalf) Summoned() {
+	lock()
+	if to := destinationFromHome(); to != 0 && !runtime.DGCapture() {
+		moveFromHome(to)
+	}
+	unlock()
+}
+
+//go:noinline
+func destinationFromHome() uint32 {
+	t := currentTask()
+	to := t.site.creditor()
+	if survival.moves && len(others) > 0 && !t.site.AtHome {
+		to = others[runtime.DGRandom(len(others))]
+	}
+	if len(t.site.debts) > 0 {
+		t.Summon()
+	}
+
+	if runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound != "" {
+		return 0
+	}
+	return to
+}
+
+// moveFromHome returns if the goroutine has to stay. All that it leads to becomes shared, since other goroutines
+// here may have that too.
+//
+//go:noinline
+func moveFromHome(to uint32) {
+	t := currentTask()
+	defer clear(runtime.DGCaptured.Pointers)
+
+	search := newSearch(t.site, placer.BudgetOfMove(placementHost{}, &t.site.Site))
+	search.thorough = true
+	if !search.followCallers() {
+		return
+	}
+	for _, p := range runtime.DGCaptured.Pointers {
+		search.follow(p)
+	}
+	if search.visitPending(); !search.allowsMove() {
+		t.site.debts = nil
+		return
+	}
+
+	shareVariables()
+	commitNow()
+	if captured, refusal := captureObjects(t, true, placement.Unlimited); refusal == "" {
+		if t.site.pay(to); !t.site.Spread {
+			lastPlaced = t.site
+		}
+		t.moveTo(to, captured)
+	}
+	t.site.debts = nil
+}
+
+// followCallers follows the code of the goroutine's frames. It reports false within the standard library, whose
+// locks home does not count.
+func (s *anchorSearch) followCallers() bool {
+	var callers [128]uintptr
+	n := runtime.Callers(1, callers[:])
+	for _, pc := range callers[:n] {
+		frame := frameAt(pc)
+		name := frame.Function
+		isOurs := stringslite.HasPrefix(name, "runtime.") || stringslite.HasPrefix(name, "internal/distgear/") ||
+			stringslite.HasPrefix(name, "sync.") || stringslite.HasPrefix(name, "sync/atomic.")
+		if !isOurs && firstInProgram([]uintptr{pc}) == 0 {
+			return false
+		}
+		s.followCode(frame.Entry)
+	}
+	return n < len(callers)
+}
+
+// allowsMove is find for a running goroutine, which may hold the number of a descriptor already.
+func (s *anchorSearch) allowsMove() bool {
+	if s.isOver() || s.callsKernel || s.site.usesDescriptors || s.site.readsMappings {
+		return false
+	}
+	s.weighVariables()
+	return !s.isOver()
+}

@@ -1,0 +1,134 @@
+package member
+
+// This file lets a member pause its checkpoints and steps while they cost too much. Costs are estimates in
+// nanoseconds: by a clock, a busy machine would expose goroutines just when a loss is most likely.
+
+import (
+	"internal/distgear/placement"
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+const (
+	checkpointCost = 2000
+	markedCardCost = 60
+	copyObjectCost = 120
+	copyBytesCost  = 150  // of a thousand
+	sendBytesCost  = 2500 // of a thousand, for this process and the hub
+
+	// A member earns one part in survivalShare of its processors' time, and during a pause one in pausedShare.
+	survivalShare, pausedShare = 10, 50
+	firstCredit, mostCredit    = 30 * millisecond, 1000 * millisecond
+
+	// A pause is twice as long as the last, unless that one is long past.
+	firstPause, longestPause = 1000 * millisecond, 32_000 * millisecond
+
+	tooCostly = "checkpoints took more than a tenth of its process's time, and were paused; -survive always keeps them"
+)
+
+var survival struct {
+	enabled, always, moves bool // the run's settings, also at home
+
+	credit, earnedUntil int64
+	pause, resumeAt     int64 // the length and the end of the latest pause
+}
+
+func configureSurvival(modes []string) {
+	s := &survival
+	if !runtime.DGCanCapture || runtime.DGSteps || settings.race {
+		return
+	}
+
+	s.moves = contains(modes, protocol.ModeMoves)
+	s.always = s.moves || contains(modes, protocol.ModeSurviveAlways)
+	s.enabled = s.always || contains(modes, protocol.ModeSurvive)
+	s.credit, s.earnedUntil = firstCredit, runtime.DGNow()
+	if s.enabled && !isHome() {
+		runtime.DGCheckpoints, runtime.DGSteps = true, true
+	}
+}
+
+func charge(cost int64) { survival.credit -= cost }
+
+// Charge books what the caller spends only in order to survive. It needs no lock.
+func Charge(nanoseconds int64) { runtime.DGCostOfSteps.Add(nanoseconds) }
+
+// allowance returns what the process may spend now.
+func allowance() int64 {
+	if survival.always || leaving {
+		return placement.Unlimited
+	}
+	return survival.credit
+}
+
+func earnCredit(now, share int64) {
+	s := &survival
+	earned := (now - s.earnedUntil) * int64(runtime.DGProcessors()) / share
+
+	// A member that has long been idle must not spend all that time on its first short task.
+	most := int64(mostCredit)
+	if running == nil {
+		most = max(s.credit, firstCredit)
+	}
+	s.credit, s.earnedUntil = min(s.credit+earned-runtime.DGCostOfSteps.Swap(0), most), now
+}
+
+// pauseIfCostly reports whether it has begun a pause.
+func pauseIfCostly() bool {
+	s, now := &survival, runtime.DGNow()
+	if earnCredit(now, survivalShare); allowance() >= 0 {
+		return false
+	}
+
+	if now-s.resumeAt > longestPause {
+		s.pause = 0
+	}
+	s.pause = min(max(2*s.pause, firstPause), longestPause)
+	s.credit, s.resumeAt = 0, now+s.pause
+
+	runtime.DGSwitchCheckpoints(false)
+	table.each(func(o *object) {
+		if m, ok := o.detail.(*sharedMap); ok && m.step != nil {
+			m.step = nil
+			changedMaps = append(changedMaps, m)
+		}
+	})
+	return true
+}
+
+// reviewPause is a part of service on a member's link goroutine.
+func reviewPause(now int64) {
+	if runtime.DGCheckpoints {
+		pauseIfCostly()
+	} else if earnCredit(now, pausedShare); now >= survival.resumeAt || leaving {
+		resumeCheckpoints()
+	}
+}
+
+// resumeCheckpoints ends a pause. During that, families may have passed each other objects that no commit has met.
+// So the next checkpoint of each shares all that it leads to.
+func resumeCheckpoints() {
+	runtime.DGSwitchCheckpoints(true)
+	for f := range families {
+		if f.seen.Load() {
+			f.expose(tooCostly)
+		}
+	}
+
+	commit()
+	for f := range indispensable {
+		f.entangled = f.entangled || len(indispensable) > 1
+	}
+
+	var waiting []*waitingCase
+	table.each(func(o *object) {
+		if c, ok := o.detail.(*channel); ok {
+			for w := c.senders.first; w != nil; w = w.next {
+				waiting = append(waiting, w)
+			}
+		}
+	})
+	for _, w := range waiting {
+		w.channel.shareValue(w.value)
+	}
+}

@@ -1,0 +1,58 @@
+package member
+
+// This file counts a function of time.AfterFunc that has yet to run as a goroutine of the family that has set it.
+
+import (
+	"runtime"
+	"unsafe"
+)
+
+// pendingTimers has those families by the address of the timer. A timer may be set again before its function begins.
+var pendingTimers = map[uintptr][]*family{}
+
+// AddTimer precedes the setting of a timer. It may wait for the hub.
+func AddTimer(timer unsafe.Pointer) {
+	lock()
+	defer unlock()
+
+	f := currentFamily()
+	if f == nil {
+		f = newSeenFamily("a timer of " + describeCode(callerInProgram()))
+	}
+	f.live++
+	pendingTimers[uintptr(timer)] = append(pendingTimers[uintptr(timer)], f)
+
+	if !survival.enabled || runtime.DGIsShared(timer) {
+		f.confirmExposure(hasRelatives)
+	}
+}
+
+// RemoveTimer follows the stop of a timer whose function will not run.
+func RemoveTimer(timer unsafe.Pointer) {
+	lock()
+	if runtime.DGIsShared(timer) {
+		noteEffect("it has stopped a shared timer")
+	}
+	takeTimer(timer).leave()
+	unlock()
+}
+
+// BeginTimer lets the calling goroutine take the place of its timer.
+func BeginTimer(timer unsafe.Pointer) {
+	lock()
+	t, f := &task{state: state{site: siteAt(0, 0)}}, takeTimer(timer)
+	t.joinFamily(f)
+	f.leave()
+	t.site.Live++
+	t.enlist()
+	runtime.DGBegin(&t.DGTask)
+	unlock()
+}
+
+func takeTimer(timer unsafe.Pointer) *family {
+	pending := pendingTimers[uintptr(timer)]
+	if pendingTimers[uintptr(timer)] = pending[1:]; len(pending) == 1 {
+		delete(pendingTimers, uintptr(timer))
+	}
+	return pending[0]
+}

@@ -1,0 +1,51 @@
+package placement
+
+// This file places goroutines that have begun: those of a member that is gone, and those for a new member.
+
+// Resume starts a goroutine that has begun in another process. It cannot wait, because it may hold a lock.
+func (pl *Placer) Resume(p Process, s *Site, g Goroutine) { s.start(p, g) }
+
+// Refuge chooses one of some members, which must not be none, for a goroutine that has lost its own. An idle
+// member gets one for each of its processors, and then all take turns.
+func (pl *Placer) Refuge(members []uint32) uint32 {
+	for _, idle := range pl.idle {
+		for _, member := range members {
+			if member == idle.number {
+				pl.NoteIdle(member, idle.processors-1)
+				return member
+			}
+		}
+	}
+	pl.refuges++
+	return members[pl.refuges%len(members)]
+}
+
+// IsIdle reports whether a process asks for goroutines.
+func (pl *Placer) IsIdle(process uint32) bool {
+	for _, idle := range pl.idle {
+		if idle.number == process {
+			return true
+		}
+	}
+	return false
+}
+
+// Surplus returns how many running goroutines of a site are to move to a new member with some processors.
+func (pl *Placer) Surplus(p Process, s *Site, processors int) int {
+	own := p.Processors()
+	if s.Live <= own || s.AtHome || len(s.waiting) >= processors {
+		return 0 // a goroutine that has not begun travels more cheaply
+	}
+	if s.judge(p.Now()); !s.Spread && (s.verdict.Stays() || pl.Resting) {
+		return 0
+	}
+	return min(s.Live-own, max(s.Live*processors/(own+processors), 1))
+}
+
+// BudgetOfMove returns what it may cost to share all that a running goroutine leads to.
+func (pl *Placer) BudgetOfMove(p Process, s *Site) int64 {
+	if s.Spread {
+		return Unlimited
+	}
+	return pl.budget(s, s.judge(p.Now()), 1, p.Now())
+}
