@@ -29,6 +29,7 @@
 //   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
 //   - realrows.go, realtrials.go: programs that others wrote, and the figures that sum them up
 //   - scalerows.go, scaletrials.go, slowlink.go: pools of workers on many processes
+//   - survivalrows.go, survivaltrials.go: programs that lose members, and what checkpoints cost
 //   - heaprows.go, heaptrials.go: what each process of an unchanged program gets and holds
 //   - copiesrows.go, copiestrials.go, copiesupgrade.go, shopsite.go, shopclient.go: copies of a web shop
 //   - takeover.go, foreign.go: trials that kill a hub, on embedded and on external NATS servers
@@ -86,7 +87,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 	fs.IntVar(&o.N, "n", 5, "`rounds`; the table shows medians")
 	fs.BoolVar(&o.JSON, "json", false, "print JSON")
 	fs.BoolVar(&o.Quick, "quick", false, "small sizes: shows that it works, measures nothing")
-	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,redis", "`sides` to run; dbos, goworkflows, temporal and dask too, if named")
+	names := fs.String("sides", "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,survive-off,redis", "`sides` to run; dbos, goworkflows, temporal and dask too, if named")
 	fs.Var(&o.Program, "program", "`SIDE=PATH`: a program that is built already (dbos, goworkflows, temporal, rivals), or the Python for dask; may be repeated")
 	fs.Func("real", "a `folder` whose programs.json lists further real programs; may be repeated", func(folder string) error {
 		o.Real = append(o.Real, folder)

@@ -107,7 +107,7 @@ func twoProcessTrial(sp spec, o options) (map[string]float64, error) {
 	}
 	args := []string{"-steps", strconv.Itoa(o.programs.taskSteps), workloadOf(sp)}
 
-	if sp.Side == "distgear" {
+	if isWoven(sp.Side) {
 		v, err := runWorkload(command, sp.Count, args...)
 		if err == nil && v["elsewhere"] == 0 {
 			return nil, errors.New("all tasks ran in the process of main")
@@ -171,7 +171,10 @@ func rebuildTrial(sp spec, o options) (map[string]float64, error) {
 	return map[string]float64{"seconds": took.Seconds()}, nil
 }
 
-func workloadOf(sp spec) string { return strings.TrimPrefix(sp.Row, "program-") }
+func workloadOf(sp spec) string {
+	_, workload, _ := strings.Cut(sp.Row, "-")
+	return workload
+}
 
 // runWorkload runs a program with one processor for each process, and returns its figures.
 func runWorkload(command []string, count int, args ...string) (v map[string]float64, err error) {
@@ -234,6 +237,9 @@ func (p *programs) buildOnce(tool, dir, pkg, name string) (string, error) {
 
 // ordinaryCommand returns the command line that runs ordinary/ on a side. flags are for distgear run.
 func (p *programs) ordinaryCommand(side string, flags ...string) ([]string, error) {
+	if side == surviveOff {
+		side, flags = "distgear", append(flags, "-survive", "off")
+	}
 	bin, err := p.buildOrdinary(side) // also fills the caches of distgear run, with all processors
 	if err != nil || side == "go" {
 		return []string{bin}, err

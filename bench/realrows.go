@@ -32,6 +32,7 @@ type realProgram struct {
 	Args         []string
 	Stdin        string
 	MaxCPU       float64
+	Moves        bool
 
 	folder string // of its list
 	digest []byte // of the first output of the plain program; nil before that
@@ -76,6 +77,11 @@ func realRows(o options) ([]row, error) {
 	var all []row
 	for _, p := range listed {
 		all = append(all, p.row())
+	}
+	for _, p := range listed {
+		if p.Moves {
+			all = append(all, p.survivalRows()...)
+		}
 	}
 	return all, err
 }

@@ -17,7 +17,7 @@ import (
 
 // trial runs the program on one side, and compares its output with that of the plain program.
 func (p *realProgram) trial(sp spec, o options) (map[string]float64, error) {
-	if sp.Side == "distgear" && p.digest == nil { // -sides has left out plain Go
+	if isWoven(sp.Side) && p.digest == nil { // -sides has left out plain Go
 		if _, err := p.trial(spec{Side: "go"}, o); err != nil {
 			return nil, err
 		}
@@ -51,7 +51,7 @@ func (p *realProgram) prepare(side string, built *programs) (command []string, s
 
 	dir, name := filepath.Join(p.folder, p.Dir), realPrefix+p.Name
 	var binary string
-	if side == "distgear" {
+	if isWoven(side) {
 		binary = filepath.Join(built.dir, name+"-woven")
 		err = createOnce(binary, dir, launcher, "weave", binary, p.Package)
 	} else {
@@ -67,8 +67,11 @@ func (p *realProgram) prepare(side string, built *programs) (command []string, s
 		return path
 	}
 
-	processesAndProcessors := map[string][]string{goOnOne: {"1", "1"}, "go": {"1", "2"}, "distgear": {"2", "1"}}[side]
+	processesAndProcessors := map[string][]string{goOnOne: {"1", "1"}, "go": {"1", "2"}, "distgear": {"2", "1"}, surviveOff: {"2", "1"}}[side]
 	command = slices.Concat([]string{launcher, "run"}, processesAndProcessors, []string{binary})
+	if side == surviveOff {
+		command = slices.Insert(command, 1, "-survive-off")
+	}
 	for _, arg := range p.Args {
 		command = append(command, os.Expand(arg, expand))
 	}
@@ -86,7 +89,7 @@ func createOnce(path, dir string, command ...string) error {
 }
 
 // timeProgram runs a command, and returns its time from exec to exit, the CPU time of all its
-// processes, and a digest of its standard output.
+// processes, the number of the launcher's strikes, and a digest of its standard output.
 func timeProgram(command []string, stdin string) (v map[string]float64, digest []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), workloadTimeout)
 	defer cancel()
@@ -110,5 +113,6 @@ func timeProgram(command []string, stdin string) (v map[string]float64, digest [
 	took, cpu := time.Since(start), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
 
 	sum := sha256.Sum256(stdout.Bytes())
-	return map[string]float64{"seconds": took.Seconds(), "cpu": cpu.Seconds()}, sum[:], nil
+	strikes := bytes.Count(stderr.Bytes(), []byte("struck: "))
+	return map[string]float64{"seconds": took.Seconds(), "cpu": cpu.Seconds(), "strikes": float64(strikes)}, sum[:], nil
 }

@@ -160,14 +160,14 @@ func (r report) markdown(w io.Writer) error {
 
 // tables maps a prefix of row names to the rivals in the table of those rows.
 var tables = map[string][]string{
-	"": {"nats", "grpc"}, "shared-": {"etcd", "redsync", "go"}, "program-": {"go"}, scalePrefix: {dask}, realPrefix: {goOnOne, "go"}, "three-": {oneHub, "etcd", "jetstream"},
+	"": {"nats", "grpc"}, "shared-": {"etcd", "redsync", "go"}, "program-": {"go"}, scalePrefix: {dask}, survivalPrefix: {surviveOff, dask}, realPrefix: {goOnOne, "go"}, "three-": {oneHub, "etcd", "jetstream"},
 	"exec-alone-": {"pond", "ants"}, "exec-fast": {"asynq", "asynq-memory", "river"}, "exec-durable": {"asynq", "asynq-memory", "river"}, "durable-": {"dbos", "goworkflows", "temporal"},
 	copiesPrefix: {"redis", "go"},
 }
 
 // titles maps each side to its column heading.
 var titles = map[string]string{"distgear": "DistGear", "nats": "NATS", "grpc": "gRPC", "etcd": "etcd", "redsync": "redsync", "go": "Go", goOnOne: "Go on one processor", oneHub: "one hub", "jetstream": "JetStream",
-	"pond": "pond", "ants": "ants", "asynq": "asynq", "asynq-memory": "asynq, Redis in memory", "river": "River", "dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal", dask: "Dask", "redis": "Redis"}
+	"pond": "pond", "ants": "ants", "asynq": "asynq", "asynq-memory": "asynq, Redis in memory", "river": "River", "dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal", dask: "Dask", surviveOff: "survival off", "redis": "Redis"}
 
 // rivalsOf returns the rivals in the table that shows the row.
 func rivalsOf(row string) []string {

@@ -258,7 +258,7 @@ func rows() []row {
 			trial: startupTrial,
 			lines: started(150),
 		},
-	}, slices.Concat(observedRows(timed(1024), counted(0, 0)), sharedRows(), execRows(), durableRows(), threeHubRows(), programRows(), scaleRows(), startRows(), objectRows(), bufferRows(), heapRows(), pagedRows(), copiesRows())...)
+	}, slices.Concat(observedRows(timed(1024), counted(0, 0)), sharedRows(), execRows(), durableRows(), threeHubRows(), programRows(), scaleRows(), survivalRows(), startRows(), objectRows(), bufferRows(), heapRows(), pagedRows(), copiesRows())...)
 }
 
 // rowResult holds the results of all rounds of a row.

@@ -21,7 +21,7 @@ const (
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 )
 
-const allSides = "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,redis,dbos,goworkflows,temporal,dask"
+const allSides = "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,survive-off,redis,dbos,goworkflows,temporal,dask"
 
 // A measurement is one run of all programs of bench.
 type measurement struct {

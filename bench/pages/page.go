@@ -115,7 +115,7 @@ const oneHub = "one-hub"
 var rivalNames = map[string]string{
 	"nats": "NATS", "grpc": "gRPC", "etcd": "etcd", "redsync": "redsync", "go": "plain Go", "jetstream": "JetStream", oneHub: "one hub",
 	"pond": "pond", "ants": "ants", "asynq": "asynq", "asynq-memory": "asynq without a disk", "river": "River",
-	"dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal", "dask": "Dask", "redis": "Redis",
+	"dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal", "dask": "Dask", "survive-off": "survival off", "redis": "Redis",
 }
 
 // row returns the lines of a table for one workload, a line for each rival. A rival is a side of
