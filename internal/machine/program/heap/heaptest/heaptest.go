@@ -77,6 +77,18 @@ func (r Records) Name(to uint32, id uint64) Records {
 	return r.With(func(w *protocol.Writer) { w.Note(protocol.Note{To: to, Names: names}) })
 }
 
+// Carry says which objects a goroutine names.
+func (r Records) Carry(goroutine uint64, ids ...uint64) Records {
+	var names protocol.Writer
+	for _, id := range ids {
+		names.Object(id)
+	}
+	return append(r, protocol.RecordCarry).With(func(w *protocol.Writer) {
+		w.Uint(goroutine)
+		w.Bytes(names)
+	})
+}
+
 // Root makes an object the variable of a root.
 func (r Records) Root(path string, id uint64) Records {
 	return append(r, protocol.RecordRoot).With(func(w *protocol.Writer) { w.Root(protocol.Root{Path: path, Object: id, IsVariable: true}) })
