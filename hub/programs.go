@@ -162,6 +162,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
 	answer.Store, answer.Status, answer.Heap, answer.Copies = true, true, true, true
+	answer.Checkpoints = query.Checkpoints
 	outlivesHub := stored != nil && (stored.multiHub || h.cfg.Dir != "")
 	switch {
 	case query.Copy && (inLedger || inMemory) && !isState:
@@ -184,14 +185,23 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		answer.Refusal = "it is to be durable, and nothing outlives this hub; give the hub a directory, peers, or a NATS with JetStream"
 	case query.Heap:
 		answer.Prefix = h.prefix
-		if answer.Refusal, ok = stored.checkLevel(proto.LevelHeap, "a durable run of this build"); answer.Refusal != "" {
-			answer.Refusal += "; a run that is not durable works now"
-		}
+		ok = stored.checkLevelsOfRun(&answer)
 		return answer, ok
 	default:
 		answer.Prefix = h.prefix
 	}
 	return answer, true
+}
+
+// checkLevelsOfRun adds to an answer what the cluster's level denies a durable run with a heap, and reports
+// whether that is decided.
+func (srv *ledgerServer) checkLevelsOfRun(answer *proto.ProgramAnswer) (decided bool) {
+	if answer.Refusal, decided = srv.checkLevel(proto.LevelHeap, "a durable run of this build"); answer.Refusal != "" {
+		answer.Refusal += "; a run that is not durable works now"
+	} else if decided && answer.Checkpoints {
+		answer.NoCheckpoints, decided = srv.checkLevel(proto.LevelCheckpoints, "in a durable run it")
+	}
+	return decided
 }
 
 func (srv *programServer) handleEntry(entry []byte) {

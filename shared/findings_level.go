@@ -40,7 +40,10 @@ func (h *Health) checkLevels() {
 		h.addFinding("level", what, fmt.Sprintf("upgrade hub %s, or start it without --max-level", name))
 	}
 
-	lacking := "copies of a server are refused"
+	lacking := "durable runs of woven programs have survival switched off"
+	if l.Level < int(proto.LevelCopies) {
+		lacking = "copies of a server are refused, and " + lacking
+	}
 	if l.Level < int(proto.LevelHeap) {
 		lacking = "new builds of woven programs cannot run durably or as copies"
 	}
@@ -48,8 +51,8 @@ func (h *Health) checkLevels() {
 		lacking = staleNumbers + ", and " + lacking
 	}
 	switch {
-	case !agree || l.Level >= int(proto.LevelCopies):
-	case highest < int(proto.LevelCopies):
+	case !agree || l.Level >= int(proto.LevelCheckpoints):
+	case highest < int(proto.LevelCheckpoints):
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:

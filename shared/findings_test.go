@@ -39,7 +39,7 @@ func TestHealth_Findings(t *testing.T) {
 			{Name: "b", State: "alive", Version: "1"},
 			{Name: "c", State: "lost", Version: "0", Skew: skew(time.Hour)},
 		}, Ledger: ledger.LedgerStatus{Open: true, Tier: "file, synced always", Replicas: 3, Standbys: 2}}
-		s.Ledger.Level, s.Ledger.HubLevels = 5, []ledger.HubLevel{{Name: "h", Level: 5}, {Name: "h2", Level: 5}, {Name: "h3", Level: 5}}
+		s.Ledger.Level, s.Ledger.HubLevels = 6, []ledger.HubLevel{{Name: "h", Level: 6}, {Name: "h2", Level: 6}, {Name: "h3", Level: 6}}
 		change(s)
 		var h Health
 		h.setStatus(s)

@@ -2,7 +2,10 @@ package compat
 
 import (
 	"bytes"
+	"encoding/json"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -118,5 +121,48 @@ func checkHeaps(t *testing.T, dir string, names ...string) {
 		}
 		reader.Close()
 		giver.Close()
+	}
+}
+
+// fillCheckpoint stores a woven program whose member has had an effect, and has then taken a checkpoint.
+// A file beside the hub's has the member's session.
+func fillCheckpoint(t *testing.T, dir, name string) {
+	h := startHub(t, dir)
+	defer h.Close()
+	home, _ := attach(t, h, name)
+	member, p := attach(t, h, name)
+	home.Expect(protocol.Welcome)
+	home.Admit(member)
+
+	worker := []protocol.Goroutine{{ID: 1, Name: "main.worker", Body: []byte("frames")}}
+	member.Send(protocol.Message{Kind: protocol.Commit, Seen: worker})
+	member.Send(protocol.Message{Kind: protocol.Commit, Checkpoints: worker})
+	member.Sync()
+
+	will, _ := json.Marshal(relay.Will{Prefix: p.Will().Prefix, Session: p.Will().Session}) // strings and numbers
+	if err := os.WriteFile(filepath.Join(dir, name), will, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// checkCheckpoints loses the members that fillCheckpoint has stored. Their programs must go on.
+func checkCheckpoints(t *testing.T, dir string, names ...string) {
+	h := startHub(t, dir)
+	defer h.Close()
+	for _, name := range names {
+		var will relay.Will
+		if stored, err := os.ReadFile(filepath.Join(dir, name)); err != nil || json.Unmarshal(stored, &will) != nil {
+			t.Fatalf("cannot read the session of %q: %v", name, err)
+		}
+		will.Hub = h.URL()
+		if err := will.Execute(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		_, p := attach(t, h, name)
+		if p.Number() != 3 {
+			t.Errorf("the program %q has ended with its member", name)
+		}
+		p.Close()
 	}
 }

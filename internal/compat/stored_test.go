@@ -28,6 +28,7 @@ func TestStored(t *testing.T) {
 		dir := t.TempDir()
 		fillProgram(t, dir, "in the snapshot")
 		fillHeap(t, dir, "heap in the snapshot")
+		fillCheckpoint(t, dir, "checkpoint in the snapshot")
 		// The hub stops with the subtest, so its files do not change while they are packed.
 		if t.Run("fill", func(t *testing.T) {
 			w := open(t, dir, true)
@@ -37,6 +38,7 @@ func TestStored(t *testing.T) {
 		}) {
 			fillProgram(t, dir, "in the log")
 			fillHeap(t, dir, "heap in the log")
+			fillCheckpoint(t, dir, "checkpoint in the log")
 			Pack(t, dir, *fillInto)
 		}
 		return
@@ -57,6 +59,9 @@ func TestStored(t *testing.T) {
 			}
 			if filepath.Base(file) >= "format-7.tgz" {
 				checkHeaps(t, dir, "heap in the snapshot", "heap in the log")
+			}
+			if filepath.Base(file) >= "format-8.tgz" {
+				checkCheckpoints(t, dir, "checkpoint in the snapshot", "checkpoint in the log")
 			}
 			w := open(t, dir, false)
 			if filepath.Base(file) >= "format-4.tgz" {

@@ -19,9 +19,11 @@ const (
 	LevelHeap
 	// LevelCopies adds the states that copies of a server share.
 	LevelCopies
+	// LevelCheckpoints adds the checkpoints of goroutines in durable woven programs.
+	LevelCheckpoints
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelCopies
+	MaxLevel = LevelCheckpoints
 )
 
 // Level returns the level from which hubs know a kind.

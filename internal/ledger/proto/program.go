@@ -41,6 +41,9 @@ type ProgramQuery struct {
 	Process uint32 `json:"process,omitempty"` // unless 0, the answer is to name this process of the run
 	Heap    bool   `json:"heap,omitempty"`    // the build needs a hub that keeps its heap
 	Copy    bool   `json:"copy,omitempty"`    // the name is that of a state of copies; the hub ignores Durable
+
+	// Checkpoints asks whether the run may have checkpoints. The answer waits while the cluster's level may be about to rise.
+	Checkpoints bool `json:"checkpoints,omitempty"`
 }
 
 // ProgramAnswer answers a ProgramQuery.
@@ -55,6 +58,10 @@ type ProgramAnswer struct {
 	Heap    bool   `json:"heap,omitempty"`    // the hub has understood ProgramQuery.Heap
 	Copies  bool   `json:"copies,omitempty"`  // the hub has understood ProgramQuery.Copy
 	Durable bool   `json:"durable,omitempty"` // for a copy: the state outlives this hub
+
+	// Checkpoints says that the hub has understood ProgramQuery.Checkpoints. NoCheckpoints is why the run may have none.
+	Checkpoints   bool   `json:"checkpoints,omitempty"`
+	NoCheckpoints string `json:"noCheckpoints,omitempty"`
 
 	// HasState says that a copy has joined a state of this name. It is unknown if the ledger was Busy.
 	HasState bool `json:"hasState,omitempty"`

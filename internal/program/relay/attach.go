@@ -94,6 +94,8 @@ type Config struct {
 	Awaited int
 
 	Logger *slog.Logger // nil means no log
+
+	asksForCheckpoints bool // only in the first query, since the hub may let that wait
 }
 
 // Attach makes the process at the other end of conn part of a run, and returns when the process has
@@ -158,6 +160,14 @@ func (p *Process) Warning() string {
 	return ""
 }
 
+// WhyNoCheckpoints returns why the processes of the run must send no checkpoints, or "" if they may.
+func (p *Process) WhyNoCheckpoints() string {
+	if !p.place.Checkpoints {
+		return fmt.Sprintf("the hub at %s is of an earlier release, which cannot keep checkpoints; upgrade the hubs", p.hubName)
+	}
+	return p.place.NoCheckpoints
+}
+
 // check trims the token, and returns all faults of the configuration.
 func (cfg *Config) check() (err error) {
 	cfg.Token, err = address.Token(cfg.Token)
@@ -212,7 +222,9 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	slow := time.AfterFunc(quietWait, func() {
 		cfg.Notify(fmt.Sprintf("the server at %s has no hub of the cluster %q yet, trying for %v", p.hubName, cfg.Cluster, cfg.ConnectTimeout))
 	})
-	place, err := askHub(ctx, p.hub, cfg, 0)
+	first := *cfg
+	first.asksForCheckpoints = true
+	place, err := askHub(ctx, p.hub, &first, 0)
 	slow.Stop()
 	for err == nil && place.Busy && cfg.NeedsState { // the hub has paused before such an answer
 		place, err = askHub(ctx, p.hub, cfg, 0)
@@ -266,7 +278,10 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 	if hub.Confined() {
 		id = hub.Life()
 	}
-	query, err := json.Marshal(proto.ProgramQuery{ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process, Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy})
+	query, err := json.Marshal(proto.ProgramQuery{
+		ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process,
+		Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy, Checkpoints: cfg.asksForCheckpoints,
+	})
 	if err != nil {
 		return place, err
 	}
