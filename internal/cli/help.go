@@ -40,6 +40,8 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 -home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all". -paged takes a list of package-level maps (main.customers), or of the types that their values point to (main.Customer).
 
+If a member is lost, its goroutines go on in other processes; SIGTERM makes it hand them over and exit. Find the members with "pgrep -af distgear-member". The checkpoints for this pause while they cost more than a tenth of a member's time, unless -survive is always. A goroutine that has just used a socket or a child process ends the program with its member, unless -repeat lists it, in the form of -home.
+
 -hosts runs a member on each machine of a list, through your own ssh, which must work without asking anything. Nothing is installed there, and no port is opened: the program is sent once for each build, and kept in a cache folder. An entry is [USER@]HOST[:PORT].
 
 -workers sends the program to that many machines on which "distgear worker" runs, and begins when they are there. It needs -hub, and the cluster's token or the right upload.
@@ -71,6 +73,9 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
   DISTGEAR_MEMORY   memory of a process, or off; by default as built
   DISTGEAR_LOCAL    folders that each machine has for itself; by default as built
+  DISTGEAR_SURVIVE  auto, always or off; by default as built
+  DISTGEAR_REPEAT   goroutines whose outside effects may happen twice; by default as built
+  DISTGEAR_GRACE    time for a member to hand over its goroutines; by default as built, or 25s
 
 With roots in distgear.yaml, the file is instead one copy of a server. Each copy runs main, and gets its own signals. They share a state at the hub, which outlives them, and may be of different builds. Beside DISTGEAR_MEMORY and DISTGEAR_MODES, a copy reads:
 
@@ -89,7 +94,7 @@ All processes of a program run need the same build. Do not strip or compress the
 
 A program runs as the worker's user, and can do all that this user can. So everybody who has the cluster's token or the right upload can use this account. The worker itself needs the token or the right join.
 
-SIGTERM or Ctrl-C ends the worker as soon as its member has left the run; a second one kills both.`,
+SIGTERM or Ctrl-C ends the worker as soon as its member has handed over its goroutines, for which it has DISTGEAR_GRACE, by default 25s. A second signal kills both.`,
 		example: `  distgear worker --hub nats://h1.example:4222 --run 'render*'
   distgear worker --run '*' --name gpu-3 --dir /var/cache/distgear`,
 	},

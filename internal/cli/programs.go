@@ -125,6 +125,8 @@ func addPlacementFlags(c *cobra.Command, s *settings.Settings) {
 	f := c.Flags()
 	f.Var((*listFlag)(&s.Home), "home", "goroutines that stay where they are started (default home in distgear.yaml)")
 	f.Var((*listFlag)(&s.Spread), "spread", "goroutines that go to all processes in turn (default spread in distgear.yaml)")
+	f.Var(&s.Survive, "survive", "whether the goroutines of a lost member go on elsewhere: auto, always or off (default $DISTGEAR_SURVIVE, survive in distgear.yaml, or auto)")
+	f.Var(repeatFlag{(*listFlag)(&s.Repeat)}, "repeat", "goroutines whose effects outside the program may happen twice (default $DISTGEAR_REPEAT, or repeat in distgear.yaml)")
 }
 
 // fillSettings completes s from the environment and from the file in dir, and prints the warnings.
@@ -187,7 +189,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	options := launch.Options{
 		Args: args, Dir: p.dir, Processes: p.processes, ProcessName: p.settings.Name, Lease: p.settings.TTL,
 		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
-		Local: p.settings.Local,
+		Local: p.settings.Local, Survive: survivalOf(p.settings.Survive), Repeat: p.settings.Repeat, Grace: p.settings.Grace,
 	}
 
 	if !p.hasRoots() {
@@ -205,6 +207,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		if !c.Flags().Changed("processes") && (len(hosts.list) > 0 || remote.workers > 0) {
 			options.Processes = 1
 		}
+		hosts.grace = options.Grace
 		m, err := a.callMachines(ctx, hosts, remote)
 		if err != nil {
 			return err
@@ -281,6 +284,7 @@ func refuseFlagsOfHub(c *cobra.Command) error {
 
 // launchProgram runs a program with the command's streams and signals. The error has its exit code.
 func (a *app) launchProgram(ctx context.Context, options launch.Options) error {
+	options.Attended = true
 	return a.launchWith(ctx, options, launch.Run)
 }
 
@@ -311,6 +315,9 @@ func (a *app) buildProgramCmd() *cobra.Command {
 		}
 		if !p.hasRoots() {
 			a.warnOfUnreadRoots(p.dir, p.rest)
+			if err := a.configureSurvival(builder, &p.settings, &config); err != nil {
+				return err
+			}
 		} else if err := a.configureCopies(c, p.dir, &config); err != nil {
 			return err
 		}
@@ -330,7 +337,10 @@ func (a *app) testProgramCmd() *cobra.Command {
 			kind = build.Plain
 		}
 
-		plan := build.TestPlan{Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory}
+		plan := build.TestPlan{
+			Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
+			Survive: p.settings.Survive, Repeat: p.settings.Repeat, Grace: p.settings.Grace,
+		}
 		return builder.Test(c.Context(), kind, plan, p.rest)
 	})
 
@@ -350,6 +360,7 @@ func (a *app) testBinaryCmd() *cobra.Command {
 			return a.launchProgram(c.Context(), launch.Options{
 				Binary: args[0], Args: args[1:], Env: env,
 				Processes: plan.Processes, Modes: plan.Modes, Home: plan.Home, Spread: plan.Spread, Paged: plan.Paged, Memory: plan.Memory,
+				Survive: survivalOf(plan.Survive), Repeat: plan.Repeat, Grace: plan.Grace,
 			})
 		},
 	}

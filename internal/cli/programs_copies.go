@@ -35,6 +35,7 @@ func (p *programCall) hasRoots() bool { return len(p.settings.Copies.Roots) > 0 
 func refuseFlagsOfHome(c *cobra.Command) error {
 	for _, name := range []string{
 		"processes", "hosts", "allow-missing", "host-dir", "role", "members", "workers", "explain", "race", "home", "spread", "paged", "local",
+		"survive", "repeat",
 	} {
 		if c.Flags().Changed(name) {
 			return usageErrorf(c, "-%s is not for copies, and %s names roots: use `distgear run -copies N`, or start a built file on each machine",

@@ -76,13 +76,7 @@ func (h *stateHub) guardCopy(number int, process *os.Process) {
 	will := h.attached[number-1].Will()
 
 	var err error
-	if h.guard == nil {
-		h.guard, err = guard.Start()
-	}
-	if err == nil {
-		err = h.guard.Watch(process.Pid, will)
-	}
-	if err != nil {
+	if h.guard, err = guard.Add(h.guard, process.Pid, will); err != nil {
 		h.config.Notify(fmt.Sprintf("cannot start a guard, so other copies wait up to %v if this process is killed: %v", will.TTL, err))
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/pool"
 	"github.com/distgear/distgear/internal/program/relay"
@@ -46,7 +47,9 @@ type remoteHub struct {
 
 	programHash string // as in ship.ID; empty until it is known. Hashing a large program again would delay the start
 
-	pids sync.Map // of the processes on this machine, by number
+	pids  sync.Map     // of the processes on this machine, by number
+	wills sync.Map     // the relay.Will of each process, by number
+	guard *guard.Guard // nil before the first process has started
 
 	// ballast is never touched. Relays keep so little that Go would otherwise collect after every few
 	// megabytes that they pass on. A greater GOGC would also apply to a hub in this process.
@@ -54,6 +57,9 @@ type remoteHub struct {
 }
 
 const ballastSize = 16 << 20 // bytes
+
+// exitBySIGTERM is the code of launch.Run if that signal comes before any process has started.
+const exitBySIGTERM = 128 + 15
 
 // newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
 func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remoteHub, error) {
@@ -173,8 +179,21 @@ func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Co
 	}
 
 	h.attached = append(h.attached, p)
+	h.wills.Store(int(p.Number()), p.Will())
 	h.config.Role = relay.Member // only the first process of a machine may begin a run
 	return p, nil
+}
+
+// recordStart is for launch.Options.Started. The run is correct without a guard, so a failure does not end it.
+func (h *remoteHub) recordStart(number int, process *os.Process) {
+	h.pids.Store(number, process.Pid)
+	stored, _ := h.wills.Load(number)
+	will, _ := stored.(relay.Will)
+
+	var err error
+	if h.guard, err = guard.Add(h.guard, process.Pid, will); err != nil {
+		h.notify(fmt.Sprintf("cannot start a guard, so the run waits up to %v if this process is killed: %v", will.TTL, err))
+	}
 }
 
 func (h *remoteHub) notify(line string) {
@@ -191,6 +210,9 @@ func (h *remoteHub) close() (fenced bool) {
 			fenced = true
 		}
 		p.Close()
+	}
+	if h.guard != nil {
+		h.guard.Dismiss()
 	}
 	return fenced
 }
@@ -232,13 +254,14 @@ func (h *remoteHub) identifyBuild(binary string) error {
 func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, program string, options launch.Options) error {
 	h.config.Name = cmp.Or(h.config.Name, program)
 	h.wantedName = h.config.Name
-	if h.config.Role == relay.Member && !h.forWorker { // under a wrong name it would wait for ever
+	isMember := h.config.Role == relay.Member
+	if isMember && !h.forWorker { // under a wrong name it would wait for ever
 		_, _ = fmt.Fprintf(a.errs, "distgear: joining the run %q at %s as soon as it has begun\n", h.config.Name, address.Redact(h.config.Hub))
 	}
 
 	options.Env = withoutHub(append(os.Environ(), options.Env...))
 	options.Hub, options.Members, options.ProcessName = h, h.members, h.config.ProcessName
-	options.Started = func(number int, p *os.Process) { h.pids.Store(number, p.Pid) }
+	options.Started = h.recordStart
 	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused, protocol.ModeWatched)
 	h.errs, h.hasArgs, h.config.Notify = a.errs, len(options.Args) > 0, h.notify
 	if m != nil {
@@ -257,6 +280,9 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	fenced := h.close()
 	if h.forWorker && (err == nil || len(h.attached) > 0 && h.attached[0].Err() == nil) {
 		return nil // the run is over, and home reports how
+	}
+	if exit, ok := errors.AsType[*exitError](err); ok && isMember && len(h.attached) == 0 && exit.code == exitBySIGTERM {
+		return nil // it has left before the run began
 	}
 	if err == nil {
 		return h.failureElsewhere()
@@ -356,6 +382,9 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		return a.launchProgram(ctx, options)
 	}
 
+	if err := a.applySurvival(&options, &s, &program.Config); err != nil {
+		return err
+	}
 	run, taskName := slurmDefaults(os.Getenv, program.Name)
 	s.Name = cmp.Or(s.Name, taskName)
 	remote, err := newRemoteHub(&s, run, "auto")

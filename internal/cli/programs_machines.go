@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/pool"
@@ -23,6 +24,7 @@ type hostFlags struct {
 	list         []string
 	dir          string
 	allowMissing bool
+	grace        time.Duration // from the settings
 }
 
 // machines brings the members that a run asks for: those on hosts, and standing workers.
@@ -60,7 +62,9 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 		}
 	}
 	if len(hosts) > 0 {
-		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Progress: m.progress, Stderr: a.errs})
+		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{
+			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress, Stderr: a.errs,
+		})
 	}
 	return m, nil
 }

@@ -156,10 +156,10 @@ func TestSSHD_Hosts(t *testing.T) {
 	})
 
 	t.Run("a member is killed", func(t *testing.T) {
-		run := l.start(t, "distgear run -hosts a -spread all "+stay)
+		run := l.start(t, "distgear run -survive off -hosts a -spread all "+stay)
 		run.await("processes: 2\n")
 		for _, pid := range processesFrom(l.cache("a")) {
-			if line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); string(line) == "stay\x00" {
+			if line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); string(line) == "stay\x00distgear-member-2\x00" {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 			}
 		}
@@ -193,7 +193,7 @@ func TestSSHD_Hosts(t *testing.T) {
 
 	// This is the last, since the processes of c stay until their own lease ends.
 	t.Run("a link is cut", func(t *testing.T) {
-		run := l.start(t, "distgear run -hosts a,c -spread all "+stay)
+		run := l.start(t, "distgear run -survive off -hosts a,c -spread all "+stay)
 		run.await("processes: 3\n")
 		l.sh("ip -n ${NS}c link set eth0 down")
 		<-run.exited

@@ -101,7 +101,7 @@ func (a *app) memberCmd() *cobra.Command {
 			}
 
 			remote.forWorker, remote.programHash = true, filepath.Base(args[0])
-			return a.launchAtHub(c.Context(), remote, nil, "", launch.Options{Binary: args[0], Name: remote.config.Name, Lease: s.TTL})
+			return a.launchAtHub(c.Context(), remote, nil, "", launch.Options{Binary: args[0], Name: remote.config.Name, Lease: s.TTL, Grace: s.Grace})
 		},
 	}
 }

@@ -165,6 +165,11 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			f.Home, err = readList(value)
 		case name == "spread":
 			f.Spread, err = readList(value)
+		case name == "repeat":
+			f.Repeat, err = readList(value)
+			err = errors.Join(err, CheckRepeat(f.Repeat))
+		case name == "survive":
+			err = f.Survive.read(value)
 		case name == "paged":
 			f.Paged, err = readList(value)
 		case name == "local":

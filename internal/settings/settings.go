@@ -35,6 +35,11 @@ type Settings struct {
 	// DISTGEAR_HOME reads like the name of a directory.
 	Home, Spread []string
 
+	// Survive, Repeat and Grace say what becomes of the goroutines of a member that is lost or leaves: see survival.go.
+	Survive Survive
+	Repeat  []string
+	Grace   time.Duration
+
 	// Paged and Memory say which maps of a woven program are paged, and how much memory it has.
 	// Memory is as the user wrote it.
 	Paged  []string
@@ -56,10 +61,11 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
-	TTL, State, Lease                                                string
+	TTL, State, Lease, Grace                                         string
 	Memory, MapMemory, ProgramMemory                                 string
 	Copies                                                           Copies
-	Home, Spread, Paged, Local                                       []string
+	Survive                                                          Survive
+	Home, Spread, Paged, Local, Repeat                               []string
 }
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
@@ -67,10 +73,10 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease"}, keysOfCopies)
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease"}, namesOfSurvival, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease"})
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease"}, namesOfSurvival)
 
 const envPrefix = "DISTGEAR_"
 
@@ -116,6 +122,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.State
 	case "lease":
 		return &f.Lease
+	case "grace":
+		return &f.Grace
 	}
 	return nil
 }
@@ -185,7 +193,7 @@ func readEnvironment() (*rawSettings, error) {
 			env.Labels = labels
 		}
 	}
-	return env, nil
+	return env, env.readSurvivalVariables()
 }
 
 // parseLabels parses a list such as "zone=a, ssd=yes".
@@ -269,7 +277,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		}
 		s.TTL = d
 	}
-	if err := s.mergeLease(f.Lease, from); err != nil {
+	if err := errors.Join(s.mergeLease(f.Lease, from), s.mergeSurvival(f, from)); err != nil {
 		return err
 	}
 	if err := errors.Join(mergeFlag(&s.TLSOptional, "tls_optional", f.TLSOptional, from), mergeFlag(&s.NoDirect, "no_direct", f.NoDirect, from)); err != nil {

@@ -217,3 +217,6 @@ func (b *Builder) resolve(path string) string {
 	}
 	return filepath.Join(b.config.Dir, path)
 }
+
+// Target returns the release of Go that builds, and the architecture that it builds for.
+func (b *Builder) Target() (goVersion, arch string) { return b.toolchain.Version, b.toolchain.Arch }

@@ -7,6 +7,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/distgear/distgear/internal/settings"
 )
 
 // TestCommand is the hidden command that `go test` calls with each test binary and its arguments.
@@ -21,6 +24,10 @@ type TestPlan struct {
 	Modes, Home, Spread []string
 	Paged               []string
 	Memory              int64 // bytes
+
+	Survive settings.Survive
+	Repeat  []string
+	Grace   time.Duration
 
 	// Restore is set by Test. It has the user's values of the variables that select our toolchain,
 	// empty if they were unset: tests that call the go command must get the ordinary one.

@@ -46,6 +46,10 @@ type Config struct {
 	Paged, Local        []string
 	Memory              int64 // bytes
 
+	Survive string // auto, always or off; empty in a build that cannot take checkpoints
+	Repeat  []string
+	Grace   time.Duration // zero means the default
+
 	Copies *Copies `json:",omitempty"` // nil for a program with a home
 }
 

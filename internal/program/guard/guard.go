@@ -1,5 +1,5 @@
-// Package guard frees the locks of copies whose launcher is killed. Without it, the other copies would wait
-// for a whole lease.
+// Package guard tells the hub at once of the processes whose launcher is killed. Without it, the locks of a
+// copy and the goroutines of a member would wait for a whole lease.
 //
 //	g, err := guard.Start()        // runs this executable again, which must call Serve
 //	err = g.Watch(pid, link.Will())
@@ -7,7 +7,7 @@
 //
 // # Guarantees
 //
-// The guard ends a session only when its copy is dead. It has a session of its own in the sense of setsid, so
+// The guard ends a session only when its process is dead. It has a session of its own in the sense of setsid, so
 // a signal to the launcher's process group does not reach it. It outlives the launcher by a lease at most.
 //
 // # Failures
@@ -15,7 +15,7 @@
 // If the guard dies too, as with its container, or cannot reach the hub, the session ends with its lease.
 //
 // The hub could end a session as soon as its connection closes. But a proxy also closes the connections of
-// copies that live, and that go on answering from their read locks.
+// copies that live, and that go on answering from their read locks, and of members that would connect again.
 package guard
 
 import (
@@ -62,9 +62,19 @@ func Start() (*Guard, error) {
 	return &Guard{cmd, input}, nil
 }
 
-// Watch has the guard execute a will when this process and the copy are dead.
+// Watch has the guard execute a will when this process and the one with pid are dead.
 func (g *Guard) Watch(pid int, will relay.Will) error {
 	return json.NewEncoder(g.input).Encode(ward{pid, will})
+}
+
+// Add is Watch, but first starts a guard if g is nil. It returns the guard, if there is one, also with an error.
+func Add(g *Guard, pid int, will relay.Will) (_ *Guard, err error) {
+	if g == nil {
+		if g, err = Start(); err != nil {
+			return nil, err
+		}
+	}
+	return g, g.Watch(pid, will)
 }
 
 // Dismiss ends a guard that has nothing left to do.
@@ -101,7 +111,7 @@ func Serve(input io.Reader) {
 	all.Wait()
 }
 
-// endSession waits for the copy's death, which Linux brings about with the launcher's. It sends no signal
+// endSession waits for the ward's death, which Linux brings about with the launcher's. It sends no signal
 // itself, since the ID may be another process's by now.
 func (w ward) endSession() {
 	ctx, cancel := context.WithTimeout(context.Background(), w.Will.TTL)

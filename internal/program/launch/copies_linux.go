@@ -113,7 +113,6 @@ func (s *copySupervisor) prepare(ctx context.Context, number int, signals <-chan
 	defer cancel()
 	prepared := make(chan preparation)
 	s.goroutines.Go(func() {
-		o.Survive = SurviveOff // the goroutines of a copy end with it
 		p, err := prepareWithStreams(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
 		prepared <- preparation{p, err}
 	})

@@ -29,6 +29,9 @@ const DefaultLease = 3 * time.Second
 // MinMemory is the least number of bytes within which a woven process can page.
 const MinMemory = 32 << 20
 
+// MemberTag and its number tell a member from home in the output of ps. The program sees home's arguments.
+const MemberTag = "distgear-member-"
+
 // Options describes the part of a run that is on this machine.
 type Options struct {
 	Binary string   // path of the woven executable
@@ -66,6 +69,10 @@ type Options struct {
 	// Signals makes Run handle the signals of this process. It passes them to home. If home is
 	// elsewhere, the first signal to terminate asks the members to leave and the second kills them.
 	Signals bool
+
+	// Attended is for a run that a person has started. Stderr then gets a line if survival is off against
+	// the settings and for each member that is lost, and the command line of a member ends in MemberTag.
+	Attended bool
 
 	// Started, unless nil, is called on Run's goroutine with each process and its number.
 	Started func(process int, p *os.Process)

@@ -20,6 +20,9 @@ import (
 // may keep the pipe open for ever.
 const outputDelay = 2 * time.Second
 
+// outputDelayOfKilled is outputDelay for a member that was killed, whose goroutines wait to go on elsewhere.
+const outputDelayOfKilled = 50 * time.Millisecond
+
 // firstExtraFile is the descriptor after the standard streams.
 const firstExtraFile = 3
 
@@ -45,12 +48,28 @@ type process struct {
 // prepareProcess returns a process that is attached to the hub, if there is one, but not started.
 func prepareProcess(ctx context.Context, o *Options, env []string) (*process, error) {
 	p, err := prepareWithStreams(ctx, o, env)
-	if err == nil && p.number != protocol.Home {
+	if err != nil || p.link == nil {
+		return p, err
+	}
+
+	if p.number != protocol.Home {
 		p.stderr = &heldOutput{to: o.Stderr}
 		p.cmd.Stdin, p.cmd.Stderr = nil, p.stderr
 		p.cmd.SysProcAttr.Setpgid = true
+		if o.Attended {
+			p.cmd.Args = append(p.cmd.Args, MemberTag+strconv.Itoa(p.number))
+		}
+		return p, nil
 	}
-	return p, err
+
+	modes, err := o.modesOfHome(p.link)
+	if err != nil {
+		p.link.End(protocol.ExitRefused, "distgear: "+err.Error()+"\n") // for the members that have waited
+		p.abandon()
+		return nil, err
+	}
+	p.cmd.Env = append(p.cmd.Env, protocol.EnvModes+"="+strings.Join(modes, ",")) // package exec keeps the last value
+	return p, nil
 }
 
 // prepareWithStreams is prepareProcess for home or a copy, which have the caller's streams and process group.
@@ -163,6 +182,9 @@ func inheritedFiles() (files []*os.File) {
 // wait waits for the process to exit and reports its end to the hub, behind its last message.
 // killed is closed when all processes have been killed.
 func (p *process) wait(killed <-chan struct{}) {
+	if p.number != protocol.Home && endsBySignal(p.cmd.Process.Pid) {
+		p.cmd.WaitDelay = outputDelayOfKilled
+	}
 	p.awaitExit()
 	if p.link == nil {
 		return

@@ -43,6 +43,9 @@ type supervisor struct {
 	leaving bool // a signal has asked the members to leave
 	paused  bool // the members have been stopped together with this process
 
+	leavingSince time.Time
+	overdue      bool // the user knows that members stay beyond their grace
+
 	// See endIfInterruptedWithoutRoom.
 	interrupted       bool
 	checksWithoutRoom int
@@ -65,6 +68,10 @@ type preparation struct {
 func Run(ctx context.Context, o Options) (exit int, err error) {
 	o.Processes = max(o.Processes, 1)
 	o.Lease = max(cmp.Or(o.Lease, DefaultLease), time.Millisecond)
+	o.Grace = cmp.Or(o.Grace, DefaultGrace)
+	if o.Hub == nil && o.Processes == 1 { // no member can join
+		o.Survive = SurviveOff
+	}
 	if o.Env == nil {
 		o.Env = os.Environ()
 	}
@@ -186,6 +193,7 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 			}
 		case <-checks.C:
 			s.checkMembers()
+			s.reportOverdue()
 			s.endIfInterruptedWithoutRoom()
 		case p := <-s.exited:
 			s.running = slices.DeleteFunc(s.running, func(q *process) bool { return q == p })
@@ -260,9 +268,9 @@ func environment(o *Options, i, processors int) []string {
 	return append(env,
 		protocol.EnvLabel+"="+o.label(),
 		protocol.EnvMembers+"="+strconv.Itoa(o.Processes-1+o.Members),
-		protocol.EnvModes+"="+strings.Join(o.modes(), ","),
+		protocol.EnvModes+"="+strings.Join(o.Modes, ","),
 		protocol.EnvRepeat+"="+strings.Join(o.Repeat, ","),
-		protocol.EnvGrace+"="+strconv.FormatInt(max(cmp.Or(o.Grace, DefaultGrace).Milliseconds(), 1), 10),
+		protocol.EnvGrace+"="+strconv.FormatInt(max(o.Grace.Milliseconds(), 1), 10),
 		protocol.EnvHome+"="+strings.Join(o.Home, ","),
 		protocol.EnvSpread+"="+strings.Join(o.Spread, ","),
 		protocol.EnvPaged+"="+strings.Join(o.Paged, ","),

@@ -6,7 +6,12 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 )
+
+// echoWithin is the time in which a second SIGTERM counts as the first. A signal to all processes of a
+// service or group arrives once more by way of the parent.
+const echoWithin = time.Second
 
 // handledSignals returns the signals that handleSignal wants. A signal that is ignored, as under
 // nohup, is left alone, so that the program inherits that.
@@ -32,13 +37,28 @@ func (s *supervisor) handleSignal(received os.Signal) {
 		s.home.forward(received)
 	case received == syscall.SIGUSR1 || received == syscall.SIGUSR2:
 		// Only home runs the program's handlers.
+	case s.leaving && received == syscall.SIGTERM && time.Since(s.leavingSince) < echoWithin:
 	case s.leaving:
 		s.killAll()
 	default:
-		s.leaving = true
+		s.leaving, s.leavingSince = true, time.Now()
 		for _, p := range s.running {
 			p.link.Leave()
 		}
+	}
+}
+
+// reportOverdue says once why members are still there after their grace.
+func (s *supervisor) reportOverdue() {
+	const timeToExit = time.Second
+	if !s.Attended || !s.leaving || s.overdue || time.Since(s.leavingSince) < s.Grace+timeToExit {
+		return
+	}
+
+	s.overdue = true
+	for _, p := range s.running {
+		_, _ = fmt.Fprintf(s.Stderr, "distgear: %v stays beyond its grace of %v, until its goroutines can go on elsewhere or have ended; "+
+			"a second signal kills it, which may end the program\n", p, s.Grace)
 	}
 }
 

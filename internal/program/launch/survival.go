@@ -1,7 +1,12 @@
 package launch
 
 import (
+	"debug/buildinfo"
+	"fmt"
+	"go/version"
+	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -20,14 +25,84 @@ const (
 	SurviveOff
 )
 
-// modes returns Modes together with the mode of Survive.
-func (o *Options) modes() []string {
+// A LimitedLink leads to a hub that may be unable to keep checkpoints. All other hubs can.
+type LimitedLink interface {
+	// WhyNoCheckpoints returns "" if the hub keeps the checkpoints of this run.
+	WhyNoCheckpoints() string
+}
+
+// WhyNoSurvival returns why a build cannot take checkpoints, or "" if it can.
+//
+// A checkpoint copies frames, whose layout is private to Go's runtime, and a mistake there could give a wrong
+// result. So a release or an architecture is added here only when it has passed the conformance suite in
+// protocol.ModeMoves.
+func WhyNoSurvival(goVersion, arch string, modes []string) string {
+	passed := []string{"go1.25", "go1.26", "go1.27"}
+
+	release, _, _ := strings.Cut(goVersion, " ") // experiments may follow
 	switch {
-	case o.Survive == SurviveOff || slices.Contains(o.Modes, protocol.ModeRace):
-		return o.Modes
-	case o.Survive == SurviveAlways:
-		return append(slices.Clone(o.Modes), protocol.ModeSurviveAlways)
-	default:
-		return append(slices.Clone(o.Modes), protocol.ModeSurvive)
+	case arch != "amd64":
+		return "it has passed its tests only on amd64, and this build is for " + arch
+	case !slices.Contains(passed, version.Lang(release)):
+		return fmt.Sprintf("it has passed its tests only with %s, and this build is of %s", strings.Join(passed, ", "), release)
+	case slices.Contains(modes, protocol.ModeRace):
+		return "it does not work together with -race"
 	}
+	return ""
+}
+
+// Without returns the line for the user, or the error, if survival is impossible for a reason. It returns
+// neither if the reason is empty.
+func (s Survival) Without(reason string) (line string, err error) {
+	switch {
+	case reason == "" || s == SurviveOff:
+		return "", nil
+	case s == SurviveAlways:
+		return "", fmt.Errorf("survive is always, but survival is not possible: %s; with survive auto or off the program runs without it", reason)
+	}
+	return "distgear: survival is off, so the loss of a member may end the program: " + reason + "\n", nil
+}
+
+// whyNoSurvival is WhyNoSurvival for the run of a home, and includes its hub.
+func (o *Options) whyNoSurvival(home Link) string {
+	build, err := buildinfo.ReadFile(o.Binary)
+	if err != nil {
+		return "the program does not tell its release of Go: " + err.Error()
+	}
+
+	arch := runtime.GOARCH
+	for _, setting := range build.Settings {
+		if setting.Key == "GOARCH" {
+			arch = setting.Value
+		}
+	}
+
+	reason := WhyNoSurvival(build.GoVersion, arch, o.Modes)
+	if limited, ok := home.(LimitedLink); ok && reason == "" {
+		return limited.WhyNoCheckpoints()
+	}
+	return reason
+}
+
+// modesOfHome returns Modes together with those of Survive and Attended. The members get them from home.
+func (o *Options) modesOfHome(home Link) ([]string, error) {
+	modes := slices.Clone(o.Modes)
+	if o.Attended {
+		modes = append(modes, "losses")
+	}
+	if o.Survive == SurviveOff {
+		return modes, nil
+	}
+
+	switch line, err := o.Survive.Without(o.whyNoSurvival(home)); {
+	case err != nil:
+		return nil, err
+	case line == "" && o.Survive == SurviveAlways:
+		modes = append(modes, protocol.ModeSurviveAlways)
+	case line == "":
+		modes = append(modes, protocol.ModeSurvive)
+	case o.Attended:
+		_, _ = fmt.Fprint(o.Stderr, line)
+	}
+	return modes, nil
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"syscall"
+	"unsafe"
 )
 
 // Detach keeps the terminal and its signals from a command, and has the command killed when the
@@ -40,4 +41,20 @@ func SocketPair() (a, b *net.UnixConn, err error) {
 		return nil, nil, err
 	}
 	return ends[0], ends[1], nil
+}
+
+// endsBySignal waits until a child has ended, and reports whether a signal has killed it. The child can still be waited for.
+func endsBySignal(pid int) bool {
+	const byPID, exited = 1, 1 // P_PID, CLD_EXITED
+	var info struct {
+		_, _, code int32
+		_          [116]byte
+	}
+
+	for {
+		_, _, errno := syscall.Syscall6(syscall.SYS_WAITID, byPID, uintptr(pid), uintptr(unsafe.Pointer(&info)), syscall.WEXITED|syscall.WNOWAIT, 0, 0)
+		if errno != syscall.EINTR {
+			return errno == 0 && info.code != exited
+		}
+	}
 }

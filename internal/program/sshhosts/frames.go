@@ -43,6 +43,7 @@ type offer struct {
 	Bases   []ship.ID
 	Name    string // of the program
 	Process string // the name of the process
+	Grace   time.Duration
 }
 
 const (

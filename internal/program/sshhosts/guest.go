@@ -76,6 +76,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 	go func() {
 		_, err := launch.Run(connected, launch.Options{
 			Binary: cache.Path(o.Program), Name: o.Name, ProcessName: o.Process, Hub: g, Stderr: (*guestOutput)(g), Signals: true,
+			Grace: o.Grace, Attended: true,
 			Started: func(_ int, p *os.Process) { g.pid.Store(int64(p.Pid)) },
 		})
 		err = g.fail(err)

@@ -213,7 +213,8 @@ func (h *Host) sendProgram() error {
 	program, conn := h.all.program, h.conn
 	defer conn.output.SetReadDeadline(time.Time{}) //nolint:errcheck // a pipe has deadlines
 
-	_ = conn.sendJSON(kindOffer, offer{Program: program.ID, Bases: program.Bases, Name: h.all.programName, Process: h.Name}) // the read says more
+	offered := offer{Program: program.ID, Bases: program.Bases, Name: h.all.programName, Process: h.Name, Grace: h.all.config.Grace}
+	_ = conn.sendJSON(kindOffer, offered) // the read says more
 	for {
 		_ = conn.output.SetReadDeadline(time.Now().Add(Lease))
 		k, data, err := conn.receive()

@@ -57,6 +57,8 @@ type Config struct {
 	Dir          string   // of the cache on the hosts, where a relative path lies in $HOME; empty means the user's cache folder
 	AllowMissing bool     // the run begins without the hosts that fail
 
+	Grace time.Duration // as in launch.Options
+
 	Progress *ship.Progress // required
 	Stderr   io.Writer      // required; takes the members' real standard error, from several goroutines
 }

@@ -102,13 +102,14 @@ export class Cluster {
     return this.#start(name, "render", args, { GOMAXPROCS: 1, ...env });
   }
 
-  /** Kills the woven process below a launcher. The launcher reports that at once; its own death takes 9 s to show. */
+  /** Kills the woven process below a launcher, and not its guard. The launcher reports that at once. */
   killWovenProcess(name) {
     const tasks = `/proc/${this.#processes.get(name).pid}/task`;
     const children = readdirSync(tasks).flatMap(
       (id) => readFileSync(`${tasks}/${id}/children`, "utf8").match(/\d+/g) ?? [],
     );
-    children.forEach((pid) => process.kill(Number(pid), "SIGKILL"));
+    const woven = children.find((pid) => readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("distgear-member"));
+    process.kill(Number(woven), "SIGKILL");
   }
 
   /** Starts `distgear worker`, which waits for the programs that match a pattern. */

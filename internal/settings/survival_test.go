@@ -1,0 +1,50 @@
+package settings
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestFill_Survival(t *testing.T) {
+	const all = "survive: Always\r\nrepeat: [main.fetch, main.go:31]\r\ngrace: 2 minutes\r\n"
+	for _, c := range []struct{ file, env, want string }{
+		{"", "", `"" [] 0s`},
+		{all, "", `"always" [main.fetch main.go:31] 2m0s`},
+		{all, "SURVIVE=OFF REPEAT=a,b GRACE=5", `"off" [a b] 5s`},
+		{all, "GRACE=0", " 1ms"},
+		{"survive: off", "", `"off"`},
+		{"survive: false", "", `"off"`},
+		{"\nsurvive: true", "", `line 2: survive: want auto, always or off, not "true"`},
+		{"survive: [main.worker]", "", "line 1: survive: want one value"},
+		{"survives: off", "", "is survive meant?"},
+		{"repeat: true", "", `line 1: repeat: "true" names no goroutines`},
+		{"grace: long", "", `distgear.yaml: "long" is no duration`},
+		{"", "SURVIVE=never", "DISTGEAR_SURVIVE: want auto"},
+		{"", "REPEAT=3", `DISTGEAR_REPEAT: "3" names no goroutines`},
+		{"", "GRACE=-1s", "DISTGEAR_GRACE: the time -1s is negative"},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "distgear.yaml")
+			if err := os.WriteFile(file, []byte(c.file), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			for variable := range strings.FieldsSeq(c.env) {
+				name, value, _ := strings.Cut(variable, "=")
+				t.Setenv(envPrefix+name, value)
+			}
+
+			var s Settings
+			err := s.Fill(file)
+			got := fmt.Sprintf("%q %v %v", s.Survive, s.Repeat, s.Grace)
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.Contains(got, c.want) {
+				t.Errorf("got %s", got)
+			}
+		})
+	}
+}
