@@ -59,14 +59,6 @@ func TestSteps(t *testing.T) {
 	})
 }
 
-// A goroutine can go on from each of its checkpoints.
-func TestMoving(t *testing.T) {
-	if *arm64 {
-		return // survival is off there
-	}
-	testCorpus(t, woven, "condqueue contexts errgroup selects words zoo", 1, inMode(protocol.ModeMoves))
-}
-
 // No race is reported in programs that have none.
 func TestRace(t *testing.T) {
 	testCorpus(t, woven, "neighbours zoo", 1, inMode(protocol.ModeRace))
@@ -88,6 +80,15 @@ func inMode(mode string) func(*run) {
 
 // testCorpus has a subtest for each program, which checks count runs after adjust has changed them.
 func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust func(*run)) {
+	eachProgram(t, kind, sample, count, func(r *run, p program) {
+		adjust(r)
+		r.execute()
+		p.check(r)
+	})
+}
+
+// eachProgram has a subtest for each program, which calls body with count runs.
+func eachProgram(t *testing.T, kind buildKind, sample string, count int, body func(*run, program)) {
 	// Parallel subtests pause until this function returns: only those that -run selects are built.
 	var selected []string
 	var binaries string
@@ -104,10 +105,8 @@ func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust f
 
 			p := loadProgram(t, name)
 			repeat(t, filepath.Join(binaries, name), count, func(r *run) {
-				r.Args, r.Paged, r.Stdin = p.args, p.paged, strings.NewReader(p.stdin)
-				adjust(r)
-				r.execute()
-				p.check(r)
+				p.prepare(r)
+				body(r, p)
 			})
 		})
 	}
@@ -161,6 +160,10 @@ func loadProgram(t *testing.T, name string) program {
 		paged:   strings.Fields(read("paged")),
 		exit:    exit,
 	}
+}
+
+func (p program) prepare(r *run) {
+	r.Args, r.Paged, r.Stdin = p.args, p.paged, strings.NewReader(p.stdin)
 }
 
 func (p program) check(r *run) {

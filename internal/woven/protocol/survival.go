@@ -5,6 +5,7 @@ package protocol
 const (
 	ModeSurvive       = "survive"        // a member pauses while checkpoints cost too much
 	ModeSurviveAlways = "survive-always" // it pays any price
+	ModePauses        = "pauses"         // for tests: ModeSurviveAlways, but with many short pauses
 	ModeMoves         = "moves"          // for tests: ModeSurviveAlways, and each goroutine moves at each checkpoint
 )
 

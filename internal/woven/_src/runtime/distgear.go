@@ -90,7 +90,7 @@ type dgGoroutine struct {
 	printed     bool // it has text in dgPrinted
 	sharedMap   bool // it is changing a shared map, and holds the lock
 
-	knowsAddresses bool  // it has called DGExposeAddress
+	knowsAddresses bool  // it has seen an address on the heap, which a move would change
 	libraryLocks   int32 // see dgCountLibraryLock
 
 	privateMap *maps.Map // the private map that it is changing

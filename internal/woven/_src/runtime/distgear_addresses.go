@@ -21,14 +21,8 @@ func DGExposeAddress(address uintptr) {
 	}
 }
 
-// DGKnowsAddresses reports whether the goroutine has turned an address on the heap into a number.
-func DGKnowsAddresses() bool { return getg().dg.knowsAddresses }
-
-// DGMayBeExposedAddress is DGMayBeExposed for any number.
-func DGMayBeExposedAddress(address uintptr) bool {
-	span := dgSpanOfHeap(address)
-	return span != nil && span.dgTags.exposed
-}
-
 // DGMayBeExposed reports whether DGExposeAddress was called for an object on the heap, or for a neighbour.
 func DGMayBeExposed(start unsafe.Pointer) bool { return dgSpanOf(uintptr(start)).dgTags.exposed }
+
+// DGNoteHashedAddress follows the hashing of an address by the program.
+func DGNoteHashedAddress() { getg().dg.knowsAddresses = true }

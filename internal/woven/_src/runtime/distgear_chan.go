@@ -95,6 +95,32 @@ func DGTakeChannel(channel unsafe.Pointer, index uint32) (values unsafe.Pointer,
 	return values, n, closed
 }
 
+// DGReadChannel returns a copy of the n values in a private channel that no other goroutine uses.
+func DGReadChannel(channel unsafe.Pointer) (values unsafe.Pointer, n int, closed bool) {
+	c := (*hchan)(channel)
+	n = int(c.qcount)
+	values = newarray(c.elemtype, n)
+	for i := uint(0); i < uint(n) && c.elemsize > 0; i++ {
+		typedmemmove(c.elemtype, add(values, uintptr(i)*c.elemtype.Size_), chanbuf(c, (c.recvx+i)%c.dataqsiz))
+	}
+	return values, n, c.closed != 0
+}
+
+// DGMakeChannel returns a private channel.
+func DGMakeChannel(element *abi.Type, capacity int) unsafe.Pointer {
+	return unsafe.Pointer(makechan(&chantype{Elem: element}, capacity))
+}
+
+// DGFillChannel gives a new private channel what DGReadChannel has returned.
+func DGFillChannel(channel, values unsafe.Pointer, n int, closed bool) {
+	c := (*hchan)(channel)
+	if n > 0 {
+		DGCopy(c.elemtype, c.buf, values, n)
+		c.qcount, c.sendx = uint(n), uint(n)%c.dataqsiz
+	}
+	c.closed = uint32(bool2int(closed))
+}
+
 // DGKeepBuffer lets a survey find the values of a shared channel. The collector skips this pointer
 // in a channel whose values have none.
 func DGKeepBuffer(channel, values unsafe.Pointer) { (*hchan)(channel).dgBuffer = values }

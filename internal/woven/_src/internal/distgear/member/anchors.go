@@ -47,7 +47,8 @@ type anchorSearch struct {
 	anchor  string // what it has found, or ""
 	sawFile bool
 
-	callsKernel bool // the code that it has followed names package syscall
+	sawContainer bool // a private map or channel
+	callsKernel  bool // the code that it has followed names package syscall
 
 	objects, bytes int64 // that would become shared
 	steps, words   int64 // the objects that it has visited, and the pointers in them
@@ -253,6 +254,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	if private {
 		described := describePrivate(p, found)
 		o = &described
+		s.sawContainer = s.sawContainer || o.kind == mapObject || o.kind == channelObject
 		s.objects++
 		s.bytes += int64(o.bytesOnCards())
 	}

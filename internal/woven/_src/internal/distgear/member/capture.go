@@ -7,6 +7,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"internal/stringslite"
@@ -25,6 +26,7 @@ const (
 	partFile // memory, and then what saveFile has returned
 	partMap  // the header of one; its tables are memory
 	partTimer
+	partChannel // its values are a part of their own
 )
 
 // The kinds of slots, and the meaning of their two numbers.
@@ -47,7 +49,7 @@ type capture struct {
 	files   fileParts
 
 	sharesAll bool
-	toShare   []unsafe.Pointer // private objects that cannot be copied
+	toShare   []unsafe.Pointer // with sharesAll, the private objects that it has met
 	refusal   string
 }
 
@@ -72,8 +74,17 @@ func shareBehind(p unsafe.Pointer) {
 // shareValue shares all that a value of the channel leads to.
 func (c *channel) shareValue(value unsafe.Pointer) {
 	if !c.layout.plain {
+		objects, bytes := objectsMade, table.bytes
 		encodeValue(&discarded, c.layout, value, c.layout.size)
 		fillSharedEarly()
+		c.costOfSharing = int64(objectsMade-objects)*shareObjectCost + int64(table.bytes-bytes)*shareBytesCost/1000
+	}
+}
+
+// chargeSharing follows the passing of a value within this process, which only checkpoints have made shared.
+func (c *channel) chargeSharing() {
+	if runtime.DGCheckpoints {
+		charge(c.costOfSharing)
 	}
 }
 
@@ -99,10 +110,9 @@ func captureObjects(t *task, sharesAll bool, budget int64) (captured state, refu
 	noteMadeTables()
 	fillSharedEarly()
 
-	// An object that becomes shared may lead to others that were copied already.
-	for c.encode(); len(c.toShare) > 0 && c.refusal == ""; c.encode() {
-		if c.shareRest(t.site); c.refusal != "" {
-			break
+	if c.encode(); len(c.toShare) > 0 && c.refusal == "" {
+		if c.shareRest(t.site); c.refusal == "" {
+			c.encode()
 		}
 	}
 	if c.refusal == "" && t.family != nil {
@@ -134,23 +144,21 @@ func isMadeTable(address uintptr) bool {
 }
 
 func (c *capture) shareRest(s *site) {
-	search := &anchorSearch{site: s, budget: c.budget, visited: map[uintptr]bool{}}
+	search := searchForSurvival(s, c.budget == placement.Unlimited)
 	for _, p := range c.toShare {
 		search.follow(p)
 	}
 	search.visitPending()
+	charge(search.time())
 
 	switch {
 	case search.anchor != "" || search.sawFile && !isHome():
-		charge(search.time())
 		if c.refusal = "it has a file that other goroutines may use"; search.anchor != "" {
 			c.refusal = "it has " + search.anchor
 		}
-	case search.isOver():
-		charge(2 * search.cost())
+	case search.isTooMuch():
 		c.refusal = tooCostly
 	default:
-		charge(search.cost())
 		for _, p := range c.toShare {
 			shareBehind(p)
 		}
@@ -216,20 +224,6 @@ func (c *capture) inspectWord(start int, offset, word uintptr) {
 		c.encodePointer(0, start, offset, fromImage(uint64(word)))
 	} else if object, _, t := runtime.DGDescribeAddress(word); object == word && t != nil && layoutOf(t).isType {
 		c.encodePointer(0, start, offset, fromImage(uint64(word)))
-	} else {
-		c.refuseAddresses(unsafe.Pointer(&word), wordSize)
-	}
-}
-
-// refuseAddresses looks at numbers. An address among them would be that of another object after a move.
-func (c *capture) refuseAddresses(numbers unsafe.Pointer, size uintptr) {
-	if !runtime.DGKnowsAddresses() {
-		return
-	}
-	for _, word := range unsafe.Slice((*uintptr)(numbers), size/wordSize) {
-		if runtime.DGMayBeExposedAddress(word) {
-			c.refusal = "it may have the address of an object as a number"
-		}
 	}
 }
 
@@ -298,7 +292,7 @@ func (c *capture) slotFor(p unsafe.Pointer) (kind byte, first, second int) {
 		c.refusal = "it has " + reflectAnchor
 	case isChannel && !c.sharesAll && runtime.DGTimerOf(found.Start) != nil:
 		return slotChannel, c.add(runtime.DGFind(runtime.DGTimerOf(found.Start))), 0
-	case isChannel || c.sharesAll && !isTableOfMap(found.Type):
+	case c.sharesAll && !isTableOfMap(found.Type):
 		c.toShare = append(c.toShare, p)
 	default:
 		return slotPart, c.add(found), int(uintptr(p) - uintptr(found.Start))
@@ -344,6 +338,11 @@ func (c *capture) add(found runtime.DGObject) int {
 
 func (c *capture) encodePart(part int) {
 	found, w := c.parts[part], &c.bytes
+	if found.Type == runtime.DGChannelType() {
+		c.encodeChannel(found.Start)
+		return
+	}
+
 	kind, l := c.classify(found)
 	if w.Byte(kind); c.refusal != "" {
 		return
@@ -357,9 +356,6 @@ func (c *capture) encodePart(part int) {
 	w.Uint(uint64(uintptr(unsafe.Pointer(found.Type))))
 	w.Uint(uint64(size))
 	if kind == partNumbers {
-		if l.typ.Align() == wordSize {
-			c.refuseAddresses(found.Start, size)
-		}
 		encodeValue(w, l, found.Start, size)
 		return
 	}
@@ -416,9 +412,7 @@ func (c *capture) encodeMemory(part int, l *layout, memory unsafe.Pointer, size 
 		case kindPointer, kindMethods:
 			c.encodePointer(part, start, offset, *(*unsafe.Pointer)(p))
 		default:
-			if copy(c.bytes[start+int(offset):], bytesAt(p, size)); leaf.unit == wordSize {
-				c.refuseAddresses(p, size)
-			}
+			copy(c.bytes[start+int(offset):], bytesAt(p, size))
 		}
 	})
 }
@@ -429,4 +423,25 @@ func (c *capture) encodeTimer(timer unsafe.Pointer) {
 		c.refusal = "it has a timer of AfterFunc, or one of a module older than Go 1.23"
 	}
 	c.bytes.Bytes(bytesAt(unsafe.Pointer(&saved), unsafe.Sizeof(saved)))
+}
+
+// encodeChannel copies a private channel. The goroutine has no relatives, so none waits at it.
+func (c *capture) encodeChannel(channel unsafe.Pointer) {
+	element, capacity, ofTimer, inBubble := runtime.DGDescribeChannel(channel)
+	if ofTimer || inBubble || !runtime.DGInImage(unsafe.Pointer(element)) {
+		c.refusal = "it has the channel of a timer in a module older than Go 1.23, or one that reflect or synctest has made"
+		return
+	}
+
+	w, part := &c.bytes, 0
+	values, n, closed := runtime.DGReadChannel(channel)
+	if found := runtime.DGFind(values); found.Start != nil {
+		part = c.add(found)
+	}
+	w.Byte(partChannel)
+	w.Uint(uint64(uintptr(unsafe.Pointer(element))))
+	w.Uint(uint64(capacity))
+	w.Uint(uint64(part))
+	w.Uint(uint64(n))
+	w.Bool(closed)
 }

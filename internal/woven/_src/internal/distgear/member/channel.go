@@ -54,6 +54,8 @@ type channel struct {
 
 	senders, receivers waitQueue
 
+	costOfSharing int64 // of the last value that a goroutine has sent here with a checkpoint
+
 	servedSends, servedReceives int32 // of this member, that wait at home
 
 	rendezvous
@@ -149,6 +151,7 @@ func (c *channel) take(value unsafe.Pointer) {
 	c.copyValue(value, c.buffer.at(0))
 	c.buffer.pop()
 	c.taken++
+	c.chargeSharing()
 	c.committed = max(c.committed-1, 0)
 	c.noteBufferChange()
 }

@@ -135,17 +135,13 @@ func recordCapture() bool {
 // foundFamily gives a new goroutine of a member a family of its own, and reports whether it has. For that its closure
 // becomes shared, which is not worth it for a goroutine that is short or chatty, or leads to much.
 func (t *task) foundFamily(parent *family) bool {
-	const mostShared = 2 * millisecond
 	if verdict, _ := t.site.Verdict(); !runtime.DGCheckpoints || parent.tether != "" || t.site.AtHome || verdict.Stays() && !survival.always {
 		return false
 	}
 
-	search := &anchorSearch{site: t.site, budget: allowance(), visited: map[uintptr]bool{}}
-	if !survival.always && !t.site.Spread {
-		search.budget = min(search.budget, mostShared)
-	}
+	search := searchForSurvival(t.site, survival.always || t.site.Spread)
 	search.follow(closureOf(t.run))
-	if search.visitPending(); search.isOver() || search.sawFile {
+	if search.visitPending(); search.isTooMuch() || search.sawFile {
 		charge(search.time())
 		return false
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 var survival struct {
-	enabled, always, moves bool // the run's settings, also at home
+	enabled, always, moves, flickers bool // the run's settings, also at home
 
 	credit, earnedUntil int64
 	pause, resumeAt     int64 // the length and the end of the latest pause
@@ -40,7 +40,8 @@ func configureSurvival(modes []string) {
 	}
 
 	s.moves = contains(modes, protocol.ModeMoves)
-	s.always = s.moves || contains(modes, protocol.ModeSurviveAlways)
+	s.flickers = contains(modes, protocol.ModePauses)
+	s.always = s.moves || s.flickers || contains(modes, protocol.ModeSurviveAlways)
 	s.enabled = s.always || contains(modes, protocol.ModeSurvive)
 	s.credit, s.earnedUntil = firstCredit, runtime.DGNow()
 	if s.enabled && !isHome() {
@@ -59,6 +60,21 @@ func allowance() int64 {
 		return placement.Unlimited
 	}
 	return survival.credit
+}
+
+// searchForSurvival returns a search among objects that are to be shared only for the sake of checkpoints. No pause
+// would make them private again, so only a few small ones are worth it.
+func searchForSurvival(s *site, atAnyPrice bool) *anchorSearch {
+	search := &anchorSearch{site: s, budget: 50 * microsecond, visited: map[uintptr]bool{}}
+	if atAnyPrice {
+		search.budget = placement.Unlimited
+	}
+	return search
+}
+
+// isTooMuch follows such a search. Any amount of data may pass through a map or a channel later.
+func (s *anchorSearch) isTooMuch() bool {
+	return s.isOver() || s.sawContainer && s.budget != placement.Unlimited
 }
 
 func earnCredit(now, share int64) {
@@ -85,7 +101,11 @@ func pauseIfCostly() bool {
 	}
 	s.pause = min(max(2*s.pause, firstPause), longestPause)
 	s.credit, s.resumeAt = 0, now+s.pause
+	pauseCheckpoints()
+	return true
+}
 
+func pauseCheckpoints() {
 	runtime.DGSwitchCheckpoints(false)
 	table.each(func(o *object) {
 		if m, ok := o.detail.(*sharedMap); ok && m.step != nil {
@@ -93,15 +113,20 @@ func pauseIfCostly() bool {
 			changedMaps = append(changedMaps, m)
 		}
 	})
-	return true
 }
 
 // reviewPause is a part of service on a member's link goroutine.
 func reviewPause(now int64) {
-	if runtime.DGCheckpoints {
+	switch {
+	case !runtime.DGCheckpoints:
+		if earnCredit(now, pausedShare); now >= survival.resumeAt || leaving {
+			resumeCheckpoints()
+		}
+	case survival.flickers && runtime.DGRandom(8+table.count()/256) == 0:
+		survival.resumeAt = now + int64(runtime.DGRandom(millisecond))
+		pauseCheckpoints()
+	default:
 		pauseIfCostly()
-	} else if earnCredit(now, pausedShare); now >= survival.resumeAt || leaving {
-		resumeCheckpoints()
 	}
 }
 

@@ -151,13 +151,6 @@ func (s *selection) prepare() bool {
 		return false
 	}
 
-	// The checkpoint shares private channels, and must not copy what is sent on them.
-	for _, send := range s.cases[:s.sends] {
-		if f := currentFamily(); f != nil && f.live == 1 && f.tether == "" && send.Channel != nil && channelAt(send.Channel) == nil && describeChannel(send.Channel).kind == channelObject {
-			shareBehind(send.Channel)
-		}
-	}
-
 	done, wasPerformed := checkpointBefore(s.shareValues())
 	for _, receive := range s.cases[s.sends:] {
 		if receive.Channel != nil && runtime.DGIsShared(receive.Element) {
@@ -183,14 +176,20 @@ func (s *selection) isLikelyToAct() bool {
 //go:noinline
 func (s *selection) shareValues() (mayOffer bool) {
 	finishStep()
-	s.isPrepared = true
-	for _, send := range s.cases[:s.sends] {
-		if c := channelAt(send.Channel); c != nil {
-			c.shareValue(send.Element)
-			mayOffer = mayOffer || c.capacity == 0
-		} else if send.Channel != nil {
-			s.isPrepared = false // the channel may become shared
+
+	// A value may lead to the channel of another case.
+	for again := true; again; {
+		before := objectsMade
+		s.isPrepared = true
+		for _, send := range s.cases[:s.sends] {
+			if c := channelAt(send.Channel); c != nil {
+				c.shareValue(send.Element)
+			} else if send.Channel != nil {
+				s.isPrepared = false // a relative may share the channel
+			}
+			mayOffer = mayOffer || send.Channel != nil && cap(*(*chan struct{})(unsafe.Pointer(&send.Channel))) == 0
 		}
+		again = !s.isPrepared && objectsMade != before
 	}
 	return mayOffer
 }

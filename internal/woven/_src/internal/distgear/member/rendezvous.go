@@ -122,6 +122,7 @@ func (c *channel) noteWaiter(send bool) {
 
 // noteMeeting is called when a value has passed between two goroutines of this process.
 func (c *channel) noteMeeting() {
+	c.chargeSharing()
 	if len(c.remoteReceivers) > 0 {
 		c.metAt = runtime.DGNow()
 	}

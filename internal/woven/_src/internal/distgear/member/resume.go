@@ -45,7 +45,8 @@ type resumption struct {
 	frames runtime.DGFrames
 	parts  []unsafe.Pointer
 	files  fileParts
-	maps   []unsafe.Pointer // those whose keys have other hashes here
+
+	finishers []func() // these need all slots
 }
 
 // resume does not return: the goroutine goes on behind its checkpoint, with the lock held. It may release the lock
@@ -59,8 +60,8 @@ func resume(from state, former fileParts) {
 	for len(r.Rest) > 0 {
 		r.readSlot(from.shared)
 	}
-	for _, header := range r.maps {
-		fillAgain((*maps.Map)(header))
+	for _, finish := range r.finishers {
+		finish()
 	}
 
 	if len(r.files) > 0 {
@@ -96,12 +97,17 @@ func (r *resumption) readPart(kind byte) unsafe.Pointer {
 	}
 
 	t, size := (*abi.Type)(fromImage(r.Uint())), uintptr(r.Uint())
+	if kind == partChannel {
+		channel, part, n, closed := runtime.DGMakeChannel(t, int(size)), r.Uint(), int(r.Uint()), r.Bool()
+		r.finishers = append(r.finishers, func() { runtime.DGFillChannel(channel, r.parts[part], n, closed) })
+		return channel
+	}
 	if kind == partMap {
 		header := runtime.DGNew(mapHeaderType(), size)
 		r.readRaw(header, size)
 		runtime.DGTagMap((*runtime.DGMapType)(unsafe.Pointer(t)), (*maps.Map)(header))
 		if hashesAddresses(t) {
-			r.maps = append(r.maps, header)
+			r.finishers = append(r.finishers, func() { fillAgain((*maps.Map)(header)) })
 		}
 		return header
 	}
@@ -134,7 +140,8 @@ func (r *resumption) readSlot(shared []unsafe.Pointer) {
 	}
 }
 
-// fillAgain gives a map new tables. To list the entries of the old ones needs no hash.
+// fillAgain gives new tables to a map whose keys have other hashes here.
+// To list the entries of the old ones needs no hash.
 func fillAgain(header *maps.Map) {
 	t, fresh := (*runtime.DGMapType)(unsafe.Pointer(runtime.DGFind(unsafe.Pointer(header)).Type)), maps.NewEmptyMap()
 	eachEntry(t, header, func(key, element unsafe.Pointer) {

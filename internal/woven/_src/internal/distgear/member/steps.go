@@ -61,11 +61,15 @@ func finishStep() {
 
 	before := len(steps.changed)
 	steps.begunAt = before
+	encoded := len(draft.memory) + len(draft.maps)
 	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
 	latestChange.object = 0
 	sweeps := runtime.DGTakeStep(encodeMarked)
 	if changed != nil {
 		changed.encode()
+	}
+	if runtime.DGCheckpoints && before > 0 { // without steps, a commit would have each byte only once
+		charge(int64(max(len(draft.memory)+len(draft.maps)-encoded, 0)) * sendBytesCost / 1000)
 	}
 	if sweeps && runtime.DGCheckpoints {
 		steps.sweeping = true
@@ -274,7 +278,10 @@ func (m *sharedMap) addToStep() {
 func (changed *mapsOfStep) encode() {
 	for _, m := range changed.maps {
 		// Two steps have changed one map if they are ordered by a private lock. The first to end takes both logs.
-		m.leaveStep()
+		// With checkpoints that lock has ended the first, and the entry is left over from before a pause.
+		if m.step == changed || !runtime.DGCheckpoints {
+			m.leaveStep()
+		}
 	}
 	clear(changed.maps)
 	changed.maps = changed.maps[:0]
