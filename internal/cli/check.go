@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/program/check"
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/toolchain"
 	"github.com/distgear/distgear/internal/settings"
 )
@@ -48,6 +49,7 @@ func (a *app) checkCmd() *cobra.Command {
 			}
 			options := check.Options{
 				Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest, Home: s.Home, Spread: s.Spread,
+				Repeat: s.Repeat, SurvivalOff: whySurvivalIsOff(s.Survive, tools),
 			}
 			if given := s.Copies; asCopies || len(given.Roots) > 0 {
 				options.Copies = &check.Copies{Roots: given.Roots, Own: given.Own, Shared: given.Shared, Join: given.Join, Unlocked: given.Unlocked != ""}
@@ -145,8 +147,34 @@ func describeFinding(f check.Finding) string {
 		kind = "may travel" // JSON keeps the name by which scripts filter
 	}
 	text := show.OneLine(fmt.Sprintf("%s%s: %s", place, kind, f.What))
+	for _, line := range describeSurvival(f.Survival) {
+		text += "\n\t" + show.OneLine(line)
+	}
 	if f.Do != "" {
 		text += "\n\tdo: " + f.Do
 	}
 	return text
+}
+
+func describeSurvival(s *check.Survival) (lines []string) {
+	switch {
+	case s == nil:
+	case s.Verdict == check.Unknown:
+		lines = []string{"its function is not known, so only a run with -explain can tell whether it survives"}
+	case len(s.Reasons) == 0:
+		lines = []string{"would survive the loss of its process"}
+	default:
+		for _, reason := range s.Reasons {
+			lines = append(lines, reason.What)
+		}
+	}
+	return lines
+}
+
+// whySurvivalIsOff returns "" if the members of a build with these tools would take checkpoints.
+func whySurvivalIsOff(setting settings.Survive, tools *toolchain.Toolchain) string {
+	if setting == settings.SurviveOff {
+		return "the setting survive says so"
+	}
+	return launch.WhyNoSurvival(tools.Version, tools.Arch, nil)
 }

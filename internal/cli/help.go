@@ -113,11 +113,13 @@ Short goroutines usually stay at home; -spread all sends them to other processes
   may travel  goroutines for which it finds no reason to stay at home; "travels" in JSON
   home        goroutines that stay where they are started, and why
   differs     what each process has for itself, such as os.Getpid
-  unused      an entry of home or spread that matches no go statement
+  unused      an entry of home, spread or repeat that matches no go statement
   luck        what is right only by luck of scheduling
   refused     cgo, plugins, timers that are sent over channels
 
-The command looks only at types, and reports nothing when it is in doubt. It does not read assembly or linknames, some of which keep a whole program at home. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
+Beneath each go statement that may travel, it says whether its goroutines would survive the loss of their process, and names the lines that would expose them. For that it follows calls into all modules, and reports what is possible. Only a run shows whether checkpoints cost too much.
+
+Otherwise the command looks only at types, and reports nothing when it is in doubt. It does not read assembly or linknames, some of which keep a whole program at home. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
 
 With roots in distgear.yaml, or with -as-copies, it tells instead what a server gets wrong as copies. Beside differs, luck and refused, the kinds are then:
 

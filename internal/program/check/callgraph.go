@@ -50,13 +50,17 @@ func newCallGraph(x *index) *callGraph {
 			}
 		}
 	}
+	g.settle()
+	return g
+}
 
+// settle follows all flows that have been added.
+func (g *callGraph) settle() {
 	for len(g.deferred) > 0 {
 		work := g.deferred[0]
 		g.deferred = g.deferred[1:]
 		work()
 	}
-	return g
 }
 
 func (g *callGraph) addEntry(decl ast.Decl) {
@@ -168,6 +172,8 @@ func (g *callGraph) cellOf(e ast.Expr) *cell {
 	case *ast.CallExpr:
 		return g.cell(resultKey{e, 0})
 	case *ast.UnaryExpr:
+		return g.cellOf(e.X)
+	case *ast.IndexListExpr:
 		return g.cellOf(e.X)
 	case *ast.SelectorExpr:
 		return g.cell(e.Sel)

@@ -24,6 +24,7 @@
 //   - index.go, effects.go: what the rules ask about the source
 //   - libraries.go: the go statements of other modules
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
+//   - survival.go, exposures.go: whether the goroutines of a go statement outlive their member
 //   - processes.go, files.go: what is refused, and what differs between processes
 //   - ordering.go, races.go: what is right only by luck
 //
@@ -55,6 +56,9 @@ type Options struct {
 	Packages   []string                                            // patterns or files; none means "."
 
 	Home, Spread []string // entries as in protocol.EnvHome and protocol.EnvSpread
+	Repeat       []string // entries as in protocol.EnvRepeat
+
+	SurvivalOff string // unless empty, why members would take no checkpoints
 
 	Copies *Copies // nil means that the program has a home
 }
@@ -69,7 +73,7 @@ const (
 	Differs Kind = "differs" // each process has its own value
 	Luck    Kind = "luck"    // right only by luck of scheduling
 	Refused Kind = "refused" // the program is not built, or ends there
-	Unused  Kind = "unused"  // an entry of Home or Spread covers no go statement; it has no place
+	Unused  Kind = "unused"  // an entry of Home, Spread or Repeat covers no go statement; it has no place
 )
 
 // The kinds of findings about copies, beside Differs, Luck and Refused. Each root and each field of
@@ -91,6 +95,8 @@ type Finding struct {
 	What   string `json:"what"`
 	Do     string `json:"do,omitempty"`   // the remedy
 	Name   string `json:"name,omitempty"` // of copies: the variable or field, as the settings name it
+
+	Survival *Survival `json:"survival,omitempty"` // of the kind Travels
 }
 
 // Run checks packages and returns the findings in the order of their places, after those of the
@@ -114,7 +120,9 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 			}
 		}
 	}
+	placements := map[ast.Node]int{} // the index of each go statement's finding
 	for _, s := range c.starts {
+		placements[s.node] = len(c.findings)
 		c.checkPlacement(s, o.Home, o.Spread)
 		if s.body != nil {
 			c.checkAddInside(s)
@@ -126,10 +134,13 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 	// The rules above take the index for that of the user's own code, so libraries come last.
 	for _, s := range c.libraryStarts() {
 		c.starts = append(c.starts, s)
+		placements[s.node] = len(c.findings)
 		c.checkPlacement(s, o.Home, o.Spread)
 	}
+	c.addSurvival(placements, o)
 
-	return slices.Concat(c.unusedEntries("home", o.Home), c.unusedEntries("spread", o.Spread), sortFindings(c.findings)), nil
+	unused := slices.Concat(c.unusedEntries("home", o.Home), c.unusedEntries("spread", o.Spread), c.unusedEntries("repeat", o.Repeat))
+	return append(unused, sortFindings(c.findings)...), nil
 }
 
 // sortFindings sorts by place and drops repetitions: several go statements may lead a rule to the same place.

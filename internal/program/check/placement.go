@@ -44,15 +44,15 @@ func (c *checker) startedName(s start) string {
 
 // startedFunction returns nil if the go statement calls a variable or an interface. The running program
 // knows neither by its name.
-func (c *checker) startedFunction(s start) types.Object {
-	function, ok := c.object(s.function).(*types.Func)
+func (x *index) startedFunction(s start) types.Object {
+	function, ok := x.object(s.function).(*types.Func)
 	if !ok || function.Signature().Recv() != nil && types.IsInterface(function.Signature().Recv().Type()) {
 		return nil
 	}
 	return function
 }
 
-// matchingEntry returns the first entry of the setting home or spread that covers a go statement.
+// matchingEntry returns the first entry of the setting home, spread or repeat that covers a go statement.
 func (c *checker) matchingEntry(s start, entries []string) (string, bool) {
 	names := []string{"all"}
 	for _, object := range []types.Object{c.declaration(s.node), c.startedFunction(s)} {

@@ -1,0 +1,136 @@
+package check
+
+// This file lists what keeps a goroutine from going on in another process. It follows member/effects.go and
+// member/capture.go of the woven runtime.
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// A hazard is one way in which a goroutine becomes exposed. The zero value is none.
+type hazard struct {
+	code string
+	when string // continues "would not survive"
+
+	// repeated is what the setting repeat lets happen twice. It is empty if the setting does not help.
+	repeated string
+}
+
+func outsideEffect(code, what string) hazard {
+	return hazard{code: code, when: "while it uses " + what, repeated: "its use of " + what}
+}
+
+// obstacle is a state in which a goroutine can take no checkpoint.
+func obstacle(code, state string) hazard {
+	return hazard{code: code, when: "if it synchronises " + state}
+}
+
+func socketUse() hazard { return outsideEffect("socket", "a socket") }
+
+// hazardOfFunction judges a function of the standard library by its full name.
+func hazardOfFunction(name string) hazard {
+	name = strings.Replace(name, "golang.org/x/sys/unix.", "syscall.", 1)
+	switch name {
+	case "net/http.Get", "net/http.Head", "net/http.Post", "net/http.PostForm", "net/http.Serve", "net/http.ServeTLS",
+		"net/http.(*Transport).RoundTrip", "net/http.RoundTripper.RoundTrip", "net/http/httputil.(*ReverseProxy).ServeHTTP",
+		"net/smtp.SendMail", "log/syslog.New", "syscall.Socket", "syscall.Connect":
+		return socketUse()
+	case "os/exec.(*Cmd).Run", "os/exec.(*Cmd).Start", "os/exec.(*Cmd).Output", "os/exec.(*Cmd).CombinedOutput",
+		"os.StartProcess", "syscall.StartProcess", "syscall.ForkExec":
+		return outsideEffect("process", "a child process")
+	case "os.(*Process).Kill", "os.(*Process).Signal", "syscall.Kill":
+		return outsideEffect("signal", "a signal")
+	case "iter.Pull", "iter.Pull2":
+		return hazard{code: "pull", when: "once it has begun to pull from an iterator"}
+	case "syscall.Syscall", "syscall.Syscall6", "syscall.RawSyscall", "syscall.RawSyscall6":
+		return hazard{code: "system-call", when: "once it has made a raw system call"}
+	case "time.AfterFunc", "context.WithTimeout", "context.WithTimeoutCause", "context.WithDeadline", "context.WithDeadlineCause":
+		return obstacle("timer", "while the function of a timer is pending")
+	case "runtime.LockOSThread":
+		return obstacle("thread", "while it is locked to its thread")
+	case "runtime.SetFinalizer", "runtime.AddCleanup", "weak.Make":
+		return obstacle("finalizer", "while it has an object with a finalizer, a cleanup or a weak pointer")
+	case "os.Pipe", "os.OpenRoot", "os.(*File).Fd", "os.(*File).SyscallConn", "syscall.Open", "syscall.Flock", "syscall.Mmap":
+		return obstacle("descriptor", "while it holds a descriptor or a mapping of its process")
+	}
+
+	if hasPrefix(name, "net.Dial", "net.Listen", "net.Lookup", "net.(*Dialer).Dial", "net.(*ListenConfig).Listen", "net.(*Resolver).",
+		"net/http.(*Client).", "net/http.Listen", "net/http.(*Server).Listen", "net/http.(*Server).Serve", "net/http/httptest.NewServer",
+		"crypto/tls.Dial", "crypto/tls.Listen", "crypto/tls.(*Dialer).", "net/rpc.Dial", "net/rpc.(*Client).", "net/rpc/jsonrpc.Dial",
+		"net/smtp.Dial", "net/textproto.Dial", "log/syslog.Dial", "database/sql.(*DB).", "database/sql.(*Tx).", "database/sql.(*Stmt).") {
+		return socketUse()
+	}
+	return hazard{}
+}
+
+// usesSocket reports whether a call hands a socket to the standard library, as its receiver or as an argument.
+func (x *index) usesSocket(call *ast.CallExpr) bool {
+	isSocket := func(e ast.Expr) bool {
+		if e == nil {
+			return false
+		}
+		named, ok := pointee(x.typeOf(e)).(*types.Named)
+		return ok && resourceOfType(fullName(named.Obj())) == "a socket"
+	}
+	return x.isStandard(x.object(call.Fun)) && (isSocket(operand(call.Fun)) || slices.ContainsFunc(call.Args, isSocket))
+}
+
+// needsCheckpoint reports whether node has an effect on other goroutines, if its object is shared.
+func (x *index) needsCheckpoint(node ast.Node) bool {
+	if loop, ok := node.(*ast.RangeStmt); ok {
+		return is[*types.Chan](x.typeOf(loop.X).Underlying())
+	}
+
+	name := x.calleeName(node)
+	changesWord := hasPrefix(name, "sync.", "sync/atomic.") && !hasPrefix(name, "sync.(*Pool).", "sync.(*Once).", "sync/atomic.Load") &&
+		!strings.HasSuffix(name, ".Load")
+	_, starts := x.asStart(node)
+	return changesWord || starts || name == "close" || x.prints(node) || x.usesChannel(node)
+}
+
+// rangesOverUnstableMap reports whether a loop ranges over a map whose order would differ in another process. Only a
+// private map without pointers in its keys keeps its order.
+func (x *index) rangesOverUnstableMap(loop *ast.RangeStmt) bool {
+	over := loop.X
+	if call, ok := over.(*ast.CallExpr); ok && x.isCall(call, "maps.All", "maps.Keys", "maps.Values") {
+		over = call.Args[0]
+	}
+	t, ok := x.typeOf(over).Underlying().(*types.Map)
+	return ok && (mayHoldPointer(t.Key()) || !x.isFreshMap(over, 0))
+}
+
+// isFreshMap reports whether the function around e has made that map, itself or by a call.
+func (x *index) isFreshMap(e ast.Expr, depth int) bool {
+	const maxDepth = 6 // bounds the search
+
+	if is[*ast.CompositeLit](e) || x.isCall(e, "make", "maps.Clone", "maps.Collect") || x.info.Types[e].IsNil() {
+		return true
+	}
+
+	var sources []ast.Expr
+	if call, ok := e.(*ast.CallExpr); ok && x.bodyOf(call.Fun) != nil {
+		for _, node := range direct(x.bodyOf(call.Fun)) {
+			if exit, ok := node.(*ast.ReturnStmt); ok && len(exit.Results) > 0 {
+				sources = append(sources, exit.Results[0])
+			}
+		}
+	} else if v := x.variable(e); v != nil && declaredIn(v, x.enclosingBody(e)) {
+		sources = x.values[v]
+	}
+	return len(sources) > 0 && depth < maxDepth && !slices.ContainsFunc(sources, func(from ast.Expr) bool { return !x.isFreshMap(from, depth+1) })
+}
+
+func mayHoldPointer(t types.Type) bool {
+	switch t := t.Underlying().(type) {
+	case *types.Basic:
+		return t.Kind() == types.UnsafePointer
+	case *types.Array:
+		return mayHoldPointer(t.Elem())
+	case *types.Struct:
+		return slices.ContainsFunc(slices.Collect(t.Fields()), func(field *types.Var) bool { return mayHoldPointer(field.Type()) })
+	}
+	return true
+}

@@ -1,0 +1,329 @@
+package check
+
+// This file follows the code that the goroutines of a go statement may run, in all modules, and collects what
+// would expose them. Unlike the rules about scheduling it reports what is possible, and not what is certain.
+
+import (
+	"fmt"
+	"go/ast"
+	"go/types"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Survival says what would become of the goroutines of a go statement if their member were lost.
+type Survival struct {
+	Verdict Verdict  `json:"verdict"`
+	Reasons []Reason `json:"reasons,omitempty"` // the nearest of each sort
+}
+
+// Verdict sums up a Survival.
+type Verdict string
+
+// The verdicts.
+const (
+	Survives Verdict = "survives" // unless checkpoints cost too much, which only a run can show
+	Exposed  Verdict = "exposed"  // at some times, a loss would end the program
+	Unknown  Verdict = "unknown"  // the function of the go statement was not found
+)
+
+// Reason is one ground of a Verdict. One that comes from the settings has no place.
+type Reason struct {
+	File string `json:"file,omitempty"`
+	Line int    `json:"line,omitempty"`
+	Code string `json:"code"`
+	What string `json:"what"` // a sentence about the goroutine, without its subject
+}
+
+// An exposure is a hazard at a place.
+type exposure struct {
+	hazard
+	at   ast.Node
+	name string   // of what is there, such as "http.Get"
+	via  ast.Node // the last of the user's own code on the way to it, or nil
+}
+
+// A conduct is what a goroutine does within some code, without the functions that it calls.
+type conduct struct {
+	calls        []edge
+	exposures    []exposure
+	mapLoops     []*ast.RangeStmt // those that allow no checkpoint
+	synchronises bool
+}
+
+type edge struct {
+	at   ast.Node
+	body ast.Node
+}
+
+type survivalChecker struct {
+	*callGraph
+	ownFiles  map[string]bool
+	homebound map[ast.Node]bool // the go statements whose goroutines cannot travel
+	conducts  map[ast.Node]*conduct
+	loops     map[*ast.RangeStmt]bool // whether the body may synchronise
+}
+
+// addSurvival completes the findings of the go statements that may travel. placements has their indices.
+func (c *checker) addSurvival(placements map[ast.Node]int, o Options) {
+	var judge *survivalChecker
+	for _, s := range c.starts {
+		finding := &c.findings[placements[s.node]]
+		if finding.Kind != Travels {
+			continue
+		}
+		if o.SurvivalOff != "" {
+			what := "would not survive once it has had an effect, since survival is off: " + o.SurvivalOff
+			finding.Survival = &Survival{Exposed, []Reason{{Code: "off", What: what}}}
+			continue
+		}
+
+		if judge == nil {
+			judge = c.newSurvivalChecker(placements)
+		}
+		_, repeats := c.matchingEntry(s, o.Repeat)
+		judge.complete(finding, s, repeats)
+	}
+}
+
+func (c *checker) newSurvivalChecker(placements map[ast.Node]int) *survivalChecker {
+	j := &survivalChecker{
+		callGraph: newCallGraph(newIndex(c.program, func(*sourcePackage) bool { return true })),
+		ownFiles:  map[string]bool{}, homebound: map[ast.Node]bool{}, conducts: map[ast.Node]*conduct{}, loops: map[*ast.RangeStmt]bool{},
+	}
+
+	// The packages need not have a main, and the standard library calls methods that the graph does not see.
+	for _, pkg := range c.packages {
+		for _, file := range pkg.files {
+			j.ownFiles[c.fset.Position(file.Pos()).Filename] = pkg.isOwn()
+			for _, decl := range file.Decls {
+				if declared, ok := decl.(*ast.FuncDecl); ok && pkg.isOwn() {
+					j.declared(c.object(declared.Name))
+				}
+			}
+		}
+	}
+	for _, s := range c.starts {
+		j.declared(j.declaration(s.node))
+		j.homebound[s.node] = c.findings[placements[s.node]].Kind == Home
+	}
+	j.settle()
+	return j
+}
+
+// complete sets the Survival of a go statement's finding, and the remedy if there is one.
+func (j *survivalChecker) complete(finding *Finding, s start, repeats bool) {
+	var first conduct
+	if statement, ok := s.node.(*ast.GoStmt); ok {
+		j.noteCall(&first, statement.Call)
+	} else {
+		j.noteFunction(&first, s.node, s.function)
+	}
+
+	callee := j.object(s.function)
+	if len(first.calls)+len(first.exposures) == 0 && !is[*types.Builtin](callee) && !j.isStandard(j.startedFunction(s)) {
+		finding.Survival = &Survival{Verdict: Unknown}
+		return
+	}
+
+	exposures, survival := j.exposuresFrom(&first), &Survival{Verdict: Survives}
+	finding.Survival = survival
+	isWaived := func(e exposure) bool { return repeats && e.repeated != "" }
+	if left := slices.DeleteFunc(slices.Clone(exposures), isWaived); len(left) > 0 {
+		survival.Verdict, exposures = Exposed, left
+	}
+
+	for _, e := range exposures {
+		what := fmt.Sprintf("would not survive %s: %s", e.when, j.describe(e))
+		if isWaived(e) {
+			what = fmt.Sprintf("would survive and may repeat %s, unless it synchronises while it holds one: %s", e.repeated, j.describe(e))
+		} else if e.repeated != "" {
+			finding.Do = "if its effects outside the program may happen twice, list " + j.place(s.node) + " in the setting repeat"
+		}
+		at := j.fset.Position(e.at.Pos())
+		survival.Reasons = append(survival.Reasons, Reason{File: at.Filename, Line: at.Line, Code: e.code, What: what})
+	}
+}
+
+func (j *survivalChecker) describe(e exposure) string {
+	if j.isOwn(e.at) {
+		return fmt.Sprintf("%s (%s)", e.name, j.place(e.at))
+	}
+
+	text := fmt.Sprintf("%s in %s (%s)", e.name, fullName(j.declaration(e.at)), j.place(e.at))
+	if e.via != nil {
+		text += ", by way of " + j.place(e.via)
+	}
+	return text
+}
+
+func (j *survivalChecker) place(node ast.Node) string {
+	at := j.fset.Position(node.Pos())
+	return fmt.Sprintf("%s:%d", filepath.Base(at.Filename), at.Line)
+}
+
+func (j *survivalChecker) isOwn(node ast.Node) bool {
+	return j.ownFiles[j.fset.Position(node.Pos()).Filename]
+}
+
+// walk visits a conduct and those of all that it may call, the nearest first, for as long as visit reports true.
+func (j *survivalChecker) walk(first *conduct, visit func(c *conduct, via ast.Node) bool) {
+	type stop struct {
+		*conduct
+		via ast.Node
+	}
+
+	visited := map[ast.Node]bool{}
+	for queue := []stop{{first, nil}}; len(queue) > 0 && visit(queue[0].conduct, queue[0].via); queue = queue[1:] {
+		for _, call := range queue[0].calls {
+			if visited[call.body] {
+				continue
+			}
+			visited[call.body] = true
+
+			next := stop{j.conductOf(call.body), queue[0].via}
+			if j.isOwn(call.at) {
+				next.via = call.at
+			}
+			queue = append(queue, next)
+		}
+	}
+}
+
+// exposuresFrom returns the nearest exposure for each hazard.
+func (j *survivalChecker) exposuresFrom(first *conduct) (found []exposure) {
+	j.walk(first, func(c *conduct, via ast.Node) bool {
+		here := slices.Clip(c.exposures)
+		if i := slices.IndexFunc(c.mapLoops, j.synchronisesIn); i >= 0 {
+			inLoop := hazard{code: "map-range", when: "if it synchronises within a range over a map that is shared or has pointers in its keys"}
+			here = append(here, exposure{hazard: inLoop, at: c.mapLoops[i], name: "range " + types.ExprString(c.mapLoops[i].X)})
+		}
+
+		for _, e := range here {
+			if e.via = via; !slices.ContainsFunc(found, func(other exposure) bool { return other.code == e.code }) {
+				found = append(found, e)
+			}
+		}
+		return true
+	})
+	return found
+}
+
+func (j *survivalChecker) synchronisesIn(loop *ast.RangeStmt) bool {
+	does, known := j.loops[loop]
+	if !known {
+		j.walk(j.conductOf(loop.Body), func(c *conduct, _ ast.Node) bool {
+			does = c.synchronises
+			return !does
+		})
+		j.loops[loop] = does
+	}
+	return does
+}
+
+func (j *survivalChecker) conductOf(body ast.Node) *conduct {
+	if c := j.conducts[body]; c != nil {
+		return c
+	}
+
+	c := new(conduct)
+	j.conducts[body] = c
+	for _, node := range direct(body) {
+		c.synchronises = c.synchronises || j.needsCheckpoint(node)
+
+		// A goroutine that can travel has checkpoints of its own, and a finding of its own.
+		if _, starts := j.asStart(node); starts || is[*ast.GoStmt](j.parents[node]) {
+			if j.homebound[node] {
+				c.add(obstacle("relative", "while a goroutine that it has started and that cannot travel is alive"), node, "go")
+			}
+			continue
+		}
+
+		switch node := node.(type) {
+		case *ast.CallExpr:
+			j.noteCall(c, node)
+		case *ast.RangeStmt:
+			j.noteLoop(c, node)
+		}
+	}
+	return c
+}
+
+func (c *conduct) add(h hazard, at ast.Node, name string) {
+	c.exposures = append(c.exposures, exposure{hazard: h, at: at, name: name})
+}
+
+func (j *survivalChecker) noteLoop(c *conduct, loop *ast.RangeStmt) {
+	if j.rangesOverUnstableMap(loop) {
+		c.mapLoops = append(c.mapLoops, loop)
+	}
+	if !is[*types.Signature](j.typeOf(loop.X).Underlying()) {
+		return
+	}
+
+	j.noteFunction(c, loop, loop.X)
+	for _, node := range direct(loop.Body) {
+		if is[*ast.DeferStmt](node) {
+			c.add(obstacle("defer", "in a function that defers a call within a range over a function"), node, "defer")
+		}
+	}
+}
+
+func (j *survivalChecker) noteCall(c *conduct, call *ast.CallExpr) {
+	j.noteFunction(c, call, call.Fun)
+	if j.usesSocket(call) {
+		c.add(socketUse(), call, types.ExprString(call.Fun))
+	}
+
+	// The code of the standard library is not read. It is taken to call the functions that it is given, and the
+	// methods of the interfaces.
+	signature, ok := j.typeOf(call.Fun).Underlying().(*types.Signature)
+	if !ok || !is[*types.Func](j.object(call.Fun)) || !j.isStandard(j.object(call.Fun)) {
+		return
+	}
+	for i, argument := range call.Args[:min(len(call.Args), signature.Params().Len())] {
+		switch wanted := signature.Params().At(i).Type().Underlying().(type) {
+		case *types.Signature:
+			j.noteFunction(c, call, argument)
+		case *types.Interface:
+			j.noteMethods(c, argument, wanted)
+		}
+	}
+}
+
+// noteMethods adds calls of the methods with which a value fits an interface.
+func (j *survivalChecker) noteMethods(c *conduct, value ast.Expr, wanted *types.Interface) {
+	for _, t := range append(membersOf[types.Type](j.cellOf(value)), j.typeOf(value)) {
+		for method := range wanted.Methods() {
+			if f := j.declared(methodOf(t, method.Pkg(), method.Name())); f != nil {
+				c.calls = append(c.calls, edge{value, f.body})
+			}
+		}
+	}
+	j.settle()
+}
+
+// noteFunction adds a call of each function that e may be.
+func (j *survivalChecker) noteFunction(c *conduct, at ast.Node, e ast.Expr) {
+	// The graph has no functions of the standard library, which a variable may hold too.
+	for _, value := range append([]ast.Expr{e}, j.values[j.variable(e)]...) {
+		name := fullName(j.object(value))
+		if h := hazardOfFunction(name); h.code != "" {
+			c.add(h, at, path.Base(name))
+		}
+	}
+
+	// The raw system calls within this package are those of package syscall, most of which the runtime follows.
+	if strings.HasPrefix(fullName(j.object(e)), "golang.org/x/sys/unix.") {
+		return
+	}
+	if declared := j.declared(j.object(e)); declared != nil {
+		c.calls = append(c.calls, edge{at, declared.body})
+		return
+	}
+	for _, f := range membersOf[*function](j.cellOf(e)) {
+		c.calls = append(c.calls, edge{at, f.body})
+	}
+}
