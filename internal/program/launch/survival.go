@@ -88,7 +88,7 @@ func (o *Options) whyNoSurvival(home Link) string {
 func (o *Options) modesOfHome(home Link) ([]string, error) {
 	modes := slices.Clone(o.Modes)
 	if o.Attended {
-		modes = append(modes, "losses")
+		modes = append(modes, protocol.ModeLosses)
 	}
 	if o.Survive == SurviveOff {
 		return modes, nil

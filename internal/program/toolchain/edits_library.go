@@ -112,6 +112,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("syscall_Exit", "dgExit($1)"),
 		patch.BeforeCall("gopanic", "preprintpanics", "dgBeforeFatalPanic($1)"),
 		patch.BeforeCall("gopanic", "fatalpanic", "dgLastWordsOfPanic()"),
+		patch.AtStart("sighandler", "if dgAsksToLeave($1, $2) { return }"),
 		patch.BeforeCall("sighandler", "dieFromSignal", "dgLastWordsOfSignal()"),
 		patch.AtStart("sigpanic", "dgFault()"),
 		patch.AtStart("gwrite", "if dgPrint($1) { return }"),

@@ -9,6 +9,9 @@ const (
 	ModeMoves         = "moves"          // for tests: ModeSurviveAlways, and each goroutine moves at each checkpoint
 )
 
+// ModeLosses has home print a line for each member that is lost while the program goes on.
+const ModeLosses = "losses"
+
 const (
 	// EnvRepeat lists, like EnvHome, the goroutines whose effects outside the program may happen twice.
 	EnvRepeat = "DISTGEAR_WOVEN_REPEAT"

@@ -25,6 +25,7 @@ var settings struct {
 	text                  [4]string // the arguments of configure, for greetings
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
+	losses                bool // see farewell.go
 	home, spread, repeat  []string
 }
 
@@ -35,6 +36,7 @@ func configure(modes, home, spread, repeat string) {
 	settings.explain = contains(list, protocol.ModeExplain)
 	settings.verify = contains(list, protocol.ModeVerify)
 	settings.race = contains(list, protocol.ModeRace)
+	settings.losses = contains(list, protocol.ModeLosses)
 	settings.activity = contains(list, protocol.ModeWatched)
 	settings.home, settings.spread, settings.repeat = splitList(home), splitList(spread), splitList(repeat)
 
@@ -64,6 +66,7 @@ func welcome(process uint32) {
 		return
 	}
 	if !isHome() {
+		runtime.DGLeavesOnSIGTERM.Store(true)
 		return
 	}
 
@@ -145,6 +148,7 @@ func leaveIfPossible() {
 		return
 	}
 	sendAllActivity(runtime.DGNow())
+	sendFarewell()
 	write()
 	runtime.DGExit(0)
 }

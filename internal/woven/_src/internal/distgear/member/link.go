@@ -54,6 +54,9 @@ func serveLink() {
 			}
 		}
 
+		if runtime.DGGotSIGTERM.Load() {
+			beginLeaving()
+		}
 		serveQuit(now)
 		service(true)
 		chargeTime(began)
@@ -183,6 +186,7 @@ func handle(m *protocol.Message) {
 	case protocol.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case protocol.Left:
+		reportLoss(m.Process)
 		stopAwaiting(m.Process)
 		noteLeft(m.Process)
 		closeFilesOf(m.Process)

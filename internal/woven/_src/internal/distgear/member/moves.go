@@ -71,7 +71,7 @@ func (t *task) moveForTest() {
 	resume(t.family.last, takeCapturedFiles())
 }
 
-// beginLeaving handles the hub's Leave.
+// beginLeaving handles the hub's Leave, and SIGTERM.
 func beginLeaving() {
 	if leaving || isHome() {
 		return

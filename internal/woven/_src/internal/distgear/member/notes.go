@@ -25,6 +25,7 @@ const (
 	ofPaging
 	ofCollection
 	ofSurvival
+	ofFarewell
 )
 
 // openNote is the note that is being written.
@@ -92,6 +93,8 @@ func applyNote(from uint32, body []byte) {
 			applyPaging(from, r)
 		case ofCollection:
 			applyCollection(from, r.Byte())
+		case ofFarewell:
+			farewells = append(farewells, from)
 		case ofSurvival:
 			applySurvival(from, r)
 		default:

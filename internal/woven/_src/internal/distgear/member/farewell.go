@@ -1,0 +1,25 @@
+package member
+
+// This file tells the user of a member that was lost. No launcher can: that of the member may be dead or far away,
+// and that of home does not learn whether the member has left in good order.
+
+import "runtime"
+
+// farewells has, at home, the members that are exiting because they were asked to.
+var farewells []uint32
+
+// sendFarewell is the last message of a member that leaves.
+func sendFarewell() {
+	if settings.losses {
+		beginNote(ofFarewell)
+		commitNoteToHome()
+	}
+}
+
+// reportLoss handles a Left. The hub sends End in its place if the program cannot go on.
+func reportLoss(process uint32) {
+	if isHome() && settings.losses && contains(others, process) && !contains(farewells, process) {
+		runtime.DGWriteOutput(2, []byte("distgear: "+describeProcess(process)+" was lost; the program goes on\n"))
+	}
+	farewells = without(farewells, process)
+}
