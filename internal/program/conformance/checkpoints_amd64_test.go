@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -30,6 +31,9 @@ func TestPausing(t *testing.T) {
 // namesLoss matches the messages with which a program may end after a loss.
 var namesLoss = regexp.MustCompile(`was lost, and with it|of another process; |cannot go on in another process`)
 
+// awaitsFinalizers matches the programs that wait for finalizers or cleanups. Those of a lost member never run.
+var awaitsFinalizers = regexp.MustCompile(`cleanup|finalizer|^collection$`)
+
 // Wherever the stream of a member ends, a program does what it does alone, or names what was lost and has printed
 // nothing wrong.
 func TestLosing(t *testing.T) {
@@ -40,7 +44,9 @@ func TestLosing(t *testing.T) {
 		p.prepare(calm)
 		inMode(mode)(calm)
 		length := calm.executeUpTo(victim, math.MaxInt64)
-		p.check(calm)
+		if p.check(calm); awaitsFinalizers.MatchString(filepath.Base(r.Binary)) {
+			return
+		}
 
 		inMode(mode)(r)
 		r.executeUpTo(victim, 1+r.random.Int64N(length+1))

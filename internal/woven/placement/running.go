@@ -20,14 +20,14 @@ func (pl *Placer) Refuge(members []uint32) uint32 {
 	return members[pl.refuges%len(members)]
 }
 
-// IsIdle reports whether a process asks for goroutines.
-func (pl *Placer) IsIdle(process uint32) bool {
+// IdleProcessorsOf returns the processors of a process that asks for goroutines, or 0.
+func (pl *Placer) IdleProcessorsOf(process uint32) int {
 	for _, idle := range pl.idle {
 		if idle.number == process {
-			return true
+			return idle.processors
 		}
 	}
-	return false
+	return 0
 }
 
 // Surplus returns how many running goroutines of a site are to move to a new member with some processors.

@@ -165,9 +165,9 @@ func DGSwitchCheckpoints(on bool) {
 		}
 		clear(step.vague[:])
 		if on && gp.dg.task != nil && (gp.dg.unseenDepth > 0 || gp.dg.leafCount > 0) {
-			step.open, step.sweeps = true, true // that call has marked nothing
+			step.beginSweeping() // that call has marked nothing
 		}
-		if step.open || dgIsSharedAddress(gp.dg.copying.start) {
+		if step.open || len(dgNamedByAssembly) > 0 || dgIsSharedAddress(gp.dg.copying.start) {
 			gp.dgNoteEffect()
 		}
 	})

@@ -75,7 +75,7 @@ func dgIsHotObject(address uintptr) bool {
 // always hot.
 func dgMayWriteNamed() {
 	if len(dgNamedByAssembly) > 0 {
-		DGNoteEffect()
+		getg().dgNoteMarkedWrite()
 	}
 }
 

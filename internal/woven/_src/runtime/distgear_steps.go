@@ -58,8 +58,9 @@ const (
 // isExact reports whether no other goroutine writes the marked bytes, in a program without races.
 func (m *dgMarks) isExact() bool { return m.origin != DGOwned && m.origin != DGVague }
 
-// dgMostVague is the size of the largest unseen write that is marked. Each call would pay for all of it.
-const dgMostVague = 256 << 10
+// dgMostVague is the size of the largest unseen write that is marked. Each call would pay for all of it. In a
+// member only the first call of a step does.
+const dgMostVague, dgMostVagueOnce = 256 << 10, 16 << 20
 
 var dgSpareMarks *dgMarks
 
@@ -115,12 +116,11 @@ func (gp *g) dgNoteUnseen(w dgWrite) {
 		}
 	}
 
-	if whole.size > dgMostVague && (w.size == DGWholeObject || !DGCheckpoints) {
-		gp.dgNoteEffect()
-		step.open, step.sweeps = true, true
+	if gp.dgNoteMarkedWrite(); whole.size > dgMostVague && (!DGCheckpoints || w.size == DGWholeObject && whole.size > dgMostVagueOnce) {
+		step.beginSweeping()
 	} else {
 		gp.dgMarkRange(whole, DGVague)
-		if gp.dgNoteMarkedWrite(); DGCheckpoints {
+		if DGCheckpoints {
 			copy(step.vague[1:], step.vague[:])
 			step.vague[0] = whole
 			step.cost += whole.size / 8
@@ -128,6 +128,19 @@ func (gp *g) dgNoteUnseen(w dgWrite) {
 	}
 	w.heat()
 }
+
+// DGAnySweeps is set before a step first writes more than it marks.
+var DGAnySweeps atomic.Bool
+
+func (step *dgStep) beginSweeping() {
+	if !step.sweeps {
+		step.open, step.sweeps = true, true
+		DGAnySweeps.Store(true)
+	}
+}
+
+// Sweeps reports whether the open step of a goroutine that has not ended may have written more than it has marked.
+func (t *DGTask) Sweeps() bool { return t.g != nil && t.g.dg.step.sweeps }
 
 // DGMarkWord precedes an atomic change of a shared word.
 func DGMarkWord(p unsafe.Pointer, access DGAccess) {

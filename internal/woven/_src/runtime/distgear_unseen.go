@@ -68,7 +68,7 @@ func DGEndUnseen() { getg().dg.unseenDepth-- }
 //go:nosplit
 func dgBeginAssembly() {
 	DGBeginUnseen()
-	if gp := getg(); len(dgNamedByAssembly) > 0 && gp.dg.stopsAt != dgUnwatched {
+	if gp := getg(); len(dgNamedByAssembly) > 0 && gp.dg.stopsAt == dgWatched && !DGCheckpoints {
 		systemstack(func() { gp.dgNoteEffect() })
 	}
 }
@@ -121,9 +121,9 @@ func (gp *g) dgAnnounceAll() {
 		return
 	}
 
-	gp.dgNoteEffect()
+	gp.dgNoteMarkedWrite()
 	if gp.dgLogsSteps() {
-		gp.dg.step.open, gp.dg.step.sweeps = true, true
+		gp.dg.step.beginSweeping()
 	}
 	if dgAllHot.Load() {
 		return

@@ -48,7 +48,7 @@ type anchorSearch struct {
 	sawFile bool
 
 	sawContainer bool // a private map or channel
-	callsKernel  bool // the code that it has followed names package syscall
+	callsKernel  bool // the code that it has followed may use a descriptor by its number
 
 	objects, bytes int64 // that would become shared
 	steps, words   int64 // the objects that it has visited, and the pointers in them
@@ -200,7 +200,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	if !isFunction && asksForDescriptors(uintptr(p)) {
 		s.site.usesDescriptors = true
 	}
-	if !isFunction && stringslite.HasPrefix(runtime.FuncForPC(uintptr(p)).Name(), "syscall.") {
+	if !isFunction && mayTakeDescriptor(uintptr(p)) {
 		s.callsKernel = true
 	}
 	if !isFunction && uintptr(p)%wordSize == 0 && runtime.DGImageRest(p) > wordSize {
@@ -234,6 +234,12 @@ func asksForDescriptors(entry uintptr) bool {
 		}
 	}
 	return false
+}
+
+// mayTakeDescriptor reports whether a function is one of package syscall, but for the likes of Getpid.
+func mayTakeDescriptor(entry uintptr) bool {
+	name, found := stringslite.CutPrefix(runtime.FuncForPC(entry).Name(), "syscall.")
+	return found && !contains([]string{"rawSyscallNoError", "Getpid", "Getenv", "Errno.Error", "(*Errno).Error"}, name)
 }
 
 // visitHeap looks at the object that p points into, which may also be a stand-in or foreign memory.

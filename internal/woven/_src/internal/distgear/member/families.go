@@ -136,6 +136,28 @@ func exposeAll(why string) {
 	}
 }
 
+const writtenUnseen = "assembly or the kernel may have written shared memory for it"
+
+// exposeSweepers follows comparisons that began at a latestChange.count. Any change that those have found may be
+// the work of a step that has not marked all its writes.
+func exposeSweepers(before int) {
+	if !runtime.DGCheckpoints || latestChange.count == before || !runtime.DGAnySweeps.Load() {
+		return
+	}
+	for t := running; t != nil; t = t.next {
+		if t.Sweeps() {
+			t.family.expose(writtenUnseen)
+		}
+	}
+}
+
+// exposeIfNamedByAssembly is exposeSweepers for an object that any call of assembly may have changed.
+func (o *object) exposeIfNamedByAssembly(before int) {
+	if runtime.DGCheckpoints && latestChange.count != before && o.kind == variableObject && variableAt(o.address).namedByAssembly {
+		exposeAll(writtenUnseen)
+	}
+}
+
 // report returns the family's entry for the Seen of a commit, which the caller must send.
 func (f *family) report() protocol.Goroutine {
 	f.reported = true
@@ -162,7 +184,7 @@ func (f *family) reasonOfExposure() string {
 	case f.live > 1:
 		return hasRelatives
 	}
-	return "assembly or the kernel may have written shared memory for it"
+	return writtenUnseen
 }
 
 // listSeenFamilies adds to the draft the families that have become exposed, and takes out their checkpoints.

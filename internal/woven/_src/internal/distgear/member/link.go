@@ -165,7 +165,7 @@ func handle(m *protocol.Message) {
 	case protocol.Welcome:
 		welcome(m.Process)
 	case protocol.Joined:
-		newcomers = append(newcomers, m.Process)
+		noteJoined(m.Process)
 		if self == protocol.Home {
 			greet(m.Process)
 		}

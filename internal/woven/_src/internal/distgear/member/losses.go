@@ -29,6 +29,7 @@ var (
 
 // noteLoss follows the end of another process.
 func noteLoss(process uint32) {
+	newcomers = without(newcomers, process)
 	if !isHome() {
 		beginNote(ofSurvival, survivalSettled).Uint(uint64(process))
 		endNoteTo(&draft.channels, protocol.Home)

@@ -13,14 +13,18 @@ import (
 // mostAttempts is how many synchronisations of a site's goroutines may pass without a move until a debt is void.
 const mostAttempts = 256
 
-// A debt is the number of a site's running goroutines that a new member is to get.
+// balanceEvery is the least time between two looks for running goroutines that idle members could have.
+const balanceEvery = 200 * millisecond
+
+// A debt is the number of a site's running goroutines that an idle member is to get.
 type debt struct {
 	to                   uint32
 	goroutines, attempts int
 }
 
 var (
-	newcomers   []uint32 // the members that have joined after this process, until they are ready
+	newcomers   []uint32 // the members that have joined the running program, and have got no goroutine from here
+	balanceAt   int64
 	graceEndsAt int64
 	testMoves   int
 )
@@ -99,14 +103,36 @@ func isDrained(now int64) bool {
 	return true
 }
 
-// welcomeNewcomer decides how many running goroutines a member gets that has become ready.
-func welcomeNewcomer(process uint32, processors int) {
-	newcomers = without(newcomers, process)
+// noteJoined handles the hub's Joined.
+func noteJoined(process uint32) {
+	if hasBegun := allProcessors != 0; hasBegun {
+		newcomers = append(newcomers, process)
+	}
+}
+
+// balance is a part of service on the link's goroutine. It offers running goroutines to newcomers. A busy member offers
+// them to any idle one, since it may have taken in those of a lost member.
+func balance(m moment) {
+	if m.now < balanceAt || running == nil || running.next == nil {
+		return
+	}
+	balanceAt = m.now + balanceEvery
+
+	for _, process := range others {
+		if contains(newcomers, process) || !isHome() && !m.someIdle && process != protocol.Home {
+			offerRunning(process, placer.IdleProcessorsOf(process))
+		}
+	}
+}
+
+// offerRunning decides how many running goroutines a member with idle processors is to get.
+func offerRunning(process uint32, processors int) {
 	if !survival.enabled || processors == 0 || homebound != "" || runtime.DGChoseOneProcessor() {
 		return
 	}
 
 	for _, s := range sites {
+		s.debts = filter(s.debts, func(d debt) bool { return d.to != process })
 		if n := placer.Surplus(placementHost{}, &s.Site, processors); n > 0 {
 			s.debts = append(s.debts, debt{to: process, goroutines: n})
 		}
@@ -127,7 +153,7 @@ func (s *site) creditor() uint32 {
 	// Other processes may have been quicker.
 	for i := range s.debts {
 		d := &s.debts[i]
-		if d.attempts++; placer.IsIdle(d.to) {
+		if d.attempts++; placer.IdleProcessorsOf(d.to) > 0 {
 			return d.to
 		}
 	}
@@ -141,6 +167,7 @@ func (s *site) pay(to uint32) {
 		}
 	}
 	placer.NoteIdle(to, 0)
+	newcomers = without(newcomers, to)
 	explainDeparture(s)
 }
 
@@ -187,6 +214,8 @@ func moveFromHome(to uint32) {
 		search.follow(p)
 	}
 	if search.visitPending(); !search.allowsMove() {
+		const searchShare = 64 // of the time, which searches in vain may take
+		balanceAt = max(balanceAt, runtime.DGNow()+searchShare*search.time())
 		t.site.debts = nil
 		return
 	}
@@ -196,6 +225,7 @@ func moveFromHome(to uint32) {
 	if captured, refusal := captureObjects(t, true, placement.Unlimited); refusal == "" {
 		if t.site.pay(to); !t.site.Spread {
 			lastPlaced = t.site
+			placer.ForeseeCost(&t.site.Site, search.cost())
 		}
 		t.moveTo(to, captured)
 	}

@@ -145,15 +145,32 @@ func resumeCheckpoints() {
 		f.entangled = f.entangled || len(indispensable) > 1
 	}
 
+	wakeWaitersForCheckpoints()
+}
+
+// wakeWaitersForCheckpoints lets the selects begin again that have waited since a pause, and would stay exposed
+// for as long as they wait.
+func wakeWaitersForCheckpoints() {
 	var waiting []*waitingCase
 	table.each(func(o *object) {
 		if c, ok := o.detail.(*channel); ok {
-			for w := c.senders.first; w != nil; w = w.next {
-				waiting = append(waiting, w)
+			for _, w := range [...]*waitingCase{c.senders.last, c.receivers.last} {
+				for ; w != nil; w = w.prev {
+					waiting = append(waiting, w)
+				}
 			}
 		}
 	})
 	for _, w := range waiting {
-		w.channel.shareValue(w.value)
+		if w.queue != nil && w.waiter.lacksCheckpoint && w.waiter.claim() {
+			w.complete(tryAgain)
+		}
+	}
+
+	if len(serving.waiting) > 0 {
+		beginNote(ofSurvival, survivalRecall)
+		endNoteTo(&draft.channels, protocol.Home)
+		wake(protocol.Home)
+		commitNow()
 	}
 }

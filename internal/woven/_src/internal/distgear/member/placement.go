@@ -137,10 +137,10 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 // longer does. A new member's first such message shows that it is ready.
 func noteIdle(process uint32, processors int) {
 	placer.NoteIdle(process, processors)
-	noteReady(process)
-	if contains(newcomers, process) {
-		welcomeNewcomer(process, processors)
+	if !contains(others, process) {
+		balanceAt = 0
 	}
+	noteReady(process)
 }
 
 // announceIdleness asks for goroutines when a processor has nothing to do, and takes that back when

@@ -22,6 +22,7 @@ const (
 	survivalReceipt byte = iota
 	survivalSpent        // tickets of checkpoints that the hub no longer has
 	survivalSettled      // the sender has answered all offers of a process that is gone
+	survivalRecall       // the sender wants its selects back that wait at home without a ticket
 )
 
 type receipt struct {
@@ -139,6 +140,8 @@ func applySurvival(from uint32, r *protocol.Reader) {
 		for range r.Uint() {
 			delete(keptReceipts, r.Uint())
 		}
+	case survivalRecall:
+		returnServed(from)
 	case survivalSettled:
 		noteSettled(uint32(r.Uint()), from)
 	}
@@ -152,6 +155,7 @@ func (s *selection) prepare() bool {
 	}
 
 	done, wasPerformed := checkpointBefore(s.shareValues())
+	s.triedCheckpoint = runtime.DGCheckpoints
 	for _, receive := range s.cases[s.sends:] {
 		if receive.Channel != nil && runtime.DGIsShared(receive.Element) {
 			element, _, _, _ := runtime.DGDescribeChannel(receive.Channel)
@@ -206,16 +210,15 @@ func (s *selection) replay(done receipt) bool {
 // endTicket follows an operation that may have had a ticket. It reports whether another checkpoint is called for.
 //
 //go:noinline
-func endTicket(hasActed bool) bool {
+func endTicket(hasActed, triedBefore bool) bool {
 	t := currentTask()
 	if t == nil || t.family == nil {
 		return false
 	}
 
-	hadTicket := t.hasTicket
 	t.hasTicket = false
 	if !runtime.DGCheckpoints {
 		return false
 	}
-	return leaving || hasActed && (survival.moves || len(t.site.debts) > 0 || !hadTicket && t.Seen.Load() && !t.family.reported)
+	return leaving || hasActed && (survival.moves || len(t.site.debts) > 0 || !triedBefore && t.Seen.Load())
 }

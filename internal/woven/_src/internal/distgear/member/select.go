@@ -40,7 +40,8 @@ type selection struct {
 	// Unless next is nil, the select is a plain send, and the goroutine then receives from this channel.
 	next unsafe.Pointer
 
-	isPrepared bool // its step has ended, and what it may send is shared
+	triedCheckpoint bool
+	isPrepared      bool // its step has ended, and what it may send is shared
 
 	waited  bool
 	refused bool // it was first in a queue, and its offer came too late, so it goes back to the front
@@ -82,18 +83,20 @@ func (s *selection) perform() {
 
 	if done, wasPerformed := takeReceipt(); wasPerformed {
 		s.replay(done)
-	} else if !s.finishEarlyReceive() && !s.prepare() {
-		setSelecting(s.block)
-		if s.block && s.sends < len(s.cases) {
-			restIfTold()
+	} else if !s.finishEarlyReceive() {
+		for again := true; again && !s.prepare(); again = s.block && s.chosen < 0 {
+			setSelecting(s.block)
+			if s.block && s.sends < len(s.cases) {
+				restIfTold()
+			}
+			s.run()
+			setSelecting(false)
 		}
-		s.run()
-		setSelecting(false)
 	}
 	s.noteChoice()
 	advanceHorizon()
 
-	if endTicket(s.chosen >= 0) {
+	if endTicket(s.chosen >= 0, s.triedCheckpoint) {
 		checkpoint()
 	}
 	unlock()
@@ -129,7 +132,8 @@ func (s *selection) shuffle(order []int) []int {
 	return order
 }
 
-// run chooses a case or default. It may release the lock.
+// run chooses a case or default, or returns without either if it would wait and a pause of checkpoints has ended.
+// It may release the lock.
 func (s *selection) run() {
 	var small [8]int
 	order := s.shuffle(small[:0])
@@ -160,7 +164,7 @@ func (s *selection) run() {
 		}
 
 		if s.block {
-			if s.wait(order, false) {
+			if runtime.DGCheckpoints && !s.triedCheckpoint || s.wait(order, false) {
 				return
 			}
 		} else if !s.seemsReady(order) {
@@ -374,10 +378,11 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	s.waited = true
 	s.prepareLate()
 	w := &waiter{
-		task:         currentTask(),
-		cases:        make([]waitingCase, 0, len(indices)),
-		visiting:     visiting,
-		alsoReceives: s.sends < len(s.cases),
+		task:            currentTask(),
+		cases:           make([]waitingCase, 0, len(indices)),
+		visiting:        visiting,
+		lacksCheckpoint: !s.triedCheckpoint,
+		alsoReceives:    s.sends < len(s.cases),
 	}
 	for _, i := range indices {
 		if c := channelAt(s.cases[i].Channel); c != nil {

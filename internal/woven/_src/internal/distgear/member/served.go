@@ -258,11 +258,24 @@ func forgetServed(process uint32) {
 			continue
 		}
 		require(op.ticket != 0, "home has an operation of an exposed goroutine whose process is gone")
-		if w := op.waiter; w != nil && w.cases[0].queue != nil {
-			w.leaveQueues()
+		if op.withdraw() {
 			delete(serving.open, op)
 		}
 	}
+}
+
+// returnServed leaves its waiting selects without a ticket to a member, which can take checkpoints again.
+func returnServed(process uint32) {
+	for op := range serving.open {
+		if op.process == process && op.ticket == 0 && op.withdraw() {
+			op.answer(false, 0)
+		}
+	}
+}
+
+// withdraw takes a select out of its queues, and reports whether it was waiting there.
+func (op *servedOperation) withdraw() bool {
+	return op.waiter != nil && op.waiter.cases[0].queue != nil && op.waiter.claim()
 }
 
 // isStillServing reports whether an operation of a process has yet to get its outcome.

@@ -24,7 +24,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	if !performed && mayBeServed() {
 		result, performed = awaitChangeAtHome(word, change), true
 	}
-	if endTicket(performed) {
+	if endTicket(performed, true) {
 		checkpointAndWake(word)
 	}
 	return result, performed

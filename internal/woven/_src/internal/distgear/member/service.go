@@ -122,6 +122,7 @@ func serveRun(m moment, onLink bool) {
 		m.someIdle, m.allIdle = runtime.DGIdle()
 		placeWaitingTasks(&m)
 		reviewRest(m)
+		balance(m)
 	}
 	if len(orphans) > 0 {
 		placeOrphans()

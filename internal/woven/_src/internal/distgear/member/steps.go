@@ -64,7 +64,9 @@ func finishStep() {
 	encoded := len(draft.memory) + len(draft.maps)
 	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
 	latestChange.object = 0
+	changes := latestChange.count
 	sweeps := runtime.DGTakeStep(encodeMarked)
+	exposeSweepers(changes)
 	if changed != nil {
 		changed.encode()
 	}
@@ -72,6 +74,7 @@ func finishStep() {
 		charge(int64(max(len(draft.memory)+len(draft.maps)-encoded, 0)) * sendBytesCost / 1000)
 	}
 	if sweeps && runtime.DGCheckpoints {
+		charge(int64(len(runtime.DGHotCards())) * markedCardCost)
 		steps.sweeping = true
 		compareHotCards()
 		steps.sweeping = false
@@ -206,6 +209,7 @@ func (o *object) encodeWritten(low, high, origin uintptr) {
 		return
 	}
 
+	o.exposeIfNamedByAssembly(before)
 	if n := len(steps.changed); isCopy || n == steps.begunAt || steps.changed[n-1] != o {
 		steps.changed = append(steps.changed, o)
 	}

@@ -65,6 +65,7 @@ func compareHotCards() {
 	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
 	firstNew := protocol.ID(self, objectsMade)
 	latestChange.object = 0
+	defer exposeSweepers(latestChange.count)
 	for i, card := range cards {
 		if ahead := i + prefetchDistance; ahead < len(cards) {
 			runtime.DGPrefetchCard(cards[ahead])
@@ -134,7 +135,9 @@ func (o *object) compareCard(address uintptr, nextFollows bool) {
 
 func (o *object) compareHot(low, high uintptr) {
 	if runtime.DGSteps {
+		before := latestChange.count
 		o.compareUnmarked(low, high, steps.sweeping)
+		o.exposeIfNamedByAssembly(before)
 	} else {
 		o.compare(low, high)
 	}

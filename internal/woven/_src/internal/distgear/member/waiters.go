@@ -51,6 +51,8 @@ type waiter struct {
 	visiting     bool // it waits only while another process says that it has a partner
 	alsoReceives bool // its select has a receive, though perhaps not among cases
 
+	lacksCheckpoint bool // it has not even tried one, as during a pause
+
 	proxy  chan struct{} // nil if all cases are shared
 	parked uint32        // the runtime sets it to 1, without the lock, once the native select waits
 }
