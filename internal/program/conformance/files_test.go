@@ -231,6 +231,7 @@ func TestFiles_ReadingIsNoEffect(t *testing.T) {
 		{"writer killed", "", "was lost, and with it goroutines that cannot start again", protocol.ExitFatal},
 	} {
 		r := newApartRun(t, binary, test.use)
+		r.Survive = launch.SurviveOff
 		r.execute()
 		r.wantExit(test.exit)
 		r.wantStdout(test.stdout)
@@ -244,6 +245,7 @@ func TestFiles_RefusesWhatHomeCannotDo(t *testing.T) {
 		"mmap": "the system call mmap", "inotify": "the system call inotify_add_watch", "bind": "the system call bind", "ForkExec": "a child process",
 	} {
 		r := newApartRun(t, binary, use)
+		r.Survive = launch.SurviveOff // or the goroutine would go on at home
 		r.execute()
 		r.wantExit(protocol.ExitFatal)
 		r.wantStderr(`\(main.go:\d+\) uses ` + what + `.* keep this goroutine at home`)
@@ -267,6 +269,9 @@ func TestProcess_ChangesHoldEverywhere(t *testing.T) {
 	} {
 		t.Run(test.change, func(t *testing.T) {
 			apart, together := newApartRun(t, binary, test.change), newApartRun(t, binary, test.change).run
+			if test.change == "Exec" || test.change == "dup3" {
+				apart.Survive, together.Survive = launch.SurviveOff, launch.SurviveOff // or the goroutine would go on at home
+			}
 			apart.execute()
 			together.execute()
 			for _, r := range []*run{apart.run, together} {

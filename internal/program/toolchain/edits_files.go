@@ -19,15 +19,38 @@ func fileEdits() map[string][]patch.Edit {
 			diverts("Syscall", "0, 0, 0", "0"),
 			diverts("Syscall6", "$5, $6, $7", "$6"),
 			patch.AtStart("BytePtrFromString", "dgBeforePath()"),
-			patch.AtStart("forkExec", "$3 = dgBeforeChild($3)"),
+			patch.Wrap("forkExec", "Socket", "Socketpair", "Accept4", "ParseUnixRights", "Pipe2", "EpollCreate1", "InotifyInit1"),
+			patch.AtStart("Kill", "dgBeforeSignal($1)"),
+			patch.AtStart("Tgkill", "if $1 != Getpid() { dgBeforeSignal($1) }"),
 			patch.AtStart("Munmap", "if dgUnmapsAtHome($1) { return dgUnmapAtHome($1) }"),
 			patch.AtStart("Exec", "dgBeforeExec()"),
+
+			patch.AtStart("Getenv", "if entries := dgPublishedEnvironment(); entries != nil { return dgGetenv(*entries, $1) }"),
+			patch.AtStart("Environ", "if entries := dgPublishedEnvironment(); entries != nil { return dgEnviron(*entries) }"),
+			changesEnvironment("Setenv"),
+			changesEnvironment("Unsetenv"),
+			changesEnvironment("Clearenv"),
 
 			patch.Wrap("Umask", "Setuid", "Setgid", "Seteuid", "Setegid", "Setreuid", "Setregid", "Setresuid", "Setresgid", "Setgroups"),
 			patch.AtStart("AllThreadsSyscall", "dgBeforeAllThreads()"),
 			patch.AtStart("AllThreadsSyscall6", "dgBeforeAllThreads()"),
 		},
 		"internal/poll": {
+			// A file that home has opened for a member may have a duplicate there.
+			patch.AddField("FD", "isFile", "dgForMember bool; dgDuplicatedBy []dgDuplicateID; dgSource *dgSource"),
+			patch.AtStart("FD.Read", "$0 = $0.dgChooseReader()"),
+			patch.AtStart("FD.Pwrite", "$0 = $0.dgChoose(len($1))"),
+			patch.AtStart("FD.Seek", "$0 = $0.dgChoose(0)"),
+			patch.AtStart("FD.Fstat", "$0 = $0.dgChoose(0)"),
+			patch.AtStart("FD.RawControl", "$0 = $0.dgChooseDuplicate()"),
+			patch.AtStart("FD.RawRead", "$0 = $0.dgChooseDuplicate()"),
+			patch.AtStart("FD.RawWrite", "$0 = $0.dgChooseDuplicate()"),
+
+			// What a checkpoint needs to know of a descriptor.
+			patch.AtStart("FD.Init", "$0.dgNoteWrapped()"),
+			patch.AtStart("FD.Seek", "$0.dgNoteListing(dgPartlyListed)"),
+			patch.Wrap("FD.ReadDirent"),
+
 			patch.AtStart("Splice", "if syscall.DGIsOfHome($1.Sysfd) { return }"),
 
 			// These use the position in a file, which home may have lent.
@@ -50,10 +73,22 @@ func fileEdits() map[string][]patch.Edit {
 			patch.AtStart("newFile", "if dgIsOfHome($1) { $3, $4 = kindNoPoll, false }"),
 			patch.Redirect("startProcess", "Fd", "dgFdForChild"),
 			patch.Forward("Process", "$0.dgOwner()", "dgCallForChild"),
+			patch.AtStart("startProcess", "dgBeforeChild()"),
+			patch.AtStart("Process.wait", "defer dgForgetChild($0.Pid)"),
+			patch.AtStart("Process.signal", "$0.dgBeforeSignal()"),
+			patch.AtStart("NewFile", "dgBeforeNewFile($1)"),
+			patch.Wrap("OpenFile", "openDir", "file.close", "WriteFile", "Rename", "Remove", "RemoveAll", "Mkdir",
+				"Link", "Symlink", "Truncate", "Chmod", "Chown", "Lchown", "Chtimes"),
 		},
 		"os/exec": {patch.Forward("Cmd", "$0.dgPlace()", "dgCall", "String", "Environ")},
-		"net":     {patch.Wrap("unixSocket")},
+		"net":     {patch.Wrap("unixSocket"), patch.AtStart("sysDialer.dialParallel", "dgBeginDial(); defer dgEndDial()")},
 	}
+}
+
+// changesEnvironment withdraws the published copy of the environment. The function defers its Unlock later, so that
+// runs before the new copy is made.
+func changesEnvironment(function string) patch.Edit {
+	return patch.AfterCall(function, "Lock", "dgEnvironment.Store(nil); defer dgPublishEnvironment()")
 }
 
 // usesPosition lets a function of package poll have the kernel's position of a file until it returns.

@@ -49,8 +49,6 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.Wrap("RawSyscall6"),
 			patch.Redirect("Syscall", "RawSyscall6", "RawSyscall6Native"),
 			patch.Redirect("Syscall6", "RawSyscall6", "RawSyscall6Native"),
-			patch.AtStart("Socket", "dgEffect()"),
-			patch.AtStart("Kill", "dgEffect()"),
 		},
 		"internal/poll": {
 			patch.Forward("FD", "$0.dgPlace()", "dgCall", "Init", "Write", "Pread"),
@@ -68,11 +66,11 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.Wrap("AfterFunc", "Timer.Stop", "Timer.Reset", "initLocal"),
 			patch.Forward("Ticker", "$0.dgOwner()", "dgCall"),
 		},
-		"os":        {patch.AtStart("File.Fd", "$0.dgRequireHere()"), patch.Wrap("Executable")},
+		"os":        {patch.AtStart("File.Fd", "if duplicate, ok := $0.dgRequireHere(); ok { return duplicate }"), patch.Wrap("Executable")},
 		"os/signal": {patch.Wrap("Notify", "Stop", "Ignore", "Reset")},
 		"unique":    {patch.Wrap("Make")},
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
-		"net/http":  {patch.AtStart("Transport.roundTrip", "dgEffect()")},
+		"net/http":  {patch.AtStart("Transport.roundTrip", "dgBeginRequest(); defer dgEndRequest()")},
 
 		"hash/maphash":                 {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
 		"crypto/x509":                  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},

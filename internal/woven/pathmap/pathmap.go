@@ -101,6 +101,26 @@ func (m *Map) NameOf(path string) string {
 	return path
 }
 
+// IsLocal reports whether a name lies in a local folder.
+func (m *Map) IsLocal(name string) bool {
+	for _, local := range m.local {
+		if liesIn(name, local.name) {
+			return true
+		}
+	}
+	return false
+}
+
+// HoldsLocal reports whether a local folder lies in the folder of a name.
+func (m *Map) HoldsLocal(name string) bool {
+	for _, local := range m.local {
+		if liesIn(local.name, name) {
+			return true
+		}
+	}
+	return false
+}
+
 // ownFolderOf returns the folder of this machine that a name lies in. The user's word counts first.
 func (m *Map) ownFolderOf(name string) (own folder, found bool) {
 	for _, local := range m.local {

@@ -18,3 +18,8 @@ func (fd *netFD) dup() (file *os.File, err error) {
 	fd.pfd.DGAtOwner(func() { file, err = fd.dupNative() })
 	return file, err
 }
+
+// dgBeginDial precedes a dial, which may leave its sockets to other goroutines.
+func dgBeginDial() { member.BeginEffect("used a socket") }
+
+func dgEndDial() { member.EndEffect() }

@@ -14,12 +14,25 @@ func init() {
 	dgStandardFiles = [...]any{Stdin, Stdout, Stderr, Stdin.file, Stdout.file, Stderr.file}
 }
 
-// dgRequireHere precedes Fd. It ends the program if the file's descriptor belongs to another process.
-func (f *File) dgRequireHere() {
-	if f != nil && f.pfd.Sysfd > 2 {
+// dgRequireHere precedes Fd. It ends the program if the file's descriptor belongs to another process, unless
+// it can return a duplicate.
+func (f *File) dgRequireHere() (duplicate uintptr, ok bool) {
+	if f == nil {
+		return 0, false
+	}
+	if duplicate, ok = f.pfd.DGDuplicateForProgram(); ok {
+		if f.nonblock {
+			f.pfd.SetBlocking()
+		}
+		return duplicate, true
+	}
+
+	if f.pfd.Sysfd > 2 {
 		member.RequireHere(unsafe.Pointer(f.file), "the descriptor of a file")
 		f.pfd.DGKeepPosition()
 	}
+	f.pfd.DGBeforeFd()
+	return 0, false
 }
 
 func newFile(fd int, name string, kind newFileKind, nonBlocking bool) *File {

@@ -25,3 +25,27 @@ func (f *File) dgFdForChild() uintptr {
 func (p *Process) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointer(p)) }
 
 func dgCallForChild(owner uint32, f func()) { member.Call(owner, "use of a child process", f) }
+
+func (p *Process) dgBeforeSignal() {
+	if p.Pid != Getpid() {
+		member.Effect("sent a signal")
+	}
+}
+
+// dgForgetChild follows Wait.
+func dgForgetChild(pid int) {
+	if pid > 0 {
+		member.Released(-pid)
+	}
+}
+
+// dgBeforeNewFile notes that the program knows the number of a descriptor, whatever becomes of its File.
+func dgBeforeNewFile(fd uintptr) { member.Pin(int(fd)) }
+
+// dgBeforeChild lets the message of a loss name the child, and not the first of its pipes. A member that is apart
+// may yet send the goroutine to home.
+func dgBeforeChild() {
+	if !member.Apart {
+		member.Effect("started a child process")
+	}
+}

@@ -14,5 +14,3 @@ func dgOutput(fd int, p []byte) bool {
 	member.Output(fd, p)
 	return true
 }
-
-func dgEffect() { member.Effect() }

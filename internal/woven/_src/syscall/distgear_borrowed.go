@@ -47,7 +47,8 @@ func DGLend(fd int) DGLoan {
 // DGReadBorrowed reads like pread, and asks for the loan at a file's first use. If it reports false, home
 // has to read, and so finds any error.
 func DGReadBorrowed(object uint64, ask func() DGLoan, p []byte, offset int64) (n int, ok bool) {
-	for {
+	// The goroutine may resume at home while it asks.
+	for member.HomeIfElsewhere() != 0 {
 		dgBorrowing.RLock()
 		if b := dgFindBorrowed(object); b != nil {
 			defer dgBorrowing.RUnlock()
@@ -56,6 +57,7 @@ func DGReadBorrowed(object uint64, ask func() DGLoan, p []byte, offset int64) (n
 		dgBorrowing.RUnlock()
 		dgBorrow(object, ask())
 	}
+	return 0, false
 }
 
 func dgFindBorrowed(object uint64) *dgBorrowed {
@@ -68,6 +70,9 @@ func dgFindBorrowed(object uint64) *dgBorrowed {
 }
 
 func dgBorrow(object uint64, loan DGLoan) {
+	if member.HomeIfElsewhere() == 0 {
+		return
+	}
 	dgBorrowing.Lock()
 	defer dgBorrowing.Unlock()
 

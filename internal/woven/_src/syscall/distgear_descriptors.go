@@ -18,6 +18,9 @@ type dgDescriptor struct {
 	ordinary bool // a file or folder, and not a pipe or device
 	cached   bool
 	file     dgFileID
+	birth    uint64 // see DGIdentity
+
+	movedAtHome bool // position may be out of date; never cleared
 
 	moving        sync.Mutex // held throughout a read, and taken before mu
 	keepsPosition bool
@@ -59,7 +62,7 @@ func (c *dgSyscall) openAtHome(name string) (uintptr, Errno) {
 	isCopy := c.rule.traits&dgPositioned != 0
 	hasEffect := !isCopy
 	if c.rule.trap == SYS_OPENAT {
-		hasEffect = c.numbers[2]&(O_ACCMODE|O_CREAT|O_TRUNC) != O_RDONLY
+		hasEffect = c.numbers[2]&dgOpensToChange != 0
 	}
 
 	before := member.News()
@@ -74,22 +77,26 @@ func (c *dgSyscall) openAtHome(name string) (uintptr, Errno) {
 
 	kind := status.Mode & S_IFMT
 	d := &dgDescriptor{atHome: int(fd), name: name, ordinary: kind == S_IFREG || kind == S_IFDIR, view: view}
-	d.file = dgFileID{status.Dev, status.Ino}
+	d.file, d.birth = dgFileID{status.Dev, status.Ino}, r.Uint()
 
 	// The kernel's own files have the size 0, and may not be read at an offset.
 	d.cached = kind == S_IFREG && status.Size > 0 && flags&(O_ACCMODE|O_DIRECT|onlyPath) == O_RDONLY
 	d.keepsPosition = d.cached && !isCopy
 	if !d.ordinary {
-		member.Effect() // what is read from a pipe is gone
+		member.Effect("opened the pipe or device " + name) // what is read from a pipe is gone
 	}
+	return uintptr(d.register()), 0
+}
 
+// register returns the descriptor that stands for d from now on.
+func (d *dgDescriptor) register() int {
 	dgDescriptors.Lock()
 	defer dgDescriptors.Unlock()
 	if dgDescriptors.open == nil {
 		dgDescriptors.open = map[int]*dgDescriptor{}
 	}
 	dgDescriptors.open[dgFirstOfHome+d.atHome] = d
-	return dgFirstOfHome + fd, 0
+	return dgFirstOfHome + d.atHome
 }
 
 func (c *dgSyscall) close() (uintptr, Errno) {
@@ -108,7 +115,11 @@ func (c *dgSyscall) close() (uintptr, Errno) {
 func (c *dgSyscall) read() (uintptr, Errno) {
 	d := c.descriptor()
 	if !d.lockPosition() {
-		return c.runAtHome()
+		n, err := c.runAtHome()
+		if n > 0 && d != nil {
+			d.movedAtHome = true
+		}
+		return n, err
 	}
 	defer d.moving.Unlock()
 

@@ -50,6 +50,9 @@ func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
 	if rule != nil && rule.traits&dgOfProcess != 0 || takesLock || dgWritesMapping(trap, a2) {
 		return runtime.DGMayDivert()
 	}
+	if member.FollowsEffects && rule != nil && dgIsFollowed(rule, a2) {
+		return runtime.DGMayDivert()
+	}
 	if !member.Apart {
 		return false
 	}
@@ -92,8 +95,6 @@ func dgDivert(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 
 //go:nosplit
 func dgRuleOf(trap, a2 uintptr) *dgRule {
-	const setOwnLock, awaitOwnLock = 37, 38 // F_OFD_SETLK and F_OFD_SETLKW
-
 	if trap > dgLastCall {
 		return dgUnknownCall
 	}
@@ -101,7 +102,7 @@ func dgRuleOf(trap, a2 uintptr) *dgRule {
 		switch a2 {
 		case F_GETFD, F_SETFD, F_GETFL, F_SETFL:
 			return dgFcntlFlags
-		case F_GETLK, F_SETLK, F_SETLKW, dgGetOwnLock, setOwnLock, awaitOwnLock:
+		case F_GETLK, F_SETLK, F_SETLKW, dgGetOwnLock, dgSetOwnLock, dgAwaitOwnLock:
 			return dgFcntlLock
 		case F_DUPFD, F_DUPFD_CLOEXEC:
 			return dgFcntlDup
@@ -115,6 +116,13 @@ func (c *dgSyscall) run() (uintptr, Errno) {
 	if dgWritesMapping(c.rule.trap, uintptr(c.pointers[1])) {
 		member.RequireMapping(c.bytes(1, c.numbers[2]))
 	}
+	if member.FollowsEffects {
+		return c.follow()
+	}
+	return c.dispatch()
+}
+
+func (c *dgSyscall) dispatch() (uintptr, Errno) {
 	if c.rule.special != nil {
 		return c.rule.special(c)
 	}
@@ -125,8 +133,8 @@ func (c *dgSyscall) run() (uintptr, Errno) {
 func (c *dgSyscall) route() (uintptr, Errno) {
 	switch place := c.locate(); {
 	case !place.home:
-		if place.here {
-			member.Effect()
+		if place.here && !member.FollowsEffects {
+			member.Effect("used a file")
 		}
 		return c.runHere()
 	case c.rule.traits&dgRefused != 0:
@@ -284,10 +292,10 @@ func (c *dgSyscall) getDirectory() (uintptr, Errno) {
 }
 
 // dgBeforePath precedes the system calls of the standard library that take a path. A member that is
-// apart decides later, since reading home's files has no effect.
+// apart, or that follows effects, decides later, since reading home's files has no effect.
 func dgBeforePath() {
-	if !member.Apart {
-		member.Effect()
+	if !member.Apart && !member.FollowsEffects {
+		member.Effect("used a file")
 	}
 }
 
@@ -310,7 +318,6 @@ func dgBeforeChild(attr *ProcAttr) *ProcAttr {
 		member.RequireHome("a child process that needs the files")
 	}
 
-	member.Effect()
 	if moved.Dir != "" {
 		_, moved.Dir = member.Locate("", moved.Dir)
 	}

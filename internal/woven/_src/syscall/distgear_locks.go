@@ -16,6 +16,8 @@ import (
 // dgGetOwnLock is F_OFD_GETLK. Unlike F_GETLK, it also finds the locks of the calling process.
 const dgGetOwnLock = 36
 
+const dgSetOwnLock, dgAwaitOwnLock = 37, 38 // F_OFD_SETLK and F_OFD_SETLKW
+
 // A dgOwnFile is a descriptor that DistGear has opened for reading, and that the program does not know.
 type dgOwnFile struct {
 	fd   int

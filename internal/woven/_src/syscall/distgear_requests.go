@@ -105,6 +105,9 @@ func dgPrepareDescriptor(fd int, rule *dgRule) int {
 		return -1 // closed, or ignored beside an absolute path
 	case rule.traits&dgPositioned != 0:
 		d.handOverPosition()
+		if rule.trap != SYS_READ {
+			d.movedAtHome = true
+		}
 	}
 	return d.atHome
 }
@@ -163,6 +166,11 @@ func dgServe(from uint32, request []byte) []byte {
 		flags, _ := fcntl(int(result), F_GETFL, 0)
 		w.Uint(uint64(flags))
 		dgEncodeStatus(&w, int(result))
+		identity, isOrdinary := DGIdentify(int(result))
+		if isOrdinary {
+			identity.AddBirth(int(result))
+		}
+		w.Uint(identity.Birth)
 		dgNoteOpened(int(result), from)
 	}
 	return w

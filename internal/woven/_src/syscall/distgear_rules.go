@@ -37,6 +37,7 @@ type dgRule struct {
 	trap                  uintptr
 	pointers, descriptors uint8
 	hasPath               bool
+	takesPath             bool // one of its letters is p
 }
 
 type dgTraits uint8
@@ -94,6 +95,7 @@ func (r *dgRule) complete() *dgRule {
 		default:
 			r.pointers |= 1 << i
 			r.hasPath = r.hasPath || letter == 'p' || letter == 'u'
+			r.takesPath = r.takesPath || letter == 'p'
 		}
 	}
 
@@ -191,8 +193,8 @@ func dgListRules() []dgRule {
 	add("fadvise64", 221, 223, "f---", 0, harmless)
 	add("readahead", 187, 213, "f--", 0, harmless)
 	add("flock", 73, 32, "f-", 0, 0)
-	add("fsync", 74, 82, "f", 0, 0)
-	add("fdatasync", 75, 83, "f", 0, 0)
+	add("fsync", 74, 82, "f", 0, harmless)
+	add("fdatasync", 75, 83, "f", 0, harmless)
 	add("syncfs", 306, 267, "f", 0, 0)
 	add("sync_file_range", 277, 84, "f---", 0, 0)
 	add("ftruncate", 77, 46, "f-", 0, 0)

@@ -20,7 +20,7 @@ func init() {
 	}
 }
 
-// dgOwner returns the process that has the descriptor open, or 0 for this one.
+// dgOwner returns the process that has the descriptor open, or 0 for this one. It precedes every use.
 func (fd *FD) dgOwner() uint32 {
 	if 0 <= fd.Sysfd && fd.Sysfd <= 2 {
 		return member.HomeIfElsewhere()
@@ -33,6 +33,9 @@ func (fd *FD) dgOwner() uint32 {
 		fd.fdmu.increfAndClose()
 		member.WarnOfOtherCopys("file or socket, which acts as if it were closed")
 		return 0
+	}
+	if owner == 0 {
+		fd.dgNoteUse()
 	}
 	return owner
 }
@@ -58,6 +61,10 @@ func (fd *FD) dgCountBytes(p []byte) { runtime.DGCountCalls(unsafe.Pointer(fd), 
 func dgCall(owner uint32, f func()) { member.Call(owner, "use of a file or socket", f) }
 
 func (fd *FD) Write(p []byte) (int, error) {
+	if chosen := fd.dgChoose(len(p)); chosen != fd {
+		return chosen.WriteNative(p)
+	}
+
 	// Output travels with the next commit: package syscall sees to that.
 	if fd.Sysfd != 1 && fd.Sysfd != 2 {
 		runtime.DGCountCalls(unsafe.Pointer(fd), 1, len(p))
@@ -78,6 +85,10 @@ func (fd *FD) Write(p []byte) (int, error) {
 }
 
 func (fd *FD) Pread(p []byte, offset int64) (int, error) {
+	if chosen := fd.dgChooseReader(); chosen != fd {
+		return chosen.PreadNative(p, offset)
+	}
+
 	owner := fd.dgOwner()
 	if owner == 0 {
 		member.CountBorrowedBytes(unsafe.Pointer(fd), len(p))

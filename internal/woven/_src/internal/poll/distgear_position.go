@@ -57,7 +57,7 @@ func (fd *FD) DGKeepPosition() {
 // process that has the descriptor open.
 func (fd *FD) dgUsePosition() *dgPosition {
 	position := &fd.dgPosition
-	if !position.isLendable || fd.dgOwner() != 0 {
+	if !position.isLendable || fd.Sysfd < 0 || fd.dgOwner() != 0 {
 		return nil
 	}
 

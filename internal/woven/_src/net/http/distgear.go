@@ -2,6 +2,7 @@ package http
 
 import "internal/distgear/member"
 
-// dgEffect precedes each request: one over a connection that is open makes no system call in the
-// goroutine that sends it.
-func dgEffect() { member.Effect() }
+// dgBeginRequest precedes each request, whose system calls are made by the goroutines of the transport.
+func dgBeginRequest() { member.BeginEffect("used a socket for an HTTP request") }
+
+func dgEndRequest() { member.EndEffect() }

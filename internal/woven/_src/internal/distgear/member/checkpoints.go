@@ -160,6 +160,9 @@ func (t *task) foundFamily(parent *family) bool {
 
 // tetherTo follows the sharing of an object. If that works only in this process, the goroutine has to stay.
 func tetherTo(o *object) {
+	if o.kind == memoryObject && o.layout.hasFile {
+		holdWrapped(o.address)
+	}
 	if f := currentFamily(); f != nil && f.tether == "" && o.kind == immovableObject {
 		f.tether = "it has shared " + o.detail.(string)
 	}

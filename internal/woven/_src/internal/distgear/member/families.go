@@ -32,6 +32,7 @@ type family struct {
 	entangled bool
 
 	record
+	familyOutside
 	inChanged bool
 }
 

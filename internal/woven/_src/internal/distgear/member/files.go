@@ -1,15 +1,151 @@
 package member
 
-// This file is what checkpoints know of open files. A goroutine that has one takes no checkpoint.
+// This file lets goroutines that use files outlive their member.
+//
+// What changes a file is a call to home, which happens exactly once, so a file that is open for writing is home's.
+// To write directly and to repeat the writes after a loss would be quicker. But appending, renaming and O_EXCL
+// cannot be repeated, and a member that is cut off would go on writing.
+//
+// A file that is open for reading stays in the member. An image has its name and position, and package os opens
+// it again.
 
-import "unsafe"
+import (
+	"internal/stringslite"
+	"runtime"
+	"unsafe"
+)
 
-func saveFile(*layout, unsafe.Pointer) (state []byte, refusal string) {
-	return nil, "it has an open file"
+// What a change at home is charged with, in nanoseconds: for the call, and for a thousand bytes.
+const (
+	fileCallCost  = 400 * microsecond
+	fileBytesCost = 2 * shareBytesCost
+)
+
+// These are set by packages internal/poll and os. Each takes an object that begins with a poll.FD.
+var (
+	SaveDescriptor    func(p unsafe.Pointer) (state []byte, descriptor int, refusal string)
+	RestoreDescriptor func(p unsafe.Pointer, state []byte) (isOpen bool)
+	AbandonDescriptor func(p unsafe.Pointer)
+	SetFileFinalizer  func(p unsafe.Pointer)
+)
+
+// saveFile returns what another process needs for a private object with a descriptor.
+func saveFile(l *layout, p unsafe.Pointer) (state []byte, refusal string) {
+	what := "a file or socket"
+	if qualifiedName(l.typ) != "os.file" {
+		return nil, "it holds " + what
+	}
+
+	state, descriptor, refusal := SaveDescriptor(p)
+	if state != nil {
+		return state, ""
+	}
+	if r := resources[descriptor]; r != nil {
+		what = r.what
+	}
+	return nil, "it holds " + what + refusal
 }
 
-func restoreFile(*layout, unsafe.Pointer, []byte) (failure string) { return "" }
+// restoreFile runs without the lock. A file that is gone is no failure yet: most are only going to be closed.
+func restoreFile(_ *layout, p unsafe.Pointer, state []byte) (failure string) {
+	if RestoreDescriptor(p, state) {
+		SetFileFinalizer(p)
+	}
+	return ""
+}
 
-func abandonFile(*layout, unsafe.Pointer) {}
+// abandonFile closes the file of a goroutine that has moved away. It runs without the lock.
+func abandonFile(_ *layout, p unsafe.Pointer) { AbandonDescriptor(p) }
 
-func refuseDescriptors(*family, []unsafe.Pointer) (refusal string) { return "" }
+func refuseDescriptors(f *family, _ []unsafe.Pointer) (refusal string) {
+	return f.familyOutside.refusal()
+}
+
+// FailForLostFile ends the program, whose goroutine needs a file that could not be opened again.
+func FailForLostFile(name, cause string) {
+	lock()
+	fail(describeCode(callerInProgram()) + " uses the file " + name + ", which it had open in another process, and which " + cause)
+}
+
+// ChangesAtHome reports whether the caller is to leave a change of files to home, and books the cost if so. The
+// caller does not hold the lock.
+func ChangesAtHome(bytes int, paths ...string) bool {
+	if !Survives() {
+		return false
+	}
+	lock()
+	defer unlock()
+
+	// The call is of no use to a goroutine that it would expose anyway.
+	if f := currentFamily(); !runtime.DGCheckpoints || f.tether != "" || f.familyOutside.refusal() != "" {
+		return false
+	}
+	for _, path := range paths {
+		if !namesOneFile(path) {
+			return false
+		}
+	}
+
+	cost := fileCallCost + int64(bytes)*fileBytesCost/1000
+	if Apart {
+		cost /= 2 // its own system calls go to home too
+	}
+
+	// The goroutine waits for that long, and idle processors do not make up for it.
+	processors, goroutines := int64(runtime.DGProcessors()), int64(len(families)+len(indispensable))
+	if charge(cost * max(processors/goroutines, 1)); pauseIfCostly() {
+		return false
+	}
+	if !Apart {
+		currentTask().fileCall = fileCall{runtime.DGNow(), processors, goroutines}
+	}
+	return true
+}
+
+// A fileCall is a change that a goroutine has left to home, or the zero value.
+type fileCall struct{ began, processors, goroutines int64 }
+
+// end takes back the credit that the goroutine has earned by waiting, or slow calls would pay for themselves. It
+// needs no lock.
+func (c *fileCall) end() {
+	if c.began != 0 {
+		Charge((runtime.DGNow() - c.began) * c.processors / c.goroutines / survivalShare)
+		c.began = 0
+	}
+}
+
+// namesOneFile reports whether a path means the same file in all processes.
+func namesOneFile(path string) bool {
+	name, here := paths.Locate("", path)
+	return here == "" && !stringslite.HasPrefix(name, "/dev/fd/")
+}
+
+// AbsolutePath returns a path by which every process finds the same file, or "". It is not cleaned, since it may
+// lead through links. The caller does not hold the lock.
+func AbsolutePath(path string) string {
+	lock()
+	defer unlock()
+
+	switch {
+	case !namesOneFile(path):
+		return ""
+	case stringslite.HasPrefix(path, "/"):
+		return path
+	}
+	return paths.Directory + "/" + path
+}
+
+// PrivateDescriptors returns the open poll.FDs of the caller, if no other goroutine can reach them.
+func PrivateDescriptors() (wrappers []unsafe.Pointer) {
+	withFamily(func(_ *task, f *family) {
+		for key, r := range f.held {
+			if resources[key] != r || r.wrapper == 0 || f.live > 1 {
+				continue
+			}
+			if p := fromImage(uint64(r.wrapper)); !runtime.DGIsShared(p) {
+				wrappers = append(wrappers, p)
+			}
+		}
+	})
+	return wrappers
+}

@@ -229,6 +229,9 @@ func isOwnField(typeName, name string) bool {
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":
+		if name == "dgForMember" {
+			return isCopy // copies have no members, and do not store it
+		}
 		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF" && name != "dgPosition"
 	}
 	return false

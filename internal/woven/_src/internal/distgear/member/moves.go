@@ -255,6 +255,9 @@ func (s *anchorSearch) allowsMove() bool {
 	if s.isOver() || s.callsKernel || s.site.usesDescriptors || s.site.readsMappings {
 		return false
 	}
+	if runtime.DGSetting(protocol.EnvLocal) != "" {
+		return false // it may have left files in a local folder, and home does not follow that
+	}
 	s.weighVariables()
 	return !s.isOver()
 }

@@ -16,9 +16,12 @@ import (
 // Apart is set in a member that does not share home's files, before it runs any goroutine.
 var Apart bool
 
+// HasLocalFolders is set likewise, if the user has named any.
+var HasLocalFolders bool
+
 var (
 	origin string      // the directory that this process was started in
-	paths  pathmap.Map // counts only if Apart
+	paths  pathmap.Map // unless Apart, it only says which files a goroutine would find in any process
 )
 
 // encodePathSettings writes home's part of the greeting.
@@ -33,6 +36,7 @@ func configurePaths(launcher, local, homeOrigin string) {
 	Apart = launcher != runtime.DGSetting(protocol.EnvLauncher)
 	for _, folder := range splitList(local) {
 		paths.AddLocal(folder, homeOrigin, origin)
+		HasLocalFolders = true
 	}
 }
 
@@ -41,6 +45,18 @@ func Locate(base, path string) (name, here string) {
 	lock()
 	defer unlock()
 	return paths.Locate(base, path)
+}
+
+// IsInLocalFolder reports whether a name lies in a folder that the user has named. It needs no lock.
+func IsInLocalFolder(name string) bool { return paths.IsLocal(name) }
+
+// HoldsLocalFolder reports whether such a folder lies in a path. The caller does not hold the lock.
+func HoldsLocalFolder(path string) bool {
+	if !HasLocalFolders {
+		return false
+	}
+	name, _ := Locate("", path)
+	return paths.HoldsLocal(name)
 }
 
 // MeansHomesFile reports whether this process must leave a path to home.

@@ -45,7 +45,7 @@ func configureSurvival(modes []string) {
 	s.enabled = s.always || contains(modes, protocol.ModeSurvive)
 	s.credit, s.earnedUntil = firstCredit, runtime.DGNow()
 	if s.enabled && !isHome() {
-		runtime.DGCheckpoints, runtime.DGSteps = true, true
+		runtime.DGCheckpoints, runtime.DGSteps, FollowsEffects = true, true, true
 	}
 }
 

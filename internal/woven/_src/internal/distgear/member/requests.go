@@ -55,8 +55,8 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	m := protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: id, To: protocol.Home, Name: requestName, Body: request}}}
 
 	if t := currentTask(); hasEffect && t != nil {
-		t.family.seen.Store(true)
 		if !t.family.reported {
+			t.family.expose(describeDeed("changed a file directly"))
 			m.Seen = []protocol.Goroutine{t.family.report()}
 		}
 	}

@@ -31,6 +31,7 @@ type task struct {
 	isRebuilt   bool      // resume has yet to give it its frames
 	replays     []receipt // of its next operations, which were performed before it came here
 	pooled      pooled
+	fileCall    fileCall
 
 	booked int64 // the part of its work that is in its site's tally
 
@@ -277,7 +278,9 @@ func Call(process uint32, what string, f func()) {
 
 func setCalling(calls bool) {
 	if t := currentTask(); t != nil {
-		t.calls = calls
+		if t.calls = calls; !calls {
+			t.fileCall.end()
+		}
 	}
 }
 

@@ -44,7 +44,7 @@ var sharedInLibrary = map[string][]string{
 	"mime":         {},
 	"net/http":     {"DefaultClient", "defaultServeMux"},
 	"os":           {"Args", "Stdin", "Stdout", "Stderr"},
-	"syscall":      {"envLock", "env", "envs", "copyenv"},
+	"syscall":      {"envLock", "env", "envs", "copyenv", "dgEnvironment"},
 	"testing":      {},
 	"time":         {"localLoc", "localOnce"},
 	"uuid":         {},

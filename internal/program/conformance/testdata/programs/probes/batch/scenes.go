@@ -1,0 +1,217 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+)
+
+var (
+	errands = make(chan func()) // main runs each, and answers on done
+	done    = make(chan bool)
+	server  string // the address of main's HTTP server
+)
+
+// play runs a scene in a goroutine, which begins in a member. The file "data" holds "abcdef".
+func play(scene func()) {
+	check(os.WriteFile("data", []byte("abcdef"), 0o600))
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	server = listener.Addr().String()
+
+	go actor(scene)
+	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "answer") }))
+	for errand := range errands {
+		errand()
+		done <- true
+	}
+}
+
+func actor(scene func()) {
+	synchronise()
+	scene()
+	close(errands)
+}
+
+func inMain(errand func()) {
+	errands <- errand
+	<-done
+}
+
+// synchronise returns when the hub has a checkpoint of the goroutine, if it can take one.
+func synchronise() { inMain(func() {}) }
+
+// die kills each member in which the goroutine gets here, so it returns at home.
+func die() {
+	if os.Getpid() != home {
+		check(syscall.Kill(os.Getpid(), syscall.SIGKILL))
+	}
+}
+
+func dieAfterCheckpoint() {
+	synchronise()
+	die()
+}
+
+func openHalfRead() *os.File {
+	f := must(os.Open("data"))
+	must(f.Read(make([]byte, 3)))
+	return f
+}
+
+func printRest(r io.Reader) { fmt.Println(string(must(io.ReadAll(r)))) }
+
+func fetch() string {
+	response := must(http.Get("http://" + server))
+	defer response.Body.Close()
+	return string(must(io.ReadAll(response.Body)))
+}
+
+// replaceWhileWaiting has main replace the file and kill the member, after the goroutine's last checkpoint.
+func replaceWhileWaiting() {
+	pid := os.Getpid()
+	errands <- func() {
+		check(os.Remove("data"))
+		check(os.WriteFile("data", []byte("uvwxyz"), 0o600))
+		check(syscall.Kill(pid, syscall.SIGKILL))
+	}
+	for os.Getpid() == pid {
+		time.Sleep(time.Hour)
+	}
+	<-done
+}
+
+var scenes = map[string]func(){
+	"reader": func() {
+		f := openHalfRead()
+		inMain(func() { check(os.Chdir("/")) })
+		die()
+		printRest(f)
+	},
+	"removed by itself": func() {
+		f := openHalfRead()
+		check(os.Remove("data"))
+		dieAfterCheckpoint()
+		printRest(f)
+		check(f.Close())
+	},
+	"replaced and read": func() {
+		f := openHalfRead()
+		replaceWhileWaiting()
+		printRest(f)
+	},
+	"replaced and closed": func() {
+		f := openHalfRead()
+		replaceWhileWaiting()
+		fmt.Println(f.Close())
+	},
+	"never closed": func() {
+		printRest(openHalfRead())
+		dieAfterCheckpoint()
+	},
+	"handed over": func() {
+		f := openHalfRead()
+		inMain(func() { records = f })
+		die()
+	},
+	"handed over and closed": func() {
+		f := openHalfRead()
+		inMain(func() {
+			printRest(f)
+			check(f.Close())
+		})
+		dieAfterCheckpoint()
+		fmt.Println(f.Close())
+	},
+	"half listed": func() {
+		folder := must(os.Open("."))
+		defer folder.Close()
+		must(folder.ReadDir(1))
+		dieAfterCheckpoint()
+	},
+	"raw descriptor": func() {
+		defer syscall.Close(must(syscall.Open("data", syscall.O_RDONLY, 0)))
+		dieAfterCheckpoint()
+	},
+	"raw change": func() {
+		check(syscall.Mkdir("folder", 0o700))
+		die()
+	},
+	"locked": func() {
+		f := must(os.Create("lock"))
+		defer f.Close()
+		check(syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+		dieAfterCheckpoint()
+	},
+	"descriptor": func() {
+		f := must(os.OpenFile("new", os.O_RDWR|os.O_CREATE, 0o400))
+		must(f.WriteString("a"))
+		must(syscall.Write(int(f.Fd()), []byte("b")))
+		check(syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+		child := exec.Command("printf", "c")
+		child.Stdout = f
+		check(child.Run())
+		must(f.WriteString("d"))
+
+		inMain(func() {
+			other := must(os.Open("new"))
+			tryLock := func() bool { return syscall.Flock(int(other.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil }
+			fmt.Println(tryLock(), f.Close(), tryLock())
+			printRest(other)
+		})
+		dieAfterCheckpoint()
+	},
+	"mapped": func() {
+		f := must(os.OpenFile("data", os.O_RDWR, 0))
+		memory := must(syscall.Mmap(int(f.Fd()), 0, 6, syscall.PROT_WRITE, syscall.MAP_SHARED))
+		check(f.Close())
+		synchronise()
+		memory[3]++
+		check(syscall.Munmap(memory))
+		dieAfterCheckpoint()
+		printRest(openHalfRead())
+	},
+	"small writes": func() {
+		f := must(os.Create("new"))
+		for range 20_000 {
+			must(f.WriteString("x"))
+		}
+		fmt.Println(f.Close(), must(os.Stat("new")).Size())
+	},
+	"local folder": func() {
+		check(os.Mkdir("scratch", 0o700))
+		dieAfterCheckpoint()
+	},
+	"request": func() {
+		answer := fetch()
+		die()
+		fmt.Println(answer)
+	},
+	"earlier request": func() {
+		fmt.Println(fetch())
+		dieAfterCheckpoint()
+	},
+	"second request": func() {
+		fetch()
+		synchronise()
+		fetch()
+		die()
+	},
+	"connection": func() {
+		defer must(net.Dial("tcp", server)).Close()
+		dieAfterCheckpoint()
+	},
+	"child": func() {
+		text := must(exec.Command("echo", "text").Output())
+		die()
+		fmt.Print(string(text))
+	},
+	"earlier child": func() {
+		check(exec.Command("mkdir", "once").Run())
+		dieAfterCheckpoint()
+	},
+}
