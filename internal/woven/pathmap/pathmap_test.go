@@ -114,3 +114,18 @@ func TestLocate_LeadsToTheFileOfTheName(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalFolders(t *testing.T) {
+	m := newMap("/home/app", "out")
+	for name, want := range map[string][2]bool{
+		"/home/app/out":   {true, true},
+		"/home/app/out/x": {true, false},
+		"/home":           {false, true},
+		"/home/app/outer": {false, false},
+		"/proc":           {false, false},
+	} {
+		if got := [2]bool{m.IsLocal(name), m.HoldsLocal(name)}; got != want {
+			t.Errorf("IsLocal and HoldsLocal of %s: %v, want %v", name, got, want)
+		}
+	}
+}

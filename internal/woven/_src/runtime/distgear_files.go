@@ -14,3 +14,16 @@ func DGMayDivert() bool { return dgCanBlock() && getg().syscallsp == 0 }
 func DGHashBytes(b []byte, seed uint64) uint64 {
 	return uint64(memhash(noescape(unsafe.Pointer(unsafe.SliceData(b))), uintptr(seed), uintptr(len(b))))
 }
+
+// DGTakeRawCall precedes a system call. If the program makes it by itself, and package syscall follows all that it
+// may leave behind, it takes the call out of the count that DGTask.RawCalls points to.
+//
+//go:nosplit
+func DGTakeRawCall(isFollowed bool) {
+	gp := getg()
+	if task := gp.dg.task; task != nil && task.AtRawCall && !gp.dg.inside {
+		if task.AtRawCall = false; isFollowed {
+			task.RawCalls.Add(-1)
+		}
+	}
+}

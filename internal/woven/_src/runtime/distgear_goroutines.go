@@ -17,6 +17,10 @@ type DGTask struct {
 	// Relatives is the number of goroutines and timers in its family, with itself. It is nil if Seen is.
 	Relatives *int
 
+	// AtRawCall is set if the next system call is one that RawCalls has counted: see DGTakeRawCall.
+	AtRawCall bool
+	RawCalls  *atomic.Int32
+
 	dgMeasurement
 
 	g             *g

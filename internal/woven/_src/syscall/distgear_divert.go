@@ -41,6 +41,9 @@ type dgSyscall struct {
 //go:nosplit
 //go:noinline
 func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
+	if member.FollowsEffects {
+		runtime.DGTakeRawCall(dgLeavesNothingUnseen(trap, a2))
+	}
 	if trap > dgLastCall {
 		return trap < dgJudged && member.Apart && runtime.DGMayDivert()
 	}

@@ -25,6 +25,22 @@ func dgIsFollowed(rule *dgRule, a2 uintptr) bool {
 	return rule.takesPath && (rule.traits&dgHarmless == 0 || member.HasLocalFolders)
 }
 
+// dgLeavesNothingUnseen reports whether a goroutine that makes a raw call can go on in another process later. It
+// cannot with the number of a descriptor that nobody has noted, for example.
+//
+//go:nosplit
+func dgLeavesNothingUnseen(trap, a2 uintptr) bool {
+	switch trap {
+	case SYS_NANOSLEEP, SYS_CLOCK_NANOSLEEP, SYS_SCHED_YIELD, SYS_CLOCK_GETTIME, SYS_GETTIMEOFDAY, SYS_GETRUSAGE, SYS_SYSINFO,
+		SYS_UNAME, SYS_GETPID, SYS_GETTID, SYS_SCHED_GETAFFINITY, dgSysGetrandom, SYS_KILL, SYS_TGKILL, SYS_MADVISE:
+		return true
+	case SYS_IOCTL:
+		return a2 == TCGETS || a2 == TIOCGWINSZ
+	}
+	rule := dgRuleOf(trap, a2)
+	return rule != nil && rule.traits&(dgRefused|dgOfProcess) == 0 && (rule.takesPath || rule.descriptors != 0)
+}
+
 // follow makes a call in a member that follows effects.
 func (c *dgSyscall) follow() (result uintptr, err Errno) {
 	trap, fd := c.rule.trap, int(int32(c.numbers[0]))

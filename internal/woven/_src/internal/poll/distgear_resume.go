@@ -172,7 +172,10 @@ func (s *dgSource) open(position int64) (descriptor int, loss string) {
 		return dgLost, replaced // it may be a pipe by now, whose opening would wait
 	}
 
-	descriptor, err := ignoringEINTR2(func() (int, error) { return syscall.Open(path, flags, 0) })
+	err := ignoringEINTR(func() (err error) {
+		descriptor, err = syscall.Open(path, flags, 0)
+		return err
+	})
 	if err != nil {
 		return dgLost, "cannot be opened again: " + err.Error()
 	}

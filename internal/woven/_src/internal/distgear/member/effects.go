@@ -7,6 +7,7 @@ package member
 // repeat waives exposure, but none of the three: a descriptor means nothing in another process.
 
 import (
+	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
 )
@@ -33,6 +34,7 @@ type resource struct {
 type familyOutside struct {
 	held     map[int]*resource // what it has made or used; an entry counts while resources has the same
 	underWay int               // calls of BeginEffect without their EndEffect
+	rawCalls atomic.Int32      // system calls that may have left something in this process
 
 	hasConfirmed bool // it has waited for the hub before, which it would do only once without checkpoints
 }
@@ -86,7 +88,16 @@ func LastingEffect(deed string) {
 	})
 }
 
-func (upperHalf) Effect() { LastingEffect("made a raw system call") }
+// Effect precedes a raw system call of the program, whose number is not known yet.
+func (upperHalf) Effect() {
+	withFamily(func(t *task, f *family) {
+		t.exposeUnlessRepeated("made a raw system call")
+		if FollowsEffects && f.rawCalls.Load() < 1<<30 {
+			f.rawCalls.Add(1)
+			t.AtRawCall, t.RawCalls = true, &f.rawCalls
+		}
+	})
+}
 
 func describeDeed(deed string) string {
 	return "it has " + deed + " in " + describeCode(callerInProgram())
@@ -202,6 +213,9 @@ func UseDescriptor(descriptor int) {
 
 // refusal returns why the family can take no checkpoint whatever its image holds, or "".
 func (f *familyOutside) refusal() string {
+	if f.rawCalls.Load() > 0 {
+		return "it has made a raw system call that may tie it to its process"
+	}
 	if f.underWay > 0 {
 		return "it synchronises while it uses a socket"
 	}

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -15,6 +17,7 @@ var (
 	errands = make(chan func()) // main runs each, and answers on done
 	done    = make(chan bool)
 	server  string // the address of main's HTTP server
+	client  = &http.Client{Timeout: time.Hour}
 )
 
 // play runs a scene in a goroutine, which begins in a member. The file "data" holds "abcdef".
@@ -141,6 +144,16 @@ var scenes = map[string]func(){
 		check(syscall.Mkdir("folder", 0o700))
 		die()
 	},
+	"raw call": func() {
+		syscall.Syscall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
+		synchronise()
+		syscall.Syscall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
+		die()
+	},
+	"unknown descriptor": func() {
+		syscall.Syscall(syscall.SYS_EVENTFD2, 0, 0, 0)
+		dieAfterCheckpoint()
+	},
 	"locked": func() {
 		f := must(os.Create("lock"))
 		defer f.Close()
@@ -190,6 +203,18 @@ var scenes = map[string]func(){
 		answer := fetch()
 		die()
 		fmt.Println(answer)
+	},
+	"request with a timeout": func() {
+		for range 2 {
+			synchronise()
+			ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+			request := must(http.NewRequestWithContext(ctx, "POST", "http://"+server, strings.NewReader("question")))
+			response := must(client.Do(request))
+			must(io.ReadAll(response.Body))
+			check(response.Body.Close())
+			cancel()
+		}
+		die()
 	},
 	"earlier request": func() {
 		fmt.Println(fetch())
