@@ -76,7 +76,7 @@ func listen() net.Listener {
 func killMember() {
 	if os.Getpid() != home {
 		<-released
-		syscall.RawSyscall(syscall.SYS_KILL, uintptr(os.Getpid()), uintptr(syscall.SIGKILL), 0)
+		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	}
 }
 
