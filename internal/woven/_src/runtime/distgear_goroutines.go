@@ -49,7 +49,7 @@ func (t *DGTask) watchingIsCostly() bool {
 func DGNoteEffect() { getg().dgNoteEffect() }
 
 func (gp *g) dgNoteEffect() {
-	if gp.dg.stopsAt == dgUnwatched {
+	if gp.dg.stopsAt == dgUnwatched && !DGCheckpoints {
 		return
 	}
 	gp.dg.task.noteEffect()

@@ -42,15 +42,15 @@ func (gp *g) dgOwns(w dgWrite) bool {
 		dgCards[dgCardAt(w.start)]&dgLaneBits == lane && dgCards[dgCardAt(w.start+w.size-1)]&dgLaneBits == lane
 }
 
-// dgCountSlowWrite follows the slow path of a barrier, and claims the card if more writes are likely.
-func (gp *g) dgCountSlowWrite(card uint32, cost uintptr) {
-	if !DGCheckpoints {
-		return
+// dgCountSlowWrite is a part of the slow path of a barrier, and claims the card if more writes are likely.
+func (gp *g) dgCountSlowWrite(card uint32) (claimed bool) {
+	if !DGCheckpoints || gp.dg.stopsAt == dgUnwatched {
+		return false
 	}
 
 	const reportFrom = 50e3
 	step := &gp.dg.step
-	if step.cost += cost; step.cost > reportFrom {
+	if step.cost += dgSlowWriteCost; step.cost > reportFrom {
 		DGCostOfSteps.Add(int64(step.cost))
 		step.cost = 0
 	}
@@ -59,11 +59,11 @@ func (gp *g) dgCountSlowWrite(card uint32, cost uintptr) {
 	*count++
 	followsOwnCard := *count == 1 && step.lane != 0 && dgCards[(card-1)%DGCardCount]&dgLaneBits == step.lane
 	if *count != dgClaimAfter && !followsOwnCard {
-		return
+		return false
 	}
 
 	lock(&dgHotLock)
-	if gp.dgMayClaim(card) && gp.dgTakeLane() {
+	if claimed = gp.dgMayClaim(card) && gp.dgTakeLane(); claimed {
 		dgEachClaim(card, func(address uintptr, words int) {
 			marks := gp.dgMarksLocked(address, DGOwned)
 			for i := range words {
@@ -74,6 +74,7 @@ func (gp *g) dgCountSlowWrite(card uint32, cost uintptr) {
 		*count = 0
 	}
 	unlock(&dgHotLock)
+	return claimed
 }
 
 // dgEachClaim visits what the writes to a card can reach, as a card's address and the first words of its DGMask.

@@ -88,11 +88,11 @@ func dgBeforeRange(p unsafe.Pointer, size uintptr) {
 }
 
 func dgMarkOrHeat(p unsafe.Pointer, size, pc uintptr) {
-	if gp := getg(); !gp.dgLogsSteps() {
+	if gp := getg(); !gp.dgLogsSteps() || gp.dgStopsMarking(size) {
 		DGHeatRange(uintptr(p), size)
 	} else if w := (dgWrite{uintptr(p), size}); !gp.dgOwns(w) && dgIsSharedAddress(w.start) {
 		gp.dgMarkRange(w, gp.dgOrigin(pc))
-		gp.dgCountSlowWrite(DGCard(p), dgSlowWriteCost)
+		gp.dgCountSlowWrite(DGCard(p))
 	}
 }
 

@@ -32,6 +32,7 @@ type dgStep struct {
 
 	// These are for members: see distgear_lanes.go.
 	lane       uint8      // 0: it owns no card
+	marked     uintptr    // the number of its marks
 	slowWrites [16]uint8  // by a hash of the card
 	cost       uintptr    // what it has yet to add to DGCostOfSteps
 	vague      [3]dgWrite // the latest ranges that it has marked so
@@ -109,7 +110,7 @@ func (gp *g) dgNoteUnseen(w dgWrite) {
 
 	// Assembly is often called again and again for parts of one buffer.
 	step, whole := &gp.dg.step, w.resolved()
-	gp.dgCountSlowWrite(dgCardAt(w.start), dgSlowWriteCost)
+	gp.dgCountSlowWrite(dgCardAt(w.start))
 	for _, marked := range &step.vague {
 		if marked.start <= whole.start && whole.start+whole.size <= marked.start+marked.size {
 			return
@@ -137,6 +138,21 @@ func (step *dgStep) beginSweeping() {
 		step.open, step.sweeps = true, true
 		DGAnySweeps.Store(true)
 	}
+}
+
+// DGMostMarked is the number of cards from which a step of a member sweeps. Marks take a fifth of the memory that
+// they cover, and are never freed.
+var DGMostMarked uintptr = 16 << 20 / DGCardSize
+
+// dgStopsMarking precedes a write of some size. It reports whether the step has become too large, and then lets the
+// goroutine pass all hot cards.
+func (gp *g) dgStopsMarking(size uintptr) bool {
+	if step := &gp.dg.step; DGCheckpoints && gp.dg.stopsAt != dgUnwatched && step.marked+size/DGCardSize > DGMostMarked {
+		step.beginSweeping()
+		gp.dgLeaveLane()
+		gp.dg.stopsAt = dgUnwatched
+	}
+	return gp.dg.stopsAt == dgUnwatched
 }
 
 // Sweeps reports whether the open step of a goroutine that has not ended may have written more than it has marked.
@@ -189,6 +205,7 @@ func (gp *g) dgMarksLocked(card, origin uintptr) *dgMarks {
 		}
 		m.bytes, m.card, m.origin = DGMask{}, card, origin
 		m.writer.set(gp)
+		step.marked++
 		m.nextOfStep, step.marks = step.marks, m
 		m.onTwin, header.marks = header.marks, m
 	}
@@ -223,6 +240,9 @@ func DGMapsOfStep() *unsafe.Pointer {
 func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps bool) {
 	step := &getg().dg.step
 	getg().dgLeaveLane()
+	if step.marked = 0; DGSteps {
+		getg().dg.stopsAt = dgWatched
+	}
 	clear(step.slowWrites[:])
 	clear(step.vague[:])
 

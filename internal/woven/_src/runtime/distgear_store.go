@@ -26,11 +26,12 @@ func dgAnnounceStore(gp *g, pc uintptr) {
 	card := dgCardAt(address)
 
 	if gp.dgLogsSteps() {
-		if dgIsSharedAddress(address) {
+		if gp.dgStopsMarking(0) {
+			DGHeat(card)
+		} else if claimed := gp.dgCountSlowWrite(card); !claimed && dgIsSharedAddress(address) {
 			gp.dgNoteMarkedWrite()
 			gp.dgMarkStore(gp.dg.store, gp.dgOrigin(pc))
 		}
-		gp.dgCountSlowWrite(card, dgSlowWriteCost)
 		return
 	}
 

@@ -21,6 +21,9 @@ import (
 	"unsafe"
 )
 
+// mostWorkAtRisk bounds the delay of a checkpoint that no other process waits for.
+const mostWorkAtRisk = 1000 * millisecond
+
 const hasRelatives = "it shares private objects with a goroutine or an AfterFunc that is not over"
 
 // Survives reports whether the caller is a goroutine of a member that takes checkpoints now.
@@ -112,6 +115,9 @@ func recordCapture() bool {
 		return false
 	}
 
+	if f.reported || f.last.losses > 0 {
+		commitWithin(soon) // until then a loss could end the program
+	}
 	if f.reported {
 		delete(indispensable, f)
 		families[f] = true
@@ -128,7 +134,7 @@ func recordCapture() bool {
 	if t.checkpoints == 1 && settings.explain {
 		explain(t.site.name + " takes checkpoints, and would survive the loss of its process")
 	}
-	commitWithin(eventually)
+	commitWithin(mostWorkAtRisk)
 	return true
 }
 

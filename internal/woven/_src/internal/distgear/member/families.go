@@ -137,7 +137,7 @@ func exposeAll(why string) {
 	}
 }
 
-const writtenUnseen = "assembly or the kernel may have written shared memory for it"
+const writtenUnseen = "it has written shared memory by assembly or the kernel, or more than 16 MiB without synchronising"
 
 // exposeSweepers follows comparisons that began at a latestChange.count. Any change that those have found may be
 // the work of a step that has not marked all its writes.

@@ -43,6 +43,11 @@ func configureSurvival(modes []string) {
 	s.flickers = contains(modes, protocol.ModePauses)
 	s.always = s.moves || s.flickers || contains(modes, protocol.ModeSurviveAlways)
 	s.enabled = s.always || contains(modes, protocol.ModeSurvive)
+	if s.flickers {
+		runtime.DGMostMarked = 8 // so that tests meet steps which sweep
+	} else if s.always {
+		runtime.DGMostMarked = ^uintptr(0)
+	}
 	s.credit, s.earnedUntil = firstCredit, runtime.DGNow()
 	if s.enabled && !isHome() {
 		runtime.DGCheckpoints, runtime.DGSteps, FollowsEffects = true, true, true

@@ -46,7 +46,8 @@ const mostUnpaced = 1024
 // keepPaceWithHub follows the end of a step, and may release the lock. Each step is a record of its own, and a
 // tight loop makes them faster than the hub applies them. Every request for a token would wait behind megabytes.
 func keepPaceWithHub() {
-	if _, panicking := runtime.DGPanicking(); steps.unpaced >= mostUnpaced && !panicking {
+	pausesInTime := survival.enabled && !survival.always
+	if _, panicking := runtime.DGPanicking(); steps.unpaced >= mostUnpaced && !panicking && !pausesInTime {
 		steps.unpaced = 0
 		commit()
 		awaitHub()
@@ -86,7 +87,11 @@ func finishStep() {
 		steps.unpaced += len(steps.changed) - before
 		noteEffect("")
 		noteChangeForGate()
-		commitWithin(soon)
+		if runtime.DGCheckpoints {
+			commitWithin(mostWorkAtRisk)
+		} else {
+			commitWithin(soon)
+		}
 	}
 
 	// A checkpoint must get into the commit that has its step.
@@ -185,6 +190,21 @@ func encodeClaimed(card uintptr, marked *runtime.DGMask) {
 		runtime.DGOthersHaveMarked(card, marked, true) // one may have begun to write meanwhile
 	}
 	sendFullSections()
+}
+
+// compareSwept is encodeClaimed for a part of a hot card, at the end of a step that has not marked all its writes.
+func (o *object) compareSwept(low, high uintptr) {
+	var all runtime.DGMask
+	for i := range all {
+		all[i] = ^uint64(0)
+	}
+
+	before, card := latestChange.count, uintptr(o.address)+low
+	if runtime.DGOthersHaveMarked(card, &all, false) {
+		o.compareUnmarked(low, high, true)
+	} else if o.compare(low, high); latestChange.count != before {
+		runtime.DGOthersHaveMarked(card, &all, true)
+	}
 }
 
 // memoryAt returns the shared memory object or variable that has a byte, or nil.

@@ -136,7 +136,11 @@ func (o *object) compareCard(address uintptr, nextFollows bool) {
 func (o *object) compareHot(low, high uintptr) {
 	if runtime.DGSteps {
 		before := latestChange.count
-		o.compareUnmarked(low, high, steps.sweeping)
+		if steps.sweeping {
+			o.compareSwept(low, high)
+		} else {
+			o.compareUnmarked(low, high, false)
+		}
 		o.exposeIfNamedByAssembly(before)
 	} else {
 		o.compare(low, high)
