@@ -69,7 +69,8 @@ func (p *churnPool) prepareDistGear(built *programs) (home *exec.Cmd, err error)
 		return nil, err
 	}
 
-	p.env = append(p.env, "GOMAXPROCS=1", "DISTGEAR_HUB="+p.hub.Ready.URL)
+	// The raw system call that stands for computing would count as an effect.
+	p.env = append(p.env, "GOMAXPROCS=1", "DISTGEAR_REPEAT=main.work", "DISTGEAR_HUB="+p.hub.Ready.URL)
 	home = exec.Command(binary)
 	home.Env = append(slices.Clone(p.env), "DISTGEAR_ROLE=home", "DISTGEAR_MEMBERS="+strconv.Itoa(p.workers-1))
 	p.env, p.memberCommand = append(p.env, "DISTGEAR_ROLE=member"), []string{binary}

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -27,8 +29,20 @@ const (
 	left    mishap = "left"    // asked to leave
 )
 
-// Whenever members die, the program either gives the right output, or ends as after a panic with
-// nothing wrong printed and names what was lost. A member that pauses or leaves loses nothing.
+// hasSurvival reports whether members can take checkpoints on the architecture under test.
+func hasSurvival() bool { return runtime.GOARCH == "amd64" && !*arm64 }
+
+// mustSurvive reports whether the run's members take checkpoints all the time.
+func (r *run) mustSurvive() bool { return hasSurvival() && r.Survive == launch.SurviveAlways }
+
+// rotateSurvival gives consecutive runs each value of the setting in turn.
+func (r *run) rotateSurvival() {
+	r.Survive = []launch.Survival{launch.SurviveAlways, launch.SurviveOff, launch.SurviveAuto}[r.number%3]
+}
+
+// Whenever members die, the program gives the right output. Without checkpoints it may instead end as
+// after a panic, with nothing wrong printed, and name what was lost. A member that pauses or leaves
+// loses nothing.
 func TestDeaths(t *testing.T) {
 	names := []string{"death", "waves"}
 	binaries := build(t, woven, corpus, names...)
@@ -58,9 +72,10 @@ func testMishap(t *testing.T, binary, want string, what mishap) {
 			delays[r.drawMember()] = time.Duration(r.random.Float64() * float64(length))
 		}
 		r.Modes = nil // explanations name goroutines too
+		r.rotateSurvival()
 		struck := r.executeWith(what, delays)
 
-		if r.exit == protocol.ExitFatal && struck && what != paused && what != left {
+		if r.exit == protocol.ExitFatal && struck && what != paused && what != left && !r.mustSurvive() {
 			ended++
 			r.wantStderr(`lost`, `main\.\S+ .*main\.go:\d+`)
 			r.wantStdout(want[:min(len(want), r.stdout.Len())])
@@ -93,7 +108,8 @@ func TestRestart(t *testing.T) {
 
 				victim := r.drawMember()
 				r.spreadAll()
-				r.Stdin = stdin
+				r.rotateSurvival()
+				r.Stdin, r.Grace = stdin, 100*time.Millisecond // the victim reaches no checkpoint
 				r.Started = func(number int, p *os.Process) {
 					if number == victim {
 						fmt.Fprintln(input, p.Pid)

@@ -59,9 +59,18 @@ func TestMembers_WaitersOfALostOneStartAgain(t *testing.T) {
 	})
 }
 
-// A member that is asked to leave stays for a goroutine whose operation home has, or that rests, and
-// leaves afterwards. If it is killed, the program ends and names that goroutine.
+// Without checkpoints, a member that is asked to leave stays for a goroutine whose operation home has,
+// or that rests, and leaves afterwards. If it is killed, the program ends and names that goroutine.
 func TestMembers_OneGoesWhileItsWorkerWaitsForHome(t *testing.T) {
+	testWorkerWaitsForHome(t, launch.SurviveOff)
+}
+
+// With checkpoints, that goroutine goes on at home.
+func TestMembers_AWorkerThatWaitsForHomeSurvives(t *testing.T) {
+	testWorkerWaitsForHome(t, launch.SurviveAlways)
+}
+
+func testWorkerWaitsForHome(t *testing.T, survive launch.Survival) {
 	binary := buildProbe(t, woven, "members")
 	for state, result := range map[string]string{"served unbuffered": "285\n", "served buffered": "285\n", "rests": "0\n"} {
 		for _, what := range []mishap{left, killed} {
@@ -72,9 +81,11 @@ func TestMembers_OneGoesWhileItsWorkerWaitsForHome(t *testing.T) {
 					if state == "rests" { // the checks of invariants would count as work
 						r.Spread, r.Modes, r.Env = nil, nil, []string{"GOMAXPROCS=1"}
 					}
+					r.Survive = survive
 					r.executeAndStrikeWhenReady(what)
 
-					if what == left {
+					// The worker that rests has set a timer, whose function may still be running.
+					if what == left || r.mustSurvive() && (state != "rests" || r.exit == 0) {
 						r.wantExit(0)
 						r.wantStdout("ready\n" + result)
 						return

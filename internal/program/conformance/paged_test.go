@@ -75,6 +75,7 @@ func TestPaged_Deaths(t *testing.T) {
 	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 12, func(r *run) {
 		r.spreadAll()
 		r.Paged = p.paged
+		r.rotateSurvival()
 		what := pick(r.random, killed, left)
 		r.executeWith(what, map[int]time.Duration{r.drawMember(): time.Duration(r.random.IntN(80)) * time.Millisecond})
 

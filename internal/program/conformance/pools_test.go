@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -45,12 +46,13 @@ func TestPools_MessagesForATask(t *testing.T) {
 	}
 }
 
-// Home may have taken a task for the worker, so the program must not go on without it.
+// Home may have taken a task for the worker, so without a checkpoint the program must not go on.
 func TestPools_LossOfAServedWorkerEndsTheProgram(t *testing.T) {
 	binary := filepath.Join(build(t, woven, corpus+"/probes", "pool"), "pool")
 	repeat(t, binary, 1, func(r *run) {
 		r.spreadAll()
 		r.Processes, r.Env, r.Args = 2, []string{"GOMAXPROCS=1"}, []string{"unbuffered", "forever"}
+		r.Survive = launch.SurviveOff
 
 		member := make(chan *os.Process, 1)
 		r.Started = func(number int, p *os.Process) {

@@ -56,10 +56,11 @@ func testShapes(t *testing.T, sample int, mishaps ...mishap) {
 
 				// A test in which no strike meets a goroutine would pass without checkpoints.
 				l := r.goLive()
-				limit, _ := l.playRound(want, func(context.Context) {})
 				for len(l.history) < min(wanted, strikesPerRun) || moved == 0 && mishaps[0] != left {
-					length, n := l.playRound(want, func(round context.Context) { struck += l.strikeTwice(round, limit, mishaps...) })
-					limit, moved = min(length, limit+limit/8), moved+n
+					// An undisturbed round lets the new members get ready, and measures the time within which to strike.
+					limit, _ := l.playRound(want, func(context.Context) {})
+					_, n := l.playRound(want, func(round context.Context) { struck += l.strikeTwice(round, limit, mishaps...) })
+					moved += n
 				}
 				l.wantRest("")
 			})
@@ -225,6 +226,7 @@ func TestSurvival_Exposure(t *testing.T) {
 	}{
 		"default":       {"endless", launch.SurviveAuto, ""},
 		"off":           {"endless", launch.SurviveOff, sceneWorker},
+		"paused":        {"costly", launch.SurviveAuto, sceneWorker + `.*paused.*survive always`},
 		"open socket":   {"exposed", launch.SurviveAlways, sceneWorker + `.*socket`},
 		"closed socket": {"closed", launch.SurviveAuto, ""},
 	} {
@@ -242,6 +244,23 @@ func TestSurvival_Exposure(t *testing.T) {
 				r.wantExit(protocol.ExitFatal)
 				r.wantStderr(`process \d \(.+\) was lost`, c.message)
 			})
+		})
+	}
+}
+
+// Checkpoints return after a pause. Only a loss shows that, so each run waits longer before its kill.
+func TestSurvival_APauseEnds(t *testing.T) {
+	t.Parallel()
+	for wait, survived := 1500*time.Millisecond, false; !survived; wait *= 2 {
+		playScene(t, "calms", func(r *run) {
+			r.Modes = []string{protocol.ModeExplain}
+			l := r.goLive()
+			member := l.readNumber()
+			elapses(l.over, wait)
+			l.strike(killed, member)
+
+			survived = strings.HasPrefix(l.end(), "finished in")
+			r.wantStderr(`would not survive.*paused`)
 		})
 	}
 }

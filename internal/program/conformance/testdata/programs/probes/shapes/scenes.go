@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -19,6 +20,8 @@ var scenes = map[string]func(){
 	"exposed":  func() { oneTask(func() { defer listen().Close(); stayIn(announce()) }) },
 	"closed":   func() { oneTask(func() { listen().Close(); stayIn(announce()) }) },
 	"poison":   func() { oneTask(func() { announce(); killMember() }) },
+	"costly":   func() { oneTask(func() { overspend(); stayIn(announce()) }) },
+	"calms":    func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
 	"joins":    growingPool,
 }
 
@@ -26,6 +29,7 @@ const longTask = 200 * time.Millisecond
 
 var (
 	home     = os.Getpid()
+	counter  atomic.Int32
 	released = make(chan struct{}) // closed at the end of the input
 )
 
@@ -61,6 +65,22 @@ func compute(d time.Duration) {
 // stayIn returns only in another process.
 func stayIn(process int) {
 	for os.Getpid() == process {
+	}
+}
+
+// overspend synchronises without pause while it has much private memory.
+func overspend() {
+	private := make([]byte, 1<<20)
+	for range 50_000 {
+		private[counter.Add(1)]++
+	}
+}
+
+// workCalmlyIn is stayIn with a synchronisation now and then.
+func workCalmlyIn(process int) {
+	for os.Getpid() == process {
+		time.Sleep(5 * time.Millisecond)
+		counter.Swap(0)
 	}
 }
 
