@@ -15,7 +15,8 @@ spec:
       labels:
         app.kubernetes.io/name: distgear-worker
     spec:
-      # After SIGTERM a member leaves as soon as that loses no goroutine. Allow for the longest one.
+      # After SIGTERM a member hands its goroutines over within DISTGEAR_GRACE. The rest of this time is
+      # for goroutines that cannot move, and whose loss would end the program.
       terminationGracePeriodSeconds: 600
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -33,6 +34,8 @@ spec:
             - --run=app* # the names of the program runs that may use these workers
             - --dir=/var/cache/distgear
           env:
+            - name: DISTGEAR_GRACE
+              value: 25s
             - name: DISTGEAR_HUB
               value: hub-0.hub.distgear.svc:4222,hub-1.hub.distgear.svc:4222,hub-2.hub.distgear.svc:4222
             - name: DISTGEAR_NAME

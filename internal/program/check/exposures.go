@@ -43,10 +43,14 @@ func hazardOfFunction(name string) hazard {
 		return outsideEffect("process", "a child process")
 	case "os.(*Process).Kill", "os.(*Process).Signal", "syscall.Kill":
 		return outsideEffect("signal", "a signal")
+	case "syscall.Write", "syscall.Pwrite", "syscall.Unlink", "syscall.Unlinkat", "syscall.Rename", "syscall.Renameat", "syscall.Mkdir",
+		"syscall.Mkdirat", "syscall.Rmdir", "syscall.Link", "syscall.Symlink", "syscall.Truncate", "syscall.Ftruncate", "syscall.Chmod",
+		"syscall.Chown", "syscall.Mkfifo", "syscall.Setxattr":
+		return hazard{code: "file", when: "while it changes a file without package os"}
 	case "iter.Pull", "iter.Pull2":
 		return hazard{code: "pull", when: "once it has begun to pull from an iterator"}
 	case "syscall.Syscall", "syscall.Syscall6", "syscall.RawSyscall", "syscall.RawSyscall6":
-		return hazard{code: "system-call", when: "once it has made a raw system call"}
+		return outsideEffect("system-call", "a raw system call")
 	case "time.AfterFunc", "context.WithTimeout", "context.WithTimeoutCause", "context.WithDeadline", "context.WithDeadlineCause":
 		return obstacle("timer", "while the function of a timer is pending")
 	case "runtime.LockOSThread":
@@ -76,6 +80,16 @@ func (x *index) usesSocket(call *ast.CallExpr) bool {
 		return ok && resourceOfType(fullName(named.Obj())) == "a socket"
 	}
 	return x.isStandard(x.object(call.Fun)) && (isSocket(operand(call.Fun)) || slices.ContainsFunc(call.Args, isSocket))
+}
+
+// isOnlyStream reports whether e, which may be nil, is always a standard stream. Every process has those, and
+// loggers ask for their descriptors to find a terminal.
+func (x *index) isOnlyStream(e ast.Expr, depth int) bool {
+	const maxDepth = 4 // bounds the search
+
+	values := x.values[x.variable(e)]
+	return x.isStandardStream(e) ||
+		len(values) > 0 && depth < maxDepth && !slices.ContainsFunc(values, func(from ast.Expr) bool { return !x.isOnlyStream(from, depth+1) })
 }
 
 // needsCheckpoint reports whether node has an effect on other goroutines, if its object is shared.

@@ -310,7 +310,7 @@ func (j *survivalChecker) noteFunction(c *conduct, at ast.Node, e ast.Expr) {
 	// The graph has no functions of the standard library, which a variable may hold too.
 	for _, value := range append([]ast.Expr{e}, j.values[j.variable(e)]...) {
 		name := fullName(j.object(value))
-		if h := hazardOfFunction(name); h.code != "" {
+		if h := hazardOfFunction(name); h.code != "" && !j.isOnlyStream(operand(value), 0) {
 			c.add(h, at, path.Base(name))
 		}
 	}
