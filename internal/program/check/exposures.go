@@ -82,6 +82,25 @@ func (x *index) usesSocket(call *ast.CallExpr) bool {
 	return x.isStandard(x.object(call.Fun)) && (isSocket(operand(call.Fun)) || slices.ContainsFunc(call.Args, isSocket))
 }
 
+// revealsAddress reports whether the result of a call depends on where an object lies.
+func (x *index) revealsAddress(call *ast.CallExpr) bool {
+	if x.isCall(call, "hash/maphash.Comparable", "hash/maphash.WriteComparable") {
+		return mayHoldPointer(x.typeOf(call.Args[len(call.Args)-1]))
+	}
+	if !x.convertsAddress(call) {
+		return x.formatsAddress(call)
+	}
+
+	// The number may become a pointer again at once, here or in the kernel.
+	for outer := range x.enclosing(call) {
+		e, isCall := outer.(*ast.CallExpr)
+		if isCall && (x.typeOf(e) == types.Typ[types.UnsafePointer] || hazardOfFunction(x.calleeName(e)).code == "system-call") {
+			return false
+		}
+	}
+	return true
+}
+
 // isOnlyStream reports whether e, which may be nil, is always a standard stream. Every process has those, and
 // loggers ask for their descriptors to find a terminal.
 func (x *index) isOnlyStream(e ast.Expr, depth int) bool {

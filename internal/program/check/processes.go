@@ -106,25 +106,29 @@ func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
 
 // checkKeptAddress reports a pointer that is stored as a number or as text where other goroutines can get it.
 func (c *checker) checkKeptAddress(call *ast.CallExpr) {
-	converts := c.info.Types[call.Fun].IsType() && len(call.Args) == 1 &&
-		c.typeOf(call).Underlying() == types.Typ[types.Uintptr] && c.typeOf(call.Args[0]).Underlying() == types.Typ[types.UnsafePointer]
-
 	switch {
 	case c.formatsAddress(call) && c.isKept(call):
 		c.report(call, rule{Differs, "address-text", "keep the pointer itself, or give the object a number"},
 			"an address is kept as text, but its object has another address in each process")
-	case (converts || c.isCall(call, "reflect.Value.Pointer", "reflect.Value.UnsafeAddr")) && c.isKept(call):
+	case c.convertsAddress(call) && c.isKept(call):
 		c.report(call, rule{Differs, "uintptr", "keep the pointer itself"},
 			"a pointer is kept as a uintptr, but its object has another address in each process")
 	}
 }
 
+// convertsAddress reports whether call turns a pointer into a number.
+func (x *index) convertsAddress(call *ast.CallExpr) bool {
+	converts := x.info.Types[call.Fun].IsType() && len(call.Args) == 1 &&
+		x.typeOf(call).Underlying() == types.Typ[types.Uintptr] && x.typeOf(call.Args[0]).Underlying() == types.Typ[types.UnsafePointer]
+	return converts || x.isCall(call, "reflect.Value.Pointer", "reflect.Value.UnsafeAddr")
+}
+
 // formatsAddress reports whether call is one of fmt.Sprintf with the verb %p.
-func (c *checker) formatsAddress(call *ast.CallExpr) bool {
-	if !c.isCall(call, "fmt.Sprintf") || len(call.Args) == 0 {
+func (x *index) formatsAddress(call *ast.CallExpr) bool {
+	if !x.isCall(call, "fmt.Sprintf") || len(call.Args) == 0 {
 		return false
 	}
-	format := c.info.Types[call.Args[0]].Value
+	format := x.info.Types[call.Args[0]].Value
 	return format != nil && strings.Contains(strings.ReplaceAll(format.ExactString(), "%%", ""), "%p")
 }
 

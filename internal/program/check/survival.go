@@ -273,6 +273,9 @@ func (j *survivalChecker) noteLoop(c *conduct, loop *ast.RangeStmt) {
 
 func (j *survivalChecker) noteCall(c *conduct, call *ast.CallExpr) {
 	j.noteFunction(c, call, call.Fun)
+	if j.revealsAddress(call) {
+		c.add(obstacle("address", "after it has turned an address into a number, a hash or text"), call, types.ExprString(call.Fun))
+	}
 	if j.usesSocket(call) {
 		c.add(socketUse(), call, types.ExprString(call.Fun))
 	}
