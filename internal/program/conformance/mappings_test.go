@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -70,8 +71,15 @@ func TestMappings_WithdrawnUnderAReader(t *testing.T) {
 	} {
 		t.Run(test.use, func(t *testing.T) {
 			together := newMappingRun(t, test.use).run
+			together.Survive = launch.SurviveOff
 			together.execute()
 			together.wantOutcome(outcome{test.before, refusal, protocol.ExitFatal})
+
+			if hasSurvival() && test.after != "" { // the reader goes on at home
+				resumed := newMappingRun(t, test.use).run
+				resumed.execute()
+				resumed.wantOutcome(outcome{stdout: test.before + test.after})
+			}
 
 			apart := newMappingRun(t, test.use)
 			apart.execute()

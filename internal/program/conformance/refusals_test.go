@@ -3,8 +3,10 @@
 package conformance
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -24,6 +26,16 @@ func TestRefusals_NameTheirReason(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
 				r.spreadAll()
 				r.Args = []string{way}
+				if hasSurvival() && strings.Contains(reason, "of another process") {
+					// With checkpoints, the goroutine goes on in the right process.
+					resumed := drawRun(t, binary, r.seed, r.number)
+					resumed.Args, resumed.Spread = r.Args, r.Spread
+					resumed.execute()
+					resumed.wantExit(0)
+					resumed.wantStdout("the end\n")
+					r.Survive = launch.SurviveOff
+				}
+
 				r.execute()
 				r.wantExit(protocol.ExitFatal)
 				r.wantStdout("")

@@ -87,9 +87,10 @@ func (l *liveRun) wantRest(text string) {
 	}
 }
 
-// The examples that compute survive with no setting, under either placement.
+// The examples survive with no setting, under either placement. The crawler is the exception: it takes
+// a lock while it has an open response, so it may end and name its loss.
 func TestSurvival_Examples(t *testing.T) {
-	for name, args := range map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil} {
+	for name, args := range map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil, "crawler": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const source = "../../../examples/unchanged"
@@ -102,11 +103,19 @@ func TestSurvival_Examples(t *testing.T) {
 			for number := *from; struck < max(*strikes, 1); number++ {
 				r := drawRun(t, binary, seed, number)
 				r.Args, r.Modes, r.Lease, r.Env = args, nil, strikeLease, []string{"GOMAXPROCS=1"}
+				if name == "crawler" {
+					r.Repeat = []string{"all"}
+				}
 
 				began = time.Now()
 				l := r.goLive()
 				struck += l.strikeTwice(l.over, length/2, killed, stopped, cut)
-				l.wantRest(want)
+				if l.end(); name == "crawler" && r.exit == protocol.ExitFatal {
+					r.wantStderr(`was lost`, `follow \(main\.go:\d+\): `)
+					continue
+				}
+				r.wantExit(0)
+				r.wantStdout(want)
 				length = time.Since(began)
 			}
 		})

@@ -94,8 +94,8 @@ func listen() net.Listener {
 
 // killMember stands for a task that needs more memory than a machine has.
 func killMember() {
+	<-released
 	if os.Getpid() != home {
-		<-released
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	}
 }
