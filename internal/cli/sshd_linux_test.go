@@ -167,6 +167,21 @@ func TestSSHD_Hosts(t *testing.T) {
 		run.expect(2, "process 2 (a on machine-a): signal: killed", "process 2 (a on machine-a) was lost")
 	})
 
+	t.Run("the program outlives its members", func(t *testing.T) {
+		run := l.start(t, "distgear run -hosts a,b -spread all "+stay)
+		run.await("processes: 3\n")
+		for host, signal := range map[string]syscall.Signal{"a": syscall.SIGKILL, "b": syscall.SIGTERM} {
+			for _, pid := range processesFrom(l.cache(host)) {
+				_ = syscall.Kill(pid, signal)
+			}
+		}
+		l.awaitNoProcess(t)
+		run.await("process 2 (a on machine-a) was lost; the program goes on")
+		if run.expect(0); strings.Count(run.String(), "was lost") != 1 {
+			t.Error("the member that has left counts as lost")
+		}
+	})
+
 	t.Run("the program does not start", func(t *testing.T) {
 		// The linker gives the program a loader that only home's machine has.
 		l.sh(`ln -s $(ls /lib*/ld-linux*.so.* | head -1) $LAB/loaders/ld.so`)
