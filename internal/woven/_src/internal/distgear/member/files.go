@@ -15,9 +15,10 @@ import (
 	"unsafe"
 )
 
-// What a change at home is charged with, in nanoseconds: for the call, and for a thousand bytes.
+// What a change at home is charged with, in nanoseconds: for the call, and for a thousand bytes. It takes the time of
+// home and the hub too.
 const (
-	fileCallCost  = 400 * microsecond
+	fileCallCost  = 800 * microsecond
 	fileBytesCost = 2 * shareBytesCost
 )
 
@@ -86,9 +87,11 @@ func ChangesAtHome(bytes int, paths ...string) bool {
 		}
 	}
 
-	cost := fileCallCost + int64(bytes)*fileBytesCost/1000
+	cost := int64(bytes) * fileBytesCost / 1000
 	if Apart {
-		cost /= 2 // its own system calls go to home too
+		cost = cost/2 + fileCallCost/8 // its own system calls go to home too
+	} else {
+		cost += fileCallCost
 	}
 
 	// The goroutine waits for that long, and idle processors do not make up for it.

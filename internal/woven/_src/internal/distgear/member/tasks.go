@@ -254,11 +254,17 @@ func admit(g *protocol.Goroutine) {
 func Call(process uint32, what string, f func()) {
 	done := &struct {
 		runtime.DGCounter
-		f func()
-	}{1, f}
+		f        func()
+		isUrgent bool
+	}{1, f, runtime.DGCheckpoints}
 	t := &task{state: state{run: func() {
 		done.f()
 		done.Add(-1)
+
+		// With checkpoints each change of a file is a call. A busy process would hold the answer for a millisecond.
+		if done.isUrgent {
+			Exclusively(commitNow)
+		}
 	}}}
 
 	lock()
