@@ -64,6 +64,7 @@ func libraryEdits() map[string][]patch.Edit {
 		"time": {
 			patch.AddField("Timer", "initTimer", "dgHolds bool"), // in padding of the runtime's timer
 			patch.Wrap("AfterFunc", "Timer.Stop", "Timer.Reset", "initLocal"),
+			patch.AtStart("FixedZone", "if zone := dgUnnamedZone($1, $2); zone != nil { return zone }"),
 			patch.Forward("Ticker", "$0.dgOwner()", "dgCall"),
 		},
 		"os":        {patch.AtStart("File.Fd", "if duplicate, ok := $0.dgRequireHere(); ok { return duplicate }"), patch.Wrap("Executable")},

@@ -14,4 +14,7 @@ func _() {
 
 	// Go's main and sigpanic call these, and only assembly refers to those two.
 	_ = []any{dgInit, dgFault}
+
+	// Package iter reaches its caller by a linkname.
+	_ = dgBeforeCoroutine
 }

@@ -299,6 +299,13 @@ func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
 	return bytes
 }
 
+// DGCopyCard copies the card at an address, unless its shared objects were freed.
+func DGCopyCard(to unsafe.Pointer, card uintptr) {
+	if dgHoldsShared(card) {
+		dgCopyCard(to, card)
+	}
+}
+
 // DGOthersHaveMarked reports whether the step of another goroutine has any of some bytes of a card. With taken,
 // the caller encodes those bytes, which is an effect of that goroutine.
 func DGOthersHaveMarked(card uintptr, bytes *DGMask, taken bool) (marked bool) {

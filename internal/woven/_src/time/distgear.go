@@ -11,6 +11,24 @@ import (
 func init() {
 	member.SetClock(&startNano)
 	runtime.DGClockStart = &startNano
+
+	for i := range dgUnnamedZones {
+		dgUnnamedZones[i] = *fixedZone("", (i-dgHoursBeforeUTC)*secondsPerHour)
+	}
+}
+
+const dgHoursBeforeUTC, dgHoursAfterUTC = 12, 14
+
+// dgUnnamedZones takes the place of Go's cache of zones such as "+02:00". Times in them are equal by ==, so they
+// need the same address in every process.
+var dgUnnamedZones [dgHoursBeforeUTC + 1 + dgHoursAfterUTC]Location
+
+func dgUnnamedZone(name string, offset int) *Location {
+	i := offset/secondsPerHour + dgHoursBeforeUTC
+	if runtime.DGIsCopy || name != "" || offset%secondsPerHour != 0 || i < 0 || i >= len(dgUnnamedZones) {
+		return nil
+	}
+	return &dgUnnamedZones[i]
 }
 
 func initLocal() { member.AtHome(initLocalNative) }

@@ -102,6 +102,16 @@ func addressesAsText() any {
 	return len(seen)
 }
 
+func cachedZones() any {
+	seen := map[time.Time]bool{}
+	for range 20 {
+		parsed, _ := time.Parse(time.RFC3339, "2020-01-02T03:04:05+02:00")
+		seen[parsed] = true
+		meet()
+	}
+	return len(seen)
+}
+
 func madeTypes() any {
 	type valuer interface{ Value() int }
 	n := &node{value: 7}
@@ -168,7 +178,7 @@ func libraryState() any {
 }
 
 func main() {
-	cases := []func() any{deepFrames, deferredCalls, mapsOnTheStack, keysWithAddresses, addressesAsText, madeTypes, channelsAndTimers, libraryState}
+	cases := []func() any{cachedZones, deepFrames, deferredCalls, mapsOnTheStack, keysWithAddresses, addressesAsText, madeTypes, channelsAndTimers, libraryState}
 	for _, each := range cases {
 		results := make([]any, 4)
 		var group sync.WaitGroup

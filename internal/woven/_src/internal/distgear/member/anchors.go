@@ -47,7 +47,7 @@ type anchorSearch struct {
 	anchor  string // what it has found, or ""
 	sawFile bool
 
-	sawContainer bool // a private map or channel
+	sawContainer bool // a private object into which the program can put others
 	callsKernel  bool // the code that it has followed may use a descriptor by its number
 
 	objects, bytes int64 // that would become shared
@@ -260,7 +260,8 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	if private {
 		described := describePrivate(p, found)
 		o = &described
-		s.sawContainer = s.sawContainer || o.kind == mapObject || o.kind == channelObject
+		s.sawContainer = s.sawContainer || o.kind == mapObject || o.kind == channelObject ||
+			o.kind == memoryObject && !o.layout.plain && !o.layout.isClosure && qualifiedName(o.layout.typ) != "sync.WaitGroup"
 		s.objects++
 		s.bytes += int64(o.bytesOnCards())
 	}

@@ -74,10 +74,10 @@ func shareBehind(p unsafe.Pointer) {
 // shareValue shares all that a value of the channel leads to.
 func (c *channel) shareValue(value unsafe.Pointer) {
 	if !c.layout.plain {
-		objects, bytes := objectsMade, table.bytes
+		before := costOfTable()
 		encodeValue(&discarded, c.layout, value, c.layout.size)
 		fillSharedEarly()
-		c.costOfSharing = int64(objectsMade-objects)*shareObjectCost + int64(table.bytes-bytes)*shareBytesCost/1000
+		c.costOfSharing = costOfTable() - before
 	}
 }
 

@@ -109,6 +109,10 @@ func recordCapture() bool {
 	t := currentTask()
 	f := t.family
 	captured, refusal := captureObjects(t, f.entangled, allowance())
+	if cost := captured.costOfSending(); refusal == "" && cost > allowance() {
+		charge(cost) // which begins a pause
+		refusal = tooCostly
+	}
 	if refusal != "" || f.tether != "" {
 		f.refuse(refusal)
 		pauseIfCostly()
@@ -124,13 +128,15 @@ func recordCapture() bool {
 	}
 	recycle(f.last)
 	f.replaceRecord(captured)
+	f.prepaid = captured.costOfSending()
+	charge(f.prepaid)
 	f.updateRecord()
 	f.seen.Store(false)
 	f.name, f.why = t.site.name, ""
 	f.reported, f.confirmed, f.entangled = false, false, false
 
 	t.checkpoints++
-	t.pooled.areFree = true
+	t.pooled.free()
 	if t.checkpoints == 1 && settings.explain {
 		explain(t.site.name + " takes checkpoints, and would survive the loss of its process")
 	}
@@ -166,6 +172,9 @@ func (t *task) foundFamily(parent *family) bool {
 
 // tetherTo follows the sharing of an object. If that works only in this process, the goroutine has to stay.
 func tetherTo(o *object) {
+	if f := currentFamily(); f != nil && f.hasOwnTimer && o.kind == memoryObject && o.layout.hasOwnState && !o.layout.hasFile {
+		f.tether = "it has shared a timer of AfterFunc"
+	}
 	if o.kind == memoryObject && o.layout.hasFile {
 		holdWrapped(o.address)
 	}

@@ -61,6 +61,11 @@ func commit() {
 		reportWork(runtime.DGNow(), true)
 	}
 
+	if isNeeded := schedule.commitAt == 1 || schedule.commitWhenIdle || len(changedChannels) > 0; isNeeded {
+		survival.sharedEarly = 0
+	}
+	chargeEarlySharing(0)
+
 	before := table.bytes
 	encodeDrop()
 	encodeDepartures()

@@ -115,6 +115,16 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 
 	o.layout.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
 		now := unsafe.Add(o.address, offset)
+		if snapshot.isTaken {
+			// Any other leaf that differs there belongs to the step as a whole, and stays as it is.
+			from, to := max(offset, low), min(offset+size, high)
+			if leaf.kind == kindNumbers {
+				now = inSnapshot(now)
+			} else if equal(inSnapshot(unsafe.Add(o.address, from)), unsafe.Add(twinOfLow, from-low), to-from) {
+				return
+			}
+		}
+
 		if leaf.kind == kindString {
 			encodeChangedString(w, (*stringHeader)(now), offset)
 			return

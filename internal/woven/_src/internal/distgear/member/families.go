@@ -28,6 +28,8 @@ type family struct {
 	why    string // it is seen, if that is known
 	tether string // unless empty, why it can take no checkpoint
 
+	hasOwnTimer bool // it has set a timer of AfterFunc that it may set again, unlike that of a context
+
 	// entangled is set if other families may reach its private objects: see resumeCheckpoints.
 	entangled bool
 
@@ -185,7 +187,7 @@ func (f *family) reasonOfExposure() string {
 	case f.live > 1:
 		return hasRelatives
 	}
-	return writtenUnseen
+	return "DistGear cannot tell its writes from those of another goroutine of its process, as with assembly"
 }
 
 // listSeenFamilies adds to the draft the families that have become exposed, and takes out their checkpoints.

@@ -14,7 +14,7 @@ const (
 	markedCardCost = 60
 	copyObjectCost = 120
 	copyBytesCost  = 150  // of a thousand
-	sendBytesCost  = 2500 // of a thousand, for this process and the hub
+	sendBytesCost  = 4000 // of a thousand, for this process and the hub
 
 	// A member earns one part in survivalShare of its processors' time, and during a pause one in pausedShare.
 	survivalShare, pausedShare = 10, 50
@@ -30,6 +30,7 @@ var survival struct {
 	enabled, always, moves, flickers bool // the run's settings, also at home
 
 	credit, earnedUntil int64
+	sharedEarly         int64 // see chargeEarlySharing
 	pause, resumeAt     int64 // the length and the end of the latest pause
 }
 
@@ -56,6 +57,18 @@ func configureSurvival(modes []string) {
 
 func charge(cost int64) { survival.credit -= cost }
 
+// chargeEarlySharing follows a step that has shared objects at some cost. That is free if a commit is needed anyway
+// before the next step. Otherwise the objects might never have left the process.
+func chargeEarlySharing(cost int64) {
+	charge(survival.sharedEarly)
+	survival.sharedEarly = cost
+}
+
+// costOfTable returns what it has cost to share the objects so far.
+func costOfTable() int64 {
+	return int64(objectsMade)*shareObjectCost + int64(table.bytes)*shareBytesCost/1000
+}
+
 // Charge books what the caller spends only in order to survive. It needs no lock.
 func Charge(nanoseconds int64) { runtime.DGCostOfSteps.Add(nanoseconds) }
 
@@ -77,7 +90,7 @@ func searchForSurvival(s *site, atAnyPrice bool) *anchorSearch {
 	return search
 }
 
-// isTooMuch follows such a search. Any amount of data may pass through a map or a channel later.
+// isTooMuch follows such a search. Any amount of data may come into a container later, and would be shared too.
 func (s *anchorSearch) isTooMuch() bool {
 	return s.isOver() || s.sawContainer && s.budget != placement.Unlimited
 }
@@ -112,6 +125,7 @@ func pauseIfCostly() bool {
 
 func pauseCheckpoints() {
 	runtime.DGSwitchCheckpoints(false)
+	takeFreedItems()
 	table.each(func(o *object) {
 		if m, ok := o.detail.(*sharedMap); ok && m.step != nil {
 			m.step = nil

@@ -3,9 +3,10 @@ package member
 // This file keeps what a goroutine puts into a sync.Pool away from others until its next checkpoint. The item may
 // lead to shared memory, which the goroutine would use again if it resumed from its last one.
 //
-// Only the goroutine itself uses its items, and it does not hold the lock.
+// Only the goroutine itself uses its items, without the lock.
 
 import (
+	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
 )
@@ -18,9 +19,8 @@ var PutIntoPool func(pool unsafe.Pointer, item any)
 
 // pooled is a part of a task.
 type pooled struct {
-	pools     []keptItems
-	areFree   bool // a checkpoint has followed the last item
-	releasing bool
+	pools   []keptItems
+	refills bool // the goroutine is in refillPools
 }
 
 type keptItems struct {
@@ -31,12 +31,11 @@ type keptItems struct {
 // KeepPooled reports whether it has taken an item in place of its pool.
 func KeepPooled(pool unsafe.Pointer, item any) bool {
 	t := currentTask()
-	if !runtime.DGCheckpoints || item == nil || t == nil || t.pooled.releasing || t.Seen.Load() {
+	if !runtime.DGCheckpoints || item == nil || t == nil || t.pooled.refills || t.Seen.Load() {
 		return false
 	}
 
 	p := &t.pooled
-	p.releaseIfFree()
 	if kept := p.find(pool); kept == nil && len(p.pools) < mostKeptPools {
 		p.pools = append(p.pools, keptItems{pool, []any{item}})
 	} else if kept != nil && len(kept.items) < mostKeptItems {
@@ -52,6 +51,8 @@ func TakePooled(pool unsafe.Pointer) (item any) {
 			last := len(kept.items) - 1
 			item, kept.items[last] = kept.items[last], nil
 			kept.items = kept.items[:last]
+		} else if freed.exists.Load() && runtime.DGInMember() {
+			t.pooled.refillPools()
 		}
 	}
 	return item
@@ -66,21 +67,41 @@ func (p *pooled) find(pool unsafe.Pointer) *keptItems {
 	return nil
 }
 
-func (p *pooled) releaseIfFree() {
-	if !p.areFree {
-		return
-	}
+// freed has the items that any goroutine may use again, until the next one finds none of its own. A pool has a lock
+// of its own, and so cannot be filled under ours.
+var freed struct {
+	pools  []keptItems
+	exists atomic.Bool
+}
 
-	p.releasing = true
-	for i, kept := range p.pools {
+// free follows a checkpoint or the end of the goroutine, which holds the lock.
+func (p *pooled) free() {
+	for _, kept := range p.pools {
+		if len(kept.items) > 0 && len(freed.pools) < 4*mostKeptPools {
+			freed.pools = append(freed.pools, kept)
+			freed.exists.Store(true)
+		}
+	}
+	clear(p.pools)
+	p.pools = p.pools[:0]
+}
+
+func takeFreedItems() (pools []keptItems) {
+	pools, freed.pools = freed.pools, nil
+	freed.exists.Store(false)
+	return pools
+}
+
+func (p *pooled) refillPools() {
+	lock()
+	pools := takeFreedItems()
+	unlock()
+
+	p.refills = true
+	for _, kept := range pools {
 		for _, item := range kept.items {
 			PutIntoPool(kept.pool, item)
 		}
-		clear(kept.items)
-		p.pools[i].items = kept.items[:0]
 	}
-	if len(p.pools) == mostKeptPools {
-		p.pools = nil
-	}
-	p.releasing, p.areFree = false, false
+	p.refills = false
 }

@@ -4,7 +4,6 @@ package member
 
 import (
 	"internal/distgear/protocol"
-	"runtime"
 	"unsafe"
 )
 
@@ -129,6 +128,8 @@ type record struct {
 	isDue    bool // the hub lacks last, or additions to it
 	isRemote bool // home may have receipts for its ticket
 
+	prepaid int64 // the cost of sending last. Many goroutines may take checkpoints before the next commit
+
 	// Once this process has sent last, additions are enough.
 	isSent       bool
 	names        []byte
@@ -136,6 +137,9 @@ type record struct {
 }
 
 func (f *family) replaceRecord(s state) {
+	if !f.isSent {
+		charge(-f.prepaid)
+	}
 	if f.isRemote {
 		spentTickets = append(spentTickets, f.last.ticket)
 	}
@@ -147,6 +151,8 @@ func (f *family) updateRecord() {
 	f.isDue = true
 	f.noteChange()
 }
+
+func (s *state) costOfSending() int64 { return int64(len(s.frames)) * sendBytesCost / 1000 }
 
 // encodeRecords is a part of each commit. Of several checkpoints of a goroutine only the last is sent.
 func encodeRecords() {
@@ -161,9 +167,6 @@ func encodeRecords() {
 			f.last.encodeAdditions(w, f.receiptsSent)
 		} else {
 			f.last.encode(w, self)
-		}
-		if runtime.DGCheckpoints {
-			charge(int64(len(*w)) * sendBytesCost / 1000)
 		}
 
 		g := protocol.Goroutine{ID: f.id, Name: f.name, Pinned: f.isSent, Body: endBody(f.id)}

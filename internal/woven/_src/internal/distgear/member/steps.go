@@ -65,7 +65,7 @@ func finishStep() {
 	encoded := len(draft.memory) + len(draft.maps)
 	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
 	latestChange.object = 0
-	changes := latestChange.count
+	changes, cost := latestChange.count, costOfTable()
 	sweeps := runtime.DGTakeStep(encodeMarked)
 	exposeSweepers(changes)
 	if changed != nil {
@@ -88,6 +88,7 @@ func finishStep() {
 		noteEffect("")
 		noteChangeForGate()
 		if runtime.DGCheckpoints {
+			chargeEarlySharing(costOfTable() - cost)
 			commitWithin(mostWorkAtRisk)
 		} else {
 			commitWithin(soon)
@@ -170,13 +171,12 @@ func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
 
 // encodeClaimed is encodeMarked for marks that cover more than the step has written, also private objects.
 func encodeClaimed(card uintptr, marked *runtime.DGMask) {
-	// Mostly no other step has any of those bytes, and they need not be sorted out one by one.
 	mask, origin := masks.Mask(*marked), uintptr(runtime.DGGuarded)
-	if runtime.DGOthersHaveMarked(card, marked, false) {
+	if !takeSnapshot(card, marked) {
 		origin = runtime.DGVague
 	}
 
-	before, firstNew := latestChange.count, protocol.ID(self, objectsMade)
+	firstNew := protocol.ID(self, objectsMade)
 	eachChangedOnCard(card, func(o *object) {
 		address := uintptr(o.address)
 		for start, end := mask.Run(0); start < masks.Size && (!o.madeHere() || o.id < firstNew); start, end = mask.Run(end) {
@@ -185,11 +185,32 @@ func encodeClaimed(card uintptr, marked *runtime.DGMask) {
 			}
 		}
 	})
-
-	if origin == runtime.DGGuarded && latestChange.count != before {
-		runtime.DGOthersHaveMarked(card, marked, true) // one may have begun to write meanwhile
-	}
+	snapshot.isTaken = false
 	sendFullSections()
+}
+
+// snapshot is a card as it was before any other step had written the bytes that are being compared. Another may
+// begin to write them at any time.
+var snapshot struct {
+	isTaken bool
+	words   [runtime.DGCardSize / wordSize]uint64
+}
+
+// takeSnapshot reports whether no other step has any of some bytes of a card, as is usual. They then need not be
+// sorted out one by one.
+func takeSnapshot(card uintptr, bytes *runtime.DGMask) bool {
+	if runtime.DGIsAbsent(card) {
+		return false
+	}
+
+	// Memory is read first: a write that is seen here has had its barrier.
+	runtime.DGCopyCard(unsafe.Pointer(&snapshot.words), card)
+	snapshot.isTaken = !runtime.DGOthersHaveMarked(card, bytes, false)
+	return snapshot.isTaken
+}
+
+func inSnapshot(p unsafe.Pointer) unsafe.Pointer {
+	return unsafe.Add(unsafe.Pointer(&snapshot.words), uintptr(p)%runtime.DGCardSize)
 }
 
 // compareSwept is encodeClaimed for a part of a hot card, at the end of a step that has not marked all its writes.
@@ -199,12 +220,12 @@ func (o *object) compareSwept(low, high uintptr) {
 		all[i] = ^uint64(0)
 	}
 
-	before, card := latestChange.count, uintptr(o.address)+low
-	if runtime.DGOthersHaveMarked(card, &all, false) {
+	if takeSnapshot((uintptr(o.address)+low)&^(runtime.DGCardSize-1), &all) {
+		o.compare(low, high)
+	} else {
 		o.compareUnmarked(low, high, true)
-	} else if o.compare(low, high); latestChange.count != before {
-		runtime.DGOthersHaveMarked(card, &all, true)
 	}
+	snapshot.isTaken = false
 }
 
 // memoryAt returns the shared memory object or variable that has a byte, or nil.

@@ -64,6 +64,7 @@ func survey() {
 //go:noinline
 func prepareSurvey() {
 	// Lists that were emptied by cutting them still point to objects.
+	takeFreedItems()
 	draft.unfilled = nil
 	assignment.element, assignment.logged = nil, nil
 	clear(decrements[len(decrements):cap(decrements)])

@@ -168,12 +168,6 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 		t.end()
 		unlock()
 	}
-
-	t.pooled.releaseIfFree()
-	t.pooled = pooled{}
-	if runtime.DGStepIsOpen() {
-		upperHalf{}.FinishStep() // the pool's own fields may lie in a shared object
-	}
 }
 
 // end notes that the calling goroutine has finished, or goes on in another process.
@@ -182,7 +176,10 @@ func (t *task) end() {
 	t.delist()
 	if t.family != nil {
 		t.family.leave()
-		t.pooled.areFree = t.family.live == 0 || t.Seen.Load()
+		if t.family.live == 0 || t.Seen.Load() {
+			t.pooled.free()
+		}
+		t.pooled = pooled{}
 	}
 	t.unwatch()
 	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && !isHome() || t.site.ReturnsGuests)

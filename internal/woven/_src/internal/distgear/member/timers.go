@@ -3,6 +3,7 @@ package member
 // This file counts a function of time.AfterFunc that has yet to run as a goroutine of the family that has set it.
 
 import (
+	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
@@ -20,6 +21,11 @@ func AddTimer(timer unsafe.Pointer) {
 		f = newSeenFamily("a timer of " + describeCode(callerInProgram()))
 	}
 	f.live++
+	if !f.hasOwnTimer && survival.enabled {
+		var caller [1]uintptr
+		runtime.Callers(3, caller[:]) // of package time
+		f.hasOwnTimer = !stringslite.HasPrefix(frameAt(caller[0]).Function, "context.")
+	}
 	pendingTimers[uintptr(timer)] = append(pendingTimers[uintptr(timer)], f)
 
 	if !survival.enabled || runtime.DGIsShared(timer) {
