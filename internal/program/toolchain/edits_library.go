@@ -11,6 +11,8 @@ func libraryEdits() map[string][]patch.Edit {
 		"fmt":                   {patch.AtStart("pp.fmtPointer", "dgExpose(value)")}, // its position differs between releases
 		"reflect": {
 			patch.Wrap("Value.Pointer"),
+			patch.AtStart("FuncOf", "defer runtime.DGSetKnowsAddresses(runtime.DGSetKnowsAddresses(true))"), // no address gets to the program
+			patch.Redirect("Value.Equal", "Pointer", "UnsafePointer"),
 			patch.AtStart("Value.Elem", "$0.dgFollow()"),
 			patch.AfterVar("Value.call", "ret", "defer func() { dgDetachResults(ret) }()"),
 		},

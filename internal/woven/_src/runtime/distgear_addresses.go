@@ -24,5 +24,8 @@ func DGExposeAddress(address uintptr) {
 // DGMayBeExposed reports whether DGExposeAddress was called for an object on the heap, or for a neighbour.
 func DGMayBeExposed(start unsafe.Pointer) bool { return dgSpanOf(uintptr(start)).dgTags.exposed }
 
-// DGNoteHashedAddress follows the hashing of an address by the program.
-func DGNoteHashedAddress() { getg().dg.knowsAddresses = true }
+// DGSetKnowsAddresses sets whether the goroutine has seen an address, and so must not move. It returns the old state.
+func DGSetKnowsAddresses(knows bool) (knew bool) {
+	knew, getg().dg.knowsAddresses = getg().dg.knowsAddresses, knows
+	return knew
+}

@@ -67,7 +67,7 @@ func (upperHalf) OnlyThisProcess(function string) {
 // HashesAddress keeps the program at home if it can. Later, only the address of a shared object can
 // give another hash than in another process.
 func (upperHalf) HashesAddress(ofSharedObject bool) {
-	runtime.DGNoteHashedAddress()
+	runtime.DGSetKnowsAddresses(true)
 	lock()
 	defer unlock()
 	if isCopy && !ofSharedObject || self == protocol.Home && len(others) == 0 {
