@@ -63,7 +63,7 @@ func (gp *g) dgWatchWrite(w dgWrite, pc uintptr) {
 		gp.dgNoteEffect() // it cannot start again anyway, and this ends the watching
 	case dgIsSharedAddress(w.start):
 		gp.dgNoteEffect()
-	case task.watchingIsCostly():
+	case !DGCheckpoints && task.watchingIsCostly():
 		gp.dgNoteEffect() // the object is private, but watching on would slow the goroutine down
 	}
 }

@@ -137,7 +137,7 @@ func recordCapture() bool {
 
 	t.checkpoints++
 	t.pooled.free()
-	if t.checkpoints == 1 && settings.explain {
+	if t.checkpoints <= 2 && settings.explain {
 		explain(t.site.name + " takes checkpoints, and would survive the loss of its process")
 	}
 	commitWithin(mostWorkAtRisk)

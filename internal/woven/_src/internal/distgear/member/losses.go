@@ -90,6 +90,12 @@ func (t *task) findRefuge() {
 	t.excused = t.losses > 0 // until it has begun there
 
 	members := filter(append([]uint32(nil), others...), func(member uint32) bool { return !contains(leavers, member) })
+	for _, member := range newcomers {
+		if contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
+			members = []uint32{member} // the others may only be between two tasks
+		}
+	}
+
 	if len(members) == 0 || t.site.readsMappings || t.site.AtHome && t.run != nil {
 		t.place()
 	} else {

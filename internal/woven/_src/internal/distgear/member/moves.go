@@ -23,7 +23,7 @@ type debt struct {
 }
 
 var (
-	newcomers   []uint32 // the members that have joined the running program, and have got no goroutine from here
+	newcomers   []uint32 // the members that have joined the running program, and have got no goroutine yet
 	balanceAt   int64
 	graceEndsAt int64
 	testMoves   int
@@ -105,23 +105,21 @@ func isDrained(now int64) bool {
 
 // noteJoined handles the hub's Joined.
 func noteJoined(process uint32) {
-	if hasBegun := allProcessors != 0; hasBegun {
+	if hasBegun := allProcessors != 0; hasBegun || !isHome() {
 		newcomers = append(newcomers, process)
 	}
 }
 
-// balance is a part of service on the link's goroutine. It offers running goroutines to newcomers. A busy member offers
-// them to any idle one, since it may have taken in those of a lost member.
+// balance is a part of service on the link's goroutine. It offers running goroutines to newcomers. Other members
+// would not do: one that is idle between two tasks counts as idle, and workers would go back and forth.
 func balance(m moment) {
 	if m.now < balanceAt || running == nil || running.next == nil {
 		return
 	}
 	balanceAt = m.now + balanceEvery
 
-	for _, process := range others {
-		if contains(newcomers, process) || !isHome() && !m.someIdle && process != protocol.Home {
-			offerRunning(process, placer.IdleProcessorsOf(process))
-		}
+	for _, process := range newcomers {
+		offerRunning(process, placer.IdleProcessorsOf(process))
 	}
 }
 

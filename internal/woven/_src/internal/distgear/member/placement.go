@@ -137,6 +137,9 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 // longer does. A new member's first such message shows that it is ready.
 func noteIdle(process uint32, processors int) {
 	placer.NoteIdle(process, processors)
+	if processors == 0 {
+		newcomers = without(newcomers, process)
+	}
 	if !contains(others, process) {
 		balanceAt = 0
 	}

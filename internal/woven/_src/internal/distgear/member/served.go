@@ -75,10 +75,11 @@ var serving struct {
 	open map[*servedOperation]bool
 }
 
-// mayBeServed reports whether the running goroutine may send an operation to home.
+// mayBeServed reports whether the running goroutine may send an operation to home. Its first one fetches the
+// token: many new goroutines that each wait for home would make the member look idle, and get it ever more.
 func mayBeServed() bool {
 	t := currentTask()
-	return !isHome() && t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket)
+	return !isHome() && t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket && t.checkpoints > 1)
 }
 
 // sendToHome lists the operation for a commit. The goroutine then parks at its semaphore.

@@ -42,7 +42,7 @@ func isBetterServed(word unsafe.Pointer) bool {
 	}
 
 	t.noteAttempt()
-	return processPace.PrefersHome(&t.pace) && (mayBeServed() || runtime.DGCheckpoints) && t.isOfNumber()
+	return processPace.PrefersHome(&t.pace) && (mayBeServed() || runtime.DGCheckpoints && currentTask() != nil && currentTask().checkpoints > 0) && t.isOfNumber()
 }
 
 func awaitChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) (result uint64) {

@@ -24,7 +24,7 @@ type task struct {
 
 	previous, next *task // in running
 
-	checkpoints int       // that it has taken in this process
+	checkpoints int       // that it has taken in this process, or has come with
 	calls       bool      // it waits in Call, which has taken a checkpoint
 	selects     bool      // it is in a select with a shared channel
 	hasTicket   bool      // its family's record is the checkpoint before its present operation
@@ -131,7 +131,7 @@ func (t *task) begin() func() {
 		t.beginAsSuspect()
 	}
 	if from.run == nil {
-		t.replays = from.receipts
+		t.replays, t.checkpoints = from.receipts, 1
 		resume(from, nil)
 	}
 	if survival.moves && isHome() && t.site.Spread {
