@@ -29,15 +29,6 @@ const hasRelatives = "it shares private objects with a goroutine or an AfterFunc
 // Survives reports whether the caller is a goroutine of a member that takes checkpoints now.
 func Survives() bool { return runtime.DGCheckpoints && Tracked() }
 
-// Checkpoint takes a checkpoint if the caller Survives. The caller does not hold the lock.
-func Checkpoint() {
-	if Survives() {
-		lock()
-		checkpoint()
-		unlock()
-	}
-}
-
 // checkpoint ends the goroutine's step and follows an operation. The goroutine may move to another process there.
 func checkpoint() { checkpointAndWake(nil) }
 

@@ -12,7 +12,7 @@ import (
 const (
 	checkpointCost = 2000
 	markedCardCost = 60
-	copyObjectCost = 120
+	copyObjectCost = 600
 	copyBytesCost  = 150  // of a thousand
 	sendBytesCost  = 4000 // of a thousand, for this process and the hub
 
