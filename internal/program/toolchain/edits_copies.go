@@ -17,8 +17,8 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
-	// This uses a channel within any allocation, and must end no step.
-	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers")
+	// These run within any allocation. Their channel must end no step, and their writes belong to none.
+	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers", "clearpools")
 
 	atStart("sync/atomic", "if $0.dgIsOfCopies() { return $0.dgLoad() }", "Value.Load")
 	atStart("sync/atomic", "if $0.dgIsOfCopies() { $0.dgBeginChange(); defer dgEndChange() }", "Value.Store", "Value.Swap", "Value.CompareAndSwap")

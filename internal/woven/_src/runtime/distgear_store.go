@@ -59,11 +59,13 @@ func (gp *g) dgWatchWrite(w dgWrite, pc uintptr) {
 				gp.dgLogWrite(w, pc)
 			}
 		}
+	case DGCheckpoints:
+		// The program's writes are in steps. This one is the collector's, which empties a sync.Pool.
 	case task == nil || task.Seen == nil:
 		gp.dgNoteEffect() // it cannot start again anyway, and this ends the watching
 	case dgIsSharedAddress(w.start):
 		gp.dgNoteEffect()
-	case !DGCheckpoints && task.watchingIsCostly():
+	case task.watchingIsCostly():
 		gp.dgNoteEffect() // the object is private, but watching on would slow the goroutine down
 	}
 }
