@@ -31,7 +31,7 @@ func memberTrial(sp spec, o options) (map[string]float64, error) {
 	}
 
 	v, err := runWorkload(command, sp.Count, workloadOf(sp))
-	if err == nil && sp.Side == "distgear" && v["elsewhere"] != 1 {
+	if err == nil && isWoven(sp.Side) && v["elsewhere"] != 1 {
 		return nil, errors.New("the goroutine ran in the process of main")
 	}
 	return v, err

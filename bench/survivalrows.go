@@ -52,6 +52,13 @@ func survivalRows() []row {
 			lines: []line{{value: "rate", Unit: "1/s", bar: bar{limit: 0.97, of: surviveOff}}},
 		})
 	}
+	for _, workload := range []string{"matrix-sum", "matrix-in-place", "matrix-by-rows"} {
+		all = append(all, row{
+			Name: survivalPrefix + workload, What: "as program-" + workload,
+			sides: []string{"distgear", surviveOff}, size: sized(spec{Count: 700}, spec{Count: 40}), trial: memberTrial,
+			lines: []line{{value: "seconds", Unit: "ms", scale: 1e3, bar: bar{limit: 1.1, atMost: true, of: surviveOff}}},
+		})
+	}
 	return all
 }
 

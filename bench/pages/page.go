@@ -75,7 +75,7 @@ func render(r *results, name, source string) (string, error) {
 			"section": p.beginSection, "table": tableHead, "row": p.row, "rowByQuotient": p.rowByQuotient,
 			"figure": p.figure, "text": r.textFigure, "curve": p.curve, "list": list, "number": formatCount,
 			"slower": func() string { return strings.Join(slower, "\n") },
-			"rounds": p.rounds, "versions": p.versions, "realPrograms": p.realPrograms,
+			"rounds": p.rounds, "versions": p.versions, "realPrograms": p.realPrograms, "survivalCost": p.survivalCost,
 		}).Parse(source)
 		if err != nil {
 			return "", err
@@ -115,7 +115,7 @@ const oneHub = "one-hub"
 var rivalNames = map[string]string{
 	"nats": "NATS", "grpc": "gRPC", "etcd": "etcd", "redsync": "redsync", "go": "plain Go", "jetstream": "JetStream", oneHub: "one hub",
 	"pond": "pond", "ants": "ants", "asynq": "asynq", "asynq-memory": "asynq without a disk", "river": "River",
-	"dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal", "dask": "Dask", "survive-off": "survival off", "redis": "Redis",
+	"dbos": "DBOS", "goworkflows": "go-workflows", "temporal": "Temporal", "dask": "Dask", "redis": "Redis",
 }
 
 // row returns the lines of a table for one workload, a line for each rival. A rival is a side of
@@ -229,6 +229,9 @@ func (p *page) furtherRounds() string {
 	rounds := 1
 	for _, row := range p.results.Rows {
 		group, _, _ := strings.Cut(row.Name, "-")
+		if group == "survival" {
+			continue // its section states its rounds
+		}
 		if n := len(row.Lines[0].Trials["distgear"]); n > 1 && !slices.Contains(groups, group) {
 			groups, rounds = append(groups, group), n
 		}

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+)
+
+// surviveOff is the side of DistGear without checkpoints.
+const surviveOff = "survive-off"
+
+// survivalCost returns a line of a table with the speed as a percentage of that without checkpoints.
+// The ratios of other tables are too coarse for it.
+func (p *page) survivalCost(row, what string) (string, error) {
+	on, onErr := p.figure(row, "")
+	off, offErr := p.results.rowFigure(row, "", surviveOff)
+
+	speed := "–"
+	if on.missing == "" && off.missing == "" {
+		share := off.value / on.value
+		if on.unit == "1/s" {
+			share = 1 / share
+		}
+		speed = fmt.Sprintf("%.0f %%", 100*share)
+	}
+
+	rounds := 0
+	for _, r := range p.results.Rows {
+		if r.Name == row {
+			rounds = len(r.Lines[0].Trials["distgear"])
+		}
+	}
+	return tableLine(what, on.String(), off.String(), speed, formatCount(rounds)), errors.Join(onErr, offErr)
+}
