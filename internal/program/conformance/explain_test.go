@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -131,6 +132,9 @@ func TestExplain_Anchors(t *testing.T) {
 				r.spreadAll()
 				r.Args, r.Processes = []string{"anchor", use}, 2
 				r.Modes = append(r.Modes, protocol.ModeVerify)
+				if want.exit != 0 {
+					r.Survive = launch.SurviveOff // or it would go on at home from its checkpoint
+				}
 				r.execute()
 				r.wantExit(want.exit)
 				r.wantStdout(want.stdout)

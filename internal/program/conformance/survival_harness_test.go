@@ -170,8 +170,10 @@ func (l *liveRun) abort(format string, args ...any) {
 
 // playRound runs one round of a shape, and calls disturb with a context that ends with the round. It
 // checks the output, and returns the round's length and the number of goroutines that have moved.
-func (l *liveRun) playRound(want string, disturb func(round context.Context)) (length time.Duration, moved int) {
+func (l *liveRun) playRound(want string, disturb func(round context.Context)) (time.Duration, int) {
 	l.t.Helper()
+	var length time.Duration
+	var moved int
 	round, noteEnd := context.WithCancel(context.Background())
 	began, got := time.Now(), ""
 	go func() {

@@ -90,6 +90,7 @@ func (c *channel) chargeSharing() {
 
 func fillSharedEarly() {
 	if discarded = emptied(discarded); len(draft.unfilled) > 0 {
+		defer endMoving(beginMoving())
 		fillNewObjects()
 		noteSharingByStep()
 	}

@@ -181,6 +181,13 @@ func (s *selection) isLikelyToAct() bool {
 func (s *selection) shareValues() (mayOffer bool) {
 	finishStep()
 
+	// Once a result is shared, it weighs nothing.
+	for i, send := range s.cases[:s.sends] {
+		if c := channelAt(send.Channel); c != nil && !s.isReadyHere(i, c) {
+			weighResult(c.layout, send.Element)
+		}
+	}
+
 	// A value may lead to the channel of another case.
 	for again := true; again; {
 		before := objectsMade

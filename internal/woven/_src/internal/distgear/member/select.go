@@ -425,7 +425,9 @@ func (s *selection) enqueue(w *waitingCase) {
 	if w.sends = send; send {
 		c.copyValue(w.value, s.cases[w.index].Element)
 		c.senders.add(w, s.refused)
-		weighResult(c.layout, w.value)
+		if !s.isPrepared {
+			weighResult(c.layout, w.value)
+		}
 	} else {
 		c.receivers.add(w, false)
 	}

@@ -60,6 +60,10 @@ func finishStep() {
 		return
 	}
 
+	if runtime.DGCheckpoints {
+		defer endMoving(beginMoving())
+	}
+
 	before := len(steps.changed)
 	steps.begunAt = before
 	encoded := len(draft.memory) + len(draft.maps)

@@ -167,15 +167,22 @@ func noteSent(bytes int) {
 
 // serviceOnTheWay is service on a goroutine of the program, for which that is no work.
 func serviceOnTheWay() {
-	t, began := currentTask(), runtime.DGNow()
-	var worked int64
-	if t != nil {
+	defer endMoving(beginMoving())
+	service(false)
+}
+
+// beginMoving and endMoving enclose what a goroutine of the program does to move data.
+func beginMoving() (began, worked int64) {
+	began = runtime.DGNow()
+	if t := currentTask(); t != nil {
 		worked = t.WorkedUntil(began)
 	}
+	return began, worked
+}
 
-	service(false)
+func endMoving(began, worked int64) {
 	chargeTime(began)
-	if t != nil {
+	if t := currentTask(); t != nil {
 		t.ResetWork(worked)
 	}
 }
