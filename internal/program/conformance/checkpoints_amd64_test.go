@@ -45,7 +45,10 @@ func TestLosing(t *testing.T) {
 
 		inMode(mode)(r)
 		r.executeUpTo(victim, 1+r.random.Int64N(length+1))
-		if r.exit == protocol.ExitFatal && namesLoss.MatchString(r.stderr.String()) && strings.HasPrefix(p.stdout, r.stdout.String()) {
+
+		// The launcher may report a member's panic although its last output was cut off.
+		hasCause := namesLoss.MatchString(r.stderr.String()) || p.exit == protocol.ExitFatal
+		if r.exit == protocol.ExitFatal && hasCause && strings.HasPrefix(p.stdout, r.stdout.String()) {
 			r.t.Logf("ended in the mode %s: %s", mode, explanation.ReplaceAllString(r.stderr.String(), ""))
 			return
 		}

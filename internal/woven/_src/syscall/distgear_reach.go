@@ -34,8 +34,7 @@ func dgReachOf(trap uintptr, arguments *[6]uintptr) runtime.DGReach {
 	case SYS_WRITE, SYS_PWRITE64, SYS_WRITEV, SYS_SENDTO, SYS_SENDMSG, SYS_CLOSE:
 		return runtime.DGReachesNothing
 	case SYS_EXIT_GROUP:
-		// The child with which Go tries pidfd shares its parent's goroutine, and would never end the announcement.
-		return runtime.DGReachesNothing
+		return runtime.DGReachesNothing // the child with which Go tries pidfd shares its parent's goroutine, and would never end the announcement
 	case SYS_READ, SYS_PREAD64:
 		return runtime.DGReachesBuffer
 	case SYS_READV, SYS_PREADV, dgSysPreadv2, SYS_VMSPLICE, dgSysProcessVMReadv:

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 )
 
 var meetings atomic.Int64
@@ -112,6 +113,15 @@ func cachedZones() any {
 	return len(seen)
 }
 
+func weakPointers() any {
+	n := new(node)
+	faint := weak.Make(n)
+	for range 5 {
+		meet()
+	}
+	return faint.Value() == n
+}
+
 func madeTypes() any {
 	type valuer interface{ Value() int }
 	n := &node{value: 7}
@@ -178,7 +188,7 @@ func libraryState() any {
 }
 
 func main() {
-	cases := []func() any{cachedZones, deepFrames, deferredCalls, mapsOnTheStack, keysWithAddresses, addressesAsText, madeTypes, channelsAndTimers, libraryState}
+	cases := []func() any{weakPointers, cachedZones, deepFrames, deferredCalls, mapsOnTheStack, keysWithAddresses, addressesAsText, madeTypes, channelsAndTimers, libraryState}
 	for _, each := range cases {
 		results := make([]any, 4)
 		var group sync.WaitGroup

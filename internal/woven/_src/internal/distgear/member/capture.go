@@ -291,6 +291,8 @@ func (c *capture) slotFor(p unsafe.Pointer) (kind byte, first, second int) {
 		c.refusal = "it has " + foreignAnchor
 	case found.Unknown:
 		c.refusal = "it has " + reflectAnchor
+	case !isChannel && layoutOf(found.Type).isWeakHandle: // frames have no types by which to tell the pointer itself
+		c.refusal = "it has " + weakAnchor
 	case isChannel && !c.sharesAll && runtime.DGTimerOf(found.Start) != nil:
 		return slotChannel, c.add(runtime.DGFind(runtime.DGTimerOf(found.Start))), 0
 	case c.sharesAll && !isTableOfMap(found.Type):

@@ -41,13 +41,14 @@ type layout struct {
 	element *layout  // of an array
 	shapes  []*shape // of the small memory objects with such elements
 
-	plain       bool // nothing but numbers
-	hasCounter  bool // a DGCounter lies somewhere in it
-	isClosure   bool // its first word is the address of code
-	hasFile     bool // a descriptor lies somewhere in it
-	hasOwnState bool // a descriptor or a timer does, which a process cannot make again from a copy
-	isOfRuntime bool // this package declares the type
-	isType      bool // it begins with the description of a type
+	plain        bool // nothing but numbers
+	hasCounter   bool // a DGCounter lies somewhere in it
+	isClosure    bool // its first word is the address of code
+	hasFile      bool // a descriptor lies somewhere in it
+	hasOwnState  bool // a descriptor or a timer does, which a process cannot make again from a copy
+	isWeakHandle bool // an object of this type is what a weak pointer leads to
+	isOfRuntime  bool // this package declares the type
+	isType       bool // it begins with the description of a type
 
 	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
 	// immovable object is not even copied to others.
@@ -136,6 +137,7 @@ func newLayout(t *abi.Type) *layout {
 	if text, _ := runtime.DGTypeName(t); isCopy {
 		l.isShape = isNameOfShape(text)
 	}
+	l.isWeakHandle = name == "runtime.weakHandleBox" || name == "internal/runtime/atomic.Uintptr"
 	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.")
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
 	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"
