@@ -37,6 +37,9 @@ func (r *run) mustSurvive() bool { return hasSurvival() && r.Survive == launch.S
 
 // rotateSurvival gives consecutive runs each value of the setting in turn.
 func (r *run) rotateSurvival() {
+	if !hasSurvival() {
+		return // always would be refused
+	}
 	r.Survive = []launch.Survival{launch.SurviveAlways, launch.SurviveOff, launch.SurviveAuto}[r.number%3]
 }
 
