@@ -133,7 +133,12 @@ func TestRows_ThePagesNameOnlyRowsThatExist(t *testing.T) {
 		t.Fatalf("no templates: %v", err)
 	}
 
-	all, use := append(rows(), row{Name: realSummary}), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
+	ofPrograms, err := realRows(options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	all, use := slices.Concat(rows(), ofPrograms, []row{{Name: realSummary}}), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
 	for _, name := range templates {
 		text, err := os.ReadFile(name)
 		if err != nil {
