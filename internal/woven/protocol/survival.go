@@ -6,7 +6,7 @@ const (
 	ModeSurvive       = "survive"        // a member pauses while checkpoints cost too much
 	ModeSurviveAlways = "survive-always" // it pays any price
 	ModePauses        = "pauses"         // for tests: ModeSurviveAlways, but with many short pauses
-	ModeMoves         = "moves"          // for tests: ModeSurviveAlways, and each goroutine moves at each checkpoint
+	ModeMoves         = "moves"          // for tests: ModeSurviveAlways, and each goroutine is rebuilt after each operation
 )
 
 // ModeLosses has home print a line for each member that is lost while the program goes on.

@@ -26,7 +26,7 @@ func dgIsFollowed(rule *dgRule, a2 uintptr) bool {
 }
 
 // dgLeavesNothingUnseen reports whether a goroutine that makes a raw call can go on in another process later. It
-// cannot with the number of a descriptor that nobody has noted, for example.
+// cannot with the number of a descriptor that the member has not noted, for example.
 //
 //go:nosplit
 func dgLeavesNothingUnseen(trap, a2 uintptr) bool {

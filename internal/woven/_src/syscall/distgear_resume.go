@@ -66,7 +66,7 @@ func (identity *DGIdentity) IsAt(path string) bool {
 	return Stat(path, &status) == nil && status.Dev == identity.Device && status.Ino == identity.Inode
 }
 
-// DGPositionFinder returns a function that finds the position of a file which nobody is using. That function takes
+// DGPositionFinder returns a function that finds the position of a file which no goroutine uses. That function takes
 // no lock and asks no other process; it reports false if it would have to.
 func DGPositionFinder(fd int) func() (int64, bool) {
 	if d := dgDescriptorOf(fd); d != nil {
