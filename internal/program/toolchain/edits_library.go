@@ -14,6 +14,7 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("FuncOf", "defer runtime.DGSetKnowsAddresses(runtime.DGSetKnowsAddresses(true))"), // no address gets to the program
 			patch.Redirect("Value.Equal", "Pointer", "UnsafePointer"),
 			patch.AtStart("Value.Elem", "$0.dgFollow()"),
+			patch.AtStart("Value.call", "$0.dgBeforeCall()"),
 			patch.AfterVar("Value.call", "ret", "defer func() { dgDetachResults(ret) }()"),
 		},
 
@@ -31,7 +32,7 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.ReplaceMethods("Cond"),
 			patch.AddField("Cond", "", "dg dgTickets"),
 			patch.AtStart("Pool.Put", "if runtime.DGInMember() && ($0.dgReturnsHome($1) || $0.dgKeeps($1)) { return }"),
-			patch.AtStart("Pool.Get", "if runtime.DGCheckpoints { if item := $0.dgTakeKept(); item != nil { return item } }"),
+			patch.AtStart("Pool.Get", "if runtime.DGProcess > 1 { if item := $0.dgTakeKept(); item != nil { return item } }"),
 			patch.ReplaceMethods("Map"),
 			patch.AddField("Map", "", "dg dgMap"),
 		},

@@ -15,3 +15,13 @@ func dgDetachResults(results []Value) {
 		}
 	}
 }
+
+// dgBeforeCall announces what may be a raw system call, as the compiler does for the calls that it sees.
+func (v Value) dgBeforeCall() {
+	if !runtime.DGInMember() || v.flag&flagMethod != 0 {
+		return
+	}
+	if t := v.Type(); t.NumIn() >= 4 && t.NumOut() == 3 && t.Out(2).String() == "syscall.Errno" {
+		runtime.DGUpper.Effect()
+	}
+}

@@ -280,6 +280,11 @@ func DGUnshareMap(t *DGMapType, m *maps.Map) {
 	}
 }
 
+// DGRunsFinalizer reports whether the calling goroutine, and whether any, is in a finalizer or a cleanup.
+func DGRunsFinalizer() (this, any bool) {
+	return getg() == fing || getg().runningCleanups.Load(), fingStatus.Load()&fingRunningFinalizer != 0 || gcCleanups.running.Load() > 0
+}
+
 // DGHasFinalizer reports whether a finalizer or a cleanup waits for an object.
 func DGHasFinalizer(start unsafe.Pointer) (found bool) {
 	span := dgSpanOfHeap(uintptr(start))

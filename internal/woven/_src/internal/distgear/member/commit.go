@@ -145,6 +145,11 @@ func commitOutputOnly() {
 
 // commitRecordsOnly sends records that concern no memory, and wakes some processes for them.
 func commitRecordsOnly(records protocol.Writer, woken ...uint32) {
+	// The hub would take this message for the end of a large step, and apply that without its checkpoint.
+	if hubKeepsPieces {
+		commit()
+	}
+
 	if len(records) > 0 {
 		m := protocol.Message{Kind: protocol.Changes, Body: takeBody(&records)}
 		m.SetWakes(woken)

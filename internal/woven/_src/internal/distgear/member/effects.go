@@ -92,7 +92,9 @@ func LastingEffect(deed string) {
 func (upperHalf) Effect() {
 	withFamily(func(t *task, f *family) {
 		t.exposeUnlessRepeated("made a raw system call")
-		if FollowsEffects && f.rawCalls.Load() < 1<<30 {
+
+		// A wrapper with the signature of syscall.Syscall announces one call twice.
+		if FollowsEffects && !t.AtRawCall && f.rawCalls.Load() < 1<<30 {
 			f.rawCalls.Add(1)
 			t.AtRawCall, t.RawCalls = true, &f.rawCalls
 		}

@@ -122,6 +122,7 @@ func (t *task) noteEffect(why string) {
 		t.family.expose(why)
 	} else if runtime.DGCheckpoints {
 		exposeAll("a finalizer, an iterator or the standard library has had an effect in its process")
+		exposeFinalizer()
 	}
 }
 

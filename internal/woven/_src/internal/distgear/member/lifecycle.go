@@ -118,6 +118,7 @@ func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	others = without(others, process)
 	runtime.DGSetHasMembers(isHome() && len(others) > 0)
+	reports.senders = without(reports.senders, process)
 	dropFromProfile(process)
 	forgetServed(process)
 	for _, c := range table.unbuffered {

@@ -117,7 +117,7 @@ func (t *task) beginAsSuspect() {
 func acquitSuspects() {
 	suspects = filter(suspects, func(t *task) bool {
 		last := &t.family.last
-		if !t.done && last.losses > 0 && t.awaitsOthers() {
+		if !t.done && last.losses > 0 && t.awaitsOthers() && t.family.relativesWait() {
 			last.losses = 0
 			t.family.updateRecord()
 			commitNow()
@@ -131,6 +131,21 @@ func acquitSuspects() {
 
 // awaitsOthers reports whether the goroutine has done nothing but wait since its checkpoint.
 func (t *task) awaitsOthers() bool { return t.AwaitsOthers() || t.selects && t.Sleeps() }
+
+// relativesWait follows awaitsOthers for one goroutine of the family, which may wait for the one that kills.
+func (f *family) relativesWait() bool {
+	if f.live == 1 {
+		return true
+	}
+
+	waiting := 0
+	for t := running; t != nil; t = t.next {
+		if t.family == f && t.awaitsOthers() {
+			waiting++
+		}
+	}
+	return waiting == f.live
+}
 
 //go:noinline
 func lossesSoFar() int {

@@ -130,6 +130,7 @@ func serveRun(m moment, onLink bool) {
 	if onLink && survival.enabled && !isHome() {
 		reviewPause(m.now)
 		acquitSuspects()
+		reviewFinalizers(m.now)
 	}
 	makeOffers(m)
 	releaseTokens(m)

@@ -110,6 +110,11 @@ func newSite(key siteKey) *site {
 		// The standard library keeps its state in each process.
 		s.AtHome = true
 		s.housekeeping = placement.IsWithin(frame.Function, "net") || placement.IsWithin(frame.Function, "net/http")
+
+		// Handlers are the program's code, so the hub must know of their effects.
+		if FollowsEffects && (frame.Function == "net/http.(*timeoutHandler).ServeHTTP" || frame.Function == "net/http.(*Server).Serve") {
+			s.housekeeping = false
+		}
 	}
 
 	// The settings for a method like WaitGroup.Go apply to the site of its caller.

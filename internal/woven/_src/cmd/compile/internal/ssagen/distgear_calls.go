@@ -24,11 +24,12 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		return nil
 	}
 
+	if k == callNormal && !base.Flag.Std && s.dgHasBarriers() && dgMayBeSystemCall(n) {
+		s.dgCall("dgEffect")
+	}
+
 	var endCall func()
 	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC && k == callNormal {
-		if !base.Flag.Std && s.dgHasBarriers() && dgIsSystemCall(callee.Sym()) {
-			s.dgCall("dgEffect")
-		}
 		s.dgBeforeHash(callee, n)
 		endCall = s.dgAnnounceCall(callee, n)
 	}
@@ -90,5 +91,30 @@ func (s *state) dgRedirect(callee *obj.LSym) *obj.LSym {
 
 func dgIsSystemCall(sym *types.Sym) bool {
 	return (sym.Pkg.Path == "syscall" || sym.Pkg.Path == "golang.org/x/sys/unix") && strings.Contains(sym.Name, "Syscall") &&
-		!strings.HasSuffix(sym.Name, "NoError") // those only ask, as for the number of the process
+		!strings.HasSuffix(sym.Name, "NoError") // dgRedirect replaces those
+}
+
+// dgMayBeSystemCall reports whether a call may be a raw system call. A function value has no name to go by, and nor
+// has assembly that jumps into package syscall, so the signature counts too.
+func dgMayBeSystemCall(n *ir.CallExpr) bool {
+	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC {
+		name := callee.Linksym().Name // which a linkname may have changed
+		if dgIsSystemCall(callee.Sym()) || strings.HasPrefix(name, "syscall.Syscall") || strings.HasPrefix(name, "syscall.RawSyscall") {
+			return true
+		}
+		if strings.HasSuffix(name, "SyscallNoError") { // the generated wrappers only ask with it
+			return !strings.Contains(base.Ctxt.InnermostPos(n.Pos()).Filename(), "zsyscall_")
+		}
+	}
+
+	signature := n.Fun.Type()
+	if signature.NumParams() < 4 || signature.NumResults() != 3 || signature.Result(2).Type == types.Types[types.TUINTPTR] {
+		return false
+	}
+	for _, field := range signature.RecvParamsResults() {
+		if !field.Type.IsUintptr() {
+			return false
+		}
+	}
+	return true
 }

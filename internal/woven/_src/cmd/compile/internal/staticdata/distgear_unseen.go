@@ -84,6 +84,9 @@ func dgNoteValue(function *ir.Name) {
 	if target, verdict := DGJudge(function); verdict != DGHarmless {
 		DGNoteUnseen(nil, function.Sym().Pkg.Path, "uses "+target+" by linkname")
 	}
+	if sym := function.Sym(); sym.Pkg.Path == "golang.org/x/sys/unix" && strings.HasSuffix(sym.Name, "SyscallNoError") {
+		DGNoteUnseen(nil, base.Ctxt.Pkgpath, "uses unix."+sym.Name+" as a value")
+	}
 }
 
 // DGNoteAssembly judges the symbols that the assembly of the package refers to.
