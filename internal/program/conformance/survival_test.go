@@ -21,7 +21,8 @@ var strikes = flag.Int("strikes", 0, "how many members the tests of survival tak
 
 const (
 	shapeNames = "unbuffered buffered localsum twoeffects pipeline context ticker semaphore standing" +
-		" neighbours index queue barrier rwmutex heldlocks sharedmaps errgroup defers privatemaps pointerkeys syncpool nested lines"
+		" neighbours index queue barrier rwmutex heldlocks sharedmaps cache errgroup" +
+		" defers privatemaps pointerkeys syncpool recycled nested lines"
 
 	// strikesPerRun is the number of strikes after which a shape gets a new run, with other settings.
 	strikesPerRun = 50
@@ -197,13 +198,28 @@ func TestSurvival_ThreeLosses(t *testing.T) {
 			}
 		})
 	})
-	t.Run("three members", func(t *testing.T) {
-		playScene(t, "poison", func(r *run) {
-			r.Processes = 4
-			r.execute()
-			r.wantExit(protocol.ExitFatal)
-			r.wantStderr(sceneWorker + ` was lost with its process 3 times`)
+	for _, scene := range []string{"poison", "delegates"} {
+		t.Run("three members/"+scene, func(t *testing.T) {
+			playScene(t, scene, func(r *run) {
+				r.Processes, r.Spread = 4, []string{"main.runTasks"}
+				r.execute()
+				r.wantExit(protocol.ExitFatal)
+				r.wantStderr(sceneWorker + ` was lost with its process 3 times`)
+			})
 		})
+	}
+}
+
+// A goroutine that has only read during a pause resumes from before its Put, so no other may have had the item.
+func TestSurvival_APoolDuringAPause(t *testing.T) {
+	t.Parallel()
+	playScene(t, "recycles", func(r *run) {
+		r.Processes, r.Spread, r.Home, r.Env = 2, []string{"main.runTasks"}, nil, []string{"GOMAXPROCS=1"}
+
+		// On a slow machine the neighbour is still there at the loss.
+		if r.execute(); !strings.Contains(r.stderr.String(), "were paused") {
+			r.wantExit(0)
+		}
 	})
 }
 
@@ -233,11 +249,13 @@ func TestSurvival_Exposure(t *testing.T) {
 		survive launch.Survival
 		message string // empty if the program survives
 	}{
-		"default":       {"endless", launch.SurviveAuto, ""},
-		"off":           {"endless", launch.SurviveOff, sceneWorker},
-		"paused":        {"costly", launch.SurviveAuto, sceneWorker + `.*paused.*survive always`},
-		"open socket":   {"exposed", launch.SurviveAlways, sceneWorker + `.*socket`},
-		"closed socket": {"closed", launch.SurviveAuto, ""},
+		"default":        {"endless", launch.SurviveAuto, ""},
+		"off":            {"endless", launch.SurviveOff, sceneWorker},
+		"paused":         {"costly", launch.SurviveAuto, sceneWorker + `.*paused.*survive always`},
+		"cache and pool": {"consults", launch.SurviveAuto, ""},
+		"large step":     {"large step", launch.SurviveAuto, ""},
+		"open socket":    {"exposed", launch.SurviveAlways, sceneWorker + `.*socket`},
+		"closed socket":  {"closed", launch.SurviveAuto, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			playScene(t, c.scene, func(r *run) {

@@ -114,6 +114,9 @@ func (m *DGRWMutex) count(delta uint32) uint32 {
 	return known
 }
 
+// WordOfWriters returns a word that is not 0 while a writer holds m.
+func (m *DGRWMutex) WordOfWriters() unsafe.Pointer { return unsafe.Pointer(&m.state) }
+
 func (m *DGRWMutex) hasWriter() bool { return DGLoad32(unsafe.Pointer(&m.state))&dgWriter != 0 }
 
 // hasReaders may wrongly report true, for a reader that is about to back off. dgWriter is set.

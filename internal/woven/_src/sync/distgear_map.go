@@ -1,5 +1,10 @@
 package sync
 
+import (
+	"internal/distgear/member"
+	"runtime"
+)
+
 // dgMap is the Map of a woven program. Go's own is a tree of hashes, and the hash of a pointer
 // differs between processes.
 type dgMap struct {
@@ -17,8 +22,12 @@ func (m *dgMap) lock() map[any]any {
 }
 
 func (m *Map) Load(key any) (value any, ok bool) {
-	m.dg.mu.RLock()
-	defer m.dg.mu.RUnlock()
+	if runtime.DGCheckpoints && member.BeginLookup(m.dg.mu.dg()) {
+		defer member.EndLookup()
+	} else {
+		m.dg.mu.RLock()
+		defer m.dg.mu.RUnlock()
+	}
 	value, ok = m.dg.entries[key]
 	return value, ok
 }

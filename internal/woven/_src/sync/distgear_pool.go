@@ -30,7 +30,7 @@ func (p *Pool) dgReturnsHome(item any) bool {
 	}
 
 	pool, returned := p, item // copies, so that only this path moves anything to the heap
-	member.StartAtHome(func() { pool.Put(returned) })
+	member.PutAtHome(func() { pool.Put(returned) })
 	return true
 }
 

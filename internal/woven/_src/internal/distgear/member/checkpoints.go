@@ -68,7 +68,7 @@ func mayCapture() bool {
 
 	t.hasTicket = false
 	switch f := t.family; {
-	case f.tether != "" || t.site.pc == 0 || t.isRebuilt:
+	case f.tether != "" || t.site.pc == 0 || t.isRebuilt || t.looksUp != nil:
 	case t.receiving != nil || len(t.replays) > 0: // the last checkpoint covers the next operation too
 	case f.live > 1:
 		f.why = hasRelatives

@@ -67,7 +67,7 @@
 //   - families.go, timers.go, effects.go: what would be lost with a member; its timers; effects outside the program
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
-//   - files.go, pools.go: its open files; its items of a sync.Pool
+//   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
 //   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a new one
 //
 // Copies of a server:

@@ -14,13 +14,17 @@ import (
 // A pool may drop any item, and does so beyond these numbers.
 const mostKeptPools, mostKeptItems = 32, 4096
 
+// mostHomeward is the number of items that may wait for a checkpoint while home allocates others in their place.
+const mostHomeward = 8
+
 // PutIntoPool is set by package sync.
 var PutIntoPool func(pool unsafe.Pointer, item any)
 
 // pooled is a part of a task.
 type pooled struct {
-	pools   []keptItems
-	refills bool // the goroutine is in refillPools
+	pools    []keptItems
+	homeward []func() // see PutAtHome
+	refills  bool     // the goroutine is in refillPools
 }
 
 type keptItems struct {
@@ -28,10 +32,11 @@ type keptItems struct {
 	items []any
 }
 
-// KeepPooled reports whether it has taken an item in place of its pool.
+// KeepPooled reports whether it has taken an item in place of its pool. It does so during a pause too: a goroutine
+// that has only read since then still has its checkpoint.
 func KeepPooled(pool unsafe.Pointer, item any) bool {
 	t := currentTask()
-	if !runtime.DGCheckpoints || item == nil || t == nil || t.pooled.refills || t.Seen.Load() {
+	if !FollowsEffects || item == nil || t == nil || t.pooled.refills || t.Seen.Load() {
 		return false
 	}
 
@@ -44,9 +49,19 @@ func KeepPooled(pool unsafe.Pointer, item any) bool {
 	return true
 }
 
+// PutAtHome has home run a function that puts an item into a pool, with the goroutine's next checkpoint. One that
+// was taken for this alone would lie amid a task, and have all its working data.
+func PutAtHome(put func()) {
+	if t := currentTask(); t != nil && t.KeepsStep() && len(t.pooled.homeward) < mostHomeward {
+		t.pooled.homeward = append(t.pooled.homeward, put)
+	} else {
+		StartAtHome(put)
+	}
+}
+
 // TakePooled returns an item that the goroutine has kept, or nil.
 func TakePooled(pool unsafe.Pointer) (item any) {
-	if t := currentTask(); t != nil {
+	if t := currentTask(); FollowsEffects && t != nil {
 		if kept := t.pooled.find(pool); kept != nil && len(kept.items) > 0 {
 			last := len(kept.items) - 1
 			item, kept.items[last] = kept.items[last], nil
@@ -76,6 +91,11 @@ var freed struct {
 
 // free follows a checkpoint or the end of the goroutine, which holds the lock.
 func (p *pooled) free() {
+	for _, put := range p.homeward {
+		sendHome(put)
+	}
+	p.homeward = nil
+
 	for _, kept := range p.pools {
 		if len(kept.items) > 0 && len(freed.pools) < 4*mostKeptPools {
 			freed.pools = append(freed.pools, kept)

@@ -30,6 +30,7 @@ type task struct {
 	hasTicket   bool      // its family's record is the checkpoint before its present operation
 	isRebuilt   bool      // resume has yet to give it its frames
 	replays     []receipt // of its next operations, which were performed before it came here
+	looksUp     *token    // between BeginLookup and EndLookup
 	pooled      pooled
 	fileCall    fileCall
 
@@ -292,10 +293,14 @@ func StartAtHome(f func()) {
 	lock()
 	finishStep()
 	noteEffect("")
-	t := &task{state: state{run: f, site: siteAt(0, 0)}, pinned: "a call to home"}
-	t.departTo(protocol.Home)
+	sendHome(f)
 	checkpoint()
 	unlock()
+}
+
+func sendHome(f func()) {
+	t := &task{state: state{run: f, site: siteAt(0, 0)}, pinned: "a call to home"}
+	t.departTo(protocol.Home)
 }
 
 // HomeIfElsewhere returns the number of home, or 0 at home.

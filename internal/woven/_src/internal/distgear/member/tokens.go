@@ -74,6 +74,7 @@ type token struct {
 	channel *channel       // nil for a word
 	held    right
 	woken   int32 // the goroutines that a grant has woken, and that have not run yet
+	lookups int32 // the goroutines that rely on the word's value: see lookups.go
 
 	// What this process wants, and how much of that the hub knows.
 	waiters    []*tokenWaiter
@@ -209,6 +210,7 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	t.beforeSlowPath()
 	t.noteAttempt()
 	t.acquireFor(access)
+	t.awaitLookups(access)
 	advanceHorizon()
 
 	// With checkpoints, the end of the step notes a change.
@@ -221,7 +223,7 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	}
 
 	// The race mode must see every synchronisation, and the fast path would hide them.
-	if t.uses >= cacheAfter && t.recall == 0 && !settings.race {
+	if t.uses >= cacheAfter && t.recall == 0 && t.lookups == 0 && !settings.race {
 		t.cached = true
 		t.openFastPath()
 	}
@@ -415,8 +417,8 @@ func releaseTokens(m moment) {
 	})
 }
 
-// releaseIfDue reports whether the token lingers, which is to stay only for its tenure. Any other
-// token that stays is reviewed at its next use.
+// releaseIfDue reports whether the token lingers, which is to stay only for its tenure or for lookups. Any
+// other token that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
 	if t.lock != noLock {
 		return t.releaseLockIfDue(m)
@@ -426,6 +428,9 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	}
 	if t.held == noRight || t.object.isFreed() {
 		return false
+	}
+	if t.lookups > 0 {
+		return t.recall != 0 // EndLookup has service run
 	}
 
 	// A channel that processes take turns with goes back unasked, which saves the next one the recall.

@@ -6,10 +6,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
+	"reflect"
+	"runtime"
 	"strings"
+	"sync"
 	"syscall"
+	"text/template"
 	"time"
 )
 
@@ -18,6 +23,9 @@ var (
 	done    = make(chan bool)
 	server  string // the address of main's HTTP server
 	client  = &http.Client{Timeout: time.Hour}
+
+	rawCall = syscall.Syscall
+	guard   sync.Mutex
 )
 
 // play runs a scene in a goroutine, which begins in a member. The file "data" holds "abcdef".
@@ -150,6 +158,36 @@ var scenes = map[string]func(){
 		syscall.Syscall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
 		die()
 	},
+	"raw call by value": func() {
+		rawCall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
+		die()
+	},
+	"raw call by reflection": func() {
+		zero := reflect.ValueOf(uintptr(0))
+		reflect.ValueOf(rawCall).Call([]reflect.Value{reflect.ValueOf(uintptr(syscall.SYS_SCHED_YIELD)), zero, zero, zero})
+		die()
+	},
+	"earlier wrapped call": func() {
+		rawCall = func(trap, a, b, c uintptr) (uintptr, uintptr, syscall.Errno) { return syscall.Syscall(trap, a, b, c) }
+		rawCall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
+		dieAfterCheckpoint()
+	},
+	"finalizer with a lock": func() {
+		runtime.SetFinalizer(new([4]int), func(*[4]int) {
+			guard.Lock()
+			defer guard.Unlock()
+			time.Sleep(time.Hour)
+		})
+		for guard.TryLock() {
+			guard.Unlock()
+			runtime.GC()
+		}
+		dieAfterCheckpoint()
+	},
+	"template with a method": func() {
+		check(template.Must(template.New("").Parse("{{.Hours}}\n")).Execute(os.Stdout, time.Hour))
+		dieAfterCheckpoint()
+	},
 	"unknown descriptor": func() {
 		syscall.Syscall(syscall.SYS_EVENTFD2, 0, 0, 0)
 		dieAfterCheckpoint()
@@ -224,6 +262,11 @@ var scenes = map[string]func(){
 		fetch()
 		synchronise()
 		fetch()
+		die()
+	},
+	"handler": func() {
+		handler := func(http.ResponseWriter, *http.Request) { check(syscall.Mkdir("once", 0o700)) }
+		http.TimeoutHandler(http.HandlerFunc(handler), time.Hour, "").ServeHTTP(httptest.NewRecorder(), new(http.Request))
 		die()
 	},
 	"connection": func() {

@@ -26,10 +26,10 @@ var shapes = map[string]func(){
 	"semaphore": semaphores, "standing": standing,
 
 	"neighbours": neighbours, "index": atomicIndex, "queue": lockedQueue, "barrier": barrier, "rwmutex": readersAndWriters,
-	"heldlocks": heldLocks, "sharedmaps": sharedMaps, "errgroup": limitedGroup,
+	"heldlocks": heldLocks, "sharedmaps": sharedMaps, "cache": sharedCache, "errgroup": limitedGroup,
 
 	"defers": defers, "privatemaps": privateMaps, "pointerkeys": pointerKeys, "syncpool": pooledBuffers,
-	"nested": nested, "lines": printedLines,
+	"recycled": recycledBuffers, "nested": nested, "lines": printedLines,
 }
 
 var (

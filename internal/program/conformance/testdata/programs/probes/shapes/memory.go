@@ -189,6 +189,50 @@ func sharedMaps() {
 	fmt.Println(sums, own)
 }
 
+// sharedCache reads a sync.Map while others make it grow. An entry is there once its task counts as stored.
+func sharedCache() {
+	var cache sync.Map
+	var stored [tasks]atomic.Bool
+	queue, results := feed(tasks), make(chan result)
+
+	printResults(results, start(func(int) {
+		for task := range queue {
+			cache.Store(task, &result{task, value(task)})
+			stored[task].Store(true)
+			for other := range tasks {
+				isDue := stored[other].Load()
+				if entry, found := cache.Load(other); isDue && !found || found && entry.(*result).task != other {
+					fmt.Println("task", other, "has the entry", entry)
+				}
+			}
+
+			entry, _ := cache.Load(task)
+			results <- *entry.(*result)
+		}
+	}))
+}
+
+// recycledBuffers has workers put back main's buffers amid their tasks. Main overwrites each one that it gets.
+func recycledBuffers() {
+	buffers := &sync.Pool{New: func() any { return new([64]int) }}
+	queue, results := make(chan *[64]int), make(chan result, tasks)
+	wait := start(func(int) {
+		for buffer := range queue {
+			task := buffer[0]
+			buffers.Put(buffer)
+			results <- result{task, value(task)}
+		}
+	})
+
+	for task := range tasks {
+		buffer := buffers.Get().(*[64]int)
+		buffer[0] = task
+		queue <- buffer
+	}
+	close(queue)
+	printResults(results, wait)
+}
+
 func limitedGroup() {
 	group, ctx := errgroup.WithContext(context.Background())
 	group.SetLimit(workers)

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -12,17 +14,21 @@ import (
 
 // A scene brings a worker into one state, in which the test takes its member away or adds one.
 var scenes = map[string]func(){
-	"computes": func() { oneTask(func() { announce(); compute(longTask) }) },
-	"sleeps":   func() { oneTask(func() { announce(); time.Sleep(longTask) }) },
-	"endless":  func() { oneTask(func() { stayIn(announce()) }) },
-	"waits":    func() { oneTask(func() { announce(); <-released }) },
-	"listens":  func() { oneTask(func() { defer listen().Close(); announce(); time.Sleep(longTask) }) },
-	"exposed":  func() { oneTask(func() { defer listen().Close(); stayIn(announce()) }) },
-	"closed":   func() { oneTask(func() { listen().Close(); stayIn(announce()) }) },
-	"poison":   func() { oneTask(func() { announce(); killMember() }) },
-	"costly":   func() { oneTask(func() { overspend(); stayIn(announce()) }) },
-	"calms":    func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
-	"joins":    growingPool,
+	"computes":   func() { oneTask(func() { announce(); compute(longTask) }) },
+	"sleeps":     func() { oneTask(func() { announce(); time.Sleep(longTask) }) },
+	"endless":    func() { oneTask(func() { stayIn(announce()) }) },
+	"waits":      func() { oneTask(func() { announce(); <-released }) },
+	"listens":    func() { oneTask(func() { defer listen().Close(); announce(); time.Sleep(longTask) }) },
+	"exposed":    func() { oneTask(func() { defer listen().Close(); stayIn(announce()) }) },
+	"closed":     func() { oneTask(func() { listen().Close(); stayIn(announce()) }) },
+	"poison":     func() { oneTask(func() { announce(); killMember() }) },
+	"costly":     func() { oneTask(func() { overspend(); stayIn(announce()) }) },
+	"calms":      func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
+	"consults":   consultingTask,
+	"delegates":  func() { oneTask(func() { announce(); killMemberByHelper() }) },
+	"large step": largeStep,
+	"recycles":   func() { oneTask(recycleDuringPause) },
+	"joins":      growingPool,
 }
 
 const longTask = 200 * time.Millisecond
@@ -31,6 +37,9 @@ var (
 	home     = os.Getpid()
 	counter  atomic.Int32
 	released = make(chan struct{}) // closed at the end of the input
+
+	published *[8]int
+	items     sync.Pool
 )
 
 // oneTask prints in which process a worker has finished a task.
@@ -76,6 +85,21 @@ func overspend() {
 	}
 }
 
+// consultingTask uses a cache and a pool of main's while it has so much private memory that one checkpoint would
+// begin a pause.
+func consultingTask() {
+	cache, pool, buffer := new(sync.Map), new(sync.Pool), new([64]int)
+	cache.Store("key", 1)
+
+	oneTask(func() {
+		private := bytes.Repeat([]byte{1}, 40<<20)
+		index, _ := cache.Load("key")
+		pool.Put(buffer)
+		counter.Add(int32(private[index.(int)]))
+		stayIn(announce())
+	})
+}
+
 // workCalmlyIn is stayIn with a synchronisation now and then.
 func workCalmlyIn(process int) {
 	for os.Getpid() == process {
@@ -100,8 +124,67 @@ func killMember() {
 	}
 }
 
+// killMemberByHelper only waits. The map keeps its helper in its family.
+func killMemberByHelper() {
+	<-released
+	var helper sync.WaitGroup
+	delays := map[int]time.Duration{0: longTask}
+	helper.Go(func() {
+		if time.Sleep(delays[0]); os.Getpid() != home {
+			syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		}
+	})
+	helper.Wait()
+}
+
+// largeStep writes more than fits into one message just before its process first receives from a channel.
+func largeStep() {
+	numbers, queue := make([]int, 50_000), make(chan int, 1)
+	queue <- 0
+
+	oneTask(func() {
+		published = new([8]int)
+		for i := range numbers {
+			numbers[i] += i + 1
+		}
+		first := <-queue
+		if stayIn(announce()); numbers[first] != 1 {
+			panic("the step was lost or repeated")
+		}
+	})
+}
+
+// recycleDuringPause reads a shared item and puts it into a pool, while a neighbour keeps the checkpoints paused.
+// The neighbour overwrites what it finds in the pool, and ends.
+func recycleDuringPause() {
+	item := &[8]int{42}
+	published = item
+	go spoilItems()
+	process := os.Getpid()
+	counter.Add(1)
+
+	time.Sleep(2 * longTask)
+	if item[0] != 42 {
+		panic("the item was overwritten before its Put")
+	}
+	if items.Put(item); os.Getpid() == process {
+		time.Sleep(4 * longTask)
+		syscall.Kill(process, syscall.SIGKILL)
+	}
+}
+
+func spoilItems() {
+	time.Sleep(longTask / 2)
+	for began := time.Now(); time.Since(began) < 3*longTask; {
+		counter.Add(1)
+	}
+	if item, found := items.Get().(*[8]int); found {
+		item[0] = -1
+	}
+}
+
 // growingPool runs until all its workers have begun. Then it reads the id of a process, and runs
-// until that process has done a task.
+// until that process has done many tasks. No worker may leave it again.
 func growingPool() {
 	type report struct{ worker, count, process int }
 	queue, reports := make(chan int, 2*workers), make(chan report)
@@ -116,7 +199,7 @@ func growingPool() {
 		}()
 	}
 
-	counts := map[int]int{}
+	counts, places, joiner := map[int]int{}, map[int]int{}, -1
 	next := func() (process int) {
 		for len(queue) < workers {
 			queue <- 0
@@ -125,6 +208,10 @@ func growingPool() {
 		if counts[r.worker]++; counts[r.worker] != r.count {
 			fmt.Println("wrong count:", r, counts)
 		}
+		if places[r.worker] == joiner && r.process != joiner {
+			fmt.Println("a worker has left the new member")
+		}
+		places[r.worker] = r.process
 		return r.process
 	}
 	for len(counts) < workers {
@@ -133,7 +220,10 @@ func growingPool() {
 	fmt.Println("running")
 
 	input.Scan()
-	for joiner, _ := strconv.Atoi(input.Text()); next() != joiner; {
+	joiner, _ = strconv.Atoi(input.Text())
+	for range 100 {
+		for next() != joiner {
+		}
 	}
 	fmt.Println("the new member works")
 }

@@ -1,0 +1,73 @@
+package member
+
+// This file lets a member look into a shared sync.Map without a checkpoint. Programs consult such caches amid their
+// tasks, when they have the most private objects, and a read lock would copy all those twice.
+//
+// A lookup changes no shared word, so a loss leaves nothing of it. It keeps writers out by the word that each of
+// them must change first: while a token has lookups, it stays in this process and its word does not change.
+
+import (
+	"internal/runtime/atomic"
+	"runtime"
+)
+
+// lookupCost is for taking the lock twice, which a read lock during a pause does not need.
+const lookupCost = 150
+
+// writersBehindLookups has the semaphores of the goroutines in awaitLookups.
+var writersBehindLookups []*uint32
+
+// BeginLookup reports whether the caller may read what a lock guards until EndLookup. Otherwise it must take the lock.
+func BeginLookup(guard *runtime.DGRWMutex) bool {
+	word := guard.WordOfWriters()
+	if !Survives() || !runtime.DGIsShared(word) {
+		return false
+	}
+
+	lock()
+	defer unlock()
+	t := tokenOfWord(word)
+	t.acquireFor(runtime.DGRead)
+	if charge(lookupCost); !runtime.DGCheckpoints || allowance() < 0 && pauseIfCostly() {
+		return false
+	}
+
+	// Lookups must not starve a writer. One that took the word for private has not asked for the token.
+	if atomic.Load((*uint32)(word)) != 0 || t.recall != 0 || len(writersBehindLookups) > 0 || t.object.sharedSinceFence() {
+		return false
+	}
+
+	advanceHorizon()
+	t.lookups++
+	currentTask().looksUp = t
+	return true
+}
+
+// EndLookup lets writers go on.
+func EndLookup() {
+	lock()
+	defer unlock()
+
+	t := currentTask().looksUp
+	currentTask().looksUp = nil
+	if t.lookups--; t.lookups > 0 {
+		return
+	}
+
+	for _, semaphore := range writersBehindLookups {
+		runtime.DGUnpark(semaphore)
+	}
+	if writersBehindLookups = nil; t.recall != 0 {
+		serviceNow()
+	}
+}
+
+// awaitLookups follows acquireFor, and may release the lock too.
+func (t *token) awaitLookups(access runtime.DGAccess) {
+	for t.lookups > 0 && access != runtime.DGRead {
+		semaphore := new(uint32)
+		writersBehindLookups = append(writersBehindLookups, semaphore)
+		park(semaphore)
+		t.acquireFor(access)
+	}
+}
