@@ -193,6 +193,9 @@ func (f *family) reasonOfExposure() string {
 
 // listSeenFamilies adds to the draft the families that have become exposed, and takes out their checkpoints.
 func listSeenFamilies() {
+	if FollowsEffects && !runtime.DGCheckpoints {
+		exposeFinalizer()
+	}
 	if runtime.DGEffectNoted.Load() {
 		runtime.DGEffectNoted.Store(false)
 		for f := range families {

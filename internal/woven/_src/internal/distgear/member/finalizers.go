@@ -38,11 +38,12 @@ func runFinalizers() {
 // They go on nowhere after a loss, and might leave a lock locked or a change half made.
 var finalizing *family
 
-// exposeFinalizer precedes an effect of a goroutine that has no family.
+// exposeFinalizer precedes an effect of a goroutine that has no family. During a pause effects are not seen, so each
+// commit calls it, and any finalizer that runs counts.
 func exposeFinalizer() {
-	if this, _ := runtime.DGRunsFinalizer(); this && finalizing == nil {
+	if this, any := runtime.DGRunsFinalizer(); (this || any && !runtime.DGCheckpoints) && finalizing == nil {
 		finalizing = newSeenFamily("a finalizer or cleanup")
-		finalizing.live, finalizing.tether = 1, "it has changed shared state and has not returned"
+		finalizing.live, finalizing.tether = 1, "it may have changed shared state, and has not returned"
 		wakeAt(runtime.DGNow() + soon)
 	}
 }

@@ -163,6 +163,7 @@ func misplaced(owner uint32, what string) {
 		t.site.keepAtHome("it uses " + what)
 		t.site.Live-- // it will never finish here
 		t.delist()
+		t.endLookup()
 		t.state = t.family.last
 		t.ticket = 0
 		t.departTo(owner)

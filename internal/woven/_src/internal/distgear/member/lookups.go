@@ -46,10 +46,17 @@ func BeginLookup(guard *runtime.DGRWMutex) bool {
 // EndLookup lets writers go on.
 func EndLookup() {
 	lock()
-	defer unlock()
+	currentTask().endLookup()
+	unlock()
+}
 
-	t := currentTask().looksUp
-	currentTask().looksUp = nil
+func (reader *task) endLookup() {
+	t := reader.looksUp
+	if t == nil {
+		return
+	}
+
+	reader.looksUp = nil
 	if t.lookups--; t.lookups > 0 {
 		return
 	}

@@ -152,6 +152,7 @@ func reviewPause(now int64) {
 // resumeCheckpoints ends a pause. During that, families may have passed each other objects that no commit has met.
 // So the next checkpoint of each shares all that it leads to.
 func resumeCheckpoints() {
+	exposeFinalizer()
 	runtime.DGSwitchCheckpoints(true)
 	for f := range families {
 		if f.seen.Load() {
