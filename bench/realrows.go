@@ -30,6 +30,7 @@ type realProgram struct {
 	Name, What   string
 	Dir, Package string
 	Args         []string
+	ShortArgs    []string
 	Stdin        string
 	MaxCPU       float64
 	Moves        bool

@@ -229,9 +229,15 @@ func innermostProcess(pid string) string {
 	return pid
 }
 
-// strikeTrial runs the program sp.Count times for each round, while its members are lost. A run that
+// strikeTrial runs the program until it has lost sp.Count members for each round. A run that
 // names its loss counts against the share of right ones. Any other failure leaves no figure.
 func (p *realProgram) strikeTrial(sp spec, o options) (map[string]float64, error) {
+	if p.ShortArgs != nil {
+		short := *p
+		short.Args, short.digest = p.ShortArgs, nil
+		p = &short
+	}
+
 	calm, err := p.trial(sp, o)
 	if err != nil {
 		return nil, err
@@ -240,10 +246,16 @@ func (p *realProgram) strikeTrial(sp spec, o options) (map[string]float64, error
 	if err != nil {
 		return nil, err
 	}
-	command = slices.Replace(command, 1, 4, "strike", fmt.Sprintf("%fs", calm["seconds"])) // in place of "run 2 1"
+	command = slices.Replace(command, 1, 4, "strike", "") // in place of "run 2 1"
 
 	var right, ended, strikes float64
-	for int(right+ended) < sp.Count*o.N {
+	for run := 0; int(strikes+ended) < sp.Count*o.N; run++ {
+		if run == sp.Count && strikes+ended == 0 {
+			return nil, errors.New("no member gets work")
+		}
+
+		// A strike may come at any time, but most runs must leave time for the second.
+		command[2] = fmt.Sprintf("%fs", calm["seconds"]/[]float64{1, 2, 4}[run%3])
 		switch v, digest, err := timeProgram(command, stdin); {
 		case err != nil && strings.Contains(err.Error(), "was lost"):
 			fmt.Fprintln(os.Stderr, p.Name+":", err)

@@ -6,7 +6,7 @@
 //	launcher weave OUTPUT PACKAGE                       build a woven program
 //	launcher run PROCESSES PROCESSORS BINARY [ARGS]     run it, or a plain one as one process
 //	launcher observe PROCESSES SPREAD BINARY [ARGS]     run it on any processors, and report on its hub
-//	launcher strike DURATION BINARY [ARGS]              run it, and take two members away within that time
+//	launcher strike DURATION BINARY [ARGS]              run it, and take two members away, each within that time
 //
 // The flags -survive-off and -explain may stand before run and strike.
 // PROCESSORS is the number for each process. The hub runs in the launcher, on any processor.

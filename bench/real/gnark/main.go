@@ -3,6 +3,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 
 	"github.com/consensys/gnark-crypto/ecc"
@@ -12,9 +13,11 @@ import (
 	"github.com/distgear/distgear/bench/real/workload"
 )
 
-const size = 1 << 15
-
 func main() {
+	var size int
+	flag.IntVar(&size, "points", 1<<15, "the number of points")
+	flag.Parse()
+
 	random := workload.Bytes(size * fr.Bytes)
 	scalars := make([]fr.Element, size)
 	for i := range scalars {

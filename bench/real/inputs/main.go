@@ -29,7 +29,9 @@ func main() {
 	case "javascript":
 		writeJavaScript(path)
 	case "gosource":
-		writeGo(path)
+		writeGo(path, 200)
+	case "shortgosource":
+		writeGo(path, 80)
 	default:
 		log.Fatalf("there is no input %q", name)
 	}
@@ -94,9 +96,9 @@ func writeJavaScript(dir string) {
 	}
 }
 
-// writeGo writes a module of 200 files that are not formatted.
-func writeGo(dir string) {
-	const files, functions = 200, 60
+// writeGo writes a module of files that are not formatted.
+func writeGo(dir string, files int) {
+	const functions = 60
 	word := newWords()
 
 	writeFile(filepath.Join(dir, "go.mod"), []byte("module input\n\ngo 1.25\n"))
