@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -249,14 +250,18 @@ func (p *realProgram) strikeTrial(sp spec, o options) (map[string]float64, error
 	command = slices.Replace(command, 1, 4, "strike", "") // in place of "run 2 1"
 
 	var right, ended, strikes float64
+	length := calm["seconds"]
 	for run := 0; int(strikes+ended) < sp.Count*o.N; run++ {
 		if run == sp.Count && strikes+ended == 0 {
 			return nil, errors.New("no member gets work")
 		}
 
 		// A strike may come at any time, but most runs must leave time for the second.
-		command[2] = fmt.Sprintf("%fs", calm["seconds"]/[]float64{1, 2, 4}[run%3])
-		switch v, digest, err := timeProgram(command, stdin); {
+		command[2] = fmt.Sprintf("%fs", length/[]float64{1, 2, 4, 8}[run%4])
+		v, digest, err := timeProgram(command, stdin)
+		length = cmp.Or(v["seconds"], length) // the machine's load may change
+
+		switch {
 		case err != nil && strings.Contains(err.Error(), "was lost"):
 			fmt.Fprintln(os.Stderr, p.Name+":", err)
 			ended++
