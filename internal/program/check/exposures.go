@@ -114,7 +114,7 @@ func (x *index) isOnlyStream(e ast.Expr, depth int) bool {
 // needsCheckpoint reports whether node has an effect on other goroutines, if its object is shared.
 func (x *index) needsCheckpoint(node ast.Node) bool {
 	if loop, ok := node.(*ast.RangeStmt); ok {
-		return is[*types.Chan](x.typeOf(loop.X).Underlying())
+		return is[*types.Chan](coreOf(x.typeOf(loop.X)))
 	}
 
 	name := x.calleeName(node)
@@ -131,8 +131,23 @@ func (x *index) rangesOverUnstableMap(loop *ast.RangeStmt) bool {
 	if call, ok := over.(*ast.CallExpr); ok && x.isCall(call, "maps.All", "maps.Keys", "maps.Values") {
 		over = call.Args[0]
 	}
-	t, ok := x.typeOf(over).Underlying().(*types.Map)
+	t, ok := coreOf(x.typeOf(over)).(*types.Map)
 	return ok && (mayHoldPointer(t.Key()) || !x.isFreshMap(over, 0))
+}
+
+// coreOf returns the underlying type of what a loop ranges over. All terms of a type parameter have the same.
+func coreOf(t types.Type) types.Type {
+	switch t := t.Underlying().(type) {
+	case *types.Union:
+		return coreOf(t.Term(0).Type())
+	case *types.Interface:
+		for embedded := range t.EmbeddedTypes() {
+			if core := coreOf(embedded); !types.IsInterface(core) {
+				return core
+			}
+		}
+	}
+	return t.Underlying()
 }
 
 // isFreshMap reports whether the function around e has made that map, itself or by a call.

@@ -259,7 +259,7 @@ func (j *survivalChecker) noteLoop(c *conduct, loop *ast.RangeStmt) {
 	if j.rangesOverUnstableMap(loop) {
 		c.mapLoops = append(c.mapLoops, loop)
 	}
-	if !is[*types.Signature](j.typeOf(loop.X).Underlying()) {
+	if !is[*types.Signature](coreOf(j.typeOf(loop.X))) {
 		return
 	}
 
