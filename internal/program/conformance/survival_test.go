@@ -186,6 +186,16 @@ func TestSurvival_AJoinerGetsWorkers(t *testing.T) {
 	}
 }
 
+func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
+	playScene(t, "descriptors", func(r *run) {
+		r.Processes, r.Env = 1, []string{"GOMAXPROCS=1"}
+		l := r.goLive()
+		l.readLine()
+		l.addMember()
+		l.wantRest("")
+	})
+}
+
 // A goroutine that kills its member ends the program at the third time, and not before.
 func TestSurvival_ThreeLosses(t *testing.T) {
 	t.Run("two members", func(t *testing.T) {

@@ -17,6 +17,7 @@ func init() {
 // dgRequireHere precedes Fd. It ends the program if the file's descriptor belongs to another process, unless
 // it can return a duplicate.
 func (f *File) dgRequireHere() (duplicate uintptr, ok bool) {
+	runtime.DGNoteDescriptor()
 	if f == nil {
 		return 0, false
 	}

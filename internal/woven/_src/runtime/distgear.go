@@ -277,6 +277,7 @@ func DGOnlyThisProcess(function string) {
 
 // dgEffect precedes what may have effects that nothing watches.
 func dgEffect() {
+	DGNoteDescriptor()
 	if DGInMember() {
 		DGUpper.Effect()
 	}

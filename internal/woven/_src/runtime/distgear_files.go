@@ -27,3 +27,12 @@ func DGTakeRawCall(isFollowed bool) {
 		}
 	}
 }
+
+// DGNoteDescriptor precedes what may give the number of a descriptor to the program, or take one.
+//
+//go:nosplit
+func DGNoteDescriptor() {
+	if task := getg().dg.task; task != nil {
+		task.MayHoldDescriptor = true
+	}
+}

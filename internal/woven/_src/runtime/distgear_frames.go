@@ -266,6 +266,18 @@ func DGMadeMethodTables(known uintptr) (made []uintptr, count uintptr) {
 	return made, count
 }
 
+// DGMethodTablesAmong returns the method tables whose addresses are among some words.
+func DGMethodTablesAmong(words map[uintptr]bool) (tables []*abi.ITab) {
+	lock(&itabLock)
+	iterate_itabs(func(table *itab) {
+		if table.Fun[0] != 0 && words[uintptr(unsafe.Pointer(table))] {
+			tables = append(tables, table)
+		}
+	})
+	unlock(&itabLock)
+	return tables
+}
+
 // DGMethodTable is DGItab, but returns nil for a type that lacks a method. A dead word may name such a table.
 func DGMethodTable(inter *abi.InterfaceType, t *abi.Type) *abi.ITab { return getitab(inter, t, true) }
 

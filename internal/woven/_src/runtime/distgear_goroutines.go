@@ -21,6 +21,9 @@ type DGTask struct {
 	AtRawCall bool
 	RawCalls  *atomic.Int32
 
+	// MayHoldDescriptor is set once the goroutine's own code may have had the number of a descriptor.
+	MayHoldDescriptor bool
+
 	dgMeasurement
 
 	g             *g

@@ -349,12 +349,16 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 		case kindString:
 			s.bytes += int64(min((*stringHeader)(p).length, mostOfString))
 		case kindMethods:
-			// The goroutine may call any method of the interface.
 			if table := *(**abi.ITab)(p); table != nil && s.thorough {
-				for _, method := range unsafe.Slice(&table.Fun[0], len(table.Inter.Methods)) {
-					s.followCode(method)
-				}
+				s.followMethods(table)
 			}
 		}
 	})
+}
+
+// followMethods follows all methods of an interface, since the goroutine may call any.
+func (s *anchorSearch) followMethods(table *abi.ITab) {
+	for _, method := range unsafe.Slice(&table.Fun[0], len(table.Inter.Methods)) {
+		s.followCode(method)
+	}
 }

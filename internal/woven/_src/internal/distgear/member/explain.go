@@ -172,6 +172,8 @@ func (s *site) obstacle() (obstacle, advice string) {
 	verdict, counts := s.Verdict()
 	every := func(n int64) string { return ", once in " + duration(counts.Work/max(n, 1)) + " of work" }
 	switch {
+	case !s.Held && s.wasAskedToMove:
+		return "its goroutines were running when a member joined, and could not leave home", "start the members first"
 	case !s.Held && s.Arrived() > 0:
 		return "no more of its goroutines ran at once than home has processors",
 			"start one for each of runtime.GOMAXPROCS(0), or use -spread " + s.place

@@ -189,7 +189,8 @@ func destinationFromHome() uint32 {
 		t.Summon()
 	}
 
-	if runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound != "" {
+	t.site.wasAskedToMove = t.site.wasAskedToMove || to != 0
+	if t.MayHoldDescriptor || runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound != "" {
 		return 0
 	}
 	return to
@@ -208,9 +209,7 @@ func moveFromHome(to uint32) {
 	if !search.followCallers() {
 		return
 	}
-	for _, p := range runtime.DGCaptured.Pointers {
-		search.follow(p)
-	}
+	search.followFrames(&runtime.DGCaptured)
 	if search.visitPending(); !search.allowsMove() {
 		const searchShare = 64 // of the time, which searches in vain may take
 		balanceAt = max(balanceAt, runtime.DGNow()+searchShare*search.time())
@@ -228,6 +227,21 @@ func moveFromHome(to uint32) {
 		t.moveTo(to, captured)
 	}
 	t.site.debts = nil
+}
+
+// followFrames follows the pointers on a stack, and the methods of its interfaces, which stack maps do not mark.
+func (s *anchorSearch) followFrames(frames *runtime.DGFrames) {
+	for _, p := range frames.Pointers {
+		s.follow(p)
+	}
+
+	words := map[uintptr]bool{}
+	for _, word := range frames.Words {
+		words[word] = true
+	}
+	for _, table := range runtime.DGMethodTablesAmong(words) {
+		s.followMethods(table)
+	}
 }
 
 // followCallers follows the code of the goroutine's frames. It reports false within the standard library, whose

@@ -33,6 +33,7 @@ type site struct {
 
 	// What the searches for anchors have found; see anchors.go.
 	heaviest        string // what was too costly to share
+	wasAskedToMove  bool   // a new member could have had one of its running goroutines
 	usesDescriptors bool   // its code may ask for the descriptor of a file
 	readsMappings   bool   // one of its goroutines has led to a read-only mapping
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach

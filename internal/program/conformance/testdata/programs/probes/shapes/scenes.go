@@ -14,21 +14,22 @@ import (
 
 // A scene brings a worker into one state, in which the test takes its member away or adds one.
 var scenes = map[string]func(){
-	"computes":   func() { oneTask(func() { announce(); compute(longTask) }) },
-	"sleeps":     func() { oneTask(func() { announce(); time.Sleep(longTask) }) },
-	"endless":    func() { oneTask(func() { stayIn(announce()) }) },
-	"waits":      func() { oneTask(func() { announce(); <-released }) },
-	"listens":    func() { oneTask(func() { defer listen().Close(); announce(); time.Sleep(longTask) }) },
-	"exposed":    func() { oneTask(func() { defer listen().Close(); stayIn(announce()) }) },
-	"closed":     func() { oneTask(func() { listen().Close(); stayIn(announce()) }) },
-	"poison":     func() { oneTask(func() { announce(); killMember() }) },
-	"costly":     func() { oneTask(func() { overspend(); stayIn(announce()) }) },
-	"calms":      func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
-	"consults":   consultingTask,
-	"delegates":  func() { oneTask(func() { announce(); killMemberByHelper() }) },
-	"large step": largeStep,
-	"recycles":   func() { oneTask(recycleDuringPause) },
-	"joins":      growingPool,
+	"computes":    func() { oneTask(func() { announce(); compute(longTask) }) },
+	"sleeps":      func() { oneTask(func() { announce(); time.Sleep(longTask) }) },
+	"endless":     func() { oneTask(func() { stayIn(announce()) }) },
+	"waits":       func() { oneTask(func() { announce(); <-released }) },
+	"listens":     func() { oneTask(func() { defer listen().Close(); announce(); time.Sleep(longTask) }) },
+	"exposed":     func() { oneTask(func() { defer listen().Close(); stayIn(announce()) }) },
+	"closed":      func() { oneTask(func() { listen().Close(); stayIn(announce()) }) },
+	"poison":      func() { oneTask(func() { announce(); killMember() }) },
+	"costly":      func() { oneTask(func() { overspend(); stayIn(announce()) }) },
+	"calms":       func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
+	"consults":    consultingTask,
+	"delegates":   func() { oneTask(func() { announce(); killMemberByHelper() }) },
+	"large step":  largeStep,
+	"recycles":    func() { oneTask(recycleDuringPause) },
+	"descriptors": poolWithDescriptors,
+	"joins":       growingPool,
 }
 
 const longTask = 200 * time.Millisecond

@@ -30,6 +30,9 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 
 	var endCall func()
 	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC && k == callNormal {
+		if !base.Flag.Std && s.dgHasBarriers() && dgMayTakeDescriptor(callee.Sym()) {
+			s.dgCall("DGNoteDescriptor")
+		}
 		s.dgBeforeHash(callee, n)
 		endCall = s.dgAnnounceCall(callee, n)
 	}
@@ -87,6 +90,15 @@ func (s *state) dgRedirect(callee *obj.LSym) *obj.LSym {
 		return dgRuntimeFunc("dg_" + name)
 	}
 	return callee
+}
+
+// dgMayTakeDescriptor reports whether a function is one of package syscall, but for methods and the likes of Getpid.
+func dgMayTakeDescriptor(sym *types.Sym) bool {
+	switch sym.Name {
+	case "rawSyscallNoError", "Getpid", "Getenv", "Environ", "Getpagesize":
+		return false
+	}
+	return sym.Pkg.Path == "syscall" && !strings.Contains(sym.Name, ".")
 }
 
 func dgIsSystemCall(sym *types.Sym) bool {
