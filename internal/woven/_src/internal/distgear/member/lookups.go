@@ -50,21 +50,21 @@ func EndLookup() {
 	unlock()
 }
 
-func (reader *task) endLookup() {
-	t := reader.looksUp
-	if t == nil {
+func (t *task) endLookup() {
+	held := t.looksUp
+	if held == nil {
 		return
 	}
 
-	reader.looksUp = nil
-	if t.lookups--; t.lookups > 0 {
+	t.looksUp = nil
+	if held.lookups--; held.lookups > 0 {
 		return
 	}
 
 	for _, semaphore := range writersBehindLookups {
 		runtime.DGUnpark(semaphore)
 	}
-	if writersBehindLookups = nil; t.recall != 0 {
+	if writersBehindLookups = nil; held.recall != 0 {
 		serviceNow()
 	}
 }
