@@ -55,18 +55,21 @@ func withFamily(f func(*task, *family)) {
 // Effect precedes what a goroutine does outside the program, with no synchronisation in between. The deed
 // continues "it has". Effect returns once the hub knows that the goroutine must not go on from an earlier point.
 func Effect(deed string) {
+	finalizerEffect(deed)
 	withFamily(func(t *task, _ *family) { t.exposeUnlessRepeated(deed) })
 }
 
 // FileEffect is Effect for a change of home's files, which the setting repeat does not waive. A member that is
 // cut off may run on, and would overwrite what its goroutine has since written elsewhere.
 func FileEffect(deed string) {
+	untrackedFileEffect(deed)
 	withFamily(func(_ *task, f *family) { f.exposeAtHub(deed) })
 }
 
 // BeginEffect is Effect for a function that may synchronise first, or that leaves the effect to a goroutine of the
 // standard library. The family takes no checkpoint until EndEffect.
 func BeginEffect(deed string) {
+	finalizerEffect(deed)
 	withFamily(func(t *task, f *family) {
 		f.underWay++
 		t.exposeUnlessRepeated(deed)
@@ -80,6 +83,7 @@ func EndEffect() {
 
 // LastingEffect is Effect for a deed whose consequences are not followed. The family takes no more checkpoints.
 func LastingEffect(deed string) {
+	finalizerEffect(deed)
 	withFamily(func(t *task, f *family) {
 		if f.tether == "" {
 			f.tether = describeDeed(deed)
@@ -90,8 +94,10 @@ func LastingEffect(deed string) {
 
 // Effect precedes a raw system call of the program, whose number is not known yet.
 func (upperHalf) Effect() {
+	const deed = "made a raw system call"
+	finalizerEffect(deed)
 	withFamily(func(t *task, f *family) {
-		t.exposeUnlessRepeated("made a raw system call")
+		t.exposeUnlessRepeated(deed)
 
 		// A wrapper with the signature of syscall.Syscall announces one call twice.
 		if FollowsEffects && !t.AtRawCall && f.rawCalls.Load() < 1<<30 {
@@ -199,6 +205,7 @@ func Pin(descriptor int) {
 
 // UseDescriptor is Effect for a descriptor of this process, which any goroutine may have opened.
 func UseDescriptor(descriptor int) {
+	finalizerEffect("used a file or socket")
 	withFamily(func(t *task, f *family) {
 		r := resources[descriptor]
 		if r == nil {

@@ -165,6 +165,7 @@ func (o *object) exposeIfNamedByAssembly(before int) {
 // report returns the family's entry for the Seen of a commit, which the caller must send.
 func (f *family) report() protocol.Goroutine {
 	f.reported = true
+	exposuresReported++
 	delete(families, f)
 	indispensable[f] = true
 

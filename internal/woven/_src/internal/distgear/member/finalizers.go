@@ -33,31 +33,3 @@ func runFinalizers() {
 		runtime.GC()
 	}()
 }
-
-// finalizing stands for the finalizers and cleanups of a member that have changed shared state and have not returned.
-// They go on nowhere after a loss, and might leave a lock locked or a change half made.
-var finalizing *family
-
-// exposeFinalizer precedes an effect of a goroutine that has no family. During a pause effects are not seen, so each
-// commit calls it, and any finalizer that runs counts.
-func exposeFinalizer() {
-	if this, any := runtime.DGRunsFinalizer(); (this || any && !runtime.DGCheckpoints) && finalizing == nil {
-		finalizing = newSeenFamily("a finalizer or cleanup")
-		finalizing.live, finalizing.tether = 1, "it may have changed shared state, and has not returned"
-		wakeAt(runtime.DGNow() + soon)
-	}
-}
-
-// reviewFinalizers is a part of a member's service.
-func reviewFinalizers(now int64) {
-	if finalizing == nil {
-		return
-	}
-
-	if _, any := runtime.DGRunsFinalizer(); any {
-		wakeAt(now + eventually)
-	} else {
-		finalizing.leave()
-		finalizing = nil
-	}
-}

@@ -65,6 +65,7 @@
 // Survival:
 //
 //   - families.go, timers.go, effects.go: what would be lost with a member; its timers; effects outside the program
+//   - untracked.go: the effects of finalizers, and of other goroutines without a family
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint

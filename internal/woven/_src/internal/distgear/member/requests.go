@@ -47,6 +47,10 @@ func AddNews() uint64 { return news.Add(1) }
 // AskHome sends a request, and releases the lock while it waits for the answer. If the request has an
 // effect, the hub learns that together with it.
 func AskHome(request []byte, hasEffect bool) []byte {
+	if hasEffect {
+		untrackedFileEffect("changed a file directly")
+	}
+
 	lock()
 	defer unlock()
 

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"text/template"
 	"time"
@@ -269,6 +270,16 @@ var scenes = map[string]func(){
 		http.TimeoutHandler(http.HandlerFunc(handler), time.Hour, "").ServeHTTP(httptest.NewRecorder(), new(http.Request))
 		die()
 	},
+	"server": func() {
+		handler := func(http.ResponseWriter, *http.Request) { check(os.Mkdir("once", 0o700)) }
+		must(http.Get(httptest.NewServer(http.HandlerFunc(handler)).URL))
+		die()
+	},
+	"body that changes a file": func() {
+		check(must(http.Post("http://"+server, "text/plain", folderMaker{})).Body.Close())
+	},
+	"finalizer that changes a file": func() { dieAfterFinalizer(func() { check(os.Mkdir("once", 0o700)) }) },
+	"finalizer with a socket":       func() { dieAfterFinalizer(func() { must(net.Dial("tcp", server)) }) },
 	"connection": func() {
 		defer must(net.Dial("tcp", server)).Close()
 		dieAfterCheckpoint()
@@ -282,4 +293,26 @@ var scenes = map[string]func(){
 		check(exec.Command("mkdir", "once").Run())
 		dieAfterCheckpoint()
 	},
+}
+
+// A folderMaker is the body of a request, which a goroutine of the transport reads.
+type folderMaker struct{}
+
+func (folderMaker) Read([]byte) (int, error) {
+	check(os.Mkdir("once", 0o700))
+	die()
+	return 0, io.EOF
+}
+
+// dieAfterFinalizer changes nothing that is shared.
+func dieAfterFinalizer(effect func()) {
+	var hasRun atomic.Bool
+	runtime.SetFinalizer(new([4]int), func(*[4]int) {
+		effect()
+		hasRun.Store(true)
+	})
+	for !hasRun.Load() {
+		runtime.GC()
+	}
+	die()
 }
