@@ -239,7 +239,7 @@ func asksForDescriptors(entry uintptr) bool {
 // mayTakeDescriptor reports whether a function is one of package syscall, but for the likes of Getpid.
 func mayTakeDescriptor(entry uintptr) bool {
 	name, found := stringslite.CutPrefix(runtime.FuncForPC(entry).Name(), "syscall.")
-	return found && !contains([]string{"rawSyscallNoError", "Getpid", "Getenv", "Errno.Error", "(*Errno).Error"}, name)
+	return found && !contains([]string{"rawSyscallNoError", "Getpid", "Getenv", "Environ", "Getpagesize", "Errno.Error", "(*Errno).Error"}, name)
 }
 
 // visitHeap looks at the object that p points into, which may also be a stand-in or foreign memory.

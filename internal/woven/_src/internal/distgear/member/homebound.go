@@ -4,6 +4,7 @@ package member
 
 import (
 	"internal/distgear/protocol"
+	"internal/stringslite"
 	"runtime"
 )
 
@@ -12,10 +13,15 @@ var (
 	homebound string
 
 	saidHomebound bool
+
+	// hidesDescriptors is set if the program uses a function like syscall.Open as a value. The compiler cannot tell
+	// which calls lead there, so any running goroutine may have the number of a descriptor.
+	hidesDescriptors bool
 )
 
 // readUnseen reads the start of a package's references. The variables are known by now.
-func readUnseen(references []runtime.DGReference) {
+func readUnseen(p *runtime.DGPackage) {
+	references := p.References()
 	for i, r := range references {
 		switch {
 		case r.Kind == runtime.DGReferenceFrom:
@@ -23,6 +29,8 @@ func readUnseen(references []runtime.DGReference) {
 		case runtime.DGDropped(r.Address):
 		case r.Kind == runtime.DGReferenceUnseen && homebound == "":
 			homebound = references[i+1].Text() + ", which DistGear cannot watch"
+		case r.Kind == runtime.DGReferenceFunction && p.IsOfProgram() && stringslite.HasPrefix(references[i+1].Text(), "syscall."):
+			hidesDescriptors = hidesDescriptors || mayTakeDescriptor(uintptr(r.Address))
 		case r.Kind == runtime.DGReferenceNamedByAssembly:
 			if v := variableAt(r.Address); v != nil {
 				v.namedByAssembly = true

@@ -42,7 +42,7 @@ func readImage(packages []*runtime.DGPackage) {
 		for i := range p.Variables() {
 			addVariable(&p.Variables()[i])
 		}
-		readUnseen(p.References())
+		readUnseen(p)
 	}
 
 	image.ownByVariable, image.ownByObject = map[uintptr]unsafe.Pointer{}, map[unsafe.Pointer]uintptr{}

@@ -55,7 +55,7 @@ func PutAtHome(put func()) {
 	if t := currentTask(); t != nil && t.KeepsStep() && len(t.pooled.homeward) < mostHomeward {
 		t.pooled.homeward = append(t.pooled.homeward, put)
 	} else {
-		StartAtHome(put)
+		startAtHome(put)
 	}
 }
 

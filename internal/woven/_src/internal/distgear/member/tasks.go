@@ -288,8 +288,8 @@ func setCalling(calls bool) {
 	}
 }
 
-// StartAtHome runs f at home, and does not wait for it.
-func StartAtHome(f func()) {
+// startAtHome runs f at home, and does not wait for it.
+func startAtHome(f func()) {
 	lock()
 	finishStep()
 	noteEffect("")
