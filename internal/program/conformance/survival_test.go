@@ -186,14 +186,35 @@ func TestSurvival_AJoinerGetsWorkers(t *testing.T) {
 	}
 }
 
+// untilConclusive repeats a scene that a slow machine may keep from coming to its point.
+func untilConclusive(t *testing.T, probe, scene string, play func(*run) (isConclusive bool)) {
+	const attempts = 20
+	binary := buildProbe(t, woven, probe)
+	for number := range uint64(attempts) {
+		r := drawRun(t, binary, testkit.Seed(t), number)
+		r.spreadAll()
+		r.Args, r.Modes, r.Env = []string{scene}, nil, []string{"GOMAXPROCS=1"}
+		if play(r) {
+			return
+		}
+		t.Logf("inconclusive: %s", r.stderr.String())
+	}
+	t.Fatalf("none of %d runs came to its point", attempts)
+}
+
 func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
-	playScene(t, "descriptors", func(r *run) {
-		r.Processes, r.Env = 1, []string{"GOMAXPROCS=1"}
-		l := r.goLive()
-		l.readLine()
-		l.addMember()
-		l.wantRest("")
-	})
+	for _, probe := range []string{"shapes", "opener"} {
+		t.Run(probe, func(t *testing.T) {
+			untilConclusive(t, probe, "descriptors", func(r *run) bool {
+				r.Processes, r.Modes = 1, []string{protocol.ModeExplain}
+				l := r.goLive()
+				l.readLine()
+				l.addMember()
+				l.wantRest("")
+				return strings.Contains(r.stderr.String(), "could not leave home")
+			})
+		})
+	}
 }
 
 // A goroutine that kills its member ends the program at the third time, and not before.
@@ -223,13 +244,13 @@ func TestSurvival_ThreeLosses(t *testing.T) {
 // A goroutine that has only read during a pause resumes from before its Put, so no other may have had the item.
 func TestSurvival_APoolDuringAPause(t *testing.T) {
 	t.Parallel()
-	playScene(t, "recycles", func(r *run) {
-		r.Processes, r.Spread, r.Home, r.Env = 2, []string{"main.runTasks"}, nil, []string{"GOMAXPROCS=1"}
-
-		// On a slow machine the neighbour is still there at the loss.
-		if r.execute(); !strings.Contains(r.stderr.String(), "were paused") {
-			r.wantExit(0)
+	untilConclusive(t, "shapes", "recycles", func(r *run) bool {
+		r.Processes, r.Spread, r.Home = 2, []string{"main.runTasks"}, nil
+		if r.execute(); strings.Contains(r.stderr.String(), "were paused") {
+			return false // the neighbour was still there at the loss
 		}
+		r.wantExit(0)
+		return true
 	})
 }
 
@@ -263,6 +284,7 @@ func TestSurvival_Exposure(t *testing.T) {
 		"off":            {"endless", launch.SurviveOff, sceneWorker},
 		"paused":         {"costly", launch.SurviveAuto, sceneWorker + `.*paused.*survive always`},
 		"cache and pool": {"consults", launch.SurviveAuto, ""},
+		"first burst":    {"warms up", launch.SurviveAuto, ""},
 		"large step":     {"large step", launch.SurviveAuto, ""},
 		"open socket":    {"exposed", launch.SurviveAlways, sceneWorker + `.*socket`},
 		"closed socket":  {"closed", launch.SurviveAuto, ""},

@@ -99,8 +99,8 @@ func recordCapture() bool {
 
 	t := currentTask()
 	f := t.family
-	captured, refusal := captureObjects(t, f.entangled, allowance())
-	if cost := captured.costOfSending(); refusal == "" && cost > allowance() {
+	captured, refusal := captureObjects(t, f.entangled, allowance()+t.reserve())
+	if cost := captured.costOfSending(); refusal == "" && cost > allowance()+t.reserve() {
 		charge(cost) // which begins a pause
 		refusal = tooCostly
 	}
@@ -121,6 +121,7 @@ func recordCapture() bool {
 	f.replaceRecord(captured)
 	f.prepaid = captured.costOfSending()
 	charge(f.prepaid)
+	t.drawOnReserve(capturing.cost() + f.prepaid)
 	f.updateRecord()
 	f.seen.Store(false)
 	f.name, f.why = t.site.name, ""

@@ -20,6 +20,11 @@ const (
 	survivalShare, pausedShare = 10, 50
 	firstCredit, mostCredit    = 30 * millisecond, 1000 * millisecond
 
+	// The first goroutines of a member fill its caches amid their work, all at once and with large checkpoints. A
+	// reserve that is never refilled pays for those. A loop around a lock gets little of it.
+	firstReserve                      = 500 * millisecond
+	earlyCheckpoints, largeCheckpoint = 32, 200 * microsecond
+
 	// A pause is twice as long as the last, unless that one is long past.
 	firstPause, longestPause = 1000 * millisecond, 32_000 * millisecond
 
@@ -30,6 +35,7 @@ var survival struct {
 	enabled, always, moves, flickers bool // the run's settings, also at home
 
 	credit, earnedUntil int64
+	reserve             int64
 	sharedEarly         int64 // see chargeEarlySharing
 	pause, resumeAt     int64 // the length and the end of the latest pause
 }
@@ -49,7 +55,7 @@ func configureSurvival(modes []string) {
 	} else if s.always {
 		runtime.DGMostMarked = ^uintptr(0)
 	}
-	s.credit, s.earnedUntil = firstCredit, runtime.DGNow()
+	s.credit, s.reserve, s.earnedUntil = firstCredit, firstReserve, runtime.DGNow()
 	if s.enabled && !isHome() {
 		runtime.DGCheckpoints, runtime.DGSteps, FollowsEffects = true, true, true
 	}
@@ -78,6 +84,23 @@ func allowance() int64 {
 		return placement.Unlimited
 	}
 	return survival.credit
+}
+
+// reserve returns what the goroutine's next checkpoint may cost beyond the allowance.
+func (t *task) reserve() int64 {
+	if t.checkpoints >= earlyCheckpoints || survival.pause > 0 || allowance() == placement.Unlimited {
+		return 0
+	}
+	return survival.reserve
+}
+
+// drawOnReserve follows the charges for a checkpoint.
+func (t *task) drawOnReserve(cost int64) {
+	if cost >= largeCheckpoint {
+		drawn := min(cost, t.reserve())
+		survival.reserve -= drawn
+		survival.credit += drawn
+	}
 }
 
 // searchForSurvival returns a search among objects that are to be shared only for the sake of checkpoints. No pause

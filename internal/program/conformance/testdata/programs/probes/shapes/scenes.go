@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"container/list"
 	"fmt"
 	"net"
 	"os"
@@ -25,6 +26,7 @@ var scenes = map[string]func(){
 	"costly":      func() { oneTask(func() { overspend(); stayIn(announce()) }) },
 	"calms":       func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
 	"consults":    consultingTask,
+	"warms up":    func() { oneTask(func() { warmUp(); stayIn(announce()) }) },
 	"delegates":   func() { oneTask(func() { announce(); killMemberByHelper() }) },
 	"large step":  largeStep,
 	"recycles":    func() { oneTask(recycleDuringPause) },
@@ -75,6 +77,7 @@ func compute(d time.Duration) {
 // stayIn returns only in another process.
 func stayIn(process int) {
 	for os.Getpid() == process {
+		compute(time.Millisecond) // Go takes seconds to preempt a loop that is nearly always in the kernel
 	}
 }
 
@@ -86,6 +89,17 @@ func overspend() {
 	}
 }
 
+// warmUp synchronises a few times while it has many private objects, like a parser that fills a cache.
+func warmUp() {
+	private := list.New()
+	for range 20_000 {
+		private.PushBack(nil)
+	}
+	for range 10 {
+		counter.Swap(int32(private.Len()))
+	}
+}
+
 // consultingTask uses a cache and a pool of main's while it has so much private memory that one checkpoint would
 // begin a pause.
 func consultingTask() {
@@ -93,6 +107,9 @@ func consultingTask() {
 	cache.Store("key", 1)
 
 	oneTask(func() {
+		for range 100 {
+			counter.Swap(0) // the first checkpoints of a goroutine may cost more
+		}
 		private := bytes.Repeat([]byte{1}, 40<<20)
 		index, _ := cache.Load("key")
 		pool.Put(buffer)
