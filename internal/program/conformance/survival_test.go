@@ -172,6 +172,16 @@ func TestSurvival_Drain(t *testing.T) {
 	}
 }
 
+// A finalizer that has returned keeps no member from leaving, even without checkpoints.
+func TestSurvival_DrainAfterAFinalizer(t *testing.T) {
+	playScene(t, "finalizes", func(r *run) {
+		r.Survive = launch.SurviveOff
+		l := r.goLive()
+		l.strike(left, l.readNumber())
+		l.wantRest("")
+	})
+}
+
 func TestSurvival_AJoinerGetsWorkers(t *testing.T) {
 	for name, processes := range map[string]int{"alone": 1, "with a member": 2} {
 		t.Run(name, func(t *testing.T) {

@@ -100,6 +100,7 @@ func (t *task) drawOnReserve(cost int64) {
 		drawn := min(cost, t.reserve())
 		survival.reserve -= drawn
 		survival.credit += drawn
+		t.family.drawn = min(drawn, t.family.prepaid)
 	}
 }
 

@@ -130,6 +130,8 @@ func serveRun(m moment, onLink bool) {
 	if onLink && survival.enabled && !isHome() {
 		reviewPause(m.now)
 		acquitSuspects()
+	}
+	if onLink {
 		reviewFinalizers(m.now)
 	}
 	makeOffers(m)

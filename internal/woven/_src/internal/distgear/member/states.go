@@ -129,6 +129,7 @@ type record struct {
 	isRemote bool // home may have receipts for its ticket
 
 	prepaid int64 // the cost of sending last. Many goroutines may take checkpoints before the next commit
+	drawn   int64 // the part of prepaid that the reserve has paid
 
 	// Once this process has sent last, additions are enough.
 	isSent       bool
@@ -138,7 +139,8 @@ type record struct {
 
 func (f *family) replaceRecord(s state) {
 	if !f.isSent {
-		charge(-f.prepaid)
+		charge(f.drawn - f.prepaid)
+		survival.reserve += f.drawn
 	}
 	if f.isRemote {
 		spentTickets = append(spentTickets, f.last.ticket)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ var scenes = map[string]func(){
 	"calms":       func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
 	"consults":    consultingTask,
 	"warms up":    func() { oneTask(func() { warmUp(); stayIn(announce()) }) },
+	"finalizes":   finalizingGoroutine,
 	"delegates":   func() { oneTask(func() { announce(); killMemberByHelper() }) },
 	"large step":  largeStep,
 	"recycles":    func() { oneTask(recycleDuringPause) },
@@ -132,6 +134,23 @@ func listen() net.Listener {
 		panic(err)
 	}
 	return listener
+}
+
+// finalizingGoroutine leaves its member idle, after a finalizer has had an effect there.
+func finalizingGoroutine() {
+	go func() {
+		var hasRun atomic.Bool
+		runtime.SetFinalizer(new([4]int), func(*[4]int) {
+			os.Stat(".")
+			listen().Close()
+			hasRun.Store(true)
+		})
+		for !hasRun.Load() {
+			runtime.GC()
+		}
+		announce()
+	}()
+	input.Scan()
 }
 
 // killMember stands for a task that needs more memory than a machine has.
