@@ -5,7 +5,8 @@ package member
 
 import "runtime"
 
-// These spare a series of effects all round trips but the first.
+// These count the exposures that this process has reported, and those that the hub is known to have. If every family
+// is exposed and the two are equal, a further effect need not wait for the hub.
 var exposuresReported, exposuresConfirmed uint64
 
 // exposeForUntracked precedes what such a goroutine does outside the program. It releases the lock while it waits
@@ -45,7 +46,7 @@ func finalizerEffect(deed string) {
 	unlock()
 }
 
-// finalizing stands for the finalizers and cleanups of a member that have changed shared state and have not returned.
+// finalizing stands for the finalizers and cleanups of a member that have had an effect and have not returned.
 // They go on nowhere after a loss, and might leave a lock locked or a change half made.
 var finalizing *family
 
