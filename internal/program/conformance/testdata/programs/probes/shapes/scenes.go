@@ -97,8 +97,8 @@ func warmUp() {
 	for range 20_000 {
 		private.PushBack(nil)
 	}
-	for range 10 {
-		counter.Swap(int32(private.Len()))
+	for i := range 10 {
+		counter.Swap(int32(private.Len() + i)) // only a change takes a checkpoint
 	}
 }
 
@@ -109,8 +109,8 @@ func consultingTask() {
 	cache.Store("key", 1)
 
 	oneTask(func() {
-		for range 100 {
-			counter.Swap(0) // the first checkpoints of a goroutine may cost more
+		for i := range int32(100) {
+			counter.Swap(i) // the first checkpoints of a goroutine may cost more
 		}
 		private := bytes.Repeat([]byte{1}, 40<<20)
 		index, _ := cache.Load("key")
