@@ -102,6 +102,8 @@ func TestSurvival_Effects(t *testing.T) {
 		{scene: "handler", stderr: "was lost, and with it"},
 		{scene: "server", repeats: true, stderr: "was lost, and with it"},
 		{scene: "body that changes a file", repeats: true, stderr: lost + "changed" + line},
+		{scene: "dialer that changes a file", repeats: true, stderr: lost + "changed" + line},
+		{scene: "iterator that changes a file", stderr: lost + "iter.Pull" + line},
 		{scene: "finalizer that changes a file", stderr: lost + "a finalizer.*changed" + line},
 		{scene: "finalizer with a socket", stderr: lost + "a finalizer.*socket" + line},
 		{scene: "connection", stderr: lost + "socket" + line},

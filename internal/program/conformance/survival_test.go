@@ -213,7 +213,7 @@ func untilConclusive(t *testing.T, probe, scene string, play func(*run) (isConcl
 }
 
 func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
-	for _, probe := range []string{"shapes", "opener"} {
+	for probe, explanation := range map[string]string{"shapes": "could not leave home", "opener": "the program uses syscall.Open as a value"} {
 		t.Run(probe, func(t *testing.T) {
 			untilConclusive(t, probe, "descriptors", func(r *run) bool {
 				r.Processes, r.Modes = 1, []string{protocol.ModeExplain}
@@ -221,7 +221,7 @@ func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
 				l.readLine()
 				l.addMember()
 				l.wantRest("")
-				return strings.Contains(r.stderr.String(), "could not leave home")
+				return strings.Contains(r.stderr.String(), explanation)
 			})
 		})
 	}

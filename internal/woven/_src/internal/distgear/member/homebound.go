@@ -14,9 +14,9 @@ var (
 
 	saidHomebound bool
 
-	// hidesDescriptors is set if the program uses a function like syscall.Open as a value. The compiler cannot tell
-	// which calls lead there, so any running goroutine may have the number of a descriptor.
-	hidesDescriptors bool
+	// hiddenOpener names a function like syscall.Open that the program uses as a value, or is "". The compiler
+	// cannot tell which calls lead there, so any running goroutine may have the number of a descriptor.
+	hiddenOpener string
 )
 
 // readUnseen reads the start of a package's references. The variables are known by now.
@@ -30,7 +30,9 @@ func readUnseen(p *runtime.DGPackage) {
 		case r.Kind == runtime.DGReferenceUnseen && homebound == "":
 			homebound = references[i+1].Text() + ", which DistGear cannot watch"
 		case r.Kind == runtime.DGReferenceFunction && p.IsOfProgram() && stringslite.HasPrefix(references[i+1].Text(), "syscall."):
-			hidesDescriptors = hidesDescriptors || mayTakeDescriptor(uintptr(r.Address))
+			if hiddenOpener == "" && mayTakeDescriptor(uintptr(r.Address)) {
+				hiddenOpener = runtime.FuncForPC(uintptr(r.Address)).Name()
+			}
 		case r.Kind == runtime.DGReferenceNamedByAssembly:
 			if v := variableAt(r.Address); v != nil {
 				v.namedByAssembly = true

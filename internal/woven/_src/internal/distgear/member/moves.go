@@ -190,7 +190,7 @@ func destinationFromHome() uint32 {
 	}
 
 	t.site.wasAskedToMove = t.site.wasAskedToMove || to != 0
-	if t.MayHoldDescriptor || hidesDescriptors || runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound != "" {
+	if t.MayHoldDescriptor || hiddenOpener != "" || runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound != "" {
 		return 0
 	}
 	return to

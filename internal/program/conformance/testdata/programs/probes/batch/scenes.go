@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -277,6 +278,22 @@ var scenes = map[string]func(){
 	},
 	"body that changes a file": func() {
 		check(must(http.Post("http://"+server, "text/plain", folderMaker{})).Body.Close())
+	},
+	"dialer that changes a file": func() {
+		dial := func(_ context.Context, network, address string) (net.Conn, error) {
+			check(os.Mkdir("once", 0o700))
+			die()
+			return net.Dial(network, address)
+		}
+		client := http.Client{Transport: &http.Transport{DialContext: dial}}
+		check(must(client.Get("http://" + server)).Body.Close())
+	},
+	"iterator that changes a file": func() {
+		next, stop := iter.Pull(func(yield func(error) bool) { yield(os.Mkdir("once", 0o700)) })
+		defer stop()
+		err, _ := next()
+		check(err)
+		die()
 	},
 	"finalizer that changes a file": func() { dieAfterFinalizer(func() { check(os.Mkdir("once", 0o700)) }) },
 	"finalizer with a socket":       func() { dieAfterFinalizer(func() { must(net.Dial("tcp", server)) }) },
