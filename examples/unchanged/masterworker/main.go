@@ -5,11 +5,14 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"math/big"
 )
 
-const ranges, width = 100, 5000
+const width = 5000
+
+var ranges = flag.Uint("ranges", 100, "how many ranges of 5000 numbers to search")
 
 func worker(tasks <-chan int64, results chan<- int) {
 	for from := range tasks {
@@ -24,19 +27,20 @@ func worker(tasks <-chan int64, results chan<- int) {
 }
 
 func main() {
-	tasks, results := make(chan int64), make(chan int, ranges)
+	flag.Parse()
+	tasks, results := make(chan int64), make(chan int, *ranges)
 	for range 8 {
 		go worker(tasks, results)
 	}
 
-	for i := range int64(ranges) {
+	for i := range int64(*ranges) {
 		tasks <- i * width
 	}
 	close(tasks)
 
 	total := 0
-	for range ranges {
+	for range *ranges {
 		total += <-results
 	}
-	fmt.Println(total, "primes below", ranges*width)
+	fmt.Println(total, "primes below", *ranges*width)
 }
