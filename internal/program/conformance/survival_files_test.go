@@ -13,10 +13,12 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
+const batchJobs = "whole scanned listed buffered appended replaced linked main's"
+
 // eachBatchJob calls body with a new run of each job of the probe batch, and with the output of one round.
 func eachBatchJob(t *testing.T, runs int, body func(r *run, want string)) {
 	reference, binary := buildProbe(t, plain, "batch"), buildProbe(t, woven, "batch")
-	for job := range strings.FieldsSeq("whole scanned listed buffered appended replaced linked main's") {
+	for job := range strings.FieldsSeq(batchJobs) {
 		t.Run(job, func(t *testing.T) {
 			t.Parallel()
 			want := strings.TrimSuffix(outputAlone(t, reference, job), "moved 0\n")
@@ -60,6 +62,23 @@ func TestSurvival_FilesMove(t *testing.T) {
 	})
 }
 
+// Random strikes may miss a short exposure hundreds of times, but the mode that explains reports each.
+func TestSurvival_FilesExposeNothing(t *testing.T) {
+	binary := buildProbe(t, woven, "batch")
+	for job := range strings.FieldsSeq(batchJobs) {
+		t.Run(job, func(t *testing.T) {
+			r := newApartRun(t, binary, job)
+			r.Survive, r.Modes, r.Stdin = launch.SurviveAlways, []string{protocol.ModeExplain}, strings.NewReader("\n")
+			r.execute()
+			r.wantExit(0)
+			r.wantStderr("would survive")
+			if strings.Contains(r.stderr.String(), "would not survive") {
+				r.fatalf("a worker was exposed")
+			}
+		})
+	}
+}
+
 // In each scene the goroutine kills its members at one point, and goes on at home or ends the program.
 func TestSurvival_Effects(t *testing.T) {
 	const (
@@ -73,6 +92,9 @@ func TestSurvival_Effects(t *testing.T) {
 		stdout, stderr string // the program ends with exit code 2 unless stderr is empty
 	}{
 		{scene: "reader", stdout: "def\n"},
+		{scene: "empty at first", stdout: "def\n"},
+		{scene: "sought data", stdout: "def\n"},
+		{scene: "rewound folder", stderr: lost + "listed in part"},
 		{scene: "removed by itself", stdout: "def\n"},
 		{scene: "replaced and read", stderr: `scenes\.go:\d+\).* the file \S*data, .*has been removed`},
 		{scene: "replaced and closed", stdout: "<nil>\n"},

@@ -20,7 +20,9 @@ type dgDescriptor struct {
 	file     dgFileID
 	birth    uint64 // see DGIdentity
 
-	movedAtHome bool // position may be out of date; never cleared
+	// While home keeps the position, the field position follows it for the sake of checkpoints.
+	following   sync.Mutex // held throughout a read or seek at home, and taken before moving
+	movedAtHome bool       // another call may have moved it; never cleared
 
 	moving        sync.Mutex // held throughout a read, and taken before mu
 	keepsPosition bool
@@ -115,11 +117,7 @@ func (c *dgSyscall) close() (uintptr, Errno) {
 func (c *dgSyscall) read() (uintptr, Errno) {
 	d := c.descriptor()
 	if !d.lockPosition() {
-		n, err := c.runAtHome()
-		if n > 0 && d != nil {
-			d.movedAtHome = true
-		}
-		return n, err
+		return c.moveAtHome(d)
 	}
 	defer d.moving.Unlock()
 
@@ -143,7 +141,7 @@ func (c *dgSyscall) seek() (uintptr, Errno) {
 
 	d, offset, whence := c.descriptor(), int64(c.numbers[1]), c.numbers[2]
 	if whence > fromEnd || !d.lockPosition() {
-		return c.runAtHome()
+		return c.moveAtHome(d)
 	}
 	defer d.moving.Unlock()
 
@@ -162,6 +160,25 @@ func (c *dgSyscall) seek() (uintptr, Errno) {
 	}
 	d.position = offset
 	return uintptr(offset), 0
+}
+
+// moveAtHome reads or seeks at home, and notes the position to which that leads.
+func (c *dgSyscall) moveAtHome(d *dgDescriptor) (uintptr, Errno) {
+	if d == nil || !d.ordinary {
+		return c.runAtHome() // a read from a pipe may wait, and must not hold up others
+	}
+	d.following.Lock()
+	defer d.following.Unlock()
+
+	result, err := c.runAtHome()
+	switch {
+	case err != 0:
+	case c.rule.trap == SYS_READ:
+		d.position += int64(result)
+	default:
+		d.position = int64(result)
+	}
+	return result, err
 }
 
 func (c *dgSyscall) stat() (uintptr, Errno) {

@@ -105,7 +105,7 @@ func dgPrepareDescriptor(fd int, rule *dgRule) int {
 		return -1 // closed, or ignored beside an absolute path
 	case rule.traits&dgPositioned != 0:
 		d.handOverPosition()
-		if rule.trap != SYS_READ {
+		if rule.trap != SYS_READ && rule.trap != SYS_LSEEK { // see moveAtHome
 			d.movedAtHome = true
 		}
 	}

@@ -105,6 +105,31 @@ var scenes = map[string]func(){
 		die()
 		printRest(f)
 	},
+	"empty at first": func() {
+		check(os.WriteFile("data", nil, 0o600))
+		f := must(os.Open("data"))
+		check(os.WriteFile("data", []byte("abcdef"), 0o600))
+		must(f.Seek(1, io.SeekStart))
+		must(f.Read(make([]byte, 2)))
+		f.Seek(-9, io.SeekCurrent) // which fails
+		dieAfterCheckpoint()
+		printRest(f)
+	},
+	"sought data": func() {
+		const seekData = 3
+		f := openHalfRead()
+		must(f.Seek(1, seekData))
+		must(f.Read(make([]byte, 2)))
+		dieAfterCheckpoint()
+		printRest(f)
+	},
+	"rewound folder": func() {
+		folder := must(os.Open("."))
+		defer folder.Close()
+		must(folder.ReadDir(0))
+		must(folder.Seek(0, io.SeekStart))
+		dieAfterCheckpoint()
+	},
 	"removed by itself": func() {
 		f := openHalfRead()
 		check(os.Remove("data"))
