@@ -6,7 +6,9 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/testkit"
@@ -77,6 +79,33 @@ func TestSurvival_FilesExposeNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Home closes the files of a lost member, and gives their numbers out again. The member's last requests must not
+// reach the new files. Home is stopped for a moment, so that it learns of the requests and the loss at once.
+func TestSurvival_LateRequests(t *testing.T) {
+	const members, readers = 3, 32
+	repeat(t, buildProbe(t, woven, "batch"), 10, func(r *run) {
+		r.spreadAll()
+		r.Args, r.Modes, r.Survive = []string{"reread"}, nil, launch.SurviveAlways
+		r.Processes, r.Members, r.Env = 1, members, []string{"GOMAXPROCS=1"}
+		l := r.goLive()
+		for range members {
+			l.addMember()
+		}
+		for range readers {
+			l.readLine()
+		}
+
+		// The output shows whether home has ended meanwhile.
+		for range members - 1 {
+			elapses(l.over, time.Duration(l.random.IntN(20))*time.Millisecond)
+			_ = l.home.Signal(syscall.SIGSTOP)
+			l.strike(killed, l.members[0].Pid)
+			_ = l.home.Signal(syscall.SIGCONT)
+		}
+		l.wantRest("")
+	})
 }
 
 // In each scene the goroutine kills its members at one point, and goes on at home or ends the program.

@@ -5,7 +5,6 @@ package syscall
 import (
 	"internal/distgear/member"
 	"internal/distgear/protocol"
-	"sync"
 	"unsafe"
 )
 
@@ -112,17 +111,10 @@ func dgPrepareDescriptor(fd int, rule *dgRule) int {
 	return d.atHome
 }
 
-// dgOpenFor holds, at home, the descriptors of each member.
-var dgOpenFor struct {
-	sync.Mutex
-	owners map[int]uint32
-	gone   map[uint32]bool
-}
-
 func dgServe(from uint32, request []byte) []byte {
 	r := protocol.Reader{Rest: request}
 	if r.Byte() == dgBlockRequest {
-		return dgServeBlocks(&r)
+		return dgServeBlocks(&r) // which changes nothing, even in a file that is no longer the member's
 	}
 
 	c := dgSyscall{rule: dgRuleOf(uintptr(r.Uint()), uintptr(r.Uint()))}
@@ -143,9 +135,11 @@ func dgServe(from uint32, request []byte) []byte {
 		c.pointers[i] = unsafe.Pointer(unsafe.SliceData(buffers[i]))
 	}
 
-	if c.rule.trap == SYS_CLOSE {
-		dgNoteClosing(int(c.numbers[0]))
+	used, isAlive := c.beginUse(from)
+	if !isAlive {
+		return nil // nobody reads the answer
 	}
+	defer dgEndUse(used)
 	result, err := c.runHere()
 
 	var w protocol.Writer
@@ -184,41 +178,4 @@ func dgEncodeStatus(w *protocol.Writer, fd int) {
 
 func dgStatusBytes(status *Stat_t) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(status)), dgStatSize)
-}
-
-func dgNoteOpened(fd int, owner uint32) {
-	dgOpenFor.Lock()
-	defer dgOpenFor.Unlock()
-
-	if dgOpenFor.gone[owner] {
-		Close(fd)
-		return
-	}
-	if dgOpenFor.owners == nil {
-		dgOpenFor.owners = map[int]uint32{}
-	}
-	dgOpenFor.owners[fd] = owner
-}
-
-func dgNoteClosing(fd int) {
-	dgOpenFor.Lock()
-	defer dgOpenFor.Unlock()
-
-	delete(dgOpenFor.owners, fd)
-}
-
-func dgCloseFilesOf(process uint32) {
-	dgOpenFor.Lock()
-	defer dgOpenFor.Unlock()
-
-	if dgOpenFor.gone == nil {
-		dgOpenFor.gone = map[uint32]bool{}
-	}
-	dgOpenFor.gone[process] = true
-	for fd, owner := range dgOpenFor.owners {
-		if owner == process {
-			delete(dgOpenFor.owners, fd)
-			Close(fd)
-		}
-	}
 }

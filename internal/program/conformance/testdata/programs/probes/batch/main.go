@@ -123,6 +123,10 @@ func input(task int) string  { return fmt.Sprint("in/", task) }
 func output(task int) string { return fmt.Sprint("out/", task) }
 
 func main() {
+	if os.Args[1] == "reread" {
+		reread()
+		return
+	}
 	if scene := scenes[os.Args[1]]; scene != nil {
 		play(scene)
 		return
