@@ -53,6 +53,10 @@ func fileEdits() map[string][]patch.Edit {
 
 			patch.AtStart("Splice", "if syscall.DGIsOfHome($1.Sysfd) { return }"),
 
+			// A member that reads a file of home's by itself has to learn of its closing.
+			patch.AddField("FD", "isFile", "dgWasLent bool"),
+			patch.AtStart("FD.destroy", "defer $0.dgInformBorrowers()"),
+
 			// These use the position in a file, which home may have lent.
 			patch.AddField("FD", "", "dgPosition dgPosition"),
 			patch.AtStart("FD.Read", "if n, ok := $0.dgReadAtLentPosition($1); ok { return n, $0.eofError(n, nil) }"),
@@ -74,6 +78,7 @@ func fileEdits() map[string][]patch.Edit {
 			patch.Redirect("startProcess", "Fd", "dgFdForChild"),
 			patch.Forward("Process", "$0.dgOwner()", "dgCallForChild"),
 			patch.AtStart("startProcess", "dgBeforeChild()"),
+			patch.AtStart("startProcess", "for _, f := range $3.Files { defer f.dgKeepForChild()() }"),
 			patch.AtStart("Process.wait", "defer dgForgetChild($0.Pid)"),
 			patch.AtStart("Process.signal", "$0.dgBeforeSignal()"),
 			patch.AtStart("NewFile", "dgBeforeNewFile($1)"),

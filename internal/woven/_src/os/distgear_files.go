@@ -21,6 +21,14 @@ func (f *File) dgFdForChild() uintptr {
 	return uintptr(fd)
 }
 
+// dgKeepForChild keeps what dgFdForChild returns valid, even if the file's member is lost.
+func (f *File) dgKeepForChild() (release func()) {
+	if f == nil || !dgIsOfHome(f.pfd.Sysfd) {
+		return func() {}
+	}
+	return syscall.DGKeepOpen(f.pfd.Sysfd)
+}
+
 // dgOwner returns the process that has started or found p, or 0 for this one.
 func (p *Process) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointer(p)) }
 

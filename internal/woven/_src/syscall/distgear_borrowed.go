@@ -16,6 +16,7 @@ const dgMostBorrowed = 32
 type DGLoan struct {
 	process, fd int
 	file        dgFileID
+	birth       uint64 // see DGIdentity
 }
 
 // A dgBorrowed is a member's way to such a file. It has neither if it could not be opened.
@@ -41,7 +42,14 @@ func DGLend(fd int) DGLoan {
 	if !isReadable || Fstat(fd, &status) != nil || status.Mode&S_IFMT != S_IFREG || status.Size == 0 {
 		return DGLoan{}
 	}
-	return DGLoan{process: Getpid(), fd: fd, file: dgFileID{status.Dev, status.Ino}}
+	return DGLoan{process: Getpid(), fd: fd, file: dgFileID{status.Dev, status.Ino}, birth: dgBirthOf(fd)}
+}
+
+// isOf reports whether a descriptor stands for the lent file. Once the program has closed that, another may have
+// both its number and its inode.
+func (loan DGLoan) isOf(fd int) bool {
+	var status Stat_t
+	return Fstat(fd, &status) == nil && loan.file == dgFileID{status.Dev, status.Ino} && loan.birth == dgBirthOf(fd)
 }
 
 // DGReadBorrowed reads like pread, and asks for the loan at a file's first use. If it reports false, home
@@ -89,13 +97,15 @@ func dgBorrow(object uint64, loan DGLoan) {
 	b := &dgBorrowed{object: object}
 	if loan.process != 0 && !member.Apart {
 		member.Exclusively(func() {
-			if own, ok := dgOpenOwn(dgDecimal(loan.process), loan.fd, loan.file); ok {
+			if own, ok := dgOpenOwn(dgDecimal(loan.process), loan.fd, loan.file); ok && loan.isOf(own.fd) {
 				b.own = &own
+			} else if ok {
+				own.close()
 			}
 		})
 	}
 	if loan.process != 0 && b.own == nil {
-		b.atHome = &dgDescriptor{atHome: loan.fd, ordinary: true, cached: true, file: loan.file, view: new(dgView)}
+		b.atHome = &dgDescriptor{atHome: loan.fd, ordinary: true, cached: true, borrowed: true, file: loan.file, birth: loan.birth, view: new(dgView)}
 	}
 	dgBorrowing.files = append(dgBorrowing.files, b)
 }
@@ -119,8 +129,6 @@ func (b *dgBorrowed) readAt(p []byte, offset int64) (n int, ok bool) {
 	b.next, b.streak = offset+int64(len(p)), b.streak+int64(len(p))
 	d.mu.Unlock()
 
-	// If the program has closed the file meanwhile, home's descriptor may stand for another.
 	n, err := d.readAt(p, offset, ahead)
-	status := &d.latestView().status
-	return n, err == 0 && d.file == dgFileID{status.Dev, status.Ino}
+	return n, err == 0
 }

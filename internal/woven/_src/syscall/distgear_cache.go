@@ -114,6 +114,11 @@ func (d *dgDescriptor) readAt(p []byte, offset, ahead int64) (n int, err Errno) 
 func (d *dgDescriptor) fetch(first, count int64) (*dgView, Errno) {
 	w := protocol.Writer{dgBlockRequest}
 	w.Uint(uint64(d.atHome))
+	if w.Bool(d.borrowed); d.borrowed {
+		w.Uint(d.file.device)
+		w.Uint(d.file.inode)
+		w.Uint(d.birth)
+	}
 	w.Uint(uint64(first))
 
 	blocks := dgCachedBlocks(d.file, first, count)
@@ -208,7 +213,24 @@ var dgSeeds = sync.OnceValue(func() (seeds dgHash) {
 
 // dgServeBlocks answers dgDescriptor.fetch.
 func dgServeBlocks(r *protocol.Reader) []byte {
-	fd, index := int(r.Uint()), int64(r.Uint())
+	fd, isBorrowed := int(r.Uint()), r.Bool()
+	if !isBorrowed {
+		return dgEncodeBlocks(fd, r)
+	}
+
+	// The program may close the file at any moment.
+	if loan := (DGLoan{file: dgFileID{r.Uint(), r.Uint()}, birth: r.Uint()}); loan.isOf(fd) {
+		if answer := dgEncodeBlocks(fd, r); loan.isOf(fd) {
+			return answer
+		}
+	}
+	var w protocol.Writer
+	w.Uint(uint64(EBADF))
+	return w
+}
+
+func dgEncodeBlocks(fd int, r *protocol.Reader) []byte {
+	index := int64(r.Uint())
 	var w protocol.Writer
 	w.Uint(0)
 	dgEncodeStatus(&w, fd)

@@ -4,6 +4,7 @@ package syscall
 
 import (
 	"internal/distgear/member"
+	"internal/distgear/protocol"
 	"runtime"
 	"sync"
 )
@@ -19,6 +20,7 @@ type dgDescriptor struct {
 	cached   bool
 	file     dgFileID
 	birth    uint64 // see DGIdentity
+	borrowed bool   // home may close it at any time
 
 	// While home keeps the position, the field position follows it for the sake of checkpoints.
 	following   sync.Mutex // held throughout a read or seek at home, and taken before moving
@@ -69,6 +71,10 @@ func (c *dgSyscall) openAtHome(name string) (uintptr, Errno) {
 
 	before := member.News()
 	fd, err, r := c.send(hasEffect)
+	if err == dgIsPipe {
+		dgBeforePipe(name)
+		fd, err, r = c.send(true)
+	}
 	if err != 0 {
 		return 0, err
 	}
@@ -85,7 +91,7 @@ func (c *dgSyscall) openAtHome(name string) (uintptr, Errno) {
 	d.cached = kind == S_IFREG && status.Size > 0 && flags&(O_ACCMODE|O_DIRECT|onlyPath) == O_RDONLY
 	d.keepsPosition = d.cached && !isCopy
 	if !d.ordinary {
-		member.Effect("opened the pipe or device " + name) // what is read from a pipe is gone
+		member.Effect("opened the pipe or device " + name) // what is read from it may be gone
 	}
 	return uintptr(d.register()), 0
 }
@@ -103,15 +109,32 @@ func (d *dgDescriptor) register() int {
 
 func (c *dgSyscall) close() (uintptr, Errno) {
 	d := c.descriptor()
-	result, err := c.runAtHome()
+	defer d.unregister()
+	return c.runAtHome()
+}
 
+// DGAbandon closes the descriptor of a file that stays open for the program, in another process.
+func DGAbandon(fd int) {
+	member.Released(fd)
+	d := dgDescriptorOf(fd)
+	if d == nil {
+		dgCloseUnasked(fd)
+		return
+	}
+
+	d.unregister()
+	w := protocol.Writer{dgAbandonRequest}
+	w.Uint(uint64(d.atHome))
+	member.AskHome(w, false)
+}
+
+func (d *dgDescriptor) unregister() {
 	// Home may have given the number out again already.
 	dgDescriptors.Lock()
 	defer dgDescriptors.Unlock()
 	if d != nil && dgDescriptors.open[dgFirstOfHome+d.atHome] == d {
 		delete(dgDescriptors.open, dgFirstOfHome+d.atHome)
 	}
-	return result, err
 }
 
 func (c *dgSyscall) read() (uintptr, Errno) {

@@ -110,17 +110,28 @@ func (c *dgSyscall) announcePaths() (path string) {
 			// A request to home reports its own effect.
 		case changes:
 			member.FileEffect("changed the file " + path + " directly")
-		case opensToRead && dgIsPipeOrDevice(folder, path):
-			member.Effect("opened the pipe or device " + path)
+		case opensToRead:
+			if kind := dgKindAt(folder, path); kind == S_IFIFO {
+				dgBeforePipe(path)
+			} else if kind != 0 && kind != S_IFREG && kind != S_IFDIR {
+				member.Effect("opened the pipe or device " + path)
+			}
 		}
 	}
 	return path
 }
 
-func dgIsPipeOrDevice(folder int, path string) bool {
+// dgKindAt returns the kind of a file, such as S_IFREG, or 0.
+func dgKindAt(folder int, path string) uint32 {
 	var status Stat_t
-	return fstatat(folder, path, &status, 0) == nil && status.Mode&S_IFMT != S_IFREG && status.Mode&S_IFMT != S_IFDIR
+	if fstatat(folder, path, &status, 0) != nil {
+		return 0
+	}
+	return status.Mode & S_IFMT
 }
+
+// dgBeforePipe precedes the opening of a named pipe. That lets a writer go on, who would not come a second time.
+func dgBeforePipe(path string) { member.FileEffect("opened the pipe " + path) }
 
 // dgNoteDescriptors follows a call that has made descriptors, unless it has failed.
 func dgNoteDescriptors(what string, err error, descriptors ...int) {

@@ -22,6 +22,8 @@ const dgSetOwnLock, dgAwaitOwnLock = 37, 38 // F_OFD_SETLK and F_OFD_SETLKW
 type dgOwnFile struct {
 	fd   int
 	file dgFileID
+
+	isLeftOver bool // see dgCloseUnasked; it may not be open for reading
 }
 
 // dgLocking is guarded by the lock of package member.
@@ -64,7 +66,7 @@ func (c *dgSyscall) lock() (uintptr, Errno) {
 // removed. The caller holds the lock of package member.
 func dgOpenOwn(process string, fd int, file dgFileID) (own dgOwnFile, ok bool) {
 	for i, unused := range dgLocking.unused {
-		if unused.file == file {
+		if unused.file == file && !unused.isLeftOver {
 			dgLocking.unused = append(dgLocking.unused[:i], dgLocking.unused[i+1:]...)
 			return unused, true
 		}
@@ -81,7 +83,7 @@ func dgOpenOwn(process string, fd int, file dgFileID) (own dgOwnFile, ok bool) {
 	if Fstat(path, &status) != nil || status.Mode&S_IFMT != S_IFREG || file != (dgFileID{status.Dev, status.Ino}) {
 		return own, false
 	}
-	own = dgOwnFile{dgReopen("self", path, O_RDONLY|O_NONBLOCK), file}
+	own = dgOwnFile{fd: dgReopen("self", path, O_RDONLY|O_NONBLOCK), file: file}
 	return own, own.fd >= 0
 }
 
@@ -89,6 +91,16 @@ func dgOpenOwn(process string, fd int, file dgFileID) (own dgOwnFile, ok bool) {
 func (own dgOwnFile) close() {
 	dgLocking.unused = append(dgLocking.unused, own)
 	dgCloseUnused()
+}
+
+// dgCloseUnasked closes a descriptor that the program has opened and not closed, as soon as that releases no lock.
+func dgCloseUnasked(fd int) {
+	var status Stat_t
+	if flags, _ := fcntl(fd, F_GETFL, 0); flags&dgOnlyPath != 0 || Fstat(fd, &status) != nil || status.Mode&S_IFMT != S_IFREG {
+		Close(fd)
+		return
+	}
+	member.Exclusively(dgOwnFile{fd: fd, file: dgFileID{status.Dev, status.Ino}, isLeftOver: true}.close)
 }
 
 func dgCloseUnused() {

@@ -60,6 +60,29 @@ func dgEndUse(used []*dgOwned) {
 	}
 }
 
+// DGKeepOpen precedes home's own use of a descriptor that a member has open here, by the member's number for it.
+func DGKeepOpen(fd int) (release func()) {
+	dgOpenFor.Lock()
+	defer dgOpenFor.Unlock()
+
+	d := dgOpenFor.descriptors[fd-dgFirstOfHome]
+	if d == nil {
+		return func() {}
+	}
+	d.users++
+	return func() { dgEndUse([]*dgOwned{d}) }
+}
+
+func dgNoteAbandoned(fd int, owner uint32) {
+	dgOpenFor.Lock()
+	defer dgOpenFor.Unlock()
+
+	if d := dgOpenFor.descriptors[fd]; d != nil && d.owner == owner {
+		delete(dgOpenFor.descriptors, fd)
+		dgCloseUnasked(fd)
+	}
+}
+
 func dgCloseFilesOf(process uint32) {
 	dgOpenFor.Lock()
 	defer dgOpenFor.Unlock()
@@ -74,6 +97,6 @@ func dgCloseFilesOf(process uint32) {
 func (d *dgOwned) closeIfOrphaned() {
 	if dgOpenFor.gone[d.owner] && d.users == 0 && dgOpenFor.descriptors[d.fd] == d {
 		delete(dgOpenFor.descriptors, d.fd)
-		Close(d.fd)
+		dgCloseUnasked(d.fd)
 	}
 }

@@ -10,9 +10,13 @@ import (
 
 // The kinds of requests.
 const (
-	dgCallRequest  byte = iota // a system call
-	dgBlockRequest             // see dgDescriptor.fetch
+	dgCallRequest    byte = iota // a system call
+	dgBlockRequest               // see dgDescriptor.fetch
+	dgAbandonRequest             // see DGAbandon
 )
+
+// dgIsPipe answers an opening that was sent as harmless, and is not. The kernel has no such error.
+const dgIsPipe Errno = 1 << 12
 
 // dgLongestPiece is the number of bytes that one request reads or writes at most.
 const dgLongestPiece = 4 << 20
@@ -52,6 +56,7 @@ func (c *dgSyscall) send(hasEffect bool) (result uintptr, err Errno, rest protoc
 	w := protocol.Writer{dgCallRequest}
 	w.Uint(uint64(c.rule.trap))
 	w.Uint(uint64(c.numbers[1])) // for dgRuleOf
+	w.Bool(hasEffect)
 
 	for i := range len(letters) {
 		if c.rule.pointers&(1<<i) != 0 {
@@ -113,12 +118,16 @@ func dgPrepareDescriptor(fd int, rule *dgRule) int {
 
 func dgServe(from uint32, request []byte) []byte {
 	r := protocol.Reader{Rest: request}
-	if r.Byte() == dgBlockRequest {
+	switch r.Byte() {
+	case dgAbandonRequest:
+		dgNoteAbandoned(int(r.Uint()), from)
+		return nil
+	case dgBlockRequest:
 		return dgServeBlocks(&r) // which changes nothing, even in a file that is no longer the member's
 	}
 
 	c := dgSyscall{rule: dgRuleOf(uintptr(r.Uint()), uintptr(r.Uint()))}
-	letters := c.rule.arguments
+	letters, hasEffect := c.rule.arguments, r.Bool()
 	var buffers [6][]byte
 	for i := range len(letters) {
 		switch {
@@ -140,7 +149,7 @@ func dgServe(from uint32, request []byte) []byte {
 		return nil // nobody reads the answer
 	}
 	defer dgEndUse(used)
-	result, err := c.runHere()
+	result, err := c.runForMember(hasEffect)
 
 	var w protocol.Writer
 	w.Uint(uint64(result))
@@ -168,6 +177,16 @@ func dgServe(from uint32, request []byte) []byte {
 		dgNoteOpened(int(result), from)
 	}
 	return w
+}
+
+func (c *dgSyscall) runForMember(hasEffect bool) (uintptr, Errno) {
+	switch {
+	case c.rule == dgFcntlLock:
+		return c.lock()
+	case c.rule.trap == SYS_OPENAT && !hasEffect && dgKindAt(int(int32(c.numbers[0])), c.text(1)) == S_IFIFO:
+		return 0, dgIsPipe
+	}
+	return c.runHere()
 }
 
 func dgEncodeStatus(w *protocol.Writer, fd int) {

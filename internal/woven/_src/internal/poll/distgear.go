@@ -114,10 +114,18 @@ func (fd *FD) dgLoan() (loan syscall.DGLoan) {
 	fd.DGAtOwner(func() {
 		if fd.incref() == nil {
 			loan = syscall.DGLend(fd.Sysfd)
+			member.Exclusively(func() { fd.dgWasLent = true })
 			fd.decref()
 		}
 	})
 	return loan
+}
+
+// dgInformBorrowers follows the closing. A goroutine may read until that fails, and never synchronise.
+func (fd *FD) dgInformBorrowers() {
+	if fd.dgWasLent {
+		member.InformAll()
+	}
 }
 
 // DGAtOwner runs f in the process that has the descriptor open.

@@ -22,6 +22,10 @@ type dgDuplicateID struct {
 // dgDuplicates has those of this member. The lock of package member guards it, and FD.dgDuplicatedBy at home.
 var dgDuplicates map[dgDuplicateID]*FD
 
+func init() {
+	member.CloseDuplicate = func(object uint64) { dgDuplicateID{runtime.DGProcess, object}.close() }
+}
+
 // DGOpenedForMember runs at home, before the file is shared.
 func (fd *FD) DGOpenedForMember() { fd.dgForMember = true }
 
@@ -160,7 +164,7 @@ func (fd *FD) DGClose(closeFile func() error) error {
 		member.Exclusively(func() { others, fd.dgDuplicatedBy = fd.dgDuplicatedBy, nil })
 		for _, id := range others {
 			if id != own && !member.HasLeft(id.process) {
-				dgCall(id.process, func() { id.close() })
+				member.CloseDuplicateIn(id.process, id.object)
 			}
 		}
 	})

@@ -187,7 +187,7 @@ func (s *dgSource) open(position int64) (descriptor int, loss string) {
 		loss = "cannot be read again: " + err.Error()
 	}
 	if loss != "" {
-		syscall.Close(descriptor)
+		syscall.DGAbandon(descriptor)
 		return dgLost, loss
 	}
 	return descriptor, ""
@@ -208,10 +208,13 @@ func (s *dgSource) advance(descriptor int, position int64) (err error) {
 
 // dgAbandon closes what the goroutine has opened again elsewhere. The finalizer then finds nothing to do.
 func (fd *FD) dgAbandon() {
-	if fd.dgSource != nil && fd.Sysfd >= 0 {
-		syscall.Close(fd.Sysfd)
+	if !fd.fdmu.increfAndClose() {
+		return // the finalizer may be closing it just now
 	}
-	fd.Sysfd, fd.dgSource, fd.fdmu.state = -1, nil, mutexClosed
+	if fd.dgSource != nil && fd.Sysfd >= 0 {
+		syscall.DGAbandon(fd.Sysfd)
+	}
+	fd.Sysfd, fd.fdmu.state = -1, mutexClosed
 }
 
 // dgCloseSource is DGClose for a file that has a source.

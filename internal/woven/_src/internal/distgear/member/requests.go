@@ -1,6 +1,6 @@
 package member
 
-// This file carries a member's requests for files to home, and home's answers back.
+// This file carries a member's requests for files to home, and home's answers back. Home has one request of its own.
 //
 // Both travel like goroutines, in a Start, which the hub hands to one process only. Call would not
 // do: it works through shared memory, so the hub would keep every file.
@@ -22,6 +22,9 @@ var (
 	ServeRequest func(from uint32, request []byte) (answer []byte)
 	CloseFilesOf func(process uint32)
 )
+
+// CloseDuplicate is set by package internal/poll. It runs in a member, on a goroutine of its own.
+var CloseDuplicate func(object uint64)
 
 type openRequest struct {
 	answered uint32 // a semaphore
@@ -54,10 +57,7 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	lock()
 	defer unlock()
 
-	id, open := nextGoroutineID(), new(openRequest)
-	openRequests[id] = open
-	m := protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: id, To: protocol.Home, Name: requestName, Body: request}}}
-
+	open, m := newRequest(protocol.Home, request)
 	if t := currentTask(); hasEffect && t != nil {
 		if !t.family.reported {
 			t.family.expose(describeDeed("changed a file directly"))
@@ -79,12 +79,36 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	return open.answer
 }
 
+// CloseDuplicateIn runs at home, and returns when a member has run CloseDuplicate or is gone. With Call, the loss
+// of that member would end the program.
+func CloseDuplicateIn(process uint32, object uint64) {
+	lock()
+	defer unlock()
+
+	var request protocol.Writer
+	request.Uint(object)
+	open, m := newRequest(process, request)
+	send(&m)
+	write()
+	park(&open.answered)
+}
+
+func newRequest(to uint32, request []byte) (*openRequest, protocol.Message) {
+	id, open := nextGoroutineID(), new(openRequest)
+	openRequests[id] = open
+	return open, protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: id, To: to, Name: requestName, Body: request}}}
+}
+
 // handleStart takes what the hub has handed to this process.
 func handleStart(g *protocol.Goroutine) {
 	switch g.Name {
 	case requestName:
 		saidIdle = false // the hub takes every Start for work
-		go serveRequest(g.ID, append([]byte(nil), g.Body...))
+		if protocol.Maker(g.ID) == self {
+			completeRequest(g.ID, nil) // the member is gone
+		} else {
+			go serveRequest(g.ID, append([]byte(nil), g.Body...))
+		}
 	case answerName:
 		saidIdle = false
 		takeAnswer(g)
@@ -97,36 +121,55 @@ func handleStart(g *protocol.Goroutine) {
 	}
 }
 
-// serveRequest runs at home, on a goroutine of its own: a system call may block, and must not hold the lock.
+// serveRequest runs on a goroutine of its own: a system call may block, and must not hold the lock.
 func serveRequest(id uint64, request []byte) {
-	from := protocol.Maker(id)
-	answer := ServeRequest(from, request)
+	from, m := protocol.Maker(id), protocol.Message{Kind: protocol.Commit}
+	var answer []byte
+	if isHome() {
+		answer = ServeRequest(from, request)
+	} else {
+		CloseDuplicate((&protocol.Reader{Rest: request}).Uint())
+		m.Finished = []uint64{id}
+	}
 
 	var body protocol.Writer
 	body.Uint(id)
 	body.Bytes(answer)
 
 	lock()
-	send(&protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: nextGoroutineID(), To: from, Name: answerName, Body: body}}})
+	m.Starts = []protocol.Goroutine{{ID: nextGoroutineID(), To: from, Name: answerName, Body: body}}
+	send(&m)
 	write()
 	unlock()
 }
 
-// takeAnswer wakes the goroutine that has asked.
 func takeAnswer(g *protocol.Goroutine) {
-	if isHome() {
-		return // the hub returns what was meant for a member that is gone
+	// The hub keeps what it hands to a member, like a goroutine, until it is finished.
+	if !isHome() {
+		send(&protocol.Message{Kind: protocol.Commit, Finished: []uint64{g.ID}})
 	}
 
-	// The hub keeps the answer, like a goroutine, until it is finished.
-	send(&protocol.Message{Kind: protocol.Commit, Finished: []uint64{g.ID}})
-
 	r := protocol.Reader{Rest: g.Body}
-	id := r.Uint()
+	completeRequest(r.Uint(), r.Bytes())
+}
+
+// completeRequest wakes the goroutine that has asked.
+func completeRequest(id uint64, answer []byte) {
 	open := openRequests[id]
+	if open == nil {
+		return // the hub returns to home what was meant for a member that is gone
+	}
 	delete(openRequests, id)
-	open.answer = append([]byte(nil), r.Bytes()...)
+	open.answer = append([]byte(nil), answer...)
 	runtime.DGUnpark(&open.answered)
+}
+
+// InformAll sends this process's changes to all others, although none waits for them. The caller does not hold the lock.
+func InformAll() {
+	lock()
+	wakeAll()
+	commitWithin(eventually)
+	unlock()
 }
 
 // closeFilesOf closes at home what a member that is gone had open.

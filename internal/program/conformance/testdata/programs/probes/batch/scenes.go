@@ -130,6 +130,11 @@ var scenes = map[string]func(){
 		must(folder.Seek(0, io.SeekStart))
 		dieAfterCheckpoint()
 	},
+	"duplicate in a lost member": closeAfterLoss,
+	"named pipe":                 openNamedPipe,
+	"lock of main and a loss":    func() { readLockedFile(dieAfterCheckpoint) },
+	"lock of main and a move":    func() { readLockedFile(drain) },
+	"closed during a read":       readWhileClosing,
 	"removed by itself": func() {
 		f := openHalfRead()
 		check(os.Remove("data"))
