@@ -317,6 +317,16 @@ func TestSurvival_Exposure(t *testing.T) {
 	}
 }
 
+// A helper that has given its answer, and has only to end, does not cost its worker a checkpoint.
+func TestSurvival_AHelperThatEnds(t *testing.T) {
+	playScene(t, "forks", func(r *run) {
+		r.Spread, r.Env = []string{"main.runTasks"}, []string{"GOMAXPROCS=1"}
+		l := r.goLive()
+		l.strike(killed, l.readNumber())
+		l.finisher()
+	})
+}
+
 // Checkpoints return after a pause. Only a loss shows that, so each run waits longer before its kill.
 func TestSurvival_APauseEnds(t *testing.T) {
 	t.Parallel()

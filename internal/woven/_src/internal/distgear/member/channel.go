@@ -186,6 +186,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 	lock()
 	defer unlock()
 
+	awaitRelatives()
 	c := channelAt(p)
 	c.token.acquire(mayWrite, protocol.Always)
 	c.token.noteUse()

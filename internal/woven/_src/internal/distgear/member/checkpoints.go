@@ -56,6 +56,34 @@ func checkpointBefore(mayOffer bool) (done receipt, wasPerformed bool) {
 	return done, wasPerformed
 }
 
+// awaitRelatives begins an operation that may take a checkpoint, and may release the lock. A helper that has given
+// its answer needs a moment more to end. If that cost the checkpoint, a worker would be exposed for its next task.
+func awaitRelatives() {
+	// Helpers may have much left to do. So waiting takes one part in waitShare of the time, apart from a burst.
+	const freeYields, waitShare, burst = 2, 200, 2000 * millisecond
+
+	t := currentTask()
+	if !runtime.DGCheckpoints || t == nil || !t.first {
+		return
+	}
+	f, s := t.family, t.site
+	if panics, _ := runtime.DGPanicking(); panics || f.live == 1 || f.seen.Load() || f.tether != "" || runtime.DGNow() < s.awaitsRelativesFrom {
+		return
+	}
+
+	began, yields := runtime.DGNow(), 0
+	for ; f.live > 1 && (yields < freeYields || runtime.DGNow() < began+soon); yields++ {
+		release()
+		runtime.Gosched()
+		lock()
+	}
+
+	// The first yields only change the order in which the processor does its work.
+	if now := runtime.DGNow(); f.live > 1 || yields > freeYields {
+		s.awaitsRelativesFrom = max(s.awaitsRelativesFrom, now-burst) + waitShare*(now-began)
+	}
+}
+
 // mayCapture ends the goroutine's step, and reports whether a checkpoint is worth trying.
 //
 //go:noinline

@@ -33,6 +33,7 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 		return atomic.Xaddint32((*int32)(counter), delta)
 	}
 
+	awaitRelatives()
 	finishStep()
 	noteChangeForGate()
 	noteEffect("")

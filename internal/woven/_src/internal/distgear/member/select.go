@@ -73,6 +73,9 @@ func (upperHalf) SendBeforeReceive(send runtime.DGCase, next unsafe.Pointer) (cl
 // perform takes the lock, chooses a case or default, and releases the lock.
 func (s *selection) perform() {
 	lock()
+	if s.block || s.sends > 0 {
+		awaitRelatives()
+	}
 	hasSynchronised = true
 	if !runtime.DGCheckpoints {
 		finishStep()

@@ -15,7 +15,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	lock()
 	defer unlock()
 
-	if !isBetterServed(word) {
+	if awaitRelatives(); !isBetterServed(word) {
 		return 0, false
 	}
 

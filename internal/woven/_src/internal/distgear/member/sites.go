@@ -39,6 +39,8 @@ type site struct {
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach
 	privateFiles    bool   // no sibling can reach the files of its probes
 
+	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
+
 	// In a member; see results.go.
 	harmlessResults int
 	foreseen        int64 // what the costly ones are going to cost, until that is reported

@@ -14,6 +14,7 @@ const mostOutput = 32 << 10
 // order of the program's synchronisation.
 func Output(fd int, text []byte) {
 	lock()
+	awaitRelatives()
 	noteEffect("")
 	for ; len(text) > pieceSize; text = text[pieceSize:] {
 		encodeOutput(fd, text[:pieceSize])

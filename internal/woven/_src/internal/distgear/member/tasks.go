@@ -266,6 +266,7 @@ func Call(process uint32, what string, f func()) {
 	}}}
 
 	lock()
+	awaitRelatives()
 	finishStep()
 	noteEffect("")
 	noteCall()

@@ -206,6 +206,9 @@ func (t *token) meets() protocol.Needs {
 // the lock held: the runtime performs the operation, and then calls Unlock.
 func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	lock()
+	if access != runtime.DGRead {
+		awaitRelatives()
+	}
 	t := tokenOfWord(word)
 	t.beforeSlowPath()
 	t.noteAttempt()

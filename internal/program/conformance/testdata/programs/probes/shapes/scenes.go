@@ -28,6 +28,7 @@ var scenes = map[string]func(){
 	"calms":       func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
 	"consults":    consultingTask,
 	"warms up":    func() { oneTask(func() { warmUp(); stayIn(announce()) }) },
+	"forks":       func() { oneTask(func() { forkAndJoin(); stayIn(announce()) }) },
 	"finalizes":   finalizingGoroutine,
 	"delegates":   func() { oneTask(func() { announce(); killMemberByHelper() }) },
 	"large step":  largeStep,
@@ -102,6 +103,14 @@ func warmUp() {
 	}
 }
 
+// forkAndJoin returns, on one processor, when its helper has answered and has not ended yet.
+func forkAndJoin() {
+	private, answer := make([]byte, 1<<20), make(chan int)
+	go func() { answer <- bytes.Count(private, []byte{0}) }()
+	time.Sleep(10 * time.Millisecond)
+	<-answer
+}
+
 // consultingTask uses a cache and a pool of main's while it has so much private memory that one checkpoint would
 // begin a pause.
 func consultingTask() {
@@ -124,7 +133,7 @@ func consultingTask() {
 func workCalmlyIn(process int) {
 	for os.Getpid() == process {
 		time.Sleep(5 * time.Millisecond)
-		counter.Swap(0)
+		counter.Swap(counter.Load() + 1) // only a change takes a checkpoint
 	}
 }
 
