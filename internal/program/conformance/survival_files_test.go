@@ -137,6 +137,7 @@ func TestSurvival_Effects(t *testing.T) {
 		{scene: "handed over and closed", stdout: "def\nclose data: file already closed\n"},
 		{scene: "half listed", stderr: lost + "listed in part"},
 		{scene: "raw descriptor", repeats: true, stderr: lost + "the file data"},
+		{scene: "working directory", only: "together", repeats: true, stderr: lost + "working directory" + line},
 		{scene: "raw change", repeats: true, stderr: lost + "changed" + line},
 		{scene: "raw call", stderr: lost + "raw system call" + line},
 		{scene: "raw call", repeats: true},

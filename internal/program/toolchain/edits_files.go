@@ -55,7 +55,7 @@ func fileEdits() map[string][]patch.Edit {
 
 			// A member that reads a file of home's by itself has to learn of its closing.
 			patch.AddField("FD", "isFile", "dgWasLent bool"),
-			patch.AtStart("FD.destroy", "defer $0.dgInformBorrowers()"),
+			patch.Wrap("FD.destroy"),
 
 			// These use the position in a file, which home may have lent.
 			patch.AddField("FD", "", "dgPosition dgPosition"),

@@ -17,6 +17,14 @@ type DGLoan struct {
 	process, fd int
 	file        dgFileID
 	birth       uint64 // see DGIdentity
+	ticket      uint64
+}
+
+// dgLent has, at home, the ticket of each descriptor that is lent. Once the program has closed a file, another may have
+// its number, its inode and even its time of birth. The lock of package member guards it.
+var dgLent struct {
+	tickets    map[int]uint64
+	lastTicket uint64
 }
 
 // A dgBorrowed is a member's way to such a file. It has neither if it could not be opened.
@@ -45,11 +53,27 @@ func DGLend(fd int) DGLoan {
 	return DGLoan{process: Getpid(), fd: fd, file: dgFileID{status.Dev, status.Ino}, birth: dgBirthOf(fd)}
 }
 
-// isOf reports whether a descriptor stands for the lent file. Once the program has closed that, another may have
-// both its number and its inode.
-func (loan DGLoan) isOf(fd int) bool {
-	var status Stat_t
-	return Fstat(fd, &status) == nil && loan.file == dgFileID{status.Dev, status.Ino} && loan.birth == dgBirthOf(fd)
+// Begin makes a loan valid until DGEndLoans. The caller holds the lock of package member.
+func (loan *DGLoan) Begin() {
+	if loan.process == 0 {
+		return
+	}
+	if dgLent.tickets == nil {
+		dgLent.tickets = map[int]uint64{}
+	}
+	if dgLent.tickets[loan.fd] == 0 {
+		dgLent.lastTicket++
+		dgLent.tickets[loan.fd] = dgLent.lastTicket
+	}
+	loan.ticket = dgLent.tickets[loan.fd]
+}
+
+// DGEndLoans precedes the closing of a descriptor.
+func DGEndLoans(fd int) { member.Exclusively(func() { delete(dgLent.tickets, fd) }) }
+
+func dgIsStillLent(fd int, ticket uint64) (isLent bool) {
+	member.Exclusively(func() { isLent = dgLent.tickets[fd] == ticket })
+	return isLent
 }
 
 // DGReadBorrowed reads like pread, and asks for the loan at a file's first use. If it reports false, home
@@ -97,7 +121,7 @@ func dgBorrow(object uint64, loan DGLoan) {
 	b := &dgBorrowed{object: object}
 	if loan.process != 0 && !member.Apart {
 		member.Exclusively(func() {
-			if own, ok := dgOpenOwn(dgDecimal(loan.process), loan.fd, loan.file); ok && loan.isOf(own.fd) {
+			if own, ok := dgOpenOwn(dgDecimal(loan.process), loan.fd, loan.file); ok && dgBirthOf(own.fd) == loan.birth {
 				b.own = &own
 			} else if ok {
 				own.close()
@@ -105,7 +129,7 @@ func dgBorrow(object uint64, loan DGLoan) {
 		})
 	}
 	if loan.process != 0 && b.own == nil {
-		b.atHome = &dgDescriptor{atHome: loan.fd, ordinary: true, cached: true, borrowed: true, file: loan.file, birth: loan.birth, view: new(dgView)}
+		b.atHome = &dgDescriptor{atHome: loan.fd, ordinary: true, cached: true, file: loan.file, ticket: loan.ticket, view: new(dgView)}
 	}
 	dgBorrowing.files = append(dgBorrowing.files, b)
 }

@@ -114,11 +114,7 @@ func (d *dgDescriptor) readAt(p []byte, offset, ahead int64) (n int, err Errno) 
 func (d *dgDescriptor) fetch(first, count int64) (*dgView, Errno) {
 	w := protocol.Writer{dgBlockRequest}
 	w.Uint(uint64(d.atHome))
-	if w.Bool(d.borrowed); d.borrowed {
-		w.Uint(d.file.device)
-		w.Uint(d.file.inode)
-		w.Uint(d.birth)
-	}
+	w.Uint(d.ticket)
 	w.Uint(uint64(first))
 
 	blocks := dgCachedBlocks(d.file, first, count)
@@ -213,17 +209,12 @@ var dgSeeds = sync.OnceValue(func() (seeds dgHash) {
 
 // dgServeBlocks answers dgDescriptor.fetch.
 func dgServeBlocks(r *protocol.Reader) []byte {
-	fd, isBorrowed := int(r.Uint()), r.Bool()
-	if !isBorrowed {
-		return dgEncodeBlocks(fd, r)
+	// The program may close a lent file at any moment, so the check comes last.
+	fd, ticket := int(r.Uint()), r.Uint()
+	if answer := dgEncodeBlocks(fd, r); ticket == 0 || dgIsStillLent(fd, ticket) {
+		return answer
 	}
 
-	// The program may close the file at any moment.
-	if loan := (DGLoan{file: dgFileID{r.Uint(), r.Uint()}, birth: r.Uint()}); loan.isOf(fd) {
-		if answer := dgEncodeBlocks(fd, r); loan.isOf(fd) {
-			return answer
-		}
-	}
 	var w protocol.Writer
 	w.Uint(uint64(EBADF))
 	return w

@@ -20,7 +20,7 @@ type dgDescriptor struct {
 	cached   bool
 	file     dgFileID
 	birth    uint64 // see DGIdentity
-	borrowed bool   // home may close it at any time
+	ticket   uint64 // not 0 if it is borrowed; see dgLent
 
 	// While home keeps the position, the field position follows it for the sake of checkpoints.
 	following   sync.Mutex // held throughout a read or seek at home, and taken before moving

@@ -136,7 +136,7 @@ func dgChangeLimit(resource uintptr, p unsafe.Pointer) (uintptr, Errno) {
 // changeDirectory is chdir and fchdir.
 func (c *dgSyscall) changeDirectory() (uintptr, Errno) {
 	if !member.Apart || !c.locate().home {
-		member.Effect("changed the working directory")
+		member.FileEffect("changed the working directory")
 		result, err := c.runHere()
 		if err == 0 {
 			member.DirectoryChanged()

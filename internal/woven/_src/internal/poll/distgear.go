@@ -113,19 +113,24 @@ func (fd *FD) Pread(p []byte, offset int64) (int, error) {
 func (fd *FD) dgLoan() (loan syscall.DGLoan) {
 	fd.DGAtOwner(func() {
 		if fd.incref() == nil {
-			loan = syscall.DGLend(fd.Sysfd)
-			member.Exclusively(func() { fd.dgWasLent = true })
+			offered := syscall.DGLend(fd.Sysfd)
+			member.Exclusively(func() {
+				offered.Begin()
+				fd.dgWasLent = true
+			})
+			loan = offered
 			fd.decref()
 		}
 	})
 	return loan
 }
 
-// dgInformBorrowers follows the closing. A goroutine may read until that fails, and never synchronise.
-func (fd *FD) dgInformBorrowers() {
+func (fd *FD) destroy() error {
 	if fd.dgWasLent {
-		member.InformAll()
+		syscall.DGEndLoans(fd.Sysfd)
+		defer member.InformAll() // a goroutine may read until that fails, and never synchronise
 	}
+	return fd.destroyNative()
 }
 
 // DGAtOwner runs f in the process that has the descriptor open.

@@ -166,6 +166,9 @@ func (fd *FD) DGClose(closeFile func() error) error {
 			if id != own && !member.HasLeft(id.process) {
 				member.CloseDuplicateIn(id.process, id.object)
 			}
+			if member.HasLeft(id.process) {
+				member.CloseFilesOf(id.process) // home may have the duplicate, and may not have come to that yet
+			}
 		}
 	})
 	if err == nil {

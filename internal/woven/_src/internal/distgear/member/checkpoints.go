@@ -78,9 +78,9 @@ func awaitRelatives() {
 		lock()
 	}
 
-	// The first yields only change the order in which the processor does its work.
+	// The first yields only change the order in which the processor does its work, and so does any time beyond soon.
 	if now := runtime.DGNow(); f.live > 1 || yields > freeYields {
-		s.awaitsRelativesFrom = max(s.awaitsRelativesFrom, now-burst) + waitShare*(now-began)
+		s.awaitsRelativesFrom = max(s.awaitsRelativesFrom, now-burst) + waitShare*min(now-began, soon)
 	}
 }
 

@@ -180,6 +180,10 @@ var scenes = map[string]func(){
 		defer syscall.Close(must(syscall.Open("data", syscall.O_RDONLY, 0)))
 		dieAfterCheckpoint()
 	},
+	"working directory": func() {
+		check(os.Chdir("."))
+		die()
+	},
 	"raw change": func() {
 		check(syscall.Mkdir("folder", 0o700))
 		die()
