@@ -130,7 +130,7 @@ func dgKindAt(folder int, path string) uint32 {
 	return status.Mode & S_IFMT
 }
 
-// dgBeforePipe precedes the opening of a named pipe. That lets a writer go on, who would not come a second time.
+// dgBeforePipe precedes the opening of a named pipe. That cannot be repeated: the writer sends its data only once.
 func dgBeforePipe(path string) { member.FileEffect("opened the pipe " + path) }
 
 // dgNoteDescriptors follows a call that has made descriptors, unless it has failed.

@@ -12,7 +12,7 @@ import "sync"
 type dgOwned struct {
 	fd    int
 	owner uint32
-	users int // the requests under way
+	users int // the requests and starts of child processes under way
 }
 
 var dgOpenFor = struct {

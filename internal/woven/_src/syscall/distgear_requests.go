@@ -15,7 +15,8 @@ const (
 	dgAbandonRequest             // see DGAbandon
 )
 
-// dgIsPipe answers an opening that was sent as harmless, and is not. The kernel has no such error.
+// dgIsPipe tells a member that the path is a named pipe, so it must expose its goroutine and ask again. The kernel
+// has no such error.
 const dgIsPipe Errno = 1 << 12
 
 // dgLongestPiece is the number of bytes that one request reads or writes at most.
@@ -146,7 +147,7 @@ func dgServe(from uint32, request []byte) []byte {
 
 	used, isAlive := c.beginUse(from)
 	if !isAlive {
-		return nil // nobody reads the answer
+		return nil // the member is gone, so the answer is dropped
 	}
 	defer dgEndUse(used)
 	result, err := c.runForMember(hasEffect)

@@ -167,7 +167,7 @@ func (fd *FD) DGClose(closeFile func() error) error {
 				member.CloseDuplicateIn(id.process, id.object)
 			}
 			if member.HasLeft(id.process) {
-				member.CloseFilesOf(id.process) // home may have the duplicate, and may not have come to that yet
+				member.CloseFilesOf(id.process) // an apart member's duplicate is open at home, and must not outlast Close
 			}
 		}
 	})

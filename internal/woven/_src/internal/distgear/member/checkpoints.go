@@ -78,7 +78,8 @@ func awaitRelatives() {
 		lock()
 	}
 
-	// The first yields only change the order in which the processor does its work, and so does any time beyond soon.
+	// A wait that succeeds within the first yields is free. Any other counts for at most soon, since the processor
+	// has spent the rest on other goroutines.
 	if now := runtime.DGNow(); f.live > 1 || yields > freeYields {
 		s.awaitsRelativesFrom = max(s.awaitsRelativesFrom, now-burst) + waitShare*min(now-began, soon)
 	}

@@ -173,8 +173,7 @@ func (s *site) obstacle() (obstacle, advice string) {
 	every := func(n int64) string { return ", once in " + duration(counts.Work/max(n, 1)) + " of work" }
 	switch {
 	case !s.Held && s.wasAskedToMove && hiddenOpener != "":
-		return "its running goroutines could not leave home, since the program uses " + hiddenOpener + " as a value",
-			"start the members first, or call that function by its name"
+		return "its running goroutines could not leave home, since the program uses " + hiddenOpener + " as a value", "start the members first"
 	case !s.Held && s.wasAskedToMove:
 		return "its goroutines were running when a member joined, and could not leave home", "start the members first"
 	case !s.Held && s.Arrived() > 0:

@@ -1,6 +1,7 @@
 package member
 
-// This file carries a member's requests for files to home, and home's answers back. Home has one request of its own.
+// This file carries a member's requests for files to home, and home's answers back. Home uses the same way to
+// have a member close its duplicate of a file.
 //
 // Both travel like goroutines, in a Start, which the hub hands to one process only. Call would not
 // do: it works through shared memory, so the hub would keep every file.
