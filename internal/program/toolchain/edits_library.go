@@ -138,6 +138,8 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("goyield_m", "dgDescheduled($1)"),
 		patch.AtStart("execute", "dgScheduled($1)"),
 		patch.AtStart("Gosched", "dgYield()"),
+		patch.AtStart("syscall_runtime_BeforeFork", "getg().dg.forks = true"),
+		patch.AtStart("syscall_runtime_AfterFork", "getg().dg.forks = false"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),
 
 		// The type of each object.

@@ -89,6 +89,7 @@ type dgGoroutine struct {
 	foundClosed bool // a native channel operation returned where it would have panicked
 	printed     bool // it has text in dgPrinted
 	sharedMap   bool // it is changing a shared map, and holds the lock
+	forks       bool // a child shares it until exec; Go's own sign, the stack guard, can be overwritten by preemption
 
 	knowsAddresses bool  // it has seen an address on the heap, which a move would change
 	libraryLocks   int32 // see dgCountLibraryLock

@@ -39,9 +39,10 @@ type dgMessage struct {
 //
 //go:nosplit
 func DGBeforeSyscall(reach DGReach, arguments *[6]uintptr) bool {
-	// What a child does between fork and exec is lost anyway.
+	// What a child does between fork and exec is lost anyway. Its last call does not return, and would stay
+	// open in the parent, which could take no more checkpoints.
 	gp := getg()
-	if reach == DGReachesNothing || gp.stackguard0 == stackFork || gp != gp.m.curg {
+	if reach == DGReachesNothing || gp.dg.forks || gp != gp.m.curg {
 		return false
 	}
 
@@ -66,7 +67,7 @@ func (gp *g) dgAnnounceSyscall(reach DGReach, arguments *[6]uintptr) {
 //go:nosplit
 func DGFetchForSyscall(reach DGReach, arguments *[6]uintptr) {
 	gp := getg()
-	if gp.stackguard0 == stackFork {
+	if gp.dg.forks {
 		return
 	}
 

@@ -79,12 +79,6 @@ func dgBeforeSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (announced bool) {
 	if runtime.DGLacksChunks() || writes == runtime.DGReachesForEver {
 		runtime.DGFetchForSyscall(dgUseOf(trap, &arguments, writes), &arguments)
 	}
-
-	// These write nothing, and do not return. A child shares its parent's goroutine until then, so an announcement
-	// would stay open in the parent, which could take no more checkpoints.
-	if trap == SYS_EXECVE || trap == SYS_EXIT {
-		return false
-	}
 	return runtime.DGBeforeSyscall(writes, &arguments)
 }
 
