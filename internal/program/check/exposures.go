@@ -47,6 +47,8 @@ func hazardOfFunction(name string) hazard {
 		"syscall.Mkdirat", "syscall.Rmdir", "syscall.Link", "syscall.Symlink", "syscall.Truncate", "syscall.Ftruncate", "syscall.Chmod",
 		"syscall.Chown", "syscall.Mkfifo", "syscall.Setxattr":
 		return hazard{code: "file", when: "while it changes a file without package os"}
+	case "os.Chdir", "os.(*File).Chdir", "syscall.Chdir", "syscall.Fchdir":
+		return hazard{code: "file", when: "while it changes the working directory"}
 	case "iter.Pull", "iter.Pull2":
 		return hazard{code: "pull", when: "once it has begun to pull from an iterator"}
 	case "syscall.Syscall", "syscall.Syscall6", "syscall.RawSyscall", "syscall.RawSyscall6":
