@@ -49,6 +49,8 @@ func hazardOfFunction(name string) hazard {
 		return hazard{code: "file", when: "while it changes a file without package os"}
 	case "os.Chdir", "os.(*File).Chdir", "syscall.Chdir", "syscall.Fchdir":
 		return hazard{code: "file", when: "while it changes the working directory"}
+	case "sync.(*Map).Range": // the woven one takes a lock for each entry
+		return hazard{code: "map-range", when: "while it ranges over a sync.Map that is shared"}
 	case "iter.Pull", "iter.Pull2":
 		return hazard{code: "pull", when: "once it has begun to pull from an iterator"}
 	case "syscall.Syscall", "syscall.Syscall6", "syscall.RawSyscall", "syscall.RawSyscall6":
@@ -123,7 +125,23 @@ func (x *index) needsCheckpoint(node ast.Node) bool {
 	changesWord := hasPrefix(name, "sync.", "sync/atomic.") && !hasPrefix(name, "sync.(*Pool).", "sync.(*Once).", "sync/atomic.Load") &&
 		!strings.HasSuffix(name, ".Load")
 	_, starts := x.asStart(node)
-	return changesWord || starts || name == "close" || x.prints(node) || x.usesChannel(node)
+	return changesWord || starts || name == "close" || x.prints(node) || x.usesChannel(node) || x.changesFile(node)
+}
+
+// changesFile reports whether node is a call that home would make for a goroutine in a member.
+func (x *index) changesFile(node ast.Node) bool {
+	call, ok := node.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+
+	name := x.calleeName(call)
+	if hasPrefix(name, "fmt.Fprint", "io.WriteString", "io.Copy") && len(call.Args) > 0 {
+		writer, ok := pointee(x.typeOf(call.Args[0])).(*types.Named)
+		return ok && fullName(writer.Obj()) == "os.File"
+	}
+	return hasPrefix(name, "os.WriteFile", "os.Create", "os.OpenFile", "os.Rename", "os.Remove", "os.Mkdir", "os.Link", "os.Symlink",
+		"os.Truncate", "os.Chmod", "os.Chown", "os.Lchown", "os.Chtimes", "os.(*File).Write", "os.(*File).Truncate")
 }
 
 // rangesOverUnstableMap reports whether a loop ranges over a map whose order would differ in another process. Only a

@@ -107,7 +107,7 @@ func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
 // checkKeptAddress reports a pointer that is stored as a number or as text where other goroutines can get it.
 func (c *checker) checkKeptAddress(call *ast.CallExpr) {
 	switch {
-	case c.formatsAddress(call) && c.isKept(call):
+	case c.isCall(call, "fmt.Sprintf") && c.formatsAddress(call) && c.isKept(call):
 		c.report(call, rule{Differs, "address-text", "keep the pointer itself, or give the object a number"},
 			"an address is kept as text, but its object has another address in each process")
 	case c.convertsAddress(call) && c.isKept(call):
@@ -123,12 +123,19 @@ func (x *index) convertsAddress(call *ast.CallExpr) bool {
 	return converts || x.isCall(call, "reflect.Value.Pointer", "reflect.Value.UnsafeAddr")
 }
 
-// formatsAddress reports whether call is one of fmt.Sprintf with the verb %p.
+// formatsAddress reports whether call is one of a function like fmt.Printf with the verb %p.
 func (x *index) formatsAddress(call *ast.CallExpr) bool {
-	if !x.isCall(call, "fmt.Sprintf") || len(call.Args) == 0 {
+	arguments := call.Args
+	if x.isCall(call, "fmt.Fprintf", "fmt.Appendf") && len(arguments) > 0 {
+		arguments = arguments[1:]
+	} else if !x.isCall(call, "fmt.Sprintf", "fmt.Printf", "fmt.Errorf", "log.Printf", "log.(*Logger).Printf") {
 		return false
 	}
-	format := x.info.Types[call.Args[0]].Value
+	if len(arguments) == 0 {
+		return false
+	}
+
+	format := x.info.Types[arguments[0]].Value
 	return format != nil && strings.Contains(strings.ReplaceAll(format.ExactString(), "%%", ""), "%p")
 }
 
