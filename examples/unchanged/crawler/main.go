@@ -71,20 +71,7 @@ func (c *crawler) follow(ctx context.Context, from, to string) {
 
 // visit fetches a page and follows its links.
 func (c *crawler) visit(ctx context.Context, path string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.site+path, nil)
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-
-	if response.StatusCode != http.StatusOK {
-		return errors.New(response.Status)
-	}
-	body, err := io.ReadAll(response.Body)
+	body, err := fetch(ctx, c.site+path)
 	if err != nil {
 		return err
 	}
@@ -93,6 +80,25 @@ func (c *crawler) visit(ctx context.Context, path string) error {
 		c.follow(ctx, path, string(match[1]))
 	}
 	return nil
+}
+
+// fetch returns the body of a page. It closes the response before visit takes a lock, so with
+// -repeat all the goroutines survive the loss of their process.
+func fetch(ctx context.Context, url string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+
+	if response.StatusCode != http.StatusOK {
+		return nil, errors.New(response.Status)
+	}
+	return io.ReadAll(response.Body)
 }
 
 // servePage is a slow site of a hundred numbered pages, some of which are missing.

@@ -88,8 +88,7 @@ func (l *liveRun) wantRest(text string) {
 	}
 }
 
-// The examples survive with no setting, under either placement. The crawler is the exception: it takes
-// a lock while it has an open response, so it may end and name its loss.
+// The examples survive with no setting, under either placement. Only the crawler needs repeat, for its requests.
 func TestSurvival_Examples(t *testing.T) {
 	for name, args := range map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil, "crawler": nil} {
 		t.Run(name, func(t *testing.T) {
@@ -111,10 +110,7 @@ func TestSurvival_Examples(t *testing.T) {
 				began = time.Now()
 				l := r.goLive()
 				struck += l.strikeTwice(l.over, length/2, killed, stopped, cut)
-				if l.end(); name == "crawler" && r.exit == protocol.ExitFatal {
-					r.wantStderr(`was lost`, `follow \(main\.go:\d+\): `)
-					continue
-				}
+				l.end()
 				r.wantExit(0)
 				r.wantStdout(want)
 				length = time.Since(began)
