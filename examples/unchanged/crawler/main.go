@@ -83,7 +83,7 @@ func (c *crawler) visit(ctx context.Context, path string) error {
 }
 
 // fetch returns the body of a page. It closes the response before visit takes a lock, so with
-// -repeat all the goroutines survive the loss of their process.
+// -repeat all -survive always the goroutines survive the loss of their process.
 func fetch(ctx context.Context, url string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -88,7 +88,8 @@ func (l *liveRun) wantRest(text string) {
 	}
 }
 
-// The examples survive with no setting, under either placement. Only the crawler needs repeat, for its requests.
+// The examples survive with no setting, under either placement. The crawler is the exception: it needs repeat for its
+// requests, and survive: always for its short goroutines. Without the second it may end and name its loss.
 func TestSurvival_Examples(t *testing.T) {
 	for name, args := range map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil, "crawler": nil} {
 		t.Run(name, func(t *testing.T) {
@@ -103,14 +104,23 @@ func TestSurvival_Examples(t *testing.T) {
 			for number := *from; struck < max(*strikes, 1); number++ {
 				r := drawRun(t, binary, seed, number)
 				r.Args, r.Modes, r.Lease, r.Env = args, nil, strikeLease, []string{"GOMAXPROCS=1"}
+				mayEnd := name == "crawler" && number%4 == 3
 				if name == "crawler" {
 					r.Repeat = []string{"all"}
+					if !mayEnd {
+						r.Survive = launch.SurviveAlways
+					}
 				}
 
 				began = time.Now()
 				l := r.goLive()
-				struck += l.strikeTwice(l.over, length/2, killed, stopped, cut)
-				l.end()
+				if n := l.strikeTwice(l.over, length/2, killed, stopped, cut); !mayEnd {
+					struck += n
+				}
+				if l.end(); mayEnd && r.exit == protocol.ExitFatal {
+					r.wantStderr(`was lost`, `follow \(main\.go:\d+\): `)
+					continue
+				}
 				r.wantExit(0)
 				r.wantStdout(want)
 				length = time.Since(began)
