@@ -40,7 +40,8 @@ type Action[In, Out any] struct {
 	// If a node does not finish an idempotent call, step or task because it restarts, dies or loses
 	// its session, the action runs again, there or on another node. That does not count against
 	// Retries, so an action that upgrades and restarts its own node needs only this field. After
-	// the third lost node the outcome is [Unknown], since the action may be what kills them.
+	// the third lost node the outcome is [Unknown], since the action may be what kills them. For a
+	// step of a durable run, a node that stops by [Node.Leave] does not count as lost.
 	//
 	// An action that is not idempotent is never retried after [Unknown] or [FailedDirty].
 	Idempotent bool
@@ -50,6 +51,9 @@ type Action[In, Out any] struct {
 	Timeout time.Duration
 
 	// Queue limits how long an attempt may wait to start; after that it never will. Zero means 10s.
+	//
+	// A step of a durable run for any node also waits while no node handles the action, as during a deploy.
+	// Queue limits that wait too, and there zero means no limit.
 	Queue time.Duration
 
 	// Retries is the number of further attempts after a failure. Zero means none.

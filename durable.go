@@ -3,14 +3,15 @@ package distgear
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -30,21 +31,52 @@ func (n *Node) isDurable(kind string) bool {
 
 // initDurableRuns creates the node's client for durable runs. n.api.Ledger must be set.
 func (n *Node) initDurableRuns() {
-	n.durableRuns = durable.New(durable.Config{Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock, CheckRaise: n.checkDurableRaise})
+	n.durableRuns = durable.New(durable.Config{
+		Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock, CheckRaise: n.checkDurableRaise,
+		Life: func() uint64 { return uint64(n.id) },
+	})
+
+	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()
+	n.runs.Outcomes.SetDepositor(n.durableRuns)
+	n.runs.Audit = func(audit func(context.Context, runs.Finder)) {
+		n.durableRuns.Background(func(ctx context.Context) { audit(ctx, n.finder()) })
+	}
 }
 
 // offerDurableEvents notifies the ledger of the durable events whose runs this node can own.
 func (n *Node) offerDurableEvents() {
-	var kinds []string
+	var events []runlog.Retention
 	for _, k := range n.offeredKinds() {
 		if k, ok := strings.CutPrefix(k, durableKindPrefix); ok {
-			kinds = append(kinds, k)
+			events = append(events, n.offers.Load().byKind[k].retention)
 			n.warnOfDurableHubEvent(k)
 		}
 	}
 
-	if n.durableRuns != nil && len(kinds) > 0 {
-		n.durableRuns.OfferEvents(kinds)
+	if n.durableRuns != nil && len(events) > 0 {
+		n.durableRuns.OfferEvents(events)
+	}
+}
+
+// mayServeDurableRuns reports whether a command of a durable run has come to this node, or may be on its way.
+func (n *Node) mayServeDurableRuns() bool {
+	if n.runs.Outcomes.Used() {
+		return true
+	}
+
+	isDurableKind := func(kind string) bool { return strings.HasPrefix(kind, durableKindPrefix) }
+	ownsRuns := func(m *members.Member) bool { return slices.ContainsFunc(m.Kinds, isDurableKind) }
+	return len(n.offers.Load().byKind) > 0 && slices.ContainsFunc(n.placement.Members(), ownsRuns)
+}
+
+// depositOutcomes ends this node's work for durable runs when it leaves: see runs.OutcomeTable.Close.
+func (n *Node) depositOutcomes(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+
+	// Without the deposit, an outcome that no owner has journaled is unknown, as after a kill.
+	if err := n.runs.Outcomes.Close(ctx); err != nil {
+		n.cfg.Logger.Debug("the hub has not taken the outcomes of durable runs' commands", "err", err)
 	}
 }
 
@@ -78,31 +110,6 @@ func (c *Command) startTime() time.Time {
 		return c.lease.Started
 	}
 	return time.Now()
-}
-
-// forwardToLedger raises in the ledger a durable event that arrived as a plain command, and waits
-// for the run's end. Such a command is a step of a plan, or its raiser did not know that it is
-// durable.
-func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) {
-	kind, key, undo, input := c.Kind, c.Key, c.Undo, c.Input
-	if c.From != n.name {
-		input = append([]byte(nil), input...) // the message's buffer will be reused
-	} else if err := n.checkDurableRaise(kind); err != nil { // serveInbound has checked other senders
-		return nil, fault.CleanPermanent(err)
-	}
-	if c.direct {
-		recycleCommand(c)
-	}
-
-	if undo {
-		return nil, n.durableRuns.UndoRun(ctx, kind, key, input)
-	}
-
-	o, err := n.durableRuns.RaiseAndWait(ctx, &durable.RunSpec{ID: key, Kind: kind, Input: input, Trace: observe.Outgoing(ctx, n.cfg.Tracer)})
-	if err != nil {
-		return nil, err
-	}
-	return o.Report.Payload, o.MarkError(reportError(o.Report, cluster.NodeName(o.Node), kind))
 }
 
 // storageCheck is the background task of warnIfHubInMemory. Its zero value is the key under which

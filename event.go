@@ -9,7 +9,9 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 )
@@ -45,6 +47,15 @@ type Event[In, Out any] struct {
 	// Increase it also when In gets a field that On must not miss: no handler of a lower version
 	// begins a durable run that [Event.Raise] has raised.
 	Version int
+
+	// Retain is how long the hub keeps a durable run that has ended OK: its result and journal, and its [ID],
+	// which cannot run again meanwhile. Zero means a day. A run that is a step of another is kept at least as
+	// long as that one. The value of the nodes that handle the event counts, for the runs that end from then on.
+	Retain time.Duration
+
+	// RetainFailed is Retain for a run that has failed or was cancelled, so that an operator can still find
+	// and fork it. Zero means seven days, or Retain if that is longer.
+	RetainFailed time.Duration
 }
 
 // Kind returns e.Name. It implements [Handler].
@@ -62,6 +73,9 @@ func (e *Event[In, Out]) validate() error {
 	if e.Timeout < 0 {
 		return errors.New("its Timeout must not be negative")
 	}
+	if e.Retain < 0 || e.RetainFailed < 0 {
+		return errors.New("its Retain and RetainFailed must not be negative")
+	}
 	if e.Version < 0 {
 		return errors.New("its Version must not be negative")
 	}
@@ -74,6 +88,10 @@ func (e *Event[In, Out]) checkTypes() error {
 }
 
 func (e *Event[In, Out]) durable() bool { return e.Durable }
+
+func (e *Event[In, Out]) retention() runlog.Retention {
+	return runlog.Retention{OK: durations.Millis(e.Retain), Failed: durations.Millis(e.RetainFailed)}
+}
 
 // Serve executes a run of the event or, if c.Undo is set, rolls one back. c must come from a node.
 // Serve implements [Handler].

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
@@ -86,8 +87,16 @@ type offer struct {
 	direct   bool         // the handler is a bare Event: neither embedded nor wrapped
 	inFlight atomic.Int64 // commands being served
 
+	retention runlog.Retention // of a durable Event
+
 	scope *observe.Scope // of its commands
 	meter *observe.Meter // of its kind
+}
+
+// durableEvent is an Event of any type.
+type durableEvent interface {
+	durable() bool
+	retention() runlog.Retention
 }
 
 // Handle adds handlers to the node. When it returns, the hub knows of them; a hub that cannot be
@@ -137,8 +146,9 @@ func (n *Node) addOffers(hs []Handler) error {
 		if e, ok := h.(interface{ event() Handler }); ok {
 			o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
 			o.scope = n.newScope(observe.Event)
-			if e, ok := e.event().(interface{ durable() bool }); ok {
-				o.durable = e.durable()
+			if e, ok := e.event().(durableEvent); ok {
+				o.durable, o.retention = e.durable(), e.retention()
+				o.retention.Kind = k
 			}
 		}
 		if n.cfg.Wrap != nil {

@@ -14,7 +14,8 @@ import (
 // first, the remaining work is cancelled and abandoned, and the error says how much there was.
 // Later calls wait for the first one and return nil, or the cause of their ctx if it ends first.
 //
-// In a cluster, other nodes take over this node's durable runs. A node that is alone keeps its
+// In a cluster, other nodes take over this node's durable runs, and Leave does not wait for their children.
+// A step of a durable run that it has to cancel loses no attempt, and runs again if it is idempotent. A node that is alone keeps its
 // durable runs in memory, and they end with it. Leave then waits for those that have begun, even
 // through a [Run.Sleep] of any length, so pass a ctx with a deadline. It does not wait for delayed
 // raises or for runs that wait for a signal or an approval: these are lost.
@@ -32,6 +33,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.leaving = true
 	n.mu.Unlock()
 
+	// Owners that leave at the same time withdraw their events, so this is asked before and after.
+	servesRuns := n.mayServeDurableRuns()
+
 	// Refuse new work, and withdraw this node's kinds so that others send none.
 	n.draining.Store(true)
 	n.api.NotifyLeaving()
@@ -48,6 +52,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 
 	err := n.drain(ctx)
+	if s != nil && (servesRuns || n.mayServeDurableRuns()) {
+		n.depositOutcomes(ctx, timeout)
+	}
 	close(n.stop)
 	n.active.Close()
 

@@ -31,7 +31,7 @@ import (
 
 const (
 	// Version is the version of this library.
-	Version = "0.3.0"
+	Version = "0.4.0"
 
 	// MaxPayload is the maximum size of an encoded input or result, in bytes.
 	MaxPayload = 1_000_000

@@ -14,7 +14,8 @@ import (
 )
 
 // Runs returns an iterator over the runs that live nodes remember and the durable runs that the hub
-// knows, newest first and without their plans. A list that ends without an error is complete.
+// knows, newest first and without their plans. Durable runs that ended before the latest 10,000 come last,
+// by their ends. A list that ends without an error is complete.
 //
 // If the hub or a live node does not answer within 5s, the iterator yields the runs of the others,
 // and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and then [ErrLeft].
@@ -32,7 +33,7 @@ func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
 }
 
 // FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
-// remembers its last 1,000 runs, up to 32 MiB. The last 10,000 durable runs are kept for a day
+// remembers its last 1,000 runs, up to 32 MiB. Durable runs are kept for [Event.Retain]
 // after their end. If the hub or a node that may have the run does not answer, the error is
 // [ErrUnknown].
 func (n *Node) FindRun(ctx context.Context, id record.RunID) (record.Run, error) {
@@ -71,7 +72,8 @@ func (n *Node) ResolveUndo(ctx context.Context, id record.RunID, step string, ho
 }
 
 // SignalRun sends a signal with the value v, which may be nil, to a durable run. The run keeps the
-// signal until its handler receives it with [Run.Signal].
+// signal until its handler receives it with [Run.Signal]. If the run ends before that, its record lists the
+// signal as Untaken, and the node that ended the run logs a warning.
 //
 // A nil error means that the signal is stored, and [ErrUnknown] that it may be. If the run has
 // ended, the error is [ErrInvalid].
@@ -111,7 +113,7 @@ func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
 // their recorded results; if the new run is rolled back, it undoes them too.
 //
 // ForkRun returns [ErrInvalid], with the reason, if the run cannot be forked. It needs the
-// original's journal, which is kept for a day after the run's end if it has at most 32 KiB.
+// original, which is kept as [Event.Retain] and [Event.RetainFailed] say.
 func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any, opts ...RaiseOption) (record.RunID, error) {
 	o := raiseOptions{id: string(n.runs.NewID())}
 	for _, opt := range opts {
@@ -130,8 +132,8 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 	return record.RunID(f.ID), n.durableRuns.Fork(ctx, f)
 }
 
-// TerminateRun ends a durable run at once and undoes nothing. The caller must give a reason, and is
-// responsible for whatever the run leaves behind.
+// TerminateRun ends a durable run and its children at once, and undoes nothing. The caller must give a
+// reason, and is responsible for whatever the runs leave behind.
 func (n *Node) TerminateRun(ctx context.Context, id record.RunID, reason string) error {
 	return n.durableRuns.Terminate(ctx, string(id), reason)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/internal/runs/durable"
 )
 
 // A Plan is a graph of steps that [Run.Do] executes as a unit. [Action.Step] and [Event.Step] add
@@ -138,6 +138,7 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 	s.inner.Kind, s.inner.Undo = a.Name, a.Undo != nil
 	s.inner.Idempotent, s.inner.Retries = a.Idempotent, int32(min(a.Retries, math.MaxInt32))
 	s.inner.Timeout, s.inner.Queue = orDefault(a.Timeout, defaultTimeout), orDefault(a.Queue, defaultQueue)
+	s.inner.MaxWait = a.Queue
 	p.addStep(&s.inner, on, after)
 	return s
 }
@@ -164,7 +165,7 @@ func (e *Event[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 	s := &Step[Out]{plan: p, index: len(p.inner.Steps)}
 	s.inner.Kind, s.inner.Event, s.inner.Undo = e.Name, true, true
 	s.inner.Timeout, s.inner.Queue = e.Timeout, defaultQueue
-	s.inner.Durable, s.inner.Idempotent = e.Durable, e.Durable // every attempt finds the same run
+	s.inner.Durable = e.Durable
 	p.addStep(&s.inner, on, after)
 	return s
 }
@@ -229,13 +230,14 @@ func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]by
 }
 
 // validate names the steps and returns all problems of the plan in one error (S1).
-func (p *Plan) validate(n *Node, run record.RunID) error {
+func (p *Plan) validate(n *Node, run *runs.Run) error {
 	if p.ran {
 		return fmt.Errorf("%w: plan %s has run already: make a new one", ErrInvalid, p.Name)
 	}
 	p.ran = true
 
-	faults := append(p.faults, runs.NameSteps(string(run), p.Name, p.inner.Steps)...)
+	faults := append(p.faults, runs.NameSteps(string(run.ID()), p.Name, p.inner.Steps)...)
+	var absent absentKinds
 	for _, s := range p.inner.Steps {
 		if err := s.Target.Check(); err != nil {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, err))
@@ -243,10 +245,12 @@ func (p *Plan) validate(n *Node, run record.RunID) error {
 		if len(s.Input) > MaxPayload {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.InputTooLarge(s.Kind, len(s.Input))))
 		}
-		if s.Target.Name == "" || s.Target.Name == n.name {
-			if !n.placement.Known(s.Kind) {
-				faults = append(faults, fmt.Errorf("step %s: %w: nobody handles %q", s.Name, ErrNoNode, s.Kind))
-			}
+		if (s.Target.Name == "" || s.Target.Name == n.name) && !n.placement.Known(s.Kind) && !absent.mayReturn(n, run, s) {
+			faults = append(faults, fmt.Errorf("step %s: %w: nobody handles %q", s.Name, ErrNoNode, s.Kind))
+		}
+		if s.Event {
+			s.Durable = absent.isDurable(n, run, s)
+			s.Idempotent = s.Durable // every attempt finds the same run
 		}
 	}
 
@@ -254,4 +258,46 @@ func (p *Plan) validate(n *Node, run record.RunID) error {
 		return fmt.Errorf("%w: plan %s: %w", ErrInvalid, p.Name, errors.Join(faults...))
 	}
 	return nil
+}
+
+// absentKinds has what the ledger knows of the kinds in a plan that no member handles now. The zero value is empty.
+type absentKinds map[string]durable.Knowledge
+
+func (a *absentKinds) ask(kind string, ask func() durable.Knowledge) durable.Knowledge {
+	known, asked := (*a)[kind]
+	if !asked {
+		if *a == nil {
+			*a = absentKinds{}
+		}
+		known = ask()
+		(*a)[kind] = known
+	}
+	return known
+}
+
+// mayReturn reports whether a step of a kind that no member handles is valid all the same. A durable run replays
+// its journal without workers, and waits for any node with an action that the cluster has had.
+func (a *absentKinds) mayReturn(n *Node, run *runs.Run, s *runs.Step) bool {
+	return run.Durable() && durable.NeverHandled != a.ask(string(s.Target.Name)+"/"+s.Kind, func() durable.Knowledge {
+		switch {
+		case run.HasJournaled(s.Kind):
+			return durable.OnceHandled
+		case s.Target.Name == "":
+			return n.durableRuns.Knows(s.Kind)
+		}
+		return durable.NeverHandled
+	})
+}
+
+// isDurable reports whether the event of a step is durable. Its handlers decide that, as for [Event.Raise].
+func (a *absentKinds) isDurable(n *Node, run *runs.Run, s *runs.Step) bool {
+	if n.isDurable(s.Kind) {
+		return true
+	}
+	if session := n.session.Load(); n.offers.Load().byKind[s.Kind] != nil || session != nil && len(session.View().Handling(s.Kind)) > 0 {
+		return false
+	}
+
+	kind := durableKindPrefix + s.Kind
+	return s.Durable || run.Durable() && durable.OnceHandled == a.ask(kind, func() durable.Knowledge { return n.durableRuns.Knows(kind) })
 }

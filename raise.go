@@ -44,11 +44,9 @@ func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 // ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
 //
 // Raising the event again with the same ID and an input of equal value returns the same run. This
-// holds while the handling node remembers the run or, if it is durable, for a day. A different
-// input fails with [ErrConflict].
-//
-// Once a durable run with an input above 16 KiB has ended, the hub may keep only a checksum of the
-// input. An equal value is then a conflict unless it is also encoded the same way.
+// holds while the handling node remembers the run or, if it is durable, until [Event.Retain] has
+// passed after its end: a day by default, however many runs there are. A different input fails with
+// [ErrConflict].
 func ID(id string) RaiseOption { return idOption(id) }
 
 // Raise raises the event and returns a future of its result. The run is on n if n handles the
@@ -60,7 +58,7 @@ func ID(id string) RaiseOption { return idOption(id) }
 // A durable event is raised in the ledger, and Raise returns once it is stored there. The first
 // node that can handle it will. The handling nodes announce that an event is durable, so e itself
 // need not have Durable set. [ErrUnknown] means that the ledger has not answered: raise the event
-// again with the same [ID]. If n leaves a cluster, the run goes on, and the future's error wraps
+// again with the same [ID]. [ErrOverloaded] means that the hub has no room for the run. If n leaves a cluster, the run goes on, and the future's error wraps
 // both ErrUnknown and [ErrLeft]: use [Event.Find] on another node.
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
 	var o raiseOptions
@@ -106,7 +104,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		}
 
 		n.warnIfHubInMemory()
-		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay, Trace: o.trace, Version: e.Version}, r)
+		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay, Trace: o.trace, Version: e.Version, Generated: o.id == ""}, r)
 		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
 			return e.Find(ctx, n, r.id)
 		}
@@ -131,7 +129,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 }
 
 // Find returns a future of the durable run with the given ID, whichever node raised it. It returns
-// [ErrNoRun] if there is no such run. A run is known for a day after its end.
+// [ErrNoRun] if there is no such run. A run is known for [Event.Retain] after its end.
 func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*Future[Out], error) {
 	r := &pendingRaise[Out]{node: n, kind: e.Name}
 	r.done, r.id = make(chan struct{}), id

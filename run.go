@@ -49,7 +49,12 @@ func (r *Run) Version() int { return r.inner.Version() }
 //
 // When ctx ends, because the run was cancelled or has timed out, no further step starts and running
 // steps are cancelled. A plan with Rollback is then undone before Do returns: a rollback ignores
-// ctx. While an undo is stuck, Do waits for an operator; see [Node.ResolveUndo].
+// ctx. An undo that keeps failing is reported as stuck, and is tried slowly until it succeeds or an operator
+// decides; see [Node.ResolveUndo].
+//
+// A durable run whose plan only waits, for a child, a worker or the next attempt, is suspended as in
+// [Run.Sleep]. The error then wraps [ErrSuspended], and the handler must return at once. A plan of a durable
+// run may have 250,000 steps and 64 MiB of inputs; a larger one is invalid.
 func (r *Run) Do(ctx context.Context, p *Plan) error {
 	n := r.node
 	if p.Via != nil {
@@ -60,7 +65,7 @@ func (r *Run) Do(ctx context.Context, p *Plan) error {
 		p.Name = strconv.Itoa(r.inner.NextPlanNumber())
 	}
 
-	if err := p.validate(n, r.inner.ID()); err != nil {
+	if err := p.validate(n, &r.inner); err != nil {
 		return err
 	}
 

@@ -123,6 +123,11 @@ type Config struct {
 	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
 	MapMemory int64
 
+	// RetainBytes is how many bytes the durable runs and tasks that have ended may take, compressed. Beyond
+	// that the hub refuses new ones until old ones expire; without Dir it first drops those whose IDs nobody
+	// chose. Zero means a third of the free disk, which is also the most; without Dir, a sixteenth of the memory.
+	RetainBytes int64
+
 	// ProgramMemory is how many bytes of the shared memory of all woven programs this hub keeps in
 	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
 	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MapMemory.
@@ -475,6 +480,9 @@ func (cfg *Config) check() error {
 	}
 	if cfg.ProgramMemory < 0 {
 		faults = append(faults, fmt.Errorf("ProgramMemory %d is negative", cfg.ProgramMemory))
+	}
+	if cfg.RetainBytes < 0 {
+		faults = append(faults, fmt.Errorf("RetainBytes %d is negative", cfg.RetainBytes))
 	}
 	if cfg.MapMemory < 0 {
 		faults = append(faults, fmt.Errorf("MapMemory %d is negative", cfg.MapMemory))

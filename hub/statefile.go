@@ -2,12 +2,14 @@ package hub
 
 import (
 	"cmp"
+	"math"
 	"os"
 	"runtime/debug"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/mem"
 
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/memlimit"
@@ -39,13 +41,45 @@ const (
 // stateConfig returns where the ledger's state is kept. A hub without a directory writes no file:
 // its log has everything in memory anyway.
 func (cfg *Config) stateConfig() fsm.Config {
-	state := fsm.Config{ProgramMemory: max(cfg.programMemory()/durableCacheShare, 1)}
+	state := fsm.Config{ProgramMemory: max(cfg.programMemory()/durableCacheShare, 1), RetainBytes: cfg.roomForEnded()}
 	if cfg.Dir != "" {
 		state.Engine = statefile.New(cfg.Dir)
 		state.MapMemory = cmp.Or(cfg.MapMemory, memoryLimit()/mapMemoryShare)
 	}
 	return state
 }
+
+// retainDiskShare is the part of the free disk that ended runs and tasks may take by default. The next
+// snapshot copies them into the log, and the rounds before it can be as large.
+const retainDiskShare = 3
+
+// retainMemoryShare is the part of its memory that a hub without a directory gives them by default. Its log
+// has up to three more copies, and the garbage collector doubles all.
+const retainMemoryShare = 16
+
+// roomForEnded returns fsm.Config.RetainBytes.
+func (cfg *Config) roomForEnded() func() int64 {
+	dir, configured := cfg.Dir, cfg.RetainBytes
+	if dir == "" {
+		room := cmp.Or(configured, memoryLimit()/retainMemoryShare)
+		return func() int64 { return room }
+	}
+
+	var room int64
+	var measured time.Time
+	return func() int64 {
+		if time.Since(measured) >= time.Second {
+			room, measured = cmp.Or(configured, math.MaxInt64), time.Now()
+			if free, known := broker.FreeBytes(dir); known {
+				room = min(room, max(free/retainDiskShare, leastRoomForEnded))
+			}
+		}
+		return room
+	}
+}
+
+// leastRoomForEnded keeps a small archive from being blamed for a disk that something else has filled.
+const leastRoomForEnded = 1 << 20
 
 // memoryLimit returns the least of the machine's memory, its control groups' limits and GOMEMLIMIT, in bytes.
 func memoryLimit() int64 {

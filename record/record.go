@@ -46,6 +46,14 @@ type Run struct {
 	// Waits lists the signals that the run waits for. An approval appears as "approve NAME".
 	Waits []string `json:"waits,omitempty"`
 
+	// Needs lists the actions for which the run waits because no node handles them, each with the labels
+	// that its step asks for.
+	Needs []string `json:"needs,omitempty"`
+
+	// Untaken lists the signals and approvals that were accepted for the run, and that its handler had not
+	// received when the run ended.
+	Untaken []Signal `json:"untaken,omitempty"`
+
 	// Until is when the run continues by itself, if it waits for a time.
 	Until time.Time `json:"until,omitzero"`
 
@@ -53,8 +61,13 @@ type Run struct {
 	Journal []Entry `json:"-"`
 }
 
-// An Entry is one item in the journal of a durable run. When a run with a large journal has ended,
-// only the entries that can be derived from its plans remain.
+// A Signal is a signal that was sent to a durable run. An approval has the name "approve NAME".
+type Signal struct {
+	Name  string          `json:"name"`
+	Value json.RawMessage `json:"value,omitempty"` // left out once the signals before it have 512 KiB
+}
+
+// An Entry is one item in the journal of a durable run.
 type Entry struct {
 	At      time.Time        `json:"at"`
 	What    Happening        `json:"what"`
@@ -78,25 +91,27 @@ type Happening string
 
 // The kinds of entries. Node, Name and Text are fields of the [Entry].
 const (
-	Accepted   Happening = "accepted"       // the ledger stored the run
-	Owned      Happening = "owned"          // Node became the run's owner
-	OwnerGone  Happening = "owner gone"     // Node was lost, or gave the run up as Text says
-	Planned    Happening = "planned"        // a plan began
-	Sent       Happening = "sent"           // an attempt was sent to Node
-	Reported   Happening = "reported"       // the outcome of an attempt arrived
-	NotSent    Happening = "not sent"       // a step, or its undo, ended without another attempt
-	Resolved   Happening = "resolved"       // an operator decided on a stuck undo
-	PlanCancel Happening = "plan cancelled" // a plan was cancelled
-	Unwound    Happening = "unwound"        // a plan that had ended is to be undone
-	Valued     Happening = "value"          // the handler obtained a value, such as Run.Now
-	Signalled  Happening = "signal"         // the handler received a signal
-	Slept      Happening = "slept"          // the handler began to sleep
-	RunCancel  Happening = "cancelled"      // the run was cancelled
-	Adopted    Happening = "adopted"        // a plan continues with changed steps
-	Finished   Happening = "finished"       // the run ended
-	SetAside   Happening = "parked"         // the run was parked
-	BeginStuck Happening = "stuck"          // an undo, or a step after the pivot, now needs an operator
-	Operated   Happening = "operator"       // an operator at Node did Name: "cancel", "signal", …
+	Accepted   Happening = "accepted"         // the ledger stored the run
+	Owned      Happening = "owned"            // Node became the run's owner
+	OwnerGone  Happening = "owner gone"       // Node was lost, or gave the run up as Text says
+	Planned    Happening = "planned"          // a plan began
+	Sent       Happening = "sent"             // an attempt was sent to Node
+	Reported   Happening = "reported"         // the outcome of an attempt arrived
+	NotSent    Happening = "not sent"         // a step, or its undo, ended without another attempt
+	Resolved   Happening = "resolved"         // an operator decided on a stuck undo
+	PlanCancel Happening = "plan cancelled"   // a plan was cancelled
+	Unwound    Happening = "unwound"          // a plan that had ended is to be undone
+	Valued     Happening = "value"            // the handler obtained a value, such as Run.Now
+	Signalled  Happening = "signal"           // the handler received a signal
+	Slept      Happening = "slept"            // the handler began to sleep
+	RunCancel  Happening = "cancelled"        // the run was cancelled
+	Adopted    Happening = "adopted"          // a plan continues with changed steps
+	Finished   Happening = "finished"         // the run ended
+	SetAside   Happening = "parked"           // the run was parked
+	BeginStuck Happening = "stuck"            // an undo, or a step after the pivot, now needs an operator
+	Omitted    Happening = "omitted"          // failed attempts of Step, whose entries were dropped; Text counts them
+	Untaken    Happening = "signal not taken" // the run ended without receiving the signal Name; Text is its value
+	Operated   Happening = "operator"         // an operator at Node did Name: "cancel", "signal", …
 )
 
 // A Plan is the record of one plan of a run.
@@ -151,8 +166,8 @@ const (
 	Running     RunState = "running"
 	Cancelling  RunState = "cancelling"
 	RollingBack RunState = "rolling back"
-	Stuck       RunState = "stuck"   // an undo, or a step after the pivot, waits for ResolveUndo
-	Waiting     RunState = "waiting" // a durable run waits for a time, a signal or a node
+	Stuck       RunState = "stuck"   // an undo, or a step after the pivot, keeps failing; see ResolveUndo
+	Waiting     RunState = "waiting" // a durable run waits for a time, a signal, a child or a node
 	Parked      RunState = "parked"  // an operator must decide how a durable run continues
 	OK          RunState = "ok"
 	Failed      RunState = "failed"

@@ -52,11 +52,24 @@ func Conflict(id string) error {
 
 // Flags of an error on the wire.
 const (
-	Permanent uint8 = wire.Permanent << iota // retrying is useless
-	Refused                                  // the command never ran; a retry may succeed soon
-	Cancelled                                // the command was cancelled
-	Moved                                    // set by the sender: the node did not finish, so it runs again
+	Permanent uint8 = wire.Permanent
+	Refused   uint8 = wire.Refused
+	Cancelled uint8 = wire.Cancelled
+	Moved     uint8 = wire.Moved
+	Left      uint8 = wire.Left
+	Deposited uint8 = wire.Deposited
 )
+
+// WithFlags returns the report of a failure with further flags. It does not change the error of r.
+func WithFlags(r wire.Report, flags uint8) wire.Report {
+	e := wire.Error{Message: "its session ended"} // only an unknown outcome has no error
+	if r.Error != nil {
+		e = *r.Error
+	}
+	e.Flags |= flags
+	r.Error = &e
+	return r
+}
 
 // MaxLosses is the number of nodes that may be lost while running an idempotent step or call before
 // its outcome is unknown: the command may be what kills them. A task is parked after as many

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -56,7 +57,7 @@ type stateMachine interface {
 // NewAlone returns a client whose ledger is in this process.
 func NewAlone() *Client {
 	a := &alone{receivers: map[uint64]Receiver{}}
-	a.state = fsm.New(fsm.Config{Deliver: func(o *proto.Output) {
+	a.state = fsm.New(fsm.Config{RetainBytes: aloneRetainBytes, Deliver: func(o *proto.Output) {
 		if a.collector != nil && o.Req == a.lastOp {
 			a.collector.Collect(1, o)
 			return
@@ -72,6 +73,10 @@ func NewAlone() *Client {
 	a.state.Apply(time.Now().UnixMilli(), nil)
 	return &Client{alone: a, start: time.Now(), quit: make(chan struct{})}
 }
+
+// aloneRetainBytes returns the room for the ended runs and tasks of a process that is alone. Packed, half a
+// GiB is about ten million small ones.
+func aloneRetainBytes() int64 { return min(512<<20, debug.SetMemoryLimit(-1)/8) }
 
 // Alone reports whether the ledger is in this process.
 func (c *Client) Alone() bool { return c.alone != nil }

@@ -46,7 +46,14 @@ func (ds *durableState) claimPlan(h *Host, p *Plan) (*journal.PlanHistory, error
 	if ds.hasPlan(p.Name) {
 		return nil, fmt.Errorf("%w: run %s has had a plan %q: give each plan of a durable run a name of its own", fault.ErrInvalid, ds.run.id, p.Name)
 	}
-	return nil, nil
+	return nil, p.checkDurableSize()
+}
+
+// HasJournaled reports whether an earlier owner of the run has begun a plan with a step of a kind.
+func (r *Run) HasJournaled(kind string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.durable != nil && r.durable.past.HasKind(kind)
 }
 
 // hasPlan reports whether the run or its journal has a plan of that name.

@@ -41,6 +41,8 @@
 //	naming.go        names and keys of steps
 //	drive.go         drive: attempts, reports, retries
 //	inputs.go        inputs that the program computes
+//	children.go      steps that are durable events
+//	nested.go        keeping other nested runs for their undo
 //	undo.go          attempts to undo a step
 //	pivot.go         retries after the pivot
 //	resolve.go       operators' decisions about stuck steps
@@ -51,10 +53,13 @@
 //	durable.go       durableState: the lease, and appending to the journal
 //	durable_plan.go  journaling and replaying one plan
 //	claim.go         matching the handler's plans with the journal's
-//	wait.go          Sleep, signals, deadlines, suspension
+//	wait.go          Sleep, signals, deadlines
+//	suspend.go       releasing a run that only waits
+//	worker.go        steps whose worker is away, or goes away
 //	approval.go      approvals, which are signals
 //	memoize.go       journaled values: time, random numbers, members
 //	outcome.go       OutcomeTable: outcomes kept by the node that served a step
+//	deposit.go       handing those outcomes to the ledger
 //	forget.go        notifying those nodes that a run has ended
 //
 // Finding and showing runs:

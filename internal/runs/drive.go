@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runner"
@@ -69,7 +70,7 @@ type drive struct {
 	returned      bool // Do has returned: the user may read the Steps
 	nodeLeft      bool // the node left before the plan settled
 	settledOnce   bool // later results no longer change the user's Steps
-	withheld      bool // the context ended before Do: steps are not sent, and wait for Cancelled
+	withheld      bool // the context, or its journaled deadline, ended before Do: steps are not sent, and wait for Cancelled
 	holdsNode     bool // Host.Hold was called, for work that came after Do had returned
 	awaiting      bool // a goroutine is in await
 	computing     bool // an inputTask is serving toCompute
@@ -95,6 +96,7 @@ type attempt struct {
 	attached bool   // an earlier owner made the attempt; this node asks for its outcome
 	madeHere bool   // this node made the attempt
 	number   uint32 // among all attempts of the plan
+	index    uint32 // in durablePlan.attempts
 
 	at   membership.Place
 	sent SentCommand
@@ -115,6 +117,11 @@ func (a *attempt) Report(r wire.Report) {
 	d := a.run.plans[a.plan].drive
 	if d == nil || !d.enterLocked() {
 		a.run.mu.Unlock()
+		return
+	}
+
+	if d.claimOutcome(a, r) {
+		d.exit()
 		return
 	}
 
@@ -139,9 +146,13 @@ type stepState struct {
 	undoError       string // why the last attempt to undo the step failed
 	stack           string // of the last failed attempt or undo, if it panicked
 	graceEnd        int64  // when to stop looking for a node, in ns since 1970
+	wantedAt        int64  // durable: since when the next attempt is due, likewise by the cluster's clock
+	due             int64  // durable: when the wait ends, likewise; 0: at once
 	timer           *time.Timer
 	tries           int32 // attempts, without those that were refused
 	losses          int32 // tries that their nodes did not finish; not counted for Retries
+	leaves          int32 // losses whose nodes stopped in order; not counted for MaxLosses
+	forwardFailures int32 // failures after the pivot
 	undoFailures    int32
 	lateResults     int32 // results that came after another attempt's
 	outcome         wire.Outcome
@@ -149,14 +160,15 @@ type stepState struct {
 	hasEarlier      bool         // earlier is set
 	reported        bool         // the machine has the step's outcome
 	waiting         bool         // for another attempt, or for its input
-	forwardFailures int8         // failures after the pivot
+	lacksWorker     bool         // with waiting: no node handles the step
+	probing         bool         // an attempt is in flight although the step, or its undo, is stuck
 	permanent       bool         // the last failure was permanent
 	stuck           bool         // after the pivot: an operator has to decide
 }
 
 // stopWaiting cancels the step's wait for its input or its next attempt.
 func (t *stepState) stopWaiting() {
-	t.waiting = false
+	t.waiting, t.lacksWorker, t.due = false, false, 0
 	if t.timer != nil {
 		t.timer.Stop()
 	}
@@ -255,6 +267,7 @@ func (d *drive) exit() {
 	d.run.markChanged()
 	if d.durable != nil {
 		d.run.durable.flush(d.now)
+		d.run.durable.updateSuspendTimer()
 	}
 
 	if d.machine.Settled() {
@@ -351,8 +364,11 @@ func (d *drive) applyEffects() {
 				d.host.CancelCommand(t.latest.at, t.latest.sent)
 			}
 		case plan.Undo:
+			t.stopWaiting()
 			t.undoFailures, t.graceEnd = 0, 0
-			d.dispatchUndo(e.Step)
+			if !t.probing { // otherwise that attempt is the first one
+				d.dispatchUndo(e.Step)
+			}
 		}
 	}
 
@@ -364,7 +380,10 @@ func (d *drive) applyEffects() {
 // the attempt is journaled first.
 func (d *drive) dispatch(i int) {
 	s, t := d.plan.Steps[i], &d.steps[i]
-	if d.replaying() || d.withheld {
+	if s.MaxWait != 0 && t.wantedAt == 0 && d.durable != nil {
+		t.wantedAt = d.clusterNow().UnixNano()
+	}
+	if d.replaying() || d.withheld && d.cancellable() {
 		t.waiting = true
 		return
 	}
@@ -375,8 +394,11 @@ func (d *drive) dispatch(i int) {
 		previous = EarlierLife
 	}
 	at, err := d.host.PlaceCommand(s.Target, s.Kind, d.run.joining(), previous)
+	if err != nil && d.isChild(s) && s.Target.Name == "" { // it waits in the ledger for a node
+		at, err = d.host.Here, nil
+	}
 	if err != nil {
-		d.retryPlacement(i, err)
+		d.retryPlacement(i, err, true)
 		return
 	}
 	if d.durable != nil {
@@ -394,16 +416,30 @@ func (d *drive) dispatch(i int) {
 
 	f, err := d.sendAttempt(a, d.now.Add(s.Queue))
 	if err != nil {
-		d.retryPlacement(i, err)
+		d.retryPlacement(i, err, false)
 		return
 	}
-	a.sent, t.at = f, at
+	a.sent, t.at, t.probing = f, at, t.stuck
 	t.tries++
 }
 
-// retryPlacement handles a step that could not be sent. The step is dispatched again until
-// PlacementGrace has passed, and then ends as never ran (S14).
-func (d *drive) retryPlacement(i int, err error) {
+// cancellable reports whether a cancellation would change the plan.
+func (d *drive) cancellable() bool {
+	return !d.machine.Cancelled() && !d.machine.Pivoted() && d.machine.Phase() <= plan.Draining
+}
+
+// clusterNow returns the time of what is being handled by the cluster's clock, as the journal has it.
+func (d *drive) clusterNow() time.Time {
+	if d.replaying() {
+		return d.now
+	}
+	return d.run.host.Clock()
+}
+
+// retryPlacement handles a step that could not be sent; lacking says that no node was found for it. A step
+// of a durable run waits for a worker. Any other is dispatched again until PlacementGrace has passed, and
+// then ends as never ran (S14).
+func (d *drive) retryPlacement(i int, err error, lacking bool) {
 	t := &d.steps[i]
 	t.message = err.Error()
 	if d.replaying() { // a later record has the result
@@ -411,12 +447,23 @@ func (d *drive) retryPlacement(i int, err error) {
 		return
 	}
 
-	if d.graceExpired(t) || d.machine.Phase() != plan.Forward {
-		d.journalNotSent(i, false, err)
-		d.finishStep(i, plan.NeverRan, true, err)
+	switch {
+	case t.stuck:
+		d.retryAfterPivot(i)
+		return
+	case d.machine.Phase() != plan.Forward:
+	case d.waitsForWorker(d.plan.Steps[i], err):
+		if err = d.queueError(i, err); err == nil {
+			d.awaitWorker(i, lacking, d.dispatch)
+			return
+		}
+	case !d.graceExpired(t):
+		d.retryAfter(i, PlacementRetry, d.dispatch)
 		return
 	}
-	d.retryAfter(i, PlacementRetry, d.dispatch)
+
+	d.journalNotSent(i, false, err)
+	d.finishStep(i, plan.NeverRan, true, err)
 }
 
 // graceExpired reports whether the step's PlacementGrace has passed. The first call starts it.
@@ -432,9 +479,12 @@ func (d *drive) graceExpired(t *stepState) (over bool) {
 // when the call is due.
 func (d *drive) retryAfter(i int, wait time.Duration, try func(int)) {
 	t := &d.steps[i]
-	t.waiting = true
+	t.waiting, t.lacksWorker = true, false
+	if d.durable != nil {
+		t.due = durations.UnixNanos(d.clusterNow().Add(wait))
+		d.noteWait()
+	}
 	if d.replaying() {
-		d.durable.due[i] = d.now.Add(wait)
 		return
 	}
 
@@ -443,7 +493,7 @@ func (d *drive) retryAfter(i int, wait time.Duration, try func(int)) {
 			return
 		}
 		if t.waiting {
-			t.waiting = false
+			t.stopWaiting()
 			try(i)
 		}
 		d.exit()
@@ -454,6 +504,10 @@ func (d *drive) retryAfter(i int, wait time.Duration, try func(int)) {
 // finishes the step.
 func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 	s, t := d.plan.Steps[i], &d.steps[i]
+	if a == t.latest && t.probing && d.handleProbeReport(i, a, r) {
+		return
+	}
+
 	if a != t.latest || t.waiting || t.stuck { // S12: the attempt had been given up
 		if r.Outcome == wire.Unknown {
 			return
@@ -494,15 +548,20 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 			d.retryAfter(i, 0, d.dispatch) // the earlier owner died before sending it
 			return
 		}
-		d.retryPlacement(i, err)
+		d.retryPlacement(i, err, false)
 	case hasFlag(r, fault.Moved):
 		t.losses++
-		t.graceEnd = 0
-		t.earlier, t.hasEarlier = t.combinedOutcome(plan.Unknown), true
+		if hasFlag(r, fault.Left) {
+			t.leaves++
+		} else {
+			o = plan.Unknown
+		}
+		t.graceEnd, t.wantedAt = 0, 0
+		t.earlier, t.hasEarlier = t.combinedOutcome(o), true
 		d.retryAfter(i, 0, d.dispatch)
 	default:
 		if wait, yes := d.shouldRetry(s, t, r); yes {
-			t.graceEnd = 0
+			t.graceEnd, t.wantedAt = 0, 0
 			t.earlier, t.hasEarlier = t.combinedOutcome(o), true
 			d.retryAfter(i, wait, d.dispatch)
 			return
@@ -512,31 +571,6 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 }
 
 func hasFlag(r *wire.Report, flag uint8) bool { return r.Error != nil && r.Error.Flags&flag != 0 }
-
-// flagInterrupted sets fault.Moved on the report of an idempotent step that its node did not
-// finish: the node restarted, died, or stopped the step because its session lapsed. Such a step is
-// repeated regardless of its Retries. The flag is journaled with the report, so that every owner
-// decides alike and journals without the flag keep their meaning.
-func (d *drive) flagInterrupted(a *attempt, r *wire.Report) {
-	s, t := d.plan.Steps[a.step], &d.steps[a.step]
-	if !s.Idempotent || s.Event || a.undo || a != t.latest || t.waiting ||
-		t.reported || t.losses+1 >= fault.MaxLosses || d.machine.Phase() != plan.Forward || d.machine.Cancelled() {
-		return
-	}
-
-	gone := r.Outcome == wire.Unknown && r.Over
-	stopped := r.Outcome == wire.Dirty && hasFlag(r, fault.Cancelled) // not by this run
-	if !gone && !stopped {
-		return
-	}
-
-	e := wire.Error{Message: "its session ended"}
-	if r.Error != nil {
-		e = *r.Error
-	}
-	e.Flags |= fault.Moved
-	r.Error = &e
-}
 
 // shouldRetry reports whether a failed attempt is followed by another, and after what wait (S4).
 func (d *drive) shouldRetry(s *Step, t *stepState, r *wire.Report) (wait time.Duration, yes bool) {

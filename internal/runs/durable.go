@@ -11,10 +11,10 @@ import (
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
 	"github.com/distgear/distgear/internal/transport/wire"
-	"github.com/distgear/distgear/record"
 )
 
 // durableState is the additional state of a durable run that this node owns. Run.mu guards it. Its
@@ -51,10 +51,16 @@ type durableState struct {
 	stopErr    error     // why this node has stopped working on the run
 	wake       sync.Cond // broadcast on acknowledgement and on stop
 
-	busy         int // calls in Do or claimSleep; they prevent suspension
+	busy         int // calls in claimPlan or claimSleep; they prevent suspension
+	blocked      int // calls that wait for a plan to settle
 	seekers      int // calls that search the journal and may wait in awaitProgress
 	waiters      []*waiter
 	suspendTimer *time.Timer // runs while the handler does nothing but wait
+
+	planHasWaited    bool      // see noteWait
+	lastActive       time.Time // when a plan last added a record, began or ended
+	journalBytes     int       // about what the next owner has to replay
+	forgetsAtRelease bool      // the run is suspended, and its workers need not keep its outcomes
 
 	deadlines map[int64]time.Time // the journaled deadline for each deadline of a context
 }
@@ -103,6 +109,9 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 	ds.resumed = len(ds.Units) > 0
 	if err := ds.loadHandlerVersion(); err != nil {
 		return err
+	}
+	for _, u := range ds.Units {
+		ds.journalBytes += len(u)
 	}
 	ds.Units = nil
 
@@ -183,6 +192,7 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 	e := journal.Entry{TakenSignals: ds.takenSignals, Release: release, StuckStep: ds.stuckStep}
 	if !ds.unit.Empty() {
 		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
+		ds.journalBytes += len(e.Unit)
 	}
 
 	ds.pending, ds.takenSignals, ds.lastBatch, ds.released, ds.stuckStep = nil, nil, b, release != nil, ""
@@ -200,6 +210,9 @@ func (ds *durableState) handleAck(b *batch, err error) {
 	}
 
 	if err != nil || ds.stopErr != nil {
+		if err == nil && ds.forgetsAtRelease && ds.unacked == 0 {
+			ds.run.forgetOutcomes(false)
+		}
 		ds.run.mu.Unlock()
 		if err != nil {
 			ds.stop(fmt.Errorf("%w: this node's entry was refused: %w", fault.ErrSuspended, err))
@@ -209,6 +222,7 @@ func (ds *durableState) handleAck(b *batch, err error) {
 
 	ds.perform(b.ops)
 	ds.flush(time.Now())
+	ds.updateSuspendTimer()
 	ds.wake.Broadcast()
 	for _, x := range ds.run.plans {
 		if x.drive != nil && x.drive.finished() {
@@ -276,6 +290,9 @@ func (ds *durableState) stopLocked(why error) {
 	}
 
 	ds.stopErr = why
+	if ds.run.cancelled && !ds.released {
+		ds.cancelCommands()
+	}
 	if ds.suspendTimer != nil {
 		ds.suspendTimer.Stop()
 	}
@@ -288,6 +305,7 @@ func (ds *durableState) stopLocked(why error) {
 		for i := range x.drive.steps {
 			x.drive.steps[i].stopWaiting()
 		}
+		x.drive.detachChildren()
 		if x.drive.holdsNode {
 			x.drive.holdsNode = false
 			x.drive.host.Free()
@@ -333,6 +351,25 @@ func (ds *durableState) appendRelease(release *journal.Release) error {
 	}
 	ds.stopLocked(why)
 	return why
+}
+
+// cancelCommands asks the commands of a cancelled run to stop, when this node turns out to own the run no
+// longer. If the run was terminated, no owner follows that would do so. Undos go on, and so do plans that
+// are past their pivot or ignore the run's context.
+func (ds *durableState) cancelCommands() {
+	for _, x := range ds.run.plans {
+		d := x.drive
+		if d == nil || !d.machine.Cancelled() && (!d.cancellable() || d.durable.ignoresRun) {
+			continue
+		}
+
+		for i := range d.durable.attempts {
+			a := d.durable.attempts[i].attempt
+			if a.report != reportFinal && !a.undo && a.sent != (SentCommand{}) && !d.isChild(d.plan.Steps[a.step]) {
+				d.host.CancelCommand(a.at, a.sent)
+			}
+		}
+	}
 }
 
 // handOver releases the lease because this node is leaving. Another node may resume the run at once.
@@ -381,12 +418,15 @@ func (r *Run) Supersede() {
 // it if it returns a failure.
 func (r *Run) beginDurablePlan(ctx context.Context, d *drive, past *journal.PlanHistory) *Failure {
 	n := len(d.plan.Steps)
-	d.durable = &durablePlan{ctxErr: ctx.Err, sent: make([]*attempt, 0, n), history: make([]record.Attempt, 0, n)}
+	d.durable = &durablePlan{ctxErr: ctx.Err, ignoresRun: ignoresCancel(ctx), attempts: make([]durableAttempt, 0, n)}
 	d.durable.deadline = r.durable.callDeadline(ctx, "plan "+d.plan.Name)
+	if past != nil && !d.durable.deadline.IsZero() && d.durable.deadline.Before(r.host.Clock()) {
+		d.withheld = true
+	}
+
 	err := d.startOrResume(past)
 	if err == nil {
-		r.durable.busy++
-		r.durable.updateSuspendTimer()
+		d.setBlocksHandler(true)
 		return nil
 	}
 
@@ -394,6 +434,12 @@ func (r *Run) beginDurablePlan(ctx context.Context, d *drive, past *journal.Plan
 	r.mu.Unlock()
 	_ = r.durable.cancelIfStopped()
 	return &Failure{Plan: d.plan.Name, Rollback: d.plan.Rollback, Err: err}
+}
+
+// ignoresCancel reports whether a context can never end. The run's own is not asked: it would make a channel.
+func ignoresCancel(ctx context.Context) bool {
+	_, own := ctx.(*runner.Context)
+	return !own && ctx.Done() == nil
 }
 
 // unwindAll undoes a durable run that had ended, its last plan first (S16).
@@ -425,25 +471,31 @@ func (r *Run) unwindPlan(d *drive) bool {
 		}
 	}
 
+	d.setBlocksHandler(true)
 	for ds.stopErr == nil && (!d.machine.Settled() || ds.hasUnstored()) {
 		ds.wake.Wait()
 	}
+	d.setBlocksHandler(false)
 	return d.machine.RolledBack()
 }
 
-// forgetOutcomes notifies the nodes that ran the run's attempts that they can forget the outcomes.
-// A node that misses the message keeps them for OutcomeRetention.
-func (r *Run) forgetOutcomes() {
+// forgetOutcomes notifies the nodes that ran the run's attempts that they can forget the outcomes: with all,
+// also those that only earlier owners have used. A node that misses the message deposits them in the end.
+func (r *Run) forgetOutcomes(all bool) {
 	notified := map[membership.Place]bool{}
 	for _, x := range r.plans {
-		for _, a := range x.drive.durable.sent {
-			if a != nil && !notified[a.at] {
+		for i := range x.drive.durable.attempts {
+			a := x.drive.durable.attempts[i].attempt
+			if (all || a.madeHere || a.attached) && !notified[a.at] && !x.drive.isChild(x.plan.Steps[a.step]) {
 				notified[a.at] = true
-				x.drive.host.ForgetOutcomes(a.at, r.id, r.durable.Epoch)
+				x.drive.host.ForgetOutcomes(a.at, r.id, r.durable.commandEpoch())
 			}
 		}
 	}
 }
+
+// commandEpoch returns the epoch under which workers know this owner.
+func (ds *durableState) commandEpoch() uint64 { return ds.EpochBase + ds.Epoch }
 
 var errEnded = fmt.Errorf("%w: the run has ended", fault.ErrSuspended)
 
@@ -470,7 +522,7 @@ func (r *Run) endDurable(e *runEnd) error {
 	ds.stopLocked(errEnded)
 	unitSpaces.Put(ds.unitSpace)
 	ds.unit, ds.unitSpace = journal.Unit{}, nil
-	r.forgetOutcomes()
+	r.forgetOutcomes(true)
 	return nil
 }
 
@@ -506,7 +558,9 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		}
 		d.applyEffects()
 		ds.flush(d.now)
+		d.setBlocksHandler(true)
 		d.await()
+		d.setBlocksHandler(false)
 	}
 
 	if first < len(r.plans) {

@@ -28,13 +28,47 @@ const attachGrace = time.Second
 type durablePlan struct {
 	number    uint32 // of the plan in the journal
 	replaying bool
-	timeout   bool              // the plan was cancelled because of a deadline
-	deadline  time.Time         // of the plan's context; zero if it has none but the run's
-	ctxErr    func() error      // returns why the plan's context has ended
-	sent      []*attempt        // by their numbers
-	history   []record.Attempt  // likewise
-	due       map[int]time.Time // by step: when a replayed retry is due
-	began     time.Time         // when this node started or resumed the plan
+	timeout   bool         // the plan was cancelled because of a deadline
+	deadline  time.Time    // of the plan's context; zero if it has none but the run's
+	ctxErr    func() error // returns why the plan's context has ended
+	began     time.Time    // when this node started or resumed the plan
+
+	attempts   []durableAttempt    // in the order of their records; the journal may lack some numbers
+	nextNumber uint32              // of an attempt
+	byNumber   map[uint32]*attempt // only during a replay
+
+	ignoresRun    bool // the plan's context does not end with the run's
+	blocksHandler bool // a call of the handler waits until the plan has settled
+}
+
+// durableAttempt is an attempt with what only a durable run needs of it.
+type durableAttempt struct {
+	*attempt
+	shown   record.Attempt
+	claimed bool // the ledger was asked for its outcome
+
+	// Of a child.
+	child  uint64 // the number of the run whose end it waits for; 0: it is not known yet
+	detach func()
+}
+
+// setBlocksHandler records that a call begins or stops to wait until the plan has settled.
+func (d *drive) setBlocksHandler(blocks bool) {
+	ds := d.run.durable
+	d.durable.blocksHandler, ds.lastActive = blocks, time.Now()
+	if blocks {
+		ds.blocked++
+	} else {
+		ds.blocked--
+	}
+	ds.updateSuspendTimer()
+}
+
+// beginReplay prepares a drive for the records of a plan.
+func (d *drive) beginReplay(x *journal.PlanHistory) {
+	d.durable.replaying, d.durable.nextNumber, d.durable.byNumber = true, x.NextAttempt, map[uint32]*attempt{}
+	d.now = time.Unix(0, x.Began)
+	d.start()
 }
 
 func (d *drive) replaying() bool { return d.durable != nil && d.durable.replaying }
@@ -65,10 +99,7 @@ func (d *drive) resume(x *journal.PlanHistory) error {
 		d.plan.Steps[i].Restore(&x.Shape.Steps[i], f.Sent)
 	}
 
-	d.durable.replaying, d.durable.due = true, map[int]time.Time{}
-	d.durable.sent, d.durable.history = make([]*attempt, x.NextAttempt), make([]record.Attempt, x.NextAttempt)
-	d.now = time.Unix(0, x.Began)
-	d.start()
+	d.beginReplay(x)
 	for i := range x.Records {
 		d.now = time.Unix(0, x.Records[i].At)
 		if err := d.replayRecord(&x.Records[i].Record); err != nil {
@@ -80,7 +111,7 @@ func (d *drive) resume(x *journal.PlanHistory) error {
 		d.applyEffects()
 	}
 
-	d.durable.replaying, d.settledByReplay = false, d.machine.Settled()
+	d.durable.replaying, d.durable.byNumber, d.settledByReplay = false, nil, d.machine.Settled()
 	d.continueAfterReplay()
 	ds.flush(d.now)
 	return nil
@@ -91,24 +122,26 @@ func (d *drive) replayRecord(x *journal.Record) error {
 	i := int(x.Step)
 	switch x.Kind {
 	case journal.Sent:
-		if n := int(x.Number); n > len(d.durable.sent) || n < len(d.durable.sent) && d.durable.sent[n] != nil {
-			return fmt.Errorf("attempt %d comes after %d others", n, len(d.durable.sent))
+		if d.durable.byNumber[x.Number] != nil {
+			return fmt.Errorf("attempt %d comes after %d others", x.Number, d.durable.nextNumber)
 		}
 		t := &d.steps[i]
 		at := membership.Place{Node: cluster.NodeName(x.Node), Life: transport.ID(x.Life)}
-		t.waiting = false
+		t.stopWaiting()
 		if x.HasInput {
 			d.plan.Steps[i].Input = x.Input
 		}
-		d.addAttempt(i, int(x.Number), at, x.Undo)
+		d.durable.byNumber[x.Number] = d.addAttempt(i, x.Number, at, x.Undo)
 	case journal.Reported:
-		if int(x.Number) >= len(d.durable.sent) || d.durable.sent[x.Number] == nil {
+		a := d.durable.byNumber[x.Number]
+		if a == nil {
 			return fmt.Errorf("attempt %d was never sent", x.Number)
 		}
-		a := d.durable.sent[x.Number]
 		d.handleDurableReport(a, &x.Report)
+	case journal.Repeated:
+		d.steps[i].addTally(x.Undo, x.Tally)
 	case journal.Ended:
-		d.steps[i].waiting = false
+		d.steps[i].stopWaiting()
 		err := fault.FromWire(x.Report.Error)
 		if x.Undo {
 			d.handleUndoFailure(i, err, nil)
@@ -130,6 +163,24 @@ func (d *drive) replayRecord(x *journal.Record) error {
 	return nil
 }
 
+// addTally counts failed attempts whose records were dropped.
+func (t *stepState) addTally(undo bool, tally journal.Tally) {
+	tries := int32(min(tally.Tries, 1<<30))
+	if undo {
+		t.undoFailures += tries
+		return
+	}
+
+	t.tries, t.losses, t.leaves = t.tries+tries, t.losses+int32(tally.Losses), t.leaves+int32(tally.Leaves)
+	if tries > 0 {
+		t.earlier, t.hasEarlier = t.combinedOutcome(plan.Outcome(tally.Outcome)), true
+	}
+
+	// The record does not say how many came after the pivot. With too many, the step is stuck a little early.
+	// With too few, an operator's decision in the journal would find it not stuck.
+	t.forwardFailures += tries
+}
+
 // continueAfterReplay does what the previous owner would have done next: it makes the attempts that
 // are due, and asks for the outcomes that are missing (S4).
 func (d *drive) continueAfterReplay() {
@@ -147,34 +198,40 @@ func (d *drive) continueAfterReplay() {
 				d.requestInput(i)
 				continue
 			}
-		case plan.Undoing:
+		case plan.Undoing, plan.Stuck:
 			try = d.dispatchUndo
 		default:
 			continue
 		}
 
 		t.graceEnd = 0
-		if wait := d.durable.due[i].Sub(d.run.host.Clock()); wait > 0 {
+		if t.wantedAt == 0 {
+			t.wantedAt = t.due
+		}
+		if wait := time.Unix(0, t.due).Sub(d.run.host.Clock()); wait > 0 {
 			d.retryAfter(i, wait, try)
 			continue
 		}
-		t.waiting = false
+		t.stopWaiting()
 		try(i)
 	}
 
-	for _, a := range d.durable.sent {
-		if a == nil || a.report == reportFinal || a.madeHere {
-			continue
+	for i := range d.durable.attempts {
+		switch a := d.durable.attempts[i].attempt; {
+		case a.report == reportFinal || a.madeHere:
+		case d.isChild(d.plan.Steps[a.step]): // sending it again finds the same run
+			d.deferOp(opSend, a)
+		default:
+			a.attached = true
+			d.deferOp(opAttach, a)
 		}
-		a.attached = true
-		d.deferOp(opAttach, a)
 	}
 	d.applyEffects()
 }
 
 // addAttempt registers an attempt under its number. The attempt is about to be sent, or is being
 // replayed.
-func (d *drive) addAttempt(i, number int, at membership.Place, undo bool) *attempt {
+func (d *drive) addAttempt(i int, number uint32, at membership.Place, undo bool) *attempt {
 	t := &d.steps[i]
 	a := &d.firstAttempts[i]
 	if t.latest != nil || undo || a.run != nil {
@@ -186,10 +243,11 @@ func (d *drive) addAttempt(i, number int, at membership.Place, undo bool) *attem
 		step:     int32(i),
 		undo:     undo,
 		at:       at,
-		number:   uint32(number),
+		number:   number,
+		index:    uint32(len(d.durable.attempts)),
 		madeHere: !d.durable.replaying,
 	}
-	t.latest = a
+	t.latest, t.probing = a, t.stuck || d.machine.State(i) == plan.Stuck
 
 	try := int(t.undoFailures) + 1
 	if !undo {
@@ -198,16 +256,15 @@ func (d *drive) addAttempt(i, number int, at membership.Place, undo bool) *attem
 		try = int(t.tries)
 	}
 
-	if number == len(d.durable.sent) {
-		d.durable.sent, d.durable.history = append(d.durable.sent, nil), append(d.durable.history, record.Attempt{})
-	}
-	d.durable.sent[number], d.durable.history[number] = a, record.Attempt{Number: try, Undo: undo, Node: at.Node, Sent: d.now}
+	shown := record.Attempt{Number: try, Undo: undo, Node: at.Node, Sent: d.now}
+	d.durable.attempts = append(d.durable.attempts, durableAttempt{attempt: a, shown: shown})
+	d.durable.nextNumber = max(d.durable.nextNumber, number+1)
 	return a
 }
 
 // journalAttempt records a new attempt, which is sent when the record is stored.
 func (d *drive) journalAttempt(i int, at membership.Place, undo bool) {
-	a := d.addAttempt(i, len(d.durable.sent), at, undo)
+	a := d.addAttempt(i, d.durable.nextNumber, at, undo)
 	s := d.plan.Steps[i]
 	x := journal.Record{
 		Kind:   journal.Sent,
@@ -228,6 +285,7 @@ func (d *drive) journalAttempt(i int, at membership.Place, undo bool) {
 func (d *drive) addRecord(x journal.Record) {
 	x.Plan = d.durable.number
 	d.run.durable.unit.Add(&x)
+	d.run.durable.lastActive = d.now
 }
 
 // deferOp queues an operation until all records so far are stored.
@@ -237,7 +295,7 @@ func (d *drive) deferOp(kind opKind, a *attempt) {
 
 // setCommandOwner stamps d.cmd with the lease's epoch and the attempt's number.
 func (d *drive) setCommandOwner(a *attempt) {
-	d.cmd.Owner = wire.Owner{Epoch: d.run.durable.Epoch, Run: uint32(len(d.run.id)), Number: a.number, Attach: a.attached}
+	d.cmd.Owner = wire.Owner{Epoch: d.run.durable.commandEpoch(), Run: uint32(len(d.run.id)), Number: a.number, Attach: a.attached}
 }
 
 // send sends an attempt that is in the journal.
@@ -275,7 +333,9 @@ func (d *drive) attach(a *attempt) {
 		here = here || at.Life == a.at.Life
 	}
 	if !here && d.now.Sub(d.durable.began) >= attachGrace {
-		d.handleDurableReport(a, &wire.Report{Over: true})
+		if unknown := (wire.Report{Over: true}); !d.claimOutcome(a, unknown) {
+			d.handleDurableReport(a, &unknown)
+		}
 		return
 	}
 
@@ -286,7 +346,7 @@ func (d *drive) attach(a *attempt) {
 		}
 		d.cmd.Input = nil
 		d.setCommandOwner(a)
-		f, err := d.sendAttempt(a, d.now.Add(d.durable.history[a.number].Sent.Sub(d.run.host.Clock())))
+		f, err := d.sendAttempt(a, d.now.Add(d.durable.attempts[a.index].shown.Sent.Sub(d.run.host.Clock())))
 		if err == nil {
 			if a.sent = f; d.machine.Cancelled() && !a.undo && d.machine.State(int(a.step)) == plan.Running {
 				d.host.CancelCommand(a.at, f)
@@ -324,13 +384,14 @@ func (d *drive) handleDurableReport(a *attempt, r *wire.Report) {
 	if a.report = reportOverdue; known {
 		a.report = reportFinal
 	}
-	h := &d.durable.history[a.number]
+	h := &d.durable.attempts[a.index].shown
 	h.Ended, h.Outcome = d.now, plan.Outcome(r.Outcome).String()
 	if r.Error != nil {
 		h.Error = r.Error.Message
 	}
 
 	if !d.durable.replaying {
+		d.flagUnstarted(a, r)
 		d.flagInterrupted(a, r)
 		d.addRecord(journal.Record{Kind: journal.Reported, Step: uint32(a.step), Undo: a.undo, Number: a.number, Report: *r})
 	}

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/audit"
@@ -100,6 +101,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	if v.State == taskqueue.Ended && len(v.Summary) > 0 {
 		err = json.Unmarshal(v.Summary, &rec)
 		rec.Durable, rec.Journal = true, insertNotes(timelineOfEnded(&rec, &v, at), durable.NotesInOrder(&v), at)
+		addUntaken(&rec, v.Untaken)
 		return rec, err
 	}
 
@@ -110,7 +112,14 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	if err == nil {
 		rec.Journal, err = timelineFromJournal(&v, at, units)
 	}
-	rec.Durable, rec.Waits = true, v.Waits
+	rec.Durable = true
+	for _, wait := range v.Waits {
+		if runlog.IsUserSignal(wait) {
+			rec.Waits = append(rec.Waits, wait)
+		} else if kind, labels, ok := runlog.ParseWaitWorker(wait); ok {
+			rec.Needs = append(rec.Needs, strings.Join(append([]string{kind}, labels...), " "))
+		}
+	}
 	if err != nil { // for example, a newer version wrote the journal; the owner can read it
 		rec.Error = err.Error()
 	}
@@ -135,6 +144,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 		rec.Journal[len(rec.Journal)-1] = finishedEntry(&rec, &v)
 	}
 	rec.Journal = insertNotes(rec.Journal, durable.NotesInOrder(&v), at)
+	addUntaken(&rec, v.Untaken)
 	return rec, nil
 }
 

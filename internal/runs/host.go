@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
@@ -53,12 +54,30 @@ type Host struct {
 	Hold func() bool
 	Free func()
 
+	// InCluster says that other nodes may join, so that it is worth waiting for a worker.
+	InCluster bool
+
+	// StartChild serves the command of a step that is a durable event, or of its undo. After detach, the
+	// child goes on and r may get no report. If StartChild is nil, such commands are sent like all others.
+	StartChild func(c *wire.Command, r ChildReceiver) (sent SentCommand, detach func())
+
+	// ClaimOutcome is durable.Client.ClaimOutcome. It may be nil.
+	ClaimOutcome func(a runlog.Attempt, then func(deposited *wire.Report, complete bool))
+
 	// Clock returns the cluster's time.
 	Clock func() time.Time
 
 	// ForgetOutcomes notifies a node that a durable run has ended, so that the node may forget the
 	// outcomes of the run's attempts.
 	ForgetOutcomes func(at membership.Place, id record.RunID, epoch uint64)
+}
+
+// ChildReceiver gets the report of a child.
+type ChildReceiver interface {
+	transport.Receiver
+
+	// Awaits says that nothing is left to do but to wait for the end of the run with a number.
+	Awaits(child uint64)
 }
 
 // SentCommand identifies a command that was sent, so that it can be cancelled.

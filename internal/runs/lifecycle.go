@@ -103,13 +103,13 @@ type discardReport struct{}
 func (discardReport) Report(wire.Report) {}
 
 // ReleaseNested notifies the nodes of the run's nested runs that these can no longer be undone. A
-// node that misses the message evicts the run eventually (maxNested).
+// node that misses the message finds out by itself: see auditNested.
 func (r *Run) ReleaseNested() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, x := range r.plans {
 		for i, s := range x.plan.Steps {
-			if !s.Event || x.drive == nil {
+			if !s.Event || x.drive == nil || x.drive.isChild(s) {
 				continue
 			}
 			if at := x.drive.steps[i].at; at.Life != 0 {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,7 +29,7 @@ const listClockSkew = time.Second
 // answer, All yields the runs of the others, and then a fault.ErrNoNode that says what is missing.
 func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		l := listing{Finder: f, pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}}
+		l := listing{Finder: f, pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}}
 		l.readFirstPages(ctx)
 
 		for {
@@ -62,6 +63,9 @@ type listing struct {
 
 	pending map[record.RunID]listedRun
 	yielded map[record.RunID]bool // the runs that were taken, and that a later page may have again
+
+	inLedger       map[uint64]struct{} // the numbers of the runs before the ledger's archive, which may have them again
+	reachedArchive bool
 
 	ledgerAfter string       // the cursor of the ledger's next page; empty: there is none
 	ledgerSince time.Time    // the ledger was read back to this time
@@ -124,12 +128,20 @@ func (l *listing) readLedger(ctx context.Context) []proto.TaskState {
 
 func (l *listing) addFromLedger(page []proto.TaskState) {
 	for i := range page {
+		if _, listed := l.inLedger[page[i].Number]; listed {
+			continue
+		}
+		if !l.reachedArchive {
+			l.inLedger[page[i].Number] = struct{}{}
+		}
+
 		rec := recordFromTask(&page[i])
 		l.ledgerSince = rec.Started
 		if !l.yielded[rec.ID] {
 			l.pending[rec.ID] = listedRun{inLedger: rec, onNode: l.pending[rec.ID].onNode}
 		}
 	}
+	l.reachedArchive = strings.HasPrefix(l.ledgerAfter, proto.ArchiveCursor)
 }
 
 // readNodes reads the next page of each node that has one.
@@ -267,6 +279,9 @@ func recordFromTask(t *proto.TaskState) record.Run {
 		s, rec.Ended = taskqueue.Ended, time.UnixMilli(t.Since)
 	}
 	rec.State = stateFromLedger(s, t.Outcome, t.Cause == taskqueue.CauseReported, "")
+	if t.Stuck {
+		rec.State = record.Stuck
+	}
 	if s != taskqueue.Ended || rec.Error != "" {
 		return rec
 	}

@@ -78,6 +78,10 @@ func (d *drive) sendAttempt(a *attempt, begin time.Time) (SentCommand, error) {
 		d.startAttemptSpan(a)
 	}
 
+	if d.isChild(d.plan.Steps[a.step]) {
+		return d.startChild(a), nil
+	}
+
 	sent, err := d.host.SendCommand(a.at, &d.cmd, begin, d.plan.Steps[a.step].ReportTimeout(), a)
 	if err != nil && d.trace != nil {
 		endSpan(d.trace.attempts, a, observe.NeverRan, err.Error())

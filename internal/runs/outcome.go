@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -38,18 +40,25 @@ const (
 //   - A command with a lower epoch than the run's highest is refused.
 //   - Two attempts with the same key never run at the same time.
 //
-// Outcomes are kept until Forget, within OutcomeRetention and MaxOutcomeBytes. If the table lacks
-// an attempt that is old enough to have been evicted, its outcome is unknown. A running attempt is
-// never evicted.
+// Outcomes are kept until Forget. Beyond OutcomeRetention and MaxOutcomeBytes they move to the ledger: see
+// deposit.go. If the table lacks an attempt that is old enough to have been evicted, it answers that the
+// outcome is unknown, and the owner asks the ledger. A running attempt is never evicted.
 type OutcomeTable struct {
+	depositor Depositor
+
 	mu          sync.Mutex
 	runs        map[string]*runOutcomes
 	done        []*outcomeEntry // in the order in which they ended, from doneHead on
 	doneHead    int
 	bytes       int
-	evictedUpTo time.Time      // no attempt that arrived later was evicted
+	evictedUpTo time.Time      // no attempt that arrived later was evicted without being deposited
 	queue       []*runOutcomes // all runs in the order in which sweep checks them, from queueHead on
 	queueHead   int
+
+	depositedUpTo time.Time       // no attempt that arrived later was deposited
+	evicting      []*outcomeEntry // they wait for depositEvicted
+	depositing    bool            // depositEvicted runs
+	closed        bool
 }
 
 // runOutcomes is the table's state of one run.
@@ -131,6 +140,9 @@ func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner
 	if o.Epoch < r.epoch || o.Epoch == r.epoch && r.ended {
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w, of epoch %d: this command is of %d", ErrStale, r.epoch, o.Epoch), fault.Permanent)
 	}
+	if o.Epoch>>runlog.EpochBits != r.epoch>>runlog.EpochBits { // the ledger has forgotten the run that had this ID
+		r.entries = outcomeEntries{}
+	}
 	if o.Epoch > r.epoch { // an ended run may be leased again, to be undone
 		r.epoch, r.ended = o.Epoch, false
 	}
@@ -140,16 +152,18 @@ func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner
 	case e != nil && e.number == o.Number && !e.running():
 		return nil, nil, e.rep
 	case e != nil && e.number == o.Number:
-		if e.done == nil {
-			e.done = make(chan struct{})
-		}
+		e.ensureDone()
 		return e, e.ctx, wire.Report{}
 	case e != nil && e.number > o.Number:
 		return nil, nil, wire.Report{Over: true} // a later attempt has replaced it
-	case o.Attach && time.UnixMilli(c.Start).Before(t.evictedUpTo.Add(outcomeClockSkew)) && !t.evictedUpTo.IsZero():
-		return nil, nil, wire.Report{Over: true} // it may have been evicted
+	case o.Attach && mayHaveArrivedBy(c, t.evictedUpTo):
+		return nil, nil, wire.Report{Over: true}
+	case o.Attach && mayHaveArrivedBy(c, t.depositedUpTo):
+		return nil, nil, fault.WithFlags(wire.Report{Over: true}, fault.Deposited)
 	case o.Attach:
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w: attempt %d of %s has not come here", fault.ErrNoNode, o.Number, c.Key), fault.Refused)
+	case t.closed:
+		return nil, nil, fault.NeverRan(fault.ErrLeft, fault.Refused)
 	case e != nil && e.running():
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w: an attempt of %s is running", fault.ErrNoNode, c.Key), fault.Refused)
 	}
@@ -159,7 +173,20 @@ func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner
 	return e, ctx, wire.Report{}
 }
 
+// mayHaveArrivedBy reports whether the attempt that a command attaches to may have arrived by a time.
+func mayHaveArrivedBy(c *wire.Command, at time.Time) bool {
+	return !at.IsZero() && time.UnixMilli(c.Start).Before(at.Add(outcomeClockSkew))
+}
+
 func (e *outcomeEntry) running() bool { return e.ctx != nil }
+
+// ensureDone returns the channel that is closed when a running attempt ends.
+func (e *outcomeEntry) ensureDone() <-chan struct{} {
+	if e.done == nil {
+		e.done = make(chan struct{})
+	}
+	return e.done
+}
 
 // touchRun returns the state of a run, creating it if necessary, and marks it as seen.
 func (t *OutcomeTable) touchRun(id string, now time.Time) *runOutcomes {
@@ -181,6 +208,10 @@ func (t *OutcomeTable) touchRun(id string, now time.Time) *runOutcomes {
 func (t *OutcomeTable) storeOutcome(e *outcomeEntry, rep *wire.Report, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	if t.closed && hasFlag(rep, fault.Cancelled) {
+		*rep = fault.WithFlags(*rep, fault.Left)
+	}
 
 	e.rep, e.ended, e.ctx = *rep, now, nil
 	if e.done != nil {
@@ -209,12 +240,11 @@ func (t *OutcomeTable) dropEntry(e *outcomeEntry) {
 func (t *OutcomeTable) sweep(now time.Time) {
 	for t.doneHead < len(t.done) {
 		e := t.done[t.doneHead]
-		if t.bytes <= MaxOutcomeBytes && now.Sub(e.ended) < OutcomeRetention {
+		if t.bytes <= bounds.Of(MaxOutcomeBytes, 1<<10) && now.Sub(e.ended) < OutcomeRetention {
 			break
 		}
-		if e.run.entries.find(e.key) == e && !e.run.ended {
-			t.evictedUpTo = laterOf(t.evictedUpTo, e.arrived)
-			t.dropEntry(e)
+		if e.isNeeded() {
+			t.evict(e)
 		}
 		t.bytes -= e.size
 		t.done[t.doneHead] = nil
@@ -226,7 +256,7 @@ func (t *OutcomeTable) sweep(now time.Time) {
 	}
 
 	for range runsPerSweep {
-		many := len(t.runs) > maxOutcomeRuns
+		many := len(t.runs) > bounds.Of(maxOutcomeRuns, 8)
 		if t.queueHead == len(t.queue) || !many && now.Sub(t.queue[t.queueHead].queued) < OutcomeRetention {
 			return
 		}
@@ -262,8 +292,8 @@ func laterOf(a, b time.Time) time.Time {
 	return b
 }
 
-// Forget drops the outcomes of a run that has ended. From then on the run's commands are refused:
-// an earlier owner may still send some.
+// Forget drops the outcomes of a run that has ended or is suspended. From then on the commands of its
+// owners so far are refused: an earlier one may still send some.
 func (t *OutcomeTable) Forget(id string, epoch uint64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

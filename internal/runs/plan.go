@@ -2,10 +2,12 @@ package runs
 
 import (
 	"bytes"
+	"fmt"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/runs/plan"
@@ -32,6 +34,7 @@ type Step struct {
 	Input       []byte
 	Timeout     time.Duration // zero: no limit
 	Queue       time.Duration // how long an attempt may wait before it starts
+	MaxWait     time.Duration // how long a step of a durable run waits for a worker; zero: no limit
 	Retries     int32
 	Event       bool // the step is a nested run
 	Undo        bool // the step has an undo
@@ -67,6 +70,32 @@ func (p *Plan) Size() (n int) {
 		n += 512 + len(s.Input) + len(s.Result)
 	}
 	return n
+}
+
+// The limits of a plan in a durable run. Its shape is one record, which must fit into the object store
+// together with the records of the steps that start at once.
+const (
+	maxDurableSteps = 250_000
+	maxShapeBytes   = 64 << 20
+)
+
+// checkDurableSize returns an error if a journal could not take the plan.
+func (p *Plan) checkDurableSize() error {
+	const bytesPerStep = 64 // numbers, flags, and a usual name of a node
+
+	size := 0
+	for _, s := range p.Steps {
+		size += bytesPerStep + len(s.Name) + len(s.Kind) + len(s.Target.Name) + len(s.Input) + 3*len(s.After)
+		for _, label := range s.Target.Labels {
+			size += 1 + len(label)
+		}
+	}
+
+	if len(p.Steps) <= maxDurableSteps && size <= maxShapeBytes {
+		return nil
+	}
+	return fmt.Errorf("%w: the plan has %d steps and %d bytes, and that of a durable run may have %d and %d: divide it among children, or pass large inputs by reference",
+		fault.ErrInvalid, len(p.Steps), size, maxDurableSteps, maxShapeBytes)
 }
 
 // Spec returns the plan as a plan.Machine needs it. The steps are appended to space.

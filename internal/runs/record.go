@@ -53,14 +53,22 @@ func (r *Run) recordLocked(whole bool) record.Run {
 	stacks := 0
 	for _, x := range r.plansInOrder() {
 		p := record.Plan{Name: x.plan.Name, Rollback: x.plan.Rollback, Steps: make([]record.Step, len(x.plan.Steps))}
+		if x.drive != nil && x.drive.durable != nil {
+			for i := range x.drive.durable.attempts {
+				a := &x.drive.durable.attempts[i]
+				p.Steps[a.step].Attempts = append(p.Steps[a.step].Attempts, a.shown)
+			}
+		}
+
 		for i, s := range x.plan.Steps {
 			rec := &p.Steps[i]
 			*rec = record.Step{
-				Name:    s.Name,
-				Kind:    s.Kind,
-				Target:  s.Target.String(),
-				Started: timeOrZero(s.Started),
-				Ended:   timeOrZero(s.Finished),
+				Name:     s.Name,
+				Kind:     s.Kind,
+				Target:   s.Target.String(),
+				Started:  timeOrZero(s.Started),
+				Ended:    timeOrZero(s.Finished),
+				Attempts: rec.Attempts,
 			}
 			for _, a := range s.After {
 				rec.After = append(rec.After, x.plan.Steps[a].Name)
@@ -134,21 +142,16 @@ func (r *Run) state() record.RunState {
 	return record.Failed
 }
 
-// fillStepRecord adds the drive's state of step i to rec.
+// fillStepRecord adds the drive's state of step i to rec, which has its attempts.
 func (d *drive) fillStepRecord(i int, rec *record.Step) {
 	t := &d.steps[i]
 	rec.State, rec.Node, rec.Error = record.StepState(d.machine.State(i).String()), t.at.Node, t.message
 	rec.Attempt, rec.UndoAttempt, rec.Late = int(t.tries), int(t.undoFailures), int(t.lateResults)
 
 	undos := 0
-	if d.durable != nil {
-		for n, a := range d.durable.sent {
-			if a != nil && int(a.step) == i {
-				rec.Attempts = append(rec.Attempts, d.durable.history[n])
-				if a.undo {
-					undos++
-				}
-			}
+	for _, a := range rec.Attempts {
+		if a.Undo {
+			undos++
 		}
 	}
 
@@ -190,17 +193,10 @@ func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.Hist
 
 	for i, x := range past.Plans {
 		d := newDrive(r, h, plans[i])
-		d.durable = &durablePlan{
-			number:    uint32(i),
-			replaying: true,
-			due:       map[int]time.Time{},
-			sent:      make([]*attempt, x.NextAttempt),
-			history:   make([]record.Attempt, x.NextAttempt),
-		}
+		d.durable = &durablePlan{number: uint32(i)}
 		r.plans = append(r.plans, runPlan{plan: d.plan, drive: d})
 
-		d.now = time.Unix(0, x.Began)
-		d.start()
+		d.beginReplay(x)
 		for k := range x.Records {
 			d.now = time.Unix(0, x.Records[k].At)
 			if err := d.replayRecord(&x.Records[k].Record); err != nil {

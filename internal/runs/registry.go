@@ -2,13 +2,13 @@ package runs
 
 import (
 	"context"
-	"fmt"
 	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
-	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -18,7 +18,6 @@ import (
 const (
 	maxFinished      = 1000     // finished runs a node remembers
 	maxFinishedBytes = 32 << 20 // and about how many bytes of them
-	maxNested        = 10_000   // finished nested runs that can still be undone
 )
 
 // Registry holds the runs that a node handles or has handled, and answers queries about them. It is
@@ -26,12 +25,16 @@ const (
 //
 // It remembers the latest finished runs, up to maxFinished and maxFinishedBytes, except durable
 // runs that ended OK: the ledger has those. A finished nested run is also kept in nested, so that
-// it can be undone, until its parent releases it or maxNested newer ones have finished.
+// it can be undone, until its parent releases it: see nested.go.
 //
 // mu is never held while a run is locked.
 type Registry struct {
 	// Outcomes holds the outcomes of the commands that this node served for durable runs.
 	Outcomes OutcomeTable
+
+	// Audit calls a function on another goroutine, with a context that ends when the node has left. It may
+	// be nil, and is set before the registry is used.
+	Audit func(func(context.Context, Finder))
 
 	host     *Host
 	idPrefix string
@@ -45,7 +48,8 @@ type Registry struct {
 	head          int
 	bytes         int             // total size of finished
 	nested        map[string]*Run // by the parent command's key
-	nestedOrder   []string        // keys of finished nested runs, oldest first
+	auditing      bool            // auditNested runs
+	audited       time.Time       // when it ended last
 	evictedNested bool            // a nested run was forgotten without being released
 }
 
@@ -96,10 +100,14 @@ func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {
 		}
 		return old, nil
 	}
-	g.runs[id] = r
 	if inv.Nested && inv.Lease == nil {
+		if err := g.admitNested(); err != nil {
+			g.mu.Unlock()
+			return nil, err
+		}
 		g.nested[inv.Key] = r
 	}
+	g.runs[id] = r
 	g.mu.Unlock()
 
 	if old != nil { // the run of an earlier lease
@@ -167,7 +175,7 @@ func (g *Registry) DeliverSignal(id record.RunID, s journal.Signal) {
 func (g *Registry) rememberFinished(r *Run, size int) {
 	g.finished = append(g.finished, finishedRun{r, size})
 	g.bytes += size
-	for len(g.finished)-g.head > maxFinished || g.bytes > maxFinishedBytes && len(g.finished)-g.head > 1 {
+	for len(g.finished)-g.head > bounds.Of(maxFinished, 4) || g.bytes > maxFinishedBytes && len(g.finished)-g.head > 1 {
 		old := &g.finished[g.head]
 		if g.runs[old.run.ID()] == old.run { // a later lease may have replaced it
 			delete(g.runs, old.run.ID())
@@ -180,52 +188,6 @@ func (g *Registry) rememberFinished(r *Run, size int) {
 			g.head = 0
 		}
 	}
-
-	if !r.Nested() {
-		return
-	}
-	for g.nestedOrder = append(g.nestedOrder, r.CommandKey()); len(g.nestedOrder) > maxNested; g.nestedOrder = g.nestedOrder[1:] {
-		if _, ok := g.nested[g.nestedOrder[0]]; ok {
-			delete(g.nested, g.nestedOrder[0])
-			g.evictedNested = true
-		}
-	}
-}
-
-// Unwind rolls a finished nested run back, its last plan first (S16). key is the key of the undo
-// command.
-func (g *Registry) Unwind(ctx context.Context, key string) error {
-	key = wire.DoKey(key)
-	g.mu.Lock()
-	r, gone := g.nested[key], g.evictedNested
-	g.mu.Unlock()
-	if r == nil {
-		if gone {
-			return fmt.Errorf("%w: run %s is not remembered any more", fault.ErrNoRun, key)
-		}
-		return nil // it never began here, or failed and was rolled back: nothing to undo
-	}
-
-	if err := r.Unwind(ctx); err != nil {
-		return err
-	}
-
-	g.mu.Lock()
-	delete(g.nested, key)
-	g.mu.Unlock()
-	return nil
-}
-
-// serveRelease forgets a nested run, and releases what is nested in it.
-func (g *Registry) serveRelease(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	g.mu.Lock()
-	r := g.nested[c.Key]
-	delete(g.nested, c.Key)
-	g.mu.Unlock()
-	if r != nil {
-		r.ReleaseNested()
-	}
-	return nil, nil
 }
 
 // CancelAll abandons the runs that have not ended: see Run.Abandon.

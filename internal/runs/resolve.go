@@ -47,7 +47,10 @@ func (d *drive) applyResolution(i int, how plan.Resolution) (err error) {
 	if d.steps[i].stuck {
 		return d.resolveAfterPivot(i, how)
 	}
-	d.effects, err = d.machine.Resolve(i, how, d.effects)
+
+	if d.effects, err = d.machine.Resolve(i, how, d.effects); err == nil && how != plan.RetryUndo {
+		d.steps[i].stopWaiting()
+	}
 	return err
 }
 
@@ -78,10 +81,24 @@ func (ds *durableState) applyResolutionSignals(now time.Time) {
 	}
 }
 
+// dropUnusedDecisions takes the decisions about steps that are not stuck any more. They would wake a run
+// that waits for a decision at once, again and again.
+func (ds *durableState) dropUnusedDecisions() {
+	ds.Signals = slices.DeleteFunc(ds.Signals, func(s journal.Signal) bool {
+		x, isDecision := s.Decision()
+		if isDecision {
+			ds.run.host.Log.Warn("an operator's decision is of no use: the step is not stuck any more", "run", ds.run.id, "step", x.Step)
+			ds.takenSignals = append(ds.takenSignals, s.Number)
+		}
+		return isDecision
+	})
+}
+
 // reportStuck logs that a step needs an operator. A durable run also reports it to the ledger with
 // its next entry.
 func (d *drive) reportStuck(i int, text, why string) {
 	d.logger().Error(text, "run", d.run.id, "step", d.plan.Steps[i].Name, "err", why)
+	d.noteWait()
 	if d.durable != nil && !d.durable.replaying {
 		d.run.durable.stuckStep = d.plan.Steps[i].Name
 	}

@@ -79,6 +79,9 @@ type runEnd struct {
 // ID returns the run's ID.
 func (r *Run) ID() record.RunID { return r.id }
 
+// Durable reports whether the run is durable.
+func (r *Run) Durable() bool { return r.durable != nil }
+
 // Event returns the name of the run's event.
 func (r *Run) Event() string { return r.event }
 
@@ -113,7 +116,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 
 	d := newDrive(r, h, p)
 	d.beginTrace(ctx)
-	d.withheld = past == nil && ctx.Err() != nil
+	d.withheld = ctx.Err() != nil
 	r.plans = append(r.plans, runPlan{plan: p, drive: d})
 	r.markChanged()
 	if r.durable == nil {
@@ -139,8 +142,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	f := d.failure(ctx)
 	d.observePlan(f)
 	if r.durable != nil {
-		r.durable.busy--
-		r.durable.updateSuspendTimer()
+		d.setBlocksHandler(false)
 	}
 	r.mu.Unlock()
 

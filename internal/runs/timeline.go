@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -213,6 +215,9 @@ func (p *timelinePlan) describe(e *record.Entry, r *journal.Record, adopted bool
 		was := p.sent[r.Number]
 		e.What, e.Node, e.Attempt, e.Began = record.Reported, was.Node, was.Attempt, was.At
 		e.Outcome, e.Text = plan.Outcome(r.Report.Outcome).String(), errorMessage(&r.Report)
+	case journal.Repeated:
+		p.tries[lane] += int(r.Tally.Tries)
+		e.What, e.Text = record.Omitted, fmt.Sprintf("%d failed attempts are not kept", r.Tally.Tries)
 	case journal.Ended:
 		e.What, e.Outcome, e.Text = record.NotSent, plan.Outcome(r.Report.Outcome).String(), errorMessage(&r.Report)
 	case journal.Decided:
@@ -318,6 +323,20 @@ func timelineFromRecord(rec *record.Run, v *runlog.View, at ledgerClock) []recor
 func compareEntries(a, b record.Entry) int {
 	first := []record.Happening{record.Sent, record.Planned, record.Reported} // in reverse order
 	return cmp.Or(a.At.Compare(b.At), slices.Index(first, b.What)-slices.Index(first, a.What))
+}
+
+// addUntaken adds the signals that an ended run has not taken to its record and its timeline.
+func addUntaken(rec *record.Run, signals []runlog.Signal) {
+	for _, s := range signals {
+		untaken := record.Signal{Name: s.Name, Value: codec.Show(s.Value, maxDisplayedValueBytes)}
+		if strings.HasPrefix(s.Name, approvalPrefix) && json.Valid(s.Value) { // a decision has no codec's prefix
+			untaken.Value = s.Value
+		}
+		rec.Untaken = append(rec.Untaken, untaken)
+
+		e := record.Entry{At: rec.Ended, What: record.Untaken, Name: s.Name, Text: fault.Clip(string(untaken.Value))}
+		rec.Journal = slices.Insert(rec.Journal, max(len(rec.Journal)-1, 0), e)
+	}
 }
 
 // noteClockLag is about how far the ledger's time of an event may be behind the owner's time of the

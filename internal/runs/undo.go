@@ -15,6 +15,21 @@ import (
 // maxUndoAttempts is how many attempts an undo gets before it is stuck (S10).
 const maxUndoAttempts = 8
 
+// The pauses between the attempts of what is stuck. The cause is mostly an outage that ends by itself.
+const (
+	firstStuckPause = 5 * time.Second
+	maxStuckPause   = 10 * time.Minute
+)
+
+// stuckPause returns the pause after so many further failures of a step or an undo that is stuck.
+func stuckPause(failures int32) time.Duration {
+	pause := firstStuckPause
+	for ; failures > 0 && pause < maxStuckPause; failures-- {
+		pause += pause / 2
+	}
+	return min(pause, maxStuckPause)
+}
+
 // dispatchUndo makes the next attempt to undo a step.
 func (d *drive) dispatchUndo(i int) {
 	s, t := d.plan.Steps[i], &d.steps[i]
@@ -26,7 +41,7 @@ func (d *drive) dispatchUndo(i int) {
 	d.traceStep(i, true)
 	at, err := d.placeUndo(s, t)
 	if err != nil {
-		d.retryUndoPlacement(i, err)
+		d.retryUndoPlacement(i, err, true)
 		return
 	}
 	if d.durable != nil {
@@ -44,17 +59,21 @@ func (d *drive) dispatchUndo(i int) {
 		d.handleUndoFailure(i, err, nil)
 		return
 	}
-	a.sent = f
+	a.sent, t.probing = f, d.machine.State(i) == plan.Stuck
 }
 
 // retryUndoPlacement is retryPlacement for an undo. After PlacementGrace the attempt counts as
-// failed.
-func (d *drive) retryUndoPlacement(i int, err error) {
+// failed, unless the undo waits for a worker.
+func (d *drive) retryUndoPlacement(i int, err error, lacking bool) {
 	t := &d.steps[i]
 	t.undoError = err.Error()
 	switch {
 	case d.replaying(): // a later record has the result
 		t.waiting = true
+	case d.machine.State(i) == plan.Stuck:
+		d.handleUndoFailure(i, err, nil)
+	case d.waitsForWorker(d.plan.Steps[i], err):
+		d.awaitWorker(i, lacking, d.dispatchUndo)
 	case !d.graceExpired(t):
 		d.retryAfter(i, PlacementRetry, d.dispatchUndo)
 	default:
@@ -66,7 +85,16 @@ func (d *drive) retryUndoPlacement(i int, err error) {
 // placeUndo chooses the node for an undo: the node that ran the step, even if it has restarted. If
 // that node is gone and the step's target names no node, another one is chosen.
 func (d *drive) placeUndo(s *Step, t *stepState) (membership.Place, error) {
-	at, err := d.host.PlaceCommand(membership.Target{Name: t.at.Node}, s.Kind, t.at.Node, 0)
+	if d.isChild(s) { // the ledger has it, whichever nodes are there
+		return d.host.Here, nil
+	}
+
+	// A restarted node may no longer handle the action. That matters only if another will do.
+	previous := t.at.Life
+	if s.Target.Name != "" {
+		previous = 0
+	}
+	at, err := d.host.PlaceCommand(membership.Target{Name: t.at.Node}, s.Kind, t.at.Node, previous)
 	if err == nil {
 		return at, nil
 	}
@@ -83,8 +111,14 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 		return
 	}
 
+	t.probing = false
 	stuck := d.machine.State(i) == plan.Stuck
+	if !stuck && d.machine.State(i) != plan.Undoing { // an operator has decided meanwhile
+		return
+	}
+
 	if r.Outcome == wire.OK {
+		t.stopWaiting()
 		t.latest, d.plan.Steps[i].Finished = nil, d.now.UnixNano()
 		if stuck { // the undo succeeded after all
 			fx, _ := d.machine.Resolve(i, plan.RetryUndo, nil)
@@ -100,38 +134,48 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 	err := d.host.ReportError(*r, a.at.Node, "undo of "+d.plan.Steps[i].Kind)
 	t.undoError, t.stack = err.Error(), fault.StackOf(err)
 	switch {
-	case stuck:
 	case r.Outcome == wire.Unknown && !r.Over: // it may still be running: do not start a second
-		d.observeUndo(i, observe.Stuck)
-		d.effects = d.machine.UndoReport(i, false, d.effects)
+		if !stuck {
+			d.observeUndo(i, observe.Stuck)
+			d.effects = d.machine.UndoReport(i, false, d.effects)
+		}
+	case stuck:
+		d.handleUndoFailure(i, err, r)
+	case hasFlag(r, fault.Left): // a deploy costs no attempt
+		d.retryAfter(i, 0, d.dispatchUndo)
 	case d.durable != nil && r.Outcome == wire.NeverRan && hasFlag(r, fault.Refused): // it was not sent after all
 		if a.attached {
 			d.retryAfter(i, 0, d.dispatchUndo)
 			return
 		}
-		d.retryUndoPlacement(i, err)
+		d.retryUndoPlacement(i, err, false)
 	default:
 		d.handleUndoFailure(i, err, r)
 	}
 }
 
-// handleUndoFailure schedules another attempt of a failed undo, or declares the undo stuck. r is
-// nil if nothing was sent.
+// handleUndoFailure schedules another attempt of a failed undo. An undo that keeps failing is stuck, and is
+// tried slowly unless its failure is permanent. r is nil if nothing was sent.
 func (d *drive) handleUndoFailure(i int, err error, r *wire.Report) {
 	t := &d.steps[i]
 	t.undoError = err.Error()
 	t.undoFailures++
-	if t.undoFailures >= maxUndoAttempts || r != nil && hasFlag(r, fault.Permanent) || errors.Is(err, fault.ErrInvalid) {
-		t.latest = nil
+	permanent := r != nil && hasFlag(r, fault.Permanent) || errors.Is(err, fault.ErrInvalid)
+
+	if d.machine.State(i) != plan.Stuck && (permanent || t.undoFailures >= maxUndoAttempts) {
 		d.observeUndo(i, observe.Stuck)
 		d.reportStuck(i, "undo is stuck: retry, skip or mark it", t.undoError)
 		d.effects = d.machine.UndoReport(i, false, d.effects)
-		return
 	}
 
 	wait := min(2*time.Second, 50*time.Millisecond<<min(t.undoFailures-1, 8))
+	if d.machine.State(i) == plan.Stuck {
+		t.latest, wait = nil, stuckPause(t.undoFailures-maxUndoAttempts)
+	}
 	if r != nil && r.Error != nil {
 		wait = max(wait, fault.RetryAfter(r.Error))
 	}
-	d.retryAfter(i, wait, d.dispatchUndo)
+	if !permanent {
+		d.retryAfter(i, wait, d.dispatchUndo)
+	}
 }

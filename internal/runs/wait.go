@@ -16,10 +16,6 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// suspendDelay is how long a durable run that only sleeps or waits for signals stays on its node
-// before it is suspended.
-const suspendDelay = time.Second
-
 // waiter is a blocked call of Sleep or AwaitSignal.
 type waiter struct {
 	until    time.Time     // when Sleep ends; zero for AwaitSignal
@@ -371,44 +367,4 @@ func (ds *durableState) takeSignal(s *journal.Signal) {
 func (ds *durableState) addWaiter(w *waiter) {
 	ds.waiters = append(ds.waiters, w)
 	ds.updateSuspendTimer()
-}
-
-// updateSuspendTimer starts the timer if the handler does nothing but wait, and stops it otherwise.
-func (ds *durableState) updateSuspendTimer() {
-	if ds.stopErr != nil || ds.busy > 0 || len(ds.waiters) == 0 {
-		if ds.suspendTimer != nil {
-			ds.suspendTimer.Stop()
-			ds.suspendTimer = nil
-		}
-		return
-	}
-	if ds.suspendTimer == nil {
-		ds.suspendTimer = time.AfterFunc(suspendDelay, ds.suspend)
-	}
-}
-
-// suspend releases the lease until the first of the run's waits ends.
-func (ds *durableState) suspend() {
-	ds.run.mu.Lock()
-	if ds.stopErr != nil || ds.released || ds.busy > 0 || len(ds.waiters) == 0 {
-		ds.run.mu.Unlock()
-		return
-	}
-
-	release := &journal.Release{Reason: journal.Suspended}
-	if _, limited := ds.run.ctx.Deadline(); limited && ds.Started.IsZero() { // the run's timeout counts from its first entry
-		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: "began"})
-	}
-	for _, w := range ds.waiters {
-		if w.until.IsZero() {
-			release.Signals = append(release.Signals, w.name)
-		}
-		if end := w.end(); !end.IsZero() && (release.Until.IsZero() || end.Before(release.Until)) {
-			release.Until = end
-		}
-	}
-
-	_ = ds.releaseLease(release)
-	ds.run.mu.Unlock()
-	_ = ds.cancelIfStopped()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -41,6 +42,8 @@ type durableEntry struct {
 	input     []byte // nil once the task is accepted
 	state     uint8
 	submitted bool          // by this node
+	generated bool          // nobody has chosen the ID
+	wasSent   bool          // the ledger may have the task
 	refuse    bool          // instead of waiting while the executor is full
 	cancelled bool          // Cancel was called
 	abandoned error         // why the submitter has given up
@@ -246,7 +249,8 @@ func (s *Stream) Stop() { s.d.q.abandon(&s.sub, context.Canceled) }
 
 // newEntry encodes a job's input, stores it if it is large, and returns the job's entry.
 func (d *DurableQueue) newEntry(ctx context.Context, j *Job) (*durableEntry, error) {
-	if j.ID() == "" {
+	generated := j.ID() == ""
+	if generated {
 		j.SetID(d.q.newTaskID())
 	}
 
@@ -257,7 +261,7 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job) (*durableEntry, err
 	if in, err = storeIfLarge(ctx, d.q.node, d.q.name, j.ID(), "in", in); err != nil {
 		return nil, err
 	}
-	return &durableEntry{id: j.ID(), job: j, input: in, submitted: true, refuse: d.refuseWhenFull}, nil
+	return &durableEntry{id: j.ID(), job: j, input: in, submitted: true, generated: generated, refuse: d.refuseWhenFull}, nil
 }
 
 // enqueue queues entries to be sent. A job whose ID has an entry already joins that entry.
@@ -464,6 +468,12 @@ func (q *ledgerQueue) flushSubmissions() {
 		if !refuse {
 			op.A |= proto.SubmitWaits
 		}
+		if !slices.ContainsFunc(b.entries, func(e *durableEntry) bool { return !e.generated }) {
+			op.A |= proto.SubmitGenerated
+		}
+		if !slices.ContainsFunc(b.entries, func(e *durableEntry) bool { return !e.generated || e.wasSent }) {
+			op.A |= proto.SubmitFresh
+		}
 		req, err := q.exec.Start(b, op)
 		if err != nil {
 			q.unsent.pushFront(b.entries...)
@@ -473,7 +483,7 @@ func (q *ledgerQueue) flushSubmissions() {
 
 		b.req = req
 		for _, e := range b.entries {
-			e.state = entrySent
+			e.state, e.wasSent = entrySent, true
 		}
 		q.inFlight = append(q.inFlight, b)
 	}
@@ -503,6 +513,9 @@ func (b *submitOp) Output(o *proto.Output) bool {
 		accepted = len(b.entries)
 	case machine.Refused:
 		accepted, why = int(min(o.Num, uint64(len(b.entries)))), fmt.Errorf("%w: executor %q", ErrFull, q.name)
+		if len(o.Val) > 0 {
+			why = &noRoomError{executor: q.name, reason: string(o.Val)}
+		}
 	default:
 		why = fmt.Errorf("%w: submitting to executor %q: the hub does not understand it; has it another version?", fault.ErrInvalid, q.name)
 	}
@@ -527,6 +540,16 @@ func (b *submitOp) Output(o *proto.Output) bool {
 	q.flush()
 	return true
 }
+
+// noRoomError is the ErrFull of a hub that cannot keep further ended tasks. Waiting for the executor's
+// workers would not help, so the message does not advise it.
+type noRoomError struct{ executor, reason string }
+
+func (e *noRoomError) Error() string {
+	return fmt.Sprintf("executor %q accepts no new task: %s", e.executor, e.reason)
+}
+
+func (e *noRoomError) Unwrap() []error { return []error{ErrFull, fault.ErrOverloaded} }
 
 // Lost implements ledger.Receiver. ledgerQueue.handleLost queues the tasks again.
 func (b *submitOp) Lost() {}

@@ -109,6 +109,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *FastQ
 		endingBatches:  map[string]*batchEnding{},
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.state.KeepAll(nil)
 
 	if node.Links != nil {
 		f.origin = uint64(node.Links.ID())

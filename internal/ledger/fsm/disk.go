@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/machine/archive"
 	"github.com/distgear/distgear/internal/machine/table"
 )
 
@@ -13,8 +14,9 @@ import (
 type diskState struct {
 	pool      *table.Pool
 	tables    map[*object]*table.Map
-	mapMemory int64        // the sum of sharedMap.counted
-	victims   []*sharedMap // the maps to evict from, largest first
+	codec     archive.Codec // of the executors' archives
+	mapMemory int64         // the sum of sharedMap.counted
+	victims   []*sharedMap  // the maps to evict from, largest first
 
 	mapBytes  int64 // of the keys and values of all maps, wherever they are
 	peakBytes int64 // bulkBytes of the last snapshot that was written or restored, or the most seen since

@@ -2,11 +2,14 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/archive"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
@@ -30,6 +33,15 @@ type Executor struct {
 	rate     rate
 	runs     map[uint64]*runlog.Run // by task number; see ensureRun
 	endState string                 // how the run ended, according to the entry being applied
+
+	// These are used once the queue keeps all ended tasks: see deriveState.
+	ofRuns     bool                           // the tasks are durable runs
+	retentions map[string]retention           // by event
+	children   map[string]map[uint64]struct{} // the numbers of child runs that have not ended, by the ID of their root
+	leftRuns   []uint64                       // the numbers of archiveState.leaving
+	reusedIDs  []string                       // scratch: see checkRuns
+	archiveState
+	waitState
 }
 
 // Ledger is what an Executor needs from the state that contains it.
@@ -49,6 +61,15 @@ type Ledger interface {
 
 	// Level returns the cluster's feature level.
 	Level() proto.Level
+
+	// Table returns the executor's table, which it creates at the first call, and a codec for its archive.
+	Table() (*table.Map, *archive.Codec)
+
+	// Serves reports whether a member that is alive handles a kind and has labels.
+	Serves(kind string, labels []string) bool
+
+	// Knows returns whether a member has ever handled a kind, as the answer to proto.RunsKnowKind says it.
+	Knows(kind string) uint64
 }
 
 // Call is an input of an Executor: an operation, a tick, or a change of a session.
@@ -59,6 +80,9 @@ type Call struct {
 	Ledger   Ledger
 	Observed bool // lifecycle events have subscribers; see Ledger.Publish
 	Sweeps   bool // ticks are calls of Sweep
+	KeepsAll bool // proto.LevelRetention applies
+	NoRoom   bool // the ledger cannot keep further tasks after their end
+	OfRuns   bool // the executor is proto.RunsExecutor
 }
 
 func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }
@@ -85,11 +109,7 @@ func (x *Executor) Apply(c *Call) {
 	case proto.VerbTaskSubmit:
 		x.submit(c)
 	case proto.VerbWorkerOffer:
-		offer, err := taskqueue.ParseOffer(o.Val)
-		if err == nil {
-			x.queue.SetOffer(&x.out, who.Session, offer)
-		}
-		x.answer(c, err)
+		x.setOffer(c)
 	case proto.VerbWorkerWithdraw:
 		x.queue.RemoveWorker(&x.out, who.Session, c.Ledger.Node(c.By))
 		x.answer(c, nil)
@@ -152,21 +172,52 @@ func (x *Executor) advance(c *Call) {
 	x.queue.Advance(c.Now)
 	x.queue.ObserveMoves(c.Observed)
 	x.queue.SetSweeping(c.Sweeps)
+	if c.KeepsAll && !x.keepsAll() && !c.Op.ReadOnly() { // a read may bypass the log
+		x.beginKeeping(c)
+	}
+}
+
+// setOffer handles VerbWorkerOffer.
+func (x *Executor) setOffer(c *Call) {
+	offer, err := taskqueue.ParseOffer(c.Op.Val)
+	if err != nil {
+		x.invalid(c)
+		return
+	}
+
+	if x.ofRuns {
+		x.setRetentions(c, c.Op.Key)
+		if !x.IsWorker(c.By) {
+			x.announceKeeping(c, c.By)
+		}
+	}
+	x.queue.SetOffer(&x.out, c.By, offer)
+	x.answer(c, nil)
 }
 
 // reply answers the operation, if it asked for an answer.
 func (x *Executor) reply(c *Call, code machine.Code, num, aux uint64) {
+	x.output = proto.Output{Code: code, Num: num, Aux: aux}
+	x.replyWith(c, &x.output)
+}
+
+func (x *Executor) replyWith(c *Call, answer *proto.Output) {
 	if c.Op.Req != 0 {
-		x.output = proto.Output{Code: code, Num: num, Aux: aux}
-		c.Ledger.Emit(c.who(), &x.output)
+		c.Ledger.Emit(c.who(), answer)
 	}
 }
 
 func (x *Executor) invalid(c *Call) { x.reply(c, machine.Invalid, 0, 0) }
 
+// maxUntakenNames is how many names of signals an answer has, of those that runs have ended without.
+const maxUntakenNames = 8
+
 // answer replies OK for nil, Refused for an error that has a number, and Invalid otherwise.
 func (x *Executor) answer(c *Call, err error) {
 	switch n := taskqueue.ErrorNumber(err); {
+	case err == nil && len(x.untaken) > 0:
+		names := strings.Join(x.untaken[:min(len(x.untaken), maxUntakenNames)], ", ")
+		x.replyWith(c, &proto.Output{Code: machine.OK, Num: uint64(len(x.untaken)), Val: []byte(taskqueue.ShortenMessage(names))})
 	case err == nil:
 		x.reply(c, machine.OK, 0, 0)
 	case n > 0:
@@ -179,8 +230,10 @@ func (x *Executor) answer(c *Call, err error) {
 // submit handles VerbTaskSubmit. The times in a spec are relative to now.
 func (x *Executor) submit(c *Call) {
 	now, bad := c.Now, false
+	generated := x.keepsAll() && c.Op.A&proto.SubmitGenerated != 0
+	fresh := generated && c.Op.A&proto.SubmitFresh != 0
 	err := taskqueue.ParseSpecs(c.Op.Val, func(s *taskqueue.Spec, val []byte) {
-		x.items = append(x.items, taskqueue.Item[string]{Task: &taskqueue.Task[string]{}, Spec: *s, Val: string(val)})
+		x.items = append(x.items, taskqueue.Item[string]{Task: &taskqueue.Task[string]{}, Spec: *s, Val: string(val), Generated: generated, Unarchived: fresh})
 		spec := &x.items[len(x.items)-1].Spec
 		for _, at := range []*int64{&spec.NotBefore, &spec.Deadline} {
 			if *at > 0 {
@@ -202,14 +255,19 @@ func (x *Executor) submit(c *Call) {
 		x.invalid(c)
 		return
 	}
-	if c.Op.A&proto.SubmitRuns != 0 && !x.matchesKnownRuns(c) {
-		x.answer(c, taskqueue.ErrConflict)
-		return
+	if c.Op.A&proto.SubmitRuns != 0 {
+		if err := x.checkRuns(c); err != nil {
+			x.answer(c, err)
+			return
+		}
 	}
 
 	how := taskqueue.SubmitOptions{Wait: c.Op.A&proto.SubmitWaits != 0, Watch: c.Op.A&proto.SubmitWatches != 0}
 	x.queue.CatchUp(&x.out, 2*len(x.items))
-	n, waits := x.queue.Submit(&x.out, c.who(), how, x.items)
+	x.archiveLeaving(c)
+	admitted := x.items[:x.countAdmitted(c)]
+	how.Wait = how.Wait && len(admitted) == len(x.items)
+	n, waits := x.queue.Submit(&x.out, c.who(), how, admitted)
 	if c.Op.A&proto.SubmitRuns == 0 {
 		x.flushEffects(c) // refusals of single tasks precede the answer
 	}
@@ -218,10 +276,28 @@ func (x *Executor) submit(c *Call) {
 	case waits: // the answer comes later
 	case n == len(x.items):
 		x.beginRuns(c)
-		x.reply(c, machine.OK, uint64(n), 0)
+		x.reply(c, machine.OK, uint64(n), x.raisedNumber(c))
+	case n == len(admitted):
+		x.replyWith(c, &proto.Output{Code: machine.Refused, Num: uint64(n), Aux: taskqueue.ErrorNumber(taskqueue.ErrFull), Val: []byte(noRoomReason)})
 	default:
 		x.reply(c, machine.Refused, uint64(n), taskqueue.ErrorNumber(taskqueue.ErrFull))
 	}
+}
+
+// noRoomReason explains the refusal of a new ID.
+const noRoomReason = "the hub has no room to keep further runs and tasks for their time after they have ended: " +
+	"give it more disk, or memory if it has no directory; raise its --retain-size if that is set; or shorten Retain"
+
+// countAdmitted returns how many of the submitted tasks come before the first that is refused for lack of room.
+// Tasks that are known need no room, and a child is part of a run that was accepted.
+func (x *Executor) countAdmitted(c *Call) int {
+	for i := 0; c.NoRoom && i < len(x.items); i++ {
+		id := x.items[i].Spec.ID
+		if _, isChild := rootOf(id); !(isChild && x.ofRuns) && x.find(id) == nil {
+			return i
+		}
+	}
+	return len(x.items)
 }
 
 // MaxDelay is how far away a task's times may be, in ms: 100 years.
@@ -245,7 +321,12 @@ func (x *Executor) handleReports(c *Call) {
 // applyToTask handles VerbTaskOperate and VerbTaskWatch.
 func (x *Executor) applyToTask(c *Call) {
 	o := &c.Op
-	t := x.queue.Find(string(o.Key))
+	if x.ofRuns && o.Verb == proto.VerbTaskOperate && o.A >= proto.RunsFold {
+		x.handleRunsRequest(c)
+		return
+	}
+
+	t := x.find(string(o.Key))
 	if o.Verb == proto.VerbTaskOperate && len(o.Key) == 0 {
 		t = x.queue.FindNumber(o.B)
 	}
@@ -262,7 +343,9 @@ func (x *Executor) applyToTask(c *Call) {
 	case proto.TaskCancel:
 		x.answer(c, x.queue.Cancel(&x.out, t))
 	case proto.TaskRetry:
+		x.revive(t)
 		x.answer(c, x.queue.Retry(&x.out, t))
+		x.addChild(t)
 	case proto.TaskPark:
 		x.answer(c, x.queue.Park(&x.out, t, string(o.Val)))
 	default:
@@ -290,6 +373,9 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 	case proto.ReadRun:
 		x.buf = x.appendRunView(c, t, x.buf[:0])
 		x.output.Val = x.buf
+		if r := x.runOf(t); r != nil && t.State == taskqueue.Ended && x.ofRuns {
+			x.output.Key = r.AppendUntaken(nil)
+		}
 	default:
 		x.invalid(c)
 		return
@@ -319,6 +405,7 @@ func reportedValue(t *taskqueue.Task[string]) []byte {
 
 // flushEffects encodes the machine's effects and emits them.
 func (x *Executor) flushEffects(c *Call) {
+	x.wakeParents()
 	for i := range x.out.Effects {
 		e := &x.out.Effects[i]
 		if e.Code == taskqueue.TaskMoved {
@@ -337,6 +424,9 @@ func (x *Executor) flushEffects(c *Call) {
 			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
 			if r := x.runs[t.Number]; r != nil {
 				x.sendRunFields(c, to, t, r)
+				if x.ofRuns { // a timer has ended the other waits too
+					x.endWaits(r)
+				}
 				x.output.Key = r.AppendLease(nil)
 				if in := r.Input(); in != nil {
 					g.Input = in
@@ -366,7 +456,10 @@ func (x *Executor) flushEffects(c *Call) {
 	}
 
 	x.out.Reset()
-	x.endState = ""
+	x.endState, x.untaken = "", nil
+	if x.keepsAll() {
+		x.archiveOverflow(c)
+	}
 	if c.Sweeps {
 		x.queue.PruneTimers()
 	}
@@ -398,7 +491,7 @@ func (x *Executor) Destroy() (workers []machine.Session) {
 	for _, w := range x.queue.Workers() {
 		workers = append(workers, w.Session)
 	}
-	x.queue = taskqueue.New[string](taskqueue.Limits{}, x.queue.LastNumber())
+	*x = *NewExecutor(x.queue.LastNumber())
 	return workers
 }
 
@@ -428,15 +521,27 @@ func (x *Executor) IsWorker(s machine.Session) bool { return x.queue.IsWorker(s)
 func (x *Executor) Last() uint64 { return x.queue.LastNumber() }
 
 // Due returns the time at which the executor needs a tick, or 0 for never.
-func (x *Executor) Due() int64 { return x.queue.Due() }
+func (x *Executor) Due() int64 {
+	if x.hasServedNeed() {
+		return 1
+	}
+
+	due := x.queue.Due()
+	if x.archive != nil && x.archive.Due() != 0 && (due == 0 || x.archive.Due() < due) {
+		return x.archive.Due()
+	}
+	return due
+}
 
 // Tick does what is due.
 func (x *Executor) Tick(c *Call) {
 	x.queue.ObserveMoves(c.Observed)
 	for {
 		x.queue.Tick(&x.out, c.Now)
+		x.archiveLeaving(c)
+		x.expireArchived(sweptPerTick)
 		x.flushEffects(c)
-		if d := x.queue.Due(); d == 0 || d > c.Now {
+		if d := x.Due(); d == 0 || d > c.Now {
 			return
 		}
 	}
@@ -446,11 +551,14 @@ func (x *Executor) Tick(c *Call) {
 func (x *Executor) Sweep(c *Call, most int) {
 	x.advance(c)
 	x.queue.Sweep(&x.out, c.Now, most)
+	x.wakeServed(most)
+	x.archiveLeaving(c)
+	x.expireArchived(most)
 	x.flushEffects(c)
 }
 
 // Idle reports whether the executor could be dropped without a visible effect.
-func (x *Executor) Idle() bool { return x.queue.Unused() }
+func (x *Executor) Idle() bool { return x.queue.Unused() && (x.table == nil || x.table.Len() == 0) }
 
 // AppendBinary appends the executor's state to b.
 func (x *Executor) AppendBinary(b []byte) []byte {

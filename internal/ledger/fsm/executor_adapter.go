@@ -8,6 +8,8 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/archive"
+	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
@@ -25,7 +27,7 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() Call {
-	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps()}
+	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
 	if c.ses != nil {
 		x.By = c.ses.id
 	}
@@ -75,6 +77,9 @@ func (c *call) Publish(event *LifecycleEvent) {
 
 // codecJSON is the prefix of a value that is encoded as JSON (internal/codec).
 const codecJSON = "j"
+
+// Table implements Ledger.
+func (c *call) Table() (*table.Map, *archive.Codec) { return c.table(), &c.codec }
 
 // Emit implements Ledger.
 func (c *call) Emit(to machine.Who, o *proto.Output) { c.emit(to, o, "") }
@@ -241,6 +246,7 @@ func (s *State) setClock(wall uint64) {
 func (s *State) executorState(name string, x *executor) proto.ExecutorState {
 	st := x.State(name, s.wallTime())
 	st.ShiftTimes(-s.drift)
+	st.NoRoom = s.full
 	return st
 }
 

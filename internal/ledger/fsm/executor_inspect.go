@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -13,28 +14,22 @@ import (
 func (x *Executor) State(name string, now int64) proto.ExecutorState {
 	st := proto.NewExecutorState(name, x.queue)
 	st.Rate = x.rate.perSecond(now, st.Total)
+	st.Missing, st.Stuck = x.missingWorkers(), x.stuck
+	if x.archive != nil {
+		st.Ended, st.ArchivedBytes = st.Ended+x.archive.Len(), x.table.Bytes()
+	}
 	return st
 }
 
 // Tasks returns the tasks that match q, or the one named by q.ID, and the After of the next page.
 // Times are in executor time.
 func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts []proto.TaskState, next string) {
+	defer x.dropCopies()
 	if q.ID == "" {
-		sts, next = proto.LatestTasks(x.queue, q, node)
-		for i := range sts {
-			st := &sts[i]
-			if t := x.queue.Find(st.ID); t != nil && t.State == taskqueue.Ended && x.runs[t.Number] != nil {
-				text, failed := t.Failure()
-				if !failed {
-					text = t.Val
-				}
-				st.Node = runlog.Reporter(text)
-			}
-		}
-		return sts, next
+		return x.listTasks(q, node)
 	}
 
-	t := x.queue.Find(q.ID)
+	t := x.find(q.ID)
 	if t == nil {
 		return nil, ""
 	}
@@ -45,6 +40,37 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 		st.Failure = []byte(v)
 	}
 	return []proto.TaskState{st}, ""
+}
+
+// listTasks returns a page of the tasks in the queue, and then of those in the archive.
+func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (sts []proto.TaskState, next string) {
+	if !strings.HasPrefix(q.After, proto.ArchiveCursor) {
+		sts, next = proto.LatestTasks(x.queue, q, node)
+		for i := range sts {
+			x.describeRun(&sts[i], x.queue.Find(sts[i].ID))
+		}
+	}
+
+	if next != "" || x.archive == nil || stateMark(q.State) == 0 {
+		return sts, next
+	}
+	return x.appendArchived(sts, q, node)
+}
+
+// describeRun adds to the description of a task what only its run knows, if it has one.
+func (x *Executor) describeRun(st *proto.TaskState, t *task) {
+	r := x.runOf(t)
+	switch {
+	case r == nil:
+	case t.State == taskqueue.Ended:
+		report, failed := t.Failure()
+		if !failed {
+			report = t.Val
+		}
+		st.Node = runlog.Reporter(report)
+	default:
+		st.Stuck = slices.Contains(r.Waits(), runlog.WaitDecision)
+	}
 }
 
 // Schedules returns the schedules after q.After, sorted by name, and the After of the next page.
@@ -75,11 +101,12 @@ func (x *Executor) Len() int { return x.queue.Unfinished() }
 // Refers reports whether a task is known, and whether its current value (input or result) is val.
 // For a run it reports whether anything kept of the run refers to val.
 func (x *Executor) Refers(id, val string) (known, refers bool) {
-	t := x.queue.Find(id)
+	defer x.dropCopies()
+	t := x.find(id)
 	if t == nil {
 		return false, false
 	}
-	if r := x.runs[t.Number]; r != nil {
+	if r := x.runOf(t); r != nil {
 		return true, strings.Contains(t.Val, val) || r.Refers([]byte(val))
 	}
 	return true, t.Val == val

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -49,3 +50,15 @@ func (x *executor) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
 func (x *executor) thaw(part []byte) error { return x.Thaw(part) }
 
 func (x *executor) thawed() error { return x.Thawed() }
+
+// completeExecutor is called for a restored executor when its tasks and its table are there.
+func (s *State) completeExecutor(o *object) {
+	x := o.stateMachine.(*executor)
+	if tbl := s.tables[o]; tbl != nil {
+		x.attachTable(tbl, &s.codec)
+	}
+	if x.keepsAll() {
+		x.deriveState(o.name == proto.RunsExecutor)
+	}
+	s.scheduleTick(o)
+}

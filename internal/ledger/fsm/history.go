@@ -47,6 +47,7 @@ func (s *State) NeedsSnapshot() bool { return s.level == proto.LevelTransactions
 // number ever falls.
 func (s *State) applyCluster(extension []byte) {
 	level, termBegan := proto.ClusterFields(extension)
+	before := s.level
 	s.level = max(s.level, level)
 	if s.level < proto.LevelHistory {
 		return // an older replica would go on with the numbers that it has
@@ -55,6 +56,16 @@ func (s *State) applyCluster(extension []byte) {
 	s.termBegan = max(s.termBegan, termBegan)
 	s.numberFloor = numberFloorAt(s.termBegan)
 	s.token = max(s.token, uint64(s.termBegan)<<proto.TokenBits)
+
+	if s.level < proto.LevelRetention {
+		return
+	}
+	if before < proto.LevelRetention {
+		for _, m := range s.roster.Members() {
+			s.rememberKinds(m.Kinds)
+		}
+	}
+	s.applyRetentionFields(extension)
 }
 
 // raiseNumbers makes an object continue above the numbers of all earlier terms.

@@ -2,7 +2,11 @@ package fsm
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/membership/members"
 )
@@ -28,9 +32,78 @@ func AppendDecisions(b []byte, d *members.Decisions) ([]byte, error) {
 
 func (s *State) applyDecisions(decisions []byte) {
 	var d members.Decisions
-	if json.Unmarshal(decisions, &d) == nil {
-		s.roster.Apply(&d)
+	if json.Unmarshal(decisions, &d) != nil {
+		return
 	}
+
+	s.roster.Apply(&d)
+	for i := range d.Changes {
+		s.rememberKinds(d.Changes[i].Member.Kinds)
+	}
+	s.updateNeeds()
+}
+
+// updateNeeds lets the runs wake whose workers are among the members now.
+func (s *State) updateNeeds() {
+	if x := s.executor(proto.RunsExecutor); x != nil && x.keepsAll() {
+		x.UpdateNeeds(s.roster.Serves)
+		s.scheduleTick(s.names[proto.RunsExecutor])
+	}
+}
+
+// maxKnownKinds is how many kinds the ledger remembers. With so many, every kind counts as known: a step
+// with a mistyped action then waits, where otherwise one of a forgotten action would fail.
+const maxKnownKinds = 10_000
+
+// rememberKinds records that a member handles kinds. A step waits for a worker only if one has ever done so.
+func (s *State) rememberKinds(kinds []string) {
+	if s.level < proto.LevelRetention {
+		return
+	}
+	for _, kind := range kinds {
+		if len(s.knownKinds) < bounds.Of(maxKnownKinds, 4) {
+			s.knownKinds[kind] = struct{}{}
+		}
+	}
+}
+
+// Knows implements Ledger.
+func (c *call) Knows(kind string) uint64 {
+	if _, known := c.knownKinds[kind]; known {
+		return proto.KindKnown
+	}
+	if len(c.knownKinds) >= bounds.Of(maxKnownKinds, 4) {
+		return proto.KindMaybeKnown
+	}
+	return 0
+}
+
+// Serves implements Ledger.
+func (c *call) Serves(kind string, labels []string) bool { return c.roster.Serves(kind, labels) }
+
+// appendRetentionFields appends the fields of a snapshot that came with proto.LevelRetention.
+func (s *State) appendRetentionFields(extension []byte) []byte {
+	if s.full {
+		extension = binenc.AppendUintField(extension, proto.TagRoom, uint64(proto.RoomFull))
+	}
+
+	var kinds []byte
+	for _, kind := range slices.Sorted(maps.Keys(s.knownKinds)) {
+		kinds = binenc.AppendBytes(kinds, kind)
+	}
+	if kinds != nil {
+		extension = binenc.AppendField(extension, proto.TagKinds, kinds)
+	}
+	return extension
+}
+
+// applyRetentionFields applies those fields of a snapshot or of an EntryCluster.
+func (s *State) applyRetentionFields(extension []byte) {
+	kinds, _ := binenc.Field(extension, proto.TagKinds)
+	for r := binenc.NewReader(kinds); len(r.Rest()) > 0; {
+		s.rememberKinds([]string{r.Text()})
+	}
+	s.applyRoom(proto.Room(binenc.UintField(extension, proto.TagRoom)))
 }
 
 // RosterVersion returns the number of the last change of membership.

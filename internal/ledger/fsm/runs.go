@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"encoding/binary"
-	"hash/fnv"
 	"slices"
 	"strings"
 
@@ -45,59 +44,11 @@ func (x *Executor) sweepRuns() {
 	}
 }
 
-// matchesKnownRuns reports whether each submitted run whose ID is known has the same kind and input
-// as the known run.
-func (x *Executor) matchesKnownRuns(c *Call) bool {
-	for i := range x.items {
-		it := &x.items[i]
-		t := x.queue.Find(it.Spec.ID)
-		if t == nil {
-			continue
-		}
-		if r := x.runs[t.Number]; r == nil || t.Kind() != it.Spec.Kind || r.Sum() != inputSum(it.Val, c.Op.Key) {
-			return false
-		}
-	}
-	return true
-}
-
-// beginRuns records what the newly submitted runs were raised with.
-func (x *Executor) beginRuns(c *Call) {
-	if c.Op.A&proto.SubmitRuns == 0 {
-		return
-	}
-
-	for i := range x.items {
-		if t := x.items[i].Task; t.Number != 0 {
-			r := x.ensureRun(t)
-			r.Begin(inputSum(x.items[i].Val, c.Op.Key))
-			if c.Op.A&proto.SubmitForks != 0 {
-				r.Fork(slices.Clone(c.Op.Key))
-			}
-			if c.Op.B != 0 && c.Ledger.Level() >= proto.LevelHistory {
-				r.SetRaisedVersion(c.Op.B)
-			}
-		}
-	}
-}
-
-// sendRunFields sends a run's extension to the session that is about to get its lease. Only an owner
-// that begins the run needs it.
+// sendRunFields sends what a lease has no place for to the session that is about to get it.
 func (x *Executor) sendRunFields(c *Call, to machine.Who, t *taskqueue.Task[string], r *runlog.Run) {
-	if len(r.Units()) > 0 {
-		return
-	}
-	if extension := r.Extension(); extension != nil {
+	if extension := r.LeaseExtension(); extension != nil {
 		c.Ledger.Emit(to, &proto.Output{Code: machine.Message, Aux: proto.AuxRunFields, Num: t.Number, Val: extension})
 	}
-}
-
-// inputSum returns a checksum of a run's input and, for a fork, its journal.
-func inputSum(in string, journal []byte) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write([]byte(in)) // never fails
-	_, _ = h.Write(journal)
-	return h.Sum64()
 }
 
 // appendRunView appends the runlog.View of a run to b.
@@ -113,7 +64,7 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 		v.Node = c.Ledger.Node(s)
 	}
 
-	r := x.runs[t.Number]
+	r := x.runOf(t)
 	if r != nil {
 		v.Waits, v.Summary, v.Journal, v.Notes = r.Waits(), r.Summary(), r.Units(), r.Notes()
 	}
@@ -133,7 +84,11 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 // that the entry may use, in bytes.
 func (x *Executor) appendJournal(c *Call) {
 	e, err := runlog.ParseEntry(c.Op.Val)
-	if err != nil {
+	suspension, wellFormed := runlog.Suspension{}, true
+	if x.ofRuns {
+		suspension, wellFormed = runlog.ParseSuspension(c.Op.Key)
+	}
+	if err != nil || !wellFormed {
 		x.invalid(c)
 		return
 	}
@@ -155,7 +110,7 @@ func (x *Executor) appendJournal(c *Call) {
 
 	switch e.Reason {
 	case runlog.Suspended:
-		x.suspend(c, t, r, &e)
+		x.suspend(c, t, r, &e, &suspension)
 	case runlog.Parked:
 		r.Park()
 		x.queue.ParkLeased(&x.out, t, taskqueue.Clean, e.Text)
@@ -171,7 +126,11 @@ func (x *Executor) appendJournal(c *Call) {
 		if in == nil {
 			in = []byte(t.Val)
 		}
-		r.End(slices.Clone(e.Summary), in, e.Keep)
+		if x.ofRuns {
+			r.EndWhole(slices.Clone(e.Summary), in)
+		} else {
+			r.End(slices.Clone(e.Summary), in, e.Keep)
+		}
 		x.endState = e.State
 		x.reports = append(x.reports[:0], taskqueue.Report[string]{Lease: e.Lease, Outcome: e.Outcome, Permanent: true, Message: cmp.Or(e.Text, e.State), Val: string(e.Report)})
 		x.queue.HandleReports(&x.out, c.By, x.reports)
@@ -183,33 +142,88 @@ func (x *Executor) appendJournal(c *Call) {
 		}
 	}
 
-	x.reply(c, machine.OK, 0, 0)
+	x.answer(c, nil)
+}
+
+// handleRunsRequest handles the forms of VerbTaskOperate that came with proto.LevelRetention.
+func (x *Executor) handleRunsRequest(c *Call) {
+	switch c.Op.A {
+	case proto.RunsFold:
+		x.foldJournal(c)
+	case proto.RunsKnowKind:
+		x.reply(c, machine.OK, c.Ledger.Knows(string(c.Op.Key)), 0)
+	case proto.RunsAddFork:
+		t := x.find(string(c.Op.Key))
+		if t == nil {
+			x.answer(c, taskqueue.ErrNoTask)
+			return
+		}
+		x.revive(t)
+		x.ensureRun(t).AddFork(string(c.Op.Val))
+		x.answer(c, nil)
+	case proto.RunsDeposit:
+		x.deposit(c)
+	case proto.RunsClaim:
+		x.claimOutcome(c)
+	default:
+		x.invalid(c)
+	}
+}
+
+// foldJournal handles proto.RunsFold.
+func (x *Executor) foldJournal(c *Call) {
+	leases, err := taskqueue.ParseLeases(c.Op.Key)
+	if err != nil || len(leases) != 1 {
+		x.invalid(c)
+		return
+	}
+
+	switch t := x.queue.FindLeased(c.By, leases[0]); {
+	case t == nil:
+		x.reply(c, machine.Stale, 0, 0)
+	case x.ensureRun(t).Fold(c.Op.B, c.Op.Val):
+		x.answer(c, nil)
+	default:
+		x.invalid(c)
+	}
 }
 
 // PanicWait is how long a run pauses after its handler has panicked, in ms.
 const PanicWait = 500
 
-// suspend takes a run from its owner until a signal or a time. A run that has nothing to wait for
+// suspend takes a run from its owner until one of its waits is over. A run that has nothing to wait for
 // is queued again at once.
-func (x *Executor) suspend(c *Call, t *taskqueue.Task[string], r *runlog.Run, e *runlog.Entry) {
+func (x *Executor) suspend(c *Call, t *taskqueue.Task[string], r *runlog.Run, e *runlog.Entry, s *runlog.Suspension) {
 	if e.WakeIn != 0 || len(e.Signals) > 0 {
 		r.Adopted()
 	}
 
-	switch {
-	case r.Suspend(slices.Clone(e.Signals)), e.WakeIn == 0 && len(e.Signals) == 0:
-		x.queue.ReturnLeases(&x.out, c.By, []taskqueue.Lease{e.Lease})
-	case e.WakeIn == 0:
-		x.queue.Suspend(&x.out, t, 0)
-	default:
-		x.queue.Suspend(&x.out, t, c.Now+min(e.WakeIn, MaxDelay))
+	x.endWaits(r)
+	waits := slices.Clone(e.Signals)
+	if x.ofRuns {
+		slices.Sort(waits)
+		waits = slices.Compact(waits) // the index counts each once
 	}
+
+	if x.ofRuns && x.isOver(c, t, waits, s.Children) || r.Suspend(waits, s.KnowsCancel) || e.WakeIn == 0 && len(waits) == 0 {
+		x.queue.ReturnLeases(&x.out, c.By, []taskqueue.Lease{e.Lease})
+		return
+	}
+
+	if x.ofRuns {
+		x.addWaits(t, waits)
+	}
+	until := int64(0)
+	if e.WakeIn != 0 {
+		until = c.Now + min(e.WakeIn, MaxDelay)
+	}
+	x.queue.Suspend(&x.out, t, until)
 }
 
 // signal handles VerbRunSignal. It stores the signal, and forwards it to the run's owner or wakes
 // the run.
 func (x *Executor) signal(c *Call) {
-	t := x.queue.Find(string(c.Op.Key))
+	t := x.find(string(c.Op.Key))
 	who, val := c.splitOperator()
 	s, err := runlog.ParseSignal(val)
 	switch {
@@ -224,10 +238,20 @@ func (x *Executor) signal(c *Call) {
 		return
 	}
 
-	s, wake, err := x.ensureRun(t).Signal(s.Name, slices.Clone(s.Value))
+	r := x.ensureRun(t)
+	if x.ofRuns && runlog.IsUserSignal(s.Name) && !r.HasRoomForSignal(&s) {
+		x.answer(c, taskqueue.ErrTooManySignals)
+		return
+	}
+
+	waits := r.Waits()
+	s, wake, err := r.Signal(s.Name, slices.Clone(s.Value))
 	if err != nil {
 		x.answer(c, err)
 		return
+	}
+	if wake {
+		x.removeWaits(waits)
 	}
 
 	if len(who) > 0 {
@@ -250,10 +274,14 @@ func (x *Executor) signal(c *Call) {
 
 // operateRun handles the forms of VerbTaskOperate that apply to runs.
 func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
-	r := x.runs[t.Number]
+	r := x.runOf(t)
 	_, why := c.splitOperator()
 	switch c.Op.A {
 	case proto.RunCancel:
+		if x.ofRuns && t.State != taskqueue.Parked && t.State != taskqueue.Ended && r != nil && r.Unwinding() {
+			x.answer(c, nil) // it is being undone already; a parent that wakes asks again
+			return
+		}
 		if t.State != taskqueue.Ended {
 			x.addNote(c, t, "cancel", why)
 		}
@@ -268,18 +296,26 @@ func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 		x.ensureRun(t).Resume()
 		x.answer(c, x.queue.Retry(&x.out, t))
 	case proto.RunUnwind:
-		if t.State != taskqueue.Ended || r == nil || len(r.Units()) == 0 {
+		if t.State != taskqueue.Ended || r == nil || len(r.Units()) == 0 || r.Unwound() {
 			x.answer(c, taskqueue.ErrNotRetried)
 			return
 		}
-		r.Unwind()
+		x.revive(t)
+		x.runs[t.Number].Unwind()
 		x.answer(c, x.queue.Reopen(&x.out, t))
+		x.addChild(t)
 	case proto.RunTerminate:
+		if x.ofRuns && t.State != taskqueue.Ended {
+			x.terminateFamily(c, t, why)
+			x.answer(c, nil)
+			return
+		}
 		if t.State != taskqueue.Ended {
 			x.addNote(c, t, "terminate", why)
 		}
 		x.answer(c, x.queue.Terminate(&x.out, t, string(why)))
 	case proto.RunNote:
+		x.revive(t)
 		x.handleNote(c, t)
 	default:
 		x.invalid(c)
@@ -308,7 +344,7 @@ func (x *Executor) cancelRun(c *Call, t *taskqueue.Task[string], r *runlog.Run) 
 		return
 	default:
 		r.Cancel()
-		r.Wake()
+		x.endWaits(r)
 		x.queue.Wake(&x.out, t)
 	}
 	x.reply(c, machine.OK, 0, 0)

@@ -23,7 +23,7 @@ func TestRuns_RaisedVersion(t *testing.T) {
 		outputs, got := c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1)}), 0
 		for _, o := range outputs {
 			if o.Code == machine.Message && o.Aux == proto.AuxRunFields {
-				got = runlog.RaisedVersion(o.Val)
+				got = runlog.ParseLeaseFields(o.Val).RaisedVersion
 			}
 		}
 		if leased(t, outputs); got != want {

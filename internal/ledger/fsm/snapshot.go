@@ -218,7 +218,7 @@ func (x *snapshot) writeHead() {
 	x.end(binenc.AppendBytes(b, x.roster.AppendBinary(nil)))
 
 	if x.level >= proto.LevelHistory {
-		x.end(proto.AppendClusterFields(x.begin(recFields), x.level, x.termBegan))
+		x.end(x.appendRetentionFields(proto.AppendClusterFields(x.begin(recFields), x.level, x.termBegan)))
 	}
 }
 
@@ -414,6 +414,7 @@ func (s *State) restore(parts iter.Seq[[]byte]) error {
 type restorer struct {
 	*State
 	large         []*object
+	executors     []*object
 	secondHandles []secondHandle
 	ended         bool
 }
@@ -572,6 +573,9 @@ func (x *restorer) readObject(r *binenc.Reader) *object {
 
 	o.stateMachine = constructors[o.kind](o.param, 0)
 	x.addObject(o)
+	if o.kind == proto.KindExecutor {
+		x.executors = append(x.executors, o)
+	}
 	for range r.Count(2) {
 		ses, h := x.sessions[machine.Session(r.Uvarint())], r.Uvarint()
 		if ses == nil || h == 0 || h > uint64(len(ses.handles)) || ses.handles[h-1] != nil || o.handleOf(ses) != 0 {
@@ -596,6 +600,11 @@ func (x *restorer) finish() error {
 		}
 		x.scheduleTick(o)
 	}
+
+	for _, o := range x.executors {
+		x.completeExecutor(o)
+	}
+	x.updateNeeds()
 
 	for _, s := range x.secondHandles {
 		o := x.names[s.name]

@@ -31,10 +31,13 @@
 //   - lock.go, election.go, sync.go, collections.go, values.go, tuples.go, executor_adapter.go: its adapters
 //   - transaction.go, transaction_waits.go: several operations as one, and waits for a change
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
-//   - runs.go, lifecycle.go: durable runs, their lifecycle events and their notes
+//   - executor_archive.go, room.go: their ended tasks on disk, and the room for those
+//   - runs.go, runs_raise.go, lifecycle.go: durable runs, their lifecycle events and their notes
+//   - runs_waits.go, runs_family.go, runs_retention.go, runs_outcomes.go: what runs wait for, their children,
+//     how long they are kept, and outcomes that nodes have deposited
 //   - program.go, program_heap.go, program_store.go: woven programs, their heaps and their paged maps
 //   - disk.go: entries of maps on disk, and a key-value table for any object
-//   - roster.go: the membership
+//   - roster.go: the membership, and the kinds that it has known
 //   - history.go: the feature level, and numbers that stay unique after a restore
 //   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
@@ -72,6 +75,10 @@ type Config struct {
 	// ProgramMemory is how many bytes the heaps of all woven programs keep outside their tables. Zero
 	// means no bound. Replicas may differ in it.
 	ProgramMemory int64
+
+	// RetainBytes returns how large the archives of ended runs and tasks may be. Only the writer calls it.
+	// Nil means no bound.
+	RetainBytes func() int64
 
 	// Volatile says that the state has no log, no snapshots and no replicas. Only empty entries tick it,
 	// and programs pause while the Engine refuses their heaps.
@@ -112,10 +119,12 @@ type State struct {
 	ending         []*session // whose objects ticks are still closing, by ID
 	transactions   *object    // nil while no session has it open
 	roster         members.Roster
-	activeSnapshot *snapshot // the snapshot being written, or nil
-	gen            uint32    // generation of the last snapshot
+	knownKinds     map[string]struct{} // see rememberKinds
+	activeSnapshot *snapshot           // the snapshot being written, or nil
+	gen            uint32              // generation of the last snapshot
 	historyState
 	diskState
+	roomState
 	heapsState
 	undoState
 	admission
@@ -202,7 +211,7 @@ func (s *State) reset() {
 	*s = State{cfg: s.cfg, epoch: s.epoch,
 		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
 	s.pool, s.tables = table.NewPool(s.cfg.Engine), map[*object]*table.Map{}
-	s.heaps = map[*wovenProgram]struct{}{}
+	s.heaps, s.knownKinds = map[*wovenProgram]struct{}{}, map[string]struct{}{}
 }
 
 // nextToken returns a new token. Tokens grow with every call, with the ledger's time and with each
@@ -218,6 +227,10 @@ func (s *State) Do(op *proto.Op) {
 	if s.aloneSession == nil {
 		s.aloneSession = &session{id: 1}
 		s.sessions[1] = s.aloneSession
+	}
+
+	if op.Verb == proto.VerbTaskSubmit {
+		s.applyRoom(s.judgeRoom())
 	}
 
 	s.aloneCall = call{State: s, ses: s.aloneSession, op: *op}

@@ -65,7 +65,9 @@ func (s *State) summarize(p *proto.Page, q proto.Query) {
 	}
 	for _, o := range s.largest(proto.KindExecutor, q.Executor) {
 		x := s.executorState(o.name, o.stateMachine.(*executor))
-		x.Unserved = nil // the answer must fit into one message
+		if o.name != q.Executor { // the answer must fit into one message
+			x.Unserved, x.Backlogs = nil, x.Backlogs[:min(len(x.Backlogs), 1)]
+		}
 		p.Executors = append(p.Executors, x)
 	}
 	for _, o := range append(s.largest(proto.KindMap, ""), s.largest(proto.KindProgram, "")...) {

@@ -15,10 +15,12 @@ const (
 	// VerbTaskSubmit submits the specs in Val, each of which has an ID; A: the Submit… flags.
 	// With SubmitRuns, B is the version of the event that raises them; hubs below LevelHistory ignore it.
 	// Answer: OK, maybe later, when all are accepted. Refused when the executor is full or the wait was abandoned (Aux 0):
-	// Num tasks were accepted.
+	// Num tasks were accepted, and Val may have the reason for people. From LevelRetention on, Aux of the OK for a
+	// single run is its number.
 	VerbTaskSubmit
 
-	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Answer: OK.
+	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Key: a list of
+	// runlog.Retention. Answer: OK.
 	VerbWorkerOffer
 
 	// VerbWorkerWithdraw ends that. Answer: OK.
@@ -62,7 +64,9 @@ const (
 	VerbScheduleNext
 
 	// VerbRunAppend appends the runlog.Entry in Val to the journal of the run whose lease it names. A is by how many
-	// bytes the journal may exceed runlog.MaxJournal. Answer: OK, Stale, Refused.
+	// bytes the journal may exceed runlog.MaxJournal. Key: a runlog.Suspension. Answer: OK, Stale, Refused.
+	// The OK of this and any other operation that ends runs has in Num how many signals they have not taken, and in Val
+	// some of the names.
 	VerbRunAppend
 
 	// VerbRunSignal sends the runlog.Signal in Val, which has no number yet, to the run whose ID is Key.
@@ -70,12 +74,40 @@ const (
 	VerbRunSignal
 )
 
+// RunsExecutor is the name of the executor whose tasks are the durable runs.
+const RunsExecutor = "distgear:events"
+
+// A of VerbTaskOperate, for requests to RunsExecutor; a kind has only sixteen verbs. Below LevelRetention they are answered
+// Refused or Invalid.
+const (
+	// RunsFold replaces a journal from the offset B on by the units in Val. Key: the run's lease. Answer: OK, Stale.
+	RunsFold = 32 + iota
+	// RunsKnowKind asks whether a member has ever handled the kind in Key. Answer: OK, where Num is 0 if none has, or a Kind….
+	RunsKnowKind
+	// RunsAddFork keeps the run whose ID is Key as long as the run whose ID is Val, which may come later. Answer: OK, Refused.
+	RunsAddFork
+	// RunsDeposit stores the list of runlog.Deposit in Val. B: the life of the node, if it leaves and has no other
+	// outcome; otherwise 0. Answer: OK.
+	RunsDeposit
+	// RunsClaim asks for the outcome of the attempt that the runlog.Deposit in Val names. Answer: OK, where Val is the
+	// report if there is one, and Num is 1 if the attempt's node has deposited all its outcomes.
+	RunsClaim
+)
+
+// Num of the answer to RunsKnowKind.
+const (
+	KindKnown      = 1 + iota
+	KindMaybeKnown // the ledger has no room to remember further kinds
+)
+
 // The flags in A of VerbTaskSubmit.
 const (
-	SubmitWaits   = 1 << iota // while the executor is full the tasks wait in line; VerbAbandon takes them out of it
-	SubmitWatches             // the session is notified of the end of each task
-	SubmitRuns                // the tasks are runs of durable events: if one of their IDs is known with another kind or input, all are refused
-	SubmitForks               // with SubmitRuns: a single run, which continues from the journal in Key (runlog.Run.Fork)
+	SubmitWaits     = 1 << iota // while the executor is full the tasks wait in line; VerbAbandon takes them out of it
+	SubmitWatches               // the session is notified of the end of each task
+	SubmitRuns                  // the tasks are runs of durable events: if one of their IDs is known with another kind or input, all are refused
+	SubmitForks                 // with SubmitRuns: a single run, which continues from the journal in Key (runlog.Run.Fork)
+	SubmitGenerated             // nobody has chosen any of the IDs
+	SubmitFresh                 // with SubmitGenerated: none of the IDs was sent before, so no archive has them
 )
 
 // A of VerbScheduleRemove.
@@ -89,7 +121,7 @@ const (
 	ReadTask   = iota // read the task once
 	StartWatch        // notify the session of the task's end, at once if it has ended
 	StopWatch
-	ReadRun // read the run of a durable event once: Val is encoded by runlog.AppendView
+	ReadRun // read the run of a durable event once: Val is encoded by runlog.AppendView, and Key by Run.AppendUntaken
 )
 
 // A of VerbTaskOperate, for any task.
@@ -126,8 +158,12 @@ const (
 const AuxRunSignal = 64
 
 // AuxRunFields is Aux of the output that directly precedes the lease of a run, if the run has fields that a lease has no place
-// for. Num is the number of the run, and Val an extension (runlog.Run.Extension). Older nodes ignore the output.
+// for. Num is the number of the run, and Val an extension (runlog.Run.LeaseExtension). Older nodes ignore the output.
 const AuxRunFields = 65
+
+// AuxRetention is Aux of the output that tells a worker of RunsExecutor that the cluster is at LevelRetention. It precedes
+// the leases under which the worker may rely on that. Older nodes ignore it.
+const AuxRetention = 66
 
 // LifecycleSuffix follows the name of an executor in the name of the topic to which the executor publishes the events of its
 // tasks, while that topic has subscribers.

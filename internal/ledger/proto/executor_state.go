@@ -29,6 +29,21 @@ type ExecutorState struct {
 	Unserved  []string         `json:"unserved,omitempty"` // actions of ready tasks that no worker offers, the first 16
 	Schedules int              `json:"schedules,omitempty"`
 	Limits    taskqueue.Limits `json:"limits,omitzero"`
+
+	// Hubs below LevelRetention leave these out.
+	Backlogs      []taskqueue.Backlog `json:"backlogs,omitempty"`       // the 16 kinds of ready tasks that have stood still for longest
+	Missing       []MissingWorker     `json:"missing,omitempty"`        // of runs: the 16 that they have waited for longest
+	Stuck         int                 `json:"stuck,omitempty"`          // runs without an owner that have a stuck step
+	ArchivedBytes int64               `json:"archived_bytes,omitempty"` // of the ended tasks that are on disk, or packed in memory
+	NoRoom        bool                `json:"no_room,omitempty"`        // new IDs are refused: the hub cannot keep more ended tasks
+}
+
+// MissingWorker describes the runs that wait for a node that handles an action.
+type MissingWorker struct {
+	Kind   string `json:"kind"`
+	Labels string `json:"labels,omitempty"` // that the node must have: "k=v", joined by commas
+	Runs   int    `json:"runs"`
+	Since  int64  `json:"since"` // ledger ms
 }
 
 // TaskState describes a task. Times are in ms of the ledger's time.
@@ -57,6 +72,7 @@ type TaskState struct {
 	Done       int64             `json:"done,omitempty"` // progress: so much of Goal
 	Goal       int64             `json:"goal,omitempty"`
 	History    []AttemptState    `json:"history,omitempty"`
+	Stuck      bool              `json:"stuck,omitempty"` // a run without an owner that has a stuck step
 
 	// These are there if the query has an ID.
 	Val     []byte `json:"val,omitempty"`     // the result if State is "ok", else the input
@@ -94,7 +110,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 	return ExecutorState{
 		Name: name, Line: s.Blocked, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
-		Failures: m.Failures(),
+		Failures: m.Failures(), Backlogs: s.Backlogs,
 	}
 }
 
@@ -121,10 +137,24 @@ func NewTaskState[V any](t *taskqueue.Task[V], nodeOf func(machine.Session) stri
 	return st
 }
 
+// Size returns about how many bytes the description takes in a page.
+func (t *TaskState) Size() int {
+	return 512 + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message)
+}
+
+// Filter returns the filter of a query for tasks.
+func (q *Query) Filter() taskqueue.Filter {
+	return taskqueue.Filter{State: q.State, Kind: q.Kind, Key: q.Key, Prefix: q.Prefix}
+}
+
+// ArchiveCursor begins the Page.Next of a list of tasks once the list has reached the archive. Archived tasks follow all
+// others, the one that ended last first. A task that is archived while the list is read may be in it twice.
+const ArchiveCursor = "archive "
+
 // LatestTasks returns the tasks that a query asks for, the newest first, and Page.Next.
 func LatestTasks[V any](m *taskqueue.Machine[V], q Query, nodeOf func(machine.Session) string) (sts []TaskState, next string) {
 	after, _ := strconv.ParseUint(q.After, 10, 64) // 0: from the newest
-	tasks, more := m.PageNewestFirst(taskqueue.Filter{State: q.State, Kind: q.Kind, Key: q.Key, Prefix: q.Prefix}, after, q.Limit)
+	tasks, more := m.PageNewestFirst(q.Filter(), after, q.Limit)
 
 	size := 0
 	for _, t := range tasks {
@@ -134,7 +164,7 @@ func LatestTasks[V any](m *taskqueue.Machine[V], q Query, nodeOf func(machine.Se
 		}
 		st := NewTaskState(t, nodeOf)
 		st.History = nil // only the answer for a single ID has it
-		size += 512 + len(st.ID) + len(st.Kind) + len(st.Key) + len(st.Labels) + len(st.Batch) + len(st.Message)
+		size += st.Size()
 		sts = append(sts, st)
 	}
 
@@ -145,7 +175,15 @@ func LatestTasks[V any](m *taskqueue.Machine[V], q Query, nodeOf func(machine.Se
 }
 
 // ShiftTimes adds ms to all times that are set.
-func (e *ExecutorState) ShiftTimes(ms int64) { shiftTimes(ms, &e.Oldest) }
+func (e *ExecutorState) ShiftTimes(ms int64) {
+	shiftTimes(ms, &e.Oldest)
+	for i := range e.Backlogs {
+		shiftTimes(ms, &e.Backlogs[i].Moved)
+	}
+	for i := range e.Missing {
+		shiftTimes(ms, &e.Missing[i].Since)
+	}
+}
 
 // ShiftTimes adds ms to all times that are set.
 func (t *TaskState) ShiftTimes(ms int64) {

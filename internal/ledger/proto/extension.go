@@ -24,6 +24,8 @@ const (
 	TagStored               // entries of a session: the highest Stamp that the session knows to be in the log
 	TagRefused              // frames: a request that is answered Invalid because it is above the cluster's level
 	TagReason               // frames: the reason for that, for people
+	TagRoom                 // EntryCluster, snapshots: a Room
+	TagKinds                // snapshots: the kinds that members have ever handled, each with its length
 )
 
 var trailerMark = []byte{0xff, 0, 0, 0, 0}

@@ -21,9 +21,12 @@ const (
 	LevelCopies
 	// LevelCheckpoints adds the checkpoints of goroutines in durable woven programs.
 	LevelCheckpoints
+	// LevelRetention adds the archive of ended runs and tasks, runs that wait for children and workers without
+	// an owner, folded journals, deposited outcomes, and schedules that wait for a worker.
+	LevelRetention
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelCheckpoints
+	MaxLevel = LevelRetention
 )
 
 // Level returns the level from which hubs know a kind.
@@ -45,6 +48,21 @@ func (o *Op) Kind() Kind {
 // AppendCluster appends an EntryCluster. With a termBegan of 0 it only raises the level.
 func AppendCluster(b []byte, level Level, termBegan int64) []byte {
 	return AppendClusterFields(AppendEntry(b, &Entry{Type: EntryCluster, Session: NoSession}), level, termBegan)
+}
+
+// Room is the writer's verdict on the room for ended runs and tasks.
+type Room uint8
+
+// The verdicts.
+const (
+	RoomEnough Room = 1 + iota
+	RoomFull        // executors refuse new IDs
+	RoomShed        // they drop some ended tasks whose IDs nobody has chosen
+)
+
+// AppendRoom appends an EntryCluster with a verdict.
+func AppendRoom(b []byte, verdict Room) []byte {
+	return binenc.AppendUintField(AppendEntry(b, &Entry{Type: EntryCluster, Session: NoSession}), TagRoom, uint64(verdict))
 }
 
 // AppendRefusal appends a frame that says why a request will be answered Invalid. The frame confirms

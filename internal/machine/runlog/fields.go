@@ -2,27 +2,108 @@ package runlog
 
 import (
 	"math"
+	"slices"
 
 	"github.com/distgear/distgear/internal/binenc"
 )
 
-// The tags of a run's extension, which is part of its snapshot and precedes its leases. Hubs that know no
-// extension refuse a snapshot with one, so the ledger sets these fields only at a level that they
-// cannot reach.
-const tagRaisedVersion = 1
+// The tags of a run's extension, which is part of its snapshot. The first two also precede its leases.
+// Hubs that know no extension refuse a snapshot with one, so the ledger sets these fields only at a level
+// that they cannot reach.
+const (
+	tagRaisedVersion = 1 + iota
+	tagEpochBase
+	tagAwaitedBy
+	tagForks
+)
+
+// LeaseFields are the fields of a run that its lease has no place for.
+type LeaseFields struct {
+	RaisedVersion int    // see SetRaisedVersion
+	EpochBase     uint64 // see SetEpochBase
+}
 
 // SetRaisedVersion records the version of the event that has raised the run.
 func (r *Run) SetRaisedVersion(version uint64) { r.version = uint32(min(version, math.MaxInt32)) }
 
-// Extension returns the run's extension, or nil if no field of it is set.
-func (r *Run) Extension() []byte {
-	if r.version == 0 {
-		return nil
+// EpochBits is how many of the low bits of an epoch count leases, in a run that has an epoch base.
+const EpochBits = 22
+
+// SetEpochBase makes the epochs in the run's commands higher than those of all runs that were raised before
+// now, in ms. Workers remember a run's epoch for a while, and would refuse a new run with the same ID.
+func (r *Run) SetEpochBase(now int64) { r.ensureExtra().epochBase = uint64(now) << EpochBits }
+
+// SetAwaitedBy records the number of the run that is to wake when this one ends; 0: none.
+func (r *Run) SetAwaitedBy(parent uint64) { r.awaitedBy = parent }
+
+// AwaitedBy returns the number that SetAwaitedBy has recorded.
+func (r *Run) AwaitedBy() uint64 { return r.awaitedBy }
+
+// AddFork records the ID of a run that continues this one, and may have to undo its children.
+func (r *Run) AddFork(id string) {
+	if m := r.ensureExtra(); !slices.Contains(m.forks, id) {
+		m.forks = append(m.forks, id)
 	}
-	return binenc.AppendUintField(nil, tagRaisedVersion, uint64(r.version))
 }
 
-// RaisedVersion returns the version that SetRaisedVersion has recorded in an extension, or 0.
-func RaisedVersion(extension []byte) int {
-	return int(min(binenc.UintField(extension, tagRaisedVersion), math.MaxInt32))
+// Forks returns the IDs that AddFork has recorded.
+func (r *Run) Forks() []string {
+	if r.extra == nil {
+		return nil
+	}
+	return r.extra.forks
+}
+
+// LeaseExtension returns the encoded LeaseFields for the run's next owner, or nil if it needs none.
+func (r *Run) LeaseExtension() (b []byte) {
+	if r.version != 0 && len(r.journal) == 0 { // only an owner that begins the run needs it
+		b = binenc.AppendUintField(b, tagRaisedVersion, uint64(r.version))
+	}
+	if r.extra != nil && r.extra.epochBase != 0 {
+		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
+	}
+	return b
+}
+
+// ParseLeaseFields is the inverse of LeaseExtension.
+func ParseLeaseFields(extension []byte) LeaseFields {
+	return LeaseFields{
+		RaisedVersion: int(min(binenc.UintField(extension, tagRaisedVersion), math.MaxInt32)),
+		EpochBase:     binenc.UintField(extension, tagEpochBase),
+	}
+}
+
+// extension returns the extension of the run's snapshot, or nil if no field of it is set.
+func (r *Run) extension() (b []byte) {
+	if r.version != 0 {
+		b = binenc.AppendUintField(b, tagRaisedVersion, uint64(r.version))
+	}
+	if r.extra != nil && r.extra.epochBase != 0 {
+		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
+	}
+	if r.awaitedBy != 0 {
+		b = binenc.AppendUintField(b, tagAwaitedBy, r.awaitedBy)
+	}
+
+	var forks []byte
+	for _, id := range r.Forks() {
+		forks = binenc.AppendBytes(forks, id)
+	}
+	if forks != nil {
+		b = binenc.AppendField(b, tagForks, forks)
+	}
+	return b
+}
+
+func (r *Run) restoreExtension(extension []byte) {
+	fields := ParseLeaseFields(extension)
+	r.version, r.awaitedBy = uint32(fields.RaisedVersion), binenc.UintField(extension, tagAwaitedBy)
+	if fields.EpochBase != 0 {
+		r.ensureExtra().epochBase = fields.EpochBase
+	}
+
+	forks, _ := binenc.Field(extension, tagForks)
+	for x := binenc.NewReader(forks); len(x.Rest()) > 0; {
+		r.AddFork(x.Text())
+	}
 }

@@ -4,7 +4,7 @@
 //
 //	var r runlog.Run
 //	err := r.Append(unit, taken, 0)   // an entry of the run's owner
-//	ready := r.Suspend(names)         // ready: one of the signals is pending
+//	ready := r.Suspend(names, false)  // ready: one of the signals is pending
 //	s, wake, err := r.Signal(name, v) // wake: the run was waiting for it
 //
 // The lease of the run's task decides which node may append. See docs/adr/0007-durable-events.md.
@@ -23,6 +23,9 @@
 //
 //	runlog.go  the state of a run, its lease and its snapshot
 //	fields.go  the fields of a run that are kept in an extension
+//	waits.go   what a suspended run waits for, apart from signals
+//	retention.go  how long ended runs are kept
+//	outcomes.go   outcomes that nodes deposit in the ledger
 //	entry.go   entries that an owner appends
 //	notes.go   notes of interventions
 //	view.go    the description of a run for inspection
@@ -34,6 +37,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -42,6 +46,9 @@ import (
 const (
 	MaxJournal = 3 << 20 // bytes: a lease must fit in one message; large values are stored elsewhere
 	MaxSignals = 10_000  // pending signals
+
+	// MaxSignalBytes limits the names and values of pending signals together, which a lease carries too.
+	MaxSignalBytes = 3 << 20
 )
 
 // The space beyond MaxJournal, in bytes, that an owner asks for to undo and end a run.
@@ -50,8 +57,8 @@ const (
 	MaxReserve = 256 << 20 // in a process that is alone, whose journals hold large values too
 )
 
-// maxKept is the size, in bytes, up to which an ended run keeps its journal and input, so that it
-// can be forked.
+// maxKept is the size, in bytes, up to which End keeps the journal and input of a run, so that it can
+// be forked.
 const maxKept = 32 << 10
 
 // RecordedSize returns an upper bound on the space that a unit of n bytes takes in a journal.
@@ -73,6 +80,8 @@ type Run struct {
 	flags   uint8
 	version uint32    // see SetRaisedVersion
 	extra   *runExtra // nil for most runs
+
+	awaitedBy uint64 // see SetAwaitedBy
 }
 
 // The flags of a Run.
@@ -83,7 +92,9 @@ const (
 	ended
 	adopting // like adopt, but only until the run is parked again or waits
 	extended // only in a snapshot: an extension follows
-	allFlags = cancelled | adopt | unwind | ended | adopting
+	unwound  // see Unwound
+	deposits // see SetHasDeposits
+	allFlags = cancelled | adopt | unwind | ended | adopting | unwound | deposits
 )
 
 // runExtra holds the fields that most runs do not need.
@@ -94,6 +105,8 @@ type runExtra struct {
 	summary    []byte   // of a run that has ended
 	input      []byte   // of an ended run that keeps its journal; its task holds the result instead
 	notes      []Note
+	epochBase  uint64   // see SetEpochBase
+	forks      []string // see AddFork
 }
 
 // Signal is a signal to a run.
@@ -148,6 +161,46 @@ func (r *Run) Append(unit []byte, taken []uint64, reserve uint64) error {
 	return nil
 }
 
+// Fold replaces the journal from an offset on by other units. It reports false, and changes nothing, if no
+// unit begins or ends at the offset, or the result would be malformed or larger.
+func (r *Run) Fold(offset uint64, units []byte) bool {
+	if offset > uint64(len(r.journal)) || len(units) > len(r.journal)-int(offset) || !ValidJournal(r.journal[:offset]) || !ValidJournal(units) {
+		return false
+	}
+	r.journal = slices.Concat(r.journal[:offset], units)
+	return true
+}
+
+// HasRoomForSignal reports whether the pending signals stay within their limits with one more.
+func (r *Run) HasRoomForSignal(s *Signal) bool {
+	size := len(s.Name) + len(s.Value)
+	for _, pending := range r.Signals() {
+		size += len(pending.Name) + len(pending.Value)
+	}
+	return size <= bounds.Of(MaxSignalBytes, 1<<10) && len(r.Signals()) < bounds.Of(MaxSignals, 3)
+}
+
+// Untaken returns the pending signals that programs have sent.
+func (r *Run) Untaken() (untaken []Signal) {
+	for _, s := range r.Signals() {
+		if IsUserSignal(s.Name) {
+			untaken = append(untaken, s)
+		}
+	}
+	return untaken
+}
+
+// SetHasDeposits records whether the ledger has outcomes of the run's commands: see Deposit.
+func (r *Run) SetHasDeposits(has bool) {
+	r.flags &^= deposits
+	if has {
+		r.flags |= deposits
+	}
+}
+
+// HasDeposits reports what SetHasDeposits has recorded.
+func (r *Run) HasDeposits() bool { return r.flags&deposits != 0 }
+
 // Signal stores a signal until it is taken. wake reports whether the suspended run was waiting for it.
 func (r *Run) Signal(name string, value []byte) (s Signal, wake bool, err error) {
 	m := r.ensureExtra()
@@ -166,10 +219,10 @@ func (r *Run) Signal(name string, value []byte) (s Signal, wake bool, err error)
 }
 
 // Suspend records the signals that the run waits for. It reports whether the run can continue at
-// once, because one of them is pending or the run was cancelled.
-func (r *Run) Suspend(names []string) (ready bool) {
+// once, because one of them is pending, or the run was cancelled and its owner does not know that.
+func (r *Run) Suspend(names []string, knowsCancel bool) (ready bool) {
 	r.Wake()
-	if r.flags&cancelled != 0 {
+	if r.flags&cancelled != 0 && !knowsCancel {
 		return true
 	}
 	if len(names) == 0 {
@@ -239,6 +292,12 @@ func (r *Run) Park() {
 // Unwind records that an ended run is to be undone (S16).
 func (r *Run) Unwind() { r.flags |= unwind }
 
+// Unwinding reports whether Unwind was called since the run's last end.
+func (r *Run) Unwinding() bool { return r.flags&unwind != 0 }
+
+// Unwound reports whether EndWhole has ended the run after Unwind, so that nothing is left to undo.
+func (r *Run) Unwound() bool { return r.flags&unwound != 0 }
+
 // Panicked counts a panic of the handler, and reports whether the run must be parked.
 func (r *Run) Panicked() (park bool) {
 	r.panics++
@@ -269,6 +328,18 @@ func (r *Run) End(summary, input []byte, keep bool) {
 	}
 }
 
+// EndWhole is End for a ledger that has an archive. The run keeps its journal and input whatever their
+// size, and the signals that it has not taken.
+func (r *Run) EndWhole(summary, input []byte) {
+	if r.Unwinding() {
+		r.flags |= unwound
+	}
+	r.flags = r.flags&^(unwind|adopting) | ended
+
+	m := r.ensureExtra()
+	m.signals, m.summary, m.input = r.Untaken(), nilIfEmpty(summary), input
+}
+
 // Ended reports whether End was called. The run's task then holds the report.
 func (r *Run) Ended() bool { return r.flags&ended != 0 }
 
@@ -296,16 +367,13 @@ func (r *Run) Refers(ref []byte) bool {
 	return r.extra != nil && (bytes.Contains(r.extra.summary, ref) || bytes.Contains(r.extra.input, ref))
 }
 
-// Size returns the approximate number of bytes that the run retains.
+// Size returns about how many bytes the run retains, without its notes, which may still come after its end.
 func (r *Run) Size() int {
 	n := len(r.journal)
 	if r.extra != nil {
 		n += len(r.extra.summary) + len(r.extra.input)
 		for _, s := range r.extra.signals {
 			n += len(s.Name) + len(s.Value)
-		}
-		for i := range r.extra.notes {
-			n += 100 + len(r.extra.notes[i].Text)
 		}
 	}
 	return n
@@ -366,6 +434,30 @@ func readSignals(r *binenc.Reader) (ss []Signal) {
 	return ss
 }
 
+// maxShownSignals is the size of the values, in bytes, beyond which AppendUntaken leaves out the values.
+const maxShownSignals = 512 << 10
+
+// AppendUntaken appends the signals that an ended run has not taken, or nothing if there are none.
+func (r *Run) AppendUntaken(b []byte) []byte {
+	untaken, room := r.Untaken(), maxShownSignals
+	if len(untaken) == 0 {
+		return b
+	}
+
+	for i := range untaken {
+		if room -= len(untaken[i].Value); room < 0 {
+			untaken[i].Value = nil
+		}
+	}
+	return appendSignals(b, untaken)
+}
+
+// ParseUntaken is the inverse of AppendUntaken. The values point into b.
+func ParseUntaken(b []byte) []Signal {
+	r := binenc.NewReader(b)
+	return readSignals(&r)
+}
+
 // AppendSignal appends one signal.
 func AppendSignal(b []byte, s *Signal) []byte {
 	b = binary.AppendUvarint(b, s.Number)
@@ -389,7 +481,7 @@ func readSignal(r *binenc.Reader) Signal {
 
 // AppendBinary appends the state.
 func (r *Run) AppendBinary(b []byte) []byte {
-	if extension := r.Extension(); extension != nil {
+	if extension := r.extension(); extension != nil {
 		b = binenc.AppendBytes(append(b, r.flags|extended, r.panics), extension)
 	} else {
 		b = append(b, r.flags, r.panics)
@@ -418,7 +510,7 @@ func (r *Run) Restore(b []byte) error {
 	flags := x.Flags(allFlags | extended)
 	*r = Run{flags: flags &^ extended, panics: x.Byte()}
 	if flags&extended != 0 {
-		r.version = uint32(RaisedVersion(x.Bytes()))
+		r.restoreExtension(x.Bytes())
 	}
 	r.sum = x.Fixed64()
 	r.journal = nilIfEmpty(x.Bytes())

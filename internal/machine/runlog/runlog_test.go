@@ -41,7 +41,7 @@ func TestRun_LeaseBringsTheJournalAndWhatIsNotTaken(t *testing.T) {
 
 func TestRun_SignalWakesWhoWaitsForIt(t *testing.T) {
 	var r runlog.Run
-	if r.Suspend([]string{"a", "b"}) {
+	if r.Suspend([]string{"a", "b"}, false) {
 		t.Fatal("ready without a signal")
 	}
 	if _, wake, _ := r.Signal("c", nil); wake {
@@ -53,23 +53,23 @@ func TestRun_SignalWakesWhoWaitsForIt(t *testing.T) {
 	if _, wake, _ := r.Signal("b", nil); wake {
 		t.Error("woken twice")
 	}
-	if !r.Suspend([]string{"b"}) {
+	if !r.Suspend([]string{"b"}, false) {
 		t.Error("the signal is there, and it waits all the same")
 	}
 	if err := r.Append(nil, []uint64{2, 3}, 0); err != nil {
 		t.Fatal(err)
 	}
-	if r.Suspend([]string{"b"}) {
+	if r.Suspend([]string{"b"}, false) {
 		t.Error("ready for a signal that was taken")
 	}
-	if r.Suspend(nil) {
+	if r.Suspend(nil, false) {
 		t.Error("ready before its time")
 	}
 	if _, wake, _ := r.Signal("b", nil); wake {
 		t.Error("woken by what it waited for before")
 	}
 	r.Cancel()
-	if !r.Suspend(nil) {
+	if !r.Suspend(nil, false) {
 		t.Error("a cancelled run rests")
 	}
 }
@@ -114,7 +114,7 @@ func TestRun_Snapshot(t *testing.T) {
 		func() {},
 		func() { _ = r.Append([]byte("unit"), nil, 0) },
 		func() { _, _, _ = r.Signal("s", []byte("v")) },
-		func() { r.Suspend([]string{"x", "y"}) },
+		func() { r.Suspend([]string{"x", "y"}, false) },
 		func() { r.Panicked() },
 		func() { r.Cancel(); r.Adopt() },
 		func() { r.Begin(1<<63 | 5) },

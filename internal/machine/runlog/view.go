@@ -26,6 +26,8 @@ type View struct {
 	Report  []byte  // of an ended run without a summary
 	Owners  []Owner // the latest former owners that were lost or could not continue
 	Notes   []Note
+
+	Untaken []Signal // of an ended run; they travel beside the encoded view: see Run.AppendUntaken
 }
 
 // Owner describes a former owner of a run.

@@ -205,6 +205,9 @@ func (d *dispatcher[V]) pushReady(t *Task[V], front bool) {
 	} else {
 		l.tasks.push(t)
 	}
+	if l.class.ready == 0 {
+		l.class.moved = d.now
+	}
 	l.n++
 	l.class.ready++
 	d.ready++
@@ -339,6 +342,7 @@ func (d *dispatcher[V]) lease(l *lane[V], w *worker[V]) *Task[V] {
 	t, k := l.tasks.first, l.flow.key
 	d.frozen.keep(t)
 	d.dequeue(t)
+	l.class.moved = d.now
 	t.Epoch++
 	d.assign(t, w)
 	d.leases++

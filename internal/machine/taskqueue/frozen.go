@@ -95,6 +95,14 @@ func (f *Frozen[V]) keep(t *Task[V]) {
 	}
 }
 
+// skip keeps a task out of the snapshot that the machine did not have at Freeze, or that was written
+// when it left. f may be nil.
+func (f *Frozen[V]) skip(t *Task[V]) {
+	if f != nil {
+		f.written[t.Number/chunkSize] |= 1 << (t.Number % chunkSize)
+	}
+}
+
 // writeUnchanged writes a task as a part of its own, unless it is written already or came after Freeze.
 func (f *Frozen[V]) writeUnchanged(t *Task[V]) {
 	if t.Number == 0 || t.Number > f.last || f.next == len(f.chunks) {
@@ -102,7 +110,7 @@ func (f *Frozen[V]) writeUnchanged(t *Task[V]) {
 	}
 	at, slot := t.Number/chunkSize, t.Number%chunkSize
 	passed := cmp.Or(cmp.Compare(at, f.chunks[f.next]), cmp.Compare(slot, f.slot)) < 0
-	if passed || f.isWritten(at, slot) {
+	if passed || f.isWritten(at, slot) || !f.m.Has(t) {
 		return
 	}
 

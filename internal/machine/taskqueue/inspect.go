@@ -1,7 +1,9 @@
 package taskqueue
 
 import (
+	"cmp"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -49,7 +51,15 @@ type Stats struct {
 	Oldest       int64  // when the oldest ready task was submitted, about, in ms; 0: there is none
 	Paused       string // the reason; empty: the executor is not paused
 	Schedules    int
-	Unserved     []string // kinds with ready tasks that no worker offers, sorted, at most 16
+	Unserved     []string  // kinds with ready tasks that no worker offers, sorted, at most 16; also those of held schedules
+	Backlogs     []Backlog // the 16 that have stood still for longest
+}
+
+// Backlog is the ready tasks of one kind.
+type Backlog struct {
+	Kind  string `json:"kind"`
+	Ready int    `json:"ready"`
+	Moved int64  `json:"moved"` // when one was last leased, or else when the first became ready, in ms
 }
 
 // maxUnserved is how many kinds Stats names.
@@ -72,19 +82,41 @@ func (m *Machine[V]) Stats() Stats {
 	}
 
 	unserved := d.unservedKinds()
-	s.Unserved = unserved[:min(len(unserved), maxUnserved)]
+	for _, schedule := range m.schedules {
+		if schedule.Held {
+			unserved = append(unserved, schedule.Spec.Kind)
+		}
+	}
+	slices.Sort(unserved)
+	unserved = slices.Compact(unserved)
+
+	backlogs := d.backlogs()
+	s.Unserved, s.Backlogs = unserved[:min(len(unserved), maxUnserved)], backlogs[:min(len(backlogs), maxUnserved)]
 	return s
 }
 
-// unservedKinds returns the kinds that have ready tasks and no worker, sorted.
+// backlogs returns the kinds that have ready tasks, the one that has stood still for longest first.
+func (d *dispatcher[V]) backlogs() (all []Backlog) {
+	byKind := map[string]Backlog{}
+	for _, c := range d.classes {
+		if c.ready > 0 {
+			b := byKind[c.Kind]
+			byKind[c.Kind] = Backlog{Kind: c.Kind, Ready: b.Ready + c.ready, Moved: max(b.Moved, c.moved)}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byKind), func(a, b Backlog) int {
+		return cmp.Or(cmp.Compare(a.Moved, b.Moved), strings.Compare(a.Kind, b.Kind))
+	})
+}
+
+// unservedKinds returns the kinds that have ready tasks and no worker.
 func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 	for _, c := range d.classes {
 		if c.ready > 0 && len(c.groups) == 0 {
 			kinds = append(kinds, c.Kind)
 		}
 	}
-	slices.Sort(kinds)
-	return slices.Compact(kinds)
+	return kinds
 }
 
 // oldestReady returns the earliest submission time among the heads of all lanes, or 0 if no task
@@ -139,14 +171,18 @@ func (m *Machine[V]) Workers() []WorkerStats {
 
 // Filter says which tasks a page has. Fields that are zero match all tasks.
 type Filter struct {
-	State  string // one of StateNames
+	State  string // one of StateNames, or NotOK
 	Kind   string
 	Key    string
 	Prefix string // of the ID
 }
 
-func matches[V any](f *Filter, t *Task[V]) bool {
-	return (f.State == "" || f.State == t.StateName() || f.State == "ended" && t.State == Ended) &&
+// NotOK is the Filter.State for tasks that have ended with another outcome than OK. Older hubs find none.
+const NotOK = "not ok"
+
+// Matches reports whether a task passes a filter.
+func Matches[V any](f *Filter, t *Task[V]) bool {
+	return (f.State == "" || f.State == t.StateName() || t.State == Ended && (f.State == "ended" || f.State == NotOK && t.Outcome != OK)) &&
 		(f.Kind == "" || f.Kind == t.Kind()) &&
 		(f.Key == "" || f.Key == t.Key()) &&
 		strings.HasPrefix(t.ID, f.Prefix)
@@ -177,7 +213,7 @@ func page[V any](tasks iter.Seq[*Task[V]], f *Filter, cursor uint64, n int) (mat
 
 		looked++
 		cursor = t.Number
-		if matches(f, t) {
+		if Matches(f, t) {
 			matching = append(matching, t)
 		}
 	}

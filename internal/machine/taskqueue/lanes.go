@@ -29,6 +29,7 @@ type class[V any] struct {
 	groups []*group[V] // workers that can run the class
 	noKey  *lane[V]    // the lane of tasks without key and priority
 	ready  int         // tasks
+	moved  int64       // when a task was last leased, or the first became ready, in ms; only Stats depends on it
 	inUse  int         // lanes that have tasks, ready or not
 	active int         // index in dispatcher.activeClasses; -1: the queue is empty
 }

@@ -99,16 +99,21 @@ func (m *Machine[V]) Suspend(out *Out[V], t *Task[V], until int64) {
 }
 
 // Wake makes a delayed task ready. It does nothing to others.
-func (m *Machine[V]) Wake(out *Out[V], t *Task[V]) {
+func (m *Machine[V]) Wake(out *Out[V], t *Task[V]) { m.wake(out, t, true) }
+
+func (m *Machine[V]) wake(out *Out[V], t *Task[V], front bool) {
 	m.frozen.keep(t)
 	if t.State != Delayed {
 		return
 	}
 	m.unqueue(t)
-	m.makeReady(t, true)
+	m.makeReady(t, front)
 	m.setTimer(t)
 	m.leaseReady(out)
 }
+
+// WakeInTurn is Wake for one of many tasks, which keep their order: the task goes behind the ready ones.
+func (m *Machine[V]) WakeInTurn(out *Out[V], t *Task[V]) { m.wake(out, t, false) }
 
 // ParkLeased parks a leased task because its worker asks for it.
 func (m *Machine[V]) ParkLeased(out *Out[V], t *Task[V], o Outcome, reason string) {

@@ -169,6 +169,7 @@ func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Ended, o, why, m.now
 	m.totalEnded++
+	m.applyRetention(t)
 	m.reportMove(out, t, 0, MoveFinished)
 	m.notifyWatchers(out, t, TaskFinished)
 	t.watcher = 0

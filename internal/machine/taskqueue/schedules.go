@@ -30,6 +30,10 @@ type Schedule[V any] struct {
 	CatchUpAll bool // the first missed time and each of the last day get a task
 
 	Paused bool // no task is submitted for times that come while the schedule is paused
+
+	// Held says that Next has come while no worker could run the task. The time stays due until one can,
+	// and then counts as missed. Tasks that were submitted meanwhile would all begin at once.
+	Held bool
 }
 
 // RunNowID returns the ID of a task that runs a schedule at an extra time, in ms.
@@ -83,8 +87,8 @@ func nextAskTime(last, now int64) int64 {
 // Next if the timetable is the same. If Next is 0, a session is asked for it. PutSchedule returns
 // ErrInvalid if the schedule is not valid.
 func (m *Machine[V]) PutSchedule(out *Out[V], s Schedule[V]) error {
-	s.AskedAfter = 0
-	if s.Name == "" || len(s.Name) > maxScheduleName || len(s.Timetable) > maxTimetable || s.Spec.validate() != nil || !s.validTimes() {
+	s.AskedAfter, s.Held = 0, false
+	if s.Name == "" || len(s.Name) > maxScheduleName || len(s.Timetable) > maxTimetable || s.Spec.validate(maxText) != nil || !s.validTimes() {
 		return ErrInvalid
 	}
 
@@ -130,7 +134,7 @@ func (m *Machine[V]) SetSchedulePaused(out *Out[V], name string, paused bool) er
 		return nil
 	}
 
-	s.Paused = paused
+	s.Paused, s.Held = paused, false
 	if !paused && s.Next <= m.now { // leave out what was due meanwhile
 		s.Last, s.Next, s.AskedAfter = max(s.Last, m.now), 0, 0
 		m.askNextTime(out, s, 0)
@@ -200,7 +204,7 @@ func (m *Machine[V]) Schedules() []*Schedule[V] {
 func (m *Machine[V]) updateScheduleTime() {
 	m.scheduleTime = 0
 	for _, s := range m.schedules {
-		if s.Paused {
+		if s.Paused || s.Held {
 			continue
 		}
 		at := s.Next
@@ -224,6 +228,9 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		if s.Paused || s.Next == 0 || s.Next > m.now {
 			continue
 		}
+		if s.Held = m.keepsAll && !m.dispatch.hasWorkerFor(&s.Spec); s.Held {
+			continue
+		}
 
 		at := s.Next
 		s.Last, s.Next, s.AskedAfter = at, 0, 0
@@ -233,6 +240,16 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		m.askNextTime(out, s, 0)
 	}
 	m.updateScheduleTime()
+}
+
+// releaseSchedules makes the held schedules due that a worker can run now.
+func (m *Machine[V]) releaseSchedules() {
+	for _, s := range m.schedules {
+		if s.Held && m.dispatch.hasWorkerFor(&s.Spec) {
+			s.Held = false
+			m.scheduleTime = earlier(m.scheduleTime, s.Next)
+		}
+	}
 }
 
 // askInTurn asks another session for each next time that is still not known, if it is time for that.
@@ -256,7 +273,7 @@ func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], at int64) {
 	if spec.Deadline != 0 { // a schedule's deadline is relative to the time
 		spec.Deadline = addTime(at, spec.Deadline)
 	}
-	if m.byID[spec.ID] != nil {
+	if m.findAnywhere(spec.ID) != nil {
 		return
 	}
 

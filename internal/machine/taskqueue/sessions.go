@@ -11,6 +11,7 @@ import (
 func (m *Machine[V]) SetOffer(out *Out[V], worker machine.Session, o Offer) {
 	m.clearQuiet(worker)
 	m.dispatch.setOffer(worker, o)
+	m.releaseSchedules()
 	m.leaseReady(out)
 }
 
@@ -71,6 +72,7 @@ func (m *Machine[V]) clearQuiet(worker machine.Session) bool {
 
 	delete(m.quiet, worker)
 	m.dispatch.setQuiet(worker, false)
+	m.releaseSchedules()
 	return true
 }
 

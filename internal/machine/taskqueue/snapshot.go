@@ -24,9 +24,16 @@ const snapshotVersion = 1
 
 // The flags that a task begins with.
 const (
-	taskWatched = 1 << iota // Task.watcher follows
-	taskRare                // Task.rare follows
-	taskRan                 // it was leased, or has ended: what that left follows
+	taskWatched   = 1 << iota // Task.watcher follows
+	taskRare                  // Task.rare follows
+	taskRan                   // it was leased, or has ended: what that left follows
+	taskGenerated             // Task.Generated
+)
+
+// The flags of a machine.
+const (
+	machineLimitsSet = 1 << iota
+	machineKeepsAll
 )
 
 // writer appends the parts of a snapshot to b.
@@ -34,6 +41,7 @@ type writer[V any] struct {
 	b         []byte
 	appendVal func([]byte, V) []byte
 	scratch   []byte              // for values
+	omitsIDs  bool                // an archive has the ID beside the task
 	lanes     map[*lane[V]]uint64 // the numbers of the lanes
 	laneOrder []*lane[V]
 }
@@ -86,7 +94,7 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 // otherwise, and keys have any order.
 func (w *writer[V]) head(m *Machine[V], inParts bool) {
 	w.bytes(AppendLimits(nil, &m.limits))
-	w.bool(m.limitsSet)
+	w.byte(flagBits(m.limitsSet, m.keepsAll))
 	w.text(m.paused)
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
 
@@ -126,11 +134,15 @@ func (w *writer[V]) batches(m *Machine[V]) {
 
 // task writes a task without its number, which tasks that wait for room do not have.
 func (w *writer[V]) task(t *Task[V]) {
-	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked)
+	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated)
 	w.byte(flags, byte(t.State))
 	w.uint(w.lanes[t.lane], uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
-	w.text(t.ID)
+	if w.omitsIDs {
+		w.text("")
+	} else {
+		w.text(t.ID)
+	}
 	w.val(t.Val)
 	w.uint(uint64(t.Retries), uint64(t.Timeout), uint64(t.Submitted), uint64(t.Since))
 
@@ -229,7 +241,7 @@ func (w *writer[V]) schedules(m *Machine[V]) {
 func withVal[Old, New any](s *Schedule[Old], val New) *Schedule[New] {
 	return &Schedule[New]{
 		Name: s.Name, Timetable: s.Timetable, Spec: s.Spec, Val: val, Next: s.Next, Last: s.Last, AskedAfter: s.AskedAfter,
-		SkipMissed: s.SkipMissed, CatchUpAll: s.CatchUpAll, Paused: s.Paused,
+		SkipMissed: s.SkipMissed, CatchUpAll: s.CatchUpAll, Paused: s.Paused, Held: s.Held,
 	}
 }
 
@@ -306,7 +318,8 @@ func (r *restorer[V]) head(inParts bool) {
 	r.require(err == nil)
 	m.limits = l.clamped()
 	m.dispatch.configure(m.limits)
-	m.limitsSet, m.paused = r.Bool(), r.Text()
+	flags := r.Flags(machineLimitsSet | machineKeepsAll)
+	m.limitsSet, m.keepsAll, m.paused = flags&machineLimitsSet != 0, flags&machineKeepsAll != 0, r.Text()
 	m.lastNumber, m.totalEnded, m.now = r.Uvarint(), r.Uvarint(), r.time()
 
 	r.lanes = r.dispatcher(m.dispatch)
@@ -347,8 +360,8 @@ func (r *restorer[V]) batches() {
 }
 
 func (r *restorer[V]) task() *Task[V] {
-	flags := r.Flags(taskWatched | taskRare | taskRan)
-	t := &Task[V]{State: State(r.Byte())}
+	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated)
+	t := &Task[V]{State: State(r.Byte()), Generated: flags&taskGenerated != 0}
 	r.require(t.State <= Ended)
 
 	l := pick(&r.reader, r.lanes)
@@ -506,7 +519,7 @@ func (r *restorer[V]) schedules() {
 	for range r.Count(4) {
 		name, body, size := r.Text(), r.Bytes(), r.Uint32()
 		s, err := ParseSchedule(name, body)
-		if r.Bad() || err != nil || r.m.schedules[name] != nil || s.Spec.validate() != nil || !s.validTimes() {
+		if r.Bad() || err != nil || r.m.schedules[name] != nil || s.Spec.validate(maxText) != nil || !s.validTimes() {
 			r.Fail()
 			return
 		}

@@ -32,13 +32,24 @@ const (
 	maxLabels = 4096
 )
 
+// MaxID is how long an ID may be after KeepAll, in bytes. The ID of a child run begins with its parent's,
+// so this is room for about two thousand levels.
+const MaxID = 32 << 10
+
+func (m *Machine[V]) longestID() int {
+	if m.keepsAll {
+		return MaxID
+	}
+	return maxText
+}
+
 // validate returns ErrInvalid if no task can have the spec.
-func (s *Spec) validate() error {
-	if s.Kind == "" || len(s.Labels) > maxLabels {
+func (s *Spec) validate(longestID int) error {
+	if s.Kind == "" || len(s.ID) > longestID || len(s.Labels) > maxLabels {
 		return ErrInvalid
 	}
 
-	for _, text := range [...]string{s.Kind, s.ID, s.Key, s.Batch} {
+	for _, text := range [...]string{s.Kind, s.Key, s.Batch} {
 		if len(text) > maxText {
 			return ErrInvalid
 		}

@@ -9,6 +9,9 @@ type Item[V any] struct {
 	Task *Task[V] // zero, or with the Number and Submitted that it has already: see AddEndedOutside. The machine owns it from then on
 	Spec Spec
 	Val  V // the input
+
+	Generated  bool // see Task.Generated
+	Unarchived bool // the host knows that its archive does not have the ID
 }
 
 // SubmitOptions say how tasks are submitted.
@@ -28,10 +31,10 @@ type SubmitOptions struct {
 func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, items []Item[V]) (n int, waits bool) {
 	for n < len(items) && m.waiting.first == nil { // nobody overtakes a submission that waits
 		it := &items[n]
-		if err := it.Spec.validate(); err != nil {
+		if err := it.Spec.validate(m.longestID()); err != nil {
 			out.refuse(who, it.Spec.ID, err)
-		} else if !m.isKnown(out, who, opts, it.Spec.ID, it.Spec.Kind) {
-			if !m.hasRoom() {
+		} else if !m.joinKnown(out, who, opts, m.findKnown(it.Spec.ID, it.Unarchived), it.Spec.Kind) {
+			if !m.hasRoomFor(it.Spec.ID) {
 				break
 			}
 			m.prepare(it)
@@ -49,23 +52,30 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 	return n, waits
 }
 
-func (m *Machine[V]) hasRoom() bool {
-	return m.limits.Capacity == 0 || m.Unfinished() < m.limits.Capacity
+func (m *Machine[V]) hasRoomFor(id string) bool {
+	return (m.limits.Capacity == 0 || m.Unfinished() < m.limits.Capacity) && (id == "" || m.canKeepAnother())
 }
 
-// isKnown reports whether there is a task with an ID already. If so, it watches the task for the
-// submitter, or refuses the submitter's task if that is of another kind.
-func (m *Machine[V]) isKnown(out *Out[V], who machine.Who, opts SubmitOptions, id, kind string) bool {
-	if id == "" {
-		return false
+// findKnown returns the task that has a submitted ID already; nil: there is none.
+func (m *Machine[V]) findKnown(id string, unarchived bool) *Task[V] {
+	switch {
+	case id == "":
+		return nil
+	case unarchived:
+		return m.byID[id]
 	}
-	t := m.byID[id]
+	return m.findAnywhere(id)
+}
+
+// joinKnown reports whether t, the result of findKnown, is a task. If so, it watches the task for the
+// submitter, or refuses the submitter's task if that is of another kind.
+func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions, t *Task[V], kind string) bool {
 	if t == nil {
 		return false
 	}
 
 	if t.Kind() != kind {
-		out.refuse(who, id, ErrConflict)
+		out.refuse(who, t.ID, ErrConflict)
 	} else if opts.Watch {
 		m.Watch(out, who.Session, t)
 	}
@@ -75,7 +85,7 @@ func (m *Machine[V]) isKnown(out *Out[V], who machine.Who, opts SubmitOptions, i
 // prepare sets the fields of an item's task. The task has no number yet.
 func (m *Machine[V]) prepare(it *Item[V]) {
 	t, s := it.Task, &it.Spec
-	t.ID, t.Val = s.ID, it.Val
+	t.ID, t.Val, t.Generated = s.ID, it.Val, it.Generated
 	t.Timeout, t.Size, t.Retries = s.Timeout, s.Size, s.Retries
 	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, s.Priority)
 
@@ -171,7 +181,7 @@ func (l *waitingLine[V]) remove(s *submission[V]) {
 func (m *Machine[V]) waitForRoom(out *Out[V], who machine.Who, opts SubmitOptions, items []Item[V], accepted int) {
 	s := &submission[V]{who: who, opts: opts, accepted: accepted}
 	for i := range items {
-		if err := items[i].Spec.validate(); err != nil {
+		if err := items[i].Spec.validate(m.longestID()); err != nil {
 			out.refuse(who, items[i].Spec.ID, err)
 			s.accepted++
 			continue
@@ -197,8 +207,8 @@ func (m *Machine[V]) admitWaiting(out *Out[V]) {
 func (m *Machine[V]) admit(out *Out[V], s *submission[V]) bool {
 	for len(s.tasks) > 0 {
 		t := s.tasks[0]
-		known := m.isKnown(out, s.who, s.opts, t.ID, t.Kind())
-		if !known && !m.hasRoom() {
+		known := m.joinKnown(out, s.who, s.opts, m.findKnown(t.ID, false), t.Kind())
+		if !known && !m.hasRoomFor(t.ID) {
 			return false
 		}
 

@@ -61,6 +61,9 @@ type Task[V any] struct {
 	Outcome  Outcome // of the last attempt; of the task once it is Ended or Parked
 	Cause    Cause   // once the task is Ended or Parked
 
+	// Generated says that nobody has chosen the ID, so that nobody submits it again.
+	Generated bool
+
 	losses  uint8 // workers that were lost with the task
 	request leaseRequest
 

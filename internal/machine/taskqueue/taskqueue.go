@@ -67,6 +67,7 @@
 //	timers.go               delays and deadlines
 //	sweep.go                the same in slices, between which other operations come
 //	retention.go            keeping and forgetting ended tasks
+//	ended.go                ended tasks in the host's archive
 //	limits.go               the limits of an executor
 //	dispatcher.go           choosing the next task and its worker
 //	lanes.go, workers.go    the dispatcher's queues and workers
@@ -121,7 +122,11 @@ type Machine[V any] struct {
 
 	timers         heap[taskTimer]
 	retained       taskList[V] // ended tasks that are kept for Limits.Retain
-	retainedBySpec taskList[V] // ended tasks that are kept for their Spec.Retain
+	retainedBySpec taskList[V] // ended tasks that are kept for a time of their own
+	keepsAll       bool        // see KeepAll
+	keeper         Keeper[V]   // nil: there is no archive
+	endedBytes     int         // the Keeper's Weight of the ended tasks
+	scratch        []byte      // of AppendEnded
 
 	batches      map[string]*batch[V]
 	endedBatches []endedBatch // the one that ended first is first
@@ -170,6 +175,9 @@ func (m *Machine[V]) Advance(now int64) {
 		m.dispatch.advance(now)
 	}
 }
+
+// Now returns the time that Advance has set, in ms.
+func (m *Machine[V]) Now() int64 { return m.now }
 
 // Pause keeps tasks from being leased. Leased tasks go on. reason is for people.
 func (m *Machine[V]) Pause(reason string) {

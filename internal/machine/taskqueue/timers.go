@@ -110,7 +110,7 @@ func (m *Machine[V]) Tick(out *Out[V], now int64) {
 func (m *Machine[V]) finishTick(out *Out[V], left int) {
 	expired := func(endedAt int64) bool { return addTime(endedAt, m.limits.retain()) <= m.now }
 	for ; left > 0 && m.retained.first != nil && expired(m.retained.first.Since); left-- {
-		m.forgetEnded(m.retained.first)
+		m.expire(m.retained.first)
 	}
 	for ; left > 0 && len(m.endedBatches) > 0 && expired(m.endedBatches[0].at); left-- {
 		m.forgetOldestBatch()
@@ -132,7 +132,7 @@ func (m *Machine[V]) fireTimer(out *Out[V], e taskTimer) {
 
 	switch {
 	case t.State == Ended:
-		m.forgetEnded(t)
+		m.expire(t)
 	case m.deadlinePassed(t):
 		m.unqueue(t)
 		m.end(out, t, t.lastOutcome(), CauseDeadline)

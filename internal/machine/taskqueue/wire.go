@@ -345,6 +345,7 @@ const (
 	scheduleCatchUpAll
 	schedulePaused
 	scheduleAsked // AskedAfter follows
+	scheduleHeld
 )
 
 // AppendSchedule appends a schedule without its name.
@@ -352,7 +353,7 @@ func AppendSchedule(b []byte, s *Schedule[[]byte]) []byte {
 	b = appendText(b, s.Timetable)
 	b = binary.AppendVarint(b, s.Next)
 	b = binary.AppendVarint(b, s.Last)
-	b = append(b, flagBits(s.SkipMissed, s.CatchUpAll, s.Paused, s.AskedAfter != 0))
+	b = append(b, flagBits(s.SkipMissed, s.CatchUpAll, s.Paused, s.AskedAfter != 0, s.Held))
 	if s.AskedAfter != 0 {
 		b = binary.AppendVarint(b, s.AskedAfter)
 	}
@@ -363,8 +364,9 @@ func AppendSchedule(b []byte, s *Schedule[[]byte]) []byte {
 func ParseSchedule(name string, b []byte) (s Schedule[[]byte], err error) {
 	r := newReader(b)
 	s.Name, s.Timetable, s.Next, s.Last = name, r.Text(), r.Varint(), r.Varint()
-	flags := r.Flags(scheduleSkipMissed | scheduleCatchUpAll | schedulePaused | scheduleAsked)
+	flags := r.Flags(scheduleSkipMissed | scheduleCatchUpAll | schedulePaused | scheduleAsked | scheduleHeld)
 	s.SkipMissed, s.CatchUpAll, s.Paused = flags&scheduleSkipMissed != 0, flags&scheduleCatchUpAll != 0, flags&schedulePaused != 0
+	s.Held = flags&scheduleHeld != 0
 	if flags&scheduleAsked != 0 {
 		s.AskedAfter = r.Varint()
 	}

@@ -136,6 +136,17 @@ func (w *worker[V]) canRun(c *class[V]) bool {
 	return true
 }
 
+// hasWorkerFor reports whether a worker that is heard and takes tasks could run one with a spec.
+func (d *dispatcher[V]) hasWorkerFor(s *Spec) bool {
+	c := class[V]{classID: classID{Kind: s.Kind}, labels: parseLabels(s.Labels)}
+	for _, w := range d.workers {
+		if !w.quiet && w.offer.Slots > 0 && w.canRun(&c) {
+			return true
+		}
+	}
+	return false
+}
+
 // preferredWorker returns the worker that the key of a lane prefers, if it can run the lane's
 // tasks; nil: there is none.
 func (d *dispatcher[V]) preferredWorker(l *lane[V]) *worker[V] {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -115,6 +116,21 @@ func (r *Roster) Since(version uint64) ([]Changed, bool) {
 func (r *Roster) Member(life uint64) (Member, bool) {
 	c, ok := r.lives[life]
 	return c.Member, ok
+}
+
+// Serves reports whether a member that is alive handles a kind, and has labels of the form "key=value".
+func (r *Roster) Serves(kind string, labels []string) bool {
+	for _, c := range r.lives {
+		lacks := func(label string) bool {
+			key, want, _ := strings.Cut(label, "=")
+			value, ok := c.Member.Labels[key]
+			return !ok || value != want
+		}
+		if c.Member.State == Alive && c.Member.Handles(kind) && !slices.ContainsFunc(labels, lacks) {
+			return true
+		}
+	}
+	return false
 }
 
 // Members returns all remembered sessions, sorted by incarnation.

@@ -28,6 +28,10 @@
 //   - client.go: the Client, its session, and the ledger's messages
 //   - raise.go: raising runs and watching for their outcomes
 //   - ownership.go: leased runs, and appending to their journals
+//   - slots.go: how the events share the number of runs that a node owns
+//   - fold.go: keeping a journal small
+//   - deposit.go: outcomes of commands that their node cannot keep
+//   - kinds.go: which actions the cluster has known
 //   - callbacks.go: the queue on which the ledger's answers are passed on
 //   - nested.go: runs that are steps of a plan
 //   - operate.go, resume.go, fork.go: what operators do with runs
@@ -56,17 +60,15 @@ import (
 )
 
 // ExecutorName is the name of the executor whose tasks are the durable runs.
-const ExecutorName = "distgear:events"
+const ExecutorName = proto.RunsExecutor
 
 const (
-	// maxOwnedRuns is how many runs a node owns at once. Runs that sleep or wait for a signal have
-	// no owner.
+	// maxOwnedRuns is how many runs a node owns at once, apart from those of events that it withholds:
+	// see slots.go. Runs that wait have no owner.
 	maxOwnedRuns = 10_000
 	// maxOwnedBytes is the approximate limit for the total size of their inputs.
 	maxOwnedBytes = 256 << 20
-	// retainMillis is how long the ledger keeps a run that has ended.
-	retainMillis = 86_400_000
-	// maxRetained is how many ended runs the ledger keeps.
+	// maxRetained is how many ended runs the ledger keeps in memory. The others are in its archive.
 	maxRetained = 10_000
 )
 
@@ -77,6 +79,8 @@ type Config struct {
 	// Serve calls the handler of a run's event and waits for it. An error means that the handler
 	// never got the run, for example because a middleware refused it.
 	Serve func(c *runner.Context, l *Lease) error
+	// Life returns the node's life, as the records of attempts have it.
+	Life func() uint64
 	// Now returns the hub's time.
 	Now func() time.Time
 	// CheckRaise returns an error if the node must not schedule or fork runs of an event.
@@ -124,12 +128,16 @@ type Client struct {
 	isWorker     bool                   // counted by ledger.Client.AddWorkers
 	leaving      bool
 	leases       map[uint64]*ownedRun // by task number
+	use          slotUse
+	retentions   []byte // of kinds, as the offer has them
+	keepsAll     bool   // the ledger has said in this session that it is at proto.LevelRetention
 	nextLease    leaseFields
 	passed       passedRuns
 	retriedKinds []string // kinds at the last retryParked
 
-	callbacks callbackQueue
-	cache     valueCache
+	callbacks  callbackQueue
+	cache      valueCache
+	knownKinds sync.Map // see Knows
 
 	schedulesEnded atomic.Bool   // see endSchedules
 	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits
@@ -138,8 +146,8 @@ type Client struct {
 
 // leaseFields is what the ledger has sent ahead of a lease.
 type leaseFields struct {
-	number        uint64 // of the run
-	raisedVersion int
+	number uint64 // of the run
+	runlog.LeaseFields
 }
 
 // New returns the client of a node. It does no I/O.
@@ -148,10 +156,10 @@ func New(cfg Config) *Client {
 		cfg:      cfg,
 		node:     cfg.Node,
 		watches:  map[string][]*runWatch{},
-		leases:   map[uint64]*ownedRun{},
 		operated: make(chan struct{}, 1),
 	}
 	c.callbacks.pool = c.node.Pool
+	c.dropAllLeases()
 
 	c.exec = c.node.Ledger.Executor(ledger.ExecutorConfig{
 		Name:       ExecutorName,
@@ -191,7 +199,7 @@ func (c *Client) needsSession() bool {
 // handleOpened sends the limits, the offer and the watches to a new session. It is called with mu
 // held.
 func (c *Client) handleOpened() {
-	limits := taskqueue.Limits{Retain: retainMillis, MaxRetained: maxRetained}
+	limits := taskqueue.Limits{Retain: runlog.DefaultRetain, MaxRetained: maxRetained}
 	c.exec.Send(proto.Op{Verb: proto.VerbExecutorConfigure, Val: taskqueue.AppendLimits(nil, &limits)})
 	c.sendOffer()
 	c.retryParked()
@@ -230,8 +238,8 @@ func (c *Client) handleLost() (unlocked func()) {
 		}
 	}
 
-	lost := c.leases
-	c.leases = map[uint64]*ownedRun{}
+	lost := c.dropAllLeases()
+	c.keepsAll = false
 	return func() {
 		for _, r := range lost {
 			r.supersede()
@@ -250,8 +258,15 @@ func (c *Client) handleMessage(o *proto.Output) error {
 		return c.handleFinished(o)
 	case proto.AuxRunFields:
 		c.mu.Lock()
-		c.nextLease = leaseFields{o.Num, runlog.RaisedVersion(o.Val)}
+		c.nextLease = leaseFields{o.Num, runlog.ParseLeaseFields(o.Val)}
 		c.mu.Unlock()
+	case proto.AuxRetention:
+		c.mu.Lock()
+		c.keepsAll = true
+		c.sendOffer() // below that level, the ledger has ignored the retentions
+		c.mu.Unlock()
+	case taskqueue.TaskRefused:
+		return c.handleRefusal(o)
 	case proto.AuxRunSignal:
 		return c.handleSignal(o)
 	case taskqueue.AskNextTime:
@@ -328,8 +343,7 @@ func (l *nodeListener) Left() {
 	}
 	clear(c.watches)
 
-	all := c.ownedRuns()
-	clear(c.leases)
+	all := c.dropAllLeases()
 	if c.isWorker {
 		c.isWorker = false
 		c.node.Ledger.AddWorkers(-1)

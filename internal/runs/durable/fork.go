@@ -2,6 +2,7 @@ package durable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,6 +82,13 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	}
 	if len(b)+len(in) > maxForkBytes && !c.node.Ledger.Alone() {
 		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxForkBytes)
+	}
+
+	// The fork may have to undo the children of the original, which are kept with it. An older ledger cannot
+	// promise that.
+	_, err = c.request(ctx, proto.Op{A: proto.RunsAddFork, Key: []byte(f.Of), Val: []byte(f.ID)})
+	if err != nil && !errors.Is(err, errOldLedger) {
+		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 	}
 
 	s := taskqueue.Spec{ID: f.ID, Kind: v.Kind, Idempotent: true, NotBefore: durations.Millis(f.Delay)}

@@ -28,26 +28,76 @@ func (o *Outcome) RunEnded(node string, r wire.Report) {
 // to another node: that node raises the same ID, and so waits for the same run.
 func (o *Outcome) NodeLeft() { o.RunEnded("", fault.NeverRan(fault.ErrLeft, 0)) }
 
-// RaiseAndWait raises a run and waits for its outcome. When ctx ends, it cancels the run and goes
-// on waiting, as a step of a plan must.
-func (c *Client) RaiseAndWait(ctx context.Context, r *RunSpec) (*Outcome, error) {
-	o := &Outcome{done: make(chan struct{})}
+// A Parent is the side of a step that waits for a child.
+type Parent struct {
+	// Attached ends when the parent stops watching. The child then goes on.
+	Attached context.Context
+
+	// Awaits is called with the child's number when nothing is left to do but to wait for its end. It may be nil.
+	Awaits func(child uint64)
+}
+
+// watchChild raises a run, or without a spec watches it, and returns once the ledger has answered.
+func (c *Client) watchChild(p Parent, id string, spec *RunSpec) (w *runWatch, o *Outcome, err error) {
+	if spec != nil {
+		if spec.Input, err = c.storeIfLarge(p.Attached, id, spec.Input); err != nil {
+			return nil, nil, fmt.Errorf("%w: run %s was not raised: %w", fault.ErrNoNode, id, err)
+		}
+	}
+
+	o = &Outcome{done: make(chan struct{})}
+	w = &runWatch{client: c, spec: spec, id: id, receiver: o, answered: make(chan struct{})}
+	if err := c.startWatch(p.Attached, w); err != nil {
+		return nil, nil, err
+	}
+
+	if p.Awaits != nil && w.number != 0 {
+		p.Awaits(w.number)
+	}
+	return w, o, nil
+}
+
+// unwatch removes a watch whose outcome is not wanted any more.
+func (c *Client) unwatch(w *runWatch) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w.remove()
+}
+
+// RaiseAndWait raises a child and waits for its outcome. When ctx ends, it cancels the child and goes on
+// waiting, as a step of a plan must. While the hub's disk is full it waits for room.
+func (c *Client) RaiseAndWait(ctx context.Context, p Parent, r *RunSpec) (*Outcome, error) {
 	id := r.ID
-	if err := c.Raise(ctx, r, o); err != nil {
+	w, o, err := c.watchChild(p, id, r)
+	if err != nil {
 		return nil, err
 	}
+	defer c.unwatch(w)
 
 	select {
 	case <-o.done:
 		return o, nil
 	case <-ctx.Done():
+	case <-p.Attached.Done():
 	}
 
-	if err := c.Operate(c.exec.Context(), id, Cancel, ""); err != nil && !errors.Is(err, fault.ErrInvalid) { // it may have ended
-		return nil, err
+	// A parent that is suspended just after a cancellation counts on it all the same.
+	for ctx.Err() != nil {
+		err := c.Operate(c.exec.Context(), id, Cancel, "")
+		if err == nil || errors.Is(err, fault.ErrInvalid) { // it may have ended
+			break
+		}
+		if !errors.Is(err, fault.ErrUnknown) || c.exec.Context().Err() != nil {
+			return nil, err
+		}
 	}
-	<-o.done
-	return o, nil
+
+	select {
+	case <-o.done:
+		return o, nil
+	case <-p.Attached.Done():
+		return nil, context.Cause(p.Attached)
+	}
 }
 
 // MarkError marks err as clean, never ran or permanent, according to the report.
@@ -62,8 +112,9 @@ func (o *Outcome) MarkError(err error) error {
 }
 
 // UndoRun undoes a run that is a step of a plan; key and input are those of the step's undo
-// command. It cancels the run unless it has ended, and then unwinds it.
-func (c *Client) UndoRun(ctx context.Context, kind, key string, input []byte) error {
+// command. It cancels the run unless it has ended, and then unwinds it. Calling it again finds
+// the same state, so a parent can be suspended meanwhile.
+func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input []byte) error {
 	u, err := wire.ParseUndo(input)
 	if err != nil {
 		return fmt.Errorf("%w: undo of %s: %w", fault.ErrInvalid, kind, err)
@@ -80,14 +131,20 @@ func (c *Client) UndoRun(ctx context.Context, kind, key string, input []byte) er
 			return err
 		}
 
-		o := &Outcome{done: make(chan struct{})}
-		if err := c.WatchOutcome(ctx, id, o); err != nil {
+		w, o, err := c.watchChild(p, id, nil)
+		if err != nil {
 			return err
 		}
 		select {
 		case <-o.done:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			err = context.Cause(ctx)
+		case <-p.Attached.Done():
+			err = context.Cause(p.Attached)
+		}
+		c.unwatch(w)
+		if err != nil {
+			return err
 		}
 	}
 

@@ -51,13 +51,23 @@ func (c *Client) AddNote(ctx context.Context, id, verb, text string) error {
 func (c *Client) doAudited(ctx context.Context, id string, op proto.Op) error {
 	who := audit.Who(ctx)
 	op.Key, op.B, op.Val = []byte(id), uint64(len(who)), append([]byte(who), op.Val...)
-	_, err := c.do(ctx, id, op, false)
+	answer, err := c.do(ctx, id, op, false)
+	if op.Verb == proto.VerbTaskOperate {
+		c.warnOfUntaken(id, answer.Num, answer.Val)
+	}
 
 	select {
 	case c.operated <- struct{}{}:
 	default:
 	}
 	return err
+}
+
+// warnOfUntaken logs that a run has ended without so many of its signals, if there are any.
+func (c *Client) warnOfUntaken(id string, signals uint64, names []byte) {
+	if signals > 0 {
+		c.node.Logger.Warn("a run has ended with signals not taken; its record lists them", "run", id, "signals", signals, "names", string(names))
+	}
 }
 
 // MaxSignal is how large the value of a signal may be, in bytes.
@@ -77,13 +87,14 @@ func (c *Client) Signal(ctx context.Context, id string, s journal.Signal) error 
 
 // Inspect returns what the ledger has of a run, with large values fetched.
 func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
-	b, err := c.do(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id)}, true)
+	answer, err := c.do(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id)}, true)
 	if err != nil {
 		return runlog.View{}, err
 	}
 
-	v, err := runlog.ParseView(b)
+	v, err := runlog.ParseView(answer.Val)
 	if err == nil {
+		v.Untaken = runlog.ParseUntaken([]byte(answer.Key))
 		err = c.fetchView(ctx, &v)
 	}
 	if node, _, ok := parseReport(v.Report); ok {
@@ -115,33 +126,40 @@ func (c *Client) queryPage(ctx context.Context, q ledger.Query) (proto.Page, err
 // pageSize is how many runs or schedules a page has at most.
 const pageSize = 1000
 
-// do sends an operation on a run and returns the value of its answer. Its errors are those that
+// do sends an operation on a run and returns its answer. Its errors are those that
 // users see. For retry see ledger.Object.Do.
-func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) ([]byte, error) {
+func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (ledger.Answer, error) {
 	a, err := c.exec.Object().Do(ctx, op, retry)
 	switch {
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		return nil, fmt.Errorf("%w: the ledger has not answered about run %s: %w", fault.ErrUnknown, id, err)
+		return ledger.Answer{}, fmt.Errorf("%w: the ledger has not answered about run %s: %w", fault.ErrUnknown, id, err)
 	case err != nil:
-		return nil, userError(id, err)
+		return ledger.Answer{}, userError(id, err)
 	case a.Code == machine.OK:
-		return a.Val, nil
+		return a, nil
 	}
 
 	why := taskqueue.ErrorFromNumber(a.Aux)
 	switch {
 	case errors.Is(why, taskqueue.ErrNoTask):
-		return nil, fmt.Errorf("%w: %s", fault.ErrNoRun, id)
+		return ledger.Answer{}, fmt.Errorf("%w: %s", fault.ErrNoRun, id)
 	case errors.Is(why, taskqueue.ErrConflict):
-		return nil, fmt.Errorf("%w: %s", fault.ErrConflict, id)
+		return ledger.Answer{}, fmt.Errorf("%w: %s", fault.ErrConflict, id)
 	case errors.Is(why, taskqueue.ErrEnded):
-		return nil, fmt.Errorf("%w: run %s has ended", fault.ErrInvalid, id)
+		return ledger.Answer{}, fmt.Errorf("%w: run %s has ended", fault.ErrInvalid, id)
 	case errors.Is(why, taskqueue.ErrTooManySignals):
-		return nil, fmt.Errorf("%w: run %s has %d signals that it has not taken", fault.ErrOverloaded, id, runlog.MaxSignals)
+		return ledger.Answer{}, fmt.Errorf("%w: run %s has as many signals that it has not taken as it may: %d, or %d MiB", fault.ErrOverloaded, id, runlog.MaxSignals, runlog.MaxSignalBytes>>20)
+	case errors.Is(why, taskqueue.ErrFull):
+		return ledger.Answer{}, noRoomError(id, a.Val)
 	case errors.Is(why, taskqueue.ErrNotRetried):
-		return nil, fmt.Errorf("%w: run %s is not in the state for that: only a parked run can be adopted", fault.ErrInvalid, id)
+		return ledger.Answer{}, fmt.Errorf("%w: run %s is not in the state for that: only a parked run can be adopted", fault.ErrInvalid, id)
 	}
-	return nil, fmt.Errorf("%w: run %s: %w", fault.ErrInvalid, id, why)
+	return ledger.Answer{}, fmt.Errorf("%w: run %s: %w", fault.ErrInvalid, id, why)
+}
+
+// noRoomError returns the error for a run that the hub has refused with a reason.
+func noRoomError(id string, reason []byte) error {
+	return fmt.Errorf("%w: run %s was not raised: %s", fault.ErrOverloaded, id, reason)
 }
 
 // userError converts an error of package ledger about a run into the one that users see.

@@ -23,15 +23,21 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// OfferEvents sets the events whose runs the ledger may lease to this node.
-func (c *Client) OfferEvents(kinds []string) {
+// OfferEvents sets the events whose runs the ledger may lease to this node, and how long it keeps them.
+func (c *Client) OfferEvents(events []runlog.Retention) {
+	var kinds []string
+	var retentions []byte
+	for _, e := range events {
+		kinds, retentions = append(kinds, e.Kind), runlog.AppendRetention(retentions, e)
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leaving || c.leftErr != nil || slices.Equal(kinds, c.kinds) {
 		return
 	}
 
-	c.kinds = slices.Clone(kinds)
+	c.kinds, c.retentions = kinds, retentions
 	if !c.isWorker && len(kinds) > 0 { // so that the hub notices a dead owner soon
 		c.isWorker = true
 		c.node.Ledger.AddWorkers(+1)
@@ -45,12 +51,12 @@ func (c *Client) OfferEvents(kinds []string) {
 
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
-	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: maxOwnedRuns, Bytes: maxOwnedBytes}
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Bytes: maxOwnedBytes}
 	if c.leaving { // matches no event; the node keeps its leases until it releases them
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
 	if len(o.Kinds) > 0 {
-		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)})
+		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, Key: c.retentions, Val: taskqueue.AppendOffer(nil, &o)})
 	}
 }
 
@@ -82,13 +88,14 @@ type ownedRun struct {
 	begun       bool  // the handler has appended an entry
 	released    bool  // the last entry was appended
 	superseded  bool  // this node no longer owns the run
-	journalSize int   // an upper bound, in bytes
-	movedSize   int   // the part of journalSize that went to the object store instead
+	journalSize int   // an upper bound, in bytes, with what is in the object store
 	refusal     error // why an entry was not appended
 
 	// cancelled is set if the run was cancelled under this lease. The handler may release the run
 	// before it learns of that.
 	cancelled bool
+
+	journal ledgerJournal
 
 	storing bool            // a storeEntriesTask runs
 	unsent  []*pendingEntry // the entries that it has yet to send
@@ -142,6 +149,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	r := &ownedRun{client: c, lease: grant.Lease, id: record.RunID(grant.ID)}
 	for _, u := range l.Units {
 		r.journalSize += runlog.RecordedSize(len(u))
+		r.journal.add(u)
 	}
 	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Number: grant.Number, Trace: grant.Trace, Lease: journal.Lease{
 		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
@@ -155,11 +163,12 @@ func (c *Client) handleLease(o *proto.Output) error {
 	c.mu.Lock()
 	r.session = c.exec.Session()
 	if c.nextLease.number == grant.Number {
-		r.granted.RaisedVersion = c.nextLease.raisedVersion
+		r.granted.RaisedVersion, r.granted.EpochBase = c.nextLease.RaisedVersion, c.nextLease.EpochBase
 	}
 	c.nextLease = leaseFields{}
 	old := c.leases[grant.Number]
-	c.leases[grant.Number] = r
+	r.granted.CanWaitInPlans = c.keepsAll
+	c.setLease(r)
 	c.leasesTaken.Add(1)
 	leaving := c.leaving
 	c.mu.Unlock()
@@ -290,7 +299,13 @@ func (r *ownedRun) retryCancelled() {
 type handOverTask ownedRun
 
 // Run implements runner.Task.
-func (r *handOverTask) Run() { r.client.cfg.Runs.HandOver(r.id) }
+func (r *handOverTask) Run() {
+	// A run that is on its way to its handler is handed over when it has begun. That cancels a context, which
+	// must not happen while the inbox is locked.
+	r.inbox.deliver(func() {
+		r.client.Background(func(context.Context) { r.client.cfg.Runs.HandOver(r.id) })
+	})
+}
 
 // Append implements journal.Journal.
 func (r *ownedRun) Append(e journal.Entry, then func(error)) {
@@ -310,16 +325,15 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 	x := pendingEntry{Entry: e, then: then}
 	r.mu.Lock()
 	r.journalSize += runlog.RecordedSize(len(e.Unit))
-	x.mayOverflow = r.journalSize-r.movedSize > runlog.MaxJournal
-	x.usesReserve = x.mayOverflow && (r.cancelled || r.granted.Cancelled || r.granted.Unwind || len(e.Unit) == 0)
+	x.undoes = r.cancelled || r.granted.Cancelled || r.granted.Unwind || len(e.Unit) == 0
 	if release := e.Release; release != nil {
 		r.released = true
-		if release.Summary != nil && (isNested(string(r.id)) || !runlog.Keeps(r.journalSize+len(r.granted.Input))) {
+		if release.Summary != nil && r.needsSummary() {
 			x.summary = release.Summary()
 		}
 	}
 
-	if r.storing || x.mayOverflow || x.isLarge() && r.client.node.Ledger.ValueStore() != nil {
+	if r.storing || r.mayOverflow(&x) || r.isFoldDue(&x) || x.isLarge() && r.client.node.Ledger.ValueStore() != nil {
 		queued := x // a copy, so that x stays on the stack in the common case
 		r.unsent = append(r.unsent, &queued)
 		start := !r.storing
@@ -335,6 +349,27 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 	r.send(&x)
 }
 
+// mayOverflow reports whether the journal may exceed runlog.MaxJournal with an entry that is sent next. It is
+// called with mu held.
+func (r *ownedRun) mayOverflow(e *pendingEntry) bool {
+	return r.journal.size+runlog.RecordedSize(len(e.Unit)) > runlog.MaxJournal
+}
+
+// isFoldDue reports whether the journal is to be folded before an entry that is sent next. It is called with
+// mu held.
+func (r *ownedRun) isFoldDue(e *pendingEntry) bool {
+	return r.granted.CanWaitInPlans && len(e.Unit) > 0 && r.journal.isFoldDue(e.Unit)
+}
+
+// needsSummary reports whether the run's end must come with its record. A ledger that keeps whole journals needs
+// none, but a parent that undoes the run reads it. It is called with mu held.
+func (r *ownedRun) needsSummary() bool {
+	if r.granted.CanWaitInPlans {
+		return r.granted.Unwind
+	}
+	return isNested(string(r.id)) || !runlog.Keeps(r.journalSize+len(r.granted.Input))
+}
+
 // isNested reports whether a run is a step of a plan, which may be undone.
 func isNested(id string) bool { return strings.Contains(id, "/") }
 
@@ -344,6 +379,7 @@ func (r *ownedRun) send(e *pendingEntry) {
 	x := runlog.Entry{Lease: r.lease, Unit: e.Unit, TakenSignals: e.TakenSignals, Summary: e.summary, Stuck: e.StuckStep}
 	r.mu.Lock()
 	superseded, refusal := r.superseded, r.refusal
+	r.journal.add(e.Unit) // if it is refused, the journal is not folded any more
 	if e.Release != nil {
 		r.encodeRelease(&x, e.Release)
 	}
@@ -357,10 +393,13 @@ func (r *ownedRun) send(e *pendingEntry) {
 	err := ledger.ErrLost
 	if !superseded {
 		op := proto.Op{Verb: proto.VerbRunAppend, Val: runlog.AppendEntry(nil, &x)}
-		if e.usesReserve {
-			op.A = c.journalReserve()
+		if e.mayOverflow {
+			op.A = c.journalReserve(e.undoes)
 		}
 		releases := e.Release != nil
+		if releases {
+			op.Key = runlog.AppendSuspension(nil, &runlog.Suspension{Children: e.Release.Children, KnowsCancel: e.Release.KnowsCancel})
+		}
 		parks := releases && (e.Release.Reason == journal.Parked || e.Release.Reason == journal.Panicked)
 		_, err = c.exec.Object().Start(r.session, &appendAnswer{r, then, releases, parks}, op)
 	}
@@ -395,7 +434,7 @@ func (r *ownedRun) encodeRelease(x *runlog.Entry, release *journal.Release) {
 	case journal.Suspended:
 		x.Reason, x.Signals = runlog.Suspended, release.Signals
 		until := release.Until
-		if at, ok := r.Deadline(); ok && (!until.IsZero() || len(release.Signals) > 0) && (until.IsZero() || at.Before(until)) {
+		if at, ok := r.Deadline(); ok && !release.PastDeadline && (!until.IsZero() || len(release.Signals) > 0) && (until.IsZero() || at.Before(until)) {
 			until = at
 		}
 		if !until.IsZero() {
@@ -431,6 +470,7 @@ func (w *appendAnswer) Output(o *proto.Output) bool {
 	var err error
 	switch o.Code {
 	case machine.OK:
+		c.warnOfUntaken(string(r.id), o.Num, o.Val)
 	case machine.Refused:
 		err = taskqueue.ErrorFromNumber(o.Aux)
 		c.callbacks.push(func() { r.refuse(err) })
@@ -449,9 +489,7 @@ func (w *appendAnswer) Output(o *proto.Output) bool {
 
 	forget := func() {
 		c.mu.Lock()
-		if c.leases[r.lease.Number] == r {
-			delete(c.leases, r.lease.Number)
-		}
+		c.dropLease(r)
 		c.mu.Unlock()
 		if err != nil {
 			c.callbacks.push(r.supersede)

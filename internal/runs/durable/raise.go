@@ -28,6 +28,8 @@ type RunSpec struct {
 	Trace string // the trace context for its owners
 
 	Version int // of the raiser's event: no handler of a lower version begins the run
+
+	Generated bool // nobody has chosen the ID
 }
 
 // ValidateOptions checks the ID and the delay that a user gives a run.
@@ -55,7 +57,9 @@ type runWatch struct {
 	spec     *RunSpec // the run to raise; nil once it is accepted, and for a lookup
 	id       string
 	state    uint8
-	sent     bool // in the current session
+	sent     bool   // in the current session
+	wasSent  bool   // in any
+	number   uint64 // of the run, once the watch is accepted; 0: the ledger has not told it
 	err      error
 	answered chan struct{} // closed when the ledger has accepted the watch, or err is set
 	receiver OutcomeReceiver
@@ -87,8 +91,7 @@ func (c *Client) Raise(ctx context.Context, r *RunSpec, to OutcomeReceiver) erro
 	return c.startWatch(ctx, &runWatch{client: c, spec: r, id: r.ID, receiver: to, answered: make(chan struct{})})
 }
 
-// WatchOutcome passes the outcome of an existing run to a receiver. The run may have ended up to a
-// day ago.
+// WatchOutcome passes the outcome of an existing run to a receiver. The run may have ended.
 func (c *Client) WatchOutcome(ctx context.Context, id string, to OutcomeReceiver) error {
 	return c.startWatch(ctx, &runWatch{client: c, id: id, receiver: to, answered: make(chan struct{})})
 }
@@ -133,11 +136,17 @@ func (w *runWatch) send() {
 		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: durations.Millis(w.spec.Delay)}
 		s.SetTrace(w.spec.Trace)
 		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, B: uint64(max(w.spec.Version, 0)), Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
+		if w.spec.Generated {
+			op.A |= proto.SubmitGenerated
+		}
+		if w.spec.Generated && !w.wasSent {
+			op.A |= proto.SubmitFresh
+		}
 	}
 
 	switch err := w.client.exec.Request(op, w.handleAnswer); {
 	case err == nil:
-		w.sent = true
+		w.sent, w.wasSent = true, true
 	case errors.Is(err, ledger.ErrOverloaded) && w.state == watchPending:
 		w.fail(fmt.Errorf("%w: to the hub", fault.ErrOverloaded))
 	case errors.Is(err, ledger.ErrOverloaded):
@@ -164,7 +173,10 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 
 	if o.Code == machine.OK {
 		if w.state == watchPending {
-			w.state = watchAccepted
+			w.state, w.number = watchAccepted, o.Num
+			if w.spec != nil {
+				w.number = o.Aux
+			}
 			close(w.answered)
 		}
 		w.spec = nil // later sessions only watch the run
@@ -175,6 +187,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	switch {
 	case errors.Is(why, taskqueue.ErrConflict):
 		w.fail(fault.Conflict(w.id))
+	case errors.Is(why, taskqueue.ErrFull):
+		w.fail(noRoomError(w.id, o.Val))
 	case errors.Is(why, taskqueue.ErrNoTask) && w.state == watchAccepted:
 		w.endLocally(wire.Report{})
 		w.remove()
@@ -257,6 +271,21 @@ func (c *Client) handleFinished(o *proto.Output) error {
 			w.end(node, rep)
 			w.remove()
 		}
+	}
+	return nil
+}
+
+// handleRefusal ends the watches of a run that the ledger can never accept.
+func (c *Client) handleRefusal(o *proto.Output) error {
+	id, why, err := taskqueue.ParseRefusal(o.Val)
+	if err != nil {
+		return err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range slices.Clone(c.watches[id]) {
+		w.fail(fmt.Errorf("%w: the ledger refuses a run with an ID of %d bytes: is it nested too deeply? %w", fault.ErrInvalid, len(id), why))
 	}
 	return nil
 }

@@ -39,12 +39,19 @@ func (c *Client) MaxResult() int {
 	return broker.MaxObject
 }
 
-// journalReserve returns by how many bytes a run that is being undone may exceed runlog.MaxJournal.
-func (c *Client) journalReserve() uint64 {
-	if c.node.Ledger.Alone() {
+// journalReserve returns by how many bytes a journal may exceed runlog.MaxJournal. A run that is being undone
+// gets more than one that goes forward. In a process that is alone no lease has to fit into a message, and there
+// is no object store to fold a journal into.
+func (c *Client) journalReserve(undoes bool) uint64 {
+	switch alone := c.node.Ledger.Alone(); {
+	case alone && undoes:
 		return runlog.MaxReserve
+	case alone:
+		return runlog.MaxReserve / 2
+	case undoes:
+		return runlog.Reserve
 	}
-	return runlog.Reserve
+	return 0
 }
 
 // storeIfLarge stores a large value of a run and returns a reference, which is the same for equal
@@ -115,8 +122,8 @@ func (c *Client) fetchValue(ctx context.Context, val []byte) ([]byte, error) {
 	return b, nil
 }
 
-// fetchUnits replaces references among a journal's units by their values.
-func (c *Client) fetchUnits(ctx context.Context, units [][]byte) error {
+// fetchUnits replaces references among a journal's units by their values, and bundles by their units.
+func (c *Client) fetchUnits(ctx context.Context, units [][]byte) ([][]byte, error) {
 	for i, u := range units {
 		ref := journal.ReferredTo(u)
 		if ref == nil {
@@ -124,11 +131,16 @@ func (c *Client) fetchUnits(ctx context.Context, units [][]byte) error {
 		}
 		b, err := c.fetchValue(ctx, ref)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		units[i] = b
 	}
-	return nil
+
+	units, err := journal.Unbundle(units)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
+	}
+	return units, nil
 }
 
 // fetchView replaces the references in a view by their values.
@@ -144,7 +156,7 @@ func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
 	if bad != nil {
 		return nil //nolint:nilerr // the reader of the journal reports it
 	}
-	if err = c.fetchUnits(ctx, units); err != nil {
+	if units, err = c.fetchUnits(ctx, units); err != nil {
 		return err
 	}
 
@@ -160,7 +172,8 @@ func (l *Lease) fetchValues(c *Client) (err error) {
 	if l.Input, err = c.fetchValue(c.exec.Context(), l.Input); err != nil {
 		return err
 	}
-	return c.fetchUnits(c.exec.Context(), l.Units)
+	l.Units, err = c.fetchUnits(c.exec.Context(), l.Units)
+	return err
 }
 
 // fetchResultTask fetches the large result of a run and passes the outcome to its receiver.
@@ -187,8 +200,8 @@ type pendingEntry struct {
 	then    func(error)
 	summary []byte
 
-	mayOverflow bool // the journal may exceed runlog.MaxJournal with this entry
-	usesReserve bool // it is allowed to
+	undoes      bool // the run is being undone or released, for which the journal has a reserve
+	mayOverflow bool // the journal may exceed runlog.MaxJournal with this entry; set when its turn has come
 }
 
 // onlyParks reports whether the entry parks the run and records nothing.
@@ -198,7 +211,7 @@ func (e *pendingEntry) onlyParks() bool {
 
 // unitLimit returns the size in bytes above which the entry's unit goes to the object store.
 func (e *pendingEntry) unitLimit() int {
-	if e.usesReserve {
+	if e.undoes && e.mayOverflow {
 		return maxInlineInReserve
 	}
 	return maxInline
@@ -248,17 +261,21 @@ func (s *storeEntriesTask) Run() {
 		e := r.unsent[0]
 		r.unsent = r.unsent[1:]
 		stopped := r.superseded || r.refusal != nil
+		foldDue := r.isFoldDue(e)
+		r.mu.Unlock()
+
+		if foldDue && !stopped {
+			r.fold()
+		}
+		r.mu.Lock()
+		e.mayOverflow = r.mayOverflow(e)
 		r.mu.Unlock()
 
 		if e.isLarge() && !stopped && r.client.node.Ledger.ValueStore() != nil {
-			size := len(e.Unit)
 			if err := e.storeLargeValues(r.client, string(r.id)); err != nil {
 				s.fail(e, err)
 				continue
 			}
-			r.mu.Lock()
-			r.movedSize += size - len(e.Unit)
-			r.mu.Unlock()
 		}
 
 		if e.mayOverflow {

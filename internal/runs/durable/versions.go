@@ -76,13 +76,13 @@ func (c *Client) passOn(r *ownedRun) bool {
 	return true
 }
 
-// offeredKinds returns the events that are offered and not paused. It is called with mu held.
+// offeredKinds returns the events that are offered, and neither paused nor withheld. It is called with mu held.
 func (c *Client) offeredKinds() []string {
-	if len(c.passed.pausedKinds) == 0 {
+	if len(c.passed.pausedKinds)+len(c.use.withheld) == 0 {
 		return c.kinds
 	}
 
-	kinds := slices.DeleteFunc(slices.Clone(c.kinds), func(k string) bool { return c.passed.pausedKinds[k] > 0 })
+	kinds := slices.DeleteFunc(slices.Clone(c.kinds), func(k string) bool { return c.passed.pausedKinds[k]+c.use.withheld[k] > 0 })
 	if len(kinds) == 0 && len(c.kinds) > 0 {
 		return []string{ExecutorName} // matches no event; the node keeps its leases
 	}

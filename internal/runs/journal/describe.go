@@ -1,6 +1,9 @@
 package journal
 
-import "time"
+import (
+	"encoding/binary"
+	"time"
+)
 
 // outcomeNames is indexed by wire.Outcome.
 var outcomeNames = [...]string{"unknown", "ok", "failed, clean", "failed, dirty", "never ran"}
@@ -43,7 +46,7 @@ func (d *Describer) describeRecord(r *Record) string {
 	p := d.plans[r.Plan]
 	line += " " + p.Name
 	switch r.Kind {
-	case Sent, Reported, Ended, Decided, Forked:
+	case Sent, Reported, Ended, Decided, Forked, Repeated:
 		if int(r.Step) < len(p.Steps) {
 			line += "/" + p.Steps[r.Step].Name
 		}
@@ -66,6 +69,11 @@ func StartTime(units [][]byte) time.Time {
 	if len(units) == 0 {
 		return time.Time{}
 	}
+	if isBundle(units[0]) {
+		at, _ := binary.Varint(units[0][1:])
+		return time.Unix(0, at)
+	}
+
 	at, _, err := Parse(units[0])
 	if err != nil {
 		return time.Time{}

@@ -168,6 +168,12 @@ func (w *writer) record(r *Record) {
 	case Forked:
 		w.uvarint(uint64(r.Step))
 		w.text(r.Name)
+	case Repeated:
+		w.step(r)
+		w.uvarint(uint64(r.Tally.Tries))
+		w.uvarint(uint64(r.Tally.Losses))
+		w.uvarint(uint64(r.Tally.Leaves))
+		w.byte(uint8(r.Tally.Outcome))
 	}
 }
 
@@ -268,6 +274,9 @@ func (r *reader) record(x *Record) {
 		x.Input = r.Bytes()
 	case Forked:
 		x.Step, x.Name = r.Uint32(), r.Text()
+	case Repeated:
+		r.step(x)
+		x.Tally = Tally{Tries: r.Uint32(), Losses: r.Uint32(), Leaves: r.Uint32(), Outcome: wire.Outcome(r.Uint(uint64(wire.NeverRan)))}
 	}
 }
 

@@ -146,7 +146,7 @@ func (f *fork) findStep(from string) error {
 func (f *fork) eachRecord(number int, do func(at int, r *Record)) {
 	for i := f.plans[number].shapeBegan; i < len(f.records); i++ {
 		switch r := &f.records[i].Record; r.Kind {
-		case Sent, Reported, Ended, Decided, Cancelled, Unwound, Forked:
+		case Sent, Reported, Ended, Decided, Cancelled, Unwound, Forked, Repeated:
 			if int(r.Plan) == number {
 				do(i, r)
 			}

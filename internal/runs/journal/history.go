@@ -31,11 +31,11 @@ type PlanHistory struct {
 	Claimed     bool          // set by the owner: the handler has reached this plan again
 	Comparing   bool          // set by the owner: a call of Do is comparing its plan with this one
 	attempts    uint32        // number of attempts so far
+	hasGaps     bool          // the records of some attempts were dropped
 }
 
-// maxAttempts limits the attempt number of an Adopted record, because the owner allocates memory for
-// that many attempts. A journal can hold only a quarter as many.
-const maxAttempts = 1 << 20
+// maxAttempts limits the attempt number of an Adopted record, so that the next numbers cannot overflow.
+const maxAttempts = 1 << 30
 
 // TimedRecord is a record with the time of its unit, in ns since 1970.
 type TimedRecord struct {
@@ -87,7 +87,7 @@ func (h *History) addRecord(at int64, r *Record) error {
 		return fmt.Errorf("no plan %d has begun", r.Plan)
 	}
 	x := h.Plans[r.Plan]
-	if r.Kind == Sent && r.Number > x.attempts || r.Kind == Adopted && r.Number > maxAttempts {
+	if r.Kind == Sent && r.Number > x.attempts && !x.hasGaps || r.Kind == Adopted && r.Number > maxAttempts {
 		return fmt.Errorf("attempt %d of plan %s comes after %d others", r.Number, x.Shape.Name, x.attempts)
 	}
 	if r.Kind == Adopted {
@@ -96,14 +96,15 @@ func (h *History) addRecord(at int64, r *Record) error {
 	}
 
 	switch r.Kind {
-	case Sent, Reported, Ended, Decided, Forked:
+	case Sent, Reported, Ended, Decided, Forked, Repeated:
 		if int(r.Step) >= len(x.Shape.Steps) {
 			return fmt.Errorf("plan %s has no step %d", x.Shape.Name, r.Step)
 		}
 	}
-	if r.Kind == Sent && r.Number == x.attempts {
-		x.attempts++
+	if r.Kind == Sent {
+		x.attempts = max(x.attempts, r.Number+1)
 	}
+	x.hasGaps = x.hasGaps || r.Kind == Repeated
 	x.Records = append(x.Records, TimedRecord{at, *r})
 	return nil
 }
@@ -111,6 +112,13 @@ func (h *History) addRecord(at int64, r *Record) error {
 // Find returns the number of the named plan, or -1 if it never began.
 func (h *History) Find(name string) int {
 	return slices.IndexFunc(h.Plans, func(x *PlanHistory) bool { return x.Shape.Name == name })
+}
+
+// HasKind reports whether a plan of the journal has a step of a kind.
+func (h *History) HasKind(kind string) bool {
+	return slices.ContainsFunc(h.Plans, func(x *PlanHistory) bool {
+		return slices.ContainsFunc(x.Shape.Steps, func(s Step) bool { return s.Kind == kind })
+	})
 }
 
 // Value consumes the next recorded value of that name. It returns false if none is left.

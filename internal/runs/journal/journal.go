@@ -30,6 +30,8 @@
 //	journal.go   records and shapes
 //	encoding.go  units as bytes
 //	stored.go    references to large units that are stored elsewhere
+//	bundle.go    several units as one
+//	compact.go   dropping the records of repeated failures
 //	lease.go     the interface between a run's owner and the ledger
 //	decision.go  operators' decisions, carried as signals
 //	history.go   a journal indexed for replay; adopting a new shape
@@ -76,12 +78,13 @@ const (
 	Adopted                   // a new shape voids the plan's earlier records: Shape, Number of the next attempt
 	Stored                    // the unit is large and stored elsewhere: Input is the reference
 	Forked                    // another run did a step: Step, Name is the key of its command
+	Repeated                  // stands for failed attempts whose records were dropped: Step Undo Tally
 	numKinds
 )
 
 // String returns the kind's name.
 func (k Kind) String() string {
-	names := [...]string{"planned", "sent", "reported", "ended", "decided", "cancelled", "unwound", "value", "slept", "stopped", "closed", "adopted", "stored", "forked"}
+	names := [...]string{"planned", "sent", "reported", "ended", "decided", "cancelled", "unwound", "value", "slept", "stopped", "closed", "adopted", "stored", "forked", "repeated"}
 	if k == 0 || int(k) > len(names) {
 		return "invalid"
 	}
@@ -106,6 +109,7 @@ type Record struct {
 	Text     string
 	Until    int64 // ns since 1970
 	Shape    *Plan
+	Tally    Tally
 }
 
 // Report is the outcome of an attempt.

@@ -40,9 +40,21 @@ type Release struct {
 	State        string // a record.RunState
 	Report       Report
 
+	// Of Suspended.
+	Children     []uint64 // the numbers of the runs whose end wakes the run, ascending
+	KnowsCancel  bool     // the owner has acted on the run's cancellation, which thus is no reason to wake it
+	PastDeadline bool     // the same for the run's timeout
+
 	// Summary returns a finished run as a record.Run in JSON, for use if the journal is not kept.
 	// It may be called only within Append.
 	Summary func() []byte
+}
+
+// WakeAt moves Until forward to a time, unless that is zero or later.
+func (r *Release) WakeAt(at time.Time) {
+	if !at.IsZero() && (r.Until.IsZero() || at.Before(r.Until)) {
+		r.Until = at
+	}
 }
 
 // Lease is the state with which an owner starts or continues a durable run.
@@ -55,6 +67,12 @@ type Lease struct {
 	Cancelled bool
 	Adopt     bool // an operator allows changed plans to continue in their new shape
 	Unwind    bool // the run has ended and is to be undone: the handler is called for its plans
+
+	// CanWaitInPlans says that the ledger wakes a run for a child or a worker, and keeps deposited outcomes.
+	CanWaitInPlans bool
+
+	// EpochBase is added to Epoch in the run's commands: see runlog.Run.SetEpochBase.
+	EpochBase uint64
 
 	// RaisedVersion is the version of the event that has raised the run. It is 0 if that is not known,
 	// and once the run has a journal.

@@ -34,6 +34,7 @@ func NeedsOtherVersion(reason string) bool {
 		"and this handler returned without coming to it",
 		"was begun by version",
 		"was raised by version",
+		"written by a newer version",
 	} {
 		if strings.Contains(reason, part) {
 			return true

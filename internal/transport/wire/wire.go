@@ -95,6 +95,16 @@ type Command struct {
 	Trace   string // trace context, as package observe defines it; empty: none
 }
 
+// The flags of an Error.
+const (
+	Permanent = 1 << iota // retrying is useless
+	Refused               // the command never ran; a retry may succeed soon
+	Cancelled             // the command was cancelled
+	Moved                 // set by the sender: the node did not finish, so it runs again
+	Left                  // the node has stopped the command of a durable run, because it leaves in order
+	Deposited             // with Unknown: if the command has run at all, the ledger has its outcome
+)
+
 // Owner identifies the owner of the durable run that sent a command. It is zero if the run is not
 // durable.
 type Owner struct {
@@ -120,9 +130,6 @@ func (r *Report) Message() string {
 	}
 	return r.Error.Message
 }
-
-// Permanent marks an Error for which a retry is useless.
-const Permanent uint8 = 1
 
 // Error is an error that crosses the wire.
 type Error struct {

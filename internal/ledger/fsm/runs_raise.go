@@ -1,0 +1,94 @@
+package fsm
+
+import (
+	"hash/fnv"
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// This file has what VerbTaskSubmit does in addition for the runs of durable events.
+
+// checkRuns returns an error if one of the submitted runs must not be raised. It is ErrConflict if a known
+// run has the same ID and another kind or input, and ErrEnded for a new child of a terminated run.
+func (x *Executor) checkRuns(c *Call) error {
+	x.reusedIDs = nil
+	for i := range x.items {
+		it := &x.items[i]
+		t := x.queue.Find(it.Spec.ID)
+		if t == nil && !it.Unarchived {
+			t = x.find(it.Spec.ID)
+		}
+
+		var parent *task
+		if x.ofRuns {
+			parent = x.nearestAncestor(it.Spec.ID)
+		}
+		if t != nil && parent != nil && t.Number < parent.Number && t.State == taskqueue.Ended {
+			// This is the child of an earlier run that had the parent's ID, and was kept for longer.
+			x.forgetEnded(t)
+			t, x.reusedIDs = nil, append(x.reusedIDs, it.Spec.ID)
+		}
+
+		switch {
+		case t != nil:
+			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || r.Sum() != inputSum(it.Val, c.Op.Key) {
+				return taskqueue.ErrConflict
+			}
+		case parent != nil && isTerminated(parent): // its owner has not heard of that yet
+			return taskqueue.ErrEnded
+		default:
+			it.Unarchived, it.Generated = true, it.Generated || parent != nil && parent.Generated
+		}
+	}
+	return nil
+}
+
+// beginRuns records what the newly submitted runs were raised with.
+func (x *Executor) beginRuns(c *Call) {
+	if c.Op.A&proto.SubmitRuns == 0 {
+		return
+	}
+
+	for i := range x.items {
+		t := x.items[i].Task
+		if t.Number == 0 {
+			continue
+		}
+
+		r := x.ensureRun(t)
+		r.Begin(inputSum(x.items[i].Val, c.Op.Key))
+		if c.Op.A&proto.SubmitForks != 0 {
+			r.Fork(slices.Clone(c.Op.Key))
+		}
+		if c.Op.B != 0 && c.Ledger.Level() >= proto.LevelHistory {
+			r.SetRaisedVersion(c.Op.B)
+		}
+
+		x.addChild(t)
+		if !t.Generated && (x.retentions[t.Kind()].wasShort || slices.Contains(x.reusedIDs, t.ID)) {
+			r.SetEpochBase(x.queue.Now())
+		}
+	}
+}
+
+// raisedNumber returns the number of a single run that was submitted, by which its parent can wait for it.
+// It is 0 for a run in the archive, which has ended.
+func (x *Executor) raisedNumber(c *Call) uint64 {
+	if !x.ofRuns || c.Op.A&proto.SubmitRuns == 0 || len(x.items) != 1 {
+		return 0
+	}
+	if t := x.queue.Find(x.items[0].Spec.ID); t != nil {
+		return t.Number
+	}
+	return 0
+}
+
+// inputSum returns a checksum of a run's input and, for a fork, its journal.
+func inputSum(in string, journal []byte) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(in)) // never fails
+	_, _ = h.Write(journal)
+	return h.Sum64()
+}
