@@ -16,6 +16,8 @@ const (
 	rowsFile       = "rows.json"
 	growthFile     = "growth.txt"
 	largeMapFile   = "largemap.txt"
+	endedFile      = "ended.txt"
+	backlogFile    = "backlog.txt"
 	fleetFile      = "fleet.txt"
 	threeFleetFile = "fleet-three.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
@@ -43,6 +45,8 @@ func (m measurement) steps() []step {
 		{rowsFile, append([]string{".", "-json", "-n", strconv.Itoa(m.rounds), "-sides", allSides}, m.benchFlags...), []string{"-quick"}},
 		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}},
 		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}},
+		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}},
+		{backlogFile, []string{"./manyruns", "-run", "backlog"}, []string{"-backlog", "100"}},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000,2000"}, []string{"-nodes", "10", "-idle", "100ms"}},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}},
 	}

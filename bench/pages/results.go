@@ -52,6 +52,14 @@ var lineFormats = map[string][]string{
 		`^\| (\w+) \| (\d+) \| (?P<rate>\S+) \| (?P<cpu>\S+) \| (?P<wait>\S+) \| (?P<sync>\S+) \| (?P<memory>\S+) \|$`,
 		`^\| curve |^\|---`, // the head of the table
 	},
+	endedFile: {
+		`^(\d+) ended +(fill) +(?P<rate>\S+) runs/s; hub: peak (?P<peak>\S+) MiB, settled (?P<settled>\S+) MiB, directory (?P<disk>\S+) MiB$`,
+		`^(\d+) ended +(restart) +(?P<seconds>\S+) s; hub: settled (?P<settled>\S+) MiB; charges of the first order: (?P<charges>\d+)$`,
+	},
+	backlogFile: {
+		`^(\d+) orders +(raise) +(?P<seconds>\S+) s; hub: peak (?P<hub>\S+) MiB$`,
+		`^(\d+) orders +(work) +(?P<seconds>\S+) s; hub: peak (?P<hub>\S+) MiB; node: peak (?P<node>\S+) MiB; all have ended$`,
+	},
 	largeMapFile:   {`^([a-z ]+?) +(?P<seconds>\S+) s +(?P<rate>\S+) entries/s +peak MiB of hubs: \[(?P<memory>\d+)[ \]]`},
 	fleetFile:      fleetFormats,
 	threeFleetFile: fleetFormats,

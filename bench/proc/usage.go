@@ -32,3 +32,19 @@ func Resident(pid string) (float64, error) {
 	pages, err := strconv.ParseFloat(f[1], 64)
 	return pages * float64(os.Getpagesize()), err
 }
+
+// Anonymous returns the resident anonymous memory of a process in bytes. Unlike Resident, it leaves
+// out mapped files, which the kernel can drop.
+func Anonymous(pid int) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+
+	var kib float64
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	if _, err := fmt.Sscan(rest, &kib); err != nil {
+		return 0, fmt.Errorf("RssAnon of process %d: %w", pid, err)
+	}
+	return kib * 1024, nil
+}
