@@ -82,6 +82,19 @@ func execRows() []row {
 			},
 		},
 		{
+			Name:  "exec-durable-retained",
+			What:  "durable: 100 000 tasks with IDs, whose results are kept, first submit to last result (fsync)",
+			sides: []string{"distgear", "river"},
+			trial: taskTrial,
+			lines: []line{{value: "rate", Unit: "1/s", bar: bar{limit: 8, of: "river"}}},
+			size: func(quick bool) spec {
+				if quick {
+					return spec{Count: 300}
+				}
+				return spec{Count: 100_000}
+			},
+		},
+		{
 			Name:  "exec-durable-latency",
 			What:  "durable: submit to result, one task at a time on an idle system (fsync)",
 			sides: []string{"distgear", "asynq", "river"},

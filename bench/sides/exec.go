@@ -2,11 +2,13 @@ package sides
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -92,6 +94,8 @@ func execRole(sp spec) (*role, error) {
 		rl.Answers["run"] = func(string) (reply, error) { return proc.Tasks(sp, x.runBatch) }
 	case sp.Row == "exec-durable-latency":
 		rl.Answers["run"] = func(string) (reply, error) { return x.checkRuns(proc.Sequence(sp, 1, x.setTally, x.runRemote)) }
+	case sp.Row == "exec-durable-retained":
+		rl.Answers["run"] = func(string) (reply, error) { return x.checkRuns(x.burnDownRetained()) }
 	case sp.Row == "exec-durable-recovery":
 		rl.Answers["stick"] = func(string) (reply, error) { return reply{}, x.submitHeld() }
 		rl.Answers["ended"] = func(string) (reply, error) { return reply{}, x.awaitHeld() }
@@ -397,4 +401,87 @@ func (x *execSide) burnDown() (reply, error) {
 		}
 		return ctx.Err()
 	})
+}
+
+// submitters is how many goroutines submit tasks with IDs. Each Submit waits for the hub's disk.
+const submitters = 4096
+
+// retainedID returns the ID of task i. The IDs have no order, and no two are equal: the factor is odd.
+func retainedID(i int) string { return fmt.Sprintf("task-%016x", uint64(i)*0x9e3779b97f4a7c15) }
+
+// burnDownRetained is burnDown for tasks with IDs. The hub keeps the results only of such tasks.
+func (x *execSide) burnDownRetained() (reply, error) {
+	if err := x.awaitWorkers(); err != nil {
+		return reply{}, err
+	}
+	x.submitted += int64(x.sp.Count)
+
+	type future struct {
+		f    *executor.Future[int64]
+		task int
+	}
+	futures := make(chan future, x.sp.Count) // holds all futures: no submitter blocks
+	var tally proc.Tally
+
+	r, err := proc.BurnDown(x.sp, func(t proc.Tally) error {
+		tally = t
+		defer close(futures)
+
+		var next atomic.Int64
+		var wg sync.WaitGroup
+		failed := make(chan error, submitters) // one for each
+		for range submitters {
+			wg.Go(func() {
+				for i := int(next.Add(1)) - 1; i < x.sp.Count; i = int(next.Add(1)) - 1 {
+					f, err := executor.Submit(context.Background(), x.ex, x.noop, int64(i), executor.ID(retainedID(i)))
+					if err != nil {
+						failed <- err
+						return
+					}
+					futures <- future{f, i}
+				}
+			})
+		}
+		wg.Wait()
+		close(failed)
+		return <-failed
+	}, func(ctx context.Context) error {
+		for f := range futures {
+			if err := awaitTask(f.f, int64(f.task)); err != nil {
+				return err
+			}
+			tally.Ran(f.task)
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return r, err
+	}
+	return r, x.findRetained()
+}
+
+// findRetained checks that a new node finds a sample of the results at the hub.
+func (x *execSide) findRetained() (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+
+	cfg := gearConfig("finder")
+	cfg.Hub = x.sp.URL
+	n, err := distgear.Join(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, n.Leave(ctx)) }()
+
+	ex := executor.Config{Durable: true}.New(n, "bench")
+	for i := 0; i < x.sp.Count; i += max(x.sp.Count/100, 1) {
+		f, err := executor.Find[int64](ctx, ex, executor.TaskID(retainedID(i)))
+		if err == nil {
+			err = awaitTask(f, int64(i))
+		}
+		if err != nil {
+			return fmt.Errorf("the result of task %d is not kept: %w", i, err)
+		}
+	}
+	return nil
 }
