@@ -41,8 +41,14 @@ func (n *Node) startChild(c *wire.Command, r runs.ChildReceiver) (sent runs.Sent
 // Run implements runner.Task.
 func (c *childCommand) Run() {
 	defer c.detach()
-	spec := &durable.RunSpec{ID: c.Key, Kind: c.Kind, Input: c.Input, Trace: c.Trace}
+	spec := &durable.RunSpec{ID: wire.KeyOf(&c.Command), Kind: c.Kind, Input: c.Input, Trace: c.Trace}
 	out, err := c.node.serveChild(&c.Context, c.parent, spec, c.Flags&wire.Undo != 0, true)
+
+	// An earlier owner of the parent may have raised the child, so the step must not count as never run.
+	for errors.Is(err, errHubBusy) && c.receiver.IsResumed() && c.parent.Attached.Err() == nil {
+		time.Sleep(runs.PlacementRetry)
+		out, err = c.node.serveChild(&c.Context, c.parent, spec, c.Flags&wire.Undo != 0, true)
+	}
 
 	switch {
 	case c.parent.Attached.Err() != nil:

@@ -38,8 +38,8 @@ func (n *Node) initDurableRuns() {
 
 	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()
 	n.runs.Outcomes.SetDepositor(n.durableRuns)
-	n.runs.Audit = func(audit func(context.Context, runs.Finder)) {
-		n.durableRuns.Background(func(ctx context.Context) { audit(ctx, n.finder()) })
+	n.runs.Audit = func(audit func(context.Context, runs.FindFunc)) {
+		n.durableRuns.Background(func(ctx context.Context) { audit(ctx, n.finder().Find) })
 	}
 }
 

@@ -70,6 +70,7 @@ func (n *Node) Leave(ctx context.Context) error {
 
 	// Cancel whatever is still running.
 	n.runs.CancelAll()
+	n.runs.Outcomes.CancelRunning()
 	n.api.NotifyLeft()
 	if n.endpoint != nil {
 		n.endpoint.CancelRunning(func(*transport.Inbound) bool { return true })

@@ -11,8 +11,11 @@ import (
 // command goes to no node. The parent's node raises the child, or undoes it, and watches for its end. Doing
 // that again finds the same run, so a new owner of the parent needs no node's memory.
 
-// isChild reports whether a step is a child.
-func (d *drive) isChild(s *Step) bool { return s.Durable && d.host.StartChild != nil }
+// isChild reports whether a step is a child. An owner of an earlier release would ask a node about the step,
+// so while there may be one, the step is a command to a node as it was then.
+func (d *drive) isChild(s *Step) bool {
+	return s.Durable && d.host.StartChild != nil && (d.run.durable == nil || !d.run.durable.HasOlderPeers)
+}
 
 // startChild is sendAttempt for a child.
 func (d *drive) startChild(a *attempt) SentCommand {
@@ -46,6 +49,9 @@ func (a *attempt) Awaits(child uint64) {
 		a.run.durable.updateSuspendTimer()
 	}
 }
+
+// IsResumed implements ChildReceiver.
+func (a *attempt) IsResumed() bool { return a.run.durable != nil && !a.madeHere }
 
 // detachChildren stops watching the children, because this node no longer owns their parent. They go on.
 func (d *drive) detachChildren() {

@@ -106,7 +106,7 @@ func (t *OutcomeTable) Used() bool {
 func (t *OutcomeTable) Close(ctx context.Context) error {
 	patience, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()
-	for _, done := range t.cancelRunning() {
+	for _, done := range t.CancelRunning() {
 		select {
 		case <-done:
 		case <-patience.Done():
@@ -128,8 +128,8 @@ func (t *OutcomeTable) Close(ctx context.Context) error {
 	return t.depositor.Deposit(ctx, outcomes, complete)
 }
 
-// cancelRunning closes the table and cancels its commands. It returns channels that are closed at their ends.
-func (t *OutcomeTable) cancelRunning() (ends []<-chan struct{}) {
+// CancelRunning closes the table and cancels its commands. It returns channels that are closed at their ends.
+func (t *OutcomeTable) CancelRunning() (ends []<-chan struct{}) {
 	var cancels []func(error)
 
 	t.mu.Lock()

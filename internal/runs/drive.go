@@ -380,9 +380,7 @@ func (d *drive) applyEffects() {
 // the attempt is journaled first.
 func (d *drive) dispatch(i int) {
 	s, t := d.plan.Steps[i], &d.steps[i]
-	if s.MaxWait != 0 && t.wantedAt == 0 && d.durable != nil {
-		t.wantedAt = d.clusterNow().UnixNano()
-	}
+	d.beginQueue(i)
 	if d.replaying() || d.withheld && d.cancellable() {
 		t.waiting = true
 		return

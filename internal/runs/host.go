@@ -78,6 +78,9 @@ type ChildReceiver interface {
 
 	// Awaits says that nothing is left to do but to wait for the end of the run with a number.
 	Awaits(child uint64)
+
+	// IsResumed reports whether an earlier owner of the parent has made the attempt.
+	IsResumed() bool
 }
 
 // SentCommand identifies a command that was sent, so that it can be cancelled.

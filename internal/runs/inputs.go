@@ -22,6 +22,7 @@ const maxInputBuffer = 4 << 10
 
 // requestInput has a step's input computed, and the step dispatched afterwards.
 func (d *drive) requestInput(i int) {
+	d.beginQueue(i)
 	d.steps[i].waiting = true
 	if !d.replaying() {
 		d.toCompute = append(d.toCompute, i)

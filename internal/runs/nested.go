@@ -23,9 +23,15 @@ const (
 	auditNestedAt = 10_000
 	// auditNestedEvery is the pause between two such searches.
 	auditNestedEvery = time.Minute
+	// orphanRetention is how long a nested run is kept at least if its parent is not found. The parent may be
+	// in another cluster.
+	orphanRetention = 24 * time.Hour
 	// maxNested is the number of nested runs at which the registry refuses further ones.
 	maxNested = 250_000
 )
+
+// FindFunc is the type of Finder.Find.
+type FindFunc func(context.Context, record.RunID) (record.Run, error)
 
 // admitNested returns an error if there is no room for another nested run. It is called with mu held.
 func (g *Registry) admitNested() error {
@@ -42,7 +48,7 @@ func (g *Registry) admitNested() error {
 }
 
 // auditNested releases the nested runs whose outermost run has ended, or is gone.
-func (g *Registry) auditNested(ctx context.Context, f Finder) {
+func (g *Registry) auditNested(ctx context.Context, find FindFunc) {
 	byRoot := map[string][]string{}
 	g.mu.Lock()
 	for key := range g.nested {
@@ -52,7 +58,7 @@ func (g *Registry) auditNested(ctx context.Context, f Finder) {
 	g.mu.Unlock()
 
 	for root, keys := range byRoot {
-		rec, err := f.Find(ctx, record.RunID(root))
+		rec, err := find(ctx, record.RunID(root))
 		gone := errors.Is(err, fault.ErrNoRun)
 		if ctx.Err() != nil {
 			break
@@ -63,9 +69,11 @@ func (g *Registry) auditNested(ctx context.Context, f Finder) {
 
 		g.mu.Lock()
 		for _, key := range keys {
-			delete(g.nested, key)
+			if r := g.nested[key]; r != nil && (!gone || time.Since(time.Unix(0, r.started)) > orphanRetention) {
+				delete(g.nested, key)
+				g.evictedNested = g.evictedNested || gone
+			}
 		}
-		g.evictedNested = g.evictedNested || gone // the parent may be in another cluster
 		g.mu.Unlock()
 	}
 

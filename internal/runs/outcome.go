@@ -66,6 +66,7 @@ type runOutcomes struct {
 	id      string
 	epoch   uint64
 	ended   bool
+	asked   bool // a new owner has asked for an outcome, so a command of the earlier one may still come
 	seen    time.Time
 	queued  time.Time
 	entries outcomeEntries
@@ -147,6 +148,7 @@ func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner
 		r.epoch, r.ended = o.Epoch, false
 	}
 
+	r.asked = r.asked || o.Attach
 	e := r.entries.find(c.Key)
 	switch {
 	case e != nil && e.number == o.Number && !e.running():
@@ -198,6 +200,8 @@ func (t *OutcomeTable) touchRun(id string, now time.Time) *runOutcomes {
 		r = &runOutcomes{id: id}
 		t.runs[r.id] = r
 		t.enqueue(r, now)
+	} else if r.ended && now.Sub(r.seen) >= OutcomeRetention { // sweep has not come to it; its ID may be another run's now
+		r.epoch, r.ended = 0, false
 	}
 	r.seen = now
 	return r
@@ -263,7 +267,7 @@ func (t *OutcomeTable) sweep(now time.Time) {
 		r := t.queue[t.queueHead]
 		t.queue[t.queueHead] = nil
 		t.queueHead++
-		if r.entries.empty() && (many || now.Sub(r.seen) >= OutcomeRetention) {
+		if r.entries.empty() && (many && !r.asked || now.Sub(r.seen) >= OutcomeRetention) {
 			delete(t.runs, r.id)
 			continue
 		}

@@ -34,7 +34,7 @@ type Registry struct {
 
 	// Audit calls a function on another goroutine, with a context that ends when the node has left. It may
 	// be nil, and is set before the registry is used.
-	Audit func(func(context.Context, Finder))
+	Audit func(func(context.Context, FindFunc))
 
 	host     *Host
 	idPrefix string

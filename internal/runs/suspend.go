@@ -179,6 +179,8 @@ func (d *drive) collectWaits(release *journal.Release) (idle bool) {
 		case !t.waiting:
 		case !t.lacksWorker:
 			release.WakeAt(time.Unix(0, max(t.due, 1)))
+		case d.machine.State(i) == plan.Running && d.machine.Phase() != plan.Forward: // its next try gives up
+			return false
 		default:
 			waitFor(runlog.WaitWorker(s.Kind, s.Target.Labels))
 			if d.machine.State(i) == plan.Running {

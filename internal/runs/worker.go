@@ -37,6 +37,13 @@ func (d *drive) awaitWorker(i int, lacking bool, try func(int)) {
 	t.lacksWorker = lacking
 }
 
+// beginQueue records since when a step of a durable run wants a worker, unless that is known.
+func (d *drive) beginQueue(i int) {
+	if t := &d.steps[i]; d.plan.Steps[i].MaxWait != 0 && t.wantedAt == 0 && d.durable != nil {
+		t.wantedAt = d.clusterNow().UnixNano()
+	}
+}
+
 // queueEnd returns when a step stops waiting for a worker, by the cluster's clock. Zero means never.
 func (t *stepState) queueEnd(s *Step) time.Time {
 	if s.MaxWait == 0 {
@@ -108,11 +115,12 @@ func (d *drive) claimOutcome(a *attempt, unknown wire.Report) bool {
 		key = wire.UndoKey(key)
 	}
 
+	unwinds := d.run.durable.Unwind // the run has ended once, and the ledger has dropped its deposits then
 	d.host.ClaimOutcome(runlog.Attempt{Run: id, Key: key[len(id):], Number: a.number, Life: uint64(a.at.Life)}, func(deposited *wire.Report, complete bool) {
 		switch {
 		case deposited != nil:
 			a.Report(*deposited)
-		case complete || hasFlag(&unknown, fault.Deposited):
+		case !unwinds && (complete || hasFlag(&unknown, fault.Deposited)):
 			a.Report(fault.NeverRan(fmt.Errorf("%w: the command has never reached %s", fault.ErrNoNode, a.at.Node), fault.Refused))
 		default:
 			a.Report(unknown)

@@ -68,6 +68,9 @@ type Ledger interface {
 	// Serves reports whether a member that is alive handles a kind and has labels.
 	Serves(kind string, labels []string) bool
 
+	// HasOlderHandler reports whether a member that is alive handles a kind, and predates proto.LevelRetention.
+	HasOlderHandler(kind string) bool
+
 	// Knows returns whether a member has ever handled a kind, as the answer to proto.RunsKnowKind says it.
 	Knows(kind string) uint64
 }

@@ -29,6 +29,7 @@ type archiveState struct {
 	copies  map[*task]*runlog.Run // the tasks that this call has read from the archive, with their runs
 	leaving []archive.Record      // the tasks that this call has taken out of the queue
 	encoded []byte                // scratch: their data
+	forked  map[string][]byte     // the data of those that have forks, for which their children are kept
 }
 
 // The first bytes of the keys in an executor's table, apart from the archive's.
@@ -126,6 +127,10 @@ func (x *Executor) forgetEnded(t *task) {
 
 // readArchived returns a copy of the archived task with an ID, or nil. Its time may be over.
 func (x *Executor) readArchived(id string) *task {
+	if data, ok := x.forked[id]; ok {
+		return x.decodeArchived(id, data)
+	}
+
 	if x.archive == nil {
 		return nil
 	}
@@ -175,6 +180,13 @@ func (x *Executor) archiveTask(t *task) {
 	x.classify(&record, t)
 	x.leaving = append(x.leaving, record)
 	x.leftRuns = append(x.leftRuns, t.Number)
+
+	if r := x.runs[t.Number]; r != nil && len(r.Forks()) > 0 {
+		if x.forked == nil {
+			x.forked = map[string][]byte{}
+		}
+		x.forked[t.ID] = record.Data
+	}
 }
 
 // recheckAfter is how long the archive keeps a task whose own time is over before it asks again whether
@@ -222,7 +234,7 @@ func (x *Executor) archiveOverflow(c *Call) {
 	x.dropCopies()
 }
 
-// archiveLeaving adds x.leaving to the archive. Until then, those tasks cannot be found.
+// archiveLeaving adds x.leaving to the archive. Until then, only those in x.forked can be found.
 func (x *Executor) archiveLeaving(c *Call) {
 	if len(x.leaving) == 0 {
 		return
@@ -235,6 +247,7 @@ func (x *Executor) archiveLeaving(c *Call) {
 	}
 
 	clear(x.leaving)
+	x.forked = nil
 	x.leaving, x.leftRuns, x.encoded = x.leaving[:0], x.leftRuns[:0], x.encoded[:0]
 	if cap(x.encoded) > 1<<20 {
 		x.encoded = nil

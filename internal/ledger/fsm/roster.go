@@ -81,6 +81,9 @@ func (c *call) Knows(kind string) uint64 {
 // Serves implements Ledger.
 func (c *call) Serves(kind string, labels []string) bool { return c.roster.Serves(kind, labels) }
 
+// HasOlderHandler implements Ledger.
+func (c *call) HasOlderHandler(kind string) bool { return c.roster.HasOlderHandler(kind) }
+
 // appendRetentionFields appends the fields of a snapshot that came with proto.LevelRetention.
 func (s *State) appendRetentionFields(extension []byte) []byte {
 	if s.full {
@@ -99,7 +102,10 @@ func (s *State) appendRetentionFields(extension []byte) []byte {
 
 // applyRetentionFields applies those fields of a snapshot or of an EntryCluster.
 func (s *State) applyRetentionFields(extension []byte) {
-	kinds, _ := binenc.Field(extension, proto.TagKinds)
+	kinds, ofSnapshot := binenc.Field(extension, proto.TagKinds)
+	if ofSnapshot { // at the bound, the kinds of today's members must not displace these
+		clear(s.knownKinds)
+	}
 	for r := binenc.NewReader(kinds); len(r.Rest()) > 0; {
 		s.rememberKinds([]string{r.Text()})
 	}

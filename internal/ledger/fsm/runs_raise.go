@@ -67,7 +67,10 @@ func (x *Executor) beginRuns(c *Call) {
 		}
 
 		x.addChild(t)
-		if !t.Generated && (x.retentions[t.Kind()].wasShort || slices.Contains(x.reusedIDs, t.ID)) {
+
+		// An older owner would ignore the base, and workers would then refuse its commands.
+		mayBeRemembered := !t.Generated && (x.retentions[t.Kind()].wasShort || slices.Contains(x.reusedIDs, t.ID))
+		if mayBeRemembered && !c.Ledger.HasOlderHandler(t.Kind()) {
 			r.SetEpochBase(x.queue.Now())
 		}
 	}

@@ -151,7 +151,7 @@ func (x *Executor) isOver(c *Call, t *task, waits []string, children []uint64) b
 		if child == nil || child.State == taskqueue.Ended {
 			return true
 		}
-		x.ensureRun(child).SetAwaitedBy(t.Number)
+		x.ensureRun(child).AddWaiter(t.Number)
 	}
 	return false
 }
@@ -166,10 +166,7 @@ func (x *Executor) finishRun(t *task) {
 
 	x.endWaits(r)
 	x.dropDeposits(t, r)
-	if parent := r.AwaitedBy(); parent != 0 {
-		x.toWake = append(x.toWake, parent)
-		r.SetAwaitedBy(0)
-	}
+	x.toWake = r.TakeWaiters(x.toWake)
 
 	if !r.Unwound() { // otherwise they were reported at its first end
 		for _, s := range r.Untaken() {

@@ -1,6 +1,7 @@
 package runlog
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 
@@ -33,11 +34,26 @@ const EpochBits = 22
 // now, in ms. Workers remember a run's epoch for a while, and would refuse a new run with the same ID.
 func (r *Run) SetEpochBase(now int64) { r.ensureExtra().epochBase = uint64(now) << EpochBits }
 
-// SetAwaitedBy records the number of the run that is to wake when this one ends; 0: none.
-func (r *Run) SetAwaitedBy(parent uint64) { r.awaitedBy = parent }
+// AddWaiter records the number of a run that is to wake when this one ends. That is its parent, and rarely
+// also a fork of the parent.
+func (r *Run) AddWaiter(number uint64) {
+	if r.awaitedBy == 0 || r.awaitedBy == number {
+		r.awaitedBy = number
+	} else if m := r.ensureExtra(); !slices.Contains(m.alsoAwaitedBy, number) {
+		m.alsoAwaitedBy = append(m.alsoAwaitedBy, number)
+	}
+}
 
-// AwaitedBy returns the number that SetAwaitedBy has recorded.
-func (r *Run) AwaitedBy() uint64 { return r.awaitedBy }
+// TakeWaiters appends the numbers that AddWaiter has recorded to a list, and forgets them.
+func (r *Run) TakeWaiters(list []uint64) []uint64 {
+	if r.awaitedBy != 0 {
+		list, r.awaitedBy = append(list, r.awaitedBy), 0
+	}
+	if r.extra != nil {
+		list, r.extra.alsoAwaitedBy = append(list, r.extra.alsoAwaitedBy...), nil
+	}
+	return list
+}
 
 // AddFork records the ID of a run that continues this one, and may have to undo its children.
 func (r *Run) AddFork(id string) {
@@ -82,7 +98,13 @@ func (r *Run) extension() (b []byte) {
 		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
 	}
 	if r.awaitedBy != 0 {
-		b = binenc.AppendUintField(b, tagAwaitedBy, r.awaitedBy)
+		waiters := binary.AppendUvarint(nil, r.awaitedBy)
+		if r.extra != nil {
+			for _, number := range r.extra.alsoAwaitedBy {
+				waiters = binary.AppendUvarint(waiters, number)
+			}
+		}
+		b = binenc.AppendField(b, tagAwaitedBy, waiters)
 	}
 
 	var forks []byte
@@ -97,9 +119,14 @@ func (r *Run) extension() (b []byte) {
 
 func (r *Run) restoreExtension(extension []byte) {
 	fields := ParseLeaseFields(extension)
-	r.version, r.awaitedBy = uint32(fields.RaisedVersion), binenc.UintField(extension, tagAwaitedBy)
+	r.version = uint32(fields.RaisedVersion)
 	if fields.EpochBase != 0 {
 		r.ensureExtra().epochBase = fields.EpochBase
+	}
+
+	waiters, _ := binenc.Field(extension, tagAwaitedBy)
+	for x := binenc.NewReader(waiters); len(x.Rest()) > 0; {
+		r.AddWaiter(x.Uvarint())
 	}
 
 	forks, _ := binenc.Field(extension, tagForks)

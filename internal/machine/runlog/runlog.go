@@ -81,7 +81,7 @@ type Run struct {
 	version uint32    // see SetRaisedVersion
 	extra   *runExtra // nil for most runs
 
-	awaitedBy uint64 // see SetAwaitedBy
+	awaitedBy uint64 // see AddWaiter
 }
 
 // The flags of a Run.
@@ -107,6 +107,8 @@ type runExtra struct {
 	notes      []Note
 	epochBase  uint64   // see SetEpochBase
 	forks      []string // see AddFork
+
+	alsoAwaitedBy []uint64 // see AddWaiter
 }
 
 // Signal is a signal to a run.

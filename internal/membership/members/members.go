@@ -76,6 +76,9 @@ type Member struct {
 // Refused reports whether the member was refused instead of admitted; Reason says why.
 func (m *Member) Refused() bool { return m.State == Left && m.Reason != "" }
 
+// PredatesRetention reports whether the member is of a release that knows nothing of feature level 7.
+func (m *Member) PredatesRetention() bool { return m.Version == "0.1.0" || m.Version == "0.3.0" }
+
 // Handles reports whether the member handles a kind of command.
 func (m *Member) Handles(kind string) bool {
 	for _, k := range m.Kinds {

@@ -133,6 +133,16 @@ func (r *Roster) Serves(kind string, labels []string) bool {
 	return false
 }
 
+// HasOlderHandler reports whether a member that is alive handles a kind, and predates retention.
+func (r *Roster) HasOlderHandler(kind string) bool {
+	for _, c := range r.lives {
+		if c.Member.State == Alive && c.Member.PredatesRetention() && c.Member.Handles(kind) {
+			return true
+		}
+	}
+	return false
+}
+
 // Members returns all remembered sessions, sorted by incarnation.
 func (r *Roster) Members() []Member {
 	all := make([]Member, 0, len(r.lives))

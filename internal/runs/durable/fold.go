@@ -8,7 +8,6 @@ import (
 	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runs/journal"
 )
 
@@ -47,14 +46,11 @@ func (j *ledgerJournal) isFoldDue(unit []byte) bool {
 	return before > 0 && (doubles || after/step > before/step)
 }
 
-// cannotReadBundles reports whether a member is of a release that would park a run with a folded journal.
-func cannotReadBundles(m *members.Member) bool { return m.Version == "0.1.0" || m.Version == "0.3.0" }
-
 // fold folds the journal, if that gains enough and all possible owners can read the result. Only the
 // storeEntriesTask calls it.
 func (r *ownedRun) fold() {
 	c := r.client
-	if c.node.MembersHandling != nil && slices.ContainsFunc(c.node.MembersHandling(KindPrefix+r.granted.Kind), cannotReadBundles) {
+	if c.hasOlderPeers(r.granted.Kind) { // they would park a run with a folded journal
 		return
 	}
 

@@ -152,6 +152,9 @@ func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input 
 	if err != nil {
 		return err
 	}
+	if len(v.Summary) == 0 && len(v.Journal) > 0 && v.Reason != "" {
+		return fmt.Errorf("run %s was terminated before it was undone: %s", id, v.Reason)
+	}
 	var rec record.Run
 	if err := json.Unmarshal(v.Summary, &rec); len(v.Summary) > 0 && err == nil && rec.State == record.OK && len(rec.Plans) > 0 {
 		return fmt.Errorf("not all of run %s is undone", id)

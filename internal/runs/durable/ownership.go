@@ -159,6 +159,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 		r.granted.Signals = append(r.granted.Signals, journal.Signal(s))
 	}
 
+	r.granted.HasOlderPeers = c.hasOlderPeers(r.granted.Kind)
 	held := c.node.Hold() // before the run is in leases: Drain checks both
 	c.mu.Lock()
 	r.session = c.exec.Session()

@@ -147,3 +147,8 @@ func (c *Client) isLeaving() bool {
 	defer c.mu.Unlock()
 	return c.leaving
 }
+
+// hasOlderPeers reports whether a member that predates retention handles an event.
+func (c *Client) hasOlderPeers(kind string) bool {
+	return c.node.MembersHandling != nil && slices.ContainsFunc(c.node.MembersHandling(KindPrefix+kind), (*members.Member).PredatesRetention)
+}

@@ -71,6 +71,9 @@ type Lease struct {
 	// CanWaitInPlans says that the ledger wakes a run for a child or a worker, and keeps deposited outcomes.
 	CanWaitInPlans bool
 
+	// HasOlderPeers says that a node which predates waits in plans handles the event, and may own the run next.
+	HasOlderPeers bool
+
 	// EpochBase is added to Epoch in the run's commands: see runlog.Run.SetEpochBase.
 	EpochBase uint64
 
