@@ -9,12 +9,14 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
-// A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends.
+// A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends. A journal
+// fills in a cluster that is too old to fold it, and in a process that is alone at 131 MiB.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
 	t.Parallel()
 	for i, load := range []journalLoad{
@@ -24,11 +26,21 @@ func TestDurable_FullJournalIsCancelled(t *testing.T) {
 		{plans: 1, steps: 90, out: 60_000, rollback: true}, // 2 MB of results are outstanding
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
 	} {
-		t.Run(fmt.Sprintf("alone/%+v", load), func(t *testing.T) { load.fillAndCancel(t, geartest.Alone) })
-		if i == 1 || testkit.Whole() {
-			t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, testcluster.New) })
+		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, withoutFolding) })
+		if i == 1 {
+			load.in, load.out, load.plans = 900_000, 900_000, 90
+			t.Run(fmt.Sprintf("alone/%+v", load), func(t *testing.T) { load.fillAndCancel(t, geartest.Alone) })
 		}
 	}
+}
+
+func withoutFolding(t testing.TB, nodes geartest.Nodes) *geartest.Cluster {
+	nodes.Configure = func(c *distgear.Config) {
+		if c.Serve != "" {
+			c.MaxLevel = int(proto.LevelRetention - 1)
+		}
+	}
+	return testcluster.New(t, nodes)
 }
 
 // journalLoad describes a run that fills its journal.
@@ -84,8 +96,10 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 	await := func(state record.RunState) {
 		t.Helper()
 		testkit.Eventually(t, "the run is "+string(state), func() bool {
-			rec, err := n.FindRun(t.Context(), f.ID())
-			return err == nil && rec.State == state
+			for rec, err := range n.Runs(t.Context()) { // FindRun would read the journal each time
+				return err == nil && rec.State == state
+			}
+			return false
 		})
 	}
 	await(record.Parked)
