@@ -22,8 +22,9 @@ var (
 	// unless the error also wraps [ErrUnknown].
 	ErrLeft = fault.ErrLeft
 
-	// ErrOverloaded means that too many commands are in flight to the target, or that the hub's
-	// disk is full. The command never ran; try again later.
+	// ErrOverloaded means that too many commands are in flight to the target, that the hub's disk
+	// is full, or that the hub has no room to keep another durable run or task after its end. The
+	// command never ran; try again later.
 	ErrOverloaded = fault.ErrOverloaded
 
 	// ErrInvalid means that a plan, input or option is not valid. The command never ran.
@@ -46,7 +47,7 @@ var (
 	// never ran.
 	ErrConflict = fault.ErrConflict
 
-	// ErrNoRun means that no node remembers a run with the given ID.
+	// ErrNoRun means that neither a node nor the hub remembers a run with the given ID.
 	ErrNoRun = fault.ErrNoRun
 
 	// ErrRefused means that the hub, or a handler of [NodeJoin], refused to let the node join.

@@ -14,11 +14,13 @@ import (
 // first, the remaining work is cancelled and abandoned, and the error says how much there was.
 // Later calls wait for the first one and return nil, or the cause of their ctx if it ends first.
 //
-// In a cluster, other nodes take over this node's durable runs, and Leave does not wait for their children.
-// A step of a durable run that it has to cancel loses no attempt, and runs again if it is idempotent. A node that is alone keeps its
-// durable runs in memory, and they end with it. Leave then waits for those that have begun, even
-// through a [Run.Sleep] of any length, so pass a ctx with a deadline. It does not wait for delayed
-// raises or for runs that wait for a signal or an approval: these are lost.
+// In a cluster, other nodes take over this node's durable runs, and Leave does not wait for their
+// children. A step of a durable run that Leave has to cancel runs again without losing an attempt,
+// if it is idempotent or fails clean. Any other such step fails.
+//
+// A node that is alone keeps its durable runs in memory, and they end with it. Leave then waits for
+// those that have begun, even through a [Run.Sleep] of any length, so pass a ctx with a deadline. It
+// does not wait for delayed raises or for runs that wait for a signal or an approval: these are lost.
 func (n *Node) Leave(ctx context.Context) error {
 	n.mu.Lock()
 	if n.leaving {

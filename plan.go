@@ -146,6 +146,9 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 // Step adds the event to p as a step that runs once all steps in after are OK. The target handles
 // the event, and may in turn run plans in a cluster of its own; see [Plan.Via]. Undoing the step
 // rolls the event's run back, even if that run has finished.
+//
+// The run of a durable event is a child, which the hub keeps as long as its parent. Any other run is
+// only in the memory of its node, and is not undone after that node has restarted.
 func (e *Event[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out] {
 	s := e.newStep(p, on, after)
 	s.inner.Compare = inputComparer[In]{}

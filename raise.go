@@ -58,8 +58,9 @@ func ID(id string) RaiseOption { return idOption(id) }
 // A durable event is raised in the ledger, and Raise returns once it is stored there. The first
 // node that can handle it will. The handling nodes announce that an event is durable, so e itself
 // need not have Durable set. [ErrUnknown] means that the ledger has not answered: raise the event
-// again with the same [ID]. [ErrOverloaded] means that the hub has no room for the run. If n leaves a cluster, the run goes on, and the future's error wraps
-// both ErrUnknown and [ErrLeft]: use [Event.Find] on another node.
+// again with the same [ID]. [ErrOverloaded] means that the hub has no room for the run. If n leaves
+// a cluster, the run goes on, and the future's error wraps both ErrUnknown and [ErrLeft]: use
+// [Event.Find] on another node.
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
 	var o raiseOptions
 	for _, opt := range opts {

@@ -53,7 +53,7 @@ func (r *Run) Version() int { return r.inner.Version() }
 // decides; see [Node.ResolveUndo].
 //
 // A durable run whose plan only waits, for a child, a worker or the next attempt, is suspended as in
-// [Run.Sleep]. The error then wraps [ErrSuspended], and the handler must return at once. A plan of a durable
+// [Run.Sleep]. Do then returns an error, on which the handler must return at once. A plan of a durable
 // run may have 250,000 steps and 64 MiB of inputs; a larger one is invalid.
 func (r *Run) Do(ctx context.Context, p *Plan) error {
 	n := r.node

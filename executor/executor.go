@@ -64,7 +64,8 @@ import (
 
 // Errors that executors return.
 var (
-	// ErrFull means that the executor is at its Capacity. The task was not accepted.
+	// ErrFull means that the executor is at its Capacity, or has no room to keep another result for
+	// Retain. The task was not accepted.
 	ErrFull = tasks.ErrFull
 
 	// ErrShutdown means that the executor was shut down and did not accept the task. A task that
@@ -105,8 +106,9 @@ type Config struct {
 	// worker keeps working.
 	Sticky bool
 
-	// Retain is how long the result of a task with an ID is kept; zero means 1 min. At most
-	// 100 000 results are kept.
+	// Retain is how long the result of a task with an ID is kept; zero means 1 min. No result is
+	// forgotten early. With 2 000 000 results, an executor that is not durable treats a new ID as
+	// beyond Capacity. A durable one returns ErrFull when its hub has no room for more.
 	Retain time.Duration
 
 	// Grace is how long running tasks may continue after the context of their Work has ended,

@@ -17,7 +17,8 @@ import (
 type ScheduleID string
 
 // Missed is an option of [Every]. It sets the policy for due times at which no task could be
-// submitted, because no hub was running or no process had the executor open.
+// submitted, because no hub was running, no process had the executor open, or no worker offered
+// the action.
 type Missed string
 
 // The policies for missed times.

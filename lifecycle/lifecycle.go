@@ -44,7 +44,7 @@ import (
 const (
 	Accepted  = record.Accepted               // the ledger stored the run
 	Owned     = record.Owned                  // Node drives the run from now on, under Epoch
-	Suspended = record.Happening("suspended") // the run waits for a signal or a time, on no node
+	Suspended = record.Happening("suspended") // the run waits for a signal, a time, a child or a worker, on no node
 	OwnerGone = record.OwnerGone              // Node was lost; another node will own the run
 	Parked    = record.SetAside               // an operator must decide; Text says why
 	Stuck     = record.BeginStuck             // Step's undo, or Step after the pivot, needs an operator

@@ -11,9 +11,10 @@
 // Schedules are stored in the ledger, and survive the loss of nodes and hubs as runs do. If the
 // node is alone, they end with the process.
 //
-// A schedule advances while the cluster has a node that raises or handles durable events. Those
-// nodes compute the due times, each from its host's time zone database or the one embedded in the
-// program. If a node cannot compute a time or does not answer, another is asked.
+// A schedule advances while a node handles its event; other times count as [Missed]. The nodes that
+// raise or handle durable events compute the due times, each from its host's time zone database or
+// the one embedded in the program. If a node cannot compute a time or does not answer, another is
+// asked.
 //
 // # Clock changes
 //
@@ -51,7 +52,7 @@ import (
 var ErrNoSchedule = durable.ErrNoSchedule
 
 // Missed is the policy for due times at which the event could not be raised, because no hub was
-// running or no node could compute the times.
+// running, no node could compute the times, or no node handled the event.
 type Missed string
 
 // The policies for missed times. CatchUp is the default.

@@ -9,8 +9,8 @@
 //	err = j.Check(t.Context(), orders.Handler)          // nil, or a *Difference
 //
 // The journal of an ended run covers all that the earlier version did: a handler that passes with
-// it could have resumed the run at any point. The ledger keeps such a journal for a day if it has
-// at most 32 KiB.
+// it could have resumed the run at any point. The ledger keeps such a journal as long as
+// [distgear.Event.Retain] says, a day by default.
 //
 // # Guarantees
 //
