@@ -1,4 +1,4 @@
-# In the root of the repository: docker build -f deploy/Dockerfile -t distgear:0.3.0 .
+# In the root of the repository: docker build -f deploy/Dockerfile -t distgear:0.4.0 .
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
