@@ -308,7 +308,7 @@ func (w *world) handleRelease(o *owner, release *journal.Release) {
 
 // handleSuspend arranges a new lease for when the run's wait ends.
 func (w *world) handleSuspend(o *owner, release *journal.Release) {
-	if w.hub.Suspend(release.Signals) || release.Until.IsZero() && len(release.Signals) == 0 {
+	if w.hub.Suspend(release.Signals, release.KnowsCancel) || release.Until.IsZero() && len(release.Signals) == 0 {
 		w.enqueue("", w.grantLease)
 		return
 	}

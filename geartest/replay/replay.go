@@ -75,7 +75,7 @@ func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, e
 		return nil, err
 	}
 	if v.State == taskqueue.Ended && len(v.Journal) == 0 {
-		return nil, fmt.Errorf("%w: run %s has ended, and its journal was large, or never begun, so that none is kept: record one that waits, or while it goes on", distgear.ErrInvalid, id)
+		return nil, fmt.Errorf("%w: run %s has no journal: it never began, or was large and has ended below feature level 7", distgear.ErrInvalid, id)
 	}
 
 	j := &Journal{Event: v.Kind, Run: id, Input: v.Input}

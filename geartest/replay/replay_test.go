@@ -106,7 +106,7 @@ func recordBoth(t *testing.T) (waits, ended *replay.Journal) {
 	return waits, ended
 }
 
-// TestRecord_NotKept: what the ledger has not, or not any more, is an error that says so.
+// TestRecord_NotKept: a journal is kept whatever its size, and what the ledger has not is an error that says so.
 func TestRecord_NotKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{large, copied} }}).Here()
@@ -117,8 +117,18 @@ func TestRecord_NotKept(t *testing.T) {
 		if _, err := f.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := replay.Record(t.Context(), n, f.ID()); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "has ended") {
+		if _, err := replay.Record(t.Context(), n, f.ID()); err != nil {
 			t.Errorf("of a run that has ended, with a large journal: %v", err)
+		}
+
+		if f, err = large.Raise(t.Context(), n, "", distgear.Delay(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.TerminateRun(t.Context(), f.ID(), "not wanted"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := replay.Record(t.Context(), n, f.ID()); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "never began") {
+			t.Errorf("of a run that never began: %v", err)
 		}
 		if _, err := replay.Record(t.Context(), n, "nobody"); !errors.Is(err, distgear.ErrNoRun) {
 			t.Errorf("of no run: %v", err)

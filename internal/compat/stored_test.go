@@ -33,6 +33,7 @@ func TestStored(t *testing.T) {
 		if t.Run("fill", func(t *testing.T) {
 			w := open(t, dir, true)
 			fillSpace(t, w.node, "space in the snapshot")
+			fillRetention(t, w.node)
 			fill(t, w)
 			fillSpace(t, w.node, "space in the log")
 		}) {
@@ -70,6 +71,9 @@ func TestStored(t *testing.T) {
 			if filepath.Base(file) >= "format-5.tgz" {
 				checkSpace(t, w.node, "space in the snapshot")
 				checkSpace(t, w.node, "space in the log")
+			}
+			if filepath.Base(file) >= "format-9.tgz" {
+				checkRetention(t, w.node)
 			}
 			check(t, w)
 		})
