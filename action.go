@@ -75,6 +75,8 @@ type Did[In, Out any] struct {
 // Kind returns a.Name. It implements [Handler].
 func (a *Action[In, Out]) Kind() string { return a.Name }
 
+func (a *Action[In, Out]) idempotent() bool { return a.Idempotent }
+
 // validate checks the fields of an action that a node is to handle.
 func (a *Action[In, Out]) validate() error {
 	if a.Do == nil {

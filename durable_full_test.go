@@ -9,7 +9,6 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -37,7 +36,7 @@ func TestDurable_FullJournalIsCancelled(t *testing.T) {
 func withoutFolding(t testing.TB, nodes geartest.Nodes) *geartest.Cluster {
 	nodes.Configure = func(c *distgear.Config) {
 		if c.Serve != "" {
-			c.MaxLevel = int(proto.LevelRetention - 1)
+			c.MaxLevel = 6 // before retention
 		}
 	}
 	return testcluster.New(t, nodes)

@@ -26,6 +26,7 @@ func (n *Node) newExecution() nodeapi.Execution {
 		Release:       n.active.Done,
 		AnnounceKinds: n.announceKinds,
 		CheckHandler:  checkAction,
+		IsIdempotent:  isIdempotent,
 		Serve:         n.serveTask,
 		FailureReport: func(c *runner.Context, err error) wire.Report { return fault.FailureReport(c.Cancelled(), err) },
 		ReportError:   func(r wire.Report, node, kind string) error { return reportError(r, cluster.NodeName(node), kind) },
@@ -48,6 +49,11 @@ func checkAction(h any) error {
 		return fmt.Errorf("%q is an event: tasks are actions", e.event().Kind())
 	}
 	return checkHandler(h.(Handler)) //nolint:forcetypeassert // callers pass only Handlers
+}
+
+func isIdempotent(h any) bool {
+	a, ok := h.(interface{ idempotent() bool })
+	return ok && a.idempotent()
 }
 
 // serveTask runs the command of a task. The action gets ctx, which is derived from c.

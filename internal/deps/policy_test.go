@@ -28,6 +28,7 @@ var policy = []importRule{
 	{path: "internal/durations", pure: true},
 	{path: "internal/bytesize", pure: true},
 	{path: "internal/binenc", pure: true},
+	{path: "internal/bounds", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/spelling", pure: true},
 	{path: "internal/address"},
@@ -53,15 +54,17 @@ var policy = []importRule{
 	// What machines keep on disk. The engine that does the I/O is handed in.
 	{path: "internal/machine/table", pure: true, may: "internal/binenc"},
 	{path: "internal/machine/table/tabletest", may: "internal/machine/table"}, // for tests
+	// Records that no longer change, compressed.
+	{path: "internal/machine/archive", pure: true, may: "internal/binenc internal/machine/table github.com/klauspost/compress/zstd"},
 	// Machines write and read their own snapshots.
 	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/table"},
 	{path: "internal/testkit/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
-	{path: "internal/machine/taskqueue", pure: true, may: "internal/binenc internal/machine"},
+	{path: "internal/machine/taskqueue", pure: true, may: "internal/bounds internal/binenc internal/machine"},
 	// The same for tuple spaces.
 	{path: "internal/machine/tuples", pure: true, may: "internal/binenc internal/machine"},
 	// A durable run is a task with a journal.
-	{path: "internal/machine/runlog", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
+	{path: "internal/machine/runlog", pure: true, may: "internal/bounds internal/binenc internal/machine internal/machine/taskqueue"},
 	// The node's side of the lock machine.
 	{path: "internal/objects/lockcache", pure: true, may: "internal/machine"},
 	{path: "internal/membership/members", pure: true},
@@ -138,7 +141,7 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/bounds internal/machine/archive internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
@@ -164,17 +167,17 @@ var policy = []importRule{
 	// Records hold the outcomes of commands.
 	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/durations internal/transport/wire"},
 	// Leases runs from the ledger and appends their journals.
-	{path: "internal/runs/durable", may: "internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
+	{path: "internal/runs/durable", may: "internal/bounds internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
 	{path: "internal/tasks", may: "internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: "internal/program/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
@@ -331,7 +334,11 @@ func own(pkg string) bool {
 	return first == "bench" || first == "tools"
 }
 
-func isPure(pkg string) bool { r, ok := ruleFor(pkg); return ok && r.pure }
+// isPure reports whether a pure package may import pkg. The compressor is a function of its input.
+func isPure(pkg string) bool {
+	r, ok := ruleFor(pkg)
+	return ok && r.pure || pkg == "github.com/klauspost/compress/zstd"
+}
 
 // above reports whether a comes later in the policy than b.
 func above(a, b string) bool {

@@ -21,6 +21,9 @@ type Execution struct {
 	// CheckHandler returns an error if h is not a valid action.
 	CheckHandler func(h any) error
 
+	// IsIdempotent reports whether h is an action that may run twice.
+	IsIdempotent func(h any) bool
+
 	// Serve runs a command with h, wrapped like the node's own handlers. The handler gets ctx,
 	// which is derived from c.
 	Serve func(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string) wire.Report

@@ -31,6 +31,8 @@ const (
 	cancelSpread = 500 * time.Millisecond
 )
 
+func leastDelay() time.Duration { return bounds.Of(suspendDelay, 50*time.Millisecond) }
+
 // isWaiting reports whether the handler is blocked in calls that may let the run be suspended.
 func (ds *durableState) isWaiting() bool {
 	if ds.stopErr != nil || ds.released || ds.busy > 0 {
@@ -46,7 +48,7 @@ func (ds *durableState) isWaiting() bool {
 func (ds *durableState) updateSuspendTimer() {
 	switch waiting := ds.isWaiting(); {
 	case waiting && ds.suspendTimer == nil:
-		ds.suspendTimer = time.AfterFunc(suspendDelay, ds.suspend)
+		ds.suspendTimer = time.AfterFunc(leastDelay(), ds.suspend)
 	case !waiting && ds.suspendTimer != nil:
 		ds.suspendTimer.Stop()
 		ds.suspendTimer = nil
@@ -77,9 +79,9 @@ func (ds *durableState) suspend() {
 }
 
 func (ds *durableState) suspendIfIdle(contextEnded bool) {
-	delay := suspendDelay
+	delay := leastDelay()
 	if ds.blocked > 0 {
-		delay += suspendDelay * time.Duration(ds.journalBytes/bounds.Of(replayedPerDelay, 8<<10))
+		delay += leastDelay() * time.Duration(ds.journalBytes/bounds.Of(replayedPerDelay, 8<<10))
 	}
 	if rest := delay - time.Since(ds.lastActive); rest > 0 {
 		ds.suspendTimer = time.AfterFunc(rest, ds.suspend)

@@ -70,10 +70,10 @@ func (d *drive) retryUndoPlacement(i int, err error, lacking bool) {
 	switch {
 	case d.replaying(): // a later record has the result
 		t.waiting = true
-	case d.machine.State(i) == plan.Stuck:
-		d.handleUndoFailure(i, err, nil)
 	case d.waitsForWorker(d.plan.Steps[i], err):
 		d.awaitWorker(i, lacking, d.dispatchUndo)
+	case d.machine.State(i) == plan.Stuck:
+		d.handleUndoFailure(i, err, nil)
 	case !d.graceExpired(t):
 		d.retryAfter(i, PlacementRetry, d.dispatchUndo)
 	default:

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/fault"
@@ -51,6 +52,8 @@ type durableAttempt struct {
 	holder   *durableWorker
 	lease    taskqueue.Lease
 	fetching bool // its large input has not arrived, so the worker does not have it yet
+
+	stopAsked atomic.Bool // by the ledger
 }
 
 // reportList holds encoded reports that travel as one operation.
@@ -290,6 +293,10 @@ func (q *ledgerQueue) handleRecall(code taskqueue.Code, b []byte) error {
 	var kept []byte
 	for _, l := range ls {
 		a := q.leases[l.Number]
+		if a != nil && a.lease == l && code == taskqueue.StopTask {
+			a.stopAsked.Store(true)
+		}
+
 		switch {
 		case a == nil || a.lease != l: // its report is on its way
 		case code == taskqueue.StopTask && a.holder.w.Withdraw(&a.Attempt): // it did not start
@@ -329,11 +336,20 @@ func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	}
 
 	r := q.ledgerReport(l, rep)
-	if isGivenBack(rep) {
+	if isGivenBack(rep) || a.wasCutByStop(rep) {
 		a.queueReport(nil)
 		return
 	}
 	a.queueReport(&r)
+}
+
+// wasCutByStop reports whether an attempt that may be repeated has failed only because its worker stops. That
+// happens at each deploy, so it costs no attempt.
+func (a *durableAttempt) wasCutByStop(rep *wire.Report) bool {
+	if rep.Error == nil || rep.Error.Flags&fault.Cancelled == 0 || !a.holder.isClosed() || a.stopAsked.Load() {
+		return false
+	}
+	return rep.Outcome == wire.NeverRan || rep.Outcome == wire.Clean || a.holder.q.node.IsIdempotent(a.holder.w.actions[a.Kind])
 }
 
 // storeResult stores a large result in the background and then queues its report. Until then the

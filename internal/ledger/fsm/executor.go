@@ -289,7 +289,7 @@ func (x *Executor) submit(c *Call) {
 
 // noRoomReason explains the refusal of a new ID.
 const noRoomReason = "the hub has no room to keep further runs and tasks for their time after they have ended: " +
-	"give it more disk, or memory if it has no directory; raise its --retain-size if that is set; or shorten Retain"
+	"give it more disk, or memory if it has no directory, or raise its --retain-size if that is set; a shorter Retain prevents this"
 
 // countAdmitted returns how many of the submitted tasks come before the first that is refused for lack of room.
 // Tasks that are known need no room, and a child is part of a run that was accepted.

@@ -54,7 +54,7 @@ func (m *Machine[V]) taskLeftBatch(out *Out[V], b *batch[V]) {
 	b.watchers, b.endedAt = nil, m.now
 
 	m.endedBatches = append(m.endedBatches, endedBatch{b.name, m.now})
-	if len(m.endedBatches) > m.limits.maxRetained() {
+	if !m.keepsAll && len(m.endedBatches) > m.limits.maxRetained() {
 		m.forgetOldestBatch()
 	}
 }

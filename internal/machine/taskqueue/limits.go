@@ -18,7 +18,7 @@ type Limits struct {
 	KeyRateCost int64 // as RateCost, of KeyRate
 	Sticky      bool  // tasks of a key go to the worker that had the last one, while it works
 	Retain      int64 // how long results are kept, ms; 0: 60 000
-	MaxRetained int   // ended tasks in memory, and ended batches: see retention.go; 0: 100 000
+	MaxRetained int   // ended tasks in memory: see retention.go; 0: 100 000
 	MaxLosses   int   // workers that may be lost with a task before it is parked; 0: 3
 }
 

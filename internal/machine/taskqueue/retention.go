@@ -26,7 +26,7 @@ type Keeper[V any] interface {
 }
 
 const (
-	// maxKeptInMemory is how many ended tasks a machine without an archive keeps.
+	// maxKeptInMemory is how many ended batches a machine keeps, and how many ended tasks if it has no archive.
 	maxKeptInMemory = 2_000_000
 
 	// maxEndedBytes is the Weight of the ended tasks beyond which the oldest go to the archive.
@@ -60,6 +60,15 @@ func (m *Machine[V]) weight(t *Task[V]) int {
 // canKeepAnother reports whether the machine could keep one more task with an ID after its end.
 func (m *Machine[V]) canKeepAnother() bool {
 	return !m.keepsAll || m.keeper != nil || m.counts[Ended] < bounds.Of(maxKeptInMemory, 8)
+}
+
+// canKeepBatch reports whether the machine could keep a batch after its end. No archive takes batches.
+func (m *Machine[V]) canKeepBatch(name string) bool {
+	if !m.keepsAll || len(m.endedBatches) < bounds.Of(maxKeptInMemory, 8) {
+		return true
+	}
+	b := m.batches[name]
+	return b != nil && b.pending > 0
 }
 
 // findAnywhere returns the task with an ID, from the archive if the machine does not have it.

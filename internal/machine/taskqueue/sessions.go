@@ -89,7 +89,9 @@ func (m *Machine[V]) RemoveWorker(out *Out[V], worker machine.Session, node stri
 func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) {
 	m.dropSubmissionsOf(out, s)
 	m.unwatchBatchesOf(s)
-	m.removeWorker(out, s, true, node)
+
+	// A worker that has taken back its offer was stopping in order, so no task has killed it.
+	m.removeWorker(out, s, !m.keepsAll || !m.dispatch.isStopping(s), node)
 }
 
 // removeWorker removes a worker, if the session is one. died says that one of its tasks may have

@@ -34,7 +34,7 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 		if err := it.Spec.validate(m.longestID()); err != nil {
 			out.refuse(who, it.Spec.ID, err)
 		} else if !m.joinKnown(out, who, opts, m.findKnown(it.Spec.ID, it.Unarchived), it.Spec.Kind) {
-			if !m.hasRoomFor(it.Spec.ID) {
+			if !m.hasRoomFor(it.Spec.ID, it.Spec.Batch) {
 				break
 			}
 			m.prepare(it)
@@ -52,8 +52,11 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 	return n, waits
 }
 
-func (m *Machine[V]) hasRoomFor(id string) bool {
-	return (m.limits.Capacity == 0 || m.Unfinished() < m.limits.Capacity) && (id == "" || m.canKeepAnother())
+func (m *Machine[V]) hasRoomFor(id, batch string) bool {
+	if m.limits.Capacity != 0 && m.Unfinished() >= m.limits.Capacity {
+		return false
+	}
+	return (id == "" || m.canKeepAnother()) && (batch == "" || m.canKeepBatch(batch))
 }
 
 // findKnown returns the task that has a submitted ID already; nil: there is none.
@@ -208,7 +211,7 @@ func (m *Machine[V]) admit(out *Out[V], s *submission[V]) bool {
 	for len(s.tasks) > 0 {
 		t := s.tasks[0]
 		known := m.joinKnown(out, s.who, s.opts, m.findKnown(t.ID, false), t.Kind())
-		if !known && !m.hasRoomFor(t.ID) {
+		if !known && !m.hasRoomFor(t.ID, t.Batch()) {
 			return false
 		}
 

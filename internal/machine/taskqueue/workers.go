@@ -325,6 +325,12 @@ func (d *dispatcher[V]) findWorker(s machine.Session) (known, quiet bool) {
 	return w != nil, w != nil && w.quiet
 }
 
+// isStopping reports whether a session is a worker that offers no slots any more.
+func (d *dispatcher[V]) isStopping(s machine.Session) bool {
+	w := d.workers[s]
+	return w != nil && w.offer.Slots <= 0
+}
+
 // setQuiet records whether a worker is quiet. A quiet worker keeps its tasks and gets no others.
 func (d *dispatcher[V]) setQuiet(s machine.Session, quiet bool) {
 	if w := d.workers[s]; w != nil && w.quiet != quiet {

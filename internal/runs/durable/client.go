@@ -66,8 +66,6 @@ const (
 	// maxOwnedRuns is how many runs a node owns at once, apart from those of events that it withholds:
 	// see slots.go. Runs that wait have no owner.
 	maxOwnedRuns = 10_000
-	// maxOwnedBytes is the approximate limit for the total size of their inputs.
-	maxOwnedBytes = 256 << 20
 	// maxRetained is how many ended runs the ledger keeps in memory. The others are in its archive.
 	maxRetained = 10_000
 )

@@ -159,8 +159,14 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 
 // noRoomError returns the error for a run that the hub has refused with a reason.
 func noRoomError(id string, reason []byte) error {
-	return fmt.Errorf("%w: run %s was not raised: %s", fault.ErrOverloaded, id, reason)
+	return &fullHubError{fmt.Sprintf("distgear: run %s was not raised: %s", id, reason)}
 }
+
+// fullHubError is fault.ErrOverloaded without its text, which names another cause.
+type fullHubError struct{ text string }
+
+func (e *fullHubError) Error() string { return e.text }
+func (e *fullHubError) Unwrap() error { return fault.ErrOverloaded }
 
 // userError converts an error of package ledger about a run into the one that users see.
 func userError(id string, err error) error {

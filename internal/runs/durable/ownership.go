@@ -51,7 +51,7 @@ func (c *Client) OfferEvents(events []runlog.Retention) {
 
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
-	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Bytes: maxOwnedBytes}
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots()}
 	if c.leaving { // matches no event; the node keeps its leases until it releases them
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
