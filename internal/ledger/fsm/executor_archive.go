@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -195,7 +196,10 @@ const recheckAfter = 6 * 3_600_000
 
 // classify sets the fields by which the archive files a task.
 func (x *Executor) classify(r *archive.Record, t *task) {
-	r.Until, r.Marks, r.Dispensable = x.keptUntil(t), stateMark(t.StateName()), t.Generated
+	r.Until, r.Marks, r.Dispensable = x.keptUntil(t), stateMark(t.StateName())|kindMarks(t.Kind()), t.Generated
+	if t.Outcome == taskqueue.OK && t.IsNotOK() {
+		r.Marks |= undoneMark
+	}
 	if r.Dependent = x.mayBeNeeded(t); !r.Dependent {
 		return
 	}
@@ -220,11 +224,26 @@ func stateMark(state string) uint64 {
 	case "late":
 		return late
 	case taskqueue.NotOK:
-		return failed | cancelled | late
+		return failed | cancelled | late | undoneMark
 	case "", "ended":
 		return ok | failed | cancelled | late
 	}
 	return 0
+}
+
+// undoneMark is the archive's mark for a task that matches both "ok" and taskqueue.NotOK.
+const undoneMark = 16
+
+// kindMarks returns the archive's marks for a kind, and none for "". They are a Bloom filter in the upper 56
+// bits, so that a list of a rare kind reads few blocks. They are stored.
+func kindMarks(kind string) (marks uint64) {
+	if kind == "" {
+		return 0
+	}
+	for hash, i := crc32.ChecksumIEEE([]byte(kind)), 0; i < 3; hash, i = hash/56, i+1 {
+		marks |= 1 << (8 + hash%56)
+	}
+	return marks
 }
 
 // archiveOverflow ends a call: it moves the tasks that do not belong into memory to the archive.
@@ -338,15 +357,16 @@ func (x *Executor) appendArchived(page []proto.TaskState, q proto.Query, node fu
 
 	// isKept may read other blocks, so the records are collected first.
 	var found []*task
-	for at, r := range x.archive.Newest(after, stateMark(q.State)) {
+	places := map[*task]archive.Position{}
+	for at, r := range x.archive.NewestWith(after, stateMark(q.State), kindMarks(q.Kind)) {
 		if len(page)+len(found) >= q.Limit || room <= 0 || looks == 0 {
-			next = proto.ArchiveCursor + strconv.FormatUint(after.Block, 10) + "." + strconv.Itoa(after.Place)
+			next = proto.ArchiveCursor + formatPosition(after)
 			break
 		}
 
 		after, looks = at, looks-1
 		if t := x.decodeArchived(r.ID, r.Data); taskqueue.Matches(&filter, t) {
-			found, room = append(found, t), room-512-len(t.ID)
+			found, places[t], room = append(found, t), at, room-512-len(t.ID)
 		} else {
 			delete(x.copies, t)
 		}
@@ -354,9 +374,13 @@ func (x *Executor) appendArchived(page []proto.TaskState, q proto.Query, node fu
 
 	for _, t := range slices.DeleteFunc(found, func(t *task) bool { return !x.isKept(t) }) {
 		st := proto.NewTaskState(t, node)
-		st.History = nil
+		st.History, st.Archived = nil, formatPosition(places[t])
 		x.describeRun(&st, t)
 		page = append(page, st)
 	}
 	return page, next
+}
+
+func formatPosition(at archive.Position) string {
+	return strconv.FormatUint(at.Block, 10) + "." + strconv.Itoa(at.Place)
 }

@@ -45,7 +45,11 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 // listTasks returns a page of the tasks in the queue, and then of those in the archive.
 func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (sts []proto.TaskState, next string) {
 	if !strings.HasPrefix(q.After, proto.ArchiveCursor) {
-		sts, next = proto.LatestTasks(x.queue, q, node)
+		filter := q.Filter()
+		if q.State == proto.StuckRuns {
+			filter.State, filter.Keep = "delayed", func(number uint64) bool { return x.waitsFor(number, runlog.WaitDecision) }
+		}
+		sts, next = proto.LatestMatching(x.queue, filter, q, node)
 		for i := range sts {
 			x.describeRun(&sts[i], x.queue.Find(sts[i].ID))
 		}

@@ -66,7 +66,7 @@ func (s *State) summarize(p *proto.Page, q proto.Query) {
 	for _, o := range s.largest(proto.KindExecutor, q.Executor) {
 		x := s.executorState(o.name, o.stateMachine.(*executor))
 		if o.name != q.Executor { // the answer must fit into one message
-			x.Unserved, x.Backlogs = nil, x.Backlogs[:min(len(x.Backlogs), 1)]
+			x.Unserved, x.Backlogs = x.Unserved[:min(len(x.Unserved), 1)], x.Backlogs[:min(len(x.Backlogs), 1)]
 		}
 		p.Executors = append(p.Executors, x)
 	}

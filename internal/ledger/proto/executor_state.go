@@ -72,7 +72,8 @@ type TaskState struct {
 	Done       int64             `json:"done,omitempty"` // progress: so much of Goal
 	Goal       int64             `json:"goal,omitempty"`
 	History    []AttemptState    `json:"history,omitempty"`
-	Stuck      bool              `json:"stuck,omitempty"` // a run without an owner that has a stuck step
+	Stuck      bool              `json:"stuck,omitempty"`    // a run without an owner that has a stuck step
+	Archived   string            `json:"archived,omitempty"` // in a list: its place in the archive, which follows ArchiveCursor
 
 	// These are there if the query has an ID.
 	Val     []byte `json:"val,omitempty"`     // the result if State is "ok", else the input
@@ -147,14 +148,22 @@ func (q *Query) Filter() taskqueue.Filter {
 	return taskqueue.Filter{State: q.State, Kind: q.Kind, Key: q.Key, Prefix: q.Prefix}
 }
 
+// StuckRuns is the Query.State for the runs that have TaskState.Stuck. Older hubs find none, and have none.
+const StuckRuns = "stuck"
+
 // ArchiveCursor begins the Page.Next of a list of tasks once the list has reached the archive. Archived tasks follow all
 // others, the one that ended last first. A task that is archived while the list is read may be in it twice.
 const ArchiveCursor = "archive "
 
 // LatestTasks returns the tasks that a query asks for, the newest first, and Page.Next.
 func LatestTasks[V any](m *taskqueue.Machine[V], q Query, nodeOf func(machine.Session) string) (sts []TaskState, next string) {
+	return LatestMatching(m, q.Filter(), q, nodeOf)
+}
+
+// LatestMatching is LatestTasks with f in place of the query's filter.
+func LatestMatching[V any](m *taskqueue.Machine[V], f taskqueue.Filter, q Query, nodeOf func(machine.Session) string) (sts []TaskState, next string) {
 	after, _ := strconv.ParseUint(q.After, 10, 64) // 0: from the newest
-	tasks, more := m.PageNewestFirst(q.Filter(), after, q.Limit)
+	tasks, more := m.PageNewestFirst(f, after, q.Limit)
 
 	size := 0
 	for _, t := range tasks {

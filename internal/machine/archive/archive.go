@@ -224,6 +224,11 @@ type Position struct {
 // Newest yields the records after a position, the one that was added last first. It leaves out blocks
 // without any of the marks. The loop must not change the archive.
 func (a *Archive) Newest(after Position, marks uint64) iter.Seq2[Position, Record] {
+	return a.NewestWith(after, marks, 0)
+}
+
+// NewestWith is Newest, and also leaves out the blocks that lack one of the required marks.
+func (a *Archive) NewestWith(after Position, marks, required uint64) iter.Seq2[Position, Record] {
 	from := ""
 	if after.Block != 0 {
 		from = table.NumberKey(^after.Block)
@@ -231,7 +236,7 @@ func (a *Archive) Newest(after Position, marks uint64) iter.Seq2[Position, Recor
 
 	return func(yield func(Position, Record) bool) {
 		for key, value := range withPrefix(a.table, keyDescription, from) {
-			if parseDescription(value).marks&marks == 0 {
+			if has := parseDescription(value).marks; has&marks == 0 || has&required != required {
 				continue
 			}
 

@@ -175,17 +175,27 @@ type Filter struct {
 	Kind   string
 	Key    string
 	Prefix string // of the ID
+
+	Keep func(number uint64) bool // for what only the host knows of a task
 }
 
-// NotOK is the Filter.State for tasks that have ended with another outcome than OK. Older hubs find none.
+// NotOK is the Filter.State for tasks that have ended with another outcome than OK, or with OK and a
+// message: a run may report OK although it was undone. Older hubs find none.
 const NotOK = "not ok"
+
+// IsNotOK reports whether a task matches NotOK.
+func (t *Task[V]) IsNotOK() bool {
+	h := t.History()
+	return t.State == Ended && (t.Outcome != OK || len(h) > 0 && h[len(h)-1].Outcome == OK && h[len(h)-1].Message != "")
+}
 
 // Matches reports whether a task passes a filter.
 func Matches[V any](f *Filter, t *Task[V]) bool {
-	return (f.State == "" || f.State == t.StateName() || t.State == Ended && (f.State == "ended" || f.State == NotOK && t.Outcome != OK)) &&
+	return (f.State == "" || f.State == t.StateName() || f.State == "ended" && t.State == Ended || f.State == NotOK && t.IsNotOK()) &&
 		(f.Kind == "" || f.Kind == t.Kind()) &&
 		(f.Key == "" || f.Key == t.Key()) &&
-		strings.HasPrefix(t.ID, f.Prefix)
+		strings.HasPrefix(t.ID, f.Prefix) &&
+		(f.Keep == nil || f.Keep(t.Number))
 }
 
 // Page returns the first n tasks that match a filter and have numbers above cursor, by number. next
