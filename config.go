@@ -21,7 +21,7 @@ import (
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
 //	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
-//	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB
+//	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB  DISTGEAR_RETAIN_SIZE=20GiB
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning
@@ -101,6 +101,12 @@ type Config struct {
 	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MapMemory.
 	ProgramMemory int64
 
+	// RetainBytes is how many bytes the durable runs and tasks that have ended may take at a hosted hub,
+	// compressed. Beyond that the hub refuses new ones until old ones expire; without Dir it first drops those
+	// whose IDs nobody chose. Zero means a third of the free disk, which is also the most; without Dir, a
+	// sixteenth of the memory, found as for MapMemory.
+	RetainBytes int64
+
 	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. A node with a
 	// token needs only ca.crt. A hosted hub requires TLS of nodes and other hubs.
 	// Changed files are used without a restart. Empty means that connections are not encrypted.
@@ -139,6 +145,7 @@ func (c *Config) fill() error {
 		TTL:           c.TTL,
 		MapMemory:     c.MapMemory,
 		ProgramMemory: c.ProgramMemory,
+		RetainBytes:   c.RetainBytes,
 		TLS:           c.TLS,
 		TLSOptional:   c.TLSOptional,
 		Rights:        c.Rights,
@@ -151,7 +158,7 @@ func (c *Config) fill() error {
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
 	c.Token, c.Credentials, c.MapMemory, c.NoDirect = s.Token, s.Credentials, s.MapMemory, s.NoDirect
-	c.ProgramMemory = s.ProgramMemory
+	c.ProgramMemory, c.RetainBytes = s.ProgramMemory, s.RetainBytes
 	c.TLS, c.TLSOptional, c.Rights = strings.TrimSpace(s.TLS), s.TLSOptional, strings.TrimSpace(s.Rights)
 
 	if c.Cluster == "" {

@@ -219,6 +219,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 
 			MapMemory:     n.cfg.MapMemory,
 			ProgramMemory: n.cfg.ProgramMemory,
+			RetainBytes:   n.cfg.RetainBytes,
 			TLS:           n.cfg.TLS,
 			TLSOptional:   n.cfg.TLSOptional,
 			Rights:        n.cfg.Rights,

@@ -42,7 +42,7 @@ func (a *app) hubCmd() *cobra.Command {
 	var tlsOptional bool
 	var origins []string
 	var ttl time.Duration
-	var mapMemory, programMemory int64
+	var mapMemory, programMemory, retainBytes int64
 	var maxLevel int
 	c := &cobra.Command{
 		Use:  "hub",
@@ -55,13 +55,17 @@ func (a *app) hubCmd() *cobra.Command {
 			if 0 < programMemory && programMemory < 1<<20 {
 				a.printNote("--program-memory is only %d bytes, so programs will work from disk; a size takes a unit, as in 4GiB", programMemory)
 			}
+			if 0 < retainBytes && retainBytes < 1<<20 {
+				a.printNote("--retain-size is only %d bytes, so the hub will soon refuse durable runs and tasks; a size takes a unit, as in 20GiB", retainBytes)
+			}
 			if peers != "" {
 				a.printNote("waiting until two of the hubs %s are there", peers)
 			}
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(name), Cluster: clusterName, Serve: listen, Route: route, Peers: peers, Dir: dir, Token: token, TTL: ttl, Logger: log,
-				MapMemory: mapMemory, ProgramMemory: programMemory, TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
+				MapMemory: mapMemory, ProgramMemory: programMemory, RetainBytes: retainBytes,
+				TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
 				return exitErrorf(NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
@@ -116,6 +120,10 @@ func (a *app) hubCmd() *cobra.Command {
 	})
 	f.Func("program-memory", "`size` of the shared memory of woven programs that stays in memory; the rest is on disk (default $DISTGEAR_PROGRAM_MEMORY, or a quarter of the memory)", func(text string) (err error) {
 		programMemory, err = bytesize.Parse(text)
+		return err
+	})
+	f.Func("retain-size", "`size` that ended durable runs and tasks may take; beyond it new ones are refused (default $DISTGEAR_RETAIN_SIZE, or a third of the free disk; without --dir, a sixteenth of the memory)", func(text string) (err error) {
+		retainBytes, err = bytesize.Parse(text)
 		return err
 	})
 	f.StringVar(&route, "route", "", "`address` where the other hubs connect; required with --peers (default $DISTGEAR_ROUTE)")
