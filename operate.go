@@ -20,8 +20,13 @@ import (
 // If the hub or a live node does not answer within 5s, the iterator yields the runs of the others,
 // and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and then [ErrLeft].
 func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
+	return n.listRuns(ctx, nil, nil)
+}
+
+// listRuns implements nodeapi.Node.ListRuns.
+func (n *Node) listRuns(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		for rec, err := range n.finder().All(ctx) {
+		for rec, err := range n.finder().List(ctx, runs.Filter{Events: events, States: states}) {
 			if !yield(rec, n.notFoundOrLeft(err)) || err != nil {
 				return
 			}

@@ -96,6 +96,8 @@ type TaskInfo struct {
 	History  []AttemptInfo    `json:"history,omitempty"`
 	Input    json.RawMessage  `json:"input,omitempty"`
 	Result   json.RawMessage  `json:"result,omitempty"`
+
+	archived string // tasks.TaskState.Archived
 }
 
 // AttemptInfo describes an attempt that failed or whose worker was lost.
@@ -123,7 +125,9 @@ type TaskFilter struct {
 }
 
 // Place returns the task's position in the list of its executor, for use as TaskFilter.After.
-func (t *TaskInfo) Place() string { return strconv.FormatUint(t.Number, 10) + "@" + string(t.Queue) }
+func (t *TaskInfo) Place() string {
+	return cmp.Or(t.archived, strconv.FormatUint(t.Number, 10)) + "@" + string(t.Queue)
+}
 
 // Ops inspects and changes executors by name, both in the ledger and in the memory of any node.
 // Create one with [Operate]. A method that changes something returns once the ledger has stored
@@ -193,7 +197,9 @@ func timeAt(zero, ms int64) time.Time {
 }
 
 // Tasks yields the tasks of an executor that match f: those in the ledger, then those in the memory
-// of each node, newest first within a queue. The error is [ErrNoExecutor] for an unknown executor,
+// of each node, newest first within a queue. Durable tasks that the hub has archived follow the ledger's
+// others, the one that ended last first. A list has each task once, but a list that continues it with
+// TaskFilter.After may repeat a task that was archived meanwhile. The error is [ErrNoExecutor] for an unknown executor,
 // and [distgear.ErrInvalid] for an invalid filter. If a live node does not answer, the list ends with
 // [distgear.ErrNoNode].
 func (o Ops) Tasks(ctx context.Context, executor string, f TaskFilter) iter.Seq2[TaskInfo, error] {
@@ -233,14 +239,15 @@ func (o Ops) Tasks(ctx context.Context, executor string, f TaskFilter) iter.Seq2
 // taskSource is a queue that tasks are listed from.
 type taskSource struct {
 	node  cluster.NodeName // empty for the ledger
-	after string           // number of the task after which the list continues
+	after string           // tasks.Query.After
 }
 
 // sourcesFrom returns the queues of an executor that remain to be listed from place on. With
 // tasks.ErrSilent it returns those that it has found.
 func (o Ops) sourcesFrom(ctx context.Context, executor, place string) ([]taskSource, error) {
 	number, node, ok := strings.Cut(place, "@")
-	if n, err := strconv.ParseUint(number, 10, 64); place != "" && (!ok || err != nil || n == 0) {
+	after, valid := tasks.CursorAt(number)
+	if place != "" && (!ok || !valid || after != number && node != "") { // only the ledger has an archive
 		return nil, fmt.Errorf("%w: after %q: want the place of a task, as the page before told it", distgear.ErrInvalid, place)
 	}
 	infos, err := o.queuesOf(ctx, executor)
@@ -251,7 +258,7 @@ func (o Ops) sourcesFrom(ctx context.Context, executor, place string) ([]taskSou
 		switch {
 		case place == "" || in.Node > cluster.NodeName(node):
 		case in.Node == cluster.NodeName(node):
-			s.after = number
+			s.after = after
 		default:
 			continue
 		}
@@ -318,7 +325,7 @@ func taskInfo(t *tasks.TaskState, executor string, node cluster.NodeName, zero i
 		Idempotent: t.Idempotent, Attempts: t.Attempts, Retries: t.Retries,
 		Submitted: timeAt(zero, t.Submitted), Since: timeAt(zero, t.Since), Deadline: timeAt(zero, t.Deadline),
 		Node: cluster.NodeName(t.Node), Done: t.Done, Goal: t.Goal,
-		Reason: t.Reason, Error: t.Message, Stack: tasks.FailureStack(t),
+		Reason: t.Reason, Error: t.Message, Stack: tasks.FailureStack(t), archived: t.Archived,
 	}
 	if t.Labels != "" {
 		in.Labels = strings.Split(t.Labels, "\n")

@@ -20,7 +20,7 @@ import (
 type backend interface {
 	// Runs.
 	raise(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
-	runs(ctx context.Context) iter.Seq2[record.Run, error]
+	runs(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] // an empty list matches all
 	find(ctx context.Context, id record.RunID) (record.Run, error)
 	watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]
 	cancel(ctx context.Context, id record.RunID) error

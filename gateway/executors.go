@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/tasks"
 )
 
 // Operations on a task or an executor; see backend.operate.
@@ -58,7 +59,11 @@ func (h *handler) listTasks(w http.ResponseWriter, r *http.Request) {
 	f := executor.TaskFilter{State: q.Get("state"), Action: q.Get("action"), Key: q.Get("key"), Prefix: q.Get("prefix"), After: q.Get("after")}
 	fetch := func(ctx context.Context) (any, error) {
 		l := taskList{Tasks: []executor.TaskInfo{}}
-		for t, err := range h.backend.tasks(ctx, r.PathValue("name"), f) {
+		for t, err := range h.backend.tasks(tasks.BoundSearch(ctx), r.PathValue("name"), f) {
+			if bound, ok := errors.AsType[*tasks.SearchBoundError](err); ok {
+				l.Next = bound.Place + "@" // as TaskInfo.Place, for the ledger
+				break
+			}
 			if err != nil {
 				return nil, err
 			}

@@ -82,7 +82,9 @@ func markUserInput(in json.RawMessage) json.RawMessage {
 	return marked
 }
 
-func (b nodeBackend) runs(ctx context.Context) iter.Seq2[record.Run, error] { return b.node.Runs(ctx) }
+func (b nodeBackend) runs(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] {
+	return b.node.Room().ListRuns(ctx, events, states)
+}
 
 func (b nodeBackend) find(ctx context.Context, id record.RunID) (record.Run, error) {
 	return b.node.FindRun(ctx, id)

@@ -16,7 +16,17 @@ import (
 const (
 	defaultLimit = 100   // items in a list if the request sets no limit
 	maxLimit     = 10000 // the largest limit that a request may set
+
+	// maxSearched is how many runs a search looks at. The hub may have millions, it cannot search them for
+	// words, and the console repeats its search every few seconds.
+	maxSearched = 20000
 )
+
+type runList struct {
+	Runs    []record.Run `json:"runs"`
+	More    bool         `json:"more,omitempty"`
+	Partial bool         `json:"partial,omitempty"` // the search has not looked at all runs
+}
 
 // listRuns serves GET /v1/runs.
 func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
@@ -31,33 +41,17 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 		h.writeProblem(w, r, p)
 		return
 	}
+	var states []record.RunState
 	for _, s := range q["state"] {
 		if !slices.Contains(runStates(), record.RunState(s)) {
 			h.writeProblem(w, r, badRequest(fmt.Sprintf("state=%s is not among %q", s, runStates())))
 			return
 		}
+		states = append(states, record.RunState(s))
 	}
 
 	fetch := func(ctx context.Context) (any, error) {
-		list := struct {
-			Runs []record.Run `json:"runs"`
-			More bool         `json:"more,omitempty"`
-		}{Runs: []record.Run{}}
-		for rec, err := range h.backend.runs(ctx) {
-			if err != nil {
-				return nil, err
-			}
-			if q.Has("event") && !slices.Contains(q["event"], rec.Event) ||
-				q.Has("state") && !slices.Contains(q["state"], string(rec.State)) || !mentions(&rec, q.Get("search")) {
-				continue
-			}
-			if list.More = len(list.Runs) == limit; list.More {
-				break
-			}
-			rec.Input, rec.Result, rec.Plans = nil, nil, nil // too large for a list of up to maxLimit runs
-			list.Runs = append(list.Runs, rec)
-		}
-		return list, nil
+		return h.selectRuns(ctx, q["event"], states, q.Get("search"), limit)
 	}
 
 	if wantsStream(r) {
@@ -71,6 +65,43 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.writeJSON(w, r, http.StatusOK, list)
+}
+
+// selectRuns returns the newest runs that have one of the events, one of the states and the words of search.
+func (h *handler) selectRuns(ctx context.Context, events []string, states []record.RunState, search string, limit int) (runList, error) {
+	list, searched := runList{Runs: []record.Run{}}, 0
+	add := func(rec record.Run) {
+		rec.Input, rec.Result, rec.Plans, rec.Untaken = nil, nil, nil, nil // too large for a list of up to maxLimit runs
+		list.Runs = append(list.Runs, rec)
+	}
+
+	for rec, err := range h.backend.runs(ctx, events, states) {
+		if err != nil {
+			return list, err
+		}
+		if searched++; searched > maxSearched {
+			list.Partial = true
+			break
+		}
+		if !mentions(&rec, search) {
+			continue
+		}
+		if list.More = len(list.Runs) == limit; list.More {
+			break
+		}
+		add(rec)
+	}
+
+	// A whole ID is found however old its run is.
+	id := record.RunID(strings.TrimSpace(search))
+	if !list.Partial || len(list.Runs) == limit || slices.ContainsFunc(list.Runs, func(rec record.Run) bool { return rec.ID == id }) {
+		return list, nil
+	}
+	rec, err := h.backend.find(ctx, id)
+	if err == nil && (len(events) == 0 || slices.Contains(events, rec.Event)) && (len(states) == 0 || slices.Contains(states, rec.State)) {
+		add(rec)
+	}
+	return list, nil
 }
 
 // mentions reports whether each word of search is in the ID, event, node or error of a run,

@@ -159,7 +159,7 @@ var policy = []importRule{
 	// Ends the sessions of a launcher that was killed.
 	{path: "internal/program/guard", may: "internal/program/relay"},
 	// Lends a node's sessions to subsystems, which must not import the root.
-	{path: "internal/nodeapi", may: "internal/program/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "internal/nodeapi", may: "record internal/program/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
 	// ── Runs of events, and tasks of executors.
 
@@ -211,7 +211,7 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/program/pool internal/program/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "gateway", may: "internal/tasks internal/program/pool internal/program/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
 	// Standing workers, and the runs that ask for them.
 	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/program/pool internal/program/ship"},
 	// Members on other machines, through ssh.

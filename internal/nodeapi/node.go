@@ -15,6 +15,7 @@ package nodeapi
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"runtime"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/program/pool"
+	"github.com/distgear/distgear/record"
 )
 
 // Node is the internal interface of one distgear.Node, and lives as long as that does. When the
@@ -49,6 +51,13 @@ type Node struct {
 	Tracer    observe.Tracer        // nil if the node does not trace
 	TaskScope *observe.Scope        // of the attempts of tasks
 	RunStates func() map[string]int // counts the node's runs by their record.RunState
+
+	// ListRuns is distgear.Node.Runs for the runs that have one of the events and one of the states. An
+	// empty list matches all. The hub does the selecting, so a list of rare runs need not read all others.
+	ListRuns func(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error]
+
+	// CountStuck asks the live nodes how many of their runs are stuck. The hub counts those without an owner.
+	CountStuck func(ctx context.Context) int
 
 	// Waiters pools the waiters of locks. Each node has its own pool, because channels cannot cross
 	// the bubbles of testing/synctest.

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -25,11 +25,11 @@ import (
 // Runs that began within it may be listed out of order.
 const listClockSkew = time.Second
 
-// All yields all runs, newest first, without their plans. If the ledger or a live node does not
-// answer, All yields the runs of the others, and then a fault.ErrNoNode that says what is missing.
-func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
+// List yields the runs that match a filter, newest first, without their plans. If the ledger or a live node
+// does not answer, List yields the runs of the others, and then a fault.ErrNoNode that says what is missing.
+func (f Finder) List(ctx context.Context, filter Filter) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		l := listing{Finder: f, pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}}
+		l := listing{Finder: f, filter: filter, pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}}
 		l.readFirstPages(ctx)
 
 		for {
@@ -61,22 +61,42 @@ func (f Finder) All(ctx context.Context) iter.Seq2[record.Run, error] {
 type listing struct {
 	Finder
 
+	filter  Filter
+	byState bool // the ledger lists only the runs whose state may match
+
 	pending map[record.RunID]listedRun
 	yielded map[record.RunID]bool // the runs that were taken, and that a later page may have again
 
-	inLedger       map[uint64]struct{} // the numbers of the runs before the ledger's archive, which may have them again
-	reachedArchive bool
+	inLedger map[uint64]struct{} // the numbers of the runs that the ledger has listed outside its archive
 
-	ledgerAfter string       // the cursor of the ledger's next page; empty: there is none
-	ledgerSince time.Time    // the ledger was read back to this time
-	nodes       []nodeCursor // the nodes that have further pages
+	queries []*ledgerCursor // the queries of the ledger that have further pages
+	nodes   []nodeCursor    // the nodes that have further pages
 
 	ledgerErr error    // why a page of the ledger is missing
 	silent    []string // the nodes of which a page is missing
+	olderNode bool     // a node has not said which of its runs are durable
 }
 
 // listedRun is a run as its sources list it. A source that has not listed it leaves the ID empty.
-type listedRun struct{ inLedger, onNode record.Run }
+type listedRun struct {
+	inLedger, onNode record.Run
+
+	query   *ledgerCursor // that has listed inLedger
+	durable bool          // by the word of the node
+}
+
+// ledgerCursor is one query of the ledger, and says where it continues.
+type ledgerCursor struct {
+	event, state string // empty: any
+
+	after string
+	since time.Time // the query was read back to this time; zero: it has found no run yet
+}
+
+// mayHave reports whether a further page may have a run that began after a time.
+func (c *ledgerCursor) mayHave(after time.Time) bool {
+	return c.since.IsZero() || !c.since.Before(after)
+}
 
 // nodeCursor says where the list of a node continues.
 type nodeCursor struct {
@@ -91,57 +111,114 @@ func (l *listing) readFirstPages(ctx context.Context) {
 	}
 
 	var wg sync.WaitGroup
-	var page []proto.TaskState
-	wg.Go(func() { page = l.readLedger(ctx) })
+	var pages []ledgerPage
+	wg.Go(func() { pages = l.readFirstOfLedger(ctx, l.filter) })
 	l.readNodes(ctx)
 	wg.Wait()
-	l.addFromLedger(page)
+
+	// A node remembers the state that a durable run had there. Unless it says that the run is durable, only
+	// the ledger's record shows that this state is out of date.
+	if l.olderNode && l.byState && l.ledgerErr == nil {
+		pages = l.readFirstOfLedger(ctx, Filter{Events: l.filter.Events})
+	}
+	for _, page := range pages {
+		l.addFromLedger(page)
+	}
+}
+
+// ledgerPage is a page of the answer to a query.
+type ledgerPage struct {
+	query *ledgerCursor
+	tasks []proto.TaskState
+}
+
+// readFirstOfLedger begins the queries for a filter. It sets only byState, queries and ledgerErr.
+func (l *listing) readFirstOfLedger(ctx context.Context, f Filter) (pages []ledgerPage) {
+	states := f.ledgerStates()
+	if i := slices.Index(states, taskqueue.NotOK); i >= 0 {
+		bounded, cancel := context.WithTimeout(ctx, ledgerPatience)
+		defer cancel()
+
+		var known bool
+		if known, l.ledgerErr = l.Durable.ListsNotOK(bounded); l.ledgerErr != nil {
+			return nil
+		}
+		if !known { // such a ledger has no archive either
+			states[i] = "ended"
+		}
+	}
+
+	l.byState, l.queries = len(f.States) > 0, nil
+	for _, event := range f.ledgerEvents() {
+		for _, state := range states {
+			l.queries = append(l.queries, &ledgerCursor{event: event, state: state})
+		}
+	}
+	for _, q := range slices.Clone(l.queries) {
+		if l.ledgerErr == nil {
+			pages = append(pages, l.readLedger(ctx, q))
+		}
+	}
+	return pages
 }
 
 // readNextPages reads from the sources that hold up the pending runs. It returns false if all pages
 // are read.
 func (l *listing) readNextPages(ctx context.Context) bool {
+	var latest *ledgerCursor
+	for _, q := range l.queries {
+		if latest == nil || !latest.since.IsZero() && q.mayHave(latest.since) {
+			latest = q
+		}
+	}
+
 	switch {
-	case len(l.nodes) > 0 && (l.ledgerAfter == "" || l.nodesSince().After(l.ledgerSince)):
+	case latest != nil && latest.mayHave(l.nodesSince()):
+		l.addFromLedger(l.readLedger(ctx, latest))
+	case len(l.nodes) > 0:
 		l.readNodes(ctx)
-	case l.ledgerAfter != "":
-		l.addFromLedger(l.readLedger(ctx))
 	default:
 		return false
 	}
 	return true
 }
 
-// readLedger returns the ledger's next page. It sets only ledgerAfter and ledgerErr.
-func (l *listing) readLedger(ctx context.Context) []proto.TaskState {
+// readLedger returns the next page of a query. It sets only the query's cursor, queries and ledgerErr.
+func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) ledgerPage {
 	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 
-	page, next, err := l.Durable.List(ctx, l.ledgerAfter)
+	tasks, next, err := l.Durable.List(ctx, q.event, q.state, q.after)
 	if err != nil {
-		l.ledgerAfter, l.ledgerErr = "", err
-		return nil
+		l.queries, l.ledgerErr = nil, err
+		return ledgerPage{query: q}
 	}
-	l.ledgerAfter = next
-	return page
+	if q.after = next; next == "" {
+		l.queries = slices.DeleteFunc(l.queries, func(other *ledgerCursor) bool { return other == q })
+	}
+	return ledgerPage{q, tasks}
 }
 
-func (l *listing) addFromLedger(page []proto.TaskState) {
-	for i := range page {
-		if _, listed := l.inLedger[page[i].Number]; listed {
+func (l *listing) addFromLedger(page ledgerPage) {
+	for i := range page.tasks {
+		t := &page.tasks[i]
+		rec := recordFromTask(t)
+		page.query.since = rec.Started
+
+		// A run comes again if it has moved to the archive, or to the state of another query.
+		if _, listed := l.inLedger[t.Number]; listed {
 			continue
 		}
-		if !l.reachedArchive {
-			l.inLedger[page[i].Number] = struct{}{}
+		if t.Archived == "" {
+			l.inLedger[t.Number] = struct{}{}
 		}
 
-		rec := recordFromTask(&page[i])
-		l.ledgerSince = rec.Started
 		if !l.yielded[rec.ID] {
-			l.pending[rec.ID] = listedRun{inLedger: rec, onNode: l.pending[rec.ID].onNode}
+			run := l.pending[rec.ID]
+			run.inLedger, run.query = rec, page.query
+			l.pending[rec.ID] = run
 		}
 	}
-	l.reachedArchive = strings.HasPrefix(l.ledgerAfter, proto.ArchiveCursor)
 }
 
 // readNodes reads the next page of each node that has one.
@@ -150,7 +227,7 @@ func (l *listing) readNodes(ctx context.Context) {
 	pages, answered := make([]runsPage, len(asked)), make([]bool, len(asked))
 	var wg sync.WaitGroup
 	for i, n := range asked {
-		wg.Go(func() { pages[i], answered[i] = l.Registry.askForPage(ctx, n.at, n.after) })
+		wg.Go(func() { pages[i], answered[i] = l.Registry.askForPage(ctx, n.at, pageRequest{listCursor: n.after}) })
 	}
 	wg.Wait()
 
@@ -161,9 +238,13 @@ func (l *listing) readNodes(ctx context.Context) {
 			continue
 		}
 
-		for _, rec := range page.Runs {
-			if !l.yielded[rec.ID] {
-				l.pending[rec.ID] = listedRun{inLedger: l.pending[rec.ID].inLedger, onNode: rec}
+		marked := len(page.Durable) == len(page.Runs)
+		l.olderNode = l.olderNode || !marked
+		for j, rec := range page.Runs {
+			if !l.yielded[rec.ID] && l.filter.hasEvent(rec.Event) {
+				run := l.pending[rec.ID]
+				run.onNode, run.durable = rec, marked && page.Durable[j]
+				l.pending[rec.ID] = run
 			}
 		}
 		if page.Next != nil {
@@ -182,19 +263,25 @@ func (l *listing) nodesSince() (since time.Time) {
 	return since
 }
 
-// takeReady removes the pending runs that no further page precedes, and returns them newest first.
+// takeReady removes the pending runs that no further page precedes, and returns those that match the
+// filter, newest first.
 func (l *listing) takeReady() []record.Run {
 	var ready []record.Run
 	nodesSince := l.nodesSince()
 	for id, run := range l.pending {
 		rec := run.merged()
-		ledgerMayList := !rec.Durable && l.ledgerAfter != ""
-		if rec.Started.Before(nodesSince) || ledgerMayList && !rec.Started.After(l.ledgerSince.Add(listClockSkew)) {
+		ledgerMayList := !rec.Durable && len(l.queries) > 0
+		if rec.Started.Before(nodesSince) || l.ledgerMayPrecede(&run, rec.Started) {
 			continue
 		}
 
-		ready = append(ready, rec)
 		delete(l.pending, id)
+		if run.durable && !rec.Durable && l.byState && l.ledgerErr == nil {
+			continue // the ledger has it in another state than the node remembers
+		}
+		if l.filter.matches(&rec) {
+			ready = append(ready, rec)
+		}
 		if ledgerMayList || len(l.nodes) > 0 {
 			l.yielded[id] = true
 		}
@@ -206,13 +293,26 @@ func (l *listing) takeReady() []record.Run {
 	return ready
 }
 
+// ledgerMayPrecede reports whether a further page of the ledger may have a run that is newer than a pending
+// one, or the ledger's record of that run.
+func (l *listing) ledgerMayPrecede(run *listedRun, started time.Time) bool {
+	if run.query == nil {
+		started = started.Add(-listClockSkew)
+	} else {
+		started = started.Add(time.Millisecond) // runs of the same millisecond come in any order
+	}
+	return slices.ContainsFunc(l.queries, func(q *ledgerCursor) bool { return q != run.query && q.mayHave(started) })
+}
+
 // merged returns the record of the source that knows more.
 func (r *listedRun) merged() record.Run {
 	state := r.inLedger.State
 	switch {
 	case r.inLedger.ID == "":
 		return r.onNode
-	case r.onNode.ID == "", state.Final() != r.onNode.State.Final(), state == record.Waiting, state == record.Parked:
+	case r.onNode.ID == "", state.Final() != r.onNode.State.Final(), state == record.Waiting, state == record.Parked, state == record.Stuck:
+		return r.inLedger
+	case r.onNode.State == record.OK && state != record.OK: // another node has undone the run since
 		return r.inLedger
 	}
 
@@ -236,16 +336,35 @@ func (l *listing) missing() error {
 	return nil
 }
 
+// CountStuck returns how many runs are stuck on the live nodes that answer before ctx ends, up to a page for
+// each node. It leaves out the durable runs without an owner, which the ledger counts.
+func (f Finder) CountStuck(ctx context.Context) int {
+	var wg sync.WaitGroup
+	var stuck atomic.Int64
+	for _, at := range f.Registry.host.LiveNodes() {
+		wg.Go(func() {
+			page, _ := f.Registry.askForPage(ctx, at, pageRequest{Only: record.Stuck})
+			for i := range page.Runs {
+				if page.Runs[i].State == record.Stuck { // an older node lists all
+					stuck.Add(1)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return int(stuck.Load())
+}
+
 // askForPage returns a page of a node's runs, and reports whether the node has answered. A node that
 // is gone has no runs.
-func (g *Registry) askForPage(ctx context.Context, at membership.Place, after listCursor) (page runsPage, answered bool) {
+func (g *Registry) askForPage(ctx context.Context, at membership.Place, req pageRequest) (page runsPage, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, pollTime)
 	defer cancel()
 
-	in, _ := json.Marshal(after) // a number and a string
+	in, _ := json.Marshal(req) // a number and strings
 	rep := g.askNode(ctx, at, kindPage, in)
 	var into any = &page
-	if rep.Outcome == wire.NeverRan && after == (listCursor{}) { // an earlier release lacks kindPage
+	if rep.Outcome == wire.NeverRan && req.listCursor == (listCursor{}) { // an earlier release lacks kindPage
 		rep, into = g.askNode(ctx, at, kindList, nil), &page.Runs
 	}
 

@@ -31,40 +31,62 @@ func (c listCursor) compare(other listCursor) int {
 	return cmp.Or(cmp.Compare(other.Started, c.Started), cmp.Compare(c.ID, other.ID))
 }
 
+// pageRequest asks a node for the runs that follow a cursor.
+type pageRequest struct {
+	listCursor
+
+	Only record.RunState `json:",omitempty"` // the state of the runs; empty: any. Older nodes ignore it
+}
+
 // runsPage is a part of the runs that a node remembers, without their plans.
 type runsPage struct {
 	Runs []record.Run
 	Next *listCursor // nil on the last page
+
+	// Durable says of each run whether it is durable. Older nodes leave it out, and would take Run.Durable for
+	// the word of the ledger.
+	Durable []bool `json:",omitempty"`
 }
 
-// page returns the runs that follow a cursor.
-func (g *Registry) page(after listCursor) runsPage {
+// page returns the runs that a request asks for.
+func (g *Registry) page(req pageRequest) runsPage {
+	after := req.listCursor
 	placeOf := func(r *Run) listCursor { return listCursor{r.started, r.id} } // neither changes once the run is registered
 	runs := slices.DeleteFunc(g.localRuns(), func(r *Run) bool { return after != (listCursor{}) && placeOf(r).compare(after) <= 0 })
+	if req.Only != "" {
+		runs = slices.DeleteFunc(runs, func(r *Run) bool {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return r.state() != req.Only
+		})
+	}
 	slices.SortFunc(runs, func(a, b *Run) int { return placeOf(a).compare(placeOf(b)) })
 
 	page, size := runsPage{Runs: []record.Run{}}, 0
 	for i, r := range runs {
 		rec := r.Record(false)
 		encoded, _ := json.Marshal(rec) // an error recurs when the page is encoded
-		if size += len(encoded) + len(","); i == maxListed || i > 0 && size > maxPageBytes {
+		if size += len(encoded) + len(",false,"); i == maxListed || i > 0 && size > maxPageBytes {
 			last := placeOf(runs[i-1])
 			page.Next = &last
 			break
 		}
-		page.Runs = append(page.Runs, rec)
+
+		r.mu.Lock()
+		page.Runs, page.Durable = append(page.Runs, rec), append(page.Durable, r.durable != nil)
+		r.mu.Unlock()
 	}
 	return page
 }
 
 func (g *Registry) servePage(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	var after listCursor
-	if err := json.Unmarshal(c.Input, &after); err != nil {
+	var req pageRequest
+	if err := json.Unmarshal(c.Input, &req); err != nil {
 		return nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
-	return json.Marshal(g.page(after))
+	return json.Marshal(g.page(req))
 }
 
 func (g *Registry) serveList(context.Context, cluster.NodeName, *wire.Command) ([]byte, error) {
-	return json.Marshal(g.page(listCursor{}).Runs)
+	return json.Marshal(g.page(pageRequest{}).Runs)
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -169,22 +171,72 @@ const (
 	Schedules = proto.QuerySchedules
 )
 
-// InspectLedger asks the hub page by page. Each page is consistent in itself. The node must not be
-// alone.
+// InspectLedger asks the hub page by page. Each page is consistent in itself, and no task is in two of
+// them. See also BoundSearch.
 func InspectLedger(ctx context.Context, node *nodeapi.Node, q Query) iter.Seq2[Inspection, error] {
 	return func(yield func(Inspection, error) bool) {
+		listed := map[uint64]struct{}{} // the tasks before the archive, which they may enter meanwhile
 		for q := q; ; {
 			in, err := node.Inspect(ctx, q)
 			if err != nil {
 				yield(in, err)
 				return
 			}
+
+			in.Page.Tasks = dropListed(in.Page.Tasks, listed)
 			if !yield(in, nil) || in.Page.Next == "" {
+				return
+			}
+
+			place, inArchive := strings.CutPrefix(in.Page.Next, proto.ArchiveCursor)
+			if inArchive && (q.Prefix != "" || q.Key != "") && ctx.Value(boundSearchKey{}) != nil {
+				yield(Inspection{}, &SearchBoundError{Place: place})
 				return
 			}
 			q.After = in.Page.Next
 		}
 	}
+}
+
+// dropListed returns the tasks of a page that are not in listed, and adds those that are not archived to it.
+func dropListed(page []TaskState, listed map[uint64]struct{}) []TaskState {
+	return slices.DeleteFunc(page, func(t TaskState) bool {
+		_, again := listed[t.Number]
+		if t.Archived == "" {
+			listed[t.Number] = struct{}{}
+		}
+		return again
+	})
+}
+
+// CursorAt returns the Query.After for the tasks that follow a place, which is the number of a task or its
+// TaskState.Archived. It reports false if place is neither.
+func CursorAt(place string) (after string, ok bool) {
+	first, second, archived := strings.Cut(place, ".")
+	n, err := strconv.ParseUint(first, 10, 64)
+	if !archived {
+		return place, err == nil && n > 0
+	}
+
+	_, secondErr := strconv.ParseUint(second, 10, 31)
+	return proto.ArchiveCursor + place, err == nil && secondErr == nil
+}
+
+type boundSearchKey struct{}
+
+// BoundSearch returns a context under which a list of tasks by prefix or key ends with a SearchBoundError after
+// one page of the archive. The archive has no index for these, so the whole list may read millions of tasks.
+func BoundSearch(ctx context.Context) context.Context {
+	return context.WithValue(ctx, boundSearchKey{}, true)
+}
+
+// SearchBoundError says where a list has stopped because of BoundSearch.
+type SearchBoundError struct {
+	Place string // for CursorAt
+}
+
+func (e *SearchBoundError) Error() string {
+	return "the search has stopped in the archive at " + e.Place
 }
 
 // ExecutorInfo is the state of one executor, in the ledger or in the memory of a node.

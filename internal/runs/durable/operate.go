@@ -103,11 +103,22 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	return v, err
 }
 
-// List returns a page of runs, newest first. next is the argument after for the following page, or
-// empty if there is none.
-func (c *Client) List(ctx context.Context, after string) (page []proto.TaskState, next string, err error) {
-	p, err := c.queryPage(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, After: after, Limit: pageSize})
+// List returns a page of runs, newest first. event and state are as in ledger.Query; empty means any. next
+// is the argument after for the following page, or empty if there is none.
+func (c *Client) List(ctx context.Context, event, state, after string) (page []proto.TaskState, next string, err error) {
+	p, err := c.queryPage(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, Kind: event, State: state, After: after, Limit: pageSize})
 	return p.Tasks, p.Next, err
+}
+
+// ListsNotOK reports whether List is known to understand the state taskqueue.NotOK.
+func (c *Client) ListsNotOK(ctx context.Context) (bool, error) {
+	if c.node.Ledger.Alone() {
+		return true, nil
+	}
+
+	// An older hub cannot take over once the cluster has reached the level.
+	in, err := c.node.Inspect(ctx, ledger.Query{What: ledger.Status})
+	return err == nil && in.Hub != nil && int(in.Hub.Ledger.Level) >= int(proto.LevelRetention), err
 }
 
 // queryPage returns one page of the answer to a query about the ledger.
