@@ -20,7 +20,7 @@ const MaxSkew = 500 * time.Millisecond
 type Health struct {
 	Well     bool             `json:"well"`            // there are no findings
 	Findings []Finding        `json:"findings"`        // what is wrong, the worst first
-	Notes    []Finding        `json:"notes,omitempty"` // properties that may be intended, such as a cluster with one hub
+	Notes    []Finding        `json:"notes,omitempty"` // properties that may be intended, such as a cluster with one hub; and waits that have only just begun
 	Node     cluster.NodeName `json:"node"`            // the node that asked the hub
 	Alone    bool             `json:"alone,omitempty"` // the node has no hub
 	Hub      HubInfo          `json:"hub,omitzero"`    // zero if the node is alone, or if no hub answers
@@ -32,7 +32,7 @@ type Health struct {
 // A Finding is something that is wrong, and what to do about it. Among Notes, it is a property
 // of the cluster, and how to change it.
 type Finding struct {
-	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-worker, board, parked, alone
+	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, no-worker, backlog, stuck, board, parked, alone
 	What string `json:"what"`
 	Do   string `json:"do"`
 }
@@ -113,19 +113,45 @@ func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 	h.checkCluster()
 
 	if h.Ledger.Open {
-		executors, err := tasks.ListExecutors(ctx, n.Room(), "")
-		if err != nil && !errors.Is(err, distgear.ErrNoNode) {
+		if err := h.checkWork(ctx, n); err != nil {
 			return h, err
 		}
-		if errors.Is(err, tasks.ErrSilent) {
-			h.addNote("suspect", err.Error(), "ask again; a node that stays silent is soon lost")
-		}
-		h.checkExecutors(executors)
-		h.checkDurableInMemory(executors)
 	}
 
 	h.Well = len(h.Findings) == 0
 	return h, nil
+}
+
+// stuckPatience is how long Doctor waits for the nodes to count their stuck runs.
+const stuckPatience = 2 * time.Second
+
+// checkWork adds the findings about runs, tasks and schedules.
+func (h *Health) checkWork(ctx context.Context, n *distgear.Node) error {
+	// A silent node holds up both questions, so they are asked at the same time.
+	asking, cancel := context.WithTimeout(ctx, stuckPatience)
+	defer cancel()
+	onNodes := make(chan int, 1) // the sender never waits
+	go func() { onNodes <- n.Room().CountStuck(asking) }()
+
+	executors, err := tasks.ListExecutors(ctx, n.Room(), "")
+	if err == nil && h.Alone { // ListExecutors leaves out the ledger of the process
+		var ofRuns []tasks.ExecutorInfo
+		ofRuns, err = tasks.LedgerExecutors(ctx, n.Room(), durableEvents)
+		executors = append(executors, ofRuns...)
+	}
+	stuck := <-onNodes
+	if err != nil && !errors.Is(err, distgear.ErrNoNode) {
+		return err
+	}
+	if errors.Is(err, tasks.ErrSilent) {
+		h.addNote("suspect", err.Error(), "ask again; a node that stays silent is soon lost")
+	}
+
+	h.checkRoom(executors)
+	h.checkStuck(executors, stuck)
+	h.checkExecutors(executors)
+	h.checkDurableInMemory(executors)
+	return nil
 }
 
 // setStatus copies what the hub has answered.

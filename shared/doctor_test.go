@@ -2,14 +2,19 @@ package shared_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -112,4 +117,115 @@ func TestDoctor_ThreeHubs(t *testing.T) {
 		c := codes(doctor(t, hubs[(i+1)%3]))
 		return strings.HasPrefix(c, "trouble") || strings.HasPrefix(c, "no-hub")
 	})
+}
+
+// valueOf returns v, and panics at an error.
+func valueOf[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// stepper returns a durable event with one step of an action.
+func stepper(name string, a *distgear.Action[int, int]) *distgear.Event[int, int] {
+	return &distgear.Event[int, int]{Name: name, Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+		var p distgear.Plan
+		a.Step(&p, distgear.Any(), in)
+		return 0, r.Do(ctx, &p)
+	}}
+}
+
+// A missing worker is a note at first, and a finding later, like tasks behind one that hangs.
+func TestDoctor_MissingWorkerAndBacklog(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx, release := t.Context(), make(chan struct{})
+		pay := &distgear.Action[int, int]{Name: "pay", Do: func(context.Context, int) (int, error) { <-release; return 0, nil }}
+		order := stepper("order", pay)
+		n := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Handlers: []distgear.Handler{order}})
+		worker := distgear.Config{Name: "worker", Hub: n.HubURL(), Handlers: []distgear.Handler{pay}}
+		must(t, network.Join(worker).Leave(ctx))
+
+		ex := executor.Config{Durable: true}.New(n, "jobs")
+		working, stop := context.WithCancel(ctx)
+		var wg sync.WaitGroup
+		wg.Go(func() { _ = ex.Work(working, 1, pay) })
+		defer wg.Wait()
+		defer stop()
+		for range 100 {
+			valueOf(executor.Submit(ctx, ex, &distgear.Action[int, int]{Name: "pay", Timeout: time.Hour, Do: pay.Do}, 0))
+		}
+		run := valueOf(order.Raise(ctx, n, 0))
+
+		<-time.After(10 * time.Second)
+		if h := doctor(t, n); codes(h) != "memory" || notes(h) != "one-hub no-worker" {
+			t.Errorf("after 10 s: %+v", h)
+		}
+		<-time.After(30 * time.Second)
+		if h := doctor(t, n); codes(h) != "no-worker backlog memory" || !strings.Contains(h.Findings[0].What, `"pay": 1, since 2000-`) {
+			t.Errorf("after 40 s: %+v", h)
+		}
+
+		close(release)
+		network.Join(worker)
+		valueOf(run.Wait(ctx))
+		testkit.Eventually(t, "all is well", func() bool { return doctor(t, n).Well })
+	})
+}
+
+// A durable run that is stuck has no owner, and another run is known only to its node.
+func TestDoctor_Stuck(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx := t.Context()
+		book := &distgear.Action[int, int]{
+			Name: "book", Do: func(context.Context, int) (int, error) { return 0, errors.New("no") },
+			Undo: func(context.Context, distgear.Did[int, int]) error { return distgear.Permanent(errors.New("no")) },
+		}
+		plain := &distgear.Event[int, int]{Name: "plain", On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+			p := distgear.Plan{Rollback: true}
+			book.Step(&p, distgear.Any(), 0)
+			return 0, r.Do(ctx, &p)
+		}}
+		durable := &distgear.Event[int, int]{Name: "durable", Durable: true, On: plain.On}
+		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+		n := network.Join(distgear.Config{Name: "worker", Hub: hub.HubURL(), Handlers: []distgear.Handler{book, plain, durable}})
+
+		runs := []*distgear.Future[int]{valueOf(plain.Raise(ctx, n, 0)), valueOf(durable.Raise(ctx, n, 0))}
+		<-time.After(10 * time.Second)
+		if h := doctor(t, hub); codes(h) != "stuck memory" || !strings.HasSuffix(h.Findings[0].What, ": 2") {
+			t.Errorf("%+v", h)
+		}
+
+		for _, run := range runs {
+			must(t, hub.ResolveUndo(ctx, run.ID(), "book", "skip", "test"))
+		}
+		testkit.Eventually(t, "all is well", func() bool { return doctor(t, hub).Well })
+	})
+}
+
+// A node whose slots are full withholds an event, which has a handler all the same.
+func TestDoctor_WithheldEventIsHandled(t *testing.T) {
+	t.Parallel()
+	ctx, release := t.Context(), make(chan struct{})
+	defer close(release)
+	hang := func(context.Context, *distgear.Run, int) (int, error) { <-release; return 0, nil }
+	busy, other := &distgear.Event[int, int]{Name: "busy", Durable: true, On: hang}, &distgear.Event[int, int]{Name: "other", Durable: true, On: hang}
+	n := testcluster.Join(t, distgear.Config{Serve: "127.0.0.1:0", Handlers: []distgear.Handler{busy, other}})
+
+	var wg sync.WaitGroup
+	for range 50 {
+		wg.Go(func() {
+			for range 210 {
+				valueOf(busy.Raise(ctx, n, 0))
+			}
+		})
+	}
+	wg.Wait()
+
+	testkit.Eventually(t, "the hub has no worker for the event", func() bool {
+		return slices.Contains(valueOf(n.Room().Inspect(ctx, ledger.Query{What: proto.QueryExecutors})).Page.Executors[0].Unserved, "busy")
+	})
+	if h := doctor(t, n); strings.Contains(codes(h), "no-worker") {
+		t.Errorf("%+v", h.Findings)
+	}
 }

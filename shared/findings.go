@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -99,7 +100,7 @@ func (h *Health) checkNode(n *NodeInfo) {
 
 // durableEvents is the executor whose tasks are the runs of durable events. Operators must treat
 // them as runs: to cancel such a task as a task would leave what the run has done.
-const durableEvents = "distgear:events"
+const durableEvents = proto.RunsExecutor
 
 // checkExecutors adds findings about tasks that wait although nobody works on them, or that wait
 // for an operator.
@@ -121,8 +122,9 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 		case waiting > 0 && e.Workers == 0:
 			h.addFinding("no-worker", fmt.Sprintf("%s has %d tasks that wait, and nobody works for it", name, waiting), do)
 		case len(e.Unserved) > 0:
-			h.addFinding("no-worker", fmt.Sprintf("%s has tasks that wait, and no worker offers their actions: %s", name, strings.Join(e.Unserved, ", ")), do)
+			h.addFinding("no-worker", fmt.Sprintf("%s has tasks%s that wait, and no worker offers their actions: %s", name, orSchedules(e), strings.Join(e.Unserved, ", ")), do)
 		}
+		h.checkTaskBacklogs(e)
 
 		if e.Parked > 0 {
 			h.addFinding("parked", fmt.Sprintf("%s has %d parked tasks: they wait for a person", name, e.Parked),
@@ -138,17 +140,27 @@ func (h *Health) checkDurableRuns(e *tasks.ExecutorInfo) {
 	switch {
 	case len(e.Unserved) > 0:
 		events := strings.Join(e.Unserved, ", ")
-		h.addFinding("no-worker", "durable runs wait, and no node handles their events: "+events, "start a program that handles "+events)
+		h.addFinding("no-worker", "durable runs"+orSchedules(e)+" wait, and no node handles their events: "+events, "start a program that handles "+events)
 	case waiting > 0 && e.Workers == 0:
 		h.addFinding("no-worker", fmt.Sprintf("durable runs wait, and no node handles their events: %d", waiting),
 			"start a program that handles them: `distgear runs list --state waiting` tells their events")
 	}
+	h.checkMissingWorkers(e)
+	h.checkRunBacklogs(e)
 
 	if e.Parked > 0 {
 		h.addFinding("parked", fmt.Sprintf("durable runs wait for a person: %d are parked", e.Parked),
 			"`distgear runs list --state parked` lists them, `distgear runs show ID` tells why; then `distgear runs adopt ID` lets one go on, "+
 				"or `distgear runs cancel ID` ends it and undoes what it did")
 	}
+}
+
+// orSchedules returns the words to add where an unserved kind may be that of a schedule.
+func orSchedules(e *tasks.ExecutorInfo) string {
+	if e.Schedules == 0 {
+		return ""
+	}
+	return " or schedules"
 }
 
 func waitingTasks(e *tasks.ExecutorInfo) int { return e.Ready + e.Line + e.Delayed }

@@ -40,24 +40,35 @@ func (h *Health) checkLevels() {
 		h.addFinding("level", what, fmt.Sprintf("upgrade hub %s, or start it without --max-level", name))
 	}
 
-	lacking := "durable runs of woven programs have survival switched off"
-	if l.Level < int(proto.LevelCopies) {
-		lacking = "copies of a server are refused, and " + lacking
-	}
-	if l.Level < int(proto.LevelHeap) {
-		lacking = "new builds of woven programs cannot run durably or as copies"
-	}
-	if l.Level < int(proto.LevelHistory) {
-		lacking = staleNumbers + ", and " + lacking
-	}
+	lacking := lackingAt(l.Level)
 	switch {
-	case !agree || l.Level >= int(proto.LevelCheckpoints):
-	case highest < int(proto.LevelCheckpoints):
+	case !agree || l.Level >= int(proto.LevelRetention):
+	case highest < int(proto.LevelRetention):
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:
 		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+lacking, "start the hub that is away")
 	}
+}
+
+// lackingAt says what a cluster cannot do at a feature level below proto.LevelRetention.
+func lackingAt(level int) string {
+	const retention = "the ID of a durable run or task is forgotten early after many others, and a run that waits for a child or a worker occupies its node"
+	if level >= int(proto.LevelCheckpoints) {
+		return retention
+	}
+
+	lacking := "durable runs of woven programs have survival switched off"
+	if level < int(proto.LevelCopies) {
+		lacking = "copies of a server are refused, and " + lacking
+	}
+	if level < int(proto.LevelHeap) {
+		lacking = "new builds of woven programs cannot run durably or as copies"
+	}
+	if level < int(proto.LevelHistory) {
+		lacking = staleNumbers + ", and " + lacking
+	}
+	return lacking + "; " + retention
 }
 
 // checkRestore adds a note about nodes that were not stopped for a restore.

@@ -21,6 +21,10 @@ func TestHealth_Findings(t *testing.T) {
 		"behind":             func(s *ledger.HubStatus) { s.Ledger.Behind = []string{"h3"} },
 		"level":              func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels[2].Level = 0, 1 },
 		"level memory":       func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels, s.Ledger.Tier = 0, nil, "memory" },
+		"one-hub level": func(s *ledger.HubStatus) {
+			s.Peers, s.Ledger.Level, s.Ledger.HubLevels = 0, 6, []ledger.HubLevel{{Name: "h", Level: 6}}
+			s.Ledger.Standbys = 0
+		},
 		"directory": func(s *ledger.HubStatus) {
 			s.Directories = []ledger.DirectoryProblem{{Hub: "h2", What: "is wrong", Do: "mend it"}}
 		},
@@ -39,7 +43,7 @@ func TestHealth_Findings(t *testing.T) {
 			{Name: "b", State: "alive", Version: "1"},
 			{Name: "c", State: "lost", Version: "0", Skew: skew(time.Hour)},
 		}, Ledger: ledger.LedgerStatus{Open: true, Tier: "file, synced always", Replicas: 3, Standbys: 2}}
-		s.Ledger.Level, s.Ledger.HubLevels = 6, []ledger.HubLevel{{Name: "h", Level: 6}, {Name: "h2", Level: 6}, {Name: "h3", Level: 6}}
+		s.Ledger.Level, s.Ledger.HubLevels = 7, []ledger.HubLevel{{Name: "h", Level: 7}, {Name: "h2", Level: 7}, {Name: "h3", Level: 7}}
 		change(s)
 		var h Health
 		h.setStatus(s)

@@ -2,6 +2,7 @@ package nodeapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runner"
@@ -49,4 +50,11 @@ type Execution struct {
 
 	// AnnounceKinds notifies the hub that OfferedKinds has changed. It may take seconds.
 	AnnounceKinds func()
+}
+
+// HandlesDurably reports whether a live member, or this node if it is alone, handles an event as a durable
+// one. The ledger cannot tell: a node whose slots are full stops offering its busiest event.
+func (e *Execution) HandlesDurably(event string) bool {
+	kind := "_durable:" + event // durable.KindPrefix, which this package cannot import
+	return slices.ContainsFunc(e.LiveMembers(), func(m *members.Member) bool { return slices.Contains(m.Kinds, kind) })
 }

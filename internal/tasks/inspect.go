@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -245,6 +246,7 @@ type ExecutorInfo struct {
 
 	Node string // empty: the ledger
 	Zero int64  // ms since 1970 of its time 0
+	Now  int64  // of an executor in the ledger: its time, in ms
 }
 
 // ErrSilent means that a list is incomplete, because a live node has not answered.
@@ -260,13 +262,8 @@ func ListExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (all 
 
 	q := Query{What: Executors, Prefix: prefix}
 	if !node.Ledger.Alone() {
-		for p, err := range InspectLedger(ctx, node, q) {
-			if err != nil {
-				return nil, err
-			}
-			for _, e := range p.Page.Executors {
-				all = append(all, ExecutorInfo{e, "", p.Zero})
-			}
+		if all, err = LedgerExecutors(ctx, node, prefix); err != nil {
+			return nil, err
 		}
 	}
 
@@ -276,8 +273,54 @@ func ListExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (all 
 	}
 	for _, at := range nodes {
 		for _, e := range at.Page.Executors {
-			all = append(all, ExecutorInfo{e, at.Node, 0})
+			all = append(all, ExecutorInfo{ExecutorState: e, Node: at.Node})
 		}
 	}
 	return all, err
+}
+
+// LedgerExecutors returns the executors in the ledger whose names begin with prefix. An event that a live
+// member handles is not among their Unserved.
+func LedgerExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (all []ExecutorInfo, err error) {
+	for p, err := range InspectLedger(ctx, node, Query{What: Executors, Prefix: prefix}) {
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range p.Page.Executors {
+			if e.Name == proto.RunsExecutor {
+				e.Unserved = slices.DeleteFunc(e.Unserved, node.HandlesDurably)
+			}
+			all = append(all, ExecutorInfo{ExecutorState: e, Zero: p.Zero, Now: p.Page.Now})
+		}
+	}
+	return all, nil
+}
+
+// Backlog is the ready tasks of one kind.
+type Backlog = taskqueue.Backlog
+
+// Standstill returns for how long no task of a backlog was leased, without the time that the executor's pause or
+// rates explain. now is the executor's time, in ms.
+func Standstill(e *ExecutorState, b *Backlog, now int64) time.Duration {
+	if e.Paused != "" {
+		return 0
+	}
+
+	moved := b.Moved
+	if e.Limits.Rate > 0 { // all kinds share the rate, so others may use it up
+		if e.Rate > 0 {
+			return 0
+		}
+		for _, other := range e.Backlogs {
+			moved = max(moved, other.Moved)
+		}
+	}
+
+	var interval int64 // ms between two attempts
+	for _, perThousandSeconds := range []int64{e.Limits.Rate, e.Limits.KeyRate} {
+		if perThousandSeconds > 0 {
+			interval = max(interval, 1_000_000/perThousandSeconds)
+		}
+	}
+	return time.Duration(max(now-moved-interval, 0)) * time.Millisecond
 }

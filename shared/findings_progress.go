@@ -1,0 +1,105 @@
+package shared
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/distgear/distgear/internal/tasks"
+)
+
+// This file has the findings about work that was accepted and does not advance, or that is refused.
+
+// usualWait is how long work may stand still before that is a finding. A deploy takes about as long.
+const usualWait = 30 * time.Second
+
+// checkRoom adds a finding if the hub refuses new runs and tasks.
+func (h *Health) checkRoom(executors []tasks.ExecutorInfo) {
+	if !slices.ContainsFunc(executors, func(e tasks.ExecutorInfo) bool { return e.NoRoom }) {
+		return
+	}
+
+	var bytes int64
+	for i := range executors {
+		bytes += executors[i].ArchivedBytes
+	}
+
+	do := "give the hub more disk"
+	if h.Ledger.Tier == "memory" || h.Alone {
+		do = giveDirectory + ", or more memory"
+	}
+	h.addFinding("no-room", fmt.Sprintf("new durable runs and tasks are refused: the hub has no room to keep more that have ended; these take %.1f MiB", float64(bytes)/(1<<20)),
+		do+"; raise its --retain-size if that is set; or wait until old ones expire, and shorten Retain for later ones")
+}
+
+// checkStuck adds a finding about stuck runs. The hub counts those that wait for their next attempt, and the
+// nodes the others.
+func (h *Health) checkStuck(executors []tasks.ExecutorInfo, onNodes int) {
+	stuck := onNodes
+	for i := range executors {
+		stuck += executors[i].Stuck
+	}
+	if stuck == 0 {
+		return
+	}
+
+	h.addFinding("stuck", fmt.Sprintf("runs are stuck, because an undo or a step after a pivot keeps failing: %d", stuck),
+		"`distgear runs list --state stuck` lists them, `distgear runs show ID` tells why; remove the cause. They are tried again slowly, "+
+			"unless the failure is permanent; `distgear runs undo ID STEP retry` tries at once, and `skip` or `done` gives up")
+}
+
+// checkMissingWorkers adds a finding for each action that runs wait for in vain, or a note if the wait is young.
+func (h *Health) checkMissingWorkers(e *tasks.ExecutorInfo) {
+	for _, m := range e.Missing {
+		worker := fmt.Sprintf("%q", m.Kind)
+		if m.Labels != "" {
+			worker += " with the labels " + m.Labels
+		}
+
+		waited := time.Duration(max(e.Now-m.Since, 0)) * time.Millisecond
+		since := time.UnixMilli(e.Zero + m.Since).UTC().Format(time.RFC3339)
+		what := fmt.Sprintf("durable runs wait for a worker of %s: %d, since %s (%v)", worker, m.Runs, since, waited.Round(time.Second))
+		do := "start a node that handles " + worker + ": the runs then go on by themselves"
+
+		if waited < usualWait {
+			h.addNote("no-worker", what, "nothing, if a deploy is under way; else "+do)
+		} else {
+			h.addFinding("no-worker", what, do)
+		}
+	}
+}
+
+// stalledBacklog is a backlog that does not move.
+type stalledBacklog struct {
+	tasks.Backlog
+
+	still time.Duration // since the last lease
+}
+
+// stalledBacklogs returns the backlogs of an executor in the ledger that do not move although they have a worker.
+func stalledBacklogs(e *tasks.ExecutorInfo) (stalled []stalledBacklog) {
+	if e.Node != "" || e.Workers == 0 {
+		return nil
+	}
+
+	for _, b := range e.Backlogs {
+		if !slices.Contains(e.Unserved, b.Kind) && tasks.Standstill(&e.ExecutorState, &b, e.Now) >= usualWait {
+			stalled = append(stalled, stalledBacklog{b, (time.Duration(e.Now-b.Moved) * time.Millisecond).Round(time.Second)})
+		}
+	}
+	return stalled
+}
+
+func (h *Health) checkRunBacklogs(e *tasks.ExecutorInfo) {
+	for _, b := range stalledBacklogs(e) {
+		h.addFinding("backlog", fmt.Sprintf("durable runs of %q do not move: %d are ready, and no node has taken one for %v", b.Kind, b.Ready, b.still),
+			"`distgear runs list --state running` shows what occupies the nodes: give a Timeout to steps that hang, or start more nodes that handle the event")
+	}
+}
+
+func (h *Health) checkTaskBacklogs(e *tasks.ExecutorInfo) {
+	for _, b := range stalledBacklogs(e) {
+		h.addFinding("backlog", fmt.Sprintf("executor %q has tasks of %q that do not move: %d are ready, and no worker has taken one for %v", e.Name, b.Kind, b.Ready, b.still),
+			fmt.Sprintf("`distgear tasks %s --state leased` shows what occupies the workers: cancel tasks that hang, add workers or slots, or raise the limit on running tasks", e.Name))
+	}
+}
