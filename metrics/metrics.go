@@ -41,7 +41,7 @@ func Handler(n *distgear.Node, cfg Config) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var s scrape.Scrape
 		if cfg.Cluster {
-			s.AddCluster(r.Context(), node.Inspect)
+			s.AddCluster(r.Context(), node.Inspect, node.HandlesDurably)
 		}
 		s.AddNode(r.Context(), node)
 		s.AddRuntime(r.Context())

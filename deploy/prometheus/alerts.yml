@@ -63,11 +63,15 @@ groups:
           summary: "{{ $labels.instance }} has no session and runs no work. Check its connection to the hub."
 
       - alert: DistGearRunStuck
-        expr: sum by (job) (distgear_runs_active{state="stuck"}) > 0
+        # A durable run is on a node only during its rare attempts. The median bridges these, since the
+        # node may not be a target.
+        expr: |
+          sum by (job) (distgear_runs_active{state="stuck"}) > 0
+          or max by (job) (quantile_over_time(0.5, distgear_durable_runs{state="stuck"}[3m])) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "An undo or a step waits for an operator. Find it with distgear runs."
+          summary: "An undo or a step keeps failing, and is tried slowly unless its failure is permanent. Find it with distgear runs list --state stuck."
 
       - alert: DistGearRunParked
         expr: max by (job) (distgear_durable_runs{state="parked"}) > 0
@@ -83,6 +87,34 @@ groups:
         annotations:
           summary: "Durable runs wait for a node. Start one that handles their event."
 
+      - alert: DistGearWorkerMissing
+        expr: max by (job, action, labels) (distgear_missing_worker_seconds) > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Durable runs wait for a worker of {{ $labels.action }}{{ with $labels.labels }} with {{ . }}{{ end }}. Start one."
+
+      - alert: DistGearEventUnhandled
+        expr: max by (job) (distgear_durable_runs_unhandled_events) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Durable runs or schedules wait, and no node handles their event. distgear doctor names it."
+
+      - alert: DistGearRunsStalled
+        expr: max by (job) (distgear_durable_runs_standstill_seconds) > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A backlog of durable runs does not move. distgear doctor names the event."
+
+      - alert: DistGearArchiveFull
+        expr: max by (job) (distgear_archive_full) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The hub refuses new runs and tasks: it has no room for ended ones. Give it more disk, or raise --retain-size."
+
       - alert: DistGearCommandsFailing
         expr: sum by (job, kind) (rate(distgear_commands_total{outcome!="ok"}[5m])) / sum by (job, kind) (rate(distgear_commands_total[5m])) > 0.1
         for: 10m
@@ -96,6 +128,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Tasks of {{ $labels.executor }} wait for more than five minutes. Add workers."
+
+      - alert: DistGearActionUnserved
+        expr: max by (job, executor) (distgear_executor_unserved unless distgear_executor_paused == 1) == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks or schedules of {{ $labels.executor }} wait, and no worker offers their action. distgear doctor names it."
+
+      - alert: DistGearExecutorStalled
+        expr: max by (job, executor) (distgear_executor_standstill_seconds) > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A backlog of {{ $labels.executor }} does not move. Look for tasks that hang, or add workers."
 
       - alert: DistGearTaskParked
         expr: max by (job, executor) (distgear_executor_tasks{state="parked"}) > 0

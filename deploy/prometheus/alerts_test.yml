@@ -125,7 +125,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
-            exp_annotations: {summary: "An undo or a step waits for an operator. Find it with distgear runs."}
+            exp_annotations: {summary: "An undo or a step keeps failing, and is tried slowly unless its failure is permanent. Find it with distgear runs list --state stuck."}
 
   - interval: 1m
     input_series:
@@ -185,3 +185,84 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, executor: a}
             exp_annotations: {summary: "A task of a waits for an operator. Find it with distgear tasks."}
+
+  # The run of "bad" is on a node at one scrape. That of "good" is stuck for one scrape.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_durable_runs{job="bad",state="stuck"}', values: '1+0x19 0 1+0x9'}
+      - {series: 'distgear_durable_runs{job="good",state="stuck"}', values: '0+0x17 1 0+0x11'}
+    alert_rule_test:
+      - alertname: DistGearRunStuck
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "An undo or a step keeps failing, and is tried slowly unless its failure is permanent. Find it with distgear runs list --state stuck."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_missing_worker_seconds{job="bad",action="pay",labels="zone=a"}', values: '0+60x30'}
+      - {series: 'distgear_missing_worker_seconds{job="good",action="pay"}', values: '20+0x30'}
+    alert_rule_test:
+      - alertname: DistGearWorkerMissing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical, action: pay, labels: "zone=a"}
+            exp_annotations: {summary: "Durable runs wait for a worker of pay with zone=a. Start one."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_durable_runs_unhandled_events{job="bad"}', values: '1+0x30'}
+      - {series: 'distgear_durable_runs_unhandled_events{job="good"}', values: '0+0x18 1 1 0+0x9'}
+    alert_rule_test:
+      - alertname: DistGearEventUnhandled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "Durable runs or schedules wait, and no node handles their event. distgear doctor names it."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_durable_runs_standstill_seconds{job="bad"}', values: '0+60x30'}
+      - {series: 'distgear_durable_runs_standstill_seconds{job="good"}', values: '5+0x30'}
+    alert_rule_test:
+      - alertname: DistGearRunsStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "A backlog of durable runs does not move. distgear doctor names the event."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_archive_full{job="bad"}', values: '1+0x30'}
+      - {series: 'distgear_archive_full{job="good"}', values: '0+0x30'}
+    alert_rule_test:
+      - alertname: DistGearArchiveFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "The hub refuses new runs and tasks: it has no room for ended ones. Give it more disk, or raise --retain-size."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_executor_unserved{job="bad",executor="x"}', values: '1+0x30'}
+      - {series: 'distgear_executor_paused{job="bad",executor="x"}', values: '0+0x30'}
+      - {series: 'distgear_executor_unserved{job="good",executor="x"}', values: '0+0x30'}
+      - {series: 'distgear_executor_unserved{job="good",executor="y"}', values: '1+0x30'}
+      - {series: 'distgear_executor_paused{job="good",executor="y"}', values: '1+0x30'}
+    alert_rule_test:
+      - alertname: DistGearActionUnserved
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, executor: x}
+            exp_annotations: {summary: "Tasks or schedules of x wait, and no worker offers their action. distgear doctor names it."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_executor_standstill_seconds{job="bad",executor="x"}', values: '0+60x30'}
+      - {series: 'distgear_executor_standstill_seconds{job="good",executor="x"}', values: '5+0x30'}
+    alert_rule_test:
+      - alertname: DistGearExecutorStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, executor: x}
+            exp_annotations: {summary: "A backlog of x does not move. Look for tasks that hang, or add workers."}

@@ -2,6 +2,7 @@ package scrape
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/tasks"
 )
 
 // scrapeTimeout is how long a scrape waits for the hub. Prometheus waits 10 s by default.
@@ -17,8 +19,9 @@ const scrapeTimeout = 3 * time.Second
 // An Inspector answers queries about the ledger, as nodeapi.Node.Inspect does.
 type Inspector func(context.Context, ledger.Query) (ledger.Inspection, error)
 
-// AddCluster adds what the deciding hub knows: members, the ledger, and the objects in it.
-func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector) {
+// AddCluster adds what the deciding hub knows: members, the ledger, and the objects in it. handled is
+// nodeapi.Execution.HandlesDurably.
+func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector, handled func(event string) bool) {
 	ctx, cancel := context.WithTimeout(ctx, scrapeTimeout)
 	defer cancel()
 
@@ -33,14 +36,14 @@ func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector) {
 	s.addProcesses(ctx, inspect)
 
 	if summary, err := inspect(ctx, ledger.Query{What: proto.QuerySummary, Executor: durable.ExecutorName}); err == nil {
-		s.addObjects(&summary.Page)
+		s.addObjects(&summary.Page, handled)
 		return
 	}
 
 	// An older hub has no summary. Take the first page of each list.
 	for _, what := range []string{proto.QueryObjects, proto.QueryQueues, proto.QueryExecutors} {
 		if first, err := inspect(ctx, ledger.Query{What: what, Limit: proto.MaxSummarized}); err == nil {
-			s.addObjects(&first.Page)
+			s.addObjects(&first.Page, handled)
 		}
 	}
 }
@@ -81,7 +84,7 @@ func (s *Scrape) addLedger(l *ledger.LedgerStatus) {
 	}
 }
 
-func (s *Scrape) addObjects(p *proto.Page) {
+func (s *Scrape) addObjects(p *proto.Page, handled func(event string) bool) {
 	for kind, n := range p.Counts {
 		s.add("distgear_objects", "Objects in the ledger.", float64(n), "kind", snakeCase(kind))
 	}
@@ -102,10 +105,14 @@ func (s *Scrape) addObjects(p *proto.Page) {
 
 	for _, x := range p.Executors {
 		if x.Name == durable.ExecutorName {
+			x.Unserved = slices.DeleteFunc(x.Unserved, handled)
 			s.addDurableRuns(&x, p.Now)
 		} else {
 			s.addExecutor(&x, p.Now, true)
 		}
+	}
+	if len(p.Executors) > 0 { // each has the hub's verdict
+		s.add("distgear_archive_full", "1 if the hub refuses new runs and tasks, since it has no room for ended ones.", oneIf(p.Executors[0].NoRoom))
 	}
 
 	for _, o := range p.Objects {
@@ -128,12 +135,32 @@ func oldestReady(x *proto.ExecutorState, now int64) float64 {
 	return float64(max(now-x.Oldest, 0)) / 1e3
 }
 
+// longestStandstill returns the longest tasks.Standstill of an executor's backlogs, in seconds. now is in ms.
+func longestStandstill(x *proto.ExecutorState, now int64) (seconds float64) {
+	for i := range x.Backlogs {
+		seconds = max(seconds, tasks.Standstill(x, &x.Backlogs[i], now).Seconds())
+	}
+	return seconds
+}
+
 func (s *Scrape) addDurableRuns(x *proto.ExecutorState, now int64) {
-	for state, n := range map[string]int{"waiting": x.Delayed, "ready": x.Ready, "running": x.Leased, "parked": x.Parked} {
+	for state, n := range map[string]int{"waiting": x.Delayed - x.Stuck, "stuck": x.Stuck, "ready": x.Ready, "running": x.Leased, "parked": x.Parked} {
 		s.add("distgear_durable_runs", "Durable runs that have not ended.", float64(n), "state", state)
 	}
 	s.add("distgear_durable_runs_ended_total", "Durable runs that have ended.", float64(x.Total))
 	s.add("distgear_durable_runs_oldest_ready_seconds", "Age of the oldest run that waits for a node.", oldestReady(x, now))
+	s.add("distgear_durable_runs_standstill_seconds", "Longest time for which no ready run of one event was taken.", longestStandstill(x, now))
+	s.add("distgear_durable_runs_unhandled_events", "Events that no node handles, although runs or schedules wait.", float64(len(x.Unserved)))
+	s.add("distgear_durable_runs_archive_bytes", "Size of the ended runs in the hub's archive.", float64(x.ArchivedBytes))
+	s.addMissingWorkers(x.Missing, now)
+}
+
+func (s *Scrape) addMissingWorkers(missing []proto.MissingWorker, now int64) {
+	for _, m := range missing {
+		labels := []string{"action", m.Kind, "labels", m.Labels}
+		s.add("distgear_missing_worker_runs", "Durable runs that wait because no node handles an action.", float64(m.Runs), labels...)
+		s.add("distgear_missing_worker_seconds", "Time since the first of those runs began to wait.", float64(max(now-m.Since, 0))/1e3, labels...)
+	}
 }
 
 func (s *Scrape) addExecutor(x *proto.ExecutorState, now int64, inLedger bool) {
@@ -149,6 +176,12 @@ func (s *Scrape) addExecutor(x *proto.ExecutorState, now int64, inLedger bool) {
 	add("distgear_executor_workers", "Workers of the executor.", float64(x.Workers))
 	add("distgear_executor_slots", "Tasks that its workers can run at once.", float64(x.Slots))
 	add("distgear_executor_paused", "1 if the executor is paused.", oneIf(x.Paused != ""))
+	add("distgear_executor_unserved", "1 if tasks or schedules wait for an action that no worker offers.", oneIf(len(x.Unserved) > 0))
+
+	if inLedger {
+		add("distgear_executor_standstill_seconds", "Longest time for which no ready task of one action was taken.", longestStandstill(x, now))
+		add("distgear_executor_archive_bytes", "Size of the ended tasks in the hub's archive.", float64(x.ArchivedBytes))
+	}
 }
 
 func (s *Scrape) addMap(o *proto.ObjectState) {

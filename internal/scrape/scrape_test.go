@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/tasks"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
@@ -37,7 +38,7 @@ func join(t *testing.T, cfg distgear.Config) *distgear.Node {
 
 func scrapeOf(ctx context.Context, n *distgear.Node) *Scrape {
 	var s Scrape
-	s.AddCluster(ctx, n.Room().Inspect)
+	s.AddCluster(ctx, n.Room().Inspect, n.Room().HandlesDurably)
 	s.AddNode(ctx, n.Room())
 	s.AddRuntime(ctx)
 	return &s
@@ -98,7 +99,8 @@ func busyScrape(t *testing.T) *Scrape {
 		return n.Room().RunStates()["running"] == 0 && s.Families["distgear_runs_total"] != nil &&
 			s.Families["distgear_objects"] != nil && s.Families["distgear_ledger_size_bytes"] != nil
 	})
-	s.addObjects(largeObjects())
+	s.addObjects(largeObjects(), nil)
+	s.addMissingWorkers([]proto.MissingWorker{{Kind: "ship", Labels: "zone=a", Runs: 1}}, 0)
 	s.addProcesses(ctx, inspectProgramRun)
 	return s
 }
@@ -161,12 +163,41 @@ func TestScrape_StuckUndoAndWaitingTask(t *testing.T) {
 		<-time.After(time.Minute)
 
 		expectLines(t, scrapeOf(ctx, n), `
-distgear_runs_active{state="stuck"} 1
+distgear_runs_active{state="stuck"} 0
+distgear_durable_runs{state="stuck"} 1
+distgear_durable_runs{state="waiting"} 0
 distgear_undos_total{kind="book",outcome="stuck"} 1
 distgear_executor_paused{executor="a",durable="false"} 1
 distgear_executor_oldest_ready_seconds{executor="a",durable="false"} 60`)
 		must(0, n.ResolveUndo(ctx, run.ID(), "book", "skip", "test"))
 	})
+}
+
+func TestScrape_WorkThatDoesNotAdvance(t *testing.T) {
+	backlog := []tasks.Backlog{{Kind: "a", Ready: 1, Moved: 10_000}}
+	page := proto.Page{Now: 100_000, Executors: []proto.ExecutorState{
+		{
+			Name: proto.RunsExecutor, NoRoom: true, ArchivedBytes: 7, Backlogs: backlog, Unserved: []string{"withheld", "gone"},
+			Missing: []proto.MissingWorker{{Kind: "pay", Labels: "zone=a", Runs: 3, Since: 60_000}},
+		},
+		{Name: "still", NoRoom: true, ArchivedBytes: 5, Backlogs: backlog, Unserved: []string{"a"}},
+		{Name: "paused", NoRoom: true, Backlogs: backlog, Paused: "why"},
+	}}
+
+	var s Scrape
+	s.addObjects(&page, func(event string) bool { return event == "withheld" })
+	expectLines(t, &s, `
+distgear_archive_full 1
+distgear_durable_runs_archive_bytes 7
+distgear_durable_runs_standstill_seconds 90
+distgear_durable_runs_unhandled_events 1
+distgear_missing_worker_runs{action="pay",labels="zone=a"} 3
+distgear_missing_worker_seconds{action="pay",labels="zone=a"} 40
+distgear_executor_archive_bytes{executor="still",durable="true"} 5
+distgear_executor_standstill_seconds{executor="still",durable="true"} 90
+distgear_executor_standstill_seconds{executor="paused",durable="true"} 0
+distgear_executor_unserved{executor="still",durable="true"} 1
+distgear_executor_unserved{executor="paused",durable="true"} 0`)
 }
 
 func TestScrape_LockTimes(t *testing.T) {
@@ -194,7 +225,7 @@ func TestScrape_SilentHub(t *testing.T) {
 		s.AddCluster(t.Context(), func(ctx context.Context, _ ledger.Query) (ledger.Inspection, error) {
 			<-ctx.Done()
 			return ledger.Inspection{}, ctx.Err()
-		})
+		}, nil)
 
 		expectLines(t, &s, "distgear_hub_up 0")
 		if took := time.Since(began); took != scrapeTimeout || len(s.Families) != 1 {
@@ -210,7 +241,7 @@ func TestScrape_OlderHub(t *testing.T) {
 			return ledger.Inspection{}, errors.New("there are no summary")
 		}
 		return ledger.Inspection{Hub: &ledger.HubStatus{Ledger: ledger.LedgerStatus{Open: true}}, Page: *largeObjects()}, nil
-	})
+	}, nil)
 
 	expectLines(t, &s, `
 # TYPE distgear_map_faults_total counter

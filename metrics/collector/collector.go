@@ -36,7 +36,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	var s scrape.Scrape
 	if c.cfg.Cluster {
-		s.AddCluster(context.Background(), c.node.Room().Inspect)
+		s.AddCluster(context.Background(), c.node.Room().Inspect, c.node.Room().HandlesDurably)
 	}
 	s.AddNode(context.Background(), c.node.Room())
 
