@@ -240,8 +240,10 @@ The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer
 		long:  `Prints the address of the gateway's console, and opens it with the program $BROWSER or the default browser. If the gateway needs a token, the page asks for it.`,
 	},
 	"doctor": {
-		short: "Check the hub, its ledger and the nodes",
+		short: "Check the hub, its ledger, the nodes and their work",
 		long: `Reports durability, replicas, standbys, versions and clocks, and what to do about each problem (✗). A note (·) is about something that may be intended, such as a single hub.
+
+It also reports runs that are stuck or parked, work that has no handler or worker, a backlog of which nothing was taken for 30 s, and a hub without room for ended runs. During its first 30 s, a step's wait for a worker is only a note.
 
 The command fails if it finds a problem.`,
 	},
@@ -276,7 +278,7 @@ Input with a field that the event does not have is refused, as is missing input 
 	},
 	"runs list": {
 		short: "List runs, newest first",
-		long: `Lists durable runs, and those that nodes remember.
+		long: `Lists durable runs, and those that nodes remember. Durable runs that ended before the latest 10 000 come last, by their ends.
 
 With --watch the newest comes last, followed by a line whenever a run begins, changes its state or ends. The command looks at the newest --limit runs once a second.`,
 	},
@@ -292,9 +294,9 @@ With --watch the newest comes last, followed by a line whenever a run begins, ch
 	},
 	"runs undo": {
 		short: "Decide about a step whose undo keeps failing",
-		long: `Decides about a step whose undo is stuck:
+		long: `Decides about a step whose undo is stuck. Without a decision it is tried again slowly, with pauses from 5 s to 10 min, unless its failure is permanent.
 
-  retry  undo it again
+  retry  undo it again now
   skip   leave the step as it is
   done   it was undone by hand
 

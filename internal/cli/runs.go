@@ -197,7 +197,7 @@ type runWithJournal struct {
 
 func (r *runWithJournal) describe(ink show.Ink) string {
 	text := show.Tree(r.Run, time.Now(), ink)
-	text += describeFailedSteps(r.Run) + describeWaits(r.Run)
+	text += describeFailedSteps(r.Run) + describeWaits(r.Run) + describeUntaken(r.Run)
 	if r.Input != nil {
 		text += "\ninput   " + string(r.Input)
 	}
@@ -221,6 +221,9 @@ func describeWaits(rec record.Run) string {
 			fmt.Fprintf(&b, "\nwaits   for a signal: `distgear runs signal %s %s`, and the JSON that it carries, if any", id, show.ShellQuote(name))
 		}
 	}
+	for _, need := range rec.Needs {
+		fmt.Fprintf(&b, "\nwaits   for a worker of %s: start a node that handles it", show.OneLine(need))
+	}
 	if !rec.Until.IsZero() {
 		fmt.Fprintf(&b, "\nwaits   until %s", rec.Until.Local().Format(time.DateTime))
 	}
@@ -229,6 +232,18 @@ func describeWaits(rec record.Run) string {
 		fmt.Fprintf(&b, "\nparked  %s\n        decide: `distgear runs adopt %s` lets it go on, `distgear runs cancel %s` ends it and undoes what it did,\n"+
 			"        `distgear runs fork %s STEP` raises another from a step on; `distgear runs terminate %s --reason WHY` undoes nothing",
 			strings.ReplaceAll(rec.Error, "\n", "\n        "), id, id, id, id)
+	}
+	return b.String()
+}
+
+// describeUntaken lists the signals that a run has ended without.
+func describeUntaken(rec record.Run) string {
+	var b strings.Builder
+	for _, s := range rec.Untaken {
+		fmt.Fprintf(&b, "\nuntaken signal %s", show.OneLine(s.Name))
+		if len(s.Value) > 0 {
+			b.WriteString(": " + show.OneLine(string(s.Value)))
+		}
 	}
 	return b.String()
 }
@@ -243,6 +258,7 @@ func describeFailedSteps(rec record.Run) string {
 			}
 			fmt.Fprintf(&b, "\n%-7s %s: %s", s.State, s.Name, strings.ReplaceAll(s.Error, "\n", "\n        "))
 			if s.State == "stuck" && !rec.State.Final() {
+				b.WriteString("\n        it is tried again slowly, unless its failure is permanent")
 				fmt.Fprintf(&b, "\n        decide: `distgear runs undo %s %s retry`; or `skip` or `done`, with `--reason WHY`", show.ShellQuote(string(rec.ID)), show.ShellQuote(s.Name))
 			}
 		}

@@ -85,6 +85,8 @@ func describeRunEntry(e *record.Entry, ink Ink) string {
 		return "took " + e.Name
 	case record.Signalled:
 		return withText("took the signal " + e.Name)
+	case record.Untaken:
+		return ink(withText("did not take the signal "+OneLine(e.Name)), "retrying")
 	case record.Slept:
 		return "sleeps until " + e.Until.Local().Format(time.DateTime)
 	case record.Finished:
@@ -129,7 +131,9 @@ func describeStepEntry(e *record.Entry, ink Ink) string {
 	case record.Resolved:
 		b.WriteString("an operator decided: " + string(e.How))
 	case record.BeginStuck:
-		b.WriteString(ink("stuck: a person has to decide", "stuck"))
+		b.WriteString(ink("stuck: tried slowly unless the failure is permanent; a person may decide", "stuck"))
+	case record.Omitted:
+		return ink("omitted: "+OneLine(e.Text), "dim")
 	default:
 		b.WriteString(string(e.What))
 	}

@@ -153,7 +153,11 @@ describe("console", () => {
   scenario("a stuck undo is resolved, and the run forked", async () => {
     const stuck = { fail_undo: "read-only" };
     await cluster.raise("deploy", "stuck", { "back up": stuck, migrate: stuck, canary: { fail: "unhealthy" } });
+    await open("doctor");
+    await find(".notice", "runs are stuck").locator("a").click();
+    await see("td[data-label=Run] a", /^stuck$/);
     await open("runs/stuck");
+    await see(".notice", "tried again slowly");
     await operate("Retry");
     await find(".vertex", "migrate").click();
     await see(".details tr:nth-child(3)", "undo", "read-only");
@@ -587,8 +591,7 @@ describe("console", () => {
         await see("main", text);
       }
 
-      await page.goto(`${gateway}/#/doctor`);
-      await find("main a", "show stuck runs").click();
+      await page.goto(`${gateway}/#/runs?state=stuck+or+parked`);
       await see("main", "No run matches");
 
       await fetch(`${gateway}/v1/executors/jobs/tasks?async&id=t`, {

@@ -17,6 +17,8 @@ export interface Run extends Failure {
   plans?: Plan[];
   durable?: boolean;
   waits?: string[];
+  needs?: string[];
+  untaken?: { name: string; value?: unknown }[];
   until?: string;
 }
 

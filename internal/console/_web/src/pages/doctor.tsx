@@ -4,7 +4,13 @@ import { Heading, Loaded, Notice } from "../ui/layout";
 import type { Tone } from "../ui/state";
 
 /** The sections that show more about findings; "cluster" for all others. */
-const sections: Record<string, string> = { cycle: "locks", "no-worker": "executors", parked: "executors" };
+const sections: Record<string, string> = {
+  cycle: "locks",
+  "no-worker": "executors",
+  parked: "executors",
+  backlog: "executors",
+  stuck: "runs",
+};
 
 export function DoctorPage({ health }: { health: Live<Health> }) {
   return (
@@ -15,8 +21,7 @@ export function DoctorPage({ health }: { health: Live<Health> }) {
           <>
             {findings.length === 0 && (
               <Notice tone="good" title="All is well">
-                Nothing is wrong with the hubs, nodes, locks and executors. Undos are not checked here:{" "}
-                <a href="#/runs?state=stuck+or+parked">show stuck runs</a>.
+                Nothing is wrong with the hubs, nodes, locks, runs and executors.
               </Notice>
             )}
             {findings.map((finding) => (
@@ -36,8 +41,9 @@ export function DoctorPage({ health }: { health: Live<Health> }) {
 function Advice({ finding, tone }: { finding: Finding; tone: Tone }) {
   // Durable runs and tasks share their codes.
   const section = finding.what.startsWith("durable runs") ? "runs" : (sections[finding.code] ?? "cluster");
+  const filter = finding.code === "stuck" ? "?state=stuck+or+parked" : "";
   return (
-    <Notice tone={tone} title={finding.what} actions={<a href={`#/${section}`}>Show {section}</a>}>
+    <Notice tone={tone} title={finding.what} actions={<a href={`#/${section}${filter}`}>Show {section}</a>}>
       What to do: {finding.do}
     </Notice>
   );

@@ -6,9 +6,9 @@ import { Journal } from "../run/journal";
 import { Decisions, RunOperations } from "../run/operations";
 import { Plans } from "../run/plans";
 import { Timeline } from "../run/timeline";
-import { Card, Facts, Heading, Loaded } from "../ui/layout";
+import { Card, Facts, Heading, Loaded, Notice } from "../ui/layout";
 import { Elapsed, Time } from "../ui/time";
-import { ErrorText, InputAndResult } from "../ui/value";
+import { ErrorText, InputAndResult, ShortValue } from "../ui/value";
 
 /** Returns the stack of the run's panic, or of the step whose panic its error reports. */
 function stackOf({ stack, error, plans = [] }: Run) {
@@ -27,6 +27,11 @@ export function RunPage({ id }: { id: string }) {
         {(run) => (
           <>
             <Decisions run={run} />
+            {run.untaken?.map(({ name, value }) => (
+              <Notice tone="warn" title={`Ended without taking the signal ${name}`}>
+                {value !== undefined && <ShortValue of={value} />}
+              </Notice>
+            ))}
             <Card>
               <Facts
                 of={{

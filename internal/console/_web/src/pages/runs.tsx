@@ -3,7 +3,7 @@ import { usePoll } from "../api/live";
 import type { Run } from "../api/types";
 import { url, useParam } from "../router";
 import { Choice, Search, useLimit } from "../ui/filters";
-import { Card, Heading, Loaded } from "../ui/layout";
+import { Card, Heading, Loaded, Notice } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
@@ -26,7 +26,7 @@ export function RunsPage() {
 
   const query = new URLSearchParams({ search, limit: String(limit), ...(event && { event }) });
   groups.get(group)?.forEach((state) => query.append("state", state));
-  const live = usePoll<{ runs: Run[]; more?: boolean }>(`v1/runs?${query}`);
+  const live = usePoll<{ runs: Run[]; more?: boolean; partial?: boolean }>(`v1/runs?${query}`);
 
   return (
     <>
@@ -74,6 +74,11 @@ export function RunsPage() {
               }}
             />
             {list.more && more}
+            {list.partial && (
+              <Notice tone="idle" title="Older runs were not searched">
+                Choose a state or an event, or enter the whole ID.
+              </Notice>
+            )}
           </Card>
         )}
       </Loaded>

@@ -40,7 +40,13 @@ export function Tasks({ executor }: { executor: string }) {
             <Table
               rows={tasks}
               id={(t) => `${t.number}@${t.queue}`}
-              empty={state || prefix ? "No task matches." : "No tasks."}
+              empty={
+                next
+                  ? "No task on this page matches. Older ones are on the next."
+                  : state || prefix
+                    ? "No task matches."
+                    : "No tasks."
+              }
               columns={{
                 Task: (t) => (
                   <>

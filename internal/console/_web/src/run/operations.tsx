@@ -91,6 +91,11 @@ export function Decisions({ run }: { run: Run }) {
           <Notice tone="busy" title={`Waits for the signal ${wait}`} actions={<Signal run={run} name={wait} />} />
         ),
       )}
+      {run.needs?.map((need) => (
+        <Notice tone="warn" title={`Waits for a worker of ${need}`}>
+          Start a node that handles it. The run then goes on by itself.
+        </Notice>
+      ))}
       {stuck.map((step) => (
         <StuckStep run={run} step={step} />
       ))}
@@ -172,12 +177,13 @@ function StuckStep({ run, step }: { run: Run; step: Step }) {
             verb="Retry"
             style="primary"
             body={{ how: "retry" }}
-            effect={`The ${what} is tried again. If it keeps failing, the run is stuck again.`}
+            effect={`The ${what} is tried again now. If it keeps failing, the run is stuck again.`}
           />
         </>
       }
     >
       {step.error}
+      <p>It is tried again slowly, unless its failure is permanent.</p>
     </Notice>
   );
 }
