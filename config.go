@@ -21,7 +21,7 @@ import (
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
 //	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
-//	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB  DISTGEAR_RETAIN_SIZE=20GiB
+//	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB  DISTGEAR_RETAIN_BYTES=20GiB
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning

@@ -122,7 +122,7 @@ func (a *app) hubCmd() *cobra.Command {
 		programMemory, err = bytesize.Parse(text)
 		return err
 	})
-	f.Func("retain-size", "`size` that ended durable runs and tasks may take; beyond it new ones are refused (default $DISTGEAR_RETAIN_SIZE, or a third of the free disk; without --dir, a sixteenth of the memory)", func(text string) (err error) {
+	f.Func("retain-size", "`size` that ended durable runs and tasks may take; beyond it new ones are refused (default $DISTGEAR_RETAIN_BYTES, or a third of the free disk; without --dir, a sixteenth of the memory)", func(text string) (err error) {
 		retainBytes, err = bytesize.Parse(text)
 		return err
 	})

@@ -62,7 +62,7 @@ type rawSettings struct {
 	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
 	TTL, State, Lease, Grace                                         string
-	Memory, MapMemory, ProgramMemory, RetainSize                     string
+	Memory, MapMemory, ProgramMemory, RetainBytes                    string
 	Copies                                                           Copies
 	Survive                                                          Survive
 	Home, Spread, Paged, Local, Repeat                               []string
@@ -70,7 +70,7 @@ type rawSettings struct {
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_size", "tls", "tls_optional", "rights", "no_direct"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease"}, namesOfSurvival, keysOfCopies)
@@ -116,8 +116,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.MapMemory
 	case "program_memory":
 		return &f.ProgramMemory
-	case "retain_size":
-		return &f.RetainSize
+	case "retain_bytes":
+		return &f.RetainBytes
 	case "ttl":
 		return &f.TTL
 	case "state":
@@ -288,7 +288,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	return errors.Join(
 		mergeSize(&s.MapMemory, "map_memory", f.MapMemory, from),
 		mergeSize(&s.ProgramMemory, "program_memory", f.ProgramMemory, from),
-		mergeSize(&s.RetainBytes, "retain_size", f.RetainSize, from),
+		mergeSize(&s.RetainBytes, "retain_bytes", f.RetainBytes, from),
 	)
 }
 
