@@ -46,8 +46,8 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (sts []proto.TaskState, next string) {
 	if !strings.HasPrefix(q.After, proto.ArchiveCursor) {
 		filter := q.Filter()
-		if q.State == proto.StuckRuns {
-			filter.State, filter.Keep = "delayed", func(number uint64) bool { return x.waitsFor(number, runlog.WaitDecision) }
+		if q.State == proto.StuckRuns { // such a run is delayed, or ready for its next attempt
+			filter.State, filter.Keep = "", func(number uint64) bool { return x.waitsFor(number, runlog.WaitDecision) }
 		}
 		sts, next = proto.LatestMatching(x.queue, filter, q, node)
 		for i := range sts {
