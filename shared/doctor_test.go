@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -130,7 +131,7 @@ func valueOf[T any](v T, err error) T {
 // stepper returns a durable event with one step of an action.
 func stepper(name string, a *distgear.Action[int, int]) *distgear.Event[int, int] {
 	return &distgear.Event[int, int]{Name: name, Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
-		var p distgear.Plan
+		p := distgear.Plan{Rollback: true}
 		a.Step(&p, distgear.Any(), in)
 		return 0, r.Do(ctx, &p)
 	}}
@@ -200,6 +201,36 @@ func TestDoctor_Stuck(t *testing.T) {
 			must(t, hub.ResolveUndo(ctx, run.ID(), "book", "skip", "test"))
 		}
 		testkit.Eventually(t, "all is well", func() bool { return doctor(t, hub).Well })
+	})
+}
+
+// A stuck run whose next attempt is due, and that no node takes, is in the list that Doctor recommends.
+func TestDoctor_StuckWithoutHandler(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx := t.Context()
+		book := &distgear.Action[int, int]{
+			Name: "book", Do: func(context.Context, int) (int, error) { return 0, errors.New("no") },
+			Undo: func(context.Context, distgear.Did[int, int]) error { return errors.New("no") },
+		}
+		order := stepper("order", book)
+		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0"})
+		n := network.Join(distgear.Config{Name: "worker", Hub: hub.HubURL(), Handlers: []distgear.Handler{book, order}})
+		valueOf(order.Raise(ctx, n, 0))
+		testkit.Eventually(t, "the run is suspended", func() bool {
+			executors := valueOf(hub.Room().Inspect(ctx, ledger.Query{What: proto.QueryExecutors})).Page.Executors
+			return executors[0].Stuck == 1
+		})
+		must(t, n.Leave(ctx))
+		<-time.After(20 * time.Second)
+
+		listed := 0
+		for _, err := range hub.Room().ListRuns(ctx, nil, []record.RunState{record.Stuck}) {
+			must(t, err)
+			listed++
+		}
+		if h := doctor(t, hub); codes(h) != "stuck no-worker memory" || listed != 1 {
+			t.Errorf("%d runs are listed: %+v", listed, h)
+		}
 	})
 }
 

@@ -45,7 +45,7 @@ func (h *Health) checkLevels() {
 	case !agree || l.Level >= int(proto.LevelRetention):
 	case highest < int(proto.LevelRetention):
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
-			"start them without --max-level when the earlier release need not return")
+			"upgrade them, or start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:
 		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+lacking, "start the hub that is away")
 	}

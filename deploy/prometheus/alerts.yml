@@ -67,7 +67,7 @@ groups:
         # node may not be a target.
         expr: |
           sum by (job) (distgear_runs_active{state="stuck"}) > 0
-          or max by (job) (quantile_over_time(0.5, distgear_durable_runs{state="stuck"}[3m])) > 0
+          or max by (job) (quantile_over_time(0.5, distgear_durable_runs_stuck[3m])) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

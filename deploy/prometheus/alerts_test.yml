@@ -189,8 +189,8 @@ tests:
   # The run of "bad" is on a node at one scrape. That of "good" is stuck for one scrape.
   - interval: 1m
     input_series:
-      - {series: 'distgear_durable_runs{job="bad",state="stuck"}', values: '1+0x19 0 1+0x9'}
-      - {series: 'distgear_durable_runs{job="good",state="stuck"}', values: '0+0x17 1 0+0x11'}
+      - {series: 'distgear_durable_runs_stuck{job="bad"}', values: '1+0x19 0 1+0x9'}
+      - {series: 'distgear_durable_runs_stuck{job="good"}', values: '0+0x17 1 0+0x11'}
     alert_rule_test:
       - alertname: DistGearRunStuck
         eval_time: 20m

@@ -144,9 +144,10 @@ func longestStandstill(x *proto.ExecutorState, now int64) (seconds float64) {
 }
 
 func (s *Scrape) addDurableRuns(x *proto.ExecutorState, now int64) {
-	for state, n := range map[string]int{"waiting": x.Delayed - x.Stuck, "stuck": x.Stuck, "ready": x.Ready, "running": x.Leased, "parked": x.Parked} {
+	for state, n := range map[string]int{"waiting": x.Delayed, "ready": x.Ready, "running": x.Leased, "parked": x.Parked} {
 		s.add("distgear_durable_runs", "Durable runs that have not ended.", float64(n), "state", state)
 	}
+	s.add("distgear_durable_runs_stuck", "Of the waiting and ready runs, those with a stuck undo or step.", float64(x.Stuck))
 	s.add("distgear_durable_runs_ended_total", "Durable runs that have ended.", float64(x.Total))
 	s.add("distgear_durable_runs_oldest_ready_seconds", "Age of the oldest run that waits for a node.", oldestReady(x, now))
 	s.add("distgear_durable_runs_standstill_seconds", "Longest time for which no ready run of one event was taken.", longestStandstill(x, now))

@@ -164,8 +164,8 @@ func TestScrape_StuckUndoAndWaitingTask(t *testing.T) {
 
 		expectLines(t, scrapeOf(ctx, n), `
 distgear_runs_active{state="stuck"} 0
-distgear_durable_runs{state="stuck"} 1
-distgear_durable_runs{state="waiting"} 0
+distgear_durable_runs_stuck 1
+distgear_durable_runs{state="waiting"} 1
 distgear_undos_total{kind="book",outcome="stuck"} 1
 distgear_executor_paused{executor="a",durable="false"} 1
 distgear_executor_oldest_ready_seconds{executor="a",durable="false"} 60`)
