@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -240,8 +239,13 @@ func kindMarks(kind string) (marks uint64) {
 	if kind == "" {
 		return 0
 	}
-	for hash, i := crc32.ChecksumIEEE([]byte(kind)), 0; i < 3; hash, i = hash/56, i+1 {
-		marks |= 1 << (8 + hash%56)
+
+	hash := uint32(2166136261) // FNV-1a
+	for i := range len(kind) {
+		hash = (hash ^ uint32(kind[i])) * 16777619
+	}
+	for range 3 {
+		marks, hash = marks|1<<(8+hash%56), hash/56
 	}
 	return marks
 }
