@@ -16,8 +16,6 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
@@ -118,8 +116,8 @@ func TestListRuns_AmongMany(t *testing.T) {
 		if older.Load() && in.Hub != nil {
 			in.Hub.Ledger.Level--
 		}
-		if older.Load() && q.State == taskqueue.NotOK {
-			in.Page = proto.Page{}
+		if older.Load() && q.State == "not ok" { // taskqueue.NotOK
+			in.Page.Tasks, in.Page.Next = nil, ""
 		}
 	})
 	base, _ := running(t, nodeBackend{asker}, Config{})

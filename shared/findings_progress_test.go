@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -33,11 +32,11 @@ func TestHealth_Progress(t *testing.T) {
 		"moves":         {state{Name: "x", Backlogs: still(29_999)}, ""},
 		"paused":        {state{Name: "x", Backlogs: still(90_000), Paused: "why"}, ""},
 		"unserved":      {state{Name: "x", Backlogs: still(90_000), Unserved: []string{"a"}}, "no-worker"},
-		"slow rate":     {state{Name: "x", Backlogs: still(90_000), Limits: taskqueue.Limits{Rate: 10}}, ""},
-		"slow key rate": {state{Name: "x", Backlogs: still(90_000), Limits: taskqueue.Limits{KeyRate: 10}}, ""},
-		"rate is used":  {state{Name: "x", Backlogs: still(90_000), Limits: taskqueue.Limits{Rate: 1000}, Rate: 1}, ""},
-		"another kind":  {state{Name: "x", Backlogs: append(still(90_000), still(1000)...), Limits: taskqueue.Limits{Rate: 1000}}, ""},
-		"rate is idle":  {state{Name: "x", Backlogs: still(90_000), Limits: taskqueue.Limits{Rate: 1000}}, "backlog"},
+		"slow rate":     {state{Name: "x", Backlogs: still(90_000), Limits: tasks.Limits{Rate: 10}}, ""},
+		"slow key rate": {state{Name: "x", Backlogs: still(90_000), Limits: tasks.Limits{KeyRate: 10}}, ""},
+		"rate is used":  {state{Name: "x", Backlogs: still(90_000), Limits: tasks.Limits{Rate: 1000}, Rate: 1}, ""},
+		"another kind":  {state{Name: "x", Backlogs: append(still(90_000), still(1000)...), Limits: tasks.Limits{Rate: 1000}}, ""},
+		"rate is idle":  {state{Name: "x", Backlogs: still(90_000), Limits: tasks.Limits{Rate: 1000}}, "backlog"},
 	} {
 		c.e.Workers = 1
 		all := []tasks.ExecutorInfo{{ExecutorState: c.e, Now: now}}
