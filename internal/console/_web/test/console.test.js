@@ -163,8 +163,11 @@ describe("console", () => {
     await see(".details tr:nth-child(3)", "undo", "read-only");
     await operate("Mark done", { reason: "by hand" });
     await see(".notice", "back up is stuck");
+    await cluster.api("runs/stuck/signal", { name: "<b>late</b>", value: "<i>7</i>" });
     await operate("Skip", { reason: "harmless" });
     await seeState("failed");
+    await see(".notice", "Ended without taking the signal <b>late</b>", '"<i>7</i>"');
+    await see("tr", "signal not taken");
 
     await find(".vertex", "back up", "undo skipped").click();
     await see("h3", "back up");
