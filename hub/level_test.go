@@ -133,7 +133,7 @@ func TestLevel_NeverFalls(t *testing.T) {
 		h.Close()
 	}
 
-	for limit, want := range map[int]string{2: "the cluster is at feature level 6", 1: "MaxLevel 1 is not between 2 and"} {
+	for limit, want := range map[int]string{2: fmt.Sprint("the cluster is at feature level ", int(proto.MaxLevel)), 1: "MaxLevel 1 is not between 2 and"} {
 		cfg.MaxLevel = limit
 		h, err := hub.Start(within(t), cfg)
 		if err == nil {
