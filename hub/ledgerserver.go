@@ -118,7 +118,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
 	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot
-	cfg.ReplayIsTooLong = srv.replayIsTooLong
+	cfg.ReplayIsTooLong, cfg.ArchivedBytes = srv.replayIsTooLong, srv.state.ArchivedBytes
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)
 

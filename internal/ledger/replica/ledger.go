@@ -165,6 +165,10 @@ type Config struct {
 	// to apply, once that outweighs the cost of a snapshot. It reports whether one is due. Nil means never.
 	ReplayIsTooLong func(time.Duration) bool
 
+	// ArchivedBytes is called like Shrinkage. It returns the size of the State's archives, which load far
+	// faster than the rounds that have filled them. Nil means none.
+	ArchivedBytes func() int64
+
 	// FirstEntries is called right after State.Lead. Its entries are applied before any tick or other
 	// entry of the new writer. Nil means none.
 	FirstEntries func() [][]byte

@@ -41,6 +41,13 @@ const snapshotRetryDelay = 2 * time.Second
 // snapshotTimePerByte is several times what a snapshot takes, so that those for ReplayIsTooLong add little work.
 const snapshotTimePerByte = 100 * time.Nanosecond
 
+// A start spends about archiveLoadPerByte on a snapshot that is mostly archives. The rounds after it may take
+// as long, or shortReplay.
+const (
+	archiveLoadPerByte = 8 * time.Nanosecond
+	shortReplay        = 2500 * time.Millisecond
+)
+
 // snapshotDue reports whether a snapshot would now shorten the log enough to be worth its cost.
 func (l *Ledger) snapshotDue() bool {
 	if l.snapshot != nil || l.purgeBefore != 0 || l.ticks < l.nextSnapshotAt {
@@ -53,6 +60,12 @@ func (l *Ledger) snapshotDue() bool {
 
 	// A short log can stand for much work: a tick of a few bytes may collect the garbage of a whole heap.
 	if l.cfg.ReplayIsTooLong != nil && uint64(l.replayTime/snapshotTimePerByte) >= l.snapSize && l.cfg.ReplayIsTooLong(l.replayTime) {
+		return true
+	}
+
+	// A log as long as such a snapshot would take ten times as long to read.
+	slowsStart := l.replayTime >= max(shortReplay, time.Duration(l.snapSize)*archiveLoadPerByte)
+	if slowsStart && l.cfg.ArchivedBytes != nil && l.cfg.ArchivedBytes() > int64(l.snapSize/2) {
 		return true
 	}
 

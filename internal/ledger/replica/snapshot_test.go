@@ -456,6 +456,25 @@ func TestSnapshot_WhenTheStateHasShrunk(t *testing.T) {
 	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
 }
 
+func TestSnapshot_KeepsTheStartOfAnArchiveShort(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		snapshot, archived int64
+		replay             time.Duration
+		due                bool
+	}{
+		{300 << 20, 290 << 20, 2 * time.Second, false},
+		{300 << 20, 290 << 20, 3 * time.Second, true},
+		{3000 << 20, 2900 << 20, 3 * time.Second, false},
+		{300 << 20, 10 << 20, time.Minute, false},
+	} {
+		l := &Ledger{cfg: Config{SnapshotBytes: 64 << 20, ArchivedBytes: func() int64 { return c.archived }}}
+		if l.snapSize, l.replayTime = uint64(c.snapshot), c.replay; l.snapshotDue() != c.due {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
 func TestSnapshot_WhenTheReplayIsTooLong(t *testing.T) {
 	t.Parallel()
 	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
