@@ -409,7 +409,7 @@ const submitters = 4096
 // retainedID returns the ID of task i. The IDs have no order, and no two are equal: the factor is odd.
 func retainedID(i int) string { return fmt.Sprintf("task-%016x", uint64(i)*0x9e3779b97f4a7c15) }
 
-// burnDownRetained is burnDown for tasks with IDs. The hub keeps the results only of such tasks.
+// burnDownRetained is burnDown for tasks with IDs. The hub must look each of them up.
 func (x *execSide) burnDownRetained() (reply, error) {
 	if err := x.awaitWorkers(); err != nil {
 		return reply{}, err
