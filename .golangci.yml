@@ -104,7 +104,7 @@ linters:
         text: exported|import-shadowing   # what a test file exports nobody imports
       - path: (^|/)bench/|small/(gear|grpc|nats)/main
         linters: [errcheck, noctx]        # programs that measure and exit: what went missing shows in the counts that they compare
-      - path: (^|/)sides/
+      - path: (^|/)(sides|manyruns)/
         linters: [unparam]
         text: \$\d+ - result              # the map that holds these closures fixes their signature; golangci-lint 2.12 does not see that, 2.15 does
       - path: executor/future\.go

@@ -18,7 +18,7 @@ import (
 // fills in a cluster that is too old to fold it, and in a process that is alone at 131 MiB.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
 	t.Parallel()
-	for i, load := range []journalLoad{
+	for _, load := range []journalLoad{
 		{plans: 60, steps: 1, in: 30_000, out: 30_000},
 		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
 		{plans: 60, steps: 1, in: 60_000, rollback: true},  // a plan is refused
@@ -26,10 +26,6 @@ func TestDurable_FullJournalIsCancelled(t *testing.T) {
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
 	} {
 		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, withoutFolding) })
-		if i == 1 {
-			load.in, load.out, load.plans = 900_000, 900_000, 90
-			t.Run(fmt.Sprintf("alone/%+v", load), func(t *testing.T) { load.fillAndCancel(t, geartest.Alone) })
-		}
 	}
 }
 

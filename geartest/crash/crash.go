@@ -40,7 +40,7 @@
 //
 // # Failures
 //
-// The test fails if a run is parked, is stuck or waits forever, or if Check fails it. The points
+// The test fails if a run is parked, stays stuck or waits forever, or if Check fails it. The points
 // that the run passed are then logged. After three failures no more points are tried.
 package crash
 

@@ -30,6 +30,8 @@ const (
 	takeoverDelay = 2 * time.Second
 	// idleTimeout is how long a run that does not sleep may make no progress, in the bubble's time.
 	idleTimeout = 24 * time.Hour
+	// stuckTimeout is how long a run may be stuck, likewise.
+	stuckTimeout = time.Minute
 	// leaveTimeout is how long a node may take to leave, in the bubble's time.
 	leaveTimeout = time.Hour
 )
@@ -246,6 +248,9 @@ func (w *world) handleAppend(o *owner, e journal.Entry, then func(error)) {
 		w.errorf("the ledger refuses an entry: %v", err)
 		return
 	}
+	if e.StuckStep != "" {
+		time.AfterFunc(stuckTimeout, func() { w.enqueue("", w.failIfStuck) })
+	}
 	if e.Release != nil {
 		w.handleRelease(o, e.Release)
 	}
@@ -253,6 +258,13 @@ func (w *world) handleAppend(o *owner, e journal.Entry, then func(error)) {
 	w.passPoint("before the owner knows that the ledger has: " + what)
 	if !o.isDead() {
 		then(nil)
+	}
+}
+
+// failIfStuck fails the test if the run is stuck. Such a run goes on trying, so it would never be idle.
+func (w *world) failIfStuck() {
+	if rec, err := w.process.node.FindRun(w.t.Context(), runID); err == nil && rec.State == record.Stuck {
+		w.errorf("the run does not end: %s", w.describeStall())
 	}
 }
 

@@ -16,8 +16,13 @@ const bundleMark = 0xb1
 
 // Bundle returns the bundle of one or more units.
 func Bundle(units [][]byte) []byte {
+	size := 1 + binary.MaxVarintLen64
+	for _, u := range units {
+		size += binary.MaxVarintLen32 + len(u)
+	}
+
 	at, _ := binary.Varint(units[0][1:])
-	b := binary.AppendVarint([]byte{bundleMark}, at)
+	b := binary.AppendVarint(append(make([]byte, 0, size), bundleMark), at)
 	for _, u := range units {
 		b = binenc.AppendBytes(b, u)
 	}
