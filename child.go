@@ -28,14 +28,14 @@ type childCommand struct {
 
 // startChild implements runs.Host.StartChild.
 func (n *Node) startChild(c *wire.Command, r runs.ChildReceiver) (sent runs.SentCommand, detach func()) {
-	child := &childCommand{Command: *c, node: n, receiver: r, parent: durable.Parent{Awaits: r.Awaits}}
-	child.parent.Attached, child.detach = context.WithCancel(context.Background())
+	attached, detach := context.WithCancel(context.Background())
+	child := &childCommand{Command: *c, node: n, receiver: r, detach: detach, parent: durable.Parent{Attached: attached, Awaits: r.Awaits}}
 	if c.Run > 0 {
 		child.SetDeadline(time.Now().Add(durations.FromMillis(int64(c.Run))))
 	}
 
 	n.pool.Go(child)
-	return runs.SentCommand{Local: &child.Context}, child.detach
+	return runs.SentCommand{Local: &child.Context}, detach
 }
 
 // Run implements runner.Task.

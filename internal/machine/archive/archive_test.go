@@ -16,7 +16,7 @@ func neverNeeded(*Record) bool { return false }
 
 // The archive is compared with a map, while it is opened again at random moments, as after a snapshot.
 func TestArchive_Model(t *testing.T) {
-	rng := rand.New(rand.NewPCG(uint64(testkit.Seed(t)), 0))
+	rng := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	a, model := newArchive(), map[string]Record{}
 	var ids []string
 
