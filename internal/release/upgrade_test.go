@@ -173,7 +173,7 @@ func (u *upgrade) checkOldHubRefuses() {
 
 	u.hubs[0].stop(u.t)
 	_, err := output(ctx, u.dir, []string{"DISTGEAR_TOKEN=" + token}, u.hubCommand(0, "old")...)
-	if err == nil || !strings.Contains(err.Error(), "this version can read") {
+	if err == nil || !strings.Contains(err.Error(), fmt.Sprint("this hub understands up to level ", previousLevel)) {
 		u.t.Errorf("the old hub did not refuse the ledger: %v", err)
 	}
 	u.commit()
