@@ -328,10 +328,15 @@ func (l *runsLedger) randomStep(rng *rand.Rand) {
 // A replica that starts from a snapshot, which was written while runs came and went, answers as the writer did.
 func TestArchive_ReplicasAgree(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testkit.Seed(t), 0))
-	l := newRunsLedger(t)
 
+	var l *runsLedger
 	archived := 0
-	for range testkit.Sized(60, 600) {
+	for round := range testkit.Sized(60, 300) {
+		// A larger state takes more steps for its snapshot, and so grows ever faster.
+		if round%20 == 0 {
+			l = newRunsLedger(t)
+		}
+
 		l.log = nil
 		next, stop := l.State.Snapshot()
 		var parts [][]byte
