@@ -42,7 +42,7 @@ type durableEntry struct {
 	input     []byte // nil once the task is accepted
 	state     uint8
 	submitted bool          // by this node
-	generated bool          // nobody has chosen the ID
+	generated bool          // the ID was not chosen by the caller
 	wasSent   bool          // the ledger may have the task
 	refuse    bool          // instead of waiting while the executor is full
 	cancelled bool          // Cancel was called

@@ -291,7 +291,7 @@ func (x *Executor) expireArchived(most int) {
 	})
 }
 
-// Shed drops some of the oldest archived tasks whose IDs nobody has chosen, although their time is not
+// Shed drops some of the oldest archived tasks whose IDs were generated, although their time is not
 // over. The children of runs that go on stay.
 func (x *Executor) Shed() {
 	x.archive.Shed(x.queue.Now(), func(r *archive.Record) bool {

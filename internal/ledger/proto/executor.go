@@ -106,7 +106,7 @@ const (
 	SubmitWatches               // the session is notified of the end of each task
 	SubmitRuns                  // the tasks are runs of durable events: if one of their IDs is known with another kind or input, all are refused
 	SubmitForks                 // with SubmitRuns: a single run, which continues from the journal in Key (runlog.Run.Fork)
-	SubmitGenerated             // nobody has chosen any of the IDs
+	SubmitGenerated             // all IDs were generated
 	SubmitFresh                 // with SubmitGenerated: none of the IDs was sent before, so no archive has them
 )
 

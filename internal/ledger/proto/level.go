@@ -57,7 +57,7 @@ type Room uint8
 const (
 	RoomEnough Room = 1 + iota
 	RoomFull        // executors refuse new IDs
-	RoomShed        // they drop some ended tasks whose IDs nobody has chosen
+	RoomShed        // they drop some ended tasks whose IDs were generated
 )
 
 // AppendRoom appends an EntryCluster with a verdict.

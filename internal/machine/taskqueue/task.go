@@ -61,7 +61,7 @@ type Task[V any] struct {
 	Outcome  Outcome // of the last attempt; of the task once it is Ended or Parked
 	Cause    Cause   // once the task is Ended or Parked
 
-	// Generated says that nobody has chosen the ID, so that nobody submits it again.
+	// Generated says that the caller did not choose the ID, and so will not submit it again.
 	Generated bool
 
 	losses  uint8 // workers that were lost with the task

@@ -29,7 +29,7 @@ type RunSpec struct {
 
 	Version int // of the raiser's event: no handler of a lower version begins the run
 
-	Generated bool // nobody has chosen the ID
+	Generated bool // the ID was not chosen by the caller
 }
 
 // ValidateOptions checks the ID and the delay that a user gives a run.
