@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -54,6 +55,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 
 	err := n.drain(ctx)
+	stopCtx, cancelStop := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	n.api.RunStage(stopCtx, nodeapi.StopTasks)
+	cancelStop()
 	if s != nil && (servesRuns || n.mayServeDurableRuns()) {
 		n.depositOutcomes(ctx, timeout)
 	}

@@ -10,6 +10,7 @@
 //	node.go       Node, and the values that packages keep in it
 //	execution.go  the functions by which tasks run on a node
 //	registry.go   raw handlers, extra kinds and listeners
+//	leave.go      the stages of Leave
 //	askhub.go     requests to the hub
 package nodeapi
 

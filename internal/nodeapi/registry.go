@@ -32,6 +32,7 @@ type registry struct {
 	mu        sync.Mutex
 	kinds     map[string]int // the number of offers of each kind
 	listeners []Listener
+	stops     [stageCount][]StopFunc
 	state     int // only increases
 }
 

@@ -24,9 +24,12 @@ const (
 	// LevelRetention adds the archive of ended runs and tasks, runs that wait for children and workers without
 	// an owner, folded journals, deposited outcomes, and schedules that wait for a worker.
 	LevelRetention
+	// LevelDeploys adds nested durable tasks, slots for each call of Work, tasks that run alone after a loss,
+	// limits that last while their node is attached, sizes that change, and exact numbers in patterns.
+	LevelDeploys
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelRetention
+	MaxLevel = LevelDeploys
 )
 
 // Level returns the level from which hubs know a kind.
