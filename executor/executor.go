@@ -45,6 +45,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,7 +118,7 @@ type Config struct {
 }
 
 const (
-	defaultCapacity = 1_000_000
+	defaultCapacity = taskqueue.DefaultCapacity
 	defaultGrace    = 30 * time.Second
 	maxName         = 100
 )
@@ -181,13 +182,15 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 		limits.Capacity = defaultCapacity
 	}
 
-	e.fast = tasks.NewFastQueue(api, name, limits, c.Refuse)
+	e.fast = tasks.NewFastQueue(api, name, limits, c.Refuse, c.grace())
 	e.queue = e.fast
 	if c.Durable && !api.Ledger.Alone() {
 		e.queue = tasks.NewDurableQueue(api, name, limits, c.Refuse)
 	}
 	return e
 }
+
+func (c Config) grace() time.Duration { return cmp.Or(c.Grace, defaultGrace) }
 
 // validate returns all faults of c and name as one error.
 func (c Config) validate(name string) error {
@@ -258,6 +261,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 
 	// The worker serves the queues of other nodes, that of this process, and the durable one.
 	w := tasks.NewWorker(e.api, concurrency, handlers, false)
+	defer w.Enlist()()
 	withdrawOffer := tasks.OfferWorker(e.api, e.name, w)
 	detachers := []func(context.Context){func(context.Context) { withdrawOffer() }, e.fast.AddWorker(w)}
 	if e.queue != tasks.Queue(e.fast) {
@@ -271,9 +275,8 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 		err = distgear.ErrLeft
 	}
 
-	w.Close()
-	if drainErr := e.drain(w); drainErr != nil && err == nil {
-		err = drainErr
+	if running := w.Drain(ctx, e.cfg.grace()); running > 0 && err == nil {
+		err = fmt.Errorf("executor %q: %d tasks were cancelled and run all the same after %v: their actions do not heed their context", e.name, running, e.cfg.grace())
 	}
 
 	detachCtx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -284,25 +287,6 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 	return err
 }
 
-// drain waits one grace period for w's running tasks, then cancels them and waits another.
-func (e *Executor) drain(w *tasks.Worker) error {
-	grace := e.cfg.Grace
-	if grace == 0 {
-		grace = defaultGrace
-	}
-
-	for range 2 {
-		ctx, cancel := context.WithTimeout(context.Background(), grace)
-		err := w.Await(ctx)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		w.Cancel()
-	}
-	return fmt.Errorf("executor %q: %d tasks were cancelled and run all the same after %v: their actions do not heed their context", e.name, w.Running(), grace)
-}
-
 // Shutdown stops accepting tasks from this process and waits until the tasks that the process has
 // submitted have ended. If ctx ends first, Shutdown returns its cause and the tasks continue.
 func (e *Executor) Shutdown(ctx context.Context) error {
@@ -310,7 +294,7 @@ func (e *Executor) Shutdown(ctx context.Context) error {
 		return e.configErr
 	}
 	e.queue.Close(false)
-	return e.queue.Await(ctx)
+	return e.Await(ctx)
 }
 
 // ShutdownNow stops accepting tasks from this process, ends those that have not started with
@@ -330,6 +314,7 @@ func (e *Executor) Await(ctx context.Context) error {
 	if e.configErr != nil {
 		return e.configErr
 	}
+	defer tasks.ExpectAll(ctx, e.queue, "")()
 	return e.queue.Await(ctx)
 }
 
@@ -392,19 +377,20 @@ func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, erro
 		return BatchEnd{}, e.configErr
 	}
 
-	ended := make(chan tasks.BatchEnd, 1) // one send, which must not block if ctx has ended
-	stop, err := e.queue.WatchBatch(ctx, batch, func(b tasks.BatchEnd) { ended <- b })
+	defer tasks.ExpectAll(ctx, e.queue, batch)()
+
+	var end tasks.BatchEnd
+	ended := make(chan struct{})
+	stop, err := e.queue.WatchBatch(ctx, batch, func(b tasks.BatchEnd) { end = b; close(ended) })
 	if err != nil {
 		return BatchEnd{}, err
 	}
 
-	select {
-	case b := <-ended:
-		return BatchEnd{b.OK, b.Failed}, b.Err
-	case <-ctx.Done():
+	if err := tasks.Await(ctx, e.queue, ended); err != nil {
 		stop()
-		return BatchEnd{}, context.Cause(ctx)
+		return BatchEnd{}, err
 	}
+	return BatchEnd{end.OK, end.Failed}, end.Err
 }
 
 // Progress reports to the submitter that the task running with ctx has completed done of total

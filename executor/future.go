@@ -29,7 +29,7 @@ func (f *Future[Out]) ID() TaskID { return TaskID(f.job.ID()) }
 // A task that calls Wait with its own context lends its slot to other tasks meanwhile, so tasks
 // may wait for tasks of the same executor.
 func (f *Future[Out]) Wait(ctx context.Context) (Out, error) {
-	if err := f.job.Wait(ctx, &f.core.waiters); err != nil {
+	if err := f.job.Wait(ctx, f.core.queue, &f.core.waiters); err != nil {
 		var none Out
 		return none, f.waitError(err)
 	}

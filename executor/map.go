@@ -57,13 +57,13 @@ func (c *collector) poll() *tasks.Job {
 	return j
 }
 
-// next is like poll, but waits for a job.
-func (c *collector) next(ctx context.Context) (*tasks.Job, error) {
+// next is like poll, but waits for a job of q.
+func (c *collector) next(ctx context.Context, q tasks.Queue) (*tasks.Job, error) {
 	for {
 		if j := c.poll(); j != nil {
 			return j, nil
 		}
-		if err := tasks.Await(ctx, c.wake); err != nil {
+		if err := tasks.Await(ctx, q, c.wake); err != nil {
 			return nil, err
 		}
 	}
@@ -76,10 +76,11 @@ func AsCompleted[Out any](ctx context.Context, fs ...*Future[Out]) iter.Seq[*Fut
 		c := newCollector()
 		for _, f := range fs {
 			f.job.Notify(c)
+			tasks.ExpectJobs(ctx, f.core.queue, &f.job)
 		}
 
 		for range fs {
-			j, err := c.next(ctx)
+			j, err := c.next(ctx, fs[0].core.queue)
 			if err != nil || !yield(futureOf[Out](j)) {
 				return
 			}
@@ -188,6 +189,7 @@ func (m *mapRun[In, Out]) init(ctx context.Context, a *distgear.Action[In, Out],
 		m.opts.ahead, m.streamLimit = min(m.opts.ahead, capacity), capacity/4
 	}
 
+	tasks.ExpectAction(ctx, m.ex.queue, a.Name)
 	m.stream = m.ex.queue
 	if q, ok := m.ex.queue.(*tasks.DurableQueue); ok {
 		m.stream = q.Stream()
@@ -220,6 +222,7 @@ func (m *mapRun[In, Out]) submit(ctx context.Context, in In) error {
 		return m.ex.submitError(err)
 	}
 
+	tasks.ExpectJobs(ctx, m.ex.queue, &t.job)
 	m.pending[&t.job] = true
 	if m.opts.ordered {
 		m.order = append(m.order, &t.job)
@@ -230,11 +233,11 @@ func (m *mapRun[In, Out]) submit(ctx context.Context, in In) error {
 // next waits for the result to be yielded next.
 func (m *mapRun[In, Out]) next(ctx context.Context) (*tasks.Job, error) {
 	if !m.opts.ordered {
-		return m.ended.next(ctx)
+		return m.ended.next(ctx, m.ex.queue)
 	}
 
 	j := m.order[0]
-	if err := j.Wait(ctx, &m.ex.waiters); err != nil {
+	if err := j.Wait(ctx, m.ex.queue, &m.ex.waiters); err != nil {
 		return nil, err
 	}
 	m.order[0] = nil

@@ -317,10 +317,12 @@ func InvokeAny[In, Out any](ctx context.Context, ex *Executor, a *distgear.Actio
 		return none, err
 	}
 
+	tasks.ExpectAction(ctx, ex.queue, a.Name)
 	n, err := ex.queue.SubmitAll(ctx, js)
 	if err != nil {
 		err = ex.submitError(err)
 	}
+	tasks.ExpectJobs(ctx, ex.queue, js[:n]...)
 	defer func() {
 		for _, j := range js[:n] {
 			if !j.HasEnded() {
@@ -330,7 +332,7 @@ func InvokeAny[In, Out any](ctx context.Context, ex *Executor, a *distgear.Actio
 	}()
 
 	for range n {
-		j, waitErr := c.next(ctx)
+		j, waitErr := c.next(ctx, ex.queue)
 		if waitErr != nil {
 			return none, ex.waitError(fmt.Sprintf("stopped waiting for %d tasks of executor %q", n, ex.name), a.Name, waitErr)
 		}

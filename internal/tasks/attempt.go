@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/durations"
@@ -34,6 +35,13 @@ type Attempt struct {
 	state       uint8 // under Worker.mu
 	bypassed    bool  // under Worker.mu: the queue's machine does not know the task
 	resultInJob bool  // the result is in job, not encoded in the report
+
+	depth   uint8                  // of the task when it was leased: see nesting.go
+	late    bool                   // its worker was closed when the attempt came
+	lending bool                   // under Worker.mu: it is counted in Worker.lent
+	family  atomic.Pointer[family] // nil until the attempt submits or waits
+	hung    atomic.Bool
+	over    atomic.Bool // its action has returned
 }
 
 // Reporter receives the progress and the outcome of an Attempt. Its methods must not block.
@@ -43,6 +51,11 @@ type Reporter interface {
 	HandleReport(a *Attempt, rep *wire.Report)
 	// HandleProgress is called when the action reports its progress.
 	HandleProgress(a *Attempt, done, total int64)
+	// HandleCondition is called when the attempt's condition may have changed.
+	HandleCondition(a *Attempt)
+
+	// ownQueue returns the queue that has leased the attempt; nil if that is at another node.
+	ownQueue() nestingQueue
 }
 
 // The states of an Attempt.
@@ -107,6 +120,14 @@ var errGivenBack = fmt.Errorf("%w: the worker gave the task back", fault.ErrLeft
 
 // givenBackReport returns the report of an attempt that did not start, through no fault of its task.
 func givenBackReport() wire.Report { return fault.NeverRan(errGivenBack, fault.Refused) }
+
+// giveBack reports attempts as given back. It is called without a lock.
+func giveBack(attempts []*Attempt) {
+	for _, a := range attempts {
+		rep := givenBackReport()
+		a.Reporter.HandleReport(a, &rep)
+	}
+}
 
 // isGivenBack reports whether the attempt did not start and the task may be leased again at once.
 func isGivenBack(rep *wire.Report) bool {

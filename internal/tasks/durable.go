@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -50,6 +51,8 @@ func NewDurableQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *Du
 	return &DurableQueue{q: q, refuseWhenFull: refuse}
 }
 
+func (d *DurableQueue) nesting() nestingQueue { return d.q }
+
 type ledgerQueueKey struct{ name string }
 
 // ledgerQueue is what all DurableQueues of one executor at one node share: the tasks that the node
@@ -78,13 +81,14 @@ type ledgerQueue struct {
 	mu         sync.Mutex
 	limits     Limits
 	limitsSent bool  // in this session
-	leftErr    error // set when the node begins to leave
+	leaving    bool  // the node has begun to leave
+	leftErr    error // set when it has no running work any more
 
-	unsent   entryQueue               // tasks to be submitted
-	inFlight []*submitOp              // unanswered submissions, oldest first
+	lanes    []*submitLane            // by nesting.depth
 	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
 	pending  int                      // entries of tasks that this node submitted
 	idle     chan struct{}            // closed when isIdle reports true; nil while no caller waits
+	answered chan struct{}            // closed when expectsAnswers reports false; nil while Leave does not wait
 	fetching map[chan struct{}]bool   // for each result that is being fetched; closed when its job has ended
 	batches  map[*batchWatch]struct{}
 
@@ -92,10 +96,14 @@ type ledgerQueue struct {
 	unwatched  []*durableEntry // entries whose watch was refused with ledger.ErrOverloaded
 
 	workers       []*durableWorker
-	leases        map[uint64]*durableAttempt // the valid leases, by task number
-	offerSent     bool                       // the current offer was sent, or there is none
-	offerInFlight bool                       // an offer is unanswered
-	withdrawing   bool                       // the last worker is gone; see flushWithdrawal
+	leases        map[uint64]*durableAttempt   // the valid leases, by task number
+	offerSent     bool                         // the current offer was sent, or there is none
+	offerInFlight bool                         // an offer is unanswered
+	withdrawing   bool                         // the last worker is gone; see flushWithdrawal
+	lastPart      uint32                       // of a worker
+	changed       map[*durableAttempt]struct{} // attempts whose condition is unsent
+	newsApplied   bool                         // the ledger has answered the last offer with proto.NewsApplied
+	newsIgnored   bool                         // it has answered without
 
 	uploads         int           // large results that are being stored; each holds the node
 	reports         []reportList  // unsent; the last list may still grow
@@ -132,6 +140,7 @@ func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
 		batches:       map[*batchWatch]struct{}{},
 		leases:        map[uint64]*durableAttempt{},
 		progress:      map[uint64]leaseProgress{},
+		changed:       map[*durableAttempt]struct{}{},
 	}
 
 	q.exec = node.Ledger.Executor(ledger.ExecutorConfig{
@@ -148,6 +157,7 @@ func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
 		Message:    q.handleMessage,
 	})
 	node.AddListener((*durableListener)(q))
+	node.OnLeave(nodeapi.SettleTakes, q.settleSubmissions)
 	return q
 }
 
@@ -167,6 +177,10 @@ func (q *ledgerQueue) unlock() {
 	if q.idle != nil && q.isIdle() {
 		close(q.idle)
 		q.idle = nil
+	}
+	if q.answered != nil && !q.expectsAnswers() {
+		close(q.answered)
+		q.answered = nil
 	}
 	if q.settled != nil && q.isSettled() {
 		close(q.settled)
@@ -200,7 +214,7 @@ func (q *ledgerQueue) failJob(j *Job, err error) { q.afterUnlock(j, func(j *Job)
 
 // needsSession reports whether the queue has anything to send or to wait for.
 func (q *ledgerQueue) needsSession() bool {
-	return q.leftErr == nil && (len(q.entries)+len(q.batches)+len(q.workers) > 0 || q.unsent.len() > 0 || !q.limitsSent || len(q.returned) > 0)
+	return q.leftErr == nil && (len(q.entries)+len(q.batches)+len(q.workers) > 0 || !q.limitsSent || len(q.returned) > 0)
 }
 
 // flush sends all that can be sent now, or opens the executor if that must come first.
@@ -275,9 +289,7 @@ func (q *ledgerQueue) handleOpenError(err error) (retry bool) {
 		return false // durableListener.Left ends them
 	}
 
-	for e := q.unsent.pop(); e != nil; e = q.unsent.pop() {
-		q.drop(e, err)
-	}
+	q.dropUnsent(err)
 	for _, e := range q.entries {
 		q.forget(e)
 		e.eachJob(func(j *Job) { q.failJob(j, err) })
@@ -296,21 +308,23 @@ func (q *ledgerQueue) handleOpenError(err error) (retry bool) {
 
 // handleLost queues unanswered submissions for the next session, and drops the leases.
 func (q *ledgerQueue) handleLost() (unlocked func()) {
-	var again []*durableEntry
-	for _, b := range q.inFlight {
-		for _, e := range b.entries {
-			switch {
-			case e.state != entrySent:
-			case e.abandoned != nil:
-				q.drop(e, fmt.Errorf("%w: submitting task %s: the session with the hub was lost", fault.ErrUnknown, e.id))
-			default:
-				e.state = entryUnsent
-				again = append(again, e)
+	for _, lane := range q.lanes {
+		var again []*durableEntry
+		for _, b := range lane.inFlight {
+			for _, e := range b.entries {
+				switch {
+				case e.state != entrySent:
+				case e.abandoned != nil:
+					q.drop(e, fmt.Errorf("%w: submitting task %s: the session with the hub was lost", fault.ErrUnknown, e.id))
+				default:
+					e.state = entryUnsent
+					again = append(again, e)
+				}
 			}
 		}
+		lane.unsent.pushFront(again...)
+		lane.setInFlight(nil)
 	}
-	q.unsent.pushFront(again...)
-	q.inFlight = nil
 
 	q.dropLeases()
 	return nil
@@ -323,7 +337,7 @@ func (q *ledgerQueue) handleMessage(o *proto.Output) (err error) {
 
 	switch taskqueue.Code(o.Aux) {
 	case taskqueue.StartTask:
-		err = q.handleLease(o.Num, o.Val)
+		err = q.handleLease(o.Num, o.Val, o.Key)
 	case taskqueue.RecallLease, taskqueue.StopTask:
 		err = q.handleRecall(taskqueue.Code(o.Aux), o.Val)
 	case taskqueue.TaskFinished:
@@ -337,6 +351,8 @@ func (q *ledgerQueue) handleMessage(o *proto.Output) (err error) {
 		}
 	case taskqueue.TaskRefused:
 		err = q.handleRefusal(o.Val)
+	case taskqueue.SubmissionWaits:
+		q.handleSubmissionWaits(o.Num)
 	case taskqueue.AskNextTime:
 		err = q.exec.AnswerNextTime(o.Val)
 	}
@@ -346,7 +362,9 @@ func (q *ledgerQueue) handleMessage(o *proto.Output) (err error) {
 // handleDestroyed fails the tasks that were lost with a destroyed executor.
 func (q *ledgerQueue) handleDestroyed() {
 	err := fmt.Errorf("%w: executor %q was destroyed, and its tasks with it", fault.ErrUnknown, q.name)
-	q.inFlight = nil
+	for _, lane := range q.lanes {
+		lane.setInFlight(nil)
+	}
 	q.dropLeases()
 
 	for _, e := range q.entries {
@@ -417,14 +435,11 @@ type durableListener ledgerQueue
 // Changed implements nodeapi.Listener.
 func (l *durableListener) Changed() {}
 
-// Leaving implements nodeapi.Listener. It fails unsent submissions and closes the workers.
+// Leaving implements nodeapi.Listener. It closes the workers. Submissions go on, since running work may need them.
 func (l *durableListener) Leaving() {
 	q := (*ledgerQueue)(l)
 	q.mu.Lock()
-	q.leftErr = fault.ErrLeft
-	for e := q.unsent.pop(); e != nil; e = q.unsent.pop() {
-		q.drop(e, q.leftErr)
-	}
+	q.leaving = true
 	workers := q.workers
 	q.unlock()
 
@@ -433,9 +448,36 @@ func (l *durableListener) Leaving() {
 	}
 }
 
+// settleSubmissions implements nodeapi.StopFunc. It refuses further submissions, and waits until each earlier one is
+// known to be accepted or not.
+func (q *ledgerQueue) settleSubmissions(ctx context.Context) (unfinished int) {
+	q.mu.Lock()
+	q.leftErr = fault.ErrLeft
+	q.dropUnsent(q.leftErr)
+	for _, lane := range q.lanes {
+		for _, b := range slices.Backward(lane.inFlight) { // they may wait for room
+			q.abandonOp(b, func(*durableEntry) bool { return true }, q.leftErr)
+		}
+	}
+
+	answered := make(chan struct{})
+	q.answered = answered
+	q.unlock()
+
+	select {
+	case <-answered:
+	case <-ctx.Done(): // the submitters get fault.ErrUnknown
+	}
+	return 0
+}
+
 // Left implements nodeapi.Listener. It ends all jobs and batch watches.
 func (l *durableListener) Left() {
 	q := (*ledgerQueue)(l)
+	q.mu.Lock()
+	q.leftErr = fault.ErrLeft
+	q.dropUnsent(q.leftErr)
+	q.unlock()
 	q.exec.Stop()
 
 	q.mu.Lock()

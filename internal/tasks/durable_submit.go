@@ -28,7 +28,7 @@ const (
 
 // The states of a durableEntry.
 const (
-	entryUnsent    uint8 = iota // in ledgerQueue.unsent
+	entryUnsent    uint8 = iota // in submitLane.unsent
 	entrySent                   // not answered yet
 	entryAccepted               // the ledger will report the task's end
 	entryForgotten              // nobody waits for it any more
@@ -45,6 +45,8 @@ type durableEntry struct {
 	generated bool          // the ID was not chosen by the caller
 	wasSent   bool          // the ledger may have the task
 	refuse    bool          // instead of waiting while the executor is full
+	how       nesting       // with which it is submitted
+	depth     uint8         // that its task is to have
 	cancelled bool          // Cancel was called
 	abandoned error         // why the submitter has given up
 	sub       *submission   // that waits for job to be accepted; nil once answered
@@ -62,6 +64,7 @@ func (e *durableEntry) eachJob(f func(*Job)) {
 type submission struct {
 	finds      *durableEntry   // the entry that Find waits for
 	shared     []*durableEntry // its entries that other submissions wait for too
+	depth      uint8           // the nesting.depth of its tasks
 	single     bool            // the refusal of its only task is its error
 	unanswered int             // tasks without an answer
 	accepted   int             // so many of the first tasks are accepted
@@ -110,47 +113,12 @@ func (e *durableEntry) answer(err error) {
 	e.sub, e.otherSubs = nil, nil
 }
 
-// entryQueue is a FIFO queue of entries.
-type entryQueue struct {
-	entries []*durableEntry
-	head    int
-}
-
-func (l *entryQueue) len() int             { return len(l.entries) - l.head }
-func (l *entryQueue) push(e *durableEntry) { l.entries = append(l.entries, e) }
-
-// pop removes and returns the first entry that is still unsent, or nil.
-func (l *entryQueue) pop() *durableEntry {
-	for l.head < len(l.entries) {
-		e := l.entries[l.head]
-		l.entries[l.head] = nil
-		l.head++
-		if e.state == entryUnsent {
-			return e
-		}
-	}
-
-	l.entries, l.head = l.entries[:0], 0
-	if cap(l.entries) > submitChunk {
-		l.entries = nil // a burst's memory is not kept
-	}
-	return nil
-}
-
-// pushFront puts entries back in front.
-func (l *entryQueue) pushFront(es ...*durableEntry) {
-	if n := len(es); n <= l.head {
-		l.head -= n
-		copy(l.entries[l.head:], es)
-		return
-	}
-	l.entries, l.head = append(append([]*durableEntry(nil), es...), l.entries[l.head:]...), 0
-}
-
 // submitOp is an unanswered operation that submits tasks.
 type submitOp struct {
 	q         *ledgerQueue
+	lane      *submitLane
 	req       uint64
+	waits     bool // for room
 	abandoned bool
 	entries   []*durableEntry
 }
@@ -175,23 +143,25 @@ func (d *DurableQueue) submit(ctx context.Context, js []*Job, single bool) (acce
 	}
 
 	var previous *submission
-	for len(js) > 0 && err == nil {
+	for c := callerOf(ctx); len(js) > 0 && err == nil; {
+		how := c.nestingIn(q, js[0].Kind())
 		n := min(len(js), submitChunk)
 		entries := make([]*durableEntry, 0, n)
 		for _, j := range js[:n] {
 			var e *durableEntry
-			if e, err = d.newEntry(ctx, j); err != nil {
+			if e, err = d.newEntry(ctx, j, how); err != nil {
 				break
 			}
 			entries = append(entries, e)
 		}
 
-		s := &submission{single: single, unanswered: len(entries), done: make(chan struct{})}
+		s := &submission{depth: how.depth, single: single, unanswered: len(entries), done: make(chan struct{})}
 		if len(entries) > 0 {
 			if closedErr := d.enqueue(s, entries); closedErr != nil {
 				err = closedErr
 				break
 			}
+			c.addChildren(q, how, js[:len(entries)]...)
 		}
 		js = js[n:]
 
@@ -237,7 +207,7 @@ func (s *Stream) Submit(ctx context.Context, j *Job) error {
 		return context.Cause(ctx)
 	}
 
-	e, err := s.d.newEntry(ctx, j)
+	e, err := s.d.newEntry(ctx, j, callerOf(ctx).nestingIn(s.d.q, j.Kind()))
 	if err != nil {
 		return err
 	}
@@ -248,7 +218,7 @@ func (s *Stream) Submit(ctx context.Context, j *Job) error {
 func (s *Stream) Stop() { s.d.q.abandon(&s.sub, context.Canceled) }
 
 // newEntry encodes a job's input, stores it if it is large, and returns the job's entry.
-func (d *DurableQueue) newEntry(ctx context.Context, j *Job) (*durableEntry, error) {
+func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*durableEntry, error) {
 	generated := j.ID() == ""
 	if generated {
 		j.SetID(d.q.newTaskID())
@@ -261,7 +231,12 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job) (*durableEntry, err
 	if in, err = storeIfLarge(ctx, d.q.node, d.q.name, j.ID(), "in", in); err != nil {
 		return nil, err
 	}
-	return &durableEntry{id: j.ID(), job: j, input: in, submitted: true, generated: generated, refuse: d.refuseWhenFull}, nil
+
+	e := &durableEntry{id: j.ID(), job: j, input: in, submitted: true, generated: generated, refuse: d.refuseWhenFull, how: how}
+	if how.awaited {
+		e.depth = how.depth
+	}
+	return e, nil
 }
 
 // enqueue queues entries to be sent. A job whose ID has an entry already joins that entry.
@@ -282,7 +257,7 @@ func (d *DurableQueue) enqueue(s *submission, es []*durableEntry) error {
 			e.sub = s
 			q.entries[e.id] = e
 			q.pending++
-			q.unsent.push(e)
+			q.lane(e.how.depth).unsent.push(e)
 		case existing.job.Kind() != "" && existing.job.Kind() != e.job.Kind(): // a job of Find has no kind
 			q.rejectJob(s, e.job, fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, e.id))
 		default:
@@ -292,6 +267,10 @@ func (d *DurableQueue) enqueue(s *submission, es []*durableEntry) error {
 				s.recordAnswer(nil)
 			} else {
 				existing.addSubmission(s)
+			}
+			if existing.depth < e.depth {
+				existing.depth = e.depth
+				q.sendDepths([]*durableEntry{existing})
 			}
 		}
 	}
@@ -317,7 +296,7 @@ func (q *ledgerQueue) rejectJob(s *submission, j *Job, err error) {
 // awaitSubmission waits until a submission is answered, and returns how many tasks were accepted.
 // It abandons the submission when ctx ends. It is called without mu.
 func (q *ledgerQueue) awaitSubmission(ctx context.Context, s *submission) (in int, err error) {
-	if cause := Await(ctx, s.done); cause != nil {
+	if cause := q.awaitAnswers(ctx, s); cause != nil {
 		q.abandon(s, cause)
 		<-s.done
 	}
@@ -326,28 +305,46 @@ func (q *ledgerQueue) awaitSubmission(ctx context.Context, s *submission) (in in
 	return s.accepted, s.err
 }
 
+// awaitAnswers waits for s.done, or returns the cause of ctx. A task lends its slot only if it has to wait for room:
+// a new parent would otherwise start during each round trip.
+func (q *ledgerQueue) awaitAnswers(ctx context.Context, s *submission) error {
+	a := callerOf(ctx).attempt
+	if a == nil {
+		return await(ctx, q, s.done)
+	}
+
+	q.mu.Lock()
+	full, told := q.lane(s.depth).full, q.newsApplied && s.depth > 0
+	q.mu.Unlock()
+	if !told && s.finds == nil { // the ledger may not say when the submission waits
+		defer a.beginWait(q)()
+	}
+
+	select {
+	case <-s.done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-full:
+		a.awaitRoom(q)
+		return await(ctx, q, s.done)
+	}
+}
+
 // abandon takes back the tasks of a submission that are not accepted yet.
 func (q *ledgerQueue) abandon(s *submission, why error) {
 	q.mu.Lock()
 	defer q.unlock()
 
 	own := func(e *durableEntry) bool { return e.sub == s && len(e.otherSubs) == 0 }
-	for i := q.unsent.head; i < len(q.unsent.entries); i++ {
-		if e := q.unsent.entries[i]; e.state == entryUnsent && own(e) {
-			q.drop(e, fmt.Errorf("task %s was not submitted: %w", e.id, why))
-		}
-	}
-
-	for i := len(q.inFlight) - 1; i >= 0; i-- { // newest first, so that the accepted tasks stay a prefix
-		b, mine := q.inFlight[i], false
-		for _, e := range b.entries {
-			if e.state == entrySent && own(e) {
-				e.abandoned, mine = fmt.Errorf("task %s was not submitted: gave up waiting for room: %w", e.id, why), true
+	for _, lane := range q.lanes {
+		for _, e := range lane.unsent.entries[lane.unsent.head:] {
+			if e.state == entryUnsent && own(e) {
+				q.drop(e, fmt.Errorf("task %s was not submitted: %w", e.id, why))
 			}
 		}
-		if mine && !b.abandoned {
-			b.abandoned = true
-			q.exec.Send(proto.Op{Verb: proto.VerbAbandon, A: b.req})
+		for _, b := range slices.Backward(lane.inFlight) { // newest first, so that the accepted tasks stay a prefix
+			q.abandonOp(b, own, why)
 		}
 	}
 
@@ -355,6 +352,20 @@ func (q *ledgerQueue) abandon(s *submission, why error) {
 		q.drop(e, why)
 	}
 	q.detachShared(s, why)
+}
+
+// abandonOp takes back the tasks of an unanswered operation that pick selects, if they wait for room.
+func (q *ledgerQueue) abandonOp(b *submitOp, pick func(*durableEntry) bool, why error) {
+	picked := false
+	for _, e := range b.entries {
+		if e.state == entrySent && pick(e) {
+			e.abandoned, picked = fmt.Errorf("task %s was not submitted: gave up waiting for room: %w", e.id, why), true
+		}
+	}
+	if picked && !b.abandoned {
+		b.abandoned = true
+		q.exec.Send(proto.Op{Verb: proto.VerbAbandon, A: b.req})
+	}
 }
 
 // detachShared ends a submission's wait for the entries that it shares with other submissions.
@@ -419,12 +430,18 @@ func (q *ledgerQueue) accept(e *durableEntry) {
 
 // flushSubmissions sends unsent tasks, many in each operation.
 func (q *ledgerQueue) flushSubmissions() {
-	for len(q.inFlight) < maxSubmitsInFlight {
-		b := &submitOp{q: q}
+	for _, lane := range slices.Backward(q.lanes) {
+		q.flushLane(lane)
+	}
+}
+
+func (q *ledgerQueue) flushLane(lane *submitLane) {
+	for len(lane.inFlight) < maxSubmitsInFlight && lane.unsent.head < len(lane.unsent.entries) {
+		b := &submitOp{q: q, lane: lane}
 		var specs [2]Spec // the current and the previous one: a spec is encoded as their difference
 		buf, refuse := q.buf[:0], false
 		for len(b.entries) < maxOpTasks && len(buf) < maxOpBytes {
-			e := q.unsent.pop()
+			e := lane.unsent.pop()
 			if e == nil {
 				break
 			}
@@ -435,8 +452,8 @@ func (q *ledgerQueue) flushSubmissions() {
 
 			n := len(b.entries)
 			alone := e.refuse && (e.sub == nil || e.sub.stream == nil) // keeps the accepted tasks a prefix
-			if n > 0 && e.refuse != refuse || alone && len(q.inFlight) > 0 {
-				q.unsent.pushFront(e)
+			if n > 0 && (e.refuse != refuse || e.how != b.entries[0].how) || alone && len(lane.inFlight) > 0 {
+				lane.unsent.pushFront(e)
 				break
 			}
 			refuse = e.refuse
@@ -464,7 +481,10 @@ func (q *ledgerQueue) flushSubmissions() {
 			return
 		}
 
-		op := proto.Op{Verb: proto.VerbTaskSubmit, Val: buf, A: proto.SubmitWatches}
+		op := proto.Op{Verb: proto.VerbTaskSubmit, Val: buf, A: proto.SubmitWatches, B: uint64(lane.depth)}
+		if b.entries[0].how.awaited {
+			op.A |= proto.SubmitAwaited
+		}
 		if !refuse {
 			op.A |= proto.SubmitWaits
 		}
@@ -476,7 +496,7 @@ func (q *ledgerQueue) flushSubmissions() {
 		}
 		req, err := q.exec.Start(b, op)
 		if err != nil {
-			q.unsent.pushFront(b.entries...)
+			lane.unsent.pushFront(b.entries...)
 			q.retryIfOverloaded(err)
 			return
 		}
@@ -485,8 +505,19 @@ func (q *ledgerQueue) flushSubmissions() {
 		for _, e := range b.entries {
 			e.state, e.wasSent = entrySent, true
 		}
-		q.inFlight = append(q.inFlight, b)
+		lane.inFlight = append(lane.inFlight, b)
+		q.sendDepths(b.deepened())
 	}
+}
+
+// deepened returns the tasks that have become awaited since they were submitted.
+func (b *submitOp) deepened() (es []*durableEntry) {
+	for _, e := range b.entries {
+		if e.state != entryForgotten && e.depth > 0 && (!e.how.awaited || e.depth > e.how.depth) {
+			es = append(es, e)
+		}
+	}
+	return es
 }
 
 // Output implements ledger.Receiver.
@@ -495,16 +526,11 @@ func (b *submitOp) Output(o *proto.Output) bool {
 	q.mu.Lock()
 	defer q.unlock()
 
-	at := -1
-	for i, x := range q.inFlight {
-		if x == b {
-			at = i
-		}
-	}
+	at := slices.Index(b.lane.inFlight, b)
 	if at < 0 {
 		return true
 	}
-	q.inFlight = append(q.inFlight[:at], q.inFlight[at+1:]...)
+	b.lane.setInFlight(slices.Delete(b.lane.inFlight, at, at+1))
 
 	accepted := 0
 	var why error
@@ -536,7 +562,8 @@ func (b *submitOp) Output(o *proto.Output) bool {
 		}
 	}
 
-	q.unsent.pushFront(again...)
+	b.lane.unsent.pushFront(again...)
+	q.sendDepths(b.deepened())
 	q.flush()
 	return true
 }

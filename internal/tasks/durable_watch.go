@@ -207,7 +207,7 @@ func (d *DurableQueue) Await(ctx context.Context) error {
 	}
 	idle := q.idle
 	q.mu.Unlock()
-	return Await(ctx, idle)
+	return await(ctx, q, idle)
 }
 
 // Close implements Queue. Submissions in progress go on, and may still be accepted.

@@ -28,21 +28,13 @@ const (
 
 // durableWorker is a worker of this node as a ledgerQueue sees it.
 type durableWorker struct {
-	q      *ledgerQueue
-	w      *Worker
-	kinds  []string // that it offers
-	slots  int
-	leased int
-}
-
-// isClosed reports whether the worker refuses attempts.
-func (dw *durableWorker) isClosed() bool {
-	select {
-	case <-dw.w.Closed():
-		return true
-	default:
-		return false
-	}
+	q       *ledgerQueue
+	w       *Worker
+	kinds   []string // that it offers
+	slots   int
+	leased  int
+	part    uint32 // see taskqueue.Part
+	emptied bool   // it is closed, and its unstarted attempts were given back
 }
 
 // durableAttempt is an attempt that the ledger has leased to this node.
@@ -77,11 +69,17 @@ func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 	stop := w.OnOfferChange(q.offerChanged)
 
 	q.mu.Lock()
+	q.lastPart++
+	dw.part = q.lastPart
 	q.workers = append(q.workers, dw)
+	leaving := q.leaving
 	q.node.Ledger.AddWorkers(+1)
 	q.offerSent, q.withdrawing = false, false
 	q.flush()
 	q.unlock()
+	if leaving {
+		w.Close()
+	}
 
 	return func(ctx context.Context) {
 		stop()
@@ -145,56 +143,6 @@ func (q *ledgerQueue) flushWithdrawal() {
 	}
 }
 
-// offerChanged sends the workers' new offer to the ledger.
-func (q *ledgerQueue) offerChanged() {
-	q.mu.Lock()
-	for _, dw := range q.workers {
-		if dw.isClosed() { // a node that leaves does not wait for removeWorker
-			q.returnUnstarted(dw)
-		}
-	}
-	q.offerSent = false
-	q.flush()
-	q.unlock()
-}
-
-// flushOffer sends a changed offer, unless the previous one is unanswered.
-func (q *ledgerQueue) flushOffer() {
-	if q.offerSent || q.offerInFlight {
-		return
-	}
-
-	q.offerSent, q.offerInFlight = true, true
-	o := q.combinedOffer()
-	op := proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &o)}
-	if err := q.exec.Request(op, q.handleOfferAnswer); err != nil {
-		q.offerSent, q.offerInFlight = false, false
-		q.retryIfOverloaded(err)
-	}
-}
-
-// combinedOffer returns the sum of the workers' offers. To the ledger the node is one worker.
-func (q *ledgerQueue) combinedOffer() (o taskqueue.Offer) {
-	for _, dw := range q.workers {
-		x := dw.w.Offer()
-		o.Slots, o.Prefetch, o.Bytes, o.Labels = o.Slots+x.Slots, o.Prefetch+x.Prefetch, max(o.Bytes, x.Bytes), x.Labels
-		o.Kinds = append(o.Kinds, x.Kinds...)
-	}
-
-	slices.Sort(o.Kinds)
-	o.Kinds = slices.Compact(o.Kinds)
-	if len(o.Kinds) == 0 { // no kinds would mean any kind
-		o.Slots, o.Prefetch = 0, 0
-	}
-	return o
-}
-
-// handleOfferAnswer sends the next offer, if it has changed meanwhile.
-func (q *ledgerQueue) handleOfferAnswer(*proto.Output) {
-	q.offerInFlight = false
-	q.flush()
-}
-
 // dropLeases ends all leases of this node. It drops waiting attempts and cancels running ones,
 // since other nodes may get their tasks.
 func (q *ledgerQueue) dropLeases() {
@@ -207,6 +155,7 @@ func (q *ledgerQueue) dropLeases() {
 
 	clear(q.leases)
 	clear(q.progress)
+	clear(q.changed)
 	if q.reportsInFlight+len(q.reports) > 0 {
 		q.node.Release()
 	}
@@ -214,7 +163,7 @@ func (q *ledgerQueue) dropLeases() {
 }
 
 // handleLease passes a task that the ledger has leased to this node to a worker.
-func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
+func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 	g, err := taskqueue.ParseGrant(number, b)
 	if err != nil {
 		return err
@@ -226,8 +175,9 @@ func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 		delete(q.leases, number)
 	}
 
-	dw := q.pickWorker(g.Kind)
-	if dw == nil || dw.isClosed() {
+	part, depth := taskqueue.ParsePlacement(placement)
+	dw := q.pickWorker(part, g.Kind)
+	if dw == nil || dw.w.isClosed() && depth == 0 {
 		q.returnLease(g.Lease)
 		q.flush()
 		return nil
@@ -235,6 +185,7 @@ func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 
 	a := &durableAttempt{holder: dw, lease: g.Lease}
 	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
+	a.depth = depth
 	a.setTrace(g.Trace)
 	q.leases[number] = a
 	dw.leased++
@@ -247,16 +198,6 @@ func (q *ledgerQueue) handleLease(number uint64, b []byte) error {
 	a.Input = append([]byte(nil), g.Input...)
 	q.enqueueAttempt(a)
 	return nil
-}
-
-// pickWorker returns the least loaded worker that offers a kind, or nil.
-func (q *ledgerQueue) pickWorker(kind string) (best *durableWorker) {
-	for _, dw := range q.workers {
-		if slices.Contains(dw.kinds, kind) && (best == nil || dw.leased*best.slots < best.leased*dw.slots) {
-			best = dw
-		}
-	}
-	return best
 }
 
 // enqueueAttempt hands an attempt to its worker, or gives it back if the worker is closed.
@@ -336,20 +277,27 @@ func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	}
 
 	r := q.ledgerReport(l, rep)
-	if isGivenBack(rep) || a.wasCutByStop(rep) {
+	switch {
+	case isGivenBack(rep):
 		a.queueReport(nil)
-		return
+	case !a.wasCutByStop(rep):
+		a.queueReport(&r)
+	case rep.Outcome == wire.NeverRan || rep.Outcome == wire.Clean || q.node.IsIdempotent(a.holder.w.actions[a.Kind]):
+		a.queueReport(nil) // that happens at each deploy, so it costs no attempt
+	default:
+		r.Outcome = taskqueue.Unknown // it is parked, as after a kill
+		a.queueReport(&r)
 	}
-	a.queueReport(&r)
 }
 
-// wasCutByStop reports whether an attempt that may be repeated has failed only because its worker stops. That
-// happens at each deploy, so it costs no attempt.
+func (a *durableAttempt) ownQueue() nestingQueue { return a.holder.q }
+
+// wasCutByStop reports whether an attempt has failed only because its worker stops or its node leaves.
 func (a *durableAttempt) wasCutByStop(rep *wire.Report) bool {
-	if rep.Error == nil || rep.Error.Flags&fault.Cancelled == 0 || !a.holder.isClosed() || a.stopAsked.Load() {
+	if rep.Error == nil || !a.holder.w.isClosed() || a.stopAsked.Load() {
 		return false
 	}
-	return rep.Outcome == wire.NeverRan || rep.Outcome == wire.Clean || a.holder.q.node.IsIdempotent(a.holder.w.actions[a.Kind])
+	return rep.Error.Flags&fault.Cancelled != 0 || fault.TraceOf(rep.Error).Is(fault.ErrLeft)
 }
 
 // storeResult stores a large result in the background and then queues its report. Until then the
@@ -401,6 +349,7 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	delete(q.leases, a.lease.Number)
 	unsent, advanced := q.progress[a.lease.Number]
 	delete(q.progress, a.lease.Number)
+	delete(q.changed, a)
 	a.holder.leased--
 
 	if r == nil {
@@ -428,7 +377,7 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	}
 
 	// While attempts wait for a slot, more reports will follow soon.
-	if len(q.leases) > q.totalSlots() && last.n < maxOpTasks && len(q.reports) == 1 {
+	if len(q.leases) > q.totalSlots() && a.holder.w.hasQueued() && last.n < maxOpTasks && len(q.reports) == 1 {
 		if !q.lingering {
 			q.lingering = true
 			if q.lingerTimer == nil {

@@ -46,6 +46,7 @@ type FastQueue struct {
 	start          time.Time
 	ending         atomic.Int64 // jobs whose tasks have ended, but whose End has not returned
 	awaited        atomic.Bool  // idle is not nil
+	leaving        atomic.Bool  // the node leaves, or has left; set under mu
 
 	mu        sync.Mutex
 	state     *taskqueue.Machine[*Job]
@@ -72,7 +73,6 @@ type FastQueue struct {
 	endedBatches []func()                      // for unlock to call after that
 
 	closedErr  error // why the queue takes no more tasks
-	leaving    bool  // the node leaves, or has left
 	dropped    bool  // tasks that have not started end with closedErr
 	due        int64 // when the timer fires; 0: it does not
 	timer      *time.Timer
@@ -81,6 +81,7 @@ type FastQueue struct {
 	cancel     context.CancelFunc
 
 	endingBatches map[string]*batchEnding // by batch
+	leaveState
 }
 
 // blockedSubmission is a submission that waits for capacity.
@@ -91,8 +92,8 @@ type blockedSubmission struct {
 }
 
 // NewFastQueue returns an empty queue. With refuse, submitting to a full queue fails instead of
-// waiting. NewFastQueue does no I/O.
-func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *FastQueue {
+// waiting. grace is how long Leave waits for the tasks that running work submits. NewFastQueue does no I/O.
+func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace time.Duration) *FastQueue {
 	f := &FastQueue{
 		node:           node,
 		name:           name,
@@ -107,9 +108,12 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *FastQ
 		blocked:        map[uint64]*blockedSubmission{},
 		batches:        map[uint64]func(BatchEnd){},
 		endingBatches:  map[string]*batchEnding{},
+		leaveState:     leaveState{grace: grace},
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.state.KeepAll(nil)
+	f.state.UseDeployRules()
+	crewOf(node).addQueue(f)
 
 	if node.Links != nil {
 		f.origin = uint64(node.Links.ID())
@@ -120,6 +124,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *FastQ
 		f.updateOfferLocked(f.builtin)
 		f.builtin.local.OnOfferChange(func() { f.updateOffer(f.builtin) })
 		f.tryOpenBypass()
+		crewOf(node).add(f.builtin.local, nil)
 	}
 
 	node.AddListener((*fastListener)(f))
@@ -149,15 +154,18 @@ func (f *FastQueue) newItem(j *Job, now int64) taskqueue.Item[*Job] {
 
 // Submit implements Queue.
 func (f *FastQueue) Submit(ctx context.Context, j *Job) error {
-	if f.tryBypass(j) {
+	c := callerOf(ctx)
+	how := f.enroll(c, j)
+	if !how.awaited && f.tryBypass(j) {
 		return nil
 	}
 
 	f.mu.Lock()
 	f.closeBypass()
-	if f.closedErr != nil {
+	opts, err := f.admit(c, how, j)
+	if err != nil {
 		f.mu.Unlock()
-		return f.closedErr
+		return err
 	}
 
 	now := f.now()
@@ -165,11 +173,11 @@ func (f *FastQueue) Submit(ctx context.Context, j *Job) error {
 	f.oneItem[0] = f.newItem(j, now)
 	f.lastReq++
 	who := machine.Who{Session: submitterSession, Req: f.lastReq}
-	n, waits := f.state.Submit(&f.out, who, taskqueue.SubmitOptions{Wait: !f.refuseWhenFull, Watch: true}, f.oneItem[:])
+	n, waits := f.state.Submit(&f.out, who, opts, f.oneItem[:])
 	f.oneItem[0] = taskqueue.Item[*Job]{}
 
 	if waits {
-		_, err := f.awaitCapacity(ctx, who, []*Job{j}, 0)
+		_, err := f.awaitCapacity(ctx, who, opts, []*Job{j}, 0)
 		return err
 	}
 	if n == 0 {
@@ -182,9 +190,44 @@ func (f *FastQueue) Submit(ctx context.Context, j *Job) error {
 		return nil
 	}
 
-	err := f.attachToExisting(j)
+	err = f.attachToExisting(j)
 	f.unlock()
 	return err
+}
+
+// enroll notes who submits jobs, which are of one action, and returns how they are nested. It does not need mu.
+func (f *FastQueue) enroll(c caller, js ...*Job) nesting {
+	if !c.isWork || len(js) == 0 {
+		return nesting{}
+	}
+
+	for _, j := range js {
+		j.byWork = true
+	}
+	how := c.nestingIn(f, js[0].Kind())
+	c.addChildren(f, how, js...)
+	return how
+}
+
+func (f *FastQueue) nesting() nestingQueue { return f }
+
+// deepen implements nestingQueue.
+func (f *FastQueue) deepen(js []*Job, depth uint8) {
+	f.mu.Lock()
+	defer f.unlock()
+	f.closeBypass()
+
+	tasks := make([]*taskqueue.Task[*Job], 0, len(js))
+	for _, j := range js {
+		if j.entry != nil && j.leader != nil {
+			j = j.leader
+		}
+		if j.entry != nil && !j.finished {
+			tasks = append(tasks, &j.task)
+		}
+	}
+	f.state.Advance(f.now())
+	f.state.Deepen(&f.out, depth, tasks...)
 }
 
 // markAccepted names an accepted job and counts it as pending.
@@ -193,6 +236,7 @@ func (f *FastQueue) markAccepted(j *Job) {
 	if !j.counted && !j.finished {
 		j.counted = true
 		f.pending++
+		f.holdNode(j)
 	}
 }
 
@@ -213,15 +257,18 @@ func (f *FastQueue) attachToExisting(j *Job) error {
 
 // SubmitAll implements Queue.
 func (f *FastQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
-	if f.tryBypass(js...) {
+	c := callerOf(ctx)
+	how := f.enroll(c, js...)
+	if !how.awaited && f.tryBypass(js...) {
 		return len(js), nil
 	}
 
 	f.mu.Lock()
 	f.closeBypass()
-	if f.closedErr != nil {
+	opts, err := f.admit(c, how, js...)
+	if err != nil {
 		f.mu.Unlock()
-		return 0, f.closedErr
+		return 0, err
 	}
 
 	now := f.now()
@@ -233,11 +280,11 @@ func (f *FastQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
 
 	f.lastReq++
 	who := machine.Who{Session: submitterSession, Req: f.lastReq}
-	n, waits := f.state.Submit(&f.out, who, taskqueue.SubmitOptions{Wait: !f.refuseWhenFull, Watch: true}, items)
+	n, waits := f.state.Submit(&f.out, who, opts, items)
 	f.registerJobs(js[:n])
 
 	if waits {
-		return f.awaitCapacity(ctx, who, js, n)
+		return f.awaitCapacity(ctx, who, opts, js, n)
 	}
 	f.unlock()
 	if n < len(js) {
@@ -259,12 +306,15 @@ func (f *FastQueue) registerJobs(js []*Job) {
 
 // awaitCapacity waits until the machine takes js[accepted:], and returns how many of js it has
 // taken in all. It is called with mu held, and unlocks it.
-func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, js []*Job, accepted int) (int, error) {
+func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, opts taskqueue.SubmitOptions, js []*Job, accepted int) (int, error) {
 	w := &blockedSubmission{done: make(chan struct{}), jobs: js, accepted: accepted}
 	f.blocked[who.Req] = w
 	f.unlock()
 
-	err := Await(ctx, w.done)
+	if a := callerOf(ctx).attempt; a != nil && opts.Depth > 0 {
+		a.awaitRoom(f)
+	}
+	err := await(ctx, f, w.done)
 
 	f.mu.Lock()
 	defer f.unlock()
@@ -295,7 +345,7 @@ func (f *FastQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 	f.mu.Lock()
 	f.closeBypass()
 	fw := f.addLocalWorker(w)
-	if f.leaving {
+	if f.leaving.Load() {
 		defer w.Close()
 	}
 	if f.localWorkers++; f.localWorkers == 1 && f.builtin != nil {
@@ -341,7 +391,7 @@ func (f *FastQueue) updateOfferLocked(w *fastWorker) {
 		return
 	}
 	f.state.Advance(f.now())
-	f.state.SetOffer(&f.out, w.session, f.offerOf(w))
+	f.setOffer(w.session, f.offerOf(w))
 }
 
 // offerOf returns the current offer of a local worker.
@@ -467,7 +517,7 @@ func (f *FastQueue) Await(ctx context.Context) error {
 	}
 	idle := f.idle
 	f.unlock()
-	return Await(ctx, idle)
+	return await(ctx, f, idle)
 }
 
 // Close implements Queue.
@@ -478,6 +528,7 @@ func (f *FastQueue) Close(now bool) int {
 	if f.closedErr == nil {
 		f.closedErr = ErrShutdown
 	}
+	f.shutDown, f.sparing = true, f.sparing && !now
 
 	if !now {
 		return 0
@@ -491,6 +542,9 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 	f.dropped = true
 
 	for req, w := range f.blocked {
+		if f.sparing && w.jobs[0].byWork {
+			continue
+		}
 		who := machine.Who{Session: submitterSession, Req: req}
 		f.abandon(who, w)
 		n += len(w.jobs) - w.accepted
@@ -501,6 +555,9 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 	for {
 		page, next := f.state.Page(taskqueue.Filter{}, cursor, 1000)
 		for _, t := range page {
+			if f.spares(t.Val) {
+				continue
+			}
 			switch t.State {
 			case taskqueue.Delayed, taskqueue.Ready, taskqueue.Parked:
 				t.Val.cause = why
@@ -514,51 +571,6 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 			return n
 		}
 		cursor = next
-	}
-}
-
-// fastListener is the FastQueue as a nodeapi.Listener.
-type fastListener FastQueue
-
-// Changed implements nodeapi.Listener.
-func (l *fastListener) Changed() { (*FastQueue)(l).discoverRemotes() }
-
-// Leaving implements nodeapi.Listener. It drops unstarted tasks and closes the local workers.
-func (l *fastListener) Leaving() {
-	f := (*FastQueue)(l)
-	f.mu.Lock()
-	f.closeBypass()
-	f.leaving = true
-	f.closedErr = fault.ErrLeft
-	f.dropUnstarted(fault.ErrLeft)
-
-	var local []*Worker
-	for _, fw := range f.workers {
-		if fw.local != nil {
-			local = append(local, fw.local)
-		}
-	}
-	f.unlock()
-
-	for _, w := range local {
-		w.Close()
-	}
-}
-
-// Left implements nodeapi.Listener. It ends the batch watches.
-func (l *fastListener) Left() {
-	f := (*FastQueue)(l)
-	f.mu.Lock()
-	if f.timer != nil {
-		f.timer.Stop()
-	}
-	batches := f.batches
-	f.batches = nil
-	f.cancel()
-	f.unlock()
-
-	for _, done := range batches {
-		done(BatchEnd{Err: fault.ErrLeft})
 	}
 }
 

@@ -45,7 +45,7 @@ func (f *FastQueue) closeBypass() {
 	if len(running) > 0 {
 		o := f.offerOf(f.builtin)
 		o.Slots = max(o.Slots, len(running)) // lent slots may have let more attempts start
-		f.state.SetOffer(&f.out, f.builtin.session, o)
+		f.setOffer(f.builtin.session, o)
 		f.adopting = true
 		f.moveToMachine(running, now)
 		f.adopting = false
@@ -101,7 +101,7 @@ type bypassState struct {
 func (w *Worker) openBypass(last uint64, capacity int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
+	if w.phase != phaseOpen {
 		return false
 	}
 	w.bypass = bypassState{open: true, lastNumber: last, capacity: capacity}
@@ -180,7 +180,8 @@ func (w *Worker) runInline(a *Attempt) bool {
 
 	w.queue.Pop()
 	s := w.takeSlotLocked()
-	s.begin(w, a)
+	now := time.Now()
+	s.begin(w, a, now)
 	start := w.claimStartLocked()
 	w.mu.Unlock()
 	if start {
@@ -189,7 +190,7 @@ func (w *Worker) runInline(a *Attempt) bool {
 
 	inside := true // see recoverSlot
 	defer w.recoverSlot(s, &inside)
-	w.runOne(s, a, time.Now())
+	w.runOne(s, a, now)
 	inside = false
 
 	j := w.finishAndLock(s, a)

@@ -26,6 +26,8 @@ type fastWorker struct {
 	prefix  string            // of the kinds of commands to it
 	kinds   map[string]string // those kinds, by action
 	stalled bool              // it gets no tasks until it reports or stallTime has passed
+
+	conditions []taskqueue.LeaseCondition // of its attempts that are not Busy, as last polled
 }
 
 // applyEffects carries out the machine's effects in order, including those that it causes itself.
@@ -90,12 +92,12 @@ func (f *FastQueue) startAttempt(s machine.Session, j *Job, l taskqueue.Lease) {
 	}
 	a.Kind, a.Number, a.Timeout, a.From = j.spec.Kind, uint32(j.task.Attempts)+1, j.spec.Timeout, f.node.Name
 	a.Reporter, a.name, a.epoch, a.job = w, taskName{f.origin, l.Number}, l.Epoch, j
-	a.CommandKey = j.id
+	a.CommandKey, a.depth = j.id, j.task.Depth()
 	j.local = a
 
 	if !w.local.Enqueue(a) { // the worker is closed; its new offer is yet to come
 		j.local = nil
-		f.state.SetOffer(&f.out, s, emptyOffer())
+		f.setOffer(s, f.offerOf(w))
 		f.state.ReturnLeases(&f.out, s, []taskqueue.Lease{l})
 	}
 }
@@ -117,12 +119,13 @@ func (f *FastQueue) recall(j *Job) int {
 // returnLease returns to the machine a lease whose attempt did not start. After dropUnstarted it
 // ends the task too. It returns how many tasks it has ended.
 func (f *FastQueue) returnLease(w *fastWorker, j *Job, l taskqueue.Lease) int {
-	if f.dropped {
+	dropped := f.dropped && !f.spares(j)
+	if dropped {
 		j.cause = f.closedErr
 		_ = f.state.Cancel(&f.out, &j.task)
 	}
 	f.state.ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
-	if f.dropped {
+	if dropped {
 		return 1
 	}
 	return 0
@@ -156,6 +159,17 @@ func (w *fastWorker) HandleReport(a *Attempt, rep *wire.Report) {
 
 // HandleProgress implements Reporter for a local worker.
 func (w *fastWorker) HandleProgress(a *Attempt, done, total int64) { a.job.SetProgress(done, total) }
+
+// HandleCondition implements Reporter for a local worker. The worker's watchers are notified next, and lease.
+func (w *fastWorker) HandleCondition(a *Attempt) {
+	f := w.f
+	f.mu.Lock()
+	defer f.unlock()
+	f.closeBypass()
+	f.state.SetCondition(w.session, taskqueue.LeaseCondition{Lease: a.Lease(), Condition: a.condition()})
+}
+
+func (w *fastWorker) ownQueue() nestingQueue { return w.f }
 
 // applyReport passes the report of an attempt to the machine. It reports false if the report is
 // stale or the task was given back.
@@ -226,6 +240,9 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 	if j.counted {
 		f.pending--
 	}
+	if j.isFollowUp {
+		f.releaseNode(j)
+	}
 	f.holdBatch(j)
 	f.ended = append(f.ended, j)
 }
@@ -235,7 +252,7 @@ func (f *FastQueue) parkedError(t *taskqueue.Task[*Job]) error {
 	j := t.Val
 	switch t.Cause {
 	case taskqueue.CauseTooManyLosses:
-		return fmt.Errorf("%w: task %s of %s: each worker that had it was lost: it may be what ends them", fault.ErrUnknown, j.ID(), j.spec.Kind)
+		return fmt.Errorf("%w: task %s of %s: its workers were lost, the last one while it ran alone there: it may be what ends them", fault.ErrUnknown, j.ID(), j.spec.Kind)
 	case taskqueue.CauseWorkerLost:
 		return fmt.Errorf("%w: task %s of %s: its worker was lost, and the action is not idempotent", fault.ErrUnknown, j.ID(), j.spec.Kind)
 	}

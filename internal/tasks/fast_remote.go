@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -28,6 +27,7 @@ type remoteNode struct {
 	workers map[uint64]*fastWorker // by their number at that node
 	polling bool                   // a poll is unanswered; the node answers when its offers change
 	suspect bool                   // the node has been silent for a while, and gets no new tasks
+	nests   bool                   // the node sends conditions, and understands depths
 }
 
 // discoverRemotes polls the members that work for the executor, and notes which are suspect.
@@ -68,7 +68,7 @@ func (n *remoteNode) pollOffers() {
 		return
 	}
 
-	c := wire.Command{Kind: KindOffer + n.f.name, Input: binary.AppendUvarint(nil, n.version)}
+	c := wire.Command{Kind: KindOffer + n.f.name, Input: appendPoll(nil, n.version)}
 	_, err := n.f.node.Links.Start(n.id, &c, 0, n)
 	n.polling = err == nil // after an error, the next change of membership polls again
 }
@@ -88,10 +88,12 @@ func (n *remoteNode) Report(rep wire.Report) {
 		return
 	}
 
-	version, offers, err := ParseOffers(rep.Payload)
+	answer, err := parsePollAnswer(rep.Payload)
 	if rep.Outcome != wire.OK || err != nil {
-		offers = nil // the node leaves and has no workers
+		answer = pollAnswer{} // the node leaves and has no workers
 	}
+	offers := answer.offers
+	n.nests = answer.conditions != nil
 
 	f.state.Advance(f.now())
 	for number, w := range n.workers {
@@ -110,13 +112,30 @@ func (n *remoteNode) Report(rep wire.Report) {
 			n.workers[number], f.workers[w.session] = w, w
 		}
 		w.offer = o
+		w.setConditions(answer.conditions[number])
 		w.updateOffer()
 	}
 
 	if rep.Outcome == wire.OK && err == nil {
-		n.version = version
+		n.version = answer.version
 		n.pollOffers()
 	}
+}
+
+// setConditions passes the conditions of a remote worker's attempts to the machine. Attempts that are not among
+// them are Busy.
+func (w *fastWorker) setConditions(now []taskqueue.LeaseCondition) {
+	listed := make(map[taskqueue.Lease]bool, len(now))
+	for _, c := range now {
+		listed[c.Lease] = true
+		w.f.state.SetCondition(w.session, c)
+	}
+	for _, c := range w.conditions {
+		if !listed[c.Lease] {
+			w.f.state.SetCondition(w.session, taskqueue.LeaseCondition{Lease: c.Lease})
+		}
+	}
+	w.conditions = now
 }
 
 // loseRemote removes a lost node. Its leases are lost with it.
@@ -159,8 +178,9 @@ func (w *fastWorker) sendAttempt(j *Job, l taskqueue.Lease) {
 		return
 	}
 
-	begin := len(AppendLease(f.scratch[:0], l))
-	input, err := j.body.AppendInput(AppendLease(f.scratch[:0], l))
+	header := a.appendHeader(f.scratch[:0])
+	begin := len(header)
+	input, err := j.body.AppendInput(header)
 	if err != nil {
 		a.fail(fmt.Errorf("%w: input of %s: %w", fault.ErrInvalid, j.spec.Kind, err))
 		return
@@ -176,13 +196,21 @@ func (w *fastWorker) sendAttempt(j *Job, l taskqueue.Lease) {
 	a.start(input)
 }
 
+// appendHeader appends what precedes the input in the attempt's command.
+func (a *remoteAttempt) appendHeader(b []byte) []byte {
+	if !a.worker.remote.nests {
+		return AppendLease(b, a.lease)
+	}
+	return appendAttemptHeader(b, a.lease, a.job.task.Depth())
+}
+
 // fail reports that an attempt could not be sent.
 func (a *remoteAttempt) fail(err error) {
 	rep := fault.NeverRan(fault.CleanPermanent(err), 0)
 	a.worker.f.applyReport(a.worker, a.job, a.lease, &rep, a.worker.f.node.Name, false)
 }
 
-// start sends the attempt as a command. input begins with the encoded lease.
+// start sends the attempt as a command. input begins with its header.
 func (a *remoteAttempt) start(input []byte) {
 	w, j, l := a.worker, a.job, a.lease
 	f := w.f
@@ -292,7 +320,7 @@ func (w *fastWorker) updateOffer() {
 	if w.stalled || w.remote.suspect {
 		o = emptyOffer()
 	}
-	w.f.state.SetOffer(&w.f.out, w.session, o)
+	w.f.setOffer(w.session, o)
 }
 
 // recall is FastQueue.recall for a remote attempt.

@@ -48,7 +48,7 @@ func (s *fastInputStore) Run() {
 		f.applyReport(a.worker, j, a.lease, &rep, f.node.Name, false)
 		return
 	}
-	a.start(append(AppendLease(nil, a.lease), ref...))
+	a.start(append(a.appendHeader(nil), ref...))
 }
 
 // deleteInput deletes the stored input, if any, of an attempt that is over.

@@ -50,6 +50,83 @@ func ParseLease(b []byte) (l taskqueue.Lease, rest []byte, err error) {
 	return l, r.Rest(), nil
 }
 
+// appendAttemptHeader appends the lease of an attempt, and its depth unless that is 0. The depth comes first, in the
+// place of a lease's epoch; no task has the number 0.
+func appendAttemptHeader(b []byte, l taskqueue.Lease, depth uint8) []byte {
+	if depth > 0 {
+		b = AppendLease(b, taskqueue.Lease{Epoch: uint32(depth)})
+	}
+	return AppendLease(b, l)
+}
+
+// parseAttemptHeader parses what appendAttemptHeader wrote, and returns the bytes that follow.
+func parseAttemptHeader(b []byte) (l taskqueue.Lease, depth uint8, rest []byte, err error) {
+	l, rest, err = ParseLease(b)
+	if err == nil && l.Number == 0 {
+		depth = uint8(min(l.Epoch, taskqueue.MaxDepth))
+		l, rest, err = ParseLease(rest)
+	}
+	return l, depth, rest, err
+}
+
+// appendPoll appends the input of a KindOffer command: the version that the queue has, and a byte that asks for
+// conditions. Older nodes neither send nor read that byte.
+func appendPoll(b []byte, version uint64) []byte { return append(binary.AppendUvarint(b, version), 1) }
+
+// parsePoll parses what appendPoll wrote. Versions count from 1.
+func parsePoll(b []byte) (version uint64, wantsConditions bool) {
+	version, n := binary.Uvarint(b)
+	return version, n > 0 && n < len(b)
+}
+
+// pollAnswer is the answer to a KindOffer command.
+type pollAnswer struct {
+	version    uint64
+	offers     map[uint64]taskqueue.Offer            // by the number of the worker
+	conditions map[uint64][]taskqueue.LeaseCondition // likewise; nil if one of the two nodes is older
+}
+
+// append appends the offers, and then, if there are conditions:
+//
+//	count (nestedSlots conditions)*
+func (p *pollAnswer) append() []byte {
+	b := AppendOffers(p.version, p.offers)
+	if p.conditions == nil {
+		return b
+	}
+
+	b = binary.AppendUvarint(b, uint64(len(p.offers)))
+	for _, number := range slices.Sorted(maps.Keys(p.offers)) {
+		b = binary.AppendUvarint(b, uint64(p.offers[number].NestedSlots))
+		b = binenc.AppendBytes(b, taskqueue.AppendConditions(nil, p.conditions[number]))
+	}
+	return b
+}
+
+func parsePollAnswer(b []byte) (p pollAnswer, err error) {
+	r := binenc.NewReader(b)
+	if p.version, p.offers = readOffers(&r); len(r.Rest()) > 0 {
+		p.conditions = map[uint64][]taskqueue.LeaseCondition{}
+		if r.Uvarint() != uint64(len(p.offers)) {
+			r.Fail()
+		}
+
+		for _, number := range slices.Sorted(maps.Keys(p.offers)) {
+			o := p.offers[number]
+			o.NestedSlots = int(r.Uint(maxSlots))
+			p.offers[number] = o
+			if p.conditions[number], err = taskqueue.ParseConditions(r.Bytes()); err != nil {
+				r.Fail()
+			}
+		}
+	}
+
+	if !r.End() {
+		return pollAnswer{}, machine.ErrMalformed
+	}
+	return p, nil
+}
+
 // ParseProgress parses the two numbers that follow the lease in a KindProgress command.
 func ParseProgress(b []byte) (done, total int64, err error) {
 	r := binenc.NewReader(b)
@@ -83,9 +160,14 @@ func AppendOffers(version uint64, offers map[uint64]taskqueue.Offer) []byte {
 	return b
 }
 
-// ParseOffers parses what AppendOffers wrote.
+// ParseOffers returns the offers in the answer to a KindOffer command.
 func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, err error) {
-	r := binenc.NewReader(b)
+	p, err := parsePollAnswer(b)
+	return p.version, p.offers, err
+}
+
+// readOffers reads what AppendOffers wrote.
+func readOffers(r *binenc.Reader) (version uint64, offers map[uint64]taskqueue.Offer) {
 	version = r.Uint(math.MaxUint64)
 	offers = map[uint64]taskqueue.Offer{}
 
@@ -109,13 +191,10 @@ func ParseOffers(b []byte) (version uint64, offers map[uint64]taskqueue.Offer, e
 		}
 
 		if r.Bad() || len(o.Kinds) == 0 { // no kinds would mean any kind
-			return 0, nil, machine.ErrMalformed
+			r.Fail()
+			return 0, nil
 		}
 		offers[number] = o
 	}
-
-	if !r.End() {
-		return 0, nil, machine.ErrMalformed
-	}
-	return version, offers, nil
+	return version, offers
 }

@@ -60,6 +60,9 @@ type Job struct {
 	ctx          runner.Context // of first
 	queuedAt     int64          // the queue's time when it began to wait in the bypass; 0: unknown
 	inlineWorker *Worker        // whose runInline Wait may try; nil: none
+	byWork       bool           // a task, an action or a handler has submitted it
+	isFollowUp   bool           // that work did so during Leave, which waits for the job
+	needed       atomic.Bool    // an action or a handler waits for it
 	*entry                      // under FastQueue.mu; nil while the machine does not know the job
 }
 
@@ -210,20 +213,25 @@ func (j *Job) Err() error {
 	return j.err
 }
 
-// Wait waits until j has ended, or returns the cause of ctx if that ends first. A task that waits
+// Wait waits until j, a job of q, has ended, or returns the cause of ctx if that ends first. A task that waits
 // for another lends its slot meanwhile.
 //
 // waiters is a pool of channels for Wait. Each executor has its own, because a bubble of
 // testing/synctest cannot use the channels of another.
-func (j *Job) Wait(ctx context.Context, waiters *sync.Pool) error {
+func (j *Job) Wait(ctx context.Context, q Queue, waiters *sync.Pool) error {
 	if j.hasEnded.Load() || j.inlineWorker != nil && ctx.Done() == nil && j.inlineWorker.runInline(&j.first) && j.hasEnded.Load() {
 		return nil
+	}
+
+	if c := callerOf(ctx); c.isWork {
+		c.expect(q, []*Job{j})
+		return Await(ctx, q, j.Done())
 	}
 
 	j.mu.Lock()
 	if j.waiter != nil || j.hasEnded.Load() {
 		j.mu.Unlock()
-		return Await(ctx, j.Done())
+		return Await(ctx, q, j.Done())
 	}
 
 	w, ok := waiters.Get().(*waiter)
@@ -246,9 +254,6 @@ func (j *Job) wait(ctx context.Context, w *waiter) error {
 		return nil
 	}
 
-	if a := AttemptOf(ctx); a != nil {
-		defer a.worker.lendSlot()()
-	}
 	select {
 	case <-w.c:
 		return nil
@@ -267,20 +272,6 @@ func (j *Job) wait(ctx context.Context, w *waiter) error {
 	}
 	<-w.c // End has taken w and is about to send
 	return nil
-}
-
-// Await waits for done, or returns the cause of ctx if that ends first. A task that waits lends its
-// slot meanwhile.
-func Await(ctx context.Context, done <-chan struct{}) error {
-	if a := AttemptOf(ctx); a != nil {
-		defer a.worker.lendSlot()()
-	}
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // Done returns a channel that is closed when j has ended.

@@ -3,6 +3,7 @@ package tasks_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/tasks"
@@ -30,7 +31,7 @@ func TestQueue_WaitsForJobsToEnd(t *testing.T) {
 	node := testcluster.New(t, geartest.Nodes{Count: 1}).Here().Room()
 	limits := tasks.Limits{Capacity: 1}
 	for name, q := range map[string]tasks.Queue{
-		"fast":    tasks.NewFastQueue(node, "fast", limits, false),
+		"fast":    tasks.NewFastQueue(node, "fast", limits, false, time.Minute),
 		"durable": tasks.NewDurableQueue(node, durableName, limits, false),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -114,7 +113,7 @@ func (s *workerServer) addWorker(w *Worker) (leave func()) {
 // attemptHandler returns the handler that enqueues the attempts of one action at a worker.
 func (s *workerServer) attemptHandler(w *Worker, kind string) func(*transport.Inbound) {
 	return func(in *transport.Inbound) {
-		l, input, err := ParseLease(in.Input)
+		l, depth, input, err := parseAttemptHeader(in.Input)
 		if err != nil {
 			in.Reply(fault.NeverRan(fault.CleanPermanent(fmt.Errorf("%w: lease of a task: %w", fault.ErrInvalid, err)), 0))
 			in.Free()
@@ -126,7 +125,7 @@ func (s *workerServer) attemptHandler(w *Worker, kind string) func(*transport.In
 			Context: in.Context, Kind: kind, Number: max(in.Attempt, 1), Timeout: in.Command.Run, From: in.FromName(), Input: input, Reporter: x,
 		}
 		x.SetLease(uint64(in.From()), l)
-		x.CommandKey = in.Key
+		x.CommandKey, x.depth = in.Key, depth
 		x.setTrace(in.Trace)
 
 		if ref, ok := parseRef(input); ok {
@@ -178,6 +177,11 @@ func (x *inboundAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	x.in.Free()
 }
 
+// HandleCondition implements Reporter. The worker's watchers are notified next, and the polls get the condition.
+func (x *inboundAttempt) HandleCondition(*Attempt) {}
+
+func (x *inboundAttempt) ownQueue() nestingQueue { return nil }
+
 // giveBack reports that the attempt did not start and may be leased again.
 func (x *inboundAttempt) giveBack() {
 	rep := givenBackReport()
@@ -214,15 +218,15 @@ func (s *workerServer) handleRecall(in *transport.Inbound) {
 
 // handlePoll answers with the offers, or keeps the poll if its sender has their current version.
 func (s *workerServer) handlePoll(in *transport.Inbound) {
-	known, n := binary.Uvarint(in.Input)
+	known, _ := parsePoll(in.Input)
 	s.mu.Lock()
-	if n > 0 && known == s.version {
+	if known == s.version {
 		s.polls = append(s.polls, in)
 		s.mu.Unlock()
 		return
 	}
 
-	b := s.offersLocked()
+	b := s.answerLocked(in)
 	s.mu.Unlock()
 	in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: b})
 }
@@ -234,8 +238,8 @@ func (s *workerServer) offersChanged() {
 	polls := s.polls
 	s.polls = nil
 	var bs [][]byte
-	for range polls { // each reply takes ownership of its payload
-		bs = append(bs, s.offersLocked())
+	for _, in := range polls {
+		bs = append(bs, s.answerLocked(in))
 	}
 	s.mu.Unlock()
 
@@ -244,12 +248,21 @@ func (s *workerServer) offersChanged() {
 	}
 }
 
-func (s *workerServer) offersLocked() []byte {
-	offers := make(map[uint64]taskqueue.Offer, len(s.workers))
-	for number, w := range s.workers {
-		offers[number] = w.Offer()
+// answerLocked returns the answer to a poll.
+func (s *workerServer) answerLocked(poll *transport.Inbound) []byte {
+	answer := pollAnswer{version: s.version, offers: make(map[uint64]taskqueue.Offer, len(s.workers))}
+	if _, wantsConditions := parsePoll(poll.Input); wantsConditions {
+		answer.conditions = map[uint64][]taskqueue.LeaseCondition{}
 	}
-	return AppendOffers(s.version, offers)
+
+	for number, w := range s.workers {
+		if answer.conditions == nil {
+			answer.offers[number] = w.withLentSlots(w.Offer())
+		} else {
+			answer.offers[number], answer.conditions[number] = w.Offer(), w.conditionsFor(uint64(poll.From()))
+		}
+	}
+	return answer.append()
 }
 
 // liveNodes returns the lives of all live members, including this node.

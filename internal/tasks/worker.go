@@ -37,6 +37,7 @@ type Worker struct {
 	node      *nodeapi.Node
 	slots     int
 	actions   map[string]any // distgear.Handler, by kind
+	kinds     []string       // the keys of actions, sorted
 	anyAction bool           // it runs any task of this process, also of actions that it does not offer
 
 	mu          sync.Mutex
@@ -46,8 +47,9 @@ type Worker struct {
 	lent        int     // slots of attempts that wait for other tasks
 	allSlots    []*slot // all that were ever used
 	freeSlots   []*slot
-	closed      bool
+	phase       uint8          // see worker_stop.go
 	closedCh    chan struct{}  // closed by Close
+	sealedCh    chan struct{}  // closed by seal
 	idle        chan struct{}  // made by Await; closed when nothing runs
 	watchers    map[int]func() // see OnOfferChange
 	lastWatcher int
@@ -55,40 +57,71 @@ type Worker struct {
 	prefetch    int           // as offered
 	sawGoexit   bool          // an attempt has ended its goroutine
 	bypass      bypassState
+	watchdog    *time.Timer // calls findHung; nil before the first use
+	watchdogAt  time.Time   // zero: it is not set
 }
+
+// The phases of a Worker.
+const (
+	phaseOpen uint8 = iota
+	phaseClosed
+	phaseSealed
+)
 
 // slot is the state of one goroutine that runs attempts.
 type slot struct {
 	attempt *Attempt // the running attempt, or nil
 	rep     wire.Report
 	held    bool // the attempt holds the node: leaving waits for it
+
+	// Under Worker.mu.
+	hangsAt   time.Time // zero: never, or it hangs already
+	returned  bool      // the attempt is being reported
+	abandoned bool      // the worker has released the node in the attempt's place
 }
 
 // begin records that an attempt runs in the slot. It is called with w.mu held.
-func (s *slot) begin(w *Worker, a *Attempt) {
+func (s *slot) begin(w *Worker, a *Attempt, now time.Time) {
 	a.state = attemptStarted
-	s.attempt = a
+	s.attempt, s.returned, s.abandoned = a, false, false
 	w.running++
+	w.watchLocked(s, now)
 }
 
 // NewWorker returns a worker with a number of slots. actions maps kinds to distgear.Handlers. With
 // anyAction, the worker also runs tasks of this process whose action is not among them.
 func NewWorker(node *nodeapi.Node, slots int, actions map[string]any, anyAction bool) *Worker {
-	return &Worker{node: node, slots: slots, actions: actions, anyAction: anyAction, watchers: map[int]func(){}, closedCh: make(chan struct{})}
+	return &Worker{
+		node: node, slots: slots, actions: actions, kinds: slices.Sorted(maps.Keys(actions)), anyAction: anyAction,
+		watchers: map[int]func(){}, closedCh: make(chan struct{}), sealedCh: make(chan struct{}),
+	}
 }
 
 // Offer returns what the worker can take now.
 func (w *Worker) Offer() taskqueue.Offer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	o := taskqueue.Offer{Kinds: slices.Sorted(maps.Keys(w.actions)), Labels: w.node.Labels, Bytes: maxPrefetchBytes}
-	if !w.closed {
-		o.Slots, o.Prefetch = w.slots+w.lent, w.prefetch
+	o := taskqueue.Offer{Kinds: w.kinds, Labels: w.node.Labels, Bytes: maxPrefetchBytes}
+	switch w.phase {
+	case phaseOpen:
+		o.Slots, o.Prefetch = w.slots, w.prefetch
+	case phaseClosed:
+		o.NestedSlots = w.slots
 	}
 	return o
 }
 
-// OnOfferChange calls f after each change of Offer, until stop is called. f must not
+// withLentSlots returns an Offer for a queue of an earlier release, which knows no conditions.
+func (w *Worker) withLentSlots(o taskqueue.Offer) taskqueue.Offer {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if o.Slots > 0 {
+		o.Slots += w.lent
+	}
+	return o
+}
+
+// OnOfferChange calls f after each change of Offer or of an attempt's condition, until stop is called. f must not
 // block; several goroutines may call it.
 func (w *Worker) OnOfferChange(f func()) (stop func()) {
 	w.mu.Lock()
@@ -116,16 +149,16 @@ func (w *Worker) notifyWatchers() {
 }
 
 // Enqueue queues an attempt, which runs when its turn comes and a slot is free. It reports false if
-// the worker is closed: the attempt is not reported then.
+// the worker stops and does not take it: the attempt is not reported then.
 func (w *Worker) Enqueue(a *Attempt) bool {
 	a.worker = w
 	w.mu.Lock()
-	if w.closed {
+	if w.phase == phaseSealed || w.phase == phaseClosed && a.depth == 0 {
 		w.mu.Unlock()
 		return false
 	}
 
-	a.state = attemptQueued
+	a.state, a.late = attemptQueued, w.phase == phaseClosed
 	w.queue.Push(a)
 	start := w.claimStartLocked()
 	w.mu.Unlock()
@@ -160,6 +193,7 @@ func (w *Worker) takeSlotLocked() *slot {
 
 // clearSlotLocked records that the attempt in a slot has ended.
 func (w *Worker) clearSlotLocked(s *slot) {
+	w.setLendingLocked(s.attempt, false)
 	s.attempt = nil
 	if w.running--; w.running == 0 && w.idle != nil {
 		close(w.idle)
@@ -183,7 +217,7 @@ func (w *Worker) Run() {
 			break
 		}
 
-		s.begin(w, a)
+		s.begin(w, a, now)
 		start := w.claimStartLocked()
 		w.mu.Unlock()
 		if start {
@@ -255,7 +289,10 @@ func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
 // endBypassed after it has released mu.
 func (w *Worker) finishAndLock(s *slot, a *Attempt) (ended *Job) {
 	w.mu.Lock()
-	if a.bypassed && a.resultInJob && s.rep.Outcome == wire.OK {
+	a.over.Store(true)
+	s.returned, s.hangsAt = true, time.Time{}
+	held := s.held && !s.abandoned
+	if a.bypassed && a.resultInJob && s.rep.Outcome == wire.OK && held {
 		a.bypassed = false
 		w.bypass.ended++
 		a.Reporter.(*fastWorker).f.ending.Add(1) //nolint:forcetypeassert // see FastQueue.tryBypass
@@ -266,7 +303,7 @@ func (w *Worker) finishAndLock(s *slot, a *Attempt) (ended *Job) {
 
 	a.Reporter.HandleReport(a, &s.rep)
 	s.rep = wire.Report{}
-	if s.held {
+	if held {
 		w.node.Release()
 	}
 
@@ -342,34 +379,16 @@ func (w *Worker) Drop(pick func(*Attempt) bool) {
 	}
 	w.mu.Unlock()
 
-	rep := givenBackReport()
-	for _, a := range back {
-		a.Reporter.HandleReport(a, &rep)
-	}
+	giveBack(back)
 	w.cancelRunning(pick)
 }
 
-// lendSlot frees the slot of an attempt that waits for other tasks, since these may need the slot.
-// done takes it back at once, so for a while more attempts may run than there are slots.
-func (w *Worker) lendSlot() (done func()) {
-	w.addLent(+1)
-	return func() { w.addLent(-1) }
-}
-
-func (w *Worker) addLent(n int) {
+// hasQueued reports whether attempts wait for a slot.
+func (w *Worker) hasQueued() bool {
 	w.mu.Lock()
-	w.lent += n
-	start := w.claimStartLocked()
-	w.mu.Unlock()
-
-	if start {
-		w.node.Pool.Go(w)
-	}
-	w.notifyWatchers()
+	defer w.mu.Unlock()
+	return w.queue.Len() > 0
 }
-
-// Closed returns a channel that Close closes.
-func (w *Worker) Closed() <-chan struct{} { return w.closedCh }
 
 // Running returns how many attempts run now.
 func (w *Worker) Running() int {
@@ -378,41 +397,12 @@ func (w *Worker) Running() int {
 	return w.running
 }
 
-// Close gives back the waiting attempts and refuses further ones.
-func (w *Worker) Close() {
-	w.mu.Lock()
-	if w.closed {
-		w.mu.Unlock()
-		return
-	}
-
-	w.closed = true
-	close(w.closedCh)
-	var back []*Attempt
-	for a := w.pop(); a != nil; a = w.pop() {
-		back = append(back, a)
-	}
-	w.mu.Unlock()
-
-	w.notifyWatchers()
-	rep := givenBackReport()
-	for _, a := range back {
-		a.Reporter.HandleReport(a, &rep)
-	}
-}
-
 // Await waits until nothing runs or ctx ends. It comes after Close.
 func (w *Worker) Await(ctx context.Context) error {
-	w.mu.Lock()
-	if w.running == 0 {
-		w.mu.Unlock()
+	idle := w.idleSignal()
+	if idle == nil {
 		return nil
 	}
-	if w.idle == nil {
-		w.idle = make(chan struct{})
-	}
-	idle := w.idle
-	w.mu.Unlock()
 
 	select {
 	case <-idle:
@@ -420,6 +410,16 @@ func (w *Worker) Await(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// idleSignal returns a channel that is closed when nothing runs any more, or nil if nothing runs now.
+func (w *Worker) idleSignal() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.running > 0 && w.idle == nil {
+		w.idle = make(chan struct{})
+	}
+	return w.idle
 }
 
 // Cancel cancels the running attempts.

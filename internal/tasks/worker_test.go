@@ -47,6 +47,10 @@ func (r *reports) HandleReport(_ *Attempt, rep *wire.Report) {
 
 func (r *reports) HandleProgress(*Attempt, int64, int64) {}
 
+func (r *reports) HandleCondition(*Attempt) {}
+
+func (r *reports) ownQueue() nestingQueue { return nil }
+
 func attempt(to Reporter) *Attempt {
 	return &Attempt{Context: &runner.Context{}, Kind: "x", From: "b", Reporter: to}
 }

@@ -24,15 +24,16 @@ import (
 // whole or, if it is malformed, not at all. Malformed operations are answered Invalid, and those
 // that the state does not allow Refused, with the number of an error; neither changes anything.
 type Executor struct {
-	queue    *taskqueue.Machine[string]
-	out      taskqueue.Out[string]
-	items    []taskqueue.Item[string]
-	reports  []taskqueue.Report[string]
-	buf      []byte
-	output   proto.Output // scratch
-	rate     rate
-	runs     map[uint64]*runlog.Run // by task number; see ensureRun
-	endState string                 // how the run ended, according to the entry being applied
+	queue     *taskqueue.Machine[string]
+	out       taskqueue.Out[string]
+	items     []taskqueue.Item[string]
+	reports   []taskqueue.Report[string]
+	buf       []byte
+	placement []byte       // scratch
+	output    proto.Output // scratch
+	rate      rate
+	runs      map[uint64]*runlog.Run // by task number; see ensureRun
+	endState  string                 // how the run ended, according to the entry being applied
 
 	// These are used once the queue keeps all ended tasks: see deriveState.
 	ofRuns     bool                           // the tasks are durable runs
@@ -84,6 +85,7 @@ type Call struct {
 	Observed bool // lifecycle events have subscribers; see Ledger.Publish
 	Sweeps   bool // ticks are calls of Sweep
 	KeepsAll bool // proto.LevelRetention applies
+	Deploys  bool // proto.LevelDeploys applies
 	NoRoom   bool // the ledger cannot keep further tasks after their end
 	OfRuns   bool // the executor is proto.RunsExecutor
 }
@@ -106,7 +108,7 @@ func (x *Executor) Apply(c *Call) {
 		l, err := taskqueue.ParseLimits(o.Val)
 		if err == nil {
 			l.RateCost, l.KeyRateCost = int64(o.A), int64(o.B)
-			x.queue.Configure(&x.out, l)
+			x.queue.ConfigureBy(&x.out, c.By, l)
 		}
 		x.answer(c, err)
 	case proto.VerbTaskSubmit:
@@ -178,10 +180,18 @@ func (x *Executor) advance(c *Call) {
 	if c.KeepsAll && !x.keepsAll() && !c.Op.ReadOnly() { // a read may bypass the log
 		x.beginKeeping(c)
 	}
+	if c.Deploys && !c.OfRuns && !c.Op.ReadOnly() {
+		x.queue.UseDeployRules()
+	}
 }
 
 // setOffer handles VerbWorkerOffer.
 func (x *Executor) setOffer(c *Call) {
+	if x.queue.UsesDeployRules() && len(c.Op.Key) > 0 {
+		x.applyWorkerNews(c)
+		return
+	}
+
 	offer, err := taskqueue.ParseOffer(c.Op.Val)
 	if err != nil {
 		x.invalid(c)
@@ -265,7 +275,7 @@ func (x *Executor) submit(c *Call) {
 		}
 	}
 
-	how := taskqueue.SubmitOptions{Wait: c.Op.A&proto.SubmitWaits != 0, Watch: c.Op.A&proto.SubmitWatches != 0}
+	how := x.submitOptions(&c.Op)
 	x.queue.CatchUp(&x.out, 2*len(x.items))
 	x.archiveLeaving(c)
 	admitted := x.items[:x.countAdmitted(c)]
@@ -326,6 +336,10 @@ func (x *Executor) applyToTask(c *Call) {
 	o := &c.Op
 	if x.ofRuns && o.Verb == proto.VerbTaskOperate && o.A >= proto.RunsFold {
 		x.handleRunsRequest(c)
+		return
+	}
+	if x.queue.UsesDeployRules() && o.Verb == proto.VerbTaskOperate && o.A == proto.TasksAwaited {
+		x.deepen(c)
 		return
 	}
 
@@ -434,6 +448,9 @@ func (x *Executor) flushEffects(c *Call) {
 				if in := r.Input(); in != nil {
 					g.Input = in
 				}
+			} else if t.Part() != 0 {
+				x.placement = taskqueue.AppendPlacement(x.placement[:0], t.Part(), t.Depth())
+				x.output.Key = x.placement
 			}
 			b = taskqueue.AppendGrant(b, &g)
 		case taskqueue.RecallLease, taskqueue.StopTask:
@@ -445,6 +462,8 @@ func (x *Executor) flushEffects(c *Call) {
 			b = taskqueue.AppendProgressNotice(b, &taskqueue.ProgressNotice{ID: e.Task.ID, Done: done, Total: total})
 		case taskqueue.SubmissionAccepted:
 			to, x.output = e.To, proto.Output{Code: machine.OK}
+		case taskqueue.SubmissionWaits:
+			x.output.Num = e.To.Req
 		case taskqueue.BatchFinished:
 			to, x.output = e.To, proto.Output{Code: machine.OK, Num: uint64(e.OK), Aux: uint64(e.Failed)}
 		case taskqueue.TaskRefused:

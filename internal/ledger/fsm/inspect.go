@@ -135,7 +135,7 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 			p.Spaces = append(p.Spaces, spaceState(o))
 		case proto.QueryExecutors:
 			x := s.executorState(name, o.stateMachine.(*executor))
-			size += 256 + 64*len(x.Unserved) + 128*(len(x.Backlogs)+len(x.Missing))
+			size += 256 + 64*len(x.Unserved) + 128*(len(x.Backlogs)+len(x.Missing)) + 640*len(x.LastFailed)
 			p.Executors = append(p.Executors, x)
 		default:
 			os := s.objectState(o)

@@ -14,13 +14,15 @@ const (
 
 	// VerbTaskSubmit submits the specs in Val, each of which has an ID; A: the Submit… flags.
 	// With SubmitRuns, B is the version of the event that raises them; hubs below LevelHistory ignore it.
+	// Otherwise B is taskqueue.SubmitOptions.Depth, from LevelDeploys on.
 	// Answer: OK, maybe later, when all are accepted. Refused when the executor is full or the wait was abandoned (Aux 0):
 	// Num tasks were accepted, and Val may have the reason for people. From LevelRetention on, Aux of the OK for a
 	// single run is its number.
 	VerbTaskSubmit
 
-	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Key: a list of
-	// runlog.Retention. Answer: OK.
+	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Key: for RunsExecutor
+	// a list of runlog.Retention. For others it is taskqueue.WorkerNews, which from LevelDeploys on replace Val.
+	// Answer: OK, where Num is NewsApplied if they have.
 	VerbWorkerOffer
 
 	// VerbWorkerWithdraw ends that. Answer: OK.
@@ -108,7 +110,11 @@ const (
 	SubmitForks                 // with SubmitRuns: a single run, which continues from the journal in Key (runlog.Run.Fork)
 	SubmitGenerated             // all IDs were generated
 	SubmitFresh                 // with SubmitGenerated: none of the IDs was sent before, so no archive has them
+	SubmitAwaited               // see taskqueue.SubmitOptions.Awaited
 )
+
+// NewsApplied is Num of the answer to VerbWorkerOffer.
+const NewsApplied = 1
 
 // A of VerbScheduleRemove.
 const (
@@ -131,6 +137,10 @@ const (
 	TaskPark
 )
 
+// TasksAwaited is A of the VerbTaskOperate that says that a task waits for those whose IDs are in Val. B is their depth.
+// Key is empty. Below LevelDeploys the operation changes nothing, since operators have no such verb.
+const TasksAwaited = 4
+
 // A of VerbTaskOperate, for runs of durable events. With these verbs, and with VerbRunSignal, the name of the operator
 // precedes the rest of Val, if it is known. B is the name's length.
 const (
@@ -144,11 +154,12 @@ const (
 // An executor notifies the sessions that have it open by outputs with Req 0 and the code machine.Message. Num is the task's
 // number, Aux a taskqueue.Code, and Val is encoded by the function of package taskqueue in this table:
 //
-//	Run               AppendGrant; the Key of a run is encoded by runlog.AppendLease
+//	Run               AppendGrant; the Key of a run is encoded by runlog.AppendLease, that of a task by AppendPlacement
 //	Recall, Stop      AppendLease
 //	Finished          AppendEnd
 //	Advanced          AppendAdvance
 //	Refused           AppendRefusal: a submitted task was not accepted
+//	SubmissionWaits   nothing; Num is the request of the submission
 //	Next              AppendAsk: one of the sessions is asked for the next time of a schedule
 //
 // A worker answers a Recall by VerbLeaseReturn, unless its report is on the way.

@@ -36,6 +36,12 @@ type ExecutorState struct {
 	Stuck         int                 `json:"stuck,omitempty"`          // runs without an owner that have a stuck step
 	ArchivedBytes int64               `json:"archived_bytes,omitempty"` // of the ended tasks that are on disk, or packed in memory
 	NoRoom        bool                `json:"no_room,omitempty"`        // new IDs are refused: the hub cannot keep more ended tasks
+
+	// Hubs below LevelDeploys leave these out.
+	Hung       int                 `json:"hung,omitempty"`        // attempts that have not returned long after their Timeout
+	OldestHung *taskqueue.Trouble  `json:"oldest_hung,omitempty"` // the one that was leased first
+	Failed     uint64              `json:"failed,omitempty"`      // tasks that have failed for good
+	LastFailed []taskqueue.Trouble `json:"last_failed,omitempty"` // the latest 16, unless they were retried; the latest is last
 }
 
 // MissingWorker describes the runs that wait for a node that handles an action.
@@ -112,6 +118,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 		Name: name, Line: s.Blocked, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
 		Failures: m.Failures(), Backlogs: s.Backlogs,
+		Hung: s.Hung, OldestHung: s.OldestHung, Failed: s.Failed, LastFailed: s.LastFailed,
 	}
 }
 
@@ -191,6 +198,12 @@ func (e *ExecutorState) ShiftTimes(ms int64) {
 	}
 	for i := range e.Missing {
 		shiftTimes(ms, &e.Missing[i].Since)
+	}
+	for i := range e.LastFailed {
+		shiftTimes(ms, &e.LastFailed[i].At)
+	}
+	if e.OldestHung != nil {
+		shiftTimes(ms, &e.OldestHung.At)
 	}
 }
 

@@ -13,7 +13,13 @@ type batch[V any] struct {
 	ok, failed int
 	endedAt    int64 // when the last task ended, while pending is 0
 	watchers   []machine.Who
+
+	keptUntil int64 // when the last result expires that has a Spec.Retain; 0: none has
+	recheckAt int64 // the time of its entry in Machine.lastingBatches; 0: it has none
 }
+
+// lastingBatch is a batch that is kept beyond Limits.Retain, until a time at least.
+type lastingBatch = keyTimer
 
 // endedBatch is a batch without pending tasks that is kept for Limits.Retain. The batch may have
 // got other tasks since.
@@ -85,8 +91,36 @@ func (m *Machine[V]) forgetOldestBatch() {
 		m.endedBatches = nil
 	}
 
-	if b := m.batches[ended.name]; b != nil && b.pending == 0 && b.endedAt == ended.at {
-		delete(m.batches, ended.name)
+	if b := m.batches[ended.name]; b != nil && b.pending == 0 && b.endedAt == ended.at && b.recheckAt == 0 {
+		m.forgetUnlessKept(b)
+	}
+}
+
+// keepBatchWith keeps the batch of a task that has just ended as long as the task's result.
+func (m *Machine[V]) keepBatchWith(t *Task[V]) {
+	if r := t.rare; m.deployRules && r.retain != 0 && t.Batch() != "" {
+		r.batch.keptUntil = max(r.batch.keptUntil, addTime(m.now, r.retain))
+	}
+}
+
+// forgetUnlessKept forgets a batch whose Limits.Retain is over, or moves it to lastingBatches.
+func (m *Machine[V]) forgetUnlessKept(b *batch[V]) {
+	if b.keptUntil <= m.now {
+		delete(m.batches, b.name)
+		return
+	}
+	b.recheckAt = b.keptUntil
+	m.lastingBatches.push(lastingBatch{b.recheckAt, b.name})
+}
+
+// recheckLastingBatch handles the first of lastingBatches, whose time has come.
+func (m *Machine[V]) recheckLastingBatch() {
+	b := m.batches[m.lastingBatches.pop().name]
+	b.recheckAt = 0
+
+	if b.pending == 0 { // otherwise the batch enters endedBatches again
+		b.keptUntil = max(b.keptUntil, addTime(b.endedAt, m.limits.retain()))
+		m.forgetUnlessKept(b)
 	}
 }
 

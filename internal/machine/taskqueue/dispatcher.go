@@ -13,9 +13,9 @@ import (
 //
 // # Its parts
 //
-//	lane    ready tasks of the same class, key and priority, first in, first out
+//	lane    ready tasks of the same class, key and rank (priority and depth), first in, first out
 //	class   kind, labels and idempotency: what decides which workers can run a task
-//	flow    the lanes of one key and priority, which take their turn together
+//	flow    the lanes of one key and rank, which take their turn together
 //	key     the flows of one Spec.Key, with the limits of the key and its preferred worker
 //	queue   lanes that wait for their turn. Each class has one, and each worker has one for the keys that prefer it
 //	group   the workers that can run the same classes, ranked by credit
@@ -24,7 +24,7 @@ import (
 //
 //  1. leaseNext checks the executor's limits.
 //  2. pick compares the first lane of each queue that has a worker with credit, and takes the one
-//     whose turn it is.
+//     whose turn it is. While tasks are nested or suspect, it searches instead: see search.go.
 //  3. lease gives that lane's first task to the worker, and moves the lanes of its flow to the end
 //     of their queues.
 //
@@ -33,7 +33,7 @@ import (
 //
 // # Invariants
 //
-//   - A lane is in a queue exactly while it has ready tasks and no limit blocks its key.
+//   - A lane is in a queue exactly while it has ready tasks and no limit of its key blocks its flow.
 //   - A class is in activeClasses exactly while its queue has a lane.
 //   - The places of a worker in the heaps of its group, and in preferred, are right: updateWorker
 //     follows each change of a worker.
@@ -52,6 +52,13 @@ type dispatcher[V any] struct {
 	rateDue int64  // when the bucket has enough for the next ready task; 0: no task waits for the rate
 	ready   int    // tasks
 	leased  int    // tasks
+	hung    int    // leased tasks with the condition Hung
+
+	readyNested depthCounts // ready tasks whose depth is not 0
+	lent        depthCounts // leased tasks that wait
+	suspects    int         // ready and leased tasks that run alone
+	nextSuspect *lane[V]    // scratch of pickBySearch, as is drained: see chooseDrained
+	drained     *worker[V]
 
 	classes       map[classID]*class[V]
 	lastClass     *class[V] // the class that findOrAddClass returned last; nil: none
@@ -62,7 +69,7 @@ type dispatcher[V any] struct {
 
 	keys       map[string]*key[V]
 	noKey      *key[V]                   // the key of tasks without one; it is not in keys
-	noKeyLanes map[noKeyLane[V]]*lane[V] // of noKey, with a priority other than 0
+	noKeyLanes map[noKeyLane[V]]*lane[V] // of noKey, with a rank other than 0
 	idleKeys   keyList[V]                // keys without tasks that are kept for their preferred worker
 	keyTimers  heap[keyTimer]
 
@@ -84,6 +91,8 @@ type dispatched[V any] struct {
 	prev, next *Task[V]   // in the taskList that the task is in: of its lane, of its worker, or of ended tasks
 	position   int64      // in that list; it grows from each task to the next
 	recall     recallFlags
+	condition  Condition // of a leased task
+	nextDepth  uint8     // that a leased task gets when its lease ends; 0: it keeps its depth
 }
 
 // recallFlags say what is known of recalls of a task's lease. A task with any of them is not recalled
@@ -165,8 +174,8 @@ func (d *dispatcher[V]) tick(most int) (fired int) {
 }
 
 // add makes a task known. It is in no list yet.
-func (d *dispatcher[V]) add(t *Task[V], id classID, key string, priority int8) {
-	t.lane = d.findOrAddLane(d.findOrAddClass(id), d.findOrAddKey(key), priority)
+func (d *dispatcher[V]) add(t *Task[V], id classID, key string, r rank) {
+	t.lane = d.findOrAddLane(d.findOrAddClass(id), d.findOrAddKey(key), r)
 	d.useLane(t.lane)
 }
 
@@ -177,22 +186,17 @@ func (d *dispatcher[V]) forget(t *Task[V]) { d.unuseLane(t.lane) }
 // neverPrefetch records that a worker was lost with a task. From then on the task is leased to free
 // slots only. The task is in no list.
 func (d *dispatcher[V]) neverPrefetch(t *Task[V]) {
-	old := t.lane
-	id := old.class.classID
-	if id.Lost {
-		return
+	if id := t.lane.class.classID; !id.Lost {
+		id.Lost = true
+		d.changeLane(t, id, t.lane.flow.rank)
 	}
-	id.Lost = true
-	t.lane = d.findOrAddLane(d.findOrAddClass(id), old.flow.key, old.flow.priority)
-	d.useLane(t.lane)
-	d.unuseLane(old)
 }
 
 // enqueue puts a task into its lane, at the end or in front, and the lane into its queue if the
 // task is the only one.
 func (d *dispatcher[V]) enqueue(t *Task[V], front bool) {
 	d.pushReady(t, front)
-	if l := t.lane; l.n == 1 && !l.flow.key.blocked {
+	if l := t.lane; l.n == 1 && !l.flow.blocked {
 		d.queueLane(l, d.newTurn())
 	}
 }
@@ -208,18 +212,27 @@ func (d *dispatcher[V]) pushReady(t *Task[V], front bool) {
 	if l.class.ready == 0 {
 		l.class.moved = d.now
 	}
-	l.n++
-	l.class.ready++
-	d.ready++
+	d.countReady(l, +1)
+}
+
+// countReady counts a task that enters a lane, or with n = -1 one that leaves it.
+func (d *dispatcher[V]) countReady(l *lane[V], n int) {
+	l.n += n
+	l.class.ready += n
+	d.ready += n
+	if depth := l.flow.rank.depth(); depth > 0 {
+		d.readyNested.add(depth, n)
+	}
+	if l.class.Suspect {
+		d.suspects += n
+	}
 }
 
 // dequeue takes a task out of its lane.
 func (d *dispatcher[V]) dequeue(t *Task[V]) {
 	l := t.lane
 	l.tasks.remove(t)
-	l.n--
-	l.class.ready--
-	d.ready--
+	d.countReady(l, -1)
 	if l.n == 0 {
 		d.unqueueLane(l)
 	}
@@ -229,7 +242,8 @@ func (d *dispatcher[V]) dequeue(t *Task[V]) {
 // task can be leased now.
 func (d *dispatcher[V]) leaseNext() (*Task[V], machine.Session) {
 	d.rateDue = 0
-	if len(d.activeClasses)+len(d.preferred) == 0 || d.limits.Running > 0 && d.leased >= d.limits.Running {
+	mayPick := len(d.activeClasses)+len(d.preferred) > 0 || d.limits.Sticky && d.mustSearch()
+	if !mayPick || d.limits.Running > 0 && d.leased-d.lent.total() >= d.limits.Running {
 		return nil, 0
 	}
 	if wait := d.bucket.wait(d.now, d.limits.Rate, d.limits.RateCost, burstOf(d.limits.Rate, d.limits.Burst)); wait > 0 {
@@ -241,7 +255,7 @@ func (d *dispatcher[V]) leaseNext() (*Task[V], machine.Session) {
 	if l == nil {
 		return nil, 0
 	}
-	return d.lease(l, w), w.session
+	return d.lease(l, w), w.main.session
 }
 
 // stopWaitingForRate forgets when leaseNext is wanted because of the executor's rate. A paused
@@ -257,6 +271,29 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 
 	var best *lane[V]
 	var by *worker[V]
+	if d.mustSearch() {
+		best, by = d.pickBySearch()
+	} else {
+		best, by = d.pickByCredit()
+	}
+	if best == nil || best.flow.key.isNoKey || len(best.flow.lanes) == 1 {
+		return best, by
+	}
+
+	// The flow has lanes of several classes. The task that came first goes first.
+	for _, l := range best.flow.lanes {
+		if l.queue == nil || l.tasks.first.Number >= best.tasks.first.Number {
+			continue
+		}
+		if w := d.workerFor(l); w != nil {
+			best, by = l, w
+		}
+	}
+	return best, by
+}
+
+// pickByCredit returns the lane whose turn it is among the first lanes of all queues, and its worker.
+func (d *dispatcher[V]) pickByCredit() (best *lane[V], by *worker[V]) {
 	for _, c := range d.activeClasses {
 		l := c.queue.first()
 		if best != nil && !l.before(best) {
@@ -270,20 +307,6 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 	for _, w := range d.preferred {
 		l := w.queue.first()
 		if (best == nil || l.before(best)) && w.hasCreditFor(l) {
-			best, by = l, w
-		}
-	}
-
-	if best == nil || best.flow.key.isNoKey || len(best.flow.lanes) == 1 {
-		return best, by
-	}
-
-	// The flow has lanes of several classes. The task that came first goes first.
-	for _, l := range best.flow.lanes {
-		if l.queue == nil || l.tasks.first.Number >= best.tasks.first.Number {
-			continue
-		}
-		if w := d.workerFor(l); w != nil {
 			best, by = l, w
 		}
 	}
@@ -317,6 +340,9 @@ func (d *dispatcher[V]) reserveSlots() {
 
 // workerFor returns the worker that gets the first task of a lane; nil: none has credit for it.
 func (d *dispatcher[V]) workerFor(l *lane[V]) *worker[V] {
+	if d.mustSearch() {
+		return d.searchWorker(l)
+	}
 	if w := l.queue.worker; w != nil {
 		if w.creditIndex >= 0 && w.hasCreditFor(l) {
 			return w
@@ -371,6 +397,11 @@ func (d *dispatcher[V]) assign(t *Task[V], w *worker[V]) {
 	w.leased++
 	w.bytes += int(t.Size)
 	t.lane.flow.key.running++
+	d.countCondition(t, +1) // a restored task may have one
+	if t.lane.class.Suspect {
+		d.suspects++
+		w.main.suspects = append(w.main.suspects, t)
+	}
 }
 
 // release takes a leased task from its worker. The task is in no list then.
@@ -381,11 +412,20 @@ func (d *dispatcher[V]) release(t *Task[V]) {
 	w.leased--
 	w.bytes -= int(t.Size)
 	d.endRecall(t)
-	t.worker, t.recall = nil, 0
+	d.countCondition(t, -1)
+	if t.lane.class.Suspect {
+		d.suspects--
+		w.main.suspects = slices.DeleteFunc(w.main.suspects, func(o *Task[V]) bool { return o == t })
+	}
+	t.worker, t.recall, t.condition = nil, 0, Busy
 	d.updateWorker(w)
 
 	k.running--
 	d.updateBlocked(k)
+	if t.nextDepth != 0 {
+		d.setDepth(t, t.nextDepth)
+		t.nextDepth = 0
+	}
 }
 
 // recallNext returns a task that waits at one worker while another has a free slot for it, and
@@ -425,7 +465,7 @@ func (d *dispatcher[V]) findRecallable(w *worker[V]) *Task[V] {
 	waiting := w.waiting() // the newest ones; those before them run
 	t := w.tasks.last
 	for looked := 0; t != nil && waiting > 0 && looked < maxRecallSearch; t, looked = t.prev, looked+1 {
-		if t.recall != 0 {
+		if t.recall != 0 || t.condition != Busy {
 			continue
 		}
 		waiting--
@@ -456,7 +496,3 @@ func (d *dispatcher[V]) endRecall(t *Task[V]) {
 
 // neverRecall keeps a leased task from being recalled.
 func (t *dispatched[V]) neverRecall() { t.recall |= notRecalled }
-
-// leasedBefore returns the task that the worker of a leased task was leased before it, among those
-// that it still has; nil: none.
-func (t *dispatched[V]) leasedBefore() *Task[V] { return t.prev }

@@ -15,9 +15,10 @@ import (
 const (
 	classIdempotent = 1 << iota
 	classLost
+	classSuspect
 )
 
-func (id *classID) flags() byte { return flagBits(id.Idempotent, id.Lost) }
+func (id *classID) flags() byte { return flagBits(id.Idempotent, id.Lost, id.Suspect) }
 
 func compareClasses[V any](a, b *class[V]) int {
 	return cmp.Or(strings.Compare(a.Kind, b.Kind), strings.Compare(a.Labels, b.Labels), cmp.Compare(a.flags(), b.flags()))
@@ -40,6 +41,9 @@ func (w *writer[V]) dispatcher(d *dispatcher[V], keys []*key[V]) {
 		w.uint(uint64(s), worker.lastLease)
 		w.bool(worker.quiet)
 		w.bytes(AppendOffer(nil, &worker.offer))
+	}
+	if w.deployRules {
+		w.parts(d)
 	}
 }
 
@@ -94,20 +98,23 @@ func (w *writer[V]) lanesOf(d *dispatcher[V], keys []*key[V], classes map[*class
 		noKey = append(noKey, l)
 	}
 	slices.SortFunc(noKey, func(a, b *lane[V]) int {
-		return cmp.Or(cmp.Compare(classes[a.class], classes[b.class]), cmp.Compare(a.flow.priority, b.flow.priority))
+		return cmp.Or(cmp.Compare(classes[a.class], classes[b.class]), cmp.Compare(a.flow.rank, b.flow.rank))
 	})
 
 	w.uint(uint64(len(noKey)))
 	for _, l := range noKey {
 		w.uint(classes[l.class])
-		w.byte(byte(l.flow.priority))
+		w.rank(l.flow.rank)
 		w.numberLane(l)
 	}
 
 	for _, k := range keys {
 		w.uint(uint64(len(k.flows)))
 		for _, f := range k.flows {
-			w.byte(byte(f.priority))
+			w.rank(f.rank)
+			if w.deployRules {
+				w.bool(f.blocked)
+			}
 			w.uint(uint64(len(f.lanes)))
 			for _, l := range f.lanes {
 				w.uint(classes[l.class])
@@ -131,6 +138,9 @@ func (r *restorer[V]) dispatcher(d *dispatcher[V]) []*lane[V] {
 	keys := r.keys(d)
 	lanes := r.lanesOf(d, classes, keys)
 	r.workers(d)
+	if r.m.deployRules {
+		r.parts(d)
+	}
 	return lanes
 }
 
@@ -141,8 +151,8 @@ func (r *reader) bucket() bucket {
 func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
 	for range r.Count(3) {
 		id := classID{Kind: r.Text(), Labels: r.Text()}
-		flags := r.Flags(classIdempotent | classLost)
-		id.Idempotent, id.Lost = flags&classIdempotent != 0, flags&classLost != 0
+		flags := r.Flags(classIdempotent | classLost | classSuspect)
+		id.Idempotent, id.Lost, id.Suspect = flags&classIdempotent != 0, flags&classLost != 0, flags&classSuspect != 0
 		if r.Bad() || d.classes[id] != nil {
 			r.Fail()
 			return nil
@@ -180,26 +190,30 @@ func (r *restorer[V]) keys(d *dispatcher[V]) (keys []*key[V]) {
 
 func (r *restorer[V]) lanesOf(d *dispatcher[V], classes []*class[V], keys []*key[V]) (lanes []*lane[V]) {
 	seen := map[*lane[V]]bool{}
-	add := func(c *class[V], k *key[V], priority int8) {
+	add := func(c *class[V], k *key[V], of rank, blocked bool) {
 		if r.Bad() {
 			return
 		}
-		l := d.findOrAddLane(c, k, priority)
+		l := d.findOrAddLane(c, k, of)
+		l.flow.blocked = blocked
 		r.require(!seen[l])
 		seen[l] = true
 		lanes = append(lanes, l)
 	}
 
 	for range r.Count(2) {
-		c, priority := pick(&r.reader, classes), int8(r.Byte())
-		add(c, d.noKey, priority)
+		c, of := pick(&r.reader, classes), r.rank()
+		add(c, d.noKey, of, false)
 	}
 
 	for _, k := range keys {
 		for range r.Count(2) {
-			priority := int8(r.Byte())
+			of, blocked := r.rank(), k.blocked
+			if r.m.deployRules {
+				blocked = r.Bool()
+			}
 			for range r.Count(1) {
-				add(pick(&r.reader, classes), k, priority)
+				add(pick(&r.reader, classes), k, of, blocked)
 			}
 		}
 	}
@@ -238,7 +252,7 @@ func pick[E any](r *reader, all []*E) *E {
 func (d *dispatcher[V]) queueLanes(lanes []*lane[V]) {
 	var waiting []*lane[V]
 	for _, l := range lanes {
-		if l.n > 0 && !l.flow.key.blocked {
+		if l.n > 0 && !l.flow.blocked {
 			waiting = append(waiting, l)
 		}
 	}

@@ -30,6 +30,9 @@ const (
 
 	// To the host itself, after ObserveMoves.
 	TaskMoved // Task has moved as Text says; To is its worker
+
+	// To a task that submits.
+	SubmissionWaits // a submission with SubmitOptions.Depth has begun to wait for room
 )
 
 // The texts of TaskMoved. They are those of lifecycle events.

@@ -11,7 +11,7 @@ func (m *Machine[V]) AppendEnded(b []byte, t *Task[V], appendVal func([]byte, V)
 	w.text(class.Kind)
 	w.text(class.Labels)
 	w.text(t.Key())
-	w.byte(class.flags(), byte(t.Priority()))
+	w.byte(class.flags()&^classSuspect, byte(t.Priority()))
 	w.task(t)
 
 	m.scratch = w.scratch
@@ -28,7 +28,7 @@ func ParseEnded[V any](id string, b []byte, parse func([]byte) (V, error)) (t *T
 	c := &class[V]{classID: classID{Kind: r.Text(), Labels: r.Text()}}
 	f := &flow[V]{key: &key[V]{name: r.Text()}}
 	flags := r.Flags(classIdempotent | classLost)
-	c.Idempotent, c.Lost, f.priority = flags&classIdempotent != 0, flags&classLost != 0, int8(r.Byte())
+	c.Idempotent, c.Lost, f.rank = flags&classIdempotent != 0, flags&classLost != 0, rankOf(int8(r.Byte()), 0)
 
 	r.lanes = []*lane[V]{{class: c, flow: f}}
 	t = r.task()
@@ -47,7 +47,7 @@ func (m *Machine[V]) Has(t *Task[V]) bool { return m.byNumber.find(t.Number) == 
 // Revive takes a task of ParseEnded back into the machine, as an ended one. The machine must have no task
 // with its ID.
 func (m *Machine[V]) Revive(t *Task[V]) {
-	m.dispatch.add(t, t.lane.class.classID, t.Key(), t.Priority())
+	m.dispatch.add(t, t.lane.class.classID, t.Key(), t.lane.flow.rank)
 	m.byNumber.add(t)
 	m.byID[t.ID] = t
 	m.frozen.skip(t)

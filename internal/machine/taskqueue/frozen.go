@@ -127,7 +127,11 @@ func (f *Frozen[V]) task(t *Task[V]) {
 	w.uint(t.Number)
 	w.task(t)
 	w.int(t.position)
-	w.uint(uint64(t.Worker()))
+	if t.worker == nil {
+		w.uint(0)
+	} else {
+		w.uint(uint64(t.worker.session))
+	}
 	w.scratch = f.appendExtra(w.scratch[:0], t)
 	w.bytes(w.scratch)
 }

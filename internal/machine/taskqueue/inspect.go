@@ -53,6 +53,11 @@ type Stats struct {
 	Schedules    int
 	Unserved     []string  // kinds with ready tasks that no worker offers, sorted, at most 16; also those of held schedules
 	Backlogs     []Backlog // the 16 that have stood still for longest
+
+	Hung       int       // leased tasks with that condition
+	OldestHung *Trouble  // nil: there is none
+	Failed     uint64    // tasks that have failed for good
+	LastFailed []Trouble // the latest 16 of them, unless they were retried; the latest is last
 }
 
 // Backlog is the ready tasks of one kind.
@@ -71,11 +76,16 @@ func (m *Machine[V]) Stats() Stats {
 	s := Stats{
 		Blocked: m.waiting.tasks, Delayed: m.counts[Delayed], Ready: m.counts[Ready],
 		Leased: m.counts[Leased], Parked: m.counts[Parked], Ended: m.counts[Ended],
-		Workers: len(d.workers), Slots: d.slots, Total: m.totalEnded,
+		Slots: d.slots, Total: m.totalEnded,
 		Oldest: d.oldestReady(), Paused: m.paused, Schedules: len(m.schedules),
+		Hung: d.hung, OldestHung: d.oldestHung(), Failed: m.totalFailed, LastFailed: slices.Clone(m.lastFailed),
 	}
 
 	for _, w := range d.workers {
+		if w.main != w {
+			continue
+		}
+		s.Workers++
 		if w.quiet {
 			s.QuietWorkers++
 		}
@@ -163,8 +173,14 @@ func (m *Machine[V]) Workers() []WorkerStats {
 	sessions := m.dispatch.sortedSessions()
 	all := make([]WorkerStats, 0, len(sessions))
 	for _, s := range sessions {
-		w := m.dispatch.workers[s]
-		all = append(all, WorkerStats{Session: s, Slots: w.offer.Slots, Leased: w.leased, Quiet: w.quiet})
+		stats := WorkerStats{Session: s}
+		parts := m.dispatch.workersOf(s)
+		for _, w := range parts {
+			stats.Slots, stats.Leased, stats.Quiet = stats.Slots+w.offer.Slots, stats.Leased+w.leased, w.quiet
+		}
+		if parts != nil {
+			all = append(all, stats)
+		}
 	}
 	return all
 }

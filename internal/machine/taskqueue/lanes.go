@@ -13,12 +13,13 @@ type classID struct {
 	Labels     string // see Spec.Labels
 	Idempotent bool
 	Lost       bool // a worker was lost with the task
+	Suspect    bool // the task runs alone: see suspects.go
 }
 
 // strict reports whether tasks of the class are leased to free slots only, and never prefetched.
 // What waits at a worker is lost with the worker, too, and it would count as another loss or park a
 // task that has not run.
-func (id *classID) strict() bool { return !id.Idempotent || id.Lost }
+func (id *classID) strict() bool { return !id.Idempotent || id.Lost || id.Suspect }
 
 // class is the tasks with the same classID.
 type class[V any] struct {
@@ -27,7 +28,7 @@ type class[V any] struct {
 	serial uint32      // for group.id; no result depends on it
 	queue  queue[V]    // lanes that may be served, but for those whose key prefers a worker
 	groups []*group[V] // workers that can run the class
-	noKey  *lane[V]    // the lane of tasks without key and priority
+	noKey  *lane[V]    // the lane of tasks without key and rank
 	ready  int         // tasks
 	moved  int64       // when a task was last leased, or the first became ready, in ms; only Stats depends on it
 	inUse  int         // lanes that have tasks, ready or not
@@ -42,22 +43,24 @@ type key[V any] struct {
 	name    string
 	isNoKey bool
 	flows   []*flow[V]
-	inUse   int // lanes that have tasks, ready or not
-	running int // leased tasks
+	inUse   int         // lanes that have tasks, ready or not
+	running int         // leased tasks
+	lent    depthCounts // those of them that wait
 	bucket  bucket
 	due     int64           // when the bucket has enough for a task, or is full if the key has none; 0: nothing waits for that
-	blocked bool            // by a limit: its lanes are in no queue
+	blocked bool            // by a limit, for tasks of the depth 0
 	worker  machine.Session // with Limits.Sticky, the worker that had the last task; 0: none
 
 	idle       bool // it is in dispatcher.idleKeys
 	prev, next *key[V]
 }
 
-// flow is the lanes of one key and priority.
+// flow is the lanes of one key and rank.
 type flow[V any] struct {
-	key      *key[V]
-	priority int8
-	lanes    []*lane[V]
+	key     *key[V]
+	rank    rank
+	lanes   []*lane[V]
+	blocked bool // by a limit of the key: the lanes are in no queue
 }
 
 // lane is the ready tasks of one flow and class, first in, first out.
@@ -69,15 +72,15 @@ type lane[V any] struct {
 	inUse int // tasks that belong to the lane, ready or not
 
 	turn       uint64    // lower ones are served first
-	queue      *queue[V] // nil: the lane is empty or its key is blocked
+	queue      *queue[V] // nil: the lane is empty or its flow is blocked
 	prev, next *lane[V]  // in the queue
 }
 
 // before reports whether a lane is served before another. Lanes of one flow may have the same turn.
 func (l *lane[V]) before(o *lane[V]) bool {
 	switch {
-	case l.flow.priority != o.flow.priority:
-		return l.flow.priority > o.flow.priority
+	case l.flow.rank != o.flow.rank:
+		return l.flow.rank > o.flow.rank
 	case l.turn != o.turn:
 		return l.turn < o.turn
 	default:
@@ -90,24 +93,24 @@ func (l *lane[V]) before(o *lane[V]) bool {
 type queue[V any] struct {
 	class  *class[V]  // nil: it is a worker's
 	worker *worker[V] // nil: it is a class's
-	levels []level[V] // the highest priority is first
+	levels []level[V] // the highest rank is first
 	n      int        // lanes
 }
 
-// level is the lanes of one priority, in the order of their turns.
+// level is the lanes of one rank, in the order of their turns.
 type level[V any] struct {
-	priority    int8
+	rank        rank
 	first, last *lane[V]
 }
 
-// level returns the level of a priority, which it adds if there is none.
-func (q *queue[V]) level(priority int8) *level[V] {
+// level returns the level of a rank, which it adds if there is none.
+func (q *queue[V]) level(rank rank) *level[V] {
 	i := 0
-	for i < len(q.levels) && q.levels[i].priority > priority {
+	for i < len(q.levels) && q.levels[i].rank > rank {
 		i++
 	}
-	if i == len(q.levels) || q.levels[i].priority != priority {
-		q.levels = slices.Insert(q.levels, i, level[V]{priority: priority})
+	if i == len(q.levels) || q.levels[i].rank != rank {
+		q.levels = slices.Insert(q.levels, i, level[V]{rank: rank})
 	}
 	return &q.levels[i]
 }
@@ -123,7 +126,7 @@ func (q *queue[V]) first() *lane[V] {
 }
 
 func (q *queue[V]) push(l *lane[V]) {
-	level := q.level(l.flow.priority)
+	level := q.level(l.flow.rank)
 	l.queue, l.prev, l.next = q, level.last, nil
 	if level.last != nil {
 		level.last.next = l
@@ -135,7 +138,7 @@ func (q *queue[V]) push(l *lane[V]) {
 }
 
 func (q *queue[V]) remove(l *lane[V]) {
-	level := q.level(l.flow.priority)
+	level := q.level(l.flow.rank)
 	if l.prev != nil {
 		l.prev.next = l.next
 	} else {
@@ -228,23 +231,23 @@ func (d *dispatcher[V]) findOrAddKey(name string) *key[V] {
 
 // noKeyLane names a lane of noKey. Such lanes are in a map, because there may be one for each class.
 type noKeyLane[V any] struct {
-	class    *class[V]
-	priority int8
+	class *class[V]
+	rank  rank
 }
 
-// findOrAddLane returns the lane of a class, key and priority.
-func (d *dispatcher[V]) findOrAddLane(c *class[V], k *key[V], priority int8) *lane[V] {
-	if k.isNoKey && priority == 0 && c.noKey != nil {
+// findOrAddLane returns the lane of a class, key and rank.
+func (d *dispatcher[V]) findOrAddLane(c *class[V], k *key[V], rank rank) *lane[V] {
+	if k.isNoKey && rank == 0 && c.noKey != nil {
 		return c.noKey
 	}
 
-	f := k.findOrAddFlow(priority)
+	f := k.findOrAddFlow(rank)
 	if k.isNoKey {
-		l := d.noKeyLanes[noKeyLane[V]{c, priority}]
+		l := d.noKeyLanes[noKeyLane[V]{c, rank}]
 		if l == nil {
 			l = &lane[V]{flow: f, class: c}
-			if priority != 0 {
-				d.noKeyLanes[noKeyLane[V]{c, priority}] = l
+			if rank != 0 {
+				d.noKeyLanes[noKeyLane[V]{c, rank}] = l
 			}
 		}
 		return l
@@ -260,11 +263,11 @@ func (d *dispatcher[V]) findOrAddLane(c *class[V], k *key[V], priority int8) *la
 	return l
 }
 
-// findOrAddFlow returns the key's flow of a priority.
-func (k *key[V]) findOrAddFlow(priority int8) *flow[V] {
-	i, found := slices.BinarySearchFunc(k.flows, priority, func(f *flow[V], p int8) int { return int(f.priority) - int(p) })
+// findOrAddFlow returns the key's flow of a rank.
+func (k *key[V]) findOrAddFlow(r rank) *flow[V] {
+	i, found := slices.BinarySearchFunc(k.flows, r, func(f *flow[V], r rank) int { return int(f.rank - r) })
 	if !found {
-		k.flows = slices.Insert(k.flows, i, &flow[V]{key: k, priority: priority})
+		k.flows = slices.Insert(k.flows, i, &flow[V]{key: k, rank: r, blocked: k.blocked})
 	}
 	return k.flows[i]
 }
@@ -276,6 +279,14 @@ func (k *key[V]) removeLane(l *lane[V]) {
 	if len(f.lanes) == 0 {
 		k.flows = slices.DeleteFunc(k.flows, func(o *flow[V]) bool { return o == f })
 	}
+}
+
+// changeLane gives a task that is in no list another class or rank.
+func (d *dispatcher[V]) changeLane(t *Task[V], id classID, r rank) {
+	old := t.lane
+	t.lane = d.findOrAddLane(d.findOrAddClass(id), old.flow.key, r)
+	d.useLane(t.lane)
+	d.unuseLane(old)
 }
 
 // useLane records that one more task belongs to a lane.
@@ -311,8 +322,8 @@ func (d *dispatcher[V]) unuseLane(l *lane[V]) {
 	case !k.isNoKey:
 		k.removeLane(l)
 		d.dropIfUnused(k)
-	case l.flow.priority != 0:
-		delete(d.noKeyLanes, noKeyLane[V]{l.class, l.flow.priority})
+	case l.flow.rank != 0:
+		delete(d.noKeyLanes, noKeyLane[V]{l.class, l.flow.rank})
 	}
 }
 
@@ -420,19 +431,22 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 		return
 	}
 
-	blocked := d.limits.KeyRunning > 0 && k.running >= d.limits.KeyRunning
-	if wait := k.bucket.wait(d.now, d.limits.KeyRate, d.limits.KeyRateCost, burstOf(d.limits.KeyRate, 0)); wait > 0 {
-		blocked = true
-		if k.inUse > 0 {
-			d.setKeyTimer(k, d.now+wait)
-		}
+	wait := k.bucket.wait(d.now, d.limits.KeyRate, d.limits.KeyRateCost, burstOf(d.limits.KeyRate, 0))
+	if wait > 0 && k.inUse > 0 {
+		d.setKeyTimer(k, d.now+wait)
 	}
-	if blocked == k.blocked {
-		return
+	blocksDepth := func(depth uint8) bool {
+		return wait > 0 || d.limits.KeyRunning > 0 && k.running-k.lent.lentTo(depth) >= d.limits.KeyRunning
 	}
 
-	k.blocked = blocked
+	k.blocked = blocksDepth(0)
 	for _, f := range k.flows {
+		blocked := blocksDepth(f.rank.depth())
+		if blocked == f.blocked {
+			continue
+		}
+
+		f.blocked = blocked
 		turn := uint64(0) // all lanes of the flow get the same one, if any needs it
 		for _, l := range f.lanes {
 			if l.n == 0 {

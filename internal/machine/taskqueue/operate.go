@@ -71,6 +71,8 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	}
 
 	t.Attempts, t.losses, t.Cause = 0, 0, CauseReported
+	m.dispatch.setSuspect(t, false)
+	m.forgetFailed(t)
 	if r := t.rare; r != nil {
 		r.reason = ""
 		if r.deadline <= m.now {

@@ -170,6 +170,7 @@ func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Ended, o, why, m.now
 	m.totalEnded++
 	m.applyRetention(t)
+	m.recordFailed(t)
 	m.reportMove(out, t, 0, MoveFinished)
 	m.notifyWatchers(out, t, TaskFinished)
 	t.watcher = 0
@@ -178,6 +179,7 @@ func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 		r.watchers = nil
 		if r.batch != nil {
 			r.batch.count(o)
+			m.keepBatchWith(t)
 			m.taskLeftBatch(out, r.batch)
 			r.batch = nil
 		}

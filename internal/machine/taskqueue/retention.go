@@ -64,7 +64,7 @@ func (m *Machine[V]) canKeepAnother() bool {
 
 // canKeepBatch reports whether the machine could keep a batch after its end. No archive takes batches.
 func (m *Machine[V]) canKeepBatch(name string) bool {
-	if !m.keepsAll || len(m.endedBatches) < bounds.Of(maxKeptInMemory, 8) {
+	if !m.keepsAll || len(m.endedBatches)+len(m.lastingBatches) < bounds.Of(maxKeptInMemory, 8) {
 		return true
 	}
 	b := m.batches[name]

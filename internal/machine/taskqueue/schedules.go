@@ -278,6 +278,6 @@ func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], at int64) {
 	}
 
 	t := &Task[V]{}
-	m.prepare(&Item[V]{Task: t, Spec: spec, Val: s.Val, Generated: m.keepsAll})
+	m.prepare(&Item[V]{Task: t, Spec: spec, Val: s.Val, Generated: m.keepsAll}, 0)
 	m.accept(out, t, machine.Who{}, SubmitOptions{})
 }

@@ -9,8 +9,19 @@ import (
 // SetOffer sets what a worker can do from now on. A session becomes a worker with its first offer.
 // A quiet worker is not quiet any more.
 func (m *Machine[V]) SetOffer(out *Out[V], worker machine.Session, o Offer) {
+	m.changeWorker(out, worker, func() { m.dispatch.setOffer(worker, o) })
+}
+
+// changeWorker calls setOffers, which changes what a session offers, and does what follows from that.
+func (m *Machine[V]) changeWorker(out *Out[V], worker machine.Session, setOffers func()) {
+	isNew := len(m.wishes) > 0 && !m.IsWorker(worker)
 	m.clearQuiet(worker)
-	m.dispatch.setOffer(worker, o)
+	setOffers()
+
+	if isNew {
+		m.reviseLimits()
+		m.admitWaiting(out)
+	}
 	m.releaseSchedules()
 	m.leaseReady(out)
 }
@@ -35,14 +46,13 @@ func (m *Machine[V]) MarkQuiet(out *Out[V], worker machine.Session, node string)
 	m.dispatch.setQuiet(worker, true)
 
 	var taken []uint64
-	for t := m.dispatch.latestLease(worker); t != nil; {
-		before := t.leasedBefore()
+	tasks, lone := m.dispatch.leasesOf(worker)
+	for _, t := range tasks {
 		if t.Idempotent() {
 			m.stopWorker(out, t)
 			taken = append(taken, t.Number)
-			m.loseLease(out, t, true, node)
+			m.loseLease(out, t, loss{node: node, died: true, alone: t == lone})
 		}
-		t = before
 	}
 
 	m.quiet[worker] = taken
@@ -89,6 +99,9 @@ func (m *Machine[V]) RemoveWorker(out *Out[V], worker machine.Session, node stri
 func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) {
 	m.dropSubmissionsOf(out, s)
 	m.unwatchBatchesOf(s)
+	if m.dropWish(s) {
+		m.reviseLimits()
+	}
 
 	// A worker that has taken back its offer was stopping in order, so no task has killed it.
 	m.removeWorker(out, s, !m.keepsAll || !m.dispatch.isStopping(s), node)
@@ -97,39 +110,48 @@ func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) 
 // removeWorker removes a worker, if the session is one. died says that one of its tasks may have
 // ended it.
 func (m *Machine[V]) removeWorker(out *Out[V], s machine.Session, died bool, node string) {
-	for t := m.dispatch.latestLease(s); t != nil; t = m.dispatch.latestLease(s) {
-		m.loseLease(out, t, died, node)
+	tasks, lone := m.dispatch.leasesOf(s)
+	for _, t := range tasks {
+		m.loseLease(out, t, loss{node: node, died: died, alone: t == lone})
 	}
 	m.dispatch.removeWorker(s)
 	delete(m.quiet, s)
 	m.settle(out)
 }
 
+// loss describes how a task has lost its worker.
+type loss struct {
+	node  string // of the worker
+	died  bool   // one of the worker's tasks may have ended it
+	alone bool   // no other task was busy there
+}
+
 // loseLease ends the lease of a task whose worker is lost or quiet. An idempotent task becomes
 // ready again; others are parked.
-func (m *Machine[V]) loseLease(out *Out[V], t *Task[V], died bool, node string) {
+func (m *Machine[V]) loseLease(out *Out[V], t *Task[V], how loss) {
 	m.frozen.keep(t)
-	m.recordAttempt(t, Unknown, true, node)
+	m.recordAttempt(t, Unknown, true, how.node)
 	m.reportMove(out, t, t.Worker(), MoveOwnerLost)
 
 	request := t.request
 	m.endLease(t)
-	if died && t.losses < math.MaxUint8 {
+	if how.died && t.losses < math.MaxUint8 {
 		t.losses++
 	}
 
-	switch {
+	switch tooMany := int(t.losses) >= m.limits.maxLosses(); {
 	case request&cancelRequested != 0:
 		m.end(out, t, Unknown, CauseCancelled)
 	case request&parkRequested != 0:
 		m.park(out, t, CauseRequested)
 	case !t.Idempotent():
 		m.park(out, t, CauseWorkerLost)
-	case int(t.losses) >= m.limits.maxLosses():
+	case tooMany && (!m.deployRules || how.died && how.alone):
 		m.park(out, t, CauseTooManyLosses)
 	default:
-		if died {
+		if how.died {
 			m.dispatch.neverPrefetch(t)
+			m.dispatch.setSuspect(t, tooMany)
 		}
 		m.makeReadyAgain(out, t)
 	}

@@ -45,9 +45,9 @@ func TestLostWhileItWaits(t *testing.T) {
 	m.SetOffer(&out, 4, Offer{Slots: 1, Prefetch: 100})
 	m.Submit(&out, machine.Who{}, SubmitOptions{}, []Item[string]{newItem("fresh"), newItem("fresh too")})
 	for ended := 0; m.Stats().Ready+m.Stats().Leased > 0; ended++ {
-		oldest := m.dispatch.latestLease(4)
-		for oldest.leasedBefore() != nil {
-			oldest = oldest.leasedBefore()
+		oldest := m.dispatch.workers[4].tasks.last
+		for oldest.prev != nil {
+			oldest = oldest.prev
 		}
 		report := Report[string]{Lease: Lease{Number: oldest.Number, Epoch: oldest.Epoch}, Outcome: OK}
 		if stale := m.HandleReports(&out, 4, []Report[string]{report}); stale != 0 || ended > 60 {

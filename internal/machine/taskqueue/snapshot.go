@@ -28,22 +28,25 @@ const (
 	taskRare                  // Task.rare follows
 	taskRan                   // it was leased, or has ended: what that left follows
 	taskGenerated             // Task.Generated
+	taskNested                // its condition and its next depth follow
 )
 
 // The flags of a machine.
 const (
 	machineLimitsSet = 1 << iota
 	machineKeepsAll
+	machineDeployRules // ranks have a depth, and the head has the additions of deploy_snapshot.go
 )
 
 // writer appends the parts of a snapshot to b.
 type writer[V any] struct {
-	b         []byte
-	appendVal func([]byte, V) []byte
-	scratch   []byte              // for values
-	omitsIDs  bool                // an archive has the ID beside the task
-	lanes     map[*lane[V]]uint64 // the numbers of the lanes
-	laneOrder []*lane[V]
+	b           []byte
+	appendVal   func([]byte, V) []byte
+	scratch     []byte              // for values
+	deployRules bool                // of the machine
+	omitsIDs    bool                // an archive has the ID beside the task
+	lanes       map[*lane[V]]uint64 // the numbers of the lanes
+	laneOrder   []*lane[V]
 }
 
 func (w *writer[V]) uint(vs ...uint64) {
@@ -94,7 +97,8 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 // otherwise, and keys have any order.
 func (w *writer[V]) head(m *Machine[V], inParts bool) {
 	w.bytes(AppendLimits(nil, &m.limits))
-	w.byte(flagBits(m.limitsSet, m.keepsAll))
+	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules))
+	w.deployRules = m.deployRules
 	w.text(m.paused)
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
 
@@ -114,6 +118,10 @@ func (w *writer[V]) head(m *Machine[V], inParts bool) {
 		w.uint(taken...)
 	}
 	w.batches(m)
+	if m.deployRules {
+		w.wishes(m)
+		w.failed(m)
+	}
 }
 
 func (w *writer[V]) batches(m *Machine[V]) {
@@ -123,6 +131,9 @@ func (w *writer[V]) batches(m *Machine[V]) {
 		w.text(name)
 		w.uint(uint64(b.ok), uint64(b.failed), uint64(b.endedAt))
 		w.b = machine.AppendWhos(w.b, b.watchers)
+		if m.deployRules {
+			w.uint(uint64(b.keptUntil), uint64(b.recheckAt))
+		}
 	}
 
 	w.uint(uint64(len(m.endedBatches)))
@@ -134,7 +145,7 @@ func (w *writer[V]) batches(m *Machine[V]) {
 
 // task writes a task without its number, which tasks that wait for room do not have.
 func (w *writer[V]) task(t *Task[V]) {
-	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated)
+	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextDepth != 0)
 	w.byte(flags, byte(t.State))
 	w.uint(w.lanes[t.lane], uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
@@ -155,6 +166,9 @@ func (w *writer[V]) task(t *Task[V]) {
 	}
 	if flags&taskRare != 0 {
 		w.rareFields(t.rare)
+	}
+	if flags&taskNested != 0 {
+		w.byte(byte(t.condition), t.nextDepth)
 	}
 }
 
@@ -220,6 +234,9 @@ func (w *writer[V]) waitingLine(line *waitingLine[V]) {
 	for s := line.first; s != nil; s = s.next {
 		w.b = machine.AppendWho(w.b, s.who)
 		w.bool(s.opts.Watch)
+		if w.deployRules {
+			w.byte(s.opts.Depth, flagBits(s.opts.Awaited))
+		}
 		w.uint(uint64(s.accepted), uint64(len(s.tasks)))
 		for _, t := range s.tasks {
 			w.task(t)
@@ -318,7 +335,8 @@ func (r *restorer[V]) head(inParts bool) {
 	r.require(err == nil)
 	m.limits = l.clamped()
 	m.dispatch.configure(m.limits)
-	flags := r.Flags(machineLimitsSet | machineKeepsAll)
+	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules)
+	m.deployRules = flags&machineDeployRules != 0
 	m.limitsSet, m.keepsAll, m.paused = flags&machineLimitsSet != 0, flags&machineKeepsAll != 0, r.Text()
 	m.lastNumber, m.totalEnded, m.now = r.Uvarint(), r.Uvarint(), r.time()
 
@@ -343,6 +361,10 @@ func (r *restorer[V]) head(inParts bool) {
 	}
 
 	r.batches()
+	if m.deployRules {
+		r.wishes()
+		r.failed()
+	}
 }
 
 func (r *restorer[V]) batches() {
@@ -353,6 +375,12 @@ func (r *restorer[V]) batches() {
 		b := m.findOrAddBatch(name)
 		b.ok, b.failed, b.endedAt = int(r.Uint(math.MaxInt32)), int(r.Uint(math.MaxInt32)), r.time()
 		b.watchers = machine.ReadWhos(&r.Reader)
+		if m.deployRules {
+			b.keptUntil, b.recheckAt = r.time(), r.time()
+		}
+		if b.recheckAt != 0 {
+			m.lastingBatches.push(lastingBatch{b.recheckAt, name})
+		}
 	}
 	for range r.Count(2) {
 		m.endedBatches = append(m.endedBatches, endedBatch{r.Text(), r.time()})
@@ -360,7 +388,7 @@ func (r *restorer[V]) batches() {
 }
 
 func (r *restorer[V]) task() *Task[V] {
-	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated)
+	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated | taskNested)
 	t := &Task[V]{State: State(r.Byte()), Generated: flags&taskGenerated != 0}
 	r.require(t.State <= Ended)
 
@@ -388,6 +416,10 @@ func (r *restorer[V]) task() *Task[V] {
 	}
 	if flags&taskRare != 0 {
 		t.rare = r.rareFields()
+	}
+	if flags&taskNested != 0 {
+		t.condition, t.nextDepth = Condition(r.Byte()), r.Byte()
+		r.require(t.State == Leased && t.condition <= Hung)
 	}
 	return t
 }
@@ -502,7 +534,11 @@ func (r *restorer[V]) list(place func(t *Task[V]) bool) {
 
 func (r *restorer[V]) waitingLine() {
 	for range r.Count(5) {
-		s := &submission[V]{who: machine.ReadWho(&r.Reader), opts: SubmitOptions{Wait: true, Watch: r.Bool()}, accepted: int(r.Uint(math.MaxInt32))}
+		s := &submission[V]{who: machine.ReadWho(&r.Reader), opts: SubmitOptions{Wait: true, Watch: r.Bool()}}
+		if r.m.deployRules {
+			s.opts.Depth, s.opts.Awaited = r.Byte(), r.Bool()
+		}
+		s.accepted = int(r.Uint(math.MaxInt32))
 		for range r.Count(7) {
 			t := r.task()
 			if r.Bad() || t.State != 0 && t.State != Delayed {

@@ -18,6 +18,20 @@ type Item[V any] struct {
 type SubmitOptions struct {
 	Wait  bool // while the executor is full, the tasks wait for room
 	Watch bool // the submitter's session watches each task
+
+	// Depth is Deeper than that of the task that submits; 0: the submitter is no task. It makes further room.
+	Depth uint8
+	// Awaited says that the submitter waits for the tasks, so they get Depth at once.
+	Awaited bool
+}
+
+// depthOf returns the depth that a task gets when it is submitted. waits says that the submitter has to wait for
+// room, which its own tasks make. A task with a key does not overtake others of its key for that.
+func (o *SubmitOptions) depthOf(s *Spec, waits bool) uint8 {
+	if o.Awaited || waits && s.Key == "" {
+		return o.Depth
+	}
+	return 0
 }
 
 // Submit adds tasks in their order, and returns how many were accepted. It does not keep items.
@@ -29,15 +43,16 @@ type SubmitOptions struct {
 // When the executor is full, n is less than len(items). With Wait, waits is true: the other tasks
 // wait for room, and SubmissionAccepted follows when all of them are accepted.
 func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, items []Item[V]) (n int, waits bool) {
-	for n < len(items) && m.waiting.first == nil { // nobody overtakes a submission that waits
+	// Only a deeper submission overtakes one that waits.
+	for n < len(items) && (m.waiting.first == nil || m.waiting.first.opts.Depth < opts.Depth) {
 		it := &items[n]
 		if err := it.Spec.validate(m.longestID()); err != nil {
 			out.refuse(who, it.Spec.ID, err)
 		} else if !m.joinKnown(out, who, opts, m.findKnown(it.Spec.ID, it.Unarchived), it.Spec.Kind) {
-			if !m.hasRoomFor(it.Spec.ID, it.Spec.Batch) {
+			if !m.hasRoomFor(it.Spec.ID, it.Spec.Batch, opts.Depth) {
 				break
 			}
-			m.prepare(it)
+			m.prepare(it, opts.depthOf(&it.Spec, false))
 			m.accept(out, it.Task, who, opts)
 		}
 		n++
@@ -52,8 +67,9 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 	return n, waits
 }
 
-func (m *Machine[V]) hasRoomFor(id, batch string) bool {
-	if m.limits.Capacity != 0 && m.Unfinished() >= m.limits.Capacity {
+// hasRoomFor reports whether a submission with a SubmitOptions.Depth may add a task.
+func (m *Machine[V]) hasRoomFor(id, batch string, depth uint8) bool {
+	if m.limits.Capacity != 0 && m.Unfinished()/(1+int(depth)) >= m.limits.Capacity {
 		return false
 	}
 	return (id == "" || m.canKeepAnother()) && (batch == "" || m.canKeepBatch(batch))
@@ -79,18 +95,24 @@ func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions,
 
 	if t.Kind() != kind {
 		out.refuse(who, t.ID, ErrConflict)
-	} else if opts.Watch {
+		return true
+	}
+
+	if opts.Watch {
 		m.Watch(out, who.Session, t)
+	}
+	if opts.Awaited {
+		m.deepen(t, opts.Depth)
 	}
 	return true
 }
 
 // prepare sets the fields of an item's task. The task has no number yet.
-func (m *Machine[V]) prepare(it *Item[V]) {
+func (m *Machine[V]) prepare(it *Item[V], depth uint8) {
 	t, s := it.Task, &it.Spec
 	t.ID, t.Val, t.Generated = s.ID, it.Val, it.Generated
 	t.Timeout, t.Size, t.Retries = s.Timeout, s.Size, s.Retries
-	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, s.Priority)
+	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, rankOf(s.Priority, depth))
 
 	if s.Batch != "" || s.Deadline != 0 || s.Retain != 0 {
 		t.rare = &rareFields[V]{batchName: s.Batch, deadline: s.Deadline, retain: s.Retain}
@@ -140,7 +162,7 @@ func (m *Machine[V]) AddEndedOutside(last, ended uint64) {
 	m.totalEnded += ended
 }
 
-// waitingLine has the submissions that wait for room, in their order.
+// waitingLine has the submissions that wait for room: the deepest first, and otherwise in their order.
 type waitingLine[V any] struct {
 	first, last *submission[V]
 	tasks       int // of all submissions
@@ -157,12 +179,23 @@ type submission[V any] struct {
 
 func (l *waitingLine[V]) push(s *submission[V]) {
 	s.prev = l.last
-	if l.last != nil {
-		l.last.next = s
+	if s.prev != nil && s.prev.opts.Depth < s.opts.Depth { // the deep submissions are few, so search from the front
+		for s.next = l.first; s.next.opts.Depth >= s.opts.Depth; {
+			s.next = s.next.next
+		}
+		s.prev = s.next.prev
+	}
+
+	if s.prev != nil {
+		s.prev.next = s
 	} else {
 		l.first = s
 	}
-	l.last = s
+	if s.next != nil {
+		s.next.prev = s
+	} else {
+		l.last = s
+	}
 	l.tasks += len(s.tasks)
 }
 
@@ -180,7 +213,7 @@ func (l *waitingLine[V]) remove(s *submission[V]) {
 	l.tasks -= len(s.tasks)
 }
 
-// waitForRoom puts what is left of a submission at the end of the waiting line.
+// waitForRoom puts what is left of a submission into the waiting line.
 func (m *Machine[V]) waitForRoom(out *Out[V], who machine.Who, opts SubmitOptions, items []Item[V], accepted int) {
 	s := &submission[V]{who: who, opts: opts, accepted: accepted}
 	for i := range items {
@@ -189,10 +222,13 @@ func (m *Machine[V]) waitForRoom(out *Out[V], who machine.Who, opts SubmitOption
 			s.accepted++
 			continue
 		}
-		m.prepare(&items[i])
+		m.prepare(&items[i], opts.depthOf(&items[i].Spec, true))
 		s.tasks = append(s.tasks, items[i].Task)
 	}
 	m.waiting.push(s)
+	if opts.Depth > 0 {
+		out.Effects = append(out.Effects, Effect[V]{Code: SubmissionWaits, To: who})
+	}
 }
 
 // admitWaiting accepts waiting tasks while there is room.
@@ -211,7 +247,7 @@ func (m *Machine[V]) admit(out *Out[V], s *submission[V]) bool {
 	for len(s.tasks) > 0 {
 		t := s.tasks[0]
 		known := m.joinKnown(out, s.who, s.opts, m.findKnown(t.ID, false), t.Kind())
-		if !known && !m.hasRoomFor(t.ID, t.Batch()) {
+		if !known && !m.hasRoomFor(t.ID, t.Batch(), s.opts.Depth) {
 			return false
 		}
 

@@ -41,7 +41,7 @@ const (
 	CauseCancelled                  // it was cancelled
 	CauseDeadline                   // its deadline passed before a worker had it
 	CauseWorkerLost                 // parked: its worker was lost, and it is not idempotent
-	CauseTooManyLosses              // parked: MaxLosses workers were lost with it
+	CauseTooManyLosses              // parked: MaxLosses workers were lost with it: see suspects.go
 	CauseRequested                  // parked or ended because an operator or its worker asked for it: see Task.Reason
 )
 
@@ -128,14 +128,25 @@ func (t *Task[V]) Idempotent() bool { return t.lane.class.Idempotent }
 func (t *Task[V]) Key() string { return t.lane.flow.key.name }
 
 // Priority returns the task's priority.
-func (t *Task[V]) Priority() int8 { return t.lane.flow.priority }
+func (t *Task[V]) Priority() int8 { return t.lane.flow.rank.priority() }
+
+// Depth returns how deeply the task is nested: see nesting.go.
+func (t *Task[V]) Depth() uint8 { return t.lane.flow.rank.depth() }
+
+// Part returns the Part.Number of the worker that has the task leased; 0: none.
+func (t *Task[V]) Part() uint32 {
+	if t.worker == nil {
+		return 0
+	}
+	return t.worker.part
+}
 
 // Worker returns the session that has the task leased; 0: none.
 func (t *Task[V]) Worker() machine.Session {
 	if t.worker == nil {
 		return 0
 	}
-	return t.worker.session
+	return t.worker.main.session
 }
 
 // Batch returns the name of the task's batch; empty: it has none.

@@ -40,7 +40,7 @@
 // under an earlier lease change nothing. The state and the effects are a function of the operations
 // and their times.
 //
-// Tasks of a higher priority are leased first. Within a priority, the keys that may run take turns;
+// Tasks of a higher priority are leased first, and then those that other tasks wait for. Within these, the keys that may run take turns;
 // tasks of one key, priority and kind are leased first in, first out. A task whose lease was
 // returned goes to the front. Tasks without a key take their turn as those of a key do, but no
 // limit per key applies to them.
@@ -49,8 +49,8 @@
 //
 // A task that is not idempotent is never run again after an attempt that was lost or whose outcome
 // is unknown: it is parked. A task is also parked after MaxLosses workers were lost with it,
-// because it may be what ends them. From the first loss on it is leased to free slots only, where
-// it starts at once. So tasks that only waited at the lost workers are not parked.
+// if it ran alone on the last one. From the first loss on it is leased to free slots only, where
+// it starts at once.
 //
 // # Files
 //
@@ -69,11 +69,17 @@
 //	retention.go            keeping and forgetting ended tasks
 //	ended.go                ended tasks in the host's archive
 //	limits.go               the limits of an executor
+//	configure.go            the limits in force, if sessions ask for different ones
+//	nesting.go              tasks that wait for tasks
+//	suspects.go             tasks that may end their workers
+//	parts.go                several workers in one session
+//	trouble.go              tasks that hang, or have failed for good
 //	dispatcher.go           choosing the next task and its worker
 //	lanes.go, workers.go    the dispatcher's queues and workers
+//	search.go               choosing while tasks are nested or suspect
 //	*snapshot.go            encoding the state at once
 //	frozen.go               encoding the state in parts
-//	wire.go                 messages of submitters and workers
+//	wire*.go                messages of submitters and workers
 //	index.go                tasks by number
 //	heap.go, tasklist.go    containers
 package taskqueue
@@ -113,6 +119,11 @@ type Machine[V any] struct {
 	failures   uint64 // see Failures; not in snapshots
 	paused     string // the reason; empty: the machine is not paused
 
+	deployRules bool      // see UseDeployRules
+	wishes      []wish    // the latest is last
+	totalFailed uint64    // tasks that have failed for good
+	lastFailed  []Trouble // the latest is last
+
 	dispatch *dispatcher[V]
 	byID     map[string]*Task[V]
 	byNumber numberIndex[V]
@@ -128,8 +139,9 @@ type Machine[V any] struct {
 	endedBytes     int         // the Keeper's Weight of the ended tasks
 	scratch        []byte      // of AppendEnded
 
-	batches      map[string]*batch[V]
-	endedBatches []endedBatch // the one that ended first is first
+	batches        map[string]*batch[V]
+	endedBatches   []endedBatch // the one that ended first is first
+	lastingBatches heap[lastingBatch]
 
 	schedules    map[string]*Schedule[V]
 	scheduleTime int64 // when fireSchedules is wanted next; 0: never
@@ -157,13 +169,18 @@ func New[V any](l Limits, floor uint64) *Machine[V] {
 	return m
 }
 
-// Configure sets other limits. Queued and leased tasks stay as they are.
-func (m *Machine[V]) Configure(out *Out[V], l Limits) {
-	m.limits, m.limitsSet = l.clamped(), true
-	m.dispatch.configure(m.limits)
-	m.evictEnded()
-	m.settle(out)
-}
+// UseDeployRules makes the machine keep to these rules from now on, which logs below feature level 8 and the runs
+// of durable events do without. It is part of the state.
+//
+//   - Tasks may be nested (nesting.go), and workers may have parts (parts.go). The host uses neither before.
+//   - A task is parked for its losses only after it has run alone (suspects.go).
+//   - A batch is kept as long as the results of its tasks.
+//   - A limit lasts while a session that has set it is attached (configure.go).
+//   - Tasks that have failed for good are counted and named (trouble.go).
+func (m *Machine[V]) UseDeployRules() { m.deployRules = true }
+
+// UsesDeployRules reports whether UseDeployRules was called, on this machine or before its snapshot.
+func (m *Machine[V]) UsesDeployRules() bool { return m.deployRules }
 
 // Limits returns the limits in force.
 func (m *Machine[V]) Limits() Limits { return m.limits }

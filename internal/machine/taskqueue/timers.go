@@ -80,6 +80,9 @@ func (m *Machine[V]) Due() int64 {
 	if len(m.endedBatches) > 0 {
 		due = earlier(due, addTime(m.endedBatches[0].at, m.limits.retain()))
 	}
+	if len(m.lastingBatches) > 0 {
+		due = earlier(due, m.lastingBatches[0].at)
+	}
 	return due
 }
 
@@ -114,6 +117,9 @@ func (m *Machine[V]) finishTick(out *Out[V], left int) {
 	}
 	for ; left > 0 && len(m.endedBatches) > 0 && expired(m.endedBatches[0].at); left-- {
 		m.forgetOldestBatch()
+	}
+	for ; left > 0 && len(m.lastingBatches) > 0 && m.lastingBatches[0].at <= m.now; left-- {
+		m.recheckLastingBatch()
 	}
 
 	m.fireSchedules(out)

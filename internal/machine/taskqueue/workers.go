@@ -15,11 +15,15 @@ type Offer struct {
 	Slots    int               // tasks that it runs at once; 0: it gets no more tasks, and keeps those it has
 	Prefetch int               // idempotent tasks that may wait at the worker while its slots are taken
 	Bytes    int               // tasks are prefetched while those that the worker has are smaller than this, by Spec.Size; 0: 1 MiB
+
+	// NestedSlots are the slots of a worker that stops, and so has no Slots. They are for nested tasks that no other
+	// worker can run, without which its running tasks might not finish. AppendOffer leaves them out.
+	NestedSlots int
 }
 
-// worker is a session that works for the executor.
+// worker is a session that works for the executor, or a Part of one.
 type worker[V any] struct {
-	session   machine.Session
+	session   machine.Session // of a part: its made-up ID
 	offer     Offer
 	kinds     map[string]bool // Offer.Kinds; nil: any
 	quiet     bool
@@ -28,6 +32,14 @@ type worker[V any] struct {
 	bytes     int         // of the tasks
 	queue     queue[V]    // lanes whose key prefers the worker
 	lastLease uint64      // the number of its last lease
+
+	lent      depthCounts // tasks that wait
+	lentToAny depthCounts // those of them with the condition WaitsHere
+
+	main     *worker[V]   // the worker that has the session's own ID; it may be this one
+	part     uint32       // Part.Number; 0: this is the main worker
+	parts    []*worker[V] // of the main worker, by number
+	suspects []*Task[V]   // of the main worker: the tasks that run alone in its session
 
 	openRecalls  int // tasks that it was asked to return and has not answered for
 	countedSlots int // its part of dispatcher.freeSlots
@@ -80,7 +92,7 @@ func (a waitingRank[V]) before(b waitingRank[V]) bool {
 func (w *worker[V]) freeSlots() int { return w.offer.Slots - w.leased }
 
 // waiting returns how many tasks wait at the worker, without those that it was asked to return.
-func (w *worker[V]) waiting() int { return w.leased - w.offer.Slots - w.openRecalls }
+func (w *worker[V]) waiting() int { return w.leased - w.offer.Slots - w.lent.total() - w.openRecalls }
 
 // defaultBytes is what zero means in Offer.Bytes.
 const defaultBytes = 1 << 20
@@ -151,7 +163,7 @@ func (d *dispatcher[V]) hasWorkerFor(s *Spec) bool {
 // tasks; nil: there is none.
 func (d *dispatcher[V]) preferredWorker(l *lane[V]) *worker[V] {
 	k := l.flow.key
-	if !d.limits.Sticky || k.isNoKey || k.worker == 0 {
+	if !d.limits.Sticky || k.isNoKey || k.worker == 0 || l.class.Suspect {
 		return nil
 	}
 	w := d.workers[k.worker]
@@ -269,17 +281,25 @@ const maxSlots = 1 << 20
 
 // setOffer sets what a worker can do. A session that is not a worker becomes one, and a quiet one
 // is not quiet any more.
-func (d *dispatcher[V]) setOffer(s machine.Session, o Offer) {
-	o.Slots = min(max(o.Slots, 0), maxSlots)
-	o.Prefetch = min(max(o.Prefetch, 0), maxSlots)
-	o.Bytes = max(o.Bytes, 0)
+func (d *dispatcher[V]) setOffer(s machine.Session, o Offer) { d.applyOffer(d.findOrAddWorker(s), o) }
 
+// findOrAddWorker returns the worker with an ID. The caller applies an offer to a new one.
+func (d *dispatcher[V]) findOrAddWorker(s machine.Session) *worker[V] {
 	w := d.workers[s]
 	if w == nil {
 		w = &worker[V]{session: s, creditIndex: -1, overbookedIndex: -1, preferredIndex: -1}
-		w.queue.worker = w
+		w.queue.worker, w.main = w, w
 		d.workers[s] = w
 	}
+	return w
+}
+
+func (d *dispatcher[V]) applyOffer(w *worker[V], o Offer) {
+	o.Slots = min(max(o.Slots, 0), maxSlots)
+	o.NestedSlots = min(max(o.NestedSlots, 0), maxSlots)
+	o.Prefetch = min(max(o.Prefetch, 0), maxSlots)
+	o.Bytes = max(o.Bytes, 0)
+
 	otherTasks := w.group == nil || !slices.Equal(w.offer.Kinds, o.Kinds) || !maps.Equal(w.offer.Labels, o.Labels)
 	d.slots += o.Slots - w.offer.Slots
 	w.offer, w.quiet = o, false
@@ -327,35 +347,50 @@ func (d *dispatcher[V]) findWorker(s machine.Session) (known, quiet bool) {
 
 // isStopping reports whether a session is a worker that offers no slots any more.
 func (d *dispatcher[V]) isStopping(s machine.Session) bool {
-	w := d.workers[s]
-	return w != nil && w.offer.Slots <= 0
+	all := d.workersOf(s)
+	return all != nil && !slices.ContainsFunc(all, func(w *worker[V]) bool { return w.offer.Slots > 0 })
 }
 
 // setQuiet records whether a worker is quiet. A quiet worker keeps its tasks and gets no others.
 func (d *dispatcher[V]) setQuiet(s machine.Session, quiet bool) {
-	if w := d.workers[s]; w != nil && w.quiet != quiet {
-		w.quiet = quiet
-		d.updateWorker(w)
-		d.requeueLanesOf(w)
+	for _, w := range d.workersOf(s) {
+		if w.quiet != quiet {
+			w.quiet = quiet
+			d.updateWorker(w)
+			d.requeueLanesOf(w)
+		}
 	}
 }
 
-// latestLease returns the task that a worker was leased last, among those that it still has; nil:
-// it has none.
-func (d *dispatcher[V]) latestLease(s machine.Session) *Task[V] {
-	if w := d.workers[s]; w != nil {
-		return w.tasks.last
+// leasesOf returns the tasks that a session has, the latest of each of its workers first. lone is the only one
+// that does not wait; nil: there is none, or there are several.
+func (d *dispatcher[V]) leasesOf(s machine.Session) (tasks []*Task[V], lone *Task[V]) {
+	busy := 0
+	for _, w := range d.workersOf(s) {
+		for t := w.tasks.last; t != nil; t = t.prev {
+			tasks = append(tasks, t)
+			if !t.condition.waits() {
+				lone = t
+				busy++
+			}
+		}
 	}
-	return nil
+
+	if busy != 1 {
+		lone = nil
+	}
+	return tasks, lone
 }
 
 // removeWorker removes a worker that has no task any more, if the session is a worker.
 func (d *dispatcher[V]) removeWorker(s machine.Session) {
-	w := d.workers[s]
-	if w == nil {
-		return
+	for _, w := range d.workersOf(s) {
+		d.dropWorker(w)
 	}
-	delete(d.workers, s)
+}
+
+func (d *dispatcher[V]) dropWorker(w *worker[V]) {
+	delete(d.workers, w.session)
 	d.slots -= w.offer.Slots
 	w.offer.Slots = 0
 	d.requeueLanesOf(w)

@@ -1,0 +1,79 @@
+package taskqueue
+
+import "slices"
+
+// A task that has lost Limits.MaxLosses workers is parked only if it was the one busy task of the last one.
+// Otherwise it is a suspect: a neighbour may have ended those workers. A suspect runs alone in its session,
+// beside nothing but tasks that wait, so that the next loss is its own.
+//
+// Running a task alone after its first loss would find the culprit sooner. But workers are lost for other reasons
+// too, and then all their tasks would run one by one.
+
+// busyTasks returns how many tasks of a session's main worker and its parts do not wait.
+func (w *worker[V]) busyTasks() int {
+	busy := w.leased - w.lent.total()
+	for _, part := range w.parts {
+		busy += part.leased - part.lent.total()
+	}
+	return busy
+}
+
+// chooseDrained finds the suspect whose turn it is, and the session that gets no other tasks until it can run
+// that suspect. That is the one with the fewest tasks, so the choice lasts without being stored.
+func (d *dispatcher[V]) chooseDrained() {
+	d.nextSuspect, d.drained = nil, nil
+	for _, c := range d.activeClasses {
+		if l := c.queue.first(); c.Suspect && len(c.groups) > 0 && (d.nextSuspect == nil || l.before(d.nextSuspect)) {
+			d.nextSuspect = l
+		}
+	}
+	if d.nextSuspect == nil {
+		return
+	}
+
+	fewest := 0
+	for _, w := range d.workers {
+		if w.quiet || w.offer.Slots <= 0 || !w.canRun(d.nextSuspect.class) {
+			continue
+		}
+
+		busy := w.main.busyTasks()
+		if len(w.main.suspects) > 0 {
+			busy = -1 // one session for all suspects is enough
+		}
+		if d.drained == nil || busy < fewest || busy == fewest && w.main.session < d.drained.session {
+			d.drained, fewest = w.main, busy
+		}
+	}
+}
+
+// suspectsAllow reports whether the session of a main worker may get the first task of a lane, as far as
+// suspects are concerned.
+func (d *dispatcher[V]) suspectsAllow(main *worker[V], l *lane[V]) bool {
+	if d.suspects == 0 {
+		return true
+	}
+
+	r := l.flow.rank
+	disturbs := func(t *Task[V]) bool { return !t.condition.waits() || r.depth() < Deeper(t.Depth()) }
+	switch {
+	case slices.ContainsFunc(main.suspects, disturbs):
+		return false
+	case l.class.Suspect:
+		return main.busyTasks() == 0
+	case main != d.drained:
+		return true
+	}
+
+	// A suspect waits for its turn behind urgent tasks, and behind those that the session's tasks may wait for.
+	next := d.nextSuspect.flow.rank
+	return r.priority() > next.priority() || r.depth() > next.depth()
+}
+
+// setSuspect moves a task that is in no list to the class of suspects, or back.
+func (d *dispatcher[V]) setSuspect(t *Task[V], suspect bool) {
+	if id := t.lane.class.classID; id.Suspect != suspect {
+		id.Suspect = suspect
+		d.changeLane(t, id, t.lane.flow.rank)
+	}
+}

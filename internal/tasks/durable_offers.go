@@ -1,0 +1,138 @@
+package tasks
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// An offer to the ledger has two forms in one operation. A ledger at proto.LevelDeploys reads the news: a part for
+// each worker, and the conditions of attempts. An older one reads the sum of the workers' slots, with those lent.
+
+// offerChanged sends the workers' new offer to the ledger.
+func (q *ledgerQueue) offerChanged() {
+	q.mu.Lock()
+	for _, dw := range q.workers {
+		if !dw.emptied && dw.w.isClosed() { // a node that leaves does not wait for removeWorker
+			dw.emptied = true
+			q.returnUnstarted(dw)
+		}
+	}
+	q.offerSent = false
+	q.flush()
+	q.unlock()
+}
+
+// HandleCondition implements Reporter. The worker's watchers are notified next, and offerChanged sends the condition.
+func (a *durableAttempt) HandleCondition(*Attempt) {
+	q := a.holder.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.leases[a.lease.Number] == a {
+		q.changed[a] = struct{}{}
+	}
+}
+
+// flushOffer sends a changed offer, unless the previous one is unanswered.
+func (q *ledgerQueue) flushOffer() {
+	if q.offerSent || q.offerInFlight {
+		return
+	}
+
+	sum, parts := q.offers()
+	changed := slices.SortedFunc(maps.Keys(q.changed), func(a, b *durableAttempt) int { return cmp.Compare(a.lease.Number, b.lease.Number) })
+	news := taskqueue.WorkerNews{Parts: parts}
+	for _, a := range changed {
+		news.Conditions = append(news.Conditions, taskqueue.LeaseCondition{Lease: a.lease, Condition: a.condition()})
+	}
+
+	op := proto.Op{Verb: proto.VerbWorkerOffer, Key: taskqueue.AppendWorkerNews(nil, &news), Val: taskqueue.AppendOffer(nil, &sum)}
+	if err := q.exec.Request(op, q.handleOfferAnswer); err != nil {
+		q.retryIfOverloaded(err)
+		return
+	}
+	q.offerSent, q.offerInFlight = true, true
+	clear(q.changed)
+}
+
+// offers returns both forms of the workers' offers.
+func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
+	for _, dw := range q.workers {
+		o := dw.w.Offer()
+		parts = append(parts, taskqueue.Part{Number: dw.part, Offer: o})
+
+		o = dw.w.withLentSlots(o)
+		sum.Slots, sum.Prefetch, sum.Bytes, sum.Labels = sum.Slots+o.Slots, sum.Prefetch+o.Prefetch, max(sum.Bytes, o.Bytes), o.Labels
+		sum.Kinds = append(sum.Kinds, o.Kinds...)
+	}
+
+	slices.Sort(sum.Kinds)
+	sum.Kinds = slices.Compact(sum.Kinds)
+	if len(sum.Kinds) == 0 { // no kinds would mean any kind
+		sum.Slots, sum.Prefetch = 0, 0
+	}
+	return sum, parts
+}
+
+// handleOfferAnswer sends the next offer, if it has changed meanwhile.
+func (q *ledgerQueue) handleOfferAnswer(o *proto.Output) {
+	q.offerInFlight = false
+	ignoredBefore := q.newsIgnored
+	q.newsApplied, q.newsIgnored = o.Num == proto.NewsApplied, o.Num != proto.NewsApplied
+
+	if q.newsApplied && ignoredBefore { // the level has risen, and the ledger has missed what came before
+		for _, a := range q.leases {
+			q.changed[a] = struct{}{}
+		}
+		q.offerSent, q.limitsSent = false, q.limits == Limits{}
+	}
+	q.flush()
+}
+
+// pickWorker returns the worker that the ledger has leased a task to; nil: it is gone. If the ledger knows no parts,
+// that is the least loaded worker that offers the kind.
+func (q *ledgerQueue) pickWorker(part uint32, kind string) (best *durableWorker) {
+	for _, dw := range q.workers {
+		if dw.part == part {
+			return dw
+		}
+		if part == 0 && !dw.w.isClosed() && slices.Contains(dw.kinds, kind) && (best == nil || dw.leased*best.slots < best.leased*dw.slots) {
+			best = dw
+		}
+	}
+	return best
+}
+
+// deepen implements nestingQueue.
+func (q *ledgerQueue) deepen(js []*Job, depth uint8) {
+	q.mu.Lock()
+	defer q.unlock()
+
+	var sent []*durableEntry
+	for _, j := range js {
+		if e := q.entries[j.ID()]; e != nil && e.depth < depth {
+			e.depth = depth
+			if e.state != entryUnsent {
+				sent = append(sent, e)
+			}
+		}
+	}
+	q.sendDepths(sent)
+}
+
+// sendDepths tells the ledger the depths of tasks. It cannot find one that still waits for room, so the answer to
+// a submission is followed by another call.
+func (q *ledgerQueue) sendDepths(es []*durableEntry) {
+	for len(es) > 0 {
+		var ids []byte
+		n := 0
+		for ; n < len(es) && n < maxOpTasks && es[n].depth == es[0].depth; n++ {
+			ids = taskqueue.AppendID(ids, es[n].id)
+		}
+		q.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TasksAwaited, B: uint64(es[0].depth), Val: ids})
+		es = es[n:]
+	}
+}

@@ -1,0 +1,254 @@
+package tasks
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/runner"
+)
+
+// This file is a node's side of nested tasks; package taskqueue has the rules. When an attempt waits for a job:
+//
+//  1. The job's queue is told that the job is awaited, and so are the attempt's other children of that action.
+//     They get the attempt's depth plus one, which puts them in front of new parents.
+//  2. The attempt's own queue is told that it waits, and leases another task to its slot.
+//
+// Only the queues decide which task gets a lent slot. A Worker starts whatever it has, so that no attempt can be stuck there.
+
+// nestingQueue is a FastQueue or a ledgerQueue.
+type nestingQueue interface {
+	// deepen gives the tasks of jobs at least a depth. It does not wait.
+	deepen(js []*Job, depth uint8)
+}
+
+// family is what an attempt knows of its children and its waits. Most attempts need none.
+type family struct {
+	waitsHere      atomic.Int32 // goroutines that wait for tasks of the attempt's own queue
+	waitsElsewhere atomic.Int32 // and for those of other queues
+
+	mu       sync.Mutex
+	children []child // those that are not awaited yet, oldest first; some may have ended
+	pruneAt  int     // the number of children at which ended ones are dropped
+	awaited  []brood // further children of these are awaited when they are submitted
+}
+
+type child struct {
+	queue nestingQueue
+	job   *Job
+}
+
+// brood is the children of an attempt that have one queue and one action.
+type brood struct {
+	queue nestingQueue
+	kind  string
+}
+
+func (a *Attempt) ensureFamily() *family {
+	if f := a.family.Load(); f != nil {
+		return f
+	}
+	a.family.CompareAndSwap(nil, &family{})
+	return a.family.Load()
+}
+
+// condition returns what the attempt's queue is to know of it.
+func (a *Attempt) condition() taskqueue.Condition {
+	switch f := a.family.Load(); {
+	case a.hung.Load():
+		return taskqueue.Hung
+	case f != nil && f.waitsHere.Load() > 0:
+		return taskqueue.WaitsHere
+	case f != nil && f.waitsElsewhere.Load() > 0:
+		return taskqueue.WaitsElsewhere
+	}
+	return taskqueue.Busy
+}
+
+// caller is the code that submits tasks or waits for them, as its context tells.
+type caller struct {
+	attempt *Attempt // nil unless the caller is a task that is still running
+	isWork  bool     // the caller is a task, an action or the handler of an event
+}
+
+func callerOf(ctx context.Context) caller {
+	if a := AttemptOf(ctx); a != nil {
+		if a.over.Load() { // the action has kept its context
+			return caller{}
+		}
+		return caller{attempt: a, isWork: true}
+	}
+	return caller{isWork: ctx.Value(runner.Key{}) != nil}
+}
+
+// nesting is the part of taskqueue.SubmitOptions that depends on the submitter.
+type nesting struct {
+	depth   uint8
+	awaited bool
+}
+
+// nestingIn returns how the caller submits tasks of an action to a queue.
+func (c caller) nestingIn(q nestingQueue, kind string) nesting {
+	a := c.attempt
+	if a == nil {
+		return nesting{}
+	}
+
+	awaited := false
+	if f := a.family.Load(); f != nil {
+		f.mu.Lock()
+		awaited = slices.Contains(f.awaited, brood{q, kind})
+		f.mu.Unlock()
+	}
+
+	// A stage of a pipeline holds no room in the next executor, whose Capacity is meant to slow it down.
+	if !awaited && a.depth == 0 && a.Reporter.ownQueue() != q {
+		return nesting{}
+	}
+	return nesting{depth: taskqueue.Deeper(a.depth), awaited: awaited}
+}
+
+// addChildren records that the caller submits jobs to a queue, in the way that nestingIn has returned.
+func (c caller) addChildren(q nestingQueue, how nesting, js ...*Job) {
+	if c.attempt == nil || how.awaited {
+		return
+	}
+
+	f := c.attempt.ensureFamily()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.children) >= f.pruneAt { // a task that only produces must not keep all its jobs
+		f.children = slices.DeleteFunc(f.children, func(x child) bool { return x.job.HasEnded() })
+		f.pruneAt = 2*len(f.children) + 64
+	}
+	for _, j := range js {
+		f.children = append(f.children, child{q, j})
+	}
+}
+
+// awaitChildren tells a queue that the attempt waits for the children there that pick selects, and for others.
+func (a *Attempt) awaitChildren(q nestingQueue, pick func(*Job) bool, others ...*Job) {
+	f := a.ensureFamily()
+	var js []*Job
+	f.mu.Lock()
+	f.children = slices.DeleteFunc(f.children, func(x child) bool {
+		picked := x.queue == q && pick(x.job)
+		if picked {
+			js = append(js, x.job)
+		}
+		return picked
+	})
+	f.mu.Unlock()
+
+	if js = append(js, others...); len(js) > 0 {
+		q.deepen(js, taskqueue.Deeper(a.depth))
+	}
+}
+
+// awaitBrood tells a queue that the attempt waits for its children of an action, also for later ones, and for others.
+// Waiting for each child in turn would otherwise run them one at a time.
+func (a *Attempt) awaitBrood(q nestingQueue, kind string, others ...*Job) {
+	f := a.ensureFamily()
+	f.mu.Lock()
+	known := slices.Contains(f.awaited, brood{q, kind})
+	if !known {
+		f.awaited = append(f.awaited, brood{q, kind})
+	}
+	f.mu.Unlock()
+
+	if !known {
+		a.awaitChildren(q, func(j *Job) bool { return j.Kind() == kind }, others...)
+	} else if len(others) > 0 {
+		q.deepen(others, taskqueue.Deeper(a.depth))
+	}
+}
+
+// awaitRoom is awaitChildren for an attempt that waits for room in a queue, which its own children make. Those with
+// a key stay behind the older tasks of their key.
+func (a *Attempt) awaitRoom(q nestingQueue) {
+	a.awaitChildren(q, func(j *Job) bool { return j.spec.Key == "" })
+}
+
+// beginWait records that a goroutine of the attempt waits for a queue, until it calls end. The attempt then goes on
+// at once, so for a while more attempts may run than there are slots.
+func (a *Attempt) beginWait(q nestingQueue) (end func()) {
+	f := a.ensureFamily()
+	waits := &f.waitsElsewhere
+	if a.Reporter.ownQueue() == q {
+		waits = &f.waitsHere
+	}
+
+	change := func(by int32) {
+		if n := waits.Add(by); n == 0 || n == by { // otherwise another goroutine waits too
+			a.worker.conditionChanged(a)
+		}
+	}
+	change(+1)
+	return func() { change(-1) }
+}
+
+// ExpectJobs says that the caller will wait for jobs of a queue, so that these go before tasks that nobody waits for.
+func ExpectJobs(ctx context.Context, q Queue, js ...*Job) { callerOf(ctx).expect(q, js) }
+
+func (c caller) expect(q Queue, js []*Job) {
+	if c.attempt == nil {
+		if f, ok := q.(*FastQueue); ok && c.isWork {
+			f.needJobs(js)
+		}
+		return
+	}
+
+	for len(js) > 0 {
+		n := 1
+		for n < len(js) && js[n].Kind() == js[0].Kind() {
+			n++
+		}
+		c.attempt.awaitBrood(q.nesting(), js[0].Kind(), js[:n]...)
+		js = js[n:]
+	}
+}
+
+// ExpectAction says that the caller will wait for the tasks of an action that it submits to a queue.
+func ExpectAction(ctx context.Context, q Queue, kind string) {
+	if a := callerOf(ctx).attempt; a != nil {
+		a.awaitBrood(q.nesting(), kind)
+	}
+}
+
+// ExpectAll says that the caller waits for the tasks of a batch that it has submitted to a queue, or for all of
+// them if batch is empty. It calls done when that wait is over.
+func ExpectAll(ctx context.Context, q Queue, batch string) (done func()) {
+	c := callerOf(ctx)
+	if c.attempt != nil {
+		c.attempt.awaitChildren(q.nesting(), func(j *Job) bool { return batch == "" || j.spec.Batch == batch })
+	} else if f, ok := q.(*FastQueue); ok && c.isWork {
+		return f.needAll()
+	}
+	return func() {}
+}
+
+// Await waits for done, which depends on tasks of a queue, or returns the cause of ctx if that ends first. A task
+// that waits lends its slot meanwhile.
+func Await(ctx context.Context, q Queue, done <-chan struct{}) error {
+	return await(ctx, q.nesting(), done)
+}
+
+func await(ctx context.Context, q nestingQueue, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	default:
+	}
+
+	if a := callerOf(ctx).attempt; a != nil {
+		defer a.beginWait(q)()
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
