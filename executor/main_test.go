@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 		return geartest.NodeRole(func(n *distgear.Node) []distgear.Handler { return workAt(n, cfg) })
 	}
 	testkit.SetParallel(4)
-	geartest.Main(m, geartest.Roles{"worker": role(executor.Config{}), "durable": role(executor.Config{Durable: true}), "submitter": geartest.NodeRole(submitAt)})
+	geartest.Main(m, geartest.Roles{"hub": geartest.HubsRole, "worker": role(executor.Config{}), "durable": role(executor.Config{Durable: true}), "submitter": geartest.NodeRole(submitAt)})
 }
 
 func workAt(n *distgear.Node, cfg executor.Config) []distgear.Handler {

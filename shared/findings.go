@@ -125,6 +125,8 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 			h.addFinding("no-worker", fmt.Sprintf("%s has tasks%s that wait, and no worker offers their actions: %s", name, orSchedules(e), strings.Join(e.Unserved, ", ")), do)
 		}
 		h.checkTaskBacklogs(e)
+		h.checkHungTasks(e, name)
+		h.checkFailedTasks(e)
 
 		if e.Parked > 0 {
 			h.addFinding("parked", fmt.Sprintf("%s has %d parked tasks: they wait for a person", name, e.Parked),

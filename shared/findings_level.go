@@ -42,8 +42,8 @@ func (h *Health) checkLevels() {
 
 	lacking := lackingAt(l.Level)
 	switch {
-	case !agree || l.Level >= int(proto.LevelRetention):
-	case highest < int(proto.LevelRetention):
+	case !agree || l.Level >= int(proto.LevelDeploys):
+	case highest < int(proto.LevelDeploys):
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"upgrade them, or start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:
@@ -51,9 +51,14 @@ func (h *Health) checkLevels() {
 	}
 }
 
-// lackingAt says what a cluster cannot do at a feature level below proto.LevelRetention.
+// lackingAt says what a cluster cannot do at a feature level below proto.LevelDeploys.
 func lackingAt(level int) string {
-	const retention = "the ID of a durable run or task is forgotten early after many others, and a run that waits for a child or a worker occupies its node"
+	const deploys = "durable tasks that wait for tasks may time out in a backlog, and the sizes of queues and semaphores cannot change"
+	if level >= int(proto.LevelRetention) {
+		return deploys
+	}
+
+	const retention = "the ID of a durable run or task is forgotten early after many others, and a run that waits for a child or a worker occupies its node; " + deploys
 	if level >= int(proto.LevelCheckpoints) {
 		return retention
 	}

@@ -3,6 +3,7 @@ package shared
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/distgear/distgear/internal/tasks"
@@ -102,4 +103,36 @@ func (h *Health) checkTaskBacklogs(e *tasks.ExecutorInfo) {
 		h.addFinding("backlog", fmt.Sprintf("executor %q has tasks of %q that do not move: %d are ready, and no worker has taken one for %v", e.Name, b.Kind, b.Ready, b.still),
 			fmt.Sprintf("`distgear tasks %s --state leased` shows what occupies the workers: cancel tasks that hang, add workers or slots, or raise the limit on running tasks", e.Name))
 	}
+}
+
+// checkHungTasks adds a finding about attempts that ignore their Timeout. name is that of the executor, for people.
+func (h *Health) checkHungTasks(e *tasks.ExecutorInfo, name string) {
+	t := e.OldestHung
+	if t == nil {
+		return
+	}
+
+	h.addFinding("hung", fmt.Sprintf("%s has tasks that hang beyond their Timeout, and keep their slots: %d; the oldest is of %q", name, e.Hung, t.Kind),
+		fmt.Sprintf("`distgear tasks %s --state leased` shows their nodes: restart those, and make the action return when its context ends", e.Name))
+}
+
+// failureNews is how long a durable task that has failed for good is a finding, unless it is retried.
+const failureNews = time.Hour
+
+// checkFailedTasks adds a finding about durable tasks that have failed for good lately. Their submitters may be gone,
+// whereas the submitter of any other task gets its error.
+func (h *Health) checkFailedTasks(e *tasks.ExecutorInfo) {
+	ago := func(t tasks.Trouble) time.Duration { return time.Duration(max(e.Now-t.At, 0)) * time.Millisecond }
+	recent := slices.DeleteFunc(slices.Clone(e.LastFailed), func(t tasks.Trouble) bool { return ago(t) >= failureNews })
+	if e.Node != "" || len(recent) == 0 {
+		return
+	}
+
+	count, last := strconv.Itoa(len(recent)), recent[len(recent)-1]
+	if len(recent) == tasks.MaxTroubles {
+		count += " or more"
+	}
+	h.addFinding("failed", fmt.Sprintf("executor %q has tasks that have failed for good in the last hour: %s; the latest is %q of %q, %v ago: %q",
+		e.Name, count, last.ID, last.Kind, ago(last).Round(time.Second), last.Message),
+		fmt.Sprintf("`distgear tasks %s --state failed` lists them while Retain lasts; remove the cause, then `distgear tasks retry %s ID`", e.Name, e.Name))
 }

@@ -3,6 +3,7 @@ package shared
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/tasks"
@@ -15,6 +16,12 @@ func TestHealth_Progress(t *testing.T) {
 	missing := func(ms int64) []proto.MissingWorker {
 		return []proto.MissingWorker{{Kind: "pay", Labels: "zone=a", Runs: 3, Since: now - ms}}
 	}
+	failed := func(ago ...time.Duration) (all []tasks.Trouble) {
+		for _, d := range ago {
+			all = append(all, tasks.Trouble{ID: "t", Kind: "a", At: now - d.Milliseconds(), Message: "no\nway"})
+		}
+		return all
+	}
 
 	for name, c := range map[string]struct {
 		e    state
@@ -26,6 +33,10 @@ func TestHealth_Progress(t *testing.T) {
 		"held of tasks":  {state{Name: "x", Schedules: 1, Unserved: []string{"a"}}, `no-worker: executor "x" has tasks or schedules that wait`},
 		"stuck":          {state{Name: durableEvents, Stuck: 2}, "stuck: runs are stuck, because an undo or a step after a pivot keeps failing: 2"},
 		"no room":        {state{Name: "x", NoRoom: true, ArchivedBytes: 3 << 20}, "no-room: new durable runs and tasks are refused: the hub has no room to keep more that have ended; these take 3.0 MiB"},
+
+		"hung":            {state{Name: "x", Hung: 2, OldestHung: &tasks.Trouble{Kind: "a"}}, `hung: executor "x" has tasks that hang beyond their Timeout, and keep their slots: 2; the oldest is of "a"`},
+		"failed":          {state{Name: "x", LastFailed: failed(time.Hour, time.Minute, time.Second)}, `failed: executor "x" has tasks that have failed for good in the last hour: 2; the latest is "t" of "a", 1s ago: "no\nway"`},
+		"failed long ago": {state{Name: "x", LastFailed: failed(time.Hour)}, ""},
 
 		"runs stand":    {state{Name: durableEvents, Backlogs: still(30_000)}, `backlog: durable runs of "a" do not move: 5 are ready, and no node has taken one for 30s`},
 		"tasks stand":   {state{Name: "x", Backlogs: still(30_000)}, `backlog: executor "x" has tasks of "a" that do not move: 5 are ready`},

@@ -143,6 +143,23 @@ groups:
         annotations:
           summary: "A backlog of {{ $labels.executor }} does not move. Look for tasks that hang, or add workers."
 
+      - alert: DistGearTaskHung
+        expr: max by (job, executor) (distgear_executor_tasks_hung) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks of {{ $labels.executor }} ignore their Timeout and keep their slots. Restart their workers."
+
+      # The second half is for an executor whose first scrape has a failure already.
+      - alert: DistGearTaskFailed
+        expr: >-
+          max by (job, executor) (increase(distgear_executor_tasks_failed_total{durable="true"}[15m])) > 0
+          or (max by (job, executor) (distgear_executor_tasks_failed_total{durable="true"}) > 0
+          unless max by (job, executor) (last_over_time(distgear_executor_tasks_failed_total{durable="true"}[1h] offset 15m)))
+        labels: {severity: warning}
+        annotations:
+          summary: "Durable tasks of {{ $labels.executor }} have failed for good. distgear doctor names the latest."
+
       - alert: DistGearTaskParked
         expr: max by (job, executor) (distgear_executor_tasks{state="parked"}) > 0
         for: 5m

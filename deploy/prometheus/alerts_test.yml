@@ -266,3 +266,30 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, executor: x}
             exp_annotations: {summary: "A backlog of x does not move. Look for tasks that hang, or add workers."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_executor_tasks_hung{job="bad",executor="x"}', values: '2+0x30'}
+      - {series: 'distgear_executor_tasks_hung{job="good",executor="x"}', values: '0+0x30'}
+    alert_rule_test:
+      - alertname: DistGearTaskHung
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, executor: x}
+            exp_annotations: {summary: "Tasks of x ignore their Timeout and keep their slots. Restart their workers."}
+
+  # The failures of "good" are old, or were returned to their submitter.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_executor_tasks_failed_total{job="bad",executor="x",durable="true"}', values: '3+0x15 4+0x15'}
+      - {series: 'distgear_executor_tasks_failed_total{job="bad",executor="new",durable="true"}', values: '_x15 1+0x15'}
+      - {series: 'distgear_executor_tasks_failed_total{job="good",executor="x",durable="true"}', values: '3+0x30'}
+      - {series: 'distgear_executor_tasks_failed_total{job="good",executor="y",durable="false"}', values: '0+1x30'}
+    alert_rule_test:
+      - alertname: DistGearTaskFailed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, executor: x}
+            exp_annotations: {summary: "Durable tasks of x have failed for good. distgear doctor names the latest."}
+          - exp_labels: {job: bad, severity: warning, executor: new}
+            exp_annotations: {summary: "Durable tasks of new have failed for good. distgear doctor names the latest."}

@@ -173,6 +173,8 @@ func (s *Scrape) addExecutor(x *proto.ExecutorState, now int64, inLedger bool) {
 		add("distgear_executor_tasks", "Tasks that have not ended.", float64(n), "state", state)
 	}
 	add("distgear_executor_tasks_ended_total", "Tasks that have ended.", float64(x.Total))
+	add("distgear_executor_tasks_failed_total", "Tasks that have failed for good, or missed their deadline.", float64(x.Failed))
+	add("distgear_executor_tasks_hung", "Tasks that have not returned long after their Timeout.", float64(x.Hung))
 	add("distgear_executor_oldest_ready_seconds", "Age of the oldest task that waits for a worker.", oldestReady(x, now))
 	add("distgear_executor_workers", "Workers of the executor.", float64(x.Workers))
 	add("distgear_executor_slots", "Tasks that its workers can run at once.", float64(x.Slots))

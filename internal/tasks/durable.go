@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -82,6 +81,7 @@ type ledgerQueue struct {
 	limits     Limits
 	limitsSent bool  // in this session
 	leaving    bool  // the node has begun to leave
+	needingAll int   // calls of needAll that are not done
 	leftErr    error // set when it has no running work any more
 
 	lanes    []*submitLane            // by nesting.depth
@@ -427,77 +427,4 @@ func taskError(err error) error {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 	return err
-}
-
-// durableListener is the ledgerQueue as a nodeapi.Listener.
-type durableListener ledgerQueue
-
-// Changed implements nodeapi.Listener.
-func (l *durableListener) Changed() {}
-
-// Leaving implements nodeapi.Listener. It closes the workers. Submissions go on, since running work may need them.
-func (l *durableListener) Leaving() {
-	q := (*ledgerQueue)(l)
-	q.mu.Lock()
-	q.leaving = true
-	workers := q.workers
-	q.unlock()
-
-	for _, dw := range workers {
-		dw.w.Close()
-	}
-}
-
-// settleSubmissions implements nodeapi.StopFunc. It refuses further submissions, and waits until each earlier one is
-// known to be accepted or not.
-func (q *ledgerQueue) settleSubmissions(ctx context.Context) (unfinished int) {
-	q.mu.Lock()
-	q.leftErr = fault.ErrLeft
-	q.dropUnsent(q.leftErr)
-	for _, lane := range q.lanes {
-		for _, b := range slices.Backward(lane.inFlight) { // they may wait for room
-			q.abandonOp(b, func(*durableEntry) bool { return true }, q.leftErr)
-		}
-	}
-
-	answered := make(chan struct{})
-	q.answered = answered
-	q.unlock()
-
-	select {
-	case <-answered:
-	case <-ctx.Done(): // the submitters get fault.ErrUnknown
-	}
-	return 0
-}
-
-// Left implements nodeapi.Listener. It ends all jobs and batch watches.
-func (l *durableListener) Left() {
-	q := (*ledgerQueue)(l)
-	q.mu.Lock()
-	q.leftErr = fault.ErrLeft
-	q.dropUnsent(q.leftErr)
-	q.unlock()
-	q.exec.Stop()
-
-	q.mu.Lock()
-	for _, t := range []*time.Timer{q.progressTimer, q.lingerTimer} {
-		if t != nil {
-			t.Stop()
-		}
-	}
-
-	for _, e := range q.entries {
-		err := fmt.Errorf("%w: %w: task %s goes on without this node: find it by its ID from another", fault.ErrUnknown, fault.ErrLeft, e.id)
-		if e.state != entryAccepted {
-			err = fmt.Errorf("%w: submitting task %s: %w", fault.ErrUnknown, e.id, fault.ErrLeft)
-		}
-		q.drop(e, err)
-	}
-
-	for b := range q.batches {
-		q.afterUnlock(nil, func(*Job) { b.done(BatchEnd{Err: fault.ErrLeft}) })
-	}
-	clear(q.batches)
-	q.unlock()
 }

@@ -110,7 +110,10 @@ func (q *ledgerQueue) pickWorker(part uint32, kind string) (best *durableWorker)
 func (q *ledgerQueue) deepen(js []*Job, depth uint8) {
 	q.mu.Lock()
 	defer q.unlock()
+	q.deepenLocked(js, depth)
+}
 
+func (q *ledgerQueue) deepenLocked(js []*Job, depth uint8) {
 	var sent []*durableEntry
 	for _, j := range js {
 		if e := q.entries[j.ID()]; e != nil && e.depth < depth {

@@ -149,6 +149,7 @@ func (d *DurableQueue) submit(ctx context.Context, js []*Job, single bool) (acce
 		entries := make([]*durableEntry, 0, n)
 		for _, j := range js[:n] {
 			var e *durableEntry
+			j.byWork = c.isWork
 			if e, err = d.newEntry(ctx, j, how); err != nil {
 				break
 			}

@@ -148,7 +148,7 @@ func (f *FastQueue) stopSparing() {
 	}
 }
 
-// needJobs records that an action or a handler waits for jobs. It matters once the node leaves.
+// needJobs implements nestingQueue.
 func (f *FastQueue) needJobs(js []*Job) {
 	for _, j := range js {
 		j.needed.Store(true)
@@ -158,7 +158,7 @@ func (f *FastQueue) needJobs(js []*Job) {
 	}
 }
 
-// needAll is needJobs for all jobs that running work has submitted, until done is called.
+// needAll implements nestingQueue.
 func (f *FastQueue) needAll() (done func()) {
 	f.mu.Lock()
 	f.needingAll++

@@ -299,6 +299,12 @@ func LedgerExecutors(ctx context.Context, node *nodeapi.Node, prefix string) (al
 // Backlog is the ready tasks of one kind.
 type Backlog = taskqueue.Backlog
 
+// Trouble names a task that hangs, or has failed for good.
+type Trouble = taskqueue.Trouble
+
+// MaxTroubles is how many failed tasks an ExecutorState names.
+const MaxTroubles = taskqueue.MaxTroubles
+
 // Standstill returns for how long no task of a backlog was leased, without the time that the executor's pause or
 // rates explain. now is the executor's time, in ms.
 func Standstill(e *ExecutorState, b *Backlog, now int64) time.Duration {

@@ -55,14 +55,15 @@ type Job struct {
 	ended     chan struct{} // for all others; made by Done
 	listeners []Listener
 
+	byWork bool        // a task, an action or a handler has submitted it
+	needed atomic.Bool // an action or a handler waits for it
+
 	// Used only by a FastQueue.
 	first        Attempt        // the first local attempt
 	ctx          runner.Context // of first
 	queuedAt     int64          // the queue's time when it began to wait in the bypass; 0: unknown
 	inlineWorker *Worker        // whose runInline Wait may try; nil: none
-	byWork       bool           // a task, an action or a handler has submitted it
-	isFollowUp   bool           // that work did so during Leave, which waits for the job
-	needed       atomic.Bool    // an action or a handler waits for it
+	isFollowUp   bool           // running work has submitted it during Leave, which waits for it
 	*entry                      // under FastQueue.mu; nil while the machine does not know the job
 }
 

@@ -22,6 +22,12 @@ import (
 type nestingQueue interface {
 	// deepen gives the tasks of jobs at least a depth. It does not wait.
 	deepen(js []*Job, depth uint8)
+
+	// needJobs records that an action or a handler waits for jobs. Once the node leaves they count as nested, so that
+	// its own workers still run them.
+	needJobs(js []*Job)
+	// needAll is needJobs for all jobs that running work has submitted, until done is called.
+	needAll() (done func())
 }
 
 // family is what an attempt knows of its children and its waits. Most attempts need none.
@@ -194,8 +200,8 @@ func ExpectJobs(ctx context.Context, q Queue, js ...*Job) { callerOf(ctx).expect
 
 func (c caller) expect(q Queue, js []*Job) {
 	if c.attempt == nil {
-		if f, ok := q.(*FastQueue); ok && c.isWork {
-			f.needJobs(js)
+		if c.isWork {
+			q.nesting().needJobs(js)
 		}
 		return
 	}
@@ -223,8 +229,8 @@ func ExpectAll(ctx context.Context, q Queue, batch string) (done func()) {
 	c := callerOf(ctx)
 	if c.attempt != nil {
 		c.attempt.awaitChildren(q.nesting(), func(j *Job) bool { return batch == "" || j.spec.Batch == batch })
-	} else if f, ok := q.(*FastQueue); ok && c.isWork {
-		return f.needAll()
+	} else if c.isWork {
+		return q.nesting().needAll()
 	}
 	return func() {}
 }

@@ -72,7 +72,7 @@ func (w *writer[V]) failed(m *Machine[V]) {
 
 func (r *restorer[V]) failed() {
 	r.m.totalFailed = r.Uvarint()
-	for range r.Uint(maxTroubles) {
+	for range r.Uint(MaxTroubles) {
 		r.m.lastFailed = append(r.m.lastFailed, Trouble{Number: r.Uvarint(), At: r.time(), ID: r.Text(), Kind: r.Text(), Message: r.Text()})
 	}
 }

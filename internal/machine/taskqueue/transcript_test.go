@@ -118,6 +118,24 @@ func (p *player) applyToWorker(verb string, args arguments) error {
 			o.Labels = map[string]string{name: value}
 		}
 		m.SetOffer(out, args.session(), o)
+	case "parts": // number:slots:kind, and a negative number of slots for a part that stops
+		var parts []Part
+		for _, word := range args.words[1:] {
+			var part Part
+			var kind string
+			if _, err := fmt.Sscanf(word, "%d:%d:%s", &part.Number, &part.Offer.Slots, &kind); err != nil {
+				return err
+			}
+			part.Offer.Kinds, part.Offer.NestedSlots = strings.Split(kind, ","), -part.Offer.Slots
+			parts = append(parts, part)
+		}
+		m.SetParts(out, args.session(), parts)
+	case "busy", "waits", "waitselsewhere", "hangs":
+		c := map[string]Condition{"waits": WaitsHere, "waitselsewhere": WaitsElsewhere, "hangs": Hung}[verb]
+		for _, l := range p.leasesOf(args.words[1:]) {
+			m.SetCondition(args.session(), LeaseCondition{l, c})
+		}
+		m.leaseReady(out)
 	case "done", "stale":
 		p.report(args, verb == "stale")
 	case "giveback":
@@ -148,6 +166,12 @@ func (p *player) applyToTask(verb string, args arguments) error {
 	case "abandon":
 		accepted, ok := m.AbandonSubmission(out, machine.Who{Session: args.session(), Req: uint64(args.number("req"))})
 		p.printf("%d in, %v", accepted, ok)
+	case "deepen":
+		var tasks []*Task[string]
+		for _, id := range args.words {
+			tasks = append(tasks, m.Find(id))
+		}
+		m.Deepen(out, uint8(args.number("depth")), tasks...)
 	case "cancel":
 		p.printError(m.Cancel(out, m.Find(args.words[0])))
 	case "retry":
@@ -173,6 +197,17 @@ func (p *player) applyToExecutor(verb string, args arguments) error {
 			KeyRate: args.number("keyrate"), KeyRunning: int(args.number("keyrunning")), Sticky: args.has("sticky"),
 			Retain: args.number("retain"), MaxRetained: int(args.number("most")),
 		})
+	case "deployrules":
+		m.KeepAll(nil)
+		m.UseDeployRules()
+	case "wish":
+		m.ConfigureBy(out, args.session(), Limits{Capacity: int(args.number("capacity")), Running: int(args.number("running")), Retain: args.number("retain")})
+		fallthrough
+	case "inforce":
+		p.printf("capacity %d, running %d, retain %d", m.limits.Capacity, m.limits.Running, m.limits.Retain)
+	case "troubles":
+		s := m.Stats()
+		p.printf("%d hang: %+v; %d have failed: %+v", s.Hung, s.OldestHung, s.Failed, s.LastFailed)
 	case "pause":
 		m.Pause(args.words[0])
 	case "resume":
@@ -259,7 +294,7 @@ func (p *player) submit(args arguments) {
 	}
 
 	who := machine.Who{Session: args.session(), Req: p.request}
-	n, waits := p.m.Submit(&p.out, who, SubmitOptions{Wait: args.has("wait"), Watch: true}, items)
+	n, waits := p.m.Submit(&p.out, who, SubmitOptions{Wait: args.has("wait"), Watch: true, Depth: uint8(args.number("depth"))}, items)
 	switch {
 	case waits:
 		p.printf("%d taken, the others wait as %d", n, p.request)
@@ -324,6 +359,8 @@ func describe(e *Effect[string]) string {
 		return fmt.Sprintf("%s: %s did %d of %d", to, e.Task.ID, done, total)
 	case SubmissionAccepted:
 		return to + ": accepted"
+	case SubmissionWaits:
+		return to + ": waits for room"
 	case TaskRefused:
 		return fmt.Sprintf("%s: %s refused: %v", to, e.Text, e.Err)
 	case AskNextTime:

@@ -14,8 +14,8 @@ type Trouble struct {
 	Message string `json:"message,omitempty"` // of the failure
 }
 
-// maxTroubles is how many failed tasks a machine names.
-const maxTroubles = 16
+// MaxTroubles is how many failed tasks a machine names.
+const MaxTroubles = 16
 
 // recordFailed remembers a task that has just ended, if it has failed for good. Its own record may be gone in
 // a minute, long before an operator looks.
@@ -32,7 +32,7 @@ func (m *Machine[V]) recordFailed(t *Task[V]) {
 	}
 
 	m.totalFailed++
-	if len(m.lastFailed) == maxTroubles {
+	if len(m.lastFailed) == MaxTroubles {
 		m.lastFailed = slices.Delete(m.lastFailed, 0, 1)
 	}
 	m.lastFailed = append(m.lastFailed, failed)
