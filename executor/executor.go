@@ -28,6 +28,9 @@
 // one [Key] are leased in the order of their arrival. A task that a worker gives back goes to the
 // front of the queue.
 //
+// A task may wait for other tasks, with its own context. Those then go first within their priority,
+// and may use the waiting task's slot and its share of the limits. So nested work ends in any backlog.
+//
 // Without Config.Durable, each submitting process has its own queue: its tasks end with the
 // process, and limits, priorities and keys apply to each process separately.
 //
@@ -40,7 +43,7 @@
 //
 // A failed task returns a [*distgear.RemoteError], as a failed call does. When a worker is lost,
 // its idempotent tasks go to other workers. Its other tasks end with [distgear.ErrUnknown], and so
-// does a task that has lost three workers. [ErrFull], [ErrShutdown] and [distgear.ErrInvalid] from
+// does a task that has lost three workers, the last one while it ran alone there. [ErrFull], [ErrShutdown] and [distgear.ErrInvalid] from
 // a submission mean that the task was not accepted.
 package executor
 
@@ -84,15 +87,18 @@ var (
 	ErrParked = tasks.ErrParked
 )
 
-// Config configures an executor. The zero value is ready to use. All users of an executor must
-// pass the same Config; within a process, a different Config for the same name is refused.
+// Config configures an executor. The zero value is ready to use. Within a process, a different
+// Config for the same name is refused.
+//
+// Nodes may differ about a durable executor. Each of its limits, Retain and Sticky is then as the
+// attached node says that has set it last. A zero field does not lift what another node has set.
 type Config struct {
 	// Durable keeps the tasks in the cluster's ledger, so that an accepted task survives its
 	// submitter, the workers and the hub. It has no effect in a process that is alone.
 	Durable bool
 
 	// Capacity limits the number of tasks that have not ended; zero means 1 000 000. Further
-	// submissions wait.
+	// submissions wait. What tasks submit may exceed it, by as much again for each level of nesting.
 	Capacity int
 
 	// Refuse makes a submission beyond Capacity fail with ErrFull instead of waiting.
@@ -112,8 +118,8 @@ type Config struct {
 	// beyond Capacity. A durable one returns ErrFull when its hub has no room for more.
 	Retain time.Duration
 
-	// Grace is how long running tasks may continue after the context of their Work has ended,
-	// before they are cancelled; zero means 30 s.
+	// Grace is how long running tasks may continue after the context of their Work has ended or
+	// their node has begun to leave, before they are cancelled; zero means 30 s.
 	Grace time.Duration
 }
 
@@ -221,7 +227,8 @@ func (e *Executor) Name() string { return e.name }
 //
 // When ctx ends, Work gives back the tasks that have not started and waits up to Config.Grace for
 // the running ones. Then it cancels them and waits as long again. It returns nil if no task runs
-// any more, and [distgear.ErrLeft] if the node has left.
+// any more, and [distgear.ErrLeft] if the node has left. Meanwhile it still runs the tasks that
+// running work waits for, if no other worker offers them.
 //
 // Several calls of Work may run on one node, each with its own slots. The node need not handle the
 // actions. In a process that is alone, the executor runs no tasks itself while Work runs.
@@ -370,7 +377,7 @@ type BatchEnd struct {
 }
 
 // AwaitBatch waits until all tasks submitted so far with the given [Batch] have ended, and counts
-// their outcomes. An ended batch is forgotten together with its results (see [Retain]), so an
+// their outcomes. An ended batch is kept as long as the last of its results (see [Retain]). An
 // unknown batch counts as ended, with no tasks.
 func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, error) {
 	if e.configErr != nil {

@@ -26,8 +26,8 @@ func (f *Future[Out]) ID() TaskID { return TaskID(f.job.ID()) }
 // Wait waits for the task to end and returns its result. If ctx ends first, the error wraps ctx's
 // cause and the task continues.
 //
-// A task that calls Wait with its own context lends its slot to other tasks meanwhile, so tasks
-// may wait for tasks of the same executor.
+// A task that calls Wait with its own context lends its slot and its share of the limits
+// meanwhile, and its children of this action go before new parents.
 func (f *Future[Out]) Wait(ctx context.Context) (Out, error) {
 	if err := f.job.Wait(ctx, f.core.queue, &f.core.waiters); err != nil {
 		var none Out

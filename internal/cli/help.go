@@ -243,7 +243,7 @@ The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer
 		short: "Check the hub, its ledger, the nodes and their work",
 		long: `Reports durability, replicas, standbys, versions and clocks, and what to do about each problem (✗). A note (·) is about something that may be intended, such as a single hub.
 
-It also reports runs that are stuck or parked, work that has no handler or worker, a backlog of which nothing was taken for 30 s, and a hub without room for ended runs. During its first 30 s, a step's wait for a worker is only a note.
+It also reports runs that are stuck or parked, work that has no handler or worker, a backlog of which nothing was taken for 30 s, tasks that hang, durable tasks that have failed for good in the last hour, and a hub without room for ended runs. During its first 30 s, a step's wait for a worker is only a note.
 
 The command fails if it finds a problem.`,
 	},

@@ -252,7 +252,7 @@ func (f *FastQueue) parkedError(t *taskqueue.Task[*Job]) error {
 	j := t.Val
 	switch t.Cause {
 	case taskqueue.CauseTooManyLosses:
-		return fmt.Errorf("%w: task %s of %s: its workers were lost, the last one while it ran alone there: it may be what ends them", fault.ErrUnknown, j.ID(), j.spec.Kind)
+		return fmt.Errorf("%w: task %s of %s: each worker that had it was lost: it may be what ends them", fault.ErrUnknown, j.ID(), j.spec.Kind)
 	case taskqueue.CauseWorkerLost:
 		return fmt.Errorf("%w: task %s of %s: its worker was lost, and the action is not idempotent", fault.ErrUnknown, j.ID(), j.spec.Kind)
 	}
