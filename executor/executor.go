@@ -91,7 +91,7 @@ var (
 // Config for the same name is refused.
 //
 // Nodes may differ about a durable executor. Each of its limits, Retain and Sticky is then as the
-// attached node says that has set it last. A zero field does not lift what another node has set.
+// node says that has set it last. A zero field does not lift what an attached node has set.
 type Config struct {
 	// Durable keeps the tasks in the cluster's ledger, so that an accepted task survives its
 	// submitter, the workers and the hub. It has no effect in a process that is alone.

@@ -53,7 +53,10 @@ func (e *core) waitError(what, kind string, err error) error {
 }
 
 // Done returns a channel that is closed when the task has ended.
-func (f *Future[Out]) Done() <-chan struct{} { return f.job.Done() }
+func (f *Future[Out]) Done() <-chan struct{} {
+	tasks.ExpectUnseen(f.core.queue, &f.job)
+	return f.job.Done()
+}
 
 // Cancel cancels the task without waiting for it. A task that has not started ends at once with
 // [distgear.ErrCancelled]. A running task has its context cancelled, and ends when its action

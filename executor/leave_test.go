@@ -133,3 +133,51 @@ func TestLeave_ATaskThatIgnoresItsContext(t *testing.T) {
 		}
 	})
 }
+
+// A worker that stops takes nested tasks only for the work of its own node.
+func TestLeave_TakesNoChildrenOfOthers(t *testing.T) {
+	for _, kind := range []string{"fast", "durable"} {
+		siteOf(t, kind, func(t *testing.T, s site) {
+			ex := s.executor(s.spare, "albums", executor.Config{})
+			album := &distgear.Action[int, int]{Name: "album", Do: func(ctx context.Context, _ int) (int, error) { return 0, byInvokeAll(ctx, ex) }}
+			s.work(t, s.executor(s.worker, "albums", executor.Config{}), 1, photo)
+			s.work(t, ex, 2, album)
+			fs, err := executor.InvokeAll(t.Context(), ex, album, make([]int, 100)...)
+			testkit.Elapse(time.Second)
+
+			began := time.Now()
+			if err := errors.Join(err, s.worker.Leave(t.Context())); err != nil || time.Since(began) > 2*time.Second {
+				t.Errorf("after %v: %v", time.Since(began), err)
+			}
+			s.work(t, ex, 4, photo)
+			if _, err := awaitAll(t.Context(), fs, nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// An action waits for room, and then through a channel, which has no context.
+func TestLeave_WaitsThatTheExecutorCannotSee(t *testing.T) {
+	siteOf(t, "alone", func(t *testing.T, s site) {
+		ex := s.executor(s.worker, "photos", executor.Config{Capacity: 2})
+		s.work(t, ex, 1, photo)
+		upload := &distgear.Event[int, int]{Name: "upload", On: func(ctx context.Context, _ *distgear.Run, _ int) (int, error) {
+			fs, err := executor.InvokeAll(ctx, ex, photo, 100, 100, 100, 100, 100) // Leave begins during the first
+			for _, f := range fs {
+				<-f.Done()
+			}
+			return awaitAll(ctx, fs, err)
+		}}
+
+		err := s.worker.Handle(upload)
+		f, raiseErr := upload.Raise(t.Context(), s.worker, 0)
+		testkit.Elapse(time.Second)
+		if err := errors.Join(err, raiseErr, s.worker.Leave(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if sum, err := f.Wait(t.Context()); sum != 500 || err != nil {
+			t.Error(sum, err)
+		}
+	})
+}

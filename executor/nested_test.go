@@ -350,3 +350,51 @@ func TestWork_EachCallHasItsOwnSlots(t *testing.T) {
 		}
 	})
 }
+
+// Each child has started before its parent waits, so all of them have the same depth.
+func TestNested_TwoExecutorsWaitForEachOther(t *testing.T) {
+	sites(t, func(t *testing.T, s site) {
+		exs := []*executor.Executor{s.executor(s.worker, "even", executor.Config{}), s.executor(s.worker, "odd", executor.Config{})}
+		count := &distgear.Action[int, int]{Name: "count"}
+		count.Do = func(ctx context.Context, left int) (int, error) {
+			if left == 0 {
+				return 1, nil
+			}
+			f, err := executor.Submit(ctx, exs[(left-1)%2], count, left-1)
+			testkit.Elapse(10 * time.Millisecond)
+			return awaitAll(ctx, []*executor.Future[int]{f}, err)
+		}
+		s.work(t, exs[0], 1, count)
+		s.work(t, exs[1], 8, count)
+
+		f, err := executor.Submit(t.Context(), exs[0], count, 8)
+		if got, err := wait(t, f, err); got != 1 || err != nil {
+			t.Error(got, err)
+		}
+	})
+}
+
+// A task that waits lends its key to no child of another task.
+func TestNested_AKeyKeepsOthersOut(t *testing.T) {
+	for _, kind := range []string{"alone", "durable"} {
+		siteOf(t, kind, func(t *testing.T, s site) {
+			ex := s.executor(s.worker, "accounts", executor.Config{KeyConcurrency: 1})
+			var bookings peak
+			book := &distgear.Action[int, int]{Name: "book", Do: func(ctx context.Context, _ int) (int, error) {
+				defer bookings.enter()()
+				return 0, byMap(ctx, ex)
+			}}
+			transfer := &distgear.Action[int, int]{Name: "transfer", Do: func(ctx context.Context, _ int) (int, error) {
+				f, err := executor.Submit(ctx, ex, book, 0, executor.Key("ann"))
+				return awaitAll(ctx, []*executor.Future[int]{f}, err)
+			}}
+			s.work(t, ex, 8, book, transfer, photo)
+
+			_, err := executor.Submit(t.Context(), ex, book, 0, executor.Key("ann"))
+			_, transferErr := executor.InvokeAll(t.Context(), ex, transfer, 1, 2)
+			if err := errors.Join(err, transferErr, ex.Await(t.Context())); err != nil || bookings.highest() != 1 {
+				t.Errorf("%d bookings of one key were in progress: %v", bookings.highest(), err)
+			}
+		})
+	}
+}

@@ -136,6 +136,13 @@ func (n *Node) NotifyLeft() {
 	n.registry.notify(stateLeft, Listener.Left)
 }
 
+// IsLeaving reports whether Leave has begun.
+func (n *Node) IsLeaving() bool {
+	n.registry.mu.Lock()
+	defer n.registry.mu.Unlock()
+	return n.registry.state >= stateLeaving
+}
+
 // HasLeft reports whether the node has left.
 func (n *Node) HasLeft() bool { return n.registry.left.Load() }
 

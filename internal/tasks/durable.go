@@ -52,6 +52,8 @@ func NewDurableQueue(node *nodeapi.Node, name string, l Limits, refuse bool) *Du
 
 func (d *DurableQueue) nesting() nestingQueue { return d.q }
 
+func (q *ledgerQueue) crewOfNode() *crew { return q.crew }
+
 type ledgerQueueKey struct{ name string }
 
 // ledgerQueue is what all DurableQueues of one executor at one node share: the tasks that the node
@@ -69,6 +71,7 @@ type ledgerQueueKey struct{ name string }
 // after mu is released (afterUnlock), because their listeners may call the queue.
 type ledgerQueue struct {
 	node   *nodeapi.Node
+	crew   *crew
 	name   string
 	origin uint64 // random prefix of generated task IDs
 	serial atomic.Uint64
@@ -131,6 +134,7 @@ type deferredCall struct {
 func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
 	q := &ledgerQueue{
 		node:          node,
+		crew:          crewOf(node),
 		startTransfer: node.Pool.Go,
 		name:          name,
 		origin:        rand.Uint64(),

@@ -91,7 +91,7 @@ func (q *ledgerQueue) needJobs(js []*Job) {
 		j.needed.Store(true)
 	}
 	if q.leaving {
-		q.deepenLocked(js, 1)
+		q.deepenLocked(js, 1, "")
 	}
 }
 
@@ -123,5 +123,5 @@ func (q *ledgerQueue) deepenNeeded() {
 			}
 		})
 	}
-	q.deepenLocked(needed, 1)
+	q.deepenLocked(needed, 1, "")
 }

@@ -61,7 +61,10 @@ func (q *ledgerQueue) flushOffer() {
 // offers returns both forms of the workers' offers.
 func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
 	for _, dw := range q.workers {
-		o := dw.w.Offer()
+		o := dw.w.offerToOthers()
+		if dw.refusesNested {
+			o.NestedSlots = 0
+		}
 		parts = append(parts, taskqueue.Part{Number: dw.part, Offer: o})
 
 		o = dw.w.withLentSlots(o)
@@ -107,23 +110,31 @@ func (q *ledgerQueue) pickWorker(part uint32, kind string) (best *durableWorker)
 }
 
 // deepen implements nestingQueue.
-func (q *ledgerQueue) deepen(js []*Job, depth uint8) {
+func (q *ledgerQueue) deepen(js []*Job, depth uint8, key string) {
 	q.mu.Lock()
 	defer q.unlock()
-	q.deepenLocked(js, depth)
+	q.deepenLocked(js, depth, key)
 }
 
-func (q *ledgerQueue) deepenLocked(js []*Job, depth uint8) {
+func (q *ledgerQueue) deepenLocked(js []*Job, depth uint8, key string) {
 	var sent []*durableEntry
 	for _, j := range js {
-		if e := q.entries[j.ID()]; e != nil && e.depth < depth {
-			e.depth = depth
-			if e.state != entryUnsent {
-				sent = append(sent, e)
-			}
+		if e := q.entries[j.ID()]; e != nil && e.deepen(depth, key) && e.state != entryUnsent {
+			sent = append(sent, e)
 		}
 	}
 	q.sendDepths(sent)
+}
+
+// deepen records that a task with a key waits for the entry's task, and reports whether the ledger must know.
+func (e *durableEntry) deepen(depth uint8, key string) (isNews bool) {
+	if known := e.job.spec.Kind != ""; known && e.job.spec.Key != key { // a job of Find has no spec
+		key = ""
+	}
+
+	isNews = e.depth < depth || key != "" && key != e.waiterKey
+	e.depth, e.waiterKey = max(e.depth, depth), cmp.Or(key, e.waiterKey)
+	return isNews
 }
 
 // sendDepths tells the ledger the depths of tasks. It cannot find one that still waits for room, so the answer to
@@ -132,10 +143,10 @@ func (q *ledgerQueue) sendDepths(es []*durableEntry) {
 	for len(es) > 0 {
 		var ids []byte
 		n := 0
-		for ; n < len(es) && n < maxOpTasks && es[n].depth == es[0].depth; n++ {
+		for ; n < len(es) && n < maxOpTasks && es[n].depth == es[0].depth && es[n].waiterKey == es[0].waiterKey; n++ {
 			ids = taskqueue.AppendID(ids, es[n].id)
 		}
-		q.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TasksAwaited, B: uint64(es[0].depth), Val: ids})
+		q.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TasksAwaited, B: uint64(es[0].depth), Key: []byte(es[0].waiterKey), Val: ids})
 		es = es[n:]
 	}
 }

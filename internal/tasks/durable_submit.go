@@ -47,6 +47,7 @@ type durableEntry struct {
 	refuse    bool          // instead of waiting while the executor is full
 	how       nesting       // with which it is submitted
 	depth     uint8         // that its task is to have
+	waiterKey string        // the task's key, if a task with that key waits for it
 	cancelled bool          // Cancel was called
 	abandoned error         // why the submitter has given up
 	sub       *submission   // that waits for job to be accepted; nil once answered
@@ -126,12 +127,15 @@ type submitOp struct {
 // Submit implements Queue.
 func (d *DurableQueue) Submit(ctx context.Context, j *Job) error {
 	_, err := d.submit(ctx, []*Job{j}, true)
+	j.refused.Store(err != nil)
 	return err
 }
 
 // SubmitAll implements Queue.
 func (d *DurableQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
-	return d.submit(ctx, js, false)
+	n, err := d.submit(ctx, js, false)
+	markRefused(js[n:])
+	return n, err
 }
 
 // submit submits jobs in chunks, and returns how many were accepted. It encodes each chunk while
@@ -144,7 +148,7 @@ func (d *DurableQueue) submit(ctx context.Context, js []*Job, single bool) (acce
 
 	var previous *submission
 	for c := callerOf(ctx); len(js) > 0 && err == nil; {
-		how := c.nestingIn(q, js[0].Kind())
+		how := c.nestingIn(q, js[0])
 		n := min(len(js), submitChunk)
 		entries := make([]*durableEntry, 0, n)
 		for _, j := range js[:n] {
@@ -208,7 +212,7 @@ func (s *Stream) Submit(ctx context.Context, j *Job) error {
 		return context.Cause(ctx)
 	}
 
-	e, err := s.d.newEntry(ctx, j, callerOf(ctx).nestingIn(s.d.q, j.Kind()))
+	e, err := s.d.newEntry(ctx, j, callerOf(ctx).nestingIn(s.d.q, j))
 	if err != nil {
 		return err
 	}
@@ -236,6 +240,9 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*dura
 	e := &durableEntry{id: j.ID(), job: j, input: in, submitted: true, generated: generated, refuse: d.refuseWhenFull, how: how}
 	if how.awaited {
 		e.depth = how.depth
+	}
+	if how.sharesKey {
+		e.waiterKey = j.spec.Key
 	}
 	return e, nil
 }
@@ -269,8 +276,7 @@ func (d *DurableQueue) enqueue(s *submission, es []*durableEntry) error {
 			} else {
 				existing.addSubmission(s)
 			}
-			if existing.depth < e.depth {
-				existing.depth = e.depth
+			if existing.deepen(e.depth, e.waiterKey) {
 				q.sendDepths([]*durableEntry{existing})
 			}
 		}
@@ -311,7 +317,7 @@ func (q *ledgerQueue) awaitSubmission(ctx context.Context, s *submission) (in in
 func (q *ledgerQueue) awaitAnswers(ctx context.Context, s *submission) error {
 	a := callerOf(ctx).attempt
 	if a == nil {
-		return await(ctx, q, s.done)
+		return awaitPlainly(ctx, s.done)
 	}
 
 	q.mu.Lock()
@@ -486,6 +492,9 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 		if b.entries[0].how.awaited {
 			op.A |= proto.SubmitAwaited
 		}
+		if b.entries[0].how.sharesKey {
+			op.A |= proto.SubmitSharesKey
+		}
 		if !refuse {
 			op.A |= proto.SubmitWaits
 		}
@@ -514,7 +523,7 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 // deepened returns the tasks that have become awaited since they were submitted.
 func (b *submitOp) deepened() (es []*durableEntry) {
 	for _, e := range b.entries {
-		if e.state != entryForgotten && e.depth > 0 && (!e.how.awaited || e.depth > e.how.depth) {
+		if e.state != entryForgotten && e.depth > 0 && (!e.how.awaited || e.depth > e.how.depth || e.waiterKey != "" && !e.how.sharesKey) {
 			es = append(es, e)
 		}
 	}

@@ -28,13 +28,14 @@ const (
 
 // durableWorker is a worker of this node as a ledgerQueue sees it.
 type durableWorker struct {
-	q       *ledgerQueue
-	w       *Worker
-	kinds   []string // that it offers
-	slots   int
-	leased  int
-	part    uint32 // see taskqueue.Part
-	emptied bool   // it is closed, and its unstarted attempts were given back
+	q             *ledgerQueue
+	w             *Worker
+	kinds         []string // that it offers
+	slots         int
+	leased        int
+	part          uint32 // see taskqueue.Part
+	emptied       bool   // it is closed, and its unstarted attempts were given back
+	refusesNested bool   // it is closed, and a task has failed here only because the node leaves
 }
 
 // durableAttempt is an attempt that the ledger has leased to this node.
@@ -43,7 +44,8 @@ type durableAttempt struct {
 
 	holder   *durableWorker
 	lease    taskqueue.Lease
-	fetching bool // its large input has not arrived, so the worker does not have it yet
+	key      string // of the task
+	fetching bool   // its large input has not arrived, so the worker does not have it yet
 
 	stopAsked atomic.Bool // by the ledger
 }
@@ -177,13 +179,13 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 
 	part, depth := taskqueue.ParsePlacement(placement)
 	dw := q.pickWorker(part, g.Kind)
-	if dw == nil || dw.w.isClosed() && depth == 0 {
+	if dw == nil || dw.w.isClosed() && depth == 0 || dw.refusesNested {
 		q.returnLease(g.Lease)
 		q.flush()
 		return nil
 	}
 
-	a := &durableAttempt{holder: dw, lease: g.Lease}
+	a := &durableAttempt{holder: dw, lease: g.Lease, key: g.Key}
 	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
 	a.depth = depth
 	a.setTrace(g.Trace)
@@ -283,6 +285,7 @@ func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	case !a.wasCutByStop(rep):
 		a.queueReport(&r)
 	case rep.Outcome == wire.NeverRan || rep.Outcome == wire.Clean || q.node.IsIdempotent(a.holder.w.actions[a.Kind]):
+		a.refuseNested()
 		a.queueReport(nil) // that happens at each deploy, so it costs no attempt
 	default:
 		r.Outcome = taskqueue.Unknown // it is parked, as after a kill
@@ -290,14 +293,22 @@ func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	}
 }
 
+// refuseNested keeps a task that is given back from returning to its stopping worker at once, again and again.
+func (a *durableAttempt) refuseNested() {
+	q := a.holder.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	a.holder.refusesNested, q.offerSent = true, false
+}
+
 func (a *durableAttempt) ownQueue() nestingQueue { return a.holder.q }
 
 // wasCutByStop reports whether an attempt has failed only because its worker stops or its node leaves.
 func (a *durableAttempt) wasCutByStop(rep *wire.Report) bool {
-	if rep.Error == nil || !a.holder.w.isClosed() || a.stopAsked.Load() {
+	if rep.Error == nil || a.stopAsked.Load() {
 		return false
 	}
-	return rep.Error.Flags&fault.Cancelled != 0 || fault.TraceOf(rep.Error).Is(fault.ErrLeft)
+	return rep.Error.Flags&fault.Cancelled != 0 && a.holder.w.isClosed() || fault.TraceOf(rep.Error).Is(fault.ErrLeft) && a.holder.q.node.IsLeaving()
 }
 
 // storeResult stores a large result in the background and then queues its report. Until then the

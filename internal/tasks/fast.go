@@ -38,6 +38,7 @@ const submitterSession machine.Session = 1
 // Worker.mu and Job.mu.
 type FastQueue struct {
 	node           *nodeapi.Node
+	crew           *crew
 	name           string
 	refuseWhenFull bool
 	origin         uint64 // of the names of its tasks
@@ -96,6 +97,7 @@ type blockedSubmission struct {
 func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace time.Duration) *FastQueue {
 	f := &FastQueue{
 		node:           node,
+		crew:           crewOf(node),
 		name:           name,
 		refuseWhenFull: refuse,
 		limited:        l.Rate > 0 || l.Running > 0,
@@ -113,7 +115,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace 
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.state.KeepAll(nil)
 	f.state.UseDeployRules()
-	crewOf(node).addQueue(f)
+	f.crew.addQueue(f)
 
 	if node.Links != nil {
 		f.origin = uint64(node.Links.ID())
@@ -124,7 +126,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace 
 		f.updateOfferLocked(f.builtin)
 		f.builtin.local.OnOfferChange(func() { f.updateOffer(f.builtin) })
 		f.tryOpenBypass()
-		crewOf(node).add(f.builtin.local, nil)
+		f.crew.add(f.builtin.local, nil)
 	}
 
 	node.AddListener((*fastListener)(f))
@@ -154,6 +156,14 @@ func (f *FastQueue) newItem(j *Job, now int64) taskqueue.Item[*Job] {
 
 // Submit implements Queue.
 func (f *FastQueue) Submit(ctx context.Context, j *Job) error {
+	err := f.submit(ctx, j)
+	if err != nil {
+		j.refused.Store(true)
+	}
+	return err
+}
+
+func (f *FastQueue) submit(ctx context.Context, j *Job) error {
 	c := callerOf(ctx)
 	how := f.enroll(c, j)
 	if !how.awaited && f.tryBypass(j) {
@@ -204,15 +214,17 @@ func (f *FastQueue) enroll(c caller, js ...*Job) nesting {
 	for _, j := range js {
 		j.byWork = true
 	}
-	how := c.nestingIn(f, js[0].Kind())
+	how := c.nestingIn(f, js[0])
 	c.addChildren(f, how, js...)
 	return how
 }
 
 func (f *FastQueue) nesting() nestingQueue { return f }
 
+func (f *FastQueue) crewOfNode() *crew { return f.crew }
+
 // deepen implements nestingQueue.
-func (f *FastQueue) deepen(js []*Job, depth uint8) {
+func (f *FastQueue) deepen(js []*Job, depth uint8, key string) {
 	f.mu.Lock()
 	defer f.unlock()
 	f.closeBypass()
@@ -227,7 +239,7 @@ func (f *FastQueue) deepen(js []*Job, depth uint8) {
 		}
 	}
 	f.state.Advance(f.now())
-	f.state.Deepen(&f.out, depth, tasks...)
+	f.state.Deepen(&f.out, depth, key, tasks...)
 }
 
 // markAccepted names an accepted job and counts it as pending.
@@ -257,6 +269,12 @@ func (f *FastQueue) attachToExisting(j *Job) error {
 
 // SubmitAll implements Queue.
 func (f *FastQueue) SubmitAll(ctx context.Context, js []*Job) (int, error) {
+	n, err := f.submitAll(ctx, js)
+	markRefused(js[n:])
+	return n, err
+}
+
+func (f *FastQueue) submitAll(ctx context.Context, js []*Job) (int, error) {
 	c := callerOf(ctx)
 	how := f.enroll(c, js...)
 	if !how.awaited && f.tryBypass(js...) {
@@ -311,8 +329,10 @@ func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, opts tas
 	f.blocked[who.Req] = w
 	f.unlock()
 
-	if a := callerOf(ctx).attempt; a != nil && opts.Depth > 0 {
-		a.awaitRoom(f)
+	if c := callerOf(ctx); c.attempt != nil && opts.Depth > 0 {
+		c.attempt.awaitRoom(f)
+	} else if c.isWork {
+		defer f.needAll()() // if the node leaves, the spared tasks must make the room
 	}
 	err := await(ctx, f, w.done)
 

@@ -10,11 +10,12 @@ import (
 )
 
 // When its node begins to leave, a FastQueue drops the tasks that have not started, and refuses new ones. But running
-// work must be able to finish, so the queue spares the tasks that such work submits, until the stage nodeapi.StopTasks:
+// work must be able to finish, so the queue spares the tasks that such work submits, until the stage
+// nodeapi.StopTasks or the end of the grace period:
 //
 //   - All offers are for nested tasks only. So a spared task runs if something waits for it.
-//   - What the work that Leave found running submits from then on runs too, and Leave waits for it, for the grace period
-//     at most. What those tasks submit in turn runs only if they wait for it: a crawler would never end otherwise.
+//   - What the work that Leave found running submits from then on runs too, and Leave waits for it.
+//     What those tasks submit in turn runs only if they wait for it: a crawler would never end otherwise.
 
 // leaveState is the part of a FastQueue that concerns Leave.
 type leaveState struct {
@@ -39,7 +40,7 @@ func (l *fastListener) Leaving() {
 	f.closeBypass()
 	f.leaving.Store(true)
 	f.sparing, f.closedErr = !f.dropped, fault.ErrLeft
-	f.holding, f.graceTimer = map[*Job]struct{}{}, time.AfterFunc(f.grace, f.endGrace)
+	f.holding, f.graceTimer = map[*Job]struct{}{}, time.AfterFunc(f.grace, f.stopSparing)
 	f.dropUnstarted(fault.ErrLeft)
 
 	var local []*Worker
@@ -93,12 +94,12 @@ func (f *FastQueue) admit(c caller, how nesting, js ...*Job) (taskqueue.SubmitOp
 	}
 
 	if f.sparing && (c.attempt == nil || !c.attempt.late) {
-		how = nesting{depth: max(how.depth, 1), awaited: true}
+		how.depth, how.awaited = max(how.depth, 1), true
 		for _, j := range js {
 			j.isFollowUp = j.spec.NotBefore == 0
 		}
 	}
-	return taskqueue.SubmitOptions{Wait: !f.refuseWhenFull, Watch: true, Depth: how.depth, Awaited: how.awaited}, nil
+	return taskqueue.SubmitOptions{Wait: !f.refuseWhenFull, Watch: true, Depth: how.depth, Awaited: how.awaited, SharesKey: how.sharesKey}, nil
 }
 
 // spares reports whether a job stays although the queue drops those that have not started.
@@ -121,28 +122,22 @@ func (f *FastQueue) releaseNode(j *Job) {
 	}
 }
 
-// endGrace makes Leave stop waiting for follow-ups, which may have no worker.
-func (f *FastQueue) endGrace() {
+// stopSparing ends the spared tasks that have not started, which may have no worker.
+func (f *FastQueue) stopSparing() {
 	f.mu.Lock()
 	defer f.unlock()
 	for j := range f.holding {
 		f.releaseNode(j)
 	}
 	f.holding = nil
-}
-
-// stopSparing ends the spared tasks that have not started.
-func (f *FastQueue) stopSparing() {
-	f.endGrace()
-
-	f.mu.Lock()
-	defer f.unlock()
+	if f.graceTimer != nil {
+		f.graceTimer.Stop()
+	}
 	if !f.sparing {
 		return
 	}
 
 	f.sparing = false
-	f.graceTimer.Stop()
 	if n := f.dropUnstarted(fault.ErrLeft); n > 0 {
 		f.node.Logger.Warn(fmt.Sprintf("the node leaves, and drops %d tasks that its work had submitted; a durable executor would keep them", n), "executor", f.name)
 	}
@@ -154,7 +149,7 @@ func (f *FastQueue) needJobs(js []*Job) {
 		j.needed.Store(true)
 	}
 	if f.leaving.Load() { // read after the flags: Leaving writes it before it reads them
-		f.deepen(js, 1)
+		f.deepen(js, 1, "")
 	}
 }
 
@@ -184,5 +179,10 @@ func (f *FastQueue) deepenNeeded() {
 			needed = append(needed, t)
 		}
 	})
-	f.state.Deepen(&f.out, 1, needed...)
+	for _, w := range f.blocked { // only those of running work are left
+		for _, j := range w.jobs[w.accepted:] {
+			needed = append(needed, &j.task)
+		}
+	}
+	f.state.Deepen(&f.out, 1, "", needed...)
 }

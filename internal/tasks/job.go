@@ -55,8 +55,9 @@ type Job struct {
 	ended     chan struct{} // for all others; made by Done
 	listeners []Listener
 
-	byWork bool        // a task, an action or a handler has submitted it
-	needed atomic.Bool // an action or a handler waits for it
+	byWork  bool        // a task, an action or a handler has submitted it
+	needed  atomic.Bool // an action or a handler waits for it
+	refused atomic.Bool // its queue has not accepted it
 
 	// Used only by a FastQueue.
 	first        Attempt        // the first local attempt
@@ -229,6 +230,7 @@ func (j *Job) Wait(ctx context.Context, q Queue, waiters *sync.Pool) error {
 		return Await(ctx, q, j.Done())
 	}
 
+	ExpectUnseen(q, j)
 	j.mu.Lock()
 	if j.waiter != nil || j.hasEnded.Load() {
 		j.mu.Unlock()

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
 )
@@ -20,8 +22,10 @@ import (
 
 // nestingQueue is a FastQueue or a ledgerQueue.
 type nestingQueue interface {
-	// deepen gives the tasks of jobs at least a depth. It does not wait.
-	deepen(js []*Job, depth uint8)
+	// deepen is taskqueue.Machine.Deepen for the tasks of jobs. It does not wait.
+	deepen(js []*Job, depth uint8, key string)
+	// crewOfNode returns the crew of the queue's node.
+	crewOfNode() *crew
 
 	// needJobs records that an action or a handler waits for jobs. Once the node leaves they count as nested, so that
 	// its own workers still run them.
@@ -32,13 +36,15 @@ type nestingQueue interface {
 
 // family is what an attempt knows of its children and its waits. Most attempts need none.
 type family struct {
-	waitsHere      atomic.Int32 // goroutines that wait for tasks of the attempt's own queue
-	waitsElsewhere atomic.Int32 // and for those of other queues
+	waitsHere      atomic.Int32              // goroutines that wait for tasks of the attempt's own queue
+	waitsElsewhere atomic.Int32              // and for those of other queues
+	elsewhereSince atomic.Pointer[time.Time] // when the first of those began to wait
 
-	mu       sync.Mutex
-	children []child // those that are not awaited yet, oldest first; some may have ended
-	pruneAt  int     // the number of children at which ended ones are dropped
-	awaited  []brood // further children of these are awaited when they are submitted
+	mu         sync.Mutex
+	children   []child // those that are not awaited yet, oldest first; some may have ended
+	pruneAt    int     // the number of children at which ended ones are dropped
+	keyedUntil int     // the children before this index were seen by awaitRoom
+	awaited    []brood // further children of these are awaited when they are submitted
 }
 
 type child struct {
@@ -68,9 +74,27 @@ func (a *Attempt) condition() taskqueue.Condition {
 	case f != nil && f.waitsHere.Load() > 0:
 		return taskqueue.WaitsHere
 	case f != nil && f.waitsElsewhere.Load() > 0:
-		return taskqueue.WaitsElsewhere
+		return a.conditionElsewhere(f.elsewhereSince.Load())
 	}
 	return taskqueue.Busy
+}
+
+// longWait is how long an attempt waits for another queue before it lends its slot to any nested task. After half its
+// Timeout it lends to all. Depths do not show each chain of waits that leads back to its own queue: one may pass
+// through an action, or through a task that had started before it was waited for.
+const longWait = time.Second
+
+func (a *Attempt) halfTimeout() time.Duration { return durations.FromMillis(int64(a.Timeout)) / 2 }
+
+func (a *Attempt) conditionElsewhere(since *time.Time) taskqueue.Condition {
+	switch {
+	case since == nil:
+	case time.Since(*since) >= a.halfTimeout():
+		return taskqueue.WaitsHere
+	case time.Since(*since) >= longWait:
+		return taskqueue.WaitsLong
+	}
+	return taskqueue.WaitsElsewhere
 }
 
 // caller is the code that submits tasks or waits for them, as its context tells.
@@ -91,12 +115,13 @@ func callerOf(ctx context.Context) caller {
 
 // nesting is the part of taskqueue.SubmitOptions that depends on the submitter.
 type nesting struct {
-	depth   uint8
-	awaited bool
+	depth     uint8
+	awaited   bool
+	sharesKey bool
 }
 
-// nestingIn returns how the caller submits tasks of an action to a queue.
-func (c caller) nestingIn(q nestingQueue, kind string) nesting {
+// nestingIn returns how the caller submits a job to a queue.
+func (c caller) nestingIn(q nestingQueue, j *Job) nesting {
 	a := c.attempt
 	if a == nil {
 		return nesting{}
@@ -105,7 +130,7 @@ func (c caller) nestingIn(q nestingQueue, kind string) nesting {
 	awaited := false
 	if f := a.family.Load(); f != nil {
 		f.mu.Lock()
-		awaited = slices.Contains(f.awaited, brood{q, kind})
+		awaited = slices.Contains(f.awaited, brood{q, j.Kind()})
 		f.mu.Unlock()
 	}
 
@@ -113,7 +138,18 @@ func (c caller) nestingIn(q nestingQueue, kind string) nesting {
 	if !awaited && a.depth == 0 && a.Reporter.ownQueue() != q {
 		return nesting{}
 	}
-	return nesting{depth: taskqueue.Deeper(a.depth), awaited: awaited}
+	return nesting{depth: taskqueue.Deeper(a.depth), awaited: awaited, sharesKey: awaited && j.spec.Key != "" && j.spec.Key == a.keyIn(q)}
+}
+
+// keyIn returns the key whose limit the attempt counts against in a queue, or "".
+func (a *Attempt) keyIn(q nestingQueue) string {
+	if a.Reporter.ownQueue() != q {
+		return ""
+	}
+	if a.job != nil {
+		return a.job.spec.Key
+	}
+	return a.Reporter.(*durableAttempt).key //nolint:forcetypeassert // an inboundAttempt has no queue here
 }
 
 // addChildren records that the caller submits jobs to a queue, in the way that nestingIn has returned.
@@ -126,30 +162,47 @@ func (c caller) addChildren(q nestingQueue, how nesting, js ...*Job) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.children) >= f.pruneAt { // a task that only produces must not keep all its jobs
-		f.children = slices.DeleteFunc(f.children, func(x child) bool { return x.job.HasEnded() })
-		f.pruneAt = 2*len(f.children) + 64
+		f.children = slices.DeleteFunc(f.children, func(x child) bool { return x.job.HasEnded() || x.job.refused.Load() })
+		f.pruneAt, f.keyedUntil = 2*len(f.children)+64, 0
 	}
 	for _, j := range js {
 		f.children = append(f.children, child{q, j})
 	}
 }
 
+// markRefused lets addChildren drop jobs that were not accepted, and so never end.
+func markRefused(js []*Job) {
+	for _, j := range js {
+		j.refused.Store(true)
+	}
+}
+
 // awaitChildren tells a queue that the attempt waits for the children there that pick selects, and for others.
 func (a *Attempt) awaitChildren(q nestingQueue, pick func(*Job) bool, others ...*Job) {
 	f := a.ensureFamily()
-	var js []*Job
 	f.mu.Lock()
-	f.children = slices.DeleteFunc(f.children, func(x child) bool {
-		picked := x.queue == q && pick(x.job)
+	js := f.takeChildren(0, func(x child) bool { return x.queue == q && pick(x.job) })
+	f.keyedUntil = 0
+	f.mu.Unlock()
+	a.deepen(q, append(js, others...))
+}
+
+// takeChildren removes and returns the children from an index on that pick selects. It is called with mu held.
+func (f *family) takeChildren(from int, pick func(child) bool) (js []*Job) {
+	kept := slices.DeleteFunc(f.children[from:], func(x child) bool {
+		picked := pick(x)
 		if picked {
 			js = append(js, x.job)
 		}
 		return picked
 	})
-	f.mu.Unlock()
+	f.children = f.children[:from+len(kept)]
+	return js
+}
 
-	if js = append(js, others...); len(js) > 0 {
-		q.deepen(js, taskqueue.Deeper(a.depth))
+func (a *Attempt) deepen(q nestingQueue, js []*Job) {
+	if len(js) > 0 {
+		q.deepen(js, taskqueue.Deeper(a.depth), a.keyIn(q))
 	}
 }
 
@@ -166,33 +219,48 @@ func (a *Attempt) awaitBrood(q nestingQueue, kind string, others ...*Job) {
 
 	if !known {
 		a.awaitChildren(q, func(j *Job) bool { return j.Kind() == kind }, others...)
-	} else if len(others) > 0 {
-		q.deepen(others, taskqueue.Deeper(a.depth))
+	} else {
+		a.deepen(q, others)
 	}
 }
 
 // awaitRoom is awaitChildren for an attempt that waits for room in a queue, which its own children make. Those with
 // a key stay behind the older tasks of their key.
 func (a *Attempt) awaitRoom(q nestingQueue) {
-	a.awaitChildren(q, func(j *Job) bool { return j.spec.Key == "" })
+	f := a.ensureFamily()
+	f.mu.Lock()
+	js := f.takeChildren(f.keyedUntil, func(x child) bool { return x.queue == q && x.job.spec.Key == "" })
+	f.keyedUntil = len(f.children) // a producer waits for room at each task, and must not look at all of them each time
+	f.mu.Unlock()
+	a.deepen(q, js)
 }
 
 // beginWait records that a goroutine of the attempt waits for a queue, until it calls end. The attempt then goes on
 // at once, so for a while more attempts may run than there are slots.
 func (a *Attempt) beginWait(q nestingQueue) (end func()) {
 	f := a.ensureFamily()
-	waits := &f.waitsElsewhere
-	if a.Reporter.ownQueue() == q {
-		waits = &f.waitsHere
-	}
-
-	change := func(by int32) {
+	changed := func() { a.worker.conditionChanged(a) }
+	count := func(waits *atomic.Int32, by int32) {
 		if n := waits.Add(by); n == 0 || n == by { // otherwise another goroutine waits too
-			a.worker.conditionChanged(a)
+			changed()
 		}
 	}
-	change(+1)
-	return func() { change(-1) }
+
+	if a.Reporter.ownQueue() == q {
+		count(&f.waitsHere, +1)
+		return func() { count(&f.waitsHere, -1) }
+	}
+
+	if f.waitsElsewhere.Load() == 0 {
+		f.elsewhereSince.Store(new(time.Now()))
+	}
+	count(&f.waitsElsewhere, +1)
+	long, half := time.AfterFunc(longWait, changed), time.AfterFunc(a.halfTimeout(), changed)
+	return func() {
+		long.Stop()
+		half.Stop()
+		count(&f.waitsElsewhere, -1)
+	}
 }
 
 // ExpectJobs says that the caller will wait for jobs of a queue, so that these go before tasks that nobody waits for.
@@ -213,6 +281,14 @@ func (c caller) expect(q Queue, js []*Job) {
 		}
 		c.attempt.awaitBrood(q.nesting(), js[0].Kind(), js[:n]...)
 		js = js[n:]
+	}
+}
+
+// ExpectUnseen says that somebody waits for a job without a context that tells who. That may be the work that has
+// submitted the job, so a node that leaves still runs it.
+func ExpectUnseen(q Queue, j *Job) {
+	if j.byWork {
+		q.nesting().needJobs([]*Job{j})
 	}
 }
 
@@ -248,9 +324,17 @@ func await(ctx context.Context, q nestingQueue, done <-chan struct{}) error {
 	default:
 	}
 
-	if a := callerOf(ctx).attempt; a != nil {
-		defer a.beginWait(q)()
+	c := callerOf(ctx)
+	if c.isWork {
+		defer q.crewOfNode().beginWait()()
 	}
+	if c.attempt != nil {
+		defer c.attempt.beginWait(q)()
+	}
+	return awaitPlainly(ctx, done)
+}
+
+func awaitPlainly(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:
 		return nil

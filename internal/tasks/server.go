@@ -259,7 +259,7 @@ func (s *workerServer) answerLocked(poll *transport.Inbound) []byte {
 		if answer.conditions == nil {
 			answer.offers[number] = w.withLentSlots(w.Offer())
 		} else {
-			answer.offers[number], answer.conditions[number] = w.Offer(), w.conditionsFor(uint64(poll.From()))
+			answer.offers[number], answer.conditions[number] = w.offerToOthers(), w.conditionsFor(uint64(poll.From()))
 		}
 	}
 	return answer.append()

@@ -111,6 +111,16 @@ func (w *Worker) Offer() taskqueue.Offer {
 	return o
 }
 
+// offerToOthers is Offer for a queue that also has the tasks of other nodes. A worker that stops takes those only while
+// work of its own node waits for tasks. A backlog would otherwise keep it busy until it has to cancel them.
+func (w *Worker) offerToOthers() taskqueue.Offer {
+	o := w.Offer()
+	if o.NestedSlots > 0 && crewOf(w.node).waits.Load() == 0 {
+		o.NestedSlots = 0
+	}
+	return o
+}
+
 // withLentSlots returns an Offer for a queue of an earlier release, which knows no conditions.
 func (w *Worker) withLentSlots(o taskqueue.Offer) taskqueue.Offer {
 	w.mu.Lock()
@@ -290,6 +300,9 @@ func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
 func (w *Worker) finishAndLock(s *slot, a *Attempt) (ended *Job) {
 	w.mu.Lock()
 	a.over.Store(true)
+	if a.family.Load() != nil {
+		a.family.Store(nil) // a future would keep all descendants of its task alive
+	}
 	s.returned, s.hangsAt = true, time.Time{}
 	held := s.held && !s.abandoned
 	if a.bypassed && a.resultInJob && s.rep.Outcome == wire.OK && held {

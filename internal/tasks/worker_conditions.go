@@ -22,8 +22,7 @@ func (w *Worker) conditionChanged(a *Attempt) {
 	a.Reporter.HandleCondition(a)
 
 	w.mu.Lock()
-	condition := a.condition()
-	w.setLendingLocked(a, !a.over.Load() && (condition == taskqueue.WaitsHere || condition == taskqueue.WaitsElsewhere))
+	w.setLendingLocked(a, !a.over.Load() && a.condition().Waits())
 	var surplus []*Attempt
 	if a.lending {
 		surplus = w.takeSurplusLocked(a.Kind)

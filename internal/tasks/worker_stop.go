@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/nodeapi"
@@ -17,16 +18,19 @@ import (
 //	stopped  Its queues have its last reports.
 
 // Close gives back the waiting attempts. From then on the worker takes only nested ones.
-func (w *Worker) Close() { w.enterPhase(phaseClosed) }
+func (w *Worker) Close() { w.enterPhase(phaseClosed, false) }
 
 // seal is Close for good: the worker takes no attempt any more.
-func (w *Worker) seal() { w.enterPhase(phaseSealed) }
+func (w *Worker) seal() { w.enterPhase(phaseSealed, false) }
 
-func (w *Worker) enterPhase(phase uint8) {
+// sealIfIdle seals the worker unless an attempt runs, and reports whether it is sealed.
+func (w *Worker) sealIfIdle() bool { return w.enterPhase(phaseSealed, true) }
+
+func (w *Worker) enterPhase(phase uint8, onlyIfIdle bool) (entered bool) {
 	w.mu.Lock()
-	if w.phase >= phase {
+	if entered = w.phase >= phase; entered || onlyIfIdle && w.running > 0 {
 		w.mu.Unlock()
-		return
+		return entered
 	}
 
 	if w.phase == phaseOpen {
@@ -48,6 +52,7 @@ func (w *Worker) enterPhase(phase uint8) {
 
 	w.notifyWatchers()
 	giveBack(back)
+	return true
 }
 
 // Closed returns a channel that Close closes.
@@ -81,10 +86,9 @@ func (w *Worker) Drain(ctx context.Context, grace time.Duration) (running int) {
 		}
 		return false
 	}
-	if inTime(ctx.Done()) {
-		if idle := w.idleSignal(); idle != nil {
-			inTime(idle)
-		}
+	for going := inTime(ctx.Done()); going && !w.sealIfIdle(); {
+		idle := w.idleSignal()
+		going = idle == nil || inTime(idle)
 	}
 
 	w.seal()
@@ -109,6 +113,8 @@ func (w *Worker) abandon() int {
 
 // crew is the workers and fast queues of a node, as Leave needs them.
 type crew struct {
+	waits atomic.Int64 // of the node's tasks, actions and handlers for tasks
+
 	mu      sync.Mutex
 	workers map[*Worker]chan struct{} // closed when the worker has stopped; nil for a built-in one
 	stopped bool
@@ -148,6 +154,31 @@ func (c *crew) add(w *Worker, done chan struct{}) {
 
 	if late {
 		w.seal()
+	}
+}
+
+// beginWait records that work of the node waits for tasks, until it calls end: see Worker.offerToOthers.
+func (c *crew) beginWait() (end func()) {
+	c.countWait(+1)
+	return func() { c.countWait(-1) }
+}
+
+func (c *crew) countWait(by int64) {
+	if n := c.waits.Add(by); n != 0 && n != by {
+		return
+	}
+
+	var closed []*Worker
+	c.mu.Lock()
+	for w := range c.workers {
+		if w.isClosed() {
+			closed = append(closed, w)
+		}
+	}
+	c.mu.Unlock()
+
+	for _, w := range closed {
+		w.notifyWatchers()
 	}
 }
 

@@ -38,7 +38,7 @@ func (x *Executor) deepen(c *Call) {
 			tasks = append(tasks, t)
 		}
 	}
-	x.queue.Deepen(&x.out, uint8(c.Op.B), tasks...)
+	x.queue.Deepen(&x.out, uint8(c.Op.B), string(c.Op.Key), tasks...)
 	x.answer(c, nil)
 }
 
@@ -47,6 +47,7 @@ func (x *Executor) submitOptions(op *proto.Op) taskqueue.SubmitOptions {
 	how := taskqueue.SubmitOptions{Wait: op.A&proto.SubmitWaits != 0, Watch: op.A&proto.SubmitWatches != 0}
 	if x.queue.UsesDeployRules() && op.A&proto.SubmitRuns == 0 {
 		how.Depth, how.Awaited = uint8(min(op.B, taskqueue.MaxDepth)), op.A&proto.SubmitAwaited != 0
+		how.SharesKey = op.A&proto.SubmitSharesKey != 0
 	}
 	return how
 }

@@ -111,6 +111,7 @@ const (
 	SubmitGenerated             // all IDs were generated
 	SubmitFresh                 // with SubmitGenerated: none of the IDs was sent before, so no archive has them
 	SubmitAwaited               // see taskqueue.SubmitOptions.Awaited
+	SubmitSharesKey             // and SharesKey
 )
 
 // NewsApplied is Num of the answer to VerbWorkerOffer.
@@ -138,7 +139,7 @@ const (
 )
 
 // TasksAwaited is A of the VerbTaskOperate that says that a task waits for those whose IDs are in Val. B is their depth.
-// Key is empty. Below LevelDeploys the operation changes nothing, since operators have no such verb.
+// Key is that of the task that waits. Below LevelDeploys the operation changes nothing, since operators have no such verb.
 const TasksAwaited = 4
 
 // A of VerbTaskOperate, for runs of durable events. With these verbs, and with VerbRunSignal, the name of the operator

@@ -32,28 +32,27 @@ func (m *Machine[V]) setLimits(l Limits) {
 // have set it, until they end.
 func (m *Machine[V]) ConfigureBy(out *Out[V], s machine.Session, l Limits) {
 	if m.deployRules {
-		m.dropWish(s)
+		m.wishes = slices.DeleteFunc(m.wishes, func(w wish) bool { return w.session == s })
 		m.wishes = append(m.wishes, wish{s, l.clamped()})
 		l = m.combinedWishes()
 	}
 	m.Configure(out, l)
 }
 
-// dropWish forgets what a session has asked for, and reports whether there was anything.
-func (m *Machine[V]) dropWish(s machine.Session) bool {
-	before := len(m.wishes)
-	m.wishes = slices.DeleteFunc(m.wishes, func(w wish) bool { return w.session == s })
-	return len(m.wishes) < before
-}
-
-// reviseLimits ends the limits of sessions that are gone, provided that a worker has asked for others. With only
-// submitters left they stay: the workers may merely be restarting, and a shorter Retain would forget results for good.
-func (m *Machine[V]) reviseLimits() {
-	if !slices.ContainsFunc(m.wishes, func(w wish) bool { return m.IsWorker(w.session) }) {
+// endWish forgets what a session has asked for. Its limits end with it only if a worker has asked for others since,
+// as the next release does. Otherwise the workers may merely be restarting, or the session has submitted a backlog
+// for which the limits are meant, and a shorter Retain would forget results for good.
+func (m *Machine[V]) endWish(s machine.Session) {
+	i := slices.IndexFunc(m.wishes, func(w wish) bool { return w.session == s })
+	if i < 0 {
 		return
 	}
-	if l := m.combinedWishes(); l != m.limits {
-		m.setLimits(l)
+
+	with := m.combinedWishes()
+	m.wishes = slices.Delete(m.wishes, i, i+1)
+	overruled := slices.ContainsFunc(m.wishes[i:], func(w wish) bool { return m.IsWorker(w.session) })
+	if without := m.combinedWishes(); overruled && without != with {
+		m.setLimits(without)
 	}
 }
 

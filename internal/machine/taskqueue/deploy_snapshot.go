@@ -5,14 +5,14 @@ package taskqueue
 func (w *writer[V]) rank(r rank) {
 	w.byte(byte(r.priority()))
 	if w.deployRules {
-		w.byte(r.depth())
+		w.uint(uint64(r.claim()))
 	}
 }
 
 func (r *restorer[V]) rank() rank {
 	priority := int8(r.Byte())
 	if r.m.deployRules {
-		return rankOf(priority, r.Byte())
+		return rankOf(priority, claim(r.Uint(maxClaim)))
 	}
 	return rankOf(priority, 0)
 }
@@ -29,6 +29,7 @@ func (r *restorer[V]) parts(d *dispatcher[V]) {
 	for _, s := range d.sortedSessions() {
 		w := d.workers[s]
 		w.offer.NestedSlots = int(r.Uint(maxSlots))
+		d.nestedSlots += w.offer.NestedSlots
 		number, main := r.Uint32(), d.workers[r.session()]
 		if r.Bad() || main == nil || (number == 0) != (main == w) {
 			r.Fail()

@@ -74,6 +74,8 @@ type dispatcher[V any] struct {
 	keyTimers  heap[keyTimer]
 
 	workers     map[machine.Session]*worker[V]
+	lenders     map[machine.Session]*worker[V] // workers that have tasks that wait
+	nestedSlots int                            // of all workers
 	groups      map[string]*group[V]
 	preferred   []*worker[V] // workers with credit whose own queue has a lane
 	slots       int          // of all workers
@@ -92,7 +94,7 @@ type dispatched[V any] struct {
 	position   int64      // in that list; it grows from each task to the next
 	recall     recallFlags
 	condition  Condition // of a leased task
-	nextDepth  uint8     // that a leased task gets when its lease ends; 0: it keeps its depth
+	nextClaim  claim     // that a leased task gets when its lease ends; 0: it keeps its claim
 }
 
 // recallFlags say what is known of recalls of a task's lease. A task with any of them is not recalled
@@ -113,6 +115,7 @@ func newDispatcher[V any]() *dispatcher[V] {
 		noKey:      &key[V]{isNoKey: true},
 		noKeyLanes: map[noKeyLane[V]]*lane[V]{},
 		workers:    map[machine.Session]*worker[V]{},
+		lenders:    map[machine.Session]*worker[V]{},
 		groups:     map[string]*group[V]{},
 	}
 }
@@ -349,8 +352,11 @@ func (d *dispatcher[V]) workerFor(l *lane[V]) *worker[V] {
 		}
 		return nil
 	}
+	return d.bestByCredit(l)
+}
 
-	var best *worker[V]
+// bestByCredit returns the worker with the most credit for the first task of a lane, whichever its key prefers.
+func (d *dispatcher[V]) bestByCredit(l *lane[V]) (best *worker[V]) {
 	for _, g := range l.class.groups {
 		if len(g.byCredit) == 0 {
 			continue
@@ -422,9 +428,9 @@ func (d *dispatcher[V]) release(t *Task[V]) {
 
 	k.running--
 	d.updateBlocked(k)
-	if t.nextDepth != 0 {
-		d.setDepth(t, t.nextDepth)
-		t.nextDepth = 0
+	if t.nextClaim != 0 {
+		d.setClaim(t, t.nextClaim)
+		t.nextClaim = 0
 	}
 }
 

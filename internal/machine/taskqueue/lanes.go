@@ -48,7 +48,7 @@ type key[V any] struct {
 	lent    depthCounts // those of them that wait
 	bucket  bucket
 	due     int64           // when the bucket has enough for a task, or is full if the key has none; 0: nothing waits for that
-	blocked bool            // by a limit, for tasks of the depth 0
+	blocked bool            // by a limit, for tasks that borrow nothing
 	worker  machine.Session // with Limits.Sticky, the worker that had the last task; 0: none
 
 	idle       bool // it is in dispatcher.idleKeys
@@ -435,13 +435,17 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 	if wait > 0 && k.inUse > 0 {
 		d.setKeyTimer(k, d.now+wait)
 	}
-	blocksDepth := func(depth uint8) bool {
-		return wait > 0 || d.limits.KeyRunning > 0 && k.running-k.lent.lentTo(depth) >= d.limits.KeyRunning
+	blocks := func(c claim) bool {
+		running := k.running
+		if c.sharesKey() {
+			running -= k.lent.lentTo(c.depth())
+		}
+		return wait > 0 || d.limits.KeyRunning > 0 && running >= d.limits.KeyRunning
 	}
 
-	k.blocked = blocksDepth(0)
+	k.blocked = blocks(0)
 	for _, f := range k.flows {
-		blocked := blocksDepth(f.rank.depth())
+		blocked := blocks(f.rank.claim())
 		if blocked == f.blocked {
 			continue
 		}

@@ -10,9 +10,11 @@ import (
 // for it. All other tasks have the depth 0, also those that a task submits and does not wait for.
 //
 //   - Within a priority, deeper tasks go first.
-//   - A task that waits lends its slot, and its share of Limits.Running and KeyRunning, to deeper tasks.
+//   - A task that waits lends its slot, and its share of Limits.Running, to deeper tasks. Its share of
+//     Limits.KeyRunning is only for those that a task of their own key waits for: it keeps all others out.
 //   - A task that waits for tasks of this machine lends its slot to any other task too, but only while no task
 //     deeper than that one is ready. So new parents start only when the children of the others have workers.
+//   - A wait for tasks elsewhere lends more as it lasts, in case those tasks wait for shallow ones here.
 //   - Each depth adds Limits.Capacity to the room for what tasks submit.
 //
 // Giving each submitted task its submitter's depth plus one would need no Deepen. But then a task that submits
@@ -32,10 +34,12 @@ const (
 	Busy           Condition = iota
 	WaitsHere                // for tasks of this machine
 	WaitsElsewhere           // for tasks that this machine does not see
+	WaitsLong                // likewise, and for long: it lends as with WaitsHere, but only to nested tasks
 	Hung                     // it has not returned long after its Timeout
 )
 
-func (c Condition) waits() bool { return c == WaitsHere || c == WaitsElsewhere }
+// Waits reports whether the attempt waits for tasks.
+func (c Condition) Waits() bool { return c != Busy && c != Hung }
 
 // LeaseCondition is the condition of the attempt under a lease.
 type LeaseCondition struct {
@@ -51,36 +55,40 @@ func (m *Machine[V]) SetCondition(worker machine.Session, c LeaseCondition) {
 	}
 }
 
-// Deepen gives the tasks at least the depth, because a task waits for them. A leased task gets it when its
-// lease ends: its worker goes by the depth that the task had at the start.
-func (m *Machine[V]) Deepen(out *Out[V], depth uint8, tasks ...*Task[V]) {
+// Deepen gives the tasks at least the depth, because a task with a key waits for them; the key is empty if that
+// task is of another machine. A leased task gets the depth when its lease ends: its worker goes by the one at the start.
+func (m *Machine[V]) Deepen(out *Out[V], depth uint8, key string, tasks ...*Task[V]) {
 	for _, t := range tasks {
-		m.deepen(t, depth)
+		m.deepen(t, claimOf(depth, key != "" && key == t.Key()))
 	}
 	m.leaseReady(out)
 }
 
-func (m *Machine[V]) deepen(t *Task[V], depth uint8) {
-	if t.State == Ended || t.Number == 0 || depth <= t.Depth() {
+func (m *Machine[V]) deepen(t *Task[V], c claim) {
+	if t.State == Ended || t.lane == nil { // a task that waits for room has a lane
+		return
+	}
+	has := t.lane.flow.rank.claim()
+	if c = c.with(has); c == has {
 		return
 	}
 
 	m.frozen.keep(t)
 	switch d := m.dispatch; t.State {
 	case Leased:
-		t.nextDepth = max(t.nextDepth, depth)
+		t.nextClaim = t.nextClaim.with(c)
 	case Ready:
 		d.dequeue(t)
-		d.setDepth(t, depth)
+		d.setClaim(t, c)
 		d.enqueue(t, false)
 	default:
-		d.setDepth(t, depth)
+		d.setClaim(t, c)
 	}
 }
 
-// setDepth sets the depth of a task that is in no list.
-func (d *dispatcher[V]) setDepth(t *Task[V], depth uint8) {
-	d.changeLane(t, t.lane.class.classID, rankOf(t.Priority(), depth))
+// setClaim sets the claim of a task that is in no list.
+func (d *dispatcher[V]) setClaim(t *Task[V], c claim) {
+	d.changeLane(t, t.lane.class.classID, rankOf(t.Priority(), c))
 }
 
 // setCondition sets the condition of a leased task, and updates what the task lends.
@@ -100,25 +108,42 @@ func (d *dispatcher[V]) setCondition(t *Task[V], c Condition) {
 func (d *dispatcher[V]) countCondition(t *Task[V], n int) {
 	if t.condition == Hung {
 		d.hung += n
+		t.worker.hung += n
 	}
-	if !t.condition.waits() {
+	if !t.condition.Waits() {
 		return
 	}
 
 	depth := t.Depth()
 	d.lent.add(depth, n)
 	t.lane.flow.key.lent.add(depth, n)
-	t.worker.lent.add(depth, n)
-	if t.condition == WaitsHere {
-		t.worker.lentToAny.add(depth, n)
+
+	w := t.worker
+	w.lent.add(depth, n)
+	switch t.condition {
+	case WaitsHere:
+		w.lentToAny.add(depth, n)
+	case WaitsLong:
+		w.lentToNested.add(depth, n)
+	}
+
+	if len(w.lent) > 0 {
+		d.lenders[w.session] = w
+	} else {
+		delete(d.lenders, w.session)
 	}
 }
 
 // lentSlots returns how many slots of a worker's waiting tasks a task of a depth may use.
 func (d *dispatcher[V]) lentSlots(w *worker[V], depth uint8) int {
 	n := w.lent.lentTo(depth)
-	if depth >= d.readyNested.deepest() {
-		n += w.lentToAny.total() - w.lentToAny.lentTo(depth)
+	if depth < d.readyNested.deepest() {
+		return n
+	}
+
+	n += w.lentToAny.total() - w.lentToAny.lentTo(depth)
+	if depth > 0 {
+		n += w.lentToNested.total() - w.lentToNested.lentTo(depth)
 	}
 	return n
 }
@@ -154,11 +179,33 @@ func (c depthCounts) lentTo(depth uint8) int {
 	return c[:min(len(c), int(depth))].total()
 }
 
-// rank orders tasks: by their priority, and within that by their depth. Higher ranks go first.
+// claim is what a task may borrow from those that wait: its depth, and in the lowest bit whether a task of its
+// own key waits for it.
+type claim uint16
+
+const maxClaim = MaxDepth<<1 | 1
+
+func claimOf(depth uint8, sharesKey bool) claim {
+	if sharesKey {
+		return claim(depth)<<1 | 1
+	}
+	return claim(depth) << 1
+}
+
+func (c claim) depth() uint8 { return uint8(c >> 1) }
+
+func (c claim) sharesKey() bool { return c&1 != 0 }
+
+// with returns the claim that includes both.
+func (c claim) with(o claim) claim { return max(c, o) | (c|o)&1 }
+
+// rank orders tasks: by their priority, and within that by their claim. Higher ranks go first.
 type rank int32
 
-func rankOf(priority int8, depth uint8) rank { return rank(priority)<<8 | rank(depth) }
+func rankOf(priority int8, c claim) rank { return rank(priority)<<16 | rank(c) }
 
-func (r rank) priority() int8 { return int8(r >> 8) }
+func (r rank) priority() int8 { return int8(r >> 16) }
 
-func (r rank) depth() uint8 { return uint8(r) }
+func (r rank) claim() claim { return claim(r) }
+
+func (r rank) depth() uint8 { return r.claim().depth() }

@@ -88,7 +88,7 @@ func (f *forest) advance(a *forestAttempt) bool {
 func (f *forest) awaitChildren(a *forestAttempt) {
 	for _, id := range a.children {
 		if t := f.m.Find(id); t != nil {
-			f.m.Deepen(&f.out, Deeper(a.depth), t)
+			f.m.Deepen(&f.out, Deeper(a.depth), a.key, t)
 		}
 	}
 }

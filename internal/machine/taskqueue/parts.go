@@ -18,7 +18,10 @@ type Part struct {
 
 // SetParts is SetOffer for a worker that has parts. A part that is not among them any more gets no further tasks.
 func (m *Machine[V]) SetParts(out *Out[V], worker machine.Session, parts []Part) {
-	m.changeWorker(out, worker, func() { m.dispatch.setParts(worker, parts) })
+	m.clearQuiet(worker)
+	m.dispatch.setParts(worker, parts)
+	m.releaseSchedules()
+	m.leaseReady(out)
 }
 
 // noKind is the kind that a worker offers if it is to match no task: none would mean any.

@@ -1,7 +1,10 @@
 package taskqueue
 
+import "github.com/distgear/distgear/internal/machine"
+
 // The heaps of workers by credit serve tasks that all have the same claim to a slot. While tasks are nested or
-// suspect, a claim depends on the task, and the dispatcher searches all workers for each lane instead.
+// suspect, a claim depends on the task, and the dispatcher also searches the workers that lend. While there are
+// suspects, or workers that stop, it may search all workers.
 
 // mustSearch reports whether pick has to use pickBySearch.
 func (d *dispatcher[V]) mustSearch() bool {
@@ -28,10 +31,11 @@ func (d *dispatcher[V]) pickBySearch() (best *lane[V], by *worker[V]) {
 	for _, c := range d.activeClasses {
 		consider(&c.queue)
 	}
-	if d.limits.Sticky {
-		for _, w := range d.workers {
-			consider(&w.queue)
-		}
+	for _, w := range d.preferred {
+		consider(&w.queue)
+	}
+	for _, w := range d.lenders {
+		consider(&w.queue)
 	}
 	return best, by
 }
@@ -59,19 +63,30 @@ func (d *dispatcher[V]) searchWorker(l *lane[V]) *worker[V] {
 		return w
 	}
 
-	best, served := d.bestFit(l, func(o *Offer) int { return o.Slots })
+	slots := func(o *Offer) int { return o.Slots }
+	if d.suspects == 0 && d.nestedSlots == 0 {
+		best := d.bestByCredit(l)
+		if best == nil || best.freeSlots() <= 0 {
+			if lender, _ := d.bestFit(d.lenders, l, slots); lender != nil && d.fitOf(lender, l, lender.offer.Slots) == fitsLentSlot {
+				return lender
+			}
+		}
+		return best
+	}
+
+	best, served := d.bestFit(d.workers, l, slots)
 	if !served && depth > 0 {
 		// Any other worker is better than one that stops, which may have to cancel the task.
-		best, _ = d.bestFit(l, func(o *Offer) int { return o.NestedSlots })
+		best, _ = d.bestFit(d.workers, l, func(o *Offer) int { return o.NestedSlots })
 	}
 	return best
 }
 
 // bestFit returns the worker that fits a lane best, if slots are those of its offer; nil: none fits. served
 // reports whether a worker has such slots for the lane at all, free or not.
-func (d *dispatcher[V]) bestFit(l *lane[V], slots func(*Offer) int) (best *worker[V], served bool) {
+func (d *dispatcher[V]) bestFit(among map[machine.Session]*worker[V], l *lane[V], slots func(*Offer) int) (best *worker[V], served bool) {
 	bestFit := noFit
-	for _, w := range d.workers {
+	for _, w := range among {
 		n := slots(&w.offer)
 		if n <= 0 || w.quiet || !w.canRun(l.class) {
 			continue
@@ -93,8 +108,8 @@ func (d *dispatcher[V]) fitOf(w *worker[V], l *lane[V], slots int) fit {
 		return noFit
 	case w.leased < slots:
 		return fitsFreeSlot
-	case l.class.Suspect, w.leased < slots+d.lentSlots(w, l.flow.rank.depth()):
-		return fitsLentSlot // all tasks beside a suspect wait
+	case l.class.Suspect && w.hung < slots, w.leased < slots+d.lentSlots(w, l.flow.rank.depth()):
+		return fitsLentSlot // the tasks beside a suspect wait or hang
 	case w.creditIndex >= 0 && w.hasCreditFor(l):
 		return fitsPrefetched
 	}

@@ -9,19 +9,8 @@ import (
 // SetOffer sets what a worker can do from now on. A session becomes a worker with its first offer.
 // A quiet worker is not quiet any more.
 func (m *Machine[V]) SetOffer(out *Out[V], worker machine.Session, o Offer) {
-	m.changeWorker(out, worker, func() { m.dispatch.setOffer(worker, o) })
-}
-
-// changeWorker calls setOffers, which changes what a session offers, and does what follows from that.
-func (m *Machine[V]) changeWorker(out *Out[V], worker machine.Session, setOffers func()) {
-	isNew := len(m.wishes) > 0 && !m.IsWorker(worker)
 	m.clearQuiet(worker)
-	setOffers()
-
-	if isNew {
-		m.reviseLimits()
-		m.admitWaiting(out)
-	}
+	m.dispatch.setOffer(worker, o)
 	m.releaseSchedules()
 	m.leaseReady(out)
 }
@@ -46,7 +35,8 @@ func (m *Machine[V]) MarkQuiet(out *Out[V], worker machine.Session, node string)
 	m.dispatch.setQuiet(worker, true)
 
 	var taken []uint64
-	tasks, lone := m.dispatch.leasesOf(worker)
+	tasks := m.dispatch.leasesOf(worker)
+	lone := loneTask(tasks)
 	for _, t := range tasks {
 		if t.Idempotent() {
 			m.stopWorker(out, t)
@@ -99,9 +89,7 @@ func (m *Machine[V]) RemoveWorker(out *Out[V], worker machine.Session, node stri
 func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) {
 	m.dropSubmissionsOf(out, s)
 	m.unwatchBatchesOf(s)
-	if m.dropWish(s) {
-		m.reviseLimits()
-	}
+	m.endWish(s)
 
 	// A worker that has taken back its offer was stopping in order, so no task has killed it.
 	m.removeWorker(out, s, !m.keepsAll || !m.dispatch.isStopping(s), node)
@@ -110,7 +98,8 @@ func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) 
 // removeWorker removes a worker, if the session is one. died says that one of its tasks may have
 // ended it.
 func (m *Machine[V]) removeWorker(out *Out[V], s machine.Session, died bool, node string) {
-	tasks, lone := m.dispatch.leasesOf(s)
+	tasks := m.dispatch.leasesOf(s)
+	lone := loneTask(tasks)
 	for _, t := range tasks {
 		m.loseLease(out, t, loss{node: node, died: died, alone: t == lone})
 	}
@@ -123,7 +112,7 @@ func (m *Machine[V]) removeWorker(out *Out[V], s machine.Session, died bool, nod
 type loss struct {
 	node  string // of the worker
 	died  bool   // one of the worker's tasks may have ended it
-	alone bool   // no other task was busy there
+	alone bool   // see loneTask
 }
 
 // loseLease ends the lease of a task whose worker is lost or quiet. An idempotent task becomes
@@ -146,7 +135,7 @@ func (m *Machine[V]) loseLease(out *Out[V], t *Task[V], how loss) {
 		m.park(out, t, CauseRequested)
 	case !t.Idempotent():
 		m.park(out, t, CauseWorkerLost)
-	case tooMany && (!m.deployRules || how.died && how.alone):
+	case tooMany && (!m.deployRules || how.died && (how.alone || int(t.losses) >= maxLossesFactor*m.limits.maxLosses())):
 		m.park(out, t, CauseTooManyLosses)
 	default:
 		if how.died {

@@ -28,14 +28,14 @@ const (
 	taskRare                  // Task.rare follows
 	taskRan                   // it was leased, or has ended: what that left follows
 	taskGenerated             // Task.Generated
-	taskNested                // its condition and its next depth follow
+	taskNested                // its condition and its next claim follow
 )
 
 // The flags of a machine.
 const (
 	machineLimitsSet = 1 << iota
 	machineKeepsAll
-	machineDeployRules // ranks have a depth, and the head has the additions of deploy_snapshot.go
+	machineDeployRules // ranks have a claim, and the head has the additions of deploy_snapshot.go
 )
 
 // writer appends the parts of a snapshot to b.
@@ -145,7 +145,7 @@ func (w *writer[V]) batches(m *Machine[V]) {
 
 // task writes a task without its number, which tasks that wait for room do not have.
 func (w *writer[V]) task(t *Task[V]) {
-	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextDepth != 0)
+	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0)
 	w.byte(flags, byte(t.State))
 	w.uint(w.lanes[t.lane], uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
@@ -168,7 +168,7 @@ func (w *writer[V]) task(t *Task[V]) {
 		w.rareFields(t.rare)
 	}
 	if flags&taskNested != 0 {
-		w.byte(byte(t.condition), t.nextDepth)
+		w.uint(uint64(t.condition), uint64(t.nextClaim))
 	}
 }
 
@@ -235,7 +235,7 @@ func (w *writer[V]) waitingLine(line *waitingLine[V]) {
 		w.b = machine.AppendWho(w.b, s.who)
 		w.bool(s.opts.Watch)
 		if w.deployRules {
-			w.byte(s.opts.Depth, flagBits(s.opts.Awaited))
+			w.byte(s.opts.Depth, flagBits(s.opts.Awaited), flagBits(s.opts.SharesKey))
 		}
 		w.uint(uint64(s.accepted), uint64(len(s.tasks)))
 		for _, t := range s.tasks {
@@ -418,8 +418,8 @@ func (r *restorer[V]) task() *Task[V] {
 		t.rare = r.rareFields()
 	}
 	if flags&taskNested != 0 {
-		t.condition, t.nextDepth = Condition(r.Byte()), r.Byte()
-		r.require(t.State == Leased && t.condition <= Hung)
+		t.condition, t.nextClaim = Condition(r.Uint(uint64(Hung))), claim(r.Uint(maxClaim))
+		r.require(t.State == Leased)
 	}
 	return t
 }
@@ -536,7 +536,7 @@ func (r *restorer[V]) waitingLine() {
 	for range r.Count(5) {
 		s := &submission[V]{who: machine.ReadWho(&r.Reader), opts: SubmitOptions{Wait: true, Watch: r.Bool()}}
 		if r.m.deployRules {
-			s.opts.Depth, s.opts.Awaited = r.Byte(), r.Bool()
+			s.opts.Depth, s.opts.Awaited, s.opts.SharesKey = r.Byte(), r.Bool(), r.Bool()
 		}
 		s.accepted = int(r.Uint(math.MaxInt32))
 		for range r.Count(7) {

@@ -23,13 +23,15 @@ type SubmitOptions struct {
 	Depth uint8
 	// Awaited says that the submitter waits for the tasks, so they get Depth at once.
 	Awaited bool
+	// SharesKey says that the submitter is a task of this machine with the key of the tasks.
+	SharesKey bool
 }
 
-// depthOf returns the depth that a task gets when it is submitted. waits says that the submitter has to wait for
+// claimOf returns the claim that a task gets when it is submitted. waits says that the submitter has to wait for
 // room, which its own tasks make. A task with a key does not overtake others of its key for that.
-func (o *SubmitOptions) depthOf(s *Spec, waits bool) uint8 {
+func (o *SubmitOptions) claimOf(s *Spec, waits bool) claim {
 	if o.Awaited || waits && s.Key == "" {
-		return o.Depth
+		return claimOf(o.Depth, o.SharesKey && s.Key != "")
 	}
 	return 0
 }
@@ -52,7 +54,7 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 			if !m.hasRoomFor(it.Spec.ID, it.Spec.Batch, opts.Depth) {
 				break
 			}
-			m.prepare(it, opts.depthOf(&it.Spec, false))
+			m.prepare(it, opts.claimOf(&it.Spec, false))
 			m.accept(out, it.Task, who, opts)
 		}
 		n++
@@ -102,17 +104,17 @@ func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions,
 		m.Watch(out, who.Session, t)
 	}
 	if opts.Awaited {
-		m.deepen(t, opts.Depth)
+		m.deepen(t, claimOf(opts.Depth, opts.SharesKey && t.Key() != ""))
 	}
 	return true
 }
 
 // prepare sets the fields of an item's task. The task has no number yet.
-func (m *Machine[V]) prepare(it *Item[V], depth uint8) {
+func (m *Machine[V]) prepare(it *Item[V], c claim) {
 	t, s := it.Task, &it.Spec
 	t.ID, t.Val, t.Generated = s.ID, it.Val, it.Generated
 	t.Timeout, t.Size, t.Retries = s.Timeout, s.Size, s.Retries
-	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, rankOf(s.Priority, depth))
+	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, rankOf(s.Priority, c))
 
 	if s.Batch != "" || s.Deadline != 0 || s.Retain != 0 {
 		t.rare = &rareFields[V]{batchName: s.Batch, deadline: s.Deadline, retain: s.Retain}
@@ -222,7 +224,7 @@ func (m *Machine[V]) waitForRoom(out *Out[V], who machine.Who, opts SubmitOption
 			s.accepted++
 			continue
 		}
-		m.prepare(&items[i], opts.depthOf(&items[i].Spec, true))
+		m.prepare(&items[i], opts.claimOf(&items[i].Spec, true))
 		s.tasks = append(s.tasks, items[i].Task)
 	}
 	m.waiting.push(s)

@@ -130,8 +130,8 @@ func (p *player) applyToWorker(verb string, args arguments) error {
 			parts = append(parts, part)
 		}
 		m.SetParts(out, args.session(), parts)
-	case "busy", "waits", "waitselsewhere", "hangs":
-		c := map[string]Condition{"waits": WaitsHere, "waitselsewhere": WaitsElsewhere, "hangs": Hung}[verb]
+	case "busy", "waits", "waitselsewhere", "waitslong", "hangs":
+		c := map[string]Condition{"waits": WaitsHere, "waitselsewhere": WaitsElsewhere, "waitslong": WaitsLong, "hangs": Hung}[verb]
 		for _, l := range p.leasesOf(args.words[1:]) {
 			m.SetCondition(args.session(), LeaseCondition{l, c})
 		}
@@ -171,7 +171,7 @@ func (p *player) applyToTask(verb string, args arguments) error {
 		for _, id := range args.words {
 			tasks = append(tasks, m.Find(id))
 		}
-		m.Deepen(out, uint8(args.number("depth")), tasks...)
+		m.Deepen(out, uint8(args.number("depth")), args.values["key"], tasks...)
 	case "cancel":
 		p.printError(m.Cancel(out, m.Find(args.words[0])))
 	case "retry":

@@ -33,8 +33,10 @@ type worker[V any] struct {
 	queue     queue[V]    // lanes whose key prefers the worker
 	lastLease uint64      // the number of its last lease
 
-	lent      depthCounts // tasks that wait
-	lentToAny depthCounts // those of them with the condition WaitsHere
+	lent         depthCounts // tasks that wait
+	lentToAny    depthCounts // those of them with the condition WaitsHere
+	lentToNested depthCounts // and with WaitsLong
+	hung         int         // tasks
 
 	main     *worker[V]   // the worker that has the session's own ID; it may be this one
 	part     uint32       // Part.Number; 0: this is the main worker
@@ -302,6 +304,7 @@ func (d *dispatcher[V]) applyOffer(w *worker[V], o Offer) {
 
 	otherTasks := w.group == nil || !slices.Equal(w.offer.Kinds, o.Kinds) || !maps.Equal(w.offer.Labels, o.Labels)
 	d.slots += o.Slots - w.offer.Slots
+	d.nestedSlots += o.NestedSlots - w.offer.NestedSlots
 	w.offer, w.quiet = o, false
 
 	if otherTasks {
@@ -362,24 +365,14 @@ func (d *dispatcher[V]) setQuiet(s machine.Session, quiet bool) {
 	}
 }
 
-// leasesOf returns the tasks that a session has, the latest of each of its workers first. lone is the only one
-// that does not wait; nil: there is none, or there are several.
-func (d *dispatcher[V]) leasesOf(s machine.Session) (tasks []*Task[V], lone *Task[V]) {
-	busy := 0
+// leasesOf returns the tasks that a session has, the latest of each of its workers first.
+func (d *dispatcher[V]) leasesOf(s machine.Session) (tasks []*Task[V]) {
 	for _, w := range d.workersOf(s) {
 		for t := w.tasks.last; t != nil; t = t.prev {
 			tasks = append(tasks, t)
-			if !t.condition.waits() {
-				lone = t
-				busy++
-			}
 		}
 	}
-
-	if busy != 1 {
-		lone = nil
-	}
-	return tasks, lone
+	return tasks
 }
 
 // removeWorker removes a worker that has no task any more, if the session is a worker.
@@ -392,6 +385,7 @@ func (d *dispatcher[V]) removeWorker(s machine.Session) {
 func (d *dispatcher[V]) dropWorker(w *worker[V]) {
 	delete(d.workers, w.session)
 	d.slots -= w.offer.Slots
+	d.nestedSlots -= w.offer.NestedSlots
 	w.offer.Slots = 0
 	d.requeueLanesOf(w)
 	d.updateWorker(w)
