@@ -24,7 +24,7 @@ import (
 type Context struct {
 	CommandKey string         // the command's idempotency key; see Key
 	Scope      *observe.Scope // for logs and traces; set before the handler is called
-	deadline   int64          // in ns since 1970; zero means none
+	deadline   atomic.Int64   // in ns since 1970; zero means none
 	waiters    atomic.Pointer[waiters]
 	hook       atomic.Pointer[Hook]
 	err        atomic.Uint32 // index into errs
@@ -52,7 +52,7 @@ type Hook interface{ Cancelled() }
 // true, ClearHook must follow. It returns false if the context has a hook or a deadline, or is
 // already cancelled; the caller must then use Done.
 func (c *Context) SetHook(h *Hook) bool {
-	if c.deadline != 0 || !c.hook.CompareAndSwap(nil, h) {
+	if c.deadline.Load() != 0 || !c.hook.CompareAndSwap(nil, h) {
 		return false
 	}
 	if c.err.Load() != 0 {
@@ -69,17 +69,19 @@ func (c *Context) ClearHook(h *Hook) bool { return c.hook.CompareAndSwap(h, nil)
 // SetDeadline sets the deadline. Call it before the context is shared. A time after the year 2262,
 // which UnixNano cannot represent, means no deadline.
 func (c *Context) SetDeadline(t time.Time) {
-	if c.deadline = t.UnixNano(); t.Unix() >= math.MaxInt64/int64(time.Second) {
-		c.deadline = 0
+	deadline := t.UnixNano()
+	if t.Unix() >= math.MaxInt64/int64(time.Second) {
+		deadline = 0
 	}
+	c.deadline.Store(deadline) // the caller of Pool.Running may read it already
 }
 
 // Deadline implements context.Context.
 func (c *Context) Deadline() (time.Time, bool) {
-	if c.deadline == 0 {
+	if c.deadline.Load() == 0 {
 		return time.Time{}, false
 	}
-	return time.Unix(0, c.deadline), true
+	return time.Unix(0, c.deadline.Load()), true
 }
 
 // Value implements context.Context.
@@ -105,10 +107,10 @@ func (c *Context) ensureWaiters() *waiters {
 		c.wakeWaiters(w)
 		return w
 	}
-	if c.deadline != 0 {
+	if c.deadline.Load() != 0 {
 		w.mu.Lock()
 		if !w.closed {
-			w.timer = time.AfterFunc(time.Until(time.Unix(0, c.deadline)), func() { c.Cancel(context.DeadlineExceeded) })
+			w.timer = time.AfterFunc(time.Until(time.Unix(0, c.deadline.Load())), func() { c.Cancel(context.DeadlineExceeded) })
 		}
 		w.mu.Unlock()
 	}
@@ -120,7 +122,7 @@ func (c *Context) Done() <-chan struct{} { return c.ensureWaiters().done }
 
 // Err implements context.Context.
 func (c *Context) Err() error {
-	if c.err.Load() == 0 && c.deadline != 0 && time.Now().UnixNano() >= c.deadline {
+	if c.err.Load() == 0 && c.deadline.Load() != 0 && time.Now().UnixNano() >= c.deadline.Load() {
 		c.Cancel(context.DeadlineExceeded)
 	}
 	return c.Cancelled()

@@ -8,6 +8,7 @@
 //
 //	runner.go   Pool, the goroutines and their queue
 //	context.go  Context, a context that allocates only when it is waited for
+//	running.go  the commands that a Pool runs now
 //	gauge.go    Gauge, a count of work in flight
 package runner
 
@@ -36,6 +37,8 @@ type Pool struct {
 	idle   []*worker // last in, first out: warm stacks first
 	waking bool      // a goroutine was woken or started, and has not yet taken mu
 	closed bool
+
+	threads *thread // a list of all goroutines
 }
 
 // A worker is an idle goroutine. wake has capacity 1, so that waking it never blocks.
@@ -139,6 +142,8 @@ func (p *Pool) work(owned bool) {
 	var w *worker // allocated late: most goroutines whose handler blocks never become idle
 	p.mu.Lock()
 	p.waking = false
+	self := p.addThreadLocked()
+	defer p.removeThread(self) // a task may end this goroutine
 
 	for {
 		if p.count == 0 {
@@ -162,9 +167,13 @@ func (p *Pool) work(owned bool) {
 		if p.count > 0 {
 			p.wakeLocked(owned)
 		}
+		if c, ok := t.(Command); ok {
+			self.running = c.CommandContext()
+		}
 		p.mu.Unlock()
 
 		t.Run()
 		p.mu.Lock()
+		self.running = nil
 	}
 }

@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
@@ -195,6 +197,19 @@ func (g *Registry) CancelAll() {
 	for _, r := range g.localRuns() {
 		r.Abandon()
 	}
+}
+
+// Handlers returns the contexts of the handlers that run, and for each whether it waits for a plan.
+func (g *Registry) Handlers() map[*runner.Context]bool {
+	inPlan := map[*runner.Context]bool{}
+	for _, r := range g.localRuns() {
+		r.mu.Lock()
+		if r.ctx != nil {
+			inPlan[r.ctx] = slices.ContainsFunc(r.plans, func(x runPlan) bool { return x.drive != nil && !x.drive.returned })
+		}
+		r.mu.Unlock()
+	}
+	return inPlan
 }
 
 func (g *Registry) localRuns() []*Run {

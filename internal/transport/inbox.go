@@ -89,6 +89,9 @@ func (in *Inbound) Run() {
 	in.box.endpoint.cfg.Serve(in)
 }
 
+// CommandContext implements runner.Command.
+func (in *Inbound) CommandContext() *runner.Context { return in.Context }
+
 // Reply reports the outcome; it must be called once. A payload of more than MaxCopiedResult bytes
 // belongs to the endpoint from then on.
 func (in *Inbound) Reply(r wire.Report) {

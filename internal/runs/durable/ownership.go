@@ -232,6 +232,9 @@ func (r *ownedRun) Run() {
 	}
 }
 
+// CommandContext implements runner.Command.
+func (r *ownedRun) CommandContext() *runner.Context { return &r.Context }
+
 // status reports whether this node has yet to release the run, and whether the handler has begun.
 func (r *ownedRun) status() (open, begun bool) {
 	r.mu.Lock()
