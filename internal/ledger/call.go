@@ -105,6 +105,7 @@ const (
 	once        callMode = iota // its outcome is unknown
 	repeatable                  // it is sent again in the next session; a context ends only the wait
 	cancellable                 // it is abandoned when its context ends
+	returning                   // like once, but it gives something back: see alwaysAccepted
 )
 
 func doMode(retry bool) callMode {
@@ -165,6 +166,10 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 	op.Handle = o.handle
 	w := o.c.newCall()
 	w.o, w.verb, w.into, w.of = o, op.Verb, into, of
+	w.mode, w.movesItems, w.transferTo = mode, movesItems(&op, mode), 0
+	if op.Verb == proto.VerbQueueTransfer {
+		w.transferTo = op.A
+	}
 	req, err := o.c.startFor(o, of, w, []proto.Op{op})
 	if err != nil {
 		o.c.recycleCall(w)
@@ -183,11 +188,11 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 		}
 		<-w.done
 	case <-ctx.Done():
-		if mode != cancellable {
+		if mode != cancellable && (op.ReadOnly() || op.Verb == proto.VerbOpen || !o.c.leaving.Load()) {
 			return Answer{}, context.Cause(ctx) // w may still get outputs, so it is not recycled
 		}
-		cancelled = true
-		if !o.abandon(w, req, op) {
+		cancelled = mode == cancellable
+		if !o.abandon(w, req) {
 			return Answer{}, NoAnswer(ctx)
 		}
 	}
@@ -195,6 +200,8 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 	a, lost := w.answer, w.lost
 	o.c.recycleCall(w)
 	switch {
+	case lost && mode == cancellable && o.c.alone != nil: // only Close ends that session
+		return a, ErrClosed
 	case lost && cancelled:
 		return a, errors.Join(context.Cause(ctx), ErrLost)
 	case lost:
@@ -206,6 +213,8 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 		return Answer{}, &LevelError{a.Key}
 	case cancelled && a.Code == machine.Refused: // it was abandoned before anything was done
 		return a, context.Cause(ctx)
+	case mode == cancellable && a.Code == machine.Refused && o.c.settling.Load(): // likewise, by Settle
+		return a, ErrClosed
 	case a.Code == machine.Gone:
 		o.markGone()
 		return a, ErrGone
@@ -213,19 +222,17 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 	return a, nil
 }
 
-// abandon asks the ledger to end the operation that w waits for, and waits for
-// its last output. It reports false if the hub does not answer in time.
-func (o *Object) abandon(w *call, req uint64, op proto.Op) (answered bool) {
-	end := proto.Op{Verb: proto.VerbAbandon, Handle: o.handle, A: req}
-	if op.Verb == proto.VerbQueueTransfer {
-		end.B = op.A // the other queue
+// abandon asks the ledger to end the operation of w, if that is a wait, and waits
+// for its last output. It reports false if the hub does not answer in time.
+func (o *Object) abandon(w *call, req uint64) (answered bool) {
+	if end, waits := w.Abandon(req); waits {
+		_, _ = o.c.startFor(o, w.of, nil, []proto.Op{end}) // an error means that the session is lost: w is notified of that
 	}
-	_, _ = o.c.startFor(o, w.of, nil, []proto.Op{end}) // an error means that the session is lost: w is notified of that
 
 	select {
 	case <-w.done:
 	case <-o.c.AnswerTimeout():
-		if w.giveUp() {
+		if w.mode != cancellable || w.giveUp() { // other operations go on collecting, as DoInto says
 			return false
 		}
 		<-w.done
@@ -262,6 +269,9 @@ func (c *Client) AnswerTimeout() <-chan time.Time {
 	if c.alone != nil {
 		return nil
 	}
+	if c.leaving.Load() {
+		return time.After(longest)
+	}
 	return time.After(min(max(latencies*time.Duration(c.latency.Load()), shortest), longest))
 }
 
@@ -272,6 +282,10 @@ type call struct {
 	of   machine.Session
 	into Collector     // nil: the only output becomes answer
 	done chan struct{} // 1: the goroutine that waits may be gone
+
+	mode       callMode
+	movesItems bool
+	transferTo uint64 // the handle of the other queue of a transfer
 
 	mu      sync.Mutex
 	answer  Answer // with into, only the code of the last output

@@ -48,6 +48,10 @@ type Client struct {
 	start   time.Time    // see now
 	alone   *alone       // the ledger of this process; nil: the hub's. With it, only the objects and start are used besides
 
+	leaving  atomic.Bool  // see BeginLeave
+	settling atomic.Bool  // see Settle; set with mu held
+	takers   atomic.Int64 // see BeginTake
+
 	deliverMu sync.Mutex // held while objects and receivers are called
 
 	mu         sync.Mutex
@@ -213,7 +217,10 @@ func (c *Client) ValueStore() *broker.Objects {
 
 // Close ends the session, so that the hub frees what it holds. Receivers that
 // still wait are notified that the session is lost.
-func (c *Client) Close() {
+func (c *Client) Close() { c.close(true) }
+
+// close is Close. It notifies the hub only if expire is set.
+func (c *Client) close(expire bool) {
 	if c.alone != nil {
 		c.alone.close(c)
 		return
@@ -247,5 +254,7 @@ func (c *Client) Close() {
 	for _, r := range receivers {
 		r.Lost()
 	}
-	c.sendExpire(s.id) // last: now nobody here uses what the session held
+	if expire {
+		c.sendExpire(s.id) // last: now nobody here uses what the session held
+	}
 }

@@ -41,7 +41,7 @@ func (c *Client) startFor(o *Object, of machine.Session, r Receiver, ops []proto
 	s := c.session
 	var err error
 	switch {
-	case c.closed:
+	case c.closed, c.settling.Load() && !alwaysAccepted(r):
 		err = ErrClosed
 	case s == nil || !s.isLive() || of != 0 && of != s.id:
 		err = ErrLost
@@ -81,9 +81,11 @@ func (c *Client) startFor(o *Object, of machine.Session, r Receiver, ops []proto
 // alwaysAccepted reports whether operations with this receiver give something
 // back. The ledger would keep it for ever if they were refused.
 func alwaysAccepted(r Receiver) bool {
-	switch r.(type) {
+	switch r := r.(type) {
 	case nil, *requestEnd, *handleClose, itemReturn:
 		return true
+	case *call:
+		return r.mode == returning
 	}
 	return false
 }
