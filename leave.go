@@ -1,8 +1,12 @@
 package distgear
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/membership/members"
@@ -11,8 +15,26 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// Leave stops accepting new work, waits for the work in flight, and leaves the cluster. If ctx ends
-// first, the remaining work is cancelled and abandoned, and the error says how much there was.
+// The times of Leave. docs/operations.md states them.
+const (
+	// stopTimeout is how long Leave waits for a function whose context has ended, and for the hub's last answers.
+	stopTimeout = 5 * time.Second
+
+	// briefTimeout is how long Leave waits for work that it cancels after it has waited for that work in vain,
+	// and for a lease. It also replaces stopTimeout when the context of Leave has ended.
+	briefTimeout = time.Second
+)
+
+// Leave ends the node in order. It stops accepting new work, and waits for the work in flight until
+// ctx ends. It cancels what remains. Then it cancels and awaits the functions that hold a lock, permits,
+// a leadership or a Once, lets the operations on shared objects have their answers, and only then ends
+// its session with the hub. So no lock has two holders, and no item of a queue or a space is lost.
+//
+// Leave may take a few seconds longer than ctx allows. A function that ignores its context cannot
+// delay it for ever: docs/operations.md has the steps and their times. The error says what was
+// abandoned. What such a function holds stays taken until the session has expired, as after a kill.
+// That includes a function that has itself called Leave.
+//
 // Later calls wait for the first one and return nil, or the cause of their ctx if it ends first.
 //
 // In a cluster, other nodes take over this node's durable runs, and Leave does not wait for their
@@ -38,48 +60,29 @@ func (n *Node) Leave(ctx context.Context) error {
 
 	// Owners that leave at the same time withdraw their events, so this is asked before and after.
 	servesRuns := n.mayServeDurableRuns()
+	timeout := n.refuseWork(ctx)
+	workErr := n.drain(ctx)
 
-	// Refuse new work, and withdraw this node's kinds so that others send none.
-	n.draining.Store(true)
-	n.api.NotifyLeaving()
-	s, timeout := n.session.Load(), hubTimeout
-	if s != nil {
-		if !n.conn.Up() {
-			timeout = unreachableHubTimeout
-		}
-		sctx, cancel := context.WithTimeout(ctx, timeout)
-		if s.SetKinds(sctx) != nil { // an unreachable hub will find out by itself
-			timeout = unreachableHubTimeout
-		}
-		cancel()
-	}
-
-	err := n.drain(ctx)
-	stopCtx, cancelStop := context.WithTimeout(context.WithoutCancel(ctx), timeout)
-	n.api.RunStage(stopCtx, nodeapi.StopTasks)
-	cancelStop()
-	if s != nil && (servesRuns || n.mayServeDurableRuns()) {
+	n.api.Ledger.BeginLeave()
+	tasksErr := n.stopTasks(ctx)
+	if n.session.Load() != nil && (servesRuns || n.mayServeDurableRuns()) {
 		n.depositOutcomes(ctx, timeout)
 	}
 	close(n.stop)
 	n.active.Close()
 
-	// End the session, and keep refusing commands until all members know of that.
-	if s != nil {
-		sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
-		if s.Leave(sctx) == nil { // otherwise the hub will declare the node lost
-			n.farewell.Wait(context.WithoutCancel(ctx), n.otherAliveMembers)
-			n.active.Drained(ctx) // an undo may have come meanwhile (S13)
-		}
-		cancel()
+	// The membership ends before commands are cancelled. Their callers then learn that the node is gone,
+	// and try another one, rather than that the command has failed.
+	hubAnswers := n.endMembership(ctx, timeout)
+	if hubAnswers && workErr == nil {
+		_ = n.awaitWork(ctx) // an undo may have come meanwhile (S13)
 	}
+	n.cancelCommands(ctx)
 
-	// Cancel whatever is still running.
-	n.runs.CancelAll()
-	n.runs.Outcomes.CancelRunning()
-	n.api.NotifyLeft()
-	if n.endpoint != nil {
-		n.endpoint.CancelRunning(func(*transport.Inbound) bool { return true })
+	stillHeld, holdersErr := n.stopHolders(ctx)
+	n.settle(ctx, hubAnswers)
+	if stillHeld {
+		n.api.Ledger.LetExpire()
 	}
 	n.disconnect()
 
@@ -89,43 +92,189 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.left.Store(true)
 	close(n.done)
 
-	if err != nil {
-		go n.stopGoroutines() // abandoned handlers may be slow to notice their cancellation
-		return err
-	}
-	n.stopGoroutines()
-	return nil
+	err := errors.Join(workErr, tasksErr, holdersErr)
+	n.stopGoroutines(err == nil)
+	return err
 }
 
-// drain waits until no work is in flight on this node. If ctx ends first, the error says how much
-// is.
+// refuseWork refuses new work, and withdraws this node's kinds so that others send none. It returns the
+// timeout for further requests to the hub.
+func (n *Node) refuseWork(ctx context.Context) time.Duration {
+	n.draining.Store(true)
+	n.api.NotifyLeaving()
+
+	s, timeout := n.session.Load(), hubTimeout
+	if s == nil {
+		return timeout
+	}
+	if !n.conn.Up() {
+		timeout = unreachableHubTimeout
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if s.SetKinds(ctx) != nil { // an unreachable hub will find out by itself
+		return unreachableHubTimeout
+	}
+	return timeout
+}
+
+// drain waits until no work is in flight on this node. If it gives up, the error says how much is.
 func (n *Node) drain(ctx context.Context) error {
-	switch asleep, ok := n.durableRuns.Drain(ctx, n.active.Drained); {
+	var why error
+	asleep, ok := n.durableRuns.Drain(ctx, func(ctx context.Context) bool {
+		why = n.awaitWork(ctx)
+		return why == nil
+	})
+
+	switch why = cmp.Or(why, context.Cause(ctx)); {
 	case ok:
 		return nil
 	case asleep == 0:
-		return fmt.Errorf("left with %d commands unfinished: %w", n.active.Count(), context.Cause(ctx))
+		return fmt.Errorf("left with %d commands unfinished: %w", n.active.Count(), why)
 	default:
-		return fmt.Errorf("left with %d commands and %d sleeping durable runs unfinished: %w", n.active.Count(), asleep, context.Cause(ctx))
+		return fmt.Errorf("left with %d commands and %d sleeping durable runs unfinished: %w", n.active.Count(), asleep, why)
 	}
 }
 
-// stopGoroutines waits until the goroutines of commands and delayed raises have ended.
-func (n *Node) stopGoroutines() {
-	n.pool.Close()
-	n.delayedRaises.Wait()
+// stopTasks cancels the tasks that still run, and waits briefly for them.
+func (n *Node) stopTasks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefTimeout)
+	defer cancel()
+	if unfinished := n.api.RunStage(ctx, nodeapi.StopTasks); unfinished > 0 {
+		return fmt.Errorf("left with %d tasks that did not return when they were cancelled", unfinished)
+	}
+	return nil
+}
+
+// endMembership ends the node's membership, and keeps refusing commands until all members know of that. It
+// reports whether the hub has answered; otherwise the hub will declare the node lost.
+func (n *Node) endMembership(ctx context.Context, timeout time.Duration) bool {
+	s := n.session.Load()
+	if s == nil {
+		return false
+	}
+
+	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	if s.Leave(asking) != nil {
+		return false
+	}
+	n.farewell.Wait(context.WithoutCancel(ctx), n.otherAliveMembers)
+	return true
+}
+
+// cancelCommands cancels the commands and handlers that still run, and waits briefly for them.
+func (n *Node) cancelCommands(ctx context.Context) {
+	n.runs.CancelAll()
+	n.runs.Outcomes.CancelRunning()
+	n.api.NotifyLeft()
+	if n.endpoint != nil {
+		n.endpoint.CancelRunning(func(*transport.Inbound) bool { return true })
+	}
+	for _, running := range n.pool.Running() {
+		running.Cancel(context.Canceled)
+	}
+	n.closeLinks() // which also ends their waits for other nodes
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefTimeout)
+	defer cancel()
+	n.active.Drained(ctx)
+}
+
+// stopHolders cancels and awaits the holders of locks and the like. It reports whether something is still held.
+//
+// A lease that is not released is no error, because many programs lead until they end. But it must not pass
+// on at once either: nothing tells whether its holder is still at work.
+func (n *Node) stopHolders(ctx context.Context) (stillHeld bool, err error) {
+	ctx, cancel := stopContext(ctx)
+	defer cancel()
+
+	if n.api.Ledger.Alone() { // no other node waits for a lease
+		if byFunctions, _ := n.api.StopHolders(ctx, 0); len(byFunctions) > 0 {
+			err = fmt.Errorf("left while functions that did not return held %s", listObjects(byFunctions))
+		}
+		return false, err
+	}
+
+	byFunctions, byLeases := n.api.StopHolders(ctx, briefTimeout)
+	if len(byLeases) > 0 {
+		n.cfg.Logger.Warn("left without releasing what the program holds; other nodes get it when this node's session has expired", "held", listObjects(byLeases))
+	}
+	if len(byFunctions) > 0 {
+		err = fmt.Errorf("left while functions that did not return held %s: other nodes get that when this node's session has expired", listObjects(byFunctions))
+	}
+	return len(byFunctions)+len(byLeases) > 0, err
+}
+
+// listObjects returns the first descriptions of objects as one text.
+func listObjects(described []string) string {
+	const most = 5
+	if len(described) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(described[:most], ", "), len(described)-most)
+	}
+	return strings.Join(described, ", ")
+}
+
+// settle ends the waits on shared objects, and waits for the answers to all operations.
+func (n *Node) settle(ctx context.Context, hubAnswers bool) {
+	patience := stopTimeout
+	if !hubAnswers || n.api.Ledger.DiskFull() {
+		patience = unreachableHubTimeout
+	}
+
+	ctx, cancel := stopContext(ctx)
+	defer cancel()
+	if takes := n.api.Ledger.Settle(ctx, patience); takes > 0 { // their callers get the error
+		n.cfg.Logger.Warn("left before the hub had answered all takes; their items may be lost", "takes", takes)
+	}
+}
+
+// stopContext returns a context that ends after stopTimeout, or briefTimeout after ctx if that is earlier.
+func stopContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	detach := context.AfterFunc(ctx, func() {
+		defer cancel()
+		brief, cancelBrief := context.WithTimeout(stopping, briefTimeout)
+		defer cancelBrief()
+		<-brief.Done()
+	})
+	return stopping, func() { detach(); cancel() }
+}
+
+// stopGoroutines ends the goroutines of commands and delayed raises. With wait, it waits for them, but not for
+// long: some may run functions that were abandoned.
+func (n *Node) stopGoroutines(wait bool) {
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		n.pool.Close()
+		n.delayedRaises.Wait()
+	}()
+
+	if wait {
+		select {
+		case <-stopped:
+		case <-time.After(stopTimeout):
+		}
+	}
+}
+
+// closeLinks closes the node's connections to the other members. Its ledger does not need them.
+func (n *Node) closeLinks() {
+	if s := n.session.Load(); s != nil {
+		s.Close()
+	}
+	if n.endpoint != nil {
+		n.endpoint.Close()
+	}
 }
 
 // disconnect closes everything that connect opened.
 func (n *Node) disconnect() {
-	if s := n.session.Load(); s != nil {
-		s.Close()
-	}
+	n.closeLinks()
 	if n.api.Ledger != nil {
 		n.api.Ledger.Close()
-	}
-	if n.endpoint != nil {
-		n.endpoint.Close()
 	}
 	if n.conn != nil {
 		n.conn.Close()

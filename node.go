@@ -81,7 +81,7 @@ type Node struct {
 	//	joining   Join is running. session is nil; Config.Handlers are served already.
 	//	member    session is set, unless the node is alone.
 	//	draining  Leave has begun. Only undos and the steps of this node's runs are admitted.
-	//	stopping  stop is closed. Delayed raises fail, and remaining work is cancelled.
+	//	stopping  stop is closed. Delayed raises fail. Remaining work is cancelled, and then the holders of locks.
 	//	left      left is set and done is closed. Operations return ErrLeft.
 	//
 	// Handlers run on the goroutines of pool. Sending and serving commands does not take mu: it
@@ -180,7 +180,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 
 	if err := n.connect(ctx); err != nil {
 		n.disconnect()
-		n.stopGoroutines()
+		n.stopGoroutines(true)
 		return nil, err
 	}
 	return n, nil

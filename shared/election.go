@@ -74,6 +74,7 @@ func (e *Election) campaign(ctx context.Context, value string, try bool) (*objec
 // Do campaigns, calls f when the caller leads, and then resigns, even if f panics. If
 // the leadership is lost while f runs, the context of f ends with the cause
 // ErrSessionLost or ErrDestroyed, and Do returns an error that wraps the cause.
+// For a node that leaves, see Mutex.Do.
 func (e *Election) Do(ctx context.Context, value string, f func(context.Context, Token) error) error {
 	g, _, err := e.campaign(ctx, value, false)
 	if err != nil {
@@ -172,4 +173,6 @@ func (l Leadership) Resign() error { return l.grant.Release("resign") }
 //
 // The channel is closed before the hub lets another candidate lead, unless this process
 // was stopped at that moment. Only the Token protects against that case.
+//
+// The channel is also closed when the node leaves; see Lease.Lost.
 func (l Leadership) Lost() <-chan struct{} { return l.grant.Lost() }

@@ -37,6 +37,9 @@ func (s Lease) Unlock() error {
 // The channel is closed before the hub gives the lock to another node, unless
 // this process was stopped at that moment. Only the Token protects against that
 // case.
+//
+// The channel is also closed when the node leaves. The caller then has a second to
+// unlock; otherwise the lock stays taken until the node's session has expired.
 func (s Lease) Lost() <-chan struct{} {
 	c := make(chan struct{})
 	if s.lock == nil {

@@ -70,6 +70,11 @@ func (m *Mutex) TryLock(ctx context.Context) (Lease, bool, error) {
 // Do locks m, calls f, and unlocks m, even if f panics. If m is lost while f runs,
 // the context of f ends with the cause ErrSessionLost or ErrDestroyed, and Do
 // returns an error that wraps the cause.
+//
+// When the node leaves, the context of f ends with the cause distgear.ErrLeft. m
+// stays locked, and Leave waits for f, which can still change shared objects with
+// another context, but gets no further lock. If f fails then, the error wraps
+// distgear.ErrLeft.
 func (m *Mutex) Do(ctx context.Context, f func(context.Context, Token) error) error {
 	if err := m.checkKey(ctx); err != nil {
 		return err

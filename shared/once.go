@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -71,7 +72,10 @@ func lockOfOnce(name string) string {
 // Do returns the error of f. Other errors mean that f was not called (ctx ended, or
 // the session was lost while Do waited), or that f returned nil but the hub may not
 // know it, so that another function may run. The context of f ends when the session
-// is lost. If f calls Do of the same Once with its context, it gets ErrHeld.
+// is lost or the node leaves. If f returns nil although ctx has ended or the node is
+// leaving, the action is done: Do then waits up to a second for the hub to record that.
+//
+// If f calls Do of the same Once with its context, it gets ErrHeld.
 func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
 	s := o.state
 	if done, err := s.isDone(ctx); done || err != nil {
@@ -85,11 +89,29 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
 		if err := f(ctx); err != nil {
 			return err
 		}
-
-		// The mark is right in any session, so it is sent again when one is lost.
-		_, err := s.Base.Do(ctx, "mark", proto.Op{Verb: proto.VerbCounterStore, A: 1}, true)
-		return err
+		return s.markDone(ctx)
 	})
+}
+
+// lateMarkTimeout is how long Do waits for the hub to record a success after its context has ended.
+const lateMarkTimeout = time.Second
+
+// markDone records that the action is done. ctx is the context of the function that has succeeded.
+func (s *onceState) markDone(ctx context.Context) error {
+	// The mark is right in any session, so it is sent again when one is lost.
+	mark := proto.Op{Verb: proto.VerbCounterStore, A: 1}
+	_, err := s.Base.Do(ctx, "mark", mark, true)
+	if cause := context.Cause(ctx); err == nil || cause == nil || errors.Is(cause, ErrDestroyed) || errors.Is(cause, ErrSessionLost) {
+		return err
+	}
+
+	// The program is stopping, but it still holds the lock. Without the mark, the next node would repeat the action.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateMarkTimeout)
+	defer cancel()
+	if _, lateErr := s.Base.Do(ctx, "mark", mark, true); lateErr != nil {
+		return err
+	}
+	return nil
 }
 
 // Done reports whether the action is done.

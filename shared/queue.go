@@ -20,7 +20,8 @@ import (
 // An item is given to one taker, once. If the taker dies or loses its session with the item,
 // the item is lost. A node that has died counts as alive until its session has ended, after
 // 9 s by default. Until then, each of its takers that were waiting may still be given an item,
-// which is lost.
+// which is lost. A node that leaves loses no item: each taker gets its item, or
+// distgear.ErrLeft.
 //
 // ErrSessionLost from a method that takes means that the items that it took, if any, are lost.
 // From a method that puts, it means that the item may be in the queue or not. Items that a node

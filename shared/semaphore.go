@@ -72,6 +72,7 @@ func (s *Semaphore) acquire(ctx context.Context, k int, try bool) (*objects.Gran
 // Do acquires k permits, calls f, and releases them, even if f panics. If the
 // permits are lost while f runs, the context of f ends with the cause
 // ErrSessionLost or ErrDestroyed, and Do returns an error that wraps the cause.
+// For a node that leaves, see Mutex.Do.
 func (s *Semaphore) Do(ctx context.Context, k int, f func(context.Context, Token) error) error {
 	g, _, err := s.acquire(ctx, k, false)
 	if err != nil {
@@ -105,6 +106,8 @@ func (p Permits) Release() error { return p.grant.Release("release") }
 //
 // The channel is closed before the hub gives the permits to others, unless this
 // process was stopped at that moment. Only the Token protects against that case.
+//
+// The channel is also closed when the node leaves; see Lease.Lost.
 func (p Permits) Lost() <-chan struct{} { return p.grant.Lost() }
 
 // runHolding calls f and then releases the grant g. The texts of errors call the

@@ -57,6 +57,10 @@
 // is lost, everything that the node held is lost too (see Lease.Lost). Waits end
 // with ErrSessionLost, and so do operations in progress, whose outcome is then
 // unknown. Later operations use a new session.
+//
+// A node that leaves first stops the holders of its locks, and then waits for the
+// answers to its operations; see distgear.Node.Leave. Waits end with
+// distgear.ErrLeft, and have taken nothing.
 package shared
 
 import (

@@ -47,14 +47,17 @@ func (g *WaitGroup) Add(ctx context.Context, delta int) error {
 func (g *WaitGroup) Done(ctx context.Context) error { return g.Add(ctx, -1) }
 
 // Do adds 1, calls f, and then calls Done, even if f panics or ctx has ended. The
-// error wraps those of f and Done.
+// error wraps those of f and Done. A node that leaves cancels f and waits for it; see
+// Mutex.Do.
 func (g *WaitGroup) Do(ctx context.Context, f func(context.Context) error) (err error) {
-	if err := g.Add(ctx, 1); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, g.Done(context.WithoutCancel(ctx))) }()
+	return g.base.RunAsMember(ctx, func(ctx context.Context) (err error) {
+		if err := g.Add(ctx, 1); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, g.Done(context.WithoutCancel(ctx))) }()
 
-	return f(ctx)
+		return f(ctx)
+	})
 }
 
 // Wait waits until the counter is zero.

@@ -37,7 +37,8 @@
 //
 // An entry that was taken is lost if its taker dies, or loses its session before the answer arrives. A
 // node that has died counts as alive until its session has ended, after 9 s by default; until then its
-// waiting takers may still be given entries. Claims and transactions lose nothing.
+// waiting takers may still be given entries. Claims and transactions lose nothing. Neither does a node that
+// leaves: each taker gets its entry, or distgear.ErrLeft.
 //
 // When the context of a method that takes or claims ends, the method asks the hub for the outcome. If
 // it had just succeeded, it returns its result. If the hub does not answer in time, the error wraps

@@ -7,15 +7,13 @@ import (
 )
 
 // A Stage is a step of distgear.Node.Leave in which other packages stop what they still have on the
-// node. Leave runs the stages in this order, after it has waited for the running work, and while the
-// session with the ledger is still open.
+// node. Leave runs it after it has waited for the running work, and while the session with the ledger
+// is still open.
 type Stage int
 
 // The stages.
 const (
-	StopTasks   Stage = iota // cancel the tasks that still run, and give the durable ones back
-	StopHolders              // cancel the functions that hold a lock, an election or a Once
-	SettleTakes              // end the waiting takes, and hand over what is on its way to a taker
+	StopTasks Stage = iota // cancel the tasks that still run, and give the durable ones back
 
 	stageCount
 )

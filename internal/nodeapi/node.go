@@ -11,6 +11,7 @@
 //	execution.go  the functions by which tasks run on a node
 //	registry.go   raw handlers, extra kinds and listeners
 //	leave.go      the stages of Leave
+//	holders.go    how Leave stops the holders of locks
 //	askhub.go     requests to the hub
 package nodeapi
 

@@ -136,14 +136,16 @@ func (n *Node) NotifyLeft() {
 	n.registry.notify(stateLeft, Listener.Left)
 }
 
-// IsLeaving reports whether Leave has begun.
+// IsLeaving reports whether the node has begun to leave, or has left.
 func (n *Node) IsLeaving() bool {
-	n.registry.mu.Lock()
-	defer n.registry.mu.Unlock()
-	return n.registry.state >= stateLeaving
+	g := &n.registry
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state >= stateLeaving
 }
 
-// HasLeft reports whether the node has left.
+// HasLeft reports whether the node has left. Its session with the ledger lasts a little longer, until the
+// holders of locks have stopped.
 func (n *Node) HasLeft() bool { return n.registry.left.Load() }
 
 // notify advances the state, and calls method on each listener without holding mu.

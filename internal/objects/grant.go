@@ -1,11 +1,13 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
 
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -15,6 +17,7 @@ import (
 // leadership. It knows what the goroutines of this node hold, to tell them when that is lost.
 type Granter struct {
 	*Base
+	stopped chan struct{} // closed by StopHolders
 
 	mu   sync.Mutex
 	held map[*Grant]struct{}
@@ -24,7 +27,7 @@ type Granter struct {
 // why the object cannot be used, or nil.
 func GetGranter(h Host, id ID, invalid error) *Granter {
 	return h.Node.Value(id, func() any {
-		x := &Granter{held: map[*Grant]struct{}{}}
+		x := &Granter{held: map[*Grant]struct{}{}, stopped: make(chan struct{})}
 		x.Base = NewBase(h, id, x)
 		if x.Err == nil {
 			x.Err = invalid
@@ -44,12 +47,18 @@ type Grant struct {
 	token   uint64
 	gaveUp  bool     // nobody waits for the grant any more, so it is released when it comes
 	ended   error    // why the grant is not held any more; nil while it is
-	onLost  []func() // called when the grant is lost
+	onLost  []func() // called when the grant is lost or the node leaves
+
+	byFunction bool // it is held by RunAndRelease
 }
 
 // Acquire asks for a grant and waits for it. It returns false if the hub refused it. release is the operation
 // that returns the grant; if its A is 0, it is set to the number of the request.
 func (x *Granter) Acquire(ctx context.Context, op string, o, release proto.Op) (*Grant, bool, error) {
+	if x.Node.HasLeft() {
+		return nil, false, fault.ErrLeft
+	}
+
 	g := &Grant{granter: x, release: release}
 	request, err := x.Send(ctx, op, o, g.handleReply)
 	if err != nil {
@@ -59,17 +68,17 @@ func (x *Granter) Acquire(ctx context.Context, op string, o, release proto.Op) (
 		g.release.A = request.Number
 	}
 
-	reply, ctxEnded := request.Wait(ctx)
+	reply, ctxEnded := x.awaitGrant(ctx, request)
 	if reply.Silent {
 		if g.giveUp() {
-			return nil, false, context.Cause(ctx)
+			return nil, false, x.stopCause(ctx)
 		}
 		reply = request.Next(ctx) // it was granted at this moment
 	}
 
 	switch reply.Code {
 	case machine.OK:
-		if cause := context.Cause(ctx); cause != nil {
+		if cause := x.stopCause(ctx); cause != nil {
 			_ = g.Release(op) // if it was lost, it is free already
 			return nil, false, cause
 		}
@@ -141,14 +150,14 @@ func (g *Grant) Release(op string) error {
 }
 
 // RunAndRelease calls f and then releases the grant, even if f panics. The context of f ends when the grant
-// is lost.
+// is lost or the node leaves.
 func (g *Grant) RunAndRelease(ctx context.Context, op string, f func(context.Context) error) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	g.callOnLost(func() { cancel(g.ended) })
+	g.callOnLost(true, func() { cancel(cmp.Or(g.ended, fault.ErrLeft)) })
 
 	defer func() { err = errors.Join(err, g.Release(op)) }()
-	return f(ctx)
+	return withLeft(ctx, f(ctx))
 }
 
 // Token returns the number of the grant, or 0 for nil.
@@ -168,17 +177,18 @@ func (g *Grant) Lost() <-chan struct{} {
 		return c
 	}
 
-	g.callOnLost(func() { close(c) })
+	g.callOnLost(false, func() { close(c) })
 	return c
 }
 
-// callOnLost calls f when the grant is lost, or at once if it is not held any more. f runs with granter.mu
-// held, and must not block.
-func (g *Grant) callOnLost(f func()) {
+// callOnLost calls f when the grant is lost or the node leaves, or at once if that has happened. f runs with
+// granter.mu held, and must not block. byFunction says that f cancels the function of RunAndRelease.
+func (g *Grant) callOnLost(byFunction bool, f func()) {
 	g.granter.mu.Lock()
 	defer g.granter.mu.Unlock()
 
-	if g.ended != nil {
+	g.byFunction = g.byFunction || byFunction
+	if g.ended != nil || g.granter.Node.HasLeft() {
 		f()
 		return
 	}

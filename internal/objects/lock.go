@@ -35,6 +35,7 @@ type Lock struct {
 
 	onLost    map[lockcache.Token][]func() // called when an acquisition is lost
 	destroyed map[lockcache.Token]bool     // acquisitions that ended because the lock was destroyed, until they are released
+	functions int                          // calls of RunAndRelease in progress
 
 	timed *timedHold // nil until the node counts
 
@@ -95,10 +96,11 @@ func (l *Lock) recycle(w *lockWaiter) {
 
 // Acquire acquires the lock at once, or waits for it.
 func (l *Lock) Acquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, error) {
-	if l.Node.HasLeft() {
+	l.mu.Lock()
+	if l.Node.HasLeft() { // with mu held: see nodeapi.Holdable
+		l.mu.Unlock()
 		return 0, fault.ErrLeft
 	}
-	l.mu.Lock()
 	t, ok := l.state.Acquire(m)
 	if ok && l.Node.Meters.Enabled() {
 		l.countAcquisition(t)
@@ -114,10 +116,11 @@ func (l *Lock) Acquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, 
 
 // TryAcquire acquires the lock if nobody uses it, and reports whether it did.
 func (l *Lock) TryAcquire(ctx context.Context, m lockcache.Mode) (lockcache.Token, bool, error) {
+	l.mu.Lock()
 	if l.Node.HasLeft() {
+		l.mu.Unlock()
 		return 0, false, fault.ErrLeft
 	}
-	l.mu.Lock()
 	t, ok := l.state.Acquire(m)
 	if ok && l.Node.Meters.Enabled() {
 		l.countAcquisition(t)
@@ -208,6 +211,8 @@ func (l *Lock) acquireInSession(ctx context.Context, m lockcache.Mode, try bool)
 
 	case lockcache.Lost:
 		switch {
+		case l.Node.HasLeft():
+			return 0, false, fault.ErrLeft
 		case errors.Is(sendErr, ledger.ErrLost):
 			return 0, false, errTryAgain
 		case sendErr != nil:
@@ -226,6 +231,9 @@ func (l *Lock) enqueue(ctx context.Context, w *lockWaiter, op string, obj *ledge
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	if l.Node.HasLeft() {
+		return nil, fault.ErrLeft
+	}
 	held, _ := ctx.Value(tokenKey{l}).(lockcache.Token)
 	if err := l.state.CheckNested(held, w.Mode); err != nil {
 		return nil, l.tokenError(op, 0, err)
@@ -315,8 +323,12 @@ func (l *Lock) Lost() {
 }
 
 // Release releases what was acquired under a token.
-func (l *Lock) Release(t lockcache.Token) error {
+func (l *Lock) Release(t lockcache.Token) error { return l.release(t, 0) }
+
+// release is Release, which also ends so many functions.
+func (l *Lock) release(t lockcache.Token, functions int) error {
 	l.mu.Lock()
+	l.functions -= functions
 	l.countRelease(t)
 	err := l.state.Unlock(t, &l.out)
 	if len(l.out.Ops) > 0 || len(l.out.Notify) > 0 {
@@ -344,10 +356,13 @@ func (l *Lock) markDestroyed() {
 	}
 }
 
-// lossError returns the error of an acquisition that was lost. The caller holds mu.
+// lossError returns the error of an acquisition that was lost, or that has to end. The caller holds mu.
 func (l *Lock) lossError(t lockcache.Token) error {
-	if l.destroyed[t] {
+	switch {
+	case l.destroyed[t]:
 		return ErrDestroyed
+	case l.state.Holds(t):
+		return fault.ErrLeft
 	}
 	return ErrSessionLost
 }
@@ -368,13 +383,17 @@ func (l *Lock) tokenError(op string, t lockcache.Token, err error) error {
 	return fmt.Errorf("%w: %s of %q", sentinel, op, name)
 }
 
-// CallOnLost calls f when the acquisition is lost, or at once if it is not held any more. f runs with mu
-// held, maybe on the goroutine that handles outputs of the ledger, and must not block.
+// CallOnLost calls f when the acquisition is lost or the node leaves, or at once if that has happened. f runs
+// with mu held, maybe on the goroutine that handles outputs of the ledger, and must not block.
 func (l *Lock) CallOnLost(t lockcache.Token, f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.callOnLost(t, f)
+}
 
-	if !l.state.Holds(t) {
+// callOnLost is CallOnLost for a caller that holds mu.
+func (l *Lock) callOnLost(t lockcache.Token, f func()) {
+	if !l.state.Holds(t) || l.Node.HasLeft() {
 		f()
 		return
 	}
@@ -433,6 +452,9 @@ func (l *Lock) WaitCond(ctx context.Context, t lockcache.Token, cond uint32) (no
 		return t, false, err
 	}
 	l.countRelease(t)
+	if l.Node.HasLeft() {
+		l.state.DismissWaiters(&l.out)
+	}
 	session, sendErr := l.session, l.flush()
 	l.mu.Unlock()
 
@@ -451,6 +473,8 @@ func (l *Lock) WaitCond(ctx context.Context, t lockcache.Token, cond uint32) (no
 		return token, true, context.Cause(ctx)
 	case state == lockcache.Destroyed:
 		return 0, true, l.userError(op, ledger.ErrGone)
+	case l.Node.HasLeft():
+		return 0, true, fault.ErrLeft
 	}
 
 	if sendErr != nil {
@@ -495,12 +519,17 @@ func (l *Lock) modeOf(t lockcache.Token) lockcache.Mode {
 }
 
 // RunAndRelease calls f while the lock is held under t, and then releases the lock, even if f panics. The
-// context of f ends when the lock is lost. Nested calls find in it which locks the goroutine holds.
+// context of f ends when the lock is lost or the node leaves. Nested calls find in it which locks the goroutine
+// holds.
 func (l *Lock) RunAndRelease(ctx context.Context, t lockcache.Token, f func(context.Context) error) (err error) {
 	ctx, cancel := context.WithCancelCause(&lockedContext{ctx, l, t})
 	defer cancel(nil)
-	l.CallOnLost(t, func() { cancel(l.lossError(t)) })
 
-	defer func() { err = errors.Join(err, l.Release(t)) }()
-	return f(ctx)
+	l.mu.Lock()
+	l.functions++
+	l.callOnLost(t, func() { cancel(l.lossError(t)) })
+	l.mu.Unlock()
+
+	defer func() { err = errors.Join(err, l.release(t, 1)) }()
+	return withLeft(ctx, f(ctx))
 }

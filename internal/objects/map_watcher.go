@@ -283,6 +283,6 @@ func (w *watcher[K, V]) Output(o *proto.Output) (done bool) {
 
 // Lost implements ledger.Receiver.
 func (w *watcher[K, V]) Lost() {
-	w.finish(fmt.Errorf("%w while watching map %q: changes may be missing", ErrSessionLost, w.m.Name))
+	w.finish(fmt.Errorf("%w while watching map %q: changes may be missing", w.m.lostError(), w.m.Name))
 	w.setConfirmed()
 }

@@ -35,7 +35,7 @@ func (q *Queue[T]) PutSome(ctx context.Context, items []T) (int, error) {
 		return 0, q.userError("put", err)
 	}
 
-	b := newPutBatch(min(len(items), maxPutItems))
+	b := newPutBatch(obj.Handle(), min(len(items), maxPutItems))
 	sendErr := q.sendPuts(b, obj, session, items)
 	if errors.Is(sendErr, errTryAgain) {
 		return 0, context.Cause(ctx)
@@ -122,6 +122,9 @@ func (q *Queue[T]) putSomeResult(ctx context.Context, codes []machine.Code, send
 		if cause := context.Cause(ctx); cause != nil && code == machine.Refused {
 			return i, cause // the put was cancelled
 		}
+		if code == machine.Refused && q.Node.Ledger.Settling() {
+			return i, q.userError("put", ledger.ErrClosed)
+		}
 		_, err := q.putResult(code, true)
 		return i, err
 	}
@@ -130,6 +133,7 @@ func (q *Queue[T]) putSomeResult(ctx context.Context, codes []machine.Code, send
 
 // A putBatch collects the answers to several puts.
 type putBatch struct {
+	handle    uint64 // of the queue
 	receivers []putReceiver
 	requests  []uint64      // the numbers of the puts that were sent
 	done      chan struct{} // closed when all of them are answered, unless allAnswered has returned true
@@ -139,9 +143,9 @@ type putBatch struct {
 	missing int            // number of answers that are still to come
 }
 
-func newPutBatch(size int) *putBatch {
+func newPutBatch(handle uint64, size int) *putBatch {
 	b := &putBatch{
-		receivers: make([]putReceiver, size), requests: make([]uint64, 0, size),
+		handle: handle, receivers: make([]putReceiver, size), requests: make([]uint64, 0, size),
 		done: make(chan struct{}), codes: make([]machine.Code, size), missing: size,
 	}
 	for i := range b.receivers {

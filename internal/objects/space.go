@@ -157,6 +157,10 @@ func (s *Space) Find(ctx context.Context, what string, q *tuples.Query, wait boo
 	if q.Mode != tuples.Read && q.Mode != tuples.Count {
 		c.op.A = 1
 	}
+	if c.op.A == 1 && !s.Node.Ledger.Alone() {
+		s.Node.Ledger.BeginTake()
+		defer s.Node.Ledger.EndTake()
+	}
 
 	// In a process that is alone, an operation that does not wait is much cheaper.
 	c.code = machine.Refused
@@ -212,8 +216,8 @@ func (s *Space) giveBack(ctx context.Context, c *spaceCall) error {
 	defer cancel()
 
 	for _, op := range c.Return(&proto.Output{Code: c.code, Val: c.val}) {
-		if _, _, err := s.Change(ctx, "return", op); err != nil {
-			return fmt.Errorf("%w: whether it is back in the space: %w", fault.ErrUnknown, err)
+		if err := s.object().GiveBack(ctx, op); err != nil {
+			return fmt.Errorf("%w: whether it is back in the space: %w", fault.ErrUnknown, s.userError("return", err))
 		}
 	}
 	return nil

@@ -237,6 +237,6 @@ func (s *Subscription) Output(o *proto.Output) (done bool) {
 
 // Lost implements ledger.Receiver.
 func (s *Subscription) Lost() {
-	s.end(fmt.Errorf("%w: messages of topic %q may be missing from here on", ErrSessionLost, s.base.Name))
+	s.end(fmt.Errorf("%w: messages of topic %q may be missing from here on", s.base.lostError(), s.base.Name))
 	s.setBegun(false)
 }

@@ -232,7 +232,19 @@ func (l *Lock) endAll(s State, out *Out) {
 	out.Lost = append(out.Lost, l.readers...)
 	l.writer, l.resumedTicket, l.readers = 0, 0, nil
 	l.forgetGrant()
+	l.endWaits(s, out)
+}
 
+// DismissWaiters notifies all waiters that the lock is Lost, because the node leaves. The holders keep
+// it. The hub is not told of the waiters on conditions: when the session ends, it passes their
+// notifications on.
+func (l *Lock) DismissWaiters(out *Out) {
+	l.endWaits(Lost, out)
+	l.pump(out)
+}
+
+// endWaits notifies all waiters with the state s.
+func (l *Lock) endWaits(s State, out *Out) {
 	for _, waiters := range []*list{&l.queue, &l.parked} {
 		for w := waiters.first; w != nil; w = waiters.first {
 			waiters.remove(w)
