@@ -42,7 +42,7 @@ func (c *controller) closeGateIfBehind(ctx context.Context, messages int) {
 	c.watching.Go(func() {
 		err := c.board.gate.Do(ctx, func(held context.Context, _ shared.Token) error {
 			<-held.Done()
-			return nil
+			return context.Cause(held)
 		})
 		if ctx.Err() == nil {
 			c.abort(err)

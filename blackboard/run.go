@@ -149,7 +149,7 @@ func (b *Board) waitForBacklog(ctx context.Context) error {
 
 // Serve works on the board like Run, but stays when the board rests, ready for the next
 // update. When ctx ends, its actions are interrupted, their offers go back to the agenda,
-// and Serve returns the cause of ctx.
+// and Serve returns the cause of ctx. The same happens to them when the node leaves.
 //
 // It fails with distgear.ErrInvalid if cfg is not valid, with shared.ErrMismatch if the
 // controller has other sources, and with distgear.ErrLeft when the node has left.
