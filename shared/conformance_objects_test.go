@@ -66,7 +66,7 @@ func keep[In, Out any](c *user[In, Out], in In, out Out, lost <-chan struct{}, r
 	case err == nil:
 		held.Never()
 		p.Done(out)
-	case errors.Is(err, shared.ErrSessionLost):
+	case errors.Is(err, shared.ErrSessionLost) && !c.deploying:
 		p.Never()
 		held.Unknown()
 		c.id += clients // it holds something that nobody knows the end of
@@ -380,6 +380,9 @@ func queueClient(size int) func(ctx context.Context, c *user[history.QueueIn, hi
 			switch {
 			case err == nil:
 				p.Done(v)
+			case c.deploying && (errors.Is(err, distgear.ErrLeft) || errors.Is(err, shared.ErrSessionLost)):
+				p.Never()
+				return err
 			case wait && in.Verb == history.Take && errors.Is(err, distgear.ErrUnknown) && errors.Is(err, context.DeadlineExceeded):
 				c.disorder() // as Queue says: an item may have gone back to the end
 			case errors.Is(err, distgear.ErrUnknown):
@@ -417,6 +420,7 @@ func latchClient(ctx context.Context, c *user[history.LatchIn, int]) error {
 		}
 		first, began := c.h.Begin(c.id, in), time.Now()
 		if err := c.call(in, func() (int, error) { return l.CountDown(ctx, fmt.Sprint(in.ID)) }); err != nil {
+			first.Never()
 			return err
 		}
 		if time.Since(began) < 100*time.Millisecond {
@@ -444,6 +448,7 @@ func barrierClient(ctx context.Context, c *user[struct{}, history.Arrival]) erro
 			p.Never()
 			return nil
 		}
+		p.Never()
 		return err
 	}
 	return nil

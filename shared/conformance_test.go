@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/history"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -66,7 +67,13 @@ func conformanceRoles() geartest.Roles {
 	return geartest.Roles{"conformance": geartest.ScenarioRole(passEvents, countUnderLock), "hubs": geartest.HubsRole}
 }
 
-func conformance() []func() geartest.Scenario {
+// The random histories while nodes leave in order. That is no excuse for an unknown outcome.
+func TestConformance_Deploys(t *testing.T) {
+	t.Parallel()
+	testcluster.RunWithDeploys(t, max(testkit.Sized(time.Second, 5*time.Second), *conformanceSoak), histories()...)
+}
+
+func histories() []func() geartest.Scenario {
 	return []func() geartest.Scenario{
 		random("mutex", 25, history.LockModel, lockClient(func(n *distgear.Node, name string) rwLocker { return plainLocker{shared.NewMutex(n, name)} })),
 		random("rwmutex", 25, history.LockModel, lockClient(func(n *distgear.Node, name string) rwLocker { return shared.NewRWMutex(n, name) })),
@@ -83,12 +90,17 @@ func conformance() []func() geartest.Scenario {
 		random("tiny queue", 20, func() history.Model[history.Queues, history.QueueIn, history.Value] { return history.QueueModel(1) }, queueClient(1)),
 		random("latch", 10, func() history.Model[uint64, history.LatchIn, int] { return history.LatchModel(latchIDs) }, latchClient),
 		random("barrier", 10, func() history.Model[struct{}, struct{}, history.Arrival] { return history.BarrierModel(clients) }, barrierClient),
+	}
+}
+
+func conformance() []func() geartest.Scenario {
+	return append(histories(),
 		allDay("mutex", history.LockModel, lockClient(func(n *distgear.Node, name string) rwLocker { return plainLocker{shared.NewMutex(n, name)} })),
 		allDay("rwmutex", history.LockModel, lockClient(func(n *distgear.Node, name string) rwLocker { return shared.NewRWMutex(n, name) })),
 		allDay("election", history.LockModel, electionClient),
 		allDay("semaphore", func() history.Model[int, history.PermitsIn, bool] { return history.SemaphoreModel(permits) }, semaphoreClient),
 		passEvents, countUnderLock, putAndTakeWithConditions, readNearby, hearTopic, doOnce,
-	}
+	)
 }
 
 // user is one that uses an object at random.
@@ -100,6 +112,8 @@ type user[In, Out any] struct {
 	h    *history.History[In, Out]
 	left int  // how often it uses it
 	day  bool // it holds what it gets for longer, all day
+
+	deploying bool // its nodes leave in order, and nothing else happens: no session is lost
 
 	disorder func() // says that the object need not keep its order any more, and its history tells nothing
 }
@@ -121,7 +135,30 @@ func (c *user[In, Out]) brief(ctx context.Context) (context.Context, context.Can
 
 // call records a call that says with an error whether it was done; see history.History.Do.
 func (c *user[In, Out]) call(in In, f func() (Out, error)) error {
-	return expected(c.h.Do(c.id, in, f))
+	if !c.deploying {
+		return expected(c.h.Do(c.id, in, f))
+	}
+
+	p := c.h.Begin(c.id, in)
+	out, err := f()
+	if err != nil {
+		p.Never()
+		return err
+	}
+	p.Done(out)
+	return nil
+}
+
+// useAcrossDeploys calls use, and again on the next node whenever one has left.
+func (c *user[In, Out]) useAcrossDeploys(ctx context.Context, use func(context.Context, *user[In, Out]) error) error {
+	first, part := c.Part, *c.Part
+	c.Part = &part
+	for {
+		part.Node, c.deploying = testcluster.NodeOf(ctx, first)
+		if err := use(ctx, c); !c.deploying || !errors.Is(err, distgear.ErrLeft) || errors.Is(err, distgear.ErrUnknown) {
+			return err
+		}
+	}
 }
 
 // expected is nil for an error that a bad day explains.
@@ -165,7 +202,7 @@ func random[S, In, Out any](name string, times int, model func() history.Model[S
 			Name: name,
 			Run: func(ctx context.Context, p *geartest.Part) error {
 				most := 30 // on a good day more would find no more
-				if p.Mode != geartest.Calm && p.Mode != geartest.Tiny {
+				if _, deploying := testcluster.NodeOf(ctx, p); deploying || p.Mode != geartest.Calm && p.Mode != geartest.Tiny {
 					most = 400
 				}
 				errs := make([]error, clients/p.Count)
@@ -180,7 +217,7 @@ func random[S, In, Out any](name string, times int, model func() history.Model[S
 								defer mu.Unlock()
 								disorder[c.h] = true
 							}
-							if errs[k] = use(ctx, c); errs[k] == nil {
+							if errs[k] = c.useAcrossDeploys(ctx, use); errs[k] == nil {
 								errs[k] = context.Cause(ctx)
 							}
 						}

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/history"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -24,6 +25,12 @@ func TestScenarios(t *testing.T) {
 	m := geartest.Matrix{Placements: []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}, Seed: testkit.Seed(t), Faults: testkit.Sized(1, 2), Every: 300 * time.Millisecond}
 	m.Modes = testkit.Sized([]geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Restarts}, nil)
 	geartest.RunScenarios(t, m, randomHistories, bagOfTasks)
+}
+
+// The random histories while nodes leave in order. That is no excuse for an unknown outcome.
+func TestScenarios_Deploys(t *testing.T) {
+	t.Parallel()
+	testcluster.RunWithDeploys(t, testkit.Sized(time.Second/2, 3*time.Second), randomHistories)
 }
 
 func TestScenarios_Processes(t *testing.T) {
@@ -124,13 +131,19 @@ func randomHistories() geartest.Scenario {
 	var undecided sync.Map
 
 	client := func(ctx context.Context, p *geartest.Part, id int, r *rand.Rand) error {
+		n, deploying := testcluster.NodeOf(ctx, p)
 		for i := 0; i < spaces && (i == 0 || p.Going()); i++ {
 			for k := range calls {
 				in := call{[]string{"write", "write", "write", "read", "take", "wait", "count", "move"}[r.IntN(8)], item{"ab"[:r.IntN(3)], 1 + id*calls + k}}
 				pending := histories[i].Begin(id, in)
-				switch result, err := perform(ctx, p.Node, fmt.Sprint("random ", i), in); {
+				switch result, err := perform(ctx, n, fmt.Sprint("random ", i), in); {
 				case err == nil:
 					pending.Done(result)
+				case deploying && errors.Is(err, distgear.ErrLeft) && !errors.Is(err, distgear.ErrUnknown):
+					pending.Never()
+					n, _ = testcluster.NodeOf(ctx, p)
+				case deploying && (errors.Is(err, distgear.ErrLeft) || errors.Is(err, shared.ErrSessionLost)):
+					return err
 				case errors.Is(err, distgear.ErrUnknown):
 					pending.Unknown()
 					if in.Verb == "wait" || in.Verb == "move" {
