@@ -61,7 +61,7 @@ func TestLeave_StuckFunctions(t *testing.T) {
 			var err error
 			switch name {
 			case "an action":
-				go stuck.Call(t.Context(), n, distgear.Any(), 0)
+				go func() { _, _ = stuck.Call(t.Context(), n, distgear.Any(), 0) }() // it returns when the test ends
 			case "a sent action":
 				err = stuck.Send(t.Context(), n, distgear.Any(), 0)
 			case "beside a slow action":
@@ -111,7 +111,7 @@ func TestLeave_AwaitsCancelledCommands(t *testing.T) {
 		}
 		testkit.Elapse(time.Second) // the hub's node learns of the action
 		for _, from := range []*distgear.Node{hub, old} {
-			go write.Call(t.Context(), from, distgear.On("old"), 0)
+			go func() { _, _ = write.Call(t.Context(), from, distgear.On("old"), 0) }() // finished has the result
 			if err := write.Send(t.Context(), from, distgear.On("old"), 0); err != nil {
 				t.Fatal(err)
 			}
