@@ -182,10 +182,10 @@ func (n *Node) cancelCommands(ctx context.Context) {
 	n.active.Drained(ctx)
 }
 
-// stopHolders cancels and awaits the holders of locks and the like. It reports whether something is still held.
+// stopHolders cancels and awaits the holders of locks and the like. It reports whether a function still holds one.
 //
-// A lease that is not released is no error, because many programs lead until they end. But it must not pass
-// on at once either: nothing tells whether its holder is still at work.
+// A lease that is not released in time passes on with the session. Many programs lead until they leave, and rely on
+// a quick successor. Unlike a function, a lease does not tell whether its holder is still at work.
 func (n *Node) stopHolders(ctx context.Context) (stillHeld bool, err error) {
 	ctx, cancel := stopContext(ctx)
 	defer cancel()
@@ -199,12 +199,12 @@ func (n *Node) stopHolders(ctx context.Context) (stillHeld bool, err error) {
 
 	byFunctions, byLeases := n.api.StopHolders(ctx, briefTimeout)
 	if len(byLeases) > 0 {
-		n.cfg.Logger.Warn("left without releasing what the program holds; other nodes get it when this node's session has expired", "held", listObjects(byLeases))
+		n.cfg.Logger.Warn("left without releasing what the program holds; other nodes get it now", "held", listObjects(byLeases))
 	}
 	if len(byFunctions) > 0 {
 		err = fmt.Errorf("left while functions that did not return held %s: other nodes get that when this node's session has expired", listObjects(byFunctions))
 	}
-	return len(byFunctions)+len(byLeases) > 0, err
+	return len(byFunctions) > 0, err
 }
 
 // listObjects returns the first descriptions of objects as one text.

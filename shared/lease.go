@@ -39,7 +39,7 @@ func (s Lease) Unlock() error {
 // case.
 //
 // The channel is also closed when the node leaves. The caller then has a second to
-// unlock; otherwise the lock stays taken until the node's session has expired.
+// finish and unlock; then the lock passes on in any case.
 func (s Lease) Lost() <-chan struct{} {
 	c := make(chan struct{})
 	if s.lock == nil {

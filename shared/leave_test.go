@@ -207,13 +207,15 @@ func TestLeave_Leases(t *testing.T) {
 			left := later(func() error { return old.Leave(t.Context()) })
 			<-lease.Lost()
 
-			began := time.Now()
+			began, want := time.Now(), time.Second
+			entered := later(func() error { return shared.NewMutex(next, "m").Do(t.Context(), nothing) })
 			if testkit.Elapse(time.Second / 2); unlocks {
 				must(t, lease.Unlock())
+				want = time.Second / 2
 			}
-			must(t, <-left)
-			must(t, shared.NewMutex(next, "m").Do(t.Context(), nothing))
-			if took := time.Since(began); unlocks != (took < 7*time.Second) {
+			must(t, <-entered)
+			took := time.Since(began)
+			if must(t, <-left); took < want || took > want+time.Second/4 {
 				t.Errorf("unlocks: %v; the mutex passed on after %v", unlocks, took)
 			}
 		})

@@ -92,10 +92,8 @@ func TestMap_KeysOfAnotherVersion(t *testing.T) {
 		wantMismatch(t, later, prefix+"retagged", retaggedKey{"a", 0})
 		wantMismatch(t, later, prefix+"omitting", omittingKey{"a", 0})
 	}
-	var leases []shared.Lease
 	for _, name := range []string{"reordered", "longer", "shorter", "retagged", "omitting", "extended"} {
-		lease, err := shared.NewMap[seatKey, string](first, "empty-"+name).Key(seatKey{"a", 0}).Lock(ctx)
-		leases = append(leases, lease)
+		_, err := shared.NewMap[seatKey, string](first, "empty-"+name).Key(seatKey{"a", 0}).Lock(ctx)
 		stored := shared.NewMap[seatKey, string](first, name)
 		must(t, errors.Join(err, stored.Store(ctx, seatKey{"a", 0}, "ann"), stored.Store(ctx, seatKey{"a", 1}, "eve")))
 	}
@@ -108,9 +106,6 @@ func TestMap_KeysOfAnotherVersion(t *testing.T) {
 	}
 
 	// When it has left, its entries still count, and an empty map is free.
-	for _, lease := range leases {
-		must(t, lease.Unlock())
-	}
 	must(t, first.Leave(ctx))
 	testkit.Eventually(t, "the empty map is free", func() bool {
 		return shared.NewMap[reorderedKey, string](later, "empty-reordered").Store(ctx, reorderedKey{0, "a"}, "bob") == nil

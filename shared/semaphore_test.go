@@ -179,10 +179,12 @@ func TestSemaphore_L10_LeavingReturnsPermits(t *testing.T) {
 		waits <- err
 	}()
 	lost := p.Lost()
-	released := later(func() error { <-lost; return p.Release() })
 	must(t, other.Leave(ctx))
-	must(t, <-released)
-	is(t, "wait of who left", <-waits, distgear.ErrLeft)
+	<-lost
+	is(t, "release after leaving", p.Release(), shared.ErrSessionLost)
+	if err := <-waits; !errors.Is(err, shared.ErrSessionLost) && !errors.Is(err, distgear.ErrLeft) {
+		t.Error("wait of who left:", err)
+	}
 	all, err := s.Acquire(ctx, 2)
 	must(t, err)
 	must(t, all.Release())

@@ -161,7 +161,7 @@ func newLedgerQueue(node *nodeapi.Node, name string) *ledgerQueue {
 		Message:    q.handleMessage,
 	})
 	node.AddListener((*durableListener)(q))
-	node.OnLeave(nodeapi.SettleTakes, q.settleSubmissions)
+	q.crew.addDurableQueue(q)
 	return q
 }
 

@@ -29,9 +29,8 @@ func (l *durableListener) Leaving() {
 	}
 }
 
-// settleSubmissions implements nodeapi.StopFunc. It refuses further submissions, and waits until each earlier one is
-// known to be accepted or not.
-func (q *ledgerQueue) settleSubmissions(ctx context.Context) (unfinished int) {
+// settleSubmissions refuses further submissions, and waits until each earlier one is known to be accepted or not.
+func (q *ledgerQueue) settleSubmissions(ctx context.Context) {
 	q.mu.Lock()
 	q.leftErr = fault.ErrLeft
 	q.dropUnsent(q.leftErr)
@@ -49,7 +48,6 @@ func (q *ledgerQueue) settleSubmissions(ctx context.Context) (unfinished int) {
 	case <-answered:
 	case <-ctx.Done(): // the submitters get fault.ErrUnknown
 	}
-	return 0
 }
 
 // Left implements nodeapi.Listener. It ends all jobs and batch watches.

@@ -111,14 +111,15 @@ func (w *Worker) abandon() int {
 	return w.running
 }
 
-// crew is the workers and fast queues of a node, as Leave needs them.
+// crew is the workers and queues of a node, as Leave needs them.
 type crew struct {
 	waits atomic.Int64 // of the node's tasks, actions and handlers for tasks
 
-	mu      sync.Mutex
-	workers map[*Worker]chan struct{} // closed when the worker has stopped; nil for a built-in one
-	stopped bool
-	queues  []*FastQueue
+	mu            sync.Mutex
+	workers       map[*Worker]chan struct{} // closed when the worker has stopped; nil for a built-in one
+	stopped       bool
+	queues        []*FastQueue
+	durableQueues []*ledgerQueue
 }
 
 type crewKey struct{}
@@ -188,11 +189,17 @@ func (c *crew) addQueue(f *FastQueue) {
 	c.queues = append(c.queues, f)
 }
 
+func (c *crew) addDurableQueue(q *ledgerQueue) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.durableQueues = append(c.durableQueues, q)
+}
+
 // stop implements nodeapi.StopFunc.
 func (c *crew) stop(ctx context.Context) (unfinished int) {
 	c.mu.Lock()
 	c.stopped = true
-	workers, queues := maps.Clone(c.workers), slices.Clone(c.queues)
+	workers, queues, durableQueues := maps.Clone(c.workers), slices.Clone(c.queues), slices.Clone(c.durableQueues)
 	c.mu.Unlock()
 
 	// Parents are cancelled before their children are dropped. Otherwise they would fail for good with that error.
@@ -217,6 +224,10 @@ func (c *crew) stop(ctx context.Context) (unfinished int) {
 			}
 		}
 		unfinished += w.Running()
+	}
+
+	for _, q := range durableQueues {
+		q.settleSubmissions(ctx)
 	}
 	return unfinished
 }
