@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
@@ -214,13 +215,19 @@ func (n *Node) checkHandlerTypes(h Handler) error {
 	return err
 }
 
-// offeredKinds returns the sorted kinds to announce to the hub. A draining node offers none.
+// offeredKinds returns the sorted kinds to announce to the hub. A draining node offers none, but
+// must still be asked about the IDs of its runs.
 func (n *Node) offeredKinds() []string {
+	m := n.offers.Load().byKind
 	if n.draining.Load() {
+		for _, o := range m {
+			if o.event && !o.durable {
+				return []string{membership.KindLeaving}
+			}
+		}
 		return nil
 	}
 
-	m := n.offers.Load().byKind
 	ks := make([]string, 0, len(m))
 	for k, o := range m {
 		ks = append(ks, k)

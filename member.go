@@ -114,6 +114,15 @@ func (n *Node) currentLoad() members.Load {
 	return members.Load(l)
 }
 
+// rivals implements runs.Host.Rivals.
+func (n *Node) rivals(event string) (rivals []*members.Member, valid bool) {
+	s := n.session.Load()
+	if s == nil {
+		return nil, false
+	}
+	return s.View().Rivals(event), s.Valid(time.Now())
+}
+
 // handleMemberChange passes a change of membership to the transport and the watchers. The session
 // calls it for each change, in order.
 func (n *Node) handleMemberChange(m *members.Member) {

@@ -366,6 +366,8 @@ func (n *Node) newRunHost() *runs.Host {
 		CancelCommand: n.cancelCommand,
 		ReportError:   reportError,
 		LiveNodes:     n.placement.Places,
+		Handles:       n.placement.Offers,
+		Rivals:        n.rivals,
 		Request:       n.request,
 		Hold:          n.active.Hold,
 		Free:          n.active.Done,

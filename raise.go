@@ -43,17 +43,23 @@ func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 
 // ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
 //
-// Raising the event again with the same ID and an input of equal value returns the same run. This
-// holds while the handling node remembers the run or, if it is durable, until [Event.Retain] has
-// passed after its end: a day by default, however many runs there are. A different input fails with
-// [ErrConflict].
+// Raising the event again with the same ID and an input of equal value returns the same run,
+// whichever node raises it. A different input fails with [ErrConflict]. For a durable event this
+// holds until [Event.Retain] has passed after the run's end: a day by default, however many runs
+// there are.
+//
+// For any other event it holds while the node that ran it is a member and remembers the run: a node
+// remembers its latest 1 000 ended runs. Before a node begins such a run, it asks all others that
+// handle the event, which costs one round trip. It waits for a node that is silent until that node
+// is lost, and for the hub if its own session has lapsed. After the hub's TTL and 5s more, the run
+// is not begun, and the future fails with [ErrNoNode].
 func ID(id string) RaiseOption { return idOption(id) }
 
 // Raise raises the event and returns a future of its result. The run is on n if n handles the
 // event, and otherwise on a node that does: the least loaded or, with an [ID], one determined by
-// the ID. Raise returns once the event is sent; an error means that it was not sent. The future's
-// error is a [*RemoteError] if the handler failed, and wraps [ErrUnknown] if the handling node was
-// lost.
+// the ID. A run that has the ID already stays where it is. Raise returns once the event is sent; an
+// error means that it was not sent. The future's error is a [*RemoteError] if the handler failed,
+// and wraps [ErrUnknown] if the handling node was lost.
 //
 // A durable event is raised in the ledger, and Raise returns once it is stored there. The first
 // node that can handle it will. The handling nodes announce that an event is durable, so e itself
@@ -116,6 +122,9 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 	}
 
 	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: durations.RunLimit(e.Timeout), Trace: o.trace}
+	if o.id != "" && n.endpoint != nil {
+		c.Start = wire.StartReserved
+	}
 	release, err := e.reserveID(ctx, n, b, o)
 	if err != nil {
 		return nil, err
@@ -123,7 +132,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 	if o.delay > 0 {
 		return e.raiseDelayed(n, r, &c, o, release)
 	}
-	if err := r.send(&c, o.id != ""); err != nil {
+	if err := r.send(&c); err != nil {
 		return nil, err
 	}
 	return &r.Future, nil
@@ -197,7 +206,7 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 		var err error
 		select {
 		case <-t.C:
-			err = r.send(c, o.id != "")
+			err = r.send(c)
 		case <-n.stop:
 			err = ErrLeft
 		}
@@ -220,8 +229,8 @@ type pendingRaise[Out any] struct {
 	at       membership.Place // the node that handles the run
 	reported atomic.Bool      // the final report has arrived
 
-	sent     *wire.Command // kept for resending; nil if this node or the ledger has the run
-	named    bool          // the raiser chose the ID, which then determines the handling node
+	sent     *wire.Command // kept for resending; nil if no other node can get the run
+	detours  uint8         // how often a node has named another one that has the run
 	graceEnd time.Time     // when resending stops; zero until a node refuses the command
 }
 
@@ -239,6 +248,10 @@ func (r *pendingRaise[Out]) NodeLeft() {
 
 // Report implements transport.Receiver.
 func (r *pendingRaise[Out]) Report(rep wire.Report) {
+	if to, ok := runs.DetourOf(&rep); ok && r.followDetour(to) {
+		return
+	}
+
 	err := reportError(rep, r.at.Node, r.kind)
 	if rep.Outcome == wire.NeverRan && !r.reported.Load() && r.scheduleResend(err) || r.reported.Swap(true) {
 		return
@@ -255,24 +268,42 @@ func (r *pendingRaise[Out]) Report(rep wire.Report) {
 }
 
 // send chooses the handling node and sends c to it.
-func (r *pendingRaise[Out]) send(c *wire.Command, named bool) (err error) {
+func (r *pendingRaise[Out]) send(c *wire.Command) error {
 	if r.node.left.Load() {
 		return ErrLeft
 	}
 
 	id := ""
-	if named {
+	if c.NeedsReservation() {
 		id = c.Key
 	}
-	if r.at, err = r.node.placement.FindEvent(c.Kind, id); err != nil {
+	at, err := r.node.placement.FindEvent(c.Kind, id)
+	if err != nil {
 		return err
 	}
+	return r.sendTo(at, c)
+}
 
-	if r.at.Life != r.node.id {
-		r.sent, r.named = c, named
+// sendTo sends c to a node. After nil, the report may arrive at any moment and change r.
+func (r *pendingRaise[Out]) sendTo(at membership.Place, c *wire.Command) error {
+	if r.at = at; at.Life != r.node.id || c.NeedsReservation() {
+		r.sent = c
 	}
-	_, err = r.node.startCommand(r.at, c, 0, r)
+	_, err := r.node.startCommand(at, c, 0, r)
 	return err
+}
+
+// maxDetours is how many detours a raise follows. Each leads to the run, or to a node that goes first
+// among those that reserve the ID at the same time.
+const maxDetours = 64
+
+// followDetour sends the command to the node that has its run, and reports whether it has.
+func (r *pendingRaise[Out]) followDetour(to membership.Place) bool {
+	if r.sent == nil || r.reported.Load() || r.detours == maxDetours {
+		return false
+	}
+	r.detours++
+	return r.sendTo(to, r.sent) == nil
 }
 
 // scheduleResend sends the command again shortly if it never ran because its node is leaving or
@@ -291,7 +322,7 @@ func (r *pendingRaise[Out]) scheduleResend(err error) bool {
 	}
 
 	time.AfterFunc(runs.PlacementRetry, func() {
-		if err := r.send(r.sent, r.named); err != nil && !r.scheduleResend(err) {
+		if err := r.send(r.sent); err != nil && !r.scheduleResend(err) {
 			var none Out
 			r.resolve(none, err)
 		}

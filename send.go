@@ -106,7 +106,7 @@ func (l *localCommand) Run() {
 		}
 	}()
 
-	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), false)
+	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), 0)
 	returned = true
 	l.receiver.Report(rep)
 }

@@ -2,6 +2,7 @@ package distgear
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"strings"
@@ -12,8 +13,10 @@ import (
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/record"
 )
 
 // serveInbound serves a command from another node and sends the report.
@@ -51,7 +54,7 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 		}
 	}()
 
-	rep, lent := n.serve(in.Context, &in.Command, cluster.NodeName(in.FromName()), now, true)
+	rep, lent := n.serve(in.Context, &in.Command, cluster.NodeName(in.FromName()), now, mayLend)
 	returned = true
 	n.reply(in, rep, lent)
 }
@@ -88,21 +91,33 @@ func (n *Node) serveInboundBuiltin(in *transport.Inbound) {
 	}
 }
 
-// serve runs one command on the calling goroutine. If lend is set, the report's payload may be in a
-// pooled buffer, which serve returns for the caller to release.
+// serveFlags say how serve treats a command.
+type serveFlags uint8
+
+const (
+	mayLend  serveFlags = 1 << iota // the report's payload may be in a pooled buffer, which the caller releases
+	admitted                        // the command may start although the node drains
+	reserved                        // the node has reserved the ID of the command's run
+)
+
+// serve runs one command on the calling goroutine. It returns the buffer that mayLend allows, if it
+// has used one.
 //
 // The stack frames of serve and its callees are small on purpose: a waiting handler retains them.
-func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time, lend bool) (wire.Report, *sendBuffer) {
+func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time, how serveFlags) (wire.Report, *sendBuffer) {
 	// A command of a durable run may have been served before, or come from a former owner.
 	if w.Owner.Epoch != 0 {
 		return n.runs.Outcomes.ServeOnce(ctx, w, n.hubTime(now), func() wire.Report {
-			rep, _ := n.serve(ctx, w, from, now, false)
+			rep, _ := n.serve(ctx, w, from, now, 0)
 			return rep
 		}), nil
 	}
 
 	o := n.offers.Load().byKind[w.Kind]
-	if flags, err := n.checkAdmission(ctx, o, w, from, now); err != nil {
+	if w.NeedsReservation() && how&reserved == 0 && o != nil && o.event && !o.durable {
+		return n.serveReserved(ctx, o, w, from, how), nil
+	}
+	if flags, err := n.checkAdmission(ctx, o, w, from, now, how); err != nil {
 		return n.refuseCommand(o, err, flags), nil
 	}
 
@@ -117,19 +132,49 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	if n.cfg.Tracer != nil {
 		n.startHandlerSpan(ctx, w, from)
 	}
-	if lend {
+	if how&mayLend != 0 {
 		c.lender = o.plain
 	}
 	out, lent, err := serveRecovering(ctx, o.handler, c)
 	return n.finishCommand(ctx, o, now, out, err), lent
 }
 
+// serveReserved is serve for an event whose ID the raiser has chosen. If another node has the run,
+// the report sends the raiser there. A draining node still answers for the runs that it has.
+func (n *Node) serveReserved(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, how serveFlags) wire.Report {
+	// A rival that was killed holds the reservation up until the hub has declared it lost.
+	patience := runs.PlacementGrace
+	if s := n.session.Load(); s != nil {
+		patience += s.TTL()
+	}
+
+	r, err := n.runs.Reserve(w.Kind, record.RunID(w.Key), how&admitted != 0 || !n.draining.Load(), patience)
+	if err != nil {
+		return n.refuseReservation(o, err)
+	}
+	defer r.Release() // a wrapping handler may not begin the run
+
+	rep, _ := n.serve(ctx, w, from, time.Now(), admitted|reserved)
+	return rep
+}
+
+// refuseReservation returns the report for an error of runs.Registry.Reserve.
+func (n *Node) refuseReservation(o *offer, err error) wire.Report {
+	if detour, ok := errors.AsType[*runs.Detour](err); ok {
+		return detour.Report()
+	}
+	if errors.Is(err, ErrLeft) {
+		return n.refuseCommand(o, err, fault.Refused)
+	}
+	return n.refuseCommand(o, err, 0)
+}
+
 // checkAdmission returns an error, and the flags for its report, if a command must not start.
-func (n *Node) checkAdmission(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, now time.Time) (flags uint8, err error) {
+func (n *Node) checkAdmission(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, now time.Time, how serveFlags) (flags uint8, err error) {
 	switch {
 	case o == nil:
 		return 0, fmt.Errorf("%w: it does not handle %q", ErrNoNode, w.Kind)
-	case n.draining.Load() && w.Flags&wire.Undo == 0 && !(from == n.name && isStep(w)):
+	case n.draining.Load() && how&admitted == 0 && w.Flags&wire.Undo == 0 && !(from == n.name && isStep(w)):
 		return fault.Refused, ErrLeft
 	case w.Start != 0 && n.hubTime(now).UnixMilli() > w.Start:
 		return 0, ErrQueueTimeout

@@ -40,6 +40,7 @@
 //	watchers.go  queues of changes for watchers of the view
 //	place.go     targets, and the rules for choosing among members
 //	placer.go    Placer: applies those rules to this node and its view
+//	rivals.go    the members that may have a run of an event
 //	ask.go       read-only requests to the hub
 //	farewell.go  waits until the other nodes know that this one has left
 //	meter.go     measures the load of process and host

@@ -120,8 +120,8 @@ func (p *Placer) findNamed(v PlaceView, name cluster.NodeName, kind string, join
 }
 
 // FindEvent chooses the node for an event: this node, if it handles the kind. Otherwise, events with
-// the same ID go to the same node while the set of handlers is unchanged, so that this one
-// recognizes the ID.
+// the same ID go to the same node while the set of handlers is unchanged, so that a repeated
+// raise mostly needs no detour.
 func (p *Placer) FindEvent(kind, id string) (Place, error) {
 	if p.Offers(kind) {
 		if p.Draining() {

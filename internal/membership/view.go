@@ -23,6 +23,7 @@ type View struct {
 	handling map[string][]*members.Member
 	sorted   []*members.Member // the values of Members, by name
 	past     []uint64          // ended lives that the hub has forgotten
+	rivals   sync.Map          // the results of Rivals, by event
 }
 
 // Handling returns the alive members that handle a kind of command, sorted by name. The caller must

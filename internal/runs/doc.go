@@ -65,6 +65,7 @@
 // Finding and showing runs:
 //
 //	registry.go      Registry: the runs of one node
+//	reserve.go       agreeing with other nodes which one begins the run of an ID
 //	query.go         queries to the registries of all nodes
 //	query_serve.go   the answers to these queries
 //	finder.go        Finder: the registries and the ledger together

@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
@@ -44,6 +45,12 @@ type Host struct {
 
 	// LiveNodes returns the live nodes, this one first.
 	LiveNodes func() []membership.Place
+
+	// Handles reports whether this node has a handler of a kind, also while it leaves.
+	Handles func(kind string) bool
+
+	// Rivals is membership.View.Rivals. valid says that this node has a session that has not lapsed.
+	Rivals func(event string) (rivals []*members.Member, valid bool)
 
 	// Request sends a command to a node and waits for the report. The outcome is unknown after lost
 	// (zero: never).

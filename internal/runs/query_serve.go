@@ -24,6 +24,7 @@ const (
 	kindResolve = "_resolve" // resolves a stuck undo
 	kindForget  = "_letgo"   // the durable runs listed in the input have ended
 	kindRelease = "_release" // the nested run with the command's key can no longer be undone
+	kindReserve = "_reserve" // takes the sender's life and an event, and returns whether the command's key is free as an ID
 )
 
 // pollTime is how long serveFind waits for a change, and askAll for answers.
@@ -51,16 +52,20 @@ func (g *Registry) QueryHandlers() map[string]QueryHandler {
 		kindResolve: g.serveResolve,
 		kindRelease: g.serveRelease,
 		kindForget:  g.serveForget,
+		kindReserve: g.serveReserve,
 	}
 }
 
 // parseQuery decodes a query and looks up its run. It fails with fault.ErrInvalid or fault.ErrNoRun.
-func (g *Registry) parseQuery(c *wire.Command) (q query, r *Run, err error) {
+func (g *Registry) parseQuery(ctx context.Context, c *wire.Command) (q query, r *Run, err error) {
 	if err := json.Unmarshal(c.Input, &q); err != nil {
 		return q, nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 
 	g.mu.Lock()
+	if g.runs[q.ID] == nil && g.reserved[q.ID] != nil { // the run was raised, and may be about to begin
+		g.awaitReservation(q.ID, ctx.Done())
+	}
 	r = g.runs[q.ID]
 	g.mu.Unlock()
 	if r == nil {
@@ -70,7 +75,7 @@ func (g *Registry) parseQuery(c *wire.Command) (q query, r *Run, err error) {
 }
 
 func (g *Registry) serveFind(ctx context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	q, r, err := g.parseQuery(c)
+	q, r, err := g.parseQuery(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +83,8 @@ func (g *Registry) serveFind(ctx context.Context, _ cluster.NodeName, c *wire.Co
 	return json.Marshal(r.Record(true))
 }
 
-func (g *Registry) serveCancel(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	_, r, err := g.parseQuery(c)
+func (g *Registry) serveCancel(ctx context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+	_, r, err := g.parseQuery(ctx, c)
 	if err == nil {
 		r.Cancel()
 	}
@@ -106,8 +111,8 @@ func ResolutionSignal(step string, how record.Resolution, reason string) (journa
 	return journal.Decision{Step: step, How: uint8(x), Reason: reason}.Signal(), err
 }
 
-func (g *Registry) serveResolve(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
-	q, r, err := g.parseQuery(c)
+func (g *Registry) serveResolve(ctx context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+	q, r, err := g.parseQuery(ctx, c)
 	if err != nil {
 		return nil, err
 	}

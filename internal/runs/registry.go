@@ -46,6 +46,7 @@ type Registry struct {
 
 	mu            sync.Mutex
 	runs          map[record.RunID]*Run
+	reserved      map[record.RunID]*Reservation
 	finished      []finishedRun // oldest first, from head on
 	head          int
 	bytes         int             // total size of finished
@@ -65,7 +66,7 @@ type finishedRun struct {
 func NewRegistry(h *Host) *Registry {
 	g := &Registry{
 		host: h, idPrefix: strconv.FormatUint(uint64(h.Here.Life), 36) + "-",
-		runs: map[record.RunID]*Run{}, nested: map[string]*Run{},
+		runs: map[record.RunID]*Run{}, reserved: map[record.RunID]*Reservation{}, nested: map[string]*Run{},
 	}
 	h.ForgetOutcomes = g.ForgetOutcomes
 	return g
@@ -94,6 +95,7 @@ func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {
 	}
 
 	g.mu.Lock()
+	g.endReservation(id)
 	old := g.runs[id]
 	if old != nil && inv.Lease == nil {
 		defer g.mu.Unlock()

@@ -30,6 +30,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"github.com/distgear/distgear/internal/binenc"
 )
@@ -93,6 +94,15 @@ type Command struct {
 	Input   []byte
 	Owner   Owner  // of a step of a durable run
 	Trace   string // trace context, as package observe defines it; empty: none
+}
+
+// StartReserved is the Start of a raised event whose ID the raiser has chosen. The destination reserves the ID
+// before it begins the run. The flags are all taken, and for an older node this is a deadline that never comes.
+const StartReserved = math.MaxInt64
+
+// NeedsReservation reports whether c is a raised event with StartReserved.
+func (c *Command) NeedsReservation() bool {
+	return c.Start == StartReserved && c.Flags&(Event|Nested|Undo) == Event
 }
 
 // The flags of an Error.
