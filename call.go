@@ -25,6 +25,9 @@ import (
 // ends during an attempt, the command is cancelled and the error wraps [ErrUnknown] and the cause
 // of ctx.
 //
+// While n leaves, it still runs the action for its own handlers, actions and tasks if no other node
+// can. It recognizes them by ctx, which must be theirs or derived from it.
+//
 // On the same node, values that share no mutable memory are passed as they are, unless
 // [Config.EncodeAll] is set. All other values are encoded and decoded as between nodes.
 func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (Out, error) {
@@ -40,7 +43,7 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 	// The functions below share their state through call. That keeps their stack frames small,
 	// which matters because a waiting handler retains them.
 	call := callState{target: on.to}
-	if err := call.chooseNode(n, a.Name); err != nil {
+	if err := call.chooseNode(ctx, n, a.Name); err != nil {
 		return a.retryCall(ctx, n, &call, in, err)
 	}
 
@@ -70,11 +73,16 @@ type callState struct {
 }
 
 // chooseNode sets s.at to the node of the next attempt.
-func (s *callState) chooseNode(n *Node, kind string) (err error) {
+func (s *callState) chooseNode(ctx context.Context, n *Node, kind string) (err error) {
 	if n.left.Load() {
 		return ErrLeft
 	}
-	if s.at, err = n.placement.Find(s.target, kind, "", s.at.Life); err != nil {
+
+	avoid := s.at.Life
+	if s.at, err = n.placement.Find(s.target, kind, "", avoid); err != nil && n.isRunningWork(ctx) {
+		s.at, err = n.placement.FindStep(s.target, kind, "", avoid)
+	}
+	if err != nil {
 		s.at.Life = runs.EarlierLife
 	}
 	return err
@@ -162,7 +170,7 @@ func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callStat
 		}
 
 		call.report = wire.Report{}
-		if err = call.chooseNode(n, a.Name); err != nil {
+		if err = call.chooseNode(ctx, n, a.Name); err != nil {
 			continue
 		}
 		if err = a.attemptCall(ctx, n, call, in, uint32(attempt+losses+1)); err == nil {
@@ -197,7 +205,7 @@ func (s *callState) lastAttempt(err error, attempt int) plan.LastAttempt {
 // renewed. If it returns false, waiting is over or useless, and err is final. The first call sets
 // *graceEnd.
 func (n *Node) waitForTarget(ctx context.Context, on Target, kind string, err error, graceEnd *time.Time) bool {
-	if !n.targetMayReturn(on, kind, err) {
+	if n.refusesCaller(ctx) || !n.targetMayReturn(on, kind, err) {
 		return false
 	}
 
@@ -222,7 +230,7 @@ func (n *Node) waitForTarget(ctx context.Context, on Target, kind string, err er
 
 // targetMayReturn reports whether a command that never ran because of err may find a node soon.
 func (n *Node) targetMayReturn(on Target, kind string, err error) bool {
-	if n.draining.Load() {
+	if n.active.Closed() { // Leave waits no longer
 		return false
 	}
 	if e, ok := errors.AsType[*RemoteError](err); ok {
@@ -241,13 +249,14 @@ func (n *Node) targetMayReturn(on Target, kind string, err error) bool {
 
 // Send sends the action to the target and does not wait for an outcome. The action runs at most
 // once; a nil error does not mean that it ran. Send blocks while the target is too far behind.
+// A node that leaves treats Send as it does [Action.Call].
 func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) error {
 	if err := a.checkLimits(); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
 	}
 
 	call := callState{target: on.to}
-	if err := call.chooseNode(n, a.Name); err != nil {
+	if err := call.chooseNode(ctx, n, a.Name); err != nil {
 		return err
 	}
 
@@ -264,8 +273,8 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 
 	if at.Life == n.id {
 		s.cmd.Input = append([]byte(nil), s.buf...)
-		_, err = n.startCommand(at, &s.cmd, 0, discardReport{})
-		return err
+		n.startLocal(&s.cmd, discardReport{}, n.isRunningWork(ctx))
+		return nil
 	}
 
 	if err := n.endpoint.Send(ctx, at.Life, &s.cmd); err != nil {

@@ -31,7 +31,7 @@ const checkTimeout = 2 * time.Second
 // A node that handles the event does the check. If no node can, CheckInput returns nil, and any
 // problem shows when the event is raised.
 func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage, strict bool) error {
-	at, err := n.placement.FindEvent(event, "")
+	at, err := n.placement.FindEvent(event, "", true)
 	if err != nil {
 		return nil
 	}

@@ -83,7 +83,7 @@ func (n *Node) depositOutcomes(ctx context.Context, timeout time.Duration) {
 // serveDurableRun calls the handler of a run that the ledger has leased to this node.
 func (n *Node) serveDurableRun(ctx *runner.Context, l *durable.Lease) error {
 	o := n.offers.Load().byKind[l.Kind]
-	if o == nil || n.draining.Load() && n.endpoint != nil {
+	if o == nil || n.draining.Load() && n.endpoint != nil && !n.durableRuns.Keeps(l.Kind) {
 		return fmt.Errorf("%w: %q", ErrNoNode, l.Kind)
 	}
 

@@ -14,13 +14,23 @@ type Future[T any] struct {
 	once sync.Once
 	out  T
 	err  error
+
+	waiters waiterCounter // nil unless a leaving node needs to know that the future is awaited
 }
+
+// A waiterCounter is notified when a caller begins or ends to wait for a future.
+type waiterCounter interface{ addWaiters(delta int) }
 
 // ID returns the ID of the run.
 func (f *Future[T]) ID() record.RunID { return f.id }
 
 // Done returns a channel that is closed when the run has an outcome, which may be [Unknown].
-func (f *Future[T]) Done() <-chan struct{} { return f.done }
+func (f *Future[T]) Done() <-chan struct{} {
+	if f.waiters != nil {
+		f.waiters.addWaiters(+1) // the end of this wait is not known
+	}
+	return f.done
+}
 
 // Wait waits for the run's result. If ctx ends first, Wait returns the cause of ctx, and the run
 // continues.
@@ -32,6 +42,10 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 	default:
 	}
 
+	if f.waiters != nil {
+		f.waiters.addWaiters(+1)
+		defer f.waiters.addWaiters(-1)
+	}
 	select {
 	case <-f.done:
 		return f.out, f.err

@@ -149,7 +149,7 @@ func (n *Node) addOffers(hs []Handler) error {
 			o.scope = n.newScope(observe.Event)
 			if e, ok := e.event().(durableEvent); ok {
 				o.durable, o.retention = e.durable(), e.retention()
-				o.retention.Kind = k
+				o.retention.Kind, o.scope.DurableRun = k, o.durable
 			}
 		}
 		if n.cfg.Wrap != nil {

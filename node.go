@@ -80,7 +80,7 @@ type Node struct {
 	//
 	//	joining   Join is running. session is nil; Config.Handlers are served already.
 	//	member    session is set, unless the node is alone.
-	//	draining  Leave has begun. Only undos and the steps of this node's runs are admitted.
+	//	draining  Leave has begun. Only undos, and the commands of this node's running work, are admitted.
 	//	stopping  stop is closed. Delayed raises fail. Remaining work is cancelled, and then the holders of locks.
 	//	left      left is set and done is closed. Operations return ErrLeft.
 	//
@@ -114,7 +114,7 @@ type Node struct {
 	draining  atomic.Bool
 	left      atomic.Bool
 
-	delayedRaises sync.WaitGroup // added to under mu, while !leaving
+	delayedRaises sync.WaitGroup // added to under mu, while err is nil
 	delayedInputs sync.Map       // delayedRun to []byte: inputs of the delayed raises that have an ID
 	done          chan struct{}  // closed when the node has left
 	stop          chan struct{}  // closed when draining is over

@@ -22,7 +22,7 @@ import (
 type Tracer = observe.Tracer
 
 func (n *Node) newScope(op observe.Operation) *observe.Scope {
-	return &observe.Scope{Operation: op, Logger: n.cfg.Logger, Tracer: n.cfg.Tracer}
+	return &observe.Scope{Operation: op, Logger: n.cfg.Logger, Tracer: n.cfg.Tracer, Node: n}
 }
 
 // countCommand counts a command of the offer's kind that has just ended.

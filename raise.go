@@ -39,6 +39,10 @@ func (d idOption) apply(r *raiseOptions)    { r.id = string(d) }
 // Delay postpones the event by d. Until then the hub holds a durable event. Any other event is held
 // by the raising node, and is lost with that node. Only that node knows its [ID] in the meantime:
 // another node can still take the ID for a different input.
+//
+// [Node.Leave] does not wait for a delay. If an event that is not durable is due while the node
+// leaves, it goes to another node. Without one, it runs on the leaving node only if running work has
+// raised it and waits for its future.
 func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 
 // ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
@@ -67,6 +71,13 @@ func ID(id string) RaiseOption { return idOption(id) }
 // again with the same [ID]. [ErrOverloaded] means that the hub has no room for the run. If n leaves
 // a cluster, the run goes on, and the future's error wraps both ErrUnknown and [ErrLeft]: use
 // [Event.Find] on another node.
+//
+// While n leaves, the event goes to another node that handles it. If there is none, n still runs it
+// for its running work, and [Node.Leave] waits for the run. Running work is a handler, action or task
+// on n, and must pass its own ctx or one derived from it. Other callers then get [ErrLeft], and for
+// any [Delay] of an event that is not durable. In a cluster the hub takes a durable event from every
+// caller, and keeps it for the next node; n runs it only while running work, other than the handler
+// of a durable event, waits for the future.
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
 	var o raiseOptions
 	for _, opt := range opts {
@@ -84,7 +95,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return nil, fault.InputTooLarge(e.Name, len(b))
 	}
 
-	r := &pendingRaise[Out]{node: n, kind: e.Name}
+	r := &pendingRaise[Out]{node: n, kind: e.Name, fromRunningWork: n.isRunningWork(ctx)}
 	r.done = make(chan struct{})
 	r.id = record.RunID(o.id)
 	if o.id == "" {
@@ -110,7 +121,12 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 			return nil, err
 		}
 
+		if n.endpoint == nil && n.refusesCaller(ctx) { // the run could only be here
+			return nil, ErrLeft
+		}
+
 		n.warnIfHubInMemory()
+		r.reportWaitersOf(ctx)
 		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay, Trace: o.trace, Version: e.Version, Generated: o.id == ""}, r)
 		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
 			return e.Find(ctx, n, r.id)
@@ -143,6 +159,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*Future[Out], error) {
 	r := &pendingRaise[Out]{node: n, kind: e.Name}
 	r.done, r.id = make(chan struct{}), id
+	r.reportWaitersOf(ctx)
 	if err := n.durableRuns.WatchOutcome(ctx, string(id), r); err != nil {
 		return nil, err
 	}
@@ -186,29 +203,23 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 		}
 	}()
 
-	if n.left.Load() {
+	if n.active.Closed() || n.draining.Load() && !r.fromRunningWork {
 		return nil, ErrLeft
 	}
 	if !n.placement.Known(e.Name) {
 		return nil, fmt.Errorf("%w: nobody handles %q", ErrNoNode, e.Name)
 	}
 
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.leaving {
-		return nil, ErrLeft
+	var awaited firstWaiter
+	if r.fromRunningWork {
+		awaited = make(firstWaiter, 1) // keeps the signal until the raise is due
+		r.waiters = awaited
 	}
 
-	n.delayedRaises.Go(func() {
-		t := time.NewTimer(o.delay)
-		defer t.Stop()
-
-		var err error
-		select {
-		case <-t.C:
+	started := n.goRaise(func() {
+		err := ErrLeft
+		if n.awaitDue(e.Name, o.delay, awaited) {
 			err = r.send(c)
-		case <-n.stop:
-			err = ErrLeft
 		}
 
 		release()
@@ -217,7 +228,48 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 			r.resolve(none, err)
 		}
 	})
+	if !started {
+		return nil, ErrLeft
+	}
 	return &r.Future, nil
+}
+
+// firstWaiter is a waiterCounter that has an element once a caller has waited.
+type firstWaiter chan struct{}
+
+func (w firstWaiter) addWaiters(int) {
+	select {
+	case w <- struct{}{}:
+	default:
+	}
+}
+
+// awaitDue waits until a delayed raise is to be sent, and reports false if the node stops first.
+// awaited is nil unless running work has raised the event.
+func (n *Node) awaitDue(kind string, delay time.Duration, awaited firstWaiter) bool {
+	t := time.NewTimer(delay)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-n.stop:
+		return false
+	}
+
+	if awaited == nil || !n.draining.Load() {
+		return true
+	}
+	if _, err := n.placement.FindEvent(kind, "", false); !errors.Is(err, ErrLeft) {
+		return true
+	}
+
+	// Only this node could run the event. Handlers that raise their own next run would keep it
+	// from leaving, so it takes only a run that a caller waits for.
+	select {
+	case <-awaited:
+		return true
+	case <-n.stop:
+		return false
+	}
 }
 
 // pendingRaise is the raiser's side of a run: it sends the command, receives the report and
@@ -229,9 +281,23 @@ type pendingRaise[Out any] struct {
 	at       membership.Place // the node that handles the run
 	reported atomic.Bool      // the final report has arrived
 
+	fromRunningWork bool // see Node.isRunningWork
+
 	sent     *wire.Command // kept for resending; nil if no other node can get the run
 	detours  uint8         // how often a node has named another one that has the run
 	graceEnd time.Time     // when resending stops; zero until a node refuses the command
+}
+
+// reportWaitersOf has the future of a durable run report its waiters to the node's client for such
+// runs, if Leave would wait for the caller with ctx.
+func (r *pendingRaise[Out]) reportWaitersOf(ctx context.Context) {
+	if r.node.endpoint != nil && r.node.holdsLeave(ctx) {
+		r.waiters = r
+	}
+}
+
+func (r *pendingRaise[Out]) addWaiters(delta int) {
+	r.node.durableRuns.AddWaiters(string(r.id), r.kind, delta)
 }
 
 // RunEnded implements durable.OutcomeReceiver.
@@ -277,7 +343,11 @@ func (r *pendingRaise[Out]) send(c *wire.Command) error {
 	if c.NeedsReservation() {
 		id = c.Key
 	}
-	at, err := r.node.placement.FindEvent(c.Kind, id)
+
+	// A draining node still answers every caller for the runs that it has.
+	n := r.node
+	lastResort := r.fromRunningWork && !n.active.Closed() || id != "" && n.draining.Load() && n.runs.Has(r.id)
+	at, err := n.placement.FindEvent(c.Kind, id, lastResort)
 	if err != nil {
 		return err
 	}
@@ -286,10 +356,19 @@ func (r *pendingRaise[Out]) send(c *wire.Command) error {
 
 // sendTo sends c to a node. After nil, the report may arrive at any moment and change r.
 func (r *pendingRaise[Out]) sendTo(at membership.Place, c *wire.Command) error {
-	if r.at = at; at.Life != r.node.id || c.NeedsReservation() {
+	n := r.node
+	if r.at = at; at.Life != n.id || c.NeedsReservation() {
 		r.sent = c
 	}
-	_, err := r.node.startCommand(at, c, 0, r)
+	if at.Life == n.id {
+		n.startLocal(c, r, r.fromRunningWork)
+		return nil
+	}
+
+	if r.fromRunningWork && n.draining.Load() {
+		n.awaitRefusal(r.done)
+	}
+	_, err := n.startCommand(at, c, 0, r)
 	return err
 }
 
@@ -309,7 +388,7 @@ func (r *pendingRaise[Out]) followDetour(to membership.Place) bool {
 // scheduleResend sends the command again shortly if it never ran because its node is leaving or
 // gone, and the grace period (S14) is not over. If it returns false, err is final.
 func (r *pendingRaise[Out]) scheduleResend(err error) bool {
-	if r.sent == nil || !r.node.targetMayReturn(Any(), r.kind, err) {
+	if r.sent == nil || r.node.draining.Load() && !r.fromRunningWork || !r.node.targetMayReturn(Any(), r.kind, err) {
 		return false
 	}
 

@@ -17,9 +17,7 @@ import (
 // limit. Commands to this node are never lost.
 func (n *Node) startCommand(at membership.Place, c *wire.Command, lostAfter time.Duration, r transport.Receiver) (runs.SentCommand, error) {
 	if at.Life == n.id {
-		l := &localCommand{Command: *c, node: n, receiver: r}
-		n.pool.Go(l)
-		return runs.SentCommand{Local: &l.Context}, nil
+		return n.startLocal(c, r, false), nil
 	}
 
 	ref, err := n.endpoint.Start(at.Life, c, lostAfter, r)
@@ -27,6 +25,28 @@ func (n *Node) startCommand(at membership.Place, c *wire.Command, lostAfter time
 		return runs.SentCommand{}, at.Error(err)
 	}
 	return runs.SentCommand{Ref: ref}, nil
+}
+
+// startLocal is startCommand for this node. If the command is from running work, the node admits it
+// for as long as Leave waits for such work.
+func (n *Node) startLocal(c *wire.Command, r transport.Receiver, fromRunningWork bool) runs.SentCommand {
+	l := &localCommand{Command: *c, node: n, receiver: r}
+
+	// The command is counted before its sender can return, and before draining is read. So Leave
+	// waits for every command that is admitted here.
+	switch {
+	case isBuiltin(c.Kind):
+	case fromRunningWork && n.active.Hold():
+		l.how = admitted
+	default:
+		n.active.Begin()
+		if !n.draining.Load() {
+			l.how = admitted
+		}
+	}
+
+	n.pool.Go(l)
+	return runs.SentCommand{Local: &l.Context}
 }
 
 // cancelCommand asks a command to stop. Its report is still delivered.
@@ -61,11 +81,8 @@ func (n *Node) roundTrip(ctx context.Context, at *membership.Place, s *sendBuffe
 func (n *Node) roundTripLocal(ctx context.Context, at membership.Place, s *sendBuffer, r *wire.Report) error {
 	kind := s.cmd.Kind
 	w := transport.NewWaiter()
-	sent, err := n.startCommand(at, &s.cmd, 0, w)
+	sent := n.startLocal(&s.cmd, w, n.isRunningWork(ctx))
 	s.release()
-	if err != nil {
-		return err
-	}
 
 	if !w.Wait(ctx, r) {
 		n.cancelCommand(at, sent)
@@ -88,6 +105,7 @@ type localCommand struct {
 	wire.Command
 	node     *Node
 	receiver transport.Receiver
+	how      serveFlags
 }
 
 // Run implements runner.Task.
@@ -97,8 +115,7 @@ func (l *localCommand) Run() {
 		return
 	}
 
-	l.node.active.Begin()
-	defer l.node.active.Done()
+	defer l.node.active.Done() // startLocal has counted the command
 	returned := false
 	defer func() {
 		if !returned { // the handler ended this goroutine
@@ -106,7 +123,7 @@ func (l *localCommand) Run() {
 		}
 	}()
 
-	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), 0)
+	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), l.how)
 	returned = true
 	l.receiver.Report(rep)
 }

@@ -91,8 +91,8 @@ func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid tra
 	return best, nil
 }
 
-// FindStep is Find for a step of a run that this node drives. A leaving node finishes its runs, so
-// it runs their steps itself if no other node can.
+// FindStep is Find for a step of a run that this node drives, or another command of its running work.
+// A leaving node finishes that work, so it runs these commands itself if no other node can.
 func (p *Placer) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	at, err := p.Find(t, kind, joining, avoid)
 	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.Anyone && p.View() == nil) {
@@ -122,20 +122,37 @@ func (p *Placer) findNamed(v PlaceView, name cluster.NodeName, kind string, join
 // FindEvent chooses the node for an event: this node, if it handles the kind. Otherwise, events with
 // the same ID go to the same node while the set of handlers is unchanged, so that a repeated
 // raise mostly needs no detour.
-func (p *Placer) FindEvent(kind, id string) (Place, error) {
-	if p.Offers(kind) {
-		if p.Draining() {
-			return Place{}, fault.ErrLeft
-		}
+//
+// A draining node chooses itself only if no other node handles the kind, and lastResort is set.
+func (p *Placer) FindEvent(kind, id string, lastResort bool) (Place, error) {
+	offers := p.Offers(kind)
+	if offers && !p.Draining() {
 		return p.Here, nil
 	}
 
+	at, err := p.findEventElsewhere(kind, id)
+	switch {
+	case err == nil || !offers:
+		return at, err
+	case lastResort:
+		return p.Here, nil
+	}
+	return Place{}, fault.ErrLeft
+}
+
+// findEventElsewhere is FindEvent for a node that takes no event of the kind.
+func (p *Placer) findEventElsewhere(kind, id string) (Place, error) {
 	v := p.View()
 	if id == "" || v == nil {
 		return p.Find(Target{}, kind, "", 0)
 	}
 
-	best := Rendezvous(id, v.Handling(kind))
+	handling := v.Handling(kind)
+	if p.Draining() { // the view may still show this node's kinds
+		handling = slices.DeleteFunc(slices.Clone(handling), func(m *members.Member) bool { return m.Life == uint64(p.Here.Life) })
+	}
+
+	best := Rendezvous(id, handling)
 	if best.Life == 0 {
 		return best, fmt.Errorf("%w: no live node handles %q", fault.ErrNoNode, kind)
 	}

@@ -6,13 +6,16 @@ import (
 	"strings"
 )
 
-// A Scope is the part of a handler's context that logs and traces need. It is immutable, and the
-// commands of a node that does not trace share their scopes.
+// A Scope is the part of a handler's context that logs, traces and a leaving node need. It is
+// immutable, and the commands of a node that does not trace share their scopes.
 type Scope struct {
 	Operation Operation // Event, Action or Task
 	Logger    *slog.Logger
 	Tracer    Tracer // nil if the node does not trace
 	Span      Span   // of the handler; nil without a Tracer
+
+	Node       any  // the *distgear.Node on which the handler runs
+	DurableRun bool // the handler is that of a durable event
 }
 
 type scopeKey struct{}

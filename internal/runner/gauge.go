@@ -28,6 +28,9 @@ func (g *Gauge) Hold() bool {
 // Close makes later calls of Hold fail.
 func (g *Gauge) Close() { g.closed.Store(true) }
 
+// Closed reports whether Close was called.
+func (g *Gauge) Closed() bool { return g.closed.Load() }
+
 // Done decrements the count.
 func (g *Gauge) Done() {
 	if g.count.Add(-1) == 0 {

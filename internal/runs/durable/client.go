@@ -38,6 +38,7 @@
 //   - schedules.go: runs that are raised by the clock
 //   - values.go: values that are too large for the ledger
 //   - versions.go: passing runs between versions of a handler
+//   - awaited.go: the runs that a leaving node keeps for its running work
 //   - drain.go: waiting for runs when a process that is alone leaves
 package durable
 
@@ -125,7 +126,10 @@ type Client struct {
 	kinds        []string               // the events that this node handles
 	isWorker     bool                   // counted by ledger.Client.AddWorkers
 	leaving      bool
-	leases       map[uint64]*ownedRun // by task number
+	withdrawn    []string              // kinds, as it was when the node began to leave
+	kept         []string              // those of withdrawn that the node still offers: see awaited.go
+	awaited      map[string]awaitedRun // by run ID; only runs that have watches
+	leases       map[uint64]*ownedRun  // by task number
 	use          slotUse
 	retentions   []byte // of kinds, as the offer has them
 	keepsAll     bool   // the ledger has said in this session that it is at proto.LevelRetention
@@ -154,6 +158,7 @@ func New(cfg Config) *Client {
 		cfg:      cfg,
 		node:     cfg.Node,
 		watches:  map[string][]*runWatch{},
+		awaited:  map[string]awaitedRun{},
 		operated: make(chan struct{}, 1),
 	}
 	c.callbacks.pool = c.node.Pool
@@ -224,6 +229,7 @@ func (c *Client) handleOpenError(err error) (retry bool) {
 		}
 	}
 	clear(c.watches)
+	clear(c.awaited)
 	return true
 }
 
@@ -306,7 +312,12 @@ func (c *Client) handleStop(o *proto.Output) error {
 type nodeListener Client
 
 // Changed implements nodeapi.Listener.
-func (l *nodeListener) Changed() {}
+func (l *nodeListener) Changed() {
+	c := (*Client)(l)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.updateKept()
+}
 
 // Leaving implements nodeapi.Listener. It hands the owned runs over to other nodes. A node that is
 // alone finishes them instead: see Drain.
@@ -318,15 +329,10 @@ func (l *nodeListener) Leaving() {
 	}
 
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.leaving = true
-	c.kinds = nil
-	c.sendOffer()
-	all := c.ownedRuns()
-	c.mu.Unlock()
-
-	for _, r := range all {
-		c.node.Pool.Go((*handOverTask)(r))
-	}
+	c.withdrawn, c.kinds = c.kinds, nil
+	c.keepOnly(c.kindsToKeep())
 }
 
 // Left implements nodeapi.Listener. It ends all watches and supersedes all owned runs.

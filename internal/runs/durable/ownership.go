@@ -52,7 +52,10 @@ func (c *Client) OfferEvents(events []runlog.Retention) {
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
 	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots()}
-	if c.leaving { // matches no event; the node keeps its leases until it releases them
+	switch {
+	case len(c.kept) > 0:
+		o.Kinds = c.kept
+	case c.leaving: // matches no event; the node keeps its leases until it releases them
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
 	if len(o.Kinds) > 0 {
@@ -171,7 +174,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	r.granted.CanWaitInPlans = c.keepsAll
 	c.setLease(r)
 	c.leasesTaken.Add(1)
-	leaving := c.leaving
+	leaving := c.leaving && !slices.Contains(c.kept, grant.Kind)
 	c.mu.Unlock()
 
 	if old != nil { // the ledger has revoked the earlier lease

@@ -219,6 +219,8 @@ func (w *runWatch) remove() {
 		c.watches[w.id] = rs
 	} else {
 		delete(c.watches, w.id)
+		delete(c.awaited, w.id)
+		c.updateKept()
 	}
 }
 

@@ -1,0 +1,63 @@
+package distgear
+
+import (
+	"context"
+	"time"
+
+	"github.com/distgear/distgear/internal/observe"
+)
+
+// Running work is what Leave waits for: the handlers, actions and tasks that run on a node. It may
+// start further commands on its node while that drains, because it must not fail for the leave. All
+// other callers may not, or Leave would never end.
+
+// isRunningWork reports whether ctx is that of a handler, action or task on this node, or is derived
+// from one.
+func (n *Node) isRunningWork(ctx context.Context) bool {
+	s := observe.ScopeOf(ctx)
+	return s != nil && s.Node == n
+}
+
+// refusesCaller reports whether the node drains, and ctx is not that of its running work.
+func (n *Node) refusesCaller(ctx context.Context) bool {
+	return n.draining.Load() && !n.isRunningWork(ctx)
+}
+
+// holdsLeave reports whether ctx is that of running work which Leave does not hand over to the hub.
+func (n *Node) holdsLeave(ctx context.Context) bool {
+	s := observe.ScopeOf(ctx)
+	return s != nil && s.Node == n && !s.DurableRun
+}
+
+// awaitRefusal makes Leave wait until done is closed, at most for hubTimeout. A node that leaves too
+// refuses a raise within that time, and the raise must then be sent again. No report says that a
+// node has accepted a raise, and its run may take days.
+func (n *Node) awaitRefusal(done <-chan struct{}) {
+	if !n.active.Hold() {
+		return
+	}
+
+	started := n.goRaise(func() {
+		defer n.active.Done()
+		select {
+		case <-done:
+		case <-time.After(hubTimeout):
+		case <-n.stop:
+		}
+	})
+	if !started {
+		n.active.Done()
+	}
+}
+
+// goRaise calls f on a goroutine that Leave waits for at its end. f must return when n.stop is
+// closed. goRaise reports false if the node has left.
+func (n *Node) goRaise(f func()) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.err != nil {
+		return false
+	}
+	n.delayedRaises.Go(f)
+	return true
+}
