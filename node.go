@@ -288,6 +288,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 	}
 
 	n.asker.Endpoint, n.asker.Done, n.api.Ask = n.endpoint, n.done, n.asker.Ask
+	n.api.Level = n.clusterLevel
 	s, err := membership.Open(ctx, membership.Config{
 		Name:     string(n.name),
 		Version:  Version,
@@ -379,6 +380,14 @@ func (n *Node) newRunHost() *runs.Host {
 			return n.startCommand(at, c, lost, r)
 		},
 	}
+}
+
+// clusterLevel implements nodeapi.Node.Level.
+func (n *Node) clusterLevel() uint8 {
+	if s := n.session.Load(); s != nil {
+		return s.Level()
+	}
+	return 0
 }
 
 // hubTime converts a local time to the hub's clock, as far as the offset is known.

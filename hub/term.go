@@ -48,7 +48,7 @@ func (t *term) stamp(arrived time.Time) membership.Stamp {
 		return st
 	}
 
-	st.Began = t.began
+	st.Began, st.Level = t.began, uint8(t.server.appliedLevel.Load())
 	if stats := t.server.ledger.Stats(); stats.Writer { // a hub that was just deposed has records of a later term
 		st.Stored = stats.Now
 	}

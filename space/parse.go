@@ -26,7 +26,7 @@ import (
 //
 // A value is read as JSON if it is that, as a time if it is a date with a clock and a zone, and otherwise as a
 // string. Quotes force a string: id="12". In the JSON forms, a string in the form of RFC 3339 is a time.
-// Integers are exact up to 64 bits.
+// Numbers are exact, however many digits they have.
 //
 // A JSON list matches the tuples of its length. In it, null leaves a position open.
 func Parse(text string) (Pattern, error) {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/objects"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -20,6 +21,15 @@ import (
 //
 // Entries are JSON, so a value that JSON would change is refused too: one with an unexported field that is
 // set, or with text that is not UTF-8. The limit of a range may have any bytes.
+//
+// # Numbers
+//
+// A number is compared exactly, by the digits that its JSON has: also a big.Int, a json.Number, or one in a
+// json.RawMessage. Only a field of a float type is rounded first, as Go reads it. JSON has a big.Float or big.Rat
+// as a string, so Eq compares that text, and a range is refused.
+//
+// In a cluster this needs feature level 8. Below it, a pattern is refused unless its numbers are integers of 64
+// bits or floats, and the longer numbers of entries are rounded to a float64.
 //
 // # Order
 //
@@ -149,10 +159,10 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 		}
 	}
 
-	if err != nil {
+	sel.Terms = b.terms
+	if err = errors.Join(err, objects.FitToLevel(s.node.Room(), &sel.Pattern)); err != nil {
 		return sel, fmt.Errorf("%w: a pattern for space %q: %w", shared.ErrInvalid, s.Name(), err)
 	}
-	sel.Terms = b.terms
 	sel.Normalize()
 	return sel, s.entries.err
 }

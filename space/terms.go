@@ -75,6 +75,7 @@ func (b *termBuilder) addTerm(f field, t tuples.Term) error {
 		return errTooManyTerms
 	}
 	t.Path, t.FoldCase, t.OrZero = f.path, f.foldCase, f.orZero
+	t.Exact = t.Type == tuples.Number && (f.typ == nil || !isPlainFloat(indirect(f.typ)))
 	if f.orZero && f.typ != nil && f.typ != timeType && (f.quoted || marshalsItself(f.typ)) {
 		if zero, err := jsonOf(reflect.Zero(f.typ), f.quoted); err == nil && zero != "null" {
 			t.Zero = zero
@@ -171,6 +172,21 @@ func indirect(t reflect.Type) reflect.Type {
 
 func isNumber(k reflect.Kind) bool { return k >= reflect.Int && k <= reflect.Float64 }
 
+// isPlainFloat reports whether Go rounds the JSON of a type to a float.
+func isPlainFloat(t reflect.Type) bool {
+	return (t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64) && !marshalsItself(t)
+}
+
+// isLongNumber reports whether the JSON of a type is a number of any length.
+func isLongNumber(t reflect.Type) bool {
+	return t == reflect.TypeFor[big.Int]() || t == reflect.TypeFor[json.Number]()
+}
+
+// isJSONNumber reports whether the JSON of a type is the number that the type stands for.
+func isJSONNumber(t reflect.Type) bool {
+	return isLongNumber(t) || isNumber(t.Kind()) && !marshalsItself(t)
+}
+
 // fit returns the value of a pattern as it would be in its field, or an error if it cannot be there.
 func fit(f field, value any) (reflect.Value, error) {
 	v := reflect.ValueOf(value)
@@ -191,6 +207,8 @@ func fit(f field, value any) (reflect.Value, error) {
 		return v, nil
 	case isNumber(v.Kind()) && isNumber(want.Kind()) && !marshalsItself(want) && !marshalsItself(v.Type()):
 		return convertIfExact(v, want), nil
+	case isJSONNumber(want) && isJSONNumber(indirect(v.Type())) && !isPlainFloat(want) && !f.quoted:
+		return v, nil
 	case (v.Kind() == want.Kind() || isNumber(v.Kind()) && isNumber(want.Kind())) && v.CanConvert(want):
 		return v.Convert(want), nil
 	}
@@ -332,7 +350,10 @@ func jsonOf(v reflect.Value, quoted bool) (string, error) {
 // addJSON adds the terms for a field that equals a JSON value.
 func (b *termBuilder) addJSON(f field, text string, isTime bool) error {
 	if text[0] != '{' && text[0] != '[' {
-		t, key := keyOf(text, isTime)
+		t, key, err := keyOf(text, isTime)
+		if err != nil {
+			return err
+		}
 		return b.addTerm(f, tuples.Term{Field: tuples.Field{Type: t}, Equal: true, From: key})
 	}
 
@@ -347,23 +368,24 @@ func (b *termBuilder) addJSON(f field, text string, isTime bool) error {
 }
 
 // keyOf returns the type and the key of a single JSON value.
-func keyOf(text string, isTime bool) (t tuples.Type, key string) {
+func keyOf(text string, isTime bool) (t tuples.Type, key string, err error) {
 	switch {
 	case isTime:
 		t = tuples.Time
 	case text == "null":
-		return tuples.Null, ""
+		return tuples.Null, "", nil
 	case text[0] == '"':
 		t = tuples.String
 	case text == "true" || text == "false":
 		t = tuples.Bool
 	default:
-		t = tuples.Number
+		key, err = tuples.NumberKey(text)
+		return tuples.Number, key, err
 	}
 
 	var room [64]byte
 	b, _ := tuples.AppendKey(room[:0], t, text)
-	return t, string(b)
+	return t, string(b), nil
 }
 
 // limitOf returns the type and the key of a limit of a range.
@@ -389,15 +411,18 @@ func limitOf(f field, value any) (tuples.Type, string, error) {
 	}
 
 	// A number that is written as a string would be ordered as text.
+	if v.IsValid() && (v.Type() == reflect.TypeFor[big.Float]() || v.Type() == reflect.TypeFor[big.Rat]()) {
+		return 0, "", fmt.Errorf("field %s has no order by a %T, because JSON has that as a string: store a big.Int or a json.Number, or use Where", f.name, value)
+	}
 	if f.quoted || text == "null" || text[0] == '{' || text[0] == '[' || text[0] == '"' && v.Kind() != reflect.String && !isInstant(v.Type(), text) {
 		return 0, "", fmt.Errorf("field %s has no order by a %T: a range needs what JSON has as a number, a string, a time or a boolean", f.name, value)
 	}
 
-	t, key := keyOf(text, isInstant(v.Type(), text))
+	t, key, err := keyOf(text, isInstant(v.Type(), text))
 	if f.typ != nil && indirect(f.typ).Kind() == reflect.Float64 && (v.CanInt() || v.CanUint()) && t == tuples.Number {
 		key = tuples.BetweenFloats(key) // fit has found no float that equals it
 	}
-	return t, key, nil
+	return t, key, err
 }
 
 func (b *termBuilder) addRange(f field, p *Pattern) error {

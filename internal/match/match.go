@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -240,7 +239,7 @@ func (b *builder) addEqual(path string, v operand, orZero bool) error {
 	}
 	if v.json[0] != '{' && v.json[0] != '[' {
 		t, key, err := v.key()
-		b.terms = append(b.terms, tuples.Term{Field: tuples.Field{Path: path, Type: t, FoldCase: true}, Equal: true, From: key, OrZero: orZero})
+		b.terms = append(b.terms, tuples.Term{Field: tuples.Field{Path: path, Type: t, FoldCase: true, Exact: t == tuples.Number}, Equal: true, From: key, OrZero: orZero})
 		return err
 	}
 
@@ -265,7 +264,7 @@ func (b *builder) addRange(path, operator string, v operand) error {
 	}
 	typ, key, err := v.key()
 
-	t := tuples.Term{Field: tuples.Field{Path: path, Type: typ, FoldCase: true}, OrZero: true}
+	t := tuples.Term{Field: tuples.Field{Path: path, Type: typ, FoldCase: true, Exact: typ == tuples.Number}, OrZero: true}
 	switch operator {
 	case ">=":
 		if t.From = key; key == "" { // without a limit, the range would not order its matches
@@ -303,19 +302,17 @@ func (v operand) key() (t tuples.Type, key string, err error) {
 	case first == 't' || first == 'f':
 		t = tuples.Bool
 	default:
-		t = tuples.Number
+		if key, err = tuples.NumberKey(v.json); err != nil {
+			err = fmt.Errorf("%w; if it is a string, put it in double quotes", err)
+		}
+		return tuples.Number, key, err
 	}
 
 	b, ok := tuples.AppendKey(nil, t, v.json)
-	if !ok || t == tuples.Number && isOversizedInteger(v.json) {
-		return t, "", fmt.Errorf(`%s does not fit into 64 bits; if it is a string, write "%[1]s"`, v.json)
+	if !ok {
+		return t, "", fmt.Errorf("%s cannot be compared", v.json)
 	}
 	return t, string(b), nil
-}
-
-func isOversizedInteger(number string) bool {
-	_, err := strconv.ParseUint(strings.TrimPrefix(number, "-"), 10, 64)
-	return err != nil && !strings.ContainsAny(number, ".eE")
 }
 
 func quote(text string) string {

@@ -26,6 +26,9 @@ func TestParse_Matches(t *testing.T) {
 			`kind=Render`, `frame>7`, `frame<7`, `frame="7"`, `id=12`, `big=9007199254740992`, `big>9007199254740993`, `name=Ann`, `name<""`,
 			`at="2026-03-04T07:06:07+02:00"`, `place={"x":1}`, `missing=1`, `{"frame<": 7}`, `[]`,
 		}},
+		{`{"n":18446744073709551617,"x":0.10000000000000000001,"far":1e999999999}`,
+			[]string{`n=18446744073709551617`, `n>18446744073709551616`, `x>0.1`, `far=10e999999998`, `{"far>": 1e308, "n<": 18446744073709551617.5}`},
+			[]string{`n=18446744073709551618`, `n=1.8446744073709552e19`, `x=0.1`, `far<1e999999999`}},
 		{fork, []string{`0=fork 1>=3`, `["fork", null]`, `[null, 3]`, `{"1<": 4}`}, []string{`["fork"]`, `["fork", 3, null]`, `1=4`}},
 	} {
 		for want, patterns := range map[bool][]string{true: c.hold, false: c.not} {
@@ -47,8 +50,7 @@ func TestParse_Refuses(t *testing.T) {
 		`{"frame=>": 3}`:             "the operators are",
 		`code=007`:                   "a number or a string",
 		`price>1,5`:                  "a number or a string",
-		`n=18446744073709551616`:     "64 bits",
-		`n=1e999`:                    "64 bits",
+		`n=1e9999999999999999`:       "exponent",
 		`at>2026-03-04T05:06:07`:     "a zone",
 		`{"at>": "2026-03-04 5:06"}`: "a zone",
 		`name="a`:                    "no JSON",

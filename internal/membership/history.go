@@ -31,6 +31,7 @@ func (b *beater) followHistory(st Stamp) (lost bool) {
 		b.session.cfg.OnOtherHistory()
 	}
 	b.term, b.stored = st.Term, max(b.stored, st.Stored)
+	b.session.level.Store(uint32(st.Level))
 	return lost
 }
 

@@ -36,6 +36,9 @@ type Stamp struct {
 	// ms. Both are 0 without a ledger, and from an older hub. See history.go.
 	Began  int64 `json:"began,omitempty"`
 	Stored int64 `json:"stored,omitempty"`
+
+	// Level is the cluster's feature level. It is 0 from a hub that knows no level above 7.
+	Level uint8 `json:"level,omitempty"`
 }
 
 // StampAt stamps an answer of a hub.

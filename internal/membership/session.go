@@ -71,8 +71,9 @@ type Session struct {
 	cfg         Config
 	start       time.Time // the origin of leaseEnd, with a monotonic reading
 	clock       *clock
-	leaseEnd    atomic.Int64 // ns after start
-	ttl         atomic.Int64 // the hub's time-to-live, in ns
+	leaseEnd    atomic.Int64  // ns after start
+	ttl         atomic.Int64  // the hub's time-to-live, in ns
+	level       atomic.Uint32 // the latest Stamp.Level
 	view        lazyView
 	viewVersion atomic.Uint64 // of view, which this spares making
 	kindsRev    atomic.Uint64 // incremented by SetKinds
@@ -214,6 +215,9 @@ func newSession(cfg Config) *Session {
 
 // TTL returns the session's time-to-live, which the hub sets.
 func (s *Session) TTL() time.Duration { return time.Duration(s.ttl.Load()) }
+
+// Level returns the cluster's feature level as of the last beat: see Stamp.Level.
+func (s *Session) Level() uint8 { return uint8(s.level.Load()) }
 
 // Valid reports whether the lease is valid at a time, which must come from time.Now in this process.
 func (s *Session) Valid(now time.Time) bool { return int64(now.Sub(s.start)) < s.leaseEnd.Load() }

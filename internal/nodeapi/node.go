@@ -44,6 +44,10 @@ type Node struct {
 	// ledger. Ask is nil if the node is alone.
 	Ask func(ctx context.Context, kind string, in []byte) ([]byte, error)
 
+	// Level returns the cluster's feature level as of the last beat, or 0 if the hub does not say. Level is nil
+	// if the node is alone.
+	Level func() uint8
+
 	// AuditUploads is that of the hub in this process, or nil if there is none.
 	AuditUploads func(record func(pool.Upload))
 

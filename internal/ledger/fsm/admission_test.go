@@ -267,3 +267,20 @@ func TestSpace_LenientOnlyFromItsLevelOn(t *testing.T) {
 		}
 	}
 }
+
+// Older hubs answer Invalid to a query for an exact number, so a hub does too while they may be its standbys.
+func TestSpace_ExactOnlyFromItsLevelOn(t *testing.T) {
+	for level, want := range map[proto.Level]machine.Code{proto.LevelRetention: machine.Invalid, proto.LevelDeploys: machine.OK} {
+		p := newHubPair(t, level)
+		key, _ := tuples.NumberKey("18446744073709551617")
+		term := tuples.Term{Field: tuples.Field{Type: tuples.Number, Exact: true}, Equal: true, From: key}
+		q := tuples.Query{Pattern: tuples.Pattern{Terms: []tuples.Term{term}}, Min: 1, Max: 1}
+		p.round(p.entry(8, proto.Op{Verb: proto.VerbSpaceFind, Handle: pairSpace, Val: q.AppendBinary(nil)}))
+		p.restoreStandby()
+
+		p.do(7, proto.Op{Verb: proto.VerbSpaceWrite, Handle: pairSpace, Val: tuples.AppendRecord(nil, &tuples.Record{Data: []byte("18446744073709551617")})})
+		if answer, ok := p.answer(8); !ok || answer.Code != want {
+			t.Errorf("at level %d the waiter gets %v, want %v", level, answer.Code, want)
+		}
+	}
+}

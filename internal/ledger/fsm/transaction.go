@@ -184,7 +184,7 @@ func (c *call) checkSpaceStep(d *draft, st *step, x *tupleSpace) proto.Verdict {
 	switch o.Verb {
 	case proto.VerbSpaceFind:
 		var q tuples.Query
-		reads := q.Parse(o.Val) && (q.Mode == tuples.Read || q.Mode == tuples.Count || q.Mode == tuples.Reserve && !st.byName && o.A != 0)
+		reads := c.parseQuery(&q, o.Val) && (q.Mode == tuples.Read || q.Mode == tuples.Count || q.Mode == tuples.Reserve && !st.byName && o.A != 0)
 		return unless(reads && o.B == 1, proto.Malformed)
 	case proto.VerbSpaceWrite:
 		n, ok := tuples.CountRecords(o.Val)

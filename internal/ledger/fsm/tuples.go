@@ -83,7 +83,9 @@ func (s *State) parseQuery(q *tuples.Query, encoded []byte) bool {
 	if s.readsLeniently() {
 		q.SetLenient()
 	}
-	return valid
+
+	// An older replica finds the flag of an exact number malformed.
+	return valid && (s.level >= proto.LevelDeploys || s.cfg.Deliver != nil || !q.IsExact())
 }
 
 func (x *tupleSpace) abandon(c *call, who machine.Who) { x.Abandon(&c.recordEffects, who) }

@@ -15,7 +15,7 @@ type Type uint8
 const (
 	Null   Type = iota // null, or missing
 	Bool               // false is less than true
-	Number             // exact for all int64, uint64 and float64
+	Number             // exact for all int64, uint64 and float64; see Field.Exact for others
 	String             // ordered by the bytes of its UTF-8
 	Time               // a string in the form of RFC 3339; ordered by the instant, whatever its zone
 	Length             // the number of elements of an array, or members of an object
@@ -50,34 +50,40 @@ func AppendKey(b []byte, t Type, value string) ([]byte, bool) {
 
 // appendNumberKey appends the nearest float64, and then by how much an integer differs from it.
 func appendNumberKey(b []byte, value string) ([]byte, bool) {
-	var nearest float64
-	var excess int64
-
-	magnitude, negative, isInteger := parseInteger(strings.TrimSuffix(value, ".0"))
-	if isInteger {
-		nearest = float64(magnitude)
-		excess = int64(magnitude) // right if it was rounded up to 1<<64
-		if nearest < 1<<64 {
-			excess = int64(magnitude - uint64(nearest))
-		}
-		if negative {
-			nearest, excess = -nearest, -excess
-		}
-	} else {
-		if value[0] != '-' && (value[0] < '0' || value[0] > '9') {
-			return b, false
-		}
-		var err error
-		if nearest, err = strconv.ParseFloat(value, 64); err != nil {
-			return b, false
-		}
+	if magnitude, negative, ok := parseInteger(strings.TrimSuffix(value, ".0")); ok {
+		nearest, excess := splitInteger(magnitude, negative)
+		return appendRoundedKey(b, nearest, excess), true
 	}
 
+	if value[0] != '-' && (value[0] < '0' || value[0] > '9') {
+		return b, false
+	}
+	nearest, err := strconv.ParseFloat(value, 64)
+	if err != nil {
+		return b, false
+	}
+	return appendRoundedKey(b, nearest, 0), true
+}
+
+// splitInteger returns the float64 that is nearest to an integer, and by how much the integer is greater.
+func splitInteger(magnitude uint64, negative bool) (nearest float64, excess int64) {
+	nearest = float64(magnitude)
+	excess = int64(magnitude) // right if it was rounded up to 1<<64
+	if nearest < 1<<64 {
+		excess = int64(magnitude - uint64(nearest))
+	}
+	if negative {
+		return -nearest, -excess
+	}
+	return nearest, excess
+}
+
+func appendRoundedKey(b []byte, nearest float64, excess int64) []byte {
 	ordered := math.Float64bits(nearest) | 1<<63 // also makes -0 equal to 0
 	if nearest < 0 {
 		ordered = ^math.Float64bits(nearest)
 	}
-	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(b, ordered), uint16(excess+1<<15)), true
+	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(b, ordered), uint16(excess+1<<15))
 }
 
 // BetweenFloats returns the key of an integer for a comparison with float64 values. Their JSON has rounded

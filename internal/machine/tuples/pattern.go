@@ -17,10 +17,11 @@ type Field struct {
 	Type     Type
 	FoldCase bool   // a name matches in any case, as it does when Go decodes a struct
 	Zero     string // the JSON of the zero value, if that is not the one of the Type
+	Exact    bool   // a Number is not rounded: see number.go
 	lenient  bool   // see Pattern.SetLenient
 }
 
-// A Term is a condition on one field. From and To are keys: see AppendKey.
+// A Term is a condition on one field. From and To are keys: see AppendKey and NumberKey.
 type Term struct {
 	Field
 	Equal    bool   // the key is From; otherwise it is at least From, and less than To
@@ -149,6 +150,10 @@ func (f *Field) valueIn(data string) string {
 
 // appendKeyOf appends the key of a result of valueIn.
 func (f *Field) appendKeyOf(b []byte, value string) ([]byte, bool) {
+	if f.Exact && f.Type == Number {
+		return appendExactKey(b, cmp.Or(value, f.Zero))
+	}
+
 	key, ok := AppendKey(b, f.Type, cmp.Or(value, f.Zero))
 	if !ok && f.lenient && f.Type == Time {
 		return appendLenientTimeKey(b, value)
@@ -208,6 +213,7 @@ const (
 	flagOrZero
 	flagFoldCase
 	flagLenient
+	flagExact
 )
 
 func flagIf(set bool, flag byte) byte {
@@ -222,7 +228,8 @@ func (p *Pattern) appendBinary(b []byte, lenient byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(p.Terms)))
 	for i := range p.Terms {
 		t := &p.Terms[i]
-		b = append(b, byte(t.Type), flagIf(t.Equal, flagEqual)|flagIf(t.OrZero, flagOrZero)|flagIf(t.FoldCase, flagFoldCase)|flagIf(t.lenient, lenient))
+		flags := flagIf(t.Equal, flagEqual) | flagIf(t.OrZero, flagOrZero) | flagIf(t.FoldCase, flagFoldCase)
+		b = append(b, byte(t.Type), flags|flagIf(t.Exact, flagExact)|flagIf(t.lenient, lenient))
 		for _, text := range [...]string{t.Path, t.Zero, t.From, t.To} {
 			b = binenc.AppendBytes(b, text)
 		}
@@ -248,9 +255,9 @@ func (p *Pattern) read(r *binenc.Reader, lenient byte) {
 	for i := range p.Terms {
 		t := &p.Terms[i]
 		t.Type = Type(r.Uint(uint64(typeEnd - 1)))
-		flags := r.Flags(flagEqual | flagOrZero | flagFoldCase | lenient)
+		flags := r.Flags(flagEqual | flagOrZero | flagFoldCase | flagExact | lenient)
 		t.Equal, t.OrZero, t.FoldCase = flags&flagEqual != 0, flags&flagOrZero != 0, flags&flagFoldCase != 0
-		t.lenient = flags&flagLenient != 0
+		t.Exact, t.lenient = flags&flagExact != 0, flags&flagLenient != 0
 		t.Path, t.Zero, t.From, t.To = r.Text(), r.Text(), r.Text(), r.Text()
 	}
 

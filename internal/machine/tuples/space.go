@@ -11,7 +11,7 @@
 //   - find.go, query.go: queries, their answers, and reservations for transactions
 //   - claims.go: entries that a session works on
 //   - listeners.go: waiting queries and watchers
-//   - pattern.go, key.go, json.go, lenient.go: what matches
+//   - pattern.go, key.go, number.go, json.go, lenient.go: what matches
 //   - index.go, sorted.go, segment.go: how matches are found
 //   - search.go: queries that are prepared in slices, because they visit many entries
 //   - recheck.go: queries that are asked again after a change
