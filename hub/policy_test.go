@@ -150,6 +150,22 @@ func TestRights_WhoMayJoin(t *testing.T) {
 	succeed(t, backup(h.cfg.TLS))
 }
 
+func TestRights_ConfinedNodesGiveAnIDOneRun(t *testing.T) {
+	t.Parallel()
+	h := newSecuredHub(t).start()
+	for _, member := range [][2]string{{"w-1", workersToken}, {"w-2", workersToken}, {"master", "secret"}} {
+		hook := &distgear.Event[int, string]{Name: "hook", On: func(context.Context, *distgear.Run, int) (string, error) { return member[0], nil }}
+		n, err := h.join(cluster.NodeName(member[0]), member[1], "", hook)
+		succeed(t, err)
+
+		f, err := hook.Raise(within(t), n, 0, distgear.ID("x"))
+		succeed(t, err)
+		if ranOn, err := f.Wait(within(t)); ranOn != "w-1" || err != nil {
+			t.Errorf("raised on %s, it ran on %q: %v", member[0], ranOn, err)
+		}
+	}
+}
+
 func TestRights_OnlyTheHubReportsLosses(t *testing.T) {
 	t.Parallel()
 	h := newSecuredHub(t).start()
