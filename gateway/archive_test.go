@@ -114,7 +114,7 @@ func TestListRuns_AmongMany(t *testing.T) {
 	editAnswers(asker, func(q ledger.Query, in *ledger.Inspection) {
 		read.Add(int64(len(in.Page.Tasks)))
 		if older.Load() && in.Hub != nil {
-			in.Hub.Ledger.Level--
+			in.Hub.Ledger.Level = 6 // below proto.LevelRetention
 		}
 		if older.Load() && q.State == "not ok" { // taskqueue.NotOK
 			in.Page.Tasks, in.Page.Next = nil, ""
