@@ -162,6 +162,9 @@ func TestNames_MismatchAndDestroy(t *testing.T) {
 				if other == what || other == "mutex" && n == m { // alone, a mutex that is free takes no name
 					continue
 				}
+				if what == "semaphore of 2" && other == "semaphore of 3" && n != m { // another node may change the size
+					continue
+				}
 				if err := use(m); !errors.Is(err, shared.ErrMismatch) {
 					t.Errorf("%s, used as %s: %v", what, other, err)
 				}

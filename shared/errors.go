@@ -16,7 +16,7 @@ var (
 	// again.
 	ErrDestroyed = objects.ErrDestroyed
 	// ErrMismatch means that the name belongs to another kind of object, or to
-	// one with another size or other types.
+	// one with other types, or with a size that cannot change to the caller's.
 	ErrMismatch = objects.ErrMismatch
 	// ErrSessionLost means that the node's session with the hub was lost. What
 	// the node held is lost, and the outcome of operations in progress is

@@ -49,8 +49,11 @@ const MaxItems = 10_000_000
 // NewQueue returns the queue with the given name and capacity. It does no I/O.
 //
 // With capacity 0 the queue is unbounded: nobody waits to put. When it has MaxItems, methods
-// that put return distgear.ErrOverloaded. All users of the name must pass the same capacity,
-// and within a process the same T. Otherwise operations return ErrMismatch.
+// that put return distgear.ErrOverloaded.
+//
+// Nodes may pass different capacities, as during a deploy; see Sizes in the package comment.
+// Operations return ErrMismatch if one node passes two capacities or two types, and if some nodes
+// pass 0 and others do not. To lift a bound, pass MaxItems.
 func NewQueue[T any](n *distgear.Node, name string, capacity int) *Queue[T] {
 	return &Queue[T]{objects.GetQueue[T](host(n), name, capacity, MaxItems)}
 }

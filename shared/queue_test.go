@@ -423,7 +423,7 @@ func TestQueue_BadInput(t *testing.T) {
 		if _, err := q.Transfer(ctx, nil); !errors.Is(err, shared.ErrInvalid) {
 			t.Fatal(err)
 		}
-		if err := shared.NewQueue[int](nodes[1], "q", 4).Put(ctx, 1); !errors.Is(err, shared.ErrMismatch) {
+		if err := shared.NewQueue[int](n, "q", 4).Put(ctx, 1); !errors.Is(err, shared.ErrMismatch) {
 			t.Fatal(err)
 		}
 		if err := shared.NewQueue[string](n, "q", 3).Put(ctx, "x"); !errors.Is(err, shared.ErrMismatch) {

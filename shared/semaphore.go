@@ -9,7 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/objects"
 )
 
-// A Semaphore is a fixed number of permits. Callers acquire as many of them as
+// A Semaphore is a number of permits. Callers acquire as many of them as
 // they need. Create it with NewSemaphore. It is safe for concurrent use.
 //
 //	s := shared.NewSemaphore(n, "licences", 10)
@@ -31,8 +31,10 @@ type Semaphore struct {
 }
 
 // NewSemaphore returns the semaphore with the given name and number of permits. It
-// does no I/O. If size is less than 1, all operations return ErrInvalid. While the
-// semaphore is in use, operations with another size return ErrMismatch.
+// does no I/O. If size is less than 1, all operations return ErrInvalid.
+//
+// Nodes may pass different sizes, as during a deploy; see Sizes in the package comment.
+// If one node passes two sizes, operations with the second return ErrMismatch.
 func NewSemaphore(n *distgear.Node, name string, size int) *Semaphore {
 	var fault error
 	if size < 1 {
@@ -44,7 +46,7 @@ func NewSemaphore(n *distgear.Node, name string, size int) *Semaphore {
 }
 
 // Acquire waits until k permits are free and acquires them. If k is less than 1 or
-// greater than the size, it returns ErrInvalid. If Acquire returns an error, the
+// greater than this node's size, it returns ErrInvalid. If Acquire returns an error, the
 // caller holds no permits: ctx has ended, or the session with the hub was lost
 // while Acquire waited (ErrSessionLost).
 func (s *Semaphore) Acquire(ctx context.Context, k int) (Permits, error) {

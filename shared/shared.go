@@ -18,7 +18,7 @@
 //
 // An object is identified by its name, which has 1 to 256 bytes. The first use
 // creates the object. All kinds of objects have one set of names: using a name
-// for another kind, or with another size, fails with ErrMismatch.
+// for another kind, or for a barrier or latch of another size, fails with ErrMismatch.
 //
 // An object exists until Destroy is called, or until nothing distinguishes it
 // from a new one: it is empty, nobody holds it and nobody waits for it.
@@ -27,6 +27,17 @@
 // or the node leaves, and so does the hub. Use a limited number of names, not a
 // new one for each request. Locks are an exception: they are forgotten when they
 // have not been used for one to two minutes.
+//
+// # Sizes
+//
+// The capacity of a queue and the size of a semaphore can change in a deploy: the
+// new release passes the new number. The largest number of the nodes that use the
+// object is in force, for all of them. A node counts from its first operation on
+// the object until it leaves or loses its session. So the object grows as soon as
+// one node asks for more, and shrinks when the last such node has left.
+//
+// Shrinking takes nothing away. Items and held permits stay, and callers wait until
+// there are fewer than the new size.
 //
 // # Values
 //

@@ -23,6 +23,7 @@ type KindError struct {
 	Name                 string
 	Want, Have           proto.Kind
 	WantParam, HaveParam uint64
+	SameNode             bool // this node is known to use the object with HaveParam
 }
 
 // Error says what the name belongs to.
@@ -254,7 +255,10 @@ func (o *Object) sendOpen(ctx context.Context, in machine.Session, diskFull <-ch
 // kindError returns the error for an answer that names the kind and parameter
 // of the object that has the name.
 func (o *Object) kindError(a *Answer) error {
-	return &KindError{Name: o.name, Want: o.kind, Have: proto.Kind(a.Num), WantParam: o.param, HaveParam: a.Aux}
+	return &KindError{
+		Name: o.name, Want: o.kind, Have: proto.Kind(a.Num), WantParam: o.param, HaveParam: a.Aux,
+		SameNode: o.c.alone != nil || a.Key == proto.OwnSize,
+	}
 }
 
 // Start sends operations in a session in which the object is open; see

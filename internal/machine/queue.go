@@ -32,8 +32,8 @@ const (
 // Delivery is at most once: an item is lost if its taker dies. When a session ends, the items that
 // it has put remain, and those that it was waiting to put are dropped.
 //
-// The first Put sets the capacity. An empty queue forgets it, so that an idle queue can be dropped;
-// conflicting capacities are therefore detected only while there are items.
+// The first Put sets the capacity, and Resize changes it. An empty queue forgets it, so that an idle
+// queue can be dropped; conflicting capacities are therefore detected only while there are items.
 //
 // The queue retains items without copying; the caller must not modify them.
 type Queue[T any] struct {
@@ -83,7 +83,7 @@ func (q *Queue[T]) Put(out *Out[T], who Who, v T, bound Bound, wait bool) {
 //   - Invalid: limit is not positive. Num is the length.
 //
 // A taker that had to wait receives one item. The items of waiting putters enter after the answer,
-// so no answer has more items than the capacity.
+// so no answer has more items than the queue had.
 func (q *Queue[T]) Take(out *Out[T], who Who, limit int, wait bool) {
 	switch {
 	case limit <= 0:
@@ -158,6 +158,15 @@ func Transfer[T any](out *Out[T], from, to *Queue[T], who Who, bound Bound, wait
 		v := from.pop()
 		to.pushAndAnswer(out, Effect[T]{To: who, Code: OK, Val: v}, v, bound)
 		from.serveWaiters(out)
+	}
+}
+
+// Resize changes the capacity of a bounded queue to another positive one. Items beyond it stay, and
+// the queue is full until they have left. Answers to the putters and Transfers that now fit follow.
+func (q *Queue[T]) Resize(out *Out[T], capacity int) {
+	if q.capacitySet {
+		q.capacity = capacity
+		q.serveWaiters(out)
 	}
 }
 

@@ -203,6 +203,12 @@ func TestQueue_Q02_RandomHistories(t *testing.T) {
 				x.Put(&got, who, v, bound, wait)
 				m.puts(w, who, v, bound, wait)
 				asked = append(asked, who)
+			case k < 34 && bounds[i].Capacity > 0 && (m.length() == 0 || m.bound > 0):
+				bounds[i].Capacity = 1 + rng.IntN(5)
+				did = fmt.Sprintf("resize %d to %d", i, bounds[i].Capacity)
+				x.Resize(&got, bounds[i].Capacity)
+				m.bound = bounds[i].Capacity
+				m.settle(w)
 			case k < 55:
 				most := rng.IntN(4)
 				did = fmt.Sprintf("take %v %d of %d, wait %t", who, most, i, wait)

@@ -94,9 +94,9 @@ func (q *Queue[T]) restoreWaiters(r *binenc.Reader, parse func([]byte) (T, error
 
 // valid reports whether operations could have produced this state.
 func (q *Queue[T]) valid() bool {
-	full := q.capacity > 0 && q.items.Len() == q.capacity
+	full := q.capacity > 0 && q.items.Len() >= q.capacity // it has more after it has shrunk
 	switch {
-	case q.items.Len() == 0 && q.capacity != 0 || q.capacity > 0 && q.items.Len() > q.capacity:
+	case q.items.Len() == 0 && q.capacity != 0:
 		return false
 	case q.items.Len() > 0 && q.takers.Len()+len(q.transfersOut) > 0:
 		return false

@@ -21,7 +21,6 @@ func TestQueues_RestoreRefuses(t *testing.T) {
 		"more behind it":                       append(good, 0),
 		"another version":                      append([]byte{9}, good[1:]...),
 		"a capacity, and no item":              {1, 1, 0, 0, 0, 0, 0},
-		"more items than the capacity":         {1, 1, 2, 1, 'a', 1, 'b', 0, 0, 0, 0},
 		"an item, and one waits for it":        {1, 0, 1, 1, 'a', 1, 1, 1, 0, 0, 0},
 		"an item, and a transfer waits for it": {1, 0, 1, 1, 'a', 0, 0, 1, 1, 1, 0},
 		"room, and one waits for it":           {1, 2, 1, 1, 'a', 0, 1, 1, 1, 1, 'b', 0, 0},

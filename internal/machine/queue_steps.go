@@ -17,7 +17,7 @@ func (q *Queue[T]) Popped() uint64 { return q.popped }
 // Room returns how many more items the queue may have. The bound must have a limit.
 func (q *Queue[T]) Room(bound Bound) int {
 	if bound.Capacity > 0 {
-		return bound.Capacity - q.items.Len()
+		return max(bound.Capacity-q.items.Len(), 0)
 	}
 	return bound.Limit - q.items.Len()
 }

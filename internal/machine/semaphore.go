@@ -7,14 +7,14 @@ package machine
 //	s.Release(&out, who, 3)
 //
 // Invariants:
-//   - Held and free permits add up to the size.
+//   - Held and free permits add up to the size. After it has shrunk, the free ones may be negative.
 //   - Waiters are served in order and never overtaken, so small requests cannot starve a large one.
 //   - A session that ends releases its permits and leaves the queue (L10).
 //   - Each Acquire is answered exactly once with OK, Refused, Gone or Invalid, unless its session
 //     ends.
 //
-// The first Acquire sets the size. An idle semaphore forgets it, so that it can be dropped;
-// conflicting sizes are therefore detected only while there are holders or waiters.
+// The first Acquire sets the size, and Resize changes it. An idle semaphore forgets it, so that it can be
+// dropped; conflicting sizes are therefore detected only while there are holders or waiters.
 type Semaphore struct {
 	size    int64 // 0: nobody holds or waits
 	free    int64
@@ -51,7 +51,7 @@ func (x *Semaphore) Acquire(out *Out[None], who Who, size, n int64, try bool) {
 	case x.Waiting() == 0 && n <= x.free:
 		x.grant(out, permitWaiter{who, n})
 	case try:
-		out.Emit(who, Refused, uint64(x.free))
+		out.Emit(who, Refused, uint64(x.Free()))
 	default:
 		x.waiters = append(x.waiters, permitWaiter{who, n})
 	}
@@ -83,6 +83,15 @@ func (x *Semaphore) Release(out *Out[None], who Who, n int64) {
 	x.serveWaiters(out)
 }
 
+// Resize changes the size to another positive one. Permits that are held beyond it stay held. OK to
+// each waiter that can now be served follows. A waiter for more than the size keeps its place.
+func (x *Semaphore) Resize(out *Out[None], size int64) {
+	if x.size != 0 {
+		x.size, x.free = size, x.free+(size-x.size)
+		x.serveWaiters(out)
+	}
+}
+
 // Abandon cancels the caller's wait.
 //
 //   - Refused: the wait is cancelled; Num is the number of free permits. OK to each waiter that can
@@ -93,7 +102,7 @@ func (x *Semaphore) Abandon(out *Out[None], who Who) {
 	for i := x.head; i < len(x.waiters); i++ {
 		if x.waiters[i].who == who {
 			x.waiters = append(x.waiters[:i], x.waiters[i+1:]...)
-			out.Emit(who, Refused, uint64(x.free))
+			out.Emit(who, Refused, uint64(x.Free()))
 			x.serveWaiters(out)
 			return
 		}
@@ -133,7 +142,7 @@ func (x *Semaphore) Idle() bool { return len(x.held) == 0 && x.Waiting() == 0 }
 func (x *Semaphore) Size() int64 { return x.size }
 
 // Free returns the number of free permits.
-func (x *Semaphore) Free() int64 { return x.free }
+func (x *Semaphore) Free() int64 { return max(x.free, 0) }
 
 // Waiting returns the number of waiters.
 func (x *Semaphore) Waiting() int { return len(x.waiters) - x.head }

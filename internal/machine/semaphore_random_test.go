@@ -19,7 +19,7 @@ type semaphoresModel struct {
 	told semaphoresOut
 }
 
-func (m *semaphoresModel) free() int64 { return m.size - int64(len(m.out)) }
+func (m *semaphoresModel) free() int64 { return max(m.size-int64(len(m.out)), 0) }
 
 func (m *semaphoresModel) has(s Session) (n int64) {
 	for _, o := range m.out {
@@ -118,6 +118,12 @@ func TestSemaphore_L10_RandomHistories(t *testing.T) {
 				x.Acquire(&got, who, named, n, try)
 				m.acquire(who, named, n, try)
 				h.asked = append(h.asked, who)
+			case k < 50:
+				size = 1 + rng.Int64N(6)
+				h.describe("resize to %d", size)
+				x.Resize(&got, size)
+				m.size = size
+				m.settle()
 			case k < 80:
 				h.describe("release %v %d", who, n)
 				x.Release(&got, who, n)

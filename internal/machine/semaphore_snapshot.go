@@ -3,6 +3,7 @@ package machine
 import (
 	"encoding/binary"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/distgear/distgear/internal/binenc"
@@ -46,7 +47,7 @@ func (x *Semaphore) Restore(b []byte) error {
 		} else if s <= last {
 			return ErrMalformed
 		}
-		if h <= 0 || h > n.free {
+		if h <= 0 || h > math.MaxInt64-(n.size-n.free) { // more than the size is held after it has shrunk
 			return ErrMalformed
 		}
 		n.held[s], last = h, s
@@ -55,7 +56,7 @@ func (x *Semaphore) Restore(b []byte) error {
 
 	for i := r.Count(3); i > 0; i-- {
 		w := permitWaiter{ReadWho(&r), r.Int()}
-		if w.n <= 0 || w.n > n.size {
+		if w.n <= 0 {
 			return ErrMalformed
 		}
 		n.waiters = append(n.waiters, w)

@@ -78,7 +78,7 @@ func Unconfirmed(n *nodeapi.Node) []string {
 }
 
 // ID identifies an object at a node. Param is what the ledger knows besides the name, such as the
-// size of a semaphore. The ledger refuses operations with another Param.
+// size of a semaphore. The ledger refuses operations with another Param, unless proto.Kind.Resizes.
 type ID struct {
 	Kind  proto.Kind
 	Name  string
@@ -255,10 +255,20 @@ func (b *Base) userError(op string, err error) error {
 
 // mismatchError returns the error for a name that belongs to another kind or size of object.
 func mismatchError(kind *ledger.KindError) error {
-	if kind.OnlySizeDiffers() {
-		return fmt.Errorf("%w: %w: say the same, or use another name", ErrMismatch, kind)
+	var advice string
+	switch resizes := kind.Have.Resizes(kind.HaveParam, kind.WantParam); {
+	case !kind.OnlySizeDiffers():
+		advice = "use another name, all kinds share them"
+	case resizes && kind.SameNode:
+		advice = "this node uses it with both; say the same"
+	case resizes:
+		advice = fmt.Sprintf("a change of size needs feature level %d, which the cluster has not reached: upgrade all hubs, and start none with --max-level", proto.LevelDeploys)
+	case kind.Have == proto.KindQueue:
+		advice = "a queue cannot gain or lose its bound; say the same, or use another name"
+	default:
+		advice = "say the same, or use another name"
 	}
-	return fmt.Errorf("%w: %w: use another name, all kinds share them", ErrMismatch, kind)
+	return fmt.Errorf("%w: %w: %s", ErrMismatch, kind, advice)
 }
 
 // closeDestroyed closes the handle if its object was destroyed.

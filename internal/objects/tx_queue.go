@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -21,6 +22,7 @@ type queuePart[T any] struct {
 	taken          int         // how many of them are removed
 	puts           []txItem[T]
 	minLen, maxLen int    // of the queue, as far as the transaction relies on it
+	awaitsRoom     bool   // the hub has refused the commit, because the queue is full
 	head           uint64 // aloneQueue.head when the first item was seen
 }
 
@@ -158,6 +160,10 @@ func (p *queuePart[T]) addConditions(s *steps, _ bool) {
 	if p.minLen > 0 || p.maxLen < math.MaxInt {
 		s.add(p, proto.Op{Verb: proto.IfQueueLen, A: uint64(p.minLen), B: uint64(p.maxLen)}, nil)
 	}
+	if p.awaitsRoom { // the hub goes by Val if the capacity may change, and otherwise by A
+		growth := binary.AppendUvarint(nil, uint64(len(p.puts)-p.taken))
+		s.add(p, proto.Op{Verb: proto.IfQueueLen, A: uint64(p.fullAt()), B: math.MaxInt, Val: growth}, nil)
+	}
 	for i := range p.seen {
 		s.add(p, proto.Op{Verb: proto.IfQueueItem, A: uint64(i), Key: p.seen[i].digest[:]}, nil)
 	}
@@ -181,11 +187,16 @@ func (p *queuePart[T]) awaitRoom() error {
 		return p.q.fullError()
 	case len(p.puts) > capacity:
 		return fmt.Errorf("%w: a transaction puts %d items into queue %q, whose capacity is %d", ErrInvalid, len(p.puts), p.q.Name, capacity)
+	case p.q.alone != nil:
+		p.minLen = max(p.minLen, p.fullAt())
 	default:
-		p.minLen = max(p.minLen, capacity+p.taken-len(p.puts)+1)
-		return nil
+		p.awaitsRoom = true
 	}
+	return nil
 }
+
+// fullAt returns the least length at which the changes do not fit into this node's capacity.
+func (p *queuePart[T]) fullAt() int { return p.q.bound.Capacity + p.taken - len(p.puts) + 1 }
 
 // The rest of this file implements localPart.
 

@@ -140,6 +140,7 @@ const maxItems = 10_000_000
 type queue struct {
 	defaults
 	machine.Queue[Value]
+	askedSizes
 	bound machine.Bound
 }
 
@@ -226,7 +227,7 @@ func (x *queue) abandon(c *call, who machine.Who) {
 	}
 }
 
-func (x *queue) expire(c *call)  { x.Expire(&c.valueEffects, c.ses.id) }
+func (x *queue) expire(c *call)  { c.withdrawSize(x); x.Expire(&c.valueEffects, c.ses.id) }
 func (x *queue) destroy(c *call) { x.Destroy(&c.valueEffects) }
 
 // AppendBinary implements stateMachine.

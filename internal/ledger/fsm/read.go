@@ -18,7 +18,7 @@ func (s *State) Read(open, op proto.Op) (outputs []byte) {
 	case o == nil: // read from an empty object, as VerbOpen would create
 		c.obj = s.newObject(string(open.Key), kind, open.B)
 		c.obj.apply(c)
-	case o.kind != kind || o.param != open.B:
+	case o.kind != kind || !s.acceptsParam(kind, o.param, open.B):
 		c.answer(machine.Invalid, uint64(o.kind), o.param)
 	default:
 		c.obj = o

@@ -283,6 +283,7 @@ func (s *State) saveForSnapshot(o *object) {
 
 	o.gen = s.gen
 	s.activeSnapshot.writeObject(o)
+	s.activeSnapshot.writeSizes(o)
 	if o.kind == proto.KindExecutor { // an executor also changes its lifecycle topic
 		if topic := s.names[o.name+proto.LifecycleSuffix]; topic != nil {
 			s.saveForSnapshot(topic)
@@ -451,6 +452,9 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 	case recHead:
 		err = x.readHead(&r)
 	case recFields:
+		if sizes, ok := binenc.Field(body, proto.TagSizes); ok {
+			return x.readSizes(sizes)
+		}
 		x.applyCluster(body)
 		return nil
 	case recSession:

@@ -24,6 +24,7 @@
 // # Files
 //
 //   - state.go, openers.go: entries, sessions, handles and ticks
+//   - sizes.go: the sizes of queues and semaphores, which follow what their openers ask for
 //   - admission.go, readiness.go: operations that the writer holds back until they are quick
 //   - sweep.go, ending.go: expiry and the ends of sessions, in slices
 //   - outbox.go, cut.go: outputs on their way to sessions
@@ -167,7 +168,7 @@ type session struct {
 type object struct {
 	name string
 	stateMachine
-	param uint64 // what it was created with: size, capacity, parties
+	param uint64 // size, capacity, parties; see sizes.go for those that change
 	openers
 	kind proto.Kind
 	gone bool   // destroyed
@@ -422,8 +423,8 @@ func (ses *session) object(handle uint64) *object {
 
 // open binds Handle to the object named Key, and creates the object with kind A and parameter B if
 // needed. Handles need not be consecutive: in a new session a node reopens the objects it uses under
-// their old handles. If the object has another kind or parameter, the answer is Invalid with the
-// kind in Num and the parameter in Aux.
+// their old handles. If the object has another kind, or a parameter that cannot change to B (sizes.go),
+// the answer is Invalid with the kind in Num and the parameter in Aux.
 func (c *call) open() {
 	h, name, kind := c.op.Handle, string(c.op.Key), proto.Kind(c.op.A)
 	if h == 0 || h > proto.MaxHandles || c.ses.object(h) != nil || !kind.Known() || name == "" || (kind == proto.KindTransactions) != (name == proto.TransactionsName) {
@@ -435,8 +436,7 @@ func (c *call) open() {
 	if o == nil {
 		o = c.newObject(name, kind, c.op.B)
 		c.addObject(o)
-	} else if o.kind != kind || o.param != c.op.B {
-		c.answer(machine.Invalid, uint64(o.kind), o.param)
+	} else if !c.admitOpener(o) {
 		return
 	}
 
@@ -447,6 +447,7 @@ func (c *call) open() {
 	c.ses.handles[h-1] = o
 	if o.handleOf(c.ses) == 0 {
 		o.addOpener(c.ses, h)
+		c.askForSize(o)
 	} else {
 		c.ses.duplicates++
 		c.ses.markUnlisted(h)

@@ -12,6 +12,7 @@ import (
 type semaphore struct {
 	defaults
 	machine.Semaphore
+	askedSizes
 	size int64
 }
 
@@ -40,8 +41,13 @@ func (x *semaphore) assignTokens(c *call) {
 }
 
 func (x *semaphore) abandon(c *call, who machine.Who) { x.Abandon(&c.effects, who); x.assignTokens(c) }
-func (x *semaphore) expire(c *call)                   { x.Expire(&c.effects, c.ses.id); x.assignTokens(c) }
 func (x *semaphore) destroy(c *call)                  { c.notifyGone(); x.Destroy(&c.effects) }
+
+func (x *semaphore) expire(c *call) {
+	c.withdrawSize(x)
+	x.Expire(&c.effects, c.ses.id)
+	x.assignTokens(c)
+}
 
 // barrier adapts machine.Barrier to stateMachine.
 type barrier struct {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -212,6 +213,9 @@ func (s *State) holds(obj *object, o *proto.Op) bool {
 		return x.Value() == int64(o.A)
 	case *queue:
 		if o.Verb == proto.IfQueueLen {
+			if items, n := binary.Uvarint(o.Val); n > 0 && s.level >= proto.LevelDeploys {
+				return uint64(x.Room(x.bound)) < items
+			}
 			return o.A <= uint64(x.Length()) && uint64(x.Length()) <= o.B
 		}
 		v, ok := x.At(int(min(o.A, maxItems)))

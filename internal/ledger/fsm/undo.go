@@ -125,7 +125,7 @@ func (s *State) ReadBefore(rounds int, open, op proto.Op) (outputs []byte) {
 		return s.Read(open, op)
 	}
 	c := s.readCall(op)
-	if oldest.kind != kind || oldest.param != open.B {
+	if oldest.kind != kind || !s.acceptsParam(kind, oldest.param, open.B) {
 		c.answer(machine.Invalid, uint64(oldest.kind), oldest.param)
 		return c.readOutputs()
 	}

@@ -26,6 +26,7 @@ const (
 	TagReason               // frames: the reason for that, for people
 	TagRoom                 // EntryCluster, snapshots: a Room
 	TagKinds                // snapshots: the kinds that members have ever handled, each with its length
+	TagSizes                // snapshots: an object's name, and the sessions that have asked for less than its size, each with its size
 )
 
 var trailerMark = []byte{0xff, 0, 0, 0, 0}

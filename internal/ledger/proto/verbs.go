@@ -85,7 +85,7 @@ const (
 	VerbQueueTransfer // A: the handle of the destination queue; B: 1 fails instead of waiting
 	VerbQueuePeekAt   // A: the position, from 0; answered like VerbQueuePeek, always with the length
 	VerbQueueExchange // only in a transaction, once for each queue; A: how many items are removed; Val: those to be added, each with its length
-	IfQueueLen        // the length is at least A, and at most B
+	IfQueueLen        // the length is at least A, and at most B; with a Val, from LevelDeploys on: there is no room for that many items (a uvarint)
 	IfQueueItem       // A: a position; Key: the SHA-256 of the item there
 )
 
