@@ -52,6 +52,7 @@ soak:
 		&& go test -race -count=1 -timeout 20m -run TestDurable_Chaos . -chaos 60s \
 		&& go test -v -count=1 -timeout 1h ./internal/shopweek -long \
 		&& go test -v -count=1 -timeout 1h -run TestNested_LongBacklog ./executor -parents 100000 \
+		&& go test -v -count=1 -timeout 1h -run TestDestroy_MemoryReturns ./shared -names 1000000 \
 		&& go test -race -count=1 -timeout 20m -run TestScenarios ./space \
 		&& go test -race -count=1 -timeout 20m -run TestBoard_SurvivesFaults ./blackboard -soak \
 		&& go test -race -count=1 -timeout 20m -run TestConformance ./shared -soak 20s || exit 1; done

@@ -124,8 +124,6 @@ func New(n *distgear.Node, name string) *Board {
 	b.base = shared.NewMap[uint64, rawHypothesis](n, b.objectName("base"))
 	b.election = shared.NewElection(n, b.objectName("controller"))
 	b.gate = shared.NewRWMutex(n, b.objectName("gate"))
-
-	b.jobs.SetCacheSize(0) // an outdated ticket would cost an action its only attempt
 	return b
 }
 

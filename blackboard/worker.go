@@ -149,6 +149,10 @@ func (b *Board) act(ctx context.Context, stx *shared.Tx, s *Source, j *job) erro
 
 // endJob deletes the ticket of a job. It returns errJobEnded if the ticket is gone.
 func (b *Board) endJob(stx *shared.Tx, j *job) error {
+	// An outdated ticket would cost an action its only attempt. This is not in New, because a node keeps a
+	// map with a setting until it learns that the map is destroyed, and only the map's users learn that.
+	b.jobs.SetCacheSize(0)
+
 	jobs := b.jobs.In(stx)
 	ticket, _, err := jobs.Load(j.Offer.Step)
 	if err != nil {

@@ -77,6 +77,6 @@ func (c *Counter) CompareAndSet(ctx context.Context, old, v int64) (bool, error)
 }
 
 // Destroy destroys the counter for all nodes. On each node that used it before,
-// one operation fails with ErrDestroyed. Then the name stands for a new counter,
-// which starts at 0.
+// one operation fails with ErrDestroyed; see Names in the package comment. Then
+// the name stands for a new counter, which starts at 0.
 func (c *Counter) Destroy(ctx context.Context) error { return c.base.Destroy(ctx) }

@@ -154,7 +154,7 @@ func NewMap[K comparable, V any](n *distgear.Node, name string) *Map[K, V] {
 // SetCacheSize sets how many bytes of the map this node keeps in memory, for all its users
 // of the name. It replaces both default limits; with 0, every Load asks the hub. An entry
 // counts with its encoded value, twice its key, and 200 bytes. In a process that is alone,
-// the whole map stays in memory.
+// the whole map stays in memory. The setting may end when the map is destroyed.
 func (m *Map[K, V]) SetCacheSize(bytes int) { m.impl.SetNearBytes(bytes) }
 
 // Load returns the value of a key, and reports whether there is one. It may miss changes

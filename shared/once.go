@@ -48,7 +48,7 @@ func NewOnce(n *distgear.Node, name string) *Once {
 	h, lock := host(n), NewMutex(n, lockOfOnce(name))
 	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: onceCounter}
 
-	return &Once{h.Node.Value(id, func() any {
+	return &Once{objects.Share(h, id, func() *onceState {
 		o := &onceState{lock: lock}
 		o.Base = objects.NewBase(h, id, o)
 		return o

@@ -23,10 +23,15 @@
 // An object exists until Destroy is called, or until nothing distinguishes it
 // from a new one: it is empty, nobody holds it and nobody waits for it.
 //
-// A node remembers each object that it has used until the object is destroyed
-// or the node leaves, and so does the hub. Use a limited number of names, not a
-// new one for each request. Locks are an exception: they are forgotten when they
-// have not been used for one to two minutes.
+// A node remembers each object that it has used until the object is destroyed,
+// by any node, or until the node leaves, and so does the hub. So destroy an object
+// that serves one request. Locks are also forgotten when they have not been used
+// for one to two minutes.
+//
+// A handle stays usable after Destroy, and then stands for a new object. On each
+// other node that has used the destroyed one, the next operation may first fail with
+// ErrDestroyed. For a name of which the program keeps no handle, the node reports
+// that only among the last 1,024 that were destroyed.
 //
 // # Sizes
 //

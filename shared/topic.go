@@ -40,8 +40,8 @@ type Topic[T any] struct {
 
 // NewTopic returns the topic with the given name. It does no I/O.
 func NewTopic[T any](n *distgear.Node, name string) *Topic[T] {
-	h, id := host(n), objects.ID{Kind: proto.KindTopic, Name: name}
-	return &Topic[T]{objects.Get(h, id, nil), codec.ForRoundTrip[T](), objects.CheckType[T](h, id, "the messages")}
+	base := objects.Get(host(n), objects.ID{Kind: proto.KindTopic, Name: name}, nil)
+	return &Topic[T]{base, codec.ForRoundTrip[T](), objects.CheckType[T](base, "the messages")}
 }
 
 // A PublisherID identifies the publisher of a message: a node, for as long as its session with

@@ -109,8 +109,8 @@ func (c *Client) Object(kind proto.Kind, name string, param uint64, sink Sink) *
 }
 
 // minFreeHandles is how many handles of closed objects are kept unused. An
-// operation on two objects (VerbQueueTransfer) may be about to be sent when one of them
-// is closed; its handle must not belong to another object by then.
+// operation that names another object without Others, such as the end of a wait for a
+// transfer, may be about to be sent when that object is closed.
 const minFreeHandles = 1024
 
 // objectByHandle returns the object that has a handle, or nil.
@@ -280,6 +280,23 @@ func (c *Client) sendLock() *sync.Mutex {
 	return &c.mu
 }
 
+// Others stands for the further objects whose handles a transfer or a transaction
+// contains. If it is the Local of such an operation, the operation fails with ErrGone
+// instead of being sent after one of them was closed: its handle may belong to
+// another object by then.
+type Others interface {
+	Gone() bool // reports whether Object.Gone is true for any of them
+}
+
+// namesGone reports whether an operation has Others that are gone.
+func namesGone(op *proto.Op) bool {
+	if op.Verb != proto.VerbQueueTransfer && op.Verb.Kind() != proto.KindTransactions {
+		return false
+	}
+	others, ok := op.Local.(Others)
+	return ok && others.Gone()
+}
+
 // admit reports whether operations on the object may be sent. It is called with
 // sendLock held, so nothing is sent after VerbClose and the handle can be reused. A
 // nil object admits all.
@@ -290,7 +307,7 @@ func (o *Object) admit(of machine.Session, ops []proto.Op) bool {
 	if ops[0].Verb == proto.VerbOpen && !o.closed {
 		o.openSentIn = of
 	}
-	return !o.closed
+	return !o.closed && !namesGone(&ops[0])
 }
 
 // Close forgets the object, and the ledger frees what the session holds of it.

@@ -8,6 +8,7 @@
 // # Files
 //
 //	node.go       Node, and the values that packages keep in it
+//	shared.go     values that are held weakly
 //	execution.go  the functions by which tasks run on a node
 //	registry.go   raw handlers, extra kinds and listeners
 //	leave.go      the stages of Leave
@@ -19,10 +20,8 @@ import (
 	"context"
 	"iter"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
-	"weak"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
@@ -107,54 +106,24 @@ func (n *Node) Value(key any, create func() any) any {
 	return v.v
 }
 
-// Existing returns what Value has created for a key, or nil. It creates nothing.
-func (n *Node) Existing(key any) any {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-
-	if v := n.values[key]; v != nil && v.ready.Load() {
+// load returns the value, or nil if it is not created yet or was garbage collected. v may be nil.
+func (v *value) load() any {
+	switch {
+	case v == nil:
+		return nil
+	case v.loadWeak != nil:
+		return v.loadWeak()
+	case v.ready.Load():
 		return v.v
 	}
 	return nil
 }
 
-// Shared is like Node.Value, but holds the value weakly: once no caller references it, it is
-// dropped, and the next call creates a new one. create runs with n.mu held, and must not ask for
-// other keys. A key must always be used with the same T, and never with Value.
-func Shared[T any](n *Node, key any, create func() *T) *T {
+// Existing returns what Value or Shared has created for a key, or nil. It creates nothing.
+func (n *Node) Existing(key any) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-
-	if v := n.values[key]; v != nil {
-		if p := v.loadWeak(); p != nil {
-			return p.(*T)
-		}
-	}
-
-	if n.values == nil {
-		n.values = map[any]*value{}
-	}
-	p := create()
-	w := weak.Make(p)
-	v := &value{loadWeak: func() any {
-		if p := w.Value(); p != nil {
-			return p
-		}
-		return nil
-	}}
-
-	n.values[key] = v
-	runtime.AddCleanup(p, func(v *value) { n.forget(key, v) }, v)
-	return p
-}
-
-// forget removes the entry of a value that was garbage collected.
-func (n *Node) forget(key any, v *value) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.values[key] == v { // otherwise a new value has replaced it
-		delete(n.values, key)
-	}
+	return n.values[key].load()
 }
 
 // Values returns all stored values.

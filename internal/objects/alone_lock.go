@@ -35,7 +35,9 @@ func (a *aloneLock) lock(ctx context.Context, what string) error {
 			return err
 		}
 		a.mu.Lock()
-		a.hasName = hasName
+		if a.hasName = hasName; hasName {
+			a.base.pin()
+		}
 		a.mu.Unlock()
 	}
 }

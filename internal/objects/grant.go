@@ -26,7 +26,7 @@ type Granter struct {
 // GetGranter returns the node's object with the given ID, and creates it on first use. invalid is the reason
 // why the object cannot be used, or nil.
 func GetGranter(h Host, id ID, invalid error) *Granter {
-	return h.Node.Value(id, func() any {
+	return Share(h, id, func() *Granter {
 		x := &Granter{held: map[*Grant]struct{}{}, stopped: make(chan struct{})}
 		x.Base = NewBase(h, id, x)
 		if x.Err == nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/objects/lockcache"
 )
 
 // openLocks are the locks of a node that are open in the ledger, because they were used lately. A timer
@@ -84,7 +85,19 @@ func (l *Lock) markOpen() {
 	}
 
 	if l.Node.Ledger.Alone() && l.state.Grant() == 0 {
+		l.state.SkipTokens(lockcache.Token(getAloneNumbers(l.Host).tokens.Load()))
 		l.state.BeginAlone(uint64(l.Node.Ledger.NowMillis()) << proto.TokenBits)
+	}
+}
+
+// markClosed removes a lock that was destroyed from the open ones, so that the node can forget it. The caller
+// holds mu.
+func (l *Lock) markClosed() {
+	l.isOpen = false
+	openLocksOf(l.Node).remove(l)
+
+	if l.Node.Ledger.Alone() { // the clock may not advance before the name is used again
+		getAloneNumbers(l.Host).tokens.raise(uint64(l.state.LastToken()))
 	}
 }
 

@@ -348,6 +348,7 @@ func (l *Lock) release(t lockcache.Token, functions int) error {
 // markDestroyed notes that the acquisitions in out.Lost ended because the lock was destroyed. The caller
 // holds mu.
 func (l *Lock) markDestroyed() {
+	l.markClosed()
 	for _, t := range l.out.Lost {
 		if l.destroyed == nil {
 			l.destroyed = map[lockcache.Token]bool{}

@@ -41,7 +41,7 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 	numbers := getAloneNumbers(h)
 	id := ID{Kind: proto.KindMap, Name: name}
 
-	existing := h.Node.Value(id, func() any {
+	existing := Share(h, id, func() *Map[K, V] {
 		m := &Map[K, V]{keys: newKeyCodec[K](), values: codec.ForRoundTrip[V](), sharesDecoded: codec.Copies[V]()}
 		m.calls.New = func() any { return &mapCall[K, V]{m: m} }
 		m.Base = NewBase(h, id, m)
@@ -49,16 +49,19 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 			m.Err = m.keys.err
 		}
 		if m.Err == nil {
-			m.Err = CheckType[V](h, id, "the values")
+			m.Err = CheckType[V](m.Base, "the values")
 		}
 		if h.Node.Ledger.Alone() {
-			m.alone = newAloneMap(m, numbers.objects.Add(1))
+			m.alone = newAloneMap(m, numbers)
 		} else if m.Err == nil {
 			m.form = newKeyForm[K](h, name)
 		}
 		return m
 	})
 	if m, ok := existing.(*Map[K, V]); ok {
+		if m.alone != nil {
+			m.pin()
+		}
 		return m
 	}
 
@@ -316,7 +319,7 @@ func (m *Map[K, V]) Event(o *proto.Output) {
 
 	switch {
 	case o.Code == machine.Gone:
-		m.near.clear()
+		m.near.loseSession() // the closed handle is not notified if that happens later
 		m.form.release()
 	case o.Code == machine.Changed && o.Aux == machine.Cleared:
 		m.near.clear()
@@ -350,7 +353,10 @@ func (m *Map[K, V]) Destroy(ctx context.Context) error {
 func (m *Map[K, V]) SetNearLimit(entries int) { m.near.limit = entries }
 
 // SetNearBytes sets how many bytes the near cache keeps, and evicts the excess.
-func (m *Map[K, V]) SetNearBytes(size int) { m.near.resize(m, size) }
+func (m *Map[K, V]) SetNearBytes(size int) {
+	m.pin()
+	m.near.resize(m, size)
+}
 
 // NearLen returns how many entries the near cache has. Only tests call it.
 func (m *Map[K, V]) NearLen() int { return m.near.len() }

@@ -17,10 +17,11 @@ import (
 // values as they are. In front of the machine it has all entries a second time, by their keys as they are, so
 // that a Load needs no lock and no encoded key. Both change together, under mu.
 type aloneMap[K comparable, V any] struct {
-	m     *Map[K, V]
-	rank  uint64 // among the maps and queues that a transaction locks
-	start time.Time
-	front sync.Map // K → *aloneEntry[V]
+	m       *Map[K, V]
+	numbers *aloneNumbers
+	rank    uint64 // among the maps and queues that a transaction locks
+	start   time.Time
+	front   sync.Map // K → *aloneEntry[V]
 
 	aloneLock // its mu guards what follows
 	machine   *machine.Map[V]
@@ -58,10 +59,10 @@ type aloneValue[V any] struct {
 	rev uint64
 }
 
-func newAloneMap[K comparable, V any](m *Map[K, V], rank uint64) *aloneMap[K, V] {
+func newAloneMap[K comparable, V any](m *Map[K, V], numbers *aloneNumbers) *aloneMap[K, V] {
 	return &aloneMap[K, V]{
-		m: m, rank: rank, start: time.Now(), aloneLock: aloneLock{base: m.Base},
-		machine: machine.NewMap[V](0), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{},
+		m: m, numbers: numbers, rank: numbers.objects.Add(1), start: time.Now(), aloneLock: aloneLock{base: m.Base},
+		machine: machine.NewMap[V](numbers.revisions.Load()), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{},
 	}
 }
 
@@ -392,7 +393,13 @@ func (a *aloneMap[K, V]) destroy() {
 	a.notifyWatchers(a.out.Effects)
 	a.out.Reset()
 	clear(a.watchers)
-	a.setTimer()
+
+	// The node may forget the map now.
+	if a.timerDue = 0; a.timer != nil {
+		a.timer.Stop()
+	}
+	a.numbers.revisions.raise(a.machine.Revision())
+	a.base.unpin()
 }
 
 // close ends the map because the node has left.

@@ -33,6 +33,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
@@ -105,14 +107,18 @@ type Base struct {
 	// operations return it. It is set before the object is used.
 	Err error
 
-	sink ledger.Sink
+	sink   ledger.Sink // the object that embeds the Base; may be nil
+	pinned atomic.Bool // see pin
+	warned atomic.Bool // see CheckType
 
-	mu  sync.Mutex
-	obj *ledger.Object // nil before the first use, and after the object was destroyed or closed
+	mu     sync.Mutex
+	obj    *ledger.Object // nil before the first use, after it was closed, and after ErrDestroyed was returned
+	idleAt time.Time      // of a lock whose obj was destroyed: when it counts as idle, and owes no ErrDestroyed any more
 }
 
-// NewBase returns the base of an object. The caller keeps the object in Host.Node, so that the node
-// has it once. The ledger reports to sink what concerns the object as a whole; sink may be nil.
+// NewBase returns the base of an object. The caller creates the object within Share, so that the node
+// has it once. sink is the object that embeds the base, or nil if none does. The ledger reports to it what concerns
+// the object as a whole, and keeps it alive while it is open (lifetime.go).
 func NewBase(h Host, id ID, sink ledger.Sink) *Base {
 	b := &Base{Host: h, ID: id, sink: sink}
 	if id.Name == "" || len(id.Name) > MaxName {
@@ -123,11 +129,8 @@ func NewBase(h Host, id ID, sink ledger.Sink) *Base {
 
 // Get returns the node's object with the given ID, and creates it on first use. invalid is the reason
 // why the object cannot be used, or nil.
-//
-// The node keeps the object until it leaves. To close it when no variable refers to it any more would end
-// waits that are in progress.
 func Get(h Host, id ID, invalid error) *Base {
-	return h.Node.Value(id, func() any {
+	return Share(h, id, func() *Base {
 		b := NewBase(h, id, nil)
 		if b.Err == nil {
 			b.Err = invalid
@@ -142,8 +145,8 @@ func (b *Base) object() *ledger.Object {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if b.obj == nil {
-		b.obj = b.Node.Ledger.Object(b.Kind, b.Name, b.Param, b.sink)
+	if b.needsHandle() {
+		b.obj, b.idleAt = b.Node.Ledger.Object(b.Kind, b.Name, b.Param, (*baseSink)(b)), time.Time{}
 	}
 	return b.obj
 }
@@ -223,6 +226,7 @@ func (b *Base) Destroy(ctx context.Context) error {
 	_, err := obj.Do(ctx, proto.Op{Verb: proto.VerbDestroy}, false)
 	if err == nil || errors.Is(err, ledger.ErrGone) { // another caller may have destroyed it
 		b.closeObject(obj)
+		b.unpinInCluster()
 		return nil
 	}
 	return b.userError("destroy", err)
@@ -279,6 +283,7 @@ func (b *Base) closeDestroyed() {
 
 	if obj != nil && obj.Gone() {
 		b.closeObject(obj)
+		b.unpinInCluster()
 	}
 }
 

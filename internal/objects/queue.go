@@ -31,14 +31,14 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 	numbers := getAloneNumbers(h)
 	id := ID{Kind: proto.KindQueue, Name: name, Param: uint64(capacity)}
 
-	existing := h.Node.Value(id, func() any {
+	existing := Share(h, id, func() *Queue[T] {
 		q := &Queue[T]{items: codec.ForRoundTrip[T](), bound: machine.Bound{Capacity: capacity, Limit: maxItems}}
 		q.Base = NewBase(h, id, q)
 		if capacity < 0 || capacity > maxItems {
 			q.Err = fmt.Errorf("%w: the capacity of queue %q is 0 to %d, not %d", ErrInvalid, name, maxItems, capacity)
 		}
 		if q.Err == nil {
-			q.Err = CheckType[T](h, id, "the items")
+			q.Err = CheckType[T](q.Base, "the items")
 		}
 		if h.Node.Ledger.Alone() {
 			q.alone = newAloneQueue(q, numbers)
@@ -46,6 +46,9 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 		return q
 	})
 	if q, ok := existing.(*Queue[T]); ok {
+		if q.alone != nil {
+			q.pin()
+		}
 		return q
 	}
 
@@ -325,7 +328,7 @@ func (q *Queue[T]) transferInSession(ctx context.Context, to *Queue[T]) (v T, er
 	}
 
 	t := &itemTaker{}
-	err = from.WaitInSession(ctx, session, proto.Op{Verb: proto.VerbQueueTransfer, A: into.Handle()}, t)
+	err = from.WaitInSession(ctx, session, proto.Op{Verb: proto.VerbQueueTransfer, A: into.Handle(), Local: into}, t)
 	switch {
 	case ledger.NotSent(err):
 		return v, errTryAgain

@@ -37,10 +37,22 @@ type queueWaiter[T any] struct {
 	answered chan struct{} // has room for one, so that notify does not block
 }
 
-// aloneNumbers are shared by all maps and queues of a node.
+// aloneNumbers are shared by all maps, queues and locks of a node.
 type aloneNumbers struct {
 	objects   atomic.Uint64
 	transfers atomic.Uint64
+
+	// The highest numbers of the maps and locks that were destroyed. A new object of the name continues above them.
+	revisions, tokens floor
+}
+
+// A floor is a number that never falls.
+type floor struct{ atomic.Uint64 }
+
+func (f *floor) raise(to uint64) {
+	for now := f.Load(); now < to && !f.CompareAndSwap(now, to); {
+		now = f.Load()
+	}
 }
 
 type aloneNumbersKey struct{}
@@ -332,6 +344,7 @@ func (a *aloneQueue[T]) destroy() {
 	defer a.mu.Unlock()
 
 	a.hasName, a.dropped = false, a.head()+1
+	a.base.unpin()
 	a.machine.Destroy(&a.out)
 	a.wakeTransactions()
 	for i := range a.out.Effects {

@@ -21,17 +21,26 @@ import (
 type Space struct {
 	*Base
 	calls sync.Pool // of *spaceCall
+	lanes sync.Map  // laneKey[T] → *Lane[T]
 }
 
 // GetSpace returns the node's tuple space with the given name, and creates it on first use.
 func GetSpace(h Host, name string) *Space {
 	id := ID{Kind: proto.KindSpace, Name: name}
-	return h.Node.Value(id, func() any {
-		s := &Space{Base: NewBase(h, id, nil)}
+	return Share(h, id, func() *Space {
+		s := &Space{}
+		s.Base = NewBase(h, id, s)
 		s.calls.New = func() any { return &spaceCall{} }
 		return s
 	}).(*Space)
 }
+
+// Event implements ledger.Sink. The ledger reports to each operation that waits, so there is nothing to do
+// for the space as a whole.
+func (s *Space) Event(*proto.Output) {}
+
+// Lost implements ledger.Sink.
+func (s *Space) Lost() {}
 
 // A spaceCall is an operation in progress. Calls are reused, with their buffers.
 type spaceCall struct {

@@ -24,7 +24,7 @@ type Lane[T any] struct {
 	next     T // what Write is about to add; a pointer to its argument would move that to the heap
 }
 
-type laneKey[T any] struct{ s *Space }
+type laneKey[T any] struct{}
 
 // GetLane returns the lane of a space, or nil in a cluster. exact reports whether a value can be encoded,
 // and would be decoded as it is.
@@ -32,7 +32,12 @@ func GetLane[T any](s *Space, exact func(*T) bool, encode func([]byte, T) []byte
 	if !s.Node.Ledger.Alone() {
 		return nil
 	}
-	return s.Node.Value(laneKey[T]{s}, func() any { return &Lane[T]{s: s, exact: exact, encode: encode} }).(*Lane[T])
+
+	lane, ok := s.lanes.Load(laneKey[T]{})
+	if !ok {
+		lane, _ = s.lanes.LoadOrStore(laneKey[T]{}, &Lane[T]{s: s, exact: exact, encode: encode})
+	}
+	return lane.(*Lane[T])
 }
 
 func (l *Lane[T]) enter() (*ledger.Object, bool) {

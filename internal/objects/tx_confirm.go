@@ -124,7 +124,7 @@ func (tx *Tx) confirm(why purpose, read func(*steps)) error {
 		s.commits = tx.parts
 	}
 
-	op := proto.Op{Verb: proto.VerbTransact, Val: s.encoded}
+	op := proto.Op{Verb: proto.VerbTransact, Val: s.encoded, Local: tx}
 	for {
 		obj, session, err := tx.open(op)
 		if err != nil {
@@ -135,6 +135,8 @@ func (tx *Tx) confirm(why purpose, read func(*steps)) error {
 		switch {
 		case err == nil:
 			return tx.verdictError(s)
+		case errors.Is(err, ledger.ErrGone): // it was not sent; open reports the object
+			continue
 		case ledger.NotSent(err), why != commit && errors.Is(err, ledger.ErrLost):
 			s.next = 0
 			continue

@@ -38,14 +38,14 @@ func (tx *Tx) awaitChange() error {
 
 	w := &changeWaiter{changed: changed}
 	if s := tx.ledgerSteps(confirmAll, nil); len(s.list) > 0 {
-		op := proto.Op{Verb: proto.VerbAwaitChange, Val: s.encoded}
+		op := proto.Op{Verb: proto.VerbAwaitChange, Val: s.encoded, Local: tx}
 		obj, session, err := tx.open(op)
 		if err != nil {
 			return err
 		}
 
 		request, err := obj.Start(session, w, op)
-		if errors.Is(err, ledger.ErrLost) {
+		if errors.Is(err, ledger.ErrLost) || errors.Is(err, ledger.ErrGone) {
 			return nil
 		}
 		if err != nil {

@@ -7,27 +7,23 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 )
 
-// typeWarningKey is the key of what the node keeps when CheckType has warned about an object.
-type typeWarningKey ID
-
 // CheckType returns an error if values of type T cannot be sent to other nodes, or would arrive there empty.
 // what names the values in the error.
 //
 // A process that is alone passes values as they are. It logs a warning instead, once for each object.
-func CheckType[T any](h Host, id ID, what string) error {
+func CheckType[T any](b *Base, what string) error {
 	err := codec.For[T]().EncodeFault()
 	if err == nil {
 		return nil
 	}
 
-	if h.Node.Ledger.Alone() && !h.Node.Encoded {
-		h.Node.Value(typeWarningKey(id), func() any {
-			h.Node.Logger.Warn("this works only while the process is alone, for other nodes cannot get "+what, "kind", id.Kind, "name", id.Name, "err", err)
-			return true
-		})
+	if b.Node.Ledger.Alone() && !b.Node.Encoded {
+		if !b.warned.Swap(true) {
+			b.Node.Logger.Warn("this works only while the process is alone, for other nodes cannot get "+what, "kind", b.Kind, "name", b.Name, "err", err)
+		}
 		return nil
 	}
-	return fmt.Errorf("%w: %s of %s %q: %w", ErrInvalid, what, id.Kind, id.Name, err)
+	return fmt.Errorf("%w: %s of %s %q: %w", ErrInvalid, what, b.Kind, b.Name, err)
 }
 
 // AsSent returns v as another node would get it, if a process that is alone is to behave like a cluster

@@ -506,6 +506,15 @@ func (s *State) closeObject(o *object, ses *session) {
 }
 
 func (c *call) destroyObject() {
+	// Other kinds have always notified their openers. A node that is not notified would keep its handle.
+	switch c.obj.kind {
+	case proto.KindQueue, proto.KindMap, proto.KindSpace, proto.KindLatch, proto.KindWaitGroup:
+		if c.level >= proto.LevelDeploys {
+			c.notifyGone()
+		}
+	default:
+	}
+
 	c.obj.destroy(c)
 	c.flushEffects()
 	c.obj.gone = true

@@ -15,7 +15,7 @@ type Op struct {
 	A, B   uint64
 	Key    []byte
 	Val    []byte
-	Local  any // the value itself instead of Val, where the ledger is in the same process
+	Local  any // the value itself instead of Val, where the ledger is in the same process; see also ledger.Others
 }
 
 // AppendOp appends an operation to an entry.

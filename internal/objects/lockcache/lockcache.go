@@ -167,6 +167,9 @@ func (l *Lock) BeginAlone(grant uint64) {
 	l.lastToken, l.maxToken = max(l.lastToken, grant*Uses), 1<<64-1
 }
 
+// SkipTokens makes the tokens after the next BeginAlone higher than t.
+func (l *Lock) SkipTokens(t Token) { l.lastToken = max(l.lastToken, uint64(t)) }
+
 // EndAlone takes that grant away, after the lock was destroyed or while nobody uses it. Until
 // the next BeginAlone, nobody gets the lock. Tokens that were lost are still known, and new
 // tokens will be higher than before.
