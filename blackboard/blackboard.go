@@ -98,6 +98,7 @@ type Board struct {
 	trace   *space.Space[storedRecord]
 	base    *shared.Map[uint64, rawHypothesis] // the board before the oldest record of the trace
 
+	sources  *shared.Map[string, sourceSet] // by fingerprint; see rollout.go
 	election *shared.Election
 	gate     *shared.RWMutex // see passGate
 }
@@ -122,6 +123,7 @@ func New(n *distgear.Node, name string) *Board {
 	b.jobs = shared.NewMap[uint64, string](n, b.objectName("jobs"))
 	b.trace = space.New[storedRecord](n, b.objectName("trace"))
 	b.base = shared.NewMap[uint64, rawHypothesis](n, b.objectName("base"))
+	b.sources = shared.NewMap[string, sourceSet](n, b.objectName("sources"))
 	b.election = shared.NewElection(n, b.objectName("controller"))
 	b.gate = shared.NewRWMutex(n, b.objectName("gate"))
 	return b
@@ -261,7 +263,7 @@ func (b *Board) Destroy(ctx context.Context) error {
 	// The counter is last, because List finds a board by it.
 	objects = append(objects,
 		b.election, b.gate, b.fence, b.mail, b.jobs, b.workers, b.inbox, b.agenda,
-		b.hypotheses, b.links, b.widths, b.trace, b.base, b.state, b.steps,
+		b.hypotheses, b.links, b.widths, b.trace, b.base, b.sources, b.state, b.steps,
 	)
 	for _, object := range objects {
 		if err := object.Destroy(ctx); err != nil && !errors.Is(err, shared.ErrDestroyed) {

@@ -42,6 +42,10 @@ type progress struct {
 	Cursor  int    `json:",omitempty"` // records of the oldest message that were handled
 	Trimmed uint64 `json:",omitempty"` // the last record that has left the trace
 
+	// The fingerprint of the sources that get offers and, if the controller lacks some of them, until when.
+	Sources      string    `json:",omitempty"`
+	SourcesUntil time.Time `json:",omitzero"`
+
 	// Where the budgets began.
 	StepsBefore   int           `json:",omitempty"`
 	ElapsedBefore time.Duration `json:",omitempty"`
@@ -76,10 +80,13 @@ type controller struct {
 	cfg   *Config
 	fence uint64
 
+	servedBefore bool // its call of Run or Serve has lost a session, or has been the controller
+
 	progress
 	agenda     *agenda
 	workers    map[string]*workerState
 	strategies []Hypothesis[Strategy] // by ID
+	sources    sourceSet              // that get offers
 	triggered  map[Trigger][]string   // names of sources
 	interests  interests
 	until      reader
@@ -111,15 +118,9 @@ type workerState struct {
 func newController(b *Board, cfg *Config) *controller {
 	c := &controller{
 		board: b, cfg: cfg, agenda: newAgenda(), counted: time.Now(),
-		workers: map[string]*workerState{}, triggered: map[Trigger][]string{}, stale: map[*reader]bool{},
+		workers: map[string]*workerState{}, stale: map[*reader]bool{},
 	}
-	for _, s := range cfg.Sources {
-		for _, t := range s.On {
-			if !slices.Contains(c.triggered[t], s.Name) {
-				c.triggered[t] = append(c.triggered[t], s.Name)
-			}
-		}
-	}
+	c.setSources(cfg.sourceSet())
 	return c
 }
 
@@ -155,6 +156,14 @@ func (c *controller) takeOver(ctx context.Context) error {
 		return err
 	}
 
+	workers, err := b.loadWorkers(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.adoptSources(ctx, workers); err != nil {
+		return err
+	}
+
 	if err := c.drawSteps(ctx); err != nil {
 		return err
 	}
@@ -162,11 +171,8 @@ func (c *controller) takeOver(ctx context.Context) error {
 		return err
 	}
 
-	for e, err := range b.workers.All(ctx) {
-		if err != nil {
-			return err
-		}
-		c.addWorker(ctx, e.Value)
+	for _, w := range workers {
+		c.addWorker(ctx, w)
 	}
 
 	for e, err := range b.agenda.All(ctx) {
@@ -243,11 +249,10 @@ func (c *controller) handleMessage(ctx context.Context, entry space.Entry[messag
 	m := &entry.Value
 	c.Resting = c.Resting && !m.Work // workers come and go, also when the last one has just seen the board rest
 
+	resign := false
 	switch {
 	case m.Joined != nil:
-		w := *m.Joined
-		c.addWorker(ctx, w)
-		c.write(w, func(stx *shared.Tx) { c.board.workers.In(stx).Store(w.ID, w) })
+		resign, err = c.handleJoined(ctx, *m.Joined)
 	case m.Left != "":
 		err = c.removeWorker(ctx, m.Left)
 	case c.Cursor == 0:
@@ -268,6 +273,9 @@ func (c *controller) handleMessage(ctx context.Context, entry space.Entry[messag
 
 	c.Cursor = 0
 	c.write(nil, func(stx *shared.Tx) { c.board.inbox.In(stx).Remove(entry) })
+	if resign {
+		return cmp.Or(c.commit(ctx), errDeposed)
+	}
 	return c.commitIfFull(ctx)
 }
 

@@ -1,6 +1,7 @@
 package blackboard
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -23,10 +24,14 @@ const (
 	retryPause = 100 * time.Millisecond
 )
 
-// Config says how a node takes part in the work on a board. All nodes that work at the
-// same time must have sources of the same names and triggers. They may differ in Workers,
-// and in which sources have an Act. The other fields are the controller's, so they should
-// agree too.
+// Config says how a node takes part in the work on a board. Nodes that work at the same
+// time may differ in Workers, and in which sources have an Act. The other fields are the
+// controller's, so they should agree.
+//
+// A release may add sources, or remove some, while the previous one runs. It cannot do both,
+// or change the triggers of a source. The node with the most sources is the controller. A new
+// source gets the events from the moment when its first node has joined the work. After its last
+// node has gone, the others keep making its offers for five minutes, and then drop them.
 type Config struct {
 	Sources []Source // up to 64
 
@@ -152,7 +157,8 @@ func (b *Board) waitForBacklog(ctx context.Context) error {
 // and Serve returns the cause of ctx. The same happens to them when the node leaves.
 //
 // It fails with distgear.ErrInvalid if cfg is not valid, with shared.ErrMismatch if the
-// controller has other sources, and with distgear.ErrLeft when the node has left.
+// controller's sources differ by more than [Config] allows, and with distgear.ErrLeft when
+// the node has left.
 func (b *Board) Serve(ctx context.Context, cfg Config) error { return b.serve(ctx, cfg) }
 
 // serve runs the duties of a node, and further ones, until the first of them ends for good.
@@ -161,12 +167,30 @@ func (b *Board) serve(ctx context.Context, cfg Config, further ...func(context.C
 		return err
 	}
 
-	fingerprint := cfg.fingerprint()
+	// A node that is refused must not have made the controller resign.
+	err := b.persist(ctx, func(ctx context.Context) error {
+		leader, err := b.election.Leader(ctx)
+		if err != nil {
+			return err
+		}
+		return b.checkController(ctx, &cfg, leader.Value)
+	})
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+
+	servedBefore := false
 	duties := append(further,
-		func(ctx context.Context) error { return b.compareSources(ctx, fingerprint) },
-		func(ctx context.Context) error { return b.work(ctx, &cfg) },
+		func(ctx context.Context) error { return b.compareSources(ctx, &cfg) },
 		func(ctx context.Context) error {
-			return b.election.Do(ctx, fingerprint, func(ctx context.Context, _ shared.Token) error { return newController(b, &cfg).run(ctx) })
+			if err := b.declareSources(ctx, &cfg); err != nil {
+				return err
+			}
+			return b.work(ctx, &cfg)
+		},
+		func(ctx context.Context) error {
+			defer func() { servedBefore = true }()
+			return b.campaign(ctx, &cfg, servedBefore)
 		},
 	)
 
@@ -199,15 +223,27 @@ func (b *Board) persist(ctx context.Context, duty func(context.Context) error) e
 	}
 }
 
-// compareSources fails when a node with other sources is the controller, which would never
-// trigger some of this node's sources, or would miss some itself.
-func (b *Board) compareSources(ctx context.Context, fingerprint string) error {
+// campaign waits for this node's turn, and then controls the board until something fails.
+func (b *Board) campaign(ctx context.Context, cfg *Config, servedBefore bool) error {
+	if err := b.declareSources(ctx, cfg); err != nil {
+		return err
+	}
+
+	return b.election.Do(ctx, cfg.fingerprint(), func(ctx context.Context, _ shared.Token) error {
+		c := newController(b, cfg)
+		c.servedBefore = servedBefore
+		return c.run(ctx)
+	})
+}
+
+// compareSources fails when a node becomes the controller under which this one cannot work.
+func (b *Board) compareSources(ctx context.Context, cfg *Config) error {
 	for leader, err := range b.election.Observe(ctx) {
 		if err != nil {
 			return err
 		}
-		if leader.Value != "" && leader.Value != fingerprint {
-			return fmt.Errorf("%w: board %q is run with other sources or triggers: end its other nodes first", shared.ErrMismatch, b.name)
+		if err := b.checkController(ctx, cfg, leader.Value); err != nil {
+			return err
 		}
 	}
 	return context.Cause(ctx)

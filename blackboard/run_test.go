@@ -350,7 +350,7 @@ func TestRun_RefusesWhatIsNotValid(t *testing.T) {
 
 	serve(t, b, configOf(echo()))
 	wait(t, b)
-	if err := b.Serve(t.Context(), Config{}); !errors.Is(err, shared.ErrMismatch) {
+	if err := b.Serve(t.Context(), configOf(Source{Name: "other", On: inputs.On(Posted)})); !errors.Is(err, shared.ErrMismatch) {
 		t.Errorf("with other sources: %v", err)
 	}
 }

@@ -78,8 +78,11 @@ type rating struct {
 
 func (c *controller) rate(ctx context.Context, o *offer) rating {
 	s, e := c.cfg.source(o.Source), o.Event
-	if s == nil {
+	if c.sources[o.Source] == nil {
 		return rating{assessment: assessment{dropped: "the board is now run without its source"}}
+	}
+	if s == nil { // the offer waits for a node that has the source, and that node rates it again
+		s = new(Source)
 	}
 
 	assess := s.assess

@@ -3,7 +3,6 @@ package blackboard
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"sync"
 	"time"
@@ -48,7 +47,7 @@ var (
 // work is a worker: it runs jobs until ctx ends or something fails. Ending is the remedy for
 // every doubt, since the controller then takes back all jobs that have no outcome.
 func (b *Board) work(ctx context.Context, cfg *Config) error {
-	w := worker{ID: rand.Text(), Node: b.node.Name(), Slots: cmp.Or(cfg.Workers, 1)}
+	w := worker{ID: newWorkerID(cfg), Node: b.node.Name(), Slots: cmp.Or(cfg.Workers, 1)}
 	for _, s := range cfg.Sources {
 		if s.Act != nil {
 			w.Sources = append(w.Sources, s.Name)
