@@ -3,6 +3,8 @@ package blackboard
 import (
 	"context"
 	"errors"
+	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -365,6 +367,22 @@ func TestServe_EndsWhenItsNodeLeaves(t *testing.T) {
 		if err := <-served; !errors.Is(err, distgear.ErrLeft) {
 			t.Error(err)
 		}
+	})
+}
+
+func TestBoard_DestroyFreesItsObjects(t *testing.T) {
+	everywhere(t, func(t *testing.T, b, other *Board) {
+		for i := range 100 { // of 17 objects each
+			used := New(other.node, fmt.Sprint("board-", i))
+			post(t, used, inputs, numbers(1)...)
+			run(t, used, configOf(echo()))
+			check(t, New(b.node, used.name).Destroy(t.Context()))
+		}
+
+		testkit.Eventually(t, "the nodes keep only the objects that were destroyed last", func() bool {
+			runtime.GC()
+			return max(len(b.node.Room().Values()), len(other.node.Room().Values())) < 1024+64
+		})
 	})
 }
 

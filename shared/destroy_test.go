@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -147,22 +148,32 @@ func liveHeap() (bytes, objects int) {
 
 // The hub and the nodes are in this process, so its heap is that of all. The test must not be parallel.
 func TestDestroy_MemoryReturns(t *testing.T) {
-	placements(t, func(t *testing.T, nodes []*distgear.Node) {
-		half := *destroyedNames / 2
-		var bytes, objects [2]int
-		for i := range 2 {
-			makeAndDestroy(t, nodes[1], nodes[2], i*half, (i+1)*half)
-			awaitForgotten(t, nodes)
-			bytes[i], objects[i] = liveHeap()
-		}
-		t.Logf("heap after %d and %d names: %d and %d kB, %d and %d objects", half, 2*half, bytes[0]>>10, bytes[1]>>10, objects[0], objects[1])
-
-		// Buffers that grow, and the hub's log between two snapshots, hide a leak in the bytes of a short run.
-		const buffers = 32 << 20
-		if objects[1]-objects[0] > max(half/100, 4000) || bytes[1]-bytes[0] > buffers {
-			t.Error("the heap has grown in the second half")
-		}
+	t.Run("alone", func(t *testing.T) { wantFlatHeap(t, oneNodeThrice(t)) })
+	t.Run("cluster", func(t *testing.T) {
+		wantFlatHeap(t, threeNodes(func(cfg distgear.Config) *distgear.Node {
+			if cfg.Serve != "" {
+				cfg.Dir = t.TempDir() // a log in memory grows until the next snapshot
+			}
+			return testcluster.Join(t, cfg)
+		}))
 	})
+}
+
+func wantFlatHeap(t *testing.T, nodes []*distgear.Node) {
+	half := *destroyedNames / 2
+	var bytes, objects [2]int
+	for i := range 2 {
+		makeAndDestroy(t, nodes[1], nodes[2], i*half, (i+1)*half)
+		awaitForgotten(t, nodes)
+		bytes[i], objects[i] = liveHeap()
+	}
+	t.Logf("heap after %d and %d names: %d and %d kB, %d and %d objects", half, 2*half, bytes[0]>>10, bytes[1]>>10, objects[0], objects[1])
+
+	// The buffers of the log hide a leak in the bytes of a short run, but they are few objects.
+	const buffers, noise = 32 << 20, 4000
+	if objects[1]-objects[0] > noise || bytes[1]-bytes[0] > buffers {
+		t.Error("the heap has grown in the second half")
+	}
 }
 
 // A handle that the program keeps is the node's only object of its name, long after Destroy.

@@ -22,7 +22,7 @@ func TestAloneMap_RemovesBeforeItNotifies(t *testing.T) {
 	for name, remove := range removals {
 		t.Run(name, func(t *testing.T) {
 			m := &Map[string, int]{Base: &Base{}, keys: newKeyCodec[string]()}
-			a := newAloneMap(m, 1)
+			a := newAloneMap(m, &aloneNumbers{})
 			a.hasName = true
 			defer a.close()
 
