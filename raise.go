@@ -55,8 +55,8 @@ func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 // For any other event it holds while the node that ran it is a member and remembers the run: a node
 // remembers its latest 1 000 ended runs. Before a node begins such a run, it asks all others that
 // handle the event, which costs one round trip. It waits for a node that is silent until that node
-// is lost, and for the hub if its own session has lapsed. After the hub's TTL and 5s more, the run
-// is not begun, and the future fails with [ErrNoNode].
+// is lost, and for the hub if its own session has lapsed, unless no other node handles the event.
+// After the hub's TTL and 5s more, the run is not begun, and the future fails with [ErrNoNode].
 func ID(id string) RaiseOption { return idOption(id) }
 
 // Raise raises the event and returns a future of its result. The run is on n if n handles the

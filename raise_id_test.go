@@ -184,6 +184,14 @@ func TestRaiseID_WaitsForASilentNode(t *testing.T) {
 	})
 }
 
+func TestRaiseID_TheOnlyHandlerNeedsNoHub(t *testing.T) {
+	withHooks(t, 1, func(t *testing.T, h *hooks) {
+		h.network.Cut(h.Name(0))
+		h.Await(h.Name(0), cluster.Lost)
+		h.wantOneRun(h.raise(h.node(0), "a", ""), h.raise(h.node(0), "a", ""))
+	})
+}
+
 func TestRaiseID_IsFoundWhileOthersAreAsked(t *testing.T) {
 	withHooks(t, 2, func(t *testing.T, h *hooks) {
 		h.network.Delay(h.Name(1), 100*time.Millisecond)

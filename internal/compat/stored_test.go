@@ -34,7 +34,9 @@ func TestStored(t *testing.T) {
 			w := open(t, dir, true)
 			fillSpace(t, w.node, "space in the snapshot")
 			fillRetention(t, w.node)
+			fillDeploys(t, w.node, "in-the-snapshot")
 			fill(t, w)
+			fillDeploys(t, w.node, "in-the-log")
 			fillSpace(t, w.node, "space in the log")
 		}) {
 			fillProgram(t, dir, "in the log")
@@ -55,25 +57,34 @@ func TestStored(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			Unpack(t, file, dir)
-			if !slices.Contains([]string{"format-1.tgz", "format-2.tgz"}, filepath.Base(file)) { // these have no programs
+			var format int
+			if _, err := fmt.Sscanf(filepath.Base(file), "format-%d.tgz", &format); err != nil {
+				t.Fatal(err)
+			}
+
+			if format >= 3 {
 				checkPrograms(t, dir, "in the snapshot", "in the log")
 			}
-			if filepath.Base(file) >= "format-7.tgz" {
+			if format >= 7 {
 				checkHeaps(t, dir, "heap in the snapshot", "heap in the log")
 			}
-			if filepath.Base(file) >= "format-8.tgz" {
+			if format >= 8 {
 				checkCheckpoints(t, dir, "checkpoint in the snapshot", "checkpoint in the log")
 			}
 			w := open(t, dir, false)
-			if filepath.Base(file) >= "format-4.tgz" {
+			if format >= 4 {
 				checkStores(t, w.node, 2)
 			}
-			if filepath.Base(file) >= "format-5.tgz" {
+			if format >= 5 {
 				checkSpace(t, w.node, "space in the snapshot")
 				checkSpace(t, w.node, "space in the log")
 			}
-			if filepath.Base(file) >= "format-9.tgz" {
+			if format >= 9 {
 				checkRetention(t, w.node)
+			}
+			if format >= 10 {
+				checkDeploys(t, w.node, "in-the-snapshot")
+				checkDeploys(t, w.node, "in-the-log")
 			}
 			check(t, w)
 		})

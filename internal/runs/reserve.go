@@ -22,7 +22,7 @@ import (
 // lasts from Registry.Reserve until the run has begun, or until Release. See docs/adr/event-ids.md.
 //
 //  1. The node records the reservation.
-//  2. It waits until its session is valid, and its own view shows it as a rival: see membership.View.Rivals. All
+//  2. It waits until its session is valid, unless it has no rival, and its own view shows it as a rival: see membership.View.Rivals. All
 //     nodes see the changes of members in one order, so of any two rivals at least one then sees the other.
 //  3. It asks all other rivals. A rival answers idFree only if it has neither the run nor a reservation, and
 //     sees the asker in its view. So that rival will ask back if it reserves the ID later.
@@ -162,7 +162,10 @@ func (g *Registry) askRivals(event string, id record.RunID, deadline time.Time) 
 	for pause := time.Millisecond; ; {
 		rivals, valid := g.host.Rivals(event)
 		self := slices.IndexFunc(rivals, func(m *members.Member) bool { return transport.ID(m.Life) == g.host.Here.Life })
-		admitted := valid && self >= 0
+
+		// The only handler goes on while the hub is away, as a server on one machine expects. Waiting would save little:
+		// a handler that joins meanwhile does not ask a node that is lost.
+		admitted := self >= 0 && (valid || len(rivals) == 1)
 
 		var open []membership.Place
 		if admitted {
