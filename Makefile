@@ -51,6 +51,7 @@ soak:
 		&& go test -count=1 -timeout 20m -run TestChaos ./internal/tasks -soak 60s \
 		&& go test -race -count=1 -timeout 20m -run TestDurable_Chaos . -chaos 60s \
 		&& go test -v -count=1 -timeout 1h ./internal/shopweek -long \
+		&& go test -v -count=1 -timeout 1h -run TestDeploys_UnderLoad ./internal/shopweek -deploys 1000 \
 		&& go test -v -count=1 -timeout 1h -run TestNested_LongBacklog ./executor -parents 100000 \
 		&& go test -v -count=1 -timeout 1h -run TestDestroy_MemoryReturns ./shared -names 1000000 \
 		&& go test -race -count=1 -timeout 20m -run TestScenarios ./space \

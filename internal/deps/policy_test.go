@@ -252,7 +252,7 @@ var policy = []importRule{
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Runs a shop through the public API, and again linked with shrunk bounds.
-	{path: "internal/shopweek", may: ". executor hub schedule internal/bounds"},
+	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
 	{path: "internal/program/conformance", may: "hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Gives the woven runtime an editor, linters and coverage.
