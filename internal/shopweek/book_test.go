@@ -26,9 +26,10 @@ const (
 	pack      effect = "pack"
 	label     effect = "label"
 	confirm   effect = "confirm"
-	count     effect = "count"   // of the schedule
-	invoice   effect = "invoice" // a task
-	export    effect = "export"  // a task
+	count     effect = "count"     // of the schedule
+	invoice   effect = "invoice"   // a task
+	export    effect = "export"    // a task
+	statement effect = "statement" // a task that waits for tasks
 
 	release effect = "release"
 	refund  effect = "refund"
@@ -37,7 +38,7 @@ const (
 )
 
 // idempotent reports whether an action may repeat the effect.
-func (e effect) idempotent() bool { return e == reserve || e == pack || e == export }
+func (e effect) idempotent() bool { return e == reserve || e == pack || e == export || e == statement }
 
 // inverse returns the effect that undoes e, or "" if there is none.
 func (e effect) inverse() effect {

@@ -101,10 +101,15 @@ func drawTime(random *rand.Rand, limit time.Duration) time.Duration {
 	return time.Duration(random.Int64N(int64(limit)))
 }
 
-// trade sends the webhooks of ordinary orders within a time, and half as many tasks. It does not wait.
+// trade sends the webhooks of ordinary orders within a time, and two tasks for three orders. It does not wait.
 func (w *week) trade(orderCount int, within time.Duration) {
 	for i := range orderCount {
 		w.place(w.drawPurchase(within))
+
+		// In the sale the hub may accept a statement and refuse its children, which rightly fails it.
+		if i%6 == 1 && !w.onSale {
+			w.assign(&chore{executor: backOffice(w.front), what: statement, delay: drawTime(w.random, within)})
+		}
 		if i%2 == 1 {
 			continue
 		}

@@ -23,7 +23,8 @@ type instance struct {
 // deploysOutlasted is more than the number of nodes that may be lost with a step or task.
 const deploysOutlasted = 4
 
-// endlessWork is an order and a task of each executor, whose long work ends only after deploysOutlasted interruptions.
+// endlessWork is an order, a task of each executor and a statement, whose long work ends only after
+// deploysOutlasted interruptions.
 type endlessWork struct {
 	purchase *purchase
 	chores   []*chore
@@ -35,6 +36,7 @@ func (w *week) beginEndlessWork() endlessWork {
 	work := endlessWork{w.place(&purchase{order: o}), []*chore{
 		w.assign(&chore{order: o, executor: backOffice(w.front), what: export}),
 		w.assign(&chore{order: o, executor: archive(w.front), what: export}),
+		w.assign(&chore{order: o, executor: backOffice(w.front), what: statement}),
 	}}
 	w.awaitRunning(work)
 	return work
@@ -44,7 +46,7 @@ func (w *week) awaitRunning(work endlessWork) {
 	p := work.purchase
 	w.await(p.ID+" is being packed", func() bool { return p.finished.Load() || len(w.book.page(p.ID).with(pack, inProgress)) > 0 })
 	for _, c := range work.chores {
-		w.await(c.ID+" is running", func() bool { return c.finished.Load() || len(w.book.page(c.ID).with(export, inProgress)) > 0 })
+		w.await(c.ID+" is running", func() bool { return c.finished.Load() || len(w.book.page(c.exportID()).with(export, inProgress)) > 0 })
 	}
 }
 
@@ -145,7 +147,7 @@ func (w *week) restartHub() {
 		victim = w.hubs.Writer()
 	}
 	w.note("hub %d is killed", victim)
-	w.hubs.Kill(victim)
+	w.killHub(victim)
 	if w.size.hubs > 1 {
 		w.hubs.Writer()
 		w.trade(w.size.ordersPerDeploy, 2*time.Second)
@@ -154,6 +156,11 @@ func (w *week) restartHub() {
 
 	w.hubs.Start(victim)
 	w.note("hub %d is back", victim)
+}
+
+func (w *week) killHub(i int) {
+	w.stockroom.recordHubKill()
+	w.hubs.Kill(i)
 }
 
 // A quietT leaves out the line that geartest logs for each process of a failed test, if the process

@@ -1,14 +1,17 @@
-// Package shopweek tests that durable events and tasks keep their promises through what is normal
-// in production. It has only tests: one seeded scenario, a week of a shop, in real processes that
-// use the public API.
+// Package shopweek tests that durable events, tasks and shared objects keep their promises through
+// what is normal in production. It has only tests, which use the public API. The main one is a seeded
+// scenario, a week of a shop, in real processes.
 //
-//	go test ./internal/shopweek                                   # one hub, 12 deploys
-//	go test -v -timeout 1h ./internal/shopweek -long              # three hubs, 102 deploys
+//	go test ./internal/shopweek                                      # one hub, 12 deploys
+//	go test -v -timeout 1h ./internal/shopweek -run Week -long       # three hubs, 102 deploys
 //
 // Webhooks raise orders, which have children, rollbacks, approvals and signals. The programs are
 // deployed again and again and are away for a while, the bank is down, a backlog builds up, hubs are
 // killed, and at the end every webhook comes again. The seed decides the orders and the deploys, but
 // not how the processes interleave.
+//
+// All week long the programs contend for a mutex and in an election, with functions that need a moment
+// to stop. The workers take items from a queue, and run durable tasks that wait for tasks.
 //
 // # The judge
 //
@@ -20,11 +23,27 @@
 //   - a refund that keeps failing is reported as stuck, and then succeeds without an operator;
 //   - a repeated webhook gives the same run, and a repeated task the same result;
 //   - each accepted signal was received by its handler, or is listed as untaken;
-//   - a schedule has at most two runs for the time in which its handlers were away.
+//   - a schedule has at most two runs for the time in which its handlers were away;
+//   - no task fails or is parked, and a parent has the results of its children, of which each has its
+//     effect once unless it is idempotent;
+//   - the mutex and the election never have two holders, and their fencing tokens grow;
+//   - each item of the queue is taken once.
+//
+// No outage of the week outlasts a session, so the kill of a hub excuses only one thing: a process that
+// leaves before it has a hub again may lose an item for each take whose outcome it reports as unknown.
 //
 // # Shrunk bounds
 //
 // The week runs a second time in a test binary that is linked with the flag of package bounds, and
 // ends there with a sale that exhausts the hubs' RetainBytes. A refusal is right in that run, and
 // what was refused must have no effect. The rest of the judge is the same.
+//
+// # Deploys under load
+//
+// TestDeploys_UnderLoad has only orderly deploys, but quick ones, of busy nodes in the test's process.
+// Each node takes from a queue and a space, contends in the Do of a mutex, an election, a semaphore and
+// a Once, and runs durable parents that wait for children, submit follow-ups and raise events. Nothing
+// may be lost, doubled, held twice or failed. Every 16 deploys have each way to stop a node once.
+//
+//	go test -v -timeout 1h ./internal/shopweek -run UnderLoad -deploys 1000
 package shopweek

@@ -36,9 +36,10 @@ func (w *week) judge() {
 		w.report(v, p.ID, w.judgeOrder(v, p))
 	}
 	for _, c := range w.chores {
-		w.report(v, c.ID, w.judgeTask(c))
+		w.report(v, c.ID, append(w.judgeTask(c), w.judgeParts(c)...))
 	}
 	w.judgeSchedule(v)
+	w.judgeStockroom()
 
 	// A week in which nearly everything is refused would pass every other check.
 	acceptedOrders := len(slices.DeleteFunc(slices.Clone(w.purchases), func(p *purchase) bool { return p.answer != accepted }))

@@ -88,6 +88,7 @@ func newShop(bookURL string, node cluster.NodeName) *shop {
 		s.actions[what] = a
 	}
 	s.actions[charge].Retries = 1000
+	s.actions[statement] = s.newStatement(nil)
 
 	s.order = &distgear.Event[order, receipt]{Name: "order", Durable: true, On: s.handleOrder}
 	s.payment = &distgear.Event[order, int]{Name: "payment", Durable: true, On: s.handlePayment}
@@ -249,7 +250,7 @@ func (s *shop) handlers(p program) (all []distgear.Handler) {
 	}
 	if p == worker || p == monolith {
 		for what, a := range s.actions {
-			if what != invoice && what != export {
+			if what != invoice && what != export && what != statement {
 				all = append(all, a)
 			}
 		}
@@ -277,7 +278,7 @@ func programRole(ctx context.Context, args []string) error {
 	defer logFile.Close()
 	logger := slog.New(slog.NewTextHandler(logFile, nil)).With("process", name)
 
-	s := newShop(bookURL, name)
+	s, started := newShop(bookURL, name), time.Now()
 	n, err := distgear.Join(ctx, distgear.Config{Hub: hubs, Name: name, Logger: logger, Handlers: s.handlers(p)})
 	if err != nil {
 		return err
@@ -288,12 +289,14 @@ func programRole(ctx context.Context, args []string) error {
 	if p == worker || p == monolith {
 		for _, ex := range []*executor.Executor{backOffice(n), archive(n)} {
 			working.Go(func() {
-				if err := ex.Work(ctx, 8, s.actions[invoice], s.actions[export]); err != nil {
+				if err := ex.Work(ctx, 8, s.actions[invoice], s.actions[export], s.newStatement(n)); err != nil {
 					logger.Warn("Work has ended", "error", err)
 				}
 			})
 		}
 	}
+
+	clerk{s, n, logger, started}.start(ctx, p, &working)
 
 	geartest.Ready()
 	<-ctx.Done()
@@ -312,4 +315,5 @@ type request struct {
 	Order order
 	Run   record.RunID // the run of the step, which may be a child; empty for a task
 	Notes []string     `json:",omitempty"`
+	Parts []int        `json:",omitempty"` // the results of a statement's children
 }

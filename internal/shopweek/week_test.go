@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -57,14 +58,15 @@ func longWeek() size {
 // all processes, and owns the fields from random to scheduleOutage. Each order and task has a
 // goroutine of its own.
 type week struct {
-	t       *testing.T
-	size    size
-	book    *book
-	hubs    *geartest.HubProcesses
-	front   *distgear.Node // receives the webhooks, and handles nothing
-	shop    *shop
-	logPath string // the log of all nodes
-	logger  *slog.Logger
+	t         *testing.T
+	size      size
+	book      *book
+	stockroom stockroom
+	hubs      *geartest.HubProcesses
+	front     *distgear.Node // receives the webhooks, and handles nothing
+	shop      *shop
+	logPath   string // the log of all nodes
+	logger    *slog.Logger
 
 	ctx        context.Context // ends when the week is over, or has stalled
 	cancel     context.CancelFunc
@@ -78,6 +80,8 @@ type week struct {
 	deploys        int
 	newFirst       bool // in the last deploy
 	hubKills       int
+	endDeliveries  func()
+	onSale         bool
 	scheduleOutage struct{ from, to time.Time }
 
 	mu       sync.Mutex
@@ -92,7 +96,10 @@ func openShop(t *testing.T, s size) *week {
 	}
 
 	// Cleanups run in reverse order: the book closes after its callers were killed.
-	server := httptest.NewServer(w.book)
+	mux := http.NewServeMux()
+	mux.Handle("/", w.book)
+	mux.Handle(stockroomPath, &w.stockroom)
+	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	logFile, err := os.OpenFile(w.logPath, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -113,6 +120,7 @@ func openShop(t *testing.T, s size) *week {
 	t.Cleanup(w.goroutines.Wait)
 
 	w.start(worker, fulfilment, orders)
+	w.beginDeliveries()
 	if err := schedule.Every(w.ctx, w.front, "stocktake", "@every 1s", w.shop.stocktake, "", schedule.CatchUp); err != nil {
 		t.Fatal(err)
 	}
@@ -147,6 +155,7 @@ func (w *week) live() {
 		{"Friday: the backlog ends", w.catchUp},
 		{"Saturday: all webhooks come again", w.repeatWebhooks},
 		{"Sunday: a sale", w.sale},
+		{"Sunday night: the stockroom closes", w.closeStockroom},
 	} {
 		if w.ctx.Err() != nil {
 			return
@@ -284,7 +293,7 @@ func (w *week) repeatWebhooks() {
 	all := []program{worker, fulfilment, orders}
 	w.stop(w.instancesOf(all...))
 	for i := range w.size.hubs {
-		w.hubs.Kill(i)
+		w.killHub(i)
 		w.hubs.Start(i)
 	}
 	w.start(all...)
@@ -321,6 +330,7 @@ func (w *week) sale() {
 	if !shrunk() {
 		return
 	}
+	w.onSale = true
 	early, earlyChores := w.purchases[:12], w.chores[:6]
 
 	for _, failsAt := range []effect{"", confirm} {
