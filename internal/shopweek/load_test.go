@@ -229,7 +229,8 @@ func (l *load) judge() {
 		deploys, childCount, l.families.Load(), l.failedTasks.Load())
 	t.Logf("attempts that Leave cancelled: %d; follow-ups and events from leaving nodes: %d", l.cutTasks.Load(), l.startedInLeave.Load())
 
-	// A cluster that does nothing would pass all of the above. The styles guarantee these numbers on any machine.
+	// A cluster that does nothing would pass all of the above. So that these numbers hold on a slow machine,
+	// awaitBusy waits for all but the follow-ups, of which nearly every deploy has one.
 	want := func(what string, got, least int) {
 		if got < least && !t.Failed() {
 			t.Errorf("the load was too light: %d %s, want at least %d", got, what, least)
