@@ -141,6 +141,7 @@ func (r *replica) contend(ctx context.Context) {
 
 	// The replicas go on to the next Once when one is done, so all of these together have one holder.
 	r.repeat(ctx, 1, "Once.Do", func() error {
+		poll(ctx, time.Millisecond, func() bool { return !r.onceReserved.Load() || r.pinsObjects.Load() || r.leaving.Load() })
 		number := r.currentOnce.Load()
 		name := fmt.Sprint("once-", number)
 		ran := false

@@ -55,6 +55,7 @@ type load struct {
 	holders      holderBook
 	queue, space itemBook
 	currentOnce  atomic.Int64 // the number of the Once for which the replicas contend
+	onceReserved atomic.Bool  // only the replica that is being pinned may begin a Once
 
 	families, failedTasks     atomic.Int64 // parents that have ended with all they started; tasks that failed or were parked
 	cutTasks, startedInLeave  atomic.Int64 // attempts that Leave cancelled; follow-ups and events of leaving nodes
@@ -121,10 +122,14 @@ func (l *load) awaitBusy(r *replica, style deployStyle) {
 		return
 	}
 
+	// A Once goes to the quickest node, so on a busy machine this one might lose it for seconds.
+	l.onceReserved.Store(true)
 	r.pinsObjects.Store(true)
 	testkit.Eventually(l.t, string(r.name)+" holds every object", func() bool {
 		return !slices.ContainsFunc(contended, func(object string) bool { return r.pinned.of(object).Load() == 0 })
 	})
+	l.onceReserved.Store(false)
+
 	if style.deadline {
 		r.pinsTasks.Store(true)
 		testkit.Eventually(l.t, string(r.name)+" has a task that does not end", func() bool { return r.pinned.of("task").Load() > 0 })
