@@ -57,11 +57,7 @@ func CommitJSON(ctx context.Context, n *distgear.Node, transaction []byte) (json
 		for j := range list {
 			st, listName := &list[j], [...]string{"if", "read", "then"}[i]
 			place := fmt.Sprintf("%s[%d]", listName, j)
-			err := st.compile(listName)
-			if err == nil {
-				err = objects.FitToLevel(n.Room(), &st.named.Pattern)
-			}
-			if err != nil {
+			if err := st.compile(listName, objects.RoundsNumbers(n.Room())); err != nil {
 				faults = append(faults, &StepError{place, fmt.Errorf("%w: %w", ErrInvalid, err)})
 			}
 			steps, places[&st.named] = append(steps, &st.named), place

@@ -26,7 +26,8 @@ import (
 //
 // A value is read as JSON if it is that, as a time if it is a date with a clock and a zone, and otherwise as a
 // string. Quotes force a string: id="12". In the JSON forms, a string in the form of RFC 3339 is a time.
-// Numbers are exact, however many digits they have.
+// Numbers are exact, however many digits they have. They are rounded to a float64 for a field that has a float
+// type in the type of the space, and below feature level 8 if they have a point or an exponent.
 //
 // A JSON list matches the tuples of its length. In it, null leaves a position open.
 func Parse(text string) (Pattern, error) {
@@ -34,17 +35,65 @@ func Parse(text string) (Pattern, error) {
 	if err != nil {
 		return Pattern{}, fmt.Errorf("%w: pattern: %w", shared.ErrInvalid, err)
 	}
-	return Pattern{kind: parsedPattern, value: p.Terms}, nil
+	return Pattern{kind: parsedPattern, value: &parsed{text, p.Terms}}, nil
 }
 
-func (b *termBuilder) addParsed(terms []tuples.Term) error {
+// parsed is the value of a pattern from Parse.
+type parsed struct {
+	text  string
+	terms []tuples.Term // with exact numbers
+}
+
+func (b *termBuilder) addParsed(p *parsed) error {
+	// Parse knew neither the type of the space nor the feature level.
+	terms, r := p.terms, match.Reader{Rounds: b.rounds, IsFloat: b.fields.isFloat}
+	if slices.ContainsFunc(terms, func(t tuples.Term) bool { return t.Exact && (r.Rounds || r.IsFloat(t.Path)) }) {
+		rounded, err := r.Parse(p.text)
+		if err != nil {
+			return err
+		}
+		terms = rounded.Terms
+	}
+
 	for _, t := range terms {
 		foldCase := t.FoldCase && !hasTwin(b.fields.root, t.Path)
 		if err := b.addTerm(field{path: t.Path, foldCase: foldCase, orZero: t.OrZero}, t); err != nil {
 			return err
 		}
+		b.terms[len(b.terms)-1].Exact = t.Exact
 	}
 	return nil
+}
+
+// isFloat reports whether the path of a parsed term leads to a float type.
+func (t *fieldTable) isFloat(path string) bool {
+	typ, rest := indirect(t.root), strings.Split(path, tuples.PathSeparator)
+	for len(rest) > 0 && !marshalsItself(typ) {
+		switch typ.Kind() {
+		case reflect.Map, reflect.Slice, reflect.Array:
+			typ, rest = indirect(typ.Elem()), rest[1:]
+		case reflect.Struct:
+			if typ, rest = cutMember(typ, rest); typ == nil {
+				return false
+			}
+		default:
+			rest = nil // it belongs to a key with dots, or names nothing
+		}
+	}
+	return isPlainFloat(typ)
+}
+
+// cutMember returns the type of the struct's member that the first parts of a path name, or nil, and the
+// other parts. It prefers a name in the same case.
+func cutMember(t reflect.Type, parts []string) (member reflect.Type, rest []string) {
+	members, _ := userjson.Fields(t)
+	for _, m := range members {
+		n := min(1+strings.Count(m.Name, "."), len(parts))
+		if name := strings.Join(parts[:n], "."); name == m.Name || member == nil && strings.EqualFold(name, m.Name) {
+			member, rest = indirect(m.Type), parts[n:]
+		}
+	}
+	return member, rest
 }
 
 // hasTwin reports whether a path leads through a member of a struct whose name differs only in case from

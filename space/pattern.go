@@ -29,7 +29,8 @@ import (
 // as a string, so Eq compares that text, and a range is refused.
 //
 // In a cluster this needs feature level 8. Below it, a pattern is refused unless its numbers are integers of 64
-// bits or floats, and the longer numbers of entries are rounded to a float64.
+// bits or floats, and the longer numbers of entries are rounded to a float64. A Watch or a wait that began below
+// that level keeps rounding.
 //
 // # Order
 //
@@ -139,7 +140,7 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 		return sel, s.entries.err
 	}
 
-	b := termBuilder{fields: s.fields}
+	b := termBuilder{fields: s.fields, rounds: objects.RoundsNumbers(s.node.Room())}
 	for i := range patterns {
 		switch p := &patterns[i]; p.kind {
 		case idPattern:
@@ -160,7 +161,7 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 	}
 
 	sel.Terms = b.terms
-	if err = errors.Join(err, objects.FitToLevel(s.node.Room(), &sel.Pattern)); err != nil {
+	if err = objects.FitToLevel(b.rounds, &sel.Pattern, err); err != nil {
 		return sel, fmt.Errorf("%w: a pattern for space %q: %w", shared.ErrInvalid, s.Name(), err)
 	}
 	sel.Normalize()

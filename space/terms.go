@@ -22,6 +22,7 @@ import (
 // struct, slice or map becomes a term for each of its parts.
 type termBuilder struct {
 	fields *fieldTable
+	rounds bool // see objects.RoundsNumbers
 	terms  []tuples.Term
 }
 
@@ -32,7 +33,7 @@ func (b *termBuilder) add(p *Pattern) error {
 	case likePattern:
 		return b.addLike(p.value, p.zeroes)
 	case parsedPattern:
-		return b.addParsed(p.value.([]tuples.Term))
+		return b.addParsed(p.value.(*parsed))
 	case tuplePattern:
 		return b.addTuple(p.value.([]any))
 	default:
@@ -344,13 +345,16 @@ func jsonOf(v reflect.Value, quoted bool) (string, error) {
 	if string(data) == "null" && v.Kind() == reflect.Slice && !marshalsItself(v.Type()) {
 		return `""`, nil
 	}
+	if v.CanFloat() && tuples.IsLongInteger(string(data)) && isPlainFloat(v.Type()) {
+		data = append(data, ".0"...) // or keyOf would take it for an integer
+	}
 	return string(data), err
 }
 
 // addJSON adds the terms for a field that equals a JSON value.
 func (b *termBuilder) addJSON(f field, text string, isTime bool) error {
 	if text[0] != '{' && text[0] != '[' {
-		t, key, err := keyOf(text, isTime)
+		t, key, err := b.keyOf(text, isTime)
 		if err != nil {
 			return err
 		}
@@ -368,7 +372,7 @@ func (b *termBuilder) addJSON(f field, text string, isTime bool) error {
 }
 
 // keyOf returns the type and the key of a single JSON value.
-func keyOf(text string, isTime bool) (t tuples.Type, key string, err error) {
+func (b *termBuilder) keyOf(text string, isTime bool) (t tuples.Type, key string, err error) {
 	switch {
 	case isTime:
 		t = tuples.Time
@@ -378,18 +382,20 @@ func keyOf(text string, isTime bool) (t tuples.Type, key string, err error) {
 		t = tuples.String
 	case text == "true" || text == "false":
 		t = tuples.Bool
+	case b.rounds && tuples.IsLongInteger(text):
+		return tuples.Number, "", tuples.ErrNotPlain
 	default:
 		key, err = tuples.NumberKey(text)
 		return tuples.Number, key, err
 	}
 
 	var room [64]byte
-	b, _ := tuples.AppendKey(room[:0], t, text)
-	return t, string(b), nil
+	encoded, _ := tuples.AppendKey(room[:0], t, text)
+	return t, string(encoded), nil
 }
 
 // limitOf returns the type and the key of a limit of a range.
-func limitOf(f field, value any) (tuples.Type, string, error) {
+func (b *termBuilder) limitOf(f field, value any) (tuples.Type, string, error) {
 	v, err := fit(f, value)
 	if v = reflect.Indirect(v); err != nil {
 		return 0, "", err
@@ -418,7 +424,7 @@ func limitOf(f field, value any) (tuples.Type, string, error) {
 		return 0, "", fmt.Errorf("field %s has no order by a %T: a range needs what JSON has as a number, a string, a time or a boolean", f.name, value)
 	}
 
-	t, key, err := keyOf(text, isInstant(v.Type(), text))
+	t, key, err := b.keyOf(text, isInstant(v.Type(), text))
 	if f.typ != nil && indirect(f.typ).Kind() == reflect.Float64 && (v.CanInt() || v.CanUint()) && t == tuples.Number {
 		key = tuples.BetweenFloats(key) // fit has found no float that equals it
 	}
@@ -427,7 +433,7 @@ func limitOf(f field, value any) (tuples.Type, string, error) {
 
 func (b *termBuilder) addRange(f field, p *Pattern) error {
 	const next = "\x00" // makes the lowest key that is higher
-	typ, key, err := limitOf(f, p.value)
+	typ, key, err := b.limitOf(f, p.value)
 	if err != nil {
 		return err
 	}
@@ -443,7 +449,7 @@ func (b *termBuilder) addRange(f field, p *Pattern) error {
 			t.From, t.To = next, next
 		}
 	case betweenPattern:
-		upperType, upper, err := limitOf(f, p.upper)
+		upperType, upper, err := b.limitOf(f, p.upper)
 		if err == nil && upperType != typ {
 			err = fmt.Errorf("field %s cannot be between a %T and a %T", f.name, p.value, p.upper)
 		}

@@ -4,8 +4,9 @@
 //	p, err := match.Parse(`{"kind": "render", "frame>=": 3, "name^=": "ab"}`)
 //	p, err := match.Parse(`["fork", null]`)
 //
-// The type of the entries is not known here. So names match in any case, and a missing field matches its
-// zero value, as they do when Go decodes a struct. The comment of space.Parse describes the syntax.
+// The type of the entries is not known here, except through Reader.IsFloat. So names match in any case, and
+// a missing field matches its zero value, as they do when Go decodes a struct. The comment of space.Parse
+// describes the syntax.
 package match
 
 import (
@@ -22,18 +23,31 @@ import (
 	"github.com/distgear/distgear/internal/userjson"
 )
 
+// A Reader reads patterns. With the zero value, all their numbers are exact.
+type Reader struct {
+	// Rounds is set if the hubs cannot compare exactly. A number with a point or an exponent then stands for the
+	// nearest float64, and an integer beyond 64 bits is refused with tuples.ErrNotPlain.
+	Rounds bool
+
+	// IsFloat reports whether the numbers of a field are rounded in any case. Nil means that none are.
+	IsFloat func(path string) bool
+}
+
+// Parse is Reader.Parse with exact numbers.
+func Parse(text string) (tuples.Pattern, error) { return Reader{}.Parse(text) }
+
 // Parse reads a pattern in the syntax for people, or as a JSON object or list. A blank text matches all.
-func Parse(text string) (tuples.Pattern, error) {
+func (r Reader) Parse(text string) (tuples.Pattern, error) {
 	text = strings.TrimSpace(text)
 	if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
-		return FromJSON([]byte(text))
+		return r.FromJSON([]byte(text))
 	}
 
 	if !utf8.ValidString(text) { // JSON would make the same letter of all such bytes
 		return tuples.Pattern{}, fmt.Errorf("%.80q is not valid UTF-8, as the text of entries is: check the encoding of the terminal or file", text)
 	}
 
-	var b builder
+	b := builder{Reader: r}
 	for text != "" {
 		var err error
 		if text, err = b.addText(text); err != nil {
@@ -44,7 +58,7 @@ func Parse(text string) (tuples.Pattern, error) {
 }
 
 // FromJSON reads a pattern that is a JSON object, a list, or a string for Parse. Null and empty data match all.
-func FromJSON(data []byte) (p tuples.Pattern, err error) {
+func (r Reader) FromJSON(data []byte) (p tuples.Pattern, err error) {
 	if len(data) == 0 {
 		return p, nil
 	}
@@ -52,11 +66,11 @@ func FromJSON(data []byte) (p tuples.Pattern, err error) {
 		return p, err
 	}
 
-	var b builder
+	b := builder{Reader: r}
 	switch text := string(data); text[0] {
 	case 'n':
 	case '"':
-		return Parse(unquote(text))
+		return r.Parse(unquote(text))
 	case '{':
 		tuples.EachChild(text, func(name, value string) { err = errors.Join(err, b.addMember(name, value)) })
 	case '[':
@@ -193,7 +207,11 @@ func (b *builder) addTuple(list string) (err error) {
 }
 
 // A builder collects the terms of a pattern.
-type builder struct{ terms []tuples.Term }
+type builder struct {
+	Reader
+
+	terms []tuples.Term
+}
 
 var errTooManyTerms = fmt.Errorf("a pattern compares at most %d values", tuples.MaxTerms)
 
@@ -238,8 +256,8 @@ func (b *builder) addEqual(path string, v operand, orZero bool) error {
 		return errTooManyTerms
 	}
 	if v.json[0] != '{' && v.json[0] != '[' {
-		t, key, err := v.key()
-		b.terms = append(b.terms, tuples.Term{Field: tuples.Field{Path: path, Type: t, FoldCase: true, Exact: t == tuples.Number}, Equal: true, From: key, OrZero: orZero})
+		f, key, err := b.fieldAndKey(path, v)
+		b.terms = append(b.terms, tuples.Term{Field: f, Equal: true, From: key, OrZero: orZero})
 		return err
 	}
 
@@ -262,9 +280,9 @@ func (b *builder) addRange(path, operator string, v operand) error {
 	if strings.ContainsAny(v.json[:1], "{[n") {
 		return errors.New("only numbers, strings, times and booleans have an order")
 	}
-	typ, key, err := v.key()
+	f, key, err := b.fieldAndKey(path, v)
 
-	t := tuples.Term{Field: tuples.Field{Path: path, Type: typ, FoldCase: true, Exact: typ == tuples.Number}, OrZero: true}
+	t := tuples.Term{Field: f, OrZero: true}
 	switch operator {
 	case ">=":
 		if t.From = key; key == "" { // without a limit, the range would not order its matches
@@ -279,7 +297,7 @@ func (b *builder) addRange(path, operator string, v operand) error {
 			t.From, t.To = next, next
 		}
 	case "^=":
-		if t.From, t.To = key, key+aboveText; typ != tuples.String {
+		if t.From, t.To = key, key+aboveText; f.Type != tuples.String {
 			return errors.New("a prefix is a string")
 		}
 	default:
@@ -288,6 +306,26 @@ func (b *builder) addRange(path, operator string, v operand) error {
 
 	b.terms = append(b.terms, t)
 	return err
+}
+
+// fieldAndKey returns how a field is read for a comparison with a single value, and the key of that value.
+func (b *builder) fieldAndKey(path string, v operand) (tuples.Field, string, error) {
+	typ, key, err := v.key()
+	f := tuples.Field{Path: path, Type: typ, FoldCase: true, Exact: typ == tuples.Number}
+	if err != nil || !f.Exact {
+		return f, key, err
+	}
+
+	isFloat := b.IsFloat != nil && b.IsFloat(path)
+	if b.Rounds && !isFloat && tuples.IsLongInteger(v.json) {
+		return f, "", tuples.ErrNotPlain
+	}
+	if b.Rounds || isFloat {
+		if rounded, inRange := tuples.AppendKey(nil, typ, v.json); inRange {
+			f.Exact, key = false, string(rounded)
+		}
+	}
+	return f, key, nil
 }
 
 // key returns the type and the key of a single value.

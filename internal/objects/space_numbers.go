@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -8,14 +9,20 @@ import (
 	"github.com/distgear/distgear/internal/nodeapi"
 )
 
-// FitToLevel makes a pattern one that all hubs of the node's cluster understand. It returns an error if that
-// would round one of the pattern's numbers.
-func FitToLevel(node *nodeapi.Node, p *tuples.Pattern) error {
-	if node.Level == nil || proto.Level(node.Level()) >= proto.LevelDeploys {
-		return nil
+// RoundsNumbers reports whether the node's cluster may have hubs that cannot compare numbers exactly.
+func RoundsNumbers(node *nodeapi.Node) bool {
+	return node.Level != nil && proto.Level(node.Level()) < proto.LevelDeploys
+}
+
+// FitToLevel makes a pattern one that all hubs understand. rounds is the result of RoundsNumbers with which the
+// pattern was built, and err the error of building it. It returns err, or an error if one of the pattern's
+// numbers would be rounded.
+func FitToLevel(rounds bool, p *tuples.Pattern, err error) error {
+	if rounds && err == nil {
+		err = p.Round()
 	}
-	if err := p.Round(); err != nil {
+	if errors.Is(err, tuples.ErrNotPlain) {
 		return fmt.Errorf("%w; exact numbers need feature level %d: upgrade all hubs, and start none with --max-level", err, proto.LevelDeploys)
 	}
-	return nil
+	return err
 }

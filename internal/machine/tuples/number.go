@@ -53,7 +53,14 @@ func (p *Pattern) IsExact() bool {
 	return slices.ContainsFunc(p.Terms, func(t Term) bool { return t.Exact })
 }
 
-// ErrNotPlain is the error of Pattern.Round.
+// IsLongInteger reports whether a JSON value is an integer beyond 64 bits, without point or exponent. Such a
+// number may be plain, as 10^20 is, but it shares its rounded key with the integers around it.
+func IsLongInteger(value string) bool {
+	_, _, fits := parseInteger(value)
+	return !fits && isDigits(strings.TrimPrefix(value, "-"))
+}
+
+// ErrNotPlain is the error for a pattern that needs Field.Exact where that is not available.
 var ErrNotPlain = errors.New("one of its numbers is neither an integer of 64 bits nor a float64, and would be rounded")
 
 // Round clears Field.Exact in all terms. It returns ErrNotPlain if that would round a number of the pattern.
