@@ -146,7 +146,7 @@ func invalidf(format string, args ...any) error {
 // of their transactions, which makes it the serial order of the steps.
 type message struct {
 	Work    bool     // the board does not rest while the message waits
-	Head    Record   `json:",omitzero"`  // how a step ended, or an operator's order
+	Head    Record   `json:",omitzero"`  // how a step ended, or an operator's order; with Joined, only its time counts
 	Changes []change `json:",omitempty"` // of a step that is done
 
 	Joined *worker `json:",omitempty"`

@@ -95,6 +95,7 @@ type controller struct {
 
 	nextStep, endStep uint64    // step numbers that are drawn and not used
 	counted           time.Time // up to when Elapsed is counted
+	awaitsSources     bool      // nothing runs, and all offers that are ready are of absent sources
 
 	wroteMessages bool // this round has caused messages that it has not read
 
@@ -231,7 +232,7 @@ func (c *controller) round(ctx context.Context) error {
 // waitForMessage returns when the inbox has a message, or the budget of time is spent.
 func (c *controller) waitForMessage(ctx context.Context) error {
 	waiting := ctx
-	if c.cfg.MaxTime > 0 && !c.Resting && !c.Stopped {
+	if c.cfg.MaxTime > 0 && c.spendsTime() && !c.Stopped {
 		var cancel context.CancelFunc
 		waiting, cancel = context.WithTimeout(ctx, c.timeLeft())
 		defer cancel()
@@ -248,11 +249,12 @@ func (c *controller) waitForMessage(ctx context.Context) error {
 func (c *controller) handleMessage(ctx context.Context, entry space.Entry[message]) (err error) {
 	m := &entry.Value
 	c.Resting = c.Resting && !m.Work // workers come and go, also when the last one has just seen the board rest
+	c.awaitsSources = c.awaitsSources && !m.Work
 
 	resign := false
 	switch {
 	case m.Joined != nil:
-		resign, err = c.handleJoined(ctx, *m.Joined)
+		resign, err = c.handleJoined(ctx, *m.Joined, m.Head.Time)
 	case m.Left != "":
 		err = c.removeWorker(ctx, m.Left)
 	case c.Cursor == 0:

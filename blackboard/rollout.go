@@ -20,12 +20,18 @@ import (
 //  2. A controller resigns while a worker with more sources is alive. So does each successor, until the turn
 //     of that worker's node has come.
 //  3. Before the first controller resigns, it notes that worker's sources in progress.Sources. So they get the
-//     events that follow the worker's message in the inbox, whichever node handles these.
+//     events that follow the worker's message in the inbox, whichever node handles these. A controller that
+//     is behind notes them even if the worker has gone meanwhile.
 //  4. A controller that lacks some of those sources makes their offers all the same, for absencePatience. Their
 //     nodes may only be restarting.
 
-// absencePatience is how long a board that is served without a break keeps a source that no node has.
-const absencePatience = 5 * time.Minute
+const (
+	// absencePatience is how long a board that is served without a break keeps a source that no node has.
+	absencePatience = 5 * time.Minute
+
+	recheckPause  = time.Second // see awaitResignation
+	probePatience = time.Second // see anyStaysAlive
+)
 
 // A sourceSet has the triggers of sources by their names, sorted and without repetitions.
 type sourceSet map[string][]Trigger
@@ -73,35 +79,58 @@ func (b *Board) declareSources(ctx context.Context, cfg *Config) error {
 }
 
 // checkController returns ErrMismatch if this node cannot work under the controller that has a fingerprint.
-// An empty one means that there is no controller.
-func (b *Board) checkController(ctx context.Context, cfg *Config, fingerprint string) error {
+// An empty one means that there is no controller. It also reports whether this node has more sources.
+func (b *Board) checkController(ctx context.Context, cfg *Config, fingerprint string) (mustResign bool, err error) {
 	if fingerprint == "" || fingerprint == cfg.fingerprint() {
-		return nil
+		return false, nil
 	}
 
 	// A node of an earlier version would not resign, and fails under a controller with other sources.
 	errEarlier := fmt.Errorf("%w: board %q is run with other sources, on a node whose version of DistGear cannot share it with this one: end that node first", shared.ErrMismatch, b.name)
 	theirs, declared, err := b.sources.Load(ctx, fingerprint)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if !declared {
-		return errEarlier
+		return false, errEarlier
 	}
 
-	if own := cfg.sourceSet(); !own.extends(theirs) && !theirs.extends(own) {
-		return fmt.Errorf("%w: board %q is run with other sources or triggers: a release may add sources or remove some, but not both, and keeps the triggers of the others; or end the other nodes first", shared.ErrMismatch, b.name)
+	own := cfg.sourceSet()
+	if !own.extends(theirs) && !theirs.extends(own) {
+		return false, fmt.Errorf("%w: board %q is run with other sources or triggers: a release may add sources or remove some, but not both, and keeps the triggers of the others; or end the other nodes first", shared.ErrMismatch, b.name)
 	}
 
 	workers, err := b.loadWorkers(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
-	alive, err := b.anyAlive(ctx, slices.DeleteFunc(workers, func(w worker) bool { return w.fingerprint() != "" })...)
+	alive, err := b.anyStaysAlive(ctx, slices.DeleteFunc(workers, func(w worker) bool { return w.fingerprint() != "" })...)
 	if alive {
-		return errEarlier
+		return false, errEarlier
 	}
-	return err
+	return own.extends(theirs), err
+}
+
+// awaitResignation repeats checkController as long as the controller has fewer sources than this node. One check
+// would not do: a controller of an earlier version is known as such only when it has stored its own worker.
+func (b *Board) awaitResignation(ctx context.Context, cfg *Config, fingerprint string) error {
+	for {
+		if mustResign, err := b.checkController(ctx, cfg, fingerprint); err != nil || !mustResign {
+			return err
+		}
+
+		select {
+		case <-time.After(recheckPause):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+
+		leader, err := b.election.Leader(ctx)
+		if err != nil {
+			return err
+		}
+		fingerprint = leader.Value
+	}
 }
 
 func (b *Board) loadWorkers(ctx context.Context) (workers []worker, err error) {
@@ -132,7 +161,26 @@ func (b *Board) anyAlive(ctx context.Context, workers ...worker) (bool, error) {
 	return false, nil
 }
 
-// outranks reports whether a worker is alive and has more sources than the controller. It also returns them.
+// anyStaysAlive is anyAlive for workers that other nodes may probe or watch at the same time. Those hold the
+// mutex only for a moment, so it waits for the mutex, and then probes again.
+func (b *Board) anyStaysAlive(ctx context.Context, workers ...worker) (bool, error) {
+	for _, w := range workers {
+		waiting, cancel := context.WithTimeout(ctx, probePatience)
+		err := b.presence(w.ID).Do(waiting, func(context.Context, shared.Token) error { return nil })
+		cancel()
+		if err == nil || errors.Is(err, shared.ErrDestroyed) {
+			continue
+		}
+
+		if alive, err := b.anyAlive(ctx, w); alive || err != nil {
+			return alive, err
+		}
+	}
+	return false, nil
+}
+
+// outranks reports whether a worker is alive and has more sources than the controller. If it has more, alive or
+// not, outranks also returns them.
 func (c *controller) outranks(ctx context.Context, w worker) (theirs sourceSet, ok bool, err error) {
 	fingerprint := w.fingerprint()
 	if fingerprint == "" || fingerprint == c.cfg.fingerprint() {
@@ -147,19 +195,53 @@ func (c *controller) outranks(ctx context.Context, w worker) (theirs sourceSet, 
 	return theirs, ok, err
 }
 
-// handleJoined adds a worker, and reports whether the controller must resign for it.
-func (c *controller) handleJoined(ctx context.Context, w worker) (resign bool, err error) {
+// handleJoined adds a worker that has joined at a time, and reports whether the controller must resign for it.
+func (c *controller) handleJoined(ctx context.Context, w worker, at time.Time) (resign bool, err error) {
 	theirs, resign, err := c.outranks(ctx, w)
 	if err != nil {
 		return false, err
 	}
-	if resign && !c.sources.extends(theirs) {
+
+	switch {
+	case theirs == nil || c.sources.extends(theirs):
+	case resign:
 		c.Sources, c.SourcesUntil = w.fingerprint(), time.Time{}
+	default:
+		if err := c.noteSourcesOfGone(ctx, w, theirs, at); err != nil {
+			return false, err
+		}
 	}
 
 	c.addWorker(ctx, w)
 	c.write(w, func(stx *shared.Tx) { c.board.workers.In(stx).Store(w.ID, w) })
 	return resign, nil
+}
+
+// noteSourcesOfGone notes the sources of a worker that has gone before the controller has reached its message.
+// Its node may only be restarting. The patience counts from the time at which the worker has joined.
+func (c *controller) noteSourcesOfGone(ctx context.Context, w worker, theirs sourceSet, joined time.Time) error {
+	left := absencePatience - max(time.Since(joined), 0) // the worker's clock may be ahead
+	if left <= 0 {
+		return nil
+	}
+
+	// If no earlier worker is left, all nodes had ended: each Run on a board that rests leaves such a message.
+	if !c.servedBefore && c.SourcesUntil.IsZero() {
+		var earlier []worker
+		for _, other := range c.workers {
+			earlier = append(earlier, other.worker)
+		}
+		if alive, err := c.board.anyStaysAlive(ctx, earlier...); !alive {
+			return err
+		}
+	}
+
+	c.Sources = w.fingerprint()
+	if until := time.Now().Add(left).UTC(); until.After(c.SourcesUntil) {
+		c.SourcesUntil = until
+	}
+	c.keepAbsentSources(ctx, theirs)
+	return nil
 }
 
 // adoptSources decides, when the controller takes over, for which sources it makes offers. It returns errDeposed
@@ -185,7 +267,13 @@ func (c *controller) adoptSources(ctx context.Context, workers []worker) error {
 	if c.SourcesUntil.IsZero() {
 		c.SourcesUntil = time.Now().Add(absencePatience).UTC()
 	}
-	c.setSources(stored)
+	c.keepAbsentSources(ctx, stored)
+	return nil
+}
+
+// keepAbsentSources has the controller make offers for a set that extends its own, until progress.SourcesUntil.
+func (c *controller) keepAbsentSources(ctx context.Context, set sourceSet) {
+	c.setSources(set)
 
 	// The next controller drops the offers of the absent sources.
 	patience := time.NewTimer(time.Until(c.SourcesUntil))
@@ -197,7 +285,6 @@ func (c *controller) adoptSources(ctx context.Context, workers []worker) error {
 		case <-ctx.Done():
 		}
 	})
-	return nil
 }
 
 // awaitedSources returns the sources of progress.Sources if the controller lacks some of them, and their nodes

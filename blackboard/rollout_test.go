@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
@@ -136,5 +138,125 @@ func TestServe_RefusesSourcesThatDoNotFit(t *testing.T) {
 			refused(configOf(echo(), negate()), "version of DistGear")
 			return err
 		}))
+	})
+}
+
+// A controller of an earlier version never resigns, and may store its own worker after the new node has come.
+func TestServe_FindsAnEarlierControllerLate(t *testing.T) {
+	inRollout(t, func(t *testing.T, old, _, next *Board) {
+		cfg, earlier := configOf(echo()), worker{ID: "EARLIER", Slots: 1}
+		check(t, old.declareSources(t.Context(), &cfg))
+		_, err := old.presence(earlier.ID).Lock(t.Context())
+		check(t, err)
+
+		check(t, old.election.Do(t.Context(), cfg.fingerprint(), func(ctx context.Context, _ shared.Token) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+
+			stored := make(chan error)
+			time.AfterFunc(10*time.Second, func() { stored <- old.workers.Store(ctx, earlier.ID, earlier) })
+			if err := next.Serve(ctx, configOf(echo(), negate())); !errors.Is(err, shared.ErrMismatch) {
+				t.Errorf("Serve: %v", err)
+			}
+			return <-stored
+		}))
+	})
+}
+
+func TestServe_TakesNoProbeForAWorker(t *testing.T) {
+	inRollout(t, func(t *testing.T, old, second, next *Board) {
+		cfg, larger, dead := configOf(echo()), configOf(echo(), negate()), worker{ID: "EARLIER"}
+		check(t, old.declareSources(t.Context(), &cfg))
+		check(t, old.workers.Store(t.Context(), dead.ID, dead))
+
+		probe, err := second.presence(dead.ID).Lock(t.Context())
+		check(t, err)
+		ended := make(chan error)
+		time.AfterFunc(100*time.Millisecond, func() { ended <- probe.Unlock() })
+
+		_, err = next.checkController(t.Context(), &larger, cfg.fingerprint())
+		check(t, errors.Join(err, <-ended))
+	})
+}
+
+// joinAndGo has a worker join and end before a controller has seen it.
+func joinAndGo(t *testing.T, b *Board, cfg Config) {
+	t.Helper()
+	check(t, b.declareSources(t.Context(), &cfg))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if err := b.work(ctx, &cfg); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatal(err)
+	}
+}
+
+func TestServe_ANewSourceRestartsDuringABacklog(t *testing.T) {
+	inRollout(t, func(t *testing.T, old, _, next *Board) {
+		// The controller is behind until its stop condition returns.
+		cfg, caughtUp := configOf(echo()), make(chan struct{})
+		cfg.Until = func(*Tx) (bool, error) { <-caughtUp; return false, nil }
+		serve(t, old, cfg)
+		testkit.Eventually(t, "the old worker has joined", func() bool {
+			synctest.Wait()
+			count, err := old.inbox.Count(t.Context())
+			return count > 0 && err == nil
+		})
+
+		joinAndGo(t, next, configOf(echo(), negate()))
+		post(t, old, inputs, number{Value: 1})
+		close(caughtUp)
+		awaitStatus(t, old, "the old source has acted", func(s Status) bool { return s.Steps == 1 })
+
+		run(t, next, configOf(echo(), negate()))
+		wantOutputsInAnyOrder(t, old, -1, 1)
+	})
+}
+
+func TestRun_AwaitsNoSourceOfAnEndedRun(t *testing.T) {
+	inRollout(t, func(t *testing.T, old, _, next *Board) {
+		joinAndGo(t, next, configOf(echo(), negate()))
+		post(t, old, inputs, number{Value: 1})
+
+		began := time.Now()
+		run(t, old, configOf(echo()))
+		if took := time.Since(began); took > time.Minute {
+			t.Errorf("Run took %v", took)
+		}
+	})
+}
+
+// withRemovedSource calls test with a board that is served with a budget of time, and with a source whose only
+// node has rated the offer for one input, and has gone.
+func withRemovedSource(t *testing.T, rating float64, test func(t *testing.T, b *Board)) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		b := New(network.Join(distgear.Config{Name: "alone"}), "test")
+		removed := Source{Name: "removed", On: inputs.On(Posted), Rate: func(*Tx, Event) (float64, error) { return rating, nil }}
+		stop := serve(t, b, configOf(echo(), removed))
+		post(t, b, inputs, number{Value: 1})
+		awaitStatus(t, b, "the input is echoed", func(s Status) bool { return s.Steps == 1 })
+
+		cfg := configOf(echo())
+		cfg.MaxTime = time.Minute
+		serve(t, b, cfg)
+		awaitWorkers(t, b, 2)
+		stop()
+		awaitWorkers(t, b, 1)
+		test(t, b)
+	})
+}
+
+func TestServe_AnAbsentSourceSpendsNoTime(t *testing.T) {
+	withRemovedSource(t, 1, func(t *testing.T, b *Board) {
+		if s := wait(t, b); s.Reason != "" || s.Offers != 0 || s.Elapsed > 30*time.Second {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+func TestServe_AnAbsentSourceKeepsItsRatings(t *testing.T) {
+	withRemovedSource(t, 0, func(t *testing.T, b *Board) {
+		if s := wait(t, b); s.Reason != "" || s.Offers != 1 || len(records(t, b, Rated)) != 0 {
+			t.Errorf("%+v", s)
+		}
 	})
 }

@@ -47,7 +47,8 @@ type Config struct {
 	MaxSteps int
 
 	// MaxTime stops the board when it has worked so long, and interrupts the actions that
-	// run. Time in which it rests or has no controller does not count. Zero means no limit.
+	// run. Time in which it rests, has no controller, or only waits for a source that no node
+	// has, does not count. Zero means no limit.
 	MaxTime time.Duration
 
 	// TraceLength is the number of records that the trace keeps. Zero means 10,000.
@@ -173,7 +174,8 @@ func (b *Board) serve(ctx context.Context, cfg Config, further ...func(context.C
 		if err != nil {
 			return err
 		}
-		return b.checkController(ctx, &cfg, leader.Value)
+		_, err = b.checkController(ctx, &cfg, leader.Value)
+		return err
 	})
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
@@ -242,7 +244,7 @@ func (b *Board) compareSources(ctx context.Context, cfg *Config) error {
 		if err != nil {
 			return err
 		}
-		if err := b.checkController(ctx, cfg, leader.Value); err != nil {
+		if err := b.awaitResignation(ctx, cfg, leader.Value); err != nil {
 			return err
 		}
 	}

@@ -81,7 +81,8 @@ func (c *controller) rate(ctx context.Context, o *offer) rating {
 	if c.sources[o.Source] == nil {
 		return rating{assessment: assessment{dropped: "the board is now run without its source"}}
 	}
-	if s == nil { // the offer waits for a node that has the source, and that node rates it again
+	isAbsent := s == nil
+	if isAbsent { // the offer waits for a node that has the source, and that node rates it again
 		s = new(Source)
 	}
 
@@ -90,6 +91,9 @@ func (c *controller) rate(ctx context.Context, o *offer) rating {
 		assess = new(Source).assess
 	}
 	a, queries, err := evaluate(ctx, c.board, min(s.timeout(), maxRatingTime), func(tx *Tx) (assessment, error) { return assess(tx, e) })
+	if isAbsent && o.Rated {
+		a.rating, a.touches = o.Rating, o.Touches
+	}
 	return rating{a, queries, err}
 }
 
@@ -168,6 +172,7 @@ func (c *controller) schedule(ctx context.Context) error {
 	}
 
 	c.Resting = len(c.agenda.running) == 0 && (c.agenda.ready == 0 || !c.mayStart())
+	c.awaitsSources = !c.Resting && len(c.agenda.running) == 0 && c.agenda.best(func(source string) bool { return c.cfg.source(source) != nil }) == nil
 	if !c.Stopped {
 		c.Reason = ""
 		if !c.Resting && len(c.agenda.running) == 0 {
@@ -256,14 +261,17 @@ func (c *controller) start(o *offer, w *workerState) {
 	})
 }
 
-// countTime adds the time since its last call to Elapsed, unless the board has rested.
+// countTime adds the time since its last call to Elapsed, if the board has spent it.
 func (c *controller) countTime() {
 	now := time.Now()
-	if !c.Resting {
+	if c.spendsTime() {
 		c.Elapsed += now.Sub(c.counted)
 	}
 	c.counted = now
 }
+
+// spendsTime reports whether the time that passes counts against Config.MaxTime.
+func (c *controller) spendsTime() bool { return !c.Resting && !c.awaitsSources }
 
 func (c *controller) hasWork() bool { return c.agenda.ready+len(c.agenda.running) > 0 }
 

@@ -64,7 +64,7 @@ func (b *Board) work(ctx context.Context, cfg *Config) error {
 		defer cancel(nil)
 
 		var running sync.WaitGroup
-		_, err := b.inbox.Write(ctx, message{Joined: &w})
+		_, err := b.inbox.Write(ctx, message{Joined: &w, Head: b.newRecord("", 0)})
 		for err == nil {
 			var j job
 			if j, err = b.mail.Take(ctx, space.Eq("Worker", w.ID)); err == nil {
